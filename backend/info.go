@@ -201,6 +201,7 @@ func (s infoSource) Replication() info.Replication {
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.group.seeking.waitsFor(),
 		WriteAcks: n.confirm.N(), LeaseLeft: n.leaseLeft(),
 		Discarded: n.discarded.figures(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
+		Conditions: n.conditions().InfoLines(),
 	}
 	if wantsReplicas(cfg) {
 		f.GoodReplicas = n.goodReplicas(cfg.MinReplicasMaxLag)

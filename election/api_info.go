@@ -133,6 +133,7 @@ func (s *Sentinel) infoSentinel(c *conn) string {
 		}
 		fmt.Fprintf(&b, "holdfast_raft_id:%s\r\nholdfast_raft_leader:%s\r\nholdfast_raft_term:%d\r\nholdfast_raft_leaderless_seconds:%d\r\nholdfast_trouble:%s\r\n",
 			l.id, l.raft.Leader(), l.raft.Term(), l.waitTimes.leaderlessFor(time.Now()), s.whyLeaderless())
+		b.WriteString(l.conditions().InfoLines())
 	})
 	for i, name := range state.Names() {
 		g := state.Groups[name]

@@ -23,7 +23,7 @@ func (p *Proxy) startAdmin() error {
 	}
 	p.admin = ln
 	server := admin.Serve(ln, admin.Options{
-		Part: "proxy", Metrics: p, Health: p.health, Log: p.log,
+		Part: "proxy", Metrics: p, Health: func() error { return p.conditions().Err() }, Log: p.log,
 		Pages: map[string]http.HandlerFunc{"/{$}": p.serveLivePage, "/live.json": p.serveLive},
 	})
 	p.spawn(func() {

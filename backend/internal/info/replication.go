@@ -37,6 +37,8 @@ type Replication struct {
 	Discarded      Discarded
 	Waits          ackgate.Waits
 	WaitingClients int64 // clients with replies that wait for confirmations
+
+	Conditions string // complete lines: the problems and notices of the node
 }
 
 // Backlog is the part of the replication stream that replicas can continue from.
@@ -97,6 +99,7 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_acks_wait_usec", r.Waits.Usec)
 	b.field("holdfast_acks_wait_percentiles_usec", r.Waits.Percentiles)
 	b.field("holdfast_acks_timeouts", r.Waits.Timeouts)
+	b.WriteString(r.Conditions)
 }
 
 // printLink prints what only a replica has. As in Redis, the fields of a full resync and of a

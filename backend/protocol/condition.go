@@ -1,0 +1,93 @@
+package protocol
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Condition is something that a component reports about itself or its group, for `holdfast status` to
+// print. It travels as a line of INFO:
+//
+//	holdfast_problem<N>:<kind> <text>
+//	holdfast_notice<N>:<kind> <text>
+//
+// A sentinel watches several groups, and writes <kind>@<group> for a condition of one of them.
+type Condition struct {
+	// Problem is set if clients are not served or a node cannot rejoin. Any other condition is a notice.
+	Problem bool
+	// Kind is one word that programs can match, such as "replica-slow".
+	Kind string
+	// Group is the only group that is concerned, or "" if all groups of the component are.
+	Group string
+	// Text says what is wrong, where, and what to do.
+	Text string
+}
+
+// Conditions are the current conditions of one component.
+type Conditions []Condition
+
+const (
+	problemField = "holdfast_problem"
+	noticeField  = "holdfast_notice"
+)
+
+// Problemf adds a condition in which clients are not served or a node cannot rejoin.
+func (cs *Conditions) Problemf(kind, format string, args ...any) {
+	*cs = append(*cs, Condition{Problem: true, Kind: kind, Text: fmt.Sprintf(format, args...)})
+}
+
+// Noticef adds a condition that the group copes with.
+func (cs *Conditions) Noticef(kind, format string, args ...any) {
+	*cs = append(*cs, Condition{Kind: kind, Text: fmt.Sprintf(format, args...)})
+}
+
+// InGroup marks the conditions as those of one group, and returns them.
+func (cs Conditions) InGroup(name string) Conditions {
+	for i := range cs {
+		cs[i].Group = name
+	}
+	return cs
+}
+
+// Err returns the problems as one error, or nil if there are only notices.
+func (cs Conditions) Err() error {
+	var problems []error
+	for _, c := range cs {
+		if c.Problem {
+			problems = append(problems, errors.New(c.Text))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// InfoLines returns the conditions as lines of INFO. Line breaks in a text become spaces.
+func (cs Conditions) InfoLines() string {
+	var b strings.Builder
+	count := map[string]int{}
+	for _, c := range cs {
+		field := noticeField
+		if c.Problem {
+			field = problemField
+		}
+		if c.Group != "" {
+			c.Kind += "@" + c.Group
+		}
+		fmt.Fprintf(&b, "%s%d:%s %s\r\n", field, count[field], c.Kind, strings.Join(strings.Fields(c.Text), " "))
+		count[field]++
+	}
+	return b.String()
+}
+
+// ParseConditions returns the conditions among the fields of an INFO reply, problems first.
+func ParseConditions(info map[string]string) (cs Conditions) {
+	for _, field := range []string{problemField, noticeField} {
+		for i := 0; info[field+strconv.Itoa(i)] != ""; i++ {
+			kind, text, _ := strings.Cut(info[field+strconv.Itoa(i)], " ")
+			kind, group, _ := strings.Cut(kind, "@")
+			cs = append(cs, Condition{Problem: field == problemField, Kind: kind, Group: group, Text: text})
+		}
+	}
+	return cs
+}
