@@ -82,6 +82,8 @@ type controlSession struct {
 	login   acl.Login // how the peer has logged in
 	out     []byte
 	watches bool // the last request was HOLDFAST WATCH
+
+	knowsProgress bool // the peer has declared protocol.CapProgress
 }
 
 func (s *controlSession) answer(in []byte) (took int, out []byte, err error) {
@@ -164,6 +166,7 @@ func (s *controlSession) fail(text string) { s.out = resp.AppendError(s.out, tex
 func (s *controlSession) holdfast(args []string) {
 	switch name := strings.ToLower(args[0]); {
 	case name == "hello" && len(args) > 1:
+		s.knowsProgress = protocol.Declares(args[1:], protocol.CapProgress)
 		s.out = s.node.helloReply().AppendTo(s.out)
 	case name == "watch" && len(args) == 1:
 		s.watches = true
@@ -198,6 +201,7 @@ func (s *controlSession) holdfastBy(args []string) {
 func (s *controlSession) request(args []string, order member.Order) {
 	r, err := protocol.ParseRequest(args)
 	if err == nil {
+		r.KnowsProgress = s.knowsProgress
 		order.Epoch, order.Changes = r.Epoch, r.Command != protocol.Probe
 		err = s.obey(&r, order)
 	}

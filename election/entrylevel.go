@@ -5,7 +5,7 @@ import "holdfast/election/internal/group"
 // levelToRaise returns the command that allows log entries which sentinels of earlier releases
 // cannot read; nil while it is not time for it. It is time when every member of raft has
 // reported to this leader that its program can read them. From then on no member should go back
-// to an earlier release.
+// to a release below group.LevelMembers.
 func (l *loop) levelToRaise(state *group.State) group.Command {
 	level := group.KnownLevel
 	for _, m := range l.members.voters {
@@ -21,6 +21,18 @@ func (l *loop) levelToRaise(state *group.State) group.Command {
 		c.Foundings[name] = l.foundingOf(g)
 	}
 	return c
+}
+
+// writableLevel returns the level of the entries that this leader may write now. It is below the
+// committed one while a member has gone back to an earlier release.
+func (l *loop) writableLevel(state *group.State) int {
+	level := state.Level
+	for id, r := range l.reports {
+		if l.members.has(id) {
+			level = min(level, max(r.Level, group.LevelMembers))
+		}
+	}
+	return level
 }
 
 // foundingOf names the present founding of a group's sentinels. A founding that an earlier

@@ -278,7 +278,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 			}
 		}
 	}
-	m.answers.Level = l.machine.state.Load().Level
+	m.answers.Level = l.writableLevel(l.machine.state.Load())
 	m.answers.Heard(l.id, l.tilt, now)
 	for id, r := range l.reports {
 		m.answers.Heard(id, r.Tilt, r.at)

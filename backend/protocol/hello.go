@@ -19,10 +19,11 @@ const (
 	CapShared    = "shared"    // frees a shared link of a slow script (LinkArgs, SlowScript)
 	CapWatch     = "watch"     // reports requests that execute for long (WatchArgs)
 	CapRename    = "rename"    // takes another incarnation at SEAL (Request.Rename)
+	CapProgress  = "progress"  // reports progress and partial failures, and checks the group of its peers
 )
 
 // Capabilities are all of the above, as a node of this release names them.
-const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " " + CapShared + " " + CapWatch + " " + CapRename
+const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " " + CapShared + " " + CapWatch + " " + CapRename + " " + CapProgress
 
 // Roles, as HELLO and PROBE name them.
 const (
@@ -80,4 +81,13 @@ func ParseHelloReply(v resp.Value) (HelloReply, error) {
 		ScanOrder:    r.optional("scan-order"),
 	}
 	return h, r.err
+}
+
+// DeclareArgs is the HELLO by which a peer tells a node's control port that it has CapProgress too.
+// It is sent only to a node that has named that capability, and holds for the connection.
+func DeclareArgs() []string { return append(HelloArgs(false, false), "CAPA", CapProgress) }
+
+// Declares reports whether the arguments after HOLDFAST HELLO name a capability of the peer.
+func Declares(args []string, capability string) bool {
+	return len(args) > 2 && strings.EqualFold(args[1], "CAPA") && slices.Contains(args[2:], capability)
 }

@@ -36,6 +36,9 @@ type Request struct {
 	Founding string
 	Force    bool
 
+	// KnowsProgress is set by the node: the sender has declared CapProgress on this connection.
+	KnowsProgress bool
+
 	Term      uint64 // Probe: raft's, of the leader that asks
 	Lease     *Lease // Probe: the right to serve without confirmations; nil: it is not granted
 	ProveDisk bool   // Probe, without a Lease: the node is to write to its disk now, so that a later answer shows whether that works

@@ -26,6 +26,8 @@ type Master struct {
 	// History is the history of a native master when the link was made; nil if the master did not
 	// send it.
 	History *History
+
+	KnowsProgress bool // it has protocol.CapProgress
 }
 
 // Sync describes the snapshot of a full resync.

@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
@@ -41,7 +42,7 @@ func (u *upstream) introduction() step {
 	c := &u.l.cfg
 	names := c.Names()
 	args := []string{"REPLCONF", "holdfast", "1", "run-id", c.RunID, "incarnation", names.Incarnation,
-		"data-epoch", strconv.FormatUint(u.from.Epoch, 10), "node-id", names.NodeID}
+		"data-epoch", strconv.FormatUint(u.from.Epoch, 10), "node-id", names.NodeID, "capa", protocol.CapProgress}
 	if c.Renew != nil {
 		args = append(args, "renews", "1")
 	}
@@ -155,6 +156,8 @@ func (u *upstream) introduced(reply string) error {
 				return err
 			}
 			u.master.Epoch = epoch
+		case "capa":
+			u.master.KnowsProgress = u.master.KnowsProgress || words[i+1] == protocol.CapProgress
 		case "history":
 			h, err := ParseHistory(words[i+1])
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
@@ -29,6 +30,8 @@ type Hello struct {
 	Renews bool // it accepts new names when the master refuses these
 	Setup  Setup
 	Epoch  uint64
+
+	KnowsProgress bool // it has protocol.CapProgress
 }
 
 // Setup says what a native replica does with records about the setup of its group.
@@ -114,6 +117,8 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.NodeID = value
 		case is(name, "renews"):
 			next.Renews = value == "1"
+		case is(name, "capa"):
+			next.KnowsProgress = next.KnowsProgress || value == protocol.CapProgress
 		case is(name, "setup"):
 			next.Setup = Setup(value)
 		case is(name, "data-epoch"):
@@ -125,7 +130,11 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 		}
 	}
 	*h = next
-	return resp.AppendSimple(out, fmt.Sprintf("HOLDFAST 1 run-id %s data-epoch %d history %s", runID, own.DataEpoch(), own))
+	reply := fmt.Sprintf("HOLDFAST 1 run-id %s data-epoch %d history %s", runID, own.DataEpoch(), own)
+	if h.KnowsProgress {
+		reply += " capa " + protocol.CapProgress
+	}
+	return resp.AppendSimple(out, reply)
 }
 
 // Request makes the Request for PSYNC id offset. ok is false if offset is not a number.

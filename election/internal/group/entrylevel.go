@@ -6,8 +6,12 @@ const (
 	LevelFounding = 2 // the holders of Belong, the kind move
 	LevelMembers  = 3 // the kinds leave, free and remove, and lists of sentinels that differ from the files'
 
+	// LevelProgress adds only fields and values that a sentinel of LevelMembers can skip without
+	// reaching another decision, and no kinds. So a sentinel can go back to that level.
+	LevelProgress = 4
+
 	// KnownLevel is the newest that this program can read.
-	KnownLevel = LevelMembers
+	KnownLevel = LevelProgress
 )
 
 // Raise lets sentinels write entries of a level into the log. The leader proposes it when

@@ -52,7 +52,14 @@ func (p *Probe) connectControl(ctx context.Context, addr string) error {
 		conn.Close()
 		return errors.New("probe: a plain Redis listens at the control port " + addr)
 	}
-	p.conn, p.native, p.control, p.runID = conn, true, addr, hello.RunID
+	p.conn = conn
+	if hello.Can(protocol.CapProgress) {
+		if _, _, broken := p.do(ctx, protocol.DeclareArgs()); broken != nil {
+			conn.Close()
+			return broken
+		}
+	}
+	p.native, p.control, p.runID = true, addr, hello.RunID
 	p.hello = *hello
 	if !conn.SameHost() {
 		hello.Process = "" // nothing can be known of it from here
