@@ -162,11 +162,12 @@ func (s *Store) ResetStats() { s.Stats = Stats{} }
 
 // UsedMemory returns how many bytes of the arena all keys, values and tables take. maxmemory limits
 // this number.
-func (s *Store) UsedMemory() int64 { return s.heap.arena.Allocated() }
+func (s *Store) UsedMemory() int64 { return s.heap.arena.Allocated() - s.heap.arena.Retained() }
 
-// PendingMemory returns how many bytes Tidy still has to release after FLUSHALL. UsedMemory does
-// not count them.
+// PendingMemory returns how many bytes Tidy still has to release after FLUSHALL, and how many only a
+// snapshot still needs. UsedMemory does not count them.
 func (s *Store) PendingMemory() (bytes int64) {
+	bytes = s.heap.arena.Retained()
 	for _, h := range s.retired {
 		bytes += h.arena.Allocated()
 	}

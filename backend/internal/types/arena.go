@@ -49,6 +49,8 @@ type Arena struct {
 
 	doomed []Ref // large blocks that are freed page by page, from the end
 
+	shared sharing // blocks that a snapshot still has to read
+
 	tableLimit int64 // tables do not grow while more bytes are allocated; 0: no limit
 	allocated  int64 // capacity of all allocated blocks in bytes
 	dirtyPages int   // pages in dirty
@@ -162,6 +164,10 @@ func (a *Arena) AllocZero(n int) Ref {
 // nothing for 0.
 func (a *Arena) Free(r Ref) {
 	if r == 0 {
+		return
+	}
+	if a.Shared(r) {
+		a.leave(r)
 		return
 	}
 	p := a.spans[pageOf(r)].head
