@@ -2,6 +2,8 @@ package types
 
 import (
 	"errors"
+	"math/bits"
+	"os"
 	"sync/atomic"
 	"unsafe"
 )
@@ -15,35 +17,44 @@ type Ref uint32
 var ErrNoSpace = errors.New("types: arena is out of space: free keys or give the process more memory")
 
 const (
-	unitShift    = 4
-	unit         = 1 << unitShift
-	pageShift    = 13
-	pageSize     = 1 << pageShift
-	unitsPerPage = pageSize / unit
+	unitShift = 4
+	unit      = 1 << unitShift
 )
 
-// Arena allocates blocks of memory that the garbage collector neither scans nor counts. It reserves
-// one range of addresses and makes it usable from its start on as it fills. So a Ref is an offset,
-// and blocks never move by themselves.
+// A page of an arena has 8 KiB, or the size of the kernel's pages if they are larger, as on many
+// arm64 machines. The kernel releases whole pages only: releasing a part of one would erase the
+// blocks in the rest of it.
+var (
+	pageShift = pageShiftFor(os.Getpagesize())
+	pageSize  = 1 << pageShift
+)
+
+func pageShiftFor(kernelPage int) uint { return uint(bits.Len(uint(max(kernelPage, 8<<10))) - 1) }
+
+// Arena allocates blocks of memory that the garbage collector neither scans nor counts. It has one
+// range of addresses and makes it usable from its start on as it fills. So a Ref is an offset. A
+// block moves only when its owner asks for that, with Realloc or a Compactor.
 //
-// Blocks of up to 16 KiB come from slabs of equal blocks (arena_class.go). Larger ones are runs of
-// 8 KiB pages (arena_runs.go). A slab of small blocks that becomes empty returns its pages, so
-// memory can be reused for blocks of other sizes.
+// Blocks of up to two pages come from slabs of equal blocks (arena_class.go). Larger ones are runs
+// of pages (arena_runs.go). A slab of small blocks that becomes empty returns its pages, so memory
+// can be reused for blocks of other sizes.
 //
 // An Arena is not safe for concurrent use: its owner's lock guards it.
 type Arena struct {
 	base    unsafe.Pointer // start of mem; every Ref counts from here
 	hashKey HashKey        // of all tables in the arena
 
-	mem   []byte // the reserved range
-	spans []span // one per page, outside the heap as well
-	meta  []byte // what spans lies in
+	mem      []byte // the whole range
+	spans    []span // one per page, outside the heap as well
+	meta     []byte // what spans lies in
+	onDemand bool   // mem is not reserved: only the pages below ready are mapped
 
 	top   uint32 // pages below it were allocated at least once
 	ready uint32 // pages below it are readable and writable
-	limit uint32 // pages in the reservation
+	limit uint32 // pages in the range
 
 	partial [numClasses]uint32 // first slab with a free block, by class
+	holes   [numClasses]int    // free blocks in those slabs, by class
 	dirty   runBins            // free runs that still occupy memory
 	clean   runBins            // free runs without memory of the system
 
@@ -53,8 +64,8 @@ type Arena struct {
 
 	tableLimit int64 // tables do not grow while more bytes are allocated; 0: no limit
 	allocated  int64 // capacity of all allocated blocks in bytes
-	dirtyPages int   // pages in dirty
-	cleanPages int   // pages in clean
+	dirtyPages int   // free pages that may occupy memory
+	cleanPages int   // all other free pages
 	counted    int64 // bytes of this arena in occupied
 }
 
@@ -99,9 +110,8 @@ const (
 	spanLarge
 )
 
-// NewArena reserves a range of addresses of up to 64 GiB, or less if the system refuses that much.
-// It occupies no memory yet. Every Dict in it uses the key k. It returns the error of the system if even the smallest range is
-// refused.
+// NewArena returns an arena of up to 64 GiB, which occupies no memory yet. Every Dict in it uses
+// the key k. It fails if the system has no addresses for it.
 func NewArena(k HashKey) (*Arena, error) {
 	a := &Arena{hashKey: k}
 	if err := a.reserve(); err != nil {
@@ -175,7 +185,7 @@ func (a *Arena) Free(r Ref) {
 		a.freeSmall(p, r)
 		return
 	}
-	if a.spans[p].pages > freeAtOnce {
+	if a.spans[p].pages > pagesFor(freeAtOnce) {
 		a.doomed = append(a.doomed, r)
 		return
 	}
@@ -183,9 +193,9 @@ func (a *Arena) Free(r Ref) {
 	a.freeRun(p, a.spans[p].pages, a.spans[p].pages)
 }
 
-// freeAtOnce is the longest block, in pages, that Free frees at once. The system needs some 70 µs
+// freeAtOnce is the longest block, in bytes, that Free frees at once. The system needs some 70 µs
 // to take back a megabyte.
-const freeAtOnce = 8 << 20 >> pageShift
+const freeAtOnce = 8 << 20
 
 // FreeStep frees about max bytes of the blocks that Free has left for later, and reports whether
 // there are more. Until then they count as allocated.
@@ -194,7 +204,7 @@ func (a *Arena) FreeStep(max int) (more bool) {
 		last := len(a.doomed) - 1
 		p := pageOf(a.doomed[last])
 		have := a.spans[p].pages
-		if n := min(left, freeAtOnce); n < have {
+		if n := min(left, pagesFor(freeAtOnce)); n < have {
 			a.resizeLarge(p, have-n)
 			left -= n
 			continue
@@ -268,6 +278,18 @@ func (a *Arena) Active() int64 {
 	return (int64(a.top) - int64(a.dirtyPages) - int64(a.cleanPages)) << pageShift
 }
 
+// Fragmented returns how many bytes of pages a Compactor would free by filling the holes in slabs.
+func (a *Arena) Fragmented() int64 {
+	pages := 0
+	for c, cl := range classes {
+		pages += a.holes[c] / int(cl.count) * int(cl.pages)
+	}
+	return int64(pages) << pageShift
+}
+
+// Spare returns the size of the free pages that are kept for reuse, which Trim would release.
+func (a *Arena) Spare() int64 { return int64(a.dirtyPages) << pageShift }
+
 // Classes calls visit for every size of small blocks, with the number of its slabs, of the blocks
 // in them, and of the allocated ones.
 func (a *Arena) Classes(visit func(size, slabs, blocks, used int)) {
@@ -296,6 +318,6 @@ func (a *Arena) ptr(r Ref) unsafe.Pointer {
 	return unsafe.Add(a.base, uintptr(r)<<unitShift)
 }
 
-func pageOf(r Ref) uint32   { return uint32(r / unitsPerPage) }
-func pageRef(p uint32) Ref  { return Ref(p * unitsPerPage) }
+func pageOf(r Ref) uint32   { return uint32(r >> (pageShift - unitShift)) }
+func pageRef(p uint32) Ref  { return Ref(p << (pageShift - unitShift)) }
 func pagesFor(n int) uint32 { return uint32((n + pageSize - 1) >> pageShift) }

@@ -4,10 +4,10 @@ import "math/bits"
 
 // Block sizes follow jemalloc: steps of 16 up to 128 bytes, then four steps to
 // each doubling, so that rounding up wastes a fifth at most.
-const (
-	maxSmall   = 16 << 10
-	numClasses = 8 + 4*7
-)
+const numClasses = 8 + 4*10 // up to 128 KiB
+
+// maxSmall is the size of the largest block that comes from a slab.
+var maxSmall = min(2*pageSize, classSize(numClasses-1))
 
 // class describes the slabs of one block size.
 type class struct {
@@ -19,7 +19,8 @@ type class struct {
 var classes = makeClasses()
 
 // makeClasses gives each size the shortest slab that wastes at most a 64th.
-func makeClasses() (cs [numClasses]class) {
+func makeClasses() []class {
+	cs := make([]class, classOf(maxSmall)+1)
 	for c := range cs {
 		size := classSize(c)
 		pages := 1
@@ -67,6 +68,7 @@ func (a *Arena) allocSmall(c int) Ref {
 		a.unlinkSlab(s)
 	}
 	a.allocated += int64(cl.size)
+	a.holes[c]--
 	return r
 }
 
@@ -74,11 +76,13 @@ func (a *Arena) freeSmall(p uint32, r Ref) {
 	s := &a.spans[p]
 	cl := &classes[s.class]
 	a.allocated -= int64(cl.size)
+	a.holes[s.class]++
 	if s.used == cl.count {
 		a.linkSlab(p, s)
 	}
 	if s.used--; s.used == 0 {
 		a.unlinkSlab(s)
+		a.holes[s.class] -= int(cl.count)
 		a.freeRun(p, cl.pages, cl.pages)
 		return
 	}
@@ -99,6 +103,7 @@ func (a *Arena) newSlab(c int) uint32 {
 	s := &a.spans[p]
 	*s = span{head: p, pages: n, class: uint8(c), kind: spanSlab}
 	a.linkSlab(p, s)
+	a.holes[c] += int(classes[c].count)
 	return p
 }
 

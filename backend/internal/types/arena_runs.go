@@ -8,9 +8,11 @@ import "math/bits"
 
 const (
 	numBins = 16 + 8*20
-	// So many pages of free memory, or a sixteenth of the used memory, are kept for the next
+	// So many bytes of free memory, or a sixteenth of the used memory, are kept for the next
 	// blocks. If there are more, the longest runs are returned to the system.
-	keepDirty = 16 << 20 >> pageShift
+	keepDirty = 16 << 20
+	// So many bytes more are returned then, so that not every freed slab costs a system call.
+	trimAhead = 512 << 10
 )
 
 // runBins has lists of free runs: one list for each length below 16 pages, then eight for each
@@ -81,7 +83,9 @@ func (a *Arena) allocRun(n uint32, preferClean bool) (page, dirty uint32) {
 		p = a.find(second, n)
 	}
 	if p == 0 {
-		return a.grow(n)
+		if p = a.freeTail(); a.top-p < n { // find may have passed over this run
+			return a.grow(p, n)
+		}
 	}
 	a.unlinkRun(p)
 	s := a.spans[p]
@@ -93,12 +97,16 @@ func (a *Arena) allocRun(n uint32, preferClean bool) (page, dirty uint32) {
 	return p, min(n, s.dirty)
 }
 
-// grow takes n pages from the unused range. It includes a free run that ends there.
-func (a *Arena) grow(n uint32) (page, dirty uint32) {
-	p := a.top
-	if h := a.spans[p-1].head; a.spans[h].kind == spanFree {
-		p = h
+// freeTail returns the page from which on all pages are free.
+func (a *Arena) freeTail() uint32 {
+	if h := a.spans[a.top-1].head; a.spans[h].kind == spanFree {
+		return h
 	}
+	return a.top
+}
+
+// grow takes n pages from p on, which is the freeTail, and so extends the used range.
+func (a *Arena) grow(p, n uint32) (page, dirty uint32) {
 	if n > a.limit-p || !a.makeReady(p+n) {
 		return 0, 0
 	}
@@ -117,7 +125,7 @@ func (a *Arena) makeReady(end uint32) bool {
 	if end <= a.ready {
 		return true
 	}
-	step := max(2<<20>>pageShift, a.ready/16)
+	step := min(max(pagesFor(2<<20), a.ready/16), pagesFor(32<<20))
 	for _, to := range [2]uint32{min(max(end, a.ready+step), a.limit), end} {
 		if a.commit(a.ready, to) == nil {
 			a.ready = to
@@ -197,9 +205,8 @@ func (a *Arena) freeRun(p, n, dirty uint32) {
 		p = h
 	}
 	a.linkRun(p, n, dirty)
-	keep := max(keepDirty, int(a.top)/16)
-	for a.dirtyPages > keep {
-		a.releaseLongest()
+	if over := a.Spare() - max(keepDirty, a.allocated/16); over > 0 {
+		a.Trim(int(over) + trimAhead)
 	}
 	a.count()
 }
@@ -227,10 +234,9 @@ func (a *Arena) linkRun(p, n, dirty uint32) {
 	rb := &a.clean
 	if dirty > 0 {
 		rb = &a.dirty
-		a.dirtyPages += int(n)
-	} else {
-		a.cleanPages += int(n)
 	}
+	a.dirtyPages += int(dirty)
+	a.cleanPages += int(n - dirty)
 	b := binOf(n)
 	first := rb.head[b]
 	a.spans[p] = span{head: p, pages: n, next: first, dirty: dirty, kind: spanFree}
@@ -247,10 +253,9 @@ func (a *Arena) unlinkRun(p uint32) {
 	rb := &a.clean
 	if s.dirty > 0 {
 		rb = &a.dirty
-		a.dirtyPages -= int(s.pages)
-	} else {
-		a.cleanPages -= int(s.pages)
 	}
+	a.dirtyPages -= int(s.dirty)
+	a.cleanPages -= int(s.pages - s.dirty)
 	if s.next != 0 {
 		a.spans[s.next].prev = s.prev
 	}
