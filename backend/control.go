@@ -202,7 +202,7 @@ func (s *controlSession) request(args []string, order member.Order) {
 	r, err := protocol.ParseRequest(args)
 	if err == nil {
 		r.KnowsProgress = s.knowsProgress
-		order.Epoch, order.Changes = r.Epoch, r.Command != protocol.Probe
+		order.Epoch, order.Changes = r.Epoch, r.Command != protocol.Probe && r.Command != protocol.Retain
 		err = s.obey(&r, order)
 	}
 	if err != nil {
@@ -232,6 +232,9 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 		return nil
 	case protocol.Sentinels:
 		n.group.takeSentinels(r.Group, r.Name, r.Addrs)
+		return s.ok(nil)
+	case protocol.Retain:
+		n.stream.Backlog().Retain(r.Needs)
 		return s.ok(nil)
 	case protocol.EndScript:
 		return s.ok(n.endScript(r.Epoch))
@@ -283,6 +286,9 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	if r.Rename {
 		n.takeNewNames("another node has sealed under this incarnation")
 		reply.Incarnation = n.group.incarnation()
+	}
+	if r.KnowsProgress {
+		reply.Predecessors = n.group.predecessors()
 	}
 	s.out = reply.AppendTo(s.out)
 	return nil

@@ -25,10 +25,13 @@ import (
 //     crash. The node removes it, durably, before one of the three is switched off.
 //  3. A node without a group needs no proof and writes none.
 //  4. A proof counts only in the directory in which it was written (member.ReadProof).
+//  5. A proof names the processes that it covers. So the sentinels recognize an old master that has
+//     restarted with every write that it answered.
 type identity struct {
 	nodeID      atomic.Pointer[string] // nil: the node belongs to no group yet
 	incarnation atomic.Pointer[string]
-	claim       *member.Proof // of the last run, until the data is loaded; nil: none
+	inherited   atomic.Pointer[member.Proof] // the claim, once the data is loaded
+	claim       *member.Proof                // of the last run, until the data is loaded; nil: none
 
 	// The engine lock guards the rest.
 	proofDir string        // has the proof of rule 2; "": there is none
@@ -69,6 +72,14 @@ func (n *Node) takeNodeID(dir string) {
 }
 
 func (g *membership) incarnation() string { return *g.identity.incarnation.Load() }
+
+// predecessors returns the run ids of the earlier processes under the current incarnation.
+func (g *membership) predecessors() string {
+	if p := g.identity.inherited.Load(); p != nil && p.Incarnation == g.incarnation() {
+		return p.Runs
+	}
+	return ""
+}
 
 // newIncarnation takes a new name because the node may lack data that it has confirmed under the
 // old one.
@@ -144,6 +155,7 @@ func (n *Node) settleIdentity() error {
 			"held", fmt.Sprintf("epoch %d, offset %d", p.Epoch, p.Offset), "has", fmt.Sprintf("epoch %d, offset %d", at.Epoch, at.Offset))
 		n.stream.SetHolder(n.group.newIncarnation(), n.heldOffset)
 	}
+	id.inherited.Store(id.claim)
 	id.claim = nil
 	cfg := n.cfg()
 	if !n.role.managed || !provesItself(cfg) || n.aof.log == nil || n.aof.log.Fresh() {
@@ -168,7 +180,8 @@ func (n *Node) matches(p *member.Proof) bool {
 // proofNow returns a proof for the present data. The engine lock is held.
 func (n *Node) proofNow(by string) *member.Proof {
 	at := n.stream.Position()
-	return &member.Proof{Incarnation: n.group.incarnation(), By: by, ReplID: n.stream.History().ID, Epoch: at.Epoch, Offset: at.Offset}
+	return &member.Proof{Incarnation: n.group.incarnation(), By: by, ReplID: n.stream.History().ID, Epoch: at.Epoch, Offset: at.Offset,
+		Runs: member.AddRun(n.group.predecessors(), n.runID)}
 }
 
 // retractProof removes the proof of rule 2: from now on the node may confirm data that is not on

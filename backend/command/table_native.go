@@ -19,6 +19,7 @@ var nativeCommands = []*Command{
 		native("holders", -6, 0),
 		native("sentinels", -5, 0),
 		native("endscript", 4, 0),
+		native("retain", -4, 0),
 	}},
 }
 

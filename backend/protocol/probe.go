@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +18,15 @@ type SealReply struct {
 	Promised    uint64 // the epoch below which it obeys nobody
 	DataEpoch   uint64
 	Offset      int64
+
+	// Predecessors are the run ids, separated by commas, of earlier processes whose data the node is
+	// proven to have in full. Only the answer to SEAL has them (CapProgress).
+	Predecessors string
+}
+
+// Succeeds reports whether a process is one of the Predecessors.
+func (s SealReply) Succeeds(runID string) bool {
+	return runID != "" && slices.Contains(strings.Split(s.Predecessors, ","), runID)
 }
 
 // States of the link to the master, as PROBE names them.
@@ -91,6 +101,9 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.number("promised-epoch", int64(s.Promised))
 	w.number("data-epoch", int64(s.DataEpoch))
 	w.number("offset", s.Offset)
+	if s.Predecessors != "" {
+		w.text("predecessors", s.Predecessors)
+	}
 	return w.finish()
 }
 
@@ -107,6 +120,8 @@ func (r *fieldReader) sealReply() SealReply {
 		Promised:    r.epoch("promised-epoch"),
 		DataEpoch:   r.epoch("data-epoch"),
 		Offset:      r.number("offset"),
+
+		Predecessors: r.optional("predecessors"),
 	}
 }
 

@@ -21,6 +21,7 @@ const (
 	Holders   Command = "HOLDERS"   // begins a change of who has to confirm writes
 	EndScript Command = "ENDSCRIPT" // ends the script that has been executing for too long (CapEndScript)
 	Sentinels Command = "SENTINELS" // tells the node where its sentinels are (CapSentinels)
+	Retain    Command = "RETAIN"    // tells the node which part of the stream the members still need (CapProgress)
 )
 
 // Request is a request to a node's control port. Group and, but for Sentinels, Epoch
@@ -55,6 +56,8 @@ type Request struct {
 
 	Name  string   // Sentinels: of the group
 	Addrs []string // Sentinels: host:port of each
+
+	Needs []Need // Retain: one for each member
 }
 
 // Lease lets a master serve while nobody has to confirm its writes.
@@ -99,12 +102,14 @@ func (r *Request) Args(node HelloReply) []string {
 		args = append(args, decimal(r.Epoch))
 	case Sentinels:
 		args = append(append(args, r.Name), r.Addrs...)
+	case Retain:
+		args = appendNeeds(append(args, decimal(r.Epoch)), r.Needs)
 	}
 	return args
 }
 
 // arity is how many arguments a request has after its name; negative: at least so many.
-var arity = map[Command]int{Probe: -4, Seal: -2, Promote: -5, Follow: 4, Drain: 2, Holders: -4, EndScript: 2, Sentinels: -3}
+var arity = map[Command]int{Probe: -4, Seal: -2, Promote: -5, Follow: 4, Drain: 2, Holders: -4, EndScript: 2, Sentinels: -3, Retain: -2}
 
 // ParseRequest reads what follows HOLDFAST, or what CutFounding leaves of it. The errors
 // are replies.
@@ -151,6 +156,9 @@ func ParseRequest(args []string) (r Request, err error) {
 		r.Epoch = number(args[1])
 	case Sentinels:
 		r.Name, r.Addrs = args[1], args[2:]
+	case Retain:
+		r.Needs, err = parseNeeds(args[2:])
+		r.Epoch = number(args[1])
 	}
 	return r, err
 }

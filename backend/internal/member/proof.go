@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // Proof proves that the data in a node's dir is complete, so that the node may keep its
@@ -17,7 +18,20 @@ type Proof struct {
 	ReplID      string `json:"replid"`
 	Epoch       uint64 `json:"data_epoch"`
 	Offset      uint64 `json:"offset"`
+	Runs        string `json:"runs,omitempty"` // run ids of the last processes under this incarnation (AddRun)
 	Mark               // only in the file
+}
+
+// maxRuns bounds Proof.Runs. A master that restarts more often before the next choice no longer
+// counts as the old master.
+const maxRuns = 32
+
+// AddRun appends a run id to a list that is separated by commas, and drops the oldest of a full list.
+func AddRun(runs, runID string) string {
+	if strings.Count(runs, ",")+1 >= maxRuns {
+		_, runs, _ = strings.Cut(runs, ",")
+	}
+	return strings.TrimPrefix(runs+","+runID, ",")
 }
 
 // ProofFile is the name of the file in a node's dir.

@@ -13,6 +13,12 @@ const (
 	maxChunk = 1 << 20
 )
 
+// How much of what was trimmed is kept to be used again: as a rule, and after Retain.
+const (
+	spareChunks   = 2
+	maxSpareBytes = 32 << 20
+)
+
 // Limits says how far a reader may fall behind before the backlog drops it (Redis's
 // client-output-buffer-limit of the class replica). 0 means no limit. A limit below the backlog's
 // size counts as that size, because those bytes are kept anyway.
@@ -28,7 +34,8 @@ type Limits struct {
 //
 // The window always holds the last size bytes. A chunk that a reader has not passed yet stays too,
 // with all later ones. So a slow replica costs memory up to Limits, but replicas share it, and none
-// has a copy of its own. Redis 7 does the same with its shared replication buffer.
+// has a copy of its own. Redis 7 does the same with its shared replication buffer. In a group
+// the backlog also keeps what other members need (retention).
 type Backlog struct {
 	// Only the writer uses these.
 	tail    *chunk
@@ -46,6 +53,8 @@ type Backlog struct {
 	spare   []*chunk // trimmed chunks to use again
 	limits  Limits
 	readers []*Reader
+
+	retention retention
 }
 
 // chunk holds a part of the stream. Published bytes in it never change. start and buf change only
@@ -76,6 +85,7 @@ func (b *Backlog) Reset(pos uint64) {
 	b.first = b.newChunk(pos)
 	b.tail, b.fill, b.written = b.first, 0, pos
 	b.end.Store(pos)
+	b.retention.reported = pos
 	b.measure()
 }
 
@@ -98,10 +108,7 @@ func (b *Backlog) Memory() int64 { return b.memory.Load() }
 // measure updates memory after chunks were added or removed. The caller holds b.mu.
 func (b *Backlog) measure() {
 	bytes := int64(b.tail.start) + int64(len(b.tail.buf)) - int64(b.first.start)
-	for _, c := range b.spare {
-		bytes += int64(len(c.buf))
-	}
-	b.memory.Store(bytes)
+	b.memory.Store(bytes + int64(len(b.spare)*b.chunk))
 }
 
 // Resize sets the size of the window in bytes. A smaller window releases chunks as the stream goes
@@ -234,13 +241,18 @@ func (b *Backlog) grow() {
 // trim releases the oldest chunks that no reader is in, as long as the window up to end stays full.
 // A reader gets into the first chunk only through Reader, which takes the same mutex, or from an
 // earlier chunk, and there is none. So held == 0 stays true.
-func (b *Backlog) trim(end uint64) {
+func (b *Backlog) trim(end uint64) { b.trimKeeping(end, spareChunks) }
+
+// trimKeeping is trim with the number of spare chunks to keep.
+func (b *Backlog) trimKeeping(end uint64, spares int) {
+	needed := b.retention.oldest(b.first.start, end)
 	for b.first != b.tail && b.first.held.Load() == 0 {
 		next := b.first.next.Load()
-		if end-next.start < b.size {
+		if next.start+b.size > needed {
 			return
 		}
-		if len(b.spare) < 2 && len(b.first.buf) == b.chunk {
+		if len(b.spare) < spares && len(b.first.buf) == b.chunk {
+			b.first.next.Store(nil) // or it would keep all later chunks from the garbage collector
 			b.spare = append(b.spare, b.first)
 		}
 		b.first = next
@@ -250,9 +262,8 @@ func (b *Backlog) trim(end uint64) {
 func (b *Backlog) newChunk(start uint64) *chunk {
 	if n := len(b.spare); n > 0 {
 		c := b.spare[n-1]
-		b.spare = b.spare[:n-1]
+		b.spare[n-1], b.spare = nil, b.spare[:n-1]
 		c.start, c.firstUnitEnd = start, unitEnd{}
-		c.next.Store(nil)
 		return c
 	}
 	return &chunk{start: start, buf: make([]byte, b.chunk)}

@@ -51,6 +51,8 @@ type node struct {
 	sealed       protocol.SealReply // its answer to SEAL in sealedEpoch
 	sealedEpoch  uint64             // 0: none
 	onlineAt     time.Time          // last moment it was seen streaming from the master
+	behindSince  time.Time          // since when it streams and is catching up; zero: it is not
+	told         toldNeeds
 	calls        map[protocol.Command]*call
 	whereabouts
 

@@ -31,11 +31,13 @@ type sealedNode struct {
 //     that goes by its incarnation has sealed (roll).
 //  2. The old master itself has sealed and was not restarted: it holds
 //     everything it ever answered. Old are the master of the last barrier and
-//     every one chosen since.
+//     every one chosen since. The former also counts after a restart, with proof
+//     that its disk is complete (restartedMaster).
 //  3. Every known node has sealed. Nothing better exists anywhere; loss is
 //     announced if neither 1 nor 2 holds.
 //  4. N = 0: any. Loss is announced unless the old master has sealed, or has
-//     drained for a switchover, and the chosen one has all of it.
+//     drained for a switchover, and the chosen one has all of it. If no member
+//     of H has sealed, the choice waits for nodes that are loading their files.
 //  5. An operator forces it, or promotion = available and failover-timeout has
 //     passed. Loss is announced.
 //
@@ -52,7 +54,7 @@ type sealedNode struct {
 //
 // The chosen one needs write-acks others to confirm its barrier, so the choice
 // waits until that many have sealed too; unless write-acks-policy is strict, only
-// for those that may still answer.
+// for those that may still answer and are not loading.
 func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, string) {
 	sealed := sealedNodes(g, a)
 	loss, reason := mayChoose(g, a, sealed, waited)
@@ -72,7 +74,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		return nil, fmt.Sprintf("%s could be the master, but write-acks %d needs %d replicas, and only %d have answered%s%s",
 			best.addr, n, n, len(members), missing(g, a, sealed), wayOut(g, a, unsealed(g, sealed)))
 	}
-	if loss == "" && g.Holders.N == 0 && g.Opened.Epoch > 0 && !holdsAllOfOld(g, best, sealed) && !a.drained.into(g, best) {
+	if loss == "" && g.Holders.N == 0 && g.Opened.Epoch > 0 && !holdsAllOfOld(g, a, best, sealed) && !a.drained.into(g, best) {
 		loss = "asynchronous replication (write-acks 0)"
 	}
 	return &group.Choose{
@@ -85,8 +87,19 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 func moreMayCome(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) bool {
 	return waited < g.Settings.DownAfter && slices.ContainsFunc(unsealed(g, sealed), func(addr string) bool {
 		n := a.node(addr)
-		return !n.down && !n.plain && !n.cannotSeal(g.Epoch)
+		return !n.down && !n.plain && !n.cannotSeal(g.Epoch) && !n.loadsFiles()
 	})
+}
+
+// loadsFiles reports whether the node runs, and cannot seal because it does not know its position yet.
+func (n *node) loadsFiles() bool {
+	return !n.down && n.refused == 0 && n.probe != nil && n.probe.Loading && n.probe.Link != protocol.LinkSync
+}
+
+// starting reports whether the node is loading its files, or has done so and will seal in a moment.
+func (n *node) starting(epoch uint64) bool {
+	roleless := n.probe != nil && n.probe.Role == protocol.RoleNone && n.probeRefusal == ""
+	return n.loadsFiles() || roleless && !n.down && n.refused == 0 && !n.cannotSeal(epoch)
 }
 
 func sealedNodes(g *group.Group, a *Answers) (sealed []sealedNode) {
@@ -118,6 +131,7 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 	}
 	have := members.count(h)
 	all := len(sealed) == len(g.Nodes)
+	loading := slices.ContainsFunc(unsealed(g, sealed), func(addr string) bool { return a.node(addr).starting(g.Epoch) })
 	switch {
 	case len(sealed) == 0:
 		return "", "no node has answered"
@@ -125,13 +139,15 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 		return "", ""
 	case oldSealed(g, sealed) != nil:
 		return "", ""
+	case restartedMaster(g, a, sealed) != nil && !moreMayCome(g, a, sealed, waited):
+		return "", "" // the others are heard first, in case the disk was restored from a snapshot
 	case all && g.Opened.Epoch == 0 && (h.N == 0 || len(h.Members) == 0):
 		return "", ""
 	case all && g.Opened.Epoch == 0 && len(g.Nodes) <= len(h.Members) && g.Attempt.Cause != group.ForForce:
 		return "", "a node that has answered writes is not in the sentinels' configuration: start it, or add it there"
 	case all:
 		return "every node answered, but those that held the last writes were restarted", ""
-	case h.N == 0 && g.Opened.Epoch > 0:
+	case h.N == 0 && g.Opened.Epoch > 0 && (have > 0 || !loading):
 		return "", ""
 	case g.Attempt.Cause == group.ForForce:
 		return "forced by an operator", ""
@@ -256,8 +272,8 @@ func oldSealed(g *group.Group, sealed []sealedNode) *sealedNode {
 	return nil
 }
 
-func holdsAllOfOld(g *group.Group, best sealedNode, sealed []sealedNode) bool {
-	old := oldSealed(g, sealed)
+func holdsAllOfOld(g *group.Group, a *Answers, best sealedNode, sealed []sealedNode) bool {
+	old := cmp.Or(oldSealed(g, sealed), restartedMaster(g, a, sealed))
 	return old != nil && compareHistory(best, *old) >= 0
 }
 

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -43,7 +44,7 @@ func (s *step) holders() {
 	switch {
 	case len(members) < n:
 		if s.confirming(target) < target.N {
-			s.explain(fmt.Sprintf("writes wait: write-acks is %d, and only %d replicas are up%s", n, len(members), s.withoutReplicas()))
+			s.explain(fmt.Sprintf("writes wait: write-acks is %d, and only %d replicas are up%s", n, len(members), cmp.Or(s.loadingText(), s.withoutReplicas())))
 		}
 	case !target.Same(n, members) && len(s.sharedIncarnations()) > 0:
 		s.commit(&group.See{Nodes: s.sharedIncarnations()})
@@ -171,8 +172,9 @@ func (s *step) up(addr string) bool {
 	}
 	if s.online(p) {
 		n.onlineAt = s.now
-		return true
+		return !s.catchingUp(addr)
 	}
+	n.behindSince = time.Time{}
 	if n.onlineAt.IsZero() {
 		n.onlineAt = s.now
 	}

@@ -27,6 +27,10 @@ type modelNode struct {
 	disk     modelDisk
 	name     string   // the incarnation; on disk where the world is durable
 	history  []record // likewise
+	runs     []string // likewise: the earlier processes of the incarnation
+
+	loadUntil   time.Time // it is loading its files, and obeys nothing
+	resyncUntil time.Time // it is in a full resync, and confirms nothing
 
 	alive, frozen bool
 	run           int // process; 0 before the first
@@ -72,18 +76,25 @@ func (n *modelNode) dataEpoch() uint64 {
 
 // start begins a new process, which knows what its disk has.
 func (n *modelNode) start() {
-	name, history := n.name, n.history
+	name, history, runs := n.name, n.history, append(slices.Clone(n.runs), n.runID())
 	*n = modelNode{w: n.w, addr: n.addr, promised: n.promised, disk: n.disk, run: n.run + 1, alive: true, role: protocol.RoleNone, acks: map[string]ack{}}
 	if n.w.durable {
-		n.name, n.history = name, history
+		n.name, n.history, n.runs = name, history, runs
 	}
 	if n.name == "" {
 		n.rename()
 	}
+	if n.w.fault == succeedsWithoutProof {
+		n.history, n.runs = slices.Clone(history[:max(0, len(history)-20)]), runs
+	}
+	if n.w.slowLoads {
+		n.loadUntil = n.w.now.Add(time.Duration(n.w.r.IntN(400)) * time.Millisecond)
+		n.resyncUntil = n.w.now.Add(time.Duration(n.w.r.IntN(900)) * time.Millisecond)
+	}
 }
 
 // rename takes a new incarnation.
-func (n *modelNode) rename() { n.name = fmt.Sprintf("%s/inc%d", n.addr, n.w.number()) }
+func (n *modelNode) rename() { n.name, n.runs = fmt.Sprintf("%s/inc%d", n.addr, n.w.number()), nil }
 
 // restore ends the process and starts another one on a copy of another node's disk. A
 // copy that was made below the file system brings the incarnation along.
@@ -94,6 +105,15 @@ func (n *modelNode) restore(from *modelNode, below bool) {
 		n.name = ""
 	}
 	n.start()
+	if below {
+		n.runs = append(slices.Clone(from.runs), from.runID())
+	}
+}
+
+func (n *modelNode) loading() bool { return n.w.now.Before(n.loadUntil) }
+
+func (n *modelNode) resyncing() bool {
+	return n.role == protocol.RoleReplica && n.w.now.Before(n.resyncUntil)
 }
 
 func (n *modelNode) cut() { n.link, n.streaming, n.sending = n.w.number(), false, false }
@@ -106,6 +126,10 @@ func (n *modelNode) position() protocol.SealReply {
 func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err error) {
 	holders := pair{version: c.HoldersVersion, n: c.N, members: c.Members}
 	switch {
+	case n.loading() && c.Command == protocol.Seal && n.w.fault == excusesLoading:
+		return protocol.SealReply{RunID: n.runID(), Incarnation: n.name, Promised: c.Epoch}, 0, nil
+	case n.loading():
+		return sealed, 0, resp.Error("LOADING Redis is loading the dataset in memory")
 	case c.Epoch < n.promised:
 		return sealed, 0, resp.Error(fmt.Sprintf("STALE promised epoch is %d", n.promised))
 	case c.Epoch > n.promised && n.disk.full:
@@ -122,7 +146,9 @@ func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err e
 		if c.Rename && n.role == protocol.RoleNone {
 			n.rename()
 		}
-		return n.position(), 0, nil
+		sealed = n.position()
+		sealed.Predecessors = strings.Join(n.runs, ",")
+		return sealed, 0, nil
 	case c.Command == protocol.Promote:
 		return sealed, 0, n.promote(c.Epoch, c.RunID, holders)
 	case c.Command == protocol.Follow:
@@ -209,7 +235,10 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 	if n.pending != nil {
 		p.HoldersPending, p.HoldersReady = n.pending.version, n.confirmed(*n.pending, n.pending.noted) || n.w.fault == readyAtOnce
 	}
+	p.Loading = n.loading() || n.resyncing()
 	switch {
+	case n.resyncing():
+		p.MasterAddr, p.Link = n.master, protocol.LinkSync
 	case n.role == protocol.RoleReplica:
 		p.MasterAddr, p.Link = n.master, map[bool]string{true: protocol.LinkUp, false: protocol.LinkDown}[n.streaming]
 	default:
@@ -265,7 +294,7 @@ func (n *modelNode) release() {
 // under way belongs to the connection it was sent on.
 func (n *modelNode) replicate(r *rand.Rand) {
 	m := n.w.nodes[n.master]
-	if m != nil && n.w.island[n.addr] != n.w.island[m.addr] {
+	if n.resyncing() || m != nil && n.w.island[n.addr] != n.w.island[m.addr] {
 		return
 	}
 	if !n.alive || n.frozen || n.sending || n.role != protocol.RoleReplica || m == nil || !m.alive || m.frozen || m.role != protocol.RoleMaster || m.acted != n.acted {

@@ -21,15 +21,16 @@ var histories = flag.Int("histories", 40, "random histories of the model test")
 // a wire between them on which everything may be late or lost. Time is a number
 // that the test moves; chance is a seed.
 type world struct {
-	t       testing.TB
-	r       *rand.Rand
-	seed    uint64
-	began   time.Time
-	now     time.Time
-	fault   fault
-	durable bool // what a node confirms is on its disk, and its incarnation outlives the process
-	wire    []*event
-	numbers int
+	t         testing.TB
+	r         *rand.Rand
+	seed      uint64
+	began     time.Time
+	now       time.Time
+	fault     fault
+	durable   bool // what a node confirms is on its disk, and its incarnation outlives the process
+	slowLoads bool // a restarted node takes a while to load its files, and to resync
+	wire      []*event
+	numbers   int
 
 	state   *group.State
 	leaders []*leader // the last one leads; the others do not know yet that they do not
@@ -83,6 +84,9 @@ const (
 	countsCopies      fault = "a master counts whoever comes by a holder's incarnation"
 	forgetsCopies     fault = "a leader counts a holder though another node that goes by its incarnation is missing"
 	buriesTheSilent   fault = "a leader takes a master that does not answer for one that does not exist"
+
+	succeedsWithoutProof fault = "a restarted master counts though its disk lacks the last writes"
+	excusesLoading       fault = "a holder that is loading counts as sealed, without its position"
 )
 
 func newWorld(t testing.TB, seed uint64, s group.Settings) *world {
@@ -513,6 +517,11 @@ func (w *world) more() {
 func (w *world) restore() {
 	i, k := w.r.IntN(len(modelAddrs)), 1+w.r.IntN(len(modelAddrs)-1)
 	from, to, below := w.nodes[modelAddrs[i]], w.nodes[modelAddrs[(i+k)%len(modelAddrs)]], w.r.IntN(3) > 0
+	for _, n := range w.nodes {
+		if n.name == to.name && len(n.history) < len(to.history) {
+			return // nobody can tell an older copy from an original that was destroyed
+		}
+	}
 	w.log("restore the disk of %s at %s, below the file system: %v", from.addr, to.addr, below)
 	to.restore(from, below)
 	if w.r.IntN(2) == 0 {
@@ -593,14 +602,14 @@ func few() int {
 func TestModelAnything(t *testing.T) {
 	for seed := range uint64(few()) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: int(seed % 3), Strict: seed%5 == 0})
-		w.durable = seed%2 == 1
+		w.durable, w.slowLoads = seed%2 == 1, seed%4 > 1
 		w.anything()
 	}
 }
 
 // catchingSeeds are those at which TestModelCatchesBrokenRules begins, for faults that only one
 // history in dozens shows. After a change of the model it may have to go on from there.
-var catchingSeeds = map[fault]uint64{saysWithoutTaking: 22, countsCopies: 142, forgetsCopies: 80}
+var catchingSeeds = map[fault]uint64{saysWithoutTaking: 22, countsCopies: 142, forgetsCopies: 80, excusesLoading: 31}
 
 // The model is worth something: each rule that is broken on purpose is caught.
 func TestModelCatchesBrokenRules(t *testing.T) {
@@ -608,7 +617,8 @@ func TestModelCatchesBrokenRules(t *testing.T) {
 		t.Skip("skipped by -short: it takes hundreds of histories to break a rule")
 	}
 	for _, f := range []fault{heedsOldPairAlone, heedsNewPairAlone, takesAtOnce, readyAtOnce, saysWithoutTaking, countsAnybody,
-		ignoresLeases, countsFromReceipt, waitsForNoLease, verifiesNothing, buriesTheSilent, countsCopies, forgetsCopies} {
+		ignoresLeases, countsFromReceipt, waitsForNoLease, verifiesNothing, buriesTheSilent, countsCopies, forgetsCopies,
+		succeedsWithoutProof, excusesLoading} {
 		t.Run(string(f), func(t *testing.T) {
 			t.Parallel()
 			for i := range uint64(1000) {
@@ -631,7 +641,8 @@ func breaking(t *testing.T, f fault, seed uint64) (came violation) {
 		}
 	}()
 	w := newWorld(t, seed, group.Settings{WriteAcks: int(seed % 3)})
-	w.fault, w.durable = f, f == countsCopies || f == forgetsCopies
+	w.fault, w.durable = f, f == countsCopies || f == forgetsCopies || f == excusesLoading
+	w.slowLoads = f == excusesLoading
 	w.anything()
 	return ""
 }

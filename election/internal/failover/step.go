@@ -37,7 +37,7 @@ const (
 //  5. Commit the choice with its holders; then PROMOTE it and let the others
 //     FOLLOW in the same moment (promoting).
 //  6. Barrier: the new master serves when enough of those holders confirmed its
-//     first record and, after that, raft has committed them (promoting).
+//     first record and, after that, raft has committed them (promoting, barrier.go).
 //  7. The commit publishes the topology; the others, the old master when it
 //     returns, follow (followers).
 //  8. An attempt that does not get through begins again at the next epoch
@@ -206,10 +206,10 @@ func (s *step) promoting() {
 			s.ask(g.Master.Addr)
 		}
 	case m.probe.HoldersVersion == g.Next.Version || m.probe.HoldersPending == g.Next.Version && m.probe.HoldersReady:
-		s.commit(&group.Open{Epoch: g.Epoch, RunID: g.Master.RunID, Holders: g.Next.Version, ReplID: m.probe.ReplID, Synced: s.streaming()})
+		s.commit(&group.Open{Epoch: g.Epoch, RunID: g.Master.RunID, Holders: g.Next.Version, ReplID: m.probe.ReplID, Synced: s.caughtUp()})
 	default:
 		s.ask(g.Master.Addr)
-		s.explainWait(fmt.Sprintf("%s becomes the master once %d of its replicas have confirmed epoch %d", g.Master.Addr, g.Next.N, g.Epoch))
+		s.explainWait(fmt.Sprintf("%s becomes the master once %d of its replicas have confirmed epoch %d%s", g.Master.Addr, g.Next.N, g.Epoch, s.loadingText()))
 	}
 	s.followers()
 }
@@ -236,27 +236,9 @@ func (s *step) failed() string {
 	case s.alive(g.Next.Members) < g.Next.N:
 		return "too few of the chosen master's replicas are left"
 	case s.unreached():
-		return "its replicas cannot connect to the chosen master"
+		return "the chosen master's replicas are loading, or cannot connect to it"
 	}
 	return ""
-}
-
-// unreached reports whether the chosen master has waited long enough for holders that do not
-// connect to it.
-func (s *step) unreached() bool {
-	patience := s.g.Settings.FailoverTimeout
-	if !s.g.Settings.Strict {
-		patience = min(patience, max(s.g.Settings.DownAfter, time.Second))
-	}
-	return s.inPhase() > patience && len(s.streaming()) < s.g.Next.N && !s.loading()
-}
-
-// fewer is how many confirmations less the next attempt asks for.
-func (s *step) fewer() int {
-	if s.g.Settings.Strict || !s.unreached() {
-		return 0
-	}
-	return s.g.Settings.WriteAcks - len(s.streaming())
 }
 
 // alive counts the other nodes that may still be members: those that are not known to be gone,
@@ -282,17 +264,6 @@ func (s *step) incarnation(addr string) string {
 		return n.sealed.Incarnation
 	}
 	return ""
-}
-
-// loading reports whether a replica is receiving a full copy, which takes as long
-// as it takes.
-func (s *step) loading() bool {
-	for _, addr := range s.g.Others() {
-		if p := s.a.node(addr).probe; p != nil && (p.Link == protocol.LinkSync || p.Loading) {
-			return true
-		}
-	}
-	return false
 }
 
 // odown begins a failover when the sentinels agree that the master is down, and returns whether
@@ -351,9 +322,10 @@ func (s *step) stable() {
 		return
 	}
 	s.followers()
-	s.remark = cmp.Or(s.scripts(), s.disks())
+	s.remark = cmp.Or(s.scripts(), s.disks(), s.degradedByLoading())
 	s.holders()
 	s.lease()
+	s.retain()
 }
 
 // followers has every other node follow the master: after a promotion, and whenever a node
