@@ -38,13 +38,15 @@ func (w *Writer) Take(spare []byte) []byte {
 // Take them.
 func (w *Writer) Limit(bytes int, full func()) { w.most, w.full = bytes, full }
 
+// part is the size of the parts in which the owner takes a large value, bytes.
+const part = 256 << 10
+
 // bulk appends an argument of a command. It appends a very long one in parts.
 func (w *Writer) bulk(word []byte) {
-	const part = 256 << 10
 	if w.full == nil || len(word) <= w.most {
 		w.buf = resp.AppendBulk(w.buf, word)
 	} else {
-		w.buf = append(strconv.AppendInt(append(w.buf, '$'), int64(len(word)), 10), "\r\n"...)
+		w.bulkLength(len(word))
 		for len(word) > 0 {
 			n := min(len(word), part)
 			w.buf = append(w.buf, word[:n]...)
@@ -53,7 +55,16 @@ func (w *Writer) bulk(word []byte) {
 		}
 		w.buf = append(w.buf, "\r\n"...)
 	}
-	if w.full != nil && len(w.buf) > w.most {
+	w.relieve()
+}
+
+func (w *Writer) bulkLength(n int) {
+	w.buf = append(strconv.AppendInt(append(w.buf, '$'), int64(n), 10), "\r\n"...)
+}
+
+// relieve calls full if necessary.
+func (w *Writer) relieve() {
+	if w.full != nil && len(w.buf) > min(w.most, part) {
 		w.full()
 	}
 }
@@ -66,17 +77,25 @@ func (w *Writer) Prepend(text []byte) { w.buf = append(text, w.buf...) }
 
 // Entry encodes one key. It is a store.Sink.
 func (w *Writer) Entry(db int, key []byte, v store.Value, expire int64) error {
+	w.selectDB(db)
+	if err := w.value(key, &v); err != nil {
+		return err
+	}
+	w.expire(key, expire)
+	return nil
+}
+
+func (w *Writer) selectDB(db int) {
 	if db != w.db {
 		w.db = db
 		w.command("SELECT", strconv.AppendInt(nil, int64(db), 10))
 	}
-	if err := w.value(key, &v); err != nil {
-		return err
-	}
+}
+
+func (w *Writer) expire(key []byte, expire int64) {
 	if expire != store.NoExpire {
 		w.command("PEXPIREAT", key, strconv.AppendInt(nil, expire, 10))
 	}
-	return nil
 }
 
 func (w *Writer) value(key []byte, v *store.Value) error {
@@ -92,22 +111,14 @@ func (w *Writer) value(key []byte, v *store.Value) error {
 	case store.ZSet:
 		z := v.ZSet()
 		s := w.series("ZADD", key, 2, z.Len())
-		var digits [64]byte
-		z.Each(0, z.Len(), false, func(member []byte, score float64) bool {
-			s.add(types.AppendDouble(digits[:0], score))
-			s.add(member)
-			return true
-		})
+		z.Each(0, z.Len(), false, func(member []byte, score float64) bool { s.addScored(member, score); return true })
 	case store.Hash:
 		h := v.Hash()
 		s := w.series("HMSET", key, 2, h.Len())
-		h.Each(func(field, value []byte) bool {
-			s.add(field)
-			s.add(value)
-			return true
-		})
+		h.Each(func(field, value []byte) bool { s.addField(field, value); return true })
 	case store.Stream:
-		w.stream(key, v.Stream())
+		s := v.Stream()
+		w.stream(key, s.Image())
 	case store.Damaged: // its payload is all there is
 		payload, err := rdb.AppendDump(nil, *v)
 		if err != nil {
@@ -144,6 +155,17 @@ type series struct {
 
 func (w *Writer) series(name string, key []byte, width, count int) *series {
 	return &series{w: w, name: name, key: key, left: count * width, most: itemsPerCommand * width}
+}
+
+func (s *series) addScored(member []byte, score float64) {
+	var digits [64]byte
+	s.add(types.AppendDouble(digits[:0], score))
+	s.add(member)
+}
+
+func (s *series) addField(field, value []byte) {
+	s.add(field)
+	s.add(value)
 }
 
 func (s *series) add(word []byte) {

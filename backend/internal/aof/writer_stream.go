@@ -1,7 +1,6 @@
 package aof
 
 import (
-	"math"
 	"strconv"
 
 	"holdfast/backend/internal/types"
@@ -10,28 +9,25 @@ import (
 
 // stream writes a stream with everything that it has besides its entries: its last ID, its
 // counters, its groups and their pending entries (aof.c, rewriteStreamObject).
-func (w *Writer) stream(key []byte, s types.Stream) {
-	info := s.Info()
-	all := s.Entries(types.StreamID{}, types.StreamID{Ms: math.MaxUint64, Seq: math.MaxUint64}, false)
-	for all.Next() {
-		w.buf = resp.AppendArray(w.buf, 3+2*all.Fields)
-		for _, word := range [][]byte{[]byte("XADD"), key, idWord(all.ID)} {
+func (w *Writer) stream(key []byte, s *types.StreamImage) {
+	s.EachEntry(func(e *types.StreamEntries) {
+		w.buf = resp.AppendArray(w.buf, 3+2*e.Fields)
+		for _, word := range [][]byte{[]byte("XADD"), key, idWord(e.ID)} {
 			w.buf = resp.AppendBulk(w.buf, word)
 		}
-		for range all.Fields {
-			field, value := all.Pair()
+		for range e.Fields {
+			field, value := e.Pair()
 			w.bulk(field)
 			w.bulk(value)
 		}
-	}
-	if info.Length == 0 {
-		w.emptyStream(key, info.Last)
-	}
-	w.command("XSETID", key, idWord(info.Last), []byte("ENTRIESADDED"), number(info.Added), []byte("MAXDELETEDID"), idWord(info.MaxDeleted))
-	s.EachGroup(func(g types.Group) bool {
-		w.group(key, g)
-		return true
 	})
+	if s.Length == 0 {
+		w.emptyStream(key, s.Last)
+	}
+	w.command("XSETID", key, idWord(s.Last), []byte("ENTRIESADDED"), number(s.Added), []byte("MAXDELETEDID"), idWord(s.MaxDeleted))
+	for i := range s.Groups {
+		w.group(key, &s.Groups[i])
+	}
 }
 
 // emptyStream creates the key with an entry that MAXLEN removes at once. The XSETID that follows
@@ -43,17 +39,14 @@ func (w *Writer) emptyStream(key []byte, last types.StreamID) {
 	w.command("XADD", key, []byte("MAXLEN"), []byte("0"), idWord(last), []byte("x"), []byte("y"))
 }
 
-func (w *Writer) group(key []byte, g types.Group) {
-	name := g.Name()
-	w.command("XGROUP", []byte("CREATE"), key, name, idWord(g.LastID()), []byte("ENTRIESREAD"), strconv.AppendInt(nil, g.EntriesRead(), 10))
-	g.EachConsumer(func(c types.Consumer) bool {
-		w.command("XGROUP", []byte("CREATECONSUMER"), key, name, c.Name())
-		return true
-	})
-	g.EachPending(types.StreamID{}, func(p types.Pending) bool {
-		w.command("XCLAIM", key, name, p.Consumer.Name(), []byte("0"), idWord(p.ID),
-			[]byte("TIME"), strconv.AppendInt(nil, p.Delivered, 10), []byte("RETRYCOUNT"), number(p.Count), []byte("JUSTID"), []byte("FORCE"))
-		return true
+func (w *Writer) group(key []byte, g *types.GroupImage) {
+	w.command("XGROUP", []byte("CREATE"), key, g.Name, idWord(g.LastID), []byte("ENTRIESREAD"), strconv.AppendInt(nil, g.EntriesRead, 10))
+	for _, c := range g.Consumers {
+		w.command("XGROUP", []byte("CREATECONSUMER"), key, g.Name, c.Name)
+	}
+	g.EachPending(func(id types.StreamID, consumer []byte, delivered int64, count uint64) {
+		w.command("XCLAIM", key, g.Name, consumer, []byte("0"), idWord(id),
+			[]byte("TIME"), strconv.AppendInt(nil, delivered, 10), []byte("RETRYCOUNT"), number(count), []byte("JUSTID"), []byte("FORCE"))
 	})
 }
 

@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/types"
 )
 
@@ -62,6 +63,16 @@ func bytesWritten(ops []bitOp) (size int64) {
 		}
 	}
 	return size
+}
+
+// spansWritten appends the parts of the string that the operations may change.
+func spansWritten(spans []store.Span, ops []bitOp) []store.Span {
+	for _, op := range ops {
+		if op.kind != 'g' {
+			spans = append(spans, store.Span{From: int(op.at >> 3), To: int((op.at+op.width-1)>>3 + 1)})
+		}
+	}
+	return spans
 }
 
 // bitOps reads all operations.
@@ -151,7 +162,8 @@ func (c *Ctx) changeFields(ops []bitOp, size int64) {
 		return
 	}
 	grown := int64(len(old)) < size
-	value, err := c.DB.Grow(key, int(size))
+	var few [8]store.Span
+	value, err := c.DB.Grow(key, int(size), spansWritten(few[:0], ops)...)
 	if c.failed(err) {
 		return
 	}

@@ -76,7 +76,7 @@ func setbit(c *Ctx) {
 		return
 	}
 	if len(value) < size || int64(old) != on {
-		if value, err = c.DB.Grow(key, size); c.failed(err) {
+		if value, err = c.DB.Grow(key, size, store.Span{From: size - 1, To: size}); c.failed(err) {
 			return
 		}
 		mask := byte(1) << (7 - bit&7)

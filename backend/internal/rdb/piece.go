@@ -1,6 +1,9 @@
 package rdb
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Piece is an encoded part of a snapshot, in which strings are not compressed yet: compressing
 // takes longer than encoding, and needs no lock.
@@ -17,6 +20,9 @@ const packFrom = 21
 
 // Empty returns the piece without its content, for reuse.
 func (p Piece) Empty() Piece { return Piece{p.Bytes[:0], p.texts[:0]} }
+
+// Clone returns a copy of the piece that has no more memory than it needs.
+func (p Piece) Clone() Piece { return Piece{slices.Clone(p.Bytes), slices.Clone(p.texts)} }
 
 // note records that the last size bytes of the buffer are a string.
 func (w *Writer) note(size int) {

@@ -136,6 +136,17 @@ func (w *Writer) Seal(piece Piece, last bool) []byte {
 
 // Entry encodes one key; it is a store.Sink.
 func (w *Writer) Entry(db int, key []byte, v store.Value, expire int64) error {
+	kind, err := kindOf(&v)
+	if err != nil {
+		return err
+	}
+	w.key(db, key, kind, expire)
+	w.value(&v)
+	return nil
+}
+
+// key writes everything that precedes a value.
+func (w *Writer) key(db int, key []byte, kind byte, expire int64) {
 	if db != w.db {
 		w.selectDB(db)
 	}
@@ -143,14 +154,8 @@ func (w *Writer) Entry(db int, key []byte, v store.Value, expire int64) error {
 		w.buf = append(w.buf, opExpireMs)
 		w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(expire))
 	}
-	kind, err := kindOf(&v)
-	if err != nil {
-		return err
-	}
 	w.buf = append(w.buf, kind)
 	w.text(key)
-	w.value(&v)
-	return nil
 }
 
 // selectDB writes the database of the next keys. The first time it also writes how many keys the
@@ -212,7 +217,8 @@ func (w *Writer) value(v *store.Value) {
 	case store.Hash:
 		w.hash(v.Hash())
 	case store.Stream:
-		w.stream(v.Stream())
+		s := v.Stream()
+		w.stream(s.Image())
 	case store.Damaged: // unchanged
 		w.buf = append(w.buf, v.Damaged()[1:]...)
 	}
@@ -222,11 +228,12 @@ func (w *Writer) list(l types.List) {
 	nodes := 0
 	l.EachNode(func([]byte) bool { nodes++; return true })
 	w.length(uint64(nodes))
-	l.EachNode(func(lp []byte) bool {
-		w.length(nodePacked)
-		w.blob(lp)
-		return true
-	})
+	l.EachNode(func(lp []byte) bool { w.listNode(lp); return true })
+}
+
+func (w *Writer) listNode(lp types.Listpack) {
+	w.length(nodePacked)
+	w.blob(lp)
 }
 
 func (w *Writer) set(s types.Set) {
@@ -245,11 +252,12 @@ func (w *Writer) zset(z types.ZSet) {
 	}
 	w.length(uint64(z.Len()))
 	// From the greatest on, as Redis does: a skiplist then grows at its head.
-	z.Each(0, z.Len(), true, func(member []byte, score float64) bool {
-		w.text(member)
-		w.buf = binary.LittleEndian.AppendUint64(w.buf, math.Float64bits(score))
-		return true
-	})
+	z.Each(0, z.Len(), true, func(member []byte, score float64) bool { w.scored(member, score); return true })
+}
+
+func (w *Writer) scored(member []byte, score float64) {
+	w.text(member)
+	w.buf = binary.LittleEndian.AppendUint64(w.buf, math.Float64bits(score))
 }
 
 func (w *Writer) hash(h types.Hash) {
@@ -258,11 +266,12 @@ func (w *Writer) hash(h types.Hash) {
 		return
 	}
 	w.length(uint64(h.Len()))
-	h.Each(func(field, value []byte) bool {
-		w.text(field)
-		w.text(value)
-		return true
-	})
+	h.Each(func(field, value []byte) bool { w.field(field, value); return true })
+}
+
+func (w *Writer) field(field, value []byte) {
+	w.text(field)
+	w.text(value)
 }
 
 func (w *Writer) length(n uint64) { w.buf = appendLength(w.buf, n) }

@@ -91,35 +91,6 @@ func TestPause(t *testing.T) {
 	}
 }
 
-// While the receiver of a snapshot does not read, commands go on, and what they add to the
-// snapshot is bounded.
-func TestSnapshotIsGivenUpWhenItsReceiverIsTooSlow(t *testing.T) {
-	e := newTestEngine(t)
-	const keys, size = 40, maxPending / 32
-	value := make([]byte, size)
-	for i := range keys {
-		if err := e.data.DB(0).Set([]byte{byte(i)}, value, store.NoExpire); err != nil {
-			t.Fatal(err)
-		}
-	}
-	k := walk{owner: New(e), engine: e, enc: rdb.NewWriter(false)}
-	defer k.spill.close()
-	if err := k.begin(context.Background(), noInfo); err != nil {
-		t.Fatal(err)
-	}
-	for i := range keys { // each adds the old value to the snapshot
-		if err := e.data.DB(0).Set([]byte{byte(i)}, []byte("new"), store.NoExpire); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if k.pending > maxPending+2*size {
-		t.Errorf("%d bytes of the snapshot wait, beyond the bound of %d", k.pending, maxPending)
-	}
-	if _, err := k.step(); err == nil {
-		t.Error("the snapshot goes on")
-	}
-}
-
 // A snapshot of values that are larger than the room in memory is complete, and leaves no file
 // behind.
 func TestSnapshotOfValuesThatDoNotFitTwice(t *testing.T) {

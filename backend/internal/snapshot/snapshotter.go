@@ -4,7 +4,9 @@
 //
 // Redis forks for that. Here one goroutine walks through the store. It holds the engine lock
 // for a fraction of a millisecond at a time; a key that a command is about to change is
-// encoded before the change (store.Walk).
+// encoded before the change (store.Walk). A large key is frozen instead (types.Frozen) and
+// encoded in slices (slicer), while commands change copies of the blocks that they touch. What
+// the receiver has not read yet waits in memory, and beyond a limit on disk (output).
 package snapshot
 
 import (
@@ -43,7 +45,9 @@ type Encoder interface {
 	// Header is called once, before any entry.
 	Header(rdb.Info)
 	Entry(db int, key []byte, v store.Value, expire int64) error
-	// Limit makes Entry call full within a large value whenever more than so many bytes wait.
+	// Frozen encodes a large key. Entry and Take may be called while it pauses (see slicer).
+	Frozen(store.FrozenKey)
+	// Limit makes both call full within a large value whenever more than so many bytes wait.
 	Limit(bytes int, full func())
 	// Take returns what was encoded since the last call and continues in spare.
 	Take(spare rdb.Piece) rdb.Piece
@@ -89,7 +93,7 @@ func (s *Snapshotter) Take(ctx context.Context, enc Encoder, cut func() rdb.Info
 		return ctx.Err()
 	}
 	k := walk{owner: s, engine: s.engine, enc: enc}
-	defer k.spill.close()
+	defer k.out.spill.close()
 	if err := k.begin(ctx, cut); err != nil {
 		return err
 	}

@@ -2,15 +2,17 @@ package snapshot
 
 import (
 	"os"
+	"slices"
 
 	"holdfast/backend/internal/rdb"
 )
 
-// spill is a file for parts of a snapshot that may not wait in memory, as those of a value that
-// is larger than the free memory. The file has no name, so it vanishes with the process.
+// spill is a file for parts of a snapshot that may not wait in memory, because commands add them
+// faster than the receiver reads. The file has no name, so it vanishes with the process.
 type spill struct {
 	file *os.File // nil until it is needed
 	size int64
+	read []byte // the last result of get
 }
 
 // part is a part of a snapshot that waits to be written: a piece in memory, or size bytes of the
@@ -38,20 +40,14 @@ func (s *spill) put(dir string, p rdb.Piece) (part, error) {
 	return spilled, err
 }
 
-// each reads a part back in pieces and calls visit with each.
-func (s *spill) each(p part, visit func(piece rdb.Piece, last bool) error) error {
-	buf := make([]byte, pieceSize, pieceSize+pieceSize/8)
-	for from, left := p.from, p.size; left > 0; {
-		n := min(left, int64(len(buf)))
-		if _, err := s.file.ReadAt(buf[:n], from); err != nil {
-			return err
-		}
-		from, left = from+n, left-n
-		if err := visit(rdb.Piece{Bytes: buf[:n]}, left == 0); err != nil {
-			return err
-		}
+// get returns the piece of a part, valid until the next call. It needs no lock.
+func (s *spill) get(p part) (rdb.Piece, error) {
+	if p.size == 0 {
+		return p.Piece, nil
 	}
-	return nil
+	s.read = slices.Grow(s.read[:0], int(p.size))[:p.size]
+	_, err := s.file.ReadAt(s.read, p.from)
+	return rdb.Piece{Bytes: s.read}, err
 }
 
 func (s *spill) close() {

@@ -1,9 +1,9 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// holdTime is how long one step holds the engine, unless a single value takes longer. The
-	// step reads the clock after every stepSize bytes.
+	// holdTime is how long one step holds the engine. The step reads the clock after
+	// every stepSize bytes.
 	holdTime = 250 * time.Microsecond
 	stepSize = 8 << 10
 	// restFactor says for how many times holdTime the engine is left to commands that can use
@@ -24,13 +24,9 @@ const (
 	// busyLoop is the share of the time for which commands hold the engine when their loop has
 	// no time left: the loop spends the rest on the network.
 	busyLoop = 0.3
-	// pieceSize is the size of the pieces in which a snapshot is written, bytes. maxSpares of
-	// them are kept for reuse.
-	pieceSize = 256 << 10
-	maxSpares = 4
-	// maxPending bounds how many bytes commands may add to a snapshot whose receiver does not
-	// read, by changing keys that the walk has not reached.
-	maxPending = 256 << 20
+	// maxWhole is the length of the longest string that is encoded in one step, bytes. Only such
+	// a string can be compressed.
+	maxWhole = 4 << 20
 	// tidyStep is how many elements of an abandoned walk are cleaned up at a time.
 	tidyStep = 1000
 )
@@ -45,18 +41,15 @@ type walk struct {
 	held   time.Duration // how long the last step held the engine
 	busy   float64       // share of the time before it for which commands held the engine
 	spent  int64         // CommandTime at the end of the last step
-	out    []part        // parts that are being written
-	spill  spill
+	parts  []part        // parts that are being written
+	midKey bool          // the last step ended within a large key
 
 	// The engine lock guards the rest.
-	enc     Encoder
-	inStep  bool        // the walk itself encodes, not a command that is about to change a key
-	base    bool        // the snapshot becomes the base of an append-only file
-	full    []part      // parts that wait to be written, without what is still in enc
-	pending int         // their size, bytes
-	room    int         // how many of these may be in memory
-	spare   []rdb.Piece // written pieces, for reuse
-	failed  error       // the spill file cannot be written
+	enc    Encoder
+	out    output
+	large  slicer
+	inStep bool // the walk itself encodes, not a command that is about to change a key
+	base   bool // the snapshot becomes the base of an append-only file
 }
 
 // begin starts the walk. An abandoned walk may have to be cleaned up before. On an error no
@@ -88,17 +81,23 @@ func (k *walk) start(cut func() rdb.Info) error {
 	info := cut()
 	k.base = info.AOFBase
 	k.enc.Header(info)
-	k.room = k.engine.Room()
-	k.enc.Limit(k.room/4, k.fill)
+	room := k.engine.Room()
+	k.out = output{enc: k.enc, dir: k.engine.Dir(), room: room}
+	k.large = slicer{keys: k.walk.FreezeLarge(&k.large, room), out: &k.out, progress: &k.owner.progress}
+	k.enc.Limit(min(room/4, maxWhole), k.large.full)
 	k.owner.progress.begin(data.Len())
 	return nil
 }
 
-// step continues the walk for holdTime and leaves in out what was encoded since the last step.
+// step continues the walk for holdTime and leaves in parts what was encoded since the last step.
 func (k *walk) step() (done bool, err error) {
 	k.engine.Lock()
 	defer k.engine.Unlock()
-	if data, err := k.engine.Store(); err == nil && data != k.data {
+	data, err := k.engine.Store()
+	if err != nil {
+		return false, err
+	}
+	if data != k.data {
 		return false, errors.New("the data was replaced while a snapshot was taken")
 	}
 	began, spent := time.Now(), k.engine.CommandTime()
@@ -110,80 +109,52 @@ func (k *walk) step() (done bool, err error) {
 	k.inStep = true
 	for again := true; again; again = !done && err == nil && k.held < hold {
 		done, err = k.walk.Step(size)
+		if err == nil {
+			k.large.advance(stepSize)
+		}
 		k.held = time.Since(began)
 	}
 	k.inStep = false
-	k.swap()
+	k.large.flush()
+	k.parts, k.midKey = k.out.swap(k.parts), k.large.begun()
 	k.paused, k.spent = began.Add(k.held), spent
-	return done, err
+	return done, cmp.Or(err, k.out.failed)
 }
 
-// entry encodes one key. The store calls it from step, and before a command changes a key that
+// entry encodes one small key. The store calls it from step, and before a command changes a key that
 // the walk has not reached.
 func (k *walk) entry(db int, key []byte, v store.Value, expire int64) error {
-	before := k.pending + k.enc.Pending()
+	before := k.out.encoded()
 	err := k.enc.Entry(db, key, v, expire)
 	k.owner.progress.done.Add(1)
 	if !k.inStep {
-		k.owner.progress.early.Add(int64(k.pending + k.enc.Pending() - before))
+		k.owner.progress.early.Add(k.out.encoded() - before)
 	}
-	if k.enc.Pending() >= pieceSize && err == nil {
-		k.fill()
+	if k.enc.Pending() >= pieceSize {
+		k.large.flush()
 	}
-	if err == nil {
-		err = k.failed
+	if err != nil {
+		return err
 	}
-	if err == nil && !k.inStep && k.pending > maxPending {
-		return fmt.Errorf("the receiver is too slow: %d bytes of the snapshot wait for it", k.pending)
-	}
-	return err
+	return k.out.failed
 }
 
-// fill moves what the encoder has into a part of its own: in memory, or on disk if there is no
-// room.
-func (k *walk) fill() {
-	var empty rdb.Piece
-	if last := len(k.spare) - 1; last >= 0 {
-		empty, k.spare = k.spare[last], k.spare[:last]
-	} else {
-		empty.Bytes = make([]byte, 0, pieceSize+pieceSize/8)
-	}
-	next := part{Piece: k.enc.Take(empty)}
-	size := len(next.Bytes)
-	if k.pending+size > k.room && k.failed == nil && size > 0 {
-		next, k.failed = k.spill.put(k.engine.Dir(), next.Piece)
-	}
-	k.full = append(k.full, next)
-	k.pending += size
-}
-
-// swap takes back the parts that were written and leaves in out those that wait.
-func (k *walk) swap() {
-	for _, p := range k.out {
-		if len(k.spare) < maxSpares && cap(p.Bytes) > 0 && cap(p.Bytes) <= 2*pieceSize {
-			k.spare = append(k.spare, p.Empty())
-		}
-	}
-	clear(k.out)
-	k.fill()
-	k.out, k.full, k.pending = k.full, k.out[:0], 0
-}
-
-// write sends the parts in out to the receiver.
+// write sends parts to the receiver, and with done the end of the snapshot.
 func (k *walk) write(ctx context.Context, w io.Writer, done bool) error {
-	for i, p := range k.out {
+	send := func(piece rdb.Piece, last bool) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		send := func(piece rdb.Piece, last bool) error {
-			_, err := w.Write(k.enc.Seal(piece, last && done && i == len(k.out)-1))
-			return err
-		}
-		var err error
-		if p.size > 0 {
-			err = k.spill.each(p, send)
-		} else {
-			err = send(p.Piece, true)
+		_, err := w.Write(k.enc.Seal(piece, last))
+		return err
+	}
+	if done && len(k.parts) == 0 {
+		return send(rdb.Piece{}, true)
+	}
+	for i, p := range k.parts {
+		piece, err := k.out.spill.get(p)
+		if err == nil {
+			err = send(piece, done && i == len(k.parts)-1)
 		}
 		if err != nil {
 			return err
@@ -194,7 +165,7 @@ func (k *walk) write(ctx context.Context, w io.Writer, done bool) error {
 
 // rest leaves the engine to commands. The time that it took to write counts as rest.
 func (k *walk) rest(ctx context.Context) error {
-	if k.engine.KeyDelay() > 0 {
+	if k.engine.KeyDelay() > 0 && !k.midKey {
 		return k.delay(ctx)
 	}
 	left := pause(k.held, k.busy, k.owner.ForReplicas(), k.engine.Pressure()) - time.Since(k.paused)
@@ -235,6 +206,7 @@ func (k *walk) abort(err error) {
 	k.engine.Lock()
 	defer k.engine.Unlock()
 	k.walk.Abort(err)
+	k.large.abandon()
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -41,6 +41,7 @@ func (db *DB) Move(from []byte, dst *DB, to []byte) error {
 		return ErrNoSpace
 	}
 	copy(dst.ks.payload(moved), db.ks.payload(e))
+	dst.ks.dict.Moved(e, moved)
 	db.changed(from)
 	db.ks.removeEntry(e) // frees only the entry: its collection belongs to the new entry now
 	dst.changed(to)

@@ -68,6 +68,7 @@ func (db *DB) insert(key []byte, n int, meta uint32, expire int64) types.Ref {
 	if f := db.s.Hooks.Added; f != nil {
 		f(db.index, key)
 	}
+	db.s.assist()
 	return db.ks.insert(key, n, meta, expire)
 }
 

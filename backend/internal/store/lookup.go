@@ -77,6 +77,7 @@ func (db *DB) preserve(e types.Ref) {
 	if (db.ks.dict.Meta(e)^db.s.phase)&metaPhase != 0 {
 		db.s.walk.visit(db.ks, e)
 	}
+	db.s.assist()
 }
 
 // remove deletes an entry and reports that to the hooks.

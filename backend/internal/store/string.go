@@ -39,7 +39,7 @@ func (db *DB) Set(key, value []byte, expire int64) error {
 	}
 	ks := db.ks
 	if ks.typeOf(e) == String {
-		if e = ks.resize(e, len(value), len(value)); e == 0 {
+		if e = ks.rewrite(e, len(value), 0); e == 0 {
 			return ErrNoSpace
 		}
 	} else if e = db.toString(e, len(value)); e == 0 {
@@ -88,13 +88,22 @@ func (db *DB) toString(e types.Ref, n int) types.Ref {
 	return ks.resize(moved, n, n)
 }
 
+// Span is a part of a string: the bytes from one offset up to another.
+type Span struct{ From, To int }
+
 // Grow makes the string at key at least n bytes long by adding zeroes. It creates the key if
-// necessary. It returns the string itself, which the caller may change until the next call. A
-// string that grows gets room to grow further.
-func (db *DB) Grow(key []byte, n int) ([]byte, error) {
+// necessary. It returns the string itself. Until the next call the caller may change the added
+// bytes and those in writes; a snapshot may still need the others. A string that grows gets room to
+// grow further.
+func (db *DB) Grow(key []byte, n int, writes ...Span) ([]byte, error) {
 	e := db.write(key)
 	if e != 0 && db.ks.typeOf(e) != String {
 		return nil, db.ks.mismatch(e)
+	}
+	for _, w := range writes {
+		if !db.ks.h.arena.BeforeWrite(e, w.From, w.To) {
+			return nil, ErrNoSpace
+		}
 	}
 	old := 0
 	if e == 0 {
@@ -142,7 +151,7 @@ func (db *DB) Append(key, value []byte) (int, error) {
 // SetRange writes value into the string at key, beginning at offset, and returns the new length. It
 // fills a gap with zeroes.
 func (db *DB) SetRange(key []byte, offset int, value []byte) (int, error) {
-	b, err := db.Grow(key, offset+len(value))
+	b, err := db.Grow(key, offset+len(value), Span{offset, offset + len(value)})
 	if err != nil {
 		return 0, err
 	}

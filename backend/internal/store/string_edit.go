@@ -11,6 +11,10 @@ type StringEdit struct {
 	e     types.Ref
 }
 
+// editable is how many of the first Bytes the caller may change without calling Resize before; a
+// snapshot may still need the others. A dense HyperLogLog is shorter.
+const editable = 16 << 10
+
 // EditString returns the string at key for changes. ok is false if there is no such key; then
 // Resize creates it. err is ErrWrongType if the key holds another type.
 func (db *DB) EditString(key []byte) (s StringEdit, ok bool, err error) {
@@ -21,6 +25,8 @@ func (db *DB) EditString(key []byte) (s StringEdit, ok bool, err error) {
 		return s, false, nil
 	case db.ks.typeOf(e) != String:
 		return s, false, db.ks.mismatch(e)
+	case !db.ks.h.arena.BeforeWrite(e, 0, editable):
+		return s, false, ErrNoSpace
 	}
 	s.e, s.Bytes = e, db.ks.payload(e)
 	return s, true, nil
@@ -31,8 +37,8 @@ func (db *DB) EditString(key []byte) (s StringEdit, ok bool, err error) {
 func (s *StringEdit) Resize(n int) error {
 	if s.e == 0 {
 		s.e = s.db.insert(s.key, n, s.db.newMeta(String), 0)
-	} else if n != len(s.Bytes) {
-		s.e = s.db.ks.resize(s.e, n, n)
+	} else {
+		s.e = s.db.ks.rewrite(s.e, n, n)
 	}
 	if s.e == 0 {
 		s.Bytes = nil
@@ -48,7 +54,7 @@ func (s *StringEdit) Replace(value []byte) error {
 	if s.e == 0 {
 		return s.db.add(s.key, value, NoExpire)
 	}
-	e := s.db.ks.resize(s.e, len(value), len(value))
+	e := s.db.ks.rewrite(s.e, len(value), 0)
 	if e == 0 {
 		return ErrNoSpace
 	}

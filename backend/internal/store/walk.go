@@ -26,6 +26,8 @@ type Walk struct {
 	cursor uint64
 	cost   int // bytes visited in this step
 	warm   int // number of buckets after cursor that are prefetched
+
+	freezer Freezer // has no reader unless FreezeLarge was called
 }
 
 // sweepCost is the least cost of an entry in a step.
@@ -55,10 +57,14 @@ func (s *Store) StartWalk(sink Sink) (*Walk, error) {
 func (s *Store) Walking() bool { return s.walk != nil }
 
 // Step continues the walk for about n bytes of data and reports whether the walk is over. err is
-// the error of the sink, or nil. A step never divides a single value.
+// the error of the sink, or nil. A step never divides a single value; see FreezeLarge.
 func (w *Walk) Step(n int) (done bool, err error) {
 	w.cost = 0
-	for len(w.left) > 0 && w.cost < n {
+	for w.aborted() && w.freezer.Len() > 0 && w.cost < n {
+		w.freezer.ReleaseFirst(largeElements)
+		w.cost += largeElements * sweepCost
+	}
+	for len(w.left) > 0 && w.freezer.Len() == 0 && w.cost < n {
 		ks := w.left[0]
 		if w.warm--; w.warm < 0 {
 			w.warm = ks.dict.Warm(w.cursor) - 1
@@ -73,7 +79,7 @@ func (w *Walk) Step(n int) (done bool, err error) {
 			w.left, w.warm = w.left[1:], 0
 		}
 	}
-	if len(w.left) > 0 {
+	if len(w.left) > 0 || w.freezer.Len() > 0 {
 		return w.err != nil, w.err
 	}
 	if w.s.walk == w {
@@ -88,7 +94,7 @@ func (w *Walk) Abort(err error) { w.sink, w.err = nil, err }
 
 func (w *Walk) aborted() bool { return w.sink == nil }
 
-// visit passes an unvisited entry to the sink.
+// visit passes an unvisited entry to the sink, or freezes it.
 func (w *Walk) visit(ks *keyspace, e types.Ref) {
 	ks.dict.SetMeta(e, ks.dict.Meta(e)^metaPhase)
 	w.cost += sweepCost
@@ -96,6 +102,10 @@ func (w *Walk) visit(ks *keyspace, e types.Ref) {
 		return
 	}
 	v := ks.value(e)
+	if w.freezer.reader != nil && v.large() {
+		w.freezer.add(ks, e, &v)
+		return
+	}
 	w.cost += v.Len() * v.unitCost()
 	if err := w.sink(ks.walkDB, ks.dict.Key(e), v, ks.expireOf(e)); err != nil {
 		w.Abort(err)

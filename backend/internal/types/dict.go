@@ -22,6 +22,9 @@ type Dict struct {
 	moved  int      // buckets below it have left tables[0]; -1: no rehash
 	paused int      // Pause calls without their Resume
 	warmth byte     // of what Warm has read: without a use for it nothing would be read
+
+	generation uint32      // how often the Dict was frozen; the meta word of new entries
+	frozen     *frozenDict // nil unless a snapshot reads the entries
 }
 
 // table lies in the arena; its slice header points outside the heap.
@@ -68,7 +71,8 @@ func (d *Dict) Value(e Ref) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(h), entryHeader+int(h.klen))), h.vlen)
 }
 
-// Meta is 32 bits that belong to the dictionary's owner; a new entry has 0.
+// Meta is 32 bits that belong to the dictionary's owner; a new entry has 0. In the Dict of a
+// collection they belong to frozenDict.
 func (d *Dict) Meta(e Ref) uint32 { return d.at(e).meta }
 
 // SetMeta replaces the owner's 32 bits.
@@ -115,12 +119,26 @@ func (d *Dict) FindOrInsert(key []byte, vlen int) (e Ref, added bool) {
 // space.
 func (d *Dict) Put(key, value []byte) (e Ref, added bool) {
 	e, added = d.FindOrInsert(key, len(value))
-	if !added {
-		e = d.SetValue(e, value)
-	} else {
+	switch {
+	case e == 0:
+	case added:
 		copy(d.Value(e), value)
+	case d.immutable(e):
+		e = d.replace(e, value)
+	default:
+		e = d.SetValue(e, value)
 	}
 	return e, added
+}
+
+// replace is SetValue that leaves the block of the entry unchanged.
+func (d *Dict) replace(e Ref, value []byte) Ref {
+	fresh := d.Insert(d.Key(e), len(value))
+	if fresh != 0 {
+		copy(d.Value(fresh), value)
+		d.Remove(e)
+	}
+	return fresh
 }
 
 // SetValue replaces the entry's value and returns where the entry is now: 0,
@@ -161,6 +179,7 @@ func (d *Dict) ResizeRoom(e Ref, n, room int) Ref {
 			return 0
 		}
 		*link = to
+		d.Moved(e, to)
 		e = to
 	}
 	d.at(e).vlen = uint32(n)
@@ -182,7 +201,7 @@ func (d *Dict) Delete(key []byte) bool {
 // Remove deletes an entry of this dictionary.
 func (d *Dict) Remove(e Ref) {
 	d.Unlink(e)
-	d.a.Free(e)
+	d.free(e)
 }
 
 // Unlink takes an entry out of the table and leaves its block to the caller,
@@ -229,7 +248,7 @@ func (d *Dict) insert(h uint64, key []byte, vlen int) Ref {
 		t = &d.tables[1]
 	}
 	b := &t.buckets[h&uint64(len(t.buckets)-1)]
-	*d.at(e) = entry{next: *b, klen: uint32(len(key)), vlen: uint32(vlen)}
+	*d.at(e) = entry{next: *b, meta: d.generation, klen: uint32(len(key)), vlen: uint32(vlen)}
 	copy(d.Key(e), key)
 	*b = e
 	t.used++

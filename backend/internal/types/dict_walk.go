@@ -271,13 +271,16 @@ func (d *Dict) Clear() {
 func (d *Dict) ClearStep(n int) bool {
 	d.Pause()
 	defer d.Resume()
+	if d.frozen != nil {
+		d.frozen.cleared = true
+	}
 	for t := range d.tables {
 		tb := &d.tables[t]
 		for len(tb.buckets) > 0 && n > 0 {
 			last := len(tb.buckets) - 1
 			for e := tb.buckets[last]; e != 0; n-- {
 				next := d.at(e).next
-				d.a.Free(e)
+				d.free(e)
 				e = next
 			}
 			tb.buckets = tb.buckets[:last]

@@ -62,6 +62,7 @@ func (p *idPut) below(r Ref, level int) (moved, right Ref) {
 }
 
 func (p *idPut) leaf(r Ref) (moved, right Ref) {
+	p.unshare(&r)
 	n := p.node(r)
 	i := n.before(p.id, p.item)
 	if i < int(n.n) && *n.id(i, p.item) == p.id {
@@ -97,6 +98,14 @@ func (t ids) grow(r Ref) Ref {
 	n.room = uint32(t.roomOf(moved, t.item))
 	t.relink(n, moved)
 	return moved
+}
+
+// unshare prepares node *r for a change of its items. Only leaves are ever shared, and a StreamImage
+// does not read their links.
+func (t ids) unshare(r *Ref) {
+	if t.a.unshare(r) {
+		t.relink(t.node(*r), *r)
+	}
 }
 
 // relink tells a leaf's neighbours where it is.

@@ -7,6 +7,7 @@ func (t ids) remove(id StreamID) bool {
 	if t.root == 0 {
 		return false
 	}
+	t.unshare(&t.root)
 	left, removed := t.removeBelow(t.root, int(t.height), id)
 	if !removed {
 		return false
@@ -45,6 +46,7 @@ func (t ids) removeBelow(r Ref, level int, id StreamID) (left int, removed bool)
 		return int(n.n), true
 	}
 	i := n.childFor(id)
+	t.unshare(n.child(i))
 	child := *n.child(i)
 	left, removed = t.removeBelow(child, level-1, id)
 	switch {
@@ -67,15 +69,17 @@ func (t ids) removeBelow(r Ref, level int, id StreamID) (left int, removed bool)
 // merge moves what child i+1 has to child i if they fill a node to three quarters at
 // most, so that what is left of a tree does not lie in nodes of few items.
 func (t ids) merge(n *idNode, i, level int) bool {
-	left, right := *n.child(i), *n.child(i + 1)
 	item, full := idInnerItem, idInnerCap
 	if level == 0 {
 		item, full = t.item, t.leafCap()
 	}
-	a, b := t.node(left), t.node(right)
-	if int(a.n+b.n) > full*3/4 {
+	if int(t.node(*n.child(i)).n+t.node(*n.child(i + 1)).n) > full*3/4 {
 		return false
 	}
+	t.unshare(n.child(i))
+	t.unshare(n.child(i + 1))
+	left, right := *n.child(i), *n.child(i + 1)
+	a, b := t.node(left), t.node(right)
 	for a.room < a.n+b.n {
 		left = t.grow(left)
 		a = t.node(left)
@@ -121,7 +125,6 @@ func (t ids) dropLast(free func(value unsafe.Pointer)) int {
 // has left.
 func (t ids) dropBelow(r Ref, level int) (left int) {
 	if level == 0 {
-		t.node(r).n = 0
 		return 0
 	}
 	n := t.node(r)

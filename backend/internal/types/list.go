@@ -135,7 +135,11 @@ func (l *List) Set(index int, value []byte) {
 	n := &q.nodes()[node]
 	lp := q.lp(node)
 	p := lp.Seek(at)
-	if n.count == 1 || l.sp.nodeHolds(len(lp)-lp.spanAt(p)+e.size(), int(n.count)) {
+	inPlace := l.sp.nodeHolds(len(lp)-lp.spanAt(p)+e.size(), int(n.count))
+	if n.count == 1 {
+		inPlace = !l.sp.Arena.Shared(n.ref) // the old element, of any size, would be copied first
+	}
+	if inPlace {
 		l.sp.spliceNode(n, p, lp.spanAt(p), &e, 0)
 	} else {
 		value = l.sp.detach(value, l.sp.block(n.ref))

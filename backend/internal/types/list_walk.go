@@ -104,6 +104,9 @@ func (l *List) RemoveMatches(value []byte, n int, backwards bool) int {
 			i = len(q.nodes()) - 1 - i
 		}
 		node := &q.nodes()[i]
+		if lp := q.lp(i); l.sp.Arena.Shared(node.ref) && lp.Find(lp.First(), s.value, 0) < 0 {
+			continue // closeGap would copy the node
+		}
 		l.sp.closeGap(node)
 		here := l.sp.removeMatches(&node.ref, &s, n-removed, backwards)
 		node.count -= uint32(here)

@@ -9,6 +9,7 @@ func (sp *Space) nodeListpack(n *qnode) Listpack { return listpackIn(sp.block(n.
 // spliceNode is splice for a node of a list. At the head it moves the header
 // instead of all elements.
 func (sp *Space) spliceNode(n *qnode, p, old int, e *element, delta int) {
+	sp.Arena.unshare(&n.ref)
 	block, lp := sp.block(n.ref), sp.nodeListpack(n)
 	if within(e.str, block) {
 		e = &element{e.head, e.headLen, sp.detach(e.str, block)}
@@ -58,8 +59,9 @@ func (sp *Space) widenGap(n *qnode, need int) {
 }
 
 // closeGap moves the listpack of a node to the beginning of its block, where all
-// other edits want it.
+// other edits want it. Afterwards the block is not shared.
 func (sp *Space) closeGap(n *qnode) {
+	sp.Arena.unshare(&n.ref)
 	if n.gap > 0 {
 		block := sp.block(n.ref)
 		copy(block, listpackIn(block[n.gap:]))

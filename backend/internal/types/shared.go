@@ -10,6 +10,9 @@ type sharing struct {
 	n        int         // number of shared blocks
 	bits     []*refsPage // one bit for each Ref; nil where no block is shared
 	retained int64       // capacity of the blocks that only a Frozen owns, bytes
+
+	strings    map[Ref]*FrozenString // by the entry that they lie in
+	beforeCopy func()                // see BeforeCopy; may be nil
 }
 
 // refsPage has the bits for 1 MiB of the arena.
@@ -67,10 +70,25 @@ func (a *Arena) disown(r Ref) {
 	a.Free(r)
 }
 
+// BeforeCopy sets a function that is called before a change copies shared bytes. It may read from
+// any Frozen in order to free memory: a single command can change every block of a value.
+func (a *Arena) BeforeCopy(f func()) { a.shared.beforeCopy = f }
+
+// mustCopy reports whether block r is shared, even after the function of BeforeCopy.
+func (a *Arena) mustCopy(r Ref) bool {
+	if !a.Shared(r) {
+		return false
+	}
+	if f := a.shared.beforeCopy; f != nil {
+		f()
+	}
+	return a.Shared(r)
+}
+
 // unshare replaces block *r by a copy if it is shared, so that the caller may change it. It reports
 // whether it has done so.
 func (a *Arena) unshare(r *Ref) bool {
-	if !a.Shared(*r) {
+	if !a.mustCopy(*r) {
 		return false
 	}
 	size := a.Cap(*r)

@@ -117,8 +117,10 @@ func (p *packed) entry(flags int64, delta StreamID, pairs [][]byte) {
 	p.int(int64(p.n - begin))
 }
 
-// setInt replaces the element at p of the listpack in block *r by an integer.
+// setInt replaces the element at p of the listpack in block *r by an integer. Every change of a
+// node begins with it.
 func (sp *Space) setInt(r *Ref, p int, n int64) Listpack {
+	sp.Arena.unshare(r)
 	lp := sp.listpack(*r)
 	e := encodeInt(n)
 	return sp.splice(r, p, lp.spanAt(p), &e, 0)

@@ -36,12 +36,17 @@ func (it *StreamEntries) Next() bool {
 		case it.ID.Less(it.from), it.to.Less(it.ID):
 		case it.entry.flags&entryDeleted != 0 && !it.tombstones:
 		default:
-			it.Fields = it.entry.fields
-			it.field, it.value = it.node.fieldsAt, it.entry.body
+			it.open()
 			return true
 		}
 	}
 	return false
+}
+
+// open prepares the current entry for reading.
+func (it *StreamEntries) open() {
+	it.ID, it.Fields = it.entry.id, it.entry.fields
+	it.field, it.value = it.node.fieldsAt, it.entry.body
 }
 
 // Pair returns the next field and value of the entry; it is called up to Fields times.

@@ -51,7 +51,12 @@ func (x *ZIndex) put(member []byte, score float64) (old float64, existed bool) {
 		return 0, false
 	}
 	old = x.score(e)
-	if old != score {
+	switch {
+	case old == score:
+	case x.dict.immutable(e):
+		x.remove(e)
+		x.put(member, score)
+	default:
 		if !x.tree.rescore(x.dict.Key(e), old, score) {
 			x.tree.remove(x.dict.Key(e), old)
 			x.tree.insert(e, score)
