@@ -51,14 +51,19 @@ func LoadWhole(in io.Reader, into *store.Store, watch Watch) (Info, error) {
 	if err := l.load(); err != nil {
 		return l.info, err
 	}
+	return l.info, l.atEnd()
+}
+
+// atEnd returns an error unless the source has ended.
+func (l *loader) atEnd() error {
 	_, err := l.in.ReadByte()
 	switch err {
 	case nil:
-		return l.info, l.failf("the source goes on behind the end of the snapshot")
+		return l.failf("the source goes on behind the end of the snapshot")
 	case io.EOF:
-		return l.info, nil
+		return nil
 	}
-	return l.info, err
+	return err
 }
 
 func newLoader(in io.Reader, into *store.Store) *loader {
@@ -93,9 +98,10 @@ type loader struct {
 	name   []byte                    // of the present one
 	stored func(began, expire int64) // called when a key was stored; its bytes begin at offset began
 
-	strict   bool // damaged values are errors
-	damaged  bool // the present value is damaged
-	cassette tape
+	verifying bool // keys are not stored
+	strict    bool // damaged values are errors
+	damaged   bool // the present value is damaged
+	cassette  tape
 }
 
 func (l *loader) header() error {
@@ -165,6 +171,9 @@ func (l *loader) part(op byte) error {
 		return l.unsupported("a function in the format of a release candidate of Redis 7.0")
 	case opModuleAux:
 		return l.unsupported("data of a module")
+	}
+	if l.verifying {
+		return l.verifyKey(op)
 	}
 	return l.key(op)
 }

@@ -15,6 +15,7 @@ type ResumePoint struct {
 	Offset uint64
 	DB     int // database that is selected there
 	Epoch  uint64
+	Unfit  bool // the data is not that of this point, so only a full resync helps
 }
 
 // Master describes the node at the other end of a Link.
@@ -52,10 +53,11 @@ type Follower interface {
 	Continue(m Master, id string) error
 	// Load reads a snapshot from rdb while the old data stays in use. It must read exactly to the
 	// snapshot's end, and return soon when rdb fails or ctx ends. An error before the first read
-	// refuses the resync. Exactly one function of the result is called later.
+	// refuses the resync. After an error that is not the connection's, the link backs off.
 	Load(ctx context.Context, sync Sync, rdb io.Reader) (Loaded, error)
 	// Apply executes b under the engine lock and relays it into the Stream. It returns when b may
-	// be acknowledged. An error ends the connection; then nothing of b may have been applied.
+	// be acknowledged. An error ends the connection, and nothing of b is acknowledged. If a part of
+	// b was applied, ResumePoint has to be Unfit from then on.
 	Apply(b *Batch) error
 	// Durable returns the offset up to which the data is on disk. ok is false if the node writes
 	// nothing to disk. With must, only durable data may be acknowledged (write-acks-durable).
@@ -64,11 +66,19 @@ type Follower interface {
 	Followed() bool
 }
 
-// Loaded is a snapshot that was read completely and is not in use yet. Adopt replaces the old data
-// by it; Discard frees it.
+// Loaded is a snapshot that was received and is not in use yet. The link calls Adopt, unless it was
+// stopped, and then either Finish or Discard.
 type Loaded struct {
-	Adopt   func() error
+	// Adopt gives up the old data. Stop waits for it, so it has to be quick.
+	Adopt func() error
+	// Finish does the slow rest after a successful Adopt. Stop neither interrupts it nor waits for it,
+	// so a change of master does not waste the snapshot. It may be nil.
+	Finish func() error
+	// Discard frees a snapshot that was not adopted.
 	Discard func()
+	// Incomplete means that Load did not read the whole snapshot. Adopt only makes room for the next
+	// one, and Finish returns an error.
+	Incomplete bool
 }
 
 // LinkConfig says which master to follow, and how.
@@ -79,6 +89,9 @@ type LinkConfig struct {
 	// nil: no AUTH.
 	Login    func() (user, password string)
 	Follower Follower
+	// After is the Done of the Follower's previous link, which may still be loading a snapshot. The
+	// link connects only when it is closed. nil: there was none.
+	After <-chan struct{}
 
 	// Announce returns where clients find the follower. It is called at each attempt. Without an ip
 	// that is the address from which the follower connects. nil: nowhere.
@@ -115,12 +128,10 @@ type LinkConfig struct {
 	// MaxUnit bounds the size of one unit of the stream in bytes. All changes of a script are one
 	// unit, so the bound only keeps a peer that sends no stream from filling the memory. 0: 16 GiB.
 	MaxUnit int
-	// Memory is called before the link takes much memory. An error ends the connection. If the
-	// reason is a *memory.Shortage, also one from Load or Apply, the next attempt comes after
-	// RetryShort. nil: there is always enough.
-	Memory     func(bytes int64) error
-	RetryShort time.Duration // 0: 10 s
-	Log        *slog.Logger  // nil: slog.Default()
+	// Memory is called before the link takes much memory. An error ends the connection.
+	// nil: there is always enough.
+	Memory func(bytes int64) error
+	Log    *slog.Logger // nil: slog.Default()
 }
 
 // LinkState is the state of a Link, in ROLE's words.
@@ -148,6 +159,8 @@ type LinkStatus struct {
 	SyncIO    time.Time // time of the last received byte
 	Offset    uint64    // slave_read_repl_offset
 	LastError string    // reason why the last attempt ended
+	Refusal   string    // why the Follower could not use what the master sent; "" once it can again
+	Stalled   bool      // what it refused was a part of the stream
 }
 
 func (c *LinkConfig) fill() {
@@ -171,9 +184,6 @@ func (c *LinkConfig) fill() {
 	}
 	if c.Memory == nil {
 		c.Memory = func(int64) error { return nil }
-	}
-	if c.RetryShort <= 0 {
-		c.RetryShort = 10 * time.Second
 	}
 	if c.MaxUnit <= 0 {
 		c.MaxUnit = 16 << 30

@@ -55,6 +55,9 @@ func (u *upstream) introduction() step {
 // rewind lets the follower discard the writes that the master's history does not have. If its
 // data then belongs to another epoch, the replica introduces itself again.
 func (u *upstream) rewind() error {
+	if u.from.Unfit {
+		return nil
+	}
 	f, told := u.l.cfg.Follower, u.from.Epoch
 	if err := u.l.enter(func() error { return f.Rewind(u.l.ctx, u.master) }); err != nil {
 		return err
@@ -172,10 +175,7 @@ func (u *upstream) introduced(reply string) error {
 // psync asks the master to continue the stream. It reports whether the master wants a full resync
 // instead.
 func (u *upstream) psync() (full bool, err error) {
-	id, offset := "?", "-1"
-	if u.from.ID != "" {
-		id, offset = u.from.ID, strconv.FormatUint(u.from.Offset+1, 10)
-	}
+	id, offset := u.wanted()
 	u.l.cfg.Log.Info(fmt.Sprintf("Trying a partial resynchronization (request %s:%s).", id, offset))
 	request := []string{"PSYNC", id, offset}
 	answered := u.l.cfg.TakeOver
@@ -214,8 +214,24 @@ func (u *upstream) psync() (full bool, err error) {
 	return false, fmt.Errorf("PSYNC: %w", unexpected(reply))
 }
 
+// wanted returns the arguments of PSYNC. A native master gets the offset even with the request for a full
+// resync: without it, it would conclude that the replica has lost what it had acknowledged.
+func (u *upstream) wanted() (id, offset string) {
+	offset = strconv.FormatUint(u.from.Offset+1, 10)
+	switch {
+	case u.from.ID != "" && !u.from.Unfit && !u.l.retries.full:
+		return u.from.ID, offset
+	case u.from.ID != "" && u.master.Native:
+		return "?", offset
+	}
+	return "?", "-1"
+}
+
 // resume continues the stream at the position of the data.
 func (u *upstream) resume(id string) error {
+	if u.from.Unfit {
+		return &refusal{error: errors.New("the master answers the request for a full resync with CONTINUE")}
+	}
 	u.start(u.from.Offset, u.from.DB)
 	return u.l.enter(func() error {
 		if err := u.l.cfg.Follower.Continue(u.master, id); err != nil {

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"holdfast/backend/internal/memory"
 )
 
 // ackPeriod is how often a replica acknowledges when there is nothing new, and how often it sends a
@@ -29,6 +28,9 @@ type Link struct {
 	applyLock chan struct{}
 	ackNow    chan struct{} // capacity 1: AckNow was called
 
+	retries retries     // belongs to the link's goroutine
+	stalled atomic.Bool // status.Stalled, for readers that take no lock
+
 	mu     sync.Mutex
 	status LinkStatus
 }
@@ -39,6 +41,14 @@ func StartLink(cfg LinkConfig) *Link {
 	l := &Link{cfg: cfg, done: make(chan struct{}), applyLock: make(chan struct{}, 1), ackNow: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.status = LinkStatus{State: LinkConnect, Master: Master{Addr: cfg.Addr}, DownSince: time.Now()}
+	l.retries = retries{least: cfg.RetryMin, most: cfg.RetryMax}
+	if cfg.After != nil {
+		select {
+		case <-cfg.After:
+		default:
+			l.status.State = LinkSync
+		}
+	}
 	go l.run()
 	return l
 }
@@ -55,8 +65,11 @@ func (l *Link) Stop(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	// From here on nothing is applied or acknowledged. A Load that was aborted may still be ending;
-	// wait for it as long as ctx allows.
+	// From here on nothing is applied or acknowledged. A full resync may need long to free or load
+	// its data; a failover must not wait for that.
+	if l.Status().State == LinkSync {
+		return nil
+	}
 	select {
 	case <-l.done:
 	case <-ctx.Done():
@@ -110,37 +123,47 @@ func (l *Link) set(f func(*LinkStatus)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f(&l.status)
+	l.stalled.Store(l.status.Stalled)
 }
+
+// Stalled is Status().Stalled without a lock.
+func (l *Link) Stalled() bool { return l.stalled.Load() }
 
 // run connects again and again until the link is stopped.
 func (l *Link) run() {
 	defer close(l.done)
-	delay := l.cfg.RetryMin
+	if l.cfg.After != nil {
+		<-l.cfg.After // even after Stop, so that Done covers all earlier links
+	}
 	for l.ctx.Err() == nil {
 		l.cfg.Log.Info("Connecting to MASTER " + l.cfg.Addr)
 		began := time.Now()
 		err := l.attempt()
+		o := outcome{err: err, took: time.Since(began)}
+		if since := l.Status().Since; !since.IsZero() {
+			o.streamed = time.Since(since)
+		}
 		l.set(func(s *LinkStatus) { *s = s.down(err, time.Now()) })
 		if l.ctx.Err() != nil {
 			return
 		}
-		l.cfg.Log.Warn("Connection with master lost: "+err.Error(), "master", l.cfg.Addr)
-		if time.Since(began) > l.cfg.RetryMax { // the connection had worked for a while
-			delay = l.cfg.RetryMin
-		}
-		if errors.As(err, new(*memory.Shortage)) { // each attempt makes the master send data in vain
-			wait(l.ctx, l.cfg.RetryShort)
-			continue
-		}
-		wait(l.ctx, delay)
-		delay = min(2*delay, l.cfg.RetryMax)
+		pause := l.retries.after(o)
+		l.cfg.Log.Warn("Connection with master lost: "+err.Error(), "master", l.cfg.Addr, "retry-in", pause)
+		wait(l.ctx, pause)
 	}
 }
 
 // down returns the status after err has ended a connection.
 func (s LinkStatus) down(err error, now time.Time) LinkStatus {
 	next := LinkStatus{State: LinkConnect, Master: Master{Addr: s.Master.Addr}, Offset: s.Offset,
-		DownSince: s.DownSince, LastError: err.Error()}
+		DownSince: s.DownSince, LastError: err.Error(), Refusal: s.Refusal, Stalled: s.Stalled}
+	var refused *refusal
+	switch {
+	case errors.As(err, &refused):
+		next.Refusal, next.Stalled = err.Error(), refused.stream
+	case errors.Is(err, ErrAskAgain):
+		next.Refusal = ""
+	}
 	if next.DownSince.IsZero() {
 		next.DownSince = now
 	}
@@ -177,6 +200,9 @@ func (l *Link) attempt() error {
 	l.set(func(s *LinkStatus) {
 		s.State, s.Master, s.DownSince = LinkConnected, u.master, time.Time{}
 		s.Since, s.LocalAddr = time.Now(), conn.LocalAddr().String()
+		if !s.Stalled { // a stalled link has yet to get past the unit
+			s.Refusal = ""
+		}
 	})
 	ctx, cancel = context.WithCancel(l.ctx)
 	var acks sync.WaitGroup

@@ -9,11 +9,11 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
-// receive carries out a full resync: the Follower loads the snapshot beside its data and then
-// adopts it.
+// receive carries out a full resync: the Follower reads the snapshot and then adopts it.
 func (u *upstream) receive() error {
 	head, err := u.line()
 	if err != nil {
@@ -29,50 +29,67 @@ func (u *upstream) receive() error {
 	})
 	u.l.cfg.Log.Info(fmt.Sprintf("MASTER <-> REPLICA sync: receiving %s from %s", s, u.l.cfg.Addr))
 	u.l.cfg.Log.Info("MASTER <-> REPLICA sync: Loading DB in memory")
-	ctx, cancel := context.WithCancel(u.l.ctx)
-	defer cancel()
-	loaded, err := u.l.cfg.Follower.Load(ctx, u.sync, s)
-	if err != nil {
-		return fmt.Errorf("full resynchronization: %w", err)
-	}
-	if err := s.finish(); err != nil {
-		loaded.Discard()
-		return fmt.Errorf("full resynchronization: %w", err)
-	}
-	return u.adopt(loaded)
-}
-
-func (u *upstream) adopt(loaded Loaded) error {
-	adopted := false
-	err := u.l.enter(func() error {
-		adopted = true
-		if err := loaded.Adopt(); err != nil {
+	if err := u.load(s); err != nil {
+		err = fmt.Errorf("full resynchronization: %w", err)
+		if s.broken != nil || errors.Is(err, ErrAskAgain) {
 			return err
 		}
+		return &refusal{error: err}
+	}
+	u.l.cfg.Log.Info("MASTER <-> REPLICA sync: Finished with success")
+	u.l.set(func(s *LinkStatus) { s.Refusal, s.Stalled = "", false })
+	return u.l.enter(func() error {
 		from := u.l.cfg.Follower.ResumePoint()
 		u.start(from.Offset, from.DB)
 		return u.ack()
 	})
-	if !adopted {
-		loaded.Discard()
+}
+
+// load takes the Follower through the steps of Loaded.
+func (u *upstream) load(s *snapshot) error {
+	ctx, cancel := context.WithCancel(u.l.ctx)
+	var newlines sync.WaitGroup
+	newlines.Go(func() { u.keepAlive(ctx) })
+	defer newlines.Wait()
+	defer cancel()
+	loaded, err := u.l.cfg.Follower.Load(ctx, u.sync, s)
+	if err != nil {
+		return err
+	}
+	if !loaded.Incomplete {
+		err = s.finish()
 	}
 	if err == nil {
-		u.l.cfg.Log.Info("MASTER <-> REPLICA sync: Finished with success")
+		err = u.l.enter(loaded.Adopt)
+	}
+	switch {
+	case err != nil:
+		loaded.Discard()
+	case loaded.Finish != nil:
+		err = loaded.Finish()
 	}
 	return err
+}
+
+// keepAlive sends the master a newline once a second until ctx ends, so that it does not take the
+// loading replica for dead. It ignores errors: the next read reports a broken connection.
+func (u *upstream) keepAlive(ctx context.Context) {
+	for ; ctx.Err() == nil; wait(ctx, ackPeriod) {
+		_ = u.write([]byte("\n"))
+	}
 }
 
 // snapshot is the io.Reader from which a Follower loads. It returns io.EOF at the end of the
 // snapshot: after the announced number of bytes, or before the end mark.
 type snapshot struct {
-	u           *upstream
-	left        int64  // bytes to come; −1: the snapshot ends at mark
-	mark        []byte // 40 bytes
-	buf         []byte // received bytes; the last 40 may be the mark, if there is one
-	off         int    // bytes of buf that Read has returned
-	heard       time.Time
-	lastNewline time.Time // when the last newline was sent
-	ended       bool
+	u      *upstream
+	left   int64  // bytes to come; −1: the snapshot ends at mark
+	mark   []byte // 40 bytes
+	buf    []byte // received bytes; the last 40 may be the mark, if there is one
+	off    int    // bytes of buf that Read has returned
+	heard  time.Time
+	broken error // of the connection
+	ended  bool
 }
 
 func (s *snapshot) String() string {
@@ -128,14 +145,14 @@ func (s *snapshot) ready() int {
 
 // Read implements io.Reader.
 func (s *snapshot) Read(p []byte) (int, error) {
-	s.keepalive()
 	for s.ready() <= 0 {
 		if s.ended {
 			return 0, io.EOF
 		}
-		if err := s.fill(); err != nil {
-			return 0, err
+		if s.broken != nil {
+			return 0, s.broken
 		}
+		s.broken = s.fill()
 	}
 	n := copy(p, s.buf[s.off:s.off+s.ready()])
 	s.off += n
@@ -161,18 +178,7 @@ func (s *snapshot) fill() error {
 	case time.Since(s.heard) > s.u.l.cfg.Timeout():
 		return errors.New("timeout receiving bulk data from MASTER")
 	}
-	s.keepalive()
 	return nil
-}
-
-// keepalive sends the master a newline once a second, so that it does not take the loading replica for
-// dead.
-func (s *snapshot) keepalive() {
-	if time.Since(s.lastNewline) < ackPeriod {
-		return
-	}
-	s.lastNewline = time.Now()
-	_ = s.u.write([]byte("\n")) // the next read reports a broken connection
 }
 
 // finish makes sure that the Follower has read the whole snapshot.

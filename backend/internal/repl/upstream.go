@@ -67,7 +67,7 @@ func (u *upstream) line() (string, error) {
 // fill reads once from the connection, for no longer than d.
 func (u *upstream) fill(d time.Duration) error {
 	if err := u.cut.makeRoom(); err != nil {
-		return err
+		return &refusal{err, true}
 	}
 	n, err := u.read(u.cut.space(), d)
 	u.cut.filled(n)
@@ -146,15 +146,18 @@ func (u *upstream) tellReads() error {
 // know.
 func (u *upstream) apply() error {
 	b, err := u.cut.next()
-	if b == nil || err != nil {
-		return err
+	if err != nil {
+		return &refusal{err, true}
+	}
+	if b == nil {
+		return nil
 	}
 	defer u.cut.done()
 	return u.l.enter(func() error {
 		if err := u.l.cfg.Follower.Apply(b); err != nil {
-			return fmt.Errorf("applying the stream at offset %d: %w", b.From, err)
+			return &refusal{fmt.Errorf("applying the stream at offset %d: %w", b.From, err), true}
 		}
-		u.l.set(func(s *LinkStatus) { s.Offset = b.End() })
+		u.l.set(func(s *LinkStatus) { s.Offset, s.Refusal, s.Stalled = b.End(), "", false })
 		u.applied = b.End()
 		if u.master.Native || b.GetAck {
 			return u.ack()
