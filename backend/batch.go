@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/enginelock"
 	"holdfast/conf"
 )
 
@@ -129,6 +130,7 @@ func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 		}
 		s.linkPaused = false
 	}
+	n.mu.Begin(enginelock.Command)
 	s.countRequest()
 	n.exec(s, x, args)
 	if len(n.blocking.ready) > 0 {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/store"
@@ -40,6 +41,7 @@ func debugReload(s *session, x *commands.Ctx) {
 	if !x.Affords(2 * s.node.store.UsedMemory()) { // for the file, which is built in memory, and a second copy of the data
 		return
 	}
+	s.node.mu.Begin(enginelock.Upkeep)
 	if err := s.node.reload(how); err != nil {
 		s.node.log.Warn("DEBUG RELOAD failed", "err", err)
 		x.Err("ERR Error trying to load the RDB dump, check server logs.")

@@ -92,8 +92,8 @@ func (n *Node) endScript(epoch uint64) error {
 	return nil
 }
 
-// freeEngine is called before an order that needs the engine. The order must not wait for a script,
-// because the node would not answer its probes meanwhile. freeEngine ends an endless script. It
+// freeEngine is called before an order that needs the engine. The order must not wait for a script or a long
+// command, because the node would not answer its probes meanwhile. freeEngine ends an endless script. It
 // returns an error if the order cannot be carried out now.
 func (n *Node) freeEngine(order protocol.Command) error {
 	what, running := n.scripts.Running()
@@ -101,6 +101,8 @@ func (n *Node) freeEngine(order protocol.Command) error {
 	switch {
 	case n.endless.restarts.Load():
 		return errRestarts
+	case n.readVitals().Blocked():
+		return errEngineHeld
 	case !found && running && time.Since(what.Started) > orderPatience:
 		return errScriptRuns
 	case !found || n.scripts.Kill(script.AnyKind) == "":

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/protocol"
 )
@@ -155,6 +156,7 @@ func (n *Node) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	}
 	n.tick()
 	n.updateConfirmed()
+	n.mu.Begin(enginelock.Stream)
 	n.applying = true
 	n.refreshFlags()
 	from := 0

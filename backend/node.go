@@ -26,6 +26,7 @@ import (
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/tracking"
 	"holdfast/backend/internal/unit"
+	"holdfast/backend/internal/vitals"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
@@ -62,6 +63,7 @@ type Node struct {
 	endless   endlessScripts
 	toldReads toldReads
 	disk      diskhealth.Monitor
+	vitals    vitals.Monitor
 	snapshots *snapshot.Snapshotter
 	targets   migrate.Targets // connections kept for MIGRATE
 	figures   atomic.Pointer[figures]

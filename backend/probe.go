@@ -39,6 +39,9 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	if r.Epoch == 0 { // new sentinels, without an epoch yet
 		p.Holders, p.TellHolders = n.knownHolders(), true
 	}
+	if r.KnowsProgress {
+		p.Vitals = n.readVitals()
+	}
 	script, found := n.endlessScript()
 	p.Script, p.ScriptWrote = script.Name, found && n.scripts.Wrote()
 	disk := n.reportDisk(r.ProveDisk)

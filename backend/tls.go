@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/backend/netio"
 	"holdfast/conf"
@@ -49,6 +50,11 @@ func (n *Node) reloadTLS(next *conf.NodeConfig, changed []string) error {
 	return nil
 }
 
+// masterSilence is how long the machine of a group's master may acknowledge no packet before its replica
+// connects again. TCP doubles the pause between retransmissions, so the old connection could stay silent
+// for as long again after the network has recovered.
+const masterSilence = 5 * time.Second
+
 // dialMaster connects to a master: from bind-source-addr, and with TLS if tls-replication asks for
 // it. A node that is shutting down does not connect again.
 func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
@@ -56,6 +62,9 @@ func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, errEnding
 	}
 	var d net.Dialer
+	if n.roleSnapshot.Load().managed {
+		d.Control = netio.UserTimeout(masterSilence)
+	}
 	if from := n.cfg().BindSourceAddr; from != "" {
 		ip := net.ParseIP(from)
 		if ip == nil {

@@ -22,6 +22,7 @@ type NodeConfig struct {
 	WriteAcksDurable  bool          `conf:"write-acks-durable"`
 	BusyReply         time.Duration `conf:"busy-reply-threshold"` // 0: never -BUSY
 	BusyScriptLimit   time.Duration `conf:"busy-script-limit"`    // 0: a script may run for ever
+	BusyCommandLimit  time.Duration `conf:"busy-command-limit"`   // 0: no limit
 	ShutdownTimeout   time.Duration `conf:"shutdown-timeout"`
 	ShutdownOnSigint  []string      `conf:"shutdown-on-sigint"`
 	ShutdownOnSigterm []string      `conf:"shutdown-on-sigterm"`

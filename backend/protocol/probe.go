@@ -68,6 +68,7 @@ type ProbeReply struct {
 	ScriptWrote bool   // it has written, so that it cannot be killed
 
 	Disk     Disk
+	Vitals   Vitals
 	Replicas []Replica
 }
 
@@ -158,6 +159,7 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	w.flag("disk-stops-writes", p.Disk.Stops)
 	w.milliseconds("disk-proved", p.Disk.Proved)
 	w.milliseconds("disk-failed", p.Disk.Failed)
+	w.vitals(p.Vitals)
 	w.name("replicas")
 	w.out = resp.AppendArray(w.out, len(p.Replicas))
 	for i := range p.Replicas {
@@ -191,6 +193,7 @@ func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 		Script:         r.optional("endless-script"),
 		ScriptWrote:    r.optional("endless-script-wrote") == "1",
 		Disk:           r.disk(),
+		Vitals:         r.vitals(),
 	}
 	p.WriteAcks, _ = strconv.Atoi(r.optional("write-acks"))
 	for _, e := range r.fields["replicas"].Elems {

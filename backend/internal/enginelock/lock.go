@@ -21,6 +21,7 @@ type Lock struct {
 
 	request atomic.Uint64 // see SetRequest
 	script  atomic.Uint64 // see SetScript
+	work    atomic.Uint32 // a Work, and the bit seen
 }
 
 // Init prepares the lock. The owner calls it once, before any other method.
@@ -35,6 +36,7 @@ func (l *Lock) Lock() {
 		l.waits--
 	}
 	l.request.Store(0)
+	l.Begin(Upkeep)
 }
 
 // LockDuringScript takes the lock even then. Yielded says whether a script pauses half-way.
@@ -50,11 +52,13 @@ func (l *Lock) TryLock() bool {
 		return false
 	}
 	l.request.Store(0)
+	l.Begin(Upkeep)
 	return true
 }
 
 // Unlock releases the lock after Lock, TryLock or LockDuringScript.
 func (l *Lock) Unlock() {
+	l.Begin(Command)
 	if l.waits > 0 && !l.yielded {
 		l.resumed.Broadcast()
 	}
