@@ -45,14 +45,9 @@ func (n *Node) Remove(id string) error {
 	return n.change(n.raft.RemoveServer(raft.ServerID(id), 0, changeQueue))
 }
 
-// change waits until a change is committed. Like Propose it then sends an entry by which the
-// others learn that.
+// change waits until a change is committed.
 func (n *Node) change(f raft.IndexFuture) error {
-	err := n.answer(f)
-	if err == nil {
-		n.raft.Barrier(applyQueue)
-	}
-	return leaderError(err)
+	return leaderError(within(max(n.gate.limit, rpcTimeout), func() error { return n.awaitCommit(f) }))
 }
 
 // removedKey is set in the store of a member that was removed. Raft stores nothing under it.

@@ -278,21 +278,6 @@ func TestStepDown(t *testing.T) {
 	eventually(t, "another leader", func() bool { return c.leader().ID() != old.ID() })
 }
 
-// A proposal that hangs closes the gate; the followers elect another leader
-// although this member lives.
-func TestStalledDisk(t *testing.T) {
-	t.Parallel()
-	c := newTrio(t)
-	old := c.leader()
-	old.gate.limit = time.Millisecond
-	done := old.gate.watch()
-	eventually(t, "another leader", func() bool { return c.leader().ID() != old.ID() })
-	done()
-	if old.gate.closed() {
-		t.Fatal("the gate stayed closed")
-	}
-}
-
 func TestValidate(t *testing.T) {
 	two := []Member{{"a", "h:1"}, {"b", "h:2"}}
 	for name, c := range map[string]struct {

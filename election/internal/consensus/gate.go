@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -11,10 +12,10 @@ import (
 	"holdfast/backend/netio/pace"
 )
 
-// gate is the transport that raft is given. While a proposal or a barrier has been
-// waiting for longer than limit, which with a majority at hand means that this
-// member's own disk stalls, it lets no heartbeat out: the followers then elect a
-// leader that can write. It opens by itself when the disk has answered.
+// gate lets no heartbeat out while this member's disk is of no use to the group: a write has failed or
+// outlasted rpcTimeout, or a majority without this member has had entries for longer than limit that its
+// own disk still lacks. The followers then elect a leader that can write. The gate opens by itself when
+// the disk has answered, and stays open where all disks are equally slow.
 //
 // It also has the heartbeats leave together, a few times in each timeout. raft alone sends about
 // 30 a second to every other member, which costs an idle group more than all else.
@@ -29,10 +30,13 @@ type gate struct {
 	log     *slog.Logger
 
 	mayAskForVotes func() bool
-	verifyLeader   func() // puts the question, and does not wait for the answer
+	diskFails      func(outrunBy int) bool // given the followers that are over the limit
+	verifyLeader   func()                  // puts the question, and does not wait for the answer
+
+	wasClosed atomic.Bool
 
 	mu        sync.Mutex
-	waiting   map[*time.Timer]struct{} // proposals and barriers under way
+	waiting   map[*time.Timer]struct{} // replies of followers that wait for this member's disk
 	stalled   int                      // of them, those over the limit
 	sentAt    time.Time                // when heartbeats last left at their pace
 	asked     uint64                   // how many questions there were whether this member still leads
@@ -113,8 +117,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return len(req.Entries) == 0 && req.PrevLogEntry == 0
 }
 
-// watch begins to time a proposal or a barrier. done ends that, and may be called several
-// times.
+// watch begins to time a wait for this member's disk. done ends that.
 func (g *gate) watch() (done func()) {
 	over := false
 	var t *time.Timer
@@ -125,9 +128,7 @@ func (g *gate) watch() (done func()) {
 		defer g.mu.Unlock()
 		if _, waits := g.waiting[t]; waits {
 			over = true
-			if g.stalled++; g.stalled == 1 {
-				g.log.Warn("The disk of this sentinel does not answer, so it leaves the lead to another one", "waited", g.limit)
-			}
+			g.stalled++
 		}
 	})
 	g.waiting[t] = struct{}{}
@@ -145,8 +146,13 @@ func (g *gate) watch() (done func()) {
 
 func (g *gate) closed() bool {
 	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.stalled > 0
+	outrunBy := g.stalled
+	g.mu.Unlock()
+	fails := g.diskFails(outrunBy)
+	if !g.wasClosed.Swap(fails) && fails {
+		g.log.Warn("The disk of this sentinel does not answer, so it leaves the lead to another one")
+	}
+	return fails
 }
 
 // close ends every watch.
@@ -163,6 +169,11 @@ func (g *gate) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raf
 		return g.append(id, addr, req, resp)
 	}
 	g.awaitHeartbeat()
+	return g.heartbeat(id, addr, req, resp)
+}
+
+// heartbeat returns the reply to a heartbeat that left after the last question.
+func (g *gate) heartbeat(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	for {
 		asked := g.questionsSoFar()
 		if err := g.append(id, addr, req, resp); err != nil || asked == g.questionsSoFar() {
@@ -203,17 +214,6 @@ func (g *gate) heard(id string) time.Time {
 	return g.replied[id]
 }
 
-func (g *gate) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
-	if g.closed() {
-		return nil, errStalled
-	}
-	p, err := g.Transport.AppendEntriesPipeline(id, addr)
-	if err != nil {
-		return nil, err
-	}
-	return gatedPipeline{AppendPipeline: p, gate: g}, nil
-}
-
 // RequestPreVote belongs to an optional interface of raft's transports. Without it raft does
 // without pre-votes, and a member that was cut off unseats the leader when it returns.
 func (g *gate) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
@@ -228,16 +228,4 @@ func (g *gate) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.
 		return errReplaced
 	}
 	return g.note(id, g.Transport.RequestVote(id, addr, req, resp))
-}
-
-type gatedPipeline struct {
-	raft.AppendPipeline
-	gate *gate
-}
-
-func (p gatedPipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.gate.closed() {
-		return nil, errStalled
-	}
-	return p.AppendPipeline.AppendEntries(req, resp)
 }

@@ -25,7 +25,7 @@ func (s *slowNetwork) AppendEntries(raft.ServerID, raft.ServerAddress, *raft.App
 func TestOldReplyAnswersNoQuestion(t *testing.T) {
 	network := &slowNetwork{sent: make(chan struct{}), deliver: make(chan struct{})}
 	g := newGate(network, 30*time.Millisecond, slog.Default())
-	g.verifyLeader = func() {}
+	g.verifyLeader, g.diskFails = func() {}, func(int) bool { return false }
 	returned := make(chan error, 1)
 	go func() {
 		returned <- g.AppendEntries("b", "b", &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +36,10 @@ type Node struct {
 	transport raft.Transport
 	gate      *gate
 	store     *store
+	notices   *commitNotices
+	ctx       context.Context // ends when the member stops
+	stop      context.CancelFunc
+	wg        sync.WaitGroup // goroutines that end with ctx
 	log       *slog.Logger
 	unsecured *lastLogged // raft ports that were connected to without TLS
 	addr      string      // at which this member belongs to the group, whatever its file says
@@ -62,6 +68,7 @@ func Open(cfg Config, m Machine) (*Node, error) {
 		cfg.Timeout = DefaultTimeout
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger, unsecured: newLastLogged()}
+	n.ctx, n.stop = context.WithCancel(context.Background())
 	if err := n.open(m); err != nil {
 		n.release()
 		return nil, err
@@ -77,9 +84,12 @@ func (n *Node) open(m Machine) error {
 	n.gate = newGate(n.transport, n.cfg.Timeout, n.log)
 	n.gate.mayAskForVotes = n.mayAskForVotes
 	n.gate.verifyLeader = n.verifyLeader
-	if n.store, err = openStore(&n.cfg); err != nil {
+	n.gate.diskFails = n.diskFails
+	n.notices = &commitNotices{transport: n.gate, wg: &n.wg, followers: map[raft.ServerID]*commitNotice{}}
+	if n.store, err = openStore(n.ctx, &n.cfg, n.mayCommitAlone); err != nil {
 		return err
 	}
+	n.wg.Go(func() { n.store.writer.run(n.ctx) })
 	c := n.raftConfig()
 	if err := n.loadMembers(c); err != nil {
 		return err
@@ -89,12 +99,36 @@ func (n *Node) open(m Machine) error {
 		return fmt.Errorf("raft: cannot read the log in %s: %w", n.cfg.Dir, err)
 	}
 	f := &fsm{m: m, replayTo: last}
-	if n.raft, err = raft.NewRaft(c, f, n.store, n.store, n.store.snapshots, n.gate); err != nil {
+	t := &durableTransport{
+		gate: n.gate, ctx: n.ctx, wg: &n.wg, store: n.store.writeBehind, notices: n.notices,
+		ballot: &ballot{suspend: n.suspendElectionTimeout}, requests: make(chan raft.RPC),
+	}
+	n.wg.Go(t.receive)
+	if n.raft, err = raft.NewRaft(c, f, n.store, n.store, n.store.snapshots, t); err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
 	n.opened.Store(true)
 	return nil
 }
+
+// mayCommitAlone reports whether entries could count without a reply from another member.
+func (n *Node) mayCommitAlone(entries []*raft.Log) bool {
+	changesMembers := func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }
+	return !n.opened.Load() || n.IsLeader() && (len(n.Members()) < 2 || slices.ContainsFunc(entries, changesMembers))
+}
+
+// diskFails is asked by the gate.
+func (n *Node) diskFails(outrunBy int) bool {
+	d := n.Disk()
+	return d.Err != nil || d.Running > max(rpcTimeout, n.gate.limit) || outrunBy > 0 && outrunBy > len(n.Members())/2
+}
+
+// Disk describes this member's writes to raft.db.
+func (n *Node) Disk() DiskState { return n.store.writer.state() }
+
+// Slow reports whether the last election or commit of this member was slow. Entries that are proposed at
+// nearly the same time are then committed together.
+func (n *Node) Slow() bool { return n.store.gather.Load() > 0 }
 
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
@@ -104,10 +138,9 @@ func (n *Node) raftConfig() *raft.Config {
 	// The lease only ends the term of a leader that hears nobody; nothing is
 	// read under it. A shorter one ends it for every pause of a busy machine.
 	c.LeaderLeaseTimeout = n.cfg.Timeout
-	// Followers hear of a commit with the next entry (see Propose); this
-	// is for the rare case that the next one is lost. Shorter costs CPU when
-	// nothing happens.
+	// For the rare case that a commit notice is lost. Shorter costs CPU when nothing happens.
 	c.CommitTimeout = time.Second
+	c.MaxAppendEntries = maxEntries
 	c.SnapshotThreshold = snapshotEach
 	c.TrailingLogs = trailingLogs
 	c.SnapshotInterval = time.Minute
@@ -121,20 +154,9 @@ func (n *Node) raftConfig() *raft.Config {
 // error. ErrNotLeader and a context's error leave it open whether the entry is
 // committed after all.
 func (n *Node) Propose(ctx context.Context, entry []byte) error {
-	done := n.gate.watch()
 	f := n.raft.Apply(entry, applyQueue)
 	settled := make(chan error, 1)
-	go func() {
-		err := f.Error()
-		done()
-		if err == nil {
-			// A follower learns that an entry is committed from the message
-			// after it. Without one it would print the event, and tell the
-			// proxies, a CommitTimeout later.
-			n.raft.Barrier(applyQueue)
-		}
-		settled <- err
-	}()
+	go func() { settled <- n.awaitCommit(f) }()
 	select {
 	case err := <-settled:
 		if err != nil {
@@ -144,23 +166,34 @@ func (n *Node) Propose(ctx context.Context, entry []byte) error {
 			return refused
 		}
 		return nil
-	case <-ctx.Done():
-		done() // raft may never answer an entry that met a change of leader
+	case <-ctx.Done(): // raft may never answer an entry that met a change of leader
 		return fmt.Errorf("raft: the entry was not committed in time: %w", ctx.Err())
 	}
 }
 
+// awaitCommit waits until an entry is applied here, and then tells the followers.
+func (n *Node) awaitCommit(f raft.Future) error {
+	began := time.Now()
+	if err := f.Error(); err != nil {
+		return err
+	}
+	n.store.noteRound(time.Since(began))
+	var e raft.Log
+	if at, has := f.(raft.IndexFuture); has && n.store.GetLog(at.Index(), &e) == nil {
+		n.notices.committed(&e)
+	}
+	return nil
+}
+
 // Barrier returns when every entry committed before it has been applied here, and an
 // error when this member lost the lead before that, or ctx ended. A disk that stalls
-// is waited for: like a proposal, a barrier that takes too long has the others elect.
+// is waited for: the gate then has the others elect.
 func (n *Node) Barrier(ctx context.Context) error {
-	done := n.gate.watch()
-	defer done()
 	passed := make(chan error, 1)
 	go func() {
-		err := n.raft.Barrier(applyQueue).Error()
+		err := n.awaitCommit(n.raft.Barrier(applyQueue))
 		for errors.Is(err, raft.ErrEnqueueTimeout) && n.IsLeader() && ctx.Err() == nil {
-			err = n.raft.Barrier(applyQueue).Error()
+			err = n.awaitCommit(n.raft.Barrier(applyQueue))
 		}
 		passed <- err
 	}()
@@ -186,13 +219,15 @@ func (n *Node) verifyLeader() {
 }
 
 // answer waits for raft's answer, but not for ever: raft gives none while its disk stalls.
-func (n *Node) answer(f raft.Future) error {
+func (n *Node) answer(f raft.Future) error { return within(n.gate.limit, f.Error) }
+
+func within(limit time.Duration, wait func() error) error {
 	answered := make(chan error, 1)
-	go func() { answered <- f.Error() }()
+	go func() { answered <- wait() }()
 	select {
 	case err := <-answered:
 		return err
-	case <-time.After(n.gate.limit):
+	case <-time.After(limit):
 		return errStalled
 	}
 }
@@ -249,11 +284,15 @@ func (n *Node) Transfer(id string) error {
 // Close stops the member, and returns when its goroutines have ended and its files are closed.
 func (n *Node) Close() error {
 	f := n.raft.Shutdown()
+	n.stop() // raft waits for its requests, and those may wait for a disk
 	stopped := make(chan error, 1)
-	go func() { stopped <- f.Error() }()
+	go func() {
+		err := f.Error()
+		n.release()
+		stopped <- err
+	}()
 	select {
 	case err := <-stopped:
-		n.release()
 		return err
 	case <-time.After(closeTimeout):
 		return fmt.Errorf("raft: did not stop within %v", closeTimeout)
@@ -262,12 +301,15 @@ func (n *Node) Close() error {
 
 func (n *Node) release() {
 	n.opened.Store(false)
+	n.stop()
 	if n.gate != nil {
+		n.notices.stop()
 		n.gate.close()
 	}
 	if c, ok := n.transport.(raft.WithClose); ok {
 		c.Close()
 	}
+	n.wg.Wait()
 	if n.store != nil {
 		n.store.file.Close()
 	}

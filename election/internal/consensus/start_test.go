@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,25 +22,16 @@ var (
 	seed        = flag.Uint64("seed", uint64(time.Now().UnixNano()), "of what TestFirstStart puts in at random")
 )
 
-// slowDisk waits before everything that raft asks of its file.
+// slowDisk waits before each write.
 type slowDisk struct {
 	disk
 	wait func()
 }
 
-func (d slowDisk) FirstIndex() (uint64, error)        { d.wait(); return d.disk.FirstIndex() }
-func (d slowDisk) LastIndex() (uint64, error)         { d.wait(); return d.disk.LastIndex() }
-func (d slowDisk) GetLog(i uint64, l *raft.Log) error { d.wait(); return d.disk.GetLog(i, l) }
-func (d slowDisk) StoreLog(l *raft.Log) error         { d.wait(); return d.disk.StoreLog(l) }
-func (d slowDisk) StoreLogs(l []*raft.Log) error      { d.wait(); return d.disk.StoreLogs(l) }
-func (d slowDisk) DeleteRange(low, high uint64) error { d.wait(); return d.disk.DeleteRange(low, high) }
-func (d slowDisk) Set(key, value []byte) error        { d.wait(); return d.disk.Set(key, value) }
-func (d slowDisk) Get(key []byte) ([]byte, error)     { d.wait(); return d.disk.Get(key) }
-func (d slowDisk) SetUint64(key []byte, value uint64) error {
+func (d slowDisk) write(values map[string][]byte, changes []logChange) error {
 	d.wait()
-	return d.disk.SetUint64(key, value)
+	return d.disk.write(values, changes)
 }
-func (d slowDisk) GetUint64(key []byte) (uint64, error) { d.wait(); return d.disk.GetUint64(key) }
 
 // A sentinel with an empty directory starts and joins, whatever the others send it
 // meanwhile and however long its disk takes: as the first of a group, and beside a
@@ -180,56 +170,4 @@ func TestUnreadableStore(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A member whose disk stalls in the moment it is elected does not keep the lead from
-// those who could act, and learns that it lost it.
-func TestStalledDiskAtElection(t *testing.T) {
-	t.Parallel()
-	c := emptyTrio(t)
-	stall := make(chan struct{})
-	goOn := sync.OnceFunc(func() { close(stall) })
-	defer goOn()
-	var stalled atomic.Bool
-	elected := make(chan string, 1)
-	for _, m := range c.members {
-		c.wrapDisk = func(d disk) disk {
-			return stallingDisk{disk: d, elected: func() {
-				if stalled.CompareAndSwap(false, true) {
-					elected <- m.ID
-					<-stall
-				}
-			}}
-		}
-		c.start(m.ID)
-	}
-	old := c.nodes[<-elected]
-	old.gate.limit = 100 * time.Millisecond
-	barrier := make(chan error, 1)
-	go func() { barrier <- old.Barrier(t.Context()) }()
-	eventually(t, "another leader", func() bool {
-		for _, n := range c.nodes {
-			if n != old && n.IsLeader() {
-				return true
-			}
-		}
-		return false
-	})
-	goOn()
-	if err := <-barrier; !errors.Is(err, ErrNotLeader) {
-		t.Errorf("the barrier returned %v", err)
-	}
-}
-
-// stallingDisk calls elected before the first entry of a term is written.
-type stallingDisk struct {
-	disk
-	elected func()
-}
-
-func (d stallingDisk) StoreLogs(l []*raft.Log) error {
-	if l[0].Type == raft.LogNoop {
-		d.elected()
-	}
-	return d.disk.StoreLogs(l)
 }

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,40 +9,63 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterr "go.etcd.io/bbolt/errors"
 	"golang.org/x/sys/unix"
 )
 
-// disk is what raft keeps in raft.db: its log, its term and its vote.
-type disk interface {
-	raft.LogStore
-	raft.StableStore
-}
-
 // store is everything that a member keeps in its directory.
 type store struct {
-	disk
-	file      *raftboltdb.BoltStore
+	*writeBehind
+	file      boltFile
 	snapshots raft.SnapshotStore
 }
+
+// initialSize of raft.db, which is sparse. It costs a third fsync each time the file grows.
+const initialSize = 1 << 20
 
 // learnAnew is the way out for a sentinel that lost a part of its files.
 const learnAnew = "restore the dir whole, or remove raft.db and the folder snapshots from it " +
 	"while the other sentinels run: this one then learns everything from them"
 
-// openStore opens a directory, and creates what is missing there.
-func openStore(cfg *Config) (*store, error) {
+// openStore opens a directory, and creates what is missing there. The caller runs the store's writer.
+func openStore(ctx context.Context, cfg *Config, mayCommitAlone func([]*raft.Log) bool) (*store, error) {
+	db, err := openFile(cfg)
+	if err != nil {
+		return nil, err
+	}
+	s := &store{file: boltFile{db}}
+	var d disk = s.file
+	if cfg.wrapDisk != nil {
+		d = cfg.wrapDisk(d)
+	}
+	s.writeBehind = &writeBehind{LogStore: raft.NewInmemStore(), writer: newWriter(d, cfg.Logger), ctx: ctx, mayCommitAlone: mayCommitAlone, voted: make(chan struct{})}
+	if err := s.load(cfg); err != nil {
+		db.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *store) load(cfg *Config) error {
+	values, entries, err := s.file.read()
+	if err != nil {
+		return fmt.Errorf("raft: %s is damaged (%w): %s", cfg.storePath(), err, learnAnew)
+	}
+	snapshots, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, 2, newLogger(cfg.Logger))
+	if err != nil {
+		return fmt.Errorf("raft: snapshots in %s: %w", cfg.Dir, err)
+	}
+	s.values, s.snapshots = values, syncedSnapshots{snapshots, s.writeBehind}
+	return s.LogStore.StoreLogs(entries)
+}
+
+func openFile(cfg *Config) (*bbolt.DB, error) {
 	path := cfg.storePath()
 	if err := discardUnfinished(path); err != nil {
 		return nil, fmt.Errorf("raft: cannot read %s: %w", path, err)
 	}
-	file, err := raftboltdb.New(raftboltdb.Options{
-		Path:        path,
-		NoSync:      cfg.NoSync,
-		BoltOptions: &bbolt.Options{Timeout: openTimeout},
-	})
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: openTimeout, NoSync: cfg.NoSync, InitialMmapSize: initialSize})
 	if errors.Is(err, bolterr.ErrTimeout) {
 		return nil, fmt.Errorf("raft: another sentinel uses %s: give each sentinel a dir of its own", path)
 	}
@@ -51,15 +75,7 @@ func openStore(cfg *Config) (*store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raft: cannot open %s: %w", path, err)
 	}
-	s := &store{disk: file, file: file}
-	if cfg.wrapDisk != nil {
-		s.disk = cfg.wrapDisk(file)
-	}
-	if s.snapshots, err = raft.NewFileSnapshotStoreWithLogger(cfg.Dir, 2, newLogger(cfg.Logger)); err != nil {
-		file.Close()
-		return nil, fmt.Errorf("raft: snapshots in %s: %w", cfg.Dir, err)
-	}
-	return s, nil
+	return db, nil
 }
 
 // discardUnfinished empties a raft.db whose making was cut short, by a full disk or a

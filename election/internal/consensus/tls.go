@@ -60,7 +60,7 @@ func (t *TLS) connect(ctx context.Context, conn net.Conn) (net.Conn, error) {
 
 // dial connects to the raft port of another member.
 func (n *Node) dial(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
+	d := net.Dialer{Control: limitSilence}
 	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil || n.cfg.TLS == nil {
 		return conn, err

@@ -5,14 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 )
 
 const (
 	poolPerMember = 3 // idle connections kept to each member
-	rpcTimeout    = 2 * time.Second
+	// rpcTimeout bounds a request. Its reply may wait for two transactions on a slow disk.
+	rpcTimeout = 8 * time.Second
+	// networkTimeout bounds a dial, and the time for which a member's host may acknowledge no packet.
+	networkTimeout = 2 * time.Second
 )
 
 func (n *Node) listen() (raft.Transport, error) {
@@ -32,7 +37,7 @@ func (n *Node) listen() (raft.Transport, error) {
 		return nil, fmt.Errorf("raft: cannot listen on %s: %w", at, err)
 	}
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  &stream{port: n.newPort(ln), own: advertised(own), dial: n.dial},
+		Stream:  &stream{port: n.newPort(ln), own: advertised(own), dial: n.dial, ctx: n.ctx},
 		MaxPool: poolPerMember,
 		Timeout: rpcTimeout,
 		Logger:  newLogger(n.log),
@@ -45,15 +50,38 @@ func (n *Node) listen() (raft.Transport, error) {
 type stream struct {
 	*port
 	own  advertised
+	ctx  context.Context // its end closes the connections
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 func (s *stream) Addr() net.Addr { return s.own }
 
 func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(s.ctx, min(timeout, networkTimeout))
 	defer cancel()
-	return s.dial(ctx, string(addr))
+	conn, err := s.dial(ctx, string(addr))
+	if err != nil {
+		return nil, err
+	}
+	return outgoing{conn, context.AfterFunc(s.ctx, func() { conn.Close() })}, nil
+}
+
+// outgoing is a connection that ends with the member, so that no request delays its shutdown.
+type outgoing struct {
+	net.Conn
+	forget func() bool
+}
+
+func (c outgoing) Close() error {
+	c.forget()
+	return c.Conn.Close()
+}
+
+// limitSilence makes a connection fail when its packets are dropped, long before rpcTimeout.
+func limitSilence(_, _ string, c syscall.RawConn) error {
+	return c.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(networkTimeout.Milliseconds()))
+	})
 }
 
 type advertised string
