@@ -1,6 +1,10 @@
 package proxy
 
-import "holdfast/backend/protocol"
+import (
+	"time"
+
+	"holdfast/backend/protocol"
+)
 
 // conditions collects what `holdfast status` and /healthz must say about this proxy. Any goroutine may
 // call it, an event loop too, so it must not wait.
@@ -8,5 +12,7 @@ func (p *Proxy) conditions() (cs protocol.Conditions) {
 	if err := p.health(); err != nil {
 		cs.Problemf("no-master", "%v", err)
 	}
+	p.group.report(&cs)
+	p.strangers.Report(&cs, time.Now())
 	return cs
 }

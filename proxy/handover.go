@@ -36,8 +36,9 @@ const handoverVersion = 2
 // with it.
 type welcome struct {
 	Version   int
-	Listeners []string // as netio names them, and adminAddr
-	NextID    int64    // of clients
+	Listeners []string   // as netio names them, and adminAddr
+	NextID    int64      // of clients
+	Group     knownGroup // zero from an earlier release
 }
 
 // readyToTake is the answer: the next process serves.
@@ -104,7 +105,7 @@ func (p *Proxy) introduce(next *unixmsg.Conn) (version int, err error) {
 			addrs, fds = append(addrs, adminAddr), append(fds, fd)
 		}
 	}
-	err = next.Send(welcome{Version: handoverVersion, Listeners: addrs, NextID: p.nextID.Load() + idMargin}, fds...)
+	err = next.Send(welcome{Version: handoverVersion, Listeners: addrs, NextID: p.nextID.Load() + idMargin, Group: p.group.known()}, fds...)
 	closeAll(fds)
 	if err != nil {
 		return 0, err

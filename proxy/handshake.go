@@ -22,6 +22,7 @@ type handshake struct {
 	askAgain     bool                   // the node refused to answer the proxy's user something: the session's user is to ask
 	dbSelected   bool                   // the database is selected
 	loginRefused bool                   // the session's user is not let in
+	stranger     bool                   // the server is not a node of the group, so its errors are not for clients
 }
 
 // handshakeStep is one request of a handshake. reply gets the answer, and returns why the
@@ -170,7 +171,7 @@ func (h *handshake) reply(uc *upstreamConn, frame []byte) {
 	case trouble == "" && len(h.steps) == 0:
 		uc.handshakeDone()
 	case trouble == "":
-	case v.Err() != nil && !uc.upstream.isTemporary(frame):
+	case v.Err() != nil && !h.stranger && !uc.upstream.isTemporary(frame):
 		uc.loginFailed(trouble)
 	default:
 		uc.fail(uc.addr + ": " + trouble)
@@ -287,13 +288,17 @@ func dedicatedID(uc *upstreamConn, v resp.Value) string {
 // unless the error is about the user, which says nothing of the node: such a connection is used
 // like one to a plain Redis.
 func takeHello(uc *upstreamConn, v resp.Value) string {
+	hello, _ := protocol.ParseHelloReply(v) // a proxy can do without what is missing
+	if err := uc.checkGroup(v, hello); err != nil {
+		uc.handshake.stranger = true
+		return err.Error()
+	}
 	if v.Err() != nil {
 		if !uc.native && !isAboutUser(v) {
 			uc.node.native = false
 		}
 		return ""
 	}
-	hello, _ := protocol.ParseHelloReply(v) // a proxy can do without what is missing
 	uc.learnNode(hello)
 	if role := uc.hello.Role; uc.upstream.leadsToMaster() && role != "" && role != protocol.RoleMaster {
 		return "it does not serve as master (role " + role + ")"

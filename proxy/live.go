@@ -5,7 +5,6 @@ import (
 	_ "embed" // the page
 	"encoding/json"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -146,7 +145,7 @@ func (f *failovers) get(ctx context.Context, p *Proxy) json.RawMessage {
 	}
 	ctx, cancel := context.WithTimeout(ctx, failoversPatience)
 	defer cancel()
-	for _, addr := range slices.Concat(t.Sentinels, p.cfg.Sentinels) {
+	for _, addr := range p.sentinels.connected() {
 		if answer := p.askFailovers(ctx, addr, t.Group); answer != nil {
 			f.known, f.epoch, f.at = answer, t.Epoch, time.Now()
 			break

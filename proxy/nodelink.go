@@ -43,10 +43,30 @@ func (l *nodeLink) connect(ctx context.Context) error {
 			return err
 		}
 	}
-	if l.as == l.p.own { // a node then leaves the questions out of MONITOR; a plain Redis cannot
-		_, _ = c.Do(ctx, protocol.HelloArgs(true, false)...)
+	if err := l.checkGroup(ctx, c); err != nil {
+		c.Close()
+		return err
 	}
 	l.conn = c
+	return nil
+}
+
+// checkGroup returns an error if the address leads to a node of another group. It asks as the proxy's
+// own user, since a client's user may lack the right.
+func (l *nodeLink) checkGroup(ctx context.Context, c *dial.Conn) error {
+	if l.as == l.p.own {
+		v, _ := c.Do(ctx, protocol.HelloArgs(true, false)...) // a node then leaves the questions out of MONITOR
+		hello, _ := protocol.ParseHelloReply(v)               // empty from a plain Redis
+		return l.p.checkNode(l.addr, hello)
+	}
+	if l.p.groupID() == "" {
+		return nil
+	}
+	own := nodeLink{p: l.p, addr: l.addr, as: l.p.own}
+	defer own.close()
+	if err := own.connect(ctx); isStranger(err) {
+		return err
+	}
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/topology"
 )
@@ -33,6 +34,8 @@ type Proxy struct {
 	own          credentials // the proxy's own user
 	clock        *clock
 	watch        topology.Watch
+	group        *groupChoice // publishes to watch
+	strangers    protocol.Strangers
 	hold         holdBudget // counts the requests that wait for a master, over all loops
 
 	inward  *tls.Config // of the TLS listener; nil without one
@@ -100,6 +103,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Proxy, error) {
 	if policy != readMaster && !p.eventual {
 		p.answered = newAnswered()
 	}
+	p.group = newGroupChoice(cfg.Sentinels, &p.watch)
 	p.figures = figures{p: p, links: nodeLinks{}, silent: map[string]bool{}}
 	p.own = credentials{cfg.AuthUser, cfg.AuthPass, cfg.AuthUser != "" || cfg.AuthPass != ""}
 	p.hold.maxBytes, p.hold.maxCommands = cfg.HoldMaxBytes, int64(cfg.HoldMaxCommands)
@@ -177,13 +181,13 @@ func (p *Proxy) Start() error {
 		return err
 	}
 	p.spawn(p.spreadTopology)
-	p.watchSentinels()
 	p.spawn(p.pollReplicas)
 	if p.countsReplicas() {
 		p.spawn(p.figures.run)
 	}
 	err := p.inherit()
 	if err == nil {
+		p.watchSentinels() // after inherit, which may tell the group
 		err = p.server.Start()
 	}
 	if err != nil {
@@ -296,10 +300,12 @@ func (p *Proxy) whyNotAccepted(conn *netio.Conn) []byte {
 
 // spreadTopology passes each new topology on to every loop.
 func (p *Proxy) spreadTopology() {
-	var served *topology.Topology // the last one whose master served
+	var last, served *topology.Topology // served is the last one whose master served
 	for {
 		t, changed := p.watch.Next()
 		if t != nil {
+			p.noteTopology(last, t)
+			last = t
 			loops := p.allLoops()
 			var r *resubscription
 			if t.Serves() {

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sort"
 	"strings"
@@ -26,6 +27,7 @@ func staticTopology(cfg *conf.ProxyConfig) *topology.Topology {
 // that knows it, and does not notice the loss of any one of them.
 func (p *Proxy) watchSentinels() {
 	p.sentinels.configure(p.cfg.Sentinels)
+	p.spawn(p.awaitMajority)
 	for _, addr := range p.cfg.Sentinels {
 		p.spawn(func() { p.watchSentinel(addr) })
 	}
@@ -46,6 +48,9 @@ func (p *Proxy) learnSentinels(from string, names []string) {
 	for _, addr := range p.sentinels.heard(from, names) {
 		p.spawn(func() { p.watchSentinel(addr) })
 	}
+	if !p.group.known().Confirmed { // the file must not get the sentinels of another group
+		return
+	}
 	if now := p.sentinels.replacement(); now != nil {
 		p.log.Info("the sentinels have changed", "sentinels", strings.Join(now, " "))
 		if p.onSentinels != nil {
@@ -62,6 +67,12 @@ func (p *Proxy) watchSentinel(addr string) {
 		err := p.followTopology(ctx, addr)
 		if ctx.Err() != nil {
 			return
+		}
+		if errors.Is(err, errConnectAgain) {
+			continue
+		}
+		if !isStranger(err) {
+			p.group.lost(addr)
 		}
 		if p.sentinels.lost(addr) {
 			p.forgetSentinel(addr)
@@ -104,7 +115,7 @@ func (p *Proxy) followTopology(ctx context.Context, addr string) error {
 	defer c.Close()
 	defer p.setLeaderless(addr, "")
 	c.Send(protocol.WatchGroupArgs(p.cfg.Group)...)
-	for {
+	for began := time.Now(); ; {
 		v, err := c.Receive(ctx)
 		if strings.HasPrefix(v.Text, "ERR No such master") {
 			return fmt.Errorf("it does not monitor group %q: see group in the proxy's configuration, and the [[monitor]] tables in the sentinel's", p.cfg.Group)
@@ -116,13 +127,21 @@ func (p *Proxy) followTopology(ctx context.Context, addr string) error {
 		if err != nil {
 			return err
 		}
+		if err := p.noteStranger(addr, p.group.hear(addr, t)); err != nil {
+			return err
+		}
 		if p.setTrouble(addr, "") {
 			p.log.Info("connected to sentinel", "sentinel", addr)
 		}
 		p.setLeaderless(addr, t.Leaderless)
-		p.learnSentinels(addr, t.Sentinels)
-		if p.watch.Offer(t) {
-			p.log.Info("topology", "epoch", t.Epoch, "version", t.Version, "phase", t.Phase, "master", t.Master.Addr, "reason", t.Reason)
+		group := p.group.known()
+		if group.has(t) {
+			p.learnSentinels(addr, t.Sentinels)
+		} else {
+			p.sentinels.heard(addr, nil)
+		}
+		if !(group.Confirmed && group.has(t)) && time.Since(began) > unconfirmedFor {
+			return errConnectAgain
 		}
 	}
 }

@@ -67,6 +67,19 @@ func (s *sentinelSet) lost(addr string) (gone bool) {
 	return true
 }
 
+// connected returns the sentinels that the proxy currently listens to.
+func (s *sentinelSet) connected() (addrs []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for addr, f := range s.all {
+		if f.connected {
+			addrs = append(addrs, addr)
+		}
+	}
+	slices.Sort(addrs)
+	return addrs
+}
+
 // isGone reports whether a sentinel is not connected, and no connected one names it, though one
 // names others. It needs mu.
 func (s *sentinelSet) isGone(addr string) bool {

@@ -40,6 +40,7 @@ func (p *Proxy) inherit() error {
 	}
 	p.previous.admin = listeners[adminAddr]
 	delete(listeners, adminAddr)
+	p.group.inherit(w.Group, p.cfg.Group)
 	p.nextID.Store(w.NextID)
 	p.server.Inherit(listeners)
 	if w.Version == handoverVersion {

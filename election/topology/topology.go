@@ -45,6 +45,10 @@ type Topology struct {
 	WriteAcks int    `json:"write_acks"`         // in force
 	Degraded  bool   `json:"degraded,omitempty"` // fewer than the group is asked to have: replicas are missing
 
+	// GroupID is the group's random id, which tells it from other groups of the same name. It is empty
+	// before the first master, and from a sentinel of an earlier release.
+	GroupID string `json:"group_id,omitempty"`
+
 	// Leaderless says why no sentinel could replace the master, for humans. It is not agreed
 	// upon, and no change of it makes a new version: the sentinel that tells the topology
 	// adds what it sees itself.

@@ -24,12 +24,24 @@ func (w *Watch) Offer(t *Topology) bool {
 	if !t.Newer(w.current) {
 		return false
 	}
+	w.set(t)
+	return true
+}
+
+// Replace makes t the current Topology even if it is not newer: epochs of
+// different groups cannot be compared.
+func (w *Watch) Replace(t *Topology) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.set(t)
+}
+
+func (w *Watch) set(t *Topology) {
 	w.current = t
 	if w.changed != nil {
 		close(w.changed)
 		w.changed = nil
 	}
-	return true
 }
 
 // Next returns the current Topology and a channel that is closed when a newer

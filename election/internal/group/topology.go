@@ -21,6 +21,9 @@ func (g *Group) Topology() *topology.Topology {
 		WriteAcks: g.Holders.N,
 		Degraded:  g.Degraded,
 	}
+	if t.Epoch > 0 { // it appears with the first epoch, so that all releases count the same versions
+		t.GroupID = g.ID
+	}
 	if t.Master.Addr == "" {
 		t.Master.Addr = g.Master.Addr
 	}
