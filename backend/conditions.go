@@ -6,5 +6,6 @@ import "holdfast/backend/protocol"
 // or without the engine lock: the control port answers INFO while a command holds that lock.
 func (n *Node) conditions() (cs protocol.Conditions) {
 	reportVitals(&cs, n.readVitals(), n.roleSnapshot.Load())
+	n.upstream.reportStranger(&cs)
 	return cs
 }

@@ -27,7 +27,7 @@ type upstream struct {
 // take over. The caller holds roleChange.
 func (n *Node) startUpstream(addr string, answered func(accepted bool)) {
 	link := repl.StartLink(repl.LinkConfig{
-		Addr: addr, Follower: (*follower)(n),
+		Addr: addr, Group: n.roleSnapshot.Load().groupID(), Follower: (*follower)(n),
 		Login:    func() (string, string) { cfg := n.cfg(); return cfg.MasterUser, cfg.MasterAuth },
 		Announce: func() (string, int) { return n.cfg().ReplicaAnnounceIP, n.announcedPort() },
 		RunID:    n.runID, Names: n.group.names, Renew: n.renewNames, Setup: n.saysSetup, Dial: n.dialMaster, TakeOver: answered,

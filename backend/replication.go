@@ -36,6 +36,7 @@ func replconf(s *session, x *commands.Ctx) {
 		return
 	}
 	n := s.node
+	s.replica.hello.MastersGroup = n.role.groupID()
 	x.Out = s.replica.hello.Replconf(x.Out, x.Args, n.runID, n.stream.History())
 }
 

@@ -80,7 +80,7 @@ func (st *roleState) accepts(group string, epoch uint64) error {
 // epoch if it is higher than the promised one. All that is on disk when adopt returns.
 func (n *Node) storePromise(group string, epoch uint64) error {
 	st := *n.roleSnapshot.Load()
-	next := member.Promise{Group: group, Epoch: max(st.Epoch, epoch), Founding: n.group.founding.ID()}
+	next := member.Promise{Group: group, Epoch: max(st.Epoch, epoch), Founding: n.group.founding.ID(), Former: st.Former}
 	if next == st.Promise {
 		return nil
 	}

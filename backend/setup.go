@@ -148,7 +148,7 @@ func (n *Node) announceSetupIfDue() {
 
 // setupContent returns changes as records and snapshots have them, after the id of the group.
 func (n *Node) setupContent(changes []setup.Change) string {
-	b := []byte(n.role.Group + ":")
+	b := []byte(n.role.NewestID() + ":")
 	for _, c := range changes {
 		b = c.AppendTo(b)
 	}
@@ -225,7 +225,7 @@ func (n *Node) restoreOwn() {
 // node's group. The engine lock is held.
 func (n *Node) takeSetup(content []byte) {
 	group, text, _ := bytes.Cut(content, []byte(":"))
-	if !n.role.managed || len(group) == 0 || string(group) != n.role.Group {
+	if !n.role.managed || !n.role.HasHad(string(group)) {
 		return
 	}
 	changes, err := setup.Parse(text)

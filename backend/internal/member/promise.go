@@ -20,6 +20,10 @@ type Promise struct {
 
 	// Founding is the founding of sentinels that the node obeys. Released nodes do not read it.
 	Founding string `json:"founding,omitempty"`
+
+	// Former are the ids that the group had before resets, separated by blanks. The node's files
+	// have the group's users and settings under them.
+	Former string `json:"former,omitempty"`
 }
 
 // PromiseFile is the name of the file in a node's dir.

@@ -28,7 +28,8 @@ type Master struct {
 	// send it.
 	History *History
 
-	KnowsProgress bool // it has protocol.CapProgress
+	KnowsProgress bool   // it has protocol.CapProgress
+	Group         string // id of the group of such a master; "": it has none
 }
 
 // Sync describes the snapshot of a full resync.
@@ -83,7 +84,8 @@ type Loaded struct {
 
 // LinkConfig says which master to follow, and how.
 type LinkConfig struct {
-	Addr string // host:port of the master
+	Addr  string // host:port of the master
+	Group string // id of the group that a native master must belong to; "": any
 	// Login returns as whom to log in. It is called at each attempt, so that CONFIG SET takes
 	// effect. Without a password the link sends no AUTH; without a user it means the default one.
 	// nil: no AUTH.
@@ -160,6 +162,7 @@ type LinkStatus struct {
 	Offset    uint64    // slave_read_repl_offset
 	LastError string    // reason why the last attempt ended
 	Refusal   string    // why the Follower could not use what the master sent; "" once it can again
+	Stranger  bool      // the last attempt led to a master of another group
 	Stalled   bool      // what it refused was a part of the stream
 }
 

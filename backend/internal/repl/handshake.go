@@ -35,6 +35,9 @@ func (u *upstream) handshake() error {
 	if err := u.exchange(steps); err != nil || !u.master.Native {
 		return err
 	}
+	if err := u.checkGroup(); err != nil {
+		return err
+	}
 	return u.rewind()
 }
 
@@ -161,6 +164,8 @@ func (u *upstream) introduced(reply string) error {
 			u.master.Epoch = epoch
 		case "capa":
 			u.master.KnowsProgress = u.master.KnowsProgress || words[i+1] == protocol.CapProgress
+		case "group":
+			u.master.Group = words[i+1]
 		case "history":
 			h, err := ParseHistory(words[i+1])
 			if err != nil {

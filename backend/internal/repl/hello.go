@@ -22,7 +22,8 @@ type Hello struct {
 	Part    Part   // rdb-filter-only: the part of the data that it wants
 	User    string // the user it logged in as; the node sets it
 
-	Client any // the node sets it and finds it again in ReplicaInfo
+	MastersGroup string // id of this node's group, for the reply; the node sets it
+	Client       any    // the node sets it and finds it again in ReplicaInfo
 
 	Native bool
 	RunID  string
@@ -133,6 +134,9 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 	reply := fmt.Sprintf("HOLDFAST 1 run-id %s data-epoch %d history %s", runID, own.DataEpoch(), own)
 	if h.KnowsProgress {
 		reply += " capa " + protocol.CapProgress
+	}
+	if h.KnowsProgress && h.MastersGroup != "" {
+		reply += " group " + h.MastersGroup
 	}
 	return resp.AppendSimple(out, reply)
 }

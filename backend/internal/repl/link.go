@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"holdfast/backend/protocol"
 )
 
 // ackPeriod is how often a replica acknowledges when there is nothing new, and how often it sends a
@@ -157,6 +159,7 @@ func (l *Link) run() {
 func (s LinkStatus) down(err error, now time.Time) LinkStatus {
 	next := LinkStatus{State: LinkConnect, Master: Master{Addr: s.Master.Addr}, Offset: s.Offset,
 		DownSince: s.DownSince, LastError: err.Error(), Refusal: s.Refusal, Stalled: s.Stalled}
+	next.Stranger = errors.As(err, new(*protocol.StrangerError))
 	var refused *refusal
 	switch {
 	case errors.As(err, &refused):
@@ -188,6 +191,7 @@ func (l *Link) attempt() error {
 	if err := u.handshake(); err != nil {
 		return err
 	}
+	l.set(func(s *LinkStatus) { s.Stranger = false })
 	full, err := u.psync()
 	if err != nil {
 		return err
