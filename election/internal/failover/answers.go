@@ -140,6 +140,7 @@ func (a *Answers) Lost(addr string, refused bool, now time.Time) {
 	delete(n.calls, protocol.Seal) // so that it is asked again as soon as it is back
 	if refused {
 		n.refused++
+		n.obeysOthers = false // it may have been a node of another group
 	} else {
 		n.refused = 0
 	}
@@ -160,8 +161,10 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	switch protocol.RefusalOf(err) {
 	case protocol.Stale:
 		n.promised = max(n.promised, protocol.PromisedIn(err))
-	case protocol.WrongGroup, protocol.OtherSentinels:
-		n.probeRefusal, n.obeysOthers = err.Error(), protocol.RefusalOf(err) == protocol.OtherSentinels
+	case protocol.WrongGroup: // what it has said before is about another group
+		n.probe, n.promised, n.probeRefusal, n.obeysOthers = nil, 0, err.Error(), false
+	case protocol.OtherSentinels:
+		n.probeRefusal, n.obeysOthers = err.Error(), true
 	}
 	if err != nil || p == nil {
 		return news

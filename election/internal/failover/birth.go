@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,7 +14,8 @@ import (
 // born leads to the first epoch of these sentinels. The nodes may be new, or they may
 // have had other sentinels, whose log is lost. The rules:
 //
-//  1. The group takes up the id that its nodes remember: they obey no other.
+//  1. The group takes up the id that its nodes remember: they obey no other. If they differ,
+//     an address leads to another group, and a majority of the known nodes decides.
 //  2. While a node obeys other sentinels that still ask it, nothing is sealed. Silence
 //     alone proves nothing, it may be a partition; so rule 3 or 4 has to hold as well.
 //  3. When every known node has answered, nobody can hold more than they do.
@@ -29,7 +31,7 @@ func (s *step) born() {
 	}
 	switch ids := s.groupIDs(); {
 	case len(ids) > 1:
-		s.explain("the nodes belong to different groups: " + strings.Join(ids, ", "))
+		s.explain(s.differentGroups())
 		return
 	case len(ids) == 1 && ids[0] != s.g.ID:
 		if s.connected() || s.inPhase() > max(time.Second, s.g.Settings.DownAfter) {
@@ -72,15 +74,33 @@ func (s *step) unusableNode() string {
 	return ""
 }
 
-// groupIDs are the ids of the groups that the nodes belong to, sorted.
+// groupIDs are the ids of the groups that the nodes belong to, sorted; only that of the majority,
+// if there is one. New nodes get the id with which the group was created, so that one which was taken
+// from a stranger in the meantime does not stay.
 func (s *step) groupIDs() []string {
-	ids := map[string]bool{}
+	ids := map[string]int{}
 	for _, addr := range s.g.Addrs() {
 		if h := s.a.node(addr).hello; h != nil && h.Group != "" {
-			ids[h.Group] = true
+			if ids[h.Group]++; ids[h.Group] > len(s.g.Nodes)/2 {
+				return []string{h.Group}
+			}
 		}
 	}
+	if len(ids) == 0 && s.g.Founding != "" && s.connected() {
+		return []string{s.g.Founding}
+	}
 	return slices.Sorted(maps.Keys(ids))
+}
+
+// differentGroups says which node belongs to which group.
+func (s *step) differentGroups() string {
+	var all []string
+	for _, addr := range s.g.Addrs() {
+		if h := s.a.node(addr).hello; h != nil && h.Group != "" {
+			all = append(all, fmt.Sprintf("%s (id %.8s)", addr, h.Group))
+		}
+	}
+	return "the nodes belong to different groups: " + strings.Join(all, ", ") + ". Correct the addresses or DNS records of the nodes"
 }
 
 // connected reports whether every known node has said who it is.

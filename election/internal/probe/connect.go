@@ -86,6 +86,9 @@ func (p *Probe) dial(ctx context.Context, addr string) (*client.Conn, *protocol.
 		return nil, nil, err
 	}
 	hello, err := p.askHello(ctx, conn)
+	if err == nil && hello != nil {
+		err = hello.CheckGroup(p.opt.Addr, p.tuningInUse.Group)
+	}
 	if err != nil {
 		conn.Close()
 		return nil, nil, err
@@ -95,6 +98,7 @@ func (p *Probe) dial(ctx context.Context, addr string) (*client.Conn, *protocol.
 
 // Call asks a node, once and on its control port, who it is.
 func Call(ctx context.Context, control string, t Tuning, o client.Options) (*protocol.HelloReply, error) {
+	t.Group = "" // the caller judges the answer
 	p := &Probe{opt: Options{Client: o}, tuningInUse: t}
 	conn, hello, err := p.dial(ctx, control)
 	if err != nil {

@@ -35,7 +35,7 @@ type Report struct {
 	Hello        *protocol.HelloReply
 	AuthRejected string // the error by which the node refuses this sentinel's user; "": it does not
 	Control      string // host:port of the control port
-	Refused      bool   // the connection was refused: the host is up, and nothing listens on the port
+	Refused      bool   // the host is up, and nothing listens on the port, or a node of another group
 	Broken       bool   // the other end closed or reset the connection
 	Probe        *protocol.ProbeReply
 	Text         string
@@ -55,6 +55,7 @@ type Options struct {
 
 // Tuning is what may change while a probe runs.
 type Tuning struct {
+	Group    string        // the id that the node must have, if it has one; "": any
 	User     string        // for AUTH, with Password
 	Password string        // "": no AUTH
 	Interval time.Duration // between two PINGs
@@ -102,6 +103,7 @@ type Probe struct {
 	native       bool
 	hello        protocol.HelloReply // the node's answer to HELLO
 	lastInfo     time.Time
+	rechecked    time.Time
 }
 
 type request struct {
@@ -163,9 +165,14 @@ func (p *Probe) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		p.report(Report{Kind: Lost, Refused: dials > 0 && errors.Is(err, syscall.ECONNREFUSED), Broken: dials == 0 && !timedOut(err) && err != errLogin, Err: err})
+		p.report(Report{Kind: Lost, Refused: dials > 0 && notThere(err), Broken: dials == 0 && !timedOut(err) && err != errLogin, Err: err})
 		p.pause(ctx, dials)
 	}
+}
+
+// notThere reports whether an attempt to connect has shown that the node is not at its address.
+func notThere(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, new(*protocol.StrangerError))
 }
 
 func timedOut(err error) bool {
@@ -239,7 +246,7 @@ func (p *Probe) applyTuning(tick *pace.Timer) error {
 	}
 	p.tuningInUse = t
 	tick.Set(t.Interval, t.Phase)
-	return nil
+	return p.hello.CheckGroup(p.opt.Addr, t.Group)
 }
 
 func (p *Probe) report(r Report) {

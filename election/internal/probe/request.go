@@ -29,7 +29,7 @@ func (p *Probe) ping(ctx context.Context) error {
 		r.RunID = r.Probe.RunID
 	}
 	p.report(r)
-	return nil
+	return p.recheck(ctx, refused)
 }
 
 // info reads INFO when it is time.
