@@ -100,6 +100,11 @@ func (s *Store) anyVictim() (*DB, types.Ref) {
 	return nil, 0
 }
 
+// Evictable reports whether Evict would find a key.
+func (s *Store) Evictable() bool {
+	return slices.ContainsFunc(s.dbs, func(db *DB) bool { return db.evictable() > 0 })
+}
+
 // evictable returns how many keys the policy allows to evict.
 func (db *DB) evictable() int {
 	if db.s.evict.Volatile {

@@ -8,8 +8,9 @@ import "holdfast/backend/internal/types"
 type heap struct {
 	arena *types.Arena
 	space *types.Space
-	large []types.Large
-	free  []uint32 // unused indexes of large
+	large largeTable
+
+	compaction compaction
 
 	garbage  []types.Large // values of deleted keys, which Tidy frees in steps
 	detached []*keyspace   // content of flushed databases, which Tidy frees in steps
@@ -29,23 +30,6 @@ func newHeap(limits types.Limits, k types.HashKey) (*heap, error) {
 func (h *heap) close() {
 	h.arena.Close()
 	*h = heap{}
-}
-
-// keep stores a large collection and returns its index.
-func (h *heap) keep(l types.Large) uint32 {
-	if n := len(h.free); n > 0 {
-		i := h.free[n-1]
-		h.free = h.free[:n-1]
-		h.large[i] = l
-		return i
-	}
-	h.large = append(h.large, l)
-	return uint32(len(h.large) - 1)
-}
-
-func (h *heap) drop(i uint32) {
-	h.large[i] = nil
-	h.free = append(h.free, i)
 }
 
 // discard frees a value that no key holds any more. Tidy frees large ones later, since deleting a

@@ -129,7 +129,7 @@ func (ks *keyspace) root(e types.Ref) types.Root {
 	at := binary.LittleEndian.Uint32(b)
 	r := types.Root{Encoding: types.Encoding(b[4])}
 	if ks.dict.Meta(e)&metaLarge != 0 {
-		r.Large = ks.h.large[at]
+		r.Large = *ks.h.large.at(at)
 	} else {
 		r.Ref = types.Ref(at)
 	}
@@ -144,13 +144,13 @@ func (ks *keyspace) setRoot(e types.Ref, r types.Root) {
 	wasLarge := ks.dict.Meta(e)&metaLarge != 0
 	switch {
 	case r.Large == nil && wasLarge:
-		ks.h.drop(at)
+		ks.h.large.drop(at)
 		ks.setMeta(e, metaLarge, 0)
 	case r.Large != nil && !wasLarge:
-		at = ks.h.keep(r.Large)
+		at = ks.h.large.keep(r.Large)
 		ks.setMeta(e, 0, metaLarge)
 	case r.Large != nil:
-		ks.h.large[at] = r.Large
+		*ks.h.large.at(at) = r.Large
 	}
 	if r.Large == nil {
 		at = uint32(r.Ref)
@@ -162,7 +162,7 @@ func (ks *keyspace) setRoot(e types.Ref, r types.Root) {
 // forgetRoot releases the index of a large collection that the entry no longer holds.
 func (ks *keyspace) forgetRoot(e types.Ref) {
 	if ks.dict.Meta(e)&metaLarge != 0 {
-		ks.h.drop(binary.LittleEndian.Uint32(ks.dict.Value(e)))
+		ks.h.large.drop(binary.LittleEndian.Uint32(ks.dict.Value(e)))
 		ks.setMeta(e, metaLarge, 0)
 	}
 }

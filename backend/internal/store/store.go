@@ -65,6 +65,7 @@ type Stats struct {
 	Evicted int64 // evicted_keys
 
 	LazyFreed int64 // lazyfreed_objects
+	Compact   CompactStats
 }
 
 // Store has the databases of a node. They share one arena.
@@ -160,9 +161,11 @@ func (s *Store) Follows() bool { return s.expiry == ExpiryHide }
 // ResetStats sets the counters to 0, for CONFIG RESETSTAT.
 func (s *Store) ResetStats() { s.Stats = Stats{} }
 
-// UsedMemory returns how many bytes of the arena all keys, values and tables take. maxmemory limits
+// UsedMemory returns how many bytes all keys, values and tables take. maxmemory limits
 // this number.
-func (s *Store) UsedMemory() int64 { return s.heap.arena.Allocated() - s.heap.arena.Retained() }
+func (s *Store) UsedMemory() int64 {
+	return s.heap.arena.Allocated() - s.heap.arena.Retained() + s.heap.large.allocated()
+}
 
 // PendingMemory returns how many bytes Tidy still has to release after FLUSHALL, and how many only a
 // snapshot still needs. UsedMemory does not count them.
@@ -187,7 +190,7 @@ func (s *Store) PendingObjects() int {
 }
 
 // ActiveMemory returns the size of the pages that have keys and values, in bytes.
-func (s *Store) ActiveMemory() int64 { return s.heap.arena.Active() }
+func (s *Store) ActiveMemory() int64 { return s.heap.arena.Active() + s.heap.large.active() }
 
 // MemoryClasses calls visit for every block size in use, for MEMORY MALLOC-STATS. It passes the
 // number of slabs of that size, of blocks in them, and of used blocks.
@@ -195,7 +198,7 @@ func (s *Store) MemoryClasses(visit func(size, slabs, blocks, used int)) { s.hea
 
 // ResidentMemory estimates how much of the machine's memory the store occupies, including free
 // pages that are kept for reuse.
-func (s *Store) ResidentMemory() int64 { return s.heap.arena.Resident() }
+func (s *Store) ResidentMemory() int64 { return s.heap.arena.Resident() + s.heap.large.active() }
 
 // Expect prepares the database for n keys. A loader that knows their number calls it. It does
 // nothing if there are keys already.

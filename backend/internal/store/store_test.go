@@ -141,8 +141,8 @@ func TestCollections(t *testing.T) {
 	if used := s.UsedMemory(); used != before {
 		t.Errorf("%d bytes in use, %d before", used, before)
 	}
-	if free := len(s.heap.free); free != len(s.heap.large) {
-		t.Errorf("%d of %d large slots are free", free, len(s.heap.large))
+	if used := s.heap.large.used; used != 0 {
+		t.Errorf("%d large slots are in use", used)
 	}
 }
 
