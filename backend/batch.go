@@ -110,7 +110,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		took += size
 		switch {
 		case len(args) == 0:
-		case size > largeRequest && !n.grantMemory(n.commands.requestCost(s, args, size)):
+		case size > largeRequest && !n.pressure.grant(n.commands.requestCost(s, args, size)):
 			n.refuseRequest(s, x, n.headroom.refusal(int64(size)))
 		default:
 			n.serve(s, x, args)

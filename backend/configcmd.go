@@ -198,7 +198,7 @@ func (n *Node) allContexts() []*commands.Ctx {
 // guard records whether any setting restricts commands depending on memory or replicas.
 func (n *Node) guard(cfg *conf.NodeConfig) {
 	n.limitMemory(cfg)
-	n.restricted = n.memory.limit > 0 || wantsReplicas(cfg)
+	n.restricted = n.memory.limited() || wantsReplicas(cfg)
 }
 
 func configResetStat(s *session, x *commands.Ctx) {
@@ -206,6 +206,7 @@ func configResetStat(s *session, x *commands.Ctx) {
 	now := n.statFigures()
 	n.beforeReset = n.totals(&now)
 	n.store.ResetStats()
+	n.compactor.ResetStats()
 	n.feeds.ResetStats()
 	n.gate.stats.Reset()
 	n.stats, n.timing.turns = info.Counters{}, latency.Turns{}

@@ -47,6 +47,7 @@ func (n *Node) cron() {
 				ping = now
 			}
 			n.runTurn(due, period/4, e)
+			n.compactor.turn(period)
 		} else {
 			n.expireFast(e)
 		}
@@ -86,12 +87,13 @@ func (n *Node) hasWork() bool {
 			return true
 		}
 	}
-	return n.rest.untidy || n.pause.until != 0 || len(n.expiry.ownKeys) > 0
+	return n.rest.untidy || n.compactor.Busy() || n.pause.until != 0 || len(n.expiry.ownKeys) > 0
 }
 
 func (n *Node) everySecond() {
 	n.ages.Note(n.stream.Published(), time.Now())
 	n.countClients()
+	n.compactor.decay()
 	n.refreshMemory()
 	n.targets.Sweep(time.Now().Add(-migrate.Idle))
 	n.mu.Lock()
@@ -132,7 +134,7 @@ func (n *Node) runTurn(ping bool, budget time.Duration, e effort) {
 		expiring = expiring && n.expireSlowly(cycle, took, e)
 		n.expireOwn()
 		n.countToldReads()
-		if n.memory.limit > 0 {
+		if n.memory.limited() {
 			n.makeRoom() // a replica is filled by its master's commands, which do not evict
 		}
 		if ping && n.unit.Leads && n.feeds.Any() {

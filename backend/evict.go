@@ -49,6 +49,7 @@ func eviction(cfg *conf.NodeConfig) store.Eviction {
 // goroutine begins to evict after the current command.
 func (n *Node) limitMemory(cfg *conf.NodeConfig) {
 	n.memory.limit, n.memory.full = cfg.MaxMemory, false
+	n.memory.evicts = cfg.MaxMemoryPolicy != "noeviction"
 	n.limitTables()
 	if n.memory.limit > 0 && n.excess() > 0 {
 		n.memory.evictLater()
@@ -68,8 +69,17 @@ func (n *Node) limitTables() {
 	}
 }
 
-// excess returns by how many bytes maxmemory is exceeded.
-func (n *Node) excess() int64 {
+// limited reports whether commands may have to evict, for maxmemory or for the machine's limit.
+func (m *memoryState) limited() bool { return m.limit > 0 || m.evicts }
+
+// excess returns how many bytes have to be evicted.
+func (n *Node) excess() int64 { return max(n.overMaxMemory(), n.pressure.excess()) }
+
+// overMaxMemory returns by how many bytes maxmemory is exceeded.
+func (n *Node) overMaxMemory() int64 {
+	if n.memory.limit == 0 {
+		return 0
+	}
 	over := n.usedMemory() - n.memory.limit
 	if over > 0 {
 		over -= n.uncountedMemory()
@@ -81,10 +91,11 @@ func (n *Node) excess() int64 {
 // transactions that the command runs go by the same record, because nothing is evicted in the
 // middle of them.
 func (n *Node) makeRoomFor(s *session, x *commands.Ctx) {
-	if n.memory.limit == 0 || n.mu.Yielded() {
+	if !n.memory.limited() && !n.headroom.short || n.mu.Yielded() {
 		return
 	}
-	n.memory.full = !n.makeRoom()
+	n.pressure.beforeCommand(s)
+	n.memory.full = !n.makeRoom() && n.overMaxMemory() > 0
 	if s.replyMode == replyOn { // invalidations of evicted keys come before the reply
 		x.Out = append(x.Out, n.current.afterReply...)
 		n.current.afterReply = n.current.afterReply[:0]
@@ -94,7 +105,7 @@ func (n *Node) makeRoomFor(s *session, x *commands.Ctx) {
 // evictionSlice is how many keys are evicted between two looks at the clock.
 const evictionSlice = 16
 
-// makeRoom evicts keys until maxmemory is respected. After maxmemory-eviction-tenacity it leaves
+// makeRoom evicts keys until there is no excess. After maxmemory-eviction-tenacity it leaves
 // the rest for later. It returns false if no more keys may be evicted. Values that are deleted
 // already are freed first. The engine lock is held.
 func (n *Node) makeRoom() (ok bool) {
@@ -103,7 +114,7 @@ func (n *Node) makeRoom() (ok bool) {
 		return true
 	}
 	cfg := n.cfg()
-	if n.role.kind != roleMaster && cfg.ReplicaIgnoreMaxMemory || n.role.draining || n.pause.until != 0 {
+	if n.role.kind != roleMaster && cfg.ReplicaIgnoreMaxMemory || n.evictionPaused() {
 		return true
 	}
 	defer func(began int64) {
@@ -128,13 +139,16 @@ func (n *Node) makeRoom() (ok bool) {
 	}
 }
 
+// evictionPaused reports whether the data must not change now.
+func (n *Node) evictionPaused() bool { return n.role.draining || n.pause.until != 0 }
+
 // evictSome frees a slice of the deleted values, or evicts a few keys if there are none. more is
 // false when nothing is left.
 func (n *Node) evictSome() (more, freed bool) {
 	if n.store.Reclaim(tidySlice) {
 		return true, true
 	}
-	if n.cfg().MaxMemoryPolicy == "noeviction" {
+	if !n.memory.evicts {
 		return false, false
 	}
 	for range evictionSlice {
@@ -142,6 +156,9 @@ func (n *Node) evictSome() (more, freed bool) {
 			return freed, freed
 		}
 		freed = true
+		if n.store.Reclaim(tidySlice) { // a large value counts until it is freed
+			break
+		}
 	}
 	return true, true
 }
@@ -169,7 +186,7 @@ func (m *memoryState) evictLater() {
 // evictNow continues to evict between commands.
 func (n *Node) evictNow() {
 	n.mu.Lock()
-	if !n.shutdown.stopped && n.memory.limit > 0 {
+	if !n.shutdown.stopped && n.memory.limited() {
 		n.tick()
 		n.makeRoom()
 	}

@@ -126,6 +126,9 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 		h.session(s, x)
 	} else {
 		h.data(x)
+		if n.pressure.wanted > 0 {
+			n.pressure.retry(x, h, before)
+		}
 		if x.CutShort() {
 			x.RefuseReply(before)
 		}
@@ -139,7 +142,7 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 			return
 		}
 	}
-	if n.store.UsedMemory() > n.headroom.dataLimit {
+	if n.store.UsedMemory() > n.headroom.dataLimit || n.store.ActiveMemory() > n.headroom.pagesLimit {
 		n.remeasure()
 	}
 	if len(x.Out) > before && x.Out[before] == '-' {

@@ -15,25 +15,31 @@ import (
 //  1. A request that needs much more memory than its own size asks first (affords). It is refused
 //     if there is not enough.
 //  2. Memory that grows in small steps is measured each time it has grown by an eighth of the
-//     remaining room. When no room is left, commands that take more memory are refused.
+//     remaining room. When no room is left, commands that take more memory are refused, unless
+//     eviction or compaction makes room (pressure).
 //  3. Between two measurements it costs only a comparison.
 //
 // The engine lock guards all but guard.
 type headroom struct {
-	guard     *memory.Guard
-	memory    commands.Memory // how much can be granted before the next measurement
-	dataLimit int64           // size of the data at which memory is measured again
-	clients   int64           // size of the clients' memory at which it is measured again
-	short     bool            // no room is left
+	guard      *memory.Guard
+	memory     commands.Memory // how much can be granted before the next measurement
+	dataLimit  int64           // size of the data at which memory is measured again
+	pagesLimit int64           // the same for its pages, which also grow when new values do not fit the holes of old ones
+	clients    int64           // size of the clients' memory at which it is measured again
+	short      bool            // no room is left
 }
 
 // watchMemory begins to watch the memory of this process.
 func (n *Node) watchMemory() {
-	n.headroom.guard = memory.NewGuard(memory.OpenSystem("/"), types.Occupied)
+	n.pressure.n, n.compactor.n = n, n
+	system := memory.OpenSystem("/")
+	system.Mapped = types.Mapped
+	n.headroom.guard = memory.NewGuard(system, types.Occupied)
 	n.headroom.memory.Ask = func(bytes int64) (refusal string) {
 		if n.grantMemory(bytes) {
 			return ""
 		}
+		n.pressure.wanted = bytes
 		return n.headroom.refusal(bytes)
 	}
 	n.scripts.Memory = func(bytes int64) bool {
@@ -60,7 +66,7 @@ func (n *Node) grantMemory(bytes int64) bool {
 func (n *Node) measureMemory(bytes int64) bool {
 	h := &n.headroom
 	h.memory.Ample = 0
-	for !h.guard.Fits(bytes) {
+	for !h.guard.Fits(bytes - n.pressure.overdraft()) {
 		if !n.reclaim(bytes) {
 			return false
 		}
@@ -86,10 +92,11 @@ func (h *headroom) refusal(bytes int64) string {
 }
 
 // remeasure measures how much room is left. It is called every second, and when the data, or the memory
-// that clients take, has grown as much as it may between two measurements.
+// that clients take, has grown as much as it may between two measurements. It may move blocks, so it
+// must not run inside a command.
 func (n *Node) remeasure() {
 	h := &n.headroom
-	room, limits := h.guard.Room(), h.guard.Limits()
+	room, limits := n.pressure.relieve(), h.guard.Limits()
 	if room < 0 && (h.guard.Fits(0) || n.reclaim(-room)) { // the missing memory was garbage
 		room = h.guard.Room()
 	}
@@ -99,13 +106,16 @@ func (n *Node) remeasure() {
 	if most := limits.Everyday() / 2; room < -most {
 		n.evictReaders(-room - most)
 	}
-	if short := room < 0 || h.short && room < limits.Everyday()/8; short != h.short { // with a margin, so that the state does not flip at every turn
+	n.pressure.setCeiling(room)
+	usable := room + n.pressure.overdraft()
+	if short := usable < 0 || h.short && usable < limits.Everyday()/8; short != h.short { // with a margin, so that the state does not flip at every turn
 		h.short = short
 		n.refreshFlags()
 		n.logShort(limits)
 	}
 	step := max(room/8, 1<<20)
 	h.guard.MakeWay(step)
+	h.pagesLimit = n.store.ActiveMemory() + step
 	h.memory.Ample, h.dataLimit, h.clients = max(room, 0)/2, n.store.UsedMemory()+step, n.memory.clients.Load()+step
 }
 
@@ -146,6 +156,7 @@ func (n *Node) refreshMemory() {
 	n.mu.Lock()
 	ending, held := n.shutdown.stopped, n.overhead()
 	if !ending {
+		held += n.store.ActiveMemory() // deleting much data leaves garbage, too
 		n.remeasure()
 	}
 	n.mu.Unlock()

@@ -111,11 +111,12 @@ func (n *Node) clientFigures() info.Clients {
 
 func (n *Node) statFigures() info.Stats {
 	now := time.Now()
+	defrag, defragNow := n.compactor.Times(now)
 	return info.Stats{
 		Counters: n.stats, Turns: n.timing.turns, Rates: n.rates.Rates, Store: n.store.Stats,
 		Channels: n.hub.Len(pubsub.Channels), Patterns: n.hub.Len(pubsub.Patterns), Shards: n.hub.Len(pubsub.Shards),
 		ExpiredStale: n.expiry.stale, ExpireCapReached: n.expiry.reached, ExpireTime: n.expiry.spent,
-		OverLimit: n.memory.overLimit.total(now), OverLimitNow: n.memory.overLimit.current(now),
+		OverLimit: n.memory.overLimit.total(now), OverLimitNow: n.memory.overLimit.current(now), Defrag: defrag, DefragNow: defragNow,
 		MigrateSockets: n.targets.Len(), OwnKeys: len(n.expiry.ownKeys), Tracking: n.tracking.Stats(),
 	}
 }

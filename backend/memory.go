@@ -18,6 +18,7 @@ import (
 // fields and evictMore.
 type memoryState struct {
 	limit     int64     // maxmemory in bytes; 0: none
+	evicts    bool      // maxmemory-policy is not noeviction
 	full      bool      // eviction could not make room before the current command
 	overLimit overLimit // for how long maxmemory has been exceeded
 	atStart   int64     // bytes in use before there was any data
@@ -103,7 +104,7 @@ func (n *Node) memoryFigures() info.Memory {
 		Clients: n.memory.clients.Load(), ReplBuffers: log.Memory(), Backlog: min(log.Memory(), int64(log.Size())),
 		Active: n.store.ActiveMemory(), Resident: n.store.ResidentMemory(),
 		RSS: n.headroom.guard.Resident(), Left: max(n.headroom.guard.Room(), 0), Pending: n.store.PendingObjects(),
-		Keys: n.store.Len(), Scripts: n.scripts.Stats(),
+		Keys: n.store.Len(), Scripts: n.scripts.Stats(), DefragShare: n.compactor.Share(),
 	}
 	m.Peak = m.Used
 	m.Replicas = min(log.Memory()-m.Backlog, int64(n.feeds.Behind()))

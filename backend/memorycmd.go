@@ -11,7 +11,7 @@ import (
 var memoryRows = []row{
 	{"memory|doctor", func(s *session, x *commands.Ctx) { x.Out = appendText(x, s.node.diagnose()) }},
 	{"memory|malloc-stats", func(s *session, x *commands.Ctx) { x.Out = appendText(x, s.node.allocatorText()) }},
-	{"memory|purge", func(s *session, x *commands.Ctx) { s.node.store.Purge(); x.OK() }},
+	{"memory|purge", func(s *session, x *commands.Ctx) { s.node.compactor.purge(); x.OK() }},
 	{"memory|stats", memoryStats},
 	{"memory|usage", memoryUsage},
 }

@@ -90,6 +90,8 @@ type Node struct {
 	fastPath   bool // nothing about the node's state restricts commands
 	restricted bool // a setting restricts commands depending on memory or replicas
 	headroom   headroom
+	pressure   pressure
+	compactor  compactor
 
 	began    time.Time // when the current batch began
 	now      int64     // the same in unix ms

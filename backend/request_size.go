@@ -25,7 +25,7 @@ func (n *Node) expectLarge(s *session, in []byte) {
 	if size <= largeRequest || missing == 0 || s.conn.Unread() >= size {
 		return
 	}
-	if need := int64(size) * (1 + copiesOfRequest); !n.grantMemory(need) {
+	if need := int64(size) * (1 + copiesOfRequest); !n.pressure.grant(need) {
 		s.tooLarge = n.headroom.refusal(need)
 		return
 	}

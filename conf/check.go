@@ -11,7 +11,6 @@ import (
 const (
 	errSaveAndNot = redisText("shutdown options SAVE and NOSAVE can't be used simultaneously")
 	errManyBinds  = redisText("Too many bind addresses specified.")
-	errDefrag     = redisText("Active defragmentation cannot be enabled: it requires a Redis server compiled with a modified Jemalloc like the one shipped by default with the Redis source distribution")
 	errTitle      = redisText("template format is invalid or contains unknown variables")
 	errLocale     = redisText("Invalid locale name")
 	errHostChars  = redisText("Hostnames may only contain alphanumeric characters, hyphens or dots")
@@ -49,14 +48,6 @@ func saveOrNot(v any) (any, error) {
 func fewBinds(v any) (any, error) {
 	if len(v.([]string)) > 16 {
 		return nil, errManyBinds
-	}
-	return v, nil
-}
-
-// noDefrag refuses activedefrag, as a redis-server without jemalloc does.
-func noDefrag(v any) (any, error) {
-	if v.(bool) {
-		return nil, errDefrag
 	}
 	return v, nil
 }

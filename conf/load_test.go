@@ -309,7 +309,7 @@ func TestAFileThatIncludesItself(t *testing.T) {
 
 func TestDirectivesWithoutMeaningWarnOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
-	file := write(t, "redis.conf", "io-threads 4\nio-threads 2\nactivedefrag yes\nsupervised upstart\n")
+	file := write(t, "redis.conf", "io-threads 4\nio-threads 2\nactive-defrag-max-scan-fields 5\nsupervised upstart\n")
 	s, err := Load[NodeConfig](file, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -320,7 +320,7 @@ func TestDirectivesWithoutMeaningWarnOnce(t *testing.T) {
 	}
 	equal(t, "warnings", got, []string{
 		"redis.conf:1: io-threads is ignored: set event-loops instead",
-		"redis.conf:3: activedefrag is ignored: Go manages the memory: there is no jemalloc to defragment",
+		"redis.conf:3: active-defrag-max-scan-fields is ignored: collections of any size are compacted in small steps",
 		"redis.conf:4: supervised upstart is ignored: only systemd can be told",
 	})
 	if v, _ := s.Value("io-threads"); v != "2" {

@@ -55,6 +55,12 @@ type NodeConfig struct {
 	Hz                    int    `conf:"hz"`
 	DynamicHz             bool   `conf:"dynamic-hz"`
 	ActiveRehashing       bool   `conf:"activerehashing"`
+	ActiveDefrag          bool   `conf:"activedefrag"`
+	DefragIgnoreBytes     int64  `conf:"active-defrag-ignore-bytes"`
+	DefragThresholdLower  int    `conf:"active-defrag-threshold-lower"`
+	DefragThresholdUpper  int    `conf:"active-defrag-threshold-upper"`
+	DefragCycleMin        int    `conf:"active-defrag-cycle-min"`
+	DefragCycleMax        int    `conf:"active-defrag-cycle-max"`
 	ActiveExpireEffort    int    `conf:"active-expire-effort"`
 	MaxMemory             int64  `conf:"maxmemory"` // bytes; 0: no limit
 	MaxMemoryPolicy       string `conf:"maxmemory-policy"`

@@ -43,7 +43,7 @@ func TestGetMatchesAsConfigGetDoes(t *testing.T) {
 	want := []Pair{{"maxmemory", "0"}}
 	equal(t, "maxmemory", s.Get("maxmemory"), want)
 	equal(t, "save", s.Get("save"), []Pair{{"save", "3600 1 300 100 60 10000"}})
-	equal(t, "active-defrag-ignore-bytes", s.Get("active-defrag-ignore-bytes"), []Pair{{"active-defrag-ignore-bytes", "104857600"}})
+	equal(t, "active-defrag-ignore-bytes", s.Get("active-defrag-ignore-bytes"), []Pair{{"active-defrag-ignore-bytes", "8388608"}})
 }
 
 func TestSetIsAllOrNothing(t *testing.T) {
@@ -122,7 +122,6 @@ func TestSetRespells(t *testing.T) {
 func TestSetRefusesWhatDoesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, c := range []struct{ name, text, want string }{
-		{"activedefrag", "yes", string(errDefrag)},
 		{"proc-title-template", "{nosuch}", string(errTitle)},
 		{"proc-title-template", "{title} {server-mode}", string(errTitle)},
 		{"proc-title-template", "{title", string(errTitle)},

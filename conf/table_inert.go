@@ -31,14 +31,8 @@ var inertTable = []Directive{
 
 	// Memory.
 	{Name: "list-compress-depth", Type: Int, Default: "0", Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Inert: "lists are not compressed in memory"},
-	{Name: "jemalloc-bg-thread", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Always: "no", Inert: "Go manages the memory: there is no jemalloc to defragment"},
-	{Name: "activedefrag", Type: Bool, Default: "no", In: Node, Flags: Mutable, Check: noDefrag, Inert: "Go manages the memory: there is no jemalloc to defragment"},
-	{Name: "active-defrag-ignore-bytes", Type: Size, Default: "100mb", Min: 1, In: Node, Flags: Mutable, Inert: "Go manages the memory: there is no jemalloc to defragment"},
-	{Name: "active-defrag-threshold-lower", Type: Int, Default: "10", Max: 1000, In: Node, Flags: Mutable, Inert: "Go manages the memory: there is no jemalloc to defragment"},
-	{Name: "active-defrag-threshold-upper", Type: Int, Default: "100", Max: 1000, In: Node, Flags: Mutable, Inert: "Go manages the memory: there is no jemalloc to defragment"},
-	{Name: "active-defrag-cycle-min", Type: Int, Default: "1", Min: 1, Max: 99, In: Node, Flags: Mutable, Inert: "Go manages the memory: there is no jemalloc to defragment"},
-	{Name: "active-defrag-cycle-max", Type: Int, Default: "25", Min: 1, Max: 99, In: Node, Flags: Mutable, Inert: "Go manages the memory: there is no jemalloc to defragment"},
-	{Name: "active-defrag-max-scan-fields", Type: Int, Default: "1000", Min: 1, In: Node, Flags: Mutable, Inert: "Go manages the memory: there is no jemalloc to defragment"},
+	{Name: "jemalloc-bg-thread", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Always: "no", Inert: "Go manages the memory: there is no jemalloc"},
+	{Name: "active-defrag-max-scan-fields", Type: Int, Default: "1000", Min: 1, In: Node, Flags: Mutable, Inert: "collections of any size are compacted in small steps"},
 	{Name: "lazyfree-lazy-user-del", Type: Bool, Default: "no", In: Node, Flags: Mutable, OfGroup: true, Always: "yes", Inert: "large values are always freed in the background"},
 	{Name: "lazyfree-lazy-user-flush", Type: Bool, Default: "no", In: Node, Flags: Mutable, OfGroup: true, Always: "yes", Inert: "large values are always freed in the background"},
 	{Name: "replica-lazy-flush", Alias: "slave-lazy-flush", Type: Bool, Default: "no", In: Node, Flags: Mutable, Always: "yes", Inert: "large values are always freed in the background"},

@@ -40,8 +40,14 @@ type confined struct {
 
 func startConfined(t *testing.T, bytes int64, flags ...string) *confined {
 	t.Helper()
-	entrance, port := memoryGroup(t, bytes), freeport.Port(t)
-	args := append([]string{"-c", `echo $$ >"$0" && exec "$@"`, entrance, program, "node",
+	return startAfter(t, "echo $$ >"+memoryGroup(t, bytes), flags...)
+}
+
+// startAfter starts a node from a shell that has run a command.
+func startAfter(t *testing.T, command string, flags ...string) *confined {
+	t.Helper()
+	port := freeport.Port(t)
+	args := append([]string{"-c", command + ` && exec "$@"`, "sh", program, "node",
 		"--port", strconv.Itoa(port), "--control-port", strconv.Itoa(freeport.Port(t)), "--dir", t.TempDir()}, flags...)
 	cmd := exec.Command("sh", args...)
 	said := new(safeBuffer)

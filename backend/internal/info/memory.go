@@ -30,6 +30,7 @@ type Memory struct {
 	Left             int64 // what one request may take at most
 	Pending          int   // deleted values that are not freed yet
 	Keys             int
+	DefragShare      int // percent of the time that compaction gets now
 
 	LazyFreed int64
 	AOFBuffer int64 // bytes that the append-only file has yet to write
@@ -73,7 +74,7 @@ func (m *Memory) print(b *text) {
 	b.zeros("mem_cluster_links")
 	b.field("mem_aof_buffer", m.AOFBuffer)
 	b.field("mem_allocator", "holdfast-arena")
-	b.field("active_defrag_running", 0)
+	b.field("active_defrag_running", m.DefragShare)
 	b.field("lazyfree_pending_objects", m.Pending)
 	b.field("lazyfreed_objects", m.LazyFreed)
 	b.field("holdfast_memory_limit", m.Limits.Most)
@@ -133,7 +134,7 @@ func (m *Memory) Diagnose(clients int) string {
 	}
 	note(Ratio(m.Peak, m.Used) > 1.5, "The peak was more than 1.5 times of what is used now. Free pages go back to the system by themselves; MEMORY PURGE does it at once.")
 	note(Ratio(m.Active, m.Dataset) > 1.1 && m.Active-m.Dataset > much,
-		"More than a tenth of the data's pages is empty, because keys of many sizes were deleted. New keys fill it first.")
+		"More than a tenth of the data's pages is empty, because keys of many sizes were deleted. With activedefrag they are compacted in the background; MEMORY PURGE starts that in any case.")
 	note(Ratio(m.Resident, m.Active) > 1.1 && m.Resident-m.Active > much, "More than a tenth of the data's memory is free and kept for new keys; MEMORY PURGE returns it.")
 	note(Ratio(m.RSS, m.Resident) > 1.1 && m.RSS-m.Resident > much, "The process takes much memory that is not data: look at the clients (CLIENT LIST: tot-mem) and the scripts.")
 	note(m.Replicas > much, "Replicas are far behind and make the node keep their part of the stream.")

@@ -37,6 +37,7 @@ type Stats struct {
 	ExpireCapReached           int64   // expire cycles that ended for lack of time
 	ExpireTime                 time.Duration
 	OverLimit, OverLimitNow    time.Duration // how long maxmemory was exceeded in all, and since the last time it was kept
+	Defrag, DefragNow          time.Duration // how long all passes of compaction have lasted, and the running one
 	MigrateSockets             int           // connections kept for MIGRATE
 	OwnKeys                    int           // volatile keys that the clients of a writable replica have written
 	Tracking                   tracking.Stats
@@ -95,9 +96,12 @@ func (s *Stats) print(b *text) {
 	b.field("total_forks", s.Forks)
 	b.field("migrate_cached_sockets", s.MigrateSockets)
 	b.field("slave_expires_tracked_keys", s.OwnKeys)
-	b.zeros(
-		"active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
-		"total_active_defrag_time", "current_active_defrag_time")
+	b.field("active_defrag_hits", s.Store.Compact.Moved)
+	b.field("active_defrag_misses", s.Store.Compact.Kept)
+	b.field("active_defrag_key_hits", s.Store.Compact.KeysMoved)
+	b.field("active_defrag_key_misses", s.Store.Compact.KeysKept)
+	b.field("total_active_defrag_time", s.Defrag.Milliseconds())
+	b.field("current_active_defrag_time", s.DefragNow.Milliseconds())
 	b.field("tracking_total_keys", s.Tracking.Keys)
 	b.field("tracking_total_items", s.Tracking.Items)
 	b.field("tracking_total_prefixes", s.Tracking.Prefixes)

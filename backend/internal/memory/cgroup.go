@@ -29,7 +29,7 @@ var (
 	// The kernel does not kill a process above memory.high, but slows it down so much that it
 	// hardly runs.
 	cgroup2 = cgroupFiles{limits: []string{"memory.max", "memory.high"}, taken: "memory.current",
-		cached: []string{"active_file", "inactive_file"}}
+		cached: []string{"active_file", "inactive_file", "slab_reclaimable"}}
 )
 
 // findGroups returns the control groups of this process that it can see, the innermost first. In a
@@ -105,7 +105,11 @@ func (g *cgroup) limit() (bytes int64, file string) {
 // taken returns how many bytes the processes of the group use. Memory that the kernel can take back
 // at any time does not count.
 func (g *cgroup) taken() int64 {
-	bytes, stat := parse(strings.TrimSpace(g.read(g.files.taken))), g.read("memory.stat")
+	// The usage is read before and after the size of the cache. If a large file is deleted or written
+	// between two reads, its cache would otherwise count as used.
+	usage := func() int64 { return parse(strings.TrimSpace(g.read(g.files.taken))) }
+	before, stat := usage(), g.read("memory.stat")
+	bytes := min(before, usage())
 	if bytes == math.MaxInt64 { // the file cannot be read
 		return 0
 	}

@@ -29,6 +29,8 @@ type Limits struct {
 	Most   int64  // the most that the process may ever use
 	Source string // the file with that limit
 	Budget int64  // the part of Most that other processes under the same limit leave
+
+	addresses int64 // that the data and Go's heap may map together; 0: no limit
 }
 
 // Reserved returns how much the process never uses, because the kernel counts more than the process
@@ -53,7 +55,9 @@ func (g *Guard) Refresh() {
 	const unlimited = 1 << 60 // stands for an unknown limit; the sums below must not overflow
 	room := g.system.Room()
 	_, own := g.system.Resident()
-	g.limits.Store(&Limits{Most: room.Most, Source: room.Source, Budget: min(room.Most, own+min(max(room.Free, 0), unlimited))})
+	l := &Limits{Most: room.Most, Source: room.Source, Budget: min(room.Most, own+min(max(room.Free, 0), unlimited))}
+	g.limitAddresses(l)
+	g.limits.Store(l)
 	g.limitCollector()
 	g.paceCollector()
 }
@@ -70,8 +74,8 @@ func (g *Guard) Resident() int64 {
 // Room returns how many more bytes large values and requests may take. It is negative once everyday
 // work uses the part that is left for it.
 func (g *Guard) Room() int64 {
-	l := g.limits.Load()
-	return l.Budget - l.Reserved() - l.Everyday() - g.outside() - readHeap().used()
+	l, h := g.limits.Load(), readHeap()
+	return min(l.Budget-l.Reserved()-g.outside()-h.used(), g.addressRoom(l, h)) - l.Everyday()
 }
 
 // Fits reports whether the process can take n more bytes now. If there is not enough room, it first

@@ -17,6 +17,7 @@ type heap struct {
 	cycles int64 // collections so far
 
 	allocated int64 // since the process began
+	addresses int64 // all pages, including those that were returned
 }
 
 // used returns the size of all objects, including those that nothing refers to any more.
@@ -33,7 +34,7 @@ func readHeap() *heap {
 	}
 	metrics.Read(s[:])
 	value := func(i int) int64 { return int64(s[i].Value.Uint64()) }
-	return &heap{mapped: value(0) - value(1), free: value(2), live: value(3), cycles: value(4), allocated: value(5)}
+	return &heap{mapped: value(0) - value(1), free: value(2), live: value(3), cycles: value(4), allocated: value(5), addresses: value(0)}
 }
 
 // preset is the memory limit that the environment gives the collector (GOMEMLIMIT).

@@ -9,15 +9,19 @@ import (
 
 // System reads from the kernel how much memory this process may use.
 type System struct {
-	files  *kernelFiles
-	groups []cgroup // the process's groups, the innermost first
+	// Mapped returns how many bytes of addresses the data has. It may be set before NewGuard.
+	Mapped func() int64
+
+	addressLimits []addressLimit
+	files         *kernelFiles
+	groups        []cgroup // the process's groups, the innermost first
 }
 
 // OpenSystem finds the control groups of this process. All files are below root: "/", except in
 // tests.
 func OpenSystem(root string) *System {
 	files := newKernelFiles(root)
-	return &System{files: files, groups: findGroups(files)}
+	return &System{Mapped: func() int64 { return 0 }, files: files, groups: findGroups(files), addressLimits: findAddressLimits(files)}
 }
 
 // Close closes the files that were read.
