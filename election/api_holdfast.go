@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/client"
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/resp"
 	"holdfast/election/internal/group"
@@ -21,14 +20,7 @@ const watchPace = time.Second
 func holdfast(c *conn, args [][]byte) {
 	switch sub := strings.ToUpper(string(args[0])); {
 	case sub == "HELLO" && len(args) >= 2:
-		if string(args[1]) != "1" {
-			c.fail("ERR this sentinel speaks version 1 of the native protocol, not '" + string(args[1]) + "'")
-			return
-		}
-		c.out = resp.AppendArray(c.out, 6)
-		c.out = resp.AppendInt(resp.AppendBulkString(c.out, "version"), 1)
-		c.out = resp.AppendBulkString(resp.AppendBulkString(c.out, "part"), "sentinel")
-		c.out = resp.AppendBulkString(resp.AppendBulkString(c.out, "id"), c.server.s.id)
+		c.nativeHello(stringsOf(args[1:]))
 	case sub == "WATCH" && len(args) == 2:
 		c.watch(string(args[1]))
 	case sub == "FAILOVERS" && len(args) == 2:
@@ -203,7 +195,7 @@ const leadWait = 5 * time.Second
 // that may have been carried out, since that could cause a second failover.
 func (c *conn) throughLeader(args ...string) {
 	c.passOn(leadWait, args, func(ctx context.Context, leader group.Sentinel) (resp.Value, bool) {
-		return askLeader(ctx, leader.Addr, c.server.s.peerOptions(), args)
+		return c.server.s.askLeader(ctx, leader.Addr, args)
 	})
 }
 
@@ -242,8 +234,8 @@ func (c *conn) passOn(wait time.Duration, args []string, ask func(ctx context.Co
 
 // askLeader passes a request on. It returns false when the request was certainly not carried
 // out: nobody answered, or a sentinel that does not lead.
-func askLeader(ctx context.Context, addr string, o client.Options, args []string) (v resp.Value, settled bool) {
-	conn, err := client.Dial(ctx, addr, o)
+func (s *Sentinel) askLeader(ctx context.Context, addr string, args []string) (v resp.Value, settled bool) {
+	conn, err := s.dialPeer(ctx, addr, s.peerOptions())
 	if err != nil {
 		return v, false
 	}

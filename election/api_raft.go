@@ -60,7 +60,7 @@ func (c *conn) changeMembers(words []string, made func(*consensus.Node) bool) {
 		}
 		again = true
 		ctx, deposed := whileLeads(ctx, raft, leader.ID)
-		v, settled := askLeader(ctx, leader.Addr, c.server.s.peerOptions(), args)
+		v, settled := c.server.s.askLeader(ctx, leader.Addr, args)
 		return v, settled && !deposed()
 	})
 	switch reply := string(c.out[at:]); {

@@ -1,12 +1,15 @@
 package election
 
 import (
+	"time"
+
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
 
 // conditions collects what `holdfast status` must say about this sentinel and its groups.
 func (l *loop) conditions() (cs protocol.Conditions) {
+	l.s.raft.ReportStrangers(&cs)
 	state := l.machine.state.Load()
 	for _, name := range state.Names() {
 		if m := l.groups[name]; m != nil {
@@ -18,5 +21,6 @@ func (l *loop) conditions() (cs protocol.Conditions) {
 
 // groupConditions collects the conditions of one group.
 func (l *loop) groupConditions(m *monitored, g *group.Group) (cs protocol.Conditions) {
+	m.strangers.Report(&cs, time.Now())
 	return cs
 }

@@ -22,6 +22,7 @@ type monitored struct {
 	nodes     map[string]*node
 	answers   *failover.Answers    // what this leader has heard; nil while this sentinel does not lead
 	newcomers map[string]*newcomer // nodes that asked this leader to join, by address
+	strangers protocol.Strangers   // nodes of other groups at the addresses of this one's
 }
 
 // node is one node as this sentinel sees it.
@@ -148,7 +149,7 @@ func (l *loop) tuning(g *group.Group) probe.Tuning {
 	interval := min(maxPing, max(minPing, downAfter/4))
 	return probe.Tuning{
 		User: valueOr(g.Settings.AuthUser, file.AuthUser), Password: valueOr(g.Settings.AuthPass, file.AuthPass),
-		Interval: interval, Phase: l.phase(g.Name, interval),
+		Group: settledID(g), Interval: interval, Phase: l.phase(g.Name, interval),
 		Timeout: min(maxWait, max(minWait, downAfter/2)),
 	}
 }
@@ -233,6 +234,7 @@ func (l *loop) takeReportOf(m *monitored, w *node, r probe.Report) {
 	news := w.down || g == nil || g.Phase != group.Stable || w.runIDOf(r) != w.health.RunID() || r.Kind != probe.Replied && r.Kind != probe.Probed
 	switch r.Kind {
 	case probe.Connected:
+		l.noteStranger(m, w.addr, nil)
 		w.connected, w.lost, w.hello, w.control = true, false, r.Hello, r.Control
 		if w.authRejected != r.AuthRejected && r.AuthRejected != "" {
 			l.log.Warn("A node refuses this sentinel's login: check auth-user and auth-pass", "node", w.addr, "error", r.AuthRejected)
@@ -246,6 +248,7 @@ func (l *loop) takeReportOf(m *monitored, w *node, r probe.Report) {
 			a.AuthRejected(w.addr, r.AuthRejected)
 		}
 	case probe.Lost:
+		l.noteStranger(m, w.addr, r.Err)
 		w.connected, w.lost = false, true
 		l.checkProcess(w)
 		w.health.Lost(lossOf(r), r.At)

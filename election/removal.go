@@ -86,7 +86,7 @@ func (c *conn) askLeaderOnce(question []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), peerWait)
 	defer cancel()
 	if leader, known := s.machine.state.Load().Sentinels[s.raft.Leader()]; known {
-		if v, settled := askLeader(ctx, leader.Addr, s.peerOptions(), question); settled {
+		if v, settled := s.askLeader(ctx, leader.Addr, question); settled {
 			c.relay(v)
 			return
 		}

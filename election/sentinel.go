@@ -198,7 +198,7 @@ func (s *Sentinel) raftConfig() consensus.Config {
 	r := s.cfg.Raft
 	c := consensus.Config{
 		ID: r.ID, Addr: r.Advertise, Listen: r.Listen, Join: s.cfg.Join != "", Single: r.Single, Dir: s.cfg.Dir, Timeout: r.Timeout, TLS: s.tls.raft,
-		Logger: s.log, Network: s.network, NoSync: s.network != nil,
+		Foundings: s.foundings, Logger: s.log, Network: s.network, NoSync: s.network != nil,
 	}
 	for _, m := range r.Members {
 		c.Members = append(c.Members, consensus.Member{ID: m.ID, Addr: m.Addr})

@@ -25,6 +25,10 @@ type Config struct {
 	Timeout time.Duration // of heartbeats and elections; 0: DefaultTimeout
 	TLS     *TLS          // between the raft ports; nil: none
 
+	// Foundings returns the random ids in the Machine's state by which this log differs from any other
+	// (see Identity). It is called after each change of the state. nil: there are none.
+	Foundings func() []string
+
 	Logger  *slog.Logger // nil: slog.Default
 	Network *Network     // tests only: members in one process, no sockets
 	NoSync  bool         // tests only: the log is not forced to disk

@@ -3,7 +3,6 @@ package consensus
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -15,6 +14,8 @@ type Greeting struct {
 	ID      string `json:"id"`
 	Addr    string `json:"addr"`    // at which it wants to be a member
 	Entries uint64 `json:"entries"` // in its log
+
+	Identifies bool `json:"identifies,omitempty"` // the connection stays open for an exchange of identities
 }
 
 // New reports whether the sentinel has no group yet. One that was started with a list of
@@ -40,28 +41,22 @@ func (n *Node) greet(ctx context.Context, addr string) (g Greeting, err error) {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if _, err := io.WriteString(conn, greetingRequest); err != nil {
-		return g, err
-	}
-	line, err := bufio.NewReader(io.LimitReader(conn, greetingLimit)).ReadBytes('\n')
-	if err == nil {
-		err = json.Unmarshal(line, &g)
-	}
-	if err != nil || g.ID == "" {
+	if g, err = askGreeting(conn); err != nil || g.ID == "" {
 		return g, fmt.Errorf("no sentinel of this release answers there (%v)", err)
 	}
 	return g, nil
 }
 
-// answerGreeting answers on a connection whose first byte announced a greeting.
-func answerGreeting(conn net.Conn, g Greeting) {
-	defer conn.Close()
+func askGreeting(conn net.Conn) (g Greeting, err error) {
+	if _, err = io.WriteString(conn, greetingRequest); err == nil {
+		err = readLine(conn, greetingLimit, &g)
+	}
+	return g, err
+}
+
+func answerGreeting(conn net.Conn, g Greeting) error {
 	if line, err := bufio.NewReader(io.LimitReader(conn, greetingLimit)).ReadString('\n'); err != nil || line != greetingRequest {
-		return
+		return fmt.Errorf("%q is not a request for a greeting", line)
 	}
-	b, err := json.Marshal(g)
-	if err != nil { // no field of a greeting can fail to marshal
-		panic(err)
-	}
-	conn.Write(append(b, '\n'))
+	return writeLine(conn, g)
 }

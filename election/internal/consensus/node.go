@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"holdfast/backend/protocol"
 )
 
 // Machine applies the log's entries. Its methods are called from one goroutine, except that a
@@ -42,6 +44,8 @@ type Node struct {
 	wg        sync.WaitGroup // goroutines that end with ctx
 	log       *slog.Logger
 	unsecured *lastLogged // raft ports that were connected to without TLS
+	foundings *foundings
+	strangers protocol.Strangers
 	addr      string      // at which this member belongs to the group, whatever its file says
 	opened    atomic.Bool // everything above is set; the port answers greetings before
 }
@@ -98,7 +102,8 @@ func (n *Node) open(m Machine) error {
 	if err != nil {
 		return fmt.Errorf("raft: cannot read the log in %s: %w", n.cfg.Dir, err)
 	}
-	f := &fsm{m: m, replayTo: last}
+	n.foundings = loadFoundings(m, n.store, &n.cfg)
+	f := &fsm{m: n.foundings, replayTo: last}
 	t := &durableTransport{
 		gate: n.gate, ctx: n.ctx, wg: &n.wg, store: n.store.writeBehind, notices: n.notices,
 		ballot: &ballot{suspend: n.suspendElectionTimeout}, requests: make(chan raft.RPC),

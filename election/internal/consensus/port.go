@@ -9,13 +9,13 @@ import (
 )
 
 // port is the listener of raft. It looks at the first byte of each connection: raft gets those
-// that are its own, the port answers greetings by itself.
+// that are its own, and those that begin with a greeting once their handshake has succeeded.
 type port struct {
 	net.Listener
-	greeting func() Greeting
-	tls      *TLS // nil: none
-	log      *slog.Logger
-	refusals *lastLogged
+	handshake func(net.Conn) (net.Conn, error)
+	tls       *TLS // nil: none
+	log       *slog.Logger
+	refusals  *lastLogged
 
 	accepted chan net.Conn // for raft
 	closing  chan struct{}
@@ -29,7 +29,7 @@ type port struct {
 const firstByteWait = 10 * time.Second
 
 func (n *Node) newPort(ln net.Listener) *port {
-	p := &port{Listener: ln, greeting: n.greeting, tls: n.cfg.TLS, log: n.log, refusals: newLastLogged(), accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
+	p := &port{Listener: ln, handshake: n.acceptMember, tls: n.cfg.TLS, log: n.log, refusals: newLastLogged(), accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
 	p.wg.Add(1)
 	go func() { defer p.wg.Done(); p.serve() }()
 	return p
@@ -60,14 +60,14 @@ func (p *port) serve() {
 
 const acceptPause = 10 * time.Millisecond
 
-// sort passes a connection to raft, or answers its greeting.
+// sort passes a connection to raft, unless its handshake fails.
 func (p *port) sort(conn net.Conn) {
 	conn.SetDeadline(time.Now().Add(firstByteWait))
 	ready, greets, err := p.identify(conn)
 	if err == nil && greets {
-		answerGreeting(ready, p.greeting())
+		ready, err = p.handshake(ready)
 	}
-	if err != nil || greets {
+	if err != nil {
 		p.forget(conn)
 		return
 	}
