@@ -22,12 +22,20 @@ type SealReply struct {
 	// Predecessors are the run ids, separated by commas, of earlier processes whose data the node is
 	// proven to have in full. Only the answer to SEAL has them (CapProgress).
 	Predecessors string
+
+	// Recovering and Unfit are sent only to sentinels with CapProgress. A node that reports either
+	// cannot become the master. Its incarnation has acknowledged nothing beyond its position.
+	Recovering bool   // the node is still loading the data of this position
+	Unfit      string // why the node needs a full resync before its data can be used; "": it does not
 }
 
 // Succeeds reports whether a process is one of the Predecessors.
 func (s SealReply) Succeeds(runID string) bool {
 	return runID != "" && slices.Contains(strings.Split(s.Predecessors, ","), runID)
 }
+
+// CanLead reports whether the node has the data of its position, so that it can become the master.
+func (s SealReply) CanLead() bool { return !s.Recovering && s.Unfit == "" }
 
 // States of the link to the master, as PROBE names them.
 const (
@@ -48,6 +56,7 @@ type ProbeReply struct {
 	Link       string // to the master: LinkUp, LinkDown, LinkSync or LinkNone
 	Priority   int
 	Loading    bool
+	Progress   string // of the loading, as a phrase for operators; "" if the node does not say
 	WriteAcks  int
 
 	HoldersVersion uint64 // in use
@@ -102,10 +111,20 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.number("promised-epoch", int64(s.Promised))
 	w.number("data-epoch", int64(s.DataEpoch))
 	w.number("offset", s.Offset)
+	w.fitness(s)
 	if s.Predecessors != "" {
 		w.text("predecessors", s.Predecessors)
 	}
 	return w.finish()
+}
+
+func (w *fieldWriter) fitness(s SealReply) {
+	if s.Recovering {
+		w.flag("recovering", true)
+	}
+	if s.Unfit != "" {
+		w.text("unfit", s.Unfit)
+	}
 }
 
 // ParseSealReply decodes a node's answer to SEAL.
@@ -121,6 +140,8 @@ func (r *fieldReader) sealReply() SealReply {
 		Promised:    r.epoch("promised-epoch"),
 		DataEpoch:   r.epoch("data-epoch"),
 		Offset:      r.number("offset"),
+		Recovering:  r.optional("recovering") == "1",
+		Unfit:       r.optional("unfit"),
 
 		Predecessors: r.optional("predecessors"),
 	}
@@ -142,6 +163,10 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	w.text("link", p.Link)
 	w.number("priority", int64(p.Priority))
 	w.flag("loading", p.Loading)
+	if p.Progress != "" {
+		w.text("load-progress", p.Progress)
+	}
+	w.fitness(p.SealReply)
 	w.number("write-acks", int64(p.WriteAcks))
 	w.number("holders-version", int64(p.HoldersVersion))
 	w.number("holders-pending", int64(p.HoldersPending))
@@ -181,6 +206,7 @@ func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 		Link:           r.text("link"),
 		Priority:       int(r.number("priority")),
 		Loading:        r.flag("loading"),
+		Progress:       r.optional("load-progress"),
 		HoldersVersion: r.epoch("holders-version"),
 		HoldersPending: r.epoch("holders-pending"),
 		HoldersReady:   r.flag("holders-ready"),

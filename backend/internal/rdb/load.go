@@ -232,7 +232,7 @@ func (l *loader) aux() error {
 // scanOrder gives the store the order of the one that was written, so that cursors stay valid.
 func (l *loader) scanOrder(secret string) error {
 	o, err := store.ParseScanOrder(secret)
-	if err == nil {
+	if err == nil && l.into != nil {
 		l.into.SetScanOrder(o)
 	}
 	return err
