@@ -12,38 +12,62 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/datafiles"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 )
 
-// startFromLog loads the append-only file and continues to write it. If there is none yet, it loads
-// the snapshot file.
+// startFromLog loads the append-only file and continues to write it. If there is none yet, or the
+// snapshot file is later, it loads the snapshot and begins the append-only file from that.
 func (n *Node) startFromLog(snapshot string, found bool) error {
-	if err := n.aof.dir.Upgrade(); err != nil {
+	err := n.aof.dir.Upgrade()
+	if err != nil {
 		return err
 	}
-	var head []byte
-	var err error
-	switch {
-	case n.aof.dir.Exists():
-		if head, err = n.loadLog(); err != nil {
+	useSnapshot := found
+	if found && n.aof.dir.Exists() {
+		files := datafiles.Files{Snapshot: snapshot, Log: n.aof.dir, Promised: n.roleSnapshot.Load().Promise.Epoch,
+			Watch: func(r io.Reader) io.Reader { return &loadReader{n, r} }}
+		if useSnapshot, err = files.Choose(n.log); err != nil {
 			return err
 		}
-	case found:
-		if err := n.loadFile(snapshot); err != nil {
-			return err
-		}
+		n.loading.read.Store(0)
 	}
-	if !n.aof.dir.Exists() {
-		n.log.Info("Creating AOF base file on server start")
-		n.mu.Lock()
-		n.stream.Activate()
-		n.mu.Unlock()
-		if err := n.writeBase(n.life.ctx); err != nil {
-			return fmt.Errorf("cannot begin the append-only file: %w", err)
+	var head []byte
+	switch {
+	case useSnapshot:
+		if err = n.loadFile(snapshot); err == nil {
+			head, err = n.beginLog()
 		}
+	case n.aof.dir.Exists():
+		head, err = n.loadLog()
+	default:
+		head, err = n.beginLog()
+	}
+	if err != nil {
+		return err
 	}
 	return n.continueLog(head)
+}
+
+// beginLog writes the loaded data as a base that replaces all append-only files. It returns what has
+// to be written after it: a replica's stream may continue in another database than 0, and a base of
+// commands does not say its position.
+func (n *Node) beginLog() (head []byte, err error) {
+	n.log.Info("Creating AOF base file on server start")
+	n.mu.Lock()
+	n.stream.Activate()
+	if n.role.kind != roleMaster {
+		n.stream.Follow() // or the stream would forget at the base which database the master has selected
+	}
+	if at := n.stream.Here(); at.DB > 0 || at.Offset > 0 && !n.cfg().AOFUseRDBPreamble {
+		head = n.logHead(at)
+	}
+	n.mu.Unlock()
+	if err := n.writeBase(n.life.ctx); err != nil {
+		return nil, fmt.Errorf("cannot begin the append-only file: %w", err)
+	}
+	return head, nil
 }
 
 // continueLog continues to write the last file. head comes first.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/snapshot"
@@ -20,6 +21,8 @@ type lifecycle struct {
 	fatal chan error     // has the reason why Run must give up
 	ready func()         // called when the node serves; nil: nobody waits for that
 	tasks sync.WaitGroup // goroutines of background
+
+	started atomic.Bool // Start has looked for data; a save before that would replace it by nothing
 }
 
 // OnReady has f called once clients get answers, which is after the data has been loaded. It must
@@ -57,6 +60,7 @@ func (n *Node) Start() error {
 	n.logStart(cfg)
 	snapshot.RemoveTempFiles(cfg.Dir, n.log)
 	load := n.findData(cfg)
+	n.life.started.Store(true)
 	if load == nil {
 		if err := n.settleIdentity(); err != nil {
 			return err

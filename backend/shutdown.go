@@ -58,7 +58,7 @@ func (n *Node) Signal(sig os.Signal) {
 		name, words = "SIGINT", cfg.ShutdownOnSigint
 	}
 	switch {
-	case n.loading.Load():
+	case !n.life.started.Load(), n.loading.Load():
 		n.log.Warn("Received shutdown signal during loading, exiting now.")
 		n.life.halt()
 		return
