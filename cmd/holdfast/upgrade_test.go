@@ -16,67 +16,81 @@ import (
 	"holdfast/cmd/internal/up"
 )
 
-// upgradeBack has every part go back to the released program once before it stays with
-// the new one.
-var upgradeBack = flag.Bool("upgrade.back", false, "take each part back to the released program once")
+var upgradeAll = flag.Bool("upgrade.all", false, "upgrade from every release in every order, and kill the master after every step")
 
-// releasedProgram is the program of the first release, which .ci/run builds.
+// releasedPrograms returns the programs of all releases, the oldest first. .ci/run builds them.
+func releasedPrograms(t *testing.T) []string {
+	t.Helper()
+	all := filepath.SplitList(os.Getenv("HOLDFAST_RELEASED"))
+	if len(all) == 0 {
+		require(t, "released", errors.New("HOLDFAST_RELEASED names no released program"))
+	}
+	return all
+}
+
+// releasedProgram returns the program of the first release.
 func releasedProgram(t *testing.T) string {
 	t.Helper()
-	name := os.Getenv("HOLDFAST_RELEASED")
-	if name == "" {
-		require(t, "released", errors.New("HOLDFAST_RELEASED names no program of the first release"))
-	}
-	return name
+	return releasedPrograms(t)[0]
 }
 
-// A group of the released program is upgraded under load, one part after the other, and
-// back. Whoever is older, the group goes on: a switchover after each step, with an old
-// sentinel leading and with a new one, and no client sees an error.
-func TestUpgradePartByPart(t *testing.T) {
-	released := releasedProgram(t)
-	for name, order := range map[string]func(*up.State) []up.Process{
-		"nodes first":     func(s *up.State) []up.Process { return slices.Concat(s.Nodes, s.Sentinels) },
-		"sentinels first": func(s *up.State) []up.Process { return slices.Concat(s.Sentinels, s.Nodes) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			u := &upgrade{program: filepath.Join(t.TempDir(), "holdfast")}
-			u.install(t, released)
-			c := u.start(t, "--down-after-milliseconds 1000 --restart-after 200ms --hold-timeout 60s --write-acks-timeout 60s")
-			if name == "sentinels first" { // and the proxy before them
-				u.replace(c, c.state().Proxies[0], program)
+func isFirstRelease(program string) bool {
+	return slices.Index(filepath.SplitList(os.Getenv("HOLDFAST_RELEASED")), program) == 0
+}
+
+// upgradeOrders are the orders in which the components are upgraded. They are downgraded in the same
+// order, so the way back has the opposite mixtures. At "kill" the master is killed.
+var upgradeOrders = []struct{ name, steps, args string }{
+	{"nodes first", "n1 n2 kill n3 s1 s2 s3 p1", ""},
+	{"proxy first", "p1 s1 s2 n1 kill s3 n2 n3", "--appendonly yes"},
+	{"sentinels first", "s3 s2 s1 kill n3 n2 p1 n1", ""},
+	{"machine by machine", "n1 s1 p1 kill n2 s2 n3 s3", "--appendonly yes"},
+}
+
+// A group of each release is upgraded under load, one component after the other, and downgraded again.
+// The master changes after each step. No write is lost, and no client sees an error.
+func TestUpgradeAndDowngrade(t *testing.T) {
+	t.Parallel()
+	for i, released := range releasedPrograms(t) {
+		for j, order := range upgradeOrders {
+			if !*upgradeAll && j != i%len(upgradeOrders) {
+				continue
 			}
-			s := newScene(c, load.VerifiedOptions{Clients: 4})
-			for _, p := range order(c.state()) {
-				u.replace(c, p, program)
-				if *upgradeBack {
-					u.replace(c, p, released)
-					s.switchOver()
-					u.replace(c, p, program)
-				}
-				s.switchOver()
-			}
-			s.kill(s.master())
-			s.awaitWrites(50)
-			for _, p := range []up.Process{s.leader(), s.master()} {
-				u.replace(c, p, released)
-				s.switchOver()
-			}
-			s.onlyErrors(s.verify(), nil)
-		})
+			t.Run(filepath.Base(released)+"/"+order.name, func(t *testing.T) {
+				t.Parallel()
+				u := newUpgrade(t, released, order.args)
+				u.moveTo(program, order.steps)
+				u.moveTo(released, order.steps)
+				u.onlyErrors(u.verify(), nil)
+			})
+		}
 	}
 }
 
-// upgrade is the place of the program that a group's parts are started from.
-type upgrade struct{ program string }
+// upgrade is a group under load whose components change between a released program and the current one.
+type upgrade struct {
+	*scene
+	released  string
+	installed string          // the file from which up starts components
+	upgraded  map[string]bool // by address: the component runs the current program
+}
 
-// start starts a group of the released program. There a sentinel ends that hears of another
-// one before it has begun, which cannot be mended any more: the group is begun anew then.
-func (u *upgrade) start(t *testing.T, args string) *cluster {
+var upgradeLoad = load.VerifiedOptions{Clients: 4}
+
+func newUpgrade(t *testing.T, released, args string) *upgrade {
+	t.Helper()
+	u := &upgrade{released: released, installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
+	copyProgram(t, released, u.installed) // not a link: up would resolve it
+	u.scene = newScene(startReleased(t, u.installed, fast+"--restart-after 200ms "+args), upgradeLoad)
+	return u
+}
+
+// startReleased starts a new group of a released program. A sentinel of the first release exits if it
+// hears of another one before it has started; the group is then started again from nothing.
+func startReleased(t *testing.T, released, args string) *cluster {
 	t.Helper()
 	for attempt := 1; ; attempt++ {
-		c := launchCluster(t, u.program, t.TempDir(), clusterPorts(t), args)
+		c := launchCluster(t, released, t.TempDir(), clusterPorts(t), args)
 		err := c.awaitReady()
 		if err == nil {
 			return c
@@ -87,42 +101,120 @@ func (u *upgrade) start(t *testing.T, args string) *cluster {
 	}
 }
 
-// install puts a program there. The processes that run go on with the one that they have.
-func (u *upgrade) install(t *testing.T, program string) {
+// copyProgram installs a program as a package manager does: running processes keep the one they have.
+// Another process writes the file, because a child that this one forks meanwhile would keep it busy.
+func copyProgram(t *testing.T, from, to string) {
 	t.Helper()
-	b, err := os.ReadFile(program)
-	if err == nil {
-		err = os.WriteFile(u.program+".new", b, 0o700)
+	if _, stderr, status := executeProgram(t, time.Minute, "cp", from, to+".new"); status != 0 {
+		t.Fatal(stderr)
 	}
-	if err == nil {
-		err = os.Rename(u.program+".new", u.program)
-	}
-	if err != nil {
+	if err := os.Rename(to+".new", to); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// replace ends a part in order, as a service manager does, and has it started again from
-// another program; it returns when the group is whole.
-func (u *upgrade) replace(c *cluster, p up.Process, program string) {
-	c.t.Helper()
-	u.install(c.t, program)
-	state := c.state()
-	all := slices.Concat(state.Nodes, state.Sentinels, state.Proxies)
-	p = all[slices.IndexFunc(all, func(q up.Process) bool { return q.Addr == p.Addr })]
-	began := time.Now()
-	if err := syscall.Kill(p.PID, syscall.SIGTERM); err != nil {
-		c.t.Fatalf("stopping %v: %v", p, err)
+// moveTo replaces the components by those of target, with a change of the master after each.
+func (u *upgrade) moveTo(target, steps string) {
+	for step := range strings.FieldsSeq(steps) {
+		if step != "kill" {
+			u.replace(step, target)
+			u.switchOver()
+			u.settle()
+		}
+		if step == "kill" || *upgradeAll {
+			u.preferReleasedLeader()
+			epoch := u.epoch()
+			u.restart(u.master(), syscall.SIGKILL)
+			u.awaitEpochPast(epoch)
+		}
+		u.awaitWrites(20)
 	}
-	now := c.restarted(p)
-	runs, err := os.Stat(fmt.Sprintf("/proc/%d/exe", now.PID))
-	wanted, _ := os.Stat(u.program)
+}
+
+// replace has the component of that name, such as n2, run target.
+func (u *upgrade) replace(name, target string) {
+	u.t.Logf("%s changes to %s", name, target)
+	state := u.state()
+	p := map[byte][]up.Process{'n': state.Nodes, 's': state.Sentinels, 'p': state.Proxies}[name[0]][name[1]-'1']
+	u.upgraded[p.Addr] = target == program
+	switch {
+	case name[0] != 'p':
+		u.restart(p, syscall.SIGTERM)
+	case isFirstRelease(u.released): // its proxy has no handover, so the clients have to connect again
+		u.onlyErrors(u.verify(), nil)
+		u.restart(p, syscall.SIGTERM)
+		calm.Delete(u.opts.Dir)
+		u.scene = newScene(u.cluster, upgradeLoad)
+	default:
+		u.reload(p, filepath.Join(u.opts.Dir, name, "log"))
+	}
+}
+
+// preferReleasedLeader restarts leaders until a released sentinel leads, if there is one.
+func (u *upgrade) preferReleasedLeader() {
+	if !slices.ContainsFunc(u.state().Sentinels, func(p up.Process) bool { return !u.upgraded[p.Addr] }) {
+		return
+	}
+	await(u.t, time.Minute, "a released sentinel leads", func() error {
+		leader := u.leader()
+		if !u.upgraded[leader.Addr] {
+			return nil
+		}
+		u.restart(leader, syscall.SIGKILL) // after SIGTERM two sentinels would pass the lead back and forth
+		return fmt.Errorf("%s was elected", leader.Addr)
+	})
+}
+
+// signal installs the program that p is meant to run, and sends p a signal.
+func (u *upgrade) signal(p up.Process, sig syscall.Signal) {
+	u.t.Helper()
+	from := u.released
+	if u.upgraded[p.Addr] {
+		from = program
+	}
+	copyProgram(u.t, from, u.installed)
+	if err := syscall.Kill(p.PID, sig); err != nil {
+		u.t.Fatalf("sending %v to %v: %v", sig, p, err)
+	}
+}
+
+// restart ends a component and returns when it runs again and the group is whole.
+func (u *upgrade) restart(p up.Process, sig syscall.Signal) {
+	u.t.Helper()
+	u.signal(p, sig)
+	runs, err := os.Stat(fmt.Sprintf("/proc/%d/exe", u.restarted(p).PID))
+	wanted, _ := os.Stat(u.installed)
 	if err != nil || !os.SameFile(runs, wanted) {
-		c.t.Errorf("%s was started from another program (%v)", p.Addr, err)
+		u.t.Errorf("%s was started from another program (%v)", p.Addr, err)
 	}
-	c.awaitWhole()
-	if len(state.Nodes) > 2 {
-		c.awaitHolders(2)
+	u.settle()
+}
+
+// reload has a proxy hand its clients over to a new process.
+func (u *upgrade) reload(p up.Process, log string) {
+	u.t.Helper()
+	const done = "took over the clients"
+	before := countInFile(u.t, log, done)
+	u.signal(p, syscall.SIGHUP)
+	await(u.t, 20*time.Second, "the next proxy has taken over", func() error {
+		if countInFile(u.t, log, done) == before {
+			return errors.New("its log does not say so")
+		}
+		return nil
+	})
+}
+
+func (u *upgrade) settle() {
+	u.t.Helper()
+	u.awaitWhole()
+	u.awaitHolders(2)
+}
+
+func countInFile(t *testing.T, file, text string) int {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
 	}
-	c.t.Logf("%s replaced after %v", p.Addr, time.Since(began).Round(time.Millisecond))
+	return strings.Count(string(b), text)
 }
