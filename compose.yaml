@@ -17,6 +17,8 @@
 #   HOLDFAST_PASSWORD=…            the password of all parts, and of the clients
 #   HOLDFAST_PORT1, HOLDFAST_PORT2 other ports
 #
+# The nodes write the append-only file; with HOLDFAST_APPENDONLY=no only snapshots.
+#
 # Valid for `docker compose` and for docker-compose 1.29.
 
 x-part: &part
@@ -32,7 +34,7 @@ x-health: &health
 x-node: &node
   <<: *part
   # A node saves its data when it stops.
-  stop_grace_period: 2m
+  stop_grace_period: 30m
   entrypoint:
     - /holdfast
     - node
@@ -42,6 +44,8 @@ x-node: &node
     - "no"
     - --dir
     - /data
+    - --appendonly
+    - ${HOLDFAST_APPENDONLY:-yes}
     - --managed
     - "yes"
     - --replicaof

@@ -15,17 +15,21 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"holdfast/cmd/internal/child"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
 
 // run is main without the exit, so that deferred functions run. The first SIGINT or SIGTERM
 // cancels the context, on which every subcommand stops cleanly. A second signal kills the
-// process.
+// process, unless it is a component of `holdfast up`.
 func run(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop)
+	if !child.IsService() {
+		context.AfterFunc(ctx, stop)
+	}
 
 	root := newRoot()
 	root.SetArgs(args)

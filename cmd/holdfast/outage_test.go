@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -113,8 +112,7 @@ func TestAWholeGroupComesBack(t *testing.T) {
 	if second <= first {
 		t.Errorf("epoch %d after epoch %d: epochs must rise", second, first)
 	}
-	again.cmd.Process.Signal(syscall.SIGKILL)
-	<-again.done
+	again.killEverything()
 
 	last := startClusterIn(t, dir, ports, fast)
 	last.awaitWhole()

@@ -129,8 +129,11 @@ func serve(ctx context.Context, p part, supervised string, log *slog.Logger) err
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // the first one until the part listens to it
 	defer noteCrashes(log)()
 	if s, ok := p.(signalled); ok {
-		ctx = context.WithoutCancel(ctx)
 		defer relaySignals(s)()
+		if ctx.Err() != nil { // the signal came before the relay, and nobody may be left to repeat it
+			return nil
+		}
+		ctx = context.WithoutCancel(ctx)
 	}
 	if r, ok := p.(rereader); ok {
 		defer relayHangups(r)()

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/signal"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,8 +34,11 @@ until the endpoint serves, writes DIR/up.json and prints what to type next.
   --restart-after 5s    time after which a process that has ended is started again; 0: never
 
 Any further directive goes to every part that knows it; --node.KEY,
---sentinel.KEY and --proxy.KEY narrow it. Ctrl-C or SIGTERM stops everything;
-the parts also end when up is killed.`,
+--sentinel.KEY and --proxy.KEY narrow it.
+
+The nodes write the append-only file, unless --appendonly or --save is given.
+Ctrl-C, SIGTERM or SIGHUP stops everything. The nodes save their data and all
+processes stop also when up is killed.`,
 		Example: `  holdfast up
   holdfast up --dir /tmp/try --nodes 5 --write-acks 2 --down-after-milliseconds 1000`,
 		DisableFlagParsing:    true,
@@ -60,6 +65,11 @@ func runUp(ctx context.Context, args []string) error {
 	group, err := up.New(opts, program, os.Stdout)
 	if err != nil {
 		return err
+	}
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup the group is meant to outlive the terminal
+		var stop func()
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -82,20 +81,6 @@ func proxyMetric(t *testing.T, c *cluster, name string) int {
 		t.Fatal(err)
 	}
 	return int(n)
-}
-
-func TestPartsDieWithAKilledUp(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, "")
-	state := c.state()
-	c.cmd.Process.Signal(syscall.SIGKILL)
-	<-c.done
-	c.noneLeft(state)
-	// What it left behind does not hinder the next one.
-	next := startClusterIn(t, c.opts.Dir, c.ports(), "")
-	if got := mustDo(t, next.proxy(), "SET", "k", "v"); got != "OK" {
-		t.Errorf("SET after a restart: %q", got)
-	}
 }
 
 func TestDataIsTiedToItsPorts(t *testing.T) {

@@ -2,7 +2,8 @@
 // they cost.
 //
 // A child gets SIGKILL from the kernel when this process dies in any way, kill
-// -9 included. What a child itself started is not covered.
+// -9 included; a child of StartService gets SIGTERM. What a child itself started
+// is not covered.
 package child
 
 import (
@@ -30,18 +31,29 @@ type Process struct {
 // Start starts cmd so that it ends with this process. The child gets a process group of its
 // own: Ctrl-C at the terminal reaches only this process, which then stops its children in the
 // order it wants.
-func Start(cmd *exec.Cmd) (*Process, error) { return start(cmd, 0) }
+func Start(cmd *exec.Cmd) (*Process, error) { return start(cmd, syscall.SIGKILL, 0) }
 
-// StartRelaxed is Start for a child whose threads may wake up to slack late from a sleep. The kernel
-// then wakes them less often, above all the monitor thread of Go's runtime, which sleeps for 20 µs at
-// a time.
-func StartRelaxed(cmd *exec.Cmd, slack time.Duration) (*Process, error) { return start(cmd, slack) }
+// StartService is Start for a child that has to stop cleanly: it gets SIGTERM when this process dies.
+//
+// Its threads may wake up to slack late from a sleep. The kernel then wakes them less often, above all
+// the monitor thread of Go's runtime, which sleeps for 20 µs at a time.
+func StartService(cmd *exec.Cmd, slack time.Duration) (*Process, error) {
+	cmd.Env = append(cmd.Environ(), serviceMark+"=1")
+	return start(cmd, syscall.SIGTERM, slack)
+}
 
-func start(cmd *exec.Cmd, slack time.Duration) (*Process, error) {
+// serviceMark is set in the environment of a child of StartService.
+const serviceMark = "HOLDFAST_CHILD"
+
+// IsService reports whether StartService started this process. It must then not take a second SIGTERM
+// as an order to exit at once: the kernel may repeat the signal for each thread of the dying parent.
+func IsService() bool { return os.Getenv(serviceMark) != "" }
+
+func start(cmd *exec.Cmd, onParentDeath syscall.Signal, slack time.Duration) (*Process, error) {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = new(syscall.SysProcAttr)
 	}
-	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	cmd.SysProcAttr.Pdeathsig = onParentDeath
 	cmd.SysProcAttr.Setpgid = true
 	err := onSpawner(func() error {
 		// The child inherits it; 0 is the system's own. It is only a hint, so a refusal does not matter.

@@ -2,6 +2,7 @@ package up
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -182,6 +183,14 @@ func (o *Options) requirepass(part conf.Part) (password string) {
 		}
 	}
 	return password
+}
+
+// choosesPersistence reports whether the user has said which files the nodes write. Directives such as
+// appendfsync only tune a file, and would be pointless if they turned it off.
+func (o *Options) choosesPersistence() bool {
+	return slices.ContainsFunc(o.Extra, func(s Setting) bool {
+		return s.Part&conf.Node != 0 && (s.Key == "appendonly" || s.Key == "save")
+	})
 }
 
 // near suggests the key that may have been meant.

@@ -130,6 +130,34 @@ func TestPlanGivesSettingsToThoseWhoKnowThem(t *testing.T) {
 	}
 }
 
+func TestAppendOnlyFileIsOnUnlessPersistenceIsChosen(t *testing.T) {
+	for args, want := range map[string]bool{
+		"":                         true,
+		"--appendfsync always":     true,
+		"--save= --appendonly yes": true,
+		"--appendonly no":          false,
+		"--node.AppendOnly=no":     false,
+		"--save=":                  false,
+		"--node.save=":             false,
+	} {
+		o, err := Parse(strings.Fields(args))
+		if err != nil {
+			t.Fatal(err)
+		}
+		parts, err := Plan(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node, err := conf.New[conf.NodeConfig](parts[0].Args[1:]...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := node.Config().AppendOnly; got != want {
+			t.Errorf("up %s: appendonly is %v, want %v", args, got, want)
+		}
+	}
+}
+
 func TestPlanRefusesPortsThatCannotBe(t *testing.T) {
 	for args, want := range map[string]string{
 		"--node-port 60000":                        "does not exist",

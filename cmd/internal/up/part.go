@@ -44,11 +44,12 @@ func (r *running) start() error {
 	defer log.Close()
 	cmd := exec.Command(r.super.program, slices.Concat(r.Args, controlPort(&r.Part))...)
 	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdin = r.super.componentsLock // unlike an extra descriptor, scripts of the sentinels do not inherit it
 	var slack time.Duration
 	if r.Kind == conf.Sentinel { // nobody waits for its microseconds
 		slack = time.Millisecond
 	}
-	p, err := child.StartRelaxed(cmd, slack)
+	p, err := child.StartService(cmd, slack)
 	if err != nil {
 		return fmt.Errorf("starting %s: %w", r.Name, err)
 	}
@@ -121,10 +122,19 @@ func (r *running) say(format string, args ...any) {
 	fmt.Fprintf(r.super.out, "%s: %s\n", r.Name, fmt.Sprintf(format, args...))
 }
 
+// stop asks the component to exit and waits until it has. A node gets the time to save its data.
 func (r *running) stop() {
-	if p := r.current(); p != nil {
-		p.Stop(context.Background(), stopWait)
+	p := r.current()
+	if p == nil {
+		return
 	}
+	limit := stopWait
+	if r.Kind == conf.Node {
+		limit = saveWait
+		notice := time.AfterFunc(stopWait, func() { r.say("still saving its data; see %s", r.logFile()) })
+		defer notice.Stop()
+	}
+	p.Stop(context.Background(), limit)
 }
 
 // lastWords are the last lines of the part's log, to show why it ended.

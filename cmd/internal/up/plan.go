@@ -44,8 +44,11 @@ type planner struct{ Options }
 
 func (p *planner) node(i int) Part {
 	port := p.NodePort + i
-	return p.part(conf.Node, "n", i, port, []Port{{Number: port, Flag: "--node-port"}, {Number: port + controlOffset, Flag: "--node-port", Movable: true}},
-		"--managed", "yes", "--admin", local(0))
+	args := []string{"--managed", "yes", "--admin", local(0)}
+	if !p.choosesPersistence() {
+		args = append(args, "--appendonly", "yes")
+	}
+	return p.part(conf.Node, "n", i, port, []Port{{Number: port, Flag: "--node-port"}, {Number: port + controlOffset, Flag: "--node-port", Movable: true}}, args...)
 }
 
 func (p *planner) sentinel(i int) Part {

@@ -3,6 +3,8 @@ package up
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"holdfast/cmd/internal/view"
@@ -15,14 +17,20 @@ const probeKey = "holdfast:up:probe"
 // awaitReady waits until every proxy serves a write and a read. It fails when a part ends
 // before that, as after a wrong setting.
 func (s *Supervisor) awaitReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWait)
+	ctx, cancel := context.WithCancel(view.WithPassword(ctx, s.opts.requirepass(conf.Node)))
+	var watch sync.WaitGroup
+	defer watch.Wait()
 	defer cancel()
+	watch.Go(func() {
+		s.awaitIdle(ctx, readyWait)
+		cancel()
+	})
 	for _, r := range s.parts {
 		if r.Kind != conf.Proxy {
 			continue
 		}
 		for {
-			err := serves(view.WithPassword(ctx, s.opts.requirepass(conf.Node)), r.Addr)
+			err := serves(ctx, r.Addr)
 			if problem := s.checkEnded(ctx); problem != nil {
 				return problem
 			}
@@ -37,6 +45,36 @@ func (s *Supervisor) awaitReady(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitIdle returns when no node has been loading data for limit, or when ctx ends. Gigabytes take
+// longer than any limit that suits a group which cannot start.
+func (s *Supervisor) awaitIdle(ctx context.Context, limit time.Duration) {
+	notify := sync.OnceFunc(func() { fmt.Fprintln(s.out, "waiting for the nodes to load their data") })
+	for active := time.Now(); time.Since(active) < limit; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(limit / 20):
+		}
+		if slices.ContainsFunc(s.parts, func(r *running) bool { return r.Kind == conf.Node && isLoading(ctx, r.Addr) }) {
+			notify()
+			active = time.Now()
+		}
+	}
+}
+
+// isLoading reports whether a node is loading its files or its master's snapshot.
+func isLoading(ctx context.Context, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, view.Patience)
+	defer cancel()
+	c, err := view.Dial(ctx, addr)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	info, err := view.InfoOf(ctx, c, "INFO")
+	return err == nil && (info["loading"] == "1" || info["master_sync_in_progress"] == "1")
 }
 
 // checkEnded returns an error when a part has ended. But if another process had taken the
@@ -62,6 +100,8 @@ func (s *Supervisor) checkEnded(ctx context.Context) error {
 // serves writes, reads and deletes a key. The proxy may hold the write until there is a master,
 // so one attempt may take as long as hold-timeout.
 func serves(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, readyWait)
+	defer cancel()
 	c, err := view.Dial(ctx, addr)
 	if err != nil {
 		return err

@@ -14,15 +14,15 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"holdfast/conf"
 )
 
 const (
-	readyWait = time.Minute      // for the endpoint to serve
-	stopWait  = 10 * time.Second // for a part to end by itself
-	diesWait  = 5 * time.Second  // for the parts of a group that was killed to be gone
+	readyWait  = time.Minute      // for the endpoint to serve, not counting the time in which nodes load data
+	stopWait   = 10 * time.Second // for a sentinel or a proxy to exit
+	saveWait   = 30 * time.Minute // for a node to save its data and exit
+	signalWait = time.Second      // for an up that has just got a signal to begin to stop
+	diesWait   = 5 * time.Second  // for the kernel to free the ports of the previous group
 )
 
 // Supervisor runs one group.
@@ -31,6 +31,8 @@ type Supervisor struct {
 	program string    // path of the holdfast program
 	out     io.Writer // what the user sees
 	parts   []*running
+
+	componentsLock *os.File // set before the first component starts
 
 	mu    sync.Mutex // guards the fields below and up.json
 	ready bool       // up.json exists and is kept current
@@ -57,12 +59,16 @@ func New(o Options, program string, out io.Writer) (*Supervisor, error) {
 // Run starts the group, and returns when ctx has ended and every part has. After an error,
 // which says why the group could not start, no part runs.
 func (s *Supervisor) Run(ctx context.Context) error {
-	unlock, err := s.prepare(ctx)
+	dirLock, err := s.lockDir(ctx)
 	if err != nil {
 		return err
 	}
-	defer unlock()
 	defer s.stop()
+	defer dirLock.Close() // before stop, so that the next up waits for the components and does not give up
+	defer s.withdraw()
+	if err := s.prepare(ctx); err != nil {
+		return err
+	}
 	if err := s.start(); err != nil {
 		return err
 	}
@@ -85,35 +91,41 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	return nil
 }
 
-// prepare creates the directory, makes sure that no other group runs in it, and removes the
-// state file of a group that was killed. It waits until the parts of such a group have ended:
-// they end after it, each in its own time.
-func (s *Supervisor) prepare(ctx context.Context) (unlock func(), err error) {
+// lockDir creates the directory and makes sure that no other group runs in it.
+func (s *Supervisor) lockDir(ctx context.Context) (*os.File, error) {
 	if _, err := conf.PrepareDir(s.opts.Dir); err != nil {
 		return nil, err
 	}
-	lock, err := os.OpenFile(filepath.Join(s.opts.Dir, "up.lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	unlock = func() { lock.Close() } // ends the lock, too
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		unlock()
+	f, err := lock(ctx, filepath.Join(s.opts.Dir, supervisorLock), signalWait)
+	if errors.Is(err, errLocked) {
 		return nil, fmt.Errorf("another group runs in %s; stop it or choose another --dir", s.opts.Dir)
 	}
-	wait := time.Duration(0)
+	return f, err
+}
+
+// prepare removes the state file of a group that was killed, and waits until the components of the
+// previous group have exited and the ports are free.
+func (s *Supervisor) prepare(ctx context.Context) (err error) {
+	var portWait time.Duration
 	if wasKilled(s.opts.Dir) {
-		wait = diesWait
+		portWait = diesWait
 	}
-	err = errors.Join(removeState(s.opts.Dir), awaitFree(ctx, s.plan(), wait, s.out))
-	if err == nil {
-		err = s.opts.checkLayout()
+	if err := removeState(s.opts.Dir); err != nil {
+		return err
+	}
+	name := filepath.Join(s.opts.Dir, componentsLock)
+	if s.componentsLock, err = lock(ctx, name, 0); errors.Is(err, errLocked) {
+		fmt.Fprintf(s.out, "waiting for the previous group in %s to save its data and exit\n", s.opts.Dir)
+		s.componentsLock, err = lock(ctx, name, saveWait)
+		portWait = diesWait
 	}
 	if err != nil {
-		unlock()
-		return nil, err
+		return fmt.Errorf("%w; the logs below %s show whether the previous group still runs", err, s.opts.Dir)
 	}
-	return unlock, nil
+	if err := awaitFree(ctx, s.plan(), portWait, s.out); err != nil {
+		return err
+	}
+	return s.opts.checkLayout()
 }
 
 func (s *Supervisor) plan() []Part {
@@ -198,16 +210,20 @@ func (s *Supervisor) changed() {
 	}
 }
 
+// withdraw removes up.json.
+func (s *Supervisor) withdraw() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ready = false
+	if err := removeState(s.opts.Dir); err != nil {
+		fmt.Fprintf(s.out, "up: %v\n", err)
+	}
+}
+
 // stop ends the proxies first, so that no more requests come, then the sentinels, so that
 // nobody takes a stopping master for a failed one, and then the nodes.
 func (s *Supervisor) stop() {
-	s.mu.Lock()
-	s.ready = false
-	err := removeState(s.opts.Dir)
-	s.mu.Unlock()
-	if err != nil {
-		fmt.Fprintf(s.out, "up: %v\n", err)
-	}
+	defer s.componentsLock.Close()
 	for _, kind := range []conf.Part{conf.Proxy, conf.Sentinel, conf.Node} {
 		var group sync.WaitGroup
 		for _, r := range s.parts {
