@@ -40,6 +40,7 @@ var directions = []struct {
 	{"backend/internal/tracking", nil},
 	{"backend/internal/pubsub", []string{"backend/resp", "backend/command"}},
 	{"backend/internal/snapshot", []string{"backend/resp", "backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/types"}},
+	{"backend/internal/datafiles", []string{"backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/protocol", "conf"}},
 	{"backend/internal/member", []string{"conf"}},
 	{"backend/internal/diskhealth", []string{"backend/internal/aof/..."}},
 	{"backend/internal/longrequest", []string{"backend/protocol"}},
