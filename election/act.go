@@ -32,6 +32,8 @@ func (l *loop) act(g *group.Group, m *monitored, a *failover.Answers, p failover
 			m.nodes[x.Addr].probe.ProbeNow()
 		case failover.Recheck:
 			l.recheck(g, a, x, now)
+		case failover.CheckPort:
+			l.checkPort(a, x)
 		case failover.Verify:
 			l.verify(a, x.Lease)
 		}

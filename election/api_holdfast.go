@@ -15,7 +15,7 @@ import (
 // watchPace is how often a watcher hears of a topology that has not changed.
 const watchPace = time.Second
 
-// holdfast is HOLDFAST HELLO|WATCH|FAILOVERS|REPORT|VERDICT|INTRODUCE|LEAD, as the package documentation
+// holdfast is HOLDFAST HELLO|WATCH|FAILOVERS|REPORT|VERDICT|OUTAGE|INTRODUCE|LEAD, as the package documentation
 // describes them.
 func holdfast(c *conn, args [][]byte) {
 	switch sub := strings.ToUpper(string(args[0])); {
@@ -29,6 +29,8 @@ func holdfast(c *conn, args [][]byte) {
 		c.report(args[1])
 	case sub == "VERDICT" && len(args) == 3:
 		c.verdict(string(args[1]), string(args[2]))
+	case sub == "OUTAGE" && len(args) == 3:
+		c.outage(string(args[1]), string(args[2]))
 	case sub == "INTRODUCE":
 		c.introduce(args[1:])
 	case sub == "LEAD" && len(args) > 1:
@@ -50,6 +52,8 @@ func (c *conn) watch(name string) {
 	if !c.flush() {
 		return
 	}
+	c.server.watchers.add(name, 1)
+	defer c.server.watchers.add(name, -1)
 	gone := make(chan struct{})
 	c.feeding.Add(1)
 	go func() { defer c.feeding.Done(); defer close(gone); io.Copy(io.Discard, c.nc) }()
@@ -179,6 +183,8 @@ func (c *conn) lead(args [][]byte) {
 		c.leadRemove(string(args[1]))
 	case what == "MEMBER" && (len(args) == 4 || len(args) == 5 && string(args[4]) == passedOn):
 		c.leadMember(stringsOf(args))
+	case what == "OUTAGE" && len(args) == 5:
+		c.leadOutage(stringsOf(args[1:]))
 	case what == "INTRODUCE" && len(args) > 2:
 		c.leadIntroduce(string(args[1]), stringsOf(args[2:]))
 	default:

@@ -21,6 +21,9 @@ func (l *loop) conditions() (cs protocol.Conditions) {
 
 // groupConditions collects the conditions of one group.
 func (l *loop) groupConditions(m *monitored, g *group.Group) (cs protocol.Conditions) {
+	if m.answers != nil {
+		cs = append(cs, m.answers.Conditions(g)...)
+	}
 	m.strangers.Report(&cs, time.Now())
 	return cs
 }

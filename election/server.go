@@ -28,6 +28,7 @@ type server struct {
 	nextID   atomic.Int64
 	counters counters
 	denials  denials
+	watchers watchers
 	wg       sync.WaitGroup
 
 	mu    sync.Mutex

@@ -34,6 +34,7 @@ var sentinelCommands = []*Command{
 		native("hello", -3, Fast),
 		native("introduce", -2, NoAuth), // the proof in the request stands for a login
 		native("lead", -3, 0),
+		native("outage", 4, 0),
 		native("report", 3, 0),
 		native("verdict", 4, 0),
 		native("watch", 3, 0),

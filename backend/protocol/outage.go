@@ -3,6 +3,8 @@ package protocol
 import (
 	"encoding/json"
 	"time"
+
+	"holdfast/backend/resp"
 )
 
 // Outage is the finding of a proxy or a sentinel that the master's data port does not answer it.
@@ -24,6 +26,9 @@ func (o *Outage) Args(group string) []string {
 	}
 	return []string{"HOLDFAST", "OUTAGE", group, string(b)}
 }
+
+// TakesOutages reports whether a sentinel's answer to DeclareArgs shows that it has CapProgress.
+func TakesOutages(hello resp.Value) bool { return readFields("HELLO", hello).has("identity") }
 
 // ParseOutage reads the last argument of HOLDFAST OUTAGE.
 func ParseOutage(b []byte) (o Outage, ok bool) {

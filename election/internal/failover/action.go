@@ -7,7 +7,7 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// Action is one thing to do: a Commit, a Call, an Ask, a Recheck or a Verify.
+// Action is one thing to do: a Commit, a Call, an Ask, a Recheck, a Verify or a CheckPort.
 type Action interface{ action() }
 
 // Commit proposes a command to raft. At most one is under way per group.

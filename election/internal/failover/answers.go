@@ -23,6 +23,8 @@ type Answers struct {
 	lease     leasing
 	phase     seenPhase
 	drained   drained
+	progress  progress
+	backoff   backoff
 	newcomers map[string]time.Time // since when an unknown replica is seen
 	passedOn  time.Time            // when this leader last had a master with a faulty disk hand over
 }
@@ -187,6 +189,7 @@ func saysTheSame(was, is protocol.ProbeReply) bool {
 	for _, p := range []*protocol.ProbeReply{&was, &is} {
 		p.Offset, p.Nonce = 0, ""
 		p.Disk.Proved, p.Disk.Failed = min(p.Disk.Proved, 0), min(p.Disk.Failed, 0)
+		p.Vitals = protocol.Vitals{Stuck: p.Vitals.Stuck}
 		p.Replicas = slices.Clone(p.Replicas)
 		for i := range p.Replicas {
 			p.Replicas[i].Acked, p.Replicas[i].Lag = 0, 0

@@ -62,6 +62,9 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		return nil, reason
 	}
 	best, reason := pick(g, sealed)
+	if reason == "" {
+		best, reason = withoutStalled(g, a, sealed, best, waited)
+	}
 	if reason != "" {
 		return nil, reason
 	}

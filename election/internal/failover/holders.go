@@ -92,7 +92,7 @@ func (s *step) mayReturn() (count int) {
 // while it gets confirmations, writes go on, even if this sentinel does not reach the replica.
 func (s *step) away(addr string) bool {
 	n := s.a.node(addr)
-	silent := n.down || !n.onlineAt.IsZero() && s.now.Sub(n.onlineAt) >= s.g.Settings.DownAfter
+	silent := n.down || s.acksStopped(addr) || !n.onlineAt.IsZero() && s.now.Sub(n.onlineAt) >= s.g.Settings.DownAfter
 	return silent && !slices.ContainsFunc(s.heard(), func(r protocol.Replica) bool { return r.RunID == s.runID(addr) })
 }
 
@@ -107,7 +107,7 @@ func (s *step) heard() (replicas []protocol.Replica) {
 	}
 	for _, r := range m.Replicas {
 		lag := time.Duration(r.Lag) * time.Millisecond
-		if r.State == protocol.StateOnline && r.RunID != "" && lag < s.g.Settings.DownAfter+ackPace {
+		if r.State == protocol.StateOnline && r.RunID != "" && lag < s.g.Settings.DownAfter+ackPace && !s.acksStoppedOf(r) {
 			replicas = append(replicas, r)
 		}
 	}
@@ -167,7 +167,7 @@ func (s *step) desired() []string {
 func (s *step) up(addr string) bool {
 	n, was := s.a.node(addr), s.g.Nodes[addr]
 	p := n.probe
-	if p == nil || n.down || n.refused > 0 {
+	if p == nil || n.down || n.refused > 0 || s.acksStopped(addr) {
 		return false
 	}
 	if s.online(p) {

@@ -32,6 +32,8 @@ type modelNode struct {
 	loadUntil   time.Time // it is loading its files, and obeys nothing
 	resyncUntil time.Time // it is in a full resync, and confirms nothing
 
+	ailment ailment
+
 	alive, frozen bool
 	run           int // process; 0 before the first
 	role          string
@@ -53,6 +55,7 @@ type ack struct {
 	addr   string
 	link   int
 	offset int
+	at     time.Time
 }
 
 type pair struct {
@@ -130,6 +133,8 @@ func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err e
 		return protocol.SealReply{RunID: n.runID(), Incarnation: n.name, Promised: c.Epoch}, 0, nil
 	case n.loading():
 		return sealed, 0, resp.Error("LOADING Redis is loading the dataset in memory")
+	case n.ailment == stuckEngine:
+		return sealed, 0, resp.Error("ERR a long command is executing here")
 	case c.Epoch < n.promised:
 		return sealed, 0, resp.Error(fmt.Sprintf("STALE promised epoch is %d", n.promised))
 	case c.Epoch > n.promised && n.disk.full:
@@ -229,6 +234,7 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 	}
 	p := &protocol.ProbeReply{SealReply: n.position(), Role: n.role, Serving: n.serving, Priority: 100, HoldersVersion: n.inForce.version, Addr: n.addr, Disk: n.disk.said(n.w.now),
 		Nonce: fmt.Sprintf("%s@%d", n.runID(), n.clock())}
+	p.Vitals = n.vitals()
 	if heard {
 		p.HoldersVersion = version
 	}
@@ -247,7 +253,7 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 	for incarnation, a := range n.acks {
 		r := n.w.nodes[a.addr]
 		if r.incarnation() == incarnation && r.streaming && r.master == n.addr {
-			p.Replicas = append(p.Replicas, protocol.Replica{Addr: r.addr, RunID: r.runID(), Incarnation: incarnation, Acked: int64(a.offset), State: protocol.StateOnline})
+			p.Replicas = append(p.Replicas, protocol.Replica{Addr: r.addr, RunID: r.runID(), Incarnation: incarnation, Acked: int64(a.offset), State: protocol.StateOnline, Lag: n.w.now.Sub(a.at).Milliseconds()})
 		}
 	}
 	slices.SortFunc(p.Replicas, func(a, b protocol.Replica) int { return strings.Compare(a.Incarnation, b.Incarnation) })
@@ -266,7 +272,7 @@ func (n *modelNode) confirmed(h pair, at int) bool {
 
 // write appends a client's write; its answer leaves with release.
 func (n *modelNode) write(id int) {
-	if n.serving && !n.frozen && n.mayServe() {
+	if n.serving && !n.frozen && n.ailment != stuckEngine && n.mayServe() {
 		n.history = append(n.history, record{id: id})
 	}
 }
@@ -294,7 +300,7 @@ func (n *modelNode) release() {
 // under way belongs to the connection it was sent on.
 func (n *modelNode) replicate(r *rand.Rand) {
 	m := n.w.nodes[n.master]
-	if n.resyncing() || m != nil && n.w.island[n.addr] != n.w.island[m.addr] {
+	if n.resyncing() || m != nil && (n.w.island[n.addr] != n.w.island[m.addr] || n.cannotFollow(m)) {
 		return
 	}
 	if !n.alive || n.frozen || n.sending || n.role != protocol.RoleReplica || m == nil || !m.alive || m.frozen || m.role != protocol.RoleMaster || m.acted != n.acted {
@@ -317,7 +323,7 @@ func (n *modelNode) replicate(r *rand.Rand) {
 			return
 		}
 		n.history, n.streaming = whole, true
-		a := ack{addr: n.addr, link: link, offset: len(n.history)}
+		a := ack{addr: n.addr, link: link, offset: len(n.history), at: n.w.now}
 		incarnation, epoch := n.incarnation(), n.acted
 		n.w.later(r.IntN(4), func() {
 			if m.run == run && m.acted == epoch && m.role == protocol.RoleMaster {

@@ -35,6 +35,7 @@ type world struct {
 	state   *group.State
 	leaders []*leader // the last one leads; the others do not know yet that they do not
 	term    uint64
+	level   int // of the log; from group.LevelProgress on, nodes report their vitals
 	nodes   map[string]*modelNode
 	heard   map[string]time.Time
 	alarm   map[string]bool    // nodes taken for dead that are not
@@ -47,6 +48,8 @@ type world struct {
 	moves  int      // planned switchovers
 	lossy  uint64   // epoch that the last of them was announced with
 	trace  []string
+
+	backoffs []group.Backoff // of the failovers for slowness
 }
 
 type event struct {
@@ -151,6 +154,7 @@ func (w *world) apply(c group.Command) {
 	case *group.Switch:
 		w.moves++
 	case *group.Open:
+		w.checkBackoff()
 		w.opened = c.Epoch
 		w.checkMaster(c.RunID)
 	}
@@ -219,6 +223,7 @@ func (w *world) elect() {
 
 // turn lets a leader observe, judge, step and act.
 func (w *world) turn(l *leader) {
+	l.a.Level = w.level
 	if w.fault == waitsForNoLease {
 		l.a.lease.since, l.a.lease.until = time.Time{}, time.Time{}
 	}
@@ -276,7 +281,7 @@ func (w *world) mourn(l *leader, g *group.Group) {
 }
 
 func (w *world) down(addr string) bool {
-	return w.now.Sub(w.heard[addr]) > modelDownAfter || w.alarm[addr]
+	return w.now.Sub(w.heard[addr]) > w.group().Settings.DownAfter || w.alarm[addr]
 }
 
 // verdict is every sentinel's on the master: down, or another process by now.
@@ -331,6 +336,8 @@ func (w *world) act(l *leader, g *group.Group, action Action) {
 		}
 	case Call:
 		w.call(l, x)
+	case CheckPort:
+		w.checkPort(l, x)
 	case Verify:
 		w.later(w.r.IntN(3), func() {
 			leads := l.frozen == nil || w.fault == verifiesNothing

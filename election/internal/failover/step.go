@@ -27,7 +27,7 @@ const (
 //     that the master's present process is down, and say so again when asked
 //     once more. With fast-down that nobody listens at its address will do, once
 //     a replica says that its link broke. A wrong judgement costs a failover,
-//     never data.
+//     never data. A master that answers and does not serve is replaced too (stalls.go).
 //  2. Commit the sealing of a new epoch before anything is asked of a node
 //     (seal, drain). From then on the old epoch is granted nothing.
 //  3. Seal every known node, the old master too (sealing). Only answers to this
@@ -323,7 +323,9 @@ func (s *step) stable() {
 	}
 	s.followers()
 	s.remark = cmp.Or(s.scripts(), s.disks(), s.degradedByLoading())
-	s.holders()
+	if !s.stalls() {
+		s.holders()
+	}
 	s.lease()
 	s.retain()
 }

@@ -103,7 +103,11 @@ func (s *step) switching() {
 	gone := c.down || c.refused > 0 || s.runID(g.Candidate.Addr) != g.Candidate.RunID
 	refused := protocol.RefusalOf(m.refusal(protocol.Drain, g.Epoch, 0)) != ""
 	if gone || refused || s.inPhase() > drainDeadline {
-		s.seal(max(g.Epoch, s.promised())+1, group.ForAbort, g.Master.Addr, 0)
+		prefer := g.Master.Addr
+		if g.Stall != nil && !gone && g.Holders.N > 0 { // a stalled master may be too slow to drain
+			prefer = g.Candidate.Addr
+		}
+		s.seal(max(g.Epoch, s.promised())+1, group.ForAbort, prefer, 0)
 		return
 	}
 	s.wake(drainDeadline - s.inPhase() + time.Millisecond)

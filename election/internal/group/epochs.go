@@ -32,6 +32,7 @@ type Seal struct {
 	Prefer string `json:"prefer,omitempty"`
 	Votes  int    `json:"votes,omitempty"` // of ForODown
 	Fewer  int    `json:"fewer,omitempty"` // of ForRetry: by how many confirmations less it is tried
+	Stall  *Stall `json:"stall,omitempty"`
 }
 
 func (c *Seal) apply(t *turn) error {
@@ -42,6 +43,7 @@ func (c *Seal) apply(t *turn) error {
 	if c.Cause == ForSwitch && g.Phase != Switching {
 		return stale("seal", "phase", Switching, g.Phase)
 	}
+	t.noteStall(c.Stall)
 	odown := c.Cause == ForODown
 	if odown {
 		t.say(g, "+odown", fmt.Sprintf("%s #quorum %d/%d", g.master(), c.Votes, g.Settings.Quorum))
@@ -144,7 +146,7 @@ func (c *Open) apply(t *turn) error {
 	t.enter(Stable)
 	t.settleNodes(c.Synced)
 	t.sayOpened(old, c.Synced)
-	g.Attempt = Attempt{}
+	g.Attempt, g.Stall = Attempt{}, nil
 	t.weigh()
 	return nil
 }
@@ -207,6 +209,7 @@ func (t *turn) sayOpened(old Master, synced []string) {
 type Switch struct {
 	Epoch     uint64 `json:"epoch"`
 	Candidate Master `json:"candidate"`
+	Stall     *Stall `json:"stall,omitempty"`
 }
 
 func (c *Switch) apply(t *turn) error {
@@ -216,6 +219,7 @@ func (c *Switch) apply(t *turn) error {
 	if t.g.Next != nil {
 		return stale("switch", "holders version", t.g.Holders.Version, t.g.Next.Version)
 	}
+	t.noteStall(c.Stall)
 	t.g.Candidate = c.Candidate
 	t.g.Reason = "planned switchover to " + c.Candidate.Addr
 	t.enter(Switching)

@@ -127,6 +127,8 @@ type Group struct {
 	Since   time.Time `json:"since"` // of the phase: the time of its entry
 	Epoch   uint64    `json:"epoch"` // newest committed, whether owned yet or not
 	Attempt Attempt   `json:"attempt"`
+	Stall   *Stall    `json:"stall,omitempty"` // why Opened is being replaced, if it answers; never changed in place
+	Backoff Backoff   `json:"backoff,omitzero"`
 
 	Master    Master   `json:"master"`    // last chosen; at birth the configured one
 	Opened    Master   `json:"opened"`    // of the last barrier

@@ -48,10 +48,14 @@ const (
 	Script  Cause = "script"  // the master ran a script that did not end
 	Restart Cause = "restart" // the master answered, but had lost its role
 	Promise Cause = "promise" // a node had promised a newer epoch than the sentinels knew
+
+	Stuck       = Cause(group.Stuck)       // one command held the master's engine
+	Throttled   = Cause(group.Throttled)   // the system did not run the master
+	Unreachable = Cause(group.Unreachable) // the master's data port did not answer
 )
 
 // Causes lists all causes.
-var Causes = []Cause{Down, Asked, Disk, Script, Restart, Promise}
+var Causes = []Cause{Down, Asked, Disk, Script, Restart, Promise, Stuck, Throttled, Unreachable}
 
 // Count says how often something has happened, and when it last did.
 type Count struct {
@@ -116,6 +120,8 @@ func begin(before, after *group.Group) *Failover {
 	f := &Failover{Group: after.Name, Began: after.Since, From: before.Opened.Addr}
 	trigger := Cause(failover.Trigger(before.Reason))
 	switch cause := after.Attempt.Cause; {
+	case after.Stall != nil:
+		f.Cause, f.Reason = Cause(after.Stall.Kind), after.Stall.Reason
 	case trigger != "":
 		f.Cause, f.Reason = trigger, before.Reason
 	case after.Phase == group.Switching, cause == group.ForSwitch, cause == group.ForAbort:

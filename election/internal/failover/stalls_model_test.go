@@ -1,0 +1,146 @@
+package failover
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/election/internal/group"
+)
+
+// ailment is a partial failure of a node that continues to answer probes.
+type ailment string
+
+const (
+	stuckEngine ailment = "one command holds its engine"
+	starved     ailment = "it is throttled"
+	closedPort  ailment = "nobody reaches its data port"
+	cutLinks    ailment = "no replica reaches its data port"
+)
+
+var ailments = []ailment{stuckEngine, starved, closedPort, cutLinks}
+
+func (n *modelNode) vitals() protocol.Vitals {
+	v := protocol.Vitals{Known: n.w.level >= group.LevelProgress}
+	switch n.ailment {
+	case stuckEngine:
+		v.Held, v.Stuck, v.Busy = time.Minute, true, true
+	case starved:
+		v.Starved = 90
+	}
+	return v
+}
+
+func (n *modelNode) cannotFollow(master *modelNode) bool {
+	return n.ailment == stuckEngine || master.ailment == closedPort || master.ailment == cutLinks
+}
+
+func (w *world) checkPort(l *leader, c CheckPort) {
+	closed := func(addr string) bool { return w.nodes[addr].ailment == closedPort || !w.nodes[addr].alive }
+	var outage *protocol.Outage
+	took := 1
+	if closed(c.Master.Addr) {
+		outage, took = &protocol.Outage{Reached: slices.DeleteFunc(slices.Clone(c.Others), closed)}, 1000
+	}
+	w.later(took, func() { l.a.PortChecked(c, outage, w.now) })
+}
+
+// checkBackoff fails if two failovers for slowness were less than a minute apart.
+func (w *world) checkBackoff() {
+	b := w.group().Backoff
+	if b.For == 0 || slices.Contains(w.backoffs, b) {
+		return
+	}
+	if n := len(w.backoffs); n > 0 && b.Since.Sub(w.backoffs[n-1].Since) < time.Minute {
+		w.fail("two failovers for slowness within a minute")
+	}
+	w.backoffs = append(w.backoffs, b)
+}
+
+func (w *world) afflict(n *modelNode, a ailment) {
+	w.log("%s: %s", n.addr, a)
+	n.ailment = a
+}
+
+func (w *world) cure() {
+	for _, n := range w.nodes {
+		n.ailment = ""
+	}
+	w.heal()
+	w.settle()
+}
+
+// patientWorld is one in which lost messages alone do not make a node look down.
+func patientWorld(t *testing.T, seed uint64, strict bool) *world {
+	w := newWorld(t, seed, group.Settings{WriteAcks: 1, Strict: strict})
+	w.level = group.LevelProgress
+	w.apply(&group.Set{Options: []group.Option{{Name: "down-after-milliseconds", Value: "300"}}})
+	return w
+}
+
+// Writes continue after each partial failure of the master, and none is lost.
+func TestModelStalledMaster(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(max(8, few()/4)) {
+		a, strict := ailments[seed%4], seed%8 > 3
+		w := patientWorld(t, seed, strict)
+		master, _, _ := w.cast()
+		w.afflict(master, a)
+		if a == cutLinks && !strict {
+			w.until(2000, "N falls", func() bool { return w.group().Holders.N == 0 })
+		} else {
+			w.until(4000, "another master serves", func() bool { return w.group().Opened.Addr != master.addr })
+		}
+		answered := len(w.kept)
+		w.until(1000, "writes are answered", func() bool { return len(w.kept) > answered })
+		if w.cure(); w.losses > 0 {
+			w.fail("a loss was announced")
+		}
+	}
+}
+
+// Partial failures that follow the master, among other failures and changes of the leader, lose nothing
+// unannounced and cause no series of failovers.
+func TestModelStallsAndAnything(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(few() / 4) {
+		w := newWorld(t, seed, group.Settings{WriteAcks: int(seed % 3), Strict: seed%5 == 0})
+		w.level = group.LevelProgress
+		for range 3 {
+			master, replica, _ := w.cast()
+			if w.r.IntN(2) == 0 { // only the other replica gets the last writes
+				w.afflict(replica, stuckEngine)
+				w.run(20)
+				w.later(w.r.IntN(1500), func() { replica.ailment = "" })
+			}
+			w.afflict(master, ailments[w.r.IntN(len(ailments))])
+			for ms := 0; ms < 1700 && w.group().Stall == nil; ms++ {
+				w.millisecond()
+			}
+			w.disturb()
+			w.run(w.r.IntN(500))
+			w.elect()
+			w.cure()
+		}
+	}
+}
+
+// The only replica with the last writes dies as the failover begins. The stalled master has to stay.
+func TestModelStalledMasterIsNeeded(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(3) {
+		w := patientWorld(t, seed, false)
+		master, behind, ahead := w.cast()
+		w.afflict(behind, stuckEngine)
+		w.run(30)
+		w.afflict(master, closedPort)
+		behind.ailment = ""
+		w.until(3000, "the failover begins", func() bool { return w.group().Stall != nil })
+		killAll(ahead)
+		w.until(3000, "a master serves", w.servesAfter(w.opened))
+		if w.group().Master.Addr != master.addr || w.losses > 0 {
+			w.fail("%s was chosen, and %d losses were announced", w.group().Master.Addr, w.losses)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package failover
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/election/internal/group"
+)
+
+type vitalsOf = map[string]protocol.Vitals
+
+var (
+	stuckVitals   = protocol.Vitals{Known: true, Held: time.Minute, Stuck: true, Busy: true}
+	starvedVitals = protocol.Vitals{Known: true, Starved: 90}
+)
+
+// stallStory is a story about progress, with its expected end.
+type stallStory struct {
+	vitals  vitalsOf                                    // the other nodes are healthy
+	feed    func(r *protocol.Replica, at time.Duration) // what the master says of a replica while writes wait; nil: none wait
+	port    *protocol.Outage                            // what the leader finds at the master's data port
+	outages []protocol.Outage                           // what proxies report
+	proxies int
+	change  func(g *group.Group)
+
+	want string // the first decision; "": there is none
+	says string // part of the conditions if there is none
+}
+
+func (c stallStory) say(addr string, at time.Duration, p *protocol.ProbeReply) {
+	v, special := c.vitals[addr]
+	if p.Vitals = v; !special {
+		p.Vitals.Known = true
+	}
+	for i := 0; c.feed != nil && i < len(p.Replicas); i++ {
+		p.Offset = 1000
+		c.feed(&p.Replicas[i], at)
+	}
+}
+
+func (c stallStory) play(t *testing.T) {
+	var got, says string
+	watch := func(g *group.Group, a *Answers, now time.Time) {
+		a.Level, says = group.LevelProgress, a.Conditions(g).InfoLines()
+		a.PortChecked(CheckPort{Master: g.Opened}, c.port, now)
+		for i, o := range c.outages {
+			o.Witness, o.RunID, o.Epoch, o.For = fmt.Sprint("p", i), "a", g.Epoch, time.Minute
+			a.OutageReported(o, "s1", c.proxies, now)
+			a.OutageReported(o, "s2", c.proxies, now)
+		}
+	}
+	story{say: c.say, change: c.change, watch: watch}.play(t, 6*time.Second, func(a Action) bool {
+		commit, _ := a.(Commit)
+		switch x := commit.Command.(type) {
+		case *group.Seal:
+			got = fmt.Sprintf("seal for %s, %s, %v", x.Prefer, x.Stall.Kind, x.Stall.Backoff)
+		case *group.Switch:
+			got = fmt.Sprintf("switch to %s, %s, %v", x.Candidate.Addr, x.Stall.Kind, x.Stall.Backoff)
+		case *group.Change:
+			got = fmt.Sprint(x.N, " of ", x.Members)
+		}
+		return got != ""
+	})
+	if got != c.want || got == "" && (!strings.Contains(says, c.says) || (says == "") != (c.says == "")) {
+		t.Errorf("decided %q, and says %q; want %q and %q", got, says, c.want, c.says)
+	}
+}
+
+func TestStalls(t *testing.T) {
+	silent := func(r *protocol.Replica, at time.Duration) { r.Lag = at.Milliseconds() }
+	repeats := func(*protocol.Replica, time.Duration) {}
+	crawls := func(r *protocol.Replica, at time.Duration) { r.Acked += int64(at / time.Second) }
+	onlyC := func(r *protocol.Replica, _ time.Duration) {
+		if r.Addr == "c" {
+			r.Acked = 1000
+		}
+	}
+	slowAgo := func(ago time.Duration) func(*group.Group) {
+		return func(g *group.Group) { g.Backoff = group.Backoff{Since: time.Unix(1000, 0).Add(-ago), For: time.Minute} }
+	}
+	working := protocol.Vitals{Known: true, Working: true}
+	cut, toC := protocol.Outage{Reached: []string{"b", "c"}}, protocol.Outage{Reached: []string{"c"}}
+	mute := protocol.Outage{Connects: true, Reached: cut.Reached}
+	from := func(o ...protocol.Outage) []protocol.Outage { return o }
+
+	for name, c := range map[string]stallStory{
+		"healthy": {},
+
+		"both links silent":          {feed: silent, want: "0 of []"},
+		"both links silent, strict":  {feed: silent, change: acks(1, true), want: "seal for b, unreachable, 1m0s"},
+		"the stream does not arrive": {feed: repeats, want: "0 of []"},
+		"one replica stops":          {feed: onlyC, want: "1 of [c]"},
+		"replicas advance slowly":    {feed: crawls},
+		"replicas get a large unit":  {feed: repeats, vitals: vitalsOf{"b": working, "c": working}},
+
+		"a command within the limit":  {vitals: vitalsOf{"a": {Known: true, Held: 9 * time.Second}}, feed: repeats, outages: from(cut), proxies: 1},
+		"stuck":                       {vitals: vitalsOf{"a": stuckVitals}, want: "seal for b, stuck, 1m0s"},
+		"stuck, and so is a holder":   {vitals: vitalsOf{"a": stuckVitals, "c": stuckVitals}, says: "too few replicas answer"},
+		"stuck, released replicas":    {vitals: vitalsOf{"a": stuckVitals, "b": {}, "c": {}}, says: "shown to be healthier"},
+		"stuck, and needed by strict": {vitals: vitalsOf{"a": stuckVitals}, change: acks(2, true), says: "too few replicas for write-acks 2"},
+		"stuck within the backoff":    {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(50 * time.Second), says: "problem0:master-stuck"},
+		"stuck after the backoff":     {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(58 * time.Second), want: "seal for b, stuck, 2m0s"},
+		"stuck after a calm hour":     {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(time.Hour), want: "seal for b, stuck, 1m0s"},
+
+		"throttled":                 {vitals: vitalsOf{"a": starvedVitals}, want: "switch to b, throttled, 1m0s"},
+		"throttled, like a replica": {vitals: vitalsOf{"a": starvedVitals, "b": starvedVitals}, want: "switch to c, throttled, 1m0s"},
+		"all overloaded":            {vitals: vitalsOf{"a": starvedVitals, "b": starvedVitals, "c": {Known: true, Starved: 30}}, says: "notice0:master-throttled"},
+
+		"port closed for all":         {feed: silent, port: &toC, want: "seal for c, unreachable, 0s"},
+		"port closed for the leader":  {port: &cut},
+		"all ports closed":            {feed: silent, port: &protocol.Outage{}, want: "0 of []"},
+		"most proxies cut off":        {outages: from(cut, toC), proxies: 3, change: slowAgo(0), want: "switch to c, unreachable, 0s"},
+		"half of the proxies cut off": {outages: from(cut), proxies: 2, want: "switch to b, unreachable, 1m0s"},
+		"a minority cut off":          {outages: from(cut), proxies: 3, says: "1 of 3 proxies (p0)"},
+		"the proxy reaches no node":   {outages: from(protocol.Outage{}), proxies: 1, says: "problem0:master-unreachable"},
+		"the port is mute":            {outages: from(mute), proxies: 1, want: "switch to b, unreachable, 1m0s"},
+		"the port is mute under load": {outages: from(mute), proxies: 1, vitals: vitalsOf{"a": {Known: true, Busy: true}}},
+	} {
+		t.Run(name, c.play)
+	}
+}
+
+func TestBackoff(t *testing.T) {
+	for name, c := range map[string]struct {
+		slow      func(second int) bool
+		newLeader int // seconds between two elections
+		want      string
+	}{
+		"every master is slow":        {func(int) bool { return true }, 3600, "[0 1 3 7 15 31 47]"},
+		"and the leader changes":      {func(int) bool { return true }, 7, "[0 1 3 7 15 31 47]"},
+		"a slow command is retried":   {func(s int) bool { return s%15 < 5 }, 3600, "[0]"},
+		"separate incidents, in time": {func(s int) bool { return s%720 == 0 }, 3600, "[0 12 24 36 48]"},
+	} {
+		var b backoff
+		var committed group.Backoff
+		var minutes []int
+		for second := range 3600 {
+			now := time.Unix(int64(second), 0)
+			if second%c.newLeader == 0 {
+				b = backoff{}
+			}
+			if b.observe(committed, c.slow(second), now); c.slow(second) && b.left(now) == 0 {
+				committed, minutes = group.Backoff{Since: now, For: b.next(now)}, append(minutes, second/60)
+			}
+		}
+		if got := fmt.Sprint(minutes); got != c.want {
+			t.Errorf("%s: failovers in the minutes %s, want %s", name, got, c.want)
+		}
+	}
+}
