@@ -106,6 +106,7 @@ func subcommands() []*cobra.Command {
 		benchCommand(),
 		checkRDBCommand(),
 		checkAOFCommand(),
+		resetGroupIDCommand(),
 		healthCommand(),
 		versionCommand(),
 		manCommand(),
