@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"strconv"
@@ -30,6 +31,7 @@ type fakeNode struct {
 	plain    bool                            // know no HOLDFAST
 	capa     string                          // what HELLO says of its abilities
 	order    string                          // the scan order that HELLO names
+	group    string                          // the id that HELLO names, if not "g"
 	placed   map[string]protocol.LongRequest // where a request came last, by its words
 	swallow  bool                            // execute, and answer nothing any more
 	noAcks   bool                            // execute, and answer that it is not confirmed
@@ -192,7 +194,7 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 			return protocol.AppendEpochReply(out, protocol.Position{Epoch: uint64(n.epoch), Offset: uint64(n.offset)})
 		}
 		s.native = true
-		return protocol.HelloReply{RunID: n.runID, Role: n.role, Managed: true, Group: "g", Capabilities: n.capa, ScanOrder: n.order}.AppendTo(out)
+		return protocol.HelloReply{RunID: n.runID, Role: n.role, Managed: true, Group: cmp.Or(n.group, "g"), Capabilities: n.capa, ScanOrder: n.order}.AppendTo(out)
 	}
 	if n.refuse != "" && name != "MULTI" { // which a node takes in any role
 		s.poisoned = true

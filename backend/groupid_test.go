@@ -1,0 +1,34 @@
+package backend_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// The address of a replica's master leads to a master of another group with a higher epoch, and then
+// to one without a group.
+func TestReplicaRefusesAnotherGroup(t *testing.T) {
+	t.Parallel()
+	nodes := found(t, 2, 1)
+	master, replica := nodes[0], nodes[1]
+	master.must("SET owner ours")
+	other := begin(t, t.TempDir())
+	other.must("SET owner theirs")
+	other.group("", "PROMOTE other 9 "+other.group("", "SEAL other 9").Pairs()["run-id"].Text+" 1 0")
+
+	for _, stranger := range []*process{other, begin(t, t.TempDir())} {
+		replica.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", stranger.port))
+		await(t, "the replica names the stranger", func() bool {
+			return strings.Contains(replica.must("INFO replication").Text, "other-group cannot replicate: "+stranger.addr())
+		})
+		if stats := stranger.must("INFO stats").Text; !strings.Contains(stats, "sync_full:0") {
+			t.Errorf("the stranger was asked for its data:\n%s", stats)
+		}
+	}
+	replica.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", master.port))
+	await(t, "the replica is back", func() bool { return strings.Contains(replica.must("INFO replication").Text, "master_link_status:up") })
+	if got := replica.must("GET owner").Text; got != "ours" {
+		t.Errorf("the replica has owner=%q", got)
+	}
+}

@@ -1,0 +1,30 @@
+package failover
+
+import (
+	"strings"
+	"testing"
+)
+
+// New sentinels learn the id while addresses lead to nodes of another group. Their group was
+// created with the id "new", and has taken up "id" since.
+func TestLearningTheIDBesideStrangers(t *testing.T) {
+	for name, c := range map[string]struct {
+		groups []string // of the nodes that answer
+		want   string
+	}{
+		"a majority decides":                   {[]string{"id", "ours", "ours"}, "belong ours"},
+		"a tie does not":                       {[]string{"id", "ours"}, "different groups: a (id id), b (id ours)"},
+		"new nodes do not get a stranger's id": {[]string{"", "", ""}, "belong new"},
+	} {
+		g, a, now := newborn(0)
+		for i, id := range c.groups {
+			a.answer(g.Addrs()[i], id, "", nil, now)
+		}
+		if _, err := Planned(g, a, true, now); err == nil {
+			t.Errorf("%s: FORCE begins an epoch under the wrong id", name)
+		}
+		if got := decided(Step(g, a, now)); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
