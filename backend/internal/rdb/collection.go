@@ -67,7 +67,8 @@ func (l *loader) listNode(list *types.List) error {
 	if err != nil {
 		return err
 	}
-	b, err := l.text()
+	defer l.into.Space().Unstage()
+	b, err := l.textAt(l.into.Space().Stage)
 	switch {
 	case err != nil:
 		return err
@@ -198,11 +199,20 @@ func (l *loader) hash() (store.Type, types.Root, error) {
 			break
 		}
 		field = append(field[:0], b...)
-		if b, err = l.text(); err == nil && !h.Set(field, b) {
+		if err = l.fieldValue(&h, field); err == nil && h.Len() == i {
 			err = l.failf("%v", errTwice)
 		}
 	}
 	return ended(store.Hash, &h, err)
+}
+
+// fieldValue reads the value of a field into the hash.
+func (l *loader) fieldValue(h *types.Hash, field []byte) error {
+	value, err := l.textAt(func(size int) []byte { return h.Reserve(field, size) })
+	if err == nil && len(value) <= step {
+		h.Set(field, value)
+	}
+	return err
 }
 
 func (l *loader) packedHash() (store.Type, types.Root, error) {

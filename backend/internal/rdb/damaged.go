@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"errors"
+	"slices"
 
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/types"
@@ -30,28 +31,39 @@ func mayBeDamaged(kind byte) bool {
 
 // tape remembers the bytes of a value while it is read.
 type tape struct {
-	bytes []byte // kind and body
-	full  bool   // the value is longer than maxDamaged, so the bytes are useless
-	take  func(bytes int64) error
+	earlier [][]byte // kind and body, in parts of about step bytes: one buffer would be copied as it grows
+	last    []byte   // the part after those
+	size    int
+	full    bool // the value is longer than maxDamaged or memory is short, so nothing is kept
+	take    func(bytes int64) error
 }
 
 func (t *tape) record(b ...byte) {
-	size := len(t.bytes) + len(b)
-	t.full = t.full || size > maxDamaged || size > cap(t.bytes) && size > step && t.take != nil && t.take(2*int64(size)) != nil
-	if t.full {
-		t.bytes = nil
+	if t.size += len(b); t.full || t.size > maxDamaged {
+		t.discard()
 		return
 	}
-	t.bytes = append(t.bytes, b...)
+	if len(t.last)+len(b) > step {
+		size := max(len(b), step)
+		if t.take != nil && t.take(int64(size)) != nil {
+			t.discard()
+			return
+		}
+		t.earlier, t.last = append(t.earlier, t.last), make([]byte, 0, size)
+	}
+	t.last = append(t.last, b...)
 }
 
-// rewind begins with another value. It releases the memory of a large one.
-func (t *tape) rewind(kind byte) {
-	const keep = 1 << 20
-	if cap(t.bytes) > keep {
-		t.bytes = nil
+func (t *tape) discard() { *t = tape{full: true, take: t.take} }
+
+func (t *tape) bytes() []byte { return slices.Concat(append(t.earlier, t.last)...) }
+
+// rewind empties the tape. It releases the memory of a large value.
+func (t *tape) rewind() {
+	if cap(t.last) > step {
+		t.last = nil
 	}
-	t.bytes, t.full = append(t.bytes[:0], kind), false
+	*t = tape{last: t.last[:0], take: t.take}
 }
 
 // item reads a value.
@@ -66,13 +78,17 @@ func (l *loader) item(kind byte) (it item, err error) {
 		return it, err
 	}
 	l.cassette.take = l.watch.Take
-	l.cassette.rewind(kind)
+	l.cassette.record(kind)
+	defer l.cassette.rewind()
 	l.tape, l.damaged = &l.cassette, false
 	it.kind, it.root, err = l.collection(kind)
 	l.tape = nil
 	if err == nil && l.damaged {
 		it.drop(l.into)
-		it = item{kind: store.Damaged, root: l.into.Space().NewDamaged(l.cassette.bytes)}
+		if l.cassette.full {
+			return item{}, l.failf("the value is damaged, and too large to be kept")
+		}
+		it = item{kind: store.Damaged, root: l.into.Space().NewDamaged(l.cassette.bytes())}
 	}
 	return it, err
 }

@@ -3,7 +3,8 @@
 // # The journey of a snapshot
 //
 // A Writer appends to a buffer: Header once, then Entry for every key that a store walk
-// hands over. It writes version 10, which Redis 7.0 and every Valkey load, with compact
+// hands over, or Frozen for a large one.
+// It writes version 10, which Redis 7.0 and every Valkey load, with compact
 // encodings as the bytes they are in memory. The owner of the Writer takes the bytes away
 // piece by piece, so a snapshot occupies only the bytes that were not taken yet. Seal,
 // which needs no lock, compresses a piece and adds its checksum.

@@ -275,16 +275,7 @@ func (l *loader) key(kind byte) error {
 	}
 	expire := l.expire
 	l.expire = store.NoExpire
-	if kind == typeString {
-		if done, err := l.largeString(expire); done || err != nil {
-			if err == nil {
-				l.stored(began, expire)
-				err = l.behindKey()
-			}
-			return err
-		}
-	}
-	it, err := l.item(kind)
+	it, err := l.keyValue(kind, expire)
 	if l.denied != nil {
 		it.drop(l.into)
 		return l.denied
@@ -315,40 +306,17 @@ func (l *loader) behindKey() error {
 	return l.watch.Each()
 }
 
-// largeString reads a long string directly into the store, so that it needs no memory besides. done
-// is false, and nothing was read, if the value is not such a string. Compressed strings are
-// unpacked like others: they were small enough for that when they were written.
-func (l *loader) largeString(expire int64) (done bool, err error) {
-	head, err := l.in.Peek(5)
-	if err != nil || head[0] != len32 {
-		return false, nil // too short, or too long for it
+// keyValue reads the value of the current key. It reads a long string directly into the key.
+func (l *loader) keyValue(kind byte, expire int64) (it item, err error) {
+	if kind != typeString {
+		return l.item(kind)
 	}
-	size := int(binary.BigEndian.Uint32(head[1:]))
-	if size <= step || size > maxText { // text returns the error for that
-		return false, nil
-	}
-	if _, _, err := l.length(); err != nil {
-		return false, err
-	}
-	if l.watch.Take != nil {
-		if err := l.watch.Take(int64(size)); err != nil {
-			return false, err
-		}
-	}
-	value, err := l.db.Grow(l.name, size)
-	if err != nil {
-		return false, err
-	}
-	got, err := io.ReadFull(l.in, value)
-	l.at += int64(got)
-	if err != nil {
-		return false, fmt.Errorf("key %.64q: %w", l.name, l.cut(err))
-	}
-	l.sum = crc64(l.sum, value)
-	if expire != store.NoExpire {
-		_, err = l.db.SetExpire(l.name, expire)
-	}
-	return true, err
+	it.kind = store.String
+	it.bytes, err = l.textAt(func(size int) []byte {
+		it.placed = true
+		return l.db.Reserve(l.name, size, expire)
+	})
+	return it, err
 }
 
 // item is a value that was read and belongs to no key yet. It is the bytes of a string, which are
@@ -358,14 +326,16 @@ type item struct {
 	kind  store.Type
 	bytes []byte
 	root  types.Root
+
+	placed bool // the string is in its key already
 }
 
 // put stores the item; err is store.ErrNoSpace.
 func (it item) put(db *store.DB, key []byte, expire int64) error {
-	switch it.kind {
-	case store.None:
+	switch {
+	case it.kind == store.None, it.placed:
 		return nil
-	case store.String:
+	case it.kind == store.String:
 		return db.Set(key, it.bytes, expire)
 	}
 	return db.Put(key, it.kind, it.root, expire)

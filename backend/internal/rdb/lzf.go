@@ -96,14 +96,20 @@ func appendCopy(out []byte, n, back int) []byte {
 // unpackLZF decompresses in, into dst if that is large enough. ok is false unless the result has
 // exactly size bytes.
 func unpackLZF(dst, in []byte, size int) (out []byte, ok bool) {
-	out = slices.Grow(dst[:0], size)
-	for i := 0; i < len(in); {
+	out, used := appendUnpacked(slices.Grow(dst[:0], size), in, size)
+	return out, used == len(in) && len(out) == size
+}
+
+// appendUnpacked decompresses in up to the first token that is incomplete, is invalid or would make
+// out longer than size. It returns how many bytes of in it has used.
+func appendUnpacked(out, in []byte, size int) (_ []byte, used int) {
+	for i := 0; i < len(in); used = i {
 		token := int(in[i])
 		i++
 		if token < lzfLiterals {
 			n := token + 1
 			if i+n > len(in) || len(out)+n > size {
-				return nil, false
+				return out, used
 			}
 			out = append(out, in[i:i+n]...)
 			i += n
@@ -112,19 +118,19 @@ func unpackLZF(dst, in []byte, size int) (out []byte, ok bool) {
 		n := token >> 5
 		if n == 7 {
 			if i >= len(in) {
-				return nil, false
+				return out, used
 			}
 			n += int(in[i])
 			i++
 		}
 		if i >= len(in) {
-			return nil, false
+			return out, used
 		}
 		from := len(out) - (token&31<<8 | int(in[i])) - 1
 		i++
 		n += 2
 		if from < 0 || len(out)+n > size {
-			return nil, false
+			return out, used
 		}
 		for n > 0 { // the source may overlap the destination; the new bytes are then copied again
 			more := min(n, len(out)-from)
@@ -132,5 +138,5 @@ func unpackLZF(dst, in []byte, size int) (out []byte, ok bool) {
 			n -= more
 		}
 	}
-	return out, len(out) == size
+	return out, used
 }

@@ -46,11 +46,22 @@ const copiesOfText = 3
 // take is called before a string of so many bytes is read. It calls watch every few MiB.
 func (r *reader) take(bytes int64) error {
 	const often = 4 << 20
-	if r.untold += copiesOfText * bytes; r.untold < often || r.watch.Take == nil {
+	if r.untold += copiesOfText * bytes; r.untold < often {
 		return nil
 	}
 	bytes, r.untold = r.untold, 0
-	r.denied = r.watch.Take(bytes)
+	return r.ask(bytes)
+}
+
+// ask asks the Watch for memory. The tape gives way if there is none: a sound value needs no tape.
+func (r *reader) ask(bytes int64) error {
+	if r.watch.Take == nil {
+		return nil
+	}
+	if r.denied = r.watch.Take(bytes); r.denied != nil && r.tape != nil && r.tape.size > step {
+		r.tape.discard()
+		r.denied = r.watch.Take(bytes)
+	}
 	return r.denied
 }
 
@@ -98,11 +109,16 @@ func (r *reader) full(n int) ([]byte, error) {
 		}
 		n -= more
 	}
-	r.sum = crc64(r.sum, r.buf)
-	if r.tape != nil {
-		r.tape.record(r.buf...)
-	}
+	r.passed(r.buf)
 	return r.buf, nil
+}
+
+// passed adds bytes that were read to the checksum and to the tape.
+func (r *reader) passed(b []byte) {
+	r.sum = crc64(r.sum, b)
+	if r.tape != nil {
+		r.tape.record(b...)
+	}
 }
 
 func (r *reader) uint64() (uint64, error) {
@@ -152,15 +168,22 @@ func (r *reader) count() (int, error) {
 }
 
 // text reads a string, valid until the next read.
-func (r *reader) text() ([]byte, error) {
+func (r *reader) text() ([]byte, error) { return r.textAt(nil) }
+
+// textAt is text, but reads a string that is longer than step into its place, unless that is nil.
+func (r *reader) textAt(at place) ([]byte, error) {
 	n, special, err := r.length()
 	switch {
 	case err != nil:
 		return nil, err
+	case special && n == encLZF:
+		return r.compressed(at)
 	case special:
 		return r.special(n)
 	case n > maxText:
 		return nil, r.failf("a string of %d bytes", n)
+	case n > step && at != nil:
+		return r.long(at, int(n))
 	}
 	if err := r.take(int64(n)); err != nil {
 		return nil, err
@@ -169,9 +192,6 @@ func (r *reader) text() ([]byte, error) {
 }
 
 func (r *reader) special(kind uint64) ([]byte, error) {
-	if kind == encLZF {
-		return r.compressed()
-	}
 	if kind > encInt32 {
 		return nil, r.failf("unknown string encoding %d", kind)
 	}
@@ -192,7 +212,9 @@ func (r *reader) special(kind uint64) ([]byte, error) {
 	return r.buf, nil
 }
 
-func (r *reader) compressed() ([]byte, error) {
+const corruptLZF = "a compressed string is corrupt"
+
+func (r *reader) compressed(at place) ([]byte, error) {
 	packed, special, err := r.length()
 	if err != nil {
 		return nil, err
@@ -205,6 +227,8 @@ func (r *reader) compressed() ([]byte, error) {
 		return nil, r.failf("impossible size of a compressed string")
 	case size > 264*packed: // an LZF token of 3 bytes stands for 264 at most
 		return nil, r.failf("a compressed string of %d bytes cannot hold %d", packed, size)
+	case size > step && at != nil:
+		return r.longCompressed(at, int(packed), int(size))
 	}
 	if err := r.take(int64(size + packed)); err != nil {
 		return nil, err
@@ -215,7 +239,7 @@ func (r *reader) compressed() ([]byte, error) {
 	}
 	out, ok := unpackLZF(r.plain, b, int(size))
 	if !ok {
-		return nil, r.failf("a compressed string is corrupt")
+		return nil, r.failf(corruptLZF)
 	}
 	r.plain = out
 	return out, nil

@@ -39,7 +39,8 @@ func (l *loader) streamNode(s *types.Stream) error {
 		return l.failf("the ID of a stream's node has %d bytes", len(raw))
 	}
 	master := types.RawStreamID(raw)
-	listpack, err := l.text()
+	defer l.into.Space().Unstage()
+	listpack, err := l.textAt(l.into.Space().Stage)
 	if err != nil {
 		return err
 	}

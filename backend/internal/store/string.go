@@ -67,6 +67,17 @@ func (db *DB) add(key, value []byte, expire int64) error {
 	return nil
 }
 
+// Reserve adds a key that does not exist, with a string of n bytes that a loader then writes. It
+// returns nil if there is no space.
+func (db *DB) Reserve(key []byte, n int, expire int64) []byte {
+	e := db.insert(key, n, db.newMeta(String), max(expire, 0))
+	if e == 0 {
+		return nil
+	}
+	db.changed(key)
+	return db.ks.payload(e)
+}
+
 // newMeta returns the meta word of a new entry. It marks the entry as visited, since a snapshot
 // under way does not contain new keys.
 func (db *DB) newMeta(t Type) uint32 {

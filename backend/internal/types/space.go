@@ -55,6 +55,7 @@ type Space struct {
 	digits [2][MaxIntLen]byte // integers that are read as strings
 	moving []byte             // copy of an element that moves within a collection
 	packed packed             // an entry of a stream, encoded for its node
+	staged Ref                // see Stage
 }
 
 // NewSpace returns a space with Redis's default limits.
@@ -136,8 +137,12 @@ func (sp *Space) alloc(n int) Ref {
 	return r
 }
 
-// store puts b into a new block.
+// store puts b into a new block, unless it is the block of Stage.
 func (sp *Space) store(b []byte) Ref {
+	if r := sp.staged; r != 0 && within(b, sp.block(r)) {
+		sp.staged = 0
+		return r
+	}
 	r := sp.alloc(len(b))
 	copy(sp.Arena.Bytes(r, len(b)), b)
 	return r
