@@ -114,14 +114,13 @@ func TestDamageThatIsRefused(t *testing.T) {
 // Of a value that is too large no copy is kept while it is read.
 func TestDamageIsBounded(t *testing.T) {
 	var tp tape
-	tp.rewind(typeHashPack)
 	for range 3 * maxDamaged >> 20 {
 		tp.record(make([]byte, 1<<20)...)
 	}
-	if len(tp.bytes) > maxDamaged || !tp.full {
-		t.Errorf("%d bytes are kept, full: %v", len(tp.bytes), tp.full)
+	if len(tp.bytes()) > maxDamaged || !tp.full {
+		t.Errorf("%d bytes are kept, full: %v", len(tp.bytes()), tp.full)
 	}
-	if tp.rewind(typeHashPack); tp.full || cap(tp.bytes) > 2<<20 {
-		t.Errorf("rewound it holds %d bytes, full: %v", cap(tp.bytes), tp.full)
+	if tp.rewind(); tp.full || cap(tp.last) > 2<<20 {
+		t.Errorf("rewound it holds %d bytes, full: %v", cap(tp.last), tp.full)
 	}
 }

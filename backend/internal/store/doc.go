@@ -24,7 +24,7 @@
 // Writing a string, which reports the change itself:
 //
 //	err := db.Set(key, value, store.NoExpire) // or KeepExpire, or Unix ms
-//	b, err := db.Grow(key, n)                 // n bytes at least, to write into
+//	b, err := db.Grow(key, n, span)           // n bytes at least, to write into span
 //	s, ok, err := db.EditString(key)          // for a string with an inner form: HyperLogLog
 //
 // Writing a collection: open it, change it through the methods of the view,
@@ -63,7 +63,8 @@
 //
 // StartWalk and Step pass the store, as it was at one moment, to a sink while
 // commands go on (see Walk). BGSAVE, the rewrite of the AOF and a full
-// resync are such sinks. A single large collection is passed in one piece.
+// resync are such sinks. They have large values frozen instead (see Freezer),
+// and read those in slices.
 //
 // # What it does not do
 //

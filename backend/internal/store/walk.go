@@ -28,6 +28,10 @@ type Walk struct {
 	warm   int // number of buckets after cursor that are prefetched
 
 	freezer Freezer // has no reader unless FreezeLarge was called
+
+	// space is that of the values that the sink gets. The sink runs within commands, which may hold an
+	// integer element in the scratch memory of the store's own Space (LMOVE).
+	space types.Space
 }
 
 // sweepCost is the least cost of an entry in a step.
@@ -102,6 +106,7 @@ func (w *Walk) visit(ks *keyspace, e types.Ref) {
 		return
 	}
 	v := ks.value(e)
+	w.space.Arena, v.space = ks.h.arena, &w.space
 	if w.freezer.reader != nil && v.large() {
 		w.freezer.add(ks, e, &v)
 		return

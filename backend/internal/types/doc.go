@@ -49,6 +49,12 @@
 // ParseInt, ParseFloat, AppendDouble, LongDouble. (The digits of a double are the
 // shortest that read back. Redis's Grisu2 misses those in one case of a thousand.)
 //
+// # Snapshots
+//
+// A Frozen is a large value as it was at one moment. It shares blocks with the live value,
+// so code that changes a block in place first calls Arena.unshare (nodes and leaves),
+// Dict.immutable (entries) or Arena.BeforeWrite (strings). Freeing needs no care.
+//
 // # What it does not do
 //
 // The package does not limit the size of a collection. It checks only bytes from outside
