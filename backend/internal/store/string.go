@@ -89,7 +89,8 @@ func (db *DB) newMeta(t Type) uint32 {
 func (db *DB) toString(e types.Ref, n int) types.Ref {
 	ks := db.ks
 	root := ks.root(e)
-	moved := ks.resize(e, max(n, rootSize), n) // keep the root until its collection is freed
+	size := max(n, rootSize) // keep the root until its collection is freed
+	moved := ks.resize(e, size, size)
 	if moved == 0 {
 		return 0
 	}
