@@ -70,7 +70,7 @@ func Undump(s *store.Store, payload []byte, how Undumping) (Undumped, error) {
 	}
 	const ahead = 512 // the payload is in memory
 	l := loader{reader: newReader(bytes.NewReader(body[1:]), ahead), into: s, strict: how.Deep}
-	l.watch = how.Watch
+	l.watch, l.end = how.Watch, int64(len(body)-1)
 	it, err := l.item(body[0])
 	if l.denied != nil {
 		it.drop(s)

@@ -10,6 +10,10 @@ import (
 // no space. The string is then in memory only once.
 type place func(size int) []byte
 
+// mayHave reports whether the source can have n more bytes. A forged length in a client's payload must
+// reserve nothing.
+func (r *reader) mayHave(n uint64) bool { return r.end == 0 || r.at+int64(n) <= r.end }
+
 // reserve asks the Watch for memory, and then the place.
 func (r *reader) reserve(at place, size int) ([]byte, error) {
 	if err := r.ask(int64(size)); err != nil {

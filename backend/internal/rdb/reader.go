@@ -26,6 +26,7 @@ const faultAt = "Internal error in RDB reading offset %d"
 type reader struct {
 	in  *bufio.Reader
 	at  int64
+	end int64 // size of the source; 0: unknown
 	sum uint64
 	buf []byte // holds the last text
 
@@ -182,7 +183,7 @@ func (r *reader) textAt(at place) ([]byte, error) {
 		return r.special(n)
 	case n > maxText:
 		return nil, r.failf("a string of %d bytes", n)
-	case n > step && at != nil:
+	case n > step && at != nil && r.mayHave(n):
 		return r.long(at, int(n))
 	}
 	if err := r.take(int64(n)); err != nil {
@@ -227,7 +228,7 @@ func (r *reader) compressed(at place) ([]byte, error) {
 		return nil, r.failf("impossible size of a compressed string")
 	case size > 264*packed: // an LZF token of 3 bytes stands for 264 at most
 		return nil, r.failf("a compressed string of %d bytes cannot hold %d", packed, size)
-	case size > step && at != nil:
+	case size > step && at != nil && r.mayHave(packed):
 		return r.longCompressed(at, int(packed), int(size))
 	}
 	if err := r.take(int64(size + packed)); err != nil {
