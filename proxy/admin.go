@@ -67,10 +67,9 @@ func (p *Proxy) health() error {
 }
 
 // unanswered says that the master leaves the questions of pollReplicas unanswered; nil when it answers. An
-// idle proxy notices only so that it was cut off. Each question to a node that hangs delays the next one to
-// the master by a second.
+// idle proxy notices only so that it was cut off.
 func (p *Proxy) unanswered(t *topology.Topology) error {
-	limit := time.Duration(3+len(t.Replicas)) * time.Second
+	const limit = 3 * time.Second
 	if silence := p.polled.silence(t.Master.Addr); len(t.Replicas) > 0 && silence > limit {
 		return fmt.Errorf("the master %s has not answered for %v", t.Master.Addr, silence.Round(time.Second))
 	}

@@ -105,6 +105,9 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 	}
 	c.lastCommand = cmd
 	k := classFor(cmd, args)
+	if cmd == infoCommand && !c.inMulti && asksForConditions(args) {
+		k = classSession
+	}
 	if !c.authenticated && !(cmd != nil && cmd.Has(command.NoAuth)) {
 		if cmd != nil && !cmd.ArityOK(len(args)) {
 			return c.reply(wrongArity(cmd))
@@ -120,7 +123,7 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 	if c.shared != nil && k != classSubscribe && k != classSession && k != classSessionControl && c.onlySubscriber() {
 		return c.reply(onlySubscribersCommands(args))
 	}
-	if answer := c.answerForGroup(cmd); answer != nil && cmd.ArityOK(len(args)) {
+	if answer := c.answerForGroup(cmd); answer != nil && k != classSession && cmd.ArityOK(len(args)) {
 		return c.askGroup(cmd, answer, args, frame)
 	}
 	switch route(k, c.situation()) {
@@ -149,7 +152,7 @@ func (c *client) read(cmd *command.Command, args [][]byte, frame []byte) bool {
 	keys := c.keysOf(cmd, args)
 	needs := c.needs(keys, cmd, args)
 	u := c.current
-	if u != nil && !u.mayAnswer(c, needs) {
+	if u != nil && !u.mayAnswer(c, needs, c.loop.proxy.policy == readReplica) {
 		return false
 	} else if u == nil {
 		u = c.upstreams.chooseReader(c, needs)

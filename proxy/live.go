@@ -74,12 +74,16 @@ func (p *Proxy) serveLive(w http.ResponseWriter, r *http.Request) {
 type polls struct {
 	mu  sync.Mutex
 	all map[string]poll // by address
+
+	silentMaster string // the master that did not answer its last poll; "" if it did
+	silentSince  time.Time
 }
 
 type poll struct {
 	replicationState
-	lag   time.Duration
-	known bool
+	lag      time.Duration
+	known    bool
+	standing standing
 }
 
 func (p *polls) note(addr string, latest poll) {
@@ -91,14 +95,26 @@ func (p *polls) note(addr string, latest poll) {
 	p.all[addr] = latest
 }
 
-// silence is the time since a node answered last; 0 if it never has.
+// noteMaster records whether the master has answered a poll.
+func (p *polls) noteMaster(addr string, heard bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case heard:
+		p.silentMaster = ""
+	case p.silentMaster != addr:
+		p.silentMaster, p.silentSince = addr, time.Now()
+	}
+}
+
+// silence is for how long the polls of the master at addr have failed; 0 if the last one did not.
 func (p *polls) silence(addr string) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if at := p.all[addr].at; !at.IsZero() {
-		return time.Since(at)
+	if p.silentMaster != addr {
+		return 0
 	}
-	return 0
+	return time.Since(p.silentSince)
 }
 
 // nodes describes the nodes of a group, the master first.

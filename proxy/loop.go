@@ -28,6 +28,7 @@ type loop struct {
 	overflow        []*client   // clients whose next request does not fit into the hold
 	awaitingReplica []*client   // clients whose next read waits for a replica
 	urgentQuestions []*question // those that their clients can do without after a while, oldest first
+	replicaWatch    replicaWatch
 	overflowTimer   *netio.Timer
 	dedicated       int // upstreams that belong to one client each, idle ones too
 	ownSubscribers  int // of these, how many deliver messages
@@ -40,7 +41,7 @@ type loop struct {
 
 func newLoop(p *Proxy, io *netio.Loop) *loop {
 	l := &loop{proxy: p, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), upstreamSets: make(map[sessionKey]*upstreamSet)}
-	io.Local = l
+	io.Local, l.replicaWatch.loop = l, l
 	p.clock.beginTurn(time.Now())
 	io.OnTurnBegin = p.clock.beginTurn
 	io.OnHandled = l.settle

@@ -14,9 +14,11 @@ type node struct {
 	retryAt      uint32   // it failed, and is not tried before this time on the proxy's clock; 0: it works
 	failures     int      // in a row
 
-	lag      time.Duration // as last polled
-	lagKnown bool
-	rtt      time.Duration // smoothed; 0: not known
+	standing  standing
+	checkedAt uint32        // when the poller reported the standing, coarse
+	lag       time.Duration // as last polled
+	lagKnown  bool
+	rtt       time.Duration // smoothed; 0: not known
 }
 
 // nodeAt returns the node at an address, and makes it at the first call.

@@ -56,8 +56,10 @@ type Proxy struct {
 	use            use          // of this proxy by clients
 	answered       *answered    // what reads at replicas must see; nil: they need not see anything, or there are none
 
-	polled        polls     // what the nodes last said of their replication
-	pastFailovers failovers // for the live page
+	polled        polls         // what the nodes last said of their replication
+	readsWanted   chan struct{} // tells the poller that a loop has reads for replicas
+	readsStalled  chan string   // tells it the address of a replica that left reads unanswered
+	pastFailovers failovers     // for the live page
 
 	userChanges atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy
 
@@ -98,6 +100,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Proxy, error) {
 		cfg: cfg, log: log, policy: policy, eventual: cfg.Consistency == "eventual", strong: cfg.Consistency == "strong", clock: newClock(),
 		limitsOutput: cfg.OutputLimits.Normal.Hard > 0 || cfg.OutputLimits.Normal.Soft > 0,
 		trouble:      make(map[string]string), leaderless: make(map[string]string), watchedNodes: make(map[string]string), reached: make(map[string]*reached),
+		readsWanted: make(chan struct{}, 1), readsStalled: make(chan string, 1),
 		replaced: make(chan struct{}), stop: make(chan struct{}), started: time.Now(),
 	}
 	if policy != readMaster && !p.eventual {

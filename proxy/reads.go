@@ -24,6 +24,7 @@ import (
 //  6. The cursor of an iteration means something to nodes of the same scan order only. So SCAN,
 //     SSCAN, HSCAN and ZSCAN go to replicas that have the master's, and else to the master,
 //     with any read-policy.
+//  7. A replica that is slow, silent or stale gets no reads (replicawatch.go).
 
 // chooseReader chooses where a read goes while the session has nothing unanswered. nil means
 // that the read has to wait for a replica.
@@ -32,7 +33,10 @@ func (s *upstreamSet) chooseReader(c *client, needs readNeeds) *upstream {
 	if n == 0 {
 		return s.master
 	}
-	best := s.freshReplica(c, n, needs)
+	best := s.freshReplica(c, n, needs, false)
+	if best == nil && s.needsReplica() {
+		best = s.freshReplica(c, n, needs, true)
+	}
 	switch policy := s.loop.proxy.policy; {
 	case policy == readNearest && (best == nil || s.loop.masterIsNearer(best.node)):
 		return s.master
@@ -46,15 +50,20 @@ func (s *upstreamSet) chooseReader(c *client, needs readNeeds) *upstream {
 	return s.master
 }
 
+// needsReplica reports whether a read that no replica takes would have to wait.
+func (s *upstreamSet) needsReplica() bool {
+	return s.loop.proxy.policy == readReplica || s.master.isDown()
+}
+
 // freshReplica returns a replica that may answer the session, if possible the one that it used
 // last: that one certainly has what it showed before.
-func (s *upstreamSet) freshReplica(c *client, n int, needs readNeeds) *upstream {
+func (s *upstreamSet) freshReplica(c *client, n int, needs readNeeds, lastResort bool) *upstream {
 	for i := range n {
 		at := c.lastReplica + i
 		for at >= n {
 			at -= n
 		}
-		if u := s.replicas[at]; u.mayAnswer(c, needs) {
+		if u := s.replicas[at]; u.mayAnswer(c, needs, lastResort) {
 			c.lastReplica = at
 			return u
 		}
@@ -63,9 +72,12 @@ func (s *upstreamSet) freshReplica(c *client, n int, needs readNeeds) *upstream 
 }
 
 // mayAnswer reports whether a replica may answer a read of the session.
-func (u *upstream) mayAnswer(c *client, needs readNeeds) bool {
+func (u *upstream) mayAnswer(c *client, needs readNeeds, lastResort bool) bool {
 	uc := u.conn
-	if uc == nil || !uc.takesRequests() || !u.hasMastersRights() || needs.mastersOrder && !u.loop.hasMastersOrder(u.node) {
+	if uc == nil || !uc.takesRequests() || !u.loop.replicaWatch.admits(u, lastResort) {
+		return false
+	}
+	if !u.hasMastersRights() || needs.mastersOrder && !u.loop.hasMastersOrder(u.node) {
 		return false
 	}
 	switch p := c.loop.proxy; {
@@ -104,6 +116,7 @@ func covers(known, need protocol.Position, epoch uint64) bool {
 func (s *upstreamSet) learnAboutReplicas(needs readNeeds) {
 	for _, u := range s.replicas {
 		switch uc := u.conn; {
+		case s.loop.replicaWatch.standingOf(u.node) > slow: // the poller finds out when it is back
 		case uc == nil:
 			if u.hasMastersRights() {
 				u.dialReplica()

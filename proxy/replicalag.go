@@ -1,12 +1,10 @@
 package proxy
 
 import (
-	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"holdfast/backend/netio/pace"
 )
 
 // replicationState is what a node said in INFO replication.
@@ -16,7 +14,6 @@ type replicationState struct {
 	linkUp bool
 	replID string
 	offset int64
-	native bool
 	rtt    time.Duration
 	at     time.Time
 }
@@ -62,78 +59,30 @@ func (b *lagTracker) lag(r replicationState) (time.Duration, bool) {
 	return 0, false
 }
 
-// pollSeldom is the pause between two polls that only metrics need: Holdfast's nodes say with each reply
-// how far their data is.
-const pollSeldom = time.Second
-
-// pollPause is pollSeldom, or longer while the proxy rests.
-func (p *Proxy) pollPause() time.Duration {
-	if p.rests() {
-		return restLook / 2
+// completeAt returns the time of the newest offset of the master that a replica has reached; the zero time
+// if it has reached none, or does not stream from the master.
+func (b *lagTracker) completeAt(r replicationState) time.Time {
+	if r.linkUp && r.replID == b.replID {
+		for _, s := range slices.Backward(b.history) {
+			if s.offset <= r.offset {
+				return s.at
+			}
+		}
 	}
-	return pollSeldom
+	return time.Time{}
 }
 
-// pollReplicas asks every node for its replication state until the proxy stops, and tells the
-// loops how old each replica's data is.
-func (p *Proxy) pollReplicas() {
-	often := min(max(p.cfg.MaxReplicaLag/4, 50*time.Millisecond), pollSeldom)
-	ticker := pace.NewTimer(often)
-	defer ticker.Stop()
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	links := nodeLinks{}
-	defer links.close()
-	var book lagTracker
-	for {
-		select {
-		case <-ticker.C:
-		case <-p.stop:
-			return
-		}
-		ticker.SetPeriod(often)
-		t := p.watch.Current()
-		links.closeUnneeded(t)
-		if t == nil || len(t.Replicas) == 0 {
-			continue
-		}
-		if r, err := askReplication(ctx, links.at(p, t.Master.Addr), often); err == nil {
-			book.noteMaster(r)
-			if r.native && !p.eventual && p.policy != readNearest {
-				ticker.SetPeriod(p.pollPause())
-			}
-			p.polled.note(t.Master.Addr, poll{replicationState: r})
-			addr, rtt := r.addr, r.rtt
-			p.eachLoop(func(l *loop) { l.nodeAt(addr).notePoll(0, false, rtt) })
-		}
-		for _, n := range t.Replicas {
-			r, err := askReplication(ctx, links.at(p, n.Addr), often)
-			lag, known := book.lag(r)
-			if err != nil {
-				known = false
-			}
-			p.polled.note(n.Addr, poll{r, lag, known})
-			p.eachLoop(func(l *loop) { l.nodeAt(n.Addr).notePoll(lag, known, r.rtt) })
-		}
+// freshness judges a replica that was complete at the given time. Its age is measured to the master's last
+// answer, so replicas continue to serve while no master does. To miss one offset proves nothing when the
+// one before it is old.
+func (b *lagTracker) freshness(completeAt time.Time, limit time.Duration) standing {
+	switch n := len(b.history); {
+	case n == 0 || b.history[n-1].at.Sub(completeAt) <= limit:
+		return sound
+	case n == 1 || !b.history[n-2].at.After(completeAt):
+		return unchecked
 	}
-}
-
-// askReplication asks one node. Its time is limited, so that a node that hangs delays the
-// others by little.
-func askReplication(ctx context.Context, node *nodeLink, limit time.Duration) (replicationState, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if err := node.connect(ctx); err != nil {
-		return replicationState{}, err
-	}
-	began := time.Now()
-	v, err := node.do(ctx, "INFO", "replication")
-	if err != nil {
-		return replicationState{}, err
-	}
-	r := parseReplicationInfo(v.Text)
-	r.addr, r.at, r.rtt = node.addr, began, time.Since(began)
-	return r, nil
+	return stale
 }
 
 // parseReplicationInfo reads INFO replication.
@@ -144,8 +93,6 @@ func parseReplicationInfo(info string) replicationState {
 		switch name {
 		case "role":
 			r.role = value
-		case "holdfast_role":
-			r.native = true
 		case "master_link_status":
 			r.linkUp = value == "up"
 		case "master_replid":

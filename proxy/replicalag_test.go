@@ -34,7 +34,7 @@ func TestIdleProxyNoticesASilentMaster(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t)
 	works := func() bool { return g.p.health() == nil }
-	eventually(t, "the master answers", func() bool { return works() && g.p.polled.silence(g.a.addr) > 0 })
+	eventually(t, "the master answers", works)
 	g.a.set(func() { g.a.ignores = "INFO" })
 	eventually(t, "the proxy says that it does not", func() bool {
 		err := g.p.health()

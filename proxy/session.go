@@ -33,7 +33,7 @@ var handlers = byID(map[string]func(c *client, args [][]byte) bool{
 	"ping": (*client).ping, "echo": (*client).echo, "quit": (*client).quit, "reset": (*client).reset,
 	"hello": (*client).hello, "auth": (*client).auth, "select": (*client).selectDB,
 	"multi": (*client).multiBegin, "exec": (*client).exec, "discard": (*client).discard,
-	"watch": (*client).watch, "unwatch": (*client).unwatch,
+	"watch": (*client).watch, "unwatch": (*client).unwatch, "info": answerConditions,
 
 	"client":    (*client).clientUnknown,
 	"client|id": (*client).clientID, "client|getname": (*client).clientGetName,

@@ -131,6 +131,9 @@ func (u *upstream) send() {
 	if len(u.queue.unsent()) == 0 || !u.ready() {
 		return
 	}
+	if u.node != nil {
+		u.loop.replicaWatch.arm()
+	}
 	uc := u.conn
 	b, sent, mark := u.queue.markSent(min(uc.room(), u.mayLeave())) // before Send, inside which the connection may end
 	if len(b) == 0 {

@@ -17,6 +17,7 @@ type upstreamConn struct {
 	addr            string
 	parser          resp.Replies
 	handshake       handshake
+	progress        progress
 	open            bool   // the handshake is over
 	openedAt        uint32 // when the handshake ended, on the proxy's clock
 	peerMayHaveDied bool   // the connection was lost in a way that the end of the node's process can cause
@@ -52,6 +53,9 @@ type upstreamConn struct {
 func newUpstreamConn(u *upstream, conn *netio.Conn, addr string) *upstreamConn {
 	uc := &upstreamConn{upstream: u, nc: conn, addr: addr, node: u.loop.nodeAt(addr)}
 	u.conn = uc
+	if u.node != nil {
+		u.loop.replicaWatch.arm()
+	}
 	uc.handshake.begin(uc)
 	return uc
 }
@@ -95,6 +99,7 @@ func (uc *upstreamConn) fail(why string) {
 
 // Data implements netio.Session: replies have come.
 func (uc *upstreamConn) Data(_ *netio.Conn, in []byte) int {
+	uc.progress = progress{}
 	off := 0
 	for uc.upstream != nil && !uc.open && off < len(in) {
 		n, err := uc.parser.Next(in[off:])

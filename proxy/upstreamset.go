@@ -56,6 +56,8 @@ type upstreamSet struct {
 	sessions  int
 	rights    userRights // what the user may do
 
+	keepsDownReplica bool // until it has finished a long read, for which the sentinels take it to be down
+
 	idleSince uint32 // since when it has no sessions, coarse; 0: it has some
 }
 
@@ -77,9 +79,11 @@ func (l *loop) upstreamsFor(key sessionKey) *upstreamSet {
 func (s *upstreamSet) follow(t *topology.Topology) {
 	old := s.replicas
 	s.replicas = make([]*upstream, 0, len(t.Replicas))
+	s.keepsDownReplica = false
 	for _, r := range t.Replicas {
-		if r.Up {
-			s.replicas = append(s.replicas, s.replica(old, r.Addr))
+		if u := s.replica(old, r.Addr); r.Up || u.node.native && u.longReader() != nil {
+			s.replicas = append(s.replicas, u)
+			s.keepsDownReplica = s.keepsDownReplica || !r.Up
 		}
 	}
 	for _, u := range old {

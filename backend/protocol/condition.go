@@ -28,6 +28,13 @@ type Condition struct {
 // Conditions are the current conditions of one component.
 type Conditions []Condition
 
+// ProxySection is the section of INFO that has the conditions of a proxy. Nodes and earlier releases
+// answer with an empty text.
+const ProxySection = "proxy"
+
+// KindRaftDiskFailed is the kind of condition in which a sentinel cannot write its log.
+const KindRaftDiskFailed = "raft-disk-failed"
+
 const (
 	problemField = "holdfast_problem"
 	noticeField  = "holdfast_notice"

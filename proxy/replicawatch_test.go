@@ -1,0 +1,190 @@
+package proxy
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/election/topology"
+)
+
+// readingGroup is a group whose client reads from the replica. The key "who" names the node that answers.
+func readingGroup(t *testing.T, flags ...string) (*group, *conn) {
+	g := startGroup(t, flags...)
+	g.a.set(func() { g.a.data["who"], g.a.info = "master", replicationInfo("master", "", 100) })
+	g.b.set(func() {
+		g.b.data["who"], g.b.info, g.b.capa = "replica", replicationInfo("slave", "up", 100), protocol.CapShared
+	})
+	c := connect(t, g.addr)
+	c.awaitReader("replica")
+	return g, c
+}
+
+func replicationInfo(role, link string, offset int) string {
+	return fmt.Sprintf("role:%s\r\nmaster_link_status:%s\r\nmaster_replid:r\r\nmaster_repl_offset:%d\r\n", role, link, offset)
+}
+
+func (c *conn) awaitReader(who string) {
+	c.t.Helper()
+	eventually(c.t, "the "+who+" answers reads", func() bool {
+		got := c.do("GET", "who")
+		if got != "master" && got != "replica" {
+			c.t.Fatalf("a read was answered %s", got)
+		}
+		return got == who
+	})
+}
+
+// throttle lets a node run for only a moment in each period, until it is told to end.
+func (n *fakeNode) throttle(period time.Duration) (end func()) {
+	stop := make(chan struct{})
+	go func() {
+		for {
+			n.set(func() { time.Sleep(period) })
+			select {
+			case <-stop:
+				return
+			case <-time.After(time.Millisecond):
+			}
+		}
+	}()
+	return func() { close(stop) }
+}
+
+func TestReadsLeaveAFaultyReplicaAndReturn(t *testing.T) {
+	t.Parallel()
+	reports := func(link string, offset int) func(*fakeNode) func() {
+		return func(b *fakeNode) func() {
+			b.set(func() { b.info = replicationInfo("slave", link, offset) })
+			return func() { b.set(func() { b.info = replicationInfo("slave", "up", 100) }) }
+		}
+	}
+	for name, x := range map[string]struct {
+		kind  string
+		begin func(b *fakeNode) (end func())
+	}{
+		"throttled":               {"replica-slow", func(b *fakeNode) func() { return b.throttle(300 * time.Millisecond) }},
+		"cut off from the proxy":  {"replica-unreachable", func(b *fakeNode) func() { b.mu.Lock(); return b.mu.Unlock }},
+		"cut off from its master": {"replica-stale", reports("up", 90)},
+		"loading":                 {"replica-stale", reports("down", 100)},
+		"answers only polls": {"replica-slow", func(b *fakeNode) func() {
+			b.set(func() { b.swallow = true })
+			return func() { b.set(func() { b.swallow = false }); b.cut() }
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g, c := readingGroup(t, "--max-replica-lag", "200")
+			func() {
+				defer x.begin(g.b)()
+				eventually(t, "INFO names "+x.kind, func() bool {
+					c.awaitReader("master")
+					return strings.Contains(c.do("INFO", "proxy"), ":"+x.kind+" reads avoid the replica "+g.b.addr)
+				})
+			}()
+			c.awaitReader("replica")
+		})
+	}
+}
+
+func TestSlowReplicaIsTheLastResort(t *testing.T) {
+	t.Parallel()
+	g, c := readingGroup(t, "--read-policy", "replica")
+	defer g.b.throttle(150 * time.Millisecond)()
+	eventually(t, "the slow replica answers", func() bool {
+		isSlow := strings.Contains(c.do("INFO", "proxy"), "replica-slow")
+		return c.do("GET", "who") == "replica" && isSlow
+	})
+}
+
+// A read that keeps its replica busy finishes there, also when the sentinels take the replica to be down.
+// The reads of other clients move to the master.
+func TestLongReadStaysAtItsReplica(t *testing.T) {
+	t.Parallel()
+	g, c := readingGroup(t, "--event-loops", "1")
+	other := connect(t, g.addr)
+	other.awaitReader("replica")
+	g.b.mu.Lock()
+	l := g.p.allLoops()[0]
+	l.io.Post(func() { // in one step, so that no check comes before the replica's report
+		u := l.clients[1].upstreams.replicas[0]
+		u.node.executesLong, u.conn.longRequest = true, u.queue.answered+uint64(u.queue.len())+1
+		for id := range int64(2) {
+			l.clients[id+1].send(u, nil, classRead, noKeys, []byte("GET who\r\n"))
+		}
+	})
+	if got := other.receive(); got != "master" {
+		t.Errorf("the other read was answered %q", got)
+	}
+	down := *g.p.watch.Current()
+	down.Version, down.Replicas = down.Version+1, []topology.Node{{Addr: g.b.addr}}
+	g.p.watch.Offer(&down)
+	g.awaitView(t, "the replica is down", func(t *topology.Topology) bool { return !t.Replicas[0].Up })
+	g.b.mu.Unlock()
+	if got := c.receive(); got != "replica" {
+		t.Errorf("the long read was answered %q", got)
+	}
+	other.want("1", "INCR", "n") // it gets no second reply
+}
+
+func TestSlowness(t *testing.T) {
+	took := map[rune][2]time.Duration{ // of the replica and of the master, in ms
+		'.': {1, 1}, 'l': {40, 1}, 'L': {400, 1}, 'o': {400, 200},
+	}
+	for answers, want := range map[string]bool{
+		"L...l..L...l": false, "oooooooo": false, "lll": true, "LL": true, "L.L.L": true,
+		"LLLLLL.....": true, "LLLLLL......": false, "LL......LL......": true, "LL......LL............": false,
+	} {
+		var s slowness
+		now := time.Now()
+		for _, a := range answers {
+			now = now.Add(pollOften)
+			s.observe(took[a][0]*time.Millisecond, took[a][1]*time.Millisecond, now)
+		}
+		if s.isSlow != want {
+			t.Errorf("after %s: slow is %v", answers, s.isSlow)
+		}
+	}
+}
+
+func TestFreshness(t *testing.T) {
+	for _, x := range []struct {
+		period  time.Duration
+		reached int64 // of the master's offsets 1 to 10
+		want    standing
+	}{
+		{pollOften, 10, sound}, {pollOften, 6, sound}, {pollOften, 5, stale}, {pollOften, 0, stale},
+		{restLook, 10, sound}, {restLook, 9, unchecked}, {restLook, 8, stale},
+	} {
+		var b lagTracker
+		for i := range int64(10) {
+			b.noteMaster(replicationState{replID: "r", offset: i + 1, at: time.Unix(0, i*int64(x.period))})
+		}
+		at := b.completeAt(replicationState{replID: "r", linkUp: true, offset: x.reached})
+		if got := b.freshness(at, time.Second); got != x.want {
+			t.Errorf("%+v: %v", x, got)
+		}
+	}
+}
+
+// The proxy follows a failover while its first sentinel accepts connections and says nothing.
+func TestSilentSentinelHoldsNoFailoverUp(t *testing.T) {
+	t.Parallel()
+	mute, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mute.Close()
+	a, b := startNode(t, "run-a", "master"), startNode(t, "run-b", "master")
+	behind, current := startSentinel(t), startSentinel(t)
+	behind.say(1, topology.Stable, a, b)
+	current.say(1, topology.Stable, a, b)
+	_, addr := startProxy(t, "--sentinels", mute.Addr().String()+" "+behind.addr+" "+current.addr, "--group", "g")
+	c := connect(t, addr)
+	c.want("run-a", "WHO")
+	current.say(2, topology.Stable, b, a)
+	eventually(t, "the new master answers", func() bool { return c.do("WHO") == "run-b" })
+}
