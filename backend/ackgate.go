@@ -24,6 +24,7 @@ type ackGate struct {
 	waiting    atomic.Int64  // clients with pending replies
 	releasing  atomic.Bool   // a release is on its way to the loops
 	announcing atomic.Bool   // an announcement to the replicas is on its way (announceSoon)
+	masterDisk atomic.Bool   // the stream says that this master's disk has to confirm it too
 	readable   atomic.Uint64 // offset up to which a node that is no master may show its data
 	dropping   atomic.Int32  // loops that have yet to close the clients of dropPending
 }
@@ -190,7 +191,7 @@ func (p *perLoop) each(f func(*session)) {
 // pending replies. Confirmations come in quick succession, so no further release is posted while
 // one is on its way.
 func (n *Node) onAckProgress() {
-	if n.confirm.NeedsAnnouncement() {
+	if n.confirm.NeedsAnnouncement() || n.gate.masterDisk.Load() {
 		n.announceSoon()
 	}
 	if n.gate.waiting.Load() == 0 || n.gate.releasing.Swap(true) {

@@ -22,6 +22,11 @@ func (n *Node) announceHolders() {
 		return
 	}
 	if pairs, ok := n.confirm.Pairs(); ok {
+		diskCounts := n.group.identity.proofDir != "" && len(pairs) > 0 && pairs[0].N > 0
+		n.gate.masterDisk.Store(diskCounts)
+		if diskCounts {
+			pairs = append(pairs, repl.MasterDisk)
+		}
 		n.unit.Record(func() bool { return n.stream.AnnounceHolders(pairs) })
 	}
 }
@@ -57,11 +62,16 @@ func (n *Node) announceCommits() {
 	switch {
 	case n.shutdown.stopped:
 	case !n.unit.Leads:
+		n.gate.masterDisk.Store(false)
 		n.updateReadable()
 	default:
 		n.announceHolders()
-		if n.confirm.NeedsAnnouncement() {
-			n.unit.Record(func() bool { return n.stream.AnnounceConfirmed(n.confirm.Reached()) })
+		confirmed, needed := n.confirm.Reached(), n.confirm.NeedsAnnouncement()
+		if n.gate.masterDisk.Load() {
+			confirmed, needed = min(confirmed, n.aof.durable.Releasable()), true
+		}
+		if needed {
+			n.unit.Record(func() bool { return n.stream.AnnounceConfirmed(confirmed) })
 		}
 	}
 }

@@ -73,8 +73,11 @@ func (n *Node) startLog(cfg *conf.NodeConfig, file aof.File, size int64, head []
 }
 
 // syncsRest reports whether the file is not synced while a snapshot is written
-// (no-appendfsync-on-rewrite).
-func (n *Node) syncsRest() bool { return n.cfg().NoFsyncOnRewrite && n.snapshots.Busy() }
+// (no-appendfsync-on-rewrite). A node whose disk must prove that it has every answered write always syncs.
+func (n *Node) syncsRest() bool {
+	cfg := n.cfg()
+	return cfg.NoFsyncOnRewrite && !provesItself(cfg) && n.snapshots.Busy()
+}
 
 // synced releases what has waited for the disk.
 func (n *Node) synced() {

@@ -113,6 +113,7 @@ func (f *follower) Continue(m repl.Master, id string) error {
 	if n.stream.Continue(id) {
 		n.feeds.DropAll("the replication id changed")
 	}
+	n.stream.LearnFormerID(m.History)
 	n.newUpstreamID()
 	if !m.Native {
 		n.stream.RestoreCommitInfo("", true) // a Redis says nothing about confirmations

@@ -67,7 +67,7 @@ func (n *Node) measureMemory(bytes int64) bool {
 	h := &n.headroom
 	h.memory.Ample = 0
 	for !h.guard.Fits(bytes - n.pressure.overdraft()) {
-		if !n.reclaim(bytes) {
+		if !n.reclaim(bytes) && !h.yieldRetention(n.stream.Backlog(), bytes) {
 			return false
 		}
 	}
@@ -97,6 +97,9 @@ func (h *headroom) refusal(bytes int64) string {
 func (n *Node) remeasure() {
 	h := &n.headroom
 	room, limits := n.pressure.relieve(), h.guard.Limits()
+	if n.role.managed {
+		h.boundRetention(n.stream.Backlog(), n.cfg().ReplBacklogMaxSize)
+	}
 	if room < 0 && (h.guard.Fits(0) || n.reclaim(-room)) { // the missing memory was garbage
 		room = h.guard.Room()
 	}

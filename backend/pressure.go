@@ -164,6 +164,8 @@ func (p *pressure) freeSome(missing, floor int64) bool {
 	n := p.n
 	switch {
 	case n.store.Reclaim(tidySlice), n.store.Trim(missing) > 0:
+	case n.headroom.releaseRetention(n.stream.Backlog()):
+		n.headroom.guard.Fits(n.headroom.guard.Room() + missing) // collects it
 	case p.holes() < missing+p.margin()/2 && n.store.UsedMemory() > floor && p.evictSome():
 	case p.holes() >= missing:
 		now := time.Now()

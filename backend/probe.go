@@ -61,7 +61,7 @@ func (n *Node) knownHolders() string {
 		return ""
 	}
 	defer n.mu.Unlock()
-	return n.stream.CommitInfo().String()
+	return n.stream.CommitInfo().GroupString()
 }
 
 func linkWord(s repl.LinkStatus) string {

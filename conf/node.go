@@ -46,6 +46,7 @@ type NodeConfig struct {
 	ReplSyncDelay          time.Duration `conf:"repl-diskless-sync-delay"`
 	ReplSyncMaxReplicas    int           `conf:"repl-diskless-sync-max-replicas"`
 	ReplBacklogSize        int64         `conf:"repl-backlog-size"`
+	ReplBacklogMaxSize     int64         `conf:"repl-backlog-max-size"`
 	ReplBacklogTTL         time.Duration `conf:"repl-backlog-ttl"`
 	MinReplicasToWrite     int           `conf:"min-replicas-to-write"`
 	MinReplicasMaxLag      time.Duration `conf:"min-replicas-max-lag"`

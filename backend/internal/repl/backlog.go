@@ -282,7 +282,8 @@ func (b *Backlog) enforce() {
 	for _, r := range b.readers {
 		lag := b.written - r.pos.Load()
 		switch {
-		case r.unlimited:
+		case r.unlimited, r.member && lag <= b.retention.bound:
+			r.softSince = time.Time{}
 		case hard > 0 && lag > hard:
 			r.drop(errOutputLimit)
 		case soft == 0 || b.limits.SoftFor == 0 || lag <= soft:

@@ -120,6 +120,16 @@ func (t *CommitInfo) String() string {
 	return string(appendPairs(b, t.pairs))
 }
 
+// MasterDisk is announced after the group's pairs by a master whose disk counts after a crash. The next
+// choice may then do without a holder, so that holder must not show a write that the master has sent
+// but not synced. No replica is a member of this pair, so each waits for the master's report.
+var MasterDisk = Holders{N: 1, Members: []string{"master"}}
+
+// GroupString is String with only the pairs that the group has agreed on.
+func (t *CommitInfo) GroupString() string {
+	return strings.TrimSuffix(t.String(), string(appendPairs(nil, []Holders{MasterDisk})))
+}
+
 // restore reads what String has written. After any other text nothing counts as confirmed; after an
 // empty one nothing has to be.
 func (t *CommitInfo) restore(text string) {

@@ -30,6 +30,7 @@ type feed struct {
 	m      *Feeds
 	conn   net.Conn
 	hello  Hello
+	member bool // this node belongs to a group, and the replica can be a member of it
 	holder *Holder
 	ctx    context.Context
 	end    context.CancelCauseFunc
@@ -48,6 +49,7 @@ type feed struct {
 func newFeed(m *Feeds, conn net.Conn, hello Hello) *feed {
 	f := &feed{m: m, conn: conn, hello: hello, sent: make(chan error, 1), acked: make(chan struct{})}
 	f.ctx, f.end = context.WithCancelCause(m.ctx)
+	f.member = hello.Native && m.cfg.Names().NodeID != ""
 	f.setState(FeedWait)
 	f.heard.Store(time.Now().UnixNano())
 	return f
@@ -130,6 +132,16 @@ func (f *feed) serve(q Request) error {
 	}
 	f.m.full.Add(1)
 	f.m.cfg.Log.Info("Partial resynchronization not possible: "+why, "replica", f.name())
+	if err := f.resync(); err != nil {
+		return err
+	}
+	return f.stream()
+}
+
+// resync sends a snapshot, and then the part of the stream that was kept on disk meanwhile.
+func (f *feed) resync() error {
+	spilled := f.startSpill()
+	defer spilled.close()
 	if err := f.fullResync(); err != nil {
 		return err
 	}
@@ -149,7 +161,8 @@ func (f *feed) serve(q Request) error {
 		}
 	}
 	f.m.cfg.Log.Info("Synchronization with replica " + f.name() + " succeeded")
-	return f.stream()
+	f.setState(FeedOnline)
+	return spilled.drain(f.write)
 }
 
 // resume lets the replica continue from its position. If that is not possible, it returns why.
@@ -161,7 +174,7 @@ func (f *feed) resume(q Request) (ok bool, why string) {
 		if ok, why := h.Match(q, first, end); !ok {
 			return false, why
 		}
-		r := s.log.Reader(q.Pos, f.end)
+		r := s.log.newReader(q.Pos, f.member, f.end)
 		if r != nil && s.History() == h {
 			f.reader.Store(r)
 			f.m.cfg.Log.Info(fmt.Sprintf("Partial resynchronization request from %s accepted. Sending %d bytes of backlog starting from offset %d.",
@@ -245,9 +258,12 @@ func (f *feed) listen(unread []byte) error {
 		if !f.hello.Old { // a replica that sent SYNC never acknowledges
 			_ = f.conn.SetReadDeadline(time.Now().Add(f.m.cfg.Timeout()))
 		}
+		queued := *f.state.Load() == FeedWait
 		n, err = f.conn.Read(buf[len(buf):cap(buf)])
 		switch {
 		case n > 0:
+		case f.member && queued && *f.state.Load() != FeedOnline && errors.Is(err, os.ErrDeadlineExceeded):
+			continue // a replica is silent until its snapshot begins, which may wait for another one
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			f.timedOut()
 			return errors.New("timeout: the replica does not acknowledge")

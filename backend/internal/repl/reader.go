@@ -24,6 +24,7 @@ type Reader struct {
 	idle atomic.Bool   // asleep in Wait, counted in b.waiting
 
 	unlimited bool      // exempt from Limits
+	member    bool      // exempt from Limits within the bound of the retention
 	softSince time.Time // since when it is beyond the soft limit; b.mu guards it
 	onDrop    func(why error)
 	gone      chan struct{}
@@ -34,6 +35,10 @@ type Reader struct {
 // the backlog drops the reader, the reader's goroutine may be blocked in a write. onDrop must end
 // that write, and must not block. It may be nil.
 func (b *Backlog) Reader(pos uint64, onDrop func(why error)) *Reader {
+	return b.newReader(pos, false, onDrop)
+}
+
+func (b *Backlog) newReader(pos uint64, member bool, onDrop func(why error)) *Reader {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if pos < b.first.start || pos > b.end.Load() {
@@ -46,7 +51,7 @@ func (b *Backlog) Reader(pos uint64, onDrop func(why error)) *Reader {
 	if onDrop == nil {
 		onDrop = func(error) {}
 	}
-	r := &Reader{b: b, at: c, onDrop: onDrop, wake: make(chan struct{}, 1), gone: make(chan struct{})}
+	r := &Reader{b: b, at: c, member: member, onDrop: onDrop, wake: make(chan struct{}, 1), gone: make(chan struct{})}
 	r.pos.Store(pos)
 	c.held.Add(1)
 	b.readers = append(b.readers, r)

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -34,6 +35,14 @@ type History struct {
 	ID2    string      // the former name of the stream; "": none
 	Second uint64      // up to this position ID2 and ID name the same stream
 	Epochs []EpochMark // rising in both fields, never empty; the last one is the data epoch
+
+	aliases []alias // more former names, for a member that has missed several changes of the master
+}
+
+// alias is an id that names the same stream as History.ID up to a position.
+type alias struct {
+	id    string
+	until uint64
 }
 
 // EpochMark says from which position on the stream belongs to an epoch: the end of the epoch
@@ -82,7 +91,21 @@ func (h *History) SecondID() string {
 // shift returns the history with the new name id from pos on. Replicas that know the old name may
 // continue from any position up to pos (replication.c, shiftReplicationId).
 func (h *History) shift(id string, pos uint64) *History {
-	return &History{ID: id, ID2: h.ID, Second: pos, Epochs: h.Epochs}
+	aliases := h.formerIDs()
+	for i := range aliases {
+		aliases[i].until = min(aliases[i].until, pos) // what follows pos may differ from what was expected
+	}
+	return &History{ID: id, ID2: h.ID, Second: pos, Epochs: h.Epochs, aliases: aliases}
+}
+
+// formerIDs returns a copy of the last aliases, and ID2.
+func (h *History) formerIDs() []alias {
+	return append(slices.Clone(h.aliases[max(0, len(h.aliases)-maxEpochs):]), alias{h.ID2, h.Second})
+}
+
+// wasNamed reports whether id has named this stream up to pos.
+func (h *History) wasNamed(id string, pos uint64) bool {
+	return slices.ContainsFunc(h.formerIDs(), func(a alias) bool { return strings.EqualFold(a.id, id) && pos <= a.until })
 }
 
 // enter returns the history after an epoch record that ends at pos.
@@ -109,7 +132,8 @@ type Request struct {
 // backlog. If the replica may not, why has the reason for the log.
 //
 //  1. The replica's history must be ours up to q.Pos. Either it has our ID, or it has our former ID
-//     and nothing after the point where we gave up that name.
+//     and nothing after the point where we gave up that name. For a member of a group, every
+//     former ID counts, not only the last one.
 //  2. The backlog must still have the bytes after q.Pos, and q.Pos must not lie after its end.
 //  3. The data epoch of a native replica must be the one that our history has at q.Pos. The ids
 //     alone do not show that: a master that came back with its old id may have written on after the
@@ -118,7 +142,7 @@ func (h *History) Match(q Request, first, end uint64) (ok bool, why string) {
 	switch {
 	case q.ID == "" || q.ID == "?":
 		return false, "Full resync requested"
-	case strings.EqualFold(q.ID, h.ID):
+	case strings.EqualFold(q.ID, h.ID), q.Native && q.Epoch > 0 && h.wasNamed(q.ID, q.Pos):
 	case h.ID2 == "" || !strings.EqualFold(q.ID, h.ID2):
 		return false, fmt.Sprintf("Replication ID mismatch (Replica asked for '%s', my replication IDs are '%s' and '%s')",
 			q.ID, h.ID, h.SecondID())

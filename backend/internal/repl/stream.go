@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"slices"
 	"strconv"
 	"sync/atomic"
 
@@ -135,6 +136,16 @@ func (s *Stream) Continue(id string) bool {
 	s.rename(id)
 	s.moved(false)
 	return true
+}
+
+// LearnFormerID notes how far the master's former id reaches. A replica that was behind at Continue
+// has given up that id earlier than its master did, and as the next master it would refuse the members
+// in between. master may be nil.
+func (s *Stream) LearnFormerID(master *History) {
+	if h := *s.hist.Load(); master != nil && master.ID == h.ID && !h.wasNamed(master.ID2, master.Second) {
+		h.aliases = append(slices.Clone(h.aliases), alias{master.ID2, master.Second})
+		s.hist.Store(&h)
+	}
 }
 
 // Append adds a unit of one command on database db.

@@ -525,7 +525,7 @@ func (w *world) restore() {
 	i, k := w.r.IntN(len(modelAddrs)), 1+w.r.IntN(len(modelAddrs)-1)
 	from, to, below := w.nodes[modelAddrs[i]], w.nodes[modelAddrs[(i+k)%len(modelAddrs)]], w.r.IntN(3) > 0
 	for _, n := range w.nodes {
-		if n.name == to.name && len(n.history) < len(to.history) {
+		if n.name == to.name && !slices.Equal(n.history[:min(len(n.history), len(to.history))], to.history) {
 			return // nobody can tell an older copy from an original that was destroyed
 		}
 	}
