@@ -29,6 +29,7 @@ type loop struct {
 	awaitingReplica []*client   // clients whose next read waits for a replica
 	urgentQuestions []*question // those that their clients can do without after a while, oldest first
 	replicaWatch    replicaWatch
+	waitingHeads    map[*upstream]uint // at the last call of stalledUpstreams
 	overflowTimer   *netio.Timer
 	dedicated       int // upstreams that belong to one client each, idle ones too
 	ownSubscribers  int // of these, how many deliver messages

@@ -28,6 +28,7 @@ func staticTopology(cfg *conf.ProxyConfig) *topology.Topology {
 func (p *Proxy) watchSentinels() {
 	p.sentinels.configure(p.cfg.Sentinels)
 	p.spawn(p.awaitMajority)
+	p.spawn(p.watchMasterReach)
 	for _, addr := range p.cfg.Sentinels {
 		p.spawn(func() { p.watchSentinel(addr) })
 	}
