@@ -58,7 +58,7 @@ func (l *loop) verify(a *failover.Answers, lease failover.Lease) {
 
 // Bounds of a proposal.
 const (
-	proposeWait  = 5 * time.Second       // then its outcome is unknown, and it is decided anew
+	proposeWait  = 8 * time.Second       // then its outcome is unknown, and it is decided anew
 	proposeAgain = 20 * time.Millisecond // after a failure; not at once, or a deposed leader spins
 )
 

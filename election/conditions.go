@@ -10,6 +10,7 @@ import (
 // conditions collects what `holdfast status` must say about this sentinel and its groups.
 func (l *loop) conditions() (cs protocol.Conditions) {
 	l.s.raft.ReportStrangers(&cs)
+	reportDisk(&cs, l.s.raft.Disk())
 	state := l.machine.state.Load()
 	for _, name := range state.Names() {
 		if m := l.groups[name]; m != nil {

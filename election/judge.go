@@ -101,10 +101,16 @@ func (l *loop) vote(g *group.Group, m *monitored, a *failover.Answers, now time.
 			say(id, v)
 		}
 	}
-	if len(news) > 0 {
-		a.Committing = true
-		l.propose(g, a, &group.Judge{RunID: g.Master.RunID, Down: news}, now)
+	if len(news) == 0 {
+		return
 	}
+	c := &group.Judge{RunID: g.Master.RunID, Down: news}
+	if l.s.raft.Slow() {
+		l.commit(g.Name, c, now, m.shortcuts.proposeVerdicts(c))
+		return
+	}
+	a.Committing = true
+	l.propose(g, a, c, now)
 }
 
 // counts reports whether a verdict says that the master is down. With fast-down it is enough that

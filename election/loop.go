@@ -197,8 +197,11 @@ func (l *loop) turn(now time.Time) {
 		g, m := state.Groups[name], l.groups[name]
 		a := l.updateAnswers(g, m, now)
 		m.probeNodes(g, l.term)
-		l.vote(g, m, a, now)
-		plan := failover.Step(g, a, now)
+		l.vote(m.shortcuts.withVerdicts(g), m, a, now)
+		plan := failover.Step(m.shortcuts.withVerdicts(g), a, now)
+		if l.s.raft.Slow() {
+			m.shortcuts.delayNews(&plan, a, now)
+		}
 		l.act(g, m, a, plan, now)
 		l.announceSentinels(state, g, m, now)
 	}

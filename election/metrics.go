@@ -51,6 +51,9 @@ func (s *Sentinel) health() (problem error) {
 	if trouble := s.whyLeaderless(); trouble != "" {
 		return errors.New(trouble)
 	}
+	if err := s.raft.Disk().Err; err != nil {
+		return errors.New("cannot write raft.db: " + err.Error())
+	}
 	s.loop.look(func(l *loop) {
 		for name, g := range l.machine.state.Load().Groups {
 			if why := l.waitTimes.waitsFor(g, time.Now()); why != "" {

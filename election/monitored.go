@@ -20,7 +20,8 @@ import (
 type monitored struct {
 	name      string
 	nodes     map[string]*node
-	answers   *failover.Answers    // what this leader has heard; nil while this sentinel does not lead
+	answers   *failover.Answers // what this leader has heard; nil while this sentinel does not lead
+	shortcuts shortcuts
 	newcomers map[string]*newcomer // nodes that asked this leader to join, by address
 	strangers protocol.Strangers   // nodes of other groups at the addresses of this one's
 }
