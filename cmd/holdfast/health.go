@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/backend/client"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
 )
@@ -87,13 +88,47 @@ func health(ctx context.Context, out io.Writer, addr string, login client.Option
 	}
 	switch {
 	case len(role.Elems) == 2 && role.Elems[0].Text == "sentinel":
-		return healthOfGroups(ctx, conn, role.Elems[1].Elems)
+		return errors.Join(healthOfGroups(ctx, conn, role.Elems[1].Elems), healthOfSentinel(ctx, out, conn))
 	case len(role.Elems) > 0:
-		if info, err := view.InfoOf(ctx, conn, "INFO", "replication"); err == nil && info["holdfast_waits_for"] != "" {
-			fmt.Fprintf(out, "%s answers, but waits: %s\n", addr, info["holdfast_waits_for"])
-		}
+		return healthOfServer(ctx, out, conn)
 	}
 	return nil
+}
+
+// healthOfServer prints the conditions of a node or a proxy. Only a proxy fails for its problems: to
+// restart a node could lose data.
+func healthOfServer(ctx context.Context, out io.Writer, conn *client.Conn) error {
+	info, _ := view.InfoOf(ctx, conn, "INFO", protocol.ProxySection)
+	ofProxy := protocol.ParseConditions(info)
+	if err := ofProxy.Err(); err != nil {
+		return err
+	}
+	info, _ = view.InfoOf(ctx, conn, "INFO", "replication") // through a proxy, the master's
+	if waits := info["holdfast_waits_for"]; waits != "" {
+		fmt.Fprintf(out, "%s answers, but waits: %s\n", conn.Addr(), waits)
+	}
+	printConditions(out, append(ofProxy, protocol.ParseConditions(info)...))
+	return nil
+}
+
+// healthOfSentinel prints the conditions that a sentinel reports. It fails for its own disk, and not for
+// the problems of nodes, which it is needed to resolve.
+func healthOfSentinel(ctx context.Context, out io.Writer, conn *client.Conn) error {
+	info, _ := view.InfoOf(ctx, conn, "INFO", "sentinel")
+	all := protocol.ParseConditions(info)
+	for _, c := range all {
+		if c.Kind == protocol.KindRaftDiskFailed {
+			return errors.New(conn.Addr() + " " + c.Text)
+		}
+	}
+	printConditions(out, all)
+	return nil
+}
+
+func printConditions(out io.Writer, all protocol.Conditions) {
+	for _, c := range all {
+		fmt.Fprintf(out, "%s: %s\n", label(c), c.Text)
+	}
 }
 
 // startsWithin is the time that the sentinels of a group may take to start one after the

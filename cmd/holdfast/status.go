@@ -24,13 +24,14 @@ func statusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Show the nodes, sentinels and proxies of a running group, and what they wait for",
 		Long: `Status shows the roles, epochs and offsets of a group, what each part waits for, and what
-to do about it. It exits 0 when the group has a master that serves, and sentinels that can
-replace it. With --wait it first waits until nothing is missing: every part answers, every
+to do about it. It exits 0 when the group has a master that serves, sentinels that can
+replace it, and no problem: a condition in which clients are not served or a node cannot
+rejoin. With --wait it first waits until nothing is missing: every part answers, every
 node follows the master, and as many as should be confirm its writes.
 
 It asks all parts of the group that "holdfast up" runs in this directory. Where none does,
 it asks the group of this machine's proxy, as ` + proxyFile + ` says. --dir, --file
-and --sentinel name another group.`,
+and --sentinel name another group. --proxy names proxies to ask as well.`,
 		Example: `  holdfast status
   holdfast status --wait 1m
   holdfast status --sentinel 10.0.0.1:26379,10.0.0.2:26379,10.0.0.3:26379`,
@@ -48,6 +49,7 @@ and --sentinel name another group.`,
 		},
 	}
 	at.register(cmd.Flags())
+	cmd.Flags().StringSliceVar(&at.proxies, "proxy", nil, "also ask these proxies (host:port)")
 	cmd.Flags().DurationVar(&patience, "wait", 0, "wait for up to this time until the group is whole; exit 1 if it is not")
 	return cmd
 }
@@ -57,6 +59,10 @@ func awaitWhole(ctx context.Context, group string, state *up.State, patience tim
 	const often = 200 * time.Millisecond
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
 		if missing = view.Whole(ctx, group, addrs(state.Nodes), addrs(state.Sentinels), addrs(state.Proxies)); missing == nil {
+			parts := *state // askGroup adds the nodes, which may still change
+			missing = askGroup(ctx, group, &parts).findings().err()
+		}
+		if missing == nil {
 			return nil
 		}
 		select {

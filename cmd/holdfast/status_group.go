@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
@@ -22,6 +23,7 @@ type groupStatus struct {
 	nodes     []view.Node
 	sentinels []view.Sentinel
 	proxies   []view.Proxy
+	strangers []*protocol.StrangerError // sentinels of another group, whose word does not count
 
 	lastFailover *view.Failover // nil: none is known
 }
@@ -31,13 +33,13 @@ func askGroup(ctx context.Context, group string, state *up.State) *groupStatus {
 	p := &groupStatus{group: group, here: len(state.Nodes) > 0}
 	sentinels := addrs(state.Sentinels)
 	var asked sync.WaitGroup
-	asked.Go(func() { p.topology, p.err = view.AskTopology(ctx, sentinels, group) })
+	asked.Go(func() { p.topology, p.strangers, p.err = view.CompareTopologies(ctx, sentinels, group) })
 	asked.Go(func() { p.lastFailover = view.LastFailover(ctx, sentinels, group) })
 	asked.Go(func() {
 		p.sentinels = view.All(sentinels, func(addr string) view.Sentinel { return view.AskSentinel(ctx, addr) })
 	})
 	asked.Go(func() {
-		p.proxies = view.All(addrs(state.Proxies), func(addr string) view.Proxy { return view.AskProxy(ctx, addr) })
+		p.proxies = view.All(addrs(state.Proxies), func(addr string) view.Proxy { return view.InspectProxy(ctx, addr) })
 	})
 	if len(state.Nodes) == 0 {
 		asked.Wait()
@@ -70,7 +72,7 @@ func (p *groupStatus) judge() (standing, waits string, well bool) {
 
 // trouble is why the sentinels can replace no master, if all that answer say so.
 func (p *groupStatus) trouble() (text string) {
-	for _, s := range p.sentinels {
+	for _, s := range p.ownSentinels() {
 		if s.Err == nil && s.Trouble == "" {
 			return ""
 		}
@@ -93,6 +95,7 @@ func printGroup(w io.Writer, p *groupStatus) bool {
 		if !slices.ContainsFunc(p.sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) }) {
 			fmt.Fprintln(w, "  waits: no sentinel answers, so a master that fails is not replaced: start the sentinels again, each with its own file and dir")
 		}
+		p.findings().print(w)
 		return false
 	}
 	t := p.topology
@@ -108,10 +111,15 @@ func printGroup(w io.Writer, p *groupStatus) bool {
 	if t.Degraded {
 		degraded = " (degraded: replicas are missing)"
 	}
+	found := p.findings()
+	if well && found.err() != nil {
+		standing, well = standing+" but impaired", false
+	}
 	fmt.Fprintf(w, "group %s: %s, epoch %d, %s, write-acks %d%s\n", t.Group, standing, t.Epoch, master, t.WriteAcks, degraded)
 	if waits != "" {
 		fmt.Fprintf(w, "  waits: %s\n", waits)
 	}
+	found.print(w)
 	printPast(w, p, time.Now())
 	return well
 }

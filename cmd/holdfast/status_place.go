@@ -20,9 +20,9 @@ const proxyFile = "/etc/holdfast/proxy.toml"
 
 // groupPlace says where a group is found.
 type groupPlace struct {
-	dir, file, group string
-	sentinels        []string
-	login            loginFlags
+	dir, file, group   string
+	sentinels, proxies []string
+	login              loginFlags
 }
 
 func (p *groupPlace) register(f *pflag.FlagSet) {
@@ -37,6 +37,7 @@ func (p *groupPlace) register(f *pflag.FlagSet) {
 func (p *groupPlace) find(ctx context.Context, given *pflag.FlagSet) (_ context.Context, group string, _ *up.State, _ error) {
 	group, state, access, err := p.parts(given)
 	if err == nil {
+		state.Proxies = append(state.Proxies, processes(p.proxies)...)
 		access, err = p.login.access(access)
 	}
 	return view.WithAccess(ctx, access), group, state, err

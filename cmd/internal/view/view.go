@@ -38,6 +38,9 @@ type Node struct {
 	WaitsFor string // what keeps it from its place in a group; "": nothing
 
 	DiskTrouble string // what it could not write to its disk; "": nothing
+
+	Conditions protocol.Conditions
+	Unlinked   time.Duration // for how long a replica has had no link to its master; 0 while it loads
 }
 
 // Sentinel is what a sentinel reports about itself.
@@ -53,6 +56,8 @@ type Sentinel struct {
 	Trouble string   // why the sentinels can replace no master, and what to do; "" where they can
 	Outside []string // nodes that it does not let into a group, and why, for humans
 	Members []Member // of the raft group; a released sentinel does not tell them
+
+	Conditions protocol.Conditions
 }
 
 // Member is one of the raft group's sentinels, as another one sees it.
@@ -67,6 +72,8 @@ type Proxy struct {
 	Addr string
 	Err  error
 	Took time.Duration // by a PING
+
+	Conditions protocol.Conditions // see InspectProxy
 }
 
 // AskNode asks the node at addr.
@@ -93,6 +100,10 @@ func (n *Node) fromInfo(info map[string]string) {
 	n.Replicas, _ = strconv.Atoi(info["connected_slaves"])
 	n.Version = info["holdfast_version"]
 	n.WaitsFor = info["holdfast_waits_for"]
+	n.Conditions = protocol.ParseConditions(info)
+	if info["master_sync_in_progress"] == "0" && info["loading"] == "0" {
+		n.Unlinked, _ = time.ParseDuration(info["master_link_down_since_seconds"] + "s")
+	}
 	if info["rdb_last_bgsave_status"] == "err" {
 		n.DiskTrouble = "its last save failed"
 	}
@@ -131,7 +142,7 @@ func AskSentinel(ctx context.Context, addr string) Sentinel {
 		if !tells && s.Leader == "" { // a released sentinel
 			trouble = "no sentinel leads, so a master that fails is not replaced: start the sentinels that are down"
 		}
-		s.Trouble = trouble
+		s.Trouble, s.Conditions = trouble, protocol.ParseConditions(info)
 		for i := 0; info[outside(i)] != ""; i++ {
 			s.Outside = append(s.Outside, info[outside(i)])
 		}
@@ -159,11 +170,17 @@ func AskProxy(ctx context.Context, addr string) Proxy {
 	return p
 }
 
-// AskTopology asks every sentinel for the topology of a group, and returns the newest. The
-// error says why none answered.
+// AskTopology asks every sentinel for the topology of a group, and returns the newest one of the group
+// that most of them report. The error says why none answered.
 func AskTopology(ctx context.Context, sentinels []string, group string) (*topology.Topology, error) {
+	t, _, err := CompareTopologies(ctx, sentinels, group)
+	return t, err
+}
+
+// CompareTopologies is AskTopology that also returns the sentinels which report another group of that name.
+func CompareTopologies(ctx context.Context, sentinels []string, group string) (_ *topology.Topology, strangers []*protocol.StrangerError, _ error) {
 	if len(sentinels) == 0 {
-		return nil, errors.New("there is no sentinel to ask")
+		return nil, nil, errors.New("there is no sentinel to ask")
 	}
 	told := All(sentinels, func(addr string) (answer struct {
 		topology *topology.Topology
@@ -178,20 +195,25 @@ func AskTopology(ctx context.Context, sentinels []string, group string) (*topolo
 		})
 		return answer
 	})
-	var newest *topology.Topology
+	var reports []*topology.Topology
 	var failed []error
 	for _, t := range told {
-		if t.topology.Newer(newest) {
-			newest = t.topology
-		}
 		if t.err != nil {
 			failed = append(failed, t.err)
+		} else {
+			reports = append(reports, t.topology)
 		}
 	}
+	newest, _ := topology.MostReported(reports)
 	if newest == nil {
-		return nil, fmt.Errorf("no sentinel reports the topology of %s: %s", group, strings.Join(Summarize(failed), "; "))
+		return nil, nil, fmt.Errorf("no sentinel reports the topology of %s: %s", group, strings.Join(Summarize(failed), "; "))
 	}
-	return newest, nil
+	for i, t := range told {
+		if t.err == nil && !t.topology.SameGroup(newest) {
+			strangers = append(strangers, &protocol.StrangerError{Addr: sentinels[i], Component: "sentinel", Got: t.topology.GroupID, Want: newest.GroupID})
+		}
+	}
+	return newest, strangers, nil
 }
 
 // All asks many at once and returns the answers in the order of addrs.

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/cmd/internal/view"
+	"holdfast/election/topology"
+)
+
+func TestStatusNamesConditions(t *testing.T) {
+	reported := func(c protocol.Condition) protocol.Conditions { // by way of INFO
+		c.Kind, c.Text = "kind", "what:\r\nand why"
+		field, value, _ := strings.Cut(strings.TrimSpace(protocol.Conditions{c}.InfoLines()), ":")
+		return protocol.ParseConditions(map[string]string{field: value})
+	}
+	problem := func(group string) protocol.Conditions {
+		return reported(protocol.Condition{Problem: true, Group: group})
+	}
+	for _, c := range []struct {
+		change func(p *groupStatus)
+		want   string
+		well   bool
+	}{
+		{func(p *groupStatus) { p.nodes[1].Conditions = problem("") }, "problem (kind) from node b: what: and why\n", false},
+		{func(p *groupStatus) { p.proxies[0].Conditions = problem("") }, "problem (kind) from proxy p1:", false},
+		{func(p *groupStatus) { p.proxies[0].Conditions = reported(protocol.Condition{}) }, "notice (kind) from proxy p1:", true},
+		{func(p *groupStatus) {
+			p.sentinels[0].Conditions, p.sentinels[1].Conditions = problem("g"), problem("g")
+		}, "from sentinel s1, sentinel s2:", false},
+		{func(p *groupStatus) { p.sentinels[0].Conditions = problem("other") }, "stable, epoch", true},
+		{func(p *groupStatus) {
+			p.sentinels[0].Conditions, p.strangers = problem("g"), []*protocol.StrangerError{{Addr: "s1"}}
+		}, "notice (other-group) from sentinel s1:", true},
+		{func(p *groupStatus) { p.nodes[1].Unlinked = time.Second }, "stable, epoch", true},
+		{func(p *groupStatus) { p.nodes[1].Unlinked = time.Minute }, "problem (link-down) from node b:", false},
+	} {
+		p := &groupStatus{
+			group:     "g",
+			topology:  &topology.Topology{Group: "g", Phase: topology.Stable, Master: topology.Node{Addr: "a"}},
+			nodes:     []view.Node{{Addr: "a"}, {Addr: "b", Master: "a"}},
+			sentinels: []view.Sentinel{{Addr: "s1"}, {Addr: "s2"}},
+			proxies:   []view.Proxy{{Addr: "p1"}, {Addr: "p2"}},
+		}
+		c.change(p)
+		var out strings.Builder
+		if well := printGroup(&out, p); well != c.well || !strings.Contains(out.String(), c.want) {
+			t.Errorf("want %q and %v, got %v:\n%s", c.want, c.well, well, out.String())
+		}
+	}
+}
