@@ -25,7 +25,7 @@ import (
 // since nodes do not know the sentinels' password. The rules:
 //
 //  1. The first proof shows that the node knows the group's id (acl.Proof). Only those learn it
-//     who may log in at one of the group's nodes. Without this proof nothing happens.
+//     who may log in at the group's nodes or sentinels. Without this proof nothing happens.
 //  2. The leader connects to the address that the node names, and logs in there. If the group
 //     has an auth-pass, another proof must first show that the node knows it: the leader sends
 //     the password to nobody who only asks for it.
