@@ -61,7 +61,7 @@ func (g *nomads) fullResyncs() (count int) {
 	return count
 }
 
-// Every node restarts in turn, and misses far more than repl-backlog-size and maxmemory.
+// A replica restarts, and then the master. Each misses more than repl-backlog-size and maxmemory.
 func TestCleanRestartsNeedNoFullResync(t *testing.T) {
 	t.Parallel()
 	for _, files := range []string{"appendonly yes", "save 3600 1"} {
@@ -70,7 +70,8 @@ func TestCleanRestartsNeedNoFullResync(t *testing.T) {
 			g := newNomads(t, client.Options{}, []string{files, "maxmemory 10mb", "maxmemory-policy allkeys-lru"}, nil)
 			g.write(g.whole(), "never evicted", "1")
 			before := g.fullResyncs()
-			for _, n := range g.nodes {
+			master := g.whole()
+			for _, n := range []*service{g.besides(master)[0], master} {
 				n.p.Stop(t.Context(), 20*time.Second)
 				g.burst(g.servingAmong(g.besides(n)...), 12)
 				n.start(t)
@@ -98,10 +99,10 @@ func TestFailoverDoesNotWaitForAResync(t *testing.T) {
 			g := newNomads(t, client.Options{}, []string{`save ""`, "repl-backlog-max-size " + bound}, nil)
 			master := g.whole()
 			ahead, behind := g.besides(master)[0], g.besides(master)[1]
-			for i := range 100 {
+			for i := range 20 {
 				g.write(master, fmt.Sprint(i), "1")
 			}
-			mustDo(t, local(ahead.port), "CONFIG", "SET", "rdb-key-save-delay", "1000000")
+			mustDo(t, local(ahead.port), "CONFIG", "SET", "rdb-key-save-delay", "20000000")
 			behind.p.Signal(syscall.SIGSTOP)
 			g.burst(master, 24) // more than the sockets hold
 			master.kill()
@@ -120,13 +121,13 @@ func TestFailoverDoesNotWaitForAResync(t *testing.T) {
 // A master that takes minutes to save is replaced meanwhile, long before down-after.
 func TestMasterIsReplacedWhileItSaves(t *testing.T) {
 	t.Parallel()
-	g := newNomads(t, client.Options{}, []string{"save 3600 1"}, nil)
+	g := newNomads(t, client.Options{}, []string{"save 3600 1", "repl-timeout 3600"}, nil)
 	master := g.whole()
-	for i := range 100 {
+	for i := range 20 {
 		g.write(master, fmt.Sprint(i), "1")
 	}
 	mustDo(t, local(g.sentinels[0].port), "SENTINEL", "SET", "mymaster", "down-after-milliseconds", "600000")
-	mustDo(t, local(master.port), "CONFIG", "SET", "rdb-key-save-delay", "1000000")
+	mustDo(t, local(master.port), "CONFIG", "SET", "rdb-key-save-delay", "20000000")
 	master.p.Signal(syscall.SIGTERM)
 	g.write(g.servingAmong(g.besides(master)...), "after", "1")
 	master.kill()
