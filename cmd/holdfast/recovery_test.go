@@ -97,6 +97,10 @@ func TestManualForTheNight(t *testing.T) {
 	s.shell(3, "systemctl start holdfast-node")
 	s.whole()
 	s.has(1, "abc", "hahahahah")
+
+	t.Log("the group gets a new id")
+	s.follow(recoveryPage, "Reset the group's id", 1, 2, 3)
+	s.has(1, "abc", "hahahahah")
 }
 
 // damageTheOnlyData stops all nodes. One of them keeps its data, in an append-only file that it cannot read.
