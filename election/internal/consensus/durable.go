@@ -97,7 +97,7 @@ func (t *durableTransport) reply(from <-chan raft.RPCResponse, to chan<- raft.RP
 // need a little longer than its own.
 func (t *durableTransport) busy() bool {
 	d := t.store.writer.state()
-	return d.Pending || time.Since(d.Ended) < min(d.Took/4, 2*t.timeout) || t.ballot.isOpen()
+	return d.Pending || d.voted && time.Since(d.Ended) < min(d.Took/4, 2*t.timeout) || t.ballot.isOpen()
 }
 
 func (t *durableTransport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {

@@ -42,6 +42,8 @@ type DiskState struct {
 	Err     error         // of the last write
 	Pending bool          // something is not on disk yet
 	Running time.Duration // for how long the current write has run
+
+	voted bool // the last write stored a vote
 }
 
 // writer writes batches to disk, in order, on a goroutine of its own.
@@ -153,7 +155,7 @@ func (w *writer) end(b *batch, err error) {
 	if err != nil && w.last.Err == nil {
 		w.log.Warn("Cannot write raft.db: this sentinel neither votes nor leads until it can", "error", err.Error())
 	}
-	w.running, w.last = nil, DiskState{Took: time.Since(w.began), Ended: time.Now(), Err: err}
+	w.running, w.last = nil, DiskState{Took: time.Since(w.began), Ended: time.Now(), Err: err, voted: b.values[voteTermKey] != nil}
 	b.err = err
 	close(b.done)
 }
