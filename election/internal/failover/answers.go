@@ -174,6 +174,7 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	n.sameProcess(p.RunID)
 	n.probe, n.probedAt, n.promised, n.probeRefusal, n.obeysOthers = p, now, p.Promised, "", false
 	n.noteDisk(now)
+	n.noteLoaded()
 	n.noteScript(now)
 	if n.hello != nil && n.hello.NodeID != p.NodeID { // the node has taken a new one
 		hello := *n.hello
@@ -187,7 +188,7 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 // the data is, how long ago something was, and the nonce, for which Step asks when it needs one.
 func saysTheSame(was, is protocol.ProbeReply) bool {
 	for _, p := range []*protocol.ProbeReply{&was, &is} {
-		p.Offset, p.Nonce = 0, ""
+		p.Offset, p.Nonce, p.Progress = 0, "", ""
 		p.Disk.Proved, p.Disk.Failed = min(p.Disk.Proved, 0), min(p.Disk.Failed, 0)
 		p.Vitals = protocol.Vitals{Stuck: p.Vitals.Stuck}
 		p.Replicas = slices.Clone(p.Replicas)

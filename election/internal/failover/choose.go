@@ -41,6 +41,8 @@ type sealedNode struct {
 //  5. An operator forces it, or promotion = available and failover-timeout has
 //     passed. Loss is announced.
 //
+// A sealed node that is loading or unfit is only a witness (witness.go).
+//
 // Among the sealed nodes with a priority other than 0 the best is the one with
 // the highest data epoch, then the highest offset, then one whose disk has not
 // failed of late (disks.go), then the one this attempt prefers, then the lowest
@@ -56,17 +58,19 @@ type sealedNode struct {
 // waits until that many have sealed too; unless write-acks-policy is strict, only
 // for those that may still answer and are not loading.
 func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, string) {
-	sealed := sealedNodes(g, a)
-	loss, reason := mayChoose(g, a, sealed, waited)
+	answered := sealedNodes(g, a)
+	sealed := withoutLoadersAhead(g, answered)
+	counted := vouching(g, sealed)
+	loss, reason := mayChoose(g, a, counted, waited)
 	if reason != "" {
-		return nil, reason
+		return nil, reason + witnessesText(answered)
 	}
 	best, reason := pick(g, sealed)
 	if reason == "" {
 		best, reason = withoutStalled(g, a, sealed, best, waited)
 	}
 	if reason != "" {
-		return nil, reason
+		return nil, reason + witnessesText(answered)
 	}
 	members := holdersBeside(best, sealed)
 	n := max(0, g.Settings.WriteAcks-g.Attempt.Fewer)
@@ -77,7 +81,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		return nil, fmt.Sprintf("%s could be the master, but write-acks %d needs %d replicas, and only %d have answered%s%s",
 			best.addr, n, n, len(members), missing(g, a, sealed), wayOut(g, a, unsealed(g, sealed)))
 	}
-	if loss == "" && g.Holders.N == 0 && g.Opened.Epoch > 0 && !holdsAllOfOld(g, a, best, sealed) && !a.drained.into(g, best) {
+	if loss == "" && g.Holders.N == 0 && g.Opened.Epoch > 0 && !holdsAllOfOld(g, a, best, counted) && !a.drained.into(g, best) {
 		loss = "asynchronous replication (write-acks 0)"
 	}
 	return &group.Choose{
@@ -291,9 +295,9 @@ func compareHistory(a, b sealedNode) int {
 }
 
 func pick(g *group.Group, sealed []sealedNode) (sealedNode, string) {
-	may := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return n.priority == 0 })
+	may := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return !n.eligible() })
 	if len(may) == 0 {
-		return sealedNode{}, "every node that has answered has priority 0"
+		return sealedNode{}, "every node that has answered has priority 0 or is unfit"
 	}
 	if g.Opened.Epoch == 0 && !slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.DataEpoch > 0 }) {
 		for _, n := range may {

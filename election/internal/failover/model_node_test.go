@@ -33,6 +33,7 @@ type modelNode struct {
 	resyncUntil time.Time // it is in a full resync, and confirms nothing
 
 	ailment ailment
+	modelFitness
 
 	alive, frozen bool
 	run           int // process; 0 before the first
@@ -116,13 +117,14 @@ func (n *modelNode) restore(from *modelNode, below bool) {
 func (n *modelNode) loading() bool { return n.w.now.Before(n.loadUntil) }
 
 func (n *modelNode) resyncing() bool {
-	return n.role == protocol.RoleReplica && n.w.now.Before(n.resyncUntil)
+	return n.role == protocol.RoleReplica && (n.recovering || n.w.now.Before(n.resyncUntil))
 }
 
 func (n *modelNode) cut() { n.link, n.streaming, n.sending = n.w.number(), false, false }
 
 func (n *modelNode) position() protocol.SealReply {
-	return protocol.SealReply{RunID: n.runID(), Incarnation: n.incarnation(), Promised: n.promised, DataEpoch: n.dataEpoch(), Offset: int64(len(n.history))}
+	return protocol.SealReply{RunID: n.runID(), Incarnation: n.incarnation(), Promised: n.promised, DataEpoch: n.dataEpoch(), Offset: int64(len(n.history)),
+		Recovering: n.recovering, Unfit: n.unfit}
 }
 
 // obey carries out a request as package backend documents it.
@@ -185,6 +187,9 @@ func (n *modelNode) promote(epoch uint64, runID string, h pair) error {
 	}
 	n.cut()
 	n.promised, n.acted, n.role, n.draining, n.serving = epoch, epoch, protocol.RoleMaster, false, false
+	if !n.position().CanLead() {
+		n.w.fail("%s was chosen without usable data", n.addr)
+	}
 	n.history = append(n.history, record{epoch: epoch})
 	h.noted = len(n.history)
 	n.inForce, n.pending, n.acks, n.released, n.lease = pair{}, &h, map[string]ack{}, len(n.history), 0
@@ -241,7 +246,7 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 	if n.pending != nil {
 		p.HoldersPending, p.HoldersReady = n.pending.version, n.confirmed(*n.pending, n.pending.noted) || n.w.fault == readyAtOnce
 	}
-	p.Loading = n.loading() || n.resyncing()
+	p.Loading = n.loading() || n.resyncing() || n.recovering
 	switch {
 	case n.resyncing():
 		p.MasterAddr, p.Link = n.master, protocol.LinkSync
@@ -322,7 +327,7 @@ func (n *modelNode) replicate(r *rand.Rand) {
 		if n.link != link || !n.alive || n.frozen || n.role != protocol.RoleReplica {
 			return
 		}
-		n.history, n.streaming = whole, true
+		n.history, n.streaming, n.unfit = whole, true, ""
 		a := ack{addr: n.addr, link: link, offset: len(n.history), at: n.w.now}
 		incarnation, epoch := n.incarnation(), n.acted
 		n.w.later(r.IntN(4), func() {
