@@ -109,7 +109,11 @@ func (s *session) routing(h *handler, c *command.Command) string {
 	if (s.native && (mayReplicate(c) || st.managed && changesSetup(c)) || s.strongReads && h.needsReadIndex()) && (st.kind != roleMaster || !st.serving || s.node.lease.over) {
 		return readOnlyText
 	}
-	return s.node.routing(c)
+	text := s.node.routing(c)
+	if text == "" && !c.Has(command.Stale) && s.refusesReads() {
+		return unfitText
+	}
+	return text
 }
 
 func mayReplicate(c *command.Command) bool {

@@ -188,8 +188,8 @@ func (s *logSink) Unit(u *aof.Unit) error {
 			}
 		case "replconf":
 		default:
-			if !n.replay(c.DB, c.Args) {
-				return fmt.Errorf("Unknown command '%s' reading the append only file", clip(c.Args[0]))
+			if err := n.replayFromLog(c.DB, c.Args); err != nil {
+				return err
 			}
 			executed = true
 		}

@@ -78,7 +78,7 @@ func (n *Node) rewriteWhenPossible() {
 // they lack a base, or if they have grown enough. The engine lock is held.
 func (n *Node) rewriteIfDue() {
 	a, r := &n.aof, &n.aof.rewrite
-	if r.cancel != nil || n.saves.busy || n.loading.Load() || n.shutdown.stopped {
+	if r.cancel != nil || n.saves.busy || n.loading.Load() || n.shutdown.stopped || !n.fitness.fit() {
 		return
 	}
 	if r.scheduled {
@@ -131,7 +131,7 @@ func (n *Node) rewriteInBackground() {
 	n.life.background(func() {
 		defer cancel()
 		err := n.writeBase(ctx)
-		n.rewritten(err, ctx.Err() != nil)
+		n.rewritten(err, ctx.Err() != nil || errors.Is(err, errUnfit))
 	})
 }
 

@@ -7,5 +7,6 @@ import "holdfast/backend/protocol"
 func (n *Node) conditions() (cs protocol.Conditions) {
 	reportVitals(&cs, n.readVitals(), n.roleSnapshot.Load())
 	n.upstream.reportStranger(&cs)
+	n.reportRejoin(&cs)
 	return cs
 }

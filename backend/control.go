@@ -248,7 +248,7 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 	if err := n.freeEngine(r.Command); err != nil {
 		return err
 	}
-	if n.loading.Load() {
+	if !n.obeysWhileLoading(r.Command) && n.loading.Load() {
 		if r.Command == protocol.Seal && r.Epoch > n.roleSnapshot.Load().Epoch {
 			n.cancelRewind()
 		}
@@ -273,6 +273,12 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 	return err
 }
 
+// obeysWhileLoading reports whether a load under way allows a command: SEAL if the position of the data is
+// known, and FOLLOW during a full resync, for whose end the new link waits.
+func (n *Node) obeysWhileLoading(c protocol.Command) bool {
+	return n.fitness.recovering() && (c == protocol.Seal || c == protocol.Follow && !n.fitness.fit())
+}
+
 func (s *controlSession) seal(r *protocol.Request) error {
 	n := s.node
 	err := n.seal(r.Group, r.Epoch)
@@ -283,6 +289,9 @@ func (s *controlSession) seal(r *protocol.Request) error {
 		return err
 	}
 	reply := n.sealReply()
+	if err := sealForReleased(reply); err != nil && !r.KnowsProgress {
+		return err
+	}
 	if r.Rename {
 		n.takeNewNames("another node has sealed under this incarnation")
 		reply.Incarnation = n.group.incarnation()

@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/protocol"
 )
 
 // Before a node of a group discards data that its new master does not have, it writes that data to
@@ -33,28 +34,41 @@ func (l *discardedWrites) figures() info.Discarded {
 	return f
 }
 
-var errHistoryMoved = errors.New("the master's history has changed since it told of it")
+var (
+	errOlderData    = errors.New("refusing a full resync: this node's data is newer than the master's snapshot")
+	errHistoryMoved = fmt.Errorf("the master's history has changed since it told of it: %w", repl.ErrAskAgain)
+)
 
-// mayDiscard returns nil if a full resync may replace the data by a snapshot of that epoch and offset.
+// mayDiscard returns nil if a full resync may replace the data by a snapshot of that position.
 // It saves the data that the master does not have. In a group only newer data may replace any,
 // whoever sends it: what was confirmed here must not be lost.
-func (n *Node) mayDiscard(m repl.Master, epoch, offset uint64) error {
+func (n *Node) mayDiscard(m repl.Master, at protocol.Position) error {
 	n.mu.Lock()
 	own, managed := n.stream.Position(), n.role.managed
 	n.mu.Unlock()
+	if had, dropped := n.fitness.dropped(); dropped { // the files still have it
+		own = had
+	}
 	switch {
 	case !managed:
 		return nil
-	case own.Epoch > epoch || own.Epoch == epoch && own.Offset > offset:
+	case at.Before(own):
 		return errOlderData
-	case m.History != nil && m.History.DataEpoch() != epoch:
+	case m.History != nil && m.History.DataEpoch() != at.Epoch:
 		return errHistoryMoved // the node will ask again where the histories diverge
 	}
 	lost, err := n.tailFromBacklog(m)
-	if lost == nil || err != nil {
-		return err
+	if lost != nil {
+		err = n.keepLost(lost)
 	}
-	return n.keepLost(lost)
+	switch {
+	case err == nil:
+	case n.upstream.mayDrop.Load():
+		n.log.Error("Writes that the master does not have are given up without a copy, as an operator has allowed", "err", err)
+	default:
+		return fmt.Errorf("%w. Make room on the disk, or send the node HOLDFAST DROPDATA", err)
+	}
+	return nil
 }
 
 // describeTail describes the end of the stream that the master with that history does not have. It

@@ -10,13 +10,19 @@ import (
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/protocol"
 )
 
 // upstream is the replication from this node's master.
 type upstream struct {
 	link      atomic.Pointer[repl.Link] // nil: the node follows nobody
 	resyncing atomic.Bool               // a full resync is read while the old data stays in use
+
+	// What the attempts to rejoin have found out so far.
+	crowded  atomic.Bool // a snapshot did not fit in memory beside the old data
+	diskFull atomic.Bool // nor on disk, and the old data was dropped
+	mayDrop  atomic.Bool // an operator allows that (HOLDFAST DROPDATA)
+
+	ended <-chan struct{} // Done of the newest link; nil: there was none. Guarded by roleChange.
 
 	// The engine lock guards the rest.
 	clientID     int64              // of the connection, in CLIENT LIST
@@ -27,7 +33,7 @@ type upstream struct {
 // take over. The caller holds roleChange.
 func (n *Node) startUpstream(addr string, answered func(accepted bool)) {
 	link := repl.StartLink(repl.LinkConfig{
-		Addr: addr, Group: n.roleSnapshot.Load().groupID(), Follower: (*follower)(n),
+		Addr: addr, Group: n.roleSnapshot.Load().groupID(), Follower: (*follower)(n), After: n.upstream.ended,
 		Login:    func() (string, string) { cfg := n.cfg(); return cfg.MasterUser, cfg.MasterAuth },
 		Announce: func() (string, int) { return n.cfg().ReplicaAnnounceIP, n.announcedPort() },
 		RunID:    n.runID, Names: n.group.names, Renew: n.renewNames, Setup: n.saysSetup, Dial: n.dialMaster, TakeOver: answered,
@@ -41,6 +47,21 @@ func (n *Node) startUpstream(addr string, answered func(accepted bool)) {
 		Log:     n.log,
 	})
 	n.upstream.link.Store(link)
+	n.upstream.ended = link.Done()
+}
+
+// awaitEnd waits for the load that may continue after stopUpstream. The caller holds roleChange.
+func (u *upstream) awaitEnd() {
+	if u.ended != nil {
+		<-u.ended
+	}
+}
+
+// rejoined is called when the node follows its master again.
+func (u *upstream) rejoined() {
+	u.crowded.Store(false)
+	u.diskFull.Store(false)
+	u.mayDrop.Store(false)
 }
 
 // restartUpstream disconnects from the master and connects again.
@@ -97,7 +118,9 @@ type follower Node
 func (f *follower) ResumePoint() repl.ResumePoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.stream.ResumePoint()
+	from := f.stream.ResumePoint()
+	from.Unfit = !f.fitness.fit()
+	return from
 }
 
 var errLowerEpoch = errors.New("refusing to follow a master of a lower epoch: this node's data is newer")
@@ -115,6 +138,9 @@ func (f *follower) Continue(m repl.Master, id string) error {
 	}
 	n.stream.LearnFormerID(m.History)
 	n.newUpstreamID()
+	if !n.upstream.status().Stalled { // otherwise a full resync may still be needed
+		n.upstream.rejoined()
+	}
 	if !m.Native {
 		n.stream.RestoreCommitInfo("", true) // a Redis says nothing about confirmations
 	}
@@ -125,7 +151,8 @@ func (f *follower) Continue(m repl.Master, id string) error {
 // isNewerThan reports whether the data of this node, which belongs to a group, is of a later epoch
 // than the master's. Such a master was replaced and must not overwrite the data.
 func (n *Node) isNewerThan(m repl.Master) bool {
-	return n.roleSnapshot.Load().managed && m.Native && m.Epoch < n.stream.History().DataEpoch()
+	had, _ := n.fitness.dropped()
+	return n.roleSnapshot.Load().managed && m.Native && m.Epoch < max(had.Epoch, n.stream.History().DataEpoch())
 }
 
 // Apply executes a batch of the master's stream and passes it on to the node's own replicas.
@@ -145,14 +172,14 @@ func (n *Node) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock() // deferred, because a script that is given up ends the goroutine (onScriptProgress)
 	if n.shutdown.stopped {
-		return nil, errEnding
+		return nil, fmt.Errorf("%w: %w", errEnding, repl.ErrAskAgain)
 	}
 	if err := n.headroom.exhausted(); err != nil {
 		return nil, err
 	}
 	for i := range b.Commands {
-		if err := n.checkDB(b.Commands[i].DB); err != nil { // fails before anything is changed, because the master will send the batch again
-			return nil, err
+		if err := n.checkDB(b.Commands[i].DB); err != nil {
+			return nil, n.diverge(err, false)
 		}
 	}
 	n.tick()
@@ -160,36 +187,18 @@ func (n *Node) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n.mu.Begin(enginelock.Stream)
 	n.applying = true
 	n.refreshFlags()
-	from := 0
-	for _, r := range b.Setups {
-		n.applyCommands(b, from, r.Before)
-		n.takeSetup(r.Content)
-		from, n.setup.last = r.Before, r.End
-	}
-	n.applyCommands(b, from, len(b.Commands))
+	err := n.applyUnits(b)
 	n.applying = false
 	n.refreshFlags()
+	if err != nil {
+		return nil, err
+	}
 	n.serveReady()
 	n.broadcast()
 	n.stream.Relay(b)
 	n.stream.Publish()
 	n.updateReadable()
 	return n.aof.log, nil
-}
-
-// applyCommands executes the commands of a batch between two indexes.
-func (n *Node) applyCommands(b *repl.Batch, from, to int) {
-	for i := from; i < to; i++ {
-		if (i-from)%prefetchMost == 0 {
-			n.prefetchCommands(b.Commands[i:to])
-		}
-		n.applyCommand(b.Commands[i].DB, b.Commands[i].Args)
-		n.unit.Keys.EndUnit(b.Commands[i].End)
-		if b.EndsUnit(i) {
-			end := b.Commands[i].End
-			n.links.replies.Replay(b.Commands[i].Mark, n.ctx.replay.Out, protocol.Position{Epoch: n.stream.EpochAt(b, end), Offset: end})
-		}
-	}
 }
 
 // checkDB returns an error if another server's data uses a database that this node does not have.
@@ -213,45 +222,6 @@ func (n *Node) awaitDisk(log *aof.Log, end uint64) error {
 		}
 	}
 	return nil
-}
-
-// fromMaster are the commands on sessions that a master's stream may contain. Other ones would need
-// a client.
-var fromMaster = map[string]bool{
-	"publish": true, "spublish": true, "eval": true, "evalsha": true,
-	"script|load": true, "script|flush": true, "fcall": true,
-	"flushall":      true,
-	"function|load": true, "function|delete": true, "function|flush": true, "function|restore": true,
-}
-
-// applyCommand runs a command of the master. If the command is unknown or fails, the data of the two
-// nodes differs, which Redis calls critical.
-func (n *Node) applyCommand(db int, args [][]byte) {
-	if !n.replay(db, args) {
-		n.log.Error("== CRITICAL == The master sent a command that this node does not know; the data sets differ now", "command", clip(args[0]))
-	}
-}
-
-// replay runs a command from the master or from a file. It returns false if the command cannot run.
-// Nobody gets its reply, so what it reads counts as no client's hit or miss.
-func (n *Node) replay(db int, args [][]byte) (known bool) {
-	x := &n.ctx.replay
-	x.Out = x.Out[:0]
-	h := n.commands.lookupReal(args)
-	if h == nil {
-		h = n.commands.lookup(args) // a Redis with renamed commands sends the new names
-	}
-	if h == nil || !h.cmd.ArityOK(len(args)) || h.session != nil && !fromMaster[h.cmd.Full] {
-		return false
-	}
-	n.origin.db = db
-	hits, misses := n.store.Stats.Hits, n.store.Stats.Misses
-	n.run(&n.origin, x, h, args)
-	n.store.Stats.Hits, n.store.Stats.Misses = hits, misses
-	if len(x.Out) > 0 && x.Out[0] == '-' {
-		n.log.Error("== CRITICAL == A command that is replayed failed here; the data sets may differ", "command", clip(args[0]), "reply", clip(x.Out))
-	}
-	return true
 }
 
 // Followed reports whether this node has replicas.

@@ -204,6 +204,9 @@ func (s infoSource) Replication() info.Replication {
 		Discarded: n.discarded.figures(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
 		Conditions: n.conditions().InfoLines(),
 	}
+	if n.fitness.fit() {
+		f.Priority = cfg.ReplicaPriority
+	}
 	if wantsReplicas(cfg) {
 		f.GoodReplicas = n.goodReplicas(cfg.MinReplicasMaxLag)
 	}

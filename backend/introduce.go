@@ -232,20 +232,11 @@ func (n *Node) introduceAt(addr, group string) error {
 func (n *Node) askForSentinels(addr string) (*member.Sentinels, error) {
 	ctx, cancel := context.WithTimeout(n.life.ctx, seekWait)
 	defer cancel()
-	conn, err := n.talkTo(ctx, addr)
+	conn, err := n.talkAsReplica(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	if cfg := n.cfg(); cfg.MasterAuth != "" {
-		login := []string{"AUTH", cfg.MasterAuth}
-		if cfg.MasterUser != "" {
-			login = []string{"AUTH", cfg.MasterUser, cfg.MasterAuth}
-		}
-		if _, err := conn.Do(ctx, login...); err != nil {
-			return nil, fmt.Errorf("%s refuses masteruser and masterauth: %w", addr, err)
-		}
-	}
 	v, err := conn.Do(ctx, "REPLCONF", "SENTINELS")
 	switch words := v.Strings(); {
 	case errorCode(err) == "ERR":
@@ -259,6 +250,25 @@ func (n *Node) askForSentinels(addr string) (*member.Sentinels, error) {
 	default:
 		return &member.Sentinels{Group: words[0], Name: words[1], Addrs: words[2:]}, nil
 	}
+}
+
+// talkAsReplica connects to a node and logs in as masteruser.
+func (n *Node) talkAsReplica(ctx context.Context, addr string) (*client.Conn, error) {
+	conn, err := n.talkTo(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	if cfg := n.cfg(); cfg.MasterAuth != "" {
+		login := []string{"AUTH", cfg.MasterAuth}
+		if cfg.MasterUser != "" {
+			login = []string{"AUTH", cfg.MasterUser, cfg.MasterAuth}
+		}
+		if _, err := conn.Do(ctx, login...); err != nil {
+			conn.Close()
+			return nil, fmt.Errorf("%s refuses masteruser and masterauth: %w", addr, err)
+		}
+	}
+	return conn, nil
 }
 
 // talkTo connects to another process of the group, in the same way as to a master.

@@ -147,6 +147,7 @@ func (n *Node) Close() error {
 	n.roleChange.Lock()
 	defer n.roleChange.Unlock()
 	n.stopUpstream()
+	n.upstream.awaitEnd()
 	n.feeds.Close()
 	if end := n.endLog(); end != nil {
 		err = errors.Join(err, end)

@@ -34,6 +34,7 @@ func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.fitness.expect(n.group.identity.claim)
 	n.loading.Store(true)
 	n.refreshFlags()
 	return load
@@ -53,6 +54,7 @@ func (n *Node) loadData(load func() error) (ok bool) {
 	}
 	n.mu.Lock()
 	n.loading.Store(false)
+	n.fitness.restore()
 	n.refreshFlags()
 	n.expireLoaded()
 	n.mu.Unlock()
@@ -158,7 +160,7 @@ func (n *Node) readFile(name string) (*store.Store, rdb.Info, error) {
 // loadState is how far the node has read a snapshot, at the start or in a full resync. INFO prints
 // it.
 type loadState struct {
-	atomic.Bool              // the node is loading its own files
+	atomic.Bool              // the node is loading a file, and has no data to serve meanwhile
 	began       atomic.Int64 // unix nanoseconds
 	total, read atomic.Int64 // bytes; the total is 0 if it is not known
 }

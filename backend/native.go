@@ -14,6 +14,7 @@ var nativeRows = []row{
 	{"holdfast|link", nativeLink},
 	{"holdfast|alone", nativeAlone},
 	{"holdfast|linkpos", nativeLinkPos},
+	{"holdfast|dropdata", nativeDropData},
 }
 
 // nativeHello carries out HOLDFAST HELLO: it describes this node. With PROXY the connection becomes

@@ -55,6 +55,7 @@ type Node struct {
 	dirs      dirState
 	group     membership
 	upstream  upstream
+	fitness   fitness
 	failover  failoverState
 	gate      ackGate
 	memory    memoryState

@@ -50,6 +50,10 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		p.Replicas = append(p.Replicas, protocol.Replica{Addr: replicaAddr(f), RunID: f.RunID, Incarnation: f.Incarnation,
 			Acked: int64(f.Offset), State: string(f.State), Lag: f.Lag.Milliseconds()})
 	}
+	p.Progress = n.loadProgress()
+	if !r.KnowsProgress {
+		probeForReleased(p)
+	}
 	return p
 }
 

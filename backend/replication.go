@@ -35,6 +35,10 @@ func replconf(s *session, x *commands.Ctx) {
 		replconfSentinels(s, x)
 		return
 	}
+	if len(x.Args) == 5 && equalFold(string(x.Args[1]), "spare") {
+		replconfSpare(s, x)
+		return
+	}
 	n := s.node
 	s.replica.hello.MastersGroup = n.role.groupID()
 	x.Out = s.replica.hello.Replconf(x.Out, x.Args, n.runID, n.stream.History())
@@ -51,6 +55,9 @@ func psync(s *session, x *commands.Ctx) {
 			return
 		case n.role.managed:
 			x.Err("ERR the sentinel group decides the role of this node")
+			return
+		case !n.fitness.fit():
+			x.Err("ERR " + n.fitness.err().Error())
 			return
 		case !strings.EqualFold(string(x.Args[1]), n.stream.History().ID):
 			x.Err("ERR PSYNC FAILOVER replid must match my replid.")
@@ -184,7 +191,7 @@ func (n *Node) replicateNobody() {
 
 // replicate follows the master at addr. The node's own replicas stay connected. If the new master
 // lets the node continue under the same id, nothing changes for them. Otherwise they are
-// disconnected when the id or the data changes (Continue, adoptData).
+// disconnected when the id or the data changes (Continue, resync.install).
 func (n *Node) replicate(addr string) {
 	n.roleChange.Lock()
 	defer n.roleChange.Unlock()

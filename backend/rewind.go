@@ -91,7 +91,7 @@ type rewind struct {
 	logSink
 	m       repl.Master
 	about   *aof.DiscardedRange
-	before  *store.Store
+	before  *store.Store // the data before the cut; nil: it was freed, because two copies do not fit in memory
 	history *repl.History
 	db      int
 	told    string
@@ -136,7 +136,7 @@ func (s *rewind) end() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.saves.busy, n.upstream.cancelRewind = false, nil
-	n.loading.Store(false)
+	n.loading.Store(s.broken) // a node that ends must not save what it has loaded so far
 	n.refreshFlags()
 }
 
@@ -168,6 +168,9 @@ func (s *rewind) run(ctx context.Context) error {
 	_ = n.replaceFunctions(nil) // no library can fail to load
 	n.forgetSetup()
 	n.mu.Unlock()
+	if !n.headroom.bearsCopy(s.before.UsedMemory()) {
+		s.freeBefore() // the files have all of it
+	}
 	err = n.readLog(ctx, s)
 	if err == nil && !s.reached {
 		err = fmt.Errorf("no unit in the files ends at position %d", s.about.From)
@@ -179,8 +182,15 @@ func (s *rewind) run(ctx context.Context) error {
 		s.restore()
 		return err
 	}
-	s.before.Close()
+	s.freeBefore()
 	return s.cut()
+}
+
+func (s *rewind) freeBefore() {
+	if s.before != nil {
+		s.before.Close()
+		s.before = nil
+	}
 }
 
 // closeLog stops writing the files. They are complete already.
@@ -216,6 +226,39 @@ func (s *rewind) cut() error {
 
 // restore undoes everything after a failed cut.
 func (s *rewind) restore() {
+	undo := s.putBack
+	if s.before == nil {
+		undo = s.loadAgain
+	}
+	err := undo()
+	if err == nil {
+		err = s.n.continueLog(nil)
+	}
+	if err != nil {
+		s.n.log.Error(err.Error())
+		s.broken = true
+	}
+}
+
+// loadAgain replaces the data by that of the whole files.
+func (s *rewind) loadAgain() error {
+	n := s.n
+	empty, err := n.newStore()
+	if err != nil {
+		return err
+	}
+	n.mu.Lock()
+	partial := n.replaceStore(empty)
+	_ = n.replaceFunctions(nil) // no library can fail to load
+	n.forgetSetup()
+	n.mu.Unlock()
+	partial.Close()
+	_, err = n.loadLog()
+	return err
+}
+
+// putBack puts the data from before the cut in use again.
+func (s *rewind) putBack() error {
 	n := s.n
 	n.mu.Lock()
 	fresh := n.replaceStore(s.before)
@@ -225,10 +268,7 @@ func (s *rewind) restore() {
 	n.adoptSetup(s.setup)
 	n.mu.Unlock()
 	fresh.Close()
-	if err = errors.Join(err, n.continueLog(nil)); err != nil {
-		n.log.Error(err.Error())
-		s.broken = true
-	}
+	return err
 }
 
 // Unit executes a unit before the cut, and saves one after it.

@@ -112,8 +112,10 @@ func (n *Node) storePromise(group string, epoch uint64) error {
 
 // sealReply returns which data this node has.
 func (n *Node) sealReply() protocol.SealReply {
-	return protocol.SealReply{RunID: n.runID, Incarnation: n.group.incarnation(), Promised: n.roleSnapshot.Load().Epoch,
-		DataEpoch: n.stream.History().DataEpoch(), Offset: int64(n.stream.Published())}
+	return n.fitness.describe(func() protocol.SealReply {
+		return protocol.SealReply{RunID: n.runID, Incarnation: n.group.incarnation(), Promised: n.roleSnapshot.Load().Epoch,
+			DataEpoch: n.stream.History().DataEpoch(), Offset: int64(n.stream.Published())}
+	})
 }
 
 // seal promises an epoch. Its steps must come in this order: the promise is on disk; the node has
@@ -188,6 +190,10 @@ func (n *Node) promote(group string, epoch uint64, runID string, h repl.Holders)
 		return err
 	}
 	n.stopUpstream()
+	if err := n.fitness.err(); err != nil {
+		n.resign()
+		return fmt.Errorf("%s %w", protocol.NotMaster, err)
+	}
 	n.mu.Lock()
 	n.stream.Lead()
 	end := n.stream.BeginEpoch(epoch, n.runID)
@@ -276,8 +282,10 @@ func (n *Node) becomeReplicaAsking(addr string, epoch uint64, answered func(acce
 // becomeStandaloneMaster carries out REPLICAOF NO ONE.
 func (n *Node) becomeStandaloneMaster() {
 	n.stopUpstream()
+	n.upstream.awaitEnd()
 	n.group.demotion.promoted("")
 	n.mu.Lock()
+	n.acceptData()
 	n.stream.Lead()
 	n.resetKeyOffsets()
 	st := n.role

@@ -78,7 +78,7 @@ func backgroundSave(s *session, x *commands.Ctx) {
 // saveIfDue starts a save when a save point is reached. The engine lock is held.
 func (n *Node) saveIfDue() {
 	v, now := &n.saves, time.Now()
-	if v.busy || n.loading.Load() {
+	if v.busy || n.loading.Load() || !n.fitness.fit() {
 		return
 	}
 	if v.again {
@@ -126,7 +126,7 @@ func (n *Node) saveNow(ctx context.Context, behind bool) error {
 	n.mu.Lock()
 	v := &n.saves
 	v.busy, v.abandon, v.began, v.took = false, nil, began, time.Since(began)
-	if stopped := errors.Is(err, context.Canceled); !stopped && (behind || err == nil) {
+	if stopped := errors.Is(err, context.Canceled) || errors.Is(err, errUnfit); !stopped && (behind || err == nil) {
 		v.failed = err != nil
 		n.disk.Set(diskhealth.Snapshot, snapshotFault(err))
 		n.refreshFlags()

@@ -195,7 +195,8 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	if n.slowScript.dead { // the data is half-changed, and must neither be saved nor served again
 		m.save, m.force = false, true
 	}
-	first := n.aof.log != nil && n.aof.log.Fresh()
+	fit := n.fitness.fit() // otherwise the files are better than the data
+	first := n.aof.log != nil && n.aof.log.Fresh() && fit
 	n.mu.Unlock()
 	if first && !m.closeFirst && !m.force {
 		n.log.Error("Writing initial AOF, can't exit.")
@@ -207,11 +208,11 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	switch {
 	case first && m.force && !m.closeFirst:
 		n.log.Warn("Writing initial AOF. Exit anyway.")
-	case !n.loading.Load():
+	case fit && !n.loading.Load():
 		err = errors.Join(err, n.finishLog())
 	}
 	var saved *member.Proof
-	if m.save && !n.loading.Load() {
+	if m.save && fit && !n.loading.Load() {
 		n.log.Info("Saving the final RDB snapshot before exiting.")
 		n.mu.Lock()
 		saved = n.proofNow(member.ByEnd)

@@ -14,10 +14,14 @@ type snapshotEngine Node
 func (e *snapshotEngine) Lock()   { e.mu.Lock() }
 func (e *snapshotEngine) Unlock() { e.mu.Unlock() }
 
-// Store fails when the node ends in the middle of a script, which has left the data half-changed.
+// Store fails when the node ends in the middle of a script, which has left the data half-changed,
+// and while the node is unfit.
 func (e *snapshotEngine) Store() (*store.Store, error) {
 	if e.slowScript.dead {
 		return nil, errEnding
+	}
+	if err := e.fitness.err(); err != nil {
+		return nil, err
 	}
 	return e.store, nil
 }

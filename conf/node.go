@@ -35,6 +35,7 @@ type NodeConfig struct {
 	MasterAuth             string        `conf:"masterauth"`
 	BindSourceAddr         string        `conf:"bind-source-addr"`
 	ReplicaServeStaleData  bool          `conf:"replica-serve-stale-data"`
+	PropagationErrors      string        `conf:"propagation-error-behavior"`
 	ReplicaReadOnly        bool          `conf:"replica-read-only"`
 	ReplicaIgnoreMaxMemory bool          `conf:"replica-ignore-maxmemory"`
 	ReplicaPriority        int           `conf:"replica-priority"` // 0: never promoted

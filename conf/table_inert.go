@@ -27,9 +27,6 @@ var inertTable = []Directive{
 	{Name: "watchdog-period", Type: Int, Default: "0", Max: maxInt32, In: Node, Flags: Mutable | Hidden, Inert: "SIGQUIT prints the stack traces of a process that hangs"},
 	{Name: "use-exit-on-panic", Type: Bool, Default: "no", In: Node, Flags: Mutable | Hidden, Always: "yes", Inert: "a panic always prints stack traces and exits"},
 	{Name: "req-res-logfile", Type: String, In: Node, Flags: Hidden, Inert: "only Redis's own tests use it"},
-	{Name: "propagation-error-behavior", Type: Enum, Default: "ignore", Enum: []string{"ignore", "panic", "panic-on-replicas"}, In: Node, Flags: Mutable, Inert: "a replica that cannot apply its stream asks for a full resync"},
-
-	// Memory.
 	{Name: "list-compress-depth", Type: Int, Default: "0", Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Inert: "lists are not compressed in memory"},
 	{Name: "jemalloc-bg-thread", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Always: "no", Inert: "Go manages the memory: there is no jemalloc"},
 	{Name: "active-defrag-max-scan-fields", Type: Int, Default: "1000", Min: 1, In: Node, Flags: Mutable, Inert: "collections of any size are compacted in small steps"},
@@ -39,7 +36,7 @@ var inertTable = []Directive{
 
 	// Replication and persistence.
 	{Name: "repl-diskless-sync", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Inert: "a full resync never touches the disk"},
-	{Name: "repl-diskless-load", Type: Enum, Default: "disabled", Enum: []string{"disabled", "on-empty-db", "swapdb", "flush-before-load"}, In: Node, Flags: Mutable, Inert: "a replica always loads new data beside the old, and then replaces that as a whole"},
+	{Name: "repl-diskless-load", Type: Enum, Default: "disabled", Enum: []string{"disabled", "on-empty-db", "swapdb", "flush-before-load"}, In: Node, Flags: Mutable, Inert: "a replica loads new data beside the old if both fit in memory, and by way of the disk if not"},
 	{Name: "repl-disable-tcp-nodelay", Type: Bool, Default: "no", In: Node, Flags: Mutable, Inert: "replicas always get the stream without delay"},
 	{Name: "replica-ignore-disk-write-errors", Type: Bool, Default: "no", In: Node, Flags: Mutable, Always: "yes", Inert: "a replica always follows its master, even if its disk fails"},
 	{Name: "rdbchecksum", Type: Bool, Default: "yes", In: Node, Inert: "snapshots always have a checksum"},

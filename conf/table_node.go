@@ -28,6 +28,7 @@ var nodeTable = []Directive{
 	{Name: "masterauth", Type: String, In: Node, Flags: Mutable | Secret, Doc: "password for logging in to the master"},
 	{Name: "bind-source-addr", Type: String, In: Node, Flags: Mutable, Doc: "local address of outgoing connections"},
 	{Name: "replica-serve-stale-data", Alias: "slave-serve-stale-data", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether a replica answers reads while it is not connected to its master"},
+	{Name: "propagation-error-behavior", Type: Enum, Default: "resync", Enum: []string{"resync", "ignore", "panic", "panic-on-replicas"}, In: Node, Flags: Mutable, Doc: "what a replica does with a command of its master that it cannot apply. resync: it stops acknowledging and asks for a full resync; panic and panic-on-replicas mean the same. ignore: it skips the command, as Redis does"},
 	{Name: "replica-read-only", Alias: "slave-read-only", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether a replica refuses writes"},
 	{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether a replica leaves eviction to its master"},
 	{Name: "replica-priority", Alias: "slave-priority", Type: Int, Default: "100", Max: maxInt32, In: Node, Flags: Mutable, Doc: "among equally good replicas, the one with the lowest priority becomes master first. 0: this node never does"},

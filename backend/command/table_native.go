@@ -9,6 +9,7 @@ var nativeCommands = []*Command{
 		native("link", -3, Fast|AllowBusy),
 		native("alone", 2, Fast|AllowBusy),
 		native("linkpos", 7, 0),
+		native("dropdata", 2, 0),
 		native("by", -5, 0),
 		native("watch", 2, 0),
 		native("probe", 6, 0),

@@ -13,11 +13,12 @@ import (
 
 // Replication has the figures of the section Replication.
 type Replication struct {
-	Config  *conf.NodeConfig
-	Role    string // master, replica or none
-	Serving bool
-	Master  string // host:port that a replica follows
-	Link    repl.LinkStatus
+	Priority int // replica-priority, or 0 while the node must not be promoted: Redis Sentinel reads it
+	Config   *conf.NodeConfig
+	Role     string // master, replica or none
+	Serving  bool
+	Master   string // host:port that a replica follows
+	Link     repl.LinkStatus
 
 	Replicas     []repl.ReplicaInfo
 	GoodReplicas int // heard recently enough for min-replicas-to-write; -1: writes need none
@@ -131,7 +132,7 @@ func (r *Replication) printLink(b *text) {
 	if status == "down" && !link.DownSince.IsZero() {
 		b.field("master_link_down_since_seconds", int(time.Since(link.DownSince).Seconds()))
 	}
-	b.field("slave_priority", r.Config.ReplicaPriority)
+	b.field("slave_priority", r.Priority)
 	b.flag("slave_read_only", r.Config.ReplicaReadOnly)
 	b.flag("replica_announced", r.Config.ReplicaAnnounced)
 }

@@ -160,9 +160,8 @@ func (s LinkStatus) down(err error, now time.Time) LinkStatus {
 	next := LinkStatus{State: LinkConnect, Master: Master{Addr: s.Master.Addr}, Offset: s.Offset,
 		DownSince: s.DownSince, LastError: err.Error(), Refusal: s.Refusal, Stalled: s.Stalled}
 	next.Stranger = errors.As(err, new(*protocol.StrangerError))
-	var refused *refusal
-	switch {
-	case errors.As(err, &refused):
+	switch refused := refusalIn(err); {
+	case refused != nil:
 		next.Refusal, next.Stalled = err.Error(), refused.stream
 	case errors.Is(err, ErrAskAgain):
 		next.Refusal = ""

@@ -31,7 +31,7 @@ func (u *upstream) receive() error {
 	u.l.cfg.Log.Info("MASTER <-> REPLICA sync: Loading DB in memory")
 	if err := u.load(s); err != nil {
 		err = fmt.Errorf("full resynchronization: %w", err)
-		if s.broken != nil || errors.Is(err, ErrAskAgain) {
+		if s.broken != nil {
 			return err
 		}
 		return &refusal{error: err}

@@ -5,15 +5,23 @@ import (
 	"time"
 )
 
-// ErrAskAgain is wrapped by an error of a Follower that expects the next full resync to succeed. The
+// ErrAskAgain is wrapped by an error of a Follower that expects the next attempt to succeed. The
 // link then connects again without the backoff of a refusal.
-var ErrAskAgain = errors.New("asking for the snapshot again")
+var ErrAskAgain = errors.New("asking the master again")
 
 // refusal is an error of this node, not of the connection: it could not use what the master sent. The
 // next attempt will probably end the same way, and may cost the master a snapshot.
 type refusal struct {
 	error
 	stream bool // a part of the stream was refused, not a snapshot
+}
+
+// refusalIn returns the refusal that err is, or nil.
+func refusalIn(err error) (refused *refusal) {
+	if errors.As(err, &refused) && !errors.Is(err, ErrAskAgain) {
+		return refused
+	}
+	return nil
 }
 
 func (r *refusal) Unwrap() error { return r.error }
@@ -48,8 +56,7 @@ func (r *retries) after(o outcome) time.Duration {
 	if o.streamed > refusalsExpire {
 		r.refusalPause = 0
 	}
-	var refused *refusal
-	if errors.As(o.err, &refused) {
+	if refused := refusalIn(o.err); refused != nil {
 		// Only a snapshot leads past a part of the stream that is refused again and again.
 		r.full = refused.stream && r.refusalPause > 0
 		r.refusalPause = min(max(2*r.refusalPause, refusalFirst), refusalMost)
