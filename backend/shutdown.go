@@ -203,7 +203,7 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 		return n.abandonShutdown(errFirstLog)
 	}
 	if m.closeFirst {
-		err = n.ports.close()
+		err = n.disconnect()
 	}
 	switch {
 	case first && m.force && !m.closeFirst:
@@ -227,6 +227,29 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 		n.noteComplete(saved)
 	}
 	return true, err
+}
+
+// lastAckPatience is how long a master of a group waits for the acknowledgement of its last writes.
+const lastAckPatience = 500 * time.Millisecond
+
+// disconnect closes all connections before the files are written, which may take minutes. In a group
+// that includes the replication links: the sentinels replace a master at once only if its replicas
+// have lost it, and a master must not wait for a replica that applies nothing any more.
+func (n *Node) disconnect() error {
+	if !n.roleSnapshot.Load().managed {
+		return n.ports.close()
+	}
+	// Writes that no other node has would have to be undone after the restart.
+	n.stream.Wake()
+	for began := time.Now(); n.hasLaggingReplica() && time.Since(began) < lastAckPatience; {
+		time.Sleep(time.Millisecond)
+	}
+	err := n.ports.close()
+	n.feeds.DropAll("this node is shutting down")
+	n.roleChange.Lock()
+	defer n.roleChange.Unlock()
+	n.stopUpstream()
+	return err
 }
 
 // abandonShutdown ends a failed shutdown: the node goes on.
@@ -329,9 +352,14 @@ func (n *Node) logInSync() {
 	}
 }
 
-// hasLaggingReplica reports whether a connected replica lacks a part of the stream.
+// hasLaggingReplica reports whether a connected replica lacks a part of the stream that it could
+// not get later. In a group the next master has all that the holders have confirmed, so clients need
+// not wait for the slowest replica.
 func (n *Node) hasLaggingReplica() bool {
 	end := n.stream.Published()
+	if n.roleSnapshot.Load().managed && n.confirm.Reached() >= end {
+		return false
+	}
 	return slices.ContainsFunc(n.feeds.Replicas(), func(r repl.ReplicaInfo) bool {
 		return r.State == repl.FeedOnline && r.Offset < end
 	})
