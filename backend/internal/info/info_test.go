@@ -42,7 +42,7 @@ func (s source) Latencies() []string  { return []string{"latency_percentiles_use
 func (s source) Keyspace() []Database { return []Database{{Index: 1, Keys: 2, Expires: 3, AvgTTL: 4}} }
 
 func (s source) Replication() Replication {
-	r := Replication{
+	r := Replication{Priority: 100,
 		Config: s.cfg(), Role: "replica", Master: "m:6379", Link: repl.LinkStatus{State: repl.LinkConnected}, GoodReplicas: -1,
 		Replicas: []repl.ReplicaInfo{{IP: "a", Port: 1, State: repl.FeedOnline, Offset: 30}, {IP: "b", State: repl.FeedSent}, {IP: "c", Port: 3, State: repl.FeedSnapshot}},
 		Failover: "no-failover", History: repl.NewHistory("id", 2, 0), Offset: 40, Backlog: Backlog{Active: true, Size: 100, First: 10, End: 40},
