@@ -129,20 +129,28 @@ func (w *longRequestWatch) spread(now protocol.LongRequest) {
 }
 
 // noteLongRequest notes which request of a connection executes for long; number 0: none does.
-// The connection may be lost by now.
+// The connection may be lost by now. A master that is being replaced clears no request: one that ends
+// just too late to be acknowledged would hold the next master as long.
 func (l *loop) noteLongRequest(r protocol.LongRequest) {
 	if r.Link == "" {
 		return
 	}
 	for _, s := range l.upstreamSets {
 		for _, u := range slices.Concat([]*upstream{s.master}, s.replicas, s.dedicated) {
-			if uc := u.conn; uc != nil && uc.id == r.Link {
+			stands := func(runID string) bool { return r.Number == 0 && u.leadsToMaster() && l.isReplaced(runID) }
+			if uc := u.conn; uc != nil && uc.id == r.Link && !stands(uc.hello.RunID) {
 				uc.longRequest = r.Number
-			} else if lost := u.lost; lost != nil && lost.id == r.Link {
+			} else if lost := u.lost; lost != nil && lost.id == r.Link && !stands(lost.runID) {
 				lost.longRequest = r.Number
 			}
 		}
 	}
+}
+
+// isReplaced reports whether the sentinels have taken the role of master from a process.
+func (l *loop) isReplaced(runID string) bool {
+	t := l.topology
+	return t != nil && (t.Phase == topology.Failover || t.Master.RunID != "" && t.Master.RunID != runID)
 }
 
 // controlAddr is the address of the control port of the node at addr.

@@ -151,6 +151,24 @@ func TestLongRequestsAreSuspects(t *testing.T) {
 	}
 }
 
+// A long request that ends during the failover which it has caused is not sent to the next master either.
+func TestLongRequestThatEndsTooLateStaysASuspect(t *testing.T) {
+	g := startGroup(t, "--read-policy", "master")
+	c := connect(t, g.addr)
+	c.want("OK", "SET", "k", "1")
+	flight(t, g.a, c, "INCR n")
+	g.tellLong(g.a, "INCR n", true)
+	g.s.say(1, topology.Failover, g.a, g.b)
+	eventually(t, "every loop knows of the failover", func() bool {
+		return g.p.sumLoops(func(l *loop) int { return map[bool]int{true: 1}[l.masterServes()] }) == 0
+	})
+	g.tellLong(g.a, "INCR n", false)
+	g.succeed(2, g.a, g.b)
+	if got := c.receive(); !strings.HasPrefix(got, "-NOTAPPLIED INCR ") {
+		t.Errorf("got %q", got)
+	}
+}
+
 // A read that a replica died of is not sent to the master.
 func TestLongReadOfADeadReplicaIsASuspect(t *testing.T) {
 	for _, long := range []bool{true, false} {

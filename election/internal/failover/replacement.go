@@ -53,7 +53,9 @@ func (s *step) healthy(addr string) bool {
 
 // bestHolder returns the fit member of H with the most data, "" if there is none.
 func (s *step) bestHolder(fit func(addr string) bool) string {
-	may := slices.DeleteFunc(s.g.Others(), func(addr string) bool { return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr)) })
+	may := slices.DeleteFunc(s.g.Others(), func(addr string) bool {
+		return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr)) || s.a.node(addr).probe.DataEpoch != s.g.Epoch
+	})
 	if len(may) == 0 {
 		return ""
 	}
@@ -75,7 +77,7 @@ func (s *step) needsMaster(f *stall) string {
 		}
 	}
 	switch {
-	case g.Holders.N == 0 && (g.Settings.WriteAcks > 0 || f.kind == group.Throttled):
+	case !mayGoUndrained(g, f.kind):
 		return "it has acknowledged writes that no replica is known to have"
 	case g.Holders.N > 0 && members.count(g.Holders) < needed(g.Holders):
 		return "too few replicas answer to be sure that no acknowledged write is lost"
@@ -83,6 +85,12 @@ func (s *step) needsMaster(f *stall) string {
 		return fmt.Sprintf("the next master would have too few replicas for write-acks %d", g.Settings.WriteAcks)
 	}
 	return ""
+}
+
+// mayGoUndrained reports whether a stalled master may be replaced although it has not drained. With N = 0
+// that loses writes, which is acceptable only if write-acks is 0 and the master serves nobody.
+func mayGoUndrained(g *group.Group, kind group.StallKind) bool {
+	return g.Holders.N > 0 || g.Settings.WriteAcks == 0 && kind != group.Throttled
 }
 
 // withoutStalled corrects the choice of a master that is being replaced for a stall. If that one has
@@ -109,7 +117,7 @@ func withoutStalled(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 // mayStandIn applies these two rules to next, the best of the sealed nodes besides the old master.
 func mayStandIn(g *group.Group, a *Answers, rest []sealedNode, next sealedNode) bool {
 	if g.Holders.N == 0 {
-		return g.Settings.WriteAcks == 0 && next.DataEpoch >= g.Opened.Epoch
+		return mayGoUndrained(g, g.Stall.Kind) && next.DataEpoch >= g.Opened.Epoch
 	}
 	var members memberCount
 	for _, n := range rest {

@@ -104,7 +104,7 @@ func (s *step) switching() {
 	refused := protocol.RefusalOf(m.refusal(protocol.Drain, g.Epoch, 0)) != ""
 	if gone || refused || s.inPhase() > drainDeadline {
 		prefer := g.Master.Addr
-		if g.Stall != nil && !gone && g.Holders.N > 0 { // a stalled master may be too slow to drain
+		if g.Stall != nil && !gone && mayGoUndrained(g, g.Stall.Kind) {
 			prefer = g.Candidate.Addr
 		}
 		s.seal(max(g.Epoch, s.promised())+1, group.ForAbort, prefer, 0)
