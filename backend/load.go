@@ -22,11 +22,16 @@ import (
 func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	name := filepath.Join(cfg.Dir, cfg.DBFilename)
 	_, missing := os.Stat(name)
-	switch err := n.openLogDir(cfg); {
+	err := n.openLogDir(cfg)
+	if err == nil && !cfg.AppendOnly && n.aof.dir.Exists() {
+		n.log.Warn("Not loading the append-only file, since appendonly is off. After a crash it has writes that the snapshot lacks: "+
+			"to load them, stop the node, move the snapshot away and set appendonly", "file", n.aof.dir.ManifestName())
+	}
+	switch {
 	case err != nil && cfg.AppendOnly:
 		load = func() error { return err }
 	case cfg.AppendOnly:
-		load = func() error { return n.startFromLog(name, missing == nil) }
+		load = func() error { return n.startFromLog(name, !errors.Is(missing, fs.ErrNotExist)) }
 	case errors.Is(missing, fs.ErrNotExist):
 		return nil
 	default:
