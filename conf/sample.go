@@ -12,7 +12,7 @@ var sentinelSample string
 var proxySample string
 
 // Sample is the annotated sample file of one part, in TOML: every directive that means something there, commented out with
-// its default.
+// its default. The node's sample turns appendonly on.
 func Sample(part Part) string {
 	switch part {
 	case Node:

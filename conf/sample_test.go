@@ -35,9 +35,9 @@ func sampleValues(t *testing.T, part Part) map[string]any {
 	return values
 }
 
-// The samples show an example where there is no default to show.
+// The samples show an example where there is no default to show, and turn appendonly on.
 var examples = []string{"raft.id", "raft.listen", "raft.advertise", "raft.members", "monitor.name", "monitor.master",
-	"monitor.replicas", "sentinels", "group"}
+	"monitor.replicas", "sentinels", "group", "appendonly"}
 
 func canonical(t *testing.T, d *Directive, text string) string {
 	v, err := d.Parse(text, nil)
@@ -76,7 +76,7 @@ func TestSamplesShowTheTable(t *testing.T) {
 	}
 }
 
-// A sample with every "#" taken away is a configuration that loads; as it stands it says nothing.
+// A sample with every "#" taken away is a configuration that loads; as it stands it only turns appendonly on.
 func TestSamplesLoad(t *testing.T) {
 	t.Chdir(t.TempDir())
 	uncomment := func(part Part) string {
@@ -96,7 +96,10 @@ func TestSamplesLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	equal(t, "the sample", node.Get("*"), untouched.Get("*"))
-	equal(t, "nothing said", *untouched.Config(), Default[NodeConfig]())
+	want := Default[NodeConfig]()
+	equal(t, "the default of appendonly", want.AppendOnly, false)
+	want.AppendOnly = true
+	equal(t, "as it stands", *untouched.Config(), want)
 	sentinel, err := Load[SentinelConfig](uncomment(Sentinel), nil)
 	if err != nil {
 		t.Fatal(err)
