@@ -43,7 +43,7 @@ func (n *Node) startUpstream(addr string, answered func(accepted bool)) {
 		// must follow soon, since writes wait for it.
 		RetryMin: 5 * time.Millisecond, RetryMax: time.Second,
 		Timeout: func() time.Duration { return n.cfg().ReplTimeout },
-		Memory:  n.headroom.guard.Demand,
+		Memory:  n.pressure.demand,
 		Log:     n.log,
 	})
 	n.upstream.link.Store(link)

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"math"
 	"time"
 
 	"holdfast/backend/internal/commands"
@@ -24,6 +25,7 @@ type pressure struct {
 	n       *Node
 	ceiling int64 // of the data, bytes; 0: none
 	wanted  int64 // bytes that the last command was refused; 0: none
+	tight   bool  // eviction has fallen behind, and most of the overdraft is used
 }
 
 const (
@@ -83,7 +85,8 @@ func (p *pressure) relieve() (room int64) {
 
 // setCeiling applies rule 1. There is no ceiling if even an empty store would leave no room.
 func (p *pressure) setCeiling(room int64) {
-	if p.ceiling = 0; p.evicts() {
+	if p.ceiling, p.tight = 0, false; p.evicts() {
+		p.tight = room < -p.margin()
 		p.ceiling = max(p.n.store.UsedMemory()+room+p.returning()-p.margin(), 0)
 	}
 }
@@ -93,9 +96,10 @@ func (p *pressure) returning() int64 {
 	return p.n.store.FragmentedMemory() + p.n.store.SpareMemory() + p.n.uncountedMemory()
 }
 
-// beforeCommand applies rule 4 while memory is short, and before a large transaction.
+// beforeCommand applies rule 4 while memory is short or nearly so, because a script cannot evict
+// half-way, and before a large transaction.
 func (p *pressure) beforeCommand(s *session) {
-	if p.n.headroom.short && p.free(p.margin()) {
+	if (p.tight || p.n.headroom.short) && p.free(p.margin()) {
 		p.n.remeasure()
 	}
 	if s.multi != nil && s.multi.bytes > largeRequest && s.last.cmd.Name == "exec" {
@@ -113,6 +117,19 @@ func (p *pressure) grant(need int64) bool {
 	n.ctx.client.Out = append(n.ctx.client.Out, n.current.afterReply...) // invalidations of evicted keys
 	n.current.afterReply = n.current.afterReply[:0]
 	return freed && n.grantMemory(need)
+}
+
+// demand is Guard.Demand for a large unit of a master's stream. The master may have evicted and
+// compacted for it, which has left only holes here. The caller does not hold the engine lock.
+func (p *pressure) demand(need int64) error {
+	n := p.n
+	if !n.headroom.guard.Bears(need) {
+		began := time.Now()
+		n.compactor.inSteps(func() (more bool) {
+			return time.Since(began) < maxRelief && !n.headroom.guard.Bears(need) && p.freeSome(1, math.MaxInt64)
+		})
+	}
+	return n.headroom.guard.Demand(need)
 }
 
 // retry applies rule 4 to a command that found out by itself that it needs more memory, and has

@@ -114,6 +114,10 @@ func (g *Guard) Demand(n int64) error {
 	if g.Bears(n) {
 		return nil
 	}
+	g.Dropped() // a failure costs a link or a load, so it is worth a collection at any time
+	if g.Bears(n) {
+		return nil
+	}
 	return &Shortage{g.Limits(), n}
 }
 

@@ -68,7 +68,7 @@ func TestLimits(t *testing.T) {
 			v2 + "system.slice/memory.max":                      "512000\n",
 			v2 + "system.slice/memory.high":                     "max\n",
 			v2 + "system.slice/memory.current":                  "460800\n",
-			v2 + "system.slice/memory.stat":                     "active_file 0\ninactive_file 102400\n",
+			v2 + "system.slice/memory.stat":                     "active_file 0\ninactive_file 92160\nslab_reclaimable 10240\n",
 		}, 500 * kb, 150 * kb, "/" + v2 + "system.slice/memory.max"},
 		{"groups that are not mounted", map[string]string{"proc/self/cgroup": "0::/x\n"}, 1000 * kb, 600 * kb, "/proc/meminfo"},
 	} {
