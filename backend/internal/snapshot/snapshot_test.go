@@ -77,7 +77,8 @@ func TestPause(t *testing.T) {
 		want        time.Duration
 	}{
 		{"no commands", 0, false, 0, 0},
-		{"some commands", busyLoop / 24, false, 0, held},
+		{"some commands", busyLoop / 8, false, 0, 3 * held / 8},
+		{"many commands", busyLoop / 2, false, 0, 6 * held},
 		{"a loop at its limit", busyLoop, false, 0, restFactor * held},
 		{"several loops", 0.9, false, 0, restFactor * held},
 		{"a replica waits", busyLoop, true, 0, restFactorReplica * held},

@@ -176,14 +176,15 @@ func (k *walk) rest(ctx context.Context) error {
 }
 
 // pause returns how long the engine is left to commands after a step that held it for so long.
-// The pause grows with the commands' use of the engine. It is shorter while a replica waits,
-// and 0 once the buffer that keeps the stream for that replica is half full.
+// The pause grows with the square of the commands' use of the engine, because a loop with time to
+// spare catches up without one. It is shorter while a replica waits, and 0 once the buffer that
+// keeps the stream for that replica is half full.
 func pause(held time.Duration, busy float64, forReplicas bool, pressure float64) time.Duration {
 	factor, load, ease := float64(restFactor), min(busy/busyLoop, 1), max(1-2*pressure, 0)
 	if forReplicas {
 		factor = restFactorReplica
 	}
-	return time.Duration(factor * load * ease * float64(held))
+	return time.Duration(factor * load * load * ease * float64(held))
 }
 
 // delay waits for KeyDelay. It reads the setting again and again, so that the wait ends when
