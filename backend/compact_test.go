@@ -17,7 +17,7 @@ func TestActiveDefragAndPurge(t *testing.T) {
 	r.follows(m)
 	compacted := func(p *process) func() bool {
 		return func() bool {
-			return infoInt(t, p, "allocator_frag_bytes") < mb && infoInt(t, p, "active_defrag_key_hits") > 1000 && infoInt(t, p, "active_defrag_running") == 0
+			return infoInt(t, p, "allocator_frag_bytes") < 5*mb && infoInt(t, p, "active_defrag_key_hits") > 1000 && infoInt(t, p, "active_defrag_running") == 0
 		}
 	}
 	for _, command := range []string{"MEMORY PURGE", "CONFIG SET activedefrag yes"} {

@@ -43,7 +43,7 @@ func TestGetMatchesAsConfigGetDoes(t *testing.T) {
 	want := []Pair{{"maxmemory", "0"}}
 	equal(t, "maxmemory", s.Get("maxmemory"), want)
 	equal(t, "save", s.Get("save"), []Pair{{"save", "3600 1 300 100 60 10000"}})
-	equal(t, "active-defrag-ignore-bytes", s.Get("active-defrag-ignore-bytes"), []Pair{{"active-defrag-ignore-bytes", "8388608"}})
+	equal(t, "active-defrag-ignore-bytes", s.Get("active-defrag-ignore-bytes"), []Pair{{"active-defrag-ignore-bytes", "4194304"}})
 }
 
 func TestSetIsAllOrNothing(t *testing.T) {

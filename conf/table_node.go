@@ -51,7 +51,7 @@ var nodeTable = []Directive{
 	{Name: "dynamic-hz", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether they run more often while many clients are connected"},
 	{Name: "activerehashing", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether growing hash tables are completed between commands, too, not only by the commands that use them"},
 	{Name: "activedefrag", Type: Bool, Default: "yes", In: Node, Flags: Mutable, OfGroup: true, Doc: "whether keys and values are moved out of sparse pages in the background, so that the memory of deleted data returns to the system. A node that runs out of memory does that in any case"},
-	{Name: "active-defrag-ignore-bytes", Type: Size, Default: "8mb", Min: 1, In: Node, Flags: Mutable, OfGroup: true, Doc: "bytes of fragmentation below which compaction does not start"},
+	{Name: "active-defrag-ignore-bytes", Type: Size, Default: "4mb", Min: 1, In: Node, Flags: Mutable, OfGroup: true, Doc: "bytes of fragmentation below which compaction does not start"},
 	{Name: "active-defrag-threshold-lower", Type: Int, Default: "10", Max: 1000, In: Node, Flags: Mutable, OfGroup: true, Doc: "fragmentation, in percent of the data, below which compaction does not start"},
 	{Name: "active-defrag-threshold-upper", Type: Int, Default: "100", Max: 1000, In: Node, Flags: Mutable, OfGroup: true, Doc: "fragmentation, in percent of the data, at which compaction makes its greatest effort"},
 	{Name: "active-defrag-cycle-min", Type: Int, Default: "1", Min: 1, Max: 99, In: Node, Flags: Mutable, OfGroup: true, Doc: "percent of the time that compaction takes at the lower threshold"},

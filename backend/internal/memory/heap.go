@@ -49,15 +49,12 @@ func (g *Guard) limitCollector() {
 	debug.SetMemoryLimit(min(max(l.Budget-l.Reserved()-g.outside(), least), preset))
 }
 
-// paceCollector lets a small heap grow to a multiple of its size before it is collected. Requests
+// paceCollector lets a small heap grow to about 20 MiB before it is collected. Requests
 // and scripts fill a small heap with garbage many times a second, and a collection has a fixed
 // cost. If the environment sets GOGC, that value stays.
 func (g *Guard) paceCollector() {
-	const small, usual, rare = 8 << 20, 100, 400
-	pace := usual
-	if readHeap().live < small {
-		pace = rare
-	}
+	const goal, usual, rare = 20 << 20, 100, 400
+	pace := min(max(int(goal/max(readHeap().live, 1)-1)*100, usual), rare)
 	if os.Getenv("GOGC") == "" && int64(pace) != g.pace.Swap(int64(pace)) {
 		debug.SetGCPercent(pace)
 	}

@@ -15,7 +15,7 @@ type leftover struct {
 
 // Thresholds for collections.
 const (
-	little  = 32 << 20 // less garbage in bytes is not worth a collection
+	little  = 16 << 20 // less garbage in bytes is not worth a collection
 	minWait = time.Second
 	maxWait = 2 * time.Minute
 )
@@ -61,5 +61,5 @@ func (o *leftover) collected(h *heap, held int64, now time.Time) {
 func (o *leftover) idle(h *heap) int64 {
 	free := min(o.free, h.free)
 	o.free = h.free
-	return free - max(little/2, h.used()/8)
+	return free - max(little/4, h.used()/8)
 }
