@@ -92,9 +92,9 @@ func (n *Node) endScript(epoch uint64) error {
 	return nil
 }
 
-// freeEngine is called before an order that needs the engine. The order must not wait for a script or a long
-// command, because the node would not answer its probes meanwhile. freeEngine ends an endless script. It
-// returns an error if the order cannot be carried out now.
+// freeEngine is called before an order that needs the engine. The order must not wait for a script or
+// a long command, because the node would not answer its probes meanwhile. freeEngine ends an endless
+// script. It returns an error if the order cannot be carried out now.
 func (n *Node) freeEngine(order protocol.Command) error {
 	what, running := n.scripts.Running()
 	_, found := n.endlessScript()

@@ -48,7 +48,7 @@ func (s *step) canSeal(addr string) bool {
 // healthy reports whether a replica's own recent word shows that it could serve.
 func (s *step) healthy(addr string) bool {
 	n := s.a.node(addr)
-	return s.canSeal(addr) && n.probe.Vitals.Healthy() && n.rested()
+	return s.canSeal(addr) && n.probe.CanLead() && n.probe.Vitals.Healthy() && n.rested()
 }
 
 // bestHolder returns the fit member of H with the most data, "" if there is none.

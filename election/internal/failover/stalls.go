@@ -62,6 +62,10 @@ func (s *step) stalls() (replacing bool) {
 	}
 	s.noteAcks()
 	s.reportAcks(&w.conditions)
+	if v := m.probe.Vitals; v.Blocked() && !v.Stuck { // the master cannot say so on its data port
+		w.conditions.Problemf("engine-held", "one command has held the master %s for %v, and clients wait until it ends or reaches busy-command-limit. "+
+			"SLOWLOG GET names it afterwards", g.Master.Addr, v.Held.Round(time.Second))
+	}
 	if !m.probe.Vitals.Known {
 		return false
 	}

@@ -96,7 +96,7 @@ func TestStalls(t *testing.T) {
 		"replicas advance slowly":    {feed: crawls},
 		"replicas get a large unit":  {feed: repeats, vitals: vitalsOf{"b": working, "c": working}},
 
-		"a command within the limit":  {vitals: vitalsOf{"a": {Known: true, Held: 9 * time.Second}}, feed: repeats, outages: from(cut), proxies: 1},
+		"a command within the limit":  {vitals: vitalsOf{"a": {Known: true, Held: 9 * time.Second}}, feed: repeats, outages: from(cut), proxies: 1, says: "problem0:engine-held"},
 		"stuck":                       {vitals: vitalsOf{"a": stuckVitals}, want: "seal for b, stuck, 1m0s"},
 		"stuck, and so is a holder":   {vitals: vitalsOf{"a": stuckVitals, "c": stuckVitals}, says: "too few replicas answer"},
 		"stuck, released replicas":    {vitals: vitalsOf{"a": stuckVitals, "b": {}, "c": {}}, says: "shown to be healthier"},
