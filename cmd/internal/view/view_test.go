@@ -10,7 +10,7 @@ func TestFromInfo(t *testing.T) {
 		"db0": "keys=3,expires=0,avg_ttl=0", "db1": "keys=4,expires=0,avg_ttl=0", "holdfast_version": "1",
 	})
 	want := Node{Role: "slave", Master: "10.0.0.1:6379", LinkUp: true, Offset: 182, Replicas: 1, Keys: 7, Version: "1"}
-	if n != want {
+	if !reflect.DeepEqual(n, want) {
 		t.Errorf("%+v, want %+v", n, want)
 	}
 }
