@@ -57,7 +57,8 @@
 // They are valid until the store is next changed, which a mere lookup of a key
 // whose time has come can do: append them to the reply, or copy them, before
 // the next call for another key. They must not be passed back as a value to
-// Set, Append or SetRange; Copy and Rename do what needs that.
+// Set, Append or SetRange; Copy and Rename do what needs that. No slice or view
+// outlives its command, because Compact moves keys and values between commands.
 //
 // # Snapshots
 //

@@ -8,7 +8,8 @@
 // four bytes without a pointer. All keys and values lie there. So the garbage collector's
 // work does not grow with the data, and a key costs its own bytes, rounded up to a block
 // size, a header of 16 bytes and four bytes of hash table. Closing the arena gives
-// everything back at once.
+// everything back at once. A Compactor moves the blocks of every encoding out of sparse
+// pages; a new structure with Refs must be added to it.
 //
 // A Dict is a hash table in an arena: the keyspace itself, and every collection too large
 // for a compact encoding. It rehashes step by step and can be scanned while it changes.
