@@ -46,7 +46,7 @@ func (w *Writer) bulk(word []byte) {
 	if w.full == nil || len(word) <= w.most {
 		w.buf = resp.AppendBulk(w.buf, word)
 	} else {
-		w.bulkLength(len(word))
+		w.buf = append(strconv.AppendInt(append(w.buf, '$'), int64(len(word)), 10), "\r\n"...)
 		for len(word) > 0 {
 			n := min(len(word), part)
 			w.buf = append(w.buf, word[:n]...)
@@ -56,10 +56,6 @@ func (w *Writer) bulk(word []byte) {
 		w.buf = append(w.buf, "\r\n"...)
 	}
 	w.relieve()
-}
-
-func (w *Writer) bulkLength(n int) {
-	w.buf = append(strconv.AppendInt(append(w.buf, '$'), int64(n), 10), "\r\n"...)
 }
 
 // relieve calls full if necessary.
@@ -106,15 +102,15 @@ func (w *Writer) value(key []byte, v *store.Value) error {
 		w.list(key, v.List())
 	case store.Set:
 		set := v.Set()
-		s := w.series("SADD", key, 1, set.Len())
+		s := w.series("SADD", key, set.Len())
 		set.Each(func(member []byte) bool { s.add(member); return true })
 	case store.ZSet:
 		z := v.ZSet()
-		s := w.series("ZADD", key, 2, z.Len())
+		s := w.series("ZADD", key, z.Len())
 		z.Each(0, z.Len(), false, func(member []byte, score float64) bool { s.addScored(member, score); return true })
 	case store.Hash:
 		h := v.Hash()
-		s := w.series("HMSET", key, 2, h.Len())
+		s := w.series("HMSET", key, h.Len())
 		h.Each(func(field, value []byte) bool { s.addField(field, value); return true })
 	case store.Stream:
 		s := v.Stream()
@@ -132,7 +128,7 @@ func (w *Writer) value(key []byte, v *store.Value) error {
 }
 
 func (w *Writer) list(key []byte, l types.List) {
-	s := w.series("RPUSH", key, 1, l.Len())
+	s := w.series("RPUSH", key, l.Len())
 	l.Each(0, l.Len(), types.Tail, func(element []byte) bool { s.add(element); return true })
 }
 
@@ -148,34 +144,43 @@ type series struct {
 	w     *Writer
 	name  string
 	key   []byte
-	left  int // words that are still to be written
-	most  int // most words in one command
-	inCmd int // words that the present command still lacks
+	left  int // elements that are still to be written
+	inCmd int // elements that the present command still lacks
 }
 
-func (w *Writer) series(name string, key []byte, width, count int) *series {
-	return &series{w: w, name: name, key: key, left: count * width, most: itemsPerCommand * width}
+func (w *Writer) series(name string, key []byte, count int) *series {
+	return &series{w: w, name: name, key: key, left: count}
 }
+
+func (s *series) add(word []byte) { s.element(word) }
+
+func (s *series) addField(field, value []byte) { s.element(field, value) }
 
 func (s *series) addScored(member []byte, score float64) {
 	var digits [64]byte
-	s.add(types.AppendDouble(digits[:0], score))
-	s.add(member)
+	s.element(types.AppendDouble(digits[:0], score), member)
 }
 
-func (s *series) addField(field, value []byte) {
-	s.add(field)
-	s.add(value)
-}
-
-func (s *series) add(word []byte) {
+func (s *series) element(words ...[]byte) {
 	if s.inCmd == 0 {
-		s.inCmd = min(s.left, s.most)
-		s.left -= s.inCmd
-		s.w.buf = resp.AppendArray(s.w.buf, 2+s.inCmd)
-		s.w.buf = resp.AppendBulk(s.w.buf, []byte(s.name))
-		s.w.buf = resp.AppendBulk(s.w.buf, s.key)
+		s.begin(words)
 	}
-	s.w.bulk(word)
+	for _, word := range words {
+		s.w.bulk(word)
+	}
 	s.inCmd--
+}
+
+// begin starts a command. If its first element is long, it gets fewer elements, because a loader has
+// each command in memory besides the data.
+func (s *series) begin(first [][]byte) {
+	size := 1
+	for _, word := range first {
+		size += len(word)
+	}
+	s.inCmd = min(s.left, itemsPerCommand, 1+part/size)
+	s.left -= s.inCmd
+	s.w.buf = resp.AppendArray(s.w.buf, 2+s.inCmd*len(first))
+	s.w.buf = resp.AppendBulkString(s.w.buf, s.name)
+	s.w.buf = resp.AppendBulk(s.w.buf, s.key)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,9 +19,10 @@ import (
 // testEngine is a store that nobody else uses.
 type testEngine struct {
 	sync.Mutex
-	data *store.Store
-	dir  string
-	room int
+	data  *store.Store
+	dir   string
+	room  int
+	delay time.Duration
 }
 
 func newTestEngine(t *testing.T) *testEngine {
@@ -37,7 +39,7 @@ func (e *testEngine) Store() (*store.Store, error) { return e.data, nil }
 func (e *testEngine) CommandTime() int64           { return 0 }
 func (e *testEngine) Room() int                    { return e.room }
 func (e *testEngine) Dir() string                  { return e.dir }
-func (e *testEngine) KeyDelay() time.Duration      { return 0 }
+func (e *testEngine) KeyDelay() time.Duration      { return e.delay }
 func (e *testEngine) Pressure() float64            { return 0 }
 
 func noInfo() rdb.Info { return rdb.Info{} }
@@ -133,8 +135,45 @@ func TestSnapshotOfValuesThatDoNotFitTwice(t *testing.T) {
 	if err := s.Take(context.Background(), NewCommandWriter(false), noInfo, &file); err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Contains(file.Bytes(), append([]byte("$16777216\r\n"), large[:64]...)) {
-		t.Error("the commands do not hold the string")
+	if part := append([]byte("$262144\r\n"), large[:256<<10]...); bytes.Count(file.Bytes(), part) != 64 {
+		t.Error("the commands do not hold the string in 64 parts")
+	}
+}
+
+type writerFunc func()
+
+func (f writerFunc) Write(p []byte) (int, error) { f(); return len(p), nil }
+
+// A snapshot that fails in the middle of a large key says why, and reads no further: after a full
+// resync that memory is gone.
+func TestSnapshotFailsWithinLargeKey(t *testing.T) {
+	key, value := []byte("k"), make([]byte, 16<<20)
+	for want, fault := range map[string]func(e *testEngine) error{
+		"the data was replaced": func(e *testEngine) error {
+			e.data.Close()
+			e.data = newTestEngine(t).data
+			return nil
+		},
+		"temp-spill": func(e *testEngine) error {
+			gone := os.Remove(e.dir)
+			_, err := e.data.DB(0).SetRange(key, len(value)/2, value[len(value)/2:])
+			return errors.Join(gone, err)
+		},
+	} {
+		e := newTestEngine(t)
+		e.room, e.delay = 1<<20, 1 // one slice in each step
+		if err := e.data.DB(0).Set(key, value, store.NoExpire); err != nil {
+			t.Fatal(err)
+		}
+		receiver := writerFunc(sync.OnceFunc(func() {
+			if err := fault(e); err != nil {
+				t.Fatal(err)
+			}
+		}))
+		err := New(e).Take(t.Context(), rdb.NewWriter(false), noInfo, receiver)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("ended with %v, want %q", err, want)
+		}
 	}
 }
 

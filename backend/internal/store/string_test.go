@@ -21,7 +21,9 @@ func TestShortStringReplacesLargeCollection(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	put([]byte("bystander"), NoExpire)
+	for i := range largeSlots {
+		put([]byte{0, byte(i)}, NoExpire)
+	}
 	for n := range 40 {
 		key := bytes.Repeat([]byte("k"), n)
 		put(key, 1<<50)
@@ -29,8 +31,10 @@ func TestShortStringReplacesLargeCollection(t *testing.T) {
 		if err := db.Set(key, nil, NoExpire); err != nil {
 			t.Fatal(err)
 		}
-		if v, _ := db.Look([]byte("bystander")); v.Root.Large == nil {
-			t.Fatalf("SET of a key of %d bytes has freed another key's value", n)
+	}
+	for i := range largeSlots {
+		if v, _ := db.Look([]byte{0, byte(i)}); v.Root.Large == nil {
+			t.Fatalf("key %d has lost its value", i)
 		}
 	}
 }
