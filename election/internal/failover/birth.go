@@ -39,6 +39,10 @@ func (s *step) born() {
 		}
 		return
 	}
+	if s.groupInDoubt() {
+		s.explain(s.differentGroups())
+		return
+	}
 	if addr := s.nodeOfOtherSentinels(); addr != "" {
 		s.explain(addr + otherSentinelsText(s.g.Name))
 		return
@@ -90,6 +94,22 @@ func (s *step) groupIDs() []string {
 		return []string{s.g.Founding}
 	}
 	return slices.Sorted(maps.Keys(ids))
+}
+
+// groupInDoubt reports whether the nodes belong to different groups, and no majority accepts these
+// sentinels. The majority may be the strangers, and FORCE would take them from their own sentinels.
+func (s *step) groupInDoubt() bool {
+	mixed, accepting := false, 0
+	for _, addr := range s.g.Addrs() {
+		switch n := s.a.node(addr); {
+		case n.hello == nil || n.hello.Group == "":
+		case n.hello.Group != s.g.ID:
+			mixed = true
+		case n.probe != nil && !n.obeysOthers:
+			accepting++
+		}
+	}
+	return mixed && accepting <= len(s.g.Nodes)/2
 }
 
 // differentGroups says which node belongs to which group.

@@ -3,6 +3,8 @@ package failover
 import (
 	"strings"
 	"testing"
+
+	"holdfast/backend/resp"
 )
 
 // New sentinels learn the id while addresses lead to nodes of another group. Their group was
@@ -13,12 +15,13 @@ func TestLearningTheIDBesideStrangers(t *testing.T) {
 		want   string
 	}{
 		"a majority decides":                   {[]string{"id", "ours", "ours"}, "belong ours"},
+		"the majority obeys other sentinels":   {[]string{"id", "id", "ours"}, "different groups"},
 		"a tie does not":                       {[]string{"id", "ours"}, "different groups: a (id id), b (id ours)"},
 		"new nodes do not get a stranger's id": {[]string{"", "", ""}, "belong new"},
 	} {
 		g, a, now := newborn(0)
 		for i, id := range c.groups {
-			a.answer(g.Addrs()[i], id, "", nil, now)
+			a.answer(g.Addrs()[i], id, "", resp.Error("OTHERSENTINELS"), now)
 		}
 		if _, err := Planned(g, a, true, now); err == nil {
 			t.Errorf("%s: FORCE begins an epoch under the wrong id", name)
@@ -26,5 +29,15 @@ func TestLearningTheIDBesideStrangers(t *testing.T) {
 		if got := decided(Step(g, a, now)); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestFirstEpochWithoutTheStranger(t *testing.T) {
+	g, a, now := newborn(2)
+	a.answer("a", "theirs", "", resp.Error("WRONGGROUP"), now)
+	a.answer("b", "id", "9:1:ib,ic", nil, now)
+	a.answer("c", "id", "9:1:ib,ic", nil, now)
+	if got := decided(Step(g, a, now)); got != "holders 1 of [ib ic]" {
+		t.Errorf("the sentinels do not continue with their own nodes: %q", got)
 	}
 }

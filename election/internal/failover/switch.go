@@ -28,7 +28,7 @@ func Planned(g *group.Group, a *Answers, force bool, now time.Time) (group.Comma
 	switch {
 	case force && g.Epoch == 0 && !s.knowsGroup():
 		return nil, ErrUnanswered
-	case force && g.Epoch == 0 && len(s.groupIDs()) > 1:
+	case force && g.Epoch == 0 && s.groupInDoubt():
 		return nil, errors.New("ERR " + s.differentGroups())
 	case force && !g.Serving():
 		return &group.Seal{From: g.Epoch, Epoch: max(g.Epoch, s.promised()) + 1, Cause: group.ForForce}, nil
