@@ -204,7 +204,7 @@ func (s infoSource) Replication() info.Replication {
 		Discarded: n.discarded.figures(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
 		Conditions: n.conditions().InfoLines(),
 	}
-	if n.fitness.fit() {
+	if n.fitness.fit() && !f.Link.Stalled {
 		f.Priority = cfg.ReplicaPriority
 	}
 	if wantsReplicas(cfg) {

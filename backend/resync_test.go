@@ -362,7 +362,19 @@ func TestHalfFullOldMasterRewinds(t *testing.T) {
 	old.stop()
 	old = beginWithin(t, 128*mb, old.dir, flags...)
 	await(t, "it is loaded", func() bool { return old.fact("g 0 0 0", "loading") == "0" })
+	whole := old.offset()
+	old.must("CONFIG SET key-load-delay 200000")
 	old.followIn(2, m)
+	old.awaitReport("loading its files")
+	await(t, "the cut waits in its first read", func() bool { return !strings.Contains(old.must("INFO keyspace").Text, "db0") })
+	old.group("LOADING", "SEAL g 3") // calls the cut off: the next master may need the end of the file
+	old.must("CONFIG SET key-load-delay 0")
+	await(t, "it seals", func() bool { _, err := ask(t, old.ctl, "HOLDFAST", "SEAL", "g", "3"); return err == nil })
+	if old.offset() != whole && len(lostFiles(t, old)) == 0 {
+		t.Errorf("it is at offset %d, not %d, and has saved nothing", old.offset(), whole)
+	}
+	m.leadAlone(3)
+	old.followIn(3, m)
 	old.awaitReport("master_link_status:up")
 	if keys, full := old.must("DBSIZE").Int, m.info("sync_full"); keys != 192 || full != "0" || len(lostFiles(t, old)) != 1 {
 		t.Errorf("%d keys, %s full resyncs, lost files %v", keys, full, lostFiles(t, old))

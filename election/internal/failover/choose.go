@@ -59,8 +59,8 @@ type sealedNode struct {
 // for those that may still answer and are not loading.
 func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, string) {
 	answered := sealedNodes(g, a)
-	sealed := withoutLoadersAhead(g, answered)
-	counted := vouching(g, sealed)
+	sealed := withoutWitnessesAhead(g, answered)
+	counted := vouching(sealed)
 	loss, reason := mayChoose(g, a, counted, waited)
 	if reason != "" {
 		return nil, reason + witnessesText(answered)
@@ -297,7 +297,7 @@ func compareHistory(a, b sealedNode) int {
 func pick(g *group.Group, sealed []sealedNode) (sealedNode, string) {
 	may := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return !n.eligible() })
 	if len(may) == 0 {
-		return sealedNode{}, "every node that has answered has priority 0 or is unfit"
+		return sealedNode{}, "every node that has answered has priority 0"
 	}
 	if g.Opened.Epoch == 0 && !slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.DataEpoch > 0 }) {
 		for _, n := range may {

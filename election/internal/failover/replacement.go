@@ -42,7 +42,7 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 // canSeal reports whether a replica would answer SEAL now, and could confirm the next master's barrier.
 func (s *step) canSeal(addr string) bool {
 	n := s.a.node(addr)
-	return n.answers(s.now) && n.probe.Priority != 0 && !n.probe.Loading && !n.probe.Vitals.Blocked() && n.probe.Disk.Fault == ""
+	return n.answers(s.now) && n.probe.Priority != 0 && !n.probe.Loading && n.probe.CanLead() && !n.probe.Vitals.Blocked() && n.probe.Disk.Fault == ""
 }
 
 // healthy reports whether a replica's own recent word shows that it could serve.

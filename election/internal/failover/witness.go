@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"cmp"
 	"slices"
 
 	"holdfast/backend/protocol"
@@ -13,11 +12,10 @@ import (
 //
 //  1. A witness counts as a sealed holder only if a node that can be chosen is at least as far. That
 //     node then has every write that the witness has acknowledged.
-//  2. A loading witness that is further counts as not sealed, so the choice waits if it needs that
-//     node. It is asked again when the load has ended.
-//  3. An unfit witness that is further counts as a node that has lost its data. Waiting would not
-//     help: it needs a master to become fit.
-//  4. An unfit witness never counts as the old master, because it may have dropped its data.
+//  2. A witness that is further counts as not sealed, so the choice waits if it needs that node. Its
+//     files may be the only copy of a write, and a master with less would replace them. A loading
+//     node is asked again when the load has ended.
+//  3. An unfit witness never counts as the old master, because it may have dropped its data.
 
 // covered reports whether rule 1 holds for a witness.
 func (n sealedNode) covered(g *group.Group, sealed []sealedNode) bool {
@@ -29,21 +27,17 @@ func (n sealedNode) covered(g *group.Group, sealed []sealedNode) bool {
 // eligible reports whether the node may be chosen.
 func (n sealedNode) eligible() bool { return n.priority != 0 && n.CanLead() }
 
-// withoutLoadersAhead applies rule 2.
-func withoutLoadersAhead(g *group.Group, sealed []sealedNode) []sealedNode {
-	return slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return n.Recovering && !n.covered(g, sealed) })
+// withoutWitnessesAhead applies rule 2.
+func withoutWitnessesAhead(g *group.Group, sealed []sealedNode) []sealedNode {
+	return slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return !n.CanLead() && !n.covered(g, sealed) })
 }
 
-// vouching applies rules 3 and 4: it removes the names under which unfit nodes must not be counted.
-func vouching(g *group.Group, sealed []sealedNode) []sealedNode {
+// vouching applies rule 3: it removes the run ids of unfit nodes.
+func vouching(sealed []sealedNode) []sealedNode {
 	counted := slices.Clone(sealed)
-	for i, n := range sealed {
-		if n.Unfit == "" {
-			continue
-		}
-		counted[i].RunID, counted[i].Predecessors = "", ""
-		if !n.covered(g, sealed) {
-			counted[i].Incarnation = ""
+	for i, n := range counted {
+		if n.Unfit != "" {
+			counted[i].RunID, counted[i].Predecessors = "", ""
 		}
 	}
 	return counted
@@ -60,8 +54,11 @@ func (n *node) noteLoaded() {
 // witnessesText says why witnesses cannot be chosen; "" if there are none.
 func witnessesText(sealed []sealedNode) (text string) {
 	for _, n := range sealed {
-		if !n.CanLead() {
-			text += "; " + n.addr + " cannot be chosen: " + cmp.Or(n.Unfit, "it is still loading")
+		switch {
+		case n.Recovering:
+			text += "; " + n.addr + " cannot be chosen until it has loaded its data"
+		case n.Unfit != "":
+			text += "; " + n.addr + " cannot be chosen unless it is restarted from its files: " + n.Unfit
 		}
 	}
 	return text

@@ -100,8 +100,28 @@ func TestModelAnythingWithWitnesses(t *testing.T) {
 			}
 			w.run(300 + w.r.IntN(100))
 			w.heal()
+			w.run(100)
+			for _, addr := range modelAddrs {
+				if n := w.nodes[addr]; n.unfit != "" && w.group().Phase == group.Sealing {
+					n.start() // as the reason advises
+				}
+			}
 		}
 		w.settle()
+	}
+}
+
+// A master that has restarted empty does not replace the data of unfit replicas, unless an operator forces it.
+func TestEmptyMasterDoesNotWipeUnfitReplicas(t *testing.T) {
+	g, a := sealedGroup(group.Holders{N: 1, Members: []string{"b", "c"}}, []string{"a"},
+		sealedAs{addr: "a", inc: "new", run: "new"}, sealedAs{addr: "b", epoch: 4, offset: 10}, sealedAs{addr: "c", epoch: 4, offset: 10})
+	a.node("b").sealed.Unfit, a.node("c").sealed.Unfit = "diverged", "diverged"
+	if c, _ := choose(g, a, 0); c != nil {
+		t.Errorf("%s was chosen", c.Addr)
+	}
+	g.Attempt.Cause = group.ForForce
+	if c, reason := choose(g, a, 0); c == nil || c.Addr != "a" || c.Loss == "" {
+		t.Errorf("forced: %+v, %s", c, reason)
 	}
 }
 
