@@ -250,7 +250,7 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 	}
 	if !n.obeysWhileLoading(r.Command) && n.loading.Load() {
 		if r.Command == protocol.Seal && r.Epoch > n.roleSnapshot.Load().Epoch {
-			n.cancelRewind()
+			n.cancelRewind(r.Epoch)
 		}
 		// The position of the data is not known yet. The leader must not take it for an empty node.
 		return errLoading

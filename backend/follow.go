@@ -27,6 +27,7 @@ type upstream struct {
 	// The engine lock guards the rest.
 	clientID     int64              // of the connection, in CLIENT LIST
 	cancelRewind context.CancelFunc // ends a cut of the append-only file (rewind.go); nil: there is none
+	sealDue      uint64             // epoch of the SEAL for which a cut was cancelled
 }
 
 // startUpstream begins to follow the master at addr. If answered is not nil, the master is asked to

@@ -363,12 +363,12 @@ func TestHalfFullOldMasterRewinds(t *testing.T) {
 	old = beginWithin(t, 128*mb, old.dir, flags...)
 	await(t, "it is loaded", func() bool { return old.fact("g 0 0 0", "loading") == "0" })
 	whole := old.offset()
-	old.must("CONFIG SET key-load-delay 200000")
+	old.must("CONFIG SET key-load-delay 600000000")
 	old.followIn(2, m)
 	old.awaitReport("loading its files")
 	await(t, "the cut waits in its first read", func() bool { return !strings.Contains(old.must("INFO keyspace").Text, "db0") })
-	old.group("LOADING", "SEAL g 3") // calls the cut off: the next master may need the end of the file
 	old.must("CONFIG SET key-load-delay 0")
+	// SEAL calls the cut off: the next master may need the end of the file.
 	await(t, "it seals", func() bool { _, err := ask(t, old.ctl, "HOLDFAST", "SEAL", "g", "3"); return err == nil })
 	if old.offset() != whole && len(lostFiles(t, old)) == 0 {
 		t.Errorf("it is at offset %d, not %d, and has saved nothing", old.offset(), whole)

@@ -16,6 +16,9 @@ import (
 // follows, which also saves the discarded data.
 func (f *follower) Rewind(ctx context.Context, m repl.Master) error {
 	n := (*Node)(f)
+	if n.awaitsSeal() {
+		return errSealDue
+	}
 	if stepped, err := n.rewindRecords(m); stepped || err != nil {
 		return err
 	}
@@ -142,12 +145,23 @@ func (s *rewind) end() {
 
 // cancelRewind cancels a cut, because the group looks for another master, which may need the end of the
 // file.
-func (n *Node) cancelRewind() {
+func (n *Node) cancelRewind(epoch uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.upstream.cancelRewind != nil {
+		n.upstream.sealDue = epoch
 		n.upstream.cancelRewind()
 	}
+}
+
+var errSealDue = errors.New("the group is choosing another master")
+
+// awaitsSeal reports whether the SEAL that cancelled a cut has yet to be repeated. Another cut must not begin
+// before, or every SEAL would find the node loading.
+func (n *Node) awaitsSeal() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.role.Epoch < n.upstream.sealDue
 }
 
 // run reads the files, saves their end, and cuts them, in this order. No file is changed before the
