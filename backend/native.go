@@ -35,7 +35,7 @@ func nativeHello(s *session, x *commands.Ctx) {
 func (n *Node) helloReply() protocol.HelloReply {
 	st := n.roleSnapshot.Load()
 	return protocol.HelloReply{RunID: n.runID, ControlPort: n.ports.control.Port(), Role: st.kind.String(), Managed: st.managed,
-		Group: st.Group, Process: process.Name(), Capabilities: protocol.Capabilities, NodeID: n.group.nodeID(),
+		Group: st.Group, Process: process.Name(), Capabilities: protocol.AllCapabilities(), NodeID: n.group.nodeID(),
 		ScanOrder: n.scanOrder.Load().Name()}
 }
 

@@ -22,8 +22,12 @@ const (
 	CapProgress  = "progress"  // reports progress and partial failures, and checks the group of its peers
 )
 
-// Capabilities are all of the above, as a node of this release names them.
-const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " " + CapShared + " " + CapWatch + " " + CapRename + " " + CapProgress
+// Capabilities are those that preceded CapProgress. The value of an exported constant cannot change, so
+// later ones are added to AllCapabilities.
+const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " " + CapShared + " " + CapWatch + " " + CapRename
+
+// AllCapabilities returns the capabilities of a node of this release, separated by blanks.
+func AllCapabilities() string { return Capabilities + " " + CapProgress }
 
 // Roles, as HELLO and PROBE name them.
 const (

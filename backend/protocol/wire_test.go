@@ -59,7 +59,7 @@ func TestHelloReply(t *testing.T) {
 	if old.Can(CapFounding) || old.Can("") {
 		t.Error("a node that names no capabilities has one")
 	}
-	h := HelloReply{RunID: "r1", ControlPort: 33101, Role: RoleNone, Managed: true, Group: "g", Process: "p", Capabilities: Capabilities, NodeID: "n1", ScanOrder: "77"}
+	h := HelloReply{RunID: "r1", ControlPort: 33101, Role: RoleNone, Managed: true, Group: "g", Process: "p", Capabilities: AllCapabilities(), NodeID: "n1", ScanOrder: "77"}
 	same(t, "sent", string(h.AppendTo([]byte("+OK\r\n"))), wire("+OK|"+hello))
 	got, err := ParseHelloReply(value(t, hello))
 	same(t, "read", got, h)
