@@ -9,8 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -24,25 +24,29 @@ import (
 var (
 	dayFor  = flag.Duration("day.for", 0, "how long bad days are played; 0: one short day")
 	daySeed = flag.Uint64("day.seed", 3, "seed of the first bad day; 0: a new one")
+	dayOnly = flag.String("day.only", "", "draw only the troubles whose names match this regular expression")
 )
 
 // TestBadDays plays what goes wrong in ordinary operation, drawn at random: processes
 // killed and frozen, connections cut, disks full, folders emptied or replaced by a copy
 // of another node's, a node that comes back at other addresses, requests that hang a
-// node, sentinels that lose everything. One node fails at a time. After each day the
-// group has to be whole, and nothing that was answered may be missing.
+// node, sentinels that lose everything, and the partialFaults. One node fails at a time.
+// After each day the group has to be whole, and nothing that was answered may be missing.
 func TestBadDays(t *testing.T) {
 	t.Parallel()
+	sandboxed(t, playBadDays)
+}
+
+func playBadDays(t *testing.T) {
 	seed := *daySeed
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}
-	c, disks := diskCluster(t, fast+"--busy-script-limit 8s --proxies 2 --dedicated-idle-timeout 5s --appendonly yes --auto-aof-rewrite-min-size 4mb", "n1", "n2", "n3")
-	d := &day{disks: disks, nomad: newNomad(t, c)}
+	d := newDay(t)
 	began := time.Now()
 	for n := seed; ; n++ {
 		t.Logf("-day.seed %d", n)
-		d.play(c, rand.New(rand.NewPCG(n, 0)))
+		d.play(rand.New(rand.NewPCG(n, 0)))
 		if t.Failed() || time.Since(began) >= *dayFor {
 			return
 		}
@@ -52,20 +56,46 @@ func TestBadDays(t *testing.T) {
 // day is one bad day of a group.
 type day struct {
 	*scene
-	r      *rand.Rand
-	disks  []*smallDisk
-	nomad  *nomad
-	script []string
+	r        *rand.Rand
+	disks    []*smallDisk
+	nomad    *nomad
+	tagged   *taggedCluster
+	second   *cluster // another group; nil until a trouble needs it
+	firewall *firewall
+	troubles []trouble // to draw from
 }
 
-// troubles are what may happen. Those that cost a node come only while all others are
-// well.
-var troubles = []struct {
+func newDay(t *testing.T) *day {
+	d, dir := &day{firewall: newFirewall(t)}, t.TempDir()
+	only := regexp.MustCompile(*dayOnly)
+	d.troubles = slices.DeleteFunc(slices.Concat(troubles, partialFaults), func(t trouble) bool { return !only.MatchString(t.name) })
+	if len(d.troubles) == 0 {
+		t.Fatalf("no trouble matches -day.only %q", *dayOnly)
+	}
+	for _, node := range []string{"n1", "n2", "n3"} {
+		d.disks = append(d.disks, newImageDisk(t, filepath.Join(dir, node)))
+	}
+	d.tagged = startTaggedCluster(t, dir, fast+"--busy-script-limit 8s --proxies 2 --dedicated-idle-timeout 5s "+
+		"--appendonly yes --auto-aof-rewrite-min-size 4mb --enable-debug-command yes")
+	d.firewall.track(d.tagged.components())
+	d.nomad = newNomad(t, d.tagged.cluster)
+	return d
+}
+
+// note logs a step with its time, by which it can be found in the logs of the components.
+func (d *day) note(format string, args ...any) {
+	fmt.Fprintln(d.t.Output(), time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+}
+
+// trouble is something that may happen on a bad day.
+type trouble struct {
 	name  string
-	costs bool
+	alone bool // it costs a node or measures a pause, so it comes only while the group is whole
 	play  func(d *day)
 	error string // that clients may see
-}{
+}
+
+var troubles = []trouble{
 	{"a node is killed", true, func(d *day) { d.kill(d.node()) }, ""},
 	{"the master is killed", true, func(d *day) { d.kill(d.master()) }, ""},
 	{"a folder is emptied", true, func(d *day) { d.wipe(d.node()) }, ""},
@@ -84,8 +114,9 @@ var troubles = []struct {
 	{"a node comes back at another address", false, func(d *day) { d.nomad.move(d.r.IntN(2) == 0) }, ""},
 }
 
-func (d *day) play(c *cluster, r *rand.Rand) {
-	d.r, d.script = r, nil
+func (d *day) play(r *rand.Rand) {
+	c := d.tagged.cluster
+	d.r = r
 	pipeline, errors := 1, []string(nil)
 	if r.IntN(3) == 0 { // a read that waits before a write of unknown outcome cannot be repeated
 		pipeline, errors = 10, []string{"UNKNOWN outcome"}
@@ -93,16 +124,16 @@ func (d *day) play(c *cluster, r *rand.Rand) {
 	d.scene = newScene(c, load.VerifiedOptions{Pipeline: pipeline, Reads: 0.3})
 	users := startMixed(c.t, addressesOf(c.state().Proxies), "MISCONF", "BUSY", "EXECABORT", "NOTAPPLIED")
 	for range 3 + r.IntN(4) {
-		trouble := troubles[r.IntN(len(troubles))]
-		if trouble.costs {
+		trouble := d.troubles[r.IntN(len(d.troubles))]
+		if trouble.alone {
 			d.awaitWhole()
 			d.awaitHolders(2)
 		}
-		d.script, errors = append(d.script, trouble.name), append(errors, trouble.error)
+		d.note("%s", trouble.name)
+		errors = append(errors, trouble.error)
 		trouble.play(d)
 		time.Sleep(min(3*time.Second, time.Duration(r.ExpFloat64()*float64(400*time.Millisecond))))
 	}
-	c.t.Log(strings.Join(d.script, ", "))
 	for _, disk := range d.disks {
 		disk.relieve()
 	}

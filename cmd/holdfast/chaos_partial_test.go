@@ -1,0 +1,295 @@
+package main_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/up"
+)
+
+// The detection times that the manual gives for default settings.
+const (
+	detectSilence     = time.Second // down-after-milliseconds
+	detectClosedPort  = 2 * time.Second
+	detectMissingAcks = 2500 * time.Millisecond
+	detectSlowMaster  = 5 * time.Second
+
+	recoveryTime       = time.Second // allowed on top of a detection time
+	defaultHoldTimeout = 15 * time.Second
+)
+
+// partialFaults are the troubles in which a component keeps running and works badly. Each begins
+// in a whole group, and checks the pause of the clients.
+var partialFaults = []trouble{
+	{"a link is cut", true, (*day).cutAnyLink, ""},
+	{"a link of the master is cut", true, func(d *day) { d.cutLinkOf(d.master()) }, ""},
+	{"a link of a proxy is cut", true, func(d *day) { d.cutLinkOf(pick(d, d.state().Proxies)) }, ""},
+	{"the master is cut from its replicas", true, func(d *day) { d.cutMasterFrom(d.replicas(), detectMissingAcks) }, ""},
+	{"the master is cut from the proxies", true, func(d *day) { d.cutMasterFrom(d.state().Proxies, detectClosedPort) }, ""},
+	{"the master is cut from the sentinels", true, func(d *day) { d.cutMasterFrom(d.state().Sentinels, detectSilence) }, ""},
+	{"the master is cut from everything", true, func(d *day) { d.cutMasterFrom(d.othersThan(d.master()), detectSilence) }, ""},
+	{"the master's data port is unreachable", true, (*day).closeDataPort, ""},
+	{"a process is throttled", true, func(d *day) { d.throttle(pick(d, d.components())) }, "NOTAPPLIED"},
+	{"the master is throttled", true, func(d *day) { d.throttle(d.master()) }, "NOTAPPLIED"},
+	{"the sentinels' disks are slow, and the master and the leader are killed", true, (*day).slowSentinelDisks, ""},
+	{"a node's disk is slow", true, (*day).slowNodeDisk, ""},
+	{"a replica resyncs under a memory limit", true, (*day).resyncUnderMemoryLimit, ""},
+	{"the master is killed during a slow snapshot", true, (*day).killDuringSlowSnapshot, ""},
+	{"an address leads to a second group", true, (*day).reuseAddress, ""},
+}
+
+// endure checks that no client of the proxies pauses for longer than allowed, from the start of a
+// fault until the group is whole again. The fault lasts for the given time, and then until all
+// clients are served: the group has to recover by itself.
+func (d *day) endure(proxies []up.Process, lasts, allowed time.Duration, begin, end func()) {
+	d.t.Helper()
+	meter := startPauseMeter(d.t, addressesOf(proxies))
+	func() {
+		defer end()
+		begin()
+		time.Sleep(lasts)
+		meter.awaitService()
+	}()
+	d.awaitWhole()
+	pause, victim := meter.stop()
+	d.note("  pause %v of %v", pause, allowed)
+	if pause > withSlack(allowed) {
+		d.t.Fatalf("%s paused for %v, where %v is allowed", victim, pause, withSlack(allowed))
+	}
+}
+
+// endureSilent is endure for a fault that the group can only detect by waiting.
+func (d *day) endureSilent(detection time.Duration, begin, end func()) {
+	d.t.Helper()
+	d.endure(d.state().Proxies, detection+recoveryTime, detection+recoveryTime, begin, end)
+}
+
+func (c *cluster) components() []up.Process {
+	s := c.state()
+	return slices.Concat(s.Nodes, s.Sentinels, s.Proxies)
+}
+
+func (d *day) othersThan(p up.Process) []up.Process { return except(d.components(), p) }
+
+func except(all []up.Process, some ...up.Process) []up.Process {
+	return slices.DeleteFunc(all, func(p up.Process) bool { return slices.Contains(some, p) })
+}
+
+func nameOf(p up.Process) string { return filepath.Base(cmp.Or(p.Dir, "proxy "+p.Addr)) }
+
+// sever drops the packets between a and each of the others, in one direction or in both.
+func (d *day) sever(a up.Process, others ...up.Process) {
+	var cut []direction
+	for _, b := range others {
+		arrow := []string{"→", "←", "↔"}[d.r.IntN(3)]
+		d.note("  %s %s %s", nameOf(a), arrow, nameOf(b))
+		if arrow != "←" {
+			cut = append(cut, direction{a, b})
+		}
+		if arrow != "→" {
+			cut = append(cut, direction{b, a})
+		}
+	}
+	d.firewall.drop(cut...)
+}
+
+func (d *day) cutAnyLink() { d.cutLinkOf(pick(d, d.components())) }
+
+func (d *day) cutLinkOf(a up.Process) {
+	b, proxies := pick(d, d.othersThan(a)), d.state().Proxies
+	if master := d.master(); a == master || b == master {
+		// The group owes no failover to a proxy that alone has lost the master. Its clients wait
+		// until the link is back, and the day checks that they get no errors.
+		proxies = except(proxies, a, b)
+	}
+	d.endure(proxies, detectMissingAcks+recoveryTime, detectSilence+recoveryTime, func() { d.sever(a, b) }, d.firewall.mend)
+	startPauseMeter(d.t, addressesOf(d.state().Proxies)).stop()
+}
+
+func (d *day) cutMasterFrom(others []up.Process, detection time.Duration) {
+	d.endureSilent(detection, func() { d.sever(d.master(), others...) }, d.firewall.mend)
+}
+
+func (d *day) closeDataPort() {
+	d.endureSilent(detectClosedPort, func() { d.firewall.closePort(d.master()) }, d.firewall.mend)
+}
+
+// throttle lets a process run for only 10 ms in each period, as a tight CPU quota does.
+func (d *day) throttle(p up.Process) {
+	period, detection := time.Duration(100+d.r.IntN(400))*time.Millisecond, detectSilence
+	if p == d.master() {
+		detection = detectSlowMaster
+	}
+	d.note("  %s, every %v", nameOf(p), period)
+	stop, stopped := make(chan struct{}), make(chan struct{})
+	run := func() {
+		defer close(stopped)
+		defer syscall.Kill(-p.PID, syscall.SIGCONT)
+		for {
+			syscall.Kill(-p.PID, syscall.SIGSTOP) // the process group, which has a proxy's successor too
+			select {
+			case <-stop:
+				return
+			case <-time.After(period):
+			}
+			syscall.Kill(-p.PID, syscall.SIGCONT)
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	d.endure(except(d.state().Proxies, p), detectSlowMaster+recoveryTime, detection+recoveryTime,
+		func() { go run() }, func() { close(stop); <-stopped })
+}
+
+// delayFsync makes each fsync of the processes take 100 ms to 1 s longer.
+func (d *day) delayFsync(processes ...up.Process) (end func()) {
+	delay := []time.Duration{100, 300, 600, 1000}[d.r.IntN(4)] * time.Millisecond
+	var tracers []*child.Process
+	for _, p := range processes {
+		d.note("  %s, by %v", nameOf(p), delay)
+		tracer, err := child.Start(exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
+			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_exit=", delay.Microseconds()), "-p", strconv.Itoa(p.PID)))
+		require(d.t, "strace", err)
+		tracers = append(tracers, tracer)
+		await(d.t, 5*time.Second, "strace has attached", func() error {
+			status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID))
+			if strings.Contains(string(status), "TracerPid:\t0\n") {
+				err = errors.New("the process has no tracer")
+			}
+			return err
+		})
+	}
+	return func() {
+		for _, tracer := range tracers {
+			tracer.Stop(d.t.Context(), 5*time.Second)
+		}
+	}
+}
+
+// slowSentinelDisks keeps the killed leader away, because its next process has a fast disk.
+func (d *day) slowSentinelDisks() {
+	master, leader := d.master(), d.leader()
+	others := except(d.state().Sentinels, leader)
+	untrace := d.delayFsync(others...)
+	d.endure(d.state().Proxies, time.Second, defaultHoldTimeout, func() {
+		d.sever(leader, others...)
+		d.kill(leader)
+		d.kill(master)
+	}, func() { untrace(); d.firewall.mend() })
+}
+
+func (d *day) slowNodeDisk() {
+	untrace := func() {}
+	d.endureSilent(detectMissingAcks, func() { untrace = d.delayFsync(d.node()) }, func() { untrace() })
+}
+
+// resyncUnderMemoryLimit leaves a replica too little memory for its old and its new data together.
+func (d *day) resyncUnderMemoryLimit() {
+	const megabytes = 200
+	keys := []string{"DEL"}
+	for i := range megabytes {
+		keys = append(keys, fmt.Sprint("ballast:", i))
+		mustDo(d.t, d.proxy(), "SETRANGE", keys[i+1], strconv.Itoa(1<<20), "x")
+	}
+	replica := pick(d, d.replicas())
+	resident, err := child.Resident(replica.PID)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	limit := max(resident, megabytes<<20) + megabytes<<20*3/4
+	d.note("  %s, %d MB", nameOf(replica), limit>>20)
+	d.tagged.limitMemory(replica, limit)
+	await(d.t, 10*time.Second, "the replica knows its limit", func() error {
+		if known := d.numberInInfo(replica, "holdfast_memory_limit"); known > limit {
+			return fmt.Errorf("it reports %d", known)
+		}
+		return nil
+	})
+	d.endure(d.state().Proxies, 0, detectSilence+recoveryTime, func() { d.forceFullResync(replica) }, func() {})
+	d.tagged.noneRanOutOfMemory()
+	mustDo(d.t, d.proxy(), keys...)
+	d.tagged.limitMemory(replica, noMemoryLimit)
+}
+
+// killDuringSlowSnapshot makes a snapshot take 8 seconds, far longer than the failover may.
+func (d *day) killDuringSlowSnapshot() {
+	const keys = 2000
+	d.fill(keys)
+	delay := func(perKey time.Duration) {
+		for _, p := range d.state().Nodes {
+			await(d.t, 20*time.Second, p.Addr+" takes the setting", func() error {
+				_, err := do(d.t, 5*time.Second, p.Addr, "CONFIG", "SET", "rdb-key-save-delay", fmt.Sprint(perKey.Microseconds()))
+				return err
+			})
+		}
+	}
+	delay(8 * time.Second / keys)
+	d.endure(d.state().Proxies, time.Second, 3*time.Second, func() {
+		d.forceFullResync(pick(d, d.replicas()))
+		time.Sleep(time.Duration(d.r.IntN(2000)) * time.Millisecond)
+		d.kill(d.master())
+	}, func() { delay(0) })
+}
+
+// reuseAddress kills a node or a sentinel, and lets its address lead to its counterpart in a second
+// group for some seconds. That group has the same name and a higher epoch.
+func (d *day) reuseAddress() {
+	other := d.secondGroup()
+	victim, stranger, secondPort := d.master(), other.master(), 10000 // the control port
+	switch d.r.IntN(3) {
+	case 0:
+		victim = pick(d, d.replicas())
+	case 1:
+		i := d.r.IntN(d.opts.Sentinels)
+		victim, stranger, secondPort = d.state().Sentinels[i], other.state().Sentinels[i], d.opts.RaftPort-d.opts.SentinelPort
+	}
+	d.note("  %s", nameOf(victim))
+	from, _ := strconv.Atoi(tagOf(victim.Addr))
+	to, _ := strconv.Atoi(tagOf(stranger.Addr))
+	d.endure(d.state().Proxies, 4*time.Second, detectSilence+recoveryTime, func() {
+		d.firewall.redirect(from, to)
+		d.firewall.redirect(from+secondPort, to+secondPort)
+		d.kill(victim)
+	}, d.firewall.mend)
+	other.awaitWhole()
+	if keys := contents(d.t, other.master().Addr); len(keys) != 1 || keys["owner"] != "second" {
+		d.t.Errorf("the second group has %d keys, and its owner is %q", len(keys), keys["owner"])
+	}
+	if mustDo(d.t, d.proxy(), "EXISTS", "owner") != "0" {
+		d.t.Error("the first group has a key of the second")
+	}
+}
+
+func (d *day) secondGroup() *cluster {
+	if d.second == nil {
+		d.second = startCluster(d.t, fast)
+		mustDo(d.t, d.second.proxy(), "FLUSHALL")
+		mustDo(d.t, d.second.proxy(), "SET", "owner", "second")
+	}
+	for epoch := d.second.epoch(); epoch <= d.epoch()+1; epoch = d.second.awaitEpochPast(epoch) {
+		d.second.beginSwitchover()
+	}
+	return d.second
+}
+
+// newImageDisk is a smallDisk on a loop device. The files of a tmpfs would count toward the memory
+// limit of the node that writes them.
+func newImageDisk(t *testing.T, dir string) *smallDisk {
+	t.Helper()
+	const script = `mkdir -p "$1" && mkfs.ext4 -q -m 0 "$0" 512M && mount -o loop,nobarrier "$0" "$1" && rmdir "$1/lost+found"`
+	if out, err := exec.Command("sh", "-c", script, filepath.Join(t.TempDir(), "image"), dir).CombinedOutput(); err != nil {
+		require(t, "mount", fmt.Errorf("%w: %s", err, out))
+	}
+	t.Cleanup(func() { exec.Command("umount", "-l", dir).Run() })
+	return &smallDisk{t, dir}
+}
