@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
 )
 
@@ -45,10 +47,20 @@ func (p *groupStatus) ownSentinels() []view.Sentinel {
 // relinksWithin is longer than a replica needs to connect to a master that it can reach.
 const relinksWithin = 5 * time.Second
 
-// conditionsOf returns what a node reports, and a problem if it stays without its master and gives no reason.
+// conditionsOf returns what a node reports. If that is no problem, it adds the one that the node's state
+// shows, also in releases that report none.
 func (p *groupStatus) conditionsOf(n view.Node) protocol.Conditions {
-	cs := slices.Clone(n.Conditions)
-	if t := p.topology; t != nil && t.Serves() && n.Master == t.Master.Addr && !p.isSilent(n.Master) && n.Unlinked >= relinksWithin && cs.Err() == nil {
+	cs, t := slices.Clone(n.Conditions), p.topology
+	if t == nil || !t.Serves() || cs.Err() != nil {
+		return cs
+	}
+	reply, _ := errors.AsType[resp.Error](n.Err)
+	switch isMaster := n.Addr == t.Master.Addr; {
+	case isMaster && strings.HasPrefix(string(reply), "BUSY "):
+		cs.Problemf("master-busy", "a script keeps the master from serving clients: wait for it, or end it with SCRIPT KILL or FUNCTION KILL")
+	case isMaster && (strings.HasPrefix(t.Reason, "writes wait") || n.Err == nil && n.Replicas < t.WriteAcks):
+		cs.Problemf("writes-unconfirmed", "writes get no reply, since too few replicas confirm them (write-acks is %d): bring the replicas back", t.WriteAcks)
+	case n.Master == t.Master.Addr && !p.isSilent(n.Master) && n.Unlinked >= relinksWithin:
 		cs.Problemf("link-down", "has had no link to its master %s for %v: check the network between the two; its log has the reason", n.Master, n.Unlinked)
 	}
 	return cs

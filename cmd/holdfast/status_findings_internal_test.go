@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
 )
@@ -34,6 +35,9 @@ func TestStatusNamesConditions(t *testing.T) {
 		{func(p *groupStatus) {
 			p.sentinels[0].Conditions, p.strangers = problem("g"), []*protocol.StrangerError{{Addr: "s1"}}
 		}, "notice (other-group) from sentinel s1:", true},
+		{func(p *groupStatus) { p.topology.WriteAcks = 1 }, "problem (writes-unconfirmed) from node a:", false},
+		{func(p *groupStatus) { p.topology.Reason = "writes wait: b is loading" }, "problem (writes-unconfirmed)", false},
+		{func(p *groupStatus) { p.nodes[0].Err = resp.Error("BUSY with a script") }, "problem (master-busy)", false},
 		{func(p *groupStatus) { p.nodes[1].Unlinked = time.Second }, "stable, epoch", true},
 		{func(p *groupStatus) { p.nodes[1].Unlinked = time.Minute }, "problem (link-down) from node b:", false},
 	} {
