@@ -26,6 +26,7 @@ type headroom struct {
 	dataLimit  int64           // size of the data at which memory is measured again
 	pagesLimit int64           // the same for its pages, which also grow when new values do not fit the holes of old ones
 	clients    int64           // size of the clients' memory at which it is measured again
+	backlog    int64           // size of the backlog at the last measurement
 	short      bool            // no room is left
 }
 

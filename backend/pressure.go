@@ -86,6 +86,10 @@ func (p *pressure) relieve() (room int64) {
 // setCeiling applies rule 1. There is no ceiling if even an empty store would leave no room.
 func (p *pressure) setCeiling(room int64) {
 	if p.ceiling, p.tight = 0, false; p.evicts() {
+		if guard := p.n.headroom.guard; room+p.returning() < p.margin() {
+			guard.Fits(p.margin()) // collects garbage, such as a released backlog, which must cost no keys
+			room = guard.Room()
+		}
 		p.tight = room < -p.margin()
 		p.ceiling = max(p.n.store.UsedMemory()+room+p.returning()-p.margin(), 0)
 	}

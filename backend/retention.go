@@ -17,6 +17,10 @@ func (h *headroom) boundRetention(log *repl.Backlog, most int64) {
 	limits := h.guard.Limits()
 	fits := log.Memory() + max(h.guard.Room(), 0) + limits.Everyday()/4
 	log.BoundRetention(uint64(min(most, limits.Budget/4, fits)))
+	if h.backlog-log.Memory() > largeReply {
+		h.guard.Dropped()
+	}
+	h.backlog = log.Memory()
 }
 
 // yieldRetention releases what the backlog retains if that makes room for a request of so many bytes,

@@ -19,6 +19,9 @@ func TestRetainIsSentForChangesOnly(t *testing.T) {
 			if at >= 2*time.Second {
 				p.Offset = retainStep + at.Milliseconds()
 			}
+			for i := range p.Replicas {
+				p.Replicas[i].Acked = p.Offset
+			}
 			p.Loading = addr == "c" && at >= 4*time.Second
 		},
 		watch: func(_ *group.Group, a *Answers, now time.Time) {
