@@ -1,6 +1,9 @@
 package view
 
-import "testing"
+import (
+	"reflect"
+	"testing"
+)
 
 func TestFromInfo(t *testing.T) {
 	var n Node
