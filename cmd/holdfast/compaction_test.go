@@ -9,7 +9,10 @@ import (
 	"time"
 )
 
-var memoryFull = flag.Bool("memory.full", false, "run TestMemoryComesBack with every type at full size, and with a replica")
+var (
+	memoryFull = flag.Bool("memory.full", false, "run TestMemoryComesBack with every type at full size, and with a replica")
+	memoryMB   = flag.Int("memory.mb", 1024, "megabytes that -memory.full writes of each type")
+)
 
 // shapes are the ways to store item i with the value v in round r, and to delete it, in Lua. k is a
 // name for the item. bytes is about what an item takes beside its value.
@@ -61,7 +64,7 @@ func nodeNumber(t *testing.T, addr, field string) int64 {
 // data plus 50 MB in a minute.
 func TestMemoryComesBack(t *testing.T) {
 	t.Parallel()
-	shapes, perSize := shapes, 256<<20
+	shapes, perSize := shapes, *memoryMB<<20/4
 	if !*memoryFull {
 		shapes, perSize = shapes[:1], 20<<20
 	}

@@ -12,7 +12,7 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-var compactSeeds = flag.Uint64("compact.seeds", 2, "random histories of TestCompactionChangesNothing")
+var compactSeeds = flag.Uint64("compact.seeds", 2, "random histories in the tests of compaction")
 
 // churn changes a store at random: keys of every type and encoding, and a few large collections.
 type churn struct {
