@@ -120,7 +120,10 @@ func (p *pressure) grant(need int64) bool {
 	freed := p.free(need)
 	n.ctx.client.Out = append(n.ctx.client.Out, n.current.afterReply...) // invalidations of evicted keys
 	n.current.afterReply = n.current.afterReply[:0]
-	return freed && n.grantMemory(need)
+	if freed { // measuring again could fail, because other loops fill their buffers meanwhile
+		n.headroom.guard.MakeWay(need)
+	}
+	return freed
 }
 
 // demand is Guard.Demand for a large unit of a master's stream. The master may have evicted and
@@ -163,14 +166,14 @@ func (p *pressure) retry(x *commands.Ctx, h *handler, before int) {
 }
 
 // free evicts and compacts until need bytes can be granted, and reports whether they can. It evicts
-// nothing for a request that would not fit into an empty store, and not much more than is missing.
+// nothing for a request that would not fit into an empty store, and stops if evicting does not help.
 func (p *pressure) free(need int64) bool {
 	n := p.n
 	missing := func() int64 { return need + p.margin()/8 - n.headroom.guard.Room() - p.overdraft() }
 	if n.mu.Yielded() || missing() > n.store.ResidentMemory()+n.store.PendingMemory() {
 		return false
 	}
-	floor := n.store.UsedMemory() - missing() - 2*p.margin()
+	floor := n.store.UsedMemory() - 2*missing() - 4*p.margin()
 	for began := time.Now(); missing() > 0; {
 		if time.Since(began) > maxRelief || !p.freeSome(missing(), floor) {
 			return false
@@ -187,6 +190,7 @@ func (p *pressure) freeSome(missing, floor int64) bool {
 	case n.store.Reclaim(tidySlice), n.store.Trim(missing) > 0:
 	case n.headroom.releaseRetention(n.stream.Backlog()):
 		n.headroom.guard.Fits(n.headroom.guard.Room() + missing) // collects it
+	case n.store.PendingMemory() >= p.margin()/4 && n.store.ReleaseRetained():
 	case p.holes() < missing+p.margin()/2 && n.store.UsedMemory() > floor && p.evictSome():
 	case p.holes() >= missing:
 		now := time.Now()

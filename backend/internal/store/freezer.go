@@ -94,6 +94,21 @@ func (s *Store) assist() {
 	}
 }
 
+// ReleaseRetained makes a snapshot read a part of its frozen values now, if they retain memory, and
+// reports whether they did. Deleting a frozen value frees nothing before it is read.
+func (s *Store) ReleaseRetained() bool {
+	if s.heap.arena.Retained() == 0 || s.walk == nil || s.walk.freezer.Len() == 0 {
+		return false
+	}
+	const step = 1 << 20
+	if s.walk.aborted() {
+		s.walk.Step(step)
+	} else {
+		s.walk.freezer.reader.Assist(step)
+	}
+	return true
+}
+
 func (f *Freezer) assist(a *types.Arena) {
 	owed := assistFactor * (a.Allocated() - f.allocated)
 	if a.Retained() > f.room && owed > 0 {
