@@ -163,7 +163,7 @@ func askReplication(ctx context.Context, node *nodeLink) (a pollAnswer) {
 
 func (o *poller) take(ctx context.Context, t *topology.Topology, a pollAnswer) {
 	n := o.nodes[a.addr]
-	n.asking = false
+	defer func() { n.asking = false }() // only then, or a master that is also listed as a replica is asked without pause
 	if t == nil || a.addr != t.Master.Addr {
 		o.takeReplica(n, a)
 		return

@@ -144,11 +144,11 @@ func (u *upstream) longReader() (busy *client) {
 }
 
 // moveOthersToMaster sends the reads of all clients but one to the master. The replica's replies to them
-// will be dropped.
+// will be dropped. A client with a refused read stays too: its later reads would overtake that one.
 func (u *upstream) moveOthersToMaster(stays *client) {
-	to := u.set.master
+	to, refused := u.set.master, u.conn.toResend
 	u.queue.each(func(e *entry, frame []byte, _ bool) {
-		if e.client == nil || e.client == stays {
+		if e.client == nil || e.client == stays || refused != nil && refused.hasClient(e.client) {
 			return
 		}
 		e.client.current = to

@@ -188,3 +188,48 @@ func TestSilentSentinelHoldsNoFailoverUp(t *testing.T) {
 	current.say(2, topology.Stable, b, a)
 	eventually(t, "the new master answers", func() bool { return c.do("WHO") == "run-b" })
 }
+
+// A read behind a long one does not overtake an earlier read of its client that the replica has refused.
+func TestMovedReadsKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	g, _ := readingGroup(t, "--event-loops", "1")
+	g.a.set(func() { g.a.data["a"], g.a.data["b"] = "first", "second" })
+	c := connect(t, g.addr)
+	stall := func(l *loop) int {
+		busy, other := l.clients[1], l.clients[2]
+		u := busy.upstreams.replicas[0]
+		if !u.ready() || u.queue.len() > 0 {
+			return 0
+		}
+		other.send(u, nil, classRead, noKeys, []byte("GET a\r\n"))
+		busy.send(u, nil, classRead, noKeys, []byte("GET who\r\n"))
+		other.send(u, nil, classRead, noKeys, []byte("GET b\r\n"))
+		u.queue.markSent(u.queue.len())
+		u.conn.takeRefusal([]byte("-MASTERDOWN no link\r\n"))
+		u.moveOthersToMaster(busy)
+		u.conn.fail("it has ended")
+		return 1
+	}
+	eventually(t, "the replica's connection is idle", func() bool {
+		c.awaitReader("replica")
+		return g.p.sumLoops(stall) > 0
+	})
+	if got := c.receive() + " " + c.receive(); got != "first second" {
+		t.Errorf("the replies are %q", got)
+	}
+}
+
+// The master's answer begins the questions to the replicas. It must not begin another one to the master.
+func TestMasterAmongTheReplicasIsPolledOnceARound(t *testing.T) {
+	t.Parallel()
+	a, began := startNode(t, "run-a", "master"), time.Now()
+	startProxy(t, "--master", a.addr, "--replicas", a.addr)
+	var asked int
+	eventually(t, "the master is polled again", func() bool {
+		a.set(func() { asked = a.asked })
+		return asked > 1 && time.Since(began) > 2*pollOften
+	})
+	if took := time.Since(began); asked > 10+int(took/pollOften) {
+		t.Errorf("%d polls in %v", asked, took)
+	}
+}
