@@ -87,6 +87,8 @@ func health(ctx context.Context, out io.Writer, addr string, login client.Option
 		return fmt.Errorf("%s answers, but reaches no master: `holdfast status` shows what the group waits for", addr)
 	}
 	switch {
+	case strings.HasPrefix(role.Text, "UNAVAILABLE "): // its hold-timeout is shorter than --timeout
+		return fmt.Errorf("%s answers, but reaches no master: %s", addr, role.Text)
 	case len(role.Elems) == 2 && role.Elems[0].Text == "sentinel":
 		return errors.Join(healthOfGroups(ctx, conn, role.Elems[1].Elems), healthOfSentinel(ctx, out, conn))
 	case len(role.Elems) > 0:
