@@ -188,7 +188,7 @@ func (s *logSink) Unit(u *aof.Unit) error {
 			}
 		case "replconf":
 		default:
-			if err := n.replayFromLog(c.DB, c.Args); err != nil {
+			if err := s.replay(c.DB, c.Args); err != nil {
 				return err
 			}
 			executed = true
@@ -199,6 +199,21 @@ func (s *logSink) Unit(u *aof.Unit) error {
 	}
 	if executed {
 		n.links.replies.Replay(mark, n.ctx.replay.Out, n.stream.Position())
+	}
+	return nil
+}
+
+// replay runs a command of the append-only file. As in Redis, an error reply does not end the load,
+// unless it is this node that lacks memory.
+func (s *logSink) replay(db int, args [][]byte) error {
+	n := s.n
+	switch err := n.replay(db, args); {
+	case errors.Is(err, errUnknownCommand) && !ignoresReplayErrors(n.cfg()): // a replica logs what it ignores, too
+		return fmt.Errorf("Unknown command '%s' reading the append only file", clip(args[0]))
+	case errors.Is(err, errReplayMemory):
+		return fmt.Errorf("cannot apply '%s' of the append-only file: %w; give the node more", clip(args[0]), err)
+	case err != nil:
+		n.log.Error("== CRITICAL == A command that is replayed failed here; the data sets may differ", "command", clip(args[0]), "err", err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/protocol"
+	"holdfast/conf"
 )
 
 var (
@@ -16,20 +17,22 @@ var (
 
 // applyUnits executes the commands and setup records of a batch. The first command that fails ends it,
 // and makes the node unfit.
-func (n *Node) applyUnits(b *repl.Batch) error {
+func (f *follower) applyUnits(b *repl.Batch) error {
+	n := (*Node)(f)
 	from := 0
 	for _, r := range b.Setups {
-		if err := n.applyCommands(b, from, r.Before); err != nil {
+		if err := f.applyCommands(b, from, r.Before); err != nil {
 			return err
 		}
 		n.takeSetup(r.Content)
 		from, n.setup.last = r.Before, r.End
 	}
-	return n.applyCommands(b, from, len(b.Commands))
+	return f.applyCommands(b, from, len(b.Commands))
 }
 
 // applyCommands executes the commands of a batch between two indexes.
-func (n *Node) applyCommands(b *repl.Batch, from, to int) error {
+func (f *follower) applyCommands(b *repl.Batch, from, to int) error {
+	n := (*Node)(f)
 	for i := from; i < to; i++ {
 		if (i-from)%prefetchMost == 0 {
 			n.prefetchCommands(b.Commands[i:to])
@@ -37,10 +40,10 @@ func (n *Node) applyCommands(b *repl.Batch, from, to int) error {
 		c := &b.Commands[i]
 		if err := n.replay(c.DB, c.Args); err != nil {
 			n.log.Error("== CRITICAL == This replica cannot apply a command of its master", "command", clip(c.Args[0]), "err", err)
-			if !n.ignoresReplayErrors() {
+			if !ignoresReplayErrors(n.cfg()) {
 				err = fmt.Errorf("it could not apply the master's %q (%w). If this recurs, avoid the command or upgrade the node; "+
 					"propagation-error-behavior ignore skips such writes", clip(c.Args[0]), err)
-				return n.diverge(err, i > 0 && !b.EndsUnit(i-1))
+				return f.diverge(err, i > 0 && !b.EndsUnit(i-1))
 			}
 		}
 		n.unit.Keys.EndUnit(c.End)
@@ -51,13 +54,13 @@ func (n *Node) applyCommands(b *repl.Batch, from, to int) error {
 	return nil
 }
 
-func (n *Node) ignoresReplayErrors() bool { return n.cfg().PropagationErrors == "ignore" }
+func ignoresReplayErrors(cfg *conf.NodeConfig) bool { return cfg.PropagationErrors == "ignore" }
 
 // diverge makes the node unfit because it could not apply a batch, and returns why. The stream stays
 // before that batch.
-func (n *Node) diverge(why error, torn bool) error {
-	n.fitness.fault.Store(&dataFault{reason: why.Error(), torn: torn})
-	n.feeds.DropAll("this node could not apply its master's stream")
+func (f *follower) diverge(why error, torn bool) error {
+	f.fitness.fault.Store(&dataFault{reason: why.Error(), torn: torn})
+	f.feeds.DropAll("this node could not apply its master's stream")
 	return why
 }
 
@@ -94,18 +97,4 @@ func (n *Node) replay(db int, args [][]byte) error {
 	}
 	line, _, _ := bytes.Cut(x.Out[1:], crlf)
 	return errors.New(clip(line))
-}
-
-// replayFromLog runs a command of the append-only file. As in Redis, an error reply does not end the load,
-// unless it is this node that lacks memory.
-func (n *Node) replayFromLog(db int, args [][]byte) error {
-	switch err := n.replay(db, args); {
-	case errors.Is(err, errUnknownCommand) && !n.ignoresReplayErrors(): // a replica logs what it ignores, too
-		return fmt.Errorf("Unknown command '%s' reading the append only file", clip(args[0]))
-	case errors.Is(err, errReplayMemory):
-		return fmt.Errorf("cannot apply '%s' of the append-only file: %w; give the node more", clip(args[0]), err)
-	case err != nil:
-		n.log.Error("== CRITICAL == A command that is replayed failed here; the data sets may differ", "command", clip(args[0]), "err", err)
-	}
-	return nil
 }

@@ -248,7 +248,7 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 	if err := n.freeEngine(r.Command); err != nil {
 		return err
 	}
-	if !n.obeysWhileLoading(r.Command) && n.loading.Load() {
+	if !n.fitness.obeysWhileLoading(r.Command) && n.loading.Load() {
 		if r.Command == protocol.Seal && r.Epoch > n.roleSnapshot.Load().Epoch {
 			n.cancelRewind(r.Epoch)
 		}
@@ -271,12 +271,6 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 		s.out = resp.AppendInt(s.out, int64(offset))
 	}
 	return err
-}
-
-// obeysWhileLoading reports whether a load under way allows a command: SEAL if the position of the data is
-// known, and FOLLOW during a full resync, for whose end the new link waits.
-func (n *Node) obeysWhileLoading(c protocol.Command) bool {
-	return n.fitness.recovering() && (c == protocol.Seal || c == protocol.Follow && !n.fitness.fit())
 }
 
 func (s *controlSession) seal(r *protocol.Request) error {

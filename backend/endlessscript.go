@@ -101,7 +101,7 @@ func (n *Node) freeEngine(order protocol.Command) error {
 	switch {
 	case n.endless.restarts.Load():
 		return errRestarts
-	case n.readVitals().Blocked():
+	case n.observer.readVitals().Blocked():
 		return errEngineHeld
 	case !found && running && time.Since(what.Started) > orderPatience:
 		return errScriptRuns

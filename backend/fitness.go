@@ -49,6 +49,12 @@ func (f *fitness) fit() bool { return f.fault.Load() == nil }
 // recovering reports whether the node is loading data whose position it knows.
 func (f *fitness) recovering() bool { return f.recoverable.Load() != nil }
 
+// obeysWhileLoading reports whether a load under way allows a command: SEAL if the position of the data is
+// known, and FOLLOW during a full resync, for whose end the new link waits.
+func (f *fitness) obeysWhileLoading(c protocol.Command) bool {
+	return f.recovering() && (c == protocol.Seal || c == protocol.Follow && !f.fit())
+}
+
 // dropped returns the position of the data that the node has freed, if it has.
 func (f *fitness) dropped() (had protocol.Position, ok bool) {
 	if fault := f.fault.Load(); fault != nil {

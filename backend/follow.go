@@ -158,18 +158,18 @@ func (n *Node) isNewerThan(m repl.Master) bool {
 
 // Apply executes a batch of the master's stream and passes it on to the node's own replicas.
 func (f *follower) Apply(b *repl.Batch) error {
-	n := (*Node)(f)
-	log, err := n.applyBatch(b)
+	log, err := f.applyBatch(b)
 	if err != nil {
 		return err
 	}
-	n.stream.Wake()
-	return n.awaitDisk(log, b.End())
+	f.stream.Wake()
+	return f.awaitDisk(log, b.End())
 }
 
 // applyBatch is the part of Apply under the engine lock. It returns the log that writes the stream
 // to the append-only file.
-func (n *Node) applyBatch(b *repl.Batch) (*aof.Log, error) {
+func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
+	n := (*Node)(f)
 	n.mu.Lock()
 	defer n.mu.Unlock() // deferred, because a script that is given up ends the goroutine (onScriptProgress)
 	if n.shutdown.stopped {
@@ -180,7 +180,7 @@ func (n *Node) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	}
 	for i := range b.Commands {
 		if err := n.checkDB(b.Commands[i].DB); err != nil {
-			return nil, n.diverge(err, false)
+			return nil, f.diverge(err, false)
 		}
 	}
 	n.tick()
@@ -188,7 +188,7 @@ func (n *Node) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n.mu.Begin(enginelock.Stream)
 	n.applying = true
 	n.refreshFlags()
-	err := n.applyUnits(b)
+	err := f.applyUnits(b)
 	n.applying = false
 	n.refreshFlags()
 	if err != nil {
@@ -212,12 +212,12 @@ func (n *Node) checkDB(db int) error {
 
 // awaitDisk waits while the append-only file lags too far behind an offset. That bounds how much
 // data waits to be written.
-func (n *Node) awaitDisk(log *aof.Log, end uint64) error {
+func (f *follower) awaitDisk(log *aof.Log, end uint64) error {
 	for log != nil && end > log.Pos()+lagLimit {
 		select {
 		case <-log.Done():
 			return nil
-		case <-n.life.ctx.Done():
+		case <-f.life.ctx.Done():
 			return errEnding
 		case <-time.After(10 * time.Millisecond):
 		}

@@ -202,7 +202,7 @@ func (s infoSource) Replication() info.Replication {
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.group.seeking.waitsFor(),
 		WriteAcks: n.confirm.N(), LeaseLeft: n.leaseLeft(),
 		Discarded: n.discarded.figures(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
-		Conditions: n.conditions().InfoLines(),
+		Conditions: n.observer.conditions().InfoLines(),
 	}
 	if n.fitness.fit() && !f.Link.Stalled {
 		f.Priority = cfg.ReplicaPriority

@@ -74,7 +74,7 @@ func (n *Node) Start() error {
 	n.warnOfNothingDurable(cfg)
 	n.ports.control.Start()
 	n.life.background(n.cron)
-	n.life.background(n.watchVitals)
+	n.life.background(n.observer.watchVitals)
 	n.life.background(n.seekGroup)
 	n.life.background(func() {
 		if load != nil && !n.loadData(load) {

@@ -194,14 +194,7 @@ func (r *loadReader) Read(p []byte) (int, error) {
 
 // watchLoad stops a load that needs more memory than there is, before the kernel kills the node.
 func (n *Node) watchLoad(ctx context.Context) rdb.Watch {
-	take := func(bytes int64) error {
-		err := n.headroom.guard.Demand(bytes)
-		if err != nil {
-			n.headroom.guard.Dropped() // the loader drops the buffers that it can do without, and asks again
-		}
-		return err
-	}
-	return rdb.Watch{Each: func() error { return n.delayLoad(ctx) }, Take: take}
+	return rdb.Watch{Each: func() error { return n.delayLoad(ctx) }, Take: n.headroom.guard.Demand}
 }
 
 // delayLoad waits for key-load-delay after each loaded key.

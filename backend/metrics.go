@@ -28,7 +28,7 @@ func (n *Node) health() error {
 	if n.loading.Load() {
 		return errors.New(loadingText)
 	}
-	if v := n.readVitals(); v.Stuck && n.roleSnapshot.Load().managed {
+	if v := n.observer.readVitals(); v.Stuck && n.roleSnapshot.Load().managed {
 		return errors.New("one command has held the engine for " + v.Held.Round(time.Second).String())
 	}
 	return nil

@@ -26,7 +26,6 @@ import (
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/tracking"
 	"holdfast/backend/internal/unit"
-	"holdfast/backend/internal/vitals"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
@@ -64,7 +63,7 @@ type Node struct {
 	endless   endlessScripts
 	toldReads toldReads
 	disk      diskhealth.Monitor
-	vitals    vitals.Monitor
+	observer  observer
 	snapshots *snapshot.Snapshotter
 	targets   migrate.Targets // connections kept for MIGRATE
 	figures   atomic.Pointer[figures]
@@ -183,6 +182,7 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 		return nil, err
 	}
 	n.mu.Init()
+	n.observer.n = n
 	n.snapshots = snapshot.New((*snapshotEngine)(n))
 	n.origin = session{node: n, proto: 2, authed: true}
 	n.connectStore(n.store)

@@ -40,7 +40,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		p.Holders, p.TellHolders = n.knownHolders(), true
 	}
 	if r.KnowsProgress {
-		p.Vitals = n.readVitals()
+		p.Vitals = n.observer.readVitals()
 	}
 	script, found := n.endlessScript()
 	p.Script, p.ScriptWrote = script.Name, found && n.scripts.Wrote()
@@ -50,7 +50,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		p.Replicas = append(p.Replicas, protocol.Replica{Addr: replicaAddr(f), RunID: f.RunID, Incarnation: f.Incarnation,
 			Acked: int64(f.Offset), State: string(f.State), Lag: f.Lag.Milliseconds()})
 	}
-	p.Progress = n.loadProgress()
+	p.Progress = n.observer.loadProgress()
 	if !r.KnowsProgress {
 		probeForReleased(p)
 	}

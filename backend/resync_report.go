@@ -9,7 +9,8 @@ import (
 
 // loadProgress says how far the node is with loading its files or with a full resync, "" if it does
 // neither. Any goroutine may call it.
-func (n *Node) loadProgress() string {
+func (o *observer) loadProgress() string {
+	n := o.n
 	switch {
 	case n.upstream.resyncing.Load():
 		return "receiving a snapshot for a full resync, " + n.loading.amount()
@@ -31,8 +32,9 @@ func (p *loadState) amount() string {
 }
 
 // reportRejoin reports what keeps the node from following its master, and the progress of a load.
-func (n *Node) reportRejoin(cs *protocol.Conditions) {
-	link, fault, progress := n.upstream.status(), n.fitness.fault.Load(), n.loadProgress()
+func (o *observer) reportRejoin(cs *protocol.Conditions) {
+	n := o.n
+	link, fault, progress := n.upstream.status(), n.fitness.fault.Load(), o.loadProgress()
 	if progress != "" {
 		cs.Noticef("loading", "the node is %s", progress)
 	}

@@ -16,7 +16,7 @@ import (
 // follows, which also saves the discarded data.
 func (f *follower) Rewind(ctx context.Context, m repl.Master) error {
 	n := (*Node)(f)
-	if n.awaitsSeal() {
+	if f.awaitsSeal() {
 		return errSealDue
 	}
 	if stepped, err := n.rewindRecords(m); stepped || err != nil {
@@ -158,10 +158,10 @@ var errSealDue = errors.New("the group is choosing another master")
 
 // awaitsSeal reports whether the SEAL that cancelled a cut has yet to be repeated. Another cut must not begin
 // before, or every SEAL would find the node loading.
-func (n *Node) awaitsSeal() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.role.Epoch < n.upstream.sealDue
+func (f *follower) awaitsSeal() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.role.Epoch < f.upstream.sealDue
 }
 
 // run reads the files, saves their end, and cuts them, in this order. No file is changed before the

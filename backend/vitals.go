@@ -14,8 +14,9 @@ import (
 var errEngineHeld = errors.New("ERR a long command is executing here")
 
 // watchVitals measures the node's progress until the node stops.
-func (n *Node) watchVitals() {
-	n.vitals.Run(n.life.ctx, vitals.Source{
+func (o *observer) watchVitals() {
+	n := o.n
+	o.vitals.Run(n.life.ctx, vitals.Source{
 		Engine: &n.mu,
 		Exempt: func() bool {
 			_, script := n.scripts.Running()
@@ -26,8 +27,9 @@ func (n *Node) watchVitals() {
 }
 
 // readVitals returns the node's vitals. It does not wait for the engine.
-func (n *Node) readVitals() protocol.Vitals {
-	v, link := n.vitals.Read(n.cfg().BusyCommandLimit), n.upstream.status()
+func (o *observer) readVitals() protocol.Vitals {
+	n := o.n
+	v, link := o.vitals.Read(n.cfg().BusyCommandLimit), n.upstream.status()
 	v.Working = v.Working || link.State == repl.LinkConnected && time.Since(link.LastIO) < time.Second
 	return v
 }
