@@ -211,9 +211,13 @@ func (n *Node) checkDB(db int) error {
 }
 
 // awaitDisk waits while the append-only file lags too far behind an offset. That bounds how much
-// data waits to be written.
+// data waits to be written. A full disk never catches up, so the wait ends with stopUpstream: a
+// shutdown and a SEAL wait for that.
 func (f *follower) awaitDisk(log *aof.Log, end uint64) error {
 	for log != nil && end > log.Pos()+lagLimit {
+		if f.upstream.link.Load() == nil {
+			return fmt.Errorf("the append-only file lags behind: %w", repl.ErrAskAgain)
+		}
 		select {
 		case <-log.Done():
 			return nil
