@@ -115,7 +115,8 @@ func hasCopy(r repl.ReplicaInfo, offset uint64) bool {
 	return r.Native && r.State == repl.FeedOnline && r.Offset >= offset && r.Lag < silence
 }
 
-// nativeDropData carries out HOLDFAST DROPDATA. The permission lasts until the node follows a master again.
+// nativeDropData carries out HOLDFAST DROPDATA. The permission lasts until the node follows a master again,
+// or becomes one.
 func nativeDropData(s *session, x *commands.Ctx) {
 	n := s.node
 	if n.upstream.status().Refusal == "" {

@@ -31,6 +31,7 @@ type scriptedMaster struct {
 	psync string // arguments of the last one
 	acked int    // the highest offset ever
 	down  bool   // it refuses PSYNC
+	next  string // it accepts a partial resync, and streams this; "": it accepts none
 }
 
 func newScriptedMaster(t *testing.T, snapshot string) *scriptedMaster {
@@ -72,6 +73,10 @@ func (m *scriptedMaster) answer(conn net.Conn, args [][]byte) {
 		m.conn, m.syncs, m.psync = conn, append(m.syncs, time.Now()), fmt.Sprintf("%s %s", args[1], args[2])
 		if m.down {
 			fmt.Fprint(conn, "-LOADING\r\n")
+			return
+		}
+		if m.next != "" && string(args[1]) != "?" {
+			fmt.Fprint(conn, "+CONTINUE\r\n", m.next)
 			return
 		}
 		fmt.Fprintf(conn, "+FULLRESYNC %s 0\r\n$%d\r\n%s", strings.Repeat("a", 40), len(m.snapshot), m.snapshot)

@@ -58,7 +58,7 @@ func (u *upstream) awaitEnd() {
 	}
 }
 
-// rejoined is called when the node follows its master again.
+// rejoined is called when the node follows its master again, or becomes a master.
 func (u *upstream) rejoined() {
 	u.crowded.Store(false)
 	u.diskFull.Store(false)
@@ -139,9 +139,6 @@ func (f *follower) Continue(m repl.Master, id string) error {
 	}
 	n.stream.LearnFormerID(m.History)
 	n.newUpstreamID()
-	if !n.upstream.status().Stalled { // otherwise a full resync may still be needed
-		n.upstream.rejoined()
-	}
 	if !m.Native {
 		n.stream.RestoreCommitInfo("", true) // a Redis says nothing about confirmations
 	}
@@ -163,6 +160,7 @@ func (f *follower) Apply(b *repl.Batch) error {
 		return err
 	}
 	f.stream.Wake()
+	f.upstream.rejoined() // not at Continue: the first unit may be refused, and need a full resync
 	return f.awaitDisk(log, b.End())
 }
 

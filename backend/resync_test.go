@@ -294,6 +294,45 @@ func TestOperatorAllowsToDropData(t *testing.T) {
 	}
 }
 
+// A permission that was not used does not cover the writes that the node later takes as a master.
+func TestPermissionToDropEndsWithPromotion(t *testing.T) {
+	t.Parallel()
+	disk := &spoolDisk{Disk: aof.OS}
+	disk.full.Store(true)
+	m, r := returningMaster(t, disk, "no")
+	r.followIn(2, m)
+	r.awaitReport("send it HOLDFAST DROPDATA")
+	m.stop()
+	r.must("HOLDFAST DROPDATA")
+	r.leadAlone(3)
+	m = managedOn(t, aof.OS, t.TempDir())
+	m.leadAlone(4)
+	r.node.Crowd()
+	r.followIn(4, m)
+	r.awaitReport("The node keeps its data")
+}
+
+// The permission outlasts partial resyncs that only lead to the unit that the replica refuses.
+func TestStalledReplicaMayDropData(t *testing.T) {
+	t.Parallel()
+	disk := &spoolDisk{Disk: aof.OS}
+	disk.full.Store(true)
+	m := newScriptedMaster(t, emptySnapshot)
+	r := beginOn(t, disk, t.TempDir(), "--replicaof", fmt.Sprint("127.0.0.1 ", m.port))
+	r.awaitReport("master_link_status:up")
+	offset := m.send("SET key 1")
+	m.await("the write is acknowledged", func() bool { return m.acked == offset })
+	m.locked(func() { m.down, m.next = false, "*1\r\n$x\r\n"; m.conn.Close() })
+	r.awaitReport("cannot-rejoin")
+	r.node.Crowd()
+	r.must("HOLDFAST DROPDATA")
+	await(t, "the old data is gone", func() bool { return !strings.Contains(r.must("INFO keyspace").Text, "db0") })
+	r.awaitReport("master_link_status:up")
+	if disk.created.Load() == 0 {
+		t.Error("a partial resync made it forget what it had learned")
+	}
+}
+
 // A snapshot that cannot be loaded is found out before the old data is freed, and is not requested again at once.
 func TestRefusedSnapshot(t *testing.T) {
 	t.Parallel()

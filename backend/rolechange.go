@@ -194,6 +194,7 @@ func (n *Node) promote(group string, epoch uint64, runID string, h repl.Holders)
 		n.resign()
 		return fmt.Errorf("%s %w", protocol.NotMaster, err)
 	}
+	n.upstream.rejoined()
 	n.mu.Lock()
 	n.stream.Lead()
 	end := n.stream.BeginEpoch(epoch, n.runID)
@@ -283,6 +284,7 @@ func (n *Node) becomeReplicaAsking(addr string, epoch uint64, answered func(acce
 func (n *Node) becomeStandaloneMaster() {
 	n.stopUpstream()
 	n.upstream.awaitEnd()
+	n.upstream.rejoined()
 	n.group.demotion.promoted("")
 	n.mu.Lock()
 	n.acceptData()
