@@ -40,6 +40,7 @@ type world struct {
 	heard   map[string]time.Time
 	alarm   map[string]bool    // nodes taken for dead that are not
 	island  map[string]bool    // nodes that only clients and a deposed leader reach
+	reused  []string           // addresses that lead the sentinels to nodes of another group
 	rates   map[string]float64 // of the nodes' clocks
 
 	kept   []record // answered writes, which every master must have
@@ -102,7 +103,7 @@ func newWorld(t testing.TB, seed uint64, s group.Settings) *world {
 		w.nodes[addr], w.heard[addr], w.rates[addr] = n, w.now, 0.97+0.06*w.r.Float64()
 	}
 	s.Quorum, s.DownAfter, s.FailoverTimeout, s.Lease = 2, modelDownAfter, time.Second, 300*time.Millisecond
-	w.apply(&group.Create{Name: "m", ID: "id", Master: "a:1", Nodes: modelAddrs[1:], Settings: s})
+	w.apply(&group.Create{Name: "m", ID: modelID, Master: "a:1", Nodes: modelAddrs[1:], Settings: s})
 	w.elect()
 	return w
 }
@@ -151,6 +152,8 @@ func (w *world) apply(c group.Command) {
 			w.losses++
 			w.kept, w.lossy = nil, c.Epoch
 		}
+	case *group.Seal:
+		w.checkID()
 	case *group.Switch:
 		w.moves++
 	case *group.Open:
@@ -237,6 +240,8 @@ func (w *world) turn(l *leader) {
 	for _, addr := range modelAddrs {
 		n := w.nodes[addr]
 		switch {
+		case slices.Contains(w.reused, addr):
+			w.meetStranger(l, g, addr)
 		case l.linked[addr] != n.run || !n.alive:
 			w.connect(l, n)
 		case w.now.Sub(l.asked[addr]) >= 15*time.Millisecond:
@@ -307,12 +312,14 @@ func (w *world) connect(l *leader, n *modelNode) {
 	}
 	if n.alive && !n.frozen && !w.apart(l, n) && w.r.IntN(4) == 0 {
 		l.linked[n.addr] = n.run
-		l.a.Connected(n.addr, n.addr, &protocol.HelloReply{RunID: n.runID(), Capabilities: protocol.CapRename})
+		l.a.Connected(n.addr, n.addr, &protocol.HelloReply{RunID: n.runID(), Group: n.groupID(), Capabilities: protocol.CapRename})
 	}
 }
 
-// apart reports whether a leader cannot reach a node: it leads the others.
-func (w *world) apart(l *leader, n *modelNode) bool { return w.island[n.addr] && l.frozen == nil }
+// apart reports whether a leader cannot reach a node: it leads the others, or the address leads elsewhere.
+func (w *world) apart(l *leader, n *modelNode) bool {
+	return w.island[n.addr] && l.frozen == nil || slices.Contains(w.reused, n.addr)
+}
 
 func (w *world) propose(l *leader, c group.Command) {
 	l.proposal = w.later(1+w.r.IntN(4), func() {
@@ -384,6 +391,10 @@ func (w *world) probe(l *leader, g *group.Group, n *modelNode) {
 		return
 	}
 	l.asked[n.addr] = w.now
+	if id := n.groupID(); id != "" && id != g.ID {
+		l.a.Probed(n.addr, nil, errWrongGroup, w.now)
+		return
+	}
 	lease, ok := l.a.Grant(g)
 	if !ok || lease.Addr != n.addr {
 		lease = Lease{}
@@ -570,6 +581,7 @@ func (w *world) heal() {
 	}
 	clear(w.alarm)
 	clear(w.island)
+	w.reused = nil
 }
 
 // anything is a history in which everything happens that may.

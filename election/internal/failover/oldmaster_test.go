@@ -27,3 +27,29 @@ func TestRestartedMaster(t *testing.T) {
 		}
 	}
 }
+
+// The master that a restored log names has become a replica since, and lacks the last writes.
+func TestModelRestartedMasterOfOutdatedLog(t *testing.T) {
+	for seed := range uint64(6) {
+		w := newWorld(t, seed, group.Settings{WriteAcks: 1})
+		w.durable = true
+		old, first, second := w.cast()
+		backup := w.state
+		for range 1 + seed%2 {
+			killAll(old)
+			w.apply(&group.Seal{From: w.group().Epoch, Epoch: w.group().Epoch + 1, Cause: group.ForAsked})
+			w.until(2000, "another master serves", w.servesAfter(w.opened))
+			w.heal()
+			w.settle()
+		}
+		killAll(old)
+		w.run(30)
+		killAll(first, second)
+		w.restoreLog(backup)
+		w.run(200)
+		old.start()
+		w.run(int(unknownFor.Milliseconds()) + 1000)
+		w.heal()
+		w.settle()
+	}
+}
