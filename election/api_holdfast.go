@@ -66,6 +66,9 @@ func (c *conn) watch(name string) {
 		t, changed := w.Next()
 		if t != nil {
 			told := *t
+			if !c.knowsProgress {
+				told.GroupID = ""
+			}
 			told.Leaderless = s.whyLeaderless()
 			told.Sentinels = s.machine.state.Load().SentinelAddrs()
 			if !c.send(resp.AppendBulk(nil, told.Marshal())) {

@@ -30,6 +30,8 @@ type conn struct {
 	tracking bool // asked for
 	closing  bool // after the replies written
 
+	knowsProgress bool // the peer has declared protocol.CapProgress
+
 	write    sync.Mutex // of nc
 	channels map[string]bool
 	patterns map[string]bool

@@ -56,7 +56,8 @@ func (c *conn) nativeHello(args []string) {
 		return
 	}
 	fields := []string{"part", "sentinel", "id", c.server.s.id}
-	if protocol.Declares(args, protocol.CapProgress) {
+	c.knowsProgress = protocol.Declares(args, protocol.CapProgress)
+	if c.knowsProgress {
 		identity, _ := json.Marshal(c.server.s.raft.Identity()) // no field can fail to marshal
 		fields = append(fields, "identity", string(identity))
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/client"
+	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
 
@@ -27,5 +29,26 @@ func TestSentinelRefusesAnotherGroup(t *testing.T) {
 	})
 	if n := s.group().Nodes[node]; n.Native || n.RunID != "" {
 		t.Errorf("the stranger was taken for a node: %+v", n)
+	}
+}
+
+// A proxy of an earlier release gets only the fields that it knows.
+func TestWatchHasGroupIDOnlyIfDeclared(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.whole(2)
+	for declares, hello := range map[bool][]string{false: protocol.HelloArgs(false, false), true: protocol.DeclareArgs()} {
+		conn, err := client.Dial(t.Context(), c.leader().Addr(), client.Options{Timeout: time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, err := conn.Do(t.Context(), hello...); err != nil {
+			t.Fatal(err)
+		}
+		v, err := conn.Do(t.Context(), protocol.WatchGroupArgs("mymaster")...)
+		if err != nil || strings.Contains(v.Text, "group_id") != declares {
+			t.Errorf("after %q: %s, %v", hello, v.Text, err)
+		}
 	}
 }

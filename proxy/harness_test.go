@@ -164,6 +164,9 @@ func (s *fakeSentinel) serve(c net.Conn, done chan struct{}) {
 	if _, err := bufio.NewReader(c).ReadString('\n'); err != nil {
 		return
 	}
+	if _, err := c.Write(resp.AppendArray(nil, 0)); err != nil { // the reply to HELLO; WATCH follows
+		return
+	}
 	for {
 		s.mu.Lock()
 		t, changed := s.current, s.changed

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -93,7 +94,8 @@ func TestUnknownGroupIsLogged(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_, _ = c.Write([]byte("-ERR No such master with that name\r\n"))
+			_, _ = c.Write([]byte("*0\r\n-ERR No such master with that name\r\n")) // to HELLO and WATCH
+			_, _ = io.Copy(io.Discard, c)
 			c.Close()
 		}
 	}()

@@ -115,6 +115,9 @@ func (p *Proxy) followTopology(ctx context.Context, addr string) error {
 	}
 	defer c.Close()
 	defer p.setLeaderless(addr, "")
+	if _, err := c.Do(ctx, protocol.DeclareArgs()...); c.Broken() != nil { // a user may be allowed only WATCH
+		return err
+	}
 	c.Send(protocol.WatchGroupArgs(p.cfg.Group)...)
 	for began := time.Now(); ; {
 		v, err := c.Receive(ctx)

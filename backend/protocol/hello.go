@@ -87,8 +87,9 @@ func ParseHelloReply(v resp.Value) (HelloReply, error) {
 	return h, r.err
 }
 
-// DeclareArgs is the HELLO by which a peer tells a node's control port that it has CapProgress too.
-// It is sent only to a node that has named that capability, and holds for the connection.
+// DeclareArgs is the HELLO by which a peer tells a sentinel or a node's control port that it has
+// CapProgress. It holds for the connection. A node gets it only if it has named that capability;
+// sentinels of earlier releases ignore the additional arguments.
 func DeclareArgs() []string { return append(HelloArgs(false, false), "CAPA", CapProgress) }
 
 // Declares reports whether the arguments after HOLDFAST HELLO name a capability of the peer.

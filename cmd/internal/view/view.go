@@ -187,6 +187,9 @@ func CompareTopologies(ctx context.Context, sentinels []string, group string) (_
 		err      error
 	}) {
 		answer.err = askSentinel(ctx, addr, func(ctx context.Context, c *client.Conn) error {
+			if _, err := c.Do(ctx, protocol.DeclareArgs()...); c.Broken() != nil { // a user may be allowed only WATCH
+				return err
+			}
 			v, err := c.Do(ctx, protocol.WatchGroupArgs(group)...)
 			if err == nil {
 				answer.topology, err = topology.Unmarshal([]byte(v.Text))
