@@ -31,6 +31,10 @@ func TestSort(t *testing.T) {
 		SORT nothing => []
 		RPUSH m a b => :2
 		SORT m => -ERR One or more scores can't be converted into double
+		SETRANGE zero_a 1 x => :2
+		SET zero_b -1 => OK
+		SETRANGE zero_b 3 x => :4
+		SORT m BY zero_* => [b a]
 		SORT h_1 => -WRONGTYPE Operation against a key holding the wrong kind of value
 		SORT l LIMIT 1 => -ERR syntax error
 		SORT_RO l STORE d => -ERR syntax error

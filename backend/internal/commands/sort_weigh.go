@@ -35,8 +35,10 @@ func (c *Ctx) weigh(q *sorting, items []sortItem) bool {
 	return true
 }
 
-// sortScore reads a number as C's strtod does: blanks may lead, and nothing is 0.
+// sortScore reads a number as C's strtod does: blanks may lead, a zero byte ends the text, and
+// nothing is 0. A replica of Redis would otherwise fail a SORT … STORE that its master has executed.
 func sortScore(b []byte) (float64, bool) {
+	b, _, _ = bytes.Cut(b, []byte{0})
 	if len(b) == 0 {
 		return 0, true
 	}
