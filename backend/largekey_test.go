@@ -14,7 +14,7 @@ var largeKeyMB = flag.Int("large-key-mb", 1, "size of each key in TestLargeKeysA
 func TestLargeKeysAreSavedWhileWrittenTo(t *testing.T) {
 	t.Parallel()
 	master, replica := begin(t, t.TempDir(), "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"), begin(t, t.TempDir())
-	master.must("DEBUG POPULATE 100")
+	master.loaded().must("DEBUG POPULATE 100")
 	for range *largeKeyMB {
 		growLargeKeys(master, 1000)
 	}
