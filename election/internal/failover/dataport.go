@@ -114,8 +114,13 @@ func (s *step) lostByProxies() *stall {
 	slices.Sort(names)
 	f.reason = fmt.Sprintf("the data port of the master %s does not answer %d of %d proxies (%s)",
 		s.g.Master.Addr, len(outages), proxies, strings.Join(slices.Compact(names), ", "))
-	if 2*len(outages) < proxies {
+	switch {
+	case 2*len(outages) < proxies:
 		f.slow, f.obstacle = false, "most proxies have not lost it"
+	case 2*len(outages) == proxies: // the other half may be about to report, which costs no backoff
+		f.unproved = outages[0].For < s.g.Settings.DownAfter+checkEvery
+	default:
+		f.deserted = true
 	}
 	return f
 }
@@ -124,7 +129,7 @@ func (s *step) lostByProxies() *stall {
 // the leader on its data port either. Until the leader knows that, the stall is unproved.
 func (s *step) lostByReplicas() *stall {
 	k, others := &s.a.progress.check, s.g.Others()
-	if slices.ContainsFunc(others, s.acknowledges) || !slices.ContainsFunc(others, s.healthy) {
+	if slices.ContainsFunc(others, s.acknowledges) || !slices.ContainsFunc(others, s.couldServe) {
 		*k = portCheck{}
 		return nil
 	}
@@ -146,8 +151,8 @@ func (s *step) lostByReplicas() *stall {
 // forbids it to continue alone. The replicas may still reach each other.
 func (s *step) isolated() *stall {
 	g := s.g
-	heard := func(addr string) bool { return s.healthy(addr) && !(s.overdue(addr) && s.ackWaitFor(addr).silent) }
-	if !g.Settings.Strict || g.Holders.N == 0 || !slices.ContainsFunc(g.Others(), s.healthy) || slices.ContainsFunc(g.Others(), heard) {
+	heard := func(addr string) bool { return s.couldServe(addr) && !(s.overdue(addr) && s.ackWaitFor(addr).silent) }
+	if !g.Settings.Strict || g.Holders.N == 0 || !slices.ContainsFunc(g.Others(), s.couldServe) || slices.ContainsFunc(g.Others(), heard) {
 		return nil
 	}
 	return &stall{kind: group.Unreachable, slow: true, unproved: s.confirming(g.Holders) > 0, reached: g.Others(),

@@ -68,10 +68,11 @@ func (s *step) withoutReplicas() string {
 }
 
 // pair is what (H, N) should be. While fewer replicas are up than N asks for, there is no such
-// pair: those that are missing may come back in a moment, or write-acks-policy is strict.
+// pair: those that are missing may come back in a moment, write-acks-policy is strict, or the
+// master waits to be replaced.
 func (s *step) pair(target group.Holders) (n int, members []string) {
 	members, n = s.desired(), s.g.Settings.WriteAcks
-	if len(members) >= n || s.g.Settings.Strict || len(members) < target.N && s.mayReturn() >= target.N {
+	if len(members) >= n || s.g.Settings.Strict || len(members) < target.N && (s.mayReturn() >= target.N || s.a.progress.deserted) {
 		return n, members
 	}
 	return len(members), members // degraded, until there are more

@@ -25,7 +25,7 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 	if f.slow {
 		why.Backoff = s.a.backoff.next(s.now)
 	}
-	fit := func(addr string) bool { return s.healthy(addr) && slices.Contains(f.reached, addr) }
+	fit := func(addr string) bool { return s.healthier(addr, f) }
 	if to := s.candidate(func(addr string) bool { return fit(addr) && s.acknowledges(addr) }); to != "" && f.kind != group.Stuck && g.Next == nil {
 		return &group.Switch{Epoch: g.Epoch, Candidate: group.Master{Addr: to, RunID: s.runID(to), Epoch: g.Epoch}, Stall: why}, ""
 	}
@@ -45,10 +45,17 @@ func (s *step) canSeal(addr string) bool {
 	return n.answers(s.now) && n.probe.Priority != 0 && !n.probe.Loading && n.probe.CanLead() && !n.probe.Vitals.Blocked() && n.probe.Disk.Fault == ""
 }
 
-// healthy reports whether a replica's own recent word shows that it could serve.
-func (s *step) healthy(addr string) bool {
+// couldServe reports whether a replica's own recent word shows that it could be a master.
+func (s *step) couldServe(addr string) bool {
+	return s.canSeal(addr) && s.a.node(addr).probe.Vitals.Known
+}
+
+// healthier reports whether a replica would serve better than the stalled master. A slow replica is better
+// than a closed port, and a disk that failed recently matters only while the master still serves.
+func (s *step) healthier(addr string, f *stall) bool {
 	n := s.a.node(addr)
-	return s.canSeal(addr) && n.probe.CanLead() && n.probe.Vitals.Healthy() && n.rested()
+	return s.couldServe(addr) && slices.Contains(f.reached, addr) &&
+		(!f.slow || n.probe.Vitals.Healthy()) && (f.kind != group.Throttled || n.rested())
 }
 
 // bestHolder returns the fit member of H with the most data, "" if there is none.

@@ -20,6 +20,7 @@ type progress struct {
 	check          portCheck
 	outages        []proxyOutage
 	throttledSince time.Time // zero: it is not throttled
+	deserted       bool      // see rule 6 of stalls
 	conditions     protocol.Conditions
 }
 
@@ -28,6 +29,7 @@ type stall struct {
 	kind     group.StallKind
 	reason   string
 	slow     bool     // load may be the cause, so the backoff applies
+	deserted bool     // most proxies have lost the master
 	unproved bool     // it is a suspicion so far
 	reached  []string // the nodes that those who have lost the master reach
 	obstacle string   // why it is no reason for a failover; "": it is one
@@ -45,18 +47,20 @@ var remedies = map[group.StallKind]string{
 //
 //  1. A master is stuck or throttled by its own word. It is unreachable by the word of the proxies, or of
 //     all its replicas and the leader (dataport.go).
-//  2. The successor is shown to be healthier: it is neither blocked nor starved by its own word, and its
-//     data port answers those who have lost the master (replacement).
+//  2. The successor is shown to be healthier: by its own word, and because its data port answers those
+//     who have lost the master (healthier).
 //  3. Failovers for slowness are at least a minute apart (backoff.go).
 //  4. A master that can still drain does so. Otherwise the holders must be able to choose without it, and
 //     the choice passes it over (withoutStalled).
 //  5. Otherwise the master stays, and Conditions says why.
+//  6. N does not fall while most proxies have lost the master (pair). That would not serve their clients,
+//     and no replica could take over later.
 func (s *step) stalls() (replacing bool) {
 	g, m, w := s.g, s.a.node(s.g.Master.Addr), &s.a.progress
 	if w.epoch != g.Epoch {
 		*w = progress{epoch: g.Epoch, acks: map[string]ackWait{}}
 	}
-	w.conditions = nil
+	w.conditions, w.deserted = nil, false
 	if !m.answers(s.now) || !m.masterOf(g) {
 		return false
 	}
@@ -74,6 +78,7 @@ func (s *step) stalls() (replacing bool) {
 	s.a.backoff.observe(g.Backoff, slices.ContainsFunc(found, func(f *stall) bool { return f.slow && !f.unproved }), s.now)
 	for _, f := range found {
 		replacing = s.replace(f) || replacing
+		w.deserted = w.deserted || f.deserted
 	}
 	return replacing
 }

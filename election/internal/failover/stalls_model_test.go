@@ -144,3 +144,19 @@ func TestModelStalledMasterIsNeeded(t *testing.T) {
 		}
 	}
 }
+
+// Slow replicas are better than a master that nobody reaches. If N fell to 0 instead, none could take over.
+func TestModelClosedPortAndSlowReplicas(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(3) {
+		w := patientWorld(t, seed, false)
+		master, first, second := w.cast()
+		w.afflict(first, starved)
+		w.afflict(second, starved)
+		w.afflict(master, closedPort)
+		w.until(4000, "another master serves", func() bool { return w.group().Opened.Addr != master.addr })
+		if w.cure(); w.losses > 0 {
+			w.fail("a loss was announced")
+		}
+	}
+}

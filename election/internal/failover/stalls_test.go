@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -24,6 +25,7 @@ type stallStory struct {
 	port    *protocol.Outage                            // what the leader finds at the master's data port
 	outages []protocol.Outage                           // what proxies report
 	proxies int
+	disk    protocol.Disk // of the replicas
 	change  func(g *group.Group)
 
 	want string // the first decision; "": there is none
@@ -34,6 +36,9 @@ func (c stallStory) say(addr string, at time.Duration, p *protocol.ProbeReply) {
 	v, special := c.vitals[addr]
 	if p.Vitals = v; !special {
 		p.Vitals.Known = true
+	}
+	if addr != "a" {
+		p.Disk = c.disk
 	}
 	for i := 0; c.feed != nil && i < len(p.Replicas); i++ {
 		p.Offset = 1000
@@ -47,7 +52,7 @@ func (c stallStory) play(t *testing.T) {
 		a.Level, says = group.LevelProgress, a.Conditions(g).InfoLines()
 		a.PortChecked(CheckPort{Master: g.Opened}, c.port, now)
 		for i, o := range c.outages {
-			o.Witness, o.RunID, o.Epoch, o.For = fmt.Sprint("p", i), "a", g.Epoch, time.Minute
+			o.Witness, o.RunID, o.Epoch, o.For = fmt.Sprint("p", i), "a", g.Epoch, cmp.Or(o.For, time.Minute)
 			a.OutageReported(o, "s1", c.proxies, now)
 			a.OutageReported(o, "s2", c.proxies, now)
 		}
@@ -84,6 +89,7 @@ func TestStalls(t *testing.T) {
 	working := protocol.Vitals{Known: true, Working: true}
 	cut, toC := protocol.Outage{Reached: []string{"b", "c"}}, protocol.Outage{Reached: []string{"c"}}
 	mute := protocol.Outage{Connects: true, Reached: cut.Reached}
+	wasFull := protocol.Disk{Known: true, Failed: time.Second}
 	from := func(o ...protocol.Outage) []protocol.Outage { return o }
 
 	for name, c := range map[string]stallStory{
@@ -118,6 +124,12 @@ func TestStalls(t *testing.T) {
 		"the proxy reaches no node":   {outages: from(protocol.Outage{}), proxies: 1, says: "problem0:master-unreachable"},
 		"the port is mute":            {outages: from(mute), proxies: 1, want: "switch to b, unreachable, 1m0s"},
 		"the port is mute under load": {outages: from(mute), proxies: 1, vitals: vitalsOf{"a": {Known: true, Busy: true}}},
+
+		"port closed, disks were full":     {feed: silent, port: &toC, disk: wasFull, want: "seal for c, unreachable, 0s"},
+		"stuck, disks were full":           {vitals: vitalsOf{"a": stuckVitals}, disk: wasFull, want: "seal for b, stuck, 1m0s"},
+		"throttled, disks were full":       {vitals: vitalsOf{"a": starvedVitals}, disk: wasFull, says: "notice0:master-throttled"},
+		"the first of two proxies reports": {outages: from(protocol.Outage{For: time.Second, Reached: cut.Reached}), proxies: 2},
+		"N stays during the backoff":       {feed: silent, outages: from(mute), proxies: 1, change: slowAgo(0), says: "master-unreachable"},
 	} {
 		t.Run(name, c.play)
 	}
