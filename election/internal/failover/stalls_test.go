@@ -28,6 +28,8 @@ type stallStory struct {
 	disk    protocol.Disk // of the replicas
 	change  func(g *group.Group)
 
+	replicasLeave bool
+
 	want string // the first decision; "": there is none
 	says string // part of the conditions if there is none
 }
@@ -57,7 +59,7 @@ func (c stallStory) play(t *testing.T) {
 			a.OutageReported(o, "s2", c.proxies, now)
 		}
 	}
-	story{say: c.say, change: c.change, watch: watch}.play(t, 6*time.Second, func(a Action) bool {
+	story{say: c.say, change: c.change, watch: watch, replicasLeave: c.replicasLeave}.play(t, 6*time.Second, func(a Action) bool {
 		commit, _ := a.(Commit)
 		switch x := commit.Command.(type) {
 		case *group.Seal:
@@ -129,7 +131,7 @@ func TestStalls(t *testing.T) {
 		"stuck, disks were full":           {vitals: vitalsOf{"a": stuckVitals}, disk: wasFull, want: "seal for b, stuck, 1m0s"},
 		"throttled, disks were full":       {vitals: vitalsOf{"a": starvedVitals}, disk: wasFull, says: "notice0:master-throttled"},
 		"the first of two proxies reports": {outages: from(protocol.Outage{For: time.Second, Reached: cut.Reached}), proxies: 2},
-		"N stays during the backoff":       {feed: silent, outages: from(mute), proxies: 1, change: slowAgo(0), says: "master-unreachable"},
+		"N stays during the backoff":       {feed: silent, outages: from(mute), proxies: 1, change: slowAgo(0), replicasLeave: true, says: "master-unreachable"},
 	} {
 		t.Run(name, c.play)
 	}

@@ -14,6 +14,8 @@ type story struct {
 	say    func(addr string, at time.Duration, p *protocol.ProbeReply) // changes a node's answer to PROBE
 	change func(g *group.Group)                                        // changes the group at the beginning; nil: nothing
 	watch  func(g *group.Group, a *Answers, now time.Time)             // looks on at every turn; nil: nobody does
+
+	replicasLeave bool // the leader may commit that replicas are not up
 }
 
 // play lets a leader watch the group until it does something that ends the story. It
@@ -53,6 +55,12 @@ func (s story) play(t *testing.T, long time.Duration, ends func(Action) bool) (e
 			}
 			if c, ok := action.(Commit); ok {
 				a.Committing = false
+				if see, ok := c.Command.(*group.See); ok && s.replicasLeave {
+					for _, n := range see.Nodes {
+						g.Nodes[n.Addr] = n
+					}
+					continue
+				}
 				explain, ok := c.Command.(*group.Explain)
 				if !ok {
 					t.Fatalf("%T is committed: %+v", c.Command, c.Command)
