@@ -137,6 +137,23 @@ func TestStalls(t *testing.T) {
 	}
 }
 
+func TestDrainOfAnUnreachableMasterIsShort(t *testing.T) {
+	for n, short := range []bool{false, true} {
+		switching := func(g *group.Group) {
+			g.Phase, g.Candidate, g.Stall = group.Switching, group.Master{Addr: "b", RunID: "b"}, &group.Stall{Kind: group.Unreachable}
+			g.Holders.N = n
+		}
+		end, at, _ := story{say: stallStory{}.say, change: switching}.play(t, 2*drainDeadline, func(a Action) bool {
+			commit, _ := a.(Commit)
+			_, seals := commit.Command.(*group.Seal)
+			return seals
+		})
+		if end == nil || (at < time.Second/2) != short {
+			t.Errorf("N = %d: %v after %v", n, end, at)
+		}
+	}
+}
+
 func TestBackoff(t *testing.T) {
 	for name, c := range map[string]struct {
 		slow      func(second int) bool

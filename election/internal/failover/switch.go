@@ -102,7 +102,7 @@ func (s *step) switching() {
 	c := s.a.node(g.Candidate.Addr)
 	gone := c.down || c.refused > 0 || s.runID(g.Candidate.Addr) != g.Candidate.RunID
 	refused := protocol.RefusalOf(m.refusal(protocol.Drain, g.Epoch, 0)) != ""
-	if gone || refused || s.inPhase() > drainDeadline {
+	if gone || refused || s.inPhase() > drainLimit(g) {
 		prefer := g.Master.Addr
 		if g.Stall != nil && !gone && mayGoUndrained(g, g.Stall.Kind) {
 			prefer = g.Candidate.Addr
@@ -110,7 +110,7 @@ func (s *step) switching() {
 		s.seal(max(g.Epoch, s.promised())+1, group.ForAbort, prefer, 0)
 		return
 	}
-	s.wake(drainDeadline - s.inPhase() + time.Millisecond)
+	s.wake(drainLimit(g) - s.inPhase() + time.Millisecond)
 	s.lease() // replies that were given under one have to leave
 	if s.a.drained.epoch != g.Epoch {
 		s.call(g.Master.Addr, protocol.Request{Command: protocol.Drain})
@@ -121,6 +121,15 @@ func (s *step) switching() {
 		return
 	}
 	s.ask(g.Master.Addr)
+}
+
+// drainLimit returns how long a switchover may drain. A master that the proxies have lost has often lost
+// its replicas too, and while writes have holders the failover loses nothing without a drain.
+func drainLimit(g *group.Group) time.Duration {
+	if g.Stall != nil && g.Stall.Kind == group.Unreachable && g.Holders.N > 0 {
+		return drainDeadline / 10
+	}
+	return drainDeadline
 }
 
 // confirmed reports whether the candidate and N holders have all data of the drained master.
