@@ -126,6 +126,7 @@ func (d *day) play(r *rand.Rand) {
 	for range 3 + r.IntN(4) {
 		trouble := d.troubles[r.IntN(len(d.troubles))]
 		if trouble.alone {
+			d.awaitNoTilt()
 			d.awaitWhole()
 			d.awaitHolders(2)
 		}

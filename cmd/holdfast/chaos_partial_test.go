@@ -69,6 +69,18 @@ func (d *day) endure(proxies []up.Process, lasts, allowed time.Duration, begin, 
 	}
 }
 
+// awaitNoTilt waits until sentinels that were frozen judge again. Detection times assume that they do.
+func (d *day) awaitNoTilt() {
+	for _, p := range d.state().Sentinels {
+		await(d.t, 10*time.Second, p.Addr+" has left TILT", func() error {
+			if d.numberInInfo(p, "sentinel_tilt") != 0 {
+				return errors.New("it has not")
+			}
+			return nil
+		})
+	}
+}
+
 // endureSilent is endure for a fault that the group can only detect by waiting.
 func (d *day) endureSilent(detection time.Duration, begin, end func()) {
 	d.t.Helper()

@@ -166,7 +166,7 @@ func (c *taggedCluster) noneRanOutOfMemory() {
 	}
 }
 
-// numberInInfo returns a numeric field of a node's INFO.
+// numberInInfo returns a numeric field of a component's INFO.
 func (c *cluster) numberInInfo(node up.Process, field string) (n int64) {
 	c.t.Helper()
 	await(c.t, 20*time.Second, node.Addr+" reports "+field, func() error {
