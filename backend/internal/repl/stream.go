@@ -212,7 +212,9 @@ func (s *Stream) End() {
 	if s.count > 1 {
 		s.log.AppendString("*1\r\n$5\r\nMULTI\r\n")
 	}
-	s.log.Append(s.unit)
+	if len(s.unit) > 0 { // INFO during a load must not write the offset, which the loader reads without the lock
+		s.log.Append(s.unit)
+	}
 	if s.count > 1 {
 		s.log.AppendString("*1\r\n$4\r\nEXEC\r\n")
 	}
