@@ -117,7 +117,12 @@ func (f *figures) ask(t *topology.Topology, more ...string) (answers []nodeCount
 	ctx, cancel := context.WithTimeout(context.Background(), nodePatience)
 	defer cancel()
 	sections := append([]string{"INFO", "server", "stats", "commandstats", "errorstats"}, more...)
-	nodes := append([]topology.Node{t.Master}, t.Replicas...)
+	nodes := []topology.Node{t.Master}
+	for _, r := range t.Replicas { // a static list may name a node twice, and each node has one link
+		if !slices.ContainsFunc(nodes, func(n topology.Node) bool { return n.Addr == r.Addr }) {
+			nodes = append(nodes, r)
+		}
+	}
 	heard := make([]*nodeCounts, len(nodes))
 	var asking sync.WaitGroup
 	for i, n := range nodes {
