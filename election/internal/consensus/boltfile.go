@@ -18,8 +18,15 @@ var (
 	logBucket   = []byte("logs") // entries in MessagePack, by big-endian index
 	valueBucket = []byte("conf")
 
-	msgpack = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
+	msgpack = newMsgpack()
 )
+
+// newMsgpack returns a codec that encodes times as raft-boltdb does.
+func newMsgpack() *codec.MsgpackHandle {
+	h := new(codec.MsgpackHandle)
+	h.TimeNotBuiltin = true
+	return h
+}
 
 // logChange stores one entry or, if entry is nil, deletes the entries from first to last.
 type logChange struct {
