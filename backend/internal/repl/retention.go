@@ -1,6 +1,13 @@
 package repl
 
-import "holdfast/backend/protocol"
+import (
+	"time"
+
+	"holdfast/backend/protocol"
+)
+
+// spareFor is how long after a report the chunks that it released are kept for the writer.
+const spareFor = time.Second
 
 // retention is what a Backlog keeps beyond its size for the members of a group:
 //
@@ -13,9 +20,10 @@ import "holdfast/backend/protocol"
 //
 // The Backlog's mutex guards it.
 type retention struct {
-	bound    uint64                 // bytes; 0: nothing is retained
-	members  map[string]memberPlace // by address; nil: there was no report yet
-	reported uint64                 // end of the stream at the last report
+	bound      uint64                 // bytes; 0: nothing is retained
+	members    map[string]memberPlace // by address; nil: there was no report yet
+	reported   uint64                 // end of the stream at the last report
+	reportedAt time.Time
 }
 
 // memberPlace is the position from which a member will ask for the stream.
@@ -60,6 +68,7 @@ func (b *Backlog) Retain(needs []protocol.Need) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.retention.update(needs, b.first.start, b.End())
+	b.retention.reportedAt = time.Now()
 	// A report releases many chunks at once. The writer uses them again until the next one, so
 	// that the stream makes no garbage.
 	b.trimKeeping(b.End(), maxSpareBytes/b.chunk)
@@ -74,7 +83,7 @@ func (b *Backlog) BoundRetention(bound uint64) (released bool) {
 	before := b.Memory()
 	b.retention.bound = bound
 	b.trim(b.End())
-	if len(b.spare) > spareChunks {
+	if len(b.spare) > spareChunks && (uint64(before) > bound || time.Since(b.retention.reportedAt) > spareFor) {
 		b.spare = nil
 	}
 	b.measure()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"holdfast/backend/protocol"
 )
@@ -96,4 +98,23 @@ func TestWritesDuringFullResyncGoToDisk(t *testing.T) {
 	if full := m.feeds.Stats().Full; full != 1 {
 		t.Errorf("%d full resyncs", full)
 	}
+}
+
+// The node sets the bound many times a second. That must not turn a steady stream into garbage.
+func TestRetainedChunksAreUsedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, burst := NewBacklog(minChunk, 0), make([]byte, 50*minChunk)
+		for range 3 {
+			b.Append(burst)
+			b.Publish()
+			b.Retain([]protocol.Need{{Member: "a", Offset: int64(b.End())}})
+			if b.BoundRetention(1 << 30) {
+				t.Fatal("the spare chunks of a busy stream were released")
+			}
+		}
+		time.Sleep(2 * spareFor)
+		if b.BoundRetention(1 << 30); b.Memory() > 5*minChunk {
+			t.Errorf("an idle stream keeps %d bytes", b.Memory())
+		}
+	})
 }
