@@ -49,10 +49,16 @@ var partialFaults = []trouble{
 	{"an address leads to a second group", true, (*day).reuseAddress, ""},
 }
 
-// endure checks that no client of the proxies pauses for longer than allowed, from the start of a
-// fault until the group is whole again. The fault lasts for the given time, and then until all
-// clients are served: the group has to recover by itself.
+// endure plays a fault, and checks that no client of the proxies pauses for longer than allowed.
 func (d *day) endure(proxies []up.Process, lasts, allowed time.Duration, begin, end func()) {
+	d.t.Helper()
+	pause, victim := d.pauseDuring(proxies, lasts, begin, end)
+	d.checkPause(pause, victim, allowed)
+}
+
+// pauseDuring measures from the start of a fault until the group is whole again. The fault lasts
+// for the given time, and then until all clients are served: the group has to recover by itself.
+func (d *day) pauseDuring(proxies []up.Process, lasts time.Duration, begin, end func()) (pause time.Duration, victim string) {
 	d.t.Helper()
 	meter := startPauseMeter(d.t, addressesOf(proxies))
 	func() {
@@ -62,10 +68,15 @@ func (d *day) endure(proxies []up.Process, lasts, allowed time.Duration, begin, 
 		meter.awaitService()
 	}()
 	d.awaitWhole()
-	pause, victim := meter.stop()
+	return meter.stop()
+}
+
+// checkPause fails the test only after the last day: a long pause does not affect the days after it.
+func (d *day) checkPause(pause time.Duration, victim string, allowed time.Duration) {
 	d.note("  pause %v of %v", pause, allowed)
 	if pause > withSlack(allowed) {
-		d.t.Fatalf("%s paused for %v, where %v is allowed", victim, pause, withSlack(allowed))
+		at := time.Now().Format(time.TimeOnly)
+		d.t.Cleanup(func() { d.t.Errorf("%s: %s paused for %v, where %v is allowed", at, victim, pause, withSlack(allowed)) })
 	}
 }
 
@@ -159,8 +170,22 @@ func (d *day) throttle(p up.Process) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	d.endure(except(d.state().Proxies, p), detectSlowMaster+recoveryTime, detection+recoveryTime,
-		func() { go run() }, func() { close(stop); <-stopped })
+	allowed := detection + recoveryTime
+	pause, victim := d.pauseDuring(except(d.state().Proxies, p), 0, func() {
+		go run()
+		for began := time.Now(); time.Since(began) < detectSlowMaster+recoveryTime; time.Sleep(200 * time.Millisecond) {
+			if detection == detectSlowMaster && d.backsOff() {
+				allowed = defaultHoldTimeout
+			}
+		}
+	}, func() { close(stop); <-stopped })
+	d.checkPause(pause, victim, allowed)
+}
+
+// backsOff reports whether the sentinels have detected a slow master, and must keep it because their
+// last failover for slowness is too recent.
+func (d *day) backsOff() bool {
+	return strings.Contains(mustDo(d.t, d.leader().Addr, "INFO", "sentinel"), "the next failover for slowness waits")
 }
 
 // delayFsync makes each fsync of the processes take 100 ms to 1 s longer.

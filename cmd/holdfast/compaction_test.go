@@ -93,7 +93,7 @@ func TestMemoryComesBack(t *testing.T) {
 func awaitCompact(t *testing.T, nodes []string) {
 	began := time.Now()
 	for _, addr := range nodes {
-		await(t, time.Minute-time.Since(began), addr+" returns its memory", func() error {
+		await(t, (time.Minute-time.Since(began))/patience, addr+" returns its memory", func() error {
 			data, resident := nodeNumber(t, nodes[0], "used_memory_dataset"), nodeNumber(t, addr, "used_memory_rss")
 			if resident > data*3/2+50e6 || nodeNumber(t, nodes[0], "lazyfree_pending_objects") > 0 {
 				return fmt.Errorf("%d MB of data hold %d MB", data/1e6, resident/1e6)
