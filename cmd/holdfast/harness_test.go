@@ -43,7 +43,7 @@ var program string
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if f := flag.Lookup("test.parallel"); f.Value.String() == f.DefValue {
-		f.Value.Set("4") // the tests wait more than they compute
+		f.Value.Set("6") // the tests wait more than they compute
 	}
 	dir, err := os.MkdirTemp("", "holdfast-e2e-")
 	if err != nil {
