@@ -19,7 +19,7 @@ RUN ["go", "build", "-C", "/src", "-gcflags=all=-dwarf=false", "-o", "/out/holdf
 
 FROM scratch
 COPY --from=build /out/holdfast /holdfast
-# A new named volume that is mounted here takes this owner over.
+# A new named volume that is mounted here inherits this owner.
 COPY --from=build --chown=10001:10001 /out/data /data
 USER 10001:10001
 WORKDIR /data

@@ -2,28 +2,31 @@
 #
 #   docker compose up --build --detach
 #   redis-cli -p 6380 set abc hahahahah
-#   docker compose kill node1           # the endpoint goes on
+#   docker compose kill node1           # the endpoint stays up
 #
-# One machine holds all of it here. To survive the loss of a machine, give each
+# All of them run on one machine. To survive the loss of a machine, give each
 # of three machines a node, a sentinel and a proxy.
 #
-# More replicas: add `--scale more-nodes=2`. A node that is made anew on its volume
-# keeps its place; the named ones cannot be scaled, since a volume has one node.
+# More replicas: add `--scale more-nodes=2`. A node that is recreated on its volume
+# keeps its identity; the named ones cannot be scaled, since a volume has one node.
 #
 # The endpoints are open to everybody who reaches this machine, unless a variable,
 # in the environment or in a file .env, says otherwise:
 #
 #   HOLDFAST_ADDRESS=127.0.0.1:    publish them at this address only (with the colon)
-#   HOLDFAST_PASSWORD=…            the password of all parts, and of the clients
+#   HOLDFAST_PASSWORD=…            protects every port: endpoints, nodes, sentinels, raft
 #   HOLDFAST_PORT1, HOLDFAST_PORT2 other ports
 #
 # The nodes write the append-only file; with HOLDFAST_APPENDONLY=no only snapshots.
 #
 # Valid for `docker compose` and for docker-compose 1.29.
 
-x-part: &part
+x-component: &component
   image: ${HOLDFAST_IMAGE:-holdfast}
   restart: unless-stopped
+  # The components and their health checks read the password from the environment.
+  environment:
+    HOLDFAST_PASSWORD: ${HOLDFAST_PASSWORD:-}
 
 x-health: &health
   interval: 2s
@@ -32,7 +35,7 @@ x-health: &health
   start_period: 20s
 
 x-node: &node
-  <<: *part
+  <<: *component
   # A node saves its data when it stops.
   stop_grace_period: 30m
   entrypoint:
@@ -50,18 +53,14 @@ x-node: &node
     - "yes"
     - --replicaof
     - node1 6379
-    - --requirepass
-    - ${HOLDFAST_PASSWORD:-}
-    - --masterauth
-    - ${HOLDFAST_PASSWORD:-}
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:6379"]
 
 # The members and the group must be the same on every sentinel. Epoch 1 goes to
-# node1; from then on the sentinels know better than this file.
+# node1; from then on the raft state overrides this file.
 x-sentinel: &sentinel
-  <<: *part
+  <<: *component
   entrypoint:
     - /holdfast
     - sentinel
@@ -77,14 +76,12 @@ x-sentinel: &sentinel
     - node1:6379
     - --monitor.mymaster.replicas
     - node2:6379 node3:6379
-    - --monitor.mymaster.auth-pass
-    - ${HOLDFAST_PASSWORD:-}
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:26379"]
 
 x-proxy: &proxy
-  <<: *part
+  <<: *component
   entrypoint:
     - /holdfast
     - proxy
@@ -96,8 +93,6 @@ x-proxy: &proxy
     - sentinel1:26379 sentinel2:26379 sentinel3:26379
     - --group
     - mymaster
-    - --auth-pass
-    - ${HOLDFAST_PASSWORD:-}
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:6380"]
@@ -122,7 +117,7 @@ services:
     command: [--replica-announce-ip, node3]
     volumes: ["node3:/data"]
 
-  # Each has a volume without a name, and is known by its container's address.
+  # Each has an anonymous volume, and is identified by its container's address.
   more-nodes:
     <<: *node
     scale: 0

@@ -1,36 +1,57 @@
 package backend
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/ackgate"
+	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/identity"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/unit"
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
-// Replies that show unconfirmed changes wait in session.pending. Whenever the confirmed offset
-// rises, onAckProgress has every loop send the replies of its clients that may leave.
+// A write is confirmed once enough replicas have acknowledged it. Until then, every reply that reveals
+// the write waits in session.pending. When more writes are confirmed, onAckProgress makes every event
+// loop send the replies that waited for them.
 
-// maxPending bounds the bytes of replies that may wait for one client. The node stops reading from
-// a client that sends further requests without getting answers.
+// maxPending limits the bytes of one client's replies that wait for replicas to acknowledge writes.
+// Above this limit, the node stops reading that client's requests.
 const maxPending = 8 << 20
 
-// ackGate is the state of the replies that wait for confirmations. It needs no lock.
+// ackGate delays replies until the changes that they expose are confirmed: acknowledged by enough replicas
+// and, with appendfsync always, written to disk. Its atomic fields need no lock.
 type ackGate struct {
 	stats      ackgate.WaitStats
-	waiting    atomic.Int64  // clients with pending replies
-	releasing  atomic.Bool   // a release is on its way to the loops
-	announcing atomic.Bool   // an announcement to the replicas is on its way (announceSoon)
-	masterDisk atomic.Bool   // the stream says that this master's disk has to confirm it too
-	readable   atomic.Uint64 // offset up to which a node that is no master may show its data
-	dropping   atomic.Int32  // loops that have yet to close the clients of dropPending
+	waiting    atomic.Int64  // number of clients whose replies are being delayed
+	releasing  atomic.Bool   // a call of releasePending has been posted to the event loops
+	announcing atomic.Bool   // a call of announceNow, which tells the replicas the confirmed offset, is scheduled
+	masterDisk atomic.Bool   // true if this master has told its replicas that a write is confirmed only once it is on the master's disk too
+	readable   atomic.Uint64 // replication offset up to which this node may show data to readers while it is not a master
+	dropping   atomic.Int32  // number of event loops that have yet to close their waiting clients (see dropPending)
+
+	lease lease
+
+	nodeenv.Env
+	role     *role.State
+	snapshot *role.Snapshot
+	stream   *repl.Stream
+	unit     *unit.Writer
+	confirm  *repl.Confirm
+	durable  *aof.DurableOffset
+	identity *identity.Identity
+	ports    *ports
+	shutdown *shutdownState
 }
 
-// hold keeps b, the replies to so many requests, until the stream is confirmed up to offset. They
-// never leave before the replies that wait already.
+// hold queues the encoded replies in b until enough replicas have acknowledged the replication stream
+// up to the given offset. The last parameter is the number of replies in b. Queued replies are always
+// sent in order.
 func (s *session) hold(b []byte, offset uint64, replies int) {
 	if s.pending.Empty() {
 		loopState(s.conn.Loop()).addWaiting(s)
@@ -39,29 +60,33 @@ func (s *session) hold(b []byte, offset uint64, replies int) {
 	if s.pending.Len() > maxPending {
 		s.conn.Pause()
 	}
-	if offset <= s.node.confirmed() {
-		// The confirmation has come between the caller's look at it and here. The loops may
-		// have found nobody waiting.
-		s.node.onAckProgress()
+	if offset <= s.node.gate.confirmed() {
+		// The write was confirmed after the caller decided to delay the reply. This client may have
+		// missed that notification, so repeat it.
+		s.node.gate.onAckProgress()
 	}
 }
 
-// release sends the replies that may leave when the stream is confirmed up to an offset. On a
-// native link, frames come first, which say who has confirmed.
-func (s *session) release(confirmed uint64, frames func() []byte) {
+// release sends the queued replies whose replication offset is at most the given confirmed offset. If
+// the client is a proxy, it is first told which replicas have acknowledged the writes.
+func (s *session) release(confirmed uint64) {
 	out, batches := s.pending.Ready(confirmed)
 	if batches == 0 {
 		return
 	}
 	if s.native {
-		s.conn.Write(frames())
+		s.conn.SetBuf(s.node.appendAcknowledgements(s.conn.Buf()))
 	}
-	s.conn.Write(out)
+	if len(out) > uncopiedReply {
+		s.conn.Forward(nil, out)
+	} else {
+		s.conn.Write(out)
+	}
 	s.node.gate.stats.Released(&s.pending, batches)
 	s.shiftPending(batches)
 }
 
-// expirePending replaces replies that have waited since before a moment by an error.
+// expirePending replaces the replies that were queued before the given time with an error.
 func (s *session) expirePending(before time.Time, text string) {
 	for !s.pending.Empty() {
 		_, _, replies, since := s.pending.First()
@@ -73,7 +98,8 @@ func (s *session) expirePending(before time.Time, text string) {
 	}
 }
 
-// failPending replaces the oldest replies, as far as they wait for more than offset, by an error.
+// failPending replaces the oldest queued replies with the given error text. It stops at the first
+// reply that waits for the given offset or a lower one.
 func (s *session) failPending(offset uint64, text string) {
 	for !s.pending.Empty() {
 		if _, waitsFor, _, _ := s.pending.First(); waitsFor <= offset {
@@ -83,12 +109,12 @@ func (s *session) failPending(offset uint64, text string) {
 	}
 }
 
-// failFirst replaces the oldest batch of replies by as many errors. On a native link the error is
-// a frame and no reply: the proxy may send a read again, and must not confuse it with an error
-// that a script has made up.
+// failFirst replaces each reply in the oldest batch of delayed replies with an error. A proxy gets a
+// special status message instead. The proxy may retry a failed read, so it must not confuse this
+// failure with an error that a script returned.
 func (s *session) failFirst(text string) {
 	out, _, replies, _ := s.pending.First()
-	if replies == 0 { // published messages, which answer no request
+	if replies == 0 { // the batch holds only pub/sub messages, so send it unchanged
 		s.conn.Write(out)
 	}
 	var b []byte
@@ -100,12 +126,13 @@ func (s *session) failFirst(text string) {
 		}
 	}
 	s.conn.Write(b)
-	s.reported = protocol.Position{} // the frame with that position may have been dropped here
+	s.reported = protocol.Position{} // report the replication position to the proxy again: the last report may have been in the dropped batch
 	s.shiftPending(1)
 }
 
-// shiftPending removes the oldest batches. It leaves what may follow, reading on or closing the
-// connection, to a later task of the loop, because the loop is iterating over its clients.
+// shiftPending removes the given number of reply batches from the head of the pending queue. Resuming
+// reads or closing the connection is deferred to a later task, because the event loop is iterating
+// over its clients.
 func (s *session) shiftPending(batches int) {
 	s.pending.Shift(batches)
 	switch {
@@ -116,11 +143,13 @@ func (s *session) shiftPending(batches int) {
 	}
 }
 
-// perLoop is the state that a loop keeps for the node.
+// perLoop is the node's state for one event loop.
 type perLoop struct {
 	waiting []*session // clients with pending replies, in the order in which they began to wait
 	timer   *netio.Timer
-	recount []*session // to be counted at the end of the turn
+	recount []*session // clients whose memory use is recounted at the end of the event loop iteration
+
+	published bool // true if a command in this event loop iteration has appended to the replication stream
 }
 
 func loopState(l *netio.Loop) *perLoop {
@@ -130,31 +159,41 @@ func loopState(l *netio.Loop) *perLoop {
 	return l.Local.(*perLoop)
 }
 
+// endTurn runs at the end of an event loop iteration. It sends the writes executed during the
+// iteration to the replicas in one batch.
+func (p *perLoop) endTurn(n *Node) {
+	if p.published {
+		p.published = false
+		n.feeds.Flush()
+	}
+	n.clients.recount(p)
+}
+
 func (p *perLoop) addWaiting(s *session) {
 	p.waiting = append(p.waiting, s)
 	s.node.gate.waiting.Add(1)
 	if p.timer == nil {
-		p.startTimer(s.node, s.conn.Loop())
+		p.startTimer(&s.node.gate, s.conn.Loop())
 	}
 }
 
-// startTimer looks for replies that have waited too long, as long as there are clients with
-// pending replies. It also releases replies, in case a confirmation came before the server knew
-// this loop.
-func (p *perLoop) startTimer(n *Node, l *netio.Loop) {
+// startTimer checks the delayed replies of loop l every 100 ms, until none are left. Each check sends
+// the replies whose writes are confirmed, and fails those older than write-acks-timeout. The sending
+// is a fallback: a loop is not notified of confirmations until it is registered with the server.
+func (p *perLoop) startTimer(g *ackGate, l *netio.Loop) {
 	p.timer = l.After(100*time.Millisecond, func() {
 		p.timer = nil
-		n.releasePending(l)
-		n.expirePending(p)
+		g.releasePending(l)
+		g.expirePending(p)
 		if len(p.waiting) > 0 {
-			p.startTimer(n, l)
+			p.startTimer(g, l)
 		}
 	})
 }
 
 // expirePending enforces write-acks-timeout on the clients of a loop.
-func (n *Node) expirePending(p *perLoop) {
-	limit := n.cfg().WriteAcksTimeout
+func (g *ackGate) expirePending(p *perLoop) {
+	limit := g.Config().WriteAcksTimeout
 	if limit <= 0 {
 		return
 	}
@@ -163,11 +202,11 @@ func (n *Node) expirePending(p *perLoop) {
 	p.each(func(s *session) { s.expirePending(before, text) })
 }
 
-// releasePending sends the confirmed replies to the clients of loop l. It runs on that loop.
-func (n *Node) releasePending(l *netio.Loop) {
-	confirmed := n.confirmed()
-	frames := sync.OnceValue(n.acknowledgements)
-	loopState(l).each(func(s *session) { s.release(confirmed, frames) })
+// releasePending sends the clients of event loop l their delayed replies, as far as enough replicas
+// have acknowledged the writes. It must run on l.
+func (g *ackGate) releasePending(l *netio.Loop) {
+	confirmed := g.confirmed()
+	loopState(l).each(func(s *session) { s.release(confirmed) })
 }
 
 // each calls f with every client that has pending replies, and removes those that have none left.
@@ -187,39 +226,51 @@ func (p *perLoop) each(f func(*session)) {
 	p.waiting = left
 }
 
-// onAckProgress is called when the confirmed offset may have risen. It has every loop release
-// pending replies. Confirmations come in quick succession, so no further release is posted while
-// one is on its way.
-func (n *Node) onAckProgress() {
-	if n.confirm.NeedsAnnouncement() || n.gate.masterDisk.Load() {
-		n.announceSoon()
+// onAckProgress is called when more writes may have reached enough replicas or the disk. It posts a
+// task to every event loop to send the replies that waited for those writes, unless that task is
+// already posted.
+func (g *ackGate) onAckProgress() {
+	if g.confirm.NeedsAnnouncement() || g.masterDisk.Load() {
+		g.announceSoon()
 	}
-	if n.gate.waiting.Load() == 0 || n.gate.releasing.Swap(true) {
+	if g.waiting.Load() == 0 || g.releasing.Swap(true) {
 		return
 	}
-	for _, l := range n.ports.server.Loops() {
+	for _, l := range g.ports.server.Loops() {
 		l.Post(func() {
-			n.gate.releasing.Store(false)
-			n.releasePending(l)
+			g.releasing.Store(false)
+			g.releasePending(l)
 		})
 	}
 }
 
-// dropPending closes the clients whose replies can never be released. Until every loop has done
-// so, confirmed returns 0: the replies wait for offsets of the history that has ended, and the
-// next one may have passed these offsets already, or need no confirmations at all.
-func (n *Node) dropPending() {
-	loops := n.ports.server.Loops()
-	n.gate.dropping.Add(int32(len(loops)))
+// dropPending disconnects all clients with delayed replies, because the writes that they wait for can
+// no longer be confirmed. Until every event loop has done so, g.confirmed() returns 0. Otherwise an
+// offset in the new replication history could release a reply that waits for the same offset in the
+// old history.
+func (g *ackGate) dropPending() {
+	loops := g.ports.server.Loops()
+	g.dropping.Add(int32(len(loops)))
 	for _, l := range loops {
 		l.Post(func() {
 			loopState(l).each(func(s *session) {
 				s.pending.Drop()
 				s.conn.Close()
 			})
-			if n.gate.dropping.Add(-1) == 0 {
-				n.onAckProgress()
+			if g.dropping.Add(-1) == 0 {
+				g.onAckProgress()
 			}
+		})
+	}
+}
+
+// failUnsynced handles err, a failure to write the append-only file. Clients whose replies were
+// waiting for that file to reach the disk get an error instead.
+func (g *ackGate) failUnsynced(err error) {
+	synced, text := g.durable.Releasable(), aofErrorText(err)
+	for _, l := range g.ports.server.Loops() {
+		l.Post(func() {
+			loopState(l).each(func(s *session) { s.failPending(synced, text) })
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -63,7 +64,7 @@ func (r *mute) ack(at int) {
 // ackMore waits until the stream is longer than before, and acknowledges all of it.
 func (r *mute) ackMore(p *process, before int) {
 	p.t.Helper()
-	await(p.t, "more is written", func() bool { return p.offset() > before })
+	testkit.Eventually(p.t, "more is written", func() bool { return p.offset() > before })
 	r.ack(p.offset())
 }
 
@@ -98,10 +99,10 @@ func TestRepliesWaitForConfirmation(t *testing.T) {
 
 		listener := p.wire()
 		listener.command("SET c 1", "SUBSCRIBE ch")
-		await(t, "it listens", func() bool { return len(p.must("PUBSUB CHANNELS").Elems) == 1 })
+		testkit.Eventually(t, "it listens", func() bool { return len(p.must("PUBSUB CHANNELS").Elems) == 1 })
 		go func() { _, _ = ask(t, p.dial(p.port), "PUBLISH", "ch", "m") }()
 		listener.silent()
-		await(t, "all is confirmed", func() bool { r.ack(p.offset()); return len(p.must("PUBSUB CHANNELS").Elems) == 1 })
+		testkit.Eventually(t, "all is confirmed", func() bool { r.ack(p.offset()); return len(p.must("PUBSUB CHANNELS").Elems) == 1 })
 		listener.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$2\r\nch\r\n:1\r\n*3\r\n$7\r\nmessage\r\n$2\r\nch\r\n$1\r\nm\r\n")
 
 		// A blocked client that is served by another client's write waits for that write too.
@@ -131,7 +132,7 @@ func TestClientThatSendsNoMoreGetsWhatIsHeld(t *testing.T) {
 	if err := w.Conn.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "its replies are held", func() bool { return p.info("holdfast_acks_waiting_clients") == "1" })
+	testkit.Eventually(t, "its replies are held", func() bool { return p.info("holdfast_acks_waiting_clients") == "1" })
 	r.ackMore(p, before)
 	w.expect("+OK\r\n$1\r\nv\r\n")
 	if _, err := w.Read(make([]byte, 1)); err != io.EOF {
@@ -180,7 +181,7 @@ func TestInfoTellsOfWaits(t *testing.T) {
 	fields("0", "0", "0")
 	w, before := p.wire(), p.offset()
 	w.command("SET a 1")
-	await(t, "it is written", func() bool { return p.offset() > before })
+	testkit.Eventually(t, "it is written", func() bool { return p.offset() > before })
 	w.silent()
 	fields("1", "0", "0")
 	r.ack(p.offset())
@@ -192,7 +193,7 @@ func TestInfoTellsOfWaits(t *testing.T) {
 	p.must("CONFIG SET write-acks-timeout 50")
 	w.command("SET a 2", "INCR a")
 	w.expect("-NOACKS")
-	await(t, "both are given up", func() bool { return field(p.must("INFO replication").Text, "holdfast_acks_timeouts") == "2" })
+	testkit.Eventually(t, "both are given up", func() bool { return field(p.must("INFO replication").Text, "holdfast_acks_timeouts") == "2" })
 	p.must("CONFIG RESETSTAT")
 	fields("0", "0", "0")
 }

@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/command"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -67,7 +68,8 @@ func (p *aclPair) compare(conns [2]*client.Conn, words ...string) string {
 		v, err := ask(p.t, c, words...)
 		got[i] = flatten(v, err)
 	}
-	if p.same(got[0]) != p.same(got[1]) {
+	// Beside other patterns Redis prints %RW~* as ~*, which loads as allkeys. The node keeps the prefix.
+	if p.same(strings.ReplaceAll(got[0], "%RW~*", "~*")) != p.same(strings.ReplaceAll(got[1], "%RW~*", "~*")) {
 		p.t.Errorf("%q:\n  here %s\n redis %s", words, got[0], got[1])
 	}
 	return got[0]
@@ -87,8 +89,9 @@ func TestCategoriesAreRedis(t *testing.T) {
 			}
 			var all []string
 			for _, e := range v.Elems {
-				isNew := slices.Contains([]string{"client|no-touch", "client|setinfo", "cluster|myshardid", "waitaof"}, e.Text)
-				if !strings.HasPrefix(e.Text, "holdfast") && !(p.old && isNew) {
+				cmd := command.Named(e.Text)
+				isNew := cmd != nil && (cmd.NewerThan("7.2") || p.old && cmd.NewerThan("7.0"))
+				if !strings.HasPrefix(e.Text, "holdfast") && !isNew {
 					all = append(all, e.Text)
 				}
 			}
@@ -139,6 +142,7 @@ var aclRequests = []string{"GET a1", "GET b", "SET a1 x", "SET b x GET", "MGET a
 
 // Both servers describe random users in the same way and allow them the same.
 func TestUsersAreRedis(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := newACLPair(t)
 	rounds := 400

@@ -1,10 +1,15 @@
 package backend
 
 import (
+	"time"
+
 	"holdfast/backend/acl"
 	"holdfast/backend/acl/userconf"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/setup"
 )
 
 var aclRows = []row{
@@ -13,7 +18,7 @@ var aclRows = []row{
 	{"acl|dryrun", aclDryRun},
 	{"acl|genpass", aclGenPass},
 	{"acl|getuser", aclGetUser},
-	{"acl|list", aclList((*acl.User).Line)},
+	{"acl|list", aclList((*acl.User).Listed)},
 	{"acl|load", aclLoad},
 	{"acl|log", aclLog},
 	{"acl|save", aclSave},
@@ -37,8 +42,11 @@ func aclCat(_ *session, x *commands.Ctx) {
 
 func aclSetUser(s *session, x *commands.Ctx) {
 	n, name := s.node, string(x.Args[2])
-	rules, before := texts(x.Args[3:]), n.beforeUsers(name)
+	rules, before := texts(x.Args[3:]), n.setup.BeforeUsers(name)
 	err := n.locksOut(func(next *acl.Users) error { _, err := next.Set(name, rules); return err })
+	if err == nil {
+		err = n.features.AllowRules(rulesAfter(n.users, name, rules))
+	}
 	if err != nil {
 		x.Err("ERR " + err.Error())
 		return
@@ -49,7 +57,7 @@ func aclSetUser(s *session, x *commands.Ctx) {
 		return
 	}
 	n.rulesChanged(user)
-	n.shareChanges(before)
+	n.setup.ShareChanges(before)
 	x.OK()
 }
 
@@ -71,14 +79,14 @@ func aclDelUser(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
-	before, deleted := s.node.beforeUsers(names...), 0
+	before, deleted := s.node.setup.BeforeUsers(names...), 0
 	for _, name := range names {
 		if user := s.node.users.Delete(name); user != nil {
 			s.node.killUser(s, user)
 			deleted++
 		}
 	}
-	s.node.shareChanges(before)
+	s.node.setup.ShareChanges(before)
 	x.Int(int64(deleted))
 }
 
@@ -135,16 +143,23 @@ func aclDryRun(s *session, x *commands.Ctx) {
 	}
 }
 
-// aclLoad closes the connections of all users but the default one, also if the file has a user of
-// that name again: it is another user now.
+// aclLoad implements ACL LOAD. It disconnects the clients of users that the file does not define, and
+// subscribers that have lost a channel.
 func aclLoad(s *session, x *commands.Ctx) {
 	n := s.node
 	if n.cfg().ACLFile == "" {
 		x.Err(userconf.NoFile)
 		return
 	}
-	before := n.beforeUsers(n.userNames()...)
+	if err := n.setup.CatchUpACLFile(); err != nil {
+		x.Err("ERR " + err.Error())
+		return
+	}
+	before := n.setup.BeforeUsers(n.userNames()...)
 	err := n.locksOut(func(next *acl.Users) error { _, err := usersIn(n.cfg()).Load(next); return err })
+	if err == nil {
+		err = n.allowACLFile()
+	}
 	if err != nil {
 		x.Err("ERR " + err.Error())
 		return
@@ -158,12 +173,14 @@ func aclLoad(s *session, x *commands.Ctx) {
 		n.killUser(s, user)
 	}
 	n.rulesChanged(n.users.Default())
-	for k := range n.beforeUsers(n.userNames()...) {
-		if _, known := before[k]; !known { // a new user belongs to the group, too
+	n.clients.kill(s, (*session).hasForbiddenSubscription)
+	for k := range n.setup.BeforeUsers(n.userNames()...) {
+		if _, known := before[k]; !known { // new users are replicated too
 			before[k] = ""
 		}
 	}
-	n.shareChanges(before)
+	n.setup.ShareChanges(before)
+	n.setup.ShareSave(setup.SavedUsers, n.users.File())
 	x.OK()
 }
 
@@ -185,5 +202,59 @@ func aclSave(s *session, x *commands.Ctx) {
 		x.Err(userconf.NotSaved)
 		return
 	}
+	n.setup.ShareSave(setup.SavedUsers, n.users.File())
 	x.OK()
+}
+
+// denialLog records denied commands and failed logins for ACL LOG. The engine lock guards it.
+type denialLog struct {
+	entries acl.Log
+
+	nodeenv.Env
+	now   *int64 // the engine's clock, in Unix milliseconds
+	stats *info.Counters
+}
+
+// addRequest writes a refused request into the ACL log.
+func (l *denialLog) addRequest(s *session, c *command.Command, args [][]byte, d acl.Denial, where acl.Context) {
+	object := c.Full
+	if d.Reason != acl.DeniedCommand {
+		object = string(args[d.Arg])
+	}
+	l.add(acl.Entry{Reason: d.Reason, Context: where, Object: object, User: s.user.Name(), Client: s.describe(), Created: *l.now})
+}
+
+func (l *denialLog) addLogin(s *session, command, name []byte) {
+	where := acl.TopLevel
+	if s.multi != nil {
+		where = acl.InMulti
+	}
+	l.add(acl.Entry{Reason: acl.DeniedAuth, Context: where, Object: string(command), User: string(name), Client: s.describe(), Created: *l.now})
+}
+
+// noteFailedLogin adds a failed login on the control port to the ACL log. The control port must not block,
+// so the entry is skipped if the engine lock is busy.
+func (s *controlSession) noteFailedLogin(command, name []byte) {
+	if n := s.node; n.mu.TryLock() {
+		defer n.mu.Unlock()
+		n.denials.add(acl.Entry{Reason: acl.DeniedAuth, Object: string(command), User: string(name), Client: "addr=" + s.addr + " control-port",
+			Created: time.Now().UnixMilli()})
+	}
+}
+
+func (l *denialLog) add(e acl.Entry) {
+	l.stats.Denied[e.Reason]++
+	l.entries.Add(e, l.Config().ACLLogMaxLen)
+}
+
+func aclLog(s *session, x *commands.Ctx) {
+	entries, reset, err := s.node.denials.entries.Answer(x.Args)
+	switch {
+	case err != nil:
+		x.Err(err.Error())
+	case reset:
+		x.OK()
+	default:
+		x.Out = acl.AppendEntries(x.Out, x.Proto, entries, s.node.now)
+	}
 }

@@ -1,19 +1,22 @@
 package backend
 
 import (
+	"errors"
 	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/store"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
-// admit decides whether a command may run, or be queued, now. If not, it replies why. The checks
-// come in Redis's order (server.c, processCommand).
+// admit decides whether a command may run, or be queued, now. If not, it replies with the reason. The
+// checks come in Redis's order (server.c, processCommand).
 func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) bool {
-	c := n.facts(h, args)
+	c := n.scripts.facts(h, args)
 	switch {
 	case c.Name == "debug" && !s.isTrusted(n.cfg().EnableDebugCommand): // refused even inside MULTI
 		n.fail(s, x, debugRefused)
@@ -24,7 +27,7 @@ func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) boo
 	case !n.permits(s, x, h, args):
 	case s.subs != nil && s.proto < 3 && !allowedWhileSubscribed(c):
 		n.fail(s, x, "ERR Can't execute '"+c.Full+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
-	case n.mu.Yielded() && !c.Has(command.AllowBusy) && !s.opensLink(c) && (c.Has(command.Loading) || !n.loading.Load()): // while loading, the reply is LOADING
+	case n.mu.Yielded() && !c.Has(command.AllowBusy) && !s.opensLink(c) && (c.Has(command.Loading) || !n.loading.Active()): // while loading, the reply is LOADING
 		n.refuseBusy(s, x)
 	default:
 		if text := s.routing(h, c); text != "" {
@@ -33,8 +36,8 @@ func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) boo
 		}
 		n.makeRoomFor(s, x)
 		text := n.unavailable(c)
-		if text == "" && s.multi != nil && s.linkID == "" && !endsQueue(c) { // a queued request takes memory, too; on a link, EXEC follows at once
-			text = n.outOfMemory()
+		if text == "" && s.multi != nil && s.linkID == "" && !endsQueue(c) && n.headroom.short && n.staysShort() {
+			text = shortText // queuing a command in MULTI takes memory too; a proxy is exempt because it sends EXEC right after the commands
 		}
 		if text != "" {
 			n.fail(s, x, text)
@@ -47,8 +50,9 @@ func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) boo
 
 const noAuth = "NOAUTH Authentication required."
 
-// opensLink reports whether the command is one with which a proxy opens a link. These must work while
-// a slow script runs, because the link may be needed for SCRIPT KILL.
+// opensLink reports whether c is a command that a proxy sends to set up a new connection. These
+// commands must work while a slow script runs, because the proxy may need the connection for SCRIPT
+// KILL.
 func (s *session) opensLink(c *command.Command) bool {
 	return s.native && (c.Name == "select" || c.Full == "client|id")
 }
@@ -59,23 +63,25 @@ func (n *Node) refuseBusy(s *session, x *commands.Ctx) {
 	n.fail(s, x, what.Kind.Busy())
 }
 
-// Texts that tell the client to ask another node, or later.
+// Errors that tell the client to retry later or on another node.
 const (
 	readOnlyText = "READONLY You can't write against a read only replica."
 	loadingText  = "LOADING Redis is loading the dataset in memory"
 )
 
-// routing returns an error text if another node has to be asked for a command, else "". A proxy
-// looks for the right node then and does not pass the text on.
+var errLoading = errors.New(loadingText)
+
+// routing returns an error text if the node's role or state means that the command must go to another node,
+// or "" otherwise. A proxy reacts by rerouting the command instead of forwarding the error.
 func (n *Node) routing(c *command.Command) string {
 	writes := c.Has(command.Write)
-	st := &n.role
+	st := &n.role.State
 	switch {
-	case n.loading.Load() && !c.Has(command.Loading):
+	case n.loading.Active() && !c.Has(command.Loading):
 		return loadingText
-	case st.kind == roleMaster && writes && (!st.serving || n.lease.over),
-		st.kind == roleReplica && writes && n.cfg().ReplicaReadOnly,
-		st.kind == roleNone && writes:
+	case st.Kind == role.Master && writes && (!st.Serving || n.gate.lease.over),
+		st.Kind == role.Replica && writes && n.cfg().ReplicaReadOnly,
+		st.Kind == role.None && writes:
 		return readOnlyText
 	case !c.Has(command.Stale) && n.stale():
 		return staleText
@@ -85,28 +91,29 @@ func (n *Node) routing(c *command.Command) string {
 
 const staleText = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 
-// stale reports whether the data is too old to be shown.
+// stale reports whether the node must refuse reads because its data may be out of date.
 func (n *Node) stale() bool {
-	switch n.role.kind {
-	case roleReplica:
+	switch n.role.Kind {
+	case role.Replica:
 		return !n.cfg().ReplicaServeStaleData && !n.upstream.connected()
-	case roleNone:
-		if !n.role.managed { // it is turning into a replica
+	case role.None:
+		if !n.role.Managed { // without sentinels, a node has no role only while it becomes a replica
 			return !n.cfg().ReplicaServeStaleData
 		}
-		// A node without a role and without data has received nothing since its start. Redis
-		// would have stale data to refuse here.
+		// A node that has neither a role (master or replica) nor data has received nothing since it
+		// started. It refuses reads, like a Redis replica that may not serve stale data.
 		return n.hasNoData()
 	}
 	return false
 }
 
-// routing adds the checks that concern only native links. A command that may change data or reach
-// the replicas without being a write, like a script, belongs to the master, and must not be refused
-// half-way. So does every command of a client that wants strong reads.
+// routing returns an error text if the command must go to another node, or "". It adds checks for
+// proxy connections to Node.routing. A command that is not flagged as a write but may still change or
+// replicate data, such as a script, must run on the master, so that it cannot fail partway.
+// Linearizable reads must run on the master too.
 func (s *session) routing(h *handler, c *command.Command) string {
-	st := &s.node.role
-	if (s.native && (mayReplicate(c) || st.managed && changesSetup(c)) || s.strongReads && h.needsReadIndex()) && (st.kind != roleMaster || !st.serving || s.node.lease.over) {
+	st := &s.node.role.State
+	if (s.native && (mayReplicate(c) || asksMaster(c) || st.Managed && changesSetup(c)) || s.strongReads && h.needsReadIndex()) && (st.Kind != role.Master || !st.Serving || s.node.gate.lease.over) {
 		return readOnlyText
 	}
 	text := s.node.routing(c)
@@ -114,6 +121,11 @@ func (s *session) routing(h *handler, c *command.Command) string {
 		return unfitText
 	}
 	return text
+}
+
+// asksMaster reports whether a command changes nothing, but only a master can answer it.
+func asksMaster(c *command.Command) bool {
+	return c.Full == "wait" || c.Full == "waitaof" || c.Full == "holdfast|lastid"
 }
 
 func mayReplicate(c *command.Command) bool {
@@ -128,10 +140,10 @@ const misconfText = "MISCONF Redis is configured to save RDB snapshots, but it's
 	"Commands that may modify the data set are disabled, because this instance is configured to report errors during writes " +
 	"if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error."
 
-// unavailable returns an error text if the disk, the memory or the replicas do not allow a command,
-// else "".
+// unavailable returns an error text if a master must refuse command c because memory is full, writing
+// to disk has failed, or too few replicas are online. Otherwise it returns "".
 func (n *Node) unavailable(c *command.Command) string {
-	if n.role.kind != roleMaster { // a replica has to do what its master has done
+	if n.role.Kind != role.Master { // a replica must apply every write of its master
 		return ""
 	}
 	if c.Has(command.DenyOOM) {
@@ -141,23 +153,23 @@ func (n *Node) unavailable(c *command.Command) string {
 	}
 	cfg := n.cfg()
 	switch {
-	case n.saves.failed && cfg.StopWritesOnSaveError && len(cfg.Save) > 0 && (c.Has(command.Write) || c.Name == "ping"):
+	case n.saves.Failed() && cfg.StopWritesOnSaveError && len(cfg.Save) > 0 && (c.Has(command.Write) || c.Name == "ping"):
 		return misconfText
-	case n.aof.failed != nil && (c.Has(command.Write) || c.Name == "ping"):
-		return aofErrorText(n.aof.failed)
+	case n.aof.Err() != nil && (c.Has(command.Write) || c.Name == "ping"):
+		return aofErrorText(n.aof.Err())
 	case wantsReplicas(cfg) && c.Has(command.Write) && n.goodReplicas(cfg.MinReplicasMaxLag) < cfg.MinReplicasToWrite:
 		return "NOREPLICAS Not enough good replicas to write."
 	}
 	return ""
 }
 
-// wantsReplicas reports whether writes need a number of good replicas. Either setting, if 0,
-// switches that off.
+// wantsReplicas reports whether min-replicas-to-write is in effect. Setting it or min-replicas-max-lag
+// to 0 disables the check.
 func wantsReplicas(cfg *conf.NodeConfig) bool {
 	return cfg.MinReplicasToWrite > 0 && cfg.MinReplicasMaxLag > 0
 }
 
-// goodReplicas counts the replicas that were heard within maxLag.
+// goodReplicas counts the online replicas that have sent a message within maxLag.
 func (n *Node) goodReplicas(maxLag time.Duration) (good int) {
 	for _, r := range n.feeds.Replicas() {
 		if r.State == repl.FeedOnline && r.Lag <= maxLag {
@@ -167,7 +179,7 @@ func (n *Node) goodReplicas(maxLag time.Duration) (good int) {
 	return good
 }
 
-// outOfMemory returns an error text if no command may take more memory, else "".
+// outOfMemory returns an error text if no command may take more memory, or "".
 func (n *Node) outOfMemory() string {
 	switch {
 	case n.headroom.short && n.staysShort():
@@ -180,9 +192,9 @@ func (n *Node) outOfMemory() string {
 
 const oomText = "OOM command not allowed when used memory > 'maxmemory'."
 
-// refuseRouting replies that another node has to be asked. On a native link that is a frame, and
-// the node refuses everything that follows on the link: it was sent after the refused command and
-// must not overtake it.
+// refuseRouting replies that the command must go to another node. A proxy receives a "not executed"
+// message instead of an error. All later requests on the proxy's connection are refused too, so that
+// they cannot run before the refused command.
 func (n *Node) refuseRouting(s *session, x *commands.Ctx, text string) {
 	if !s.native {
 		n.fail(s, x, text)
@@ -193,7 +205,8 @@ func (n *Node) refuseRouting(s *session, x *commands.Ctx, text string) {
 	refuse(x, text)
 }
 
-// refuse replies the frame that stands for the reply to a refused command.
+// refuse appends, in place of a reply, the message that tells a proxy that its command was not
+// executed.
 func refuse(x *commands.Ctx, text string) { x.Out = protocol.AppendRefused(x.Out, text) }
 
 func allowedWhileSubscribed(c *command.Command) bool {
@@ -202,4 +215,46 @@ func allowedWhileSubscribed(c *command.Command) bool {
 		return true
 	}
 	return false
+}
+
+const unfitText = "MASTERDOWN This replica could not keep a copy of its master's data, see INFO replication."
+
+// refusesReads reports whether the session's reads must fail because this replica's data is inconsistent
+// (see fitness.State). A proxy's reads also fail while replication is stalled.
+func (s *session) refusesReads() bool {
+	n := s.node
+	if fault := n.fitness.Fault(); fault != nil {
+		return s.native || n.role.Managed || fault.Dropped || fault.Torn
+	}
+	link := n.upstream.link.Load()
+	return s.native && link != nil && link.Stalled()
+}
+
+// changesSetup reports whether a command may change the scripts, users or settings that a group replicates.
+func changesSetup(c *command.Command) bool {
+	switch c.Full {
+	case "config|set", "acl|setuser", "acl|deluser", "acl|load", "acl|save", "config|rewrite", "script|load", "script|flush":
+		return true
+	}
+	return false
+}
+
+// refreshFlags recomputes the cached flags that depend on the node's role and state, and must be
+// called whenever either changes. A master that is draining (preparing to hand over its role)
+// replicates nothing, not even the deletion of an expired key. The engine lock is held.
+func (n *Node) refreshFlags() {
+	leads := n.role.Kind == role.Master && !n.role.Draining && !n.loading.Active()
+	if begins := leads && !n.unit.Leads; begins {
+		defer n.gate.announceHolders()
+	}
+	n.unit.Leads = leads
+	n.fastPath = leads && n.role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.loading.Active() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.headroom.short && !n.mu.Yielded()
+	switch {
+	case n.applying:
+		n.store.SetExpiry(store.ExpiryIgnore)
+	case leads && !n.pause.stopsExpiry():
+		n.store.SetExpiry(store.ExpiryDelete)
+	default:
+		n.store.SetExpiry(store.ExpiryHide)
+	}
 }

@@ -1,98 +1,118 @@
 package backend
 
-import "holdfast/backend/internal/repl"
+import (
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+)
 
-// A master writes into the replication stream which pairs (H, N) have to confirm writes, and what
-// they have confirmed as far as replicas cannot know that by themselves. So a replica can hold back
-// its replies as its master does.
+// A master tells its replicas, in the replication stream, which of them must acknowledge each write,
+// and how many. If the replicas cannot work it out themselves, it also tells them up to which offset
+// enough replicas have done so. A replica uses this to delay any reply that would reveal a write with
+// too few acknowledgements, as its master does.
 
-// heldOffset returns up to which offset this replica's data counts as held by it.
-func (n *Node) heldOffset() uint64 {
-	if _, _, must := (*follower)(n).Durable(); must {
-		return n.aof.durable.Synced()
+// heldOffset returns the highest offset that this replica may acknowledge. With write-acks-durable, that is
+// what it has synced to disk.
+func (g *ackGate) heldOffset() uint64 {
+	if g.Config().WriteAcksDurable {
+		return g.durable.Synced()
 	}
 	return repl.Everything
 }
 
-// announceHolders writes the current (H, N) pairs into the replication stream when they have changed.
-// While the barrier is closed it writes nothing; opening the barrier announces them. The engine
-// lock is held.
-func (n *Node) announceHolders() {
-	if !n.unit.Leads {
+// announceHolders writes to the replication stream which replicas must acknowledge writes, and how
+// many of them, if that has changed. A newly promoted master writes nothing until it starts serving
+// (see openBarrier). The engine lock is held.
+func (g *ackGate) announceHolders() {
+	if !g.unit.Leads {
 		return
 	}
-	if pairs, ok := n.confirm.Pairs(); ok {
-		diskCounts := n.group.identity.proofDir != "" && len(pairs) > 0 && pairs[0].N > 0
-		n.gate.masterDisk.Store(diskCounts)
+	if pairs, ok := g.confirm.Pairs(); ok {
+		diskCounts := g.identity.SurvivesCrash() && len(pairs) > 0 && pairs[0].N > 0
+		g.masterDisk.Store(diskCounts)
 		if diskCounts {
 			pairs = append(pairs, repl.MasterDisk)
 		}
-		n.unit.Record(func() bool { return n.stream.AnnounceHolders(pairs) })
+		g.unit.Record(func() bool { return g.stream.AnnounceHolders(pairs) })
 	}
 }
 
-// announceSoon has the latest confirmations announced by a loop or, if the node has no connection yet,
-// by a goroutine. Confirmations come in quick succession, so no further announcement starts while
-// one is on its way.
-func (n *Node) announceSoon() {
-	if n.gate.announcing.Swap(true) {
+// announceSoon schedules announceNow, which tells the replicas the confirmed offset. It runs on an
+// event loop, or on a goroutine if no loop exists yet. Calls are coalesced while an announcement is
+// pending.
+func (g *ackGate) announceSoon() {
+	if g.announcing.Swap(true) {
 		return
 	}
-	if loops := n.ports.server.Loops(); len(loops) > 0 {
-		loops[0].Post(n.announceNow)
-	} else if n.life.ctx.Err() == nil {
-		n.life.background(n.announceNow)
+	if loops := g.ports.server.Loops(); len(loops) > 0 {
+		loops[0].Post(g.announceNow)
+	} else if !g.Tasks.Canceled() {
+		g.Tasks.Go(g.announceNow)
 	}
 }
 
-func (n *Node) announceNow() {
-	n.gate.announcing.Store(false)
-	n.mu.LockDuringScript()
-	n.announceCommits()
-	wake := n.unit.Publish()
-	n.mu.Unlock()
+func (g *ackGate) announceNow() {
+	g.announcing.Store(false)
+	g.Mu.LockDuringScript()
+	g.announceCommits()
+	wake := g.unit.Publish()
+	g.Mu.Unlock()
 	if wake {
-		n.stream.Wake()
+		g.stream.Wake()
 	}
 }
 
-// announceCommits writes new confirmations into the stream. On a replica it updates the offset up to
-// which data may be shown. The engine lock is held.
-func (n *Node) announceCommits() {
+// announceCommits passes on the offset up to which enough replicas have acknowledged writes. A master
+// appends that offset to the replication stream, unless the replicas can work it out themselves. A
+// replica updates the offset up to which clients may read. The caller holds the engine lock.
+func (g *ackGate) announceCommits() {
 	switch {
-	case n.shutdown.stopped:
-	case !n.unit.Leads:
-		n.gate.masterDisk.Store(false)
-		n.updateReadable()
+	case g.shutdown.stopped:
+	case !g.unit.Leads:
+		g.masterDisk.Store(false)
+		g.updateReadable()
 	default:
-		n.announceHolders()
-		confirmed, needed := n.confirm.Reached(), n.confirm.NeedsAnnouncement()
-		if n.gate.masterDisk.Load() {
-			confirmed, needed = min(confirmed, n.aof.durable.Releasable()), true
+		g.announceHolders()
+		confirmed, needed := g.confirm.Reached(), g.confirm.NeedsAnnouncement()
+		if g.masterDisk.Load() {
+			confirmed, needed = min(confirmed, g.durable.Releasable()), true
 		}
 		if needed {
-			n.unit.Record(func() bool { return n.stream.AnnounceConfirmed(confirmed) })
+			g.unit.Record(func() bool { return g.stream.AnnounceConfirmed(confirmed) })
 		}
 	}
 }
 
-// updateReadable updates the offset up to which a node that is no master may show its data, and
-// releases the replies that waited for it. The engine lock is held.
-func (n *Node) updateReadable() {
-	if now := n.stream.Readable(); now != n.gate.readable.Load() {
-		n.gate.readable.Store(now)
-		n.onAckProgress()
+// updateReadable updates the offset up to which a node that is not a master may serve reads, and releases
+// the replies that waited for it. The engine lock is held.
+func (g *ackGate) updateReadable() {
+	if now := g.stream.Readable(); now != g.readable.Load() {
+		g.readable.Store(now)
+		g.onAckProgress()
 	}
 }
 
-// hideLoadedData is called after data was loaded. For loaded data the node does not know the offset of
-// each key. So a replica shows nothing of it until all of it is known to be confirmed. The engine
-// lock is held.
-func (n *Node) hideLoadedData() {
+// hideLoadedData is called after a data set has been loaded. The node does not know at which
+// replication offset each loaded key was written, so a replica delays all reads until enough replicas
+// have acknowledged the whole data set. The engine lock is held.
+func (g *ackGate) hideLoadedData() {
 	acks := 0
-	if n.role.kind != roleMaster && n.stream.CommitInfo().Needed() {
+	if g.role.Kind != role.Master && g.stream.CommitInfo().Needed() {
 		acks = 1
 	}
-	n.unit.Keys.Inherit(n.stream.Offset(), acks)
-	n.gate.readable.Store(n.stream.Readable())
+	g.unit.Keys.Inherit(g.stream.Offset(), acks)
+	g.resetReadable()
+}
+
+// resetReadable updates the offset up to which this node may serve reads. Unlike updateReadable, it
+// does not send the replies that wait for that offset. The engine lock is held.
+func (g *ackGate) resetReadable() { g.readable.Store(g.stream.Readable()) }
+
+// requireAcks sets the number of replicas that must acknowledge each write; any replica counts. If
+// acks is positive, the replication stream is recorded even before a replica connects.
+func (g *ackGate) requireAcks(acks int) {
+	if acks > 0 {
+		g.stream.Activate()
+	}
+	g.confirm.Standalone(acks)
+	g.announceHolders()
 }

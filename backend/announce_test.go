@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // unconfirmed makes the master execute writes and waits until the replica has them.
@@ -11,8 +13,8 @@ func unconfirmed(t *testing.T, m, r *process, requests ...string) *wire {
 	t.Helper()
 	w, before := m.wire(), m.offset()
 	w.command(requests...)
-	await(t, "it is written", func() bool { return m.offset() > before })
-	await(t, "the replica has it", func() bool { return r.offset() >= m.offset() })
+	testkit.Eventually(t, "it is written", func() bool { return m.offset() > before })
+	testkit.Eventually(t, "the replica has it", func() bool { return r.offset() >= m.offset() })
 	w.silent()
 	return w
 }
@@ -27,7 +29,7 @@ func TestReplicaShowsWhatOthersHoldToo(t *testing.T) {
 	r.follows(m)
 	m.must("CONFIG SET write-acks 2")
 	mute := newMute(t, m)
-	await(t, "the replica knows of it", func() bool { return r.offset() == m.offset() })
+	testkit.Eventually(t, "the replica knows of it", func() bool { return r.offset() == m.offset() })
 	blocked := r.wire()
 	blocked.command("XREAD BLOCK 0 STREAMS s $")
 	r.blocked(1)
@@ -73,7 +75,7 @@ func TestReplicaShowsWhatOthersHoldToo(t *testing.T) {
 	m.must("CONFIG SET write-acks 1") // which the replica's own copy is enough for
 	mute.Close()
 	m.must("SET a 2")
-	await(t, "the replica has it", func() bool { return r.must("GET a").Text == "2" })
+	testkit.Eventually(t, "the replica has it", func() bool { return r.must("GET a").Text == "2" })
 }
 
 // With one required holder, a member of the pair shows what it has. A replica that is no member,
@@ -84,7 +86,7 @@ func TestOnlyMembersCountThemselves(t *testing.T) {
 	r := begin(t, t.TempDir(), "--managed", "yes")
 	sub := begin(t, t.TempDir(), "--managed", "yes")
 	for _, p := range []*process{m, r, sub} {
-		await(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
+		testkit.Eventually(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
 		p.group("", "SEAL g 1")
 	}
 	m.group("", fmt.Sprintf("PROMOTE g 1 %s 1 1 mute", m.fact("g 1 1 0", "run-id")))
@@ -93,7 +95,7 @@ func TestOnlyMembersCountThemselves(t *testing.T) {
 	sub.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", r.port))
 	sub.inSync()
 	mute.ack(m.offset())
-	await(t, "the barrier is open", func() bool { mute.ack(m.offset()); return m.fact("g 1 1 1", "serving") == "1" })
+	testkit.Eventually(t, "the barrier is open", func() bool { mute.ack(m.offset()); return m.fact("g 1 1 1", "serving") == "1" })
 
 	writer := unconfirmed(t, m, sub, "SET a 1")
 	atReplica, atSub := r.wire(), sub.wire()
@@ -116,12 +118,12 @@ func TestOnlyMembersCountThemselves(t *testing.T) {
 	mute.ack(m.offset())
 	atReplica.expect("$1\r\n2\r\n")
 	writer.expect("+OK\r\n")
-	await(t, "the change is ready", func() bool { return m.fact("g 1 1 1", "holders-ready") == "1" })
+	testkit.Eventually(t, "the change is ready", func() bool { return m.fact("g 1 1 1", "holders-ready") == "1" })
 	m.fact("g 1 1 2", "holders-version")
 	mute.Close()
 	m.must("SET a 3")
 	for _, p := range []*process{r, sub} {
-		await(t, "all have it", func() bool { return p.must("GET a").Text == "3" })
+		testkit.Eventually(t, "all have it", func() bool { return p.must("GET a").Text == "3" })
 	}
 }
 
@@ -134,7 +136,7 @@ func TestRestartedReplicaHidesWhatItLoads(t *testing.T) {
 		dir := t.TempDir()
 		r := begin(t, dir, "--appendonly", aof, "--appendfsync", "always")
 		loaded := func() bool { return r.fact("g 0 0 0", "loading") == "0" }
-		await(t, "it is loaded", loaded)
+		testkit.Eventually(t, "it is loaded", loaded)
 		r.follows(m)
 		mute := newMute(t, m)
 		unconfirmed(t, m, r, "SET a 1")
@@ -142,15 +144,15 @@ func TestRestartedReplicaHidesWhatItLoads(t *testing.T) {
 			r.must("SAVE")
 		}
 		r.stop()
-		await(t, "the master counts only the other one", func() bool {
+		testkit.Eventually(t, "the master counts only the other one", func() bool {
 			return strings.Contains(m.must("INFO replication").Text, "connected_slaves:1\r\n")
 		})
 		r = begin(t, dir, "--appendonly", aof, "--appendfsync", "always", "--replicaof", fmt.Sprintf("127.0.0.1 %d", m.port))
 		w := r.wire()
-		await(t, "it is loaded", loaded)
+		testkit.Eventually(t, "it is loaded", loaded)
 		w.command("GET a")
 		w.silent()
-		await(t, "it follows", func() bool {
+		testkit.Eventually(t, "it follows", func() bool {
 			mute.ack(m.offset())
 			return strings.Contains(r.must("INFO replication").Text, "master_link_status:up")
 		})

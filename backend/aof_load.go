@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -15,102 +14,74 @@ import (
 	"holdfast/backend/internal/datafiles"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 )
 
-// startFromLog loads the append-only file and continues to write it. If there is none yet, or the
-// snapshot file is later, it loads the snapshot and begins the append-only file from that.
+// startFromLog loads the append-only file (AOF) and continues to write it. If there is no AOF yet, or
+// the snapshot file has newer data, it loads the snapshot and creates the AOF from the loaded data.
 func (n *Node) startFromLog(snapshot string, found bool) error {
-	err := n.aof.dir.Upgrade()
+	err := n.aof.Dir().Upgrade()
 	if err != nil {
 		return err
 	}
 	useSnapshot := found
-	if found && n.aof.dir.Exists() {
-		files := datafiles.Files{Snapshot: snapshot, Log: n.aof.dir, Promised: n.roleSnapshot.Load().Promise.Epoch,
-			Watch: func(r io.Reader) io.Reader { return &loadReader{n, r} }}
+	if found && n.aof.Dir().Exists() {
+		files := datafiles.Files{Snapshot: snapshot, Log: n.aof.Dir(), Promised: n.role.snapshot.Load().Promise.Epoch,
+			Watch: n.loading.Reader}
 		if useSnapshot, err = files.Choose(n.log); err != nil {
 			return err
 		}
-		n.loading.read.Store(0)
+		n.loading.Expect(0)
 	}
 	var head []byte
 	switch {
 	case useSnapshot:
 		if err = n.loadFile(snapshot); err == nil {
-			head, err = n.beginLog()
+			head, err = n.aof.Create()
 		}
-	case n.aof.dir.Exists():
+	case n.aof.Dir().Exists():
 		head, err = n.loadLog()
 	default:
-		head, err = n.beginLog()
+		head, err = n.aof.Create()
 	}
 	if err != nil {
 		return err
 	}
-	return n.continueLog(head)
+	return n.aof.Continue(head)
 }
 
-// beginLog writes the loaded data as a base that replaces all append-only files. It returns what has
-// to be written after it: a replica's stream may continue in another database than 0, and a base of
-// commands does not say its position.
-func (n *Node) beginLog() (head []byte, err error) {
-	n.log.Info("Creating AOF base file on server start")
-	n.mu.Lock()
-	n.stream.Activate()
-	if n.role.kind != roleMaster {
-		n.stream.Follow() // or the stream would forget at the base which database the master has selected
-	}
-	if at := n.stream.Here(); at.DB > 0 || at.Offset > 0 && !n.cfg().AOFUseRDBPreamble {
-		head = n.logHead(at)
-	}
-	n.mu.Unlock()
-	if err := n.writeBase(n.life.ctx); err != nil {
-		return nil, fmt.Errorf("cannot begin the append-only file: %w", err)
-	}
-	return head, nil
-}
-
-// continueLog continues to write the last file. head comes first.
-func (n *Node) continueLog(head []byte) error {
-	file, size, err := n.aof.dir.Continue()
-	if err != nil {
-		return err
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.startLog(n.cfg(), file, size, head)
-	return nil
-}
-
-// loadLog loads all files. It returns what has to be written after them, so that the next start
-// knows their position in the history.
+// loadLog loads the append-only files. It returns an annotation with the current replication ID and
+// offset, or nil if none is needed. The caller appends it to the files, so that the node can restore
+// that position at its next start.
 func (n *Node) loadLog() (head []byte, err error) {
 	began := time.Now()
 	s := &logSink{n: n, resume: true}
-	if err := n.readLog(n.life.ctx, s); err != nil {
+	if err := n.readLog(n.tasks.Context(), s); err != nil {
 		return nil, err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.saves.loaded, n.saves.dirtyAt, n.aof.loaded = n.store.Len(), n.dirty, n.stream.Offset()
-	n.log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()), "keys", n.saves.loaded)
-	defer n.hideLoadedData()
+	keys := n.store.Len()
+	n.saves.NoteLoaded(keys)
+	n.saves.MarkClean()
+	n.aof.MarkLoaded()
+	n.log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()), "keys", keys)
+	defer n.gate.hideLoadedData()
 	if s.placed {
 		n.continueHistory()
-		if n.role.kind != roleMaster {
+		if n.role.Kind != role.Master {
 			return nil, nil
 		}
 	}
 	n.stream.Activate()
-	return aof.AppendPlace(nil, n.logPlace()), nil
+	return aof.AppendPlace(nil, n.aof.Place()), nil
 }
 
 func (n *Node) readLog(ctx context.Context, s aof.Sink) error {
-	n.loading.total.Store(n.aof.dir.Total())
-	n.loading.read.Store(0)
+	n.loading.Expect(n.aof.Dir().Total())
 	n.setApplying(true)
 	defer n.setApplying(false)
-	return n.aof.dir.Load(s, n.cfg().AOFLoadTruncated, func(r io.Reader) io.Reader { return &loadReader{n, &delayedReader{n, ctx, r}} })
+	return n.loading.ReadLog(ctx, n.aof.Dir(), s)
 }
 
 func (n *Node) setApplying(on bool) {
@@ -120,14 +91,14 @@ func (n *Node) setApplying(on bool) {
 	n.refreshFlags()
 }
 
-// logSink executes the content of the files.
+// logSink replays the contents of the append-only files.
 type logSink struct {
 	n      *Node
-	resume bool // the stream continues the history of the files
-	placed bool // the files have said their position in it
+	resume bool // restore the replication ID and offset from the files
+	placed bool // a replication position has been read from the files
 }
 
-// Snapshot loads a base.
+// Snapshot loads a base file in RDB format.
 func (s *logSink) Snapshot(r *bufio.Reader) error {
 	n := s.n
 	n.log.Info("Reading RDB base file on AOF loading...")
@@ -148,19 +119,20 @@ func (s *logSink) Snapshot(r *bufio.Reader) error {
 		return fmt.Errorf("Error reading the RDB base file, AOF loading aborted: %w", err)
 	}
 	old := n.replaceStore(fresh)
-	if s.resume && len(info.StreamID) == repl.IDLen {
+	if info = info.AsLogBase(); s.resume && len(info.StreamID) == repl.IDLen {
 		s.placed = true
 		n.stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
 		n.stream.RestoreCommitInfo(info.CommitInfo, false)
 		n.links.replies.Restore(info.ReplyCache)
 	}
-	n.adoptSetup(info.Setup)
+	n.setup.Adopt(info.Setup)
 	n.mu.Unlock()
 	old.Close()
 	return nil
 }
 
-// Unit executes a unit. An unknown command is an error, because later commands may depend on it.
+// Unit replays one command or transaction. An unknown command is an error, because later commands may
+// depend on it.
 func (s *logSink) Unit(u *aof.Unit) error {
 	n := s.n
 	n.mu.Lock()
@@ -183,8 +155,7 @@ func (s *logSink) Unit(u *aof.Unit) error {
 				mark = payload
 			}
 			if content, ok := repl.SetupContent(payload); ok {
-				n.takeSetup(content)
-				n.setup.last = n.stream.Offset() + uint64(len(u.Raw))
+				n.setup.ApplyRecord(content, n.stream.Offset()+uint64(len(u.Raw)))
 			}
 		case "replconf":
 		default:
@@ -203,24 +174,28 @@ func (s *logSink) Unit(u *aof.Unit) error {
 	return nil
 }
 
-// replay runs a command of the append-only file. As in Redis, an error reply does not end the load,
-// unless it is this node that lacks memory.
+// replay runs a command from the append-only file. As in Redis, a command that returns an error does
+// not abort the load, unless it failed because this node lacks memory or a feature of the server that
+// wrote the file. The latter does not apply to Holdfast's own files, which have a replication position:
+// a replica of an earlier release logged the commands that it skipped, and its files must still load.
 func (s *logSink) replay(db int, args [][]byte) error {
 	n := s.n
 	switch err := n.replay(db, args); {
-	case errors.Is(err, errUnknownCommand) && !ignoresReplayErrors(n.cfg()): // a replica logs what it ignores, too
-		return fmt.Errorf("Unknown command '%s' reading the append only file", clip(args[0]))
+	case errors.Is(err, errUnknownCommand) && !ignoresReplayErrors(n.cfg()): // a replica's AOF also contains the commands that it skipped
+		return fmt.Errorf("Unknown command '%s' reading the append only file%s", clip(args[0]), unsupportedAdvice(args))
+	case lacksFeature(err) && !s.placed && !ignoresReplayErrors(n.cfg()):
+		return fmt.Errorf("cannot apply '%s' of the append-only file: %w%s", clip(args[0]), err, unsupportedAdvice(args))
 	case errors.Is(err, errReplayMemory):
-		return fmt.Errorf("cannot apply '%s' of the append-only file: %w; give the node more", clip(args[0]), err)
+		return fmt.Errorf("cannot apply '%s' of the append-only file: %w; give the node more memory", clip(args[0]), err)
 	case err != nil:
-		n.log.Error("== CRITICAL == A command that is replayed failed here; the data sets may differ", "command", clip(args[0]), "err", err)
+		n.log.Error("== CRITICAL == A replayed command failed; the data sets may differ: loading of the append-only file continues, but this node's data may lack the command's changes", "command", clip(args[0]), "err", err)
 	}
 	return nil
 }
 
-// Place continues at position p. If only the id is new, replicas that know the old one may
-// continue. The files have the whole stream, so a position further on means that a part of them is
-// missing.
+// Place handles an annotation in the append-only file that records a replication ID and offset. If
+// only the ID changed, replicas that know the old ID can still resync partially. An offset beyond what
+// has been replayed so far means that part of the files is missing.
 func (s *logSink) Place(p aof.Place) error {
 	n := s.n
 	if !s.resume || len(p.ID) != repl.IDLen {
@@ -242,11 +217,11 @@ func (s *logSink) Place(p aof.Place) error {
 	return nil
 }
 
-// debugLoadLog carries out DEBUG LOADAOF: it replaces the data by that of the files. Clients get
-// -LOADING meanwhile.
+// debugLoadLog implements DEBUG LOADAOF, which replaces the data set with the contents of the
+// append-only files. Clients get -LOADING meanwhile.
 func debugLoadLog(s *session, x *commands.Ctx) {
 	n := s.node
-	n.waitFor(s, nil, func(func() bool) []byte {
+	n.blocking.waitFor(s, nil, func(func() bool) []byte {
 		if err := n.reloadLog(); err != nil {
 			n.log.Error(err.Error())
 			return []byte("-ERR Error trying to load the AOF files, check server logs.\r\n")
@@ -256,17 +231,17 @@ func debugLoadLog(s *session, x *commands.Ctx) {
 }
 
 func (n *Node) reloadLog() error {
-	if err := n.stopWritesInSync(); err != nil {
+	if err := n.aof.BeginReload(); err != nil {
 		return err
 	}
 	defer func() {
 		n.mu.Lock()
-		n.loading.Store(false)
-		n.saves.dirtyAt = n.dirty
+		n.loading.SetActive(false)
+		n.saves.MarkClean()
 		n.refreshFlags()
 		n.mu.Unlock()
 	}()
-	if err := n.openLogDirAgain(); err != nil {
+	if err := n.aof.ReopenDir(); err != nil {
 		return err
 	}
 	fresh, err := n.newStore()
@@ -274,9 +249,9 @@ func (n *Node) reloadLog() error {
 		return err
 	}
 	n.mu.Lock()
-	old, _ := n.replaceStore(fresh), n.replaceFunctions(nil) // no library can fail to load
+	old, _ := n.replaceStore(fresh), n.replaceFunctions(nil) // cannot fail with an empty list
 	n.mu.Unlock()
-	if err := n.readLog(n.life.ctx, &logSink{n: n}); err != nil {
+	if err := n.readLog(n.tasks.Context(), &logSink{n: n}); err != nil {
 		n.mu.Lock()
 		fresh = n.replaceStore(old)
 		n.mu.Unlock()
@@ -288,53 +263,14 @@ func (n *Node) reloadLog() error {
 	return nil
 }
 
-// openLogDirAgain reads the manifest again if no log writes it.
-func (n *Node) openLogDirAgain() error {
-	n.mu.Lock()
-	log, ended := n.aof.log, n.aof.ended
-	n.mu.Unlock()
-	if log != nil {
-		return nil
-	}
-	if ended != nil {
-		<-ended
-	}
-	return n.openLogDir(n.cfg())
-}
-
-// stopWritesInSync refuses commands from a moment on at which the file has everything that was executed.
-func (n *Node) stopWritesInSync() error {
-	ctx, cancel := context.WithTimeout(n.life.ctx, closePatience)
-	defer cancel()
-	for {
-		n.mu.Lock()
-		log, at := n.aof.log, n.stream.Offset()
-		if log == nil || n.aof.durable.Synced() == at || log.Fresh() && log.Pos() == at {
-			n.loading.Store(true)
-			n.refreshFlags()
-			n.mu.Unlock()
-			return nil
-		}
-		flushed := log.Flush(at)
-		n.mu.Unlock()
-		select {
-		case err := <-flushed:
-			if err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return errors.New("the append-only file does not get up to date")
-		}
-	}
-}
-
-// debugLogSleep carries out DEBUG AOF-FLUSH-SLEEP: every write takes so many microseconds longer.
+// debugLogSleep implements DEBUG AOF-FLUSH-SLEEP, which delays every write to the append-only file by
+// the given number of microseconds.
 func debugLogSleep(s *session, x *commands.Ctx) {
 	us, err := strconv.ParseInt(string(x.Args[2]), 10, 64)
 	if err != nil || us < 0 || us > int64(time.Minute/time.Microsecond) {
 		x.Err(errNotInt)
 		return
 	}
-	s.node.aof.delay.Store(us * int64(time.Microsecond))
+	s.node.aof.SetDelay(time.Duration(us) * time.Microsecond)
 	x.OK()
 }

@@ -17,6 +17,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/netio/testkit"
 )
 
 // Run the full series by hand with: -cuts 100 -cuts.second 50.
@@ -28,14 +29,14 @@ var (
 // loaded waits until the node has loaded its data.
 func (p *process) loaded() *process {
 	p.t.Helper()
-	await(p.t, "the data is loaded", func() bool { _, err := ask(p.t, p.data, "GET", "a"); return err == nil })
+	testkit.Eventually(p.t, "the data is loaded", func() bool { _, err := ask(p.t, p.data, "GET", "a"); return err == nil })
 	return p
 }
 
 // rewritten waits until no rewrite runs or is scheduled.
 func (p *process) rewritten() {
 	p.t.Helper()
-	await(p.t, "the rewrite is over", func() bool {
+	testkit.Eventually(p.t, "the rewrite is over", func() bool {
 		info := p.must("INFO persistence").Text
 		return field(info, "aof_rewrite_in_progress") == "0" && field(info, "aof_rewrite_scheduled") == "0"
 	})
@@ -123,7 +124,7 @@ func TestLogSwitchedOnAgainAndAgain(t *testing.T) {
 	for range rewritesBeforeRest {
 		p.must("CONFIG SET appendonly no")
 		p.must("CONFIG SET appendonly yes")
-		await(t, "the next rewrite is under way", func() bool {
+		testkit.Eventually(t, "the next rewrite is under way", func() bool {
 			return field(p.must("INFO persistence").Text, "aof_rewrite_in_progress") == "1"
 		})
 	}
@@ -163,6 +164,7 @@ func TestEndBeforeALogBegins(t *testing.T) {
 // After the file was switched off no write waits for it, even while its end is still being written
 // to the disk.
 func TestWritesDoNotWaitForALogThatIsOff(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--appendfsync", "always")
 	for range 3 {
@@ -271,7 +273,7 @@ func crashUnderLoad(t *testing.T, disk *disktest.Disk, a *acked, luck *rand.Rand
 	a.wait(after)
 	next := disk.Crash(luck)
 	end := make(chan struct{})
-	go func() { // other tests go on, since a node takes a while to end
+	go func() { // other tests continue, since a node takes a while to end
 		defer close(end)
 		p.abandon()
 		clients.Wait()
@@ -290,6 +292,7 @@ func (p *process) elements() map[string]bool {
 
 // With appendfsync always, a power cut never loses an acknowledged write.
 func TestPowerCutsLoseNothingAcknowledged(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	luck := rand.New(rand.NewPCG(1, 2))
 	disk, a := disktest.New(), &acked{words: make(map[string]int64)}
@@ -319,6 +322,7 @@ func (a *acked) check(t *testing.T, p *process, round int) {
 
 // With appendfsync everysec, a power cut loses at most the last second.
 func TestPowerCutsLoseASecond(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	luck := rand.New(rand.NewPCG(3, 4))
 	acks, lost, oldest := 0, 0, time.Duration(0)
@@ -361,7 +365,7 @@ func TestWrittenBeforeItIsAnswered(t *testing.T) {
 			p := beginOn(t, disk, t.TempDir(), "--dir", "/data", "--appendonly", "yes", "--appendfsync", "no", "--event-loops", loops).loaded()
 			const file = "/data/appendonlydir/appendonly.aof.1.incr.aof"
 			p.must("SET begin 1")
-			await(t, "the file has begun", func() bool { return strings.Contains(string(disk.Read(file)), "begin") })
+			testkit.Eventually(t, "the file has begun", func() bool { return strings.Contains(string(disk.Read(file)), "begin") })
 			holds := func(word string) {
 				if !strings.Contains(string(disk.Read(file)), word) {
 					t.Errorf("%s was answered and is not in the file", word)
@@ -418,7 +422,7 @@ func TestFullDisk(t *testing.T) {
 			p.must("SET a 1")
 			p.must("WAITAOF 1 0 50000")
 			disk.Limit(5)
-			await(t, "writes are refused", func() bool {
+			testkit.Eventually(t, "writes are refused", func() bool {
 				_, err := ask(t, p.data, "SET", "b", "2")
 				return err != nil && strings.HasPrefix(err.Error(), "MISCONF Errors writing to the AOF file: no space left on device")
 			})
@@ -433,7 +437,7 @@ func TestFullDisk(t *testing.T) {
 				t.Errorf("the file ends in %q", text)
 			}
 			disk.Limit(-1)
-			await(t, "writes go on", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
+			testkit.Eventually(t, "writes go on", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
 			p.must("WAITAOF 1 0 50000")
 			next := disk.Crash(nil)
 			p.abandon()
@@ -452,20 +456,20 @@ func TestRewritesAfterAFullDisk(t *testing.T) {
 	p.must("WAITAOF 1 0 50000")
 	p.rewritten()
 	disk.Limit(5)
-	await(t, "writes are refused", func() bool { _, err := ask(t, p.data, "SET", "a", "1"); return err != nil })
+	testkit.Eventually(t, "writes are refused", func() bool { _, err := ask(t, p.data, "SET", "a", "1"); return err != nil })
 	for range 5 { // the next would be due in 4 minutes
 		p.must("BGREWRITEAOF")
-		await(t, "the rewrite fails", func() bool {
+		testkit.Eventually(t, "the rewrite fails", func() bool {
 			info := p.must("INFO persistence").Text
 			return field(info, "aof_rewrite_in_progress") == "0" && field(info, "aof_last_bgrewrite_status") == "err"
 		})
 	}
 	disk.Limit(-1)
-	await(t, "writes go on", func() bool {
+	testkit.Eventually(t, "writes go on", func() bool {
 		_, err := ask(t, p.data, "SET", "a", strings.Repeat("x", 10_000))
 		return err == nil
 	})
-	await(t, "the file is rewritten", func() bool { return field(p.must("INFO persistence").Text, "aof_last_bgrewrite_status") == "ok" })
+	testkit.Eventually(t, "the file is rewritten", func() bool { return field(p.must("INFO persistence").Text, "aof_last_bgrewrite_status") == "ok" })
 }
 
 // After a failed sync, nothing in the file counts as durable before a rewrite. The next sync may
@@ -480,7 +484,7 @@ func TestFailedSync(t *testing.T) {
 		t.Errorf("a write that is not on disk was answered with %v", err)
 	}
 	disk.FailSyncs(false)
-	await(t, "writes go on", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
+	testkit.Eventually(t, "writes go on", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
 	next := disk.Crash(nil)
 	p.abandon()
 	if got := beginOn(t, next, t.TempDir(), "--dir", "/data", "--appendonly", "yes").loaded().must("MGET a b c"); got.Elems[0].Text != "1" || got.Elems[1].Text != "2" || got.Elems[2].Text != "3" {
@@ -587,6 +591,7 @@ func TestStreamsInALog(t *testing.T) {
 }
 
 func TestWaitForDisks(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	m, r := begin(t, t.TempDir(), "--appendonly", "yes", "--appendfsync", "no").loaded(), begin(t, t.TempDir(), "--appendonly", "yes").loaded()
 	counts := func(line string, want ...int64) {
@@ -637,16 +642,16 @@ func TestLogKeepsTheEpoch(t *testing.T) {
 	}
 	r.group("", fmt.Sprintf("PROMOTE g 2 %s 2 1 %s", r.fact("g 2 2 0", "run-id"), m.fact("g 2 2 0", "incarnation")))
 	m.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", r.port))
-	await(t, "the barrier is confirmed", func() bool { return r.fact("g 2 2 0", "holders-ready") == "1" })
-	await(t, "the new master serves", func() bool { return r.fact("g 2 2 2", "serving") == "1" })
+	testkit.Eventually(t, "the barrier is confirmed", func() bool { return r.fact("g 2 2 0", "holders-ready") == "1" })
+	testkit.Eventually(t, "the new master serves", func() bool { return r.fact("g 2 2 2", "serving") == "1" })
 	r.must("SELECT 3")
 	r.must("SET k v2")
-	await(t, "both have it", func() bool { return m.fact("g 2 2 2", "offset") == r.fact("g 2 2 2", "offset") })
+	testkit.Eventually(t, "both have it", func() bool { return m.fact("g 2 2 2", "offset") == r.fact("g 2 2 2", "offset") })
 	want, id := r.fact("g 2 2 2", "offset"), r.fact("g 2 2 2", "replid")
 	for i, p := range all {
 		p.stop()
 		all[i] = begin(t, p.dir, flags...)
-		await(t, "it is loaded", func() bool { return all[i].fact("g 2 2 2", "loading") == "0" })
+		testkit.Eventually(t, "it is loaded", func() bool { return all[i].fact("g 2 2 2", "loading") == "0" })
 		probe := func(name string) string { return all[i].fact("g 2 2 2", name) }
 		if probe("offset") != want || probe("replid") != id || probe("data-epoch") != "2" || probe("role") != "none" {
 			t.Errorf("node %d came back at offset %s of %s in epoch %s as %s, want %s of %s", i, probe("offset"), probe("replid"), probe("data-epoch"), probe("role"), want, id)
@@ -655,7 +660,7 @@ func TestLogKeepsTheEpoch(t *testing.T) {
 	m, r = all[0], all[1]
 	m.group("", fmt.Sprintf("PROMOTE g 3 %s 3 1 %s", m.fact("g 2 2 0", "run-id"), r.fact("g 2 2 0", "incarnation")))
 	r.group("", fmt.Sprintf("FOLLOW g 3 127.0.0.1 %d", m.port))
-	await(t, "the barrier is confirmed", func() bool { return m.fact("g 3 3 0", "holders-ready") == "1" })
+	testkit.Eventually(t, "the barrier is confirmed", func() bool { return m.fact("g 3 3 0", "holders-ready") == "1" })
 	if got := field(m.must("INFO stats").Text, "sync_full"); got != "0" {
 		t.Errorf("after the restart of both, everything was sent %s times", got)
 	}
@@ -699,7 +704,7 @@ func TestBrokenLog(t *testing.T) {
 func TestHoleBetweenFiles(t *testing.T) {
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--appendonly", "yes")
-	await(t, "it is loaded", func() bool { return p.info("loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return p.info("loading") == "0" })
 	for i := range 20 {
 		p.must(fmt.Sprintf("SET filler:%d x", i))
 	}
@@ -707,7 +712,7 @@ func TestHoleBetweenFiles(t *testing.T) {
 	p.must("CONFIG SET rdb-key-save-delay 30000000")
 	p.must("BGREWRITEAOF")
 	first, second := filepath.Join(p.dir, "appendonlydir", "appendonly.aof.1.incr.aof"), filepath.Join(p.dir, "appendonlydir", "appendonly.aof.2.incr.aof")
-	await(t, "another file is begun", func() bool { _, err := os.Stat(second); return err == nil })
+	testkit.Eventually(t, "another file is begun", func() bool { _, err := os.Stat(second); return err == nil })
 	p.must("SET behind 1")
 	p.stop()
 	text, err := os.ReadFile(first)
@@ -726,7 +731,7 @@ func TestHoleBetweenFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	p = begin(t, p.dir, "--appendonly", "yes")
-	await(t, "it is loaded", func() bool { return p.info("loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return p.info("loading") == "0" })
 	if p.must("GET before").Text != "1" || p.must("GET behind").Text != "1" {
 		t.Error("the whole files do not load")
 	}
@@ -761,8 +766,8 @@ func TestLogKeepsReplacedFilesWhileAsked(t *testing.T) {
 		t.Errorf("%d base, %d incremental and %d history files are listed, %d there", b, i, h, n)
 	}
 	p.must("CONFIG SET aof-disable-auto-gc no")
-	await(t, "the history is gone", func() bool { return listed("h") == 0 && there() == 2 })
+	testkit.Eventually(t, "the history is gone", func() bool { return listed("h") == 0 && there() == 2 })
 	p.must("BGREWRITEAOF")
 	p.rewritten()
-	await(t, "nothing is kept any more", func() bool { return listed("h") == 0 && there() == 2 })
+	testkit.Eventually(t, "nothing is kept any more", func() bool { return listed("h") == 0 && there() == 2 })
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
@@ -12,11 +13,12 @@ import (
 
 var (
 	errUnknownCommand = errors.New("this version does not know the command")
-	errReplayMemory   = errors.New("there is no memory for it")
+	errReplayMemory   = errors.New("there is no memory for it on this node")
 )
 
-// applyUnits executes the commands and setup records of a batch. The first command that fails ends it,
-// and makes the node unfit.
+// applyUnits applies a batch from the master in stream order: its commands, and its changes to
+// scripts, users and settings (b.Setups). The first command that fails stops the batch and marks this
+// replica as needing a full resync.
 func (f *follower) applyUnits(b *repl.Batch) error {
 	n := (*Node)(f)
 	from := 0
@@ -24,17 +26,17 @@ func (f *follower) applyUnits(b *repl.Batch) error {
 		if err := f.applyCommands(b, from, r.Before); err != nil {
 			return err
 		}
-		n.takeSetup(r.Content)
-		from, n.setup.last = r.Before, r.End
+		n.setup.ApplyRecord(r.Content, r.End)
+		from = r.Before
 	}
 	return f.applyCommands(b, from, len(b.Commands))
 }
 
-// applyCommands executes the commands of a batch between two indexes.
+// applyCommands executes b.Commands[from:to].
 func (f *follower) applyCommands(b *repl.Batch, from, to int) error {
 	n := (*Node)(f)
 	for i := from; i < to; i++ {
-		if (i-from)%prefetchMost == 0 {
+		if (i-from)%prefetchLimit == 0 {
 			n.prefetchCommands(b.Commands[i:to])
 		}
 		c := &b.Commands[i]
@@ -56,16 +58,18 @@ func (f *follower) applyCommands(b *repl.Batch, from, to int) error {
 
 func ignoresReplayErrors(cfg *conf.NodeConfig) bool { return cfg.PropagationErrors == "ignore" }
 
-// diverge makes the node unfit because it could not apply a batch, and returns why. The stream stays
-// before that batch.
+// diverge marks the node's data as inconsistent after a batch from the master failed to apply, and
+// returns the error that it was given. torn means that a transaction was applied only in part. The
+// replication offset does not advance.
 func (f *follower) diverge(why error, torn bool) error {
-	f.fitness.fault.Store(&dataFault{reason: why.Error(), torn: torn})
+	f.fitness.SetFault(&fitness.Fault{Reason: why.Error(), Torn: torn})
 	f.feeds.DropAll("this node could not apply its master's stream")
 	return why
 }
 
-// fromMaster are the commands on sessions that a master's stream may contain. Other ones would need
-// a client.
+// fromMaster lists the commands that may be replayed from a replication stream although their handlers
+// take a client session (handler.session). All other commands that take a session need a real client
+// connection.
 var fromMaster = map[string]bool{
 	"publish": true, "spublish": true, "eval": true, "evalsha": true,
 	"script|load": true, "script|flush": true, "fcall": true,
@@ -73,17 +77,17 @@ var fromMaster = map[string]bool{
 	"function|load": true, "function|delete": true, "function|flush": true, "function|restore": true,
 }
 
-// replay runs a command from the master or from a file. It returns an error if the command is unknown or
-// fails. Nobody gets its reply, so what it reads counts as no client's hit or miss.
+// replay executes a command from the master or the AOF. It returns an error if the command is unknown or
+// fails. Its reads do not count as keyspace hits or misses.
 func (n *Node) replay(db int, args [][]byte) error {
 	x := &n.ctx.replay
 	x.Out = x.Out[:0]
-	h := n.commands.lookupReal(args)
-	if h == nil {
-		h = n.commands.lookup(args) // a Redis with renamed commands sends the new names
-	}
+	h := n.commands.lookupReplayed(args)
 	if h == nil || !h.cmd.ArityOK(len(args)) || h.session != nil && !fromMaster[h.cmd.Full] {
 		return errUnknownCommand
+	}
+	if !n.role.Managed && h.newer != nil && h.newer(args) { // only a node outside a group can follow Redis or Valkey
+		n.features.NoteUse()
 	}
 	n.origin.db = db
 	hits, misses := n.store.Stats.Hits, n.store.Stats.Misses

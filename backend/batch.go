@@ -5,29 +5,36 @@ import (
 
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/enginelock"
-	"holdfast/conf"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/resp"
 )
 
-// batch has the state of one run of a client's requests.
+// batch is the state of the requests that a client executes under one acquisition of the engine lock.
 type batch struct {
-	waitsFor       uint64 // offset that the replies wait for; 0: none
-	needsReadIndex bool   // the replies also wait for a read index (strong reads)
-	replies        int    // requests answered
-	framesFrom     int    // on a native link: frames may stand in the output from here on
+	waitsFor       uint64 // replication offset that replicas must acknowledge before the replies are sent; 0 if the replies need not wait
+	needsReadIndex bool   // the batch has a linearizable read, so its replies also wait until the replicas confirm that this node is still the master
+	replies        int    // number of requests answered so far
+	framesFrom     int    // first index in the output at which status messages for a proxy may be inserted
 	pushed         bool   // the current request has appended push messages, which CLIENT REPLY does not suppress
 
-	// The replies before the first one that has to wait can leave at once.
+	// split is set once a reply of the batch has to wait for replicas to acknowledge a write. The
+	// earlier replies can be sent immediately.
 	split        bool
-	splitAt      int // where the first waiting reply begins
-	splitReplies int // number of replies before it
+	splitAt      int // index in the output of the first reply that has to wait
+	splitReplies int // number of replies before splitAt
 }
 
-// batchOutput bounds the bytes of replies of one batch. A pipeline that asks for more is served in
-// several turns, so that other clients get theirs in between.
+// batchOutput limits the reply bytes of one batch. A pipeline that produces more is served over
+// several event loop iterations, so that other clients are served in between.
 const batchOutput = 1 << 20
 
-// runBatch executes the requests in in. It returns how many bytes it has taken, and more if it has
-// stopped before the end though it could go on.
+// deepPipeline is the number of requests from which a batch counts as a deep pipeline. After running a
+// deep pipeline, the event loop may busy-poll for more input for as long as the batch took. Batches
+// from a proxy never cause polling, because the proxy may need the same CPU cores.
+const deepPipeline = 8
+
+// runBatch executes the requests in the client's input buffer. It returns the number of bytes
+// consumed, and whether it stopped early with more requests to execute.
 func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
 	x := n.beginBatch(s, in)
 	start, began, calls := len(x.Out), n.timing.clock, n.stats.Commands
@@ -41,13 +48,18 @@ func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
 	n.current.client, s.unread = nil, len(in)-took
 	if s.unread > 0 {
 		s.unread -= s.parser.Started(in[took:])
+	}
+	if s.unread > 0 || s.multi != nil {
 		s.limitRequest()
 	}
 	n.stats.NetIn += int64(took)
-	n.stats.NetOut += int64(len(x.Out) - start)
+	n.stats.NetOut += int64(len(x.Out) - start + x.Splices.Bytes())
 	n.timing.turns.Add(n.timing.clock-began, n.stats.Commands-calls)
+	if s.batch.replies >= deepPipeline && !s.native {
+		s.conn.Loop().AllowPolling(time.Duration(n.timing.clock - began))
+	}
 	n.endBatch(s, x, start)
-	n.broadcast()
+	n.tracker.broadcast()
 	if n.links.replies.Evicted() {
 		n.assureWaiting()
 	}
@@ -58,36 +70,39 @@ func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
 // beginBatch prepares the node for a client's requests.
 func (n *Node) beginBatch(s *session, in []byte) *commands.Ctx {
 	n.current.loop, n.current.client = s.conn.Loop(), s
-	if !n.mu.Yielded() { // the clock stands still while a script pauses
+	if !n.mu.Yielded() { // keep the cached time unchanged while a slow script is suspended so that other clients can be answered
 		n.tick()
 	}
 	if s.linkID == "" {
 		n.mu.SetRequest(0)
 	}
-	if n.lease.over || n.confirm.NeedsLease() {
+	if n.gate.lease.over || n.confirm.NeedsLease() {
 		n.checkLease()
 	}
 	s.lastActive, s.unread = n.now, len(in)
-	if n.memory.clientLimit.Load() > 0 {
+	if n.clients.memoryLimit.Load() > 0 {
 		s.countMemory()
-		n.evictClients() // perhaps this client, before it takes more memory
+		n.clients.evictOverLimit() // may evict this client before it uses more memory
 	}
-	if n.memory.clients.Load() > n.headroom.clients {
+	if n.clients.memory.Load() > n.headroom.clients {
 		n.remeasure()
 	}
-	s.batch = batch{}
-	n.updateConfirmed()
+	s.batch, s.parser.BulkLimit = batch{}, s.bulkLimit()
+	n.gate.updateConfirmed()
 	n.ctx.client.Out, n.ctx.client.Proto = s.conn.Buf(), s.proto
+	if s.conn.CanSplice() && s.pending.Empty() {
+		n.ctx.client.AllowSplices()
+	}
 	return &n.ctx.client
 }
 
-// runRequests runs requests until the next one is incomplete or the client has to wait. It returns
-// more if it stops because the replies are so many that other clients come first.
+// runRequests executes requests until one is incomplete or the client blocks. more is true if it stopped at
+// the output limit to let other clients run.
 func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, more bool) {
 	start := len(x.Out)
-	expected := 0 // the keys of the requests up to here were prefetched
+	expected := 0 // position in the input up to which keys have been prefetched
 	for took < len(in) && s.waiting == nil && !s.closing && !s.replica.detached {
-		if len(x.Out)-start > batchOutput {
+		if len(x.Out)-start+x.Splices.Bytes() > batchOutput {
 			return took, true
 		}
 		args, size, err := s.parser.Next(in[took:])
@@ -101,15 +116,18 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 			break
 		}
 		if n.pause.until != 0 && len(args) > 0 && !n.mu.Yielded() && !s.skipsRequest(args) && n.stallsFor(s, args) {
-			n.freePausedLink(s, x)
+			n.pause.freePausedLink(s, x)
 			break
 		}
 		if took >= expected && took+size < len(in) { // more requests follow
 			expected = took + n.prefetchRequests(s, in[took:])
 		}
 		took += size
+		s.conn.Anticipate(size)
 		switch {
 		case len(args) == 0:
+		case size > largeRequest && s.argumentRefusal(longest(args)) != "":
+			n.refuseRequest(s, x, s.argumentRefusal(longest(args)))
 		case size > largeRequest && !n.pressure.grant(n.commands.requestCost(s, args, size)):
 			n.refuseRequest(s, x, n.headroom.refusal(int64(size)))
 		default:
@@ -119,8 +137,8 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 	return took, false
 }
 
-// serve runs one request, then the requests of clients that were blocked on what it has changed. It
-// applies CLIENT REPLY.
+// serve runs one request, then retries the blocked clients that wait for keys that the request
+// changed. It also applies the client's CLIENT REPLY mode.
 func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 	before := len(x.Out)
 	s.batch.pushed = false
@@ -133,13 +151,14 @@ func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 	n.mu.Begin(enginelock.Command)
 	s.countRequest()
 	n.exec(s, x, args)
-	if len(n.blocking.ready) > 0 {
+	if n.blocking.readyKeys() > 0 {
 		n.serveReady()
 	}
 	n.served(s, x, before)
 }
 
-// countRequest numbers a request of a proxy link before it is executed or refused.
+// countRequest assigns the next sequence number to a request from a proxy, before the request is
+// executed or refused.
 func (s *session) countRequest() {
 	if s.linkID != "" {
 		s.request++
@@ -147,15 +166,16 @@ func (s *session) countRequest() {
 	}
 }
 
-// served ends serve. The reply begins at before.
+// served finishes a request: it applies the client's CLIENT REPLY mode and appends queued push
+// messages. The last parameter is the index in x.Out at which the request's reply starts.
 func (n *Node) served(s *session, x *commands.Ctx, before int) {
 	switch s.replyMode {
 	case replyOff, replySkipping:
 		if !s.batch.pushed {
-			x.Out = x.Out[:before]
+			x.Truncate(before)
 		}
 		if s.replyMode == replySkipping && s.waiting == nil {
-			s.replyMode = replyOn // a blocked client's reply comes later, and is the one to skip
+			s.replyMode = replyOn // skipping ends only if the client is not blocked; otherwise the reply to skip is still to come
 		}
 	case replySkip:
 		s.replyMode = replySkipping
@@ -175,155 +195,117 @@ func (n *Node) served(s *session, x *commands.Ctx, before int) {
 	}
 }
 
-// endBatch passes the replies to the connection, or holds them until the stream is confirmed.
+// endBatch passes the batch's replies to the connection. Replies that expose unconfirmed writes are
+// queued instead, until those writes are confirmed.
 func (n *Node) endBatch(s *session, x *commands.Ctx, start int) {
 	b := &s.batch
 	if s.native {
-		x.Out = n.insertPosition(s, x.Out, max(start, b.framesFrom))
-		b.waitsFor = max(b.waitsFor, n.readIndexFor(b))
+		at, size := max(start, b.framesFrom), len(x.Out)
+		x.Out = n.insertPosition(s, x.Out, at)
+		x.Splices.Shift(at, len(x.Out)-size)
+		b.waitsFor = max(b.waitsFor, n.gate.readIndexFor(b))
 	}
-	if len(x.Out) > start && (b.waitsFor > 0 && b.waitsFor > n.confirmed() || !s.pending.Empty()) {
+	if len(x.Out) > start && (b.waitsFor > 0 && b.waitsFor > n.gate.confirmed() || !s.pending.Empty()) {
 		at := start
 		if s.pending.Empty() && b.split && !s.native {
 			at, b.replies = b.splitAt, b.replies-b.splitReplies
 		}
-		if at == 0 && len(x.Out) > largeReply && s.pending.Len() == 0 {
-			s.conn.KeepBuf()
-			s.pending.UseBuffer(x.Out) // a copy would take as much memory again
-		}
-		s.hold(x.Out[at:], b.waitsFor, b.replies)
-		x.Out = x.Out[:at]
+		s.holdFrom(x, at)
 	}
-	if len(x.Out) > 0 {
-		s.output(x.Out)
+	if s.replica.detached {
+		x.Inline(start)
 	}
-	x.Out = nil
+	s.output(x)
+	if s.parser.Unauthenticated && s.conn.Untaken() > bufferBeforeLogin {
+		s.conn.Close()
+	}
 	s.limitOutput()
 }
 
-// largeReply is the size from which replies that have to wait stay in the buffer in which they were
-// built.
+// holdFrom moves the replies in x.Out[at:] to the session's queue of delayed replies. They wait there
+// until the writes that they depend on are confirmed.
+func (s *session) holdFrom(x *commands.Ctx, at int) {
+	x.Inline(at)
+	held := x.Out[at:]
+	x.Out = x.Out[:at]
+	if at == 0 && len(held) > uncopiedReply && s.pending.Len() == 0 {
+		s.pending.UseBuffer(held)
+		x.Out = nil
+	}
+	s.hold(held, s.batch.waitsFor, s.batch.replies)
+}
+
+// uncopiedReply is the size in bytes above which replies that wait for confirmation are not copied.
+// They stay in the buffer in which they were built, and are written from there.
+const uncopiedReply = 64 << 10
+
+// largeReply is a size in bytes. When memory is low, releasing a reply buffer of this size or more is
+// worth a garbage collection.
 const largeReply = 1 << 20
 
-// promptOutput is how many bytes of replies are written at once.
+// promptOutput is the size in bytes above which a client's replies are written immediately, instead of
+// at the end of the event loop iteration.
 const promptOutput = 16 << 10
 
-// output passes output to the connection. Small replies leave together with those of the loop's other
-// clients, at the end of the turn. Each write would wake a client that then finds little to do and
-// sleeps again, which cost a sixth of LPUSH's processor time at depth 16. Large replies are written
-// while they are still in the processor's caches.
-func (s *session) output(out []byte) {
-	if len(out) > promptOutput {
-		s.conn.SetBuf(out)
-		return
-	}
-	s.conn.SetBufLater(out)
-}
-
-// reply sends the reply to a request that ended outside its own batch, like that of a blocked
-// client. The reply waits until the stream is confirmed up to gate; 0 means at once. It applies
-// CLIENT REPLY, as serve does. The engine lock is held.
-func (s *session) reply(b []byte, gate uint64) {
-	switch s.replyMode {
-	case replyOn:
-		s.send(b, gate, 1)
-	case replySkip:
-		s.send(b, gate, 1)
-		s.replyMode = replySkipping
-	case replySkipping:
-		s.replyMode = replyOn
-	}
-}
-
-// push sends a message that answers no request. The engine lock is held.
-func (s *session) push(b []byte) { s.send(b, 0, 0) }
-
-// send sends bytes to a client outside its own batch. If the client's command is running, they
-// follow its reply. If another loop owns the client, they are copied and sent there.
-func (s *session) send(b []byte, gate uint64, replies int) {
-	n := s.node
+// output hands the reply buffer to the connection. Small replies are written at the end of the event loop
+// iteration, which avoids waking clients for little work (a sixth of LPUSH's CPU time at pipeline depth
+// 16). Large replies are written immediately, while they are still in the CPU cache.
+func (s *session) output(x *commands.Ctx) {
 	switch {
-	case len(b) == 0:
-	case s == n.current.woken:
-		n.current.afterWoken = append(n.current.afterWoken, b...)
-	case s == n.current.client:
-		n.current.afterReply = append(n.current.afterReply, b...)
-	case s.conn.Loop() == n.current.loop:
-		s.sendHere(b, gate, replies)
+	case x.Splices.Bytes() > 0:
+		s.conn.SetBufSpliced(x.Out, x.Splices.All())
+	case len(x.Out) > promptOutput:
+		s.conn.SetBuf(x.Out)
+	case len(x.Out) > 0:
+		s.conn.SetBufLater(x.Out)
 	default:
-		n.stream.Publish() // the other loop may send b before this batch ends, and makes sure only that published units are in the file
-		own := append([]byte(nil), b...)
-		s.posted.Add(int32(replies))
-		s.conn.Loop().Post(func() {
-			s.posted.Add(int32(-replies))
-			s.sendHere(own, gate, replies)
-		})
+		s.conn.ReturnBuf(x.Out)
 	}
+	x.Out = nil
+	x.Splices.Reset()
 }
 
-// sendHere is send on the client's own loop. The bytes never overtake pending replies.
-func (s *session) sendHere(b []byte, gate uint64, replies int) {
-	switch {
-	case s.conn.Closed() || s.closeWhenSent && replies == 0:
-	case gate > 0 && gate > s.node.confirmed() || !s.pending.Empty():
-		s.hold(b, gate, replies)
-	default:
-		s.conn.Write(b)
-	}
-	s.limitOutput()
-}
+// In a client's pipeline and in a master's stream, the next commands are known in advance, so their
+// keys can be prefetched. A lookup in a large keyspace mostly waits for memory, and these waits
+// overlap if the store looks up many keys together. The first argument is assumed to be the key; for
+// the few commands where it is not, the prefetch is useless but harmless.
+const (
+	prefetchLimit = 64 // maximum number of commands whose keys are prefetched together
+	prefetchPause = 15 // number of a client's batches that skip prefetching after a useless prefetch
+)
 
-// uncounted is how many bytes of replies the output limits ignore. In Redis these have a buffer of
-// their own, of at least 1 KB (PROTO_REPLY_MIN_BYTES), so that a client which reads gets through
-// even with the smallest limit.
-const uncounted = 1 << 10
-
-// limitOutput closes a client that does not read its replies (networking.c,
-// checkClientOutputBufferLimits). It runs on the client's loop and needs no engine lock, because it
-// reads only what this loop changes.
-func (s *session) limitOutput() {
-	s.countMemory()
-	if s.node.memory.clientLimit.Load() > 0 {
-		loopState(s.conn.Loop()).recountLater(s)
+// prefetchRequests prefetches the keys of the next requests in a client's pipeline. If all of them name the
+// same key, it looks up the members or fields that they name. It returns how many bytes of the pipeline it
+// has covered.
+func (n *Node) prefetchRequests(s *session, in []byte) int {
+	if s.noPrefetch > 0 {
+		s.noPrefetch--
+		return len(in)
 	}
-	limit := s.outputLimit()
-	if limit.Hard == 0 && limit.Soft == 0 || s.conn.Closed() {
-		return
-	}
-	size := max(int64(s.conn.Unsent()+s.pending.Len())-uncounted, 0)
-	over := limit.Hard > 0 && size > limit.Hard
-	if limit.Soft == 0 || size <= limit.Soft {
-		s.softSince = 0
-	} else if now := time.Now().UnixMilli(); s.softSince == 0 {
-		s.softSince = now
+	var ahead [prefetchLimit][]byte
+	keys, looked := resp.Ahead(in, 1, ahead[:0])
+	db, useful := n.store.DB(s.db), false
+	if len(keys) == 1 {
+		members, _ := resp.Ahead(in[:looked], 2, ahead[1:1])
+		useful = db.PrefetchMembers(keys[0], members)
 	} else {
-		over = over || now-s.softSince > limit.SoftFor.Milliseconds()
+		useful = db.Prefetch(keys)
 	}
-	if over {
-		s.node.log.Warn("Client closed for overcoming of output buffer limits", "addr", s.addr, "bytes", size)
-		s.dropped.Store(true)
-		s.conn.Close()
-		s.countMemory()
+	if !useful {
+		s.noPrefetch = prefetchPause
 	}
+	return looked
 }
 
-// outputLimit returns the limit for this client. Replicas have limits elsewhere.
-func (s *session) outputLimit() conf.OutputLimit {
-	limits := &s.node.cfg().OutputLimits
-	if s.subscribed.Load() {
-		return limits.PubSub
+// prefetchCommands loads into the CPU cache the keys of the commands that this replica has received
+// from its master and is about to apply.
+func (n *Node) prefetchCommands(commands []repl.Command) {
+	var ahead [prefetchLimit][]byte
+	keys := ahead[:0]
+	for _, c := range commands[:min(len(commands), prefetchLimit)] {
+		if c.DB == commands[0].DB && len(c.Args) > 1 {
+			keys = append(keys, c.Args[1])
+		}
 	}
-	return limits.Normal
-}
-
-// replyLimit returns how many bytes of replies the client whose batch runs may leave unread; 0
-// means any number.
-func (c *current) replyLimit() int64 {
-	if c.client == nil {
-		return 0
-	}
-	if hard := c.client.outputLimit().Hard; hard > 0 {
-		return hard + uncounted
-	}
-	return 0
+	n.store.DB(commands[0].DB).Prefetch(keys)
 }

@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/longrequest"
+	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/replycache"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio"
@@ -15,31 +16,36 @@ import (
 	"holdfast/backend/resp"
 )
 
-// blocking has the clients that wait for keys. The engine lock guards it.
+// blocking tracks blocked clients and the keys that they wait for. The engine lock guards it.
 type blocking struct {
-	queues map[dbKey][]*session // in the order in which they began to wait
-	ready  []dbKey              // changed keys whose clients have to be served
+	queues map[dbKey][]*session // clients blocked on each key, longest waiting first
+	ready  []dbKey              // changed keys whose clients must be served
+
+	nodeenv.Env
+	now      *int64                  // the engine's clock, in Unix milliseconds
+	timedOut func(*session, *waiter) // replies to a client whose timeout has expired
 }
 
-// waiter says what a client waits for: for keys, with the request that runs again when one of them
-// changes, or for something else.
+// waiter describes what a blocked client waits for. For a wait on keys it holds the request to retry when
+// one of them changes.
 type waiter struct {
 	h       *handler
 	args    [][]byte
-	keys    []dbKey // none if the client does not wait for keys
+	keys    []dbKey // keys that the client waits for; empty if it waits for something else
 	db      int
 	timer   *netio.Timer
 	spent   int64      // time in ns for which the request has run so far
-	keyType store.Type // type of the keys that can serve the request; it ignores others
-	// onNoKey has the client served also when its key is deleted (commands.Wait).
+	keyType store.Type // data type that the request needs; keys of other types do not unblock it
+	// onNoKey means that the client is also unblocked when a key that it waits for is deleted (see
+	// commands.Wait).
 	onNoKey bool
-	// onTimeout makes the reply for when the time is over, or CLIENT UNBLOCK ends the wait; nil
-	// if neither can happen.
+	// onTimeout makes the reply for when the timeout expires, or CLIENT UNBLOCK ends the wait; nil if neither
+	// can happen.
 	onTimeout func() []byte
 }
 
-// block parks a session whose command has to wait for keys. Its reply is sent later.
-func (n *Node) block(s *session, h *handler, args [][]byte, wait *commands.Wait) {
+// block parks a session whose command must wait for keys. Its reply is sent later.
+func (b *blocking) block(s *session, h *handler, args [][]byte, wait *commands.Wait) {
 	onTime := wait.OnTime
 	w := &waiter{h: h, args: copyWords(args), db: s.db, onTimeout: func() []byte { return appendNull(nil, s.proto, onTime) },
 		keyType: blockingType(h.cmd), onNoKey: wait.OrGone}
@@ -49,10 +55,10 @@ func (n *Node) block(s *session, h *handler, args [][]byte, wait *commands.Wait)
 	s.waiting = w
 	s.batch.replies--
 	for _, k := range w.keys {
-		n.blocking.queues[k] = append(n.blocking.queues[k], s)
+		b.queues[k] = append(b.queues[k], s)
 	}
 	if wait.Until > 0 {
-		w.timer = s.conn.Loop().After(untilMilli(wait.Until, n.now), func() { n.endWait(s, w) })
+		w.timer = s.conn.Loop().After(untilMilli(wait.Until, *b.now), func() { b.timedOut(s, w) })
 	}
 }
 
@@ -67,26 +73,27 @@ func blockingType(c *command.Command) store.Type {
 	return store.List
 }
 
-// waitFor parks a session until work has made its reply, on a goroutine of its own. work can call
-// over to find out whether the client still waits. onTimeout is the waiter's. The engine lock is held
-// here, but not in work.
-func (n *Node) waitFor(s *session, inTime func() []byte, work func(over func() bool) []byte) {
+// waitFor blocks a session and runs the work function in a goroutine to compute the reply. work can
+// call over() to check whether the client has stopped waiting. The caller holds the engine lock; work
+// runs without it.
+func (b *blocking) waitFor(s *session, onTimeout func() []byte, work func(over func() bool) []byte) {
 	s.batch.replies--
-	n.parkFor(s, inTime, work)
+	b.parkFor(s, onTimeout, work)
 }
 
-// parkFor is await for a session that gets its reply, or a part of it, from elsewhere.
-func (n *Node) parkFor(s *session, inTime func() []byte, work func(over func() bool) []byte) {
-	w := &waiter{onTimeout: inTime}
+// parkFor blocks a session while a goroutine runs the work function to compute its reply. Unlike
+// waitFor, it does not subtract the delayed reply from s.batch.replies.
+func (b *blocking) parkFor(s *session, onTimeout func() []byte, work func(over func() bool) []byte) {
+	w := &waiter{onTimeout: onTimeout}
 	s.waiting = w
-	n.life.background(func() {
+	b.Tasks.Go(func() {
 		reply := work(func() bool {
-			n.mu.Lock()
-			defer n.mu.Unlock()
+			b.Mu.Lock()
+			defer b.Mu.Unlock()
 			return s.waiting != w
 		})
-		n.mu.Lock()
-		defer n.mu.Unlock()
+		b.Mu.Lock()
+		defer b.Mu.Unlock()
 		if s.waiting == w {
 			s.unblock()
 			s.reply(reply, 0)
@@ -95,14 +102,14 @@ func (n *Node) parkFor(s *session, inTime func() []byte, work func(over func() b
 	})
 }
 
-// untilMilli returns the time from now to a later moment, both in unix ms. It returns at most a
+// untilMilli returns the time from now to a later moment, both in Unix milliseconds. It returns at most a
 // century, because a time.Duration cannot hold every value and nobody waits that long.
 func untilMilli(at, now int64) time.Duration {
 	const century = 100 * 365 * 24 * time.Hour
 	return time.Duration(min(max(at-now, 0), century.Milliseconds())) * time.Millisecond
 }
 
-// endWait replies to a client that has waited in vain. It runs on the client's loop.
+// endWait replies to a blocked client whose timeout has expired. It runs on the client's event loop.
 func (n *Node) endWait(s *session, w *waiter) {
 	n.mu.LockDuringScript()
 	defer n.mu.Unlock()
@@ -111,7 +118,7 @@ func (n *Node) endWait(s *session, w *waiter) {
 	}
 	gate := w.offsetShown(n)
 	if s.strongReads && w.h != nil {
-		gate = max(gate, n.readIndex())
+		gate = max(gate, n.gate.readIndex())
 	}
 	w.countEnd(s, false)
 	s.unblock()
@@ -122,15 +129,15 @@ func (n *Node) endWait(s *session, w *waiter) {
 	}
 }
 
-// countEnd counts the command of a client that has waited in vain.
+// countEnd updates the command statistics for a wait that timed out or was interrupted.
 func (w *waiter) countEnd(s *session, failed bool) {
 	if failed {
 		s.node.countError(unblockedText)
 	}
-	if w.h == nil { // the command was counted when it began to wait
+	if w.h == nil { // the wait is not for keys; such a command was added to the statistics when it began to wait
 		return
 	}
-	s.node.countCall(s, w.h, w.args, w.spent)
+	s.node.timing.countCall(s, w.h, w.args, w.spent)
 	if failed {
 		w.h.failed++
 	}
@@ -145,7 +152,8 @@ func appendNull(b []byte, proto int, kind commands.Null) []byte {
 	return resp.AppendNull(b, proto)
 }
 
-// unblock removes a session from all queues. The engine lock is held.
+// unblock ends a blocked session's wait and removes it from the wait queues of its keys. The caller
+// holds the engine lock.
 func (s *session) unblock() {
 	w := s.waiting
 	if w == nil {
@@ -179,30 +187,7 @@ func (b *blocking) leave(k dbKey, s *session) {
 	}
 }
 
-// keyChanged is called by the store when a key was changed. Blocked clients are served later, because
-// the open unit has to end first.
-func (n *Node) keyChanged(db int, key []byte) {
-	if n.tracking != nil {
-		n.invalidate(key, n.expiry.reporting)
-	}
-	if len(n.watchers) > 0 {
-		n.touched(db, key, n.expiry.reporting)
-	}
-	n.expiry.reporting = false
-	n.blocking.keyChanged(db, key)
-	switch {
-	case n.applying: // gets its offset when the master's unit ends
-		n.unit.Keys.Touch(db, key)
-	case n.unit.Leads: // this node has decided the change
-		n.unit.Keys.Touch(db, key)
-		n.unit.EndWithout()
-	}
-	if n.role.kind == roleReplica {
-		n.rememberOwn(db, key)
-	}
-}
-
-// keyChanged records that the clients which wait for a key have to be served again.
+// keyChanged records that the clients which wait for a key must be served again.
 func (b *blocking) keyChanged(db int, key []byte) {
 	if len(b.queues) > 0 {
 		k := dbKey{db, string(key)}
@@ -212,7 +197,7 @@ func (b *blocking) keyChanged(db int, key []byte) {
 	}
 }
 
-// databaseChanged is signal for all keys of a database that was emptied or swapped; a negative db means
+// databaseChanged is like keyChanged for every key of a flushed or swapped database. A negative db means
 // all databases.
 func (b *blocking) databaseChanged(db int) {
 	for k := range b.queues {
@@ -222,28 +207,49 @@ func (b *blocking) databaseChanged(db int) {
 	}
 }
 
+// readyKeys returns the number of changed keys that have blocked clients.
+func (b *blocking) readyKeys() int { return len(b.ready) }
+
+// readyAt returns the i-th changed key that has blocked clients, and a copy of the list of those
+// clients.
+func (b *blocking) readyAt(i int) (dbKey, []*session) {
+	k := b.ready[i]
+	return k, append([]*session(nil), b.queues[k]...)
+}
+
+func (b *blocking) clearReady() { b.ready = b.ready[:0] }
+
+// swapReady replaces the list of changed keys that have blocked clients, and returns the old list.
+// While a slow script is paused, the list is set aside so that those clients are not served in the
+// middle of the script.
+func (b *blocking) swapReady(keys []dbKey) (old []dbKey) {
+	old, b.ready = b.ready, keys
+	return old
+}
+
 // serveReady runs the requests of clients whose keys have changed, in the order in which they began
 // to wait. That may change further keys, whose clients then follow.
 func (n *Node) serveReady() {
-	if len(n.blocking.ready) == 0 {
+	if n.blocking.readyKeys() == 0 {
 		return
 	}
 	if !n.mu.Yielded() {
-		n.tick() // the command that changed the keys may have run for longer than they live
+		n.tick() // the keys may have expired while the command that changed them ran
 	}
-	for i := 0; i < len(n.blocking.ready); i++ {
-		k := n.blocking.ready[i]
-		for _, s := range append([]*session(nil), n.blocking.queues[k]...) {
+	for i := 0; i < n.blocking.readyKeys(); i++ {
+		k, waiting := n.blocking.readyAt(i)
+		for _, s := range waiting {
 			if s.waiting == nil || s.closing || n.rejectForbidden(s) {
 				continue
 			}
 			n.serveBlocked(s, k)
 		}
 	}
-	n.blocking.ready = n.blocking.ready[:0]
+	n.blocking.clearReady()
 }
 
-// rejectForbidden ends the wait of a client whose user may not make the request any more.
+// rejectForbidden unblocks a client with a NOPERM error if the ACL no longer permits its blocked
+// command, and reports whether it did.
 func (n *Node) rejectForbidden(s *session) bool {
 	w := s.waiting
 	d := s.user.Check(w.h.cmd, w.args)
@@ -253,15 +259,15 @@ func (n *Node) rejectForbidden(s *session) bool {
 	text := noPerm(s, w.h, d)
 	w.h.rejected++
 	n.countError(text)
-	n.noteDenial(s, w.h.cmd, w.args, d, acl.TopLevel)
+	n.denials.addRequest(s, w.h.cmd, w.args, d, acl.TopLevel)
 	s.unblock()
 	s.reply(resp.AppendError(nil, text), 0)
 	s.conn.Loop().Post(s.resume)
 	return true
 }
 
-// serveBlocked runs a blocked client's request again because of key k, and replies if the request has found
-// something this time.
+// serveBlocked retries a blocked client's request after key k has changed. If the request no longer
+// blocks, the client is unblocked and gets the reply.
 func (n *Node) serveBlocked(s *session, k dbKey) {
 	if w := s.waiting; !w.onNoKey && !n.canServe(k, w.keyType) {
 		return
@@ -275,37 +281,38 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 	w.h.data(x)
 	n.current.woken = nil
 	if s.tracking != nil {
-		n.remember(s, w.h.cmd, w.args)
+		n.tracker.remember(s, w.h.cmd, w.args)
 	}
 	served := x.Waiting().Keys == nil
-	n.propagate(x) // even if the client waits on: XREADGROUP creates its consumer
+	n.propagate(x) // replicate changes even if the client stays blocked, because XREADGROUP may have created a consumer
 	if served && s.linkID != "" {
 		n.unit.Sign(replycache.Request{Link: s.linkID, Seq: longrequest.Seq(s.request), Reply: x.Out}, false)
 	}
 	end := n.unit.End()
-	w.spent += n.elapsed(began)
+	w.spent += n.timing.elapsed(began)
 	if served {
 		if len(x.Out) > 0 && x.Out[0] == '-' {
 			n.countFailed(w.h, x.Out, true)
 		}
-		n.countCall(s, w.h, w.args, w.spent)
+		n.timing.countCall(s, w.h, w.args, w.spent)
 		if end > 0 {
 			s.lastWrite = end
 		}
 		s.unblock()
-		gate := max(end, n.offsetShown(w.db, w.h, w.args))
+		gate := max(end, n.gate.offsetShown(w.db, w.h, w.args))
 		if s.strongReads {
-			gate = max(gate, n.readIndex())
+			gate = max(gate, n.gate.readIndex())
 		}
 		s.reply(x.Out, gate)
+		x.LetGo()
 		s.conn.Loop().Post(s.resume)
 	}
 	s.push(n.current.afterWoken)
 	n.current.afterWoken = n.current.afterWoken[:0]
 }
 
-// countKeys counts the keys that clients wait for, and those whose deletion also serves some of
-// them.
+// countKeys returns the number of keys with blocked clients, and how many of them have a client that also
+// unblocks when the key is deleted.
 func (b *blocking) countKeys() (all, orGone int) {
 	for _, queue := range b.queues {
 		if slices.ContainsFunc(queue, func(s *session) bool { return s.waiting.onNoKey }) {
@@ -323,9 +330,9 @@ func (n *Node) canServe(k dbKey, kind store.Type) bool {
 	return n.store.DB(k.db).Holds([]byte(k.key), kind)
 }
 
-// unblockAll ends every wait that has an end when the node's role changes. Clients get an error. On
-// a native link it is a refusal, since the command was not executed and can be sent to another
-// node.
+// unblockAll ends the wait of every blocked client that can be interrupted, when the node's role
+// changes. Clients receive text as an error. A proxy is told that the command was not executed, so
+// that it can send the command to another node.
 func (t *clientTable) unblockAll(text string) {
 	for _, s := range t.all {
 		if s.waiting == nil || s.waiting.onTimeout == nil {

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // each runs a story with one event loop and with two.
@@ -17,7 +19,7 @@ func each(t *testing.T, story func(t *testing.T, p *process)) {
 
 func (p *process) blocked(n int) {
 	p.t.Helper()
-	await(p.t, fmt.Sprintf("%d clients are blocked", n), func() bool {
+	testkit.Eventually(p.t, fmt.Sprintf("%d clients are blocked", n), func() bool {
 		return strings.Contains(p.must("INFO clients").Text, fmt.Sprintf("blocked_clients:%d\r\n", n))
 	})
 }
@@ -135,6 +137,7 @@ func TestBlockedClientThatLeft(t *testing.T) {
 
 // A blocked client cannot fill the node's memory with further requests.
 func TestInputBehindABlockedCommandIsBounded(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir())
 	w := p.wire()
@@ -159,6 +162,7 @@ func TestInputBehindABlockedCommandIsBounded(t *testing.T) {
 
 // Many clients on two loops push elements to each other and pop them.
 func TestBlockingAcrossLoops(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--event-loops", "2")
 	const pairs, rounds = 8, 200

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 )
 
 const (
@@ -160,6 +161,7 @@ func TestBusySpoilsTransactions(t *testing.T) {
 // The writes of a slow script form one unit, whatever other clients do meanwhile. Replicas see all
 // of it or nothing, also in a transaction, and the client gets its replies in order.
 func TestBusyWriter(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	eachLoops(t, func(t *testing.T, p *process) {
 		r := begin(t, t.TempDir())
@@ -185,6 +187,7 @@ func TestBusyWriter(t *testing.T) {
 // A slow script whose client has disconnected still runs to its end, and wakes the clients that
 // wait for its writes.
 func TestBusyClientGoesAway(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	eachLoops(t, func(t *testing.T, p *process) {
 		blocked := p.answer("BLPOP", "list", "0")
@@ -205,6 +208,7 @@ func TestBusyClientGoesAway(t *testing.T) {
 
 // CLIENT REPLY also applies to the reply of a slow script.
 func TestBusyReplyIsSkipped(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	eachLoops(t, func(t *testing.T, p *process) {
 		w := p.wire()
@@ -216,6 +220,7 @@ func TestBusyReplyIsSkipped(t *testing.T) {
 
 // A snapshot and a change of the role need the data between two units, so they wait for the script.
 func TestBusyHoldsOthersBack(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	eachLoops(t, func(t *testing.T, p *process) {
 		r := begin(t, t.TempDir())
@@ -264,6 +269,7 @@ func TestBusyScriptAndSignal(t *testing.T) {
 // An old master that replicates scripts as they are can keep a replica busy too. The script cannot
 // be ended on the replica.
 func TestBusyScriptOfMaster(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	eachLoops(t, func(t *testing.T, p *process) {
 		m := redis(t)
@@ -275,9 +281,9 @@ func TestBusyScriptOfMaster(t *testing.T) {
 		if got := reply(t, p.data, "SCRIPT", "KILL"); !strings.HasPrefix(got, "UNKILLABLE The busy script was sent by a master") {
 			t.Errorf("SCRIPT KILL: %q", got)
 		}
-		await(t, "the script has ended", func() bool { return reply(t, p.data, "GET", "k") == "half-whole" })
+		testkit.Eventually(t, "the script has ended", func() bool { return reply(t, p.data, "GET", "k") == "half-whole" })
 		m.must("SET after 1")
-		await(t, "the stream goes on", func() bool { return reply(t, p.data, "GET", "after") == "1" })
+		testkit.Eventually(t, "the stream goes on", func() bool { return reply(t, p.data, "GET", "after") == "1" })
 	})
 }
 

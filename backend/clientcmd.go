@@ -13,14 +13,15 @@ var clientRows = []row{
 	{"client|getname", clientGetName},
 	{"client|setname", clientSetName},
 	{"client|setinfo", clientSetInfo},
+	{"client|capa", func(_ *session, x *commands.Ctx) { x.OK() }}, // a server may ignore any capability
 	{"client|info", func(s *session, x *commands.Ctx) { x.Out = appendText(x, s.describe()+"\n") }},
 	{"client|list", clientList},
 	{"client|kill", clientKill},
 	{"client|reply", clientReply},
 	{"client|unblock", clientUnblock},
 	{"client|pause", clientPause},
-	{"client|unpause", func(s *session, x *commands.Ctx) { s.node.unpause(); x.OK() }},
-	{"client|no-evict", clientSwitch(func(s *session, on bool) { s.noEvict = on; s.node.evictClients() })},
+	{"client|unpause", func(s *session, x *commands.Ctx) { s.node.pause.end(); x.OK() }},
+	{"client|no-evict", clientSwitch(func(s *session, on bool) { s.noEvict = on; s.node.clients.evictOverLimit() })},
 	{"client|no-touch", clientSwitch(func(s *session, on bool) { s.noTouch = on })},
 }
 
@@ -70,7 +71,7 @@ func clientSetInfo(s *session, x *commands.Ctx) {
 	}
 }
 
-// clientSwitch makes the handler of a subcommand that takes ON or OFF.
+// clientSwitch creates the handler of a subcommand that takes ON or OFF.
 func clientSwitch(set func(s *session, on bool)) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
 		switch strings.ToLower(string(x.Args[2])) {

@@ -3,44 +3,50 @@ package backend
 import (
 	"cmp"
 	"slices"
+	"time"
+	"unsafe"
 
+	"holdfast/backend/netio"
 	"holdfast/conf"
 )
 
-// leastClientLimit is the smallest effective limit, bytes. A smaller one, set by mistake, would
-// close all clients, even those that could correct it (networking.c, getClientEvictionLimit).
-const leastClientLimit = 128 << 10
+// minClientLimit is the smallest effective value of maxmemory-clients, in bytes. A smaller limit, set
+// by mistake, would close all clients, even those that could correct it (Redis: networking.c,
+// getClientEvictionLimit).
+const minClientLimit = 128 << 10
 
-// limitClients applies maxmemory-clients from a new configuration.
-func (n *Node) limitClients(cfg *conf.NodeConfig) {
+// configure applies maxmemory-clients from a new configuration.
+func (t *clientTable) configure(cfg *conf.NodeConfig) {
 	limit := cfg.MaxMemoryClients
 	if limit < 0 {
 		limit = cfg.MaxMemory * -limit / 100
 	}
 	if limit > 0 {
-		limit = max(limit, leastClientLimit)
+		limit = max(limit, minClientLimit)
 	}
-	n.memory.clientLimit.Store(limit)
-	n.evictClients()
+	t.memoryLimit.Store(limit)
+	t.evictOverLimit()
 }
 
-// countName counts the memory of a name that the client watches, subscribes to or tracks. sign is 1 to
-// add and -1 to remove it.
+// countName adjusts the client's memory use for a key, channel or prefix of the given length that it
+// watches, subscribes to or tracks. sign is 1 to add the name and -1 to remove it.
 func (s *session) countName(length int, sign int64) {
-	const entry = 100 // bytes, for the entries of two maps
+	const entry = 100 // estimated overhead in bytes: each name is an entry in two maps
 	s.bufferedBytes.Add(sign * int64(length+entry))
 }
 
-// evictClients closes the clients that take most memory until maxmemory-clients is respected
-// (networking.c, evictClients). The engine lock is held.
-func (n *Node) evictClients() {
-	limit, total := n.memory.clientLimit.Load(), n.memory.clients.Load()
+// evictOverLimit closes the clients that use the most memory until the total is within
+// maxmemory-clients (Redis: networking.c, evictClients). The engine lock is held.
+func (t *clientTable) evictOverLimit() {
+	limit, total := t.memoryLimit.Load(), t.memory.Load()
 	if limit == 0 || total <= limit {
 		return
 	}
 	var all []*session
-	for _, c := range n.clients.all {
-		if !c.noEvict && !c.native && !c.closing {
+	for _, c := range t.all {
+		if c.native { // a proxy's connection does not count, because the proxy applies the limit to its own clients
+			total -= c.memory.Load()
+		} else if !c.noEvict && !c.closing {
 			all = append(all, c)
 		}
 	}
@@ -49,57 +55,61 @@ func (n *Node) evictClients() {
 		if total <= limit {
 			return
 		}
-		n.log.Info("Evicting client: "+c.describe(), "limit", limit)
-		total -= n.evictClient(c)
+		t.Log.Info("Evicting client: "+c.describe(), "limit", limit)
+		total -= t.evict(c)
 	}
 }
 
-// evictClient closes a client and returns how many bytes that will free.
-func (n *Node) evictClient(c *session) (size int64) {
+// evict closes a client and returns how many bytes that will free.
+func (t *clientTable) evict(c *session) (size int64) {
 	c.dropped.Store(true)
 	size = c.memory.Swap(0)
-	n.memory.clients.Add(-size)
-	n.stats.Evicted++
+	t.memory.Add(-size)
+	t.stats.Evicted++
 	c.forget()
 	c.conn.Loop().Post(c.conn.Close)
 	return size
 }
 
-// evictReaders closes the clients with most unread replies until so many bytes are freed. It closes
-// proxies, too: the kernel, which would kill the node, makes no exception either. The engine lock
-// is held.
-func (n *Node) evictReaders(bytes int64) {
+// evictReaders disconnects the clients with the largest output buffers until the given number of bytes
+// is freed. Connections that a proxy shares among its clients are closed last. They are not exempt,
+// because the kernel might otherwise kill the node for lack of memory. The engine lock is held.
+func (t *clientTable) evictReaders(bytes int64) {
 	var slow []*session
-	for _, c := range n.clients.all {
+	for _, c := range t.all {
 		if c.unsent.Load() > largeReply && !c.closing {
 			slow = append(slow, c)
 		}
 	}
-	slices.SortFunc(slow, func(a, b *session) int { return cmp.Compare(b.unsent.Load(), a.unsent.Load()) })
+	blame := func(c *session) int64 {
+		if c.linkShared {
+			return 0
+		}
+		return c.unsent.Load()
+	}
+	slices.SortFunc(slow, func(a, b *session) int { return cmp.Compare(blame(b), blame(a)) })
 	for _, c := range slow {
 		if bytes <= 0 {
 			return
 		}
-		n.log.Warn("Memory is short: closing a client that does not read its replies: " + c.describe())
-		bytes -= n.evictClient(c)
+		t.Log.Warn("Low memory: closing a client that does not read its replies: " + c.describe())
+		bytes -= t.evict(c)
 	}
 }
 
-// recountLater has the client's memory counted at the end of the turn, when the kernel has taken as much
-// output as it can.
+// recountLater schedules a recount of the client's memory for the end of the event loop iteration, after
+// its output has been written.
 func (p *perLoop) recountLater(s *session) {
 	if s.recounts {
 		return
 	}
 	s.recounts = true
 	p.recount = append(p.recount, s)
-	n, l := s.node, s.conn.Loop()
-	l.OnTurnEnd = func() { n.recountClients(p) }
 }
 
-// recountClients counts the memory of the clients that have been active in a turn, and closes some if all
-// take too much.
-func (n *Node) recountClients(p *perLoop) {
+// recount updates the memory use of the clients that were active in this event loop iteration, and
+// evicts clients if the total exceeds maxmemory-clients.
+func (t *clientTable) recount(p *perLoop) {
 	if len(p.recount) == 0 {
 		return
 	}
@@ -109,9 +119,53 @@ func (n *Node) recountClients(p *perLoop) {
 	}
 	clear(p.recount)
 	p.recount = p.recount[:0]
-	if limit := n.memory.clientLimit.Load(); limit > 0 && n.memory.clients.Load() > limit {
-		n.mu.LockDuringScript()
-		defer n.mu.Unlock()
-		n.evictClients()
+	if limit := t.memoryLimit.Load(); limit > 0 && t.memory.Load() > limit {
+		t.Mu.LockDuringScript()
+		defer t.Mu.Unlock()
+		t.evictOverLimit()
+	}
+}
+
+// sessionBase is the memory of an idle client.
+const sessionBase = int64(unsafe.Sizeof(session{})) + 1<<10 // plus an estimate for the gnet connection
+
+// countMemory recomputes this client's memory use and updates the total of all clients. It counts
+// requests not yet executed, unsent replies, and state such as subscriptions. It runs on the client's
+// event loop whenever the client has been active, and is cheap while the client has none of these.
+func (s *session) countMemory() {
+	size, unsent := int64(0), int64(0)
+	if !s.conn.Closed() && !s.dropped.Load() {
+		unsent = int64(s.conn.Untaken() + s.pending.Cap())
+		size = sessionBase + unsent + int64(max(s.conn.Unread(), s.unread)) + s.bufferedBytes.Load()
+	}
+	if s.unsent.Load() != unsent {
+		s.unsent.Store(unsent)
+	}
+	if was := s.memory.Load(); size != was && s.memory.CompareAndSwap(was, size) {
+		s.node.clients.memory.Add(size - was)
+		if was-size > largeReply {
+			s.node.headroom.guard.Dropped()
+		}
+	}
+}
+
+// sweep makes every event loop close its idle clients and recount the memory of the others, whose
+// output buffers may have shrunk since they were last active.
+func (t *clientTable) sweep(server *netio.Server) {
+	if server == nil {
+		return
+	}
+	for _, l := range server.Loops() {
+		l.Post(func() {
+			t.Mu.LockDuringScript()
+			defer t.Mu.Unlock()
+			now := time.Now()
+			for _, s := range t.all {
+				if s.conn.Loop() == l {
+					s.limitOutput() // the time allowed above the soft output limit may have run out
+					s.closeIfIdle(now)
+				}
+			}
+		})
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // field returns a field of the CLIENT LIST line that contains text, "" if there is no such client.
@@ -36,9 +38,9 @@ func TestClientEviction(t *testing.T) {
 			return w
 		}
 		send("small", 500_000)
-		await(t, "the small one's bytes are there", func() bool { return p.field("name=small", "qbuf") == "500000" })
+		testkit.Eventually(t, "the small one's bytes are there", func() bool { return p.field("name=small", "qbuf") == "500000" })
 		large := send("large", 1_000_000)
-		await(t, "the large one's bytes are there", func() bool { return p.field("name=large", "qbuf") == "1000000" })
+		testkit.Eventually(t, "the large one's bytes are there", func() bool { return p.field("name=large", "qbuf") == "1000000" })
 		p.must("CONFIG SET maxmemory-clients 1000000")
 		large.ended()
 		if p.field("name=small", "id") == "" {
@@ -52,7 +54,7 @@ func TestClientEviction(t *testing.T) {
 		spared.expect("+OK\r\n+OK\r\n*3\r\n")
 		p.must("CLIENT NO-EVICT ON")
 		p.must("CONFIG SET maxmemory-clients 1000")
-		await(t, "the small client is gone", func() bool { return p.field("name=small", "id") == "" })
+		testkit.Eventually(t, "the small client is gone", func() bool { return p.field("name=small", "id") == "" })
 		if p.field("name=spared", "id") == "" {
 			t.Error("CLIENT NO-EVICT does not protect")
 		}
@@ -62,17 +64,18 @@ func TestClientEviction(t *testing.T) {
 // A client that does not read is closed at its limits. The soft limit works without further
 // traffic.
 func TestOutputLimits(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--client-output-buffer-limit", "pubsub 0 100000 1")
 	w := p.wire()
 	w.command("CLIENT SETNAME lazy", "SUBSCRIBE c")
 	w.expect("+OK\r\n*3\r\n")
-	await(t, "the buffer is past the soft limit", func() bool {
+	testkit.Eventually(t, "the buffer is past the soft limit", func() bool {
 		p.must("PUBLISH c " + strings.Repeat("m", 100_000))
 		omem, _ := strconv.Atoi(p.field("name=lazy", "omem"))
 		return omem > 100_000+1<<10 // the limit does not count 1 KB of it
 	})
-	await(t, "the client is closed", func() bool { return p.field("name=lazy", "id") == "" })
+	testkit.Eventually(t, "the client is closed", func() bool { return p.field("name=lazy", "id") == "" })
 }
 
 // Even with the smallest limits an operator can connect and raise them.
@@ -95,11 +98,12 @@ func TestTheSmallestLimits(t *testing.T) {
 
 // With CLIENT NO-TOUCH only TOUCH updates the access clock.
 func TestNoTouch(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	each(t, func(t *testing.T, p *process) {
 		p.must("SET key v")
 		p.must("CLIENT NO-TOUCH ON")
-		await(t, "the key is idle", func() bool { p.must("GET key"); return p.must("OBJECT IDLETIME key").Int > 0 })
+		testkit.Eventually(t, "the key is idle", func() bool { p.must("GET key"); return p.must("OBJECT IDLETIME key").Int > 0 })
 		p.must("TOUCH key")
 		if idle := p.must("OBJECT IDLETIME key").Int; idle != 0 {
 			t.Errorf("TOUCH leaves it idle for %d s", idle)

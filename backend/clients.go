@@ -5,17 +5,36 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/repl"
 )
 
-// clientTable has the connected clients. The engine lock guards it.
+// clientTable tracks the connected clients and their memory use. The engine lock guards its non-atomic
+// fields.
 type clientTable struct {
 	all      map[int64]*session
 	lastID   int64
-	monitors map[*session]struct{} // have called MONITOR
+	monitors map[*session]struct{} // clients that have called MONITOR
+
+	memory      atomic.Int64 // bytes used by all clients
+	memoryLimit atomic.Int64 // maxmemory-clients in bytes; 0 means no limit
+
+	overOutputLimit atomic.Int64 // clients closed for exceeding client-output-buffer-limit
+
+	nodeenv.Env
+	stats *info.Counters
+}
+
+// nextID returns a new client ID.
+func (t *clientTable) nextID() int64 {
+	t.lastID++
+	return t.lastID
 }
 
 // byID returns all clients, oldest first.
@@ -41,7 +60,7 @@ func (s *session) describe() string {
 	if s.last != nil {
 		cmd = s.last.cmd.Full
 	}
-	free := 0 // known only on the client's own loop
+	free := 0 // qbuf-free, which can be computed only on the client's own event loop
 	if s.conn.Loop() == s.node.current.loop {
 		s.countMemory()
 		free = max(0, s.conn.Unread()-s.unread)
@@ -61,9 +80,9 @@ func (s *session) listLine(fd, free int, flags, cmd string, unsent, memory int64
 		bufs, events = 1, "rw"
 	}
 	now := time.Now().UnixMilli()
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d"+
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
 		" qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		s.id, s.addr, s.localAddr, fd, s.name, (now-s.created)/1000, (now-s.lastActive)/1000, flags, s.db, sub, psub, ssub, multi,
+		s.id, s.addr, s.localAddr, fd, s.name, (now-s.created)/1000, (now-s.lastActive)/1000, flags, s.db, sub, psub, ssub, multi, len(s.watch.keys),
 		s.unread, free, s.queuedBytes(), bufs, unsent, memory, events, cmd, s.userName(), s.tracking.RedirectID(), s.proto, s.libs[0], s.libs[1])
 }
 
@@ -129,14 +148,15 @@ func clientList(s *session, x *commands.Ctx) {
 	x.Out = appendText(x, b.String())
 }
 
-// ofType returns a test for a type of client.
+// ofType returns a predicate for the TYPE option of CLIENT LIST and CLIENT KILL, or an error text if
+// the type is unknown.
 func ofType(name string) (test func(*session) bool, problem string) {
 	switch strings.ToLower(name) {
 	case "normal":
 		return func(c *session) bool { return c.subs == nil && c.replConn == nil }, ""
 	case "pubsub":
 		return func(c *session) bool { return c.subs != nil }, ""
-	case "master":
+	case "master", "primary":
 		return func(c *session) bool { return c.replConn != nil && c.replConn.flags == masterFlag }, ""
 	case "replica", "slave":
 		return func(c *session) bool { return c.replConn != nil && c.replConn.flags == replicaFlag }, ""
@@ -144,7 +164,7 @@ func ofType(name string) (test func(*session) bool, problem string) {
 	return nil, "ERR Unknown client type '" + name + "'"
 }
 
-// clientKill takes an address (the old form), or filters.
+// clientKill implements CLIENT KILL, with either a single address (the old form) or filters.
 func clientKill(s *session, x *commands.Ctx) {
 	if len(x.Args) == 3 {
 		addr := string(x.Args[2])
@@ -167,7 +187,7 @@ func clientKill(s *session, x *commands.Ctx) {
 // filter selects the clients that CLIENT KILL closes.
 type filter struct {
 	tests []func(*session) bool
-	spare *session // the caller, with SKIPME yes
+	spare *session // client that is never killed: the caller with SKIPME yes, otherwise nil
 }
 
 func (f *filter) match(c *session) bool {
@@ -218,6 +238,15 @@ func (f *filter) option(s *session, name, value string) (problem string) {
 		if test, problem = ofType(value); problem != "" {
 			return problem
 		}
+	case "maxage":
+		age, err := strconv.ParseInt(value, 10, 64)
+		if err != nil {
+			return "ERR maxage is not an integer or out of range"
+		}
+		if age <= 0 {
+			return "ERR maxage should be greater than 0"
+		}
+		test = func(c *session) bool { return (s.node.now-c.created)/1000 >= age }
 	case "skipme":
 		switch strings.ToLower(value) {
 		case "yes":
@@ -234,8 +263,8 @@ func (f *filter) option(s *session, name, value string) (problem string) {
 	return ""
 }
 
-// kill closes the clients that match, each on its own loop. It removes them from all lists
-// at once. The caller itself is closed after its reply.
+// kill closes the matching clients, each on its own event loop, and removes them from the node's
+// tables immediately. If the calling client matches, it is closed after its reply.
 func (t *clientTable) kill(caller *session, match func(*session) bool) (killed int) {
 	for _, c := range t.all {
 		if c.closing || !match(c) {
@@ -249,4 +278,70 @@ func (t *clientTable) kill(caller *session, match func(*session) bool) (killed i
 		}
 	}
 	return killed
+}
+
+// replConn describes the connection to a replica or to the master for CLIENT LIST and CLIENT KILL.
+// Unlike a client connection, it is served by goroutines rather than by an event loop.
+type replConn struct {
+	flags, cmd string
+	unsent     int64 // bytes of the replication stream that the node keeps for this replica
+	end        func()
+}
+
+// The flags that CLIENT LIST shows for replication connections.
+const (
+	masterFlag  = "M"
+	replicaFlag = "S"
+)
+
+// fd returns -1, because the descriptor is not known here.
+func (f *replConn) fd() int { return -1 }
+
+// replConns returns the connections to the replicas and, if it is up, the one to the master. It makes
+// new sessions for them at each call. The engine lock is held.
+func (n *Node) replConns() []*session {
+	now := time.Now()
+	var all []*session
+	for _, r := range n.feeds.Replicas() {
+		s, ok := r.Client.(*session)
+		if !ok {
+			continue
+		}
+		f := &replConn{flags: replicaFlag, cmd: "psync", unsent: int64(r.Behind), end: r.End}
+		if r.State == repl.FeedOnline {
+			f.cmd = "replconf"
+		}
+		all = append(all, &session{node: n, id: s.id, addr: s.addr, localAddr: s.localAddr, created: s.created, name: s.name,
+			lastActive: now.Add(-r.Lag).UnixMilli(), proto: s.proto, db: s.db, libs: s.libs, user: s.user, replConn: f})
+	}
+	if st := n.upstream.status(); st.State == repl.LinkConnected {
+		all = append(all, &session{node: n, id: n.upstream.clientID, addr: st.Master.Addr, localAddr: st.LocalAddr, created: st.Since.UnixMilli(),
+			lastActive: st.LastIO.UnixMilli(), proto: 2, replConn: &replConn{flags: masterFlag, cmd: "NULL", end: func() { n.tasks.Go(n.role.restartUpstream) }}})
+	}
+	return all
+}
+
+// killReplConns closes the replication connections that match.
+func (n *Node) killReplConns(match func(*session) bool) (killed int) {
+	for _, c := range n.replConns() {
+		if match(c) {
+			killed++
+			c.replConn.end()
+		}
+	}
+	return killed
+}
+
+// newUpstreamID assigns a client ID to a new connection to the master. The engine lock is held.
+func (n *Node) newUpstreamID() {
+	n.upstream.clientID = n.clients.nextID()
+}
+
+// userName returns the ACL user name for CLIENT LIST. The connection from the master has no user and
+// may run any command.
+func (s *session) userName() string {
+	if s.user == nil {
+		return "(superuser)"
+	}
+	return s.user.Name()
 }

@@ -34,7 +34,7 @@ func TestCommandDocs(t *testing.T) {
 		t.Errorf("COMMAND DOCS nosuch client|list: %v", one)
 	}
 	condition := docs(ours, "COMMAND DOCS set")["set"]["arguments"].Elems[2].Pairs()
-	if condition["name"].Text != "condition" || condition["type"].Text != "oneof" || len(condition["arguments"].Elems) != 2 ||
+	if condition["name"].Text != "condition" || condition["type"].Text != "oneof" || len(condition["arguments"].Elems) != 6 ||
 		condition["flags"].Strings()[0] != "optional" || condition["since"].Text != "2.6.12" {
 		t.Errorf("SET's condition: %v", condition)
 	}

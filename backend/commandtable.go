@@ -5,42 +5,46 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/features"
 	"holdfast/backend/internal/latency"
+	"holdfast/backend/internal/manual"
+	"holdfast/backend/internal/rename"
 )
 
-// maxCommands is the size of the table of handlers. command.Count is no constant, so New compares
-// the two.
+// maxCommands is the size of the handler table. command.Count is not a constant, so New checks at run
+// time that all commands fit.
 const maxCommands = 512
 
 // commandTable finds the handlers of commands.
 type commandTable struct {
-	handlers [maxCommands]handler                 // by command id
-	byKind   [len(commandKinds)]latency.Histogram // times of the calls, for /metrics
-	renames  renames
+	handlers [maxCommands]handler                 // by command ID
+	byKind   [len(commandKinds)]latency.Histogram // call durations by kind of command, for /metrics
+	renames  rename.Table
 }
 
-// handler says how a command runs, on data alone or on the session and the node, and counts its
-// calls.
+// handler holds a command's implementation and statistics. The implementation is in the data field if
+// the command only accesses the keyspace, and in the session field if it needs the client or the node.
 type handler struct {
 	cmd     *command.Command
 	data    commands.Handler
 	session func(s *session, x *commands.Ctx)
-	scripts bool // it may run a script
+	scripts bool // the command may run a script
 	shows   scope
+	newer   func(args [][]byte) bool // see features.NewerForm
 
-	fast     bool // the command has the flag fast, for the latency monitor
+	fast     bool // the command has Redis's "fast" flag; used by the latency monitor
 	unlogged bool // the slow log leaves the command out
-	observes bool // the command does not end the node's rest
+	observes bool // the command only monitors (such as INFO), so it does not keep the node from counting as idle
 
 	calls    int64
 	rejected int64         // calls that were refused
-	failed   int64         // calls that have replied an error
-	nanos    int64         // of all calls
-	times    latency.Times // of all calls
+	failed   int64         // calls that have returned an error
+	nanos    int64         // total duration of all calls, in nanoseconds
+	times    latency.Times // distribution of the call durations
 	ofKind   *latency.Histogram
 }
 
-// row joins the name of a command with its handler.
+// row maps a command name to its handler.
 type row struct {
 	name string
 	run  func(s *session, x *commands.Ctx)
@@ -51,13 +55,14 @@ func (t *commandTable) register() {
 	for _, c := range command.All {
 		for _, c := range append([]*command.Command{c}, c.Subs...) {
 			t.handlers[c.ID].setFacts(c)
+			t.handlers[c.ID].newer = features.NewerForm(c)
 			t.handlers[c.ID].ofKind = &t.byKind[kindOf(c)]
 		}
 	}
 	find := func(name string) *handler {
 		c := command.Named(name)
 		if c == nil {
-			panic("no facts about command " + name)
+			panic("command missing from the command table: " + name)
 		}
 		return &t.handlers[c.ID]
 	}
@@ -75,10 +80,10 @@ func (t *commandTable) register() {
 	}
 }
 
-// resolve finds the command of a request by the names that commands have here (rename-command).
+// resolve returns the command that a request names, taking rename-command into account.
 func (t *commandTable) resolve(args [][]byte) *command.Command {
 	if t.renames != nil {
-		return t.renames.find(args)
+		return t.renames.Find(args)
 	}
 	return command.Find(args)
 }
@@ -91,14 +96,27 @@ func (t *commandTable) lookup(args [][]byte) *handler {
 	}
 	h := t.handlerOf(t.resolve(args), args)
 	if h != nil {
-		nameReal(h.cmd, args)
+		rename.RestoreName(h.cmd, args)
 	}
 	return h
 }
 
-// lookupReal is lookup for requests with the real names of commands.
+// lookupReal returns the handler of a request, or nil. Unlike lookup, it ignores rename-command.
 func (t *commandTable) lookupReal(args [][]byte) *handler {
 	return t.handlerOf(command.Find(args), args)
+}
+
+// lookupReplayed returns the handler of a request from the master or the append-only file, or nil.
+func (t *commandTable) lookupReplayed(args [][]byte) *handler {
+	if h := t.lookupReal(args); h != nil {
+		return h
+	}
+	if run := commands.ReplayOnly(args); run != nil {
+		h := t.handlers[command.Named("xack").ID] // these commands have no rows; XACK has the same key and flags
+		h.data, h.times = run, latency.Times{}
+		return &h
+	}
+	return t.lookup(args) // a Redis with renamed commands sends the new names
 }
 
 func (t *commandTable) handlerOf(c *command.Command, args [][]byte) *handler {
@@ -135,8 +153,71 @@ func (t *commandTable) unknownCommand(args [][]byte) string {
 
 func clip(b []byte) string { return string(b[:min(len(b), 128)]) }
 
-// endsPause reports whether a request ends a pause, so that it must not wait for that end.
+// endsPause reports whether a request ends CLIENT PAUSE and must therefore not be paused itself.
 func (t *commandTable) endsPause(args [][]byte) bool {
 	c := t.resolve(args)
 	return c != nil && (c.Full == "client|unpause" || c.Name == "shutdown")
+}
+
+var commandRows = []row{
+	{"command", byManual(manual.Manual.All)},
+	{"command|count", byManual(manual.Manual.Count)},
+	{"command|list", byManual(manual.Manual.List)},
+	{"command|info", byManual(manual.Manual.Info)},
+	{"command|docs", byManual(manual.Manual.Docs)},
+	{"command|getkeys", byManual(func(m manual.Manual, x *commands.Ctx) { m.Keys(x, false) })},
+	{"command|getkeysandflags", byManual(func(m manual.Manual, x *commands.Ctx) { m.Keys(x, true) })},
+}
+
+// helpRows registers the HELP subcommands of container commands such as CLIENT. DEBUG HELP is
+// registered separately, in debugDataCommands.
+var helpRows = func() (all []row) {
+	for _, container := range manual.Helped() {
+		if c := command.Named(container + "|help"); c != nil {
+			all = append(all, row{c.Full, onData(manual.Help(container))})
+		}
+	}
+	return all
+}()
+
+// byManual adapts a method of the command documentation to a command handler.
+func byManual(tell func(manual.Manual, *commands.Ctx)) func(*session, *commands.Ctx) {
+	return func(s *session, x *commands.Ctx) { tell(s.node.commands.manual(), x) }
+}
+
+func (t *commandTable) manual() manual.Manual {
+	return manual.Manual{Runs: t.runs, Find: func(request [][]byte) *command.Command {
+		if h := t.lookup(request); h != nil {
+			return h.cmd
+		}
+		return nil
+	}}
+}
+
+// runs reports whether this node can run a command, or one of its subcommands.
+func (t *commandTable) runs(c *command.Command) bool {
+	if t.renames.Disables(c) {
+		return false
+	}
+	h := &t.handlers[c.ID]
+	if h.data != nil || h.session != nil {
+		return true
+	}
+	for _, sub := range c.Subs {
+		if t.runs(sub) {
+			return true
+		}
+	}
+	return false
+}
+
+// Redis error texts that several commands of this package share.
+const (
+	errSyntax     = "ERR syntax error"
+	errNotInt     = "ERR value is not an integer or out of range"
+	errClientName = "ERR Client names cannot contain spaces, newlines or special characters."
+)
+
+func errUnknownSub(container, sub string) string {
+	return "ERR unknown subcommand or wrong number of arguments for '" + sub + "'. Try " + container + " HELP."
 }

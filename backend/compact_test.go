@@ -1,6 +1,10 @@
 package backend_test
 
-import "testing"
+import (
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+)
 
 // fragment leaves a tenth of 20 MB of keys, spread over all their pages.
 func fragment(t *testing.T, p *process) {
@@ -13,6 +17,7 @@ func fragment(t *testing.T, p *process) {
 }
 
 func TestActiveDefragAndPurge(t *testing.T) {
+	testkit.Slow(t)
 	m, r := begin(t, t.TempDir(), "--activedefrag", "no"), begin(t, t.TempDir())
 	r.follows(m)
 	compacted := func(p *process) func() bool {
@@ -25,12 +30,12 @@ func TestActiveDefragAndPurge(t *testing.T) {
 		r.must("CONFIG RESETSTAT")
 		fragment(t, m)
 		digest := m.must("DEBUG DIGEST").Text
-		await(t, "the replica compacts by default", compacted(r))
+		testkit.Eventually(t, "the replica compacts by default", compacted(r))
 		if infoInt(t, m, "active_defrag_hits") != 0 || infoInt(t, m, "allocator_frag_bytes") < 8*mb {
 			t.Error("the master has compacted without activedefrag")
 		}
 		m.must(command)
-		await(t, "the master compacts after "+command, compacted(m))
+		testkit.Eventually(t, "the master compacts after "+command, compacted(m))
 		if m.must("DEBUG DIGEST").Text != digest || r.must("DEBUG DIGEST").Text != digest {
 			t.Error("compaction has changed the data")
 		}

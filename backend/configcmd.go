@@ -2,7 +2,6 @@ package backend
 
 import (
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
+	"holdfast/backend/internal/persist"
+	"holdfast/backend/internal/setup"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"
 	"holdfast/conf"
@@ -45,13 +46,16 @@ func configSet(s *session, x *commands.Ctx) {
 		changes = append(changes, conf.Pair{Name: string(x.Args[i]), Value: string(x.Args[i+1])})
 	}
 	n := s.node
-	if n.loading.Load() && slices.ContainsFunc(changes, touchesFiles) {
+	if n.loading.Active() && slices.ContainsFunc(changes, touchesFiles) {
 		x.Err(loadingText)
 		return
 	}
 	if err := n.changeSettings(changes, s.isTrusted(n.cfg().EnableProtectedConfigs)); err != nil {
 		x.Err("ERR " + err.Error())
 		return
+	}
+	if s.native && n.setup.SetEndpointSettings(changes) {
+		reportSettings(n)
 	}
 	x.OK()
 }
@@ -61,40 +65,45 @@ func (n *Node) changeSettings(changes []conf.Pair, mayProtected bool) error {
 	if err := n.locksOutBySettings(changes); err != nil {
 		return err
 	}
-	before := n.beforeSettings(changes)
+	before := n.setup.BeforeSettings(changes)
 	if err := n.settings.Set(mayProtected, changes...); err != nil {
 		return err
 	}
-	n.shareChanges(before)
+	n.setup.ShareChanges(before)
 	n.logInAgain(changes)
 	return nil
 }
 
-// touchesFiles reports whether a setting says where the files are that the node is loading, or how
-// it loads them.
+// touchesFiles reports whether a setting affects where the data files are or how they are loaded.
+// CONFIG SET refuses these settings during a load.
 func touchesFiles(p conf.Pair) bool {
 	return slices.Contains([]string{"dir", "appendonly", "repl-diskless-load"}, strings.ToLower(p.Name))
 }
 
-// configChanged brings a new configuration to the parts of the node that keep their own copy of
-// settings. The engine lock is held, since only commands change the configuration.
+// configChanged applies a new configuration to the subsystems that cache settings. The engine lock is held.
 func (n *Node) configChanged(next *conf.NodeConfig, changed []string) error {
-	// This can fail, so it comes first, while nothing has changed yet.
+	// tryChange can fail, so it runs first, before any other setting has been applied.
 	if err := n.tryChange(next, changed); err != nil {
-		n.dirs.locks.UnlockExcept(n.dirs.home, n.cfg().Dir, n.dirs.logDir(next))
+		n.dirs.UnlockUnused(n.cfg().Dir, next)
 		return err
 	}
-	n.dirs.locks.UnlockExcept(n.dirs.home, next.Dir, n.dirs.logDir(next))
+	n.dirs.UnlockUnused(next.Dir, next)
 	n.store.SetLimits(limits(next))
 	n.store.SetEviction(eviction(next))
 	n.setOptions(next)
 	n.guard(next)
 	n.timing.configure(next)
-	n.limitClients(next)
+	n.clients.configure(next)
 	n.timing.slowlog.Trim(next.SlowlogMaxLen)
 	n.refreshFlags()
-	n.limitTracking(next.TrackingTableMaxKeys)
-	n.logConfigChanged(next, changed)
+	n.tracker.limit(next.TrackingTableMaxKeys)
+	n.aof.ConfigChanged(next, changed)
+	if slices.Contains(changed, "tcp-keepalive") && n.ports.server != nil {
+		n.ports.server.SetKeepAlive(next.TCPKeepalive)
+	}
+	if slices.Contains(changed, "maxmemory") || slices.Contains(changed, "maxmemory-clients") {
+		reportSettings(n)
+	}
 	if slices.Contains(changed, "repl-timeout") {
 		n.feeds.TimeoutChanged(next.ReplTimeout)
 	}
@@ -122,31 +131,32 @@ func (n *Node) configChanged(next *conf.NodeConfig, changed []string) error {
 			n.stream.Activate()
 		}
 		n.confirm.SetCount(next.WriteAcks)
-		n.announceHolders()
+		n.gate.announceHolders()
 	}
 	return nil
 }
 
-// tryChange makes the changes that the operating system may refuse.
+// tryChange applies the configuration changes that can fail, such as a new directory, client limit,
+// TLS certificate or port.
 func (n *Node) tryChange(next *conf.NodeConfig, changed []string) error {
 	if slices.Contains(changed, "dir") {
 		if err := mayEnter(next.Dir); err != nil {
 			return &conf.SetError{Name: "dir", Err: err}
 		}
 	}
-	if err := n.changeDirs(next, changed); err != nil {
+	if err := n.dirs.Change(next, changed, &n.role.State); err != nil {
 		return err
 	}
-	if err := n.fitMoreClients(next.MaxClients); err != nil {
+	if err := n.ports.fitMoreClients(next.MaxClients); err != nil {
 		return err
 	}
-	if !provesItself(next) {
-		if err := n.group.retractProof(); err != nil {
+	if !persist.FullyDurable(next) {
+		if err := n.identity.RetractProof(); err != nil {
 			return err
 		}
 	}
 	before := n.ports.tls.Load()
-	if err := n.reloadTLS(next, changed); err != nil {
+	if err := n.ports.reloadTLS(next, changed); err != nil {
 		return err
 	}
 	scored := slices.Contains(changed, "oom-score-adj") || slices.Contains(changed, "oom-score-adj-values")
@@ -155,21 +165,21 @@ func (n *Node) tryChange(next *conf.NodeConfig, changed []string) error {
 		err = n.changeScore(next)
 	}
 	if err == nil {
-		err = n.listenAnew(next, changed)
+		err = n.ports.rebind(next, changed)
 	}
 	if err != nil {
 		n.ports.tls.Store(before)
 		if scored {
-			_ = n.applyScore(n.cfg(), n.role.kind)
+			_ = n.applyScore(n.cfg(), n.role.Kind)
 		}
 	}
 	return err
 }
 
-// mayEnter returns why the node cannot work in dir, in the words of the C library, or nil.
+// mayEnter checks that dir is an accessible directory. The error is worded like strerror, as in Redis.
 func mayEnter(dir string) error {
 	if dir != "" {
-		dir += "/." // fails for a file
+		dir += "/." // makes Access fail if dir is a regular file
 	}
 	err := unix.Access(dir, unix.X_OK)
 	if err == nil {
@@ -185,17 +195,18 @@ func (n *Node) setOptions(cfg *conf.NodeConfig) {
 	n.ctx.options = commands.Options{
 		StringMax:    min(cfg.ProtoMaxBulkLen, resp.MaxStored),
 		HLLSparseMax: int(cfg.HLLSparseMaxBytes), LazyExpire: cfg.LazyExpire, LazyServerDel: cfg.LazyServerDel,
-		SanitizeDump: cfg.SanitizeDumpPayload, SkipChecksum: n.ctx.options.SkipChecksum,
+		SanitizeDump: cfg.SanitizeDumpPayload, SkipChecksum: n.ctx.options.SkipChecksum, FieldExpiry: n.allowFieldExpiry,
 		SharedIntegers: cfg.MaxMemory == 0 || e.Order != store.LRU && e.Order != store.LFU || cfg.MaxMemoryPolicy == "noeviction",
 	}
 }
 
 // allContexts returns all contexts in which command handlers run.
 func (n *Node) allContexts() []*commands.Ctx {
-	return []*commands.Ctx{&n.ctx.client, &n.ctx.woken, &n.ctx.replay, &n.ctx.script, &n.slowScript.x}
+	return []*commands.Ctx{&n.ctx.client, &n.ctx.woken, &n.ctx.replay, &n.ctx.script, &n.scripts.x}
 }
 
-// guard records whether any setting restricts commands depending on memory or replicas.
+// guard applies maxmemory, and sets n.restricted if commands must be checked against a memory limit or
+// min-replicas-to-write.
 func (n *Node) guard(cfg *conf.NodeConfig) {
 	n.limitMemory(cfg)
 	n.restricted = n.memory.limited() || wantsReplicas(cfg)
@@ -203,14 +214,16 @@ func (n *Node) guard(cfg *conf.NodeConfig) {
 
 func configResetStat(s *session, x *commands.Ctx) {
 	n := s.node
-	now := n.statFigures()
+	now := n.generalStats()
 	n.beforeReset = n.totals(&now)
 	n.store.ResetStats()
 	n.compactor.ResetStats()
 	n.feeds.ResetStats()
 	n.gate.stats.Reset()
+	n.clients.overOutputLimit.Store(0)
+	n.scripts.Evicted = 0
 	n.stats, n.timing.turns = info.Counters{}, latency.Turns{}
-	n.rates.begin(n.statFigures(), time.Now())
+	n.rates.begin(n.generalStats(), time.Now())
 	clear(n.errors)
 	for i := range n.commands.handlers {
 		h := &n.commands.handlers[i]
@@ -239,31 +252,7 @@ func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
 	default:
 		n.log.Info("CONFIG REWRITE executed with success.")
 		usersIn(n.cfg()).WarnOfUnsaved(n.users, n.log)
+		n.setup.ShareSave(setup.SavedConfig, "")
 		x.OK()
 	}
-}
-
-// roleChanged writes a new role into the settings, where CONFIG GET and CONFIG REWRITE find it. If
-// a group has changed the role, the node also writes it into its configuration file, so that nobody who
-// reads it is misled. Everything else there may have been edited for the next start, and stays. The
-// engine lock is held.
-func (n *Node) roleChanged(master string) {
-	text := ""
-	if host, port, err := net.SplitHostPort(master); err == nil {
-		text = host + " " + port
-	}
-	if before, _ := n.settings.Value("replicaof"); before == text {
-		return
-	}
-	if err := n.settings.Put(conf.Pair{Name: "replicaof", Value: text}); err != nil {
-		n.log.Warn("The new role is not in the settings", "err", err)
-	}
-	if !n.role.managed || n.settings.File() == "" || n.life.ctx.Err() != nil {
-		return
-	}
-	n.life.background(func() {
-		if err := n.settings.RewriteOnly("replicaof"); err != nil && !errors.Is(err, conf.ErrNoFile) {
-			n.log.Warn("The new role is not in the file: " + err.Error())
-		}
-	})
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"holdfast/backend/internal/role"
 	"holdfast/conf"
 )
 
@@ -27,14 +28,14 @@ func atRest(t testing.TB, flags ...string) *Node {
 // whatever the new history confirms.
 func TestNothingIsConfirmedWhileClientsAreDropped(t *testing.T) {
 	n := atRest(t)
-	n.roleSnapshot.Store(&roleState{kind: roleReplica})
+	n.role.snapshot.Store(&role.State{Kind: role.Replica})
 	n.gate.readable.Store(100)
 	n.gate.dropping.Store(1)
-	if got := n.confirmed(); got != 0 {
+	if got := n.gate.confirmed(); got != 0 {
 		t.Errorf("%d is confirmed", got)
 	}
 	n.gate.dropping.Store(0)
-	if got := n.confirmed(); got != 100 {
+	if got := n.gate.confirmed(); got != 100 {
 		t.Errorf("%d is confirmed when they are closed, want 100", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/types"
 )
 
@@ -47,8 +48,8 @@ func auth(s *session, x *commands.Ctx) {
 		return
 	case len(x.Args) == 3:
 		user, password = x.Args[1], x.Args[2]
-	case s.node.users.Default().NoPass():
-		s.login = acl.LoginOf(acl.DefaultName, string(password)) // a replica will be let in with it when it is needed (lockout.go)
+	case !s.node.users.ExpectsPassword(password):
+		s.login = acl.LoginOf(acl.DefaultName, string(password)) // remember the login, to check later whether a newly set password would reject this client (users.go)
 		x.Err("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 		return
 	}
@@ -100,15 +101,15 @@ func hello(s *session, x *commands.Ctx) {
 }
 
 func (s *session) greet(x *commands.Ctx) {
-	role := "replica"
-	if s.node.role.kind == roleMaster {
-		role = "master"
+	name := "replica"
+	if s.node.role.Kind == role.Master {
+		name = "master"
 	}
 	x.Map(7)
 	x.BulkString("server")
 	x.BulkString("redis")
 	x.BulkString("version")
-	x.BulkString(RedisVersion)
+	x.BulkString(s.node.features.RedisVersion())
 	x.BulkString("proto")
 	x.Int(int64(s.proto))
 	x.BulkString("id")
@@ -116,7 +117,7 @@ func (s *session) greet(x *commands.Ctx) {
 	x.BulkString("mode")
 	x.BulkString("standalone")
 	x.BulkString("role")
-	x.BulkString(role)
+	x.BulkString(name)
 	x.BulkString("modules")
 	x.Array(0)
 }

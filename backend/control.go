@@ -1,8 +1,10 @@
 package backend
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,15 +14,18 @@ import (
 	"holdfast/backend/internal/controlport"
 	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/script"
+	"holdfast/backend/internal/watchdog"
+	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
 const (
-	controlIdle   = 10 * time.Minute // a silent connection is closed
+	controlIdle   = 10 * time.Minute // time after which an idle connection is closed
 	controlWrite  = 5 * time.Second
-	controlBuffer = 64 << 10 // no request is larger
+	controlBuffer = 64 << 10 // maximum request size, in bytes
 )
 
 // listenControl opens the control port on every address on which the node serves clients.
@@ -34,15 +39,16 @@ func (n *Node) listenControl() (*controlport.Server, error) {
 	for _, host := range bindable(cfg) {
 		addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(port)))
 	}
-	return controlport.Listen(addrs, controlport.Config{TLS: n.ports.controlTLS, Refuse: n.protected, Serve: n.serveControl, Log: n.log})
+	return controlport.Listen(addrs, controlport.Config{TLS: n.ports.controlTLS, Refuse: n.protected, Slots: &n.ports.slots, Serve: n.serveControl, Log: n.log})
 }
 
-// serveControl answers the requests of one connection until the peer closes it, is silent for too long,
-// or an error occurs. It takes the engine lock only for commands that change something, so a node that is
-// busy with a long command still answers its probes.
-func (n *Node) serveControl(conn net.Conn) {
-	s := controlSession{node: n, addr: conn.RemoteAddr().String(), user: n.users.Default(), authed: n.users.Open()}
-	defer n.group.logins.forget(&s)
+// serveControl answers the requests on one connection to the control port until the peer closes it, is
+// silent for too long, or an error occurs. It waits for the engine lock only for commands that change
+// something, so a node that is busy with a long command still answers the sentinels' health probes.
+func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
+	s := controlSession{node: n, slot: slot, addr: conn.RemoteAddr().String(), user: n.users.Default(), authed: n.users.Open()}
+	defer n.logins.forget(&s)
+	defer s.declare(false)
 	buf := make([]byte, 0, 4096)
 	for {
 		_ = conn.SetReadDeadline(time.Now().Add(controlIdle))
@@ -75,20 +81,22 @@ func (n *Node) serveControl(conn net.Conn) {
 // controlSession is one connection to the control port.
 type controlSession struct {
 	node    *Node
+	slot    *admission.Slot
 	parser  resp.Requests
 	addr    string
 	user    *acl.User
 	authed  bool
-	login   acl.Login // how the peer has logged in
+	login   acl.Login // credentials with which the peer has authenticated
 	out     []byte
 	watches bool // the last request was HOLDFAST WATCH
 
-	knowsProgress bool // the peer has declared protocol.CapProgress
+	knowsProgress bool // the peer announced the capability protocol.CapProgress in HOLDFAST HELLO
 }
 
 func (s *controlSession) answer(in []byte) (took int, out []byte, err error) {
 	s.out = s.out[:0]
 	for {
+		s.parser.Unauthenticated = !s.authed && !s.node.users.Open()
 		args, size, err := s.parser.Next(in[took:])
 		if err != nil {
 			return took, resp.AppendError(s.out, "ERR "+err.Error()), err
@@ -127,26 +135,28 @@ func (s *controlSession) dispatch(args [][]byte) {
 		s.out = resp.AppendSimple(s.out, "PONG")
 	case name == "info":
 		if n := s.node; n.mu.TryLock() {
-			n.takeFiguresFor(args[1:])
+			n.collectStatsFor(args[1:])
 			n.mu.Unlock()
 		}
 		s.out = resp.AppendBulkString(s.out, s.node.info(args[1:]))
 	case name == "script" && len(args) == 2 && strings.EqualFold(string(args[1]), "kill"):
-		// Unlike on the data port, it works before busy-reply-threshold.
+		// On the control port, SCRIPT KILL works even before the script has exceeded
+		// busy-reply-threshold.
 		if problem := s.node.scripts.Kill(script.AnyKind); problem != "" {
 			s.fail(problem)
 			return
 		}
 		s.out = resp.AppendSimple(s.out, "OK")
 	case name == "holdfast" && len(args) > 1:
+		s.slot.Identify(admission.Member)
 		s.holdfast(texts(args[1:]))
 	default:
 		s.fail("ERR unknown command '" + clip(args[0]) + "' on the control port: it serves PING, INFO, AUTH, SCRIPT KILL and HOLDFAST")
 	}
 }
 
-// allowed reports whether the user may run a command of the control port. None of these names keys
-// or channels.
+// allowed reports whether the session's ACL user may run a command. No command of the control port
+// takes keys or channels.
 func (s *controlSession) allowed(args [][]byte) bool {
 	c := command.Find(args)
 	return c == nil || s.user.Check(c, args).OK()
@@ -162,15 +172,16 @@ func texts(args [][]byte) []string {
 
 func (s *controlSession) fail(text string) { s.out = resp.AppendError(s.out, text) }
 
-// holdfast carries out one native command. The package documentation describes them.
+// holdfast executes a HOLDFAST subcommand. docs/protocol.md describes them.
 func (s *controlSession) holdfast(args []string) {
 	switch name := strings.ToLower(args[0]); {
 	case name == "hello" && len(args) > 1:
-		s.knowsProgress = protocol.Declares(args[1:], protocol.CapProgress)
+		s.declare(protocol.Declares(args[1:], protocol.CapProgress))
 		s.out = s.node.helloReply().AppendTo(s.out)
 	case name == "watch" && len(args) == 1:
 		s.watches = true
-		s.node.group.logins.note(s)
+		s.slot.Identify(admission.Proxy)
+		s.node.logins.note(s)
 	case name == "by" && len(args) > 2:
 		s.holdfastBy(args)
 	case name == "hello" || name == "watch" || name == "by":
@@ -180,14 +191,27 @@ func (s *controlSession) holdfast(args []string) {
 	}
 }
 
-// holdfastBy carries out a command on behalf of a founding of sentinels: HOLDFAST BY founding [FORCE]
-// command argument…
+// declare records whether the peer has the capability protocol.CapProgress, and keeps count of the
+// connections that do.
+func (s *controlSession) declare(knowsProgress bool) {
+	switch count := &s.node.shutdown.departure.sentinels; {
+	case knowsProgress && !s.knowsProgress:
+		count.Add(1)
+	case !knowsProgress && s.knowsProgress:
+		count.Add(-1)
+	}
+	s.knowsProgress = knowsProgress
+}
+
+// holdfastBy implements HOLDFAST BY founding [FORCE] command [argument ...], with which a sentinel
+// sends a command. The founding argument identifies the sentinel's Raft log; it changes whenever the
+// sentinels bootstrap a new log.
 func (s *controlSession) holdfastBy(args []string) {
 	founding, force, args := protocol.CutFounding(args)
 	name := strings.ToLower(args[0])
 	switch inner := [][]byte{[]byte("holdfast"), []byte(name)}; {
 	case name == "by" || name == "hello":
-		s.fail("ERR HOLDFAST " + strings.ToUpper(name) + " is not done on behalf of anybody")
+		s.fail("ERR HOLDFAST " + strings.ToUpper(name) + " cannot be used with HOLDFAST BY")
 	case !s.allowed(inner):
 		s.fail("NOPERM User " + s.user.Name() + " has no permissions to run the 'holdfast|" + name + "' command")
 	case name == "watch":
@@ -197,12 +221,15 @@ func (s *controlSession) holdfastBy(args []string) {
 	}
 }
 
-// request carries out a sentinel's request.
+// advisory lists the requests with which other sentinels cannot take the node over.
+var advisory = []protocol.Command{protocol.Probe, protocol.Retain, protocol.Nodes, protocol.Resyncs, protocol.Release, protocol.Features}
+
+// request executes a sentinel's request.
 func (s *controlSession) request(args []string, order member.Order) {
 	r, err := protocol.ParseRequest(args)
 	if err == nil {
 		r.KnowsProgress = s.knowsProgress
-		order.Epoch, order.Changes = r.Epoch, r.Command != protocol.Probe && r.Command != protocol.Retain
+		order.Epoch, order.Changes = r.Epoch, !slices.Contains(advisory, r.Command)
 		err = s.obey(&r, order)
 	}
 	if err != nil {
@@ -210,49 +237,68 @@ func (s *controlSession) request(args []string, order member.Order) {
 	}
 }
 
-// obey checks that the node may carry out a request, and does so.
+// obey executes a sentinel's request, after checking that the sentinel belongs to this node's group
+// and that the node may accept the request.
 func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 	n := s.node
-	p := n.roleSnapshot.Load().Promise
+	p := n.role.snapshot.Load().Promise
 	if p.Group != "" && p.Group != r.Group {
-		return fmt.Errorf("%w: %s", errWrongGroup, p.Group)
+		return fmt.Errorf("%w: %s", role.ErrWrongGroup, p.Group)
 	}
-	if err := n.group.founding.Admit(order, p, time.Now()); err != nil {
+	if err := n.role.founding.Admit(order, p, time.Now()); err != nil {
 		return err
 	}
-	n.group.seeking.hear()
+	n.joiner.NoteContact()
 	promises := r.Command == protocol.Seal || r.Command == protocol.Promote || r.Command == protocol.Follow
-	if (r.Command == protocol.Sentinels || promises && r.Epoch > p.Epoch) && n.disk.Hangs() {
+	if (r.Command == protocol.Sentinels || r.Command == protocol.Release || promises && r.Epoch > p.Epoch) && n.disk.Hangs() {
 		return errDiskHangs
 	}
 	switch r.Command {
 	case protocol.Probe:
-		n.group.logins.note(s)
+		n.logins.note(s)
 		s.out = n.probe(r).AppendTo(s.out)
 		return nil
 	case protocol.Sentinels:
-		n.group.takeSentinels(r.Group, r.Name, r.Addrs)
+		n.joiner.SetSentinels(r.Group, r.Name, r.Addrs)
 		return s.ok(nil)
+	case protocol.Nodes:
+		n.joiner.SetNodes(r.Addrs)
+		return s.ok(nil)
+	case protocol.Resyncs:
+		n.feeds.LimitResyncs(r.Limit)
+		return s.ok(nil)
+	case protocol.Features:
+		n.features.Learn(r.Features)
+		return s.ok(nil)
+	case protocol.Release:
+		return s.ok(n.role.release(order.Founding))
 	case protocol.Retain:
 		n.stream.Backlog().Retain(r.Needs)
+		n.observer.ready.catchUp.Report(r.Needs)
 		return s.ok(nil)
 	case protocol.EndScript:
-		return s.ok(n.endScript(r.Epoch))
+		return s.ok(n.watchdog.EndScript(r.Epoch))
 	}
 	return s.changeRole(r)
 }
 
-// changeRole carries out the requests that need the engine.
+// changeRole executes the sentinel requests that need the engine lock: SEAL, PROMOTE, FOLLOW, HOLDERS
+// and DRAIN.
 func (s *controlSession) changeRole(r *protocol.Request) error {
 	n := s.node
-	if err := n.freeEngine(r.Command); err != nil {
+	if err := n.features.BeginOrder(r.Command); err != nil {
 		return err
 	}
-	if !n.fitness.obeysWhileLoading(r.Command) && n.loading.Load() {
-		if r.Command == protocol.Seal && r.Epoch > n.roleSnapshot.Load().Epoch {
+	defer n.features.EndOrder()
+	if err := n.watchdog.FreeEngine(r.Command); err != nil {
+		return err
+	}
+	if !n.fitness.ObeysWhileLoading(r.Command) && n.loading.Active() {
+		if r.Command == protocol.Seal && r.Epoch > n.role.snapshot.Load().Epoch {
 			n.cancelRewind(r.Epoch)
 		}
-		// The position of the data is not known yet. The leader must not take it for an empty node.
+		// The node does not know its replication position until it has loaded its data. It returns an
+		// error so that the sentinel leader does not mistake it for an empty node.
 		return errLoading
 	}
 	holders := repl.Holders{Version: r.HoldersVersion, N: r.N, Members: r.Members}
@@ -260,13 +306,16 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 	case protocol.Seal:
 		return s.seal(r)
 	case protocol.Promote:
-		return s.ok(n.promote(r.Group, r.Epoch, r.RunID, holders))
+		if n.shutdown.begun() && n.role.snapshot.Load().Kind != role.Master {
+			return fmt.Errorf("%s %w", protocol.NotMaster, errEnding)
+		}
+		return s.ok(n.role.promote(r.Group, r.Epoch, r.RunID, holders))
 	case protocol.Follow:
-		return s.ok(n.follow(r.Group, r.Epoch, r.Host, r.Port))
+		return s.ok(n.role.follow(r.Group, r.Epoch, r.Host, r.Port))
 	case protocol.Holders:
-		return s.ok(n.changeHolders(r.Group, r.Epoch, holders))
+		return s.ok(n.role.changeHolders(r.Group, r.Epoch, holders))
 	}
-	offset, err := n.drain(r.Group, r.Epoch)
+	offset, err := n.role.drain(r.Group, r.Epoch)
 	if err == nil {
 		s.out = resp.AppendInt(s.out, int64(offset))
 	}
@@ -275,32 +324,35 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 
 func (s *controlSession) seal(r *protocol.Request) error {
 	n := s.node
-	err := n.seal(r.Group, r.Epoch)
-	if n.endless.restarts.Load() {
-		return errRestarts // the position counts data that the node gives up
+	err := n.role.seal(r.Group, r.Epoch)
+	if n.watchdog.RestartDue() {
+		return watchdog.ErrRestarting // the node is about to restart and lose its in-memory data, so it must not report that data's replication position
 	}
 	if err != nil {
 		return err
 	}
-	reply := n.sealReply()
+	reply := n.role.sealReply()
 	if err := sealForReleased(reply); err != nil && !r.KnowsProgress {
 		return err
 	}
 	if r.Rename {
-		n.takeNewNames("another node has sealed under this incarnation")
-		reply.Incarnation = n.group.incarnation()
+		n.renewIdentity("another node answered SEAL with the same incarnation (data ID), possibly because a data directory was copied")
+		reply.Incarnation = n.identity.Incarnation()
 	}
 	if r.KnowsProgress {
-		reply.Predecessors = n.group.predecessors()
+		reply.Predecessors = n.identity.Predecessors()
+		reply.Stopping, reply.Restarted = n.shutdown.begun(), !n.upstream.joined.Load()
 	}
 	s.out = reply.AppendTo(s.out)
 	return nil
 }
 
-// ok replies OK if a request was carried out.
+// ok replies OK if err is nil, and returns err.
 func (s *controlSession) ok(err error) error {
 	if err == nil {
 		s.out = resp.AppendSimple(s.out, "OK")
 	}
 	return err
 }
+
+var errDiskHangs = errors.New("ERR cannot persist state: the disk does not answer; check the storage that holds this node's dir")

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/migrate"
@@ -9,9 +10,9 @@ import (
 	"holdfast/conf"
 )
 
-// turnsPerSecond returns the pace of the timer: hz, and with dynamic-hz more if there are many
-// clients (server.c, serverCron).
-func turnsPerSecond(cfg *conf.NodeConfig, clients int) int {
+// cronFrequency returns the cron frequency: hz, raised by dynamic-hz if there are many clients (server.c,
+// serverCron).
+func cronFrequency(cfg *conf.NodeConfig, clients int) int {
 	const least, most, clientsPerTurn = 1, 500, 200
 	hz := min(max(cfg.Hz, least), most)
 	for cfg.DynamicHz && clients/hz > clientsPerTurn && hz < most {
@@ -20,9 +21,9 @@ func turnsPerSecond(cfg *conf.NodeConfig, clients int) int {
 	return hz
 }
 
-// cron does the work that no command triggers: it deletes expired keys that nobody asks for,
-// continues evictions that a command had no time for, cleans up after deletions and resizes, and
-// sends pings to keep replicas from timing out.
+// cron does the work that no command triggers: it deletes expired keys that are not accessed, continues
+// evictions that a command had no time for, cleans up after deletions and resizes, and sends pings to keep
+// replicas from timing out.
 func (n *Node) cron() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -30,7 +31,7 @@ func (n *Node) cron() {
 	var rested <-chan struct{}
 	for {
 		select {
-		case <-n.life.ctx.Done():
+		case <-n.tasks.Context().Done():
 			return
 		case <-n.memory.evictMore:
 			n.evictNow()
@@ -42,11 +43,11 @@ func (n *Node) cron() {
 		period, e := time.Second/time.Duration(hz), effortOf(cfg.ActiveExpireEffort, hz)
 		if pace.Passed(turned, period) {
 			turned = now
-			due := now.Add(period/2).Sub(ping) >= cfg.ReplPingPeriod // this turn may come a little early
+			due := now.Add(period/2).Sub(ping) >= cfg.ReplPingPeriod // half a period is added because the timer may fire slightly before the ping is due
 			if due {
 				ping = now
 			}
-			n.runTurn(due, period/4, e)
+			n.cronTick(due, period/4, e)
 			n.compactor.turn(period)
 		} else {
 			n.expireFast(e)
@@ -61,16 +62,16 @@ func (n *Node) cron() {
 	}
 }
 
-// restPeriod is the time between two turns while the node rests.
-const restPeriod = time.Second
+// idlePeriod is the cron interval of an idle node.
+const idlePeriod = time.Second
 
-// untilNext returns how long the timer sleeps: until the next turn, or only until the next fast
-// expire cycle. If the node rests, the timer wakes when rested is closed, too.
+// untilNext returns how long cron sleeps: until the next tick or the next fast expire cycle. If the node is
+// idle, it also returns a channel that the next command closes.
 func (n *Node) untilNext(period time.Duration, e effort) (wait time.Duration, rested <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if rested = n.rest.turn(n.hasWork()); rested != nil {
-		return pace.Until(max(period, restPeriod)), rested
+		return pace.Until(max(period, idlePeriod)), rested
 	}
 	wait = pace.Until(period)
 	if n.mayExpire() && n.expiry.eager(e) {
@@ -79,11 +80,11 @@ func (n *Node) untilNext(period time.Duration, e effort) (wait time.Duration, re
 	return wait, nil
 }
 
-// hasWork reports whether the next turn of the timer may find something to do though no command runs
-// until then. The engine lock is held.
+// hasWork reports whether the next cron tick may have work even if no command runs before it. The engine
+// lock is held.
 func (n *Node) hasWork() bool {
 	for i := range n.store.Databases() {
-		if n.store.DB(i).Expires() > 0 {
+		if db := n.store.DB(i); db.Expires() > 0 || db.ExpiringHashes() > 0 {
 			return true
 		}
 	}
@@ -92,8 +93,9 @@ func (n *Node) hasWork() bool {
 
 func (n *Node) everySecond() {
 	n.ages.Note(n.stream.Published(), time.Now())
-	n.countClients()
+	n.clients.sweep(n.ports.server)
 	n.compactor.decay()
+	n.stream.Backlog().Decay()
 	n.refreshMemory()
 	n.targets.Sweep(time.Now().Add(-migrate.Idle))
 	n.mu.Lock()
@@ -103,19 +105,22 @@ func (n *Node) everySecond() {
 	}
 	n.limitTables()
 	n.forgetStreamIfDue()
-	n.announceSetupIfDue()
-	n.saveIfDue()
-	n.rewriteIfDue()
-	n.rates.take(n.statFigures())
-	n.takeFigures()
+	n.refreshFeatures()
+	n.setup.AnnounceIfDue()
+	n.observer.ready.noteHolder(n.stream)
+	n.saves.SaveIfDue()
+	n.aof.RewriteIfDue()
+	n.rates.take(n.generalStats())
+	n.collectStats()
 }
 
-// tidySlice is how many elements are freed, or buckets moved, while the engine lock is held.
+// tidySlice is the number of elements that lazy freeing releases, or of hash buckets that rehashing
+// moves, in one step under the engine lock.
 const tidySlice = 1000
 
-// runTurn is one turn of the timer: an expire cycle, and cleaning up for at most budget. It holds
-// the engine lock in slices, so that commands run in between.
-func (n *Node) runTurn(ping bool, budget time.Duration, e effort) {
+// cronTick runs the periodic work once: an active expire cycle, plus lazy freeing and rehashing within
+// the given time budget. It releases the engine lock between steps, so that commands can run.
+func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 	cycle, expiring, tidying, first := e.cycle(), true, true, true
 	for began := time.Now(); expiring || tidying; {
 		n.mu.Lock()
@@ -125,17 +130,20 @@ func (n *Node) runTurn(ping bool, budget time.Duration, e effort) {
 		}
 		n.tick()
 		n.pauseForDisk()
-		n.hz.Store(int32(turnsPerSecond(n.cfg(), len(n.clients.all))))
+		n.hz.Store(int32(cronFrequency(n.cfg(), len(n.clients.all))))
 		took := time.Since(began)
 		if tidying {
 			n.rest.untidy = n.tidy()
 			tidying = n.rest.untidy && took < budget
 		}
+		if n.expiry.grace.endIfDue(&n.role.State) {
+			n.refreshFlags()
+		}
 		expiring = expiring && n.expireSlowly(cycle, took, e)
 		n.expireOwn()
-		n.countToldReads()
+		n.reportedReads.Apply(n.store)
 		if n.memory.limited() {
-			n.makeRoom() // a replica is filled by its master's commands, which do not evict
+			n.makeRoom() // needed on a replica, where the master's commands use memory without triggering eviction
 		}
 		if ping && n.unit.Leads && n.feeds.Any() {
 			n.stream.Ping()
@@ -143,9 +151,9 @@ func (n *Node) runTurn(ping bool, budget time.Duration, e effort) {
 			ping = false
 		}
 		n.serveReady()
-		n.limitTracking(n.cfg().TrackingTableMaxKeys)
-		n.broadcast()
-		n.timing.turns.AddCron(n.uptime()-n.timing.clock, first)
+		n.tracker.limit(n.cfg().TrackingTableMaxKeys)
+		n.tracker.broadcast()
+		n.timing.turns.AddCron(n.timing.uptime()-n.timing.clock, first)
 		first = false
 		wake := n.unit.Publish()
 		n.mu.Unlock()
@@ -155,7 +163,7 @@ func (n *Node) runTurn(ping bool, budget time.Duration, e effort) {
 	}
 }
 
-// tidy frees and rehashes a slice. It returns false when nothing is left to do.
+// tidy does one step of lazy freeing and rehashing. It reports whether work remains.
 func (n *Node) tidy() (more bool) {
 	more = n.store.Tidy(tidySlice)
 	if n.cfg().ActiveRehashing {
@@ -164,17 +172,55 @@ func (n *Node) tidy() (more bool) {
 	return more
 }
 
-// background runs f on a goroutine. Close waits for it.
-func (l *lifecycle) background(f func()) {
-	l.tasks.Add(1)
-	go func() {
-		defer l.tasks.Done()
-		f()
-	}()
-}
-
-// replicaLimits returns how far a replica may fall behind.
+// replicaLimits returns how many bytes a replica may fall behind, from client-output-buffer-limit.
 func replicaLimits(cfg *conf.NodeConfig) repl.Limits {
 	l := cfg.OutputLimits.Replica
 	return repl.Limits{Hard: uint64(l.Hard), Soft: uint64(l.Soft), SoftFor: l.SoftFor}
+}
+
+// rest detects an idle node: one that has no background work and has run only monitoring commands
+// since the last cron tick. The goroutines that run cron and watch for long requests then wake only
+// once a second, because wakeups dominate the CPU use of an idle node. The next command wakes them.
+type rest struct {
+	disturbed bool                          // a command has run since the last cron tick
+	untidy    bool                          // lazy freeing or rehashing is unfinished
+	resting   bool                          // the node is idle; mirrors r.over != nil to avoid an atomic load under the engine lock
+	over      atomic.Pointer[chan struct{}] // closed when the node becomes active
+}
+
+// observers lists the monitoring commands, which do not count as activity when the node decides
+// whether it is idle. They change nothing and are always fast.
+var observers = map[string]bool{"info": true, "ping": true, "role": true}
+
+// Over returns a channel that is closed when the idle node becomes active again. It returns nil if the
+// node is not idle.
+func (r *rest) Over() <-chan struct{} {
+	if over := r.over.Load(); over != nil {
+		return *over
+	}
+	return nil
+}
+
+// disturb records that a command has run, and marks the node as active. The engine lock is held.
+func (r *rest) disturb() {
+	r.disturbed = true
+	if r.resting {
+		r.resting = false
+		close(*r.over.Swap(nil))
+	}
+}
+
+// turn decides after a cron tick whether the node is idle. If so, it returns a channel that is closed
+// when the node becomes active; otherwise it returns nil. The engine lock is held.
+func (r *rest) turn(workLeft bool) (over <-chan struct{}) {
+	switch {
+	case r.disturbed || workLeft:
+		r.disturb()
+		r.disturbed = false
+	case !r.resting:
+		over := make(chan struct{})
+		r.resting = true
+		r.over.Store(&over)
+	}
+	return r.Over()
 }

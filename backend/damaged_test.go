@@ -30,7 +30,7 @@ func TestDamagedValues(t *testing.T) {
 			t.Errorf("%s is answered", line)
 		}
 	}
-	if _, err := ask(t, m.data, "HGETALL", "k"); err == nil || !strings.Contains(err.Error(), "came damaged") {
+	if _, err := ask(t, m.data, "HGETALL", "k"); err == nil || !strings.Contains(err.Error(), "is damaged") {
 		t.Errorf("HGETALL: %v", err)
 	}
 	m.must("COPY k copy")

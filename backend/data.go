@@ -3,15 +3,16 @@ package backend
 import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/types"
 	"holdfast/conf"
 )
 
-// The store knows neither clients nor the replication stream. It reports changes to keys that no
-// command names, because they expired or were evicted, to the functions in this file.
+// The store knows nothing about clients or replication. It calls the hooks in this file to report
+// changes to keys, including those that no command names, such as expiry and eviction.
 
-// newStore makes an empty store with this node's settings.
+// newStore creates an empty store with this node's settings.
 func (n *Node) newStore() (*store.Store, error) {
 	cfg := n.cfg()
 	s, err := store.New(cfg.Databases)
@@ -20,30 +21,34 @@ func (n *Node) newStore() (*store.Store, error) {
 	}
 	s.SetLimits(limits(cfg))
 	s.SetEviction(eviction(cfg))
-	if o := n.scanOrder.Load(); o != nil { // a loader replaces it if its source has one
+	if o := n.scanOrder.Load(); o != nil { // reuse the hash seed that determines the SCAN order; a snapshot loaded later may replace it
 		s.SetScanOrder(*o)
 	}
 	return s, nil
 }
 
-// connectStore connects the store in use with the node.
+// connectStore installs the node's hooks in its current store, and passes the store to the subsystems
+// that use it.
 func (n *Node) connectStore(s *store.Store) {
+	n.pressure.store, n.compactor.store = s, s
 	n.useScanOrder(s.ScanOrder())
 	s.Hooks = store.Hooks{
 		Changed:  n.keyChanged,
-		Added:    n.eventHook(commands.NewKey, "new"),
-		Missed:   n.eventHook(commands.KeyMiss, "keymiss"),
-		Accessed: n.replicaReads.note,
+		Added:    n.hub.eventHook(commands.NewKey, "new"),
+		Missed:   n.hub.eventHook(commands.KeyMiss, "keymiss"),
+		Accessed: n.replicaReads.Add,
 		Expired:  n.expired,
 		Evicted:  n.evicted,
 		Flushed:  n.flushed,
 		Swapped:  n.touchedAll,
+
+		FieldsExpired: n.fieldsExpired,
 	}
 }
 
-var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
+var delWord, unlinkWord, hdelWord = []byte("DEL"), []byte("UNLINK"), []byte("HDEL")
 
-// deletionWord returns the command that stands for a deletion in the replication stream.
+// deletionWord returns the command that represents a deletion in the replication stream.
 func deletionWord(lazy bool) []byte {
 	if lazy {
 		return unlinkWord
@@ -54,24 +59,43 @@ func deletionWord(lazy bool) []byte {
 // looksAtAny reports whether a command reads keys that it does not name.
 func looksAtAny(c *command.Command) bool { return c.Name == "scan" || c.Name == "randomkey" }
 
-// expired replicates the deletion of an expired key. The store reports the change of the key next.
+// expired replicates the deletion of an expired key and publishes its keyspace event. The store calls
+// keyChanged for the same key right afterward.
 func (n *Node) expired(db int, key []byte) {
 	n.expiry.reporting = true
 	n.unit.AddAlone(db, [][]byte{deletionWord(n.ctx.options.LazyExpire), key})
 	if s := n.current.client; s != nil && s.last != nil && looksAtAny(s.last.cmd) {
-		n.unit.Cut() // the other expired keys that it finds are units of their own
+		n.unit.Cut() // replicate each expired key that SCAN or RANDOMKEY finds separately, not as one transaction
 	}
-	if n.events.keyspace || n.events.keyevent {
-		n.event(commands.Expired, "expired", db, key)
+	if n.hub.events.keyspace || n.hub.events.keyevent {
+		n.hub.notify(commands.Expired, "expired", db, key)
+	}
+}
+
+// fieldsExpired replicates the deletion of expired hash fields and publishes its keyspace events. last
+// is true if no field is left. The store calls keyChanged for the same key right afterward.
+func (n *Node) fieldsExpired(db int, key []byte, fields [][]byte, last bool) {
+	x := &n.expiry
+	x.reporting = true
+	x.hdel = append(append(x.hdel[:0], hdelWord, key), fields...)
+	n.unit.AddAlone(db, x.hdel)
+	if clear(x.hdel); len(fields) > expireSlice {
+		x.hdel = nil
+	}
+	if n.hub.events.keyspace || n.hub.events.keyevent {
+		n.hub.notify(commands.Hash, "hexpired", db, key)
+		if last {
+			n.hub.notify(commands.Generic, "del", db, key)
+		}
 	}
 }
 
 // flushed is called when a database was emptied; a negative db means all.
 func (n *Node) flushed(db int) {
 	n.touchedAll(db)
-	n.invalidateAll()
+	n.tracker.invalidateAll()
 	if db < 0 {
-		n.abandonSave()
+		n.saves.Abort()
 	}
 }
 
@@ -85,4 +109,53 @@ func limits(cfg *conf.NodeConfig) types.Limits {
 	l.ListMaxListpackSize = cfg.ListMaxListpackSize
 	l.StreamNodeMaxBytes, l.StreamNodeMaxEntries = int(cfg.StreamNodeMaxBytes), cfg.StreamNodeMaxEntries
 	return l
+}
+
+// keyChanged is called by the store after a key has changed. Clients blocked on the key are served
+// later, because the current command must be written to the replication stream first.
+func (n *Node) keyChanged(db int, key []byte) {
+	if n.tracker.table != nil {
+		n.tracker.invalidate(key, n.expiry.reporting)
+	}
+	if len(n.watchers) > 0 {
+		n.touched(db, key, n.expiry.reporting)
+	}
+	n.expiry.reporting = false
+	n.blocking.keyChanged(db, key)
+	switch {
+	case n.applying: // the change comes from the master; its replication offset is recorded when the command ends
+		n.unit.Keys.Touch(db, key)
+	case n.unit.Leads: // a change that this node makes as the master
+		n.unit.Keys.Touch(db, key)
+		n.unit.EndWithout()
+	}
+	if n.role.Kind == role.Replica {
+		n.rememberOwn(db, key)
+	}
+}
+
+// replaceStore replaces the current store by fresh and returns the old one. The engine lock is held.
+func (n *Node) replaceStore(fresh *store.Store) (old *store.Store) {
+	old = n.store
+	n.store, fresh.Stats = fresh, old.Stats
+	n.expiry.ownKeys = nil
+	n.links.replies.Forget()
+	n.connectStore(fresh)
+	n.refreshFeatures()
+	n.limitTables()
+	fresh.SetNow(n.now)
+	n.refreshFlags()
+	n.flushed(-1)
+	return old
+}
+
+// useScanOrder records the order in which SCAN visits the keys of a newly installed store. Proxies
+// learn this order when they connect, and route SCAN commands by it. If the order has changed, as when
+// a new replica has loaded its master's data, the proxies are disconnected so that they learn the new
+// order. The engine lock is held.
+func (n *Node) useScanOrder(o store.ScanOrder) {
+	if was := n.scanOrder.Swap(&o); was == nil || *was == o {
+		return
+	}
+	n.clients.kill(n.current.client, func(c *session) bool { return c.native })
 }

@@ -23,16 +23,16 @@ var debugRows = []row{{"debug", debug}}
 const debugRefused = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, " +
 	"otherwise you need to set this option in the configuration file, and then restart the server."
 
-// debugState has what subcommands of DEBUG have set. The engine lock guards it.
+// debugState holds what subcommands of DEBUG have set. The engine lock guards it.
 type debugState struct {
 	cronPaused     bool // PAUSE-CRON 1: no periodic work
 	rigidTables    bool // DICT-RESIZING 0: hash tables grow only when they must
-	noActiveExpiry bool // SET-ACTIVE-EXPIRE 0: keys expire only when they are asked for
-	sessions       int  // scripts that are debugged on copies
+	noActiveExpiry bool // SET-ACTIVE-EXPIRE 0: expired keys are deleted only when accessed
+	sessions       int  // number of Lua debugger sessions that run on a copy of the data
 }
 
-// debugCommand is a subcommand of DEBUG, for tests of ours and of clients. The arity counts the
-// words after DEBUG; a negative one is a minimum.
+// debugCommand is a DEBUG subcommand. arity counts the arguments after DEBUG; a negative value is a
+// minimum.
 type debugCommand struct {
 	arity int
 	run   func(s *session, x *commands.Ctx)
@@ -55,7 +55,7 @@ var debugCommands = map[string]debugCommand{
 	"set-disable-deny-scripts":   {2, debugAllowAll},
 	"stringmatch-len":            {3, debugMatch},
 	"replicate":                  {-2, debugReplicate},
-	"replybuffer":                {-2, debugNothing}, // reply buffers belong to loops and have one size
+	"replybuffer":                {-2, debugNothing}, // nothing to tune: reply buffers belong to the event loops and have a fixed size
 	"log":                        {-2, func(s *session, x *commands.Ctx) { s.node.log.Warn("DEBUG LOG: " + clip(x.Args[2])); x.OK() }},
 	"error":                      {2, func(_ *session, x *commands.Ctx) { x.Err(string(x.Args[2])) }},
 	"protocol":                   {2, onData(debugcmd.Protocol)},
@@ -79,14 +79,14 @@ func onData(run commands.Handler) func(*session, *commands.Ctx) {
 	return func(_ *session, x *commands.Ctx) { run(x) }
 }
 
-// debugObject carries out DEBUG OBJECT, also for an expired key.
+// debugObject implements DEBUG OBJECT, also for an expired key.
 func debugObject(s *session, x *commands.Ctx) {
 	s.node.store.SetExpiry(store.ExpiryIgnore)
 	defer s.node.refreshFlags()
 	debugcmd.Object(x, s.node.cfg().ListMaxListpackSize)
 }
 
-// debugResizing carries out DEBUG DICT-RESIZING 0|1. With 0, hash tables grow only when they are full.
+// debugResizing implements DEBUG DICT-RESIZING 0|1. With 0, hash tables grow only when they are full.
 func debugResizing(s *session, x *commands.Ctx) {
 	s.node.debug.rigidTables = string(x.Args[2]) == "0"
 	s.node.limitTables()
@@ -100,14 +100,13 @@ func debugListpack(s *session, x *commands.Ctx) {
 	}
 }
 
-// isTrusted reports whether a setting with the values yes, no and local allows something to the
-// session.
+// isTrusted reports whether an enable-* setting (yes, no or local) permits this client.
 func (s *session) isTrusted(setting string) bool {
 	return setting == "yes" || setting == "local" && local(s.conn.RemoteAddr())
 }
 
-// debug allows DEBUG to clients on the same machine only, unless configured otherwise, as Redis
-// does.
+// debug implements DEBUG. It checks that enable-debug-command permits this client, and runs the
+// subcommand.
 func debug(s *session, x *commands.Ctx) {
 	if !s.isTrusted(s.node.cfg().EnableDebugCommand) {
 		x.Err(debugRefused)
@@ -152,7 +151,7 @@ func debugChangeReplID(s *session, x *commands.Ctx) {
 	n.log.Warn("Changing replication IDs after receiving change-repl-id")
 	h := n.stream.History()
 	n.stream.Reset(repl.NewHistory(repl.NewID(), h.DataEpoch(), n.stream.Offset()), n.stream.Offset(), -1)
-	n.announceHolders()
+	n.gate.announceHolders()
 	x.OK()
 }
 

@@ -10,16 +10,17 @@ import (
 
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/store"
 )
 
-// reloading has the options of DEBUG RELOAD.
+// reloading holds the options of DEBUG RELOAD.
 type reloading struct {
 	noSave  bool // load the file without writing it first
-	noFlush bool // keep the keys that are there
-	merge   bool // if a key or library exists, too, replace it
+	noFlush bool // keep the existing keys
+	merge   bool // loaded keys and function libraries replace existing ones of the same name
 }
 
 // debugReload saves the data and loads it again, all under the engine lock.
@@ -38,7 +39,7 @@ func debugReload(s *session, x *commands.Ctx) {
 			return
 		}
 	}
-	if !x.Affords(2 * s.node.store.UsedMemory()) { // for the file, which is built in memory, and a second copy of the data
+	if !x.Affords(2 * s.node.store.UsedMemory()) { // twice the data size: once for the snapshot, which is built in memory, and once for the reloaded copy
 		return
 	}
 	s.node.mu.Begin(enginelock.Upkeep)
@@ -58,7 +59,7 @@ func (n *Node) reload(how reloading) error {
 			return err
 		}
 	}
-	fresh, info, err := n.readFile(name)
+	fresh, info, err := n.loading.ReadSnapshot(name)
 	if err != nil {
 		return err
 	}
@@ -76,25 +77,25 @@ func (n *Node) reload(how reloading) error {
 
 // saveAtOnce writes the snapshot file without releasing the engine lock.
 func (n *Node) saveAtOnce(name string) error {
-	enc := n.rdbEncoder()
+	enc := persist.NewEncoder(n.cfg())
 	walk, err := n.store.StartWalk(enc.Entry)
 	if err != nil {
 		return err
 	}
-	enc.Header(n.savePoint())
+	enc.Header(n.saves.Header())
 	if _, err := walk.Step(math.MaxInt); err != nil {
 		return err
 	}
 	temp := name + ".reload"
-	if err := os.WriteFile(temp, enc.Seal(enc.Take(rdb.Piece{}), true), 0o644); err != nil {
+	if err := os.WriteFile(temp, enc.Seal(enc.Take(rdb.Piece{}), true), 0o640); err != nil {
 		return err
 	}
 	return os.Rename(temp, name)
 }
 
-var errConflict = errors.New("the snapshot has a key that is there already")
+var errConflict = errors.New("the snapshot contains a key that already exists in memory; add MERGE to DEBUG RELOAD to overwrite such keys")
 
-// addData adds loaded data to the present data.
+// addData adds loaded data to the current data.
 func (n *Node) addData(fresh *store.Store, info rdb.Info, merge bool) error {
 	policy := script.Append
 	if merge {

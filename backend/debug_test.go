@@ -3,6 +3,8 @@ package backend_test
 import (
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestDebugData(t *testing.T) {
@@ -58,7 +60,7 @@ func TestDebugResizing(t *testing.T) {
 	}
 	p.must("DEBUG DICT-RESIZING 1")
 	p.must("SET one more")
-	await(t, "the table grows", func() bool { return strings.Contains(p.must("DEBUG HTSTATS 0").Text, " table size: 2048\n") })
+	testkit.Eventually(t, "the table grows", func() bool { return strings.Contains(p.must("DEBUG HTSTATS 0").Text, " table size: 2048\n") })
 }
 
 // The settings decide who may use DEBUG. Other clients may not even queue it.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -138,10 +139,7 @@ func TestDebuggerIsRediss(t *testing.T) {
 // redis-cli can debug with its own options. After a session on copies the data is unchanged.
 func TestDebuggerOfRedisCLI(t *testing.T) {
 	t.Parallel()
-	path, err := exec.LookPath("redis-cli")
-	if err != nil {
-		t.Skip("redis-cli is not installed")
-	}
+	path := testkit.RequireProgram(t, "redis-cli")
 	p := begin(t, t.TempDir())
 	file := t.TempDir() + "/script.lua"
 	if err := os.WriteFile(file, []byte("local v = redis.call('incr', KEYS[1])\nreturn v + ARGV[1]\n"), 0o600); err != nil {
@@ -195,7 +193,7 @@ func TestDebugOnCopies(t *testing.T) {
 		t.Errorf("behind FLUSHALL: %q", got)
 	}
 	d.Close()
-	await(t, "the session ends with its client", func() bool { return len(strings.Split(p.must("CLIENT LIST").Text, "\n")) == 2 })
+	testkit.Eventually(t, "the session ends with its client", func() bool { return len(strings.Split(p.must("CLIENT LIST").Text, "\n")) == 2 })
 	if p.must("GET k").Text != "old" {
 		t.Error("k has changed")
 	}
@@ -239,7 +237,7 @@ func TestDebugInSync(t *testing.T) {
 			t.Errorf("SCRIPT KILL of one that wrote: %q", got)
 		}
 		d.Close()
-		await(t, "the script has ended", func() bool { return reply(t, p.data, "GET", "n") == "2" })
+		testkit.Eventually(t, "the script has ended", func() bool { return reply(t, p.data, "GET", "n") == "2" })
 
 		d = p.debug("SYNC", "local a = 1\nreturn a", "0")
 		d.hear()
@@ -248,7 +246,7 @@ func TestDebugInSync(t *testing.T) {
 		if got := d.hear(); !strings.HasPrefix(got, "-ERR Script killed by user") {
 			t.Errorf("killed: %q", got)
 		}
-		await(t, "others are served", func() bool { return reply(t, p.data, "PING") == "PONG" })
+		testkit.Eventually(t, "others are served", func() bool { return reply(t, p.data, "PING") == "PONG" })
 
 		d = p.debug("SYNC", endless, "0") // still paused when the test ends
 		d.hear()

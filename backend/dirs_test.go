@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // keptOut makes sure that a node cannot start because the directory is in use.
@@ -17,6 +19,7 @@ func keptOut(t *testing.T, dir string, flags ...string) {
 
 // No other node may use the directory of a group's node, whichever starts first.
 func TestOneProcessHasTheDirectoryOfAGroupsNode(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	p := life(t, dir, "--managed", "yes")
@@ -32,6 +35,7 @@ func TestOneProcessHasTheDirectoryOfAGroupsNode(t *testing.T) {
 // Nodes without a group may share a directory, as redis-servers may, but not the directory of their
 // append-only files. No group adopts a node that shares its directory.
 func TestNodesWithoutAGroupShareADirectory(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	log := filepath.Join(dir, "appendonlydir")
@@ -53,6 +57,7 @@ func TestNodesWithoutAGroupShareADirectory(t *testing.T) {
 // CONFIG SET dir refuses a directory that another node has locked. After a change the old directory
 // is free.
 func TestChangedDirectoryIsLocked(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	home, taken, free := t.TempDir(), t.TempDir(), t.TempDir()
 	p := life(t, home, "--managed", "yes", "--enable-protected-configs", "yes")

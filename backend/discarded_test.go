@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 )
 
 // replace makes b the master of epoch 2 instead of m. m does not know that and continues, but its
@@ -22,7 +24,7 @@ func replace(t *testing.T, m, b *process) {
 	holder := m.fact("g 1 1 0", "incarnation")
 	b.group("", "SEAL g 2")
 	b.group("", fmt.Sprintf("PROMOTE g 2 %s 2 0 %s", b.fact("g 1 2 0", "run-id"), holder))
-	await(t, "the new master serves", func() bool { return b.fact("g 1 2 2", "serving") == "1" })
+	testkit.Eventually(t, "the new master serves", func() bool { return b.fact("g 1 2 2", "serving") == "1" })
 	b.group("", fmt.Sprintf("PROBE g 1 2 2 %s 3600000", b.fact("g 1 2 2", "nonce"))) // a lease
 }
 
@@ -31,18 +33,16 @@ func (p *process) wrote(line string) {
 	p.t.Helper()
 	before := p.fact("g 1 1 1", "offset")
 	p.wire().command(line)
-	await(p.t, "the write is executed", func() bool { return p.fact("g 1 1 1", "offset") != before })
+	testkit.Eventually(p.t, "the write is executed", func() bool { return p.fact("g 1 1 1", "offset") != before })
 }
 
 func (p *process) info(field string) string {
 	p.t.Helper()
-	for line := range strings.Lines(p.must("INFO everything").Text) {
-		if value, ok := strings.CutPrefix(line, field+":"); ok {
-			return strings.TrimSpace(value)
-		}
+	value, ok := resp.ParseInfo(p.must("INFO everything").Text)[field]
+	if !ok {
+		p.t.Fatalf("INFO has no field %s", field)
 	}
-	p.t.Fatalf("INFO has no field %s", field)
-	return ""
+	return value
 }
 
 // lostWrites reads a lost file of a node. It returns the head, and the commands with their
@@ -86,7 +86,7 @@ func lostFiles(t *testing.T, p *process) []string {
 func (p *process) followed(t *testing.T, m *process) {
 	t.Helper()
 	p.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", m.port))
-	await(t, "the old master has followed", func() bool {
+	testkit.Eventually(t, "the old master has followed", func() bool {
 		return p.fact("g 1 2 2", "data-epoch") == "2" && p.fact("g 1 2 2", "link") == "up" &&
 			p.must("DEBUG DIGEST").Text == m.must("DEBUG DIGEST").Text
 	})
@@ -102,12 +102,12 @@ func TestOldMasterSavesDiscardedWrites(t *testing.T) {
 	m.must("SELECT 3")
 	m.must("RPUSH list a b")
 	m.must("SELECT 0")
-	await(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
+	testkit.Eventually(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
 	replace(t, m, b)
 	m.wrote("SET only old") // in database 0, although the stream had 3 selected
 	m.wrote("INCR counter")
 	m.wire().command("MULTI", "SELECT 5", "SET in five", "INCR counter", "EXEC")
-	await(t, "the transaction is executed", func() bool { return strings.Contains(m.must("INFO keyspace").Text, "db5") })
+	testkit.Eventually(t, "the transaction is executed", func() bool { return strings.Contains(m.must("INFO keyspace").Text, "db5") })
 	b.must("SET only new")
 
 	m.followed(t, b)
@@ -143,7 +143,7 @@ func TestDiscardedAnsweredWritesAreCounted(t *testing.T) {
 	m, b := all[0], all[1]
 	m.lease(1, time.Hour)
 	m.must("SET both 1")
-	await(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
+	testkit.Eventually(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
 	replace(t, m, b)
 	m.must("SET only old")
 	m.must("SET only older")
@@ -165,13 +165,13 @@ func TestAnsweredWritesAreCountedAfterARestart(t *testing.T) {
 				m.lease(1, time.Hour)
 			}
 			m.must("SET both 1")
-			await(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
+			testkit.Eventually(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
 			replace(t, m, b)
 			m.wrote("SET only old")
 			m.wrote("SET only older")
 			m.stop()
 			m = begin(t, m.dir, "--appendonly", "yes")
-			await(t, "it is loaded", func() bool { return m.fact("g 0 0 0", "loading") == "0" })
+			testkit.Eventually(t, "it is loaded", func() bool { return m.fact("g 0 0 0", "loading") == "0" })
 			m.followed(t, b)
 			if writes, acked := m.info("lost_writes_total"), m.info("lost_acked_writes_total"); writes != "2" || acked != want {
 				t.Errorf("%s writes are given up, %s of them were answered, want 2 and %s", writes, acked, want)
@@ -187,7 +187,7 @@ func TestOldMasterThatLostNothingGoesOn(t *testing.T) {
 	all := found(t, 2, 1)
 	m, b := all[0], all[1]
 	m.must("SET both 1")
-	await(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
+	testkit.Eventually(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
 	replace(t, m, b)
 	b.must("SET only new")
 	m.followed(t, b)
@@ -217,12 +217,12 @@ func TestOldMasterRewindsOverRecords(t *testing.T) {
 			all := found(t, 2, 1, c.flags...)
 			m, b := all[0], all[1]
 			m.must("SET both 1")
-			await(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
+			testkit.Eventually(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
 			replace(t, m, b)
 			at, strong := m.fact("g 1 1 1", "offset"), m.wire()
 			strong.command("HOLDFAST HELLO 1 PROXY STRONG")
 			strong.command("GET both") // writes a record into the stream, and waits in vain
-			await(t, "a record stands in the old master's stream", func() bool { return m.fact("g 1 1 1", "offset") != at })
+			testkit.Eventually(t, "a record stands in the old master's stream", func() bool { return m.fact("g 1 1 1", "offset") != at })
 			if c.more != "" {
 				m.wrote(c.more)
 			}
@@ -234,9 +234,9 @@ func TestOldMasterRewindsOverRecords(t *testing.T) {
 			if got := m.info("lost_writes_total"); got != c.own {
 				t.Errorf("%s writes are given up, want %s", got, c.own)
 			}
-			await(t, "what the new master has is shown", func() bool { return m.must("GET only").Text == "new" })
+			testkit.Eventually(t, "what the new master has is shown", func() bool { return m.must("GET only").Text == "new" })
 			b.must("SET later 1")
-			await(t, "it goes on", func() bool { return m.must("GET later").Text == "1" })
+			testkit.Eventually(t, "it goes on", func() bool { return m.must("GET later").Text == "1" })
 		})
 	}
 }
@@ -272,14 +272,14 @@ func TestRestartedMasterCutsItsFile(t *testing.T) {
 			m, b := all[0], all[1]
 			m.must("SET both 1")
 			m.must("BGREWRITEAOF")
-			await(t, "the file is rewritten", func() bool { return m.info("aof_rewrite_in_progress") == "0" && m.info("aof_rewrites") == "1" })
+			testkit.Eventually(t, "the file is rewritten", func() bool { return m.info("aof_rewrite_in_progress") == "0" && m.info("aof_rewrites") == "1" })
 			m.must("SELECT 3")
 			m.must("RPUSH list a b")
 			m.must("SELECT 0")
 			if _, err := ask(t, m.data, "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function{function_name='f', callback=function() return 1 end, flags={'no-writes'}}"); err != nil {
 				t.Fatal(err)
 			}
-			await(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
+			testkit.Eventually(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
 			replace(t, m, b)
 			m.wrote("SET only old")
 			m.wrote("INCR counter")
@@ -287,7 +287,7 @@ func TestRestartedMasterCutsItsFile(t *testing.T) {
 			b.must("SET only new")
 
 			m = begin(t, m.dir, "--appendonly", "yes", "--aof-use-rdb-preamble", flags)
-			await(t, "it is loaded", func() bool { return m.fact("g 0 0 0", "loading") == "0" })
+			testkit.Eventually(t, "it is loaded", func() bool { return m.fact("g 0 0 0", "loading") == "0" })
 			m.followed(t, b)
 			if full, part := b.info("sync_full"), b.info("sync_partial_ok"); full != "0" || part != "1" {
 				t.Errorf("%s full and %s partial resyncs", full, part)
@@ -303,14 +303,14 @@ func TestRestartedMasterCutsItsFile(t *testing.T) {
 				t.Errorf("the function answers %v", v)
 			}
 			b.must("SET later 1")
-			await(t, "it goes on", func() bool { return m.must("GET later").Text == "1" })
+			testkit.Eventually(t, "it goes on", func() bool { return m.must("GET later").Text == "1" })
 
 			// The file has the same data as the memory, also for the next start.
 			digest := m.must("DEBUG DIGEST").Text
 			offset := m.fact("g 1 2 2", "offset")
 			m.stop()
 			m = begin(t, m.dir, "--appendonly", "yes")
-			await(t, "it is loaded", func() bool { return m.fact("g 0 0 0", "loading") == "0" })
+			testkit.Eventually(t, "it is loaded", func() bool { return m.fact("g 0 0 0", "loading") == "0" })
 			if m.must("DEBUG DIGEST").Text != digest || m.fact("g 1 2 2", "offset") != offset || m.fact("g 1 2 2", "data-epoch") != "2" {
 				t.Errorf("after another restart: offset %s of %s, epoch %s", m.fact("g 1 2 2", "offset"), offset, m.fact("g 1 2 2", "data-epoch"))
 			}
@@ -324,6 +324,7 @@ func TestRestartedMasterCutsItsFile(t *testing.T) {
 
 // A node that cannot write the lost file discards nothing.
 func TestNothingIsDiscardedThatCannotBeSaved(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	all := found(t, 2, 1)
 	m, b := all[0], all[1]
@@ -334,7 +335,7 @@ func TestNothingIsDiscardedThatCannotBeSaved(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", b.port))
-	await(t, "it has tried more than once", func() bool { return b.info("sync_full") >= "2" })
+	testkit.Eventually(t, "it has tried more than once", func() bool { return b.info("sync_full") >= "2" })
 	if m.fact("g 1 2 2", "data-epoch") != "1" {
 		t.Fatal("it gave up what it could not keep")
 	}

@@ -1,55 +1,65 @@
-// Package backend is the node: a Redis-compatible in-memory store that replicates itself.
+// Package backend implements the node: a replicated, Redis-compatible in-memory store.
 //
-// # The journey of a command
+// # Request path
 //
-// An event loop (package netio) reads from a client and hands the bytes to the client's
-// session, which parses every complete request in them. The session takes the engine lock
-// once for such a batch. Each request passes the gate (exec.go), in this order: lookup,
-// arity, login, the user's rights (package acl), role, MULTI. Then a handler
-// (internal/commands) changes the store (internal/store) and appends its reply to the
-// session's buffer. The change leaves the gate as one unit of the replication stream
-// (internal/repl).
+// An event loop (package netio) passes a client's input to its session, which executes all complete
+// requests as one batch, under one acquisition of the engine lock. Each request passes the command gate
+// (exec.go): lookup, arity, authentication, ACL, role, MULTI. A handler (internal/commands) then changes
+// the store (internal/store) and appends its reply to the session's buffer. The changes become one unit of
+// the replication stream (internal/repl).
 //
-// After the lock is released the session writes the buffer once. With write-acks it
-// writes only up to the point that enough replicas have confirmed, and keeps the rest
-// until they do. That holds for every reply that shows data, at a replica as at the
-// master.
+// After releasing the engine lock, the session sends its buffered replies in one write. With the
+// write-acks setting, a reply that reveals the effect of a write is delayed until enough replicas have
+// acknowledged that write. This applies to reads as well as writes, on replicas as well as the master.
 //
-// The stream of a master, an append-only file, an EXEC block and a script enter through
-// the same gate with another origin. So exactly one place changes data, and exactly one
-// place replicates the change.
+// Commands from a master, the append-only file, EXEC and scripts run through the same code, so data is
+// changed in one place and replicated in one place.
 //
-// A script that runs for longer than busy-reply-threshold runs in slices. Between them
-// the loops serve other clients, which get -BUSY. Goroutines that need a consistent
-// store, for a snapshot or a change of role, wait until the script ends.
+// A script that exceeds busy-reply-threshold runs in time slices, between which other clients receive
+// -BUSY. Goroutines that need a consistent store, for a snapshot or a role change, wait until it ends.
 //
 // # Roles
 //
-// A node without a group is a master or a replica by its configuration, as a redis-server
-// is. A node of a group starts without a role. The sentinels give it one over the control
-// port, whose goroutines answer while the engine is busy. If no leader speaks to the
-// node, the node introduces itself to the sentinels.
+// A standalone node is a master or a replica according to its configuration, like redis-server. A node of
+// a group starts without a role. The sentinels assign one over the control port, which responds even
+// while the engine lock is held. If no sentinel leader contacts the node, it introduces itself.
 //
-// A request of HOLDFAST that changes the role stores its epoch on disk first. The order
-// of the steps in these functions is what keeps acknowledged writes: docs/safety.md says
-// why. docs/protocol.md has every command, frame, record and file of the protocol.
+// Before a node changes its role, it writes the new epoch (the number of the master's term) to disk.
+// docs/safety.md explains why the order of the steps preserves acknowledged writes, and
+// docs/protocol.md specifies the commands, frames, records and files.
 //
-// # Where to find things
+// # Subsystems
 //
-// A command on data is in internal/commands. A command of the session or the node stands
-// with its concept, in a table of rows at the head of the file, or in a file named after
-// it. docs/compatibility.md lists what differs from Redis, with the reasons, and
-// docs/operations.md the fields of INFO that only a node of Holdfast has, such as those
-// on the time that replies wait for confirmations.
+// Node executes commands. The following subsystems own their state, and wiring.go gives each one its
+// dependencies:
 //
-// # What it does not guarantee
+//   - Clients: clientTable, blocking, pause, broker (Pub/Sub) and tracker (client-side caching).
+//   - Scripting: scriptRunner and internal/watchdog.
+//   - Persistence: internal/persist.
+//   - Replication: roleManager, upstream, ackGate, internal/fitness and internal/failover.
+//   - Group membership: internal/identity, internal/join, internal/groupsetup and internal/features.
 //
-//   - Messages of publish/subscribe, invalidations, MONITOR, INFO and DEBUG wait for no
-//     confirmation: a failover may undo what they show.
-//   - With write-acks 0 a reply leaves at once, as in Redis. In a group a lease then
-//     bounds how long a replaced master goes on.
-//   - With appendfsync everysec or no, a machine that loses its power loses the last
-//     writes, unless a replica has them.
-//   - The node refuses requests that need more memory than the machine has. It does not
-//     ask for every small amount, so the kernel can still end the process.
+// Data commands are in internal/commands. Session and server commands are registered in a table of rows in
+// the file for their topic. docs/compatibility.md lists the differences from Redis, and
+// docs/operations.md the INFO fields specific to Holdfast.
+//
+// # Terms
+//
+//   - The engine lock is the single lock that guards the store and most of the node's state.
+//   - A unit is the atomic piece of the replication stream that one command, transaction or script writes.
+//   - The holders are the replicas whose acknowledgements count. An offset is confirmed when enough of
+//     them have acknowledged it.
+//   - An epoch is the term of one master. A sealed node has promised to reject older epochs.
+//   - A link is a proxy connection whose requests are numbered. A frame is a message to the proxy between
+//     replies.
+//
+// # Limits
+//
+//   - Pub/Sub messages, invalidations, MONITOR, INFO and DEBUG do not wait for confirmation, so a failover
+//     may undo what they report.
+//   - With write-acks 0, replies are sent immediately, as in Redis. In a group, a lease (a time-limited
+//     permission from the sentinels) then limits how long a replaced master keeps serving.
+//   - With appendfsync everysec or no, a power failure loses the last writes unless a replica has them.
+//   - The node refuses requests that need more memory than is available. It does not check every small
+//     allocation, so the kernel can still kill the process.
 package backend

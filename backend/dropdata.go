@@ -9,20 +9,27 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/join"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/protocol"
 )
 
 // A replica that has room for a snapshot neither in memory nor on disk can rejoin only by dropping its
 // data first. The rules:
 //
 //  1. Its master is sending a snapshot that may replace the data (mayDiscard).
-//  2. That master confirms that it no longer counts the replica as a holder, and that another replica has
-//     a complete copy (REPLCONF SPARE). An operator can waive this rule (HOLDFAST DROPDATA).
-//  3. The replica takes a new incarnation before it drops anything, so no set of holders includes it.
+//  2. That master confirms that the replica's acknowledgements no longer count toward write-acks, and
+//     that another replica has a complete copy (REPLCONF SPARE). An operator can waive this rule
+//     (HOLDFAST DROPDATA).
+//  3. Before it drops anything, the replica takes a new incarnation (the ID of its copy of the data), so
+//     that the group no longer relies on it for the writes that it acknowledged earlier.
 
-// dropInstead is the third way of a resync. noRoom is why the second one failed.
+// dropInstead prepares to drop the replica's current data, to make room for the master's snapshot, and
+// then to request the snapshot again. noRoom is the reason why the snapshot could not be stored on
+// disk.
 func (r *resync) dropInstead(ctx context.Context, noRoom error) (repl.Loaded, error) {
 	if !r.n.upstream.mayDrop.Load() {
 		if err := r.askSpare(ctx); err != nil {
@@ -36,46 +43,49 @@ func (r *resync) dropInstead(ctx context.Context, noRoom error) (repl.Loaded, er
 			return err
 		}
 		reason := "it has dropped its data to make room for a snapshot; a restart loads its old files"
-		r.n.renewNames(false, reason)
+		r.n.identity.Renew(false, reason)
 		old, err = r.vacate(reason, nil)
 		return err
 	}
 	finish := func() error {
 		old.Close()
 		r.n.upstream.diskFull.Store(true)
-		return fmt.Errorf("%w: the old data was dropped, %w", noRoom, repl.ErrAskAgain)
+		return fmt.Errorf("%w: the old data was dropped from this replica's memory to make room for the master's snapshot, %w", noRoom, repl.ErrAskAgain)
 	}
 	return repl.Loaded{Incomplete: true, Adopt: drop, Discard: func() {}, Finish: finish}, nil
 }
 
-// makeRoomForLog removes the old append-only files after a successful load, if the disk had no room for a
-// snapshot beside them. The new base would never fit.
+// makeRoomForLog frees disk space for a new append-only file by removing the old append-only files. It
+// does so after a successful full resync, and only if the disk was too full to store the master's
+// snapshot. In that case a new AOF base file would not fit beside the old files either.
 func (r *resync) makeRoomForLog() {
 	n := r.n
 	n.mu.Lock()
-	dir, stopped := n.aof.dir, n.cfg().AppendOnly && n.aof.log == nil
+	dir, stopped := n.aof.Dir(), n.cfg().AppendOnly && !n.aof.Enabled()
 	n.mu.Unlock()
 	if !stopped || !n.upstream.diskFull.Load() {
 		return
 	}
 	if err := dir.Discard(); err != nil {
-		n.log.Warn("Cannot remove the old append-only files", "err", err)
+		n.log.Warn("Cannot remove the old append-only files after a full resync: the disk may have no room for the new ones", "err", err)
 	}
 }
 
-// askSpare asks the master whether rule 2 holds now. It returns why not.
+// askSpare asks the master whether this replica may drop its data: writes must no longer depend on its
+// acknowledgements, and another replica must have a complete copy. It returns nil if so, and otherwise
+// the reason.
 func (r *resync) askSpare(ctx context.Context) error {
 	if !r.Master.KnowsProgress {
-		return errors.New("this version of the master cannot say whether another complete copy exists")
+		return errors.New("this version of the master cannot say whether another complete copy exists on a different replica")
 	}
-	ctx, cancel := context.WithTimeout(ctx, seekWait)
+	ctx, cancel := context.WithTimeout(ctx, join.RequestTimeout)
 	defer cancel()
-	conn, err := r.n.talkAsReplica(ctx, r.Master.Addr)
+	conn, err := r.n.joiner.ConnectAsReplica(ctx, r.Master.Addr)
 	if err != nil {
 		return fmt.Errorf("the master does not answer: %w", err)
 	}
 	defer conn.Close()
-	v, err := conn.Do(ctx, "REPLCONF", "SPARE", r.Master.RunID, r.n.group.incarnation(), strconv.FormatUint(r.Offset, 10))
+	v, err := conn.Do(ctx, "REPLCONF", "SPARE", r.Master.RunID, r.n.identity.Incarnation(), strconv.FormatUint(r.Offset, 10))
 	switch {
 	case err != nil:
 		return fmt.Errorf("the master does not answer: %w", err)
@@ -85,8 +95,10 @@ func (r *resync) askSpare(ctx context.Context) error {
 	return nil
 }
 
-// replconfSpare carries out REPLCONF SPARE run-id incarnation offset. It replies OK if rule 2 holds for that
-// incarnation and the data up to offset, and otherwise the reason.
+// replconfSpare implements REPLCONF SPARE run-id incarnation offset, with which a replica asks whether
+// it may drop its data. run-id is this node's run ID, and incarnation identifies the replica's copy of
+// the data. The reply is OK if writes do not depend on that replica and another replica has everything
+// up to offset; otherwise it is the reason for refusing.
 func replconfSpare(s *session, x *commands.Ctx) {
 	n, asker := s.node, string(x.Args[3])
 	offset, err := strconv.ParseUint(string(x.Args[4]), 10, 64)
@@ -96,14 +108,14 @@ func replconfSpare(s *session, x *commands.Ctx) {
 		x.Err(errNotInt)
 	case string(x.Args[2]) != n.runID:
 		x.Simple("the master was restarted")
-	case n.role.kind == roleReplica && n.upstream.connected() && !n.role.managed:
-		x.OK() // the asker is a sub-replica: this node and its master have copies
-	case !n.role.serving || !agreed:
+	case n.role.Kind == role.Replica && n.upstream.connected() && !n.role.Managed:
+		x.OK() // the asking node may drop its data: this node is itself a replica, so both this node and its master have a copy
+	case !n.role.Serving || !agreed:
 		x.Simple("the master does not serve")
 	case !slices.ContainsFunc(n.feeds.Replicas(), func(r repl.ReplicaInfo) bool { return r.Incarnation != asker && hasCopy(r, offset) }):
 		x.Simple("no other replica has a complete copy")
 	case slices.ContainsFunc(pairs, func(h repl.Holders) bool { return slices.Contains(h.Members, asker) }):
-		x.Simple("it is still one of the holders")
+		x.Simple("it is still one of the holders (the replicas that acknowledge writes)")
 	default:
 		x.OK()
 	}
@@ -115,16 +127,55 @@ func hasCopy(r repl.ReplicaInfo, offset uint64) bool {
 	return r.Native && r.State == repl.FeedOnline && r.Offset >= offset && r.Lag < silence
 }
 
-// nativeDropData carries out HOLDFAST DROPDATA. The permission lasts until the node follows a master again,
-// or becomes one.
+// nativeDropData implements HOLDFAST DROPDATA, with which an operator allows a replica to drop its
+// data to make room for a full resync. The permission lasts until the node replicates from a master
+// again, or becomes one.
 func nativeDropData(s *session, x *commands.Ctx) {
 	n := s.node
 	if n.upstream.status().Refusal == "" {
-		x.Err("ERR HOLDFAST DROPDATA is for a replica that has no room for its master's snapshot; this node has refused none")
+		x.Err("ERR HOLDFAST DROPDATA is for a replica that has no room for its master's snapshot; this node has not refused a snapshot")
 		return
 	}
-	n.log.Warn("An operator allows this node to drop its data for a full resync", "client", s.addr)
+	n.log.Warn("An operator allows this node to drop its data for a full resync (HOLDFAST DROPDATA), even if no other replica has a complete copy", "client", s.addr)
 	n.upstream.mayDrop.Store(true)
-	n.life.background(n.restartUpstream) // ends the backoff
+	n.tasks.Go(n.role.restartUpstream) // reconnect to the master now instead of after the retry delay
 	x.OK()
+}
+
+var (
+	errOlderData    = errors.New("refusing a full resync: this node's data is newer than the master's snapshot, so loading the snapshot could lose acknowledged writes")
+	errHistoryMoved = fmt.Errorf("the master's replication history changed after the handshake, so this replica did not load its snapshot: %w", repl.ErrAskAgain)
+)
+
+// mayDiscard returns nil if a full resync may replace this node's data with the master's snapshot,
+// which was taken at the given replication position. A node that sentinels manage refuses a snapshot
+// that is older than its own data, so that no confirmed write is lost. Before it accepts a snapshot,
+// it saves to disk any writes that it has and the master lacks.
+func (n *Node) mayDiscard(m repl.Master, at protocol.Position) error {
+	n.mu.Lock()
+	own, managed := n.stream.Position(), n.role.Managed
+	n.mu.Unlock()
+	if had, dropped := n.fitness.Dropped(); dropped { // the data was dropped from memory but is still on disk, so its position still counts
+		own = had
+	}
+	switch {
+	case !managed:
+		return nil
+	case at.Before(own):
+		return errOlderData
+	case m.History != nil && m.History.DataEpoch() != at.Epoch:
+		return errHistoryMoved // the node will reconnect and ask again where its replication history diverges from the master's
+	}
+	lost, err := n.discarded.FromBacklog(m)
+	if lost != nil {
+		err = n.discarded.Commit(lost)
+	}
+	switch {
+	case err == nil:
+	case n.upstream.mayDrop.Load():
+		n.log.Error("Discarding writes that the master lacks without saving them, as allowed by HOLDFAST DROPDATA", "err", err)
+	default:
+		return fmt.Errorf("%w. Make room on the disk, or send the node HOLDFAST DROPDATA", err)
+	}
+	return nil
 }

@@ -10,10 +10,12 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/netio/testkit"
 )
 
 // With write-acks-durable a replica confirms a write only when the write is on its disk.
 func TestDurableConfirmations(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	disk := disktest.New()
 	m := begin(t, t.TempDir(), "--write-acks-timeout", "60s")
@@ -28,7 +30,7 @@ func TestDurableConfirmations(t *testing.T) {
 		t.Errorf("a write that is on no disk was answered with %v", err)
 	}
 	disk.Slow(0)
-	await(t, "the disk is quick again", func() bool { _, err := ask(t, m.data, "SET", "a", "3"); return err == nil })
+	testkit.Eventually(t, "the disk is quick again", func() bool { _, err := ask(t, m.data, "SET", "a", "3"); return err == nil })
 	next := disk.Crash(nil)
 	r.abandon()
 	if got := beginOn(t, next, t.TempDir(), "--dir", "/data", "--appendonly", "yes").loaded().must("GET a").Text; got != "3" {
@@ -55,11 +57,11 @@ func TestDurableConfirmationsNeedADisk(t *testing.T) {
 	r.rewritten()
 	unconfirmed("without syncs")
 	r.must("CONFIG SET appendfsync always")
-	await(t, "writes are confirmed", func() bool { _, err := ask(t, m.data, "SET", "a", "2"); return err == nil })
+	testkit.Eventually(t, "writes are confirmed", func() bool { _, err := ask(t, m.data, "SET", "a", "2"); return err == nil })
 	r.must("CONFIG SET appendonly no")
-	await(t, "they are not any more", func() bool { _, err := ask(t, m.data, "SET", "a", "3"); return err != nil })
+	testkit.Eventually(t, "they are not any more", func() bool { _, err := ask(t, m.data, "SET", "a", "3"); return err != nil })
 	r.must("CONFIG SET write-acks-durable no")
-	await(t, "they are again", func() bool { _, err := ask(t, m.data, "SET", "a", "4"); return err == nil })
+	testkit.Eventually(t, "they are again", func() bool { _, err := ask(t, m.data, "SET", "a", "4"); return err == nil })
 }
 
 // A master without files acknowledges only writes that are on the disk of its replica, whenever the
@@ -90,7 +92,7 @@ func TestPowerCutsOfAReplicaLoseNothingConfirmed(t *testing.T) {
 		if round%3 == 1 {
 			r.must("BGREWRITEAOF")
 		}
-		await(t, "something is confirmed", func() bool { return a.count() > before })
+		testkit.Eventually(t, "something is confirmed", func() bool { return a.count() > before })
 		a.wait(time.Duration(luck.IntN(20)) * time.Millisecond)
 		disk = disk.Crash(luck)
 		r.abandon()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend"
+	"holdfast/backend/netio/testkit"
 )
 
 var busySoon = []string{"--busy-reply-threshold", "20", "--busy-script-limit", "100ms"}
@@ -15,7 +16,7 @@ var busySoon = []string{"--busy-reply-threshold", "20", "--busy-script-limit", "
 // awaitEndless waits until the node reports to its group a script that does not end.
 func (p *process) awaitEndless(wrote string) {
 	p.t.Helper()
-	await(p.t, "the node tells of the script", func() bool { return p.fact("g 1 1 1", "endless-script") != "" })
+	testkit.Eventually(p.t, "the node tells of the script", func() bool { return p.fact("g 1 1 1", "endless-script") != "" })
 	if got := p.fact("g 1 1 1", "endless-script-wrote"); got != wrote {
 		p.t.Errorf("endless-script-wrote is %s, want %s", got, wrote)
 	}
@@ -59,9 +60,9 @@ func TestMasterStartsAnew(t *testing.T) {
 			r.group("", "SEAL g 2")
 			m.group("ERR a script that has written", "SEAL g 2")
 			r.group("", fmt.Sprintf("PROMOTE g 2 %s 2 0", r.fact("g 1 2 1", "run-id")))
-			await(t, "the other node serves", func() bool { return r.fact("g 1 2 2", "serving") == "1" })
+			testkit.Eventually(t, "the other node serves", func() bool { return r.fact("g 1 2 2", "serving") == "1" })
 			follow := fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", r.port)
-			m.group("ERR the node gives up its data", follow)
+			m.group("ERR the node is restarting", follow)
 			select {
 			case err := <-m.done:
 				if !errors.Is(err, backend.ErrStartAnew) {
@@ -80,9 +81,9 @@ func TestMasterStartsAnew(t *testing.T) {
 			if m.fact("g 1 2 2", "run-id") == before {
 				t.Error("the run id is still the same")
 			}
-			await(t, "it has begun", func() bool { return m.fact("g 1 2 2", "loading") == "0" })
+			testkit.Eventually(t, "it has begun", func() bool { return m.fact("g 1 2 2", "loading") == "0" })
 			m.group("", follow)
-			await(t, "it has the new master's data", func() bool { return m.fact("g 1 2 2", "data-epoch") == "2" })
+			testkit.Eventually(t, "it has the new master's data", func() bool { return m.fact("g 1 2 2", "data-epoch") == "2" })
 			if got := m.must("GET a").Text + m.must("GET b").Text; got != "1" {
 				t.Errorf("a and b are %q", got)
 			}

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
 	"holdfast/conf"
 )
 
 // overLimit measures for how long maxmemory has been exceeded.
 type overLimit struct {
-	since time.Time // zero: maxmemory is not exceeded now
+	since time.Time // when memory use went over maxmemory; zero while it is within the limit
 	past  time.Duration
 }
 
@@ -56,8 +57,8 @@ func (n *Node) limitMemory(cfg *conf.NodeConfig) {
 	}
 }
 
-// limitTables keeps hash tables from growing past maxmemory, which would cost keys (dict.c,
-// dictTypeExpandAllowed).
+// limitTables keeps hash tables from growing past maxmemory, which would cause evictions (Redis:
+// dict.c, dictTypeExpandAllowed).
 func (n *Node) limitTables() {
 	switch {
 	case n.debug.rigidTables:
@@ -69,10 +70,11 @@ func (n *Node) limitTables() {
 	}
 }
 
-// limited reports whether commands may have to evict, for maxmemory or for the machine's limit.
+// limited reports whether memory must be checked before commands: either maxmemory is set, or the
+// policy allows eviction when the machine runs low on memory.
 func (m *memoryState) limited() bool { return m.limit > 0 || m.evicts }
 
-// excess returns how many bytes have to be evicted.
+// excess returns how many bytes must be evicted.
 func (n *Node) excess() int64 { return max(n.overMaxMemory(), n.pressure.excess()) }
 
 // overMaxMemory returns by how many bytes maxmemory is exceeded.
@@ -87,39 +89,39 @@ func (n *Node) overMaxMemory() int64 {
 	return over
 }
 
-// makeRoomFor evicts keys before a command and records whether that was enough. The scripts and
-// transactions that the command runs go by the same record, because nothing is evicted in the
-// middle of them.
+// makeRoomFor evicts keys before a command and records whether enough memory was freed. Commands inside a
+// script or transaction reuse that result, because no eviction happens between them.
 func (n *Node) makeRoomFor(s *session, x *commands.Ctx) {
 	if !n.memory.limited() && !n.headroom.short || n.mu.Yielded() {
 		return
 	}
 	n.pressure.beforeCommand(s)
 	n.memory.full = !n.makeRoom() && n.overMaxMemory() > 0
-	if s.replyMode == replyOn { // invalidations of evicted keys come before the reply
+	if s.replyMode == replyOn { // send the CLIENT TRACKING invalidations for evicted keys before the command's reply
 		x.Out = append(x.Out, n.current.afterReply...)
 		n.current.afterReply = n.current.afterReply[:0]
 	}
 }
 
-// evictionSlice is how many keys are evicted between two looks at the clock.
+// evictionSlice is how many keys are evicted before the time limit for eviction is checked again.
 const evictionSlice = 16
 
-// makeRoom evicts keys until there is no excess. After maxmemory-eviction-tenacity it leaves
-// the rest for later. It returns false if no more keys may be evicted. Values that are deleted
-// already are freed first. The engine lock is held.
+// makeRoom frees lazily deleted values and then evicts keys, until memory use is within the limit.
+// When the time allowed by maxmemory-eviction-tenacity is up, the cron goroutine does the rest.
+// makeRoom returns false if the limit is still exceeded and no more keys may be evicted. The engine
+// lock is held.
 func (n *Node) makeRoom() (ok bool) {
 	if n.excess() <= 0 {
 		n.memory.overLimit.note(false, n.began)
 		return true
 	}
 	cfg := n.cfg()
-	if n.role.kind != roleMaster && cfg.ReplicaIgnoreMaxMemory || n.evictionPaused() {
+	if n.role.Kind != role.Master && cfg.ReplicaIgnoreMaxMemory || n.evictionPaused() {
 		return true
 	}
 	defer func(began int64) {
-		n.noteEvent("eviction-cycle", time.Duration(n.uptime()-began))
-	}(n.uptime())
+		n.timing.noteEvent("eviction-cycle", time.Duration(n.timing.uptime()-began))
+	}(n.timing.uptime())
 	limit := tenacity(cfg.MaxMemoryTenacity)
 	for began := time.Now(); ; {
 		more, freed := n.evictSome()
@@ -139,11 +141,12 @@ func (n *Node) makeRoom() (ok bool) {
 	}
 }
 
-// evictionPaused reports whether the data must not change now.
-func (n *Node) evictionPaused() bool { return n.role.draining || n.pause.until != 0 }
+// evictionPaused reports whether eviction is suspended because the data must not change: during CLIENT
+// PAUSE, or while the master hands over its role.
+func (n *Node) evictionPaused() bool { return n.role.Draining || n.pause.until != 0 }
 
-// evictSome frees a slice of the deleted values, or evicts a few keys if there are none. more is
-// false when nothing is left.
+// evictSome frees part of the lazily deleted values, or evicts a few keys if there are no such values.
+// The first result is false when nothing is left to free.
 func (n *Node) evictSome() (more, freed bool) {
 	if n.store.Reclaim(tidySlice) {
 		return true, true
@@ -156,14 +159,14 @@ func (n *Node) evictSome() (more, freed bool) {
 			return freed, freed
 		}
 		freed = true
-		if n.store.Reclaim(tidySlice) { // a large value counts until it is freed
+		if n.store.Reclaim(tidySlice) { // a large evicted value counts as used memory until it is freed, so stop evicting for now
 			break
 		}
 	}
 	return true, true
 }
 
-// tenacity returns how long one turn of evicting may take (evict.c, evictionTimeLimitUs).
+// tenacity returns how long one eviction cycle may take (evict.c, evictionTimeLimitUs).
 func tenacity(setting int) time.Duration {
 	switch {
 	case setting <= 10:
@@ -175,11 +178,11 @@ func tenacity(setting int) time.Duration {
 	}
 }
 
-// evictLater makes the cron goroutine continue.
+// evictLater asks the cron goroutine to continue evicting.
 func (m *memoryState) evictLater() {
 	select {
 	case m.evictMore <- struct{}{}:
-	default: // the goroutine knows already
+	default: // already signaled
 	}
 }
 
@@ -197,11 +200,11 @@ func (n *Node) evictNow() {
 	}
 }
 
-// evicted replicates the eviction of a key as a unit of its own. The store reports the change of
-// the key next.
+// evicted replicates the eviction of a key as a separate DEL or UNLINK, and publishes its keyspace
+// event. The store calls keyChanged for the same key right afterward.
 func (n *Node) evicted(db int, key []byte) {
 	n.unit.AddAlone(db, [][]byte{deletionWord(n.cfg().LazyEviction), key})
-	if n.events.keyspace || n.events.keyevent {
-		n.event(commands.Evicted, "evicted", db, key)
+	if n.hub.events.keyspace || n.hub.events.keyevent {
+		n.hub.notify(commands.Evicted, "evicted", db, key)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func infoInt(t *testing.T, p *process, name string) int64 {
@@ -16,7 +18,7 @@ func infoInt(t *testing.T, p *process, name string) int64 {
 	return n
 }
 
-// squeeze fills a node up to a limit, sets the policy and goes on writing. It returns the limit and
+// squeeze fills a node up to a limit, sets the policy and continues writing. It returns the limit and
 // the first refusal.
 func squeeze(t *testing.T, p *process, policy, command string) (limit int64, refused string) {
 	t.Helper()
@@ -33,6 +35,7 @@ func squeeze(t *testing.T, p *process, policy, command string) (limit int64, ref
 }
 
 func TestMaxmemoryIsKept(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir())
 	policies := []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}
@@ -77,7 +80,10 @@ func TestOutOfMemoryRefusesWhatTakesMore(t *testing.T) {
 		t.Errorf("a script that wrote already: %v %v", v, err)
 	}
 	p.must("MULTI")
-	refused("OOM ", "GET", "key")
+	p.must("GET key")
+	p.must("EXEC")
+	p.must("MULTI")
+	refused("OOM ", "SET", "key", "queued")
 	refused("EXECABORT ", "EXEC")
 	p.must("MULTI")
 	p.must("DISCARD")
@@ -88,6 +94,7 @@ func TestOutOfMemoryRefusesWhatTakesMore(t *testing.T) {
 // A node whose limit is set below its present use gets there without further commands. A
 // transaction is not interrupted.
 func TestEvictionGoesOnBetweenCommands(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir())
 	for i := range 2000 {
@@ -100,11 +107,11 @@ func TestEvictionGoesOnBetweenCommands(t *testing.T) {
 	if v := p.must("EXEC"); len(v.Elems) != 3 || v.Elems[2].Int != 2 {
 		t.Errorf("EXEC: %v", v)
 	}
-	await(t, "the keys are evicted", func() bool { return p.must("DBSIZE").Int == 0 })
+	testkit.Eventually(t, "the keys are evicted", func() bool { return p.must("DBSIZE").Int == 0 })
 	if n := infoInt(t, p, "evicted_keys"); n != 2001 {
 		t.Errorf("%d keys evicted of 2001", n)
 	}
-	await(t, "the time over maxmemory is counted", func() bool { return infoInt(t, p, "total_eviction_exceeded_time") > 0 })
+	testkit.Eventually(t, "the time over maxmemory is counted", func() bool { return infoInt(t, p, "total_eviction_exceeded_time") > 0 })
 }
 
 func TestEvictionIsAnnounced(t *testing.T) {
@@ -137,12 +144,13 @@ func TestClientsMemoryCounts(t *testing.T) {
 	if err := lazy.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the replies count", func() bool { return infoInt(t, p, "mem_clients_normal") > before+20<<20 })
+	testkit.Eventually(t, "the replies count", func() bool { return infoInt(t, p, "mem_clients_normal") > before+20<<20 })
 	lazy.Close()
-	await(t, "they count no more", func() bool { return infoInt(t, p, "mem_clients_normal") <= before })
+	testkit.Eventually(t, "they count no more", func() bool { return infoInt(t, p, "mem_clients_normal") <= before })
 }
 
 func TestMemoryCommands(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir())
 	p.must("SET key " + strings.Repeat("x", 1000))
@@ -169,18 +177,23 @@ func TestMemoryCommands(t *testing.T) {
 	for i := 0; i+1 < len(elems); i += 2 {
 		stats[elems[i].Text] = elems[i+1].Int
 	}
-	if stats["keys.count"] != 3 || stats["dataset.bytes"]+stats["overhead.total"] != stats["total.allocated"] || len(elems) != 2*(27+1) {
+	if stats["keys.count"] != 3 || stats["dataset.bytes"]+stats["overhead.total"] != stats["total.allocated"] || len(elems) != 2*(31+1) {
 		t.Errorf("MEMORY STATS: %v", stats)
 	}
 	if text := p.must("MEMORY DOCTOR").Text; !strings.Contains(text, "too little") {
 		t.Errorf("MEMORY DOCTOR of next to nothing: %s", text)
 	}
 	// The memory of other nodes in this process counts as used at the start.
-	p.must(fmt.Sprintf("SETRANGE big %d x", infoInt(t, p, "used_memory_startup")+20_000_000))
+	const part = 20_000_000
+	var parts []string
+	for i := range infoInt(t, p, "used_memory_startup")/part + 2 {
+		parts = append(parts, fmt.Sprint("big", i))
+		p.must(fmt.Sprintf("SETRANGE big%d %d x", i, part))
+	}
 	p.must("INFO memory") // updates the peak
-	p.must("DEL big")
+	p.must("DEL " + strings.Join(parts, " "))
 	p.must("SETRANGE big 8000000 x")
-	await(t, "the doctor sees the peak", func() bool { return strings.Contains(p.must("MEMORY DOCTOR").Text, "peak") })
+	testkit.Eventually(t, "the doctor sees the peak", func() bool { return strings.Contains(p.must("MEMORY DOCTOR").Text, "peak") })
 	p.must("MEMORY PURGE")
 	if text := p.must("MEMORY MALLOC-STATS").Text; !strings.Contains(text, "slabs") {
 		t.Errorf("MEMORY MALLOC-STATS: %s", text)
@@ -196,14 +209,14 @@ func TestReplicaEviction(t *testing.T) {
 	for i := range 100 {
 		m.must(fmt.Sprintf("SET key:%d value", i))
 	}
-	await(t, "the replica has it all", func() bool { return r.must("DBSIZE").Int == 100 })
+	testkit.Eventually(t, "the replica has it all", func() bool { return r.must("DBSIZE").Int == 100 })
 	if n := r.must("DBSIZE").Int; n != 100 || infoInt(t, r, "evicted_keys") != 0 {
 		t.Fatalf("%d keys are left on a replica that ignores maxmemory", n)
 	}
 	r.must("CONFIG SET replica-ignore-maxmemory no")
-	await(t, "the replica evicts", func() bool { return r.must("DBSIZE").Int == 0 })
+	testkit.Eventually(t, "the replica evicts", func() bool { return r.must("DBSIZE").Int == 0 })
 	m.must("SET another value")
-	await(t, "what comes later goes, too", func() bool { return infoInt(t, r, "evicted_keys") == 101 })
+	testkit.Eventually(t, "what comes later goes, too", func() bool { return infoInt(t, r, "evicted_keys") == 101 })
 	if n := m.must("DBSIZE").Int; n != 101 {
 		t.Errorf("%d keys are left on the master", n)
 	}
@@ -217,9 +230,9 @@ func TestFlushIsReplicated(t *testing.T) {
 	r := begin(t, t.TempDir(), "--rename-command", "flushall clean")
 	r.follows(m)
 	m.must("SET key value")
-	await(t, "the replica has the key", func() bool { return r.must("DBSIZE").Int == 1 })
+	testkit.Eventually(t, "the replica has the key", func() bool { return r.must("DBSIZE").Int == 1 })
 	m.must("WIPE")
-	await(t, "the replica is empty", func() bool { return r.must("DBSIZE").Int == 0 })
+	testkit.Eventually(t, "the replica is empty", func() bool { return r.must("DBSIZE").Int == 0 })
 	m.must("SET other value")
 	m.must("DEBUG LOADAOF")
 	if n := m.must("DBSIZE").Int; n != 1 {

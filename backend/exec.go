@@ -9,11 +9,11 @@ import (
 	"holdfast/backend/internal/replycache"
 )
 
-// exec is the gate: every request of a client passes through it. A step that refuses the request
-// replies why.
+// exec validates and executes a request. Every client request passes through it. A check that fails appends
+// its own error reply.
 func (n *Node) exec(s *session, x *commands.Ctx, args [][]byte) {
 	h := n.commands.lookup(args)
-	s.last = h // even if the command is refused or queued
+	s.last = h // recorded as the client's last command even if it is refused or queued by MULTI
 	switch {
 	case s.refusedWith != "":
 		refuse(x, s.refusedWith)
@@ -27,24 +27,27 @@ func (n *Node) exec(s *session, x *commands.Ctx, args [][]byte) {
 	case !n.admit(s, x, h, args):
 		h.rejected++
 	case s.multi != nil && !endsQueue(h.cmd):
-		if !s.multi.spoiled { // otherwise the transaction never runs
+		if !s.multi.aborted { // an aborted transaction never runs, so its commands need not be stored
 			before := s.multi.bytes
-			s.multi.queue(h, n.facts(h, args), args)
+			s.multi.queue(h, n.scripts.facts(h, args), args)
 			s.bufferedBytes.Add(int64(s.multi.bytes - before))
 		}
 		x.Simple("QUEUED")
+	case n.expiry.grace.covers(h.cmd):
+		s.callHidingExpired(x, h, args)
 	default:
 		n.call(s, x, h, args)
 	}
 }
 
-// plain reports whether nothing about the session restricts or queues commands.
+// plain reports whether the session is authenticated, has no ACL restrictions, and is neither inside
+// MULTI nor subscribed.
 func (s *session) plain() bool {
 	return s.authed && s.user.Unrestricted() && s.multi == nil && s.subs == nil
 }
 
-// fail replies an error that was found before the command ran. Inside MULTI it spoils the
-// transaction. An EXEC that is refused ends the transaction.
+// fail replies with an error for a command that was not executed. Inside MULTI, it makes the later EXEC
+// fail. A rejected EXEC discards the transaction.
 func (n *Node) fail(s *session, x *commands.Ctx, text string) {
 	if s.last != nil && s.last.cmd.Name == "exec" {
 		s.endMulti()
@@ -52,7 +55,7 @@ func (n *Node) fail(s *session, x *commands.Ctx, text string) {
 		text = execAbort + strings.TrimPrefix(text, "ERR ")
 	}
 	if s.multi != nil {
-		s.multi.spoiled = true
+		s.multi.aborted = true
 	}
 	n.countError(text)
 	x.Err(text)
@@ -70,14 +73,14 @@ func (n *Node) countError(text string) {
 	n.stats.Errors++
 }
 
-// call runs a command. Everything that the command changes becomes one unit of the replication
-// stream. The units of EXEC and of scripts contain the changes of the commands that these run.
+// call runs a command. All of the command's changes are replicated as one unit, which replicas apply
+// atomically. For EXEC and scripts, the unit includes the changes of every command that they run.
 func (n *Node) call(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	if !h.observes {
 		n.rest.disturb()
 	}
 	if h.scripts && runsScript(s, h.cmd) {
-		n.callScript(s, x, h, args)
+		n.scripts.run(s, x, h, args)
 		return
 	}
 	n.callInUnit(s, x, h, args)
@@ -87,7 +90,7 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 	s.last = h
 	n.unit.Begin()
 	began, before := n.timing.clock, len(x.Out)
-	link, seq := s.linkID, longrequest.Seq(s.request) // the link may end while a slow script runs
+	link, seq := s.linkID, longrequest.Seq(s.request) // saved now, because the proxy's connection may end while a slow script runs
 	if s.noTouch && h.cmd.Name != "touch" {
 		n.store.SetTouch(false)
 		n.run(s, x, h, args)
@@ -97,6 +100,9 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 	}
 	n.timing.turns.Commands += n.timing.clock - began
 	if link != "" {
+		if x.Splices.Bytes() > 0 && !n.unit.Empty() {
+			x.Inline(before) // copy large values into x.Out, because the reply cache needs the whole reply
+		}
 		n.unit.Sign(replycache.Request{Link: link, Seq: seq, Reply: x.Out[before:]}, h.data != nil)
 	}
 	if end := n.unit.End(); end > 0 {
@@ -109,7 +115,8 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 	}
 }
 
-// run is call without the unit. EXEC and scripts call it for each of their commands.
+// run executes a command and adds its changes to the replication unit (atomic group of changes) that
+// the caller has begun. EXEC and scripts call it for each of their commands.
 func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	if len(n.clients.monitors) > 0 {
 		if h.cmd.Name == "exec" { // MONITOR shows EXEC after its commands
@@ -133,12 +140,12 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 			x.RefuseReply(before)
 		}
 		if s.tracking != nil {
-			n.remember(s, h.cmd, args)
+			n.tracker.remember(s, h.cmd, args)
 		}
 		n.propagate(x)
 		if w := x.Waiting(); w.Keys != nil {
-			n.block(s, h, args, w)
-			s.waiting.spent = n.elapsed(began)
+			n.blocking.block(s, h, args, w)
+			s.waiting.spent = n.timing.elapsed(began)
 			return
 		}
 	}
@@ -148,11 +155,11 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	if len(x.Out) > before && x.Out[before] == '-' {
 		n.countFailed(h, x.Out[before:], n.stats.Errors == counted)
 	}
-	n.countCall(s, h, args, n.elapsed(began))
+	n.timing.countCall(s, h, args, n.timing.elapsed(began))
 }
 
-// countFailed counts a command that has replied an error. isNew is false if the error is that of a
-// script's command and was counted then.
+// countFailed counts a command that returned an error. isNew is false if a script passed on the error
+// of one of its commands, in which case the error statistics already include it.
 func (n *Node) countFailed(h *handler, reply []byte, isNew bool) {
 	h.failed++
 	if isNew {
@@ -163,16 +170,17 @@ func (n *Node) countFailed(h *handler, reply []byte, isNew bool) {
 
 var crlf = []byte("\r\n")
 
-// propagate adds the effects of a command to the unit: those that it has named, else the command
-// itself.
+// propagate queues a command for replication: the replacement commands that its handler supplied, or else
+// the command itself.
 func (n *Node) propagate(x *commands.Ctx) {
 	e := x.Effects()
-	n.dirty += int64(x.Dirty())
+	n.saves.AddChanges(int64(x.Dirty()))
+	borrow := x == &n.ctx.client && !n.inExec // the arguments need no copy if no other command runs before they are replicated
 	switch {
 	case n.muted:
 	case e.Replace():
-		e.Each(func(args [][]byte) { n.unit.Add(x.DBNum, args) })
+		e.Each(func(args [][]byte) { n.unit.AddEffect(x.DBNum, args, borrow) })
 	case x.Dirty() > 0:
-		n.unit.AddRequest(x.DBNum, x.Args)
+		n.unit.AddRequest(x.DBNum, x.Args, borrow)
 	}
 }

@@ -58,7 +58,7 @@ func TestPaceOfTheTimer(t *testing.T) {
 		want    int
 	}{{10, true, 2000, 10}, {10, true, 3000, 20}, {10, true, 10_000, 80}, {10, false, 10_000, 10}, {0, true, 0, 1}, {1000, true, 0, 500}, {400, true, 1 << 20, 500}} {
 		cfg := &conf.NodeConfig{Hz: tc.hz, DynamicHz: tc.dynamic}
-		if got := turnsPerSecond(cfg, tc.clients); got != tc.want {
+		if got := cronFrequency(cfg, tc.clients); got != tc.want {
 			t.Errorf("hz %d with %d clients, dynamic %v: %d turns, want %d", tc.hz, tc.clients, tc.dynamic, got, tc.want)
 		}
 	}

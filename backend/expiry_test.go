@@ -3,6 +3,8 @@ package backend_test
 import (
 	"fmt"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // A writable replica expires keys that its own clients have written, but not those of its master.
@@ -15,9 +17,9 @@ func TestWritableReplicaExpiresItsOwnKeys(t *testing.T) {
 	r.must("CONFIG SET replica-read-only no")
 	r.must("PSETEX own 20 x")
 	r.must("SET lasting x")
-	await(t, "the own key is deleted", func() bool { return infoInt(t, r, "expired_keys") == 1 })
-	await(t, "nothing is looked after any more", func() bool { return infoInt(t, r, "slave_expires_tracked_keys") == 0 })
-	await(t, "the master's key is hidden", func() bool { return r.must("EXISTS masters").Int == 0 })
+	testkit.Eventually(t, "the own key is deleted", func() bool { return infoInt(t, r, "expired_keys") == 1 })
+	testkit.Eventually(t, "nothing is looked after any more", func() bool { return infoInt(t, r, "slave_expires_tracked_keys") == 0 })
+	testkit.Eventually(t, "the master's key is hidden", func() bool { return r.must("EXISTS masters").Int == 0 })
 	if n := r.must("DBSIZE").Int; n != 2 || infoInt(t, r, "expired_keys") != 1 {
 		t.Errorf("%d keys left of lasting and masters, %d expired", n, infoInt(t, r, "expired_keys"))
 	}
@@ -26,6 +28,7 @@ func TestWritableReplicaExpiresItsOwnKeys(t *testing.T) {
 // Very many expired keys are deleted soon although nobody asks for them. Each gets a DEL of its
 // own.
 func TestActiveExpiryKeepsUp(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--enable-debug-command", "yes")
 	p.must("DEBUG SET-ACTIVE-EXPIRE 0")
@@ -33,7 +36,7 @@ func TestActiveExpiryKeepsUp(t *testing.T) {
 		p.must(fmt.Sprintf("PSETEX key:%d 1 x", i))
 	}
 	p.must("DEBUG SET-ACTIVE-EXPIRE 1")
-	await(t, "all are gone", func() bool { return p.must("DBSIZE").Int == 0 })
+	testkit.Eventually(t, "all are gone", func() bool { return p.must("DBSIZE").Int == 0 })
 	if infoInt(t, p, "expired_keys") != 5000 {
 		t.Errorf("%d expired", infoInt(t, p, "expired_keys"))
 	}
@@ -52,12 +55,12 @@ func TestExpiryAtStart(t *testing.T) {
 		p.must(fmt.Sprintf("PSETEX short:%d 1 x", i))
 		p.must(fmt.Sprintf("SETEX long:%d 1000 x", i))
 	}
-	await(t, "the keys are past", func() bool { return p.must("EXISTS short:99").Int == 0 })
+	testkit.Eventually(t, "the keys are past", func() bool { return p.must("EXISTS short:99").Int == 0 })
 	p.must("SAVE")
 	saved := p.must("DBSIZE").Int
 	p.stop()
 	p = begin(t, dir)
-	await(t, "the data is there", func() bool { return infoInt(t, p, "loading") == 0 })
+	testkit.Eventually(t, "the data is there", func() bool { return infoInt(t, p, "loading") == 0 })
 	loaded, expired := infoInt(t, p, "rdb_last_load_keys_loaded"), infoInt(t, p, "rdb_last_load_keys_expired")
 	if n := p.must("DBSIZE").Int; n != 100 || loaded != 100 || int64(expired) != saved-100 || expired == 0 {
 		t.Errorf("%d keys, %d loaded, %d expired of %d saved", n, loaded, expired, saved)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"time"
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/memory"
@@ -13,7 +14,7 @@ import (
 )
 
 // UseDisk replaces the disk under the append-only file. The node has not been started yet.
-func (n *Node) UseDisk(d aof.Disk) { n.aof.disk = d }
+func (n *Node) UseDisk(d aof.Disk) { n.disk.FS = d }
 
 // Config returns the configuration of a node.
 func (n *Node) Config() *conf.NodeConfig { return n.cfg() }
@@ -29,7 +30,9 @@ func (n *Node) LimitMemory(dir string, room int64) error {
 		err := os.WriteFile(filepath.Join(dir, "proc/meminfo"), []byte(text), 0o644)
 		return memory.NewGuard(memory.OpenSystem(dir), types.Occupied), err
 	}
-	runtime.GC() // removes the garbage of other tests
+	// Remove the garbage of other tests. Pooled buffers survive the first collection.
+	runtime.GC()
+	runtime.GC()
 	const probe = 1 << 30
 	g, err := limited(probe)
 	if err != nil {
@@ -49,4 +52,14 @@ func (n *Node) ReplayedReply() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.ctx.replay.Out)
+}
+
+// ExpectDeparture makes a master believe that a sentinel keeps probing it. The result reports whether
+// the master has begun to wait for a switchover.
+func (n *Node) ExpectDeparture() (begun func() bool) {
+	d, later := &n.shutdown.departure, time.Now().Add(time.Hour)
+	d.sentinels.Add(1)
+	d.probed.Store(&later)
+	d.reported.Store(&later) // the wait clears this when it begins
+	return func() bool { return d.reported.Load() == nil }
 }

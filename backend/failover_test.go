@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // state returns the role of the node and the progress of its FAILOVER.
@@ -36,10 +38,10 @@ func TestFailoverCommand(t *testing.T) {
 
 	m.must("SET k 1")
 	m.must(to)
-	await(t, "the target is the master", func() bool { return r.state() == "master no-failover" && m.state() == "slave no-failover" })
+	testkit.Eventually(t, "the target is the master", func() bool { return r.state() == "master no-failover" && m.state() == "slave no-failover" })
 	r.must("SET k 2")
-	await(t, "the old master follows", func() bool { return m.must("GET k").Text == "2" })
-	await(t, "the third follows through it", func() bool { return other.must("GET k").Text == "2" })
+	testkit.Eventually(t, "the old master follows", func() bool { return m.must("GET k").Text == "2" })
+	testkit.Eventually(t, "the third follows through it", func() bool { return other.must("GET k").Text == "2" })
 	if full := field(r.must("INFO stats").Text, "sync_full"); full != "0" {
 		t.Errorf("the new master sent %s snapshots", full)
 	}
@@ -47,12 +49,13 @@ func TestFailoverCommand(t *testing.T) {
 
 // A failover that finds no replica to take over leaves the master unchanged.
 func TestFailoverEndsWithTheMaster(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	m, r := begin(t, t.TempDir()), begin(t, t.TempDir())
 	r.follows(m)
 	stuck := r.wire()
 	stuck.command("DEBUG SLEEP 3")
-	await(t, "a write that the replica has not", func() bool {
+	testkit.Eventually(t, "a write that the replica has not", func() bool {
 		m.must("INCR k")
 		return m.must("WAIT 1 50").Int == 0
 	})
@@ -69,7 +72,7 @@ func TestFailoverEndsWithTheMaster(t *testing.T) {
 		t.Errorf("after ABORT: %s", got)
 	}
 	m.must("FAILOVER TIMEOUT 10")
-	await(t, "the time is over", func() bool { return m.state() == "master no-failover" })
+	testkit.Eventually(t, "the time is over", func() bool { return m.state() == "master no-failover" })
 	m.must("SET k 3")
-	await(t, "the replica goes on", func() bool { return r.must("GET k").Text == "3" })
+	testkit.Eventually(t, "the replica goes on", func() bool { return r.must("GET k").Text == "3" })
 }

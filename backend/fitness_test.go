@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
@@ -25,13 +26,14 @@ type scriptedMaster struct {
 	port     int
 	snapshot string
 
-	mu    sync.Mutex
-	conn  net.Conn
-	syncs []time.Time
-	psync string // arguments of the last one
-	acked int    // the highest offset ever
-	down  bool   // it refuses PSYNC
-	next  string // it accepts a partial resync, and streams this; "": it accepts none
+	mu      sync.Mutex
+	conn    net.Conn
+	syncs   []time.Time
+	psync   string // arguments of the last one
+	version string // what the replica has reported with REPLCONF version
+	acked   int    // the highest offset ever
+	down    bool   // it refuses PSYNC
+	next    string // it accepts a partial resync, and streams this; "": it accepts none
 }
 
 func newScriptedMaster(t *testing.T, snapshot string) *scriptedMaster {
@@ -80,6 +82,9 @@ func (m *scriptedMaster) answer(conn net.Conn, args [][]byte) {
 			return
 		}
 		fmt.Fprintf(conn, "+FULLRESYNC %s 0\r\n$%d\r\n%s", strings.Repeat("a", 40), len(m.snapshot), m.snapshot)
+	case len(args) > 2 && string(args[1]) == "version":
+		m.version = string(args[2])
+		fmt.Fprint(conn, "+OK\r\n")
 	case len(args) > 2 && string(args[1]) == "ACK":
 		offset, _ := strconv.Atoi(string(args[2]))
 		m.acked = max(m.acked, offset)
@@ -96,7 +101,7 @@ func (m *scriptedMaster) locked(f func()) {
 
 func (m *scriptedMaster) await(what string, holds func() bool) {
 	m.t.Helper()
-	await(m.t, what, func() (ok bool) { m.locked(func() { ok = holds() }); return ok })
+	testkit.Eventually(m.t, what, func() (ok bool) { m.locked(func() { ok = holds() }); return ok })
 }
 
 // send streams commands, which semicolons separate, asks for an acknowledgement, and refuses PSYNC from
@@ -131,6 +136,7 @@ func (m *scriptedMaster) replica(flags ...string) (r *process, offset int) {
 }
 
 func TestReplicaNeverConfirmsWhatItCouldNotApply(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	var checks []func() // after the backoff, which all replicas wait for together
 	for commands, reason := range map[string]string{

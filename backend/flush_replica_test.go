@@ -1,8 +1,12 @@
 package backend_test
 
-import "testing"
+import (
+	"testing"
 
-// A replica carries out its master's FLUSHALL even if the replica has renamed or disabled the
+	"holdfast/backend/netio/testkit"
+)
+
+// A replica executes its master's FLUSHALL even if the replica has renamed or disabled the
 // command.
 func TestFlushAllReachesReplicas(t *testing.T) {
 	t.Parallel()
@@ -10,8 +14,8 @@ func TestFlushAllReachesReplicas(t *testing.T) {
 	r.follows(m)
 	for _, line := range []string{"FLUSHALL", "FLUSHDB"} {
 		m.must("SET k 1")
-		await(t, "the key is there", func() bool { return r.must("DBSIZE").Int == 1 })
+		testkit.Eventually(t, "the key is there", func() bool { return r.must("DBSIZE").Int == 1 })
 		m.must(line)
-		await(t, line+" arrives", func() bool { return r.must("DBSIZE").Int == 0 })
+		testkit.Eventually(t, line+" arrives", func() bool { return r.must("DBSIZE").Int == 0 })
 	}
 }

@@ -4,81 +4,88 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
 )
 
-// upstream is the replication from this node's master.
+// upstream manages the replication link to this node's master.
 type upstream struct {
-	link      atomic.Pointer[repl.Link] // nil: the node follows nobody
-	resyncing atomic.Bool               // a full resync is read while the old data stays in use
+	config func() repl.LinkConfig
+	log    *slog.Logger
 
-	// What the attempts to rejoin have found out so far.
+	link      atomic.Pointer[repl.Link] // connection to the master; nil if the node has no master
+	resyncing atomic.Bool               // the snapshot of a full resync is being received; the old data is still in use
+	joined    atomic.Bool               // this process has replicated from a master, or has been one
+
+	// Results of earlier full resync attempts.
 	crowded  atomic.Bool // a snapshot did not fit in memory beside the old data
-	diskFull atomic.Bool // nor on disk, and the old data was dropped
-	mayDrop  atomic.Bool // an operator allows that (HOLDFAST DROPDATA)
+	diskFull atomic.Bool // a snapshot fit neither in memory nor on disk, so the old data was dropped
+	mayDrop  atomic.Bool // an operator has allowed dropping the data (HOLDFAST DROPDATA)
 
-	ended <-chan struct{} // Done of the newest link; nil: there was none. Guarded by roleChange.
+	ended <-chan struct{} // closed when the latest connection to a master has ended; nil if there was none. Guarded by roleManager.change.
 
 	// The engine lock guards the rest.
-	clientID     int64              // of the connection, in CLIENT LIST
-	cancelRewind context.CancelFunc // ends a cut of the append-only file (rewind.go); nil: there is none
-	sealDue      uint64             // epoch of the SEAL for which a cut was cancelled
+	clientID     int64              // ID of the master connection in CLIENT LIST
+	cancelRewind context.CancelFunc // cancels the running truncation of the append-only file (rewind.go); nil if none is running
+	sealDue      uint64             // epoch of the failover whose SEAL request canceled a truncation of the append-only file
 }
 
-// startUpstream begins to follow the master at addr. If answered is not nil, the master is asked to
-// take over. The caller holds roleChange.
-func (n *Node) startUpstream(addr string, answered func(accepted bool)) {
-	link := repl.StartLink(repl.LinkConfig{
-		Addr: addr, Group: n.roleSnapshot.Load().groupID(), Follower: (*follower)(n), After: n.upstream.ended,
-		Login:    func() (string, string) { cfg := n.cfg(); return cfg.MasterUser, cfg.MasterAuth },
-		Announce: func() (string, int) { return n.cfg().ReplicaAnnounceIP, n.announcedPort() },
-		RunID:    n.runID, Names: n.group.names, Renew: n.renewNames, Setup: n.saysSetup, Dial: n.dialMaster, TakeOver: answered,
-		Reads: n.readsToTell,
-		// After a failover the replicas are told to follow at the same moment as the
-		// new master is told to lead, so they may come too early. The next attempt
-		// must follow soon, since writes wait for it.
+// linkConfig returns the settings and callbacks that this node uses to replicate from a master.
+func (n *Node) linkConfig() repl.LinkConfig {
+	return repl.LinkConfig{
+		Group: n.role.snapshot.Load().GroupID(), Follower: (*follower)(n),
+		Login:    func() (string, string) { cfg := n.cfg(); return cfg.Login(cfg.MasterUser, cfg.MasterAuth) },
+		Announce: func() (string, int) { return n.cfg().ReplicaAnnounceIP, n.joiner.AnnouncedPort() },
+		RunID:    n.runID, Names: n.identity.Names, Renew: n.identity.Renew, Setup: n.setup.ReplicaState, Dial: n.dialMaster,
+		Reads: n.readsToReport,
+		// In a failover, the replicas are redirected at the same moment as the new master is promoted,
+		// so they may connect before it is ready. They must retry soon, because writes wait for their
+		// acknowledgements.
 		RetryMin: 5 * time.Millisecond, RetryMax: time.Second,
 		Timeout: func() time.Duration { return n.cfg().ReplTimeout },
 		Memory:  n.pressure.demand,
 		Log:     n.log,
-	})
-	n.upstream.link.Store(link)
-	n.upstream.ended = link.Done()
+	}
 }
 
-// awaitEnd waits for the load that may continue after stopUpstream. The caller holds roleChange.
+// start begins replicating from the master at addr. For the FAILOVER command, the answered callback is
+// not nil: the server at addr is then first asked to become the master, and the callback receives its
+// decision. The caller holds roleManager.change.
+func (u *upstream) start(addr string, answered func(accepted bool)) {
+	cfg := u.config()
+	cfg.Addr, cfg.After, cfg.TakeOver = addr, u.ended, answered
+	link := repl.StartLink(cfg)
+	u.link.Store(link)
+	u.ended = link.Done()
+}
+
+// awaitEnd waits until the latest connection to a master has ended completely. It may still be loading
+// a snapshot after upstream.stop has returned. The caller holds roleManager.change.
 func (u *upstream) awaitEnd() {
 	if u.ended != nil {
 		<-u.ended
 	}
 }
 
-// rejoined is called when the node follows its master again, or becomes a master.
+// rejoined clears the state left by failed full resyncs. It is called when the node replicates from
+// its master again, or becomes a master.
 func (u *upstream) rejoined() {
+	u.joined.Store(true)
 	u.crowded.Store(false)
 	u.diskFull.Store(false)
 	u.mayDrop.Store(false)
 }
 
-// restartUpstream disconnects from the master and connects again.
-func (n *Node) restartUpstream() {
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	if st := n.roleSnapshot.Load(); st.kind == roleReplica && n.life.ctx.Err() == nil {
-		n.stopUpstream()
-		n.startUpstream(st.master, nil)
-	}
-}
-
-// stopUpstream disconnects from the master. When it returns, nothing more is applied or acknowledged.
-// The caller holds roleChange, but not the engine lock.
-func (n *Node) stopUpstream() {
-	link := n.upstream.link.Swap(nil)
+// stop disconnects from the master. When it returns, nothing more is applied or acknowledged.
+// The caller holds roleManager.change, but not the engine lock.
+func (u *upstream) stop() {
+	link := u.link.Swap(nil)
 	if link == nil {
 		return
 	}
@@ -89,7 +96,7 @@ func (n *Node) stopUpstream() {
 		if err == nil {
 			return
 		}
-		n.log.Warn("Still waiting for the replication link to end", "err", err)
+		u.log.Warn("Still waiting for the replication link to end: this replica has not finished applying data from its master", "err", err)
 	}
 }
 
@@ -112,7 +119,7 @@ func (n *Node) hasNoData() bool {
 	return true
 }
 
-// follower is the node as its link to the master sees it (repl.Follower).
+// follower adapts Node to repl.Follower, the interface that the replication link calls.
 type follower Node
 
 // ResumePoint returns the point from which to continue the master's stream.
@@ -120,13 +127,13 @@ func (f *follower) ResumePoint() repl.ResumePoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	from := f.stream.ResumePoint()
-	from.Unfit = !f.fitness.fit()
+	from.Unfit = !f.fitness.Fit()
 	return from
 }
 
-var errLowerEpoch = errors.New("refusing to follow a master of a lower epoch: this node's data is newer")
+var errLowerEpoch = errors.New("refusing to follow a master of a lower epoch: this node's data is newer, so a failover has already replaced that master")
 
-// Continue is called when the master lets the node continue its stream, whose id is now id.
+// Continue is called when the master accepts a partial resync. id is the master's replication ID.
 func (f *follower) Continue(m repl.Master, id string) error {
 	n := (*Node)(f)
 	if n.isNewerThan(m) {
@@ -140,17 +147,18 @@ func (f *follower) Continue(m repl.Master, id string) error {
 	n.stream.LearnFormerID(m.History)
 	n.newUpstreamID()
 	if !m.Native {
-		n.stream.RestoreCommitInfo("", true) // a Redis says nothing about confirmations
+		n.stream.RestoreCommitInfo("", true) // a plain Redis master does not announce up to which offset its replicas have acknowledged writes
 	}
-	n.updateReadable()
+	n.gate.updateReadable()
 	return nil
 }
 
-// isNewerThan reports whether the data of this node, which belongs to a group, is of a later epoch
-// than the master's. Such a master was replaced and must not overwrite the data.
+// isNewerThan reports whether this node is managed by sentinels and has data from a later epoch (term
+// of a master) than master m. In that case m has been replaced by a failover, and must not overwrite
+// this node's data.
 func (n *Node) isNewerThan(m repl.Master) bool {
-	had, _ := n.fitness.dropped()
-	return n.roleSnapshot.Load().managed && m.Native && m.Epoch < max(had.Epoch, n.stream.History().DataEpoch())
+	had, _ := n.fitness.Dropped()
+	return n.role.snapshot.Load().Managed && m.Native && m.Epoch < max(had.Epoch, n.stream.History().DataEpoch())
 }
 
 // Apply executes a batch of the master's stream and passes it on to the node's own replicas.
@@ -160,16 +168,19 @@ func (f *follower) Apply(b *repl.Batch) error {
 		return err
 	}
 	f.stream.Wake()
-	f.upstream.rejoined() // not at Continue: the first unit may be refused, and need a full resync
+	if log != nil {
+		log.Prompt(b.End())
+	}
+	f.upstream.rejoined() // forget earlier failed resyncs only now, not on connecting: the master's first command could have failed and required another full resync
 	return f.awaitDisk(log, b.End())
 }
 
-// applyBatch is the part of Apply under the engine lock. It returns the log that writes the stream
-// to the append-only file.
+// applyBatch executes a batch of the master's commands under the engine lock. It returns the writer of
+// the append-only file.
 func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n := (*Node)(f)
 	n.mu.Lock()
-	defer n.mu.Unlock() // deferred, because a script that is given up ends the goroutine (onScriptProgress)
+	defer n.mu.Unlock() // must be deferred, because this goroutine exits in mid-call if the node abandons a running script (scriptRunner.onProgress)
 	if n.shutdown.stopped {
 		return nil, fmt.Errorf("%w: %w", errEnding, repl.ErrAskAgain)
 	}
@@ -182,7 +193,7 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 		}
 	}
 	n.tick()
-	n.updateConfirmed()
+	n.gate.updateConfirmed()
 	n.mu.Begin(enginelock.Stream)
 	n.applying = true
 	n.refreshFlags()
@@ -193,33 +204,34 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 		return nil, err
 	}
 	n.serveReady()
-	n.broadcast()
+	n.tracker.broadcast()
 	n.stream.Relay(b)
 	n.stream.Publish()
-	n.updateReadable()
-	return n.aof.log, nil
+	n.gate.updateReadable()
+	return n.aof.Writer(), nil
 }
 
 // checkDB returns an error if another server's data uses a database that this node does not have.
 func (n *Node) checkDB(db int) error {
 	if db >= n.store.Databases() {
-		return fmt.Errorf("database %d does not exist here: set databases above it", db)
+		return fmt.Errorf("database %d does not exist here: set databases above it in this node's configuration", db)
 	}
 	return nil
 }
 
-// awaitDisk waits while the append-only file lags too far behind an offset. That bounds how much
-// data waits to be written. A full disk never catches up, so the wait ends with stopUpstream: a
-// shutdown and a SEAL wait for that.
+// awaitDisk waits while the append-only file is more than persist.LagLimit bytes behind the
+// replication offset end. This bounds the data that waits to be written. With a full disk the file
+// never catches up, so disconnecting from the master (upstream.stop) also ends the wait; otherwise a
+// shutdown or a failover would hang.
 func (f *follower) awaitDisk(log *aof.Log, end uint64) error {
-	for log != nil && end > log.Pos()+lagLimit {
+	for log != nil && end > log.Pos()+persist.LagLimit {
 		if f.upstream.link.Load() == nil {
-			return fmt.Errorf("the append-only file lags behind: %w", repl.ErrAskAgain)
+			return fmt.Errorf("the append-only file lags behind the data received from the master: %w", repl.ErrAskAgain)
 		}
 		select {
 		case <-log.Done():
 			return nil
-		case <-f.life.ctx.Done():
+		case <-f.tasks.Context().Done():
 			return errEnding
 		case <-time.After(10 * time.Millisecond):
 		}
@@ -234,5 +246,16 @@ func (f *follower) Followed() bool { return f.feeds.Any() }
 // file, and whether only durable data may be acknowledged.
 func (f *follower) Durable() (pos uint64, ok, must bool) {
 	n, cfg := (*Node)(f), f.settings.Config()
-	return n.aof.durable.Synced(), cfg.AppendOnly, cfg.WriteAcksDurable
+	return n.aof.Durable.Synced(), cfg.AppendOnly, cfg.WriteAcksDurable
+}
+
+// readsToReport returns the arguments of the next REPLCONF READS, which tells the master which keys
+// were read on this replica, or nil. It does not wait for the engine lock, which would delay
+// acknowledgements.
+func (n *Node) readsToReport() [][]byte {
+	if !n.mu.TryLock() {
+		return nil
+	}
+	defer n.mu.Unlock()
+	return n.replicaReads.Take()
 }

@@ -6,14 +6,17 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/persist"
 )
 
 // A replica whose append-only file makes no progress can still leave its master, and acknowledges nothing.
 func TestStoppedLinkDoesNotWaitForTheDisk(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	f := &follower{life: lifecycle{ctx: ctx}}
-	if err := f.awaitDisk(new(aof.Log), lagLimit+1); err == nil || ctx.Err() != nil {
+	f := &follower{tasks: nodeenv.NewTasks()}
+	context.AfterFunc(ctx, f.tasks.Cancel)
+	if err := f.awaitDisk(new(aof.Log), persist.LagLimit+1); err == nil || ctx.Err() != nil {
 		t.Errorf("the wait ended with %v; the deadline: %v", err, ctx.Err())
 	}
 }

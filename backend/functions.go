@@ -26,7 +26,8 @@ var functionRows = []row{
 	{"function|kill", kill(script.Function)},
 }
 
-// fcall runs a function inside the open unit of its request, as eval does with a script.
+// fcall returns the handler of FCALL or FCALL_RO. As with EVAL, all writes of the function are
+// replicated atomically.
 func fcall(readOnly bool) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
 		h := scriptHost{s: s, db: s.db}
@@ -117,6 +118,9 @@ func functionRestore(s *session, x *commands.Ctx) {
 	if fail := s.node.scripts.Restore(&scriptHost{s: s}, codes, policy); fail != "" {
 		x.Err(fail)
 		return
+	}
+	if payload, changed := rdb.PortableFunctions(x.Args[2]); changed {
+		x.Propagate(append([][]byte{x.Args[0], x.Args[1], payload}, x.Args[3:]...)...)
 	}
 	s.changedFunctions(x)
 	x.OK()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // The address of a replica's master leads to a master of another group with a higher epoch, and then
@@ -19,7 +21,7 @@ func TestReplicaRefusesAnotherGroup(t *testing.T) {
 
 	for _, stranger := range []*process{other, begin(t, t.TempDir())} {
 		replica.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", stranger.port))
-		await(t, "the replica names the stranger", func() bool {
+		testkit.Eventually(t, "the replica names the stranger", func() bool {
 			return strings.Contains(replica.must("INFO replication").Text, "other-group cannot replicate: "+stranger.addr())
 		})
 		if stats := stranger.must("INFO stats").Text; !strings.Contains(stats, "sync_full:0") {
@@ -27,7 +29,7 @@ func TestReplicaRefusesAnotherGroup(t *testing.T) {
 		}
 	}
 	replica.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", master.port))
-	await(t, "the replica is back", func() bool { return strings.Contains(replica.must("INFO replication").Text, "master_link_status:up") })
+	testkit.Eventually(t, "the replica is back", func() bool { return strings.Contains(replica.must("INFO replication").Text, "master_link_status:up") })
 	if got := replica.must("GET owner").Text; got != "ours" {
 		t.Errorf("the replica has owner=%q", got)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/backend"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
@@ -36,6 +37,7 @@ const mb = 1 << 20
 // A request that needs more memory than there is gets refused and changes nothing. Smaller requests
 // still work.
 func TestWhatTheMachineCannotHoldIsRefused(t *testing.T) {
+	testkit.Slow(t)
 	p := beginWithin(t, 48*mb, t.TempDir())
 	p.must(fmt.Sprintf("SETRANGE large %d x", 20*mb))
 	p.must("SET small value")
@@ -78,7 +80,7 @@ func TestWhatTheMachineCannotHoldIsRefused(t *testing.T) {
 	for _, line := range []string{"GET small", "SET small other", "SADD set one more", "GET one", "DEL large"} {
 		p.must(line)
 	}
-	await(t, "the memory of what was deleted can be used", func() bool {
+	testkit.Eventually(t, "the memory of what was deleted can be used", func() bool {
 		_, err := ask(t, p.data, "SETRANGE", "new", fmt.Sprint(20*mb), "x")
 		return err == nil
 	})
@@ -87,6 +89,7 @@ func TestWhatTheMachineCannotHoldIsRefused(t *testing.T) {
 // A script ends when it needs too much memory, whatever uses it, and even if the script catches
 // errors. Nothing of the script stays in memory.
 func TestScriptsEndWhereMemoryDoes(t *testing.T) {
+	testkit.Slow(t)
 	p := beginWithin(t, 48*mb, t.TempDir())
 	for name, source := range map[string]string{
 		"texts":       `local t = {} while true do pcall(function() t[#t + 1] = string.rep('x', 1e6) end) end`,
@@ -99,7 +102,7 @@ func TestScriptsEndWhereMemoryDoes(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		p.must("FLUSHALL")
-		await(t, "the memory of "+name+" can be used", func() bool {
+		testkit.Eventually(t, "the memory of "+name+" can be used", func() bool {
 			_, err := ask(t, p.data, "EVAL", "return #string.rep('x', 1e7)", "0")
 			return err == nil
 		})
@@ -108,6 +111,7 @@ func TestScriptsEndWhereMemoryDoes(t *testing.T) {
 
 // The earlier writes of such a script stay, on replicas too, as after any other error.
 func TestScriptThatWroteBeforeItEnded(t *testing.T) {
+	testkit.Slow(t)
 	m := beginWithin(t, 64*mb, t.TempDir())
 	r := begin(t, t.TempDir())
 	r.follows(m)
@@ -115,7 +119,7 @@ func TestScriptThatWroteBeforeItEnded(t *testing.T) {
 	if _, err := ask(t, m.data, "EVAL", source, "0"); err == nil || !strings.HasPrefix(err.Error(), "OOM ") {
 		t.Fatal(err)
 	}
-	await(t, "the replica has it", func() bool { return r.must("GET key").Text == "written" })
+	testkit.Eventually(t, "the replica has it", func() bool { return r.must("GET key").Text == "written" })
 	if v := m.must("GET key").Text; v != "written" {
 		t.Errorf("the master has %q", v)
 	}
@@ -156,15 +160,16 @@ func TestRequestThatIsTooLargeIsPassedOver(t *testing.T) {
 // A client that leaves replies unread until there is no memory left is closed, and no other client
 // is.
 func TestUnreadRepliesEndTheirClient(t *testing.T) {
+	testkit.Slow(t)
 	p := beginWithin(t, 32*mb, t.TempDir())
 	p.must(fmt.Sprintf("SETRANGE key %d x", 100<<10))
 	w := p.wire()
 	requests := strings.Repeat("GET key\r\n", 100)
-	await(t, "the reader is closed", func() bool {
+	testkit.Eventually(t, "the reader is closed", func() bool {
 		_, err := w.Write([]byte(requests))
 		return err != nil
 	})
-	await(t, "its memory can be used", func() bool {
+	testkit.Eventually(t, "its memory can be used", func() bool {
 		_, err := ask(t, p.data, "SET", "other", "value")
 		return err == nil
 	})
@@ -176,6 +181,7 @@ func TestUnreadRepliesEndTheirClient(t *testing.T) {
 // A replica does not build the long replies to its master's commands. Like the master, it remembers
 // only that they were too long.
 func TestReplicaBuildsNoLongReplies(t *testing.T) {
+	testkit.Slow(t)
 	m := begin(t, t.TempDir())
 	r := beginWithin(t, 96*mb, t.TempDir())
 	r.follows(m)
@@ -184,26 +190,27 @@ func TestReplicaBuildsNoLongReplies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	await(t, "the replica has the list", func() bool { return r.must("LLEN list").Int == 40 })
+	testkit.Eventually(t, "the replica has the list", func() bool { return r.must("LLEN list").Int == 40 })
 	if _, err := ask(t, m.data, "LPOP", "list", "39"); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the replica has popped", func() bool { return r.must("LLEN list").Int == 1 })
+	testkit.Eventually(t, "the replica has popped", func() bool { return r.must("LLEN list").Int == 1 })
 	if n := r.node.ReplayedReply(); n > 2*mb || n <= 64<<10 {
 		t.Errorf("its reply has %d bytes", n)
 	}
 }
 
 // If the machine of a replica cannot hold the master's data beside its own, the replica keeps its
-// data, logs the reason and goes on serving.
+// data, logs the reason and continues serving.
 func TestResyncThatDoesNotFitLeavesTheReplicaItsData(t *testing.T) {
+	testkit.Slow(t)
 	m := begin(t, t.TempDir())
 	m.must(fmt.Sprintf("SETRANGE large %d x", 64*mb))
 	r := beginWithin(t, 24*mb, t.TempDir())
 	r.must("SET own value")
 	host, port, _ := net.SplitHostPort(m.addr())
 	r.must("REPLICAOF " + host + " " + port)
-	await(t, "the link says why it is down", func() bool {
+	testkit.Eventually(t, "the link says why it is down", func() bool {
 		return strings.Contains(r.node.LinkError(), "needs more memory than there is")
 	})
 	if v := r.must("GET own").Text; v != "value" {
@@ -214,6 +221,7 @@ func TestResyncThatDoesNotFitLeavesTheReplicaItsData(t *testing.T) {
 // A node whose file does not fit into memory ends with the reason, before the kernel kills it
 // without one.
 func TestStartThatDoesNotFitSaysSo(t *testing.T) {
+	testkit.Slow(t)
 	dir := t.TempDir()
 	p := begin(t, dir)
 	p.must(fmt.Sprintf("SETRANGE large %d x", 64*mb))

@@ -12,13 +12,14 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/member"
+	"holdfast/backend/netio/testkit"
 )
 
 // life starts a node of a group on a directory and waits until it has loaded its data.
 func life(t *testing.T, dir string, flags ...string) *process {
 	t.Helper()
 	p := begin(t, dir, flags...)
-	await(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
 	return p
 }
 
@@ -71,13 +72,13 @@ func grown(t *testing.T, flags ...string) *process {
 	p := life(t, t.TempDir(), append([]string{"--managed", "yes"}, flags...)...)
 	p.group("", "SEAL g 1")
 	p.group("", "PROMOTE g 1 "+p.fact("g 1 1 0", "run-id")+" 1 0")
-	await(t, "it serves", func() bool { return p.fact("g 1 1 1", "serving") == "1" })
+	testkit.Eventually(t, "it serves", func() bool { return p.fact("g 1 1 1", "serving") == "1" })
 	p.lease(1, 3600e9)
 	p.must("SET k v")
 	return p
 }
 
-// A clean end with a save proves once what the node has.
+// A clean shutdown with a save proves once what the node has.
 func TestIncarnationOutlivesACleanEnd(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string][]string{
@@ -204,7 +205,7 @@ func TestIncarnationOutlivesACrashWhereAllIsOnDisk(t *testing.T) {
 	}
 }
 
-// An earlier build wrote proofs without a mark. Such a proof counts only if there is no lasting id,
+// An earlier build wrote proofs without a mark. Such a proof counts only if there is no node ID,
 // which would show that a later build has run since.
 func TestIncarnationProvenByAnEarlierBuild(t *testing.T) {
 	t.Parallel()

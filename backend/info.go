@@ -13,50 +13,50 @@ import (
 	"holdfast/conf"
 )
 
-// figures are the figures of INFO that need the engine lock. The node takes them every second and for
-// every INFO. The control port prints the last ones instead of waiting for a long command.
-type figures struct {
+// infoStats holds the INFO statistics that need the engine lock. The node collects them every second and for
+// each INFO. The control port uses the last collection instead of waiting for a slow command.
+type infoStats struct {
 	clients     info.Clients
 	memory      info.Memory
-	persistence info.Persistence // only Save and AOF
+	persistence info.Persistence // only the Save and AOF fields are filled in
 	stats       info.Stats
 	commands    []info.Command
 	errors      []info.Error
-	latencies   []string // as of the last time that somebody asked for them
+	latencies   []string // computed only when INFO latencystats is requested
 	keyspace    []info.Database
-	totals      info.Totals // for /metrics
+	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
 	times       map[string]latency.Histogram
 }
 
 func infoCommand(s *session, x *commands.Ctx) {
-	s.node.takeFiguresFor(x.Args[1:])
+	s.node.collectStatsFor(x.Args[1:])
 	x.Out = appendText(x, s.node.info(x.Args[1:]))
 }
 
-// info prints the named sections of INFO. Any goroutine may call it.
+// info prints the named sections of INFO. It is safe for concurrent use.
 func (n *Node) info(sections [][]byte) string {
-	return info.Text(sections, infoSource{n, n.figures.Load()})
+	return info.Text(sections, infoSource{n, n.infoStats.Load()})
 }
 
-// takeFiguresFor takes all figures that the named sections need. The engine lock is held.
-func (n *Node) takeFiguresFor(sections [][]byte) {
-	n.takeFigures()
+// collectStatsFor collects the statistics for the named INFO sections. The engine lock is held.
+func (n *Node) collectStatsFor(sections [][]byte) {
+	n.collectStats()
 	if info.WantsLatencies(sections) {
-		n.figures.Load().latencies = n.latencyLines()
+		n.infoStats.Load().latencies = n.latencyLines()
 	}
 }
 
-// takeFigures takes the figures that are cheap. The engine lock is held.
-func (n *Node) takeFigures() {
-	stats := n.statFigures()
-	f := &figures{
-		clients: n.clientFigures(), memory: n.memoryFigures(), stats: stats,
-		persistence: info.Persistence{Save: n.saveFigures(), AOF: n.aofFigures()},
+// collectStats collects the statistics that are cheap to compute. The engine lock is held.
+func (n *Node) collectStats() {
+	stats := n.generalStats()
+	f := &infoStats{
+		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats,
+		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info()},
 		totals:      n.totals(&stats), times: n.commands.timesByKind(),
 	}
 	for i := range n.store.Databases() {
 		if db := n.store.DB(i); db.Len() > 0 {
-			f.keyspace = append(f.keyspace, info.Database{Index: i, Keys: db.Len(), Expires: db.Expires(), AvgTTL: db.AvgTTL()})
+			f.keyspace = append(f.keyspace, info.Database{Index: i, Keys: db.Len(), Expires: db.Expires(), AvgTTL: db.AvgTTL(), ExpiringHashes: db.ExpiringHashes()})
 		}
 	}
 	for i := range n.commands.handlers {
@@ -68,48 +68,56 @@ func (n *Node) takeFigures() {
 		f.errors = append(f.errors, info.Error{Code: code, Count: count})
 	}
 	slices.SortFunc(f.errors, func(a, b info.Error) int { return cmp.Compare(a.Code, b.Code) })
-	if last := n.figures.Load(); last != nil {
+	if last := n.infoStats.Load(); last != nil {
 		f.continueFrom(last)
 	}
-	n.figures.Store(f)
+	n.infoStats.Store(f)
 }
 
-// continueFrom takes over what depends on earlier figures.
-func (f *figures) continueFrom(last *figures) {
+// continueFrom carries the peak memory and the latency percentiles over from the previous collection.
+func (f *infoStats) continueFrom(last *infoStats) {
 	f.memory.Peak = max(f.memory.Peak, last.memory.Peak)
 	f.latencies = last.latencies
 }
 
-// rates are the figures of INFO for each second. They are about the last whole second, whoever asks and
-// however often: proxies and sentinels ask all the time. An idle node makes one turn in it.
+// rates holds the per-second rates that INFO reports. They always cover the last full second,
+// regardless of how often proxies and sentinels call INFO. Cron updates them, and runs once a second
+// even on an idle node.
 type rates struct {
 	info.Rates
-	at   time.Time // when they were taken
+	at   time.Time // start of the current interval
 	then info.Stats
 }
 
-// take takes the rates anew.
+// take computes the rates since the previous call.
 func (r *rates) take(stats info.Stats) {
 	now := time.Now()
 	r.Rates = stats.RatesSince(&r.then, now.Sub(r.at))
 	r.begin(stats, now)
 }
 
-// begin has the next rates count from now on.
+// begin starts a new measurement interval.
 func (r *rates) begin(stats info.Stats, now time.Time) { r.at, r.then = now, stats }
 
-func (n *Node) clientFigures() info.Clients {
-	f := info.Clients{Connected: len(n.clients.all), Blocked: len(n.pause.stalled), Tracking: n.tracking.Stats().Clients}
+func (n *Node) clientStats() info.Clients {
+	f := info.Clients{Connected: len(n.clients.all), Blocked: len(n.pause.stalled), Tracking: n.tracker.table.Stats().Clients}
 	f.BlockingKeys, f.BlockingKeysOnNoKey = n.blocking.countKeys()
+	f.WatchedKeys = len(n.watchers)
 	for _, c := range n.clients.all {
 		if c.waiting != nil {
 			f.Blocked++
+		}
+		if c.subs != nil {
+			f.Subscribed++
+		}
+		if len(c.watch.keys) > 0 {
+			f.Watching++
 		}
 	}
 	return f
 }
 
-func (n *Node) statFigures() info.Stats {
+func (n *Node) generalStats() info.Stats {
 	now := time.Now()
 	defrag, defragNow := n.compactor.Times(now)
 	return info.Stats{
@@ -117,46 +125,27 @@ func (n *Node) statFigures() info.Stats {
 		Channels: n.hub.Len(pubsub.Channels), Patterns: n.hub.Len(pubsub.Patterns), Shards: n.hub.Len(pubsub.Shards),
 		ExpiredStale: n.expiry.stale, ExpireCapReached: n.expiry.reached, ExpireTime: n.expiry.spent,
 		OverLimit: n.memory.overLimit.total(now), OverLimitNow: n.memory.overLimit.current(now), Defrag: defrag, DefragNow: defragNow,
-		MigrateSockets: n.targets.Len(), OwnKeys: len(n.expiry.ownKeys), Tracking: n.tracking.Stats(),
+		OutputLimit: n.clients.overOutputLimit.Load(), EvictedScripts: n.scripts.Evicted,
+		MigrateSockets: n.targets.Len(), OwnKeys: len(n.expiry.ownKeys), Tracking: n.tracker.table.Stats(),
 	}
 }
 
-// totals returns the counters that go on over CONFIG RESETSTAT.
+// totals returns the cumulative counters, which CONFIG RESETSTAT does not reset.
 func (n *Node) totals(now *info.Stats) info.Totals {
 	return n.beforeReset.Plus(now, n.feeds.Stats(), n.gate.stats.Counts())
 }
 
-func (n *Node) saveFigures() info.Save {
-	v := &n.saves
-	return info.Save{Changes: n.dirty - v.dirtyAt, Busy: v.busy, Failed: v.failed, Count: v.count, Last: v.last, Began: v.began, Took: v.took,
-		Loaded: v.loaded, Expired: v.expired}
-}
-
-func (n *Node) aofFigures() info.AOF {
-	a, r := &n.aof, &n.aof.rewrite
-	f := info.AOF{Enabled: a.log != nil, Failed: a.failed != nil, Rewrite: info.Rewrite{Busy: r.cancel != nil, Scheduled: r.scheduled,
-		Failed: r.failed, Failures: r.failures, Count: r.count, Began: r.began, Took: r.took}}
-	if a.dir != nil {
-		f.Size, f.BaseSize = a.dir.Size()
-	}
-	if a.log != nil {
-		f.Lag = int64(n.stream.Offset() - a.log.Pos())
-		f.SyncPending = n.aof.durable.Synced() < a.log.Pos()
-	}
-	return f
-}
-
-// infoSource completes figures by those that need no lock.
+// infoSource combines the collected statistics with those that can be read without the engine lock.
 type infoSource struct {
 	n *Node
-	f *figures
+	f *infoStats
 }
 
 func (s infoSource) cfg() *conf.NodeConfig { return s.n.cfg() }
 
 func (s infoSource) Server() info.Server {
 	n := s.n
-	return info.Server{Config: s.cfg(), ConfigFile: n.settings.File(), RunID: n.runID, Started: n.started, Hz: n.hz.Load(),
+	return info.Server{Config: s.cfg(), ConfigFile: n.settings.File(), RunID: n.runID, Started: n.started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
 		ShutdownAt: n.shutdown.waitsUntil.Load(), ControlPort: n.ports.control.Port(), Admin: n.ports.admin.Addr(), Supervisor: systemd.Supervisor(s.cfg().Supervised)}
 }
 
@@ -175,8 +164,8 @@ func (s infoSource) Memory() info.Memory {
 
 func (s infoSource) Persistence() info.Persistence {
 	n, f := s.n, s.f.persistence
-	f.Loading, f.Resyncing = n.loading.Load(), n.upstream.resyncing.Load()
-	f.Load = info.Load{Began: time.Unix(0, n.loading.began.Load()), Total: n.loading.total.Load(), Read: n.loading.read.Load()}
+	f.Loading, f.Resyncing = n.loading.Active(), n.upstream.resyncing.Load()
+	f.Load = n.loading.Info()
 	f.Snapshot, f.ToReplica = n.snapshots.Progress(), n.snapshots.ForReplicas()
 	return f
 }
@@ -194,17 +183,17 @@ func (s infoSource) Keyspace() []info.Database { return s.f.keyspace }
 
 func (s infoSource) Replication() info.Replication {
 	n, cfg := s.n, s.cfg()
-	st := n.roleSnapshot.Load()
+	st := n.role.snapshot.Load()
 	f := info.Replication{
-		Config: cfg, Role: st.kind.String(), Serving: st.serving, Master: st.master, Link: n.upstream.status(),
+		Config: cfg, Role: st.Kind.String(), Serving: st.Serving, Master: st.Master, Link: n.upstream.status(),
 		Replicas: n.feeds.Replicas(), GoodReplicas: -1,
-		Failover: n.failover.current().String(), History: n.stream.History(), Offset: n.stream.Published(),
-		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.group.seeking.waitsFor(),
-		WriteAcks: n.confirm.N(), LeaseLeft: n.leaseLeft(),
-		Discarded: n.discarded.figures(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
+		Failover: n.failover.Phase().String(), History: n.stream.History(), Offset: n.stream.Published(),
+		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.joiner.WaitsFor(),
+		WriteAcks: n.confirm.N(), LeaseLeft: n.gate.leaseLeft(),
+		Discarded: n.discarded.Info(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
 		Conditions: n.observer.conditions().InfoLines(),
 	}
-	if n.fitness.fit() && !f.Link.Stalled {
+	if n.fitness.Fit() && !f.Link.Stalled {
 		f.Priority = cfg.ReplicaPriority
 	}
 	if wantsReplicas(cfg) {
@@ -214,5 +203,24 @@ func (s infoSource) Replication() info.Replication {
 	f.Backlog = info.Backlog{Active: n.stream.Active(), Size: uint64(log.Size())}
 	f.Backlog.First, f.Backlog.End = log.Window()
 	f.HoldersVersion, f.HoldersPending, _ = n.confirm.Version()
+	required, usable := n.features.Levels()
+	f.FeatureLevel, f.UsableLevel = int(required), int(usable)
 	return f
+}
+
+// memoryInfo returns the statistics of INFO memory that need the engine lock. The caller holds that
+// lock.
+func (n *Node) memoryInfo() info.Memory {
+	log := n.stream.Backlog()
+	m := info.Memory{
+		Used: n.usedMemory(), Dataset: n.store.UsedMemory(), Overhead: n.overhead(),
+		Startup: n.memory.atStart, Uncounted: n.uncountedMemory(),
+		Clients: n.clients.memory.Load(), ReplBuffers: log.Memory(), Backlog: min(log.Memory(), int64(log.Size())),
+		Active: n.store.ActiveMemory(), Resident: n.store.ResidentMemory(),
+		RSS: n.headroom.guard.Resident(), Left: max(n.headroom.guard.Room(), 0), Pending: n.store.PendingObjects(),
+		Keys: n.store.Len(), Tables: n.store.TableStats(), Scripts: n.scripts.Stats(), DefragShare: n.compactor.Share(),
+	}
+	m.Peak = m.Used
+	m.Replicas = min(log.Memory()-m.Backlog, int64(n.feeds.Behind()))
+	return m
 }

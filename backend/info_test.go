@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 )
 
 // fields returns the names of the fields of an INFO section, in order.
@@ -11,7 +14,7 @@ func (p *process) fields(section string) []string {
 	p.t.Helper()
 	var names []string
 	for line := range strings.Lines(p.must("INFO " + section).Text) {
-		if name, _, ok := strings.Cut(line, ":"); ok && !strings.HasPrefix(line, "#") {
+		if name, _, ok := resp.CutInfoLine(line); ok {
 			names = append(names, name)
 		}
 	}
@@ -26,7 +29,7 @@ func TestInfoHasRedisFields(t *testing.T) {
 	theirReplica.follows(theirs)
 	ourReplica.follows(ours)
 	for _, p := range []*process{theirs, ours} {
-		await(t, "the replica is online", func() bool { return strings.Contains(p.must("INFO replication").Text, "state=online") })
+		testkit.Eventually(t, "the replica is online", func() bool { return strings.Contains(p.must("INFO replication").Text, "state=online") })
 		p.must("SET a 1")
 	}
 	check := func(section string, theirs, ours *process) {
@@ -56,7 +59,7 @@ func TestInfoSections(t *testing.T) {
 	for section, want := range map[string]string{
 		"":              "# Server\r\n",
 		"server":        fmt.Sprintf("\r\nlistener0:name=tcp,bind=127.0.0.1,port=%d\r\n", p.port),
-		"keyspace":      "# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n",
+		"keyspace":      "# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0,subexpiry=0\r\n",
 		"commandstats":  ",rejected_calls=0,failed_calls=1\r\n",
 		"COMMANDSTATS":  "cmdstat_get:calls=0,usec=0,usec_per_call=0.00,rejected_calls=1,failed_calls=0\r\n",
 		"errorstats":    "errorstat_ERR:count=3\r\n",
@@ -106,12 +109,12 @@ func TestHitsAndMisses(t *testing.T) {
 	}
 }
 
-// INFO's figures for each second are right however often it is asked, and an idle node still turns.
+// INFO's statistics for each second are right however often it is asked, and an idle node still turns.
 func TestRatesWhileInfoIsAskedAllTheTime(t *testing.T) {
 	t.Parallel()
 	p := begin(t, t.TempDir())
 	p.must("CONFIG RESETSTAT")
-	await(t, "INFO tells how much the node does in a second", func() bool {
+	testkit.Eventually(t, "INFO tells how much the node does in a second", func() bool {
 		stats := p.must("INFO stats").Text
 		return field(stats, "instantaneous_ops_per_sec") != "0" && field(stats, "instantaneous_eventloop_cycles_per_sec") != "0"
 	})

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // fill makes values of all types in every encoding in two databases. Some keys expire, a stream has
@@ -72,13 +74,13 @@ func TestRedisBelowAGroup(t *testing.T) {
 	below.follows(plain)
 	churn(m, 0)
 	m.group("", "DRAIN g 1")
-	await(t, "the replica has all that the old master wrote", func() bool { return r.fact("g 2 1 0", "offset") == m.fact("g 2 1 0", "offset") })
+	testkit.Eventually(t, "the replica has all that the old master wrote", func() bool { return r.fact("g 2 1 0", "offset") == m.fact("g 2 1 0", "offset") })
 	for _, p := range all {
 		p.group("", "SEAL g 2")
 	}
 	r.group("", fmt.Sprintf("PROMOTE g 2 %s 2 1 %s", r.fact("g 2 2 0", "run-id"), m.fact("g 2 2 0", "incarnation")))
 	m.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", r.port))
-	await(t, "the new master serves", func() bool {
+	testkit.Eventually(t, "the new master serves", func() bool {
 		return r.fact("g 2 2 0", "holders-ready") == "1" && r.fact("g 2 2 2", "serving") == "1"
 	})
 	churn(r, 1)
@@ -96,17 +98,18 @@ func TestRedisBelowAGroup(t *testing.T) {
 
 // FAILOVER works between a node and a redis-server in either direction, without a full resync.
 func TestFailoverWithRedis(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	a, b := begin(t, t.TempDir()), redis(t)
 	b.follows(a)
-	await(t, "the master counts its replica as online", func() bool {
+	testkit.Eventually(t, "the master counts its replica as online", func() bool {
 		return strings.Contains(a.must("INFO replication").Text, fmt.Sprintf("port=%d,state=online", b.port))
 	})
 	for round, p := range [][2]*process{{a, b}, {b, a}} {
 		from, to := p[0], p[1]
 		from.must(fmt.Sprintf("SET by %d", round))
 		from.must(fmt.Sprintf("FAILOVER TO 127.0.0.1 %d TIMEOUT 10000", to.port))
-		await(t, "they have changed roles", func() bool {
+		testkit.Eventually(t, "they have changed roles", func() bool {
 			return to.state() == "master no-failover" && from.state() == "slave no-failover"
 		})
 		to.must("INCR after")

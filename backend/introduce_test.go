@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/acl"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -84,6 +85,7 @@ func (p *passer) next(t *testing.T) []string {
 // A node that no leader contacts tells its address to the sentinels that it knows from before. It
 // proves which group it belongs to without sending a password or the id of the group.
 func TestForgottenNodeIntroducesItself(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	s := newPasser(t, "+OK")
 	p := life(t, t.TempDir(), "--managed", "yes")
@@ -112,6 +114,7 @@ func TestForgottenNodeIntroducesItself(t *testing.T) {
 
 // A node that knows no sentinels asks the node that its replicaof names.
 func TestNewNodeAsksForTheSentinels(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	s := newPasser(t, "-WRONGPASS no", "+OK")
 	member := life(t, t.TempDir(), "--managed", "yes")
@@ -134,6 +137,7 @@ func waits(p *process) string { return field(p.must("INFO replication").Text, "h
 
 // INFO shows what a node waits for.
 func TestNodeTellsWhatItWaitsFor(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	nobody := newPasser(t, "-WRONGPASS no password of this node")
 	alone := life(t, t.TempDir(), "--managed", "yes")
@@ -142,11 +146,11 @@ func TestNodeTellsWhatItWaitsFor(t *testing.T) {
 	refused.group("", "SENTINELS g mymaster "+nobody.addr)
 	lost := life(t, t.TempDir(), "--managed", "yes", "--replicaof", "127.0.0.1 1")
 	for p, want := range map[*process]string{alone: "set replicaof", refused: "no password of this node", lost: "127.0.0.1:1"} {
-		await(t, "it says "+want, func() bool { return strings.Contains(waits(p), want) })
+		testkit.Eventually(t, "it says "+want, func() bool { return strings.Contains(waits(p), want) })
 	}
 	refused.group("", "PROBE g 1 1 0")
 	refused.group("", "FOLLOW g 1 127.0.0.1 1")
-	await(t, "it waits for nothing", func() bool {
+	testkit.Eventually(t, "it waits for nothing", func() bool {
 		refused.group("", "PROBE g 1 1 0")
 		return waits(refused) == ""
 	})
@@ -155,6 +159,7 @@ func TestNodeTellsWhatItWaitsFor(t *testing.T) {
 // A node may run on a copy of another node's disk although nothing on the disk shows that. Then it
 // takes new names.
 func TestCopyTakesNamesOfItsOwn(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	s := newPasser(t, "-COPY another process lives under this node's id", "+OK")
 	p := life(t, t.TempDir(), "--managed", "yes")

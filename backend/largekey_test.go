@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 var largeKeyMB = flag.Int("large-key-mb", 1, "size of each key in TestLargeKeysAreSavedWhileWrittenTo")
@@ -12,6 +14,7 @@ var largeKeyMB = flag.Int("large-key-mb", 1, "size of each key in TestLargeKeysA
 // transaction, a script or the master's stream change them. The changes are relative, so one that is
 // in the snapshot and again in what follows it would show.
 func TestLargeKeysAreSavedWhileWrittenTo(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	master, replica := begin(t, t.TempDir(), "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"), begin(t, t.TempDir())
 	master.loaded().must("DEBUG POPULATE 100")
@@ -19,17 +22,17 @@ func TestLargeKeysAreSavedWhileWrittenTo(t *testing.T) {
 		growLargeKeys(master, 1000)
 	}
 	during := func(p *process, start func()) {
-		await(t, "no snapshot is taken", p.savesNothing)
+		testkit.Eventually(t, "no snapshot is taken", p.savesNothing)
 		p.must("CONFIG SET rdb-key-save-delay 30000000")
 		start()
-		await(t, "the snapshot has begun", func() bool { return p.persistence("current_save_keys_total") != "0" })
+		testkit.Eventually(t, "the snapshot has begun", func() bool { return p.persistence("current_save_keys_total") != "0" })
 		growLargeKeys(master, 10)
 		for _, line := range []string{"LPOP queue 20", "MULTI", "ZPOPMIN ranks 20", "BITFIELD text INCRBY u8 4000000 1", "EXEC"} {
 			master.must(line)
 		}
 		equal(t, master, p)
 		p.must("CONFIG SET rdb-key-save-delay 0")
-		await(t, "the snapshot is over", p.savesNothing)
+		testkit.Eventually(t, "the snapshot is over", p.savesNothing)
 	}
 
 	during(master, func() { replica.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", master.port)) })

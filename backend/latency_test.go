@@ -3,8 +3,11 @@ package backend_test
 import (
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/backend/resp"
 )
 
 // slow returns the words of each request in SLOWLOG GET, the newest first.
@@ -124,10 +127,11 @@ func TestLatencyHistogram(t *testing.T) {
 		if len(h) != 4 || h[0].Text != "debug" || h[1].Elems[1].Int != 1 {
 			t.Fatalf("LATENCY HISTOGRAM: %v", h)
 		}
-		var calls, usec int64
-		var each, median, worst float64
+		var median, worst float64
 		line := p.must("INFO commandstats").Text
-		_, _ = fmt.Sscanf(line[strings.Index(line, "cmdstat_debug:"):], "cmdstat_debug:calls=%d,usec=%d,usec_per_call=%f", &calls, &usec, &each)
+		stat := resp.ParseInfo(line).Sub("cmdstat_debug")
+		calls, usec := stat.Int("calls"), stat.Int("usec")
+		each, _ := strconv.ParseFloat(stat["usec_per_call"], 64)
 		if calls != 1 || usec < 30000 || int64(each) != usec {
 			t.Errorf("INFO commandstats: %s", line)
 		}

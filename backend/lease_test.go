@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // lease gets a nonce from the master of epoch 1 and grants it a lease.
@@ -65,6 +67,7 @@ func TestServesWithinALease(t *testing.T) {
 
 // If the lease ends before a reply is sent, the reply waits for the next lease.
 func TestRepliesWaitForALease(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	m := found(t, 2, 1, "--enable-debug-command", "yes")[0]
 	m.degrade(2)
@@ -73,7 +76,7 @@ func TestRepliesWaitForALease(t *testing.T) {
 	w.command("MULTI", "SET k v", "DEBUG SLEEP 1.2", "EXEC") // runs for longer than the lease
 	w.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n")
 	w.silent()
-	await(t, "it was executed", func() bool { return m.must("EXISTS k").Int == 1 })
+	testkit.Eventually(t, "it was executed", func() bool { return m.must("EXISTS k").Int == 1 })
 	w.silent()
 	m.lease(2, time.Hour)
 	w.expect("*2\r\n+OK\r\n+OK\r\n")
@@ -89,7 +92,7 @@ func TestNoLeaseWithConfirmations(t *testing.T) {
 	if _, err := ask(t, m.data, "SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "READONLY") {
 		t.Errorf("a write without a lease while N = 0 is in force: %v", err)
 	}
-	await(t, "the holder has confirmed", func() bool { return m.fact("g 1 1 2", "holders-ready") == "1" })
+	testkit.Eventually(t, "the holder has confirmed", func() bool { return m.fact("g 1 1 2", "holders-ready") == "1" })
 	m.fact("g 1 1 3", "holders-version")
 	m.must("SET k w")
 }

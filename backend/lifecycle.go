@@ -6,35 +6,33 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/persist"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/conf"
 )
 
-// lifecycle is the part of a node that begins and ends everything else.
+// lifecycle holds the startup and failure state of a node.
 type lifecycle struct {
-	ctx   context.Context // done when everything has to end
-	halt  context.CancelFunc
-	fatal chan error     // has the reason why Run must give up
-	ready func()         // called when the node serves; nil: nobody waits for that
-	tasks sync.WaitGroup // goroutines of background
+	fatal chan error // receives the error that ends Run
+	ready func()     // called when the node serves; may be nil
 
-	started atomic.Bool // Start has looked for data; a save before that would replace it by nothing
+	started atomic.Bool // set once Start has looked for data files; a save before that would overwrite them with an empty snapshot
 }
 
-// OnReady has f called once clients get answers, which is after the data has been loaded. It must
-// be called before Run.
+// OnReady registers f to be called once the data is loaded and the node serves clients. It must be called
+// before Run.
 func (n *Node) OnReady(f func()) { n.life.ready = f }
 
-// Run serves until ctx is done, SHUTDOWN is called or an error makes it impossible to go on. It
-// returns nil after a clean end.
+// Run serves until ctx is canceled, SHUTDOWN is called or a fatal error occurs. It returns nil after a
+// clean shutdown.
 func (n *Node) Run(ctx context.Context) error {
 	if err := n.Start(); err != nil {
-		n.life.halt()
-		n.dirs.locks.UnlockExcept()
+		n.tasks.Cancel()
+		n.dirs.Unlock()
 		return err
 	}
 	var err error
@@ -44,7 +42,7 @@ func (n *Node) Run(ctx context.Context) error {
 		m := n.onSignal(n.cfg().ShutdownOnSigterm)
 		m.closeFirst, m.force = true, true
 		_, err = n.endNode(m)
-	case <-n.life.ctx.Done():
+	case <-n.tasks.Context().Done():
 	case <-n.ports.server.Done():
 	case err = <-n.life.fatal:
 	}
@@ -54,7 +52,7 @@ func (n *Node) Run(ctx context.Context) error {
 // Start opens the listeners. Clients can connect when it returns.
 func (n *Node) Start() error {
 	cfg := n.cfg()
-	if err := n.fitClients(cfg.MaxClients); err != nil {
+	if err := n.ports.fitClients(cfg.MaxClients); err != nil {
 		return err
 	}
 	n.logStart(cfg)
@@ -62,7 +60,7 @@ func (n *Node) Start() error {
 	load := n.findData(cfg)
 	n.life.started.Store(true)
 	if load == nil {
-		if err := n.settleIdentity(); err != nil {
+		if err := n.identity.Verify(); err != nil {
 			return err
 		}
 	}
@@ -73,10 +71,10 @@ func (n *Node) Start() error {
 	n.warnOfEmptyRestart(cfg)
 	n.warnOfNothingDurable(cfg)
 	n.ports.control.Start()
-	n.life.background(n.cron)
-	n.life.background(n.observer.watchVitals)
-	n.life.background(n.seekGroup)
-	n.life.background(func() {
+	n.tasks.Go(n.cron)
+	n.tasks.Go(n.observer.watchVitals)
+	n.tasks.Go(n.joiner.Run)
+	n.tasks.Go(func() {
 		if load != nil && !n.loadData(load) {
 			return
 		}
@@ -84,15 +82,15 @@ func (n *Node) Start() error {
 		if n.life.ready != nil {
 			n.life.ready()
 		}
-		n.startFollowing()
+		n.role.startFollowing()
 	})
 	return nil
 }
 
-// logStart logs the start in Redis's words, which tools wait for.
+// logStart logs the same startup lines as Redis, because tools wait for them.
 func (n *Node) logStart(cfg *conf.NodeConfig) {
 	n.log.Info("oO0OoO0OoO0Oo Holdfast is starting oO0OoO0OoO0Oo")
-	n.log.Info(fmt.Sprintf("Redis version=%s, Holdfast version=%s, bits=%d, pid=%d, just started", RedisVersion, Version, strconv.IntSize, os.Getpid()))
+	n.log.Info(fmt.Sprintf("Redis version=%s, Holdfast version=%s, bits=%d, pid=%d, just started", n.features.RedisVersion(), Version, strconv.IntSize, os.Getpid()))
 	if n.settings.File() == "" {
 		n.log.Info("Warning: no config file specified, using the default config. In order to specify a config file use holdfast node /path/to/redis.conf")
 	} else {
@@ -105,22 +103,22 @@ func (n *Node) logStart(cfg *conf.NodeConfig) {
 // that follow it then become empty, too, even if they save their data. In a group this cannot
 // happen, because a restarted master has no role.
 func (n *Node) warnOfEmptyRestart(cfg *conf.NodeConfig) {
-	if st := n.roleSnapshot.Load(); st.kind == roleMaster && !st.managed && !cfg.AppendOnly && len(cfg.Save) == 0 {
-		n.log.Warn("WARNING: this master keeps nothing on disk. Restarted, it is empty, and so are then its replicas, whatever they have on disk. " +
-			"Do not let it be restarted by itself, or set save or appendonly, or let sentinels watch over it")
+	if st := n.role.snapshot.Load(); st.Kind == role.Master && !st.Managed && !cfg.AppendOnly && len(cfg.Save) == 0 {
+		n.log.Warn("WARNING: this master keeps nothing on disk. After a restart it will be empty, and its replicas will then delete their data too. " +
+			"Disable automatic restarts, set save or appendonly, or manage it with sentinels")
 	}
 }
 
-// warnOfNothingDurable warns of a replica that may confirm only what is on disk, but never knows
-// what is: it confirms nothing.
+// warnOfNothingDurable warns if write-acks-durable is set without a synced AOF, in which case a replica can
+// never acknowledge a write.
 func (n *Node) warnOfNothingDurable(cfg *conf.NodeConfig) {
 	if cfg.WriteAcksDurable && (!cfg.AppendOnly || cfg.AppendFsync == "no") {
-		n.log.Warn("WARNING: with write-acks-durable a replica confirms what its append-only file has on disk. " +
-			"This node confirms nothing: set appendonly, and appendfsync to always or everysec")
+		n.log.Warn("WARNING: with write-acks-durable a replica confirms a write to its master only once the write is synced to its append-only file. " +
+			"This node syncs no such file, so it confirms nothing: set appendonly to yes, and appendfsync to always or everysec")
 	}
 }
 
-// logReady logs that clients get answers from now on.
+// logReady logs that the node accepts connections.
 func (n *Node) logReady(cfg *conf.NodeConfig) {
 	for _, kind := range []struct {
 		name string
@@ -134,32 +132,78 @@ func (n *Node) logReady(cfg *conf.NodeConfig) {
 
 // Close ends everything that the node has started and frees its memory.
 func (n *Node) Close() error {
-	defer n.dirs.locks.UnlockExcept()
-	n.shutdown.mu.Lock() // waits until a file that is being written is complete
-	n.life.halt()
+	defer n.dirs.Unlock()
+	n.shutdown.mu.Lock() // taking this lock waits for a shutdown that is still writing a file
+	n.tasks.Cancel()
 	n.shutdown.mu.Unlock()
 	err := n.ports.close()
-	n.disk.Wait(closePatience)
+	n.disk.Wait(persist.CloseTimeout)
 	n.mu.LockDuringScript()
-	n.abandonScript() // no loop would continue the script any more
+	n.abandonScript() // the event loops have stopped, so a paused script could never resume
 	n.mu.Unlock()
-	n.life.tasks.Wait() // before taking roles, because some tasks wait for it
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	n.stopUpstream()
+	n.tasks.Wait() // wait for the background tasks before locking role.change, because some of them need that lock
+	n.role.change.Lock()
+	defer n.role.change.Unlock()
+	n.upstream.stop()
 	n.upstream.awaitEnd()
 	n.feeds.Close()
-	if end := n.endLog(); end != nil {
+	if end := n.aof.Close(); end != nil {
 		err = errors.Join(err, end)
 	} else {
-		err = errors.Join(err, n.proveEnd())
+		err = errors.Join(err, n.identity.WriteFinalProof())
 	}
 	n.targets.Sweep(time.Now())
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.shutdown.stopped = true
-	n.slowScript.end()
+	n.scripts.end()
 	n.store.Close()
 	n.headroom.guard.Close()
 	return err
+}
+
+// ErrStartAnew is returned by Run when the node had to discard its in-memory data. Call Anew to create the
+// replacement node.
+var ErrStartAnew = errors.New("in-memory data was discarded to stop a runaway script that had written to the data set; the node must reload its data")
+
+// restartIfDue makes Run return ErrStartAnew if the script watchdog has requested a restart to stop a
+// runaway script. The control port calls it after writing a reply, so that the restart cannot truncate
+// the reply.
+func (n *Node) restartIfDue() {
+	if !n.watchdog.BeginRestart() {
+		return
+	}
+	n.tasks.Go(func() {
+		n.mu.LockDuringScript()
+		n.abandonScript()
+		n.mu.Unlock()
+		n.life.fail(ErrStartAnew)
+	})
+}
+
+// Anew creates a replacement for n after Run has returned ErrStartAnew. The new node has n's settings,
+// users and OnReady callback, and loads its data from disk.
+func (n *Node) Anew() (*Node, error) {
+	next, err := assemble(n.settings, n.log, n.users)
+	if err == nil {
+		next.OnReady(n.life.ready)
+	}
+	return next, err
+}
+
+// fail makes Run return an error, because the node cannot serve.
+func (l *lifecycle) fail(err error) {
+	select {
+	case l.fatal <- err:
+	default: // the node is stopping already
+	}
+}
+
+// Letter returns the letter by which Redis's log lines show the role of a server: M for a master, S
+// for a replica, and S for a node without a role. It is safe for concurrent use.
+func (n *Node) Letter() byte {
+	if s := n.role.snapshot.Load(); s != nil && s.Kind == role.Master {
+		return 'M'
+	}
+	return 'S'
 }

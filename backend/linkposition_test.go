@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/backend/command"
+	"holdfast/backend/netio/testkit"
 )
 
 // everyWrite has requests with all commands that change data. Most of them occur with several
@@ -16,18 +17,22 @@ const everyWrite = `
 SET s v | SET s w GET | SET s v NX | SET n 1 PX 100000 | SETNX s x | SETNX s2 x | SETEX e 100 v | PSETEX e 100000 v
 MSET m1 1 m2 2 | MSETNX m1 1 m3 3 | MSETNX m4 1 m5 2 | APPEND s tail | SETRANGE s 2 xx | GETSET s y | GETDEL s2 | GETDEL none | GETEX e EX 50 | GETEX e
 INCR n | DECR n | INCRBY n 5 | DECRBY n 2 | INCRBYFLOAT n 0.5 | INCR s | SETBIT b 7 1 | BITFIELD b SET u4 0 3 INCRBY u4 0 1 GET u2 1 | BITOP NOT b2 b
+SET lock a IFNE a | SET lock b IFEQ a GET | SET lock c IFEQ a | DELEX lock IFEQ a | DELEX lock IFEQ b | MSETEX 2 lock a rate 1 EX 100 | MSETEX 1 lock b NX | DELIFEQ lock a | DELIFEQ lock a
+INCREX rate | INCREX rate UBOUND 2 | INCREX rate BYFLOAT 0.5 PERSIST | BITOP DIFF b3 b b2 | BITOP ONE b3 b b2
 PFADD h a b c | PFADD h a | PFADD h2 x | PFMERGE h3 h h2 | PFCOUNT h h2 | PFDEBUG TODENSE h
 LPUSH l a b c | RPUSH l d e | LPUSHX l z | LPUSHX none z | RPUSHX l y | LINSERT l BEFORE a aa | LINSERT l AFTER none q | LSET l 0 first | LREM l 1 b | LTRIM l 0 20
 LPOP l | LPOP none | RPOP l | LPOP l 2 | RPUSH l 1 2 3 4 5 6 7 8 9 | RPOP l 3 | LMPOP 1 l LEFT COUNT 2 | RPOPLPUSH l l2 | LMOVE l l2 LEFT RIGHT
 BLPOP l 1 | BRPOP l 1 | BLMOVE l l2 LEFT LEFT 1 | BRPOPLPUSH l l2 1 | BLMPOP 1 1 l RIGHT | SORT l2 STORE sorted | LPUSH s x
 HSET hs a 1 b 2 c 3 | HSET hs a 2 | HSETNX hs a 1 | HSETNX hs d 1 | HMSET hs e 5 | HINCRBY hs a 3 | HINCRBYFLOAT hs a 1.5 | HDEL hs b nope | HDEL hs nope
+HEXPIRE hs 1000 NX FIELDS 2 a nope | HPEXPIRE hs 1000000 FIELDS 1 c | HEXPIREAT hs 33177117420 GT FIELDS 2 a d | HPEXPIREAT hs 1 FIELDS 1 e | HINCRBY hs c 1 | HINCRBYFLOAT hs a 1 | HPERSIST hs FIELDS 2 a d
+HSETEX hs FNX EX 1000 FIELDS 1 f 1 | HSETEX hs FNX FIELDS 1 f 2 | HSETEX hs KEEPTTL FIELDS 1 f 3 | HGETEX hs EX 2000 FIELDS 2 f nope | HGETEX hs FIELDS 1 f | HGETDEL hs FIELDS 2 f nope
 SADD st a b c d e f | SADD st a | SREM st a | SREM st nope | SMOVE st st2 b | SPOP st | SPOP st 2 | SPOP none | SADD st x y | SUNIONSTORE su st st2 | SINTERSTORE si st st2 | SDIFFSTORE sd st st2
 ZADD z 1 a 2 b 3 c 4 d 5 e 6 f | ZADD z XX CH 9 a | ZADD z INCR 1 b | ZADD z NX INCR 1 b | ZINCRBY z 2.5 c | ZREM z a | ZREM z a | ZREMRANGEBYRANK z 0 0 | ZREMRANGEBYSCORE z 5.5 5.6
 ZADD lex 0 a 0 b 0 c | ZREMRANGEBYLEX lex [a [a | ZPOPMIN z | ZPOPMAX z 2 | ZPOPMIN none | ZADD z 1 a 2 b 3 c 4 d | ZMPOP 1 z MIN | BZPOPMIN z 1 | BZPOPMAX z 1 | BZMPOP 1 1 z MIN
 ZADD z 1 a 2 b | ZUNIONSTORE zu 2 z lex | ZINTERSTORE zi 2 z lex | ZDIFFSTORE zd 2 z lex | ZRANGESTORE zr z 0 -1
 GEOADD g 13.3 38.1 p 15.0 37.5 q | GEOSEARCHSTORE gs g FROMMEMBER p BYRADIUS 300 km | GEORADIUS g 15 37 200 km STORE gr | GEORADIUSBYMEMBER g p 300 km STORE gm
 XADD x 1-1 f v | XADD x * f v | XADD x 1-1 f v | XADD x 9999999999999-1 a b | XGROUP CREATE x grp 0 | XGROUP CREATECONSUMER x grp me | XGROUP SETID x grp 0 | XREADGROUP GROUP grp me COUNT 2 STREAMS x >
-XACK x grp 1-1 | XACK x grp 1-1 | XCLAIM x grp you 0 9999999999999-1 FORCE | XAUTOCLAIM x grp me 0 0 | XDEL x 1-1 | XTRIM x MAXLEN 1 | XTRIM x MAXLEN ~ 1 | XSETID x 99999999999999-1 | XGROUP DELCONSUMER x grp me | XGROUP DESTROY x grp
+XACK x grp 1-1 | XACK x grp 1-1 | XCLAIM x grp you 0 9999999999999-1 FORCE | XAUTOCLAIM x grp me 0 0 | XDEL x 1-1 | XACKDEL x grp ACKED IDS 1 9999999999999-1 | XDELEX x DELREF IDS 1 1-2 | XTRIM x MAXLEN 1 | XTRIM x MAXLEN ~ 1 | XSETID x 99999999999999-1 | XGROUP DELCONSUMER x grp me | XGROUP DESTROY x grp
 EXPIRE s 1000 | EXPIRE s 10 GT | EXPIRE none 10 | PEXPIRE s 1000000 | EXPIREAT s 33177117420 | PEXPIREAT s 33177117420000 | PERSIST s | PERSIST s | EXPIRE m1 -1 | RENAME s s3 | RENAMENX s3 n | RENAMENX s3 s
 COPY s copied | COPY s copied | COPY s copied REPLACE | MOVE s 1 | MOVE none 1 | RESTORE r 0 \x00\xc0\x01\v\x00\x8e\x8bTF\xd9\xcd2\x97 | DEL m2 none | DEL none | UNLINK m4 m5 | SWAPDB 2 3
 EVAL #redis.call('INCR',KEYS[1]);return{1,false,{ok='fine'},redis.call('GET',KEYS[1])} 1 scripted | EVAL #return+1 0 | FUNCTION FLUSH | FUNCTION DELETE none | PUBLISH ch m | SPUBLISH ch m
@@ -139,7 +144,7 @@ func TestLinkGoesOnBehindACopy(t *testing.T) {
 		write(m, c)
 		b := joined(t, m)
 		write(m, c)
-		await(t, "it has all", func() bool { return b.must("GET n").Text == "2" })
+		testkit.Eventually(t, "it has all", func() bool { return b.must("GET n").Text == "2" })
 		runID := m.runID()
 		replace(t, m, b)
 		complete(t, b, begin, runID)
@@ -161,10 +166,10 @@ func TestLinkGoesOnBehindACopy(t *testing.T) {
 			runID := m.runID()
 			m.stop()
 			p := begin(t, m.dir, append(flags, "--managed", "yes")...)
-			await(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
+			testkit.Eventually(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
 			p.group("", "SEAL g 2")
 			p.group("", fmt.Sprintf("PROMOTE g 2 %s 2 0", p.fact("g 1 2 0", "run-id")))
-			await(t, "it serves", func() bool { return p.fact("g 1 2 2", "serving") == "1" })
+			testkit.Eventually(t, "it serves", func() bool { return p.fact("g 1 2 2", "serving") == "1" })
 			p.group("", fmt.Sprintf("PROBE g 1 2 2 %s 3600000", p.fact("g 1 2 2", "nonce")))
 			complete(t, p, begun, runID)
 		})
@@ -183,10 +188,10 @@ func TestLinkGoesOnBehindACopy(t *testing.T) {
 func joined(t *testing.T, m *process) *process {
 	t.Helper()
 	b := begin(t, t.TempDir(), "--managed", "yes")
-	await(t, "it is loaded", func() bool { return b.fact("g 0 0 0", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return b.fact("g 0 0 0", "loading") == "0" })
 	b.group("", "SEAL g 1")
 	b.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", m.port))
-	await(t, "it follows", func() bool { return b.fact("g 1 1 1", "link") == "up" })
+	testkit.Eventually(t, "it follows", func() bool { return b.fact("g 1 1 1", "link") == "up" })
 	return b
 }
 
@@ -215,6 +220,7 @@ func TestAskingForALinkEndsIt(t *testing.T) {
 // If the node cannot know what a link has done, the answer says so. A node that does not serve
 // refuses to answer.
 func TestPositionThatNobodyKnows(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	m := begin(t, t.TempDir())
 	c, other := m.counted("aa", 2), m.counted("bb", 2)

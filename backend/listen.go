@@ -8,25 +8,32 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/controlport"
+	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admin"
+	"holdfast/backend/netio/admission"
+	"holdfast/backend/resp"
 	"holdfast/conf"
 )
 
-// ports has the listeners of the node.
+// ports holds the listeners of the node.
 type ports struct {
+	nodeenv.Env
+
 	server  *netio.Server // for clients and replicas
 	control *controlport.Server
-	admin   *admin.Server // see startAdmin
+	admin   *admin.Server   // HTTP server for /metrics and /healthz
+	slots   admission.Table // enforces the connection limit, which the data and control ports share
 	tls     atomic.Pointer[tlsContexts]
 }
 
-// listen opens the control port and then the data port. So the sentinels can give orders to every
-// node whose data is reachable.
+// listen opens the control port before the data port, so that the sentinels can control every node
+// that clients can reach.
 func (n *Node) listen(cfg *conf.NodeConfig) error {
 	addrs := listenAddrs(cfg)
 	if len(addrs) == 0 {
@@ -57,20 +64,21 @@ func (n *Node) listen(cfg *conf.NodeConfig) error {
 
 // fitClients makes sure that there are file descriptors for maxclients clients. If there are not,
 // it lowers the setting.
-func (n *Node) fitClients(maxclients int) error {
-	fit, err := netio.FitFileLimit(maxclients, 0, n.log)
+func (p *ports) fitClients(maxclients int) error {
+	fit, err := netio.FitFileLimit(maxclients, 0, p.Log)
 	if err != nil || fit == maxclients {
 		return err
 	}
-	return n.settings.Put(conf.Pair{Name: "maxclients", Value: strconv.Itoa(fit)})
+	return p.Settings.Put(conf.Pair{Name: "maxclients", Value: strconv.Itoa(fit)})
 }
 
-// fitMoreClients is fitClients for CONFIG SET.
-func (n *Node) fitMoreClients(maxclients int) error {
-	if maxclients <= n.cfg().MaxClients {
+// fitMoreClients makes sure that there are enough file descriptors when CONFIG SET raises maxclients.
+// Unlike fitClients, it returns an error instead of lowering the setting.
+func (p *ports) fitMoreClients(maxclients int) error {
+	if maxclients <= p.Config().MaxClients {
 		return nil
 	}
-	fit, err := netio.FitFileLimit(maxclients, 0, n.log)
+	fit, err := netio.FitFileLimit(maxclients, 0, p.Log)
 	if err == nil && fit < maxclients {
 		err = fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", fit)
 	}
@@ -80,27 +88,27 @@ func (n *Node) fitMoreClients(maxclients int) error {
 	return nil
 }
 
-// Errors of CONFIG SET port, bind and tls-*, in Redis's words.
+// Errors of CONFIG SET port, bind and tls-*, worded as in Redis.
 var (
 	errPort = errors.New("Unable to listen on this port. Check server logs.")
 	errBind = errors.New("Failed to bind to specified addresses.")
 	errTLS  = errors.New("Unable to update TLS configuration. Check server logs.")
 )
 
-// listenAnew changes the addresses of the data port while the node runs. The control port stays
+// rebind changes the addresses of the data port while the node runs. The control port stays
 // where it is, because the sentinels would not find it elsewhere.
-func (n *Node) listenAnew(next *conf.NodeConfig, changed []string) error {
+func (p *ports) rebind(next *conf.NodeConfig, changed []string) error {
 	name, refusal := "bind", errBind
 	for _, port := range []string{"port", "tls-port"} {
 		if slices.Contains(changed, port) {
 			name, refusal = port, errPort
 		}
 	}
-	if name == "bind" && !slices.Contains(changed, name) || n.ports.server == nil {
+	if name == "bind" && !slices.Contains(changed, name) || p.server == nil {
 		return nil
 	}
-	if err := n.ports.server.Listen(listenAddrs(next)); err != nil {
-		n.log.Warn(err.Error())
+	if err := p.server.Listen(listenAddrs(next)); err != nil {
+		p.Log.Warn(err.Error())
 		return &conf.SetError{Name: name, Err: refusal}
 	}
 	return nil
@@ -137,7 +145,8 @@ func listenAddrs(cfg *conf.NodeConfig) []string {
 	return out
 }
 
-// bindable returns the hosts of bind, without optional ones that this machine does not have.
+// bindable returns the addresses in the bind directive, except optional ones (prefixed with "-") that
+// this machine does not have.
 func bindable(cfg *conf.NodeConfig) []string {
 	var out []string
 	for _, a := range cfg.BindAddrs() {
@@ -153,30 +162,27 @@ func bindable(cfg *conf.NodeConfig) []string {
 	return out
 }
 
-// accept makes the session of a new client.
+// accept creates the session of a new client.
 func (n *Node) accept(c *netio.Conn) netio.Session {
 	n.mu.LockDuringScript()
 	defer n.mu.Unlock()
 	cfg := n.cfg()
 	n.stats.Connections++
-	if len(n.clients.all) >= cfg.MaxClients {
-		n.stats.Rejected++
-		c.Write([]byte("-ERR max number of clients reached\r\n"))
-		return nil
-	}
 	if n.protected(c.RemoteAddr()) {
 		n.stats.Rejected++
 		c.Write([]byte(protectedText))
 		return nil
 	}
-	c.Loop().OnFlush = n.aof.durable.CatchUp
-	n.clients.lastID++
+	if l := c.Loop(); l.OnTurnEnd == nil {
+		l.OnFlush = n.aof.Durable.CatchUp
+		l.OnTurnEnd = func() { loopState(l).endTurn(n) }
+	}
 	now := time.Now().UnixMilli()
 	s := &session{
-		node: n, conn: c, id: n.clients.lastID, proto: 2, created: now, lastActive: now,
+		node: n, conn: c, id: n.clients.nextID(), proto: 2, created: now, lastActive: now,
 		addr: c.RemoteAddr().String(), localAddr: c.LocalAddr().String(),
 	}
-	s.parser.BulkLimit = int(cfg.ProtoMaxBulkLen)
+	s.slot = n.ports.slots.Admit(cfg.MaxClients, func() { c.Loop().Post(s.reject) })
 	s.logOut()
 	n.clients.all[s.id] = s
 	s.countMemory()
@@ -195,4 +201,71 @@ func (n *Node) protected(peer net.Addr) bool {
 func local(a net.Addr) bool {
 	tcp, ok := a.(*net.TCPAddr)
 	return !ok || tcp.IP.IsLoopback()
+}
+
+// opening classifies a peer by the first requests on its connection.
+type opening uint8
+
+const (
+	openingIncomplete opening = iota
+	openingComponent          // the requests may come from a sentinel, a replica or a proxy
+	openingClient
+)
+
+// classifyOpening decides whether a connection that arrived after maxclients was reached is from an
+// ordinary client, or may be from a sentinel, replica or proxy. These components may send AUTH on its
+// own, but send PING only together with HOLDFAST or REPLCONF.
+func classifyOpening(in []byte) opening {
+	var parser resp.Requests
+	verdict := openingComponent
+	for rest := in; len(rest) > 0; {
+		args, size, err := parser.Next(rest)
+		if err == nil && size == 0 && len(in) < resp.MaxInline {
+			return openingIncomplete
+		}
+		if len(args) == 0 {
+			return openingClient
+		}
+		switch strings.ToLower(string(args[0])) {
+		case "holdfast", "replconf":
+			return openingComponent
+		case "auth":
+		case "ping":
+			verdict = openingClient
+		default:
+			return openingClient
+		}
+		rest = rest[size:]
+	}
+	return verdict
+}
+
+// screen reports whether to execute the input of a connection that arrived after maxclients was
+// reached. If the input shows that the peer is an ordinary client, the connection is rejected unless
+// there is now room for it.
+func (s *session) screen(in []byte) bool {
+	verdict := classifyOpening(in)
+	if verdict == openingClient && !s.slot.BecomeClient(s.node.cfg().MaxClients) {
+		s.reject()
+		return false
+	}
+	return verdict != openingIncomplete
+}
+
+// reject closes a connection that exceeds the node's connection limit. It runs on the connection's event
+// loop.
+func (s *session) reject() {
+	n := s.node
+	n.mu.LockDuringScript()
+	defer n.mu.Unlock()
+	switch {
+	case s.slot.Class() != admission.Unidentified:
+		n.log.Warn("Out of file descriptors: closing a connection to keep the group connected (nodes and sentinels need descriptors to reach each other). Increase 'ulimit -n'", "addr", s.addr)
+		s.conn.Close()
+	case !s.closing:
+		n.stats.Rejected++
+		s.sendHere(resp.AppendError(nil, admission.Full), 0, 0)
+		s.closeAfterReplies()
+	}
+	s.forget()
 }

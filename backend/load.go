@@ -1,31 +1,28 @@
 package backend
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/role"
 	"holdfast/conf"
 )
 
-// findData returns a function that loads the data of the last run, nil if there is none. Until it
-// is done, commands get -LOADING.
+// findData returns a function that loads the snapshot or append-only file of the previous run, or nil
+// if there is nothing to load. Commands get -LOADING until the load has finished.
 func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	name := filepath.Join(cfg.Dir, cfg.DBFilename)
 	_, missing := os.Stat(name)
-	err := n.openLogDir(cfg)
-	if err == nil && !cfg.AppendOnly && n.aof.dir.Exists() {
-		n.log.Warn("Not loading the append-only file, since appendonly is off. After a crash it has writes that the snapshot lacks: "+
-			"to load them, stop the node, move the snapshot away and set appendonly", "file", n.aof.dir.ManifestName())
+	err := n.aof.OpenDir(cfg)
+	if err == nil && !cfg.AppendOnly && n.aof.Dir().Exists() {
+		n.log.Warn("Not loading the append-only file, since appendonly is off. If the node crashed, that file may have writes that the snapshot lacks: "+
+			"to load them, stop the node, move the snapshot away and set appendonly", "file", n.aof.Dir().ManifestName())
 	}
 	switch {
 	case err != nil && cfg.AppendOnly:
@@ -39,51 +36,43 @@ func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.fitness.expect(n.group.identity.claim)
-	n.loading.Store(true)
+	n.fitness.Expect(n.identity.Claimed())
+	n.loading.SetActive(true)
 	n.refreshFlags()
 	return load
 }
 
-// loadData loads the data and reports whether that worked. If not, the node ends. Otherwise it
-// would serve without its data, or make its group believe that it has none.
+// loadData loads the data and reports whether it succeeded. On failure the node exits, because it would
+// otherwise serve an empty data set or report one to its group.
 func (n *Node) loadData(load func() error) (ok bool) {
-	n.loading.began.Store(time.Now().UnixNano())
+	n.loading.Begin(0)
 	err := load()
 	if err == nil {
-		err = n.settleIdentity()
+		err = n.identity.Verify()
 	}
 	if err != nil {
 		n.life.fail(err)
 		return false
 	}
 	n.mu.Lock()
-	n.loading.Store(false)
-	n.fitness.restore()
+	n.loading.SetActive(false)
+	n.fitness.Restore()
 	n.refreshFlags()
 	n.expireLoaded()
 	n.mu.Unlock()
 	return true
 }
 
-// fail makes Run return an error, because the node cannot serve.
-func (l *lifecycle) fail(err error) {
-	select {
-	case l.fatal <- err:
-	default: // the node is ending already
-	}
-}
-
-// expireLoaded deletes expired keys of a loaded snapshot, if the node is a master. Replicas that
-// continue from the old history get a DEL of each. A replica waits for its master's DEL. Expired
-// keys of an append-only file are left to the expire cycle.
+// expireLoaded deletes the expired keys of a freshly loaded snapshot, if the node is a master. Each
+// deletion is replicated, for the replicas that resync partially. If the node is a replica, it waits
+// for its master's DELs instead. Expired keys from an append-only file are left to the active expire
+// cycle.
 func (n *Node) expireLoaded() {
 	if !n.unit.Leads || n.cfg().AppendOnly {
 		return
 	}
 	n.tick()
-	n.saves.expired = n.store.ExpireAll()
-	n.saves.loaded -= n.saves.expired
+	n.saves.NoteExpired(n.store.ExpireAll())
 	if n.unit.Publish() {
 		n.stream.Wake()
 	}
@@ -92,11 +81,11 @@ func (n *Node) expireLoaded() {
 // loadFile loads the snapshot file.
 func (n *Node) loadFile(name string) error {
 	began := time.Now()
-	fresh, info, err := n.readFile(name)
+	fresh, info, err := n.loading.ReadSnapshot(name)
 	if err != nil {
 		n.log.Warn(err.Error())
 		n.log.Warn("Terminating server after rdb file reading failure.")
-		return fmt.Errorf("cannot load %s: %w. %s, or move the file away to start empty", name, err, remedy(err))
+		return fmt.Errorf("cannot load %s: %w%s", name, err, remedy(err))
 	}
 	n.mu.Lock()
 	if err := n.replaceFunctions(info.Functions); err != nil {
@@ -105,10 +94,10 @@ func (n *Node) loadFile(name string) error {
 		return fmt.Errorf("cannot load %s: %w", name, err)
 	}
 	keys := fresh.Len()
-	n.saves.loaded = keys
+	n.saves.NoteLoaded(keys)
 	old := n.replaceStore(fresh)
 	n.resumeHistory(info)
-	n.adoptSetup(info.Setup)
+	n.setup.Adopt(info.Setup)
 	n.mu.Unlock()
 	old.Close()
 	for _, key := range info.Empty[:min(len(info.Empty), 100)] {
@@ -122,113 +111,37 @@ func (n *Node) loadFile(name string) error {
 	return nil
 }
 
-// remedy says what to do about a snapshot that cannot be loaded.
+// remedy returns the sentence to append to the error of a snapshot that cannot be loaded: what to do about it.
 func remedy(err error) string {
 	if errors.Is(err, rdb.ErrUnsupported) {
-		return "Delete such keys at the server that wrote the file, or change them into what Redis " + RedisVersion + " has, and save again"
+		return "" // the error already says it
 	}
-	return "Restore the file from a copy"
+	if errors.Is(err, rdb.ErrFewDatabases) {
+		return ". Use the value of the server that wrote the file"
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return ". Make the file readable for the user that runs the node"
+	}
+	return ". Restore the file from a copy, or move the file away to start empty"
 }
 
-// logDamaged logs which values of a snapshot are damaged and cannot be used.
+// logDamaged logs which values of a snapshot are damaged and cannot be used, and what the loader has
+// left out.
 func (n *Node) logDamaged(info rdb.Info) {
+	for _, warning := range info.Warnings {
+		n.log.Warn(warning)
+	}
 	for _, key := range info.Damaged[:min(len(info.Damaged), 100)] {
-		n.log.Warn("a value is damaged: it is kept as it is, and cannot be used", "key", clip([]byte(key)))
+		n.log.Warn("Loaded a damaged value: it is preserved but cannot be used; delete the key, or restore it from a backup", "key", clip([]byte(key)))
 	}
 	if len(info.Damaged) > 0 {
-		n.log.Warn("there are damaged values, of which SCAN 0 TYPE damaged tells", "values", len(info.Damaged))
+		n.log.Warn("The snapshot contains damaged values; list them with SCAN 0 TYPE damaged", "values", len(info.Damaged))
 	}
 }
 
-// readFile loads a snapshot file into a new store.
-func (n *Node) readFile(name string) (*store.Store, rdb.Info, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, rdb.Info{}, err
-	}
-	defer f.Close()
-	fresh, err := n.newStore()
-	if err != nil {
-		return nil, rdb.Info{}, err
-	}
-	if stat, err := f.Stat(); err == nil {
-		n.loading.total.Store(stat.Size())
-	}
-	info, err := rdb.LoadUnder(&loadReader{n, f}, fresh, n.watchLoad(n.life.ctx))
-	if err != nil {
-		fresh.Close()
-		return nil, info, err
-	}
-	return fresh, info, nil
-}
-
-// loadState is how far the node has read a snapshot, at the start or in a full resync. INFO prints
-// it.
-type loadState struct {
-	atomic.Bool              // the node is loading a file, and has no data to serve meanwhile
-	began       atomic.Int64 // unix nanoseconds
-	total, read atomic.Int64 // bytes; the total is 0 if it is not known
-}
-
-// begin resets the progress for a snapshot of total bytes.
-func (p *loadState) begin(total int64) {
-	p.began.Store(time.Now().UnixNano())
-	p.total.Store(total)
-	p.read.Store(0)
-}
-
-// loadReader counts the bytes that are read. It fails when the node ends.
-type loadReader struct {
-	n *Node
-	io.Reader
-}
-
-func (r *loadReader) Read(p []byte) (int, error) {
-	if err := r.n.life.ctx.Err(); err != nil {
-		return 0, err
-	}
-	n, err := r.Reader.Read(p)
-	r.n.loading.read.Add(int64(n))
-	return n, err
-}
-
-// watchLoad stops a load that needs more memory than there is, before the kernel kills the node.
-func (n *Node) watchLoad(ctx context.Context) rdb.Watch {
-	return rdb.Watch{Each: func() error { return n.delayLoad(ctx) }, Take: n.headroom.guard.Demand}
-}
-
-// delayLoad waits for key-load-delay after each loaded key.
-func (n *Node) delayLoad(ctx context.Context) error {
-	if delay := n.cfg().KeyLoadDelay; delay > 0 {
-		return sleep(ctx, time.Duration(delay)*time.Microsecond)
-	}
-	return nil
-}
-
-// delayedReader reads files of commands until ctx ends. With key-load-delay it waits after each
-// KiB, which stands for a key.
-type delayedReader struct {
-	n   *Node
-	ctx context.Context
-	io.Reader
-}
-
-func (r *delayedReader) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	if r.n.cfg().KeyLoadDelay > 0 {
-		if err := r.n.delayLoad(r.ctx); err != nil {
-			return 0, err
-		}
-		p = p[:min(len(p), 1<<10)]
-	}
-	return r.Reader.Read(p)
-}
-
-// resumeHistory continues the history that loaded data belongs to. A master gives it a new id from
-// here on; replicas that know the old one may continue (server.c, loadDataFromDisk). The engine
-// lock is held.
+// resumeHistory restores the replication ID and offset stored in a loaded snapshot. A master then
+// switches to a new ID, but replicas that know the old ID can still resync partially (Redis: server.c,
+// loadDataFromDisk). The engine lock is held.
 func (n *Node) resumeHistory(info rdb.Info) {
 	if len(info.StreamID) != repl.IDLen {
 		return
@@ -237,15 +150,15 @@ func (n *Node) resumeHistory(info rdb.Info) {
 	n.stream.RestoreCommitInfo(info.CommitInfo, false)
 	n.links.replies.Restore(info.ReplyCache)
 	n.continueHistory()
-	n.hideLoadedData()
+	n.gate.hideLoadedData()
 }
 
-// continueHistory continues at the end of a loaded history.
+// continueHistory resumes the replication stream, as master or replica, at the end of the loaded data.
 func (n *Node) continueHistory() {
-	switch n.role.kind {
-	case roleMaster:
+	switch n.role.Kind {
+	case role.Master:
 		n.stream.Lead()
-	case roleReplica:
+	case role.Replica:
 		n.stream.Follow()
 	}
 }

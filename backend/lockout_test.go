@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // The master of a group refuses a change of users by which its replicas, or the sentinels, would
@@ -30,7 +32,7 @@ func TestPartsAreNotLockedOut(t *testing.T) {
 		p.must("CONFIG SET masterauth new")
 	}
 	link := func() string { return r.fact("g 1 1 1", "link") }
-	await(t, "the replica has logged in again", func() bool {
+	testkit.Eventually(t, "the replica has logged in again", func() bool {
 		_, err := ask(t, m.data, strings.Fields(changes[0])...)
 		return err != nil && strings.Contains(err.Error(), parts) && link() == "up"
 	})
@@ -43,7 +45,7 @@ func TestPartsAreNotLockedOut(t *testing.T) {
 	}
 	m.must(changes[0])
 	r.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", m.port)) // a new connection to the master
-	await(t, "the replica has logged in", func() bool { return r.fact("g 1 2 1", "link") == "up" })
+	testkit.Eventually(t, "the replica has logged in", func() bool { return r.fact("g 1 2 1", "link") == "up" })
 	refused(t, r.dial(r.port), "NOAUTH Authentication required.", "PING")
 	refuses(nodes, "ACL SETUSER default <new >other")
 }

@@ -1,12 +1,16 @@
 package backend
 
 import (
+	"errors"
+	"fmt"
 	"runtime/metrics"
-	"sync/atomic"
-	"unsafe"
+	"strings"
 
-	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/memory"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/types"
+	"holdfast/conf"
 )
 
 // This file counts a node's memory, for maxmemory and INFO. The data is in the store's arena, which
@@ -14,19 +18,17 @@ import (
 // caches of Go's heap) is measured once, at the start. So the sum changes only when something was
 // added or freed, and not with the garbage collector.
 
-// memoryState is the memory that the node uses and may use. The engine lock guards all but the atomic
-// fields and evictMore.
+// memoryState tracks the node's memory usage and limit. The engine lock guards all fields except the
+// atomic ones and evictMore.
 type memoryState struct {
-	limit     int64     // maxmemory in bytes; 0: none
+	limit     int64     // maxmemory in bytes; 0 means none
 	evicts    bool      // maxmemory-policy is not noeviction
 	full      bool      // eviction could not make room before the current command
 	overLimit overLimit // for how long maxmemory has been exceeded
 	atStart   int64     // bytes in use before there was any data
 	oomScore  memory.Score
-	evictMore chan struct{} // tells the cron goroutine that a command had no time to evict enough
+	evictMore chan struct{} // asks the cron goroutine to continue evicting keys when a command ran out of time to do so
 
-	clients     atomic.Int64 // bytes that clients take
-	clientLimit atomic.Int64 // maxmemory-clients in bytes; 0: none
 }
 
 // usedMemory returns used_memory in bytes. The engine lock is held.
@@ -34,81 +36,24 @@ func (n *Node) usedMemory() int64 {
 	return n.store.UsedMemory() + n.store.PendingMemory() + n.overhead()
 }
 
-// overhead returns the bytes that are used beside the data. The engine lock is held.
+// overhead returns the bytes used for everything but keys and values: the memory at startup, clients,
+// the replication backlog and cached scripts. The caller holds the engine lock.
 func (n *Node) overhead() int64 {
-	return n.memory.atStart + n.memory.clients.Load() + n.stream.Backlog().Memory() + n.scriptMemory()
+	return n.memory.atStart + n.clients.memory.Load() + n.stream.Backlog().Memory() + n.scripts.cacheSize()
 }
 
-// uncountedMemory returns the bytes that maxmemory does not count. One part is what the node keeps
-// for slow replicas: evictions are sent to them, too, and would only add to it. The other part are
-// deleted values that are about to be freed.
+// uncountedMemory returns the bytes that do not count toward maxmemory: deleted values that are about
+// to be freed, and the extra backlog kept for slow replicas. Evicting keys would only enlarge that
+// backlog, because evictions are replicated too.
 func (n *Node) uncountedMemory() int64 {
 	log := n.stream.Backlog()
 	return max(log.Memory()-int64(log.Size()), 0) + n.store.PendingMemory()
 }
 
-// sessionBase is the memory of an idle client.
-const sessionBase = int64(unsafe.Sizeof(session{})) + 1<<10 // for its connection in gnet
-
-// countMemory updates the node's sum with the memory of this client: its requests that were not executed,
-// its unread replies, and what the node keeps for it. It runs on the client's loop whenever the
-// client has been active, and is cheap while the client takes no such memory.
-func (s *session) countMemory() {
-	size, unsent := int64(0), int64(0)
-	if !s.conn.Closed() && !s.dropped.Load() {
-		unsent = int64(s.conn.Untaken() + s.pending.Cap())
-		size = sessionBase + unsent + int64(max(s.conn.Unread(), s.unread)) + s.bufferedBytes.Load()
-	}
-	if s.unsent.Load() != unsent {
-		s.unsent.Store(unsent)
-	}
-	if was := s.memory.Load(); size != was && s.memory.CompareAndSwap(was, size) {
-		s.node.memory.clients.Add(size - was)
-		if was-size > largeReply {
-			s.node.headroom.guard.Dropped()
-		}
-	}
-}
-
-// countClients makes every loop count the memory of its clients again. The kernel may have taken
-// output since the clients were last active.
-func (n *Node) countClients() {
-	if n.ports.server == nil {
-		return
-	}
-	for _, l := range n.ports.server.Loops() {
-		l.Post(func() {
-			n.mu.LockDuringScript()
-			defer n.mu.Unlock()
-			for _, s := range n.clients.all {
-				if s.conn.Loop() == l {
-					s.limitOutput() // the soft limit depends on the time
-				}
-			}
-		})
-	}
-}
-
-// scriptMemory returns the size of the cached scripts and functions in bytes.
-func (n *Node) scriptMemory() int64 {
-	s := n.scripts.Stats()
+// cacheSize returns the size of the cached scripts and functions in bytes.
+func (r *scriptRunner) cacheSize() int64 {
+	s := r.Stats()
 	return int64(s.Bytes + s.FunctionBytes)
-}
-
-// memoryFigures returns the figures that need the engine lock, which is held.
-func (n *Node) memoryFigures() info.Memory {
-	log := n.stream.Backlog()
-	m := info.Memory{
-		Used: n.usedMemory(), Dataset: n.store.UsedMemory(), Overhead: n.overhead(),
-		Startup: n.memory.atStart, Uncounted: n.uncountedMemory(),
-		Clients: n.memory.clients.Load(), ReplBuffers: log.Memory(), Backlog: min(log.Memory(), int64(log.Size())),
-		Active: n.store.ActiveMemory(), Resident: n.store.ResidentMemory(),
-		RSS: n.headroom.guard.Resident(), Left: max(n.headroom.guard.Room(), 0), Pending: n.store.PendingObjects(),
-		Keys: n.store.Len(), Scripts: n.scripts.Stats(), DefragShare: n.compactor.Share(),
-	}
-	m.Peak = m.Used
-	m.Replicas = min(log.Memory()-m.Backlog, int64(n.feeds.Behind()))
-	return m
 }
 
 // heapBytes returns the size of the objects in Go's heap. It does not stop the world for that.
@@ -119,4 +64,98 @@ func heapBytes() int64 {
 		return 0
 	}
 	return int64(sample[0].Value.Uint64())
+}
+
+var memoryRows = []row{
+	{"memory|doctor", func(s *session, x *commands.Ctx) { x.Out = appendText(x, s.node.diagnose()) }},
+	{"memory|malloc-stats", func(s *session, x *commands.Ctx) { x.Out = appendText(x, s.node.allocatorText()) }},
+	{"memory|purge", func(s *session, x *commands.Ctx) { s.node.compactor.purge(); x.OK() }},
+	{"memory|stats", memoryStats},
+	{"memory|usage", memoryUsage},
+}
+
+func memoryUsage(_ *session, x *commands.Ctx) {
+	samples := 5
+	for i := 3; i < len(x.Args); i += 2 {
+		if !equalFold(string(x.Args[i]), "samples") || i+1 == len(x.Args) {
+			x.Err(errSyntax)
+			return
+		}
+		n, ok := types.ParseInt(x.Args[i+1])
+		if !ok {
+			x.Err(errNotInt)
+			return
+		}
+		if n < 0 {
+			x.Err(errSyntax)
+			return
+		}
+		samples = int(n)
+	}
+	bytes, ok := x.DB.MemoryUsage(x.Args[2], samples)
+	if !ok {
+		x.Null()
+		return
+	}
+	x.Int(int64(bytes))
+}
+
+func memoryStats(s *session, x *commands.Ctx) {
+	n := s.node
+	n.collectStats()
+	f := n.infoStats.Load()
+	f.memory.ReplyStats(x, f.keyspace, func(db int) (keys, expires int) { return n.store.DB(db).Overhead() })
+}
+
+func (n *Node) diagnose() string {
+	n.collectStats()
+	return n.infoStats.Load().memory.Diagnose(len(n.clients.all))
+}
+
+// allocatorText returns the reply to MEMORY MALLOC-STATS: the totals of the store's allocator and a
+// table of its size classes.
+func (n *Node) allocatorText() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "allocated: %d\nactive: %d\nresident: %d\n\n%8s %8s %10s %10s\n",
+		n.store.UsedMemory(), n.store.ActiveMemory(), n.store.ResidentMemory(), "size", "slabs", "blocks", "used")
+	n.store.MemoryClasses(func(size, slabs, blocks, used int) {
+		fmt.Fprintf(&b, "%8d %8d %10d %10d\n", size, slabs, blocks, used)
+	})
+	return b.String()
+}
+
+// applyScore sets the process's oom_score_adj, which guides the kernel's OOM killer, to the value
+// configured for the given role (Redis: server.c, setOOMScoreAdj). The engine lock is held.
+func (n *Node) applyScore(cfg *conf.NodeConfig, as role.Kind) error {
+	if cfg.OOMScoreAdj == "no" {
+		return n.memory.oomScore.Restore()
+	}
+	score := cfg.OOMScores[0]
+	if as != role.Master {
+		score = cfg.OOMScores[1]
+	}
+	return n.memory.oomScore.Set(score, cfg.OOMScoreAdj != "absolute")
+}
+
+var errScore = errors.New("Failed to set current oom_score_adj. Check server logs.")
+
+// changeScore updates oom_score_adj for CONFIG SET. On failure it restores the previous value and
+// returns the error for the client.
+func (n *Node) changeScore(next *conf.NodeConfig) error {
+	err := n.applyScore(next, n.role.Kind)
+	if err == nil {
+		return nil
+	}
+	n.log.Warn("Unable to write oom_score_adj: " + err.Error())
+	_ = n.applyScore(n.cfg(), n.role.Kind) // restores the former score
+	return &conf.SetError{Name: "oom-score-adj", Err: errScore}
+}
+
+// scoreRole sets the process's oom_score_adj for the role that the node is about to take.
+func (n *Node) scoreRole(next role.Kind) {
+	if next != n.role.Kind || !n.memory.oomScore.Changed() {
+		if err := n.applyScore(n.cfg(), next); err != nil {
+			n.log.Warn("Unable to write oom_score_adj: " + err.Error())
+		}
+	}
 }

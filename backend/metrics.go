@@ -2,8 +2,6 @@ package backend
 
 import (
 	"errors"
-	"net"
-	"strconv"
 	"time"
 
 	"holdfast/backend/command"
@@ -13,61 +11,61 @@ import (
 	"holdfast/backend/netio/admin"
 )
 
-// A scrape of /metrics never takes the engine lock, so it neither waits for a long command nor holds
-// one up. What needs the lock is as of the last second, or as of the begin of a long script.
+// A scrape of /metrics never takes the engine lock, so it neither waits for a long command nor holds one
+// up. Values that need the lock are up to a second old, or date from the start of a slow script.
 
-// startAdmin serves /metrics and /healthz until Close.
+// startAdmin serves /metrics and the health probes until Close.
 func (n *Node) startAdmin() (err error) {
-	n.ports.admin, err = admin.Start(admin.Options{Addr: n.cfg().Admin, Part: "node", Metrics: admin.Collect(n.writeMetrics), Health: n.health, Log: n.log})
+	n.ports.admin, err = admin.Start(admin.Options{Addr: n.cfg().Admin, Part: "node", Metrics: admin.Collect(n.writeMetrics), Health: n.health, Ready: n.observer.checkReady, Log: n.log})
 	return err
 }
 
-// health returns why no client can get data from the node, nil if clients can. A node that waits for its
-// group is well: to start it anew could lose what it alone has.
+// health returns an error if the node cannot serve data. A node that is waiting for its group counts as
+// healthy, because restarting it could lose the only copy of some writes.
 func (n *Node) health() error {
-	if n.loading.Load() {
+	if n.loading.Active() {
 		return errors.New(loadingText)
 	}
-	if v := n.observer.readVitals(); v.Stuck && n.roleSnapshot.Load().managed {
+	if v := n.observer.readVitals(); v.Stuck && n.role.snapshot.Load().Managed {
 		return errors.New("one command has held the engine for " + v.Held.Round(time.Second).String())
 	}
 	return nil
 }
 
 func (n *Node) writeMetrics(m admin.Metrics) {
-	f := n.figures.Load()
+	f := n.infoStats.Load()
 	info.WriteMetrics(m, infoSource{n, f}, info.Measured{
 		Totals: f.totals, Times: f.times, Holders: n.holders(), Lags: n.replicaLags(),
-		DiskFault: n.disk.Report(n.diskNeeds(), time.Now()).Fault != "", DiskErrors: n.disk.Errors(),
+		DiskFault: n.disk.Report(n.disk.Needs(), time.Now()).Fault != "", DiskErrors: n.disk.Errors(),
 	})
 }
 
-// holders returns how many replicas can confirm writes.
+// holders returns the number of replicas whose acknowledgements count toward confirming a write.
 func (n *Node) holders() int {
 	pairs, _ := n.confirm.Pairs()
 	switch {
 	case len(pairs) == 0:
 		return 0
-	case n.roleSnapshot.Load().managed:
+	case n.role.snapshot.Load().Managed:
 		return len(pairs[0].Members)
 	}
-	return len(n.replicaLags()) // any replica counts
+	return len(n.replicaLags()) // without sentinels, every online replica can confirm writes
 }
 
-// replicaLags returns the lags of the replicas that stream. Of two connections of one replica the
-// newer one counts.
+// replicaLags returns the lag of each online replica, by address. If a replica has two connections,
+// the newer connection is used.
 func (n *Node) replicaLags() map[string]info.Lag {
 	lags, end, now := map[string]info.Lag{}, n.stream.Published(), time.Now()
 	for _, r := range n.feeds.Replicas() {
 		if r.State == repl.FeedOnline {
 			acked := min(r.Offset, end)
-			lags[net.JoinHostPort(r.IP, strconv.Itoa(r.Port))] = info.Lag{Bytes: end - acked, Age: n.ages.Age(acked, now)}
+			lags[r.Addr()] = info.Lag{Bytes: end - acked, Age: n.ages.Age(acked, now)}
 		}
 	}
 	return lags
 }
 
-// The kinds of commands whose times are counted apart.
+// commandKinds labels the command categories that have separate latency histograms.
 var commandKinds = [...]string{"read", "write", "script", "other"}
 
 func kindOf(c *command.Command) int {
@@ -82,7 +80,8 @@ func kindOf(c *command.Command) int {
 	return 3
 }
 
-// timesByKind copies the histograms. The engine lock is held.
+// timesByKind returns a copy of the latency histogram of each command category. The caller must hold
+// the engine lock.
 func (t *commandTable) timesByKind() map[string]latency.Histogram {
 	times := make(map[string]latency.Histogram, len(commandKinds))
 	for i, kind := range commandKinds {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // scrape reads /metrics: the values by name and labels.
@@ -16,8 +18,7 @@ func (p *process) scrape() map[string]float64 {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(info.Text, "\r\nholdfast_admin:")
-	addr, _, _ := strings.Cut(rest, "\r\n")
+	addr := field(info.Text, "holdfast_admin")
 	client := http.Client{Timeout: patience}
 	reply, err := client.Get("http://" + addr + "/metrics")
 	if err != nil {
@@ -37,13 +38,13 @@ func (p *process) scrape() map[string]float64 {
 	return values
 }
 
-// awaitMetric waits until a metric has a value; the node takes its figures once a second.
+// awaitMetric waits until a metric has a value; the node takes its statistics once a second.
 func (p *process) awaitMetric(name string, want float64) {
 	p.t.Helper()
-	await(p.t, name+" is "+strconv.FormatFloat(want, 'g', -1, 64), func() bool { return p.scrape()[name] == want })
+	testkit.Eventually(p.t, name+" is "+strconv.FormatFloat(want, 'g', -1, 64), func() bool { return p.scrape()[name] == want })
 }
 
-// CONFIG RESETSTAT sets the counters of INFO to 0. Those of /metrics go on.
+// CONFIG RESETSTAT sets the counters of INFO to 0. Those of /metrics continue.
 func TestMetricsNeverFall(t *testing.T) {
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--admin", "127.0.0.1:0")
@@ -81,6 +82,7 @@ func TestMetricsDuringALongScript(t *testing.T) {
 
 // A replica that does not follow for a while lags by bytes and by seconds.
 func TestReplicaLag(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	master, replica := begin(t, t.TempDir(), "--admin", "127.0.0.1:0"), begin(t, t.TempDir(), "--enable-debug-command", "yes")
 	replica.follows(master)
@@ -97,7 +99,7 @@ func TestReplicaLag(t *testing.T) {
 		}
 	}
 	replica.soon("OK", slept)
-	await(t, "it has caught up", func() bool {
+	testkit.Eventually(t, "it has caught up", func() bool {
 		v := master.scrape()
 		return v["holdfast_node_replica_lag_bytes"+at] == 0 && v["holdfast_node_replica_lag_seconds"+at] == 0
 	})

@@ -13,35 +13,36 @@ import (
 
 var migrateRows = []row{{"migrate", migrateKeys}}
 
-// A migration sends keys to another server and deletes them here when that server has them. Redis
-// stops for that time. A node does not: it copies the keys under the engine lock, and a goroutine
-// talks to the target. A key that has changed meanwhile is sent again. If that happens too often,
-// writes are paused for the last attempt. So
+// A migration is one MIGRATE command: it sends keys to another server and deletes them here once that
+// server has them. Unlike Redis, the node keeps serving meanwhile: it copies the keys under the engine
+// lock, and a goroutine talks to the target. A key that changes in between is sent again. If that
+// happens too often, writes are paused for the last attempt. This guarantees that
 //
 //  1. a key is deleted here only if the target has acknowledged exactly the value that is deleted,
 //     and
 //  2. no wait for the target exceeds the timeout of the request.
 type migration struct {
 	n         *Node
-	db        int           // in this node
-	batch     migrate.Batch // the target, and the requests of keys
+	db        int           // source database
+	batch     migrate.Batch // the target server and the requests to send to it
 	copies    bool          // COPY: the keys are not deleted here
 	replace   bool
 	keys      []*migrant
 	pauses    bool   // this migration has paused writes
 	refused   error  // why a key cannot be sent, or the target's first error reply
-	committed uint64 // offset of the stream just after the deletions
+	committed uint64 // replication offset just after the migrated keys were deleted here
 }
 
 // migrant is a key that is being migrated.
 type migrant struct {
 	key     string
-	request []string // gives the target's key our value; nil: there is nothing to send
-	guard   *session // watches our key since the request was made
+	request []string // the RESTORE or DEL to send; nil means there is nothing to send
+	guard   *session // pseudo-client that WATCHes the key, to detect changes after the request was built
 	sent    bool     // the target has acknowledged a request for this key
 }
 
-// migrationRounds is how often changed keys are sent again before writes are paused.
+// migrationRounds is the number of attempts to send keys that keep changing. After that, writes are
+// paused for one last attempt.
 const migrationRounds = 8
 
 func migrateKeys(s *session, x *commands.Ctx) {
@@ -65,7 +66,7 @@ func migrateKeys(s *session, x *commands.Ctx) {
 	w := &waiter{}
 	s.waiting = w
 	s.batch.replies--
-	n.life.background(func() {
+	n.tasks.Go(func() {
 		reply := m.run()
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -127,9 +128,8 @@ func (m *migration) parse(x *commands.Ctx) bool {
 	return true
 }
 
-// take makes the request for a key as it is now, and watches the key from here on. For a deleted
-// key there is nothing to send, unless the target has it: then it has to be deleted there, too. The
-// engine lock is held.
+// take builds the RESTORE request for a key's current value and starts watching the key. If the key was
+// deleted after an earlier transfer, it builds a DEL instead. The engine lock is held.
 func (m *migration) take(k *migrant) {
 	if k.guard != nil {
 		k.guard.unwatch()
@@ -173,8 +173,7 @@ func (m *migration) drop(done func(*migrant) bool) {
 	m.keys = kept
 }
 
-// run sends the keys until the target has all of them with their present values, and returns the
-// reply.
+// run sends the keys until the target has all of them with their current values, and returns the reply.
 func (m *migration) run() []byte {
 	defer m.resumeWrites()
 	for round := 1; ; round++ {
@@ -203,7 +202,7 @@ func (m *migration) send() (acknowledged []*migrant, err error) {
 	for _, k := range m.keys {
 		m.batch.Requests = append(m.batch.Requests, k.request)
 	}
-	answer, err := m.n.targets.Send(m.n.life.ctx, &m.batch)
+	answer, err := m.n.targets.Send(m.n.tasks.Context(), &m.batch)
 	for _, i := range answer.Acknowledged {
 		acknowledged = append(acknowledged, m.keys[i])
 	}
@@ -213,13 +212,13 @@ func (m *migration) send() (acknowledged []*migrant, err error) {
 	return acknowledged, err
 }
 
-// settle deletes the acknowledged keys that have not changed since, and makes new requests for the
-// others. It returns false if this node may not write any more.
+// settle deletes the keys that the target has acknowledged, unless they changed after they were sent;
+// for those it builds new requests. It returns false if this node no longer accepts writes.
 func (m *migration) settle(acknowledged []*migrant) bool {
 	n := m.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.unit.Leads || !n.role.serving || n.shutdown.stopped {
+	if !n.unit.Leads || !n.role.Serving || n.shutdown.stopped {
 		return false
 	}
 	n.tick()
@@ -230,11 +229,11 @@ func (m *migration) settle(acknowledged []*migrant) bool {
 		key := []byte(k.key)
 		switch {
 		case k.request[0] == "DEL" && !n.store.DB(m.db).Has(key), m.copies:
-			k.request = nil // finished
+			k.request = nil // nothing more to send for this key
 		case k.request[0] != "DEL" && !k.guard.watchBroken():
 			n.store.DB(m.db).Delete(key)
-			n.event(commands.Generic, "del", m.db, key)
-			n.dirty++
+			n.hub.notify(commands.Generic, "del", m.db, key)
+			n.saves.AddChanges(1)
 			deleted = append(deleted, key)
 			k.request = nil
 		default:
@@ -246,7 +245,7 @@ func (m *migration) settle(acknowledged []*migrant) bool {
 	}
 	m.committed = max(m.committed, n.unit.End())
 	n.serveReady()
-	n.broadcast()
+	n.tracker.broadcast()
 	if n.unit.Publish() {
 		n.stream.Wake()
 	}
@@ -254,13 +253,13 @@ func (m *migration) settle(acknowledged []*migrant) bool {
 	return true
 }
 
-// pauseWrites pauses writes, unless somebody else has done so already.
+// pauseWrites pauses writes, unless another caller has done so already.
 func (m *migration) pauseWrites() {
 	n := m.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if m.pauses = n.pause.until == 0; m.pauses {
-		n.pauseClients(n.now+m.batch.Timeout.Milliseconds(), false)
+		n.pause.begin(n.now+m.batch.Timeout.Milliseconds(), false)
 	}
 	for _, k := range m.keys {
 		m.take(k)
@@ -272,6 +271,6 @@ func (m *migration) resumeWrites() {
 	if m.pauses {
 		m.n.mu.Lock()
 		defer m.n.mu.Unlock()
-		m.n.unpause()
+		m.n.pause.end()
 	}
 }

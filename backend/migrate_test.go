@@ -5,6 +5,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func (p *process) migrate(to *process, rest string) string {
@@ -66,6 +68,7 @@ func TestMigrate(t *testing.T) {
 // A target that accepts connections but never replies costs the client its timeout. Other clients
 // do not wait.
 func TestMigrateToSilence(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	a := begin(t, t.TempDir())
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -93,7 +96,7 @@ func TestMigrateToSilence(t *testing.T) {
 	w.expect("-IOERR error or timeout reading from target instance\r\n")
 	silent.Close()
 	w.command(fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 300", silent.Addr().(*net.TCPAddr).Port))
-	w.expect("-IOERR error or timeout writing to target instance\r\n") // nobody listens any more
+	w.expect("-IOERR error or timeout writing to target instance\r\n") // nobody listens anymore
 	w.command("MULTI", "MIGRATE 127.0.0.1 1 k 0 300", "EXEC")
 	w.expect("+OK\r\n+QUEUED\r\n*1\r\n-ERR MIGRATE waits for another server, which is not possible inside a transaction or a script\r\n")
 }

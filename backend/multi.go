@@ -3,29 +3,35 @@ package backend
 import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/store"
+	"holdfast/backend/netio/bufpool"
 )
 
-// transaction has the requests that MULTI queues.
+// transaction holds the requests that MULTI queues.
 type transaction struct {
 	requests []queued
 	bytes    int
-	spoiled  bool // a request was refused, so EXEC must fail
-	scripted bool // a request runs a script
+	aborted  bool // a request was refused, so EXEC must fail
+	scripted bool // at least one request in the transaction runs a script
 }
 
 type queued struct {
-	h     *handler
-	facts *command.Command // for the checks of the gate
-	args  [][]byte
+	h      *handler
+	facts  *command.Command // the command's flags, which decide whether it may run
+	args   [][]byte
+	buffer []byte // backing memory of args
 }
 
-// queue adds a copy of a request, because its words alias the network buffer.
+// queue adds a request to the transaction. It copies the arguments, because they point into the
+// network buffer.
 func (t *transaction) queue(h *handler, facts *command.Command, args [][]byte) {
 	for _, a := range args {
 		t.bytes += len(a) + wordOverhead
 	}
 	t.scripted = t.scripted || h.scripts
-	t.requests = append(t.requests, queued{h, facts, copyWords(args)})
+	var own requestCopy
+	own.set(args)
+	t.requests = append(t.requests, queued{h, facts, own.list, own.bytes})
 }
 
 // endMulti discards the transaction, if there is one.
@@ -34,26 +40,18 @@ func (s *session) endMulti() {
 	s.multi = nil
 }
 
-// wordOverhead is the memory that a queued word takes beside its bytes.
+// wordOverhead is the memory in bytes that each argument queued by MULTI takes in addition to its
+// contents.
 const wordOverhead = 24
 
 // copyWords copies a request into one piece of memory.
 func copyWords(args [][]byte) [][]byte {
-	size := 0
-	for _, a := range args {
-		size += len(a)
-	}
-	all := make([]byte, 0, size)
-	own := make([][]byte, len(args))
-	for i, a := range args {
-		from := len(all)
-		all = append(all, a...)
-		own[i] = all[from:len(all):len(all)]
-	}
-	return own
+	var own requestCopy
+	own.set(args)
+	return own.list
 }
 
-// endsQueue reports whether a command runs even while MULTI queues requests.
+// endsQueue reports whether a command runs immediately inside MULTI instead of being queued.
 func endsQueue(c *command.Command) bool {
 	switch c.Name {
 	case "exec", "discard", "multi", "watch", "quit", "reset":
@@ -89,7 +87,8 @@ func discard(s *session, x *commands.Ctx) {
 	x.OK()
 }
 
-// exec runs the queued requests as one unit. Transaction and watches end in any case.
+// exec implements EXEC. The queued commands are replicated atomically. The transaction ends and all
+// keys are unwatched, whether or not the commands run.
 func exec(s *session, x *commands.Ctx) {
 	t, changed, watched := s.multi, s.watchBroken(), s.watch.keys != nil
 	if t == nil {
@@ -100,7 +99,7 @@ func exec(s *session, x *commands.Ctx) {
 	s.unwatch()
 	n := s.node
 	switch {
-	case t.spoiled:
+	case t.aborted:
 		x.Err("EXECABORT Transaction discarded because of previous errors.")
 		return
 	case changed:
@@ -131,17 +130,21 @@ func exec(s *session, x *commands.Ctx) {
 		}
 		x.Proto = s.proto
 	}
-	if watched { // the reply shows that the watched keys have not changed
+	if watched { // a successful EXEC tells the client that the watched keys are unchanged; like any read, it must wait until replicas have acknowledged earlier writes
 		s.waitForAll()
 		s.batch.needsReadIndex = s.strongReads
 	}
 	n.inExec = false
+	n.pause.endExec()
 	x.CanWait = canWait
-	x.Begin(nil) // the unit already has the changes
+	x.Begin(nil) // clear the last command's changes, which are already queued for replication
+	for _, q := range t.requests {
+		bufpool.Put(q.buffer)
+	}
 }
 
-// refusesQueued returns an error if a request of the running transaction must not be executed, else
-// "". Earlier requests may have changed the user's rights, or used up the memory.
+// refusesQueued returns an error if a request of the running transaction must not be executed, or "".
+// Earlier requests may have changed the user's rights, or used up the memory.
 func (s *session) refusesQueued(q queued) string {
 	n := s.node
 	if text := n.forbidsQueued(s, q); text != "" {
@@ -177,4 +180,105 @@ func (s *session) refusedAtExec(x *commands.Ctx, t *transaction) bool {
 		}
 	}
 	return false
+}
+
+// watchSet holds the keys that a session watches.
+type watchSet struct {
+	keys   map[dbKey]bool // for each watched key, whether it existed when WATCH was called
+	broken bool           // a watched key was changed
+}
+
+// dbKey identifies a key and its database.
+type dbKey struct {
+	db  int
+	key string
+}
+
+func watch(s *session, x *commands.Ctx) {
+	if s.multi != nil {
+		x.Err("ERR WATCH inside MULTI is not allowed")
+		return
+	}
+	if !s.watch.broken {
+		for _, key := range x.Args[1:] {
+			s.watchKey(dbKey{s.db, string(key)})
+		}
+	}
+	x.OK()
+}
+
+func (s *session) watchKey(k dbKey) {
+	if _, ok := s.watch.keys[k]; ok {
+		return
+	}
+	if s.watch.keys == nil {
+		s.watch.keys = make(map[dbKey]bool)
+	}
+	n := s.node
+	s.watch.keys[k] = n.alive(k)
+	s.countName(len(k.key), 1)
+	if n.watchers[k] == nil {
+		n.watchers[k] = make(map[*session]struct{})
+	}
+	n.watchers[k][s] = struct{}{}
+}
+
+func (s *session) unwatch() {
+	for k := range s.watch.keys {
+		s.countName(len(k.key), -1)
+		delete(s.node.watchers[k], s)
+		if len(s.node.watchers[k]) == 0 {
+			delete(s.node.watchers, k)
+		}
+	}
+	s.watch = watchSet{}
+}
+
+// watchBroken reports whether a watched key was changed or has expired.
+func (s *session) watchBroken() bool {
+	if s.watch.broken {
+		return true
+	}
+	for k, was := range s.watch.keys {
+		if was && !s.node.alive(k) {
+			return true
+		}
+	}
+	return false
+}
+
+// alive reports whether a key exists. It does not delete an expired key, because it is called in
+// the middle of other commands.
+func (n *Node) alive(k dbKey) bool {
+	n.store.SetExpiry(store.ExpiryHide)
+	defer n.refreshFlags()
+	return n.store.DB(k.db).Has([]byte(k.key))
+}
+
+// touched marks the transactions that watch a key as failed. Deleting a key that had already expired at
+// WATCH does not count as a change.
+func (n *Node) touched(db int, key []byte, wasGone bool) {
+	k := dbKey{db, string(key)}
+	for s := range n.watchers[k] {
+		if !wasGone || s.watch.keys[k] {
+			s.watch.broken = true
+		}
+	}
+}
+
+// touchedAll is called after FLUSHALL, SWAPDB and a full resync. It makes EXEC fail for each client
+// that watches a key in db (in any database if db is negative), provided that the key existed at WATCH
+// or exists now (Redis: multi.c, touchAllWatchedKeysInDb).
+func (n *Node) touchedAll(db int) {
+	n.blocking.databaseChanged(db)
+	n.touchAllKeys()
+	for k, all := range n.watchers {
+		if db >= 0 && k.db != db {
+			continue
+		}
+		now := n.alive(k)
+		for s := range all {
+			s.watch.broken = s.watch.broken || now || s.watch.keys[k]
+		}
+	}
 }

@@ -3,6 +3,8 @@ package backend_test
 import (
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestTransactions(t *testing.T) {
@@ -75,7 +77,7 @@ func TestWatchedKeyWhoseTimeComes(t *testing.T) {
 	w := p.wire()
 	w.command("SET k 1 PX 5", "WATCH k")
 	w.expect("+OK\r\n+OK\r\n")
-	await(t, "the key is gone", func() bool { return p.must("EXISTS k").Int == 0 })
+	testkit.Eventually(t, "the key is gone", func() bool { return p.must("EXISTS k").Int == 0 })
 	w.command("MULTI", "PING", "EXEC")
 	w.expect("+OK\r\n+QUEUED\r\n*-1\r\n")
 }

@@ -1,24 +1,29 @@
 package backend
 
 import (
+	"strconv"
+
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/netio/admission"
 	"holdfast/backend/netio/process"
 	"holdfast/backend/protocol"
 )
 
-// nativeRows are the commands of the native protocol on the data port.
+// nativeRows registers the HOLDFAST subcommands that the data port accepts.
 var nativeRows = []row{
 	{"holdfast|hello", nativeHello},
 	{"holdfast|epoch", nativeEpoch},
 	{"holdfast|link", nativeLink},
 	{"holdfast|alone", nativeAlone},
 	{"holdfast|linkpos", nativeLinkPos},
+	{"holdfast|settings", nativeSettings},
+	{"holdfast|lastid", nativeLastID},
 	{"holdfast|dropdata", nativeDropData},
 }
 
-// nativeHello carries out HOLDFAST HELLO: it describes this node. With PROXY the connection becomes
-// a native link.
+// nativeHello implements HOLDFAST HELLO, which describes this node. The PROXY option marks the
+// connection as a proxy's, after which the node may send status messages (frames) between replies.
 func nativeHello(s *session, x *commands.Ctx) {
 	proxy, strong, err := protocol.ParseHelloArgs(x.Args[2:])
 	if err != nil {
@@ -26,25 +31,40 @@ func nativeHello(s *session, x *commands.Ctx) {
 		return
 	}
 	x.Out = s.node.helloReply().AppendTo(x.Out)
+	class := admission.Member
 	if proxy {
+		class = admission.Proxy
 		s.native, s.strongReads = true, strong
-		s.batch.framesFrom = len(x.Out) // the proxy expects frames only after this reply
+		// The proxy relies on the role in this reply, which may change before HOLDFAST LINK arrives.
+		s.linkEpoch = s.node.stream.History().DataEpoch()
+		s.batch.framesFrom = len(x.Out) // the proxy expects status messages only after the reply to HELLO
 	}
+	s.slot.Identify(class)
 }
 
 func (n *Node) helloReply() protocol.HelloReply {
-	st := n.roleSnapshot.Load()
-	return protocol.HelloReply{RunID: n.runID, ControlPort: n.ports.control.Port(), Role: st.kind.String(), Managed: st.managed,
-		Group: st.Group, Process: process.Name(), Capabilities: protocol.AllCapabilities(), NodeID: n.group.nodeID(),
-		ScanOrder: n.scanOrder.Load().Name()}
+	st := n.role.snapshot.Load()
+	_, usable := n.features.Levels()
+	return protocol.HelloReply{RunID: n.runID, ControlPort: n.ports.control.Port(), Role: st.Kind.String(), Managed: st.Managed,
+		Group: st.Group, Process: process.Name(), Capabilities: protocol.AllCapabilities(), NodeID: n.identity.NodeID(),
+		ScanOrder: n.scanOrder.Load().Name(), UsableLevel: usable}
 }
 
 func nativeEpoch(s *session, x *commands.Ctx) {
 	x.Out = protocol.AppendEpochReply(x.Out, s.node.stream.Position())
 }
 
-// insertPosition inserts a frame with the node's position before the replies that were appended since
-// start, unless the proxy knows that position already.
+// nativeLastID implements HOLDFAST LASTID key, which returns the last entry ID of a stream. The reply
+// waits until enough replicas have acknowledged the key's last change. Otherwise a failover could undo
+// that entry and give its ID to another entry.
+func nativeLastID(s *session, x *commands.Ctx) {
+	key, keys := x.Args[2], &s.node.unit.Keys
+	x.Bulk(s.node.store.DB(s.db).LastStreamID(key).Append(nil))
+	s.batch.waitsFor = max(s.batch.waitsFor, keys.Unconfirmed(keys.Of(s.db, key)))
+}
+
+// insertPosition inserts, before the replies in out[start:], a message that tells the proxy this
+// node's epoch and replication offset. It does nothing if the proxy already knows that position.
 func (n *Node) insertPosition(s *session, out []byte, start int) []byte {
 	now := n.stream.Position()
 	if now == s.reported || len(out) == start {
@@ -59,16 +79,53 @@ func (n *Node) insertPosition(s *session, out []byte, start int) []byte {
 	return out
 }
 
-// acknowledgements returns the frames that tell a proxy which replica has confirmed which offset.
-// They precede the replies that were waiting for that.
-func (n *Node) acknowledgements() []byte {
+// appendAcknowledgements appends messages that tell a proxy which offset each replica has
+// acknowledged. They are sent ahead of the replies that waited for these acknowledgements.
+func (n *Node) appendAcknowledgements(out []byte) []byte {
 	epoch := n.stream.History().DataEpoch()
-	var out []byte
-	for _, r := range n.feeds.Replicas() {
-		if r.RunID == "" || r.State != repl.FeedOnline {
-			continue
-		}
-		out = protocol.AppendReplicaConfirmed(out, r.RunID, protocol.Position{Epoch: epoch, Offset: r.Offset})
+	for runID, offset := range n.feeds.Acknowledged() {
+		out = protocol.AppendReplicaConfirmed(out, runID, protocol.Position{Epoch: epoch, Offset: offset})
 	}
 	return out
+}
+
+// Proxies enforce client limits themselves. When such a limit is changed by a CONFIG SET through a
+// proxy, the master stores it with the group's replicated settings, where it survives failovers, and
+// sends it to every proxy.
+
+// nativeSettings implements HOLDFAST SETTINGS, which returns the client limits that proxies enforce
+// and subscribes the connection to changes of these limits.
+func nativeSettings(s *session, x *commands.Ctx) {
+	switch n := s.node; {
+	case n.loading.Active():
+		x.Err(loadingText)
+	case n.role.Managed && n.role.Kind != role.Master:
+		x.Err("NOTMASTER only the master has the current settings of the endpoint")
+	default:
+		s.followsSettings = true
+		x.Out = append(x.Out, settingsReport(n)...)
+	}
+}
+
+// settingsReport returns the reply to HOLDFAST SETTINGS. Proxies have no maxmemory-clients setting of
+// their own, so the reply carries the master's limit in bytes, even if that was not set through a
+// proxy.
+func settingsReport(n *Node) []byte {
+	settings := n.setup.EndpointSettings()
+	delete(settings, "maxmemory-clients")
+	if limit := n.clients.memoryLimit.Load(); limit > 0 {
+		settings["maxmemory-clients"] = strconv.FormatInt(limit, 10)
+	}
+	return settings.AppendTo(nil)
+}
+
+// reportSettings sends the settings that proxies enforce to every proxy that has subscribed with
+// HOLDFAST SETTINGS. The engine lock is held.
+func reportSettings(n *Node) {
+	message := settingsReport(n)
+	for _, c := range n.clients.all {
+		if c.followsSettings {
+			c.send(message, 0, 0)
+		}
+	}
 }

@@ -1,106 +1,108 @@
 package backend
 
 import (
-	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/diskhealth"
 	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/internal/failover"
+	"holdfast/backend/internal/features"
+	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/join"
 	"holdfast/backend/internal/migrate"
-	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/persist"
+	"holdfast/backend/internal/rename"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/script"
-	"holdfast/backend/internal/setup"
+	"holdfast/backend/internal/replicareads"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/tracking"
 	"holdfast/backend/internal/unit"
+	"holdfast/backend/internal/watchdog"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
 
-// RedisVersion is the Redis whose commands a node answers like.
+// RedisVersion is the Redis version that a node is compatible with in any group. See also
+// conf.NewestRedisVersion.
 const RedisVersion = conf.RedisVersion
 
-// Version is Holdfast's own.
+// Version is the Holdfast version.
 const Version = conf.Version
 
-// Node is one server. New, Run and Close may be called once each.
+// Node is a Redis-compatible server. New, Run and Close may be called once each.
 //
-// Locks are taken in this order: roleChange, mu, and then those of the other packages. A goroutine
-// that holds mu never waits for I/O or for another goroutine.
+// Node executes commands and connects its subsystems; wiring.go lists what each of them can access.
+//
+// The lock order is role.change, mu, then the locks of other packages. A goroutine that holds mu never
+// waits for I/O or for another goroutine, except once in the life of a group (features.Gate.Allow).
 type Node struct {
 	settings *conf.Settings[conf.NodeConfig]
 	log      *slog.Logger
+	tasks    *nodeenv.Tasks
 	started  time.Time
 	runID    string
 	users    *acl.Users
 
-	// These groups guard themselves, or say what guards them.
-	life      lifecycle
-	shutdown  shutdownState
-	ports     ports
-	dirs      dirState
-	group     membership
-	upstream  upstream
-	fitness   fitness
-	failover  failoverState
-	gate      ackGate
-	memory    memoryState
-	discarded discardedWrites
-	loading   loadState // Load reports whether the node reads its files
-	endless   endlessScripts
-	toldReads toldReads
-	disk      diskhealth.Monitor
-	observer  observer
-	snapshots *snapshot.Snapshotter
-	targets   migrate.Targets // connections kept for MIGRATE
-	figures   atomic.Pointer[figures]
-	ages      repl.Ages // of the stream's offsets
-	rest      rest
-	hz        atomic.Int32                    // turns of the timer per second
-	scanOrder atomic.Pointer[store.ScanOrder] // of the store in use
+	// These fields are safe for concurrent use, or their types document their locking.
+	life          lifecycle
+	shutdown      shutdownState
+	ports         ports
+	role          roleManager
+	identity      identity.Identity
+	joiner        join.Joiner
+	logins        componentLogins
+	upstream      upstream
+	fitness       fitness.State
+	features      *features.Gate
+	failover      failover.Coordinator
+	gate          ackGate
+	memory        memoryState
+	dirs          persist.Dirs
+	disk          persist.Disk
+	loading       persist.Loader
+	discarded     persist.Discarded
+	watchdog      watchdog.Watchdog
+	reportedReads replicareads.Inbox
+	observer      observer
+	snapshots     *snapshot.Snapshotter
+	targets       migrate.Targets // cached MIGRATE connections
+	infoStats     atomic.Pointer[infoStats]
+	ages          repl.Ages // when each stream offset was reached, for lag metrics
+	rest          rest
+	hz            atomic.Int32                    // cron ticks per second
+	scanOrder     atomic.Pointer[store.ScanOrder] // identifies the order in which SCAN visits the keys of the current store
 
-	roleChange   sync.Mutex                // held while the role changes
-	roleSnapshot atomic.Pointer[roleState] // for goroutines that do not take the engine lock
-
-	mu enginelock.Lock // guards all below
+	mu enginelock.Lock // the engine lock; guards all fields below
 
 	store      *store.Store
 	unit       unit.Writer
 	stream     *repl.Stream
 	confirm    *repl.Confirm
 	feeds      *repl.Feeds
-	scripts    *script.Engine
-	slowScript slowScript
-
-	role       roleState
-	lease      lease
-	fastPath   bool // nothing about the node's state restricts commands
-	restricted bool // a setting restricts commands depending on memory or replicas
+	scripts    scriptRunner
+	fastPath   bool // the node is a serving master with no reason to refuse commands, so most checks can be skipped
+	restricted bool // commands must be checked against a memory limit or min-replicas-to-write
 	headroom   headroom
 	pressure   pressure
 	compactor  compactor
 
-	began    time.Time // when the current batch began
-	now      int64     // the same in unix ms
+	began    time.Time // when the node began to execute the current batch of requests
+	now      int64     // n.began in Unix milliseconds; commands use it as the current time
 	ctx      contexts
 	current  current
-	origin   session // stands for the master, or the file, whose commands are replayed
-	applying bool    // such commands are replayed
+	origin   session // pseudo-client that replays commands from the master or the AOF
+	applying bool    // commands from the master or the AOF are being replayed
 	inExec   bool    // a transaction is running
-	muted    bool    // redis.set_repl: changes are not replicated
+	muted    bool    // a script has disabled replication with redis.set_repl
 
 	commands commandTable
 	clients  clientTable
@@ -108,62 +110,69 @@ type Node struct {
 	blocking blocking
 	watchers map[dbKey]map[*session]struct{}
 	pause    pause
-	hub      *pubsub.Hub[*session]
-	tracking *tracking.Table // nil while no client tracks
-	events   eventMask       // keyspace events that are published
-	denials  acl.Log
+	hub      broker
+	tracker  tracker
+	denials  denialLog
 
-	saves          saveState
-	aof            aofState
-	setup          groupSetup
-	noReplicaSince time.Time // since when the stream has had no reader, see forgetStreamIfDue
+	saves          persist.Saver
+	aof            persist.AOF
+	setup          *groupsetup.Setup
+	noReplicaSince time.Time // when the last replica disconnected; see forgetStreamIfDue
 	expiry         expiry
-	replicaReads   replicaReads
-	dirty          int64 // changes since the start
+	replicaReads   replicareads.Sample
 	timing         timing
 	stats          info.Counters
 	rates          rates
-	beforeReset    info.Totals      // counted until the last CONFIG RESETSTAT
-	errors         map[string]int64 // error replies by code
+	beforeReset    info.Totals      // counter values at the last CONFIG RESETSTAT
+	errors         map[string]int64 // number of error replies by error code
 	debug          debugState
 }
 
-// contexts are those in which command handlers run.
+// contexts holds the reusable execution contexts of command handlers.
 type contexts struct {
-	client  commands.Ctx // the request of a client
-	woken   commands.Ctx // the request of a blocked client that is served
-	replay  commands.Ctx // a command from a master or a file
-	script  commands.Ctx // a command of a script
+	client  commands.Ctx // context for a command sent by a client
+	woken   commands.Ctx // context for retrying the command of a blocked client
+	replay  commands.Ctx // context for a command replayed from the master or the append-only file
+	script  commands.Ctx // context for the commands that a script calls
 	options commands.Options
 }
 
-// current says what the engine is working on.
+// current describes the request that is being executed under the engine lock.
 type current struct {
-	loop       *netio.Loop // runs the batch; nil outside of loops
-	client     *session    // whose command runs; nil outside of commands
+	loop       *netio.Loop // the event loop that runs the batch; nil outside of loops
+	client     *session    // the client whose command is running; nil outside of commands
 	woken      *session    // the blocked client that is being served
-	afterReply []byte      // messages that follow the reply to client
-	afterWoken []byte      // messages that follow the reply to woken
+	afterReply []byte      // push messages for current.client, sent after its reply
+	afterWoken []byte      // push messages to send to the client in the woken field, after the reply to its blocking command
 }
 
-// New makes a node. Apart from the data directory, which must exist, it touches nothing outside the
+// holdReply delays the reply to the running command, if any, until enough replicas have acknowledged
+// the given replication offset.
+func (c *current) holdReply(offset uint64) {
+	if s := c.client; s != nil {
+		s.batch.waitsFor = max(s.batch.waitsFor, offset)
+	}
+}
+
+// New creates a node. Apart from the data directory, which must exist, it touches nothing outside the
 // process.
 func New(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) (*Node, error) {
 	return assemble(settings, log, nil)
 }
 
-// assemble is New for a node that takes over the users of the node before; nil if there was none.
+// assemble creates a node for New. The last argument holds the ACL users to take over from a Node that
+// ran earlier in this process, or is nil.
 func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users *acl.Users) (node *Node, err error) {
 	cfg, n := settings.Config(), blankNode(settings, log)
 	if command.Count > maxCommands {
-		return nil, fmt.Errorf("%d commands do not fit a table of %d", command.Count, maxCommands)
+		return nil, fmt.Errorf("internal error: %d commands do not fit a table of %d entries; this build needs a larger maxCommands", command.Count, maxCommands)
 	}
 	defer func() {
 		if err != nil {
-			n.dirs.locks.UnlockExcept()
+			n.dirs.Unlock()
 		}
 	}()
-	if err := n.lockDirs(cfg); err != nil {
+	if err := n.dirs.Lock(cfg, log); err != nil {
 		return nil, err
 	}
 	if n.users = users; users == nil {
@@ -171,68 +180,48 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 			return nil, err
 		}
 	}
-	n.life.ctx, n.life.halt = context.WithCancel(context.Background())
 	if n.store, err = n.newStore(); err != nil {
 		return nil, err
 	}
-	if n.commands.renames, err = newRenames(cfg.RenameCommands); err != nil {
+	if n.commands.renames, err = rename.New(cfg.RenameCommands); err != nil {
 		return nil, err
 	}
-	if err := n.openStream(cfg); err != nil {
+	n.wire(cfg)
+	if err := n.identity.Claim(cfg); err != nil {
 		return nil, err
 	}
-	n.mu.Init()
-	n.observer.n = n
-	n.snapshots = snapshot.New((*snapshotEngine)(n))
+	n.stream.SetHolder(n.identity.Incarnation(), n.gate.heldOffset)
 	n.origin = session{node: n, proto: 2, authed: true}
 	n.connectStore(n.store)
-	n.scripts = script.New(RedisVersion)
-	n.scripts.Learned = n.scriptLearned
 	n.prepareContexts(cfg)
 	n.setEvents(cfg.NotifyKeyspaceEvents)
 	n.guard(cfg)
 	n.timing.configure(cfg)
-	n.limitClients(cfg)
-	n.hz.Store(int32(turnsPerSecond(cfg, 0)))
+	n.clients.configure(cfg)
+	n.hz.Store(int32(cronFrequency(cfg, 0)))
 	n.tick()
 	n.commands.register()
-	n.loadSentinels(cfg.Dir)
-	if err := n.initRole(cfg); err != nil {
+	n.joiner.Load(cfg.Dir)
+	if err := n.role.init(cfg); err != nil {
 		return nil, err
 	}
-	n.saves.last = n.started
 	n.memory.atStart = heapBytes() - n.stream.Backlog().Memory()
 	n.watchMemory()
-	n.takeFigures()
+	n.collectStats()
 	settings.OnChange(n.configChanged)
 	return n, nil
 }
 
-// openStream makes the replication stream, with this node as one of its holders, and what serves
-// replicas.
-func (n *Node) openStream(cfg *conf.NodeConfig) error {
-	n.stream = repl.NewStream(uint64(cfg.ReplBacklogSize))
-	n.stream.Backlog().SetLimits(replicaLimits(cfg))
-	n.stream.OnMoved(n.historyMoved)
-	if err := n.claimIdentity(cfg); err != nil {
-		return err
-	}
-	n.stream.SetHolder(n.group.incarnation(), n.heldOffset)
-	n.unit.Init(n.stream, &n.links.replies)
-	n.confirm = repl.NewConfirm(n.onAckProgress)
-	n.feeds = n.newFeeds()
-	return nil
-}
-
-// blankNode makes a node that has neither a store nor a role yet.
+// blankNode creates a node that has neither a store nor a role yet.
 func blankNode(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) *Node {
 	return &Node{
-		settings: settings, log: log, started: time.Now(), runID: randomID(20),
-		life: lifecycle{fatal: make(chan error, 1)}, memory: memoryState{evictMore: make(chan struct{}, 1)}, aof: aofState{durable: aof.NewDurableOffset()},
-		clients:  clientTable{all: make(map[int64]*session), monitors: make(map[*session]struct{})},
+		settings: settings, log: log, started: time.Now(), runID: repl.NewID(),
+		tasks:    nodeenv.NewTasks(),
+		life:     lifecycle{fatal: make(chan error, 1)},
+		memory:   memoryState{evictMore: make(chan struct{}, 1)},
 		links:    proxyLinks{conns: make(map[string]*session)},
-		blocking: blocking{queues: make(map[dbKey][]*session)}, watchers: make(map[dbKey]map[*session]struct{}),
-		hub: pubsub.NewHub[*session](), errors: make(map[string]int64), setup: groupSetup{values: make(setup.State)},
+		watchers: make(map[dbKey]map[*session]struct{}),
+		errors:   make(map[string]int64),
 	}
 }
 
@@ -246,19 +235,13 @@ func (n *Node) prepareContexts(cfg *conf.NodeConfig) {
 	n.ctx.script.InScript = true
 	n.setOptions(cfg)
 	n.ctx.client.CanWait, n.ctx.woken.CanWait = true, true
-	n.ctx.client.SetReplyLimit(n.current.replyLimit, func() { n.current.client.closing = true })
+	n.ctx.client.SetReplyLimit(n.current.replyLimit, func() { n.current.client.abandonReply() })
 	n.ctx.replay.Replaying, n.ctx.replay.Unread = true, true
-}
-
-func randomID(bytes int) string {
-	b := make([]byte, bytes)
-	_, _ = rand.Read(b) // never fails (crypto/rand)
-	return hex.EncodeToString(b)
 }
 
 func (n *Node) cfg() *conf.NodeConfig { return n.settings.Config() }
 
-// tick reads the clock for the commands that follow.
+// tick caches the current time for the commands that follow.
 func (n *Node) tick() {
 	n.began = time.Now()
 	n.now = n.began.UnixMilli()

@@ -4,13 +4,16 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func (p *process) nodeID() string { return p.fact("g 0 0 0", "node-id") }
 
-// A node keeps its lasting id when it restarts, and when its directory is renamed. A copy of the
+// A node keeps its node ID when it restarts, and when its directory is renamed. A copy of the
 // directory is another node, even if it replaces the original.
 func TestNodeIDBelongsToOneDirectory(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := life(t, t.TempDir(), "--managed", "yes")
 	id := p.nodeID()
@@ -42,7 +45,7 @@ func TestNodeIDBelongsToOneDirectory(t *testing.T) {
 	}
 }
 
-// A node gets its lasting id when a group adopts it.
+// A node gets its node ID when a group adopts it.
 func TestNodeIDComesWithTheGroup(t *testing.T) {
 	t.Parallel()
 	p := life(t, t.TempDir())
@@ -59,6 +62,7 @@ func TestNodeIDComesWithTheGroup(t *testing.T) {
 // A copy of a holder's disk that was made below the file system uses the holder's names, until the
 // master sees both.
 func TestDiskCloneTakesNamesOfItsOwn(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	flags := []string{"--appendonly", "yes", "--appendfsync", "always", "--write-acks-durable", "yes"}
 	all := found(t, 2, 1, flags...)
@@ -71,7 +75,7 @@ func TestDiskCloneTakesNamesOfItsOwn(t *testing.T) {
 		t.Fatalf("the clone goes by %s, the holder by %s", names(clone), was)
 	}
 	clone.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", m.port))
-	await(t, "the clone follows", func() bool { return clone.fact("g 1 0 0", "link") == "up" })
+	testkit.Eventually(t, "the clone follows", func() bool { return clone.fact("g 1 0 0", "link") == "up" })
 	for _, p := range []*process{holder, m} {
 		if clone.incarnation() == p.incarnation() || clone.nodeID() == p.nodeID() {
 			t.Errorf("the clone goes by %s, another node by %s", names(clone), names(p))

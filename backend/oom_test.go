@@ -5,15 +5,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestOOMScore(t *testing.T) {
 	score := func() int {
 		t.Helper()
 		text, err := os.ReadFile("/proc/self/oom_score_adj")
-		if err != nil {
-			t.Skipf("the kernel keeps no score: %v", err)
-		}
+		testkit.Require(t, "oom-score", err)
 		n, err := strconv.Atoi(strings.TrimSpace(string(text)))
 		if err != nil {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 )
 
 // filesOfUsers configures the default user of a server in both syntaxes.
@@ -25,13 +26,15 @@ var filesOfUsers = map[string][2]string{
 // Passwords that were changed stay changed. After CONFIG REWRITE and a restart, the same passwords
 // are valid as before, as with redis-server.
 func TestPasswordsStayChanged(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for name, syntaxes := range filesOfUsers {
 		for _, change := range []string{"ACL SETUSER default >new", "ACL SETUSER default resetpass >new", "ACL SETUSER default nopass",
 			"CONFIG SET requirepass new", "CONFIG SET requirepass ", "ACL SETUSER default off"} {
 			t.Run(name+", "+change, func(t *testing.T) {
 				t.Parallel()
-				redis := afterRewrite(t, beginRedisFile, "redis.conf", syntaxes[0], change)
+				var redis string
+				t.Run("redis-server", func(t *testing.T) { redis = afterRewrite(t, beginRedisFile, "redis.conf", syntaxes[0], change) })
 				for i, file := range []string{"redis.conf", "node.toml"} {
 					if i == 1 && syntaxes[1] == "" && syntaxes[0] != "" {
 						continue
@@ -46,7 +49,7 @@ func TestPasswordsStayChanged(t *testing.T) {
 }
 
 // afterRewrite starts a server with a file, makes a change and lets the server rewrite the file. It
-// returns the passwords that are valid after the next start, "" if there is no such server.
+// returns the passwords that are valid after the next start.
 func afterRewrite(t *testing.T, start func(t *testing.T, dir, file string, flags ...string) *process, name, text, change string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -58,9 +61,7 @@ func afterRewrite(t *testing.T, start func(t *testing.T, dir, file string, flags
 		}
 	}
 	p := start(t, dir, file)
-	if p == nil {
-		return ""
-	}
+
 	_, _ = ask(t, p.data, "AUTH", "old")
 	for _, words := range [][]string{strings.Split(change, " "), {"CONFIG", "REWRITE"}} {
 		if _, err := ask(t, p.data, words...); err != nil {
@@ -94,13 +95,10 @@ func lettingIn(t *testing.T, p *process) string {
 	return "lets in with " + strings.Join(all, " ")
 }
 
-// beginRedisFile is beginFile with a redis-server, nil if there is none.
+// beginRedisFile is beginFile with a redis-server.
 func beginRedisFile(t *testing.T, dir, file string, flags ...string) *process {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		return nil
-	}
+	path := testkit.RequireProgram(t, "redis-server")
 	p := &process{t: t, port: freeport.Port(t), done: make(chan error, 1)}
 	cmd := exec.Command(path, file, "--port", strconv.Itoa(p.port), "--bind", "127.0.0.1", "--save", "", "--dir", dir)
 	cmd.Args = append(cmd.Args, flags...)
@@ -141,7 +139,7 @@ func TestUsersOfTheCommandLine(t *testing.T) {
 	}
 	p.must("ACL DELUSER bob")
 	before, _ := os.ReadFile(file)
-	refused(t, p.data, "ERR Rewriting config file: the users cannot be kept there, since an included file or the command line defines some of them differently", "CONFIG REWRITE")
+	refused(t, p.data, "ERR Rewriting config file: cannot save the users: an included file or the command line defines some of them differently", "CONFIG REWRITE")
 	if after, _ := os.ReadFile(file); string(after) != string(before) {
 		t.Errorf("the file was changed all the same:\n%s", after)
 	}

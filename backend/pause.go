@@ -7,18 +7,29 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/types"
 	"holdfast/backend/protocol"
 )
 
-// pause is the state of CLIENT PAUSE: for a while, all requests or only writes are not executed.
-// They stay in the input buffer, and no later request overtakes them. Meanwhile no key expires or
-// is evicted, so the data does not change.
+// pause implements CLIENT PAUSE, which delays all requests or only writes. Delayed requests stay in the
+// input buffer, and no later request overtakes them. Keys neither expire nor are evicted meanwhile, so the
+// data does not change. The engine lock guards it.
 type pause struct {
-	until   int64 // unix ms; 0: no pause
-	all     bool  // pauses all requests, not only writes
-	asked   bool  // by CLIENT PAUSE, and may last
-	freed   int   // links that were left to the client of a paused write
+	pauseState
+
+	mu      *enginelock.Lock
+	now     *int64 // the engine's clock, in Unix milliseconds
+	changed func() // called when a pause begins or ends
+}
+
+// pauseState describes the current pause. The zero value means that there is none.
+type pauseState struct {
+	until   int64 // when the pause ends, in Unix milliseconds
+	all     bool  // all requests are paused, not only writes
+	asked   bool  // the pause comes from CLIENT PAUSE rather than from the node itself, so it may be long
+	inExec  bool  // the running transaction began the pause
+	freed   int   // number of shared proxy connections whose other clients were moved away from a paused write
 	stalled map[*session]struct{}
 	timer   *time.Timer
 }
@@ -41,32 +52,44 @@ func clientPause(s *session, x *commands.Ctx) {
 	case mode != "all" && mode != "write":
 		x.Err("ERR CLIENT PAUSE mode must be WRITE or ALL")
 	default:
-		s.node.pauseClients(s.node.now+ms, mode == "all")
+		s.node.pause.inExec = s.node.inExec && !s.node.pause.stopsExpiry()
+		s.node.pause.begin(s.node.now+ms, mode == "all")
 		s.node.pause.asked = true
 		x.OK()
 	}
 }
 
-// pauseClients begins or extends a pause. As in Redis, the stricter kind and the later end win.
-func (n *Node) pauseClients(until int64, all bool) {
-	p := &n.pause
+// begin starts or extends a pause. As in Redis, when pauses overlap, ALL takes precedence over WRITE
+// and the later end time applies.
+func (p *pause) begin(until int64, all bool) {
 	p.until, p.all = max(p.until, until), p.all || all
-	n.refreshFlags()
+	p.changed()
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	p.timer = time.AfterFunc(untilMilli(p.until, n.now), func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		if n.pause.until != 0 && time.Now().UnixMilli() >= n.pause.until {
-			n.unpause()
+	p.timer = time.AfterFunc(untilMilli(p.until, *p.now), func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.until != 0 && time.Now().UnixMilli() >= p.until {
+			p.end()
 		}
 	})
 }
 
-// unpause ends the pause and runs the paused requests.
-func (n *Node) unpause() {
-	p := &n.pause
+// stopsExpiry reports whether expired keys and hash fields must not be deleted. A transaction that begins
+// a pause still deletes them, because replicas would otherwise apply its later writes to expired values.
+func (p *pause) stopsExpiry() bool { return p.until != 0 && !p.inExec }
+
+// endExec is called after each transaction, so that a pause that it began takes full effect.
+func (p *pause) endExec() {
+	if p.inExec {
+		p.inExec = false
+		p.changed()
+	}
+}
+
+// end ends the pause and runs the paused requests.
+func (p *pause) end() {
 	if p.until == 0 {
 		return
 	}
@@ -74,12 +97,12 @@ func (n *Node) unpause() {
 	for s := range p.stalled {
 		s.conn.Loop().Post(s.resume)
 	}
-	*p = pause{}
-	n.refreshFlags()
+	p.pauseState = pauseState{}
+	p.changed()
 }
 
-// stallsFor reports whether a request has to wait for the end of the pause, and remembers its session
-// for that time.
+// stallsFor reports whether a request must wait until the pause ends. If so, it records the session,
+// to be resumed then.
 func (n *Node) stallsFor(s *session, args [][]byte) bool {
 	p := &n.pause
 	h := n.commands.lookup(args)
@@ -96,14 +119,15 @@ func (n *Node) stallsFor(s *session, args [][]byte) bool {
 	return true
 }
 
-// maxFreedLinks bounds how many links a pause may cost the proxies. Past that the requests of all
-// clients of a link wait for its end.
+// maxFreedLinks limits how often, during one CLIENT PAUSE, proxies are told to move clients from a
+// connection blocked by a paused write to a new connection. Beyond this limit, all clients that share
+// a blocked connection wait for the pause to end.
 const maxFreedLinks = 1000
 
-// freePausedLink has a proxy leave a shared link to the client of the paused write at its head. The
-// requests of others may be reads, or the CLIENT UNPAUSE.
-func (n *Node) freePausedLink(s *session, x *commands.Ctx) {
-	p := &n.pause
+// freePausedLink handles a write that CLIENT PAUSE delays on a proxy connection shared by many
+// clients. It tells the proxy to move the other clients to another connection. They should not wait
+// behind the write, because they may be sending reads or CLIENT UNPAUSE.
+func (p *pause) freePausedLink(s *session, x *commands.Ctx) {
 	if p.asked && !p.all && p.freed < maxFreedLinks && s.linkShared && !s.linkSkips {
 		p.freed++
 		s.linkSkips, s.linkPaused = true, true
@@ -113,7 +137,7 @@ func (n *Node) freePausedLink(s *session, x *commands.Ctx) {
 
 // mayWrite reports whether a request could change data or reach the replicas.
 func (n *Node) mayWrite(s *session, h *handler, args [][]byte) bool {
-	c := n.facts(h, args)
+	c := n.scripts.facts(h, args)
 	switch {
 	case c.Name == "exec" && s.multi != nil:
 		for _, q := range s.multi.requests {
@@ -127,3 +151,6 @@ func (n *Node) mayWrite(s *session, h *handler, args [][]byte) bool {
 	}
 	return c.Has(command.Write) || mayReplicate(c)
 }
+
+// indefinitely is the deadline, in Unix milliseconds, of a pause that must be ended explicitly.
+const indefinitely = 1 << 50

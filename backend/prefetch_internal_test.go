@@ -38,7 +38,7 @@ func TestPipelineIsPrefetched(t *testing.T) {
 			t.Errorf("%s: %v allocations", name, a)
 		}
 		if took == 0 || took >= len(in) || s.noPrefetch != 0 {
-			t.Errorf("%s: saw to %d of %d bytes, rests for %d batches; want %d commands at a time", name, took, len(in), s.noPrefetch, prefetchMost)
+			t.Errorf("%s: saw to %d of %d bytes, rests for %d batches; want %d commands at a time", name, took, len(in), s.noPrefetch, prefetchLimit)
 		}
 	}
 	for batch := range prefetchPause + 1 {

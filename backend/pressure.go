@@ -6,174 +6,207 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/internal/persist"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/unit"
 )
 
-// pressure makes room when the data approaches the memory that the machine leaves the node, so that
-// headroom refuses commands only if nothing else helps. Evicting small keys leaves holes and frees
-// no page, so eviction and compaction work together:
+// pressure frees memory when the node approaches what the machine can give it, so that commands are
+// refused only if nothing else helps. Evicting small keys leaves holes in the store's pages but frees
+// no page, so eviction and compaction (defragmentation) work together:
 //
-//  1. With an eviction policy the data has a ceiling, which works like maxmemory. It leaves a margin
-//     of room once the holes are compacted. Holes therefore cost no keys.
-//  2. When holes use up half of the margin, compaction runs at its greatest effort.
-//  3. Room that eviction or compaction will bring back may be overdrawn. Meanwhile the commands that
-//     take memory help to compact, and the more so the deeper the overdraft is.
+//  1. With an eviction policy, the data size has a ceiling that works like maxmemory. The ceiling is
+//     chosen so that a safety margin of memory is free once the holes are compacted. Fragmentation
+//     therefore causes no evictions.
+//  2. When fragmentation uses up half of the safety margin, compaction runs at maximum effort.
+//  3. The node may temporarily exceed its memory budget by what eviction or compaction will recover (the
+//     overdraft). Meanwhile, commands that allocate also perform compaction steps: the larger the
+//     overdraft, the more steps.
 //  4. A request that would still be refused waits while the node evicts and compacts for it.
 //
-// The engine lock guards it. Blocks move only between commands, and keys are evicted only outside
-// scripts and transactions.
+// The engine lock guards the fields. Compaction moves values only between commands, and keys are
+// evicted only outside scripts and transactions.
 type pressure struct {
-	n       *Node
-	ceiling int64 // of the data, bytes; 0: none
-	wanted  int64 // bytes that the last command was refused; 0: none
-	tight   bool  // eviction has fallen behind, and most of the overdraft is used
+	ceiling int64 // data size in bytes above which keys are evicted; 0 means none
+	wanted  int64 // size in bytes of the memory reservation that the last command was denied; 0 if none
+	tight   bool  // eviction has fallen behind: memory use exceeds the budget by more than margin()
+
+	mu        *enginelock.Lock
+	store     *store.Store // set by Node.connectStore, because loading data replaces the store
+	headroom  *headroom
+	memory    *memoryState
+	compactor *compactor
+	role      *role.State
+	loading   *persist.Loader
+	stream    *repl.Stream
+	unit      *unit.Writer
+	client    *commands.Ctx // the context in which the commands of clients run
+	current   *current
+	inExec    *bool // a transaction is running
+
+	// These functions are called only for large requests, when memory is low, or when it is measured.
+	grantMemory     func(bytes int64) bool
+	remeasure       func()
+	uncountedMemory func() int64
+	evictionPaused  func() bool
 }
 
 const (
-	maxAssist = 256             // steps of compaction that a command contributes at the deepest overdraft
-	maxRelief = 2 * time.Second // for which one request may evict and compact
+	maxAssist = 256             // maximum number of defragmentation steps that one command performs when memory is low
+	maxRelief = 2 * time.Second // maximum time spent evicting and defragmenting to make room for one request
 )
 
-func (p *pressure) margin() int64 { return p.n.headroom.guard.Limits().Everyday() / 4 }
+func (p *pressure) margin() int64 { return p.headroom.guard.Limits().Everyday() / 4 }
 
-// maxOverdraft ends before the point at which clients are closed and replicas give up.
+// maxOverdraft returns the maximum number of bytes by which the node may temporarily exceed its memory
+// budget. It is small enough that the node does not yet disconnect clients or stop replicating for
+// lack of memory.
 func (p *pressure) maxOverdraft() int64 { return p.margin() * 3 / 2 }
 
-// overdraft returns by how many bytes the room may be exceeded now.
+// overdraft returns how many bytes the node may use beyond its budget, because eviction or compaction can
+// recover them.
 func (p *pressure) overdraft() int64 {
-	if p.evicts() && p.n.store.Evictable() {
+	if p.evicts() && p.store.Evictable() {
 		return p.maxOverdraft()
 	}
 	return min(p.holes(), p.maxOverdraft())
 }
 
 func (p *pressure) evicts() bool {
-	return p.n.memory.evicts && p.n.role.kind == roleMaster && !p.n.loading.Load()
+	return p.memory.evicts && p.role.Kind == role.Master && !p.loading.Active()
 }
 
-// holes returns how many bytes compaction would free, 0 if they are not worth a pass.
+// holes returns how many bytes compaction would free, or 0 if that is too little to be worth
+// compacting.
 func (p *pressure) holes() int64 {
-	if holes := p.n.compactor.Expected(p.n.store, time.Now()); holes >= p.margin()/4 {
+	if holes := p.compactor.Expected(p.store, time.Now()); holes >= p.margin()/4 {
 		return holes
 	}
 	return 0
 }
 
-// excess returns by how many bytes the data exceeds the ceiling.
+// excess returns by how many bytes the data exceeds p.ceiling, the size above which keys are evicted.
 func (p *pressure) excess() int64 {
 	if p.ceiling == 0 || !p.evicts() {
 		return 0
 	}
-	return p.n.store.UsedMemory() - p.ceiling
+	return p.store.UsedMemory() - p.ceiling
 }
 
-// relieve applies rules 2 and 3 and returns the room that is left then.
+// relieve releases free pages and compacts the store if memory is low. The further the node is over
+// its memory budget, the more it compacts. It returns the available bytes.
 func (p *pressure) relieve() (room int64) {
-	n := p.n
-	if room = n.headroom.guard.Room(); room >= p.margin()/2 {
+	if room = p.headroom.guard.Room(); room >= p.margin()/2 {
 		return room
 	}
-	room += n.store.Trim(p.margin() - room)
+	room += p.store.Trim(p.margin() - room)
 	if now := time.Now(); room < p.margin()/2 && p.holes() > 0 {
-		n.compactor.Hurry(now)
-		for steps := min(-room*maxAssist/max(p.maxOverdraft(), 1), maxAssist); steps > 0 && n.compactor.Step(n.store, now); {
+		p.compactor.Hurry(now)
+		for steps := min(-room*maxAssist/max(p.maxOverdraft(), 1), maxAssist); steps > 0 && p.compactor.Step(p.store, now); {
 			steps--
 		}
-		n.store.Trim(p.margin() - room)
+		p.store.Trim(p.margin() - room)
 	}
-	return n.headroom.guard.Room()
+	return p.headroom.guard.Room()
 }
 
-// setCeiling applies rule 1. There is no ceiling if even an empty store would leave no room.
+// setCeiling computes p.ceiling, the data size above which keys are evicted, so that p.margin() bytes
+// are free after compaction. The argument is the number of bytes available now. No ceiling is set if
+// evicting every key would not free that much.
 func (p *pressure) setCeiling(room int64) {
 	if p.ceiling, p.tight = 0, false; p.evicts() {
-		if guard := p.n.headroom.guard; room+p.returning() < p.margin() {
-			guard.Fits(p.margin()) // collects garbage, such as a released backlog, which must cost no keys
+		if guard := p.headroom.guard; room+p.returning() < p.margin() {
+			guard.Fits(p.margin()) // only triggers a garbage collection, so that keys are not evicted while Go's heap holds garbage
 			room = guard.Room()
 		}
 		p.tight = room < -p.margin()
-		p.ceiling = max(p.n.store.UsedMemory()+room+p.returning()-p.margin(), 0)
+		p.ceiling = max(p.store.UsedMemory()+room+p.returning()-p.margin(), 0)
 	}
 }
 
-// returning returns the bytes that are occupied now and come back without eviction.
+// returning returns the bytes that can be recovered without evicting keys: fragmentation, cached free
+// pages, lazily deleted values and extra backlog.
 func (p *pressure) returning() int64 {
-	return p.n.store.FragmentedMemory() + p.n.store.SpareMemory() + p.n.uncountedMemory()
+	return p.store.FragmentedMemory() + p.store.SpareMemory() + p.uncountedMemory()
 }
 
-// beforeCommand applies rule 4 while memory is short or nearly so, because a script cannot evict
-// half-way, and before a large transaction.
+// beforeCommand frees memory in advance when it is low, and before a large transaction, because scripts and
+// transactions cannot evict while they run.
 func (p *pressure) beforeCommand(s *session) {
-	if (p.tight || p.n.headroom.short) && p.free(p.margin()) {
-		p.n.remeasure()
+	if (p.tight || p.headroom.short) && p.free(p.margin()) {
+		p.remeasure()
 	}
 	if s.multi != nil && s.multi.bytes > largeRequest && s.last.cmd.Name == "exec" {
 		p.free(copiesOfRequest * int64(s.multi.bytes))
 	}
 }
 
-// grant is grantMemory with rule 4, for a request of the current client that has not begun.
+// grant reserves the given number of bytes for the current client's request before it starts, and
+// reports whether it succeeded. Unlike grantMemory, it evicts and compacts if necessary.
 func (p *pressure) grant(need int64) bool {
-	n := p.n
-	if n.grantMemory(need) {
+	if p.grantMemory(need) {
 		return true
 	}
 	freed := p.free(need)
-	n.ctx.client.Out = append(n.ctx.client.Out, n.current.afterReply...) // invalidations of evicted keys
-	n.current.afterReply = n.current.afterReply[:0]
-	if freed { // measuring again could fail, because other loops fill their buffers meanwhile
-		n.headroom.guard.MakeWay(need)
+	p.client.Out = append(p.client.Out, p.current.afterReply...) // send the client-side caching invalidations for the evicted keys before the reply
+	p.current.afterReply = p.current.afterReply[:0]
+	if freed { // do not check the free memory again: the request may proceed even if other event loops have just used some of it
+		p.headroom.guard.MakeWay(need)
 	}
 	return freed
 }
 
-// demand is Guard.Demand for a large unit of a master's stream. The master may have evicted and
-// compacted for it, which has left only holes here. The caller does not hold the engine lock.
+// demand returns an error if this replica lacks the memory for a large command or transaction from its
+// master. It compacts first if necessary: the master may have evicted keys to make room, and on the
+// replica those deletions have left only fragmented pages. The caller does not hold the engine lock.
 func (p *pressure) demand(need int64) error {
-	n := p.n
-	if !n.headroom.guard.Bears(need) {
+	if !p.headroom.guard.Bears(need) {
 		began := time.Now()
-		n.compactor.inSteps(func() (more bool) {
-			return time.Since(began) < maxRelief && !n.headroom.guard.Bears(need) && p.freeSome(1, math.MaxInt64)
+		p.compactor.inSteps(func() (more bool) {
+			return time.Since(began) < maxRelief && !p.headroom.guard.Bears(need) && p.freeSome(1, math.MaxInt64)
 		})
 	}
-	return n.headroom.guard.Demand(need)
+	return p.headroom.guard.Demand(need)
 }
 
-// retry applies rule 4 to a command that found out by itself that it needs more memory, and has
-// changed nothing: it runs the command again. The reply begins at before.
+// retry frees memory and reruns a command that failed for lack of memory and has changed nothing. The
+// last argument is the offset in x.Out at which the failed command's reply starts.
 func (p *pressure) retry(x *commands.Ctx, h *handler, before int) {
 	for p.wanted > 0 {
 		need := p.wanted
 		p.wanted = 0
 		switch {
-		case x != &p.n.ctx.client || p.n.inExec || x.Dirty() > 0:
+		case x != p.client || *p.inExec || x.Dirty() > 0:
 			return
-		case x.CutShort(): // the size of the reply is unknown, and an endless one must not empty the store
-			if need *= 2; need > p.n.headroom.guard.Limits().Budget/2 {
+		case x.CutShort(): // the reply ran out of memory and its full size is unknown: try twice as much, up to a cap, so that a huge reply cannot evict every key
+			if need *= 2; need > p.headroom.guard.Limits().Budget/2 {
 				return
 			}
 		case !bytes.HasPrefix(x.Out[before:], []byte("-OOM ")):
 			return
 		}
-		occupied := p.n.store.ResidentMemory()
-		if !p.free(need) || p.n.store.ResidentMemory() >= occupied { // otherwise the same would happen again
+		occupied := p.store.ResidentMemory()
+		if !p.free(need) || p.store.ResidentMemory() >= occupied { // unless memory was freed, the command would fail again
 			return
 		}
-		x.Out = x.Out[:before]
+		x.Truncate(before)
 		x.Begin(x.Args)
 		h.data(x)
 	}
 }
 
-// free evicts and compacts until need bytes can be granted, and reports whether they can. It evicts
-// nothing for a request that would not fit into an empty store, and stops if evicting does not help.
+// free evicts and compacts until the given number of bytes is available, and reports whether it
+// succeeded. It evicts nothing for a request that would not fit even with an empty store, and stops if
+// evicting does not help.
 func (p *pressure) free(need int64) bool {
-	n := p.n
-	missing := func() int64 { return need + p.margin()/8 - n.headroom.guard.Room() - p.overdraft() }
-	if n.mu.Yielded() || missing() > n.store.ResidentMemory()+n.store.PendingMemory() {
+	missing := func() int64 { return need + p.margin()/8 - p.headroom.guard.Room() - p.overdraft() }
+	if p.mu.Yielded() || missing() > p.store.ResidentMemory()+p.store.PendingMemory() {
 		return false
 	}
-	floor := n.store.UsedMemory() - 2*missing() - 4*p.margin()
+	floor := p.store.UsedMemory() - 2*missing() - 4*p.margin()
 	for began := time.Now(); missing() > 0; {
 		if time.Since(began) > maxRelief || !p.freeSome(missing(), floor) {
 			return false
@@ -182,20 +215,20 @@ func (p *pressure) free(need int64) bool {
 	return true
 }
 
-// freeSome takes the cheapest step toward the missing bytes, and returns false if there is none.
-// Eviction stops when the data has shrunk to floor.
+// freeSome frees some memory in the cheapest available way, and returns false if there is no way left.
+// missing is the number of bytes still needed. Keys are evicted only while the data is larger than
+// floor bytes.
 func (p *pressure) freeSome(missing, floor int64) bool {
-	n := p.n
 	switch {
-	case n.store.Reclaim(tidySlice), n.store.Trim(missing) > 0:
-	case n.headroom.releaseRetention(n.stream.Backlog()):
-		n.headroom.guard.Fits(n.headroom.guard.Room() + missing) // collects it
-	case n.store.PendingMemory() >= p.margin()/4 && n.store.ReleaseRetained():
-	case p.holes() < missing+p.margin()/2 && n.store.UsedMemory() > floor && p.evictSome():
+	case p.store.Reclaim(tidySlice), p.store.Trim(missing) > 0:
+	case p.headroom.releaseRetention(p.stream.Backlog()):
+		p.headroom.guard.Fits(p.headroom.guard.Room() + missing) // triggers a garbage collection
+	case p.store.PendingMemory() >= p.margin()/4 && p.store.ReleaseRetained():
+	case p.holes() < missing+p.margin()/2 && p.store.UsedMemory() > floor && p.evictSome():
 	case p.holes() >= missing:
 		now := time.Now()
-		n.compactor.Hurry(now)
-		n.compactor.Step(n.store, now)
+		p.compactor.Hurry(now)
+		p.compactor.Step(p.store, now)
 	default:
 		return false
 	}
@@ -205,12 +238,11 @@ func (p *pressure) freeSome(missing, floor int64) bool {
 // evictSome evicts a few small keys or a large one, and reports whether there were any.
 func (p *pressure) evictSome() (evicted bool) {
 	const enough = 64 << 10
-	n := p.n
-	if !p.evicts() || n.evictionPaused() {
+	if !p.evicts() || p.evictionPaused() {
 		return false
 	}
-	for goal := n.store.UsedMemory() - enough; n.store.UsedMemory() > goal && !n.store.Reclaim(tidySlice) && n.store.Evict(); {
-		n.unit.Cut() // retry runs inside the unit of its command
+	for goal := p.store.UsedMemory() - enough; p.store.UsedMemory() > goal && !p.store.Reclaim(tidySlice) && p.store.Evict(); {
+		p.unit.Cut() // replicate the eviction on its own, even when pressure.retry evicts in the middle of a command
 		evicted = true
 	}
 	return evicted

@@ -1,65 +1,70 @@
 package backend
 
 import (
-	"net"
-	"strconv"
+	"fmt"
 
 	"holdfast/backend/internal/ackgate"
+	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
 )
 
-// probe carries out the leader's PROBE: it takes the lease and the committed version of the holders,
-// and returns the node's state. It takes no engine lock, except to open a barrier that has become
-// ready.
+// probe implements HOLDFAST PROBE, the sentinels' health check, and returns the node's state. A probe
+// from the sentinel leader may also renew the master's lease (its time-limited permission to serve),
+// and tell it that the sentinels have committed a new set of replicas whose acknowledgements count.
+// probe waits for the engine lock only when a promoted master can start serving.
 func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
-	st := n.roleSnapshot.Load()
-	if r.Lease != nil && r.Epoch == st.actedEpoch && st.kind == roleMaster {
+	st := n.role.snapshot.Load()
+	if r.Lease != nil && r.Epoch == st.ActedEpoch && st.Kind == role.Master {
 		n.grantLease(r.Lease.Nonce, r.Lease.For)
 	}
-	if r.HoldersVersion > 0 && r.Epoch == st.actedEpoch {
+	if r.HoldersVersion > 0 && r.Epoch == st.ActedEpoch {
 		if n.confirm.Commit(r.HoldersVersion) {
-			n.announceSoon()
+			n.gate.announceSoon()
 		}
-		n.openBarrier()
-		if n.group.demotion.published(r.HoldersVersion) {
-			n.life.background(n.closeClients)
+		n.role.openBarrier()
+		if n.role.demotion.published(r.HoldersVersion) {
+			n.tasks.Go(n.closeClients)
 		}
-		st = n.roleSnapshot.Load()
+		st = n.role.snapshot.Load()
 	}
 	status, cfg := n.upstream.status(), n.cfg()
 	p := &protocol.ProbeReply{
-		SealReply: n.sealReply(),
-		Group:     st.Group, Role: st.kind.String(), Serving: st.serving,
-		ReplID: n.stream.History().ID, MasterAddr: st.master, Link: linkWord(status), Priority: cfg.ReplicaPriority,
-		Loading: status.State == repl.LinkSync || n.loading.Load(), WriteAcks: cfg.WriteAcks,
-		Nonce: ackgate.NewNonce(n.runID), Addr: n.announced(), NodeID: n.group.nodeID(), Founding: n.group.founding.ID(),
+		SealReply: n.role.sealReply(),
+		Group:     st.Group, Role: st.Kind.String(), Serving: st.Serving,
+		ReplID: n.stream.History().ID, MasterAddr: st.Master, Link: linkWord(status), Priority: cfg.ReplicaPriority,
+		Loading: status.State == repl.LinkSync || n.loading.Active(), WriteAcks: cfg.WriteAcks,
+		Nonce: ackgate.NewNonce(n.runID), Addr: n.joiner.AnnouncedAddr(), NodeID: n.identity.NodeID(), Founding: n.role.founding.ID(),
 	}
 	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.confirm.Version()
-	if r.Epoch == 0 { // new sentinels, without an epoch yet
+	if r.Epoch == 0 { // the sentinels know of no master yet because their raft log is new, so tell them which replicas had to acknowledge writes
 		p.Holders, p.TellHolders = n.knownHolders(), true
 	}
 	if r.KnowsProgress {
-		p.Vitals = n.observer.readVitals()
+		p.Vitals, p.Features = n.observer.readVitals(), n.features.Report()
+		p.Stopping = n.shutdown.begun()
+		n.shutdown.departure.noteProbe(p.Stopping)
 	}
-	script, found := n.endlessScript()
+	script, found := n.watchdog.Runaway()
 	p.Script, p.ScriptWrote = script.Name, found && n.scripts.Wrote()
-	disk := n.reportDisk(r.ProveDisk)
+	disk := n.disk.Probe(r.ProveDisk)
 	p.Disk = protocol.Disk{Known: true, Fault: disk.Fault, Stops: disk.StopWrites, Proved: disk.Proved, Failed: disk.Failed}
 	for _, f := range n.feeds.Replicas() {
-		p.Replicas = append(p.Replicas, protocol.Replica{Addr: replicaAddr(f), RunID: f.RunID, Incarnation: f.Incarnation,
+		p.Replicas = append(p.Replicas, protocol.Replica{Addr: f.Addr(), RunID: f.RunID, Incarnation: f.Incarnation,
 			Acked: int64(f.Offset), State: string(f.State), Lag: f.Lag.Milliseconds()})
 	}
 	p.Progress = n.observer.loadProgress()
 	if !r.KnowsProgress {
+		n.features.NoteOlderLeader()
 		probeForReleased(p)
 	}
 	return p
 }
 
-// knownHolders returns the pairs (H, N) that have to confirm the data, as far as the stream has told
-// this node, in the format of repl.CommitInfo. Sentinels that have lost their log ask for them. The result
-// is empty while the engine is busy.
+// knownHolders returns which replicas had to acknowledge writes, as last announced in the replication
+// stream, in the format of repl.CommitInfo. Sentinels that have lost their raft log need this. The
+// result is empty if the engine lock is busy.
 func (n *Node) knownHolders() string {
 	if !n.mu.TryLock() {
 		return ""
@@ -80,19 +85,26 @@ func linkWord(s repl.LinkStatus) string {
 	return protocol.LinkDown
 }
 
-// announced returns the address at which others find this node. An empty host means the one at which
-// they reach it.
-func (n *Node) announced() string {
-	return net.JoinHostPort(n.cfg().ReplicaAnnounceIP, strconv.Itoa(n.announcedPort()))
+// sealForReleased returns an error if the node must not be promoted, because it is loading or needs a
+// full resync. A sentinel of an older release (without CapProgress) gets this error in reply to SEAL,
+// the first step of a failover, because it considers every node that answers SEAL a candidate for
+// promotion.
+func sealForReleased(reply protocol.SealReply) error {
+	switch {
+	case reply.Recovering:
+		return errLoading
+	case reply.Unfit != "":
+		return fmt.Errorf("ERR %w: %s", fitness.ErrUnfit, reply.Unfit)
+	}
+	return nil
 }
 
-func (n *Node) announcedPort() int {
-	cfg := n.cfg()
-	if cfg.ReplicaAnnouncePort != 0 {
-		return cfg.ReplicaAnnouncePort
+// probeForReleased adapts a probe reply for an older sentinel (without CapProgress). A node that needs
+// a full resync reports priority 0, so that the sentinel neither counts on its acknowledgements nor
+// picks it in a switchover.
+func probeForReleased(p *protocol.ProbeReply) {
+	if p.Unfit != "" {
+		p.Priority = 0
 	}
-	if cfg.TLS.Outgoing && cfg.TLS.Port != 0 { // the others connect by TLS, too
-		return cfg.TLS.Port
-	}
-	return cfg.Port
+	p.Recovering, p.Unfit, p.Progress = false, "", ""
 }

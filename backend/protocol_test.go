@@ -17,6 +17,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -189,15 +190,6 @@ func (p *process) fact(probe, name string) string {
 	return v.Text
 }
 
-func await(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v in vain until %s", patience, what)
-		}
-	}
-}
-
 // found makes a group of n managed nodes. The first one is the master of epoch 1, and all others
 // are its holders.
 func found(t *testing.T, n, acks int, flags ...string) []*process {
@@ -206,7 +198,7 @@ func found(t *testing.T, n, acks int, flags ...string) []*process {
 	var members []string
 	for i := range n {
 		p := begin(t, t.TempDir(), append([]string{"--managed", "yes"}, flags...)...)
-		await(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
+		testkit.Eventually(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
 		sealed := p.group("", "SEAL g 1").Pairs()
 		if i > 0 {
 			members = append(members, sealed["incarnation"].Text)
@@ -218,7 +210,7 @@ func found(t *testing.T, n, acks int, flags ...string) []*process {
 	for _, r := range all[1:] {
 		r.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", m.port))
 	}
-	await(t, "the barrier is confirmed", func() bool { return m.fact("g 1 1 0", "holders-ready") == "1" })
+	testkit.Eventually(t, "the barrier is confirmed", func() bool { return m.fact("g 1 1 0", "holders-ready") == "1" })
 	if got := m.fact("g 1 1 0", "serving"); got != "0" {
 		t.Fatal("the master serves before its holders are committed")
 	}
@@ -237,22 +229,23 @@ func TestCommittedBeforeAnyConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := launchAlone(t, aof.OS, settings)
-	await(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
 	p.group("", "SEAL g 1")
 	p.group("", fmt.Sprintf("PROMOTE g 1 %s 1 0", p.fact("g 1 1 0", "run-id")))
 	before := p.fact("g 1 1 0", "offset")
 	if got := p.fact("g 1 1 1", "serving"); got != "1" {
 		t.Fatal("it does not serve")
 	}
-	await(t, "it is in the stream", func() bool { return p.fact("g 1 1 1", "offset") != before })
+	testkit.Eventually(t, "it is in the stream", func() bool { return p.fact("g 1 1 1", "offset") != before })
 }
 
 func TestGroupHasOneMasterPerEpoch(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	all := found(t, 3, 1)
 	m, a, b := all[0], all[1], all[2]
 	m.must("SET k v")
-	await(t, "the replicas have the write", func() bool {
+	testkit.Eventually(t, "the replicas have the write", func() bool {
 		return a.must("GET k").Text == "v" && b.must("GET k").Text == "v"
 	})
 	if _, err := ask(t, a.data, "SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "READONLY") {
@@ -269,7 +262,7 @@ func TestGroupHasOneMasterPerEpoch(t *testing.T) {
 	b.group("WRONGGROUP", "SEAL other 9")
 	a.group("NOTRUNID", "PROMOTE g 3 "+strings.Repeat("0", 40)+" 2 1 x")
 	// The old master does not know yet. Its new writes can only wait, because its holders have
-	// sealed and confirm nothing to it any more.
+	// sealed and confirm nothing to it anymore.
 	late := m.dial(m.port)
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
@@ -285,19 +278,19 @@ func TestGroupHasOneMasterPerEpoch(t *testing.T) {
 	reader.command("GET nosuch", "GET k") // the inherited writes are not confirmed yet
 	reader.silent()
 	b.group("", fmt.Sprintf("FOLLOW g 3 127.0.0.1 %d", a.port))
-	await(t, "the new barrier is confirmed", func() bool { return a.fact("g 1 3 1", "holders-ready") == "1" })
+	testkit.Eventually(t, "the new barrier is confirmed", func() bool { return a.fact("g 1 3 1", "holders-ready") == "1" })
 	if _, err := ask(t, a.data, "SET", "k", "x"); err == nil {
 		t.Error("the new master serves before its holders are committed")
 	}
-	await(t, "the new master serves", func() bool { return a.fact("g 1 3 2", "serving") == "1" })
+	testkit.Eventually(t, "the new master serves", func() bool { return a.fact("g 1 3 2", "serving") == "1" })
 	reader.expect("$-1\r\n$1\r\nv\r\n")
 	a.must("SET k x")
 
 	m.group("", fmt.Sprintf("FOLLOW g 3 127.0.0.1 %d", a.port))
-	await(t, "the old master has followed", func() bool {
+	testkit.Eventually(t, "the old master has followed", func() bool {
 		return m.fact("g 1 3 2", "data-epoch") == "3" && m.must("GET k").Text == "x"
 	})
-	await(t, "all data sets are equal", func() bool {
+	testkit.Eventually(t, "all data sets are equal", func() bool {
 		d := a.must("DEBUG DIGEST").Text
 		return d == b.must("DEBUG DIGEST").Text && d == m.must("DEBUG DIGEST").Text
 	})
@@ -335,7 +328,7 @@ func TestDrainedMasterAppendsNothing(t *testing.T) {
 	if _, err := ask(t, m.data, "SET", "k", "w"); err == nil {
 		t.Error("a drained master took a write")
 	}
-	await(t, "the replica has all of it", func() bool { return all[1].fact("g 1 1 1", "offset") == strconv.FormatInt(end, 10) })
+	testkit.Eventually(t, "the replica has all of it", func() bool { return all[1].fact("g 1 1 1", "offset") == strconv.FormatInt(end, 10) })
 	if got := m.fact("g 1 1 1", "offset"); got != strconv.FormatInt(end, 10) {
 		t.Errorf("offset %s behind the drain's %d", got, end)
 	}
@@ -348,7 +341,7 @@ func TestHoldersChangeOnlyWhenBothAgree(t *testing.T) {
 	m.must("SET k v")
 	only := b.fact("g 1 1 1", "incarnation")
 	m.group("", "HOLDERS g 1 2 1 "+only)
-	await(t, "the change is ready", func() bool { return m.fact("g 1 1 1", "holders-ready") == "1" })
+	testkit.Eventually(t, "the change is ready", func() bool { return m.fact("g 1 1 1", "holders-ready") == "1" })
 	if got := m.fact("g 1 1 1", "holders-version"); got != "1" {
 		t.Fatalf("version %s in use before the commit", got)
 	}
@@ -374,7 +367,7 @@ func TestUnconfirmedWritesAnswerNoAcks(t *testing.T) {
 	m.must("PING") // the connection still works
 	m.must("CONFIG SET write-acks-timeout 60s")
 	r := begin(t, t.TempDir(), "--replicaof", fmt.Sprintf("127.0.0.1 %d", m.port))
-	await(t, "the replica is in sync", func() bool { return strings.Contains(r.must("INFO replication").Text, "master_link_status:up") })
+	testkit.Eventually(t, "the replica is in sync", func() bool { return strings.Contains(r.must("INFO replication").Text, "master_link_status:up") })
 	m.must("SET k w")
 	if got := r.must("GET k").Text; got != "w" {
 		t.Errorf("the replica that confirmed has %q", got)
@@ -389,7 +382,7 @@ func TestEndlessScriptCanBeKilled(t *testing.T) {
 		_, err := ask(t, p.data, "EVAL", "while true do end", "0")
 		ended <- err
 	}()
-	await(t, "the script is killed", func() bool { v, err := ask(t, p.ctl, "SCRIPT", "KILL"); return err == nil && v.Text == "OK" })
+	testkit.Eventually(t, "the script is killed", func() bool { v, err := ask(t, p.ctl, "SCRIPT", "KILL"); return err == nil && v.Text == "OK" })
 	if err := <-ended; err == nil || !strings.Contains(err.Error(), "Script killed by user") {
 		t.Errorf("the killed script answered %v", err)
 	}
@@ -489,13 +482,13 @@ func TestFullResyncWhileEverythingChanges(t *testing.T) {
 	var replicas []*process
 	for range 3 {
 		r := begin(t, t.TempDir(), "--replicaof", fmt.Sprintf("127.0.0.1 %d", m.port))
-		await(t, "the replica is in sync", func() bool { return strings.Contains(r.must("INFO replication").Text, "master_link_status:up") })
+		testkit.Eventually(t, "the replica is in sync", func() bool { return strings.Contains(r.must("INFO replication").Text, "master_link_status:up") })
 		replicas = append(replicas, r)
 	}
 	close(stop)
 	<-stopped
 	for _, r := range replicas {
-		await(t, "the data sets are equal", func() bool { return r.must("DEBUG DIGEST").Text == m.must("DEBUG DIGEST").Text })
+		testkit.Eventually(t, "the data sets are equal", func() bool { return r.must("DEBUG DIGEST").Text == m.must("DEBUG DIGEST").Text })
 	}
 }
 

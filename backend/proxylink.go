@@ -1,38 +1,69 @@
 package backend
 
 import (
+	"io"
+	"net"
+	"time"
+
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/longrequest"
 	"holdfast/backend/internal/replycache"
+	"holdfast/backend/netio/admission"
+	"holdfast/backend/netio/pace"
 	"holdfast/backend/protocol"
 )
 
-// A proxy sends the requests of its clients over links: connections with an id, on which both sides
-// number the requests (HOLDFAST LINK). package replycache keeps the replies for the time after a
-// broken connection.
+// A proxy sends its clients' requests over links: connections with an ID, on which both sides number
+// the requests (HOLDFAST LINK). Package replycache keeps the replies, so that the proxy can fetch them
+// after a connection breaks.
 //
 // A SHARED link carries the requests of many clients. When a script on it runs past
-// busy-reply-threshold, all others would have to wait for it, and so would SCRIPT KILL. So the node
-// sends the proxy a frame and executes none of the requests that follow the script on this link.
-// The proxy leaves the link to the script's client and sends the other requests on a new link,
-// where they get -BUSY. On this link it continues with HOLDFAST ALONE. A write that CLIENT PAUSE
-// holds up is treated like such a script (freePausedLink).
+// busy-reply-threshold, all other requests would have to wait, including SCRIPT KILL. So the node
+// notifies the proxy and skips the requests that follow the script on this link. The proxy resends
+// them on a new link, where they get -BUSY. It keeps the old link for the script's client, and sends
+// HOLDFAST ALONE on it to end the skipping. A write that is delayed by CLIENT PAUSE is handled like a
+// slow script (freePausedLink).
 
-// proxyLinks are the links of proxies. The engine lock guards all but names.
+// proxyLinks tracks the proxy connections that have registered with HOLDFAST LINK. The engine lock
+// guards all fields except "names" and "long".
 type proxyLinks struct {
-	conns   map[string]*session // by id
+	conns   map[string]*session // proxy connections, by the ID that each was given with HOLDFAST LINK
 	names   longrequest.Links
+	long    longrequest.Feed
 	replies replycache.Cache
-	assured protocol.Position // proxies know that the requests of blocked clients were not executed up to here
+	assured protocol.Position // position at which proxies were last told that their blocked requests had not run (assureWaiting)
+
+	ledEpoch uint64 // the last epoch in which this process was the master; 0 if there is none
 }
 
-// nativeLink carries out HOLDFAST LINK: it makes the connection the proxy's link id. The next
-// request has the number 1. The reply says how many requests may be unanswered.
+// fence runs when the node, whose data is from dataEpoch, is promoted to master of epoch. If another
+// node has been master since this one last was, fence closes the links from that earlier time. A proxy
+// may have given up such a link and repeated its requests at the other master, while the network is
+// still retransmitting the originals. They would take effect a second time here.
+func (l *proxyLinks) fence(dataEpoch, epoch uint64) {
+	if l.ledEpoch != 0 && dataEpoch != l.ledEpoch {
+		for _, s := range l.conns {
+			if s.linkEpoch <= l.ledEpoch {
+				s.closeProxyLink()
+			}
+		}
+	}
+	l.ledEpoch = epoch
+}
+
+// nativeLink implements HOLDFAST LINK, with which a proxy gives its connection an ID. The following
+// requests are numbered from 1, so that the proxy can ask for their outcome if the connection breaks.
+// The reply is the maximum number of unanswered requests that the proxy may have on the connection.
 func nativeLink(s *session, x *commands.Ctx) {
 	n := s.node
 	id, shared, ok := protocol.ParseLinkArgs(x.Args[2:])
 	if !s.native || !ok {
-		x.Err("ERR HOLDFAST LINK id [SHARED], behind HOLDFAST HELLO 1 PROXY")
+		x.Err("ERR HOLDFAST LINK id [SHARED], after HOLDFAST HELLO 1 PROXY")
+		return
+	}
+	if !shared && !s.slot.BecomeClient(n.cfg().MaxClients) {
+		n.stats.Rejected++
+		x.Err(admission.Full)
 		return
 	}
 	if other := n.links.conns[id]; other != nil && other != s {
@@ -44,14 +75,16 @@ func nativeLink(s *session, x *commands.Ctx) {
 	x.Int(replycache.MaxReplies)
 }
 
-// nativeAlone carries out HOLDFAST ALONE: from now on the link belongs to one client.
+// nativeAlone implements HOLDFAST ALONE, with which a proxy declares that a shared connection now
+// serves only one client. The node stops skipping requests on it.
 func nativeAlone(s *session, x *commands.Ctx) {
 	s.linkShared, s.linkSkips = false, false
 	x.OK()
 }
 
-// moveOthers tells the proxy to send the requests of all clients but the slow script's on another
-// link. It runs on the script's loop, which has executed nothing after the script.
+// moveOthers tells the proxy to move its other clients off a shared connection that a slow script is
+// blocking. It runs on that connection's event loop, which has executed none of the requests that
+// follow the script.
 func (s *session) moveOthers() {
 	if s.linkShared && !s.linkSkips && !s.closing {
 		s.linkSkips = true
@@ -59,8 +92,8 @@ func (s *session) moveOthers() {
 	}
 }
 
-// skipsRequest reports whether a request is one of those that follow a slow script, or a paused write,
-// and are not executed.
+// skipsRequest reports whether a request must be ignored because it follows a slow script or a paused
+// write on a shared proxy connection. The proxy resends such requests on another connection.
 func (s *session) skipsRequest(args [][]byte) bool {
 	if !s.linkSkips || s.linkPaused {
 		return false
@@ -69,24 +102,31 @@ func (s *session) skipsRequest(args [][]byte) bool {
 	return h == nil || h.cmd.Full != "holdfast|alone"
 }
 
-// closeProxyLink closes the connection of a link. Nothing that it has sent is executed any more.
+// closeProxyLink closes a proxy connection. Requests that it has sent but that have not run yet are
+// never executed.
 func (s *session) closeProxyLink() {
 	s.forget()
 	s.conn.Loop().Post(s.conn.Close)
 }
 
-// nativeLinkPos carries out HOLDFAST LINKPOS id after epoch offset run-id. It closes a link and
-// says what became of its requests after the one numbered after. The reply has the number up to
-// which replies may be missing, and the number and the reply of every request that has changed
-// something. A reply that was too large is empty. The proxy knows that the link had changed nothing
-// at the position epoch, offset, because the process run-id has said so. If the node may have
-// forgotten changes since then, the reply is null. The reply leaves when the history up to here is
-// confirmed, so that every later master gives the same answer.
+// nativeLinkPos implements HOLDFAST LINKPOS id after epoch offset run-id. A proxy sends it when its
+// connection with the given id has broken, to learn which of the numbered requests on that connection
+// took effect.
+//
+// LINKPOS closes the proxy's broken connection, and reports on its requests with numbers above the
+// "after" argument. The result starts with the highest request number whose reply may be missing from
+// the reply cache. Then come the number and the reply of each request that changed data; an oversized
+// reply is returned empty. The epoch and offset arguments are a replication position at which the node
+// named by run-id had executed none of these requests. The result is null if the reply cache may have
+// lost entries since that position.
+//
+// The reply is delayed until enough replicas have acknowledged the current offset, so that every later
+// master gives the same answer.
 func nativeLinkPos(s *session, x *commands.Ctx) {
 	n := s.node
 	l, ok := protocol.ParseLinkPosArgs(x.Args[2:])
 	if !s.native || !ok {
-		x.Err("ERR HOLDFAST LINKPOS id after epoch offset run-id, behind HOLDFAST HELLO 1 PROXY")
+		x.Err("ERR HOLDFAST LINKPOS id after epoch offset run-id, after HOLDFAST HELLO 1 PROXY")
 		return
 	}
 	if other := n.links.conns[l.ID]; other != nil && other != s {
@@ -104,13 +144,14 @@ func nativeLinkPos(s *session, x *commands.Ctx) {
 	}
 }
 
-// unrelated reports whether a position may belong to another history than this node's. Before a
-// group has begun its first epoch, only the process identifies a history.
+// unrelated reports whether a replication position, reported by the node process runID, may belong to
+// a replication history other than this node's. Until sentinels have promoted a first master (epoch
+// 0), offsets from different processes cannot be compared.
 func (n *Node) unrelated(at protocol.Position, runID string) bool {
 	return (at.Epoch == 0 || n.stream.History().DataEpoch() == 0) && runID != n.runID
 }
 
-// endProxyLink records that the session is no longer the connection of its link.
+// endProxyLink unregisters the link ID that a proxy gave this connection with HOLDFAST LINK, if any.
 func (s *session) endProxyLink() {
 	if s.linkID != "" && s.node.links.conns[s.linkID] == s {
 		delete(s.node.links.conns, s.linkID)
@@ -121,9 +162,11 @@ func (s *session) endProxyLink() {
 	s.linkID = ""
 }
 
-// assureWaiting tells the proxies of blocked clients that their requests were not executed up to
-// now. It is called when the reply cache has forgotten links, unless what it forgot is older than
-// the last such message. The engine lock is held.
+// assureWaiting tells proxies that their blocked requests have not run as of the current replication
+// offset, so that they can still retry them safely. Normally, a request's absence from the reply cache
+// shows that it did not run. That no longer holds once the cache has evicted entries, which is when
+// assureWaiting is called. It sends nothing if the evicted entries are older than its previous
+// message. The engine lock is held.
 func (n *Node) assureWaiting() {
 	missing := n.links.replies.AckEviction()
 	if !n.stream.Active() || missing.Before(n.links.assured) {
@@ -134,6 +177,69 @@ func (n *Node) assureWaiting() {
 	for _, s := range n.links.conns {
 		if s.waiting != nil {
 			s.send(frame, n.links.assured.Offset, 0)
+		}
+	}
+}
+
+const (
+	pollInterval     = 25 * time.Millisecond
+	idlePollInterval = 2 * pollInterval // poll interval while no proxy request is executing
+	repeatEvery      = time.Second      // how often HOLDFAST WATCH repeats its message, so that both sides notice a dead connection
+)
+
+// watch implements HOLDFAST WATCH. It reports the current long-running request to a proxy: immediately, on
+// every change, and once a second. Input from the proxy is ignored.
+func (s *controlSession) watch(conn net.Conn) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = conn.SetReadDeadline(time.Time{})
+		_, _ = io.Copy(io.Discard, conn)
+	}()
+	defer func() { conn.Close(); <-ended }()
+
+	messages, cancel := s.node.links.long.Subscribe(func(stop <-chan struct{}) { observeLongRequests(s.node, stop) })
+	defer cancel()
+	for {
+		select {
+		case <-ended:
+			return
+		case message := <-messages:
+			s.out = message.AppendTo(s.out[:0])
+			_ = conn.SetWriteDeadline(time.Now().Add(controlWrite))
+			if _, err := conn.Write(s.out); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// observeLongRequests polls for a proxy request that has been executing for a long time, and reports
+// it to the proxies that have sent HOLDFAST WATCH. It returns when stop is closed.
+func observeLongRequests(n *Node, stop <-chan struct{}) {
+	var w longrequest.Watcher
+	said := time.Now()
+	look := time.NewTimer(pollInterval)
+	defer look.Stop()
+	for {
+		request, rested := n.mu.Executing(), n.rest.Over()
+		if w.Look(request, &n.links.names) || time.Since(said) >= repeatEvery {
+			said = time.Now()
+			n.links.long.Publish(w.Message())
+		}
+		switch {
+		case request != 0:
+			look.Reset(pollInterval)
+		case rested != nil: // the node is idle; the next command closes rested and wakes this loop
+			look.Reset(pace.Until(repeatEvery))
+		default:
+			look.Reset(pace.Until(idlePollInterval))
+		}
+		select {
+		case <-stop:
+			return
+		case <-rested:
+		case <-look.C:
 		}
 	}
 }

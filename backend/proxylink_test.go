@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -165,7 +166,7 @@ func TestSuccessorAnswersForAPop(t *testing.T) {
 }
 
 // A link has one connection. When it opens another, the requests on the old one are neither
-// executed nor blocked any more.
+// executed nor blocked anymore.
 func TestLinkHasOneConnection(t *testing.T) {
 	t.Parallel()
 	each(t, func(t *testing.T, p *process) {
@@ -181,13 +182,14 @@ func TestLinkHasOneConnection(t *testing.T) {
 		}
 		w := p.wire()
 		w.command("HOLDFAST LINK aa")
-		w.through("behind HOLDFAST HELLO 1 PROXY\r\n")
+		w.through("after HOLDFAST HELLO 1 PROXY\r\n")
 	})
 }
 
 // If there are too many links, the node forgets the oldest replies. Before that it tells waiting
 // links, so that it stays known that they were not served.
 func TestWaitingLinksAreTold(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	m := found(t, 1, 0)[0]
 	m.group("", fmt.Sprintf("PROBE g 1 1 1 %s 3600000", m.fact("g 1 1 1", "nonce")))
@@ -220,18 +222,19 @@ func TestWaitingLinksAreTold(t *testing.T) {
 // A slow script continues when its link is lost, and its reply is kept. Until it has ended, nobody
 // knows the result.
 func TestSlowScriptOfALostLink(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	m := begin(t, t.TempDir(), "--busy-reply-threshold", "20")
 	c, other := m.counted("aa", 2), m.counted("bb", 2)
 	slow := fmt.Sprintf("redis.call('SET','from','script') for i=1,%d do end return 'done'", longCount)
 	runID := m.runID()
 	seq := c.post("EVAL", slow, "0")
-	await(t, "it is slow", func() bool {
+	testkit.Eventually(t, "it is slow", func() bool {
 		v, _ := ask(t, m.data, "GET", "from")
 		return strings.HasPrefix(v.Text, "BUSY")
 	})
 	c.Close()
-	await(t, "the position is known", func() bool {
+	testkit.Eventually(t, "the position is known", func() bool {
 		_, text := other.ask("HOLDFAST", "LINKPOS", "aa", "0", strconv.FormatUint(c.at[0], 10), strconv.FormatUint(c.at[1], 10), runID)
 		if strings.HasPrefix(text, "-BUSY") {
 			return false
@@ -246,6 +249,7 @@ func TestSlowScriptOfALostLink(t *testing.T) {
 
 // A redis-server that replicates ignores the replies in the stream.
 func TestPlainReplicaBesideKeptReplies(t *testing.T) {
+	testkit.Slow(t)
 	m := begin(t, t.TempDir())
 	r := redis(t)
 	r.follows(m)
@@ -254,7 +258,7 @@ func TestPlainReplicaBesideKeptReplies(t *testing.T) {
 	c.ask("BLPOP", "q", "0")
 	c.ask("INCR", "n")
 	c.ask("INCRBYFLOAT", "n", "0.5")
-	await(t, "the replica has it", func() bool { return r.must("GET n").Text == "1.5" })
+	testkit.Eventually(t, "the replica has it", func() bool { return r.must("GET n").Text == "1.5" })
 	m.must("SET k v")
 	equal(t, m, r)
 	r.inSync()

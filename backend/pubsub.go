@@ -1,10 +1,19 @@
 package backend
 
 import (
+	"strconv"
+	"strings"
+
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/resp"
 )
+
+// broker delivers Pub/Sub messages and keyspace notifications. The engine lock guards it.
+type broker struct {
+	*pubsub.Hub[*session]
+	events eventMask
+}
 
 var pubsubRows = []row{
 	{"subscribe", subscribe(pubsub.Channels)},
@@ -29,6 +38,7 @@ func subscribe(kind pubsub.Kind) func(*session, *commands.Ctx) {
 			return
 		}
 		for _, name := range x.Args[1:] {
+			s.node.expiry.grace.noteSubscriber(name)
 			if s.subs == nil {
 				s.subs = new(pubsub.Subscriptions)
 				s.subscribed.Store(true)
@@ -81,8 +91,8 @@ func (s *session) unsubscribeAll() {
 	}
 }
 
-// confirmSubscription replies that a subscription has begun or ended, with the number of those that
-// the client has now.
+// confirmSubscription replies that a subscription has begun or ended, along with the client's current
+// number of subscriptions.
 func (s *session) confirmSubscription(x *commands.Ctx, kind pubsub.Kind, subscribed bool, name []byte) {
 	count := 0
 	if s.subs != nil {
@@ -102,18 +112,18 @@ func (s *session) confirmSubscription(x *commands.Ctx, kind pubsub.Kind, subscri
 func publish(shard bool) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
 		n := s.node
-		receivers := n.publish(shard, x.Args[1], x.Args[2])
+		receivers := n.hub.deliver(shard, x.Args[1], x.Args[2])
 		if !n.muted {
-			n.unit.Add(x.DBNum, x.Args) // replicas have subscribers of their own
+			n.unit.Add(x.DBNum, x.Args) // replicate the message, because replicas have subscribers of their own
 		}
 		x.Int(int64(receivers))
 	}
 }
 
-// publish sends a message to the subscribers of a channel and returns how many clients got it. The
+// deliver sends a message to the subscribers of a channel and returns how many clients got it. The
 // engine lock is held.
-func (n *Node) publish(shard bool, channel, message []byte) (receivers int) {
-	return n.hub.Publish(channel, shard, func(s *session, kind pubsub.Kind, pattern string) {
+func (b *broker) deliver(shard bool, channel, message []byte) (receivers int) {
+	return b.Publish(channel, shard, func(s *session, kind pubsub.Kind, pattern string) {
 		s.push(pubsub.AppendMessage(nil, s.proto, kind, pattern, channel, message))
 	})
 }
@@ -140,5 +150,56 @@ func countSubscribers(kind pubsub.Kind) func(*session, *commands.Ctx) {
 			x.Bulk(name)
 			x.Int(int64(s.node.hub.Listeners(kind, name)))
 		}
+	}
+}
+
+// eventMask describes which keyspace events are published (notify-keyspace-events).
+type eventMask struct {
+	keyspace, keyevent bool
+	class              [128]bool
+}
+
+// allEvents lists the event classes that "A" stands for in notify-keyspace-events: all except m and n
+// (Redis: notify.c).
+const allEvents = "g$lshzxetd"
+
+// setEvents applies a new value of notify-keyspace-events. If events are disabled, the command
+// handlers get a nil callback, so that they spend no time on events.
+func (n *Node) setEvents(flags string) {
+	n.hub.events = eventMask{keyspace: strings.Contains(flags, "K"), keyevent: strings.Contains(flags, "E")}
+	for _, c := range strings.ReplaceAll(flags, "A", allEvents) {
+		n.hub.events.class[c&127] = true
+	}
+	var tell func(commands.Class, string, int, []byte)
+	if n.hub.events.keyspace || n.hub.events.keyevent {
+		tell = n.hub.notify
+	}
+	for _, x := range n.allContexts() {
+		x.SetNotify(tell)
+	}
+	n.store.Hooks.Added = n.hub.eventHook(commands.NewKey, "new")
+	n.store.Hooks.Missed = n.hub.eventHook(commands.KeyMiss, "keymiss")
+}
+
+// eventHook returns a callback with which the store publishes a keyspace event that command handlers
+// do not detect ("new" or "keymiss"). It returns nil if the event is disabled.
+func (b *broker) eventHook(class commands.Class, event string) func(db int, key []byte) {
+	if !b.events.keyspace && !b.events.keyevent || !b.events.class[class] {
+		return nil
+	}
+	return func(db int, key []byte) { b.notify(class, event, db, key) }
+}
+
+// notify publishes an event of a key. The engine lock is held.
+func (b *broker) notify(class commands.Class, event string, db int, key []byte) {
+	if !b.events.class[class] {
+		return
+	}
+	number := strconv.Itoa(db)
+	if b.events.keyspace {
+		b.deliver(false, append([]byte("__keyspace@"+number+"__:"), key...), []byte(event))
+	}
+	if b.events.keyevent {
+		b.deliver(false, []byte("__keyevent@"+number+"__:"+event), key)
 	}
 }

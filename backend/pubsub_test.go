@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestSubscriptions(t *testing.T) {
@@ -26,7 +28,7 @@ func TestSubscriptions(t *testing.T) {
 		w.command("UNSUBSCRIBE news sport", "PUNSUBSCRIBE", "UNSUBSCRIBE", "GET a")
 		w.expect("*3\r\n$11\r\nunsubscribe\r\n$4\r\nnews\r\n:2\r\n*3\r\n$11\r\nunsubscribe\r\n$5\r\nsport\r\n:1\r\n*3\r\n$12\r\npunsubscribe\r\n$2\r\nn*\r\n:0\r\n*3\r\n$11\r\nunsubscribe\r\n$-1\r\n:0\r\n$-1\r\n")
 		w.Close()
-		await(t, "nobody listens", func() bool { return len(p.must("PUBSUB CHANNELS").Elems) == 0 })
+		testkit.Eventually(t, "nobody listens", func() bool { return len(p.must("PUBSUB CHANNELS").Elems) == 0 })
 	})
 }
 
@@ -37,7 +39,7 @@ func TestPublishToOneself(t *testing.T) {
 	w := p.wire()
 	w.command("HELLO 3")
 	w.expect("%7\r\n")
-	await(t, "the client speaks RESP3", func() bool { return strings.Contains(p.must("CLIENT LIST").Text, "cmd=hello") })
+	testkit.Eventually(t, "the client speaks RESP3", func() bool { return strings.Contains(p.must("CLIENT LIST").Text, "cmd=hello") })
 	w.command("SUBSCRIBE c", "PUBLISH c m", "MULTI", "PUBLISH c n", "PING", "EXEC")
 	for line := ""; line != "*0\r\n"; { // reads to the end of the reply to HELLO
 		b := make([]byte, 1)
@@ -53,13 +55,14 @@ func TestPublishToOneself(t *testing.T) {
 
 // A subscriber that does not read is closed. The publisher notices nothing.
 func TestSlowSubscriberIsClosed(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--event-loops", "2", "--client-output-buffer-limit", "pubsub 1mb 0 0")
 	w := p.wire()
 	w.command("SUBSCRIBE c")
-	await(t, "it listens", func() bool { return len(p.must("PUBSUB CHANNELS").Elems) == 1 })
+	testkit.Eventually(t, "it listens", func() bool { return len(p.must("PUBSUB CHANNELS").Elems) == 1 })
 	message := strings.Repeat("x", 64<<10)
-	await(t, "the subscriber is closed", func() bool {
+	testkit.Eventually(t, "the subscriber is closed", func() bool {
 		v, err := ask(t, p.data, "PUBLISH", "c", message)
 		return err == nil && v.Int == 0
 	})

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // strongLink opens a native link with strong reads, and reads the greeting.
@@ -42,6 +44,7 @@ const emptyRecord = len("*1\r\n$4\r\nPING\r\n")
 // A reply to a strong read waits for a record that proves that the node is still the master, even
 // if every write is confirmed. A reply that shows no data does not wait.
 func TestStrongRepliesWaitForAProof(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	each(t, func(t *testing.T, p *process) {
 		p.must("SET a 1")
@@ -63,7 +66,7 @@ func TestStrongRepliesWaitForAProof(t *testing.T) {
 		} {
 			w, before := p.strongLink(), p.offset()
 			w.command(x.request)
-			await(t, x.request+" asks for a proof", func() bool { return p.offset() > before })
+			testkit.Eventually(t, x.request+" asks for a proof", func() bool { return p.offset() > before })
 			if early := w.early(); early != "" {
 				t.Errorf("%s was answered %q without a proof", x.request, early)
 			}
@@ -82,7 +85,7 @@ func TestStrongRepliesWaitForAProof(t *testing.T) {
 			t.Errorf("%d bytes in the stream to prove nothing", after-before)
 		}
 		w.command("GET a", "SET a 2", "GET a")
-		await(t, "it is written", func() bool { return p.offset() > before })
+		testkit.Eventually(t, "it is written", func() bool { return p.offset() > before })
 		w.silent()
 		set := len("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n2\r\n") + len("*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n")
 		if after := p.offset(); after > before+set {

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // An operator finds and ends replication connections by the same commands as those of clients.
@@ -35,12 +37,12 @@ func TestReplicationConnectionsAreClients(t *testing.T) {
 		at   *process
 		list func() string
 	}{{m, ofReplica}, {r, ofMaster}} {
-		await(t, "it is listed", func() bool { return end.list() != "" })
+		testkit.Eventually(t, "it is listed", func() bool { return end.list() != "" })
 		before := id(end.list())
 		if n := end.at.must("CLIENT KILL ID " + before).Int; n != 1 {
 			t.Errorf("killed %d", n)
 		}
-		await(t, "it is back under another id", func() bool { line := end.list(); return line != "" && id(line) != before })
+		testkit.Eventually(t, "it is back under another id", func() bool { line := end.list(); return line != "" && id(line) != before })
 	}
 	m.must("SET a 2")
 	equal(t, m, r)
@@ -57,8 +59,8 @@ func TestFullResyncIsSeen(t *testing.T) {
 		return func() bool { return field(r.must("INFO persistence").Text, "async_loading") == is }
 	}
 	r.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", m.port))
-	await(t, "the snapshot is read", loading("1"))
-	await(t, "some of it came", func() bool { return field(r.must("INFO persistence").Text, "loading_loaded_bytes") > "0" })
+	testkit.Eventually(t, "the snapshot is read", loading("1"))
+	testkit.Eventually(t, "some of it came", func() bool { return field(r.must("INFO persistence").Text, "loading_loaded_bytes") > "0" })
 	if got := field(r.must("INFO replication").Text, "master_sync_perc"); got != "0.00" { // the master has not announced the size
 		t.Errorf("%q percent of it came", got)
 	}
@@ -69,6 +71,6 @@ func TestFullResyncIsSeen(t *testing.T) {
 		t.Errorf("meanwhile the old data says %q", got)
 	}
 	m.must("CONFIG SET rdb-key-save-delay 0")
-	await(t, "it has been read", loading("0"))
+	testkit.Eventually(t, "it has been read", loading("0"))
 	equal(t, m, r)
 }

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // The master evicts by when keys were last read, and so has to hear of reads at replicas, also at
 // those of a replica.
 func TestReadsAtReplicasCountAtTheMaster(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	master, replica, below := begin(t, t.TempDir()), begin(t, t.TempDir()), begin(t, t.TempDir())
 	replica.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", master.port))
@@ -23,13 +26,13 @@ func TestReadsAtReplicasCountAtTheMaster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		await(t, "the keys are everywhere", func() bool { return below.must("EXISTS "+keys[len(keys)-1]).Int == 1 })
+		testkit.Eventually(t, "the keys are everywhere", func() bool { return below.must("EXISTS "+keys[len(keys)-1]).Int == 1 })
 	}
 	restore("unread", "read", "readBelow", "last")
 	replica.must("GET read")
 	below.must("GET readBelow")
 	for _, key := range []string{"read", "readBelow"} {
-		await(t, "the master knows that "+key+" was read", func() bool { return master.must("OBJECT IDLETIME "+key).Int < old/2 })
+		testkit.Eventually(t, "the master knows that "+key+" was read", func() bool { return master.must("OBJECT IDLETIME "+key).Int < old/2 })
 	}
 	if idle := master.must("OBJECT IDLETIME unread").Int; idle < old {
 		t.Errorf("a key that nobody has read counts as read %d seconds ago", idle)
@@ -39,11 +42,11 @@ func TestReadsAtReplicasCountAtTheMaster(t *testing.T) {
 	}
 	replica.must("CONFIG SET lfu-log-factor 0") // each read counts
 	master.must("SET often value")
-	await(t, "the replica has the key", func() bool { return replica.must("EXISTS often").Int == 1 })
+	testkit.Eventually(t, "the replica has the key", func() bool { return replica.must("EXISTS often").Int == 1 })
 	for range 100 {
 		replica.must("GET often")
 	}
-	await(t, "the master knows how often the key was read", func() bool { return master.must("OBJECT FREQ often").Int >= 100 })
+	testkit.Eventually(t, "the master knows how often the key was read", func() bool { return master.must("OBJECT FREQ often").Int >= 100 })
 }
 
 // A replica reads keys for writes such as COPY, which the master has counted already.
@@ -53,7 +56,7 @@ func TestReplicaCountsHitsOfClientsOnly(t *testing.T) {
 	replica.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", master.port))
 	has := func(keys string) {
 		t.Helper()
-		await(t, "the replica has keys: "+keys, func() bool { return strings.Contains(replica.must("INFO keyspace").Text, "keys="+keys+",") })
+		testkit.Eventually(t, "the replica has keys: "+keys, func() bool { return strings.Contains(replica.must("INFO keyspace").Text, "keys="+keys+",") })
 	}
 	master.must("SADD a 1")
 	has("1")

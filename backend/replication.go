@@ -9,10 +9,15 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/failover"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/netio/admission"
+	"holdfast/backend/resp"
+	"holdfast/conf"
 )
 
-// replicaHandshake has what a replica has said about itself before PSYNC.
+// replicaHandshake holds what a replica has said about itself before PSYNC.
 type replicaHandshake struct {
 	hello    repl.Hello
 	request  repl.Request
@@ -31,6 +36,7 @@ var replicationRows = []row{
 }
 
 func replconf(s *session, x *commands.Ctx) {
+	s.slot.Identify(admission.Member)
 	if len(x.Args) == 2 && equalFold(string(x.Args[1]), "sentinels") {
 		replconfSentinels(s, x)
 		return
@@ -40,31 +46,31 @@ func replconf(s *session, x *commands.Ctx) {
 		return
 	}
 	n := s.node
-	s.replica.hello.MastersGroup = n.role.groupID()
+	s.replica.hello.MastersGroup = n.role.GroupID()
 	x.Out = s.replica.hello.Replconf(x.Out, x.Args, n.runID, n.stream.History())
 }
 
-// psync passes a replica's connection to the goroutines that serve replicas. Its earlier requests
-// are answered; the later ones are theirs.
+// psync implements PSYNC and SYNC. After the earlier requests are answered, the connection moves from the
+// event loop to the replication goroutines.
 func psync(s *session, x *commands.Ctx) {
 	n := s.node
 	if len(x.Args) > 3 && equalFold(string(x.Args[3]), "failover") {
 		switch {
-		case n.role.kind == roleMaster:
+		case n.role.Kind == role.Master:
 			x.Err("ERR PSYNC FAILOVER can't be sent to a master.")
 			return
-		case n.role.managed:
+		case n.role.Managed:
 			x.Err("ERR the sentinel group decides the role of this node")
 			return
-		case !n.fitness.fit():
-			x.Err("ERR " + n.fitness.err().Error())
+		case !n.fitness.Fit():
+			x.Err("ERR " + n.fitness.Err().Error())
 			return
 		case !strings.EqualFold(string(x.Args[1]), n.stream.History().ID):
 			x.Err("ERR PSYNC FAILOVER replid must match my replid.")
 			return
 		}
 		s.replica.promotes = true
-	} else if n.role.kind == roleNone || n.role.kind == roleReplica && !n.upstream.connected() {
+	} else if n.role.Kind == role.None || n.role.Kind == role.Replica && !n.upstream.connected() {
 		x.Err("NOMASTERLINK Can't SYNC while not connected with my master")
 		return
 	}
@@ -80,23 +86,24 @@ func psync(s *session, x *commands.Ctx) {
 		s.replica.hello.Old = true
 	}
 	n.stream.Activate()
-	n.noReplicaSince = time.Time{} // the client will be a replica in a moment
-	n.announceHolders()
-	if h := &s.replica.hello; h.Setup == repl.LacksSetup && s.replica.request.ID != "?" { // with a full resync it gets the setup
-		n.setup.due = true
+	n.noReplicaSince = time.Time{} // reset the repl-backlog-ttl timer, because this client is about to become a replica
+	n.gate.announceHolders()
+	if h := &s.replica.hello; h.Setup == repl.LacksSetup && s.replica.request.ID != "?" { // the replica lacks the group's scripts, users and settings, and a partial resync would not bring them
+		n.setup.ScheduleResend()
 	}
 	s.replica.hello.User, s.replica.hello.Client = s.user.Name(), s
+	s.replica.hello.Loop = s.conn.Loop()
 	s.replica.detached = true
 }
 
 // forgetStreamIfDue stops recording the stream when no replica has read it for repl-backlog-ttl
-// (replication.c, replicationCron). A replica that comes back later gets a full resync. The stream
-// is recorded on if anything else needs it. The engine lock is held.
+// (replication.c, replicationCron). A replica that comes back later gets a full resync. The stream keeps
+// being recorded if anything else needs it. The engine lock is held.
 func (n *Node) forgetStreamIfDue() {
 	cfg, now := n.cfg(), time.Now()
 	switch {
-	case !n.stream.Active(), n.role.kind != roleMaster, n.role.managed, n.feeds.Any(),
-		cfg.ReplBacklogTTL == 0, cfg.WriteAcks > 0, cfg.AppendOnly, n.aof.log != nil:
+	case !n.stream.Active(), n.role.Kind != role.Master, n.role.Managed, n.feeds.Any(),
+		cfg.ReplBacklogTTL == 0, cfg.WriteAcks > 0, cfg.AppendOnly, n.aof.Enabled():
 		n.noReplicaSince = time.Time{}
 	case n.noReplicaSince.IsZero():
 		n.noReplicaSince = now
@@ -106,13 +113,14 @@ func (n *Node) forgetStreamIfDue() {
 	}
 }
 
-// handOver passes a replica's connection to its goroutines. rest is what the replica has sent after
-// PSYNC. It runs on the client's loop without the engine lock.
+// handOver moves a replica's connection from the event loop to the goroutines that send it the
+// replication stream. The argument holds the bytes that the replica has already sent after PSYNC.
+// handOver runs on the event loop, without the engine lock.
 func (s *session) handOver(rest []byte) {
 	rest = append([]byte(nil), rest...)
 	conn, _, err := s.conn.Detach()
 	if err != nil {
-		s.node.log.Warn("Cannot serve a replica", "addr", s.addr, "err", err)
+		s.node.log.Warn("Cannot serve a replica: its connection could not be set up for replication and is being closed", "addr", s.addr, "err", err)
 		s.conn.Close()
 		return
 	}
@@ -121,90 +129,74 @@ func (s *session) handOver(rest []byte) {
 		serve()
 		return
 	}
-	n.life.background(func() { // a goroutine, because changing the role waits for that of the link
+	n.tasks.Go(func() { // a goroutine, because changing the role waits for the replication link's goroutine
 		n.log.Info("Failover request received from the master, promoting myself.", "master", s.addr)
-		n.replicateNobody()
+		n.role.replicaOfNoOne()
 		serve()
 	})
 }
 
-// newFeeds makes the part that serves replicas.
+// newFeeds creates the master side of replication.
 func (n *Node) newFeeds() *repl.Feeds {
 	return repl.NewFeeds(repl.FeedsConfig{
-		Stream: n.stream, Confirm: n.confirm, Source: (*source)(n), Names: n.group.names, Dir: n.cfg().Dir, Log: n.log,
+		Stream: n.stream, Confirm: n.confirm, Source: (*source)(n), Names: n.identity.Names, Dir: n.cfg().Dir, Log: n.log,
 		Timeout:   func() time.Duration { return n.cfg().ReplTimeout },
 		SyncDelay: func() (time.Duration, int) { c := n.cfg(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
-		Reads:     n.toldReads.hear,
+		Reads:     n.reportedReads.Add,
 	})
 }
 
 func replicaOf(s *session, x *commands.Ctx) {
 	n := s.node
-	if n.role.managed {
+	if n.role.Managed && !n.role.Released {
 		x.Err("ERR REPLICAOF is not allowed: the sentinel group '" + n.role.Group + "' decides the role of this node; use SENTINEL FAILOVER there")
 		return
 	}
-	if n.failover.takeover != nil {
+	if n.failover.Active() {
 		x.Err("ERR REPLICAOF not allowed while failing over.")
 		return
 	}
 	host, port := string(x.Args[1]), string(x.Args[2])
 	none := equalFold(host, "no") && equalFold(port, "one")
-	if p, err := strconv.Atoi(port); !none && (err != nil || p < 0 || p > 65535) {
+	if p, err := strconv.Atoi(port); !none && (err != nil || p < 0 || p > 65535 || strconv.Itoa(p) != port) {
 		x.Err("ERR Invalid master port")
 		return
 	}
+	if !conf.IsHost(host) {
+		x.Err("ERR Invalid master host: it must be an IP address or a host name, without brackets or port")
+		return
+	}
 	addr := net.JoinHostPort(host, port)
-	if st := n.role; !none && st.kind == roleReplica && st.master == addr {
+	if st := n.role.State; !none && !st.Managed && st.Kind == role.Replica && st.Master == addr {
 		x.Simple("OK Already connected to specified master")
 		return
 	}
-	// Changing the role waits for the link's goroutine, which may in turn wait for the
-	// engine lock. That is held here, so another goroutine makes the change.
+	// Changing the role waits for the replication goroutine, which may be waiting for the engine lock.
+	// This handler holds that lock, so another goroutine must make the change.
 	change := func(func() bool) []byte {
+		if err := n.role.leaveGroup(); err != nil {
+			return resp.AppendError(nil, err.Error())
+		}
 		if none {
-			n.replicateNobody()
+			n.role.replicaOfNoOne()
 		} else {
-			n.replicate(addr)
+			n.role.replicate(addr)
 		}
 		return okReply
 	}
 	if x.CanWait {
-		n.waitFor(s, nil, change)
+		n.blocking.waitFor(s, nil, change)
 		return
 	}
-	x.OK() // inside a transaction the reply comes first, and later requests wait
-	n.parkFor(s, nil, func(over func() bool) []byte { change(over); return nil })
+	x.OK() // a transaction cannot block, so reply before the role changes; the client's later requests wait for the change
+	n.blocking.parkFor(s, nil, func(over func() bool) []byte { change(over); return nil })
 }
 
 var okReply = []byte("+OK\r\n")
 
-func (n *Node) replicateNobody() {
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	if st := n.roleSnapshot.Load(); st.kind == roleMaster || st.managed {
-		return
-	}
-	n.becomeStandaloneMaster()
-	n.log.Info("MASTER MODE enabled")
-}
-
-// replicate follows the master at addr. The node's own replicas stay connected. If the new master
-// lets the node continue under the same id, nothing changes for them. Otherwise they are
-// disconnected when the id or the data changes (Continue, resync.install).
-func (n *Node) replicate(addr string) {
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	if n.roleSnapshot.Load().managed {
-		return
-	}
-	n.becomeReplica(addr, 0)
-	n.log.Info("Before turning into a replica, using my own master parameters to synthesize a cached master", "master", addr)
-}
-
 func roleReply(s *session, x *commands.Ctx) {
 	n := s.node
-	if n.role.kind == roleMaster {
+	if n.role.Kind == role.Master {
 		all := slices.DeleteFunc(n.feeds.Replicas(), func(r repl.ReplicaInfo) bool { return r.State != repl.FeedOnline })
 		x.Array(3)
 		x.BulkString("master")
@@ -218,7 +210,7 @@ func roleReply(s *session, x *commands.Ctx) {
 		}
 		return
 	}
-	host, port, _ := net.SplitHostPort(n.role.master)
+	host, port, _ := net.SplitHostPort(n.role.Master)
 	p, _ := strconv.Atoi(port)
 	st := n.upstream.status()
 	state := string(st.State)
@@ -235,4 +227,68 @@ func roleReply(s *session, x *commands.Ctx) {
 	} else {
 		x.Int(-1)
 	}
+}
+
+// replconfSentinels implements REPLCONF SENTINELS, with which a new node learns the group's ID, name
+// and sentinel addresses. Any user that may replicate may call it. The reply is null if this node has
+// no group or does not know the group's sentinels.
+func replconfSentinels(s *session, x *commands.Ctx) {
+	l := s.node.joiner.Sentinels()
+	if id := s.node.role.Group; id == "" || l.Group != id || len(l.Addrs) == 0 {
+		x.Null()
+		return
+	}
+	x.Strings(append([]string{l.Group, l.Name}, l.Addrs...))
+}
+
+var failoverRows = []row{{"failover", failoverCommand}}
+
+func failoverCommand(s *session, x *commands.Ctx) {
+	n := s.node
+	if len(x.Args) == 2 && equalFold(string(x.Args[1]), "abort") {
+		if !n.failover.Active() {
+			x.Err("ERR No failover in progress.")
+			return
+		}
+		n.failover.Abort()
+		n.blocking.parkFor(s, nil, func(func() bool) []byte { n.failover.Wait(); return nil })
+		x.OK()
+		return
+	}
+	o, problem := parseFailover(texts(x.Args[1:]))
+	if problem == "" {
+		problem = n.failover.Check(o)
+	}
+	if problem != "" {
+		x.Err("ERR " + problem)
+		return
+	}
+	n.failover.Begin(o)
+	x.OK()
+}
+
+func parseFailover(words []string) (o failover.Options, problem string) {
+	for len(words) > 0 {
+		switch word := strings.ToLower(words[0]); {
+		case word == "timeout" && len(words) > 1 && o.Timeout == 0:
+			ms, err := strconv.ParseInt(words[1], 10, 64)
+			if err != nil {
+				return o, strings.TrimPrefix(errNotInt, "ERR ")
+			}
+			if ms <= 0 {
+				return o, "FAILOVER timeout must be greater than 0"
+			}
+			o.Timeout, words = untilMilli(ms, 0), words[2:]
+		case word == "to" && len(words) > 2 && o.Target == "":
+			if _, err := strconv.Atoi(words[2]); err != nil {
+				return o, strings.TrimPrefix(errNotInt, "ERR ")
+			}
+			o.Target, words = net.JoinHostPort(words[1], words[2]), words[3:]
+		case word == "force" && !o.Force:
+			o.Force, words = true, words[1:]
+		default:
+			return o, strings.TrimPrefix(errSyntax, "ERR ")
+		}
+	}
+	return o, ""
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 )
 
 // work changes data of every type. Some changes are relative, random, or in a transaction.
@@ -26,6 +28,7 @@ func work(p *process, round int) {
 // All servers in a chain of masters and replicas of both kinds get the same data, whether a link
 // makes a full or a partial resync.
 func TestReplicationChains(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	kinds := map[string]func(t *testing.T) *process{
 		"node":  func(t *testing.T) *process { return begin(t, t.TempDir()) },
@@ -67,11 +70,7 @@ func TestReplicationChains(t *testing.T) {
 	}
 }
 
-func field(info, name string) string {
-	_, rest, _ := strings.Cut(info, "\r\n"+name+":")
-	value, _, _ := strings.Cut(rest, "\r\n")
-	return value
-}
+func field(info, name string) string { return resp.ParseInfo(info)[name] }
 
 // A replica that an operator promotes keeps the history, so another replica of the old master can
 // continue from it.
@@ -108,7 +107,7 @@ func TestSubReplicasStay(t *testing.T) {
 	}
 	for round, next := range []*process{sister, m} {
 		a.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", nobody))
-		await(t, "the next master has as much", func() bool { return next.offset() >= a.offset() })
+		testkit.Eventually(t, "the next master has as much", func() bool { return next.offset() >= a.offset() })
 		a.follows(next)
 		work(m, round)
 		equal(t, m, s)
@@ -176,7 +175,7 @@ func TestAnnouncedAddress(t *testing.T) {
 	m, r := begin(t, t.TempDir()), begin(t, t.TempDir(), "--replica-announce-ip", "10.9.8.7", "--replica-announce-port", "7777")
 	shown := func(want string) {
 		t.Helper()
-		await(t, "it is shown at "+want, func() bool {
+		testkit.Eventually(t, "it is shown at "+want, func() bool {
 			return strings.HasPrefix(field(m.must("INFO replication").Text, "slave0"), want+",state=online,")
 		})
 	}
@@ -206,10 +205,10 @@ func TestMinReplicasToWrite(t *testing.T) {
 	}
 	m.must("CONFIG SET min-replicas-max-lag 10")
 	r.follows(m)
-	await(t, "the replica is good", func() bool { return good() == "1" })
+	testkit.Eventually(t, "the replica is good", func() bool { return good() == "1" })
 	m.must("SET k v")
 	r.must("REPLICAOF NO ONE")
-	await(t, "it is gone", refused)
+	testkit.Eventually(t, "it is gone", refused)
 }
 
 // A setting decides whether a replica without a connection to its master serves its data.
@@ -222,7 +221,7 @@ func TestStaleData(t *testing.T) {
 		t.Errorf("the replica has %q", got)
 	}
 	m.stop()
-	await(t, "it is refused", func() bool {
+	testkit.Eventually(t, "it is refused", func() bool {
 		_, err := ask(t, r.data, "GET", "k")
 		return err != nil && err.Error() == "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 	})
@@ -236,6 +235,7 @@ func TestStaleData(t *testing.T) {
 // A master that had no replica for repl-backlog-ttl stops recording the stream. A replica that
 // comes back after that needs a full resync.
 func TestBacklogIsForgotten(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	m, r := begin(t, t.TempDir(), "--repl-backlog-ttl", "1"), begin(t, t.TempDir())
 	active := func() string { return field(m.must("INFO replication").Text, "repl_backlog_active") }
@@ -244,7 +244,7 @@ func TestBacklogIsForgotten(t *testing.T) {
 	equal(t, m, r)
 	r.must("REPLICAOF NO ONE")
 	id := field(m.must("INFO replication").Text, "master_replid")
-	await(t, "the backlog is freed", func() bool { return active() == "0" })
+	testkit.Eventually(t, "the backlog is freed", func() bool { return active() == "0" })
 	if got := field(m.must("INFO replication").Text, "master_replid"); got == id {
 		t.Error("what comes next goes by the name of a history that it is not recorded in")
 	}
@@ -264,10 +264,10 @@ func TestFewerDatabasesThanTheMaster(t *testing.T) {
 	m, r := begin(t, t.TempDir()), begin(t, t.TempDir(), "--databases", "2")
 	r.follows(m)
 	m.must("SET k 1")
-	await(t, "the key is there", func() bool { return r.must("DBSIZE").Int == 1 })
+	testkit.Eventually(t, "the key is there", func() bool { return r.must("DBSIZE").Int == 1 })
 	m.must("SELECT 2")
 	m.must("SET k 2")
-	await(t, "the link is down", func() bool {
+	testkit.Eventually(t, "the link is down", func() bool {
 		return strings.Contains(r.must("INFO replication").Text, "master_link_status:down")
 	})
 	if got := r.must("GET k").Text; got != "1" {

@@ -5,31 +5,39 @@ import (
 	"holdfast/backend/internal/commands"
 )
 
-// A large request takes memory before it is executed, because the node has to collect all of it. So
-// the node decides as soon as it knows the size. If the request is too large, the node reads and
-// drops the rest of it and replies with an error. It keeps the connection, which may be a proxy's,
-// with the requests of other clients after this one.
+// A large request uses memory before it is executed, because the node must buffer all of it. So the
+// node accepts or refuses the request as soon as it knows the size. If the request is too large, the
+// node reads and discards the rest and replies with an error. The connection stays open, because it
+// may be a proxy's and carry the requests of other clients.
 
-// largeRequest is the size from which a request has to ask for memory, bytes.
+// largeRequest is the size in bytes above which a request must reserve memory, and is refused if there
+// is not enough.
 const largeRequest = 1 << 20
 
-// copiesOfRequest is how many copies of a write there are at a time beside the input buffer: in the
-// data, as a unit of the stream, and in the backlog.
+// copiesOfRequest is the number of copies of a write that exist at once, apart from the input buffer:
+// one in the store, one being encoded for replication, and one in the replication backlog.
 const copiesOfRequest = 3
 
-// expectLarge reserves memory for a large request whose beginning has arrived, or has the rest of
-// it skipped.
+// expectLarge handles a partly received request. It reserves memory and sizes the input buffer for the
+// rest, or sets s.tooLarge so that the rest is discarded.
 func (n *Node) expectLarge(s *session, in []byte) {
 	missing := s.parser.Missing(len(in))
 	size := len(in) + missing
-	if size <= largeRequest || missing == 0 || s.conn.Unread() >= size {
-		return
-	}
-	if need := int64(size) * (1 + copiesOfRequest); !n.pressure.grant(need) {
+	switch need := int64(size) * (1 + copiesOfRequest); {
+	case missing == 0:
+	case size <= largePart || size <= s.conn.Unread():
+		s.conn.Expect(size)
+	case size <= largeRequest: // a medium-sized request is never refused; if memory cannot be reserved, the input buffer grows as bytes arrive
+		if !n.headroom.short && n.grantMemory(int64(size)) {
+			s.conn.Expect(size)
+		}
+	case s.argumentRefusal(missing-len(crlf)) != "":
+		s.tooLarge = s.argumentRefusal(missing - len(crlf))
+	case !n.pressure.grant(need):
 		s.tooLarge = n.headroom.refusal(need)
-		return
+	default:
+		s.conn.Expect(size)
 	}
-	s.conn.Expect(size)
 }
 
 // requestCost returns how many bytes it takes to execute or queue a complete request.
@@ -41,8 +49,9 @@ func (t *commandTable) requestCost(s *session, args [][]byte, size int) int64 {
 	return copiesOfRequest * int64(size)
 }
 
-// refusesPart returns an error if a command of a transaction or a script cannot have the memory
-// that it needs, else "". All these commands are one unit of the stream.
+// refusesPart returns an error text if there is not enough memory for a command inside a transaction
+// or script, or "" otherwise. This includes the growth of the buffer that collects the whole
+// transaction or script for replication.
 func (n *Node) refusesPart(c *command.Command, args [][]byte) string {
 	size := 0
 	for _, a := range args {
@@ -57,11 +66,11 @@ func (n *Node) refusesPart(c *command.Command, args [][]byte) string {
 	return ""
 }
 
-// largePart is the size from which such a command has to ask for memory, bytes.
+// largePart is the size in bytes above which a command in a transaction or script must reserve memory.
 const largePart = 64 << 10
 
-// skipRequest drops another part of a request that is too large, and replies when all of it has
-// come. took bytes of in were executed before.
+// skipRequest discards the next part of a request that is too large, and replies with an error once
+// the whole request has arrived. The input in[:took] has already been consumed.
 func (n *Node) skipRequest(s *session, x *commands.Ctx, in []byte, took int) (int, bool) {
 	skipped, done, err := s.parser.Skip(in[took:])
 	took += skipped
@@ -78,13 +87,13 @@ func (n *Node) skipRequest(s *session, x *commands.Ctx, in []byte, took int) (in
 	return took, false
 }
 
-// refuseRequest replies an error to a request of which nothing was executed.
+// refuseRequest replies with an error to a request of which nothing was executed.
 func (n *Node) refuseRequest(s *session, x *commands.Ctx, text string) {
-	if s.linkSkips && !s.linkPaused { // the proxy has sent the request on another link
+	if s.linkSkips && !s.linkPaused { // no reply: the proxy resends this request on another connection
 		return
 	}
 	before := len(x.Out)
-	s.batch.pushed = false
+	s.batch.pushed, s.last = false, nil
 	s.countRequest()
 	if s.refusedWith != "" {
 		refuse(x, s.refusedWith)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/memory"
 	"holdfast/backend/internal/rdb"
@@ -17,18 +18,21 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// resync is one full resync of this node. It takes the first of these ways for which there is room:
+// resync is one full resync of this node. It uses the first of these strategies that fits:
 //
 //  1. Load the snapshot beside the old data, which stays in use until the load has succeeded.
 //  2. Receive the snapshot to disk, verify and sync it. Then free the old data and load. From then on the
 //     load continues whatever happens to the master.
-//  3. Drop the old data and ask again, if other nodes have copies or an operator allows it (dropdata.go).
+//  3. Drop the old data and request the snapshot again, if other nodes have copies of the data or an
+//     operator allows it (dropdata.go).
 //
-// In a group only newer data replaces any (mayDiscard). The old files stay until a load has succeeded.
+// In a group managed by sentinels, a node never replaces its data with a snapshot that is older than
+// that data (see mayDiscard). The node keeps its old data files until the snapshot has loaded
+// successfully.
 type resync struct {
 	n *Node
 	repl.Sync
-	need int64 // memory that the data takes on the master, bytes; 0: unknown
+	need int64 // memory that the data takes on the master, in bytes; 0 means unknown
 }
 
 // Load receives the snapshot of a full resync.
@@ -37,23 +41,23 @@ func (f *follower) Load(ctx context.Context, sync repl.Sync, from io.Reader) (re
 	if n.isNewerThan(sync.Master) {
 		return repl.Loaded{}, errLowerEpoch
 	}
-	n.loading.begin(max(sync.Size, 0))
+	n.loading.Begin(max(sync.Size, 0))
 	n.upstream.resyncing.Store(true)
 	defer n.upstream.resyncing.Store(false)
-	in := bufio.NewReader(&loadReader{n, from})
-	head, _ := in.Peek(rdb.HeadSize) // the next read returns the error again
+	in := bufio.NewReader(n.loading.Reader(from))
+	head, _ := in.Peek(rdb.HeadSize) // an error can be ignored here, because the next read returns it again
 	r := &resync{n: n, Sync: sync, need: rdb.UsedMemory(head)}
 	return r.receive(ctx, in)
 }
 
-// receive chooses among the three ways.
+// receive picks the resync strategy that fits the available memory and disk space.
 func (r *resync) receive(ctx context.Context, in io.Reader) (repl.Loaded, error) {
 	n, old := r.n, r.oldSize()
-	if old == 0 || !n.upstream.crowded.Load() && n.headroom.bearsCopy(r.need) {
+	if old == 0 || !n.upstream.crowded.Load() && n.headroom.fitsCopy(r.need) {
 		loaded, err := r.loadBeside(ctx, in)
 		if old > 0 && errors.As(err, new(*memory.Shortage)) {
 			n.upstream.crowded.Store(true)
-			err = fmt.Errorf("the snapshot does not fit in memory beside the old data: %w", repl.ErrAskAgain)
+			err = fmt.Errorf("the snapshot does not fit in memory beside the old data of this replica: %w", repl.ErrAskAgain)
 		}
 		return loaded, err
 	}
@@ -67,10 +71,11 @@ func (r *resync) receive(ctx context.Context, in io.Reader) (repl.Loaded, error)
 	return loaded, err
 }
 
-// bearsCopy reports whether there is memory to load data that takes size bytes elsewhere.
-func (h *headroom) bearsCopy(size int64) bool { return h.guard.Bears(size + size/8) }
+// fitsCopy reports whether there is enough memory to load a data set that takes the given number of
+// bytes on the master.
+func (h *headroom) fitsCopy(size int64) bool { return h.guard.Bears(size + size/8) }
 
-// oldSize returns about how much memory freeing the old data would release, 0 if there is no data.
+// oldSize returns about how much memory freeing the old data would release, or 0 if there is no data.
 func (r *resync) oldSize() int64 {
 	n := r.n
 	n.mu.Lock()
@@ -81,13 +86,14 @@ func (r *resync) oldSize() int64 {
 	return n.store.ActiveMemory() + n.store.PendingMemory() + n.stream.Backlog().Memory()
 }
 
-// fitsAlone returns an error if the snapshot cannot fit even without the old data, which is then better
-// kept. Only the size that a native master reports is comparable.
+// fitsAlone returns an error if the snapshot would not fit in memory even after freeing the old data,
+// in which case the old data should be kept. The check is skipped for a Redis master, whose memory use
+// is not comparable.
 func (r *resync) fitsAlone(old int64) error {
 	if !r.Master.Native || r.n.upstream.mayDrop.Load() {
 		return nil
 	}
-	least := r.need - r.need/16 // data is more compact after a load
+	least := r.need - r.need/16 // freshly loaded data takes less memory than it does on the master
 	if err := r.n.headroom.guard.Demand(least - old); err != nil && least > old {
 		return fmt.Errorf("the master has %s of data: %w", info.Human(r.need), err)
 	}
@@ -100,7 +106,7 @@ func (r *resync) load(ctx context.Context, in io.Reader) (*store.Store, rdb.Info
 	if err != nil {
 		return nil, rdb.Info{}, err
 	}
-	about, err := rdb.LoadWhole(in, fresh, r.n.watchLoad(ctx))
+	about, err := rdb.LoadWhole(in, fresh, r.n.loading.Watch(ctx))
 	if err != nil {
 		fresh.Close()
 		return nil, about, fmt.Errorf("cannot load the master's snapshot: %w", err)
@@ -109,12 +115,12 @@ func (r *resync) load(ctx context.Context, in io.Reader) (*store.Store, rdb.Info
 	return fresh, about, nil
 }
 
-// position returns where the snapshot with this header is in the group's history.
+// position returns the epoch and replication offset of the snapshot, given its header.
 func (r *resync) position(about rdb.Info) protocol.Position {
 	return protocol.Position{Epoch: max(about.DataEpoch, r.Master.Epoch), Offset: r.Offset}
 }
 
-// loadBeside is the first way.
+// loadBeside loads the snapshot into memory while the old data remains in use.
 func (r *resync) loadBeside(ctx context.Context, in io.Reader) (repl.Loaded, error) {
 	fresh, about, err := r.load(ctx, in)
 	if err != nil {
@@ -130,11 +136,11 @@ func (r *resync) loadBeside(ctx context.Context, in io.Reader) (repl.Loaded, err
 	return repl.Loaded{Adopt: adopt, Discard: fresh.Close, Finish: func() error { r.finish(old); return nil }}, nil
 }
 
-// receiveToDisk is the second way.
+// receiveToDisk stores the snapshot on disk, so that the old data can be freed before the load.
 func (r *resync) receiveToDisk(in io.Reader) (repl.Loaded, error) {
 	n := r.n
 	n.log.Info("MASTER <-> REPLICA sync: old and new data do not fit in memory together, receiving the snapshot to disk")
-	spool, err := snapshot.NewSpool(n.aof.disk, n.cfg().Dir, n.headroom.guard.Room())
+	spool, err := snapshot.NewSpool(n.disk.FS, n.cfg().Dir, n.headroom.guard.Room())
 	if err != nil {
 		return repl.Loaded{}, err
 	}
@@ -172,8 +178,9 @@ func (r *resync) verifyInto(spool *snapshot.Spool, in io.Reader) (rdb.Info, erro
 	return about, spool.Sync()
 }
 
-// vacate takes the old data out of use and returns it. The node is unfit from now on, and leaves its files
-// as they are. next is the position of the snapshot that it loads from disk now, nil if there is none.
+// vacate replaces the store with an empty one and returns the old store. Until a full resync succeeds,
+// the node cannot confirm writes or be promoted, and leaves its data files unchanged. next is the
+// position of the snapshot that is about to be loaded from disk, or nil if there is none.
 func (r *resync) vacate(reason string, next *protocol.Position) (old *store.Store, err error) {
 	n := r.n
 	empty, err := n.newStore()
@@ -182,28 +189,29 @@ func (r *resync) vacate(reason string, next *protocol.Position) (old *store.Stor
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.shutdown.stopped || n.loading.Load() {
+	if n.shutdown.stopped || n.loading.Active() {
 		empty.Close()
-		return nil, fmt.Errorf("the node is saving or loading its files: %w", repl.ErrAskAgain)
+		return nil, fmt.Errorf("the node is saving or loading its files, so its data cannot be replaced yet: %w", repl.ErrAskAgain)
 	}
 	n.log.Info("MASTER <-> REPLICA sync: Flushing old data")
-	n.fitness.recoverable.Store(next)
-	n.fitness.fault.Store(&dataFault{reason: reason, dropped: true, had: n.stream.Position()})
-	n.loading.Store(next != nil)
-	n.stopLog()
+	n.fitness.SetRecoverable(next)
+	n.fitness.SetFault(&fitness.Fault{Reason: reason, Dropped: true, Had: n.stream.Position()})
+	n.loading.SetActive(next != nil)
+	n.aof.Stop()
 	old = n.replaceStore(empty)
-	_ = n.replaceFunctions(nil) // no library can fail to load
+	_ = n.replaceFunctions(nil) // cannot fail with an empty list
 	n.stream.Reset(repl.NewHistory(repl.NewID(), 0, 0), 0, 0)
-	n.resetKeyOffsets()
+	n.gate.resetKeyOffsets()
 	n.feeds.DropAll("the data was freed for a full resync")
 	return old, nil
 }
 
-// loadFromDisk loads and closes the spool, after the old data was freed.
+// loadFromDisk loads the snapshot from its temporary file and closes the file. The old data has
+// already been freed.
 func (r *resync) loadFromDisk(spool *snapshot.Spool) error {
 	n := r.n
-	n.loading.begin(spool.Size())
-	fresh, about, err := r.load(n.life.ctx, &loadReader{n, spool})
+	n.loading.Begin(spool.Size())
+	fresh, about, err := r.load(n.tasks.Context(), n.loading.Reader(spool))
 	spool.Close()
 	if err != nil {
 		return r.failLoad(err)
@@ -217,20 +225,22 @@ func (r *resync) loadFromDisk(spool *snapshot.Spool) error {
 	return nil
 }
 
-// failLoad gives up the claims to the old data and to the snapshot, and returns err.
+// failLoad handles a load that failed after the old data was freed. The node now has neither the old
+// nor the new data, so it takes a new incarnation (the ID of its copy of the data). failLoad returns
+// err.
 func (r *resync) failLoad(err error) error {
 	n := r.n
-	if n.life.ctx.Err() != nil { // the next start loads the old files
+	if n.tasks.Canceled() { // the node is stopping, and the next start loads the old files
 		return err
 	}
 	reason := "it has freed its data and could not load the snapshot; a restart loads its old files"
-	n.renewNames(false, reason)
+	n.identity.Renew(false, reason)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	had, _ := n.fitness.dropped()
-	n.fitness.fault.Store(&dataFault{reason: reason, dropped: true, had: had})
-	n.loading.Store(false)
-	n.fitness.recoverable.Store(nil)
+	had, _ := n.fitness.Dropped()
+	n.fitness.SetFault(&fitness.Fault{Reason: reason, Dropped: true, Had: had})
+	n.loading.SetActive(false)
+	n.fitness.SetRecoverable(nil)
 	n.refreshFlags()
 	return err
 }
@@ -243,8 +253,8 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	if err := n.replaceFunctions(about.Functions); err != nil {
 		return nil, fmt.Errorf("cannot load the master's snapshot: %w", err)
 	}
-	if n.fitness.recovering() {
-		n.loading.Store(false)
+	if n.fitness.Recovering() {
+		n.loading.SetActive(false)
 	}
 	old = n.replaceStore(fresh)
 	n.stream.Reset(repl.NewHistory(r.ID, r.position(about).Epoch, r.Offset), r.Offset, about.StreamDB)
@@ -252,16 +262,18 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	n.links.replies.Restore(about.ReplyCache)
 	n.links.replies.ExpectMarks()
 	n.stream.Follow()
-	n.adoptSetup(about.Setup)
+	n.setup.Adopt(about.Setup)
 	n.newUpstreamID()
-	n.resetKeyOffsets()
-	n.hideLoadedData()
-	n.fitness.restore()
+	n.gate.resetKeyOffsets()
+	n.gate.hideLoadedData()
+	n.fitness.Restore()
 	n.feeds.DropAll("the data was replaced by a full resync")
 	return old, nil
 }
 
-// finish does the slow work after install, for which a SEAL must not wait.
+// finish frees the old store and resumes the append-only file after a full resync. This work is slow.
+// It is kept out of resync.install so that it does not delay SEAL, the request with which a sentinel
+// begins a failover.
 func (r *resync) finish(old *store.Store) {
 	n := r.n
 	old.Close()
@@ -270,13 +282,5 @@ func (r *resync) finish(old *store.Store) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.remeasure()
-	n.resumeLog()
-}
-
-// resumeLog starts the append-only file again if vacate has stopped it. The engine lock is held.
-func (n *Node) resumeLog() {
-	if cfg := n.cfg(); cfg.AppendOnly && n.aof.log == nil && n.life.ctx.Err() == nil {
-		n.startLog(cfg, nil, 0, nil)
-		n.rewriteWhenPossible()
-	}
+	n.aof.Resume()
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
 
@@ -79,7 +80,7 @@ func (p *process) sealFor(epoch int) protocol.SealReply {
 // awaitReport waits until INFO replication contains text.
 func (p *process) awaitReport(text string) {
 	p.t.Helper()
-	await(p.t, "INFO says "+text, func() bool { return strings.Contains(p.must("INFO replication").Text, text) })
+	testkit.Eventually(p.t, "INFO says "+text, func() bool { return strings.Contains(p.must("INFO replication").Text, text) })
 }
 
 func (p *process) refusesRead(code string) {
@@ -92,7 +93,7 @@ func (p *process) refusesRead(code string) {
 // awaitCopyOf waits until the node streams from m and has its data.
 func (p *process) awaitCopyOf(m *process) {
 	p.t.Helper()
-	await(p.t, "the replica has its master's data", func() bool {
+	testkit.Eventually(p.t, "the replica has its master's data", func() bool {
 		return p.info("master_link_status") == "up" && p.must("DEBUG DIGEST").Text == m.must("DEBUG DIGEST").Text
 	})
 	if text := p.must("INFO replication").Text; strings.Contains(text, "holdfast_problem") {
@@ -103,7 +104,7 @@ func (p *process) awaitCopyOf(m *process) {
 func managedOn(t *testing.T, disk aof.Disk, dir string, flags ...string) *process {
 	t.Helper()
 	p := beginOn(t, disk, dir, append([]string{"--managed", "yes"}, flags...)...)
-	await(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
 	return p
 }
 
@@ -112,7 +113,7 @@ func (p *process) leadAlone(epoch int) {
 	p.t.Helper()
 	probe := fmt.Sprintf("g 1 %d %[1]d", epoch)
 	p.group("", fmt.Sprintf("PROMOTE g %d %s %[1]d 0", epoch, p.sealFor(epoch).RunID))
-	await(p.t, "the master serves", func() bool { return p.fact(probe, "serving") == "1" })
+	testkit.Eventually(p.t, "the master serves", func() bool { return p.fact(probe, "serving") == "1" })
 	p.group("", fmt.Sprintf("PROBE %s %s 3600000", probe, p.fact(probe, "nonce")))
 }
 
@@ -151,7 +152,7 @@ func (p *process) keyInFiles(appendOnly string) string {
 
 func (p *process) awaitNewBase() {
 	p.t.Helper()
-	await(p.t, "the append-only file is rewritten", func() bool { return p.info("aof_rewrites") != "0" && p.info("aof_rewrite_in_progress") == "0" })
+	testkit.Eventually(p.t, "the append-only file is rewritten", func() bool { return p.info("aof_rewrites") != "0" && p.info("aof_rewrite_in_progress") == "0" })
 }
 
 func withAndWithoutLog(t *testing.T, test func(t *testing.T, appendOnly string)) {
@@ -163,6 +164,7 @@ func withAndWithoutLog(t *testing.T, test func(t *testing.T, appendOnly string))
 
 // A replica whose data takes most of its memory gets through a full resync.
 func TestHalfFullReplicaRejoins(t *testing.T) {
+	testkit.Slow(t)
 	fill := func(p *process, mark string) {
 		for i := range 192 {
 			p.must(fmt.Sprintf("SETRANGE key%d %d %s", i, mb/2-100, mark))
@@ -234,7 +236,7 @@ func TestFailedLoadClaimsNothing(t *testing.T) {
 		}
 		r.refusesRead("MASTERDOWN")
 		r.followIn(3, managedOn(t, aof.OS, t.TempDir(), "--managed", "no"))
-		await(t, "it refuses the empty master", func() bool { return r.node.LinkError() != "" })
+		testkit.Eventually(t, "it refuses the empty master", func() bool { return r.node.LinkError() != "" })
 		r.must("CONFIG SET shutdown-on-sigterm save")
 		r.stop()
 		if got := r.keyInFiles(appendOnly); got != "old" {
@@ -249,6 +251,7 @@ func TestFailedLoadClaimsNothing(t *testing.T) {
 
 // Without room on disk a node keeps its data until it is no holder and two complete copies exist.
 func TestDataIsDroppedOnlyWhenOthersHaveIt(t *testing.T) {
+	testkit.Slow(t)
 	withAndWithoutLog(t, func(t *testing.T, appendOnly string) {
 		disk := &spoolDisk{Disk: aof.OS}
 		disk.full.Store(true)
@@ -314,6 +317,7 @@ func TestPermissionToDropEndsWithPromotion(t *testing.T) {
 
 // The permission outlasts partial resyncs that only lead to the unit that the replica refuses.
 func TestStalledReplicaMayDropData(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	disk := &spoolDisk{Disk: aof.OS}
 	disk.full.Store(true)
@@ -326,7 +330,7 @@ func TestStalledReplicaMayDropData(t *testing.T) {
 	r.awaitReport("cannot-rejoin")
 	r.node.Crowd()
 	r.must("HOLDFAST DROPDATA")
-	await(t, "the old data is gone", func() bool { return !strings.Contains(r.must("INFO keyspace").Text, "db0") })
+	testkit.Eventually(t, "the old data is gone", func() bool { return !strings.Contains(r.must("INFO keyspace").Text, "db0") })
 	r.awaitReport("master_link_status:up")
 	if disk.created.Load() == 0 {
 		t.Error("a partial resync made it forget what it had learned")
@@ -350,7 +354,7 @@ func TestRefusedSnapshot(t *testing.T) {
 			r.must(fmt.Sprint("REPLICAOF 127.0.0.1 ", m.port))
 			r.awaitReport(reason)
 			r.node.Crowd()
-			await(t, "it has tried by way of the disk", func() bool { return disk.created.Load() > 0 && r.info("master_sync_in_progress") == "0" })
+			testkit.Eventually(t, "it has tried by way of the disk", func() bool { return disk.created.Load() > 0 && r.info("master_sync_in_progress") == "0" })
 			r.awaitReport(reason)
 			m.checkBackoff()
 			left, _ := filepath.Glob(filepath.Join(r.dir, "temp-*"))
@@ -387,6 +391,7 @@ func TestSealWhileLoadingFiles(t *testing.T) {
 
 // A restarted old master that is more than half full cuts its append-only file, and needs no full resync.
 func TestHalfFullOldMasterRewinds(t *testing.T) {
+	testkit.Slow(t)
 	flags := []string{"--managed", "yes", "--appendonly", "yes"}
 	old, m := managedOn(t, aof.OS, t.TempDir(), flags...), managedOn(t, aof.OS, t.TempDir())
 	old.leadAlone(1)
@@ -400,15 +405,15 @@ func TestHalfFullOldMasterRewinds(t *testing.T) {
 	old.must("SET only old")
 	old.stop()
 	old = beginWithin(t, 128*mb, old.dir, flags...)
-	await(t, "it is loaded", func() bool { return old.fact("g 0 0 0", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return old.fact("g 0 0 0", "loading") == "0" })
 	whole := old.offset()
 	old.must("CONFIG SET key-load-delay 600000000")
 	old.followIn(2, m)
 	old.awaitReport("loading its files")
-	await(t, "the cut waits in its first read", func() bool { return !strings.Contains(old.must("INFO keyspace").Text, "db0") })
+	testkit.Eventually(t, "the cut waits in its first read", func() bool { return !strings.Contains(old.must("INFO keyspace").Text, "db0") })
 	old.must("CONFIG SET key-load-delay 0")
 	// SEAL calls the cut off: the next master may need the end of the file.
-	await(t, "it seals", func() bool { _, err := ask(t, old.ctl, "HOLDFAST", "SEAL", "g", "3"); return err == nil })
+	testkit.Eventually(t, "it seals", func() bool { _, err := ask(t, old.ctl, "HOLDFAST", "SEAL", "g", "3"); return err == nil })
 	if old.offset() != whole && len(lostFiles(t, old)) == 0 {
 		t.Errorf("it is at offset %d, not %d, and has saved nothing", old.offset(), whole)
 	}

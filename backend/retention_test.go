@@ -5,10 +5,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // The stream that is kept for an absent member gives way to data: no write is refused and no key evicted.
 func TestRetainedStreamYieldsToData(t *testing.T) {
+	testkit.Slow(t)
 	for _, policy := range []string{"noeviction", "allkeys-lru"} {
 		t.Run(policy, func(t *testing.T) {
 			p := beginWithin(t, 96*mb, t.TempDir(), "--managed", "yes", "--maxmemory-policy", policy)
@@ -26,7 +29,7 @@ func TestRetainedStreamYieldsToData(t *testing.T) {
 			for i := range 300 { // much data, little stream
 				p.must(fmt.Sprintf("SETRANGE k%d %d x", i, mb/4-100))
 			}
-			await(t, "the stream is released", func() bool { return kept() < 2*mb })
+			testkit.Eventually(t, "the stream is released", func() bool { return kept() < 2*mb })
 			if keys := p.must("DBSIZE").Int; keys != 301 {
 				t.Errorf("%d keys of 301 are left", keys)
 			}

@@ -10,10 +10,10 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// Rewind undoes the end of this node's history, if the master does not have it, so that the node
-// can continue from the master's stream. It does so in memory if no data has changed there
-// (rewindRecords), else by cutting the append-only file (rewindLog). If neither is possible, a full resync
-// follows, which also saves the discarded data.
+// Rewind undoes the end of this node's replication stream if the new master lacks that part, so that a
+// partial resync becomes possible. If that part changed no data, it is undone in memory
+// (rewindRecords); otherwise the append-only file is truncated (rewindLog). If neither is possible, a
+// full resync follows, which also saves the discarded writes.
 func (f *follower) Rewind(ctx context.Context, m repl.Master) error {
 	n := (*Node)(f)
 	if f.awaitsSeal() {
@@ -25,19 +25,20 @@ func (f *follower) Rewind(ctx context.Context, m repl.Master) error {
 	return n.rewindLog(ctx, m)
 }
 
-// rewindRecords returns to the point where the histories diverge, if this node has only records and
-// keepalives after it and was not just started from its files. That happens often: a master reports
-// confirmations while its replicas are already being sealed. It must not cost a full resync. At
-// that point only those offsets count as confirmed that did before.
+// rewindRecords discards the end of this node's replication stream that the new master lacks, if that
+// part holds only metadata and pings. This avoids a full resync in a common case: an old master keeps
+// writing metadata while a failover disconnects its replicas. Discarding never increases the offset
+// that counts as acknowledged by replicas. rewindRecords does nothing if the node has just loaded its
+// append-only file.
 func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 	n.mu.Lock()
-	st, running := &n.role, n.aof.log == nil || n.aof.loaded != n.stream.Offset()
-	about := n.describeTail(m)
+	st, running := &n.role.State, !n.aof.JustLoaded()
+	about := n.discarded.DescribeTail(m)
 	n.mu.Unlock()
-	if !st.managed || !running || m.History == nil || m.History.DataEpoch() < st.actedEpoch || about == nil || about.Missing != "" {
+	if !st.Managed || !running || m.History == nil || m.History.DataEpoch() < st.ActedEpoch || about == nil || about.Missing != "" {
 		return false, nil
 	}
-	lost, err := n.tailFromBacklog(m)
+	lost, err := n.discarded.FromBacklog(m)
 	if err != nil || lost == nil {
 		return false, err
 	}
@@ -47,7 +48,7 @@ func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.setup.last > about.From { // only a full resync brings back the setup of that point
+	if n.setup.LastOffset() > about.From { // scripts, users or settings changed in the part of the stream that the master lacks; only a full resync can undo that
 		return false, nil
 	}
 	h := n.stream.History().Back(m.History.ID, about.From)
@@ -57,15 +58,15 @@ func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 	told := fmt.Sprintf("%d:barrier", min(about.From, n.stream.CommitInfo().Confirmed()))
 	n.stream.Reset(h, about.From, n.stream.ResumePoint().DB)
 	n.stream.RestoreCommitInfo(told, false)
-	n.hideLoadedData()
-	n.log.Info("Going back over the end of the stream, which changes no data and which the master does not have",
+	n.gate.hideLoadedData()
+	n.log.Info("Rewinding the replication stream to match the master; no data is affected",
 		"to", about.From, "from", about.To, "master", m.Addr)
 	return true, nil
 }
 
-// rewindLog cuts the append-only file where the histories diverge, if the node was just started from
-// it. It saves the end of the file to the lost file and loads the data again up to the cut.
-// Commands get -LOADING meanwhile.
+// rewindLog truncates the append-only file where it diverges from the master's stream, provided that
+// the node has just started from that file. It saves the removed writes to a separate file and reloads
+// the data up to the truncation point. Commands get -LOADING meanwhile.
 func (n *Node) rewindLog(ctx context.Context, m repl.Master) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -73,7 +74,7 @@ func (n *Node) rewindLog(ctx context.Context, m repl.Master) error {
 	if s == nil {
 		return nil
 	}
-	n.log.Warn("Cutting the append-only file: the master does not have its end", "at", s.about.From, "end", s.about.To, "master", m.Addr)
+	n.log.Warn("Truncating the append-only file: the master lacks its last writes", "at", s.about.From, "end", s.about.To, "master", m.Addr)
 	err := s.run(ctx)
 	s.end()
 	switch {
@@ -81,70 +82,72 @@ func (n *Node) rewindLog(ctx context.Context, m repl.Master) error {
 		n.life.fail(err)
 		return err
 	case ctx.Err() != nil:
-		return errors.New("the cut of the append-only file was called off")
+		return errors.New("truncation of the append-only file was canceled")
 	case err != nil:
-		n.log.Warn("The append-only file could not be cut, and stays as it is: everything is asked for anew", "err", err)
+		n.log.Warn("Cannot truncate the append-only file; leaving it unchanged and requesting a full resync", "err", err)
 	}
 	return nil
 }
 
-// rewind is one cut in progress. As an aof.Sink it executes what stands in the files before the
-// cut, and saves what comes after it.
+// rewind is a truncation of the append-only file in progress. As an aof.Sink, it replays the commands
+// before the truncation point and saves those after it.
 type rewind struct {
 	logSink
 	m       repl.Master
 	about   *aof.DiscardedRange
-	before  *store.Store // the data before the cut; nil: it was freed, because two copies do not fit in memory
+	before  *store.Store // the data as it was before the append-only file was truncated; nil once freed, which happens early if two copies do not fit in memory
 	history *repl.History
 	db      int
 	told    string
-	codes   []string // functions
+	codes   []string // source code of the function libraries before the truncation
 	setup   string
 	lost    *aof.DiscardedFile
 	reached bool
-	file    string // file and end of the last unit before the cut
+	file    string // file with the last command to keep; offset is where that command ends
 	offset  int64
-	broken  bool // files and data may differ, so the node must end
+	broken  bool // the append-only files may no longer match the data in memory, so the node must exit
 }
 
-// beginRewind begins a cut. It returns nil if there is nothing to cut, or if the cut is
-// impossible: the files must have all data, and nothing else may write them meanwhile.
+// beginRewind begins truncating the append-only file. It returns nil if there is nothing to remove, or
+// if truncation is impossible: the append-only files must contain all the data, and nothing else may
+// write them meanwhile.
 func (n *Node) beginRewind(m repl.Master, cancel context.CancelFunc) *rewind {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	a, st := &n.aof, &n.role
+	a, st := &n.aof, &n.role.State
 	switch {
-	case !st.managed, m.History == nil, m.History.DataEpoch() < st.actedEpoch:
+	case !st.Managed, m.History == nil, m.History.DataEpoch() < st.ActedEpoch:
 		return nil
-	case a.log == nil || a.log.Fresh() || a.failed != nil || a.loaded != n.stream.Offset():
+	case !a.Complete() || a.Err() != nil || !a.JustLoaded():
 		return nil
-	case n.saves.busy || a.rewrite.cancel != nil || n.shutdown.stopped || n.loading.Load():
+	case n.saves.Busy() || a.Rewriting() || n.shutdown.stopped || n.loading.Active():
 		return nil
 	}
-	about := n.describeTail(m)
+	about := n.discarded.DescribeTail(m)
 	if about == nil || about.Missing != "" {
 		return nil
 	}
-	n.saves.busy = true // prevents rewrites, too
+	n.saves.Reserve() // blocks both snapshots and rewrites of the append-only file
 	n.upstream.cancelRewind = cancel
-	n.loading.Store(true)
+	n.loading.SetActive(true)
 	n.refreshFlags()
-	return &rewind{logSink: logSink{n: n, resume: true}, m: m, about: about, lost: n.newLostFile(about, about.From),
-		history: n.stream.History(), db: n.stream.ResumePoint().DB, told: n.stream.Here().CommitInfo, codes: n.scripts.Codes(), setup: n.wholeSetup()}
+	return &rewind{logSink: logSink{n: n, resume: true}, m: m, about: about, lost: n.discarded.NewFile(about, about.From),
+		history: n.stream.History(), db: n.stream.ResumePoint().DB, told: n.stream.Here().CommitInfo, codes: n.scripts.Codes(), setup: n.setup.EncodeAll()}
 }
 
-// end lets commands in again.
+// end leaves the loading state, so that commands run again.
 func (s *rewind) end() {
 	n := s.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.saves.busy, n.upstream.cancelRewind = false, nil
-	n.loading.Store(s.broken) // a node that ends must not save what it has loaded so far
+	n.saves.Release()
+	n.upstream.cancelRewind = nil
+	n.loading.SetActive(s.broken) // after a fatal error, stay in the loading state so that the exit does not save partial data
 	n.refreshFlags()
 }
 
-// cancelRewind cancels a cut, because the group looks for another master, which may need the end of the
-// file.
+// cancelRewind cancels a running truncation of the append-only file. The sentinels are choosing a new
+// master for the given epoch, and the writes at the end of the file may be needed after all.
 func (n *Node) cancelRewind(epoch uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -154,18 +157,19 @@ func (n *Node) cancelRewind(epoch uint64) {
 	}
 }
 
-var errSealDue = errors.New("the group is choosing another master")
+var errSealDue = errors.New("the group is choosing another master; replication waits for that failover")
 
-// awaitsSeal reports whether the SEAL that cancelled a cut has yet to be repeated. Another cut must not begin
-// before, or every SEAL would find the node loading.
+// awaitsSeal reports whether a sentinel's SEAL request (the first step of a failover) canceled a
+// truncation of the append-only file and has not been retried yet. No new truncation may begin until
+// then: a truncation reloads the data, and SEAL would fail again while the node is loading.
 func (f *follower) awaitsSeal() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.role.Epoch < f.upstream.sealDue
 }
 
-// run reads the files, saves their end, and cuts them, in this order. No file is changed before the
-// saved data is durable.
+// run replays the append-only files, saves the writes after the truncation point to a separate file,
+// and then truncates. No append-only file is changed before the saved writes are durable.
 func (s *rewind) run(ctx context.Context) error {
 	n := s.n
 	defer s.lost.Drop()
@@ -179,18 +183,18 @@ func (s *rewind) run(ctx context.Context) error {
 	}
 	n.mu.Lock()
 	s.before = n.replaceStore(fresh)
-	_ = n.replaceFunctions(nil) // no library can fail to load
-	n.forgetSetup()
+	_ = n.replaceFunctions(nil) // cannot fail with an empty list
+	n.setup.Forget()
 	n.mu.Unlock()
-	if !n.headroom.bearsCopy(s.before.UsedMemory()) {
-		s.freeBefore() // the files have all of it
+	if !n.headroom.fitsCopy(s.before.UsedMemory()) {
+		s.freeBefore() // if the truncation fails, the old data can be reloaded from the files
 	}
 	err = n.readLog(ctx, s)
 	if err == nil && !s.reached {
-		err = fmt.Errorf("no unit in the files ends at position %d", s.about.From)
+		err = fmt.Errorf("no command in the append-only files ends at offset %d of the replication stream, where this node diverges from the master", s.about.From)
 	}
 	if err == nil {
-		err = n.keepLost(s.lost)
+		err = n.discarded.Commit(s.lost)
 	}
 	if err != nil {
 		s.restore()
@@ -207,38 +211,35 @@ func (s *rewind) freeBefore() {
 	}
 }
 
-// closeLog stops writing the files. They are complete already.
+// closeLog stops writing the append-only files, which already contain all the data.
 func (s *rewind) closeLog() error {
 	n := s.n
-	n.mu.Lock()
-	log := n.aof.log
-	n.aof.log = nil
-	n.mu.Unlock()
-	if err := closeLog(log); err != nil {
-		s.broken = n.continueLog(nil) != nil
+	if err := n.aof.Suspend(); err != nil {
+		s.broken = n.aof.Continue(nil) != nil
 		return err
 	}
 	return nil
 }
 
-// cut makes the files end where the data ends now, gives the history the master's id, and continues
-// to write the files.
+// cut truncates the append-only files after the last replayed command, adopts the master's replication
+// ID, and resumes writing the files.
 func (s *rewind) cut() error {
 	n := s.n
-	err := n.aof.dir.CutAt(s.file, s.offset)
+	err := n.aof.Dir().CutAt(s.file, s.offset)
 	if err == nil {
 		n.mu.Lock()
 		n.stream.Continue(s.m.History.ID)
-		n.hideLoadedData()
-		n.aof.loaded = n.stream.Offset()
+		n.gate.hideLoadedData()
+		n.aof.MarkLoaded()
 		n.mu.Unlock()
-		err = n.continueLog(aof.AppendPlace(nil, n.logPlace()))
+		err = n.aof.Continue(aof.AppendPlace(nil, n.aof.Place()))
 	}
 	s.broken = err != nil
 	return err
 }
 
-// restore undoes everything after a failed cut.
+// restore brings back the original data after a failed truncation, and resumes writing the append-only
+// files.
 func (s *rewind) restore() {
 	undo := s.putBack
 	if s.before == nil {
@@ -246,7 +247,7 @@ func (s *rewind) restore() {
 	}
 	err := undo()
 	if err == nil {
-		err = s.n.continueLog(nil)
+		err = s.n.aof.Continue(nil)
 	}
 	if err != nil {
 		s.n.log.Error(err.Error())
@@ -254,7 +255,7 @@ func (s *rewind) restore() {
 	}
 }
 
-// loadAgain replaces the data by that of the whole files.
+// loadAgain discards the partly loaded data and reloads the complete append-only files.
 func (s *rewind) loadAgain() error {
 	n := s.n
 	empty, err := n.newStore()
@@ -263,15 +264,16 @@ func (s *rewind) loadAgain() error {
 	}
 	n.mu.Lock()
 	partial := n.replaceStore(empty)
-	_ = n.replaceFunctions(nil) // no library can fail to load
-	n.forgetSetup()
+	_ = n.replaceFunctions(nil) // cannot fail with an empty list
+	n.setup.Forget()
 	n.mu.Unlock()
 	partial.Close()
 	_, err = n.loadLog()
 	return err
 }
 
-// putBack puts the data from before the cut in use again.
+// putBack reinstates the store, functions and replication state that were set aside when the
+// truncation began.
 func (s *rewind) putBack() error {
 	n := s.n
 	n.mu.Lock()
@@ -279,25 +281,27 @@ func (s *rewind) putBack() error {
 	err := n.replaceFunctions(s.codes)
 	n.stream.Reset(s.history, s.about.To, s.db)
 	n.stream.RestoreCommitInfo(s.told, false)
-	n.adoptSetup(s.setup)
+	n.setup.Adopt(s.setup)
 	n.mu.Unlock()
 	fresh.Close()
 	return err
 }
 
-// Unit executes a unit before the cut, and saves one after it.
+// Unit replays a command or transaction that precedes the truncation point. Later commands are saved
+// to the file of discarded writes instead.
 func (s *rewind) Unit(u *aof.Unit) error {
 	switch {
 	case !s.pastCut():
 		s.file, s.offset = u.File, u.End
 		return s.logSink.Unit(u)
-	case s.file == "" && u.File == s.n.aof.dir.Manifest().Base.Name:
-		return errors.New("it would have to be cut behind the snapshot in it")
+	case s.file == "" && u.File == s.n.aof.Dir().Manifest().Base.Name:
+		return errors.New("cannot roll back the writes that the new master lacks: an AOF rewrite has already merged them into the base file")
 	}
 	return s.lost.Unit(u)
 }
 
-// Place counts only before the cut.
+// Place applies an annotation of the append-only file that records a replication ID and offset, unless
+// it lies in the part of the file that is being removed.
 func (s *rewind) Place(p aof.Place) error {
 	if s.pastCut() {
 		return nil
@@ -305,7 +309,7 @@ func (s *rewind) Place(p aof.Place) error {
 	return s.logSink.Place(p)
 }
 
-// pastCut reports whether everything before the cut was read.
+// pastCut reports whether the replay has reached the truncation point.
 func (s *rewind) pastCut() bool {
 	s.reached = s.reached || s.placed && s.n.stream.Offset() == s.about.From
 	return s.reached

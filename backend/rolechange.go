@@ -1,339 +1,317 @@
 package backend
 
 import (
-	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
-	"holdfast/conf"
 )
 
-// Refusals of the sentinels' commands. Their texts are part of the protocol.
-var (
-	errWrongGroup = errors.New("WRONGGROUP this node belongs to another group")
-	errLoading    = errors.New(loadingText)
-	errNotRunID   = errors.New("NOTRUNID another process is meant; this one has a new run id")
-	errNotMaster  = errors.New("NOTMASTER this node is not the master of that epoch")
-)
-
-func stale(promised uint64) error { return errors.New(protocol.StaleText(promised)) }
-
-// initRole decides the role of a node that starts. A node of a group has none: a restarted
-// master counts as a failed one, and only the group may say who is the next.
-func (n *Node) initRole(cfg *conf.NodeConfig) error {
-	p, found, err := member.ReadPromise(cfg.Dir)
-	if err != nil {
-		return err
-	}
-	n.group.founding.Start(p.Founding, time.Now())
-	st := roleState{Promise: p, managed: cfg.Managed == "yes" || cfg.Managed == "auto" && found}
-	switch {
-	case st.managed:
-		n.takeNodeID(cfg.Dir)
-		st.kind = roleNone
-		n.stream.Activate()
-	case cfg.ReplicaOf != "":
-		st.kind, st.master = roleReplica, cfg.ReplicaOf
-	default:
-		st.kind, st.serving = roleMaster, true
-		n.requireAcks(cfg.WriteAcks)
-	}
-	n.setRole(st)
-	return nil
-}
-
-// requireAcks makes writes wait for the confirmations of any acks replicas. For that they have to be
-// in the stream, even if nobody reads it yet.
-func (n *Node) requireAcks(acks int) {
-	if acks > 0 {
-		n.stream.Activate()
-	}
-	n.confirm.Standalone(acks)
-	n.announceHolders()
-}
-
-// startFollowing connects to the master of a node that was configured as a replica.
-func (n *Node) startFollowing() {
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	if st := n.roleSnapshot.Load(); st.kind == roleReplica && n.upstream.link.Load() == nil && n.life.ctx.Err() == nil {
-		n.startUpstream(st.master, nil)
-	}
-}
-
-// accepts returns an error if the node must not obey a command of a group's leader.
-func (st *roleState) accepts(group string, epoch uint64) error {
-	switch {
-	case st.Group != "" && st.Group != group:
-		return fmt.Errorf("%w: %s", errWrongGroup, st.Group)
-	case epoch < st.Epoch:
-		return stale(st.Epoch)
-	}
-	return nil
-}
-
-// storePromise stores the group that the node belongs to, the founding of sentinels that it obeys, and the
-// epoch if it is higher than the promised one. All that is on disk when adopt returns.
-func (n *Node) storePromise(group string, epoch uint64) error {
-	st := *n.roleSnapshot.Load()
-	next := member.Promise{Group: group, Epoch: max(st.Epoch, epoch), Founding: n.group.founding.ID(), Former: st.Former}
+// storePromise durably records the node's group, the ID of the sentinels' raft log and the highest
+// epoch seen. From then on the node rejects sentinel commands from older epochs.
+func (m *roleManager) storePromise(group string, epoch uint64) error {
+	st := *m.snapshot.Load()
+	next := member.Promise{Group: group, Epoch: max(st.Epoch, epoch), Founding: m.founding.ID(), Former: st.Former}
 	if next == st.Promise {
 		return nil
 	}
-	err := n.dirs.lockForGroup()
-	if err == nil {
-		if n.group.nodeID() == "" {
-			n.takeNodeID(n.dirs.home)
-		}
-		err = next.Write(n.dirs.home)
+	if err := m.hooks.writePromise(next); err != nil {
+		return err
 	}
-	if err != nil {
-		if n.disk.LogRefusal(time.Now()) {
-			n.log.Error(err.Error())
-		}
-		return fmt.Errorf("ERR %w", err)
-	}
-	if dir := n.cfg().Dir; dir != n.dirs.home { // the next start may read this directory instead
-		if err := next.Write(dir); err != nil {
-			n.log.Warn(err.Error())
-		}
-	}
-	n.mu.Lock()
-	st = n.role
-	st.Promise, st.managed = next, true
-	n.setRole(st)
-	n.mu.Unlock()
+	m.Mu.Lock()
+	st = m.State
+	st.Promise, st.Managed = next, true
+	m.set(st)
+	m.Mu.Unlock()
 	return nil
 }
 
-// sealReply returns which data this node has.
-func (n *Node) sealReply() protocol.SealReply {
-	return n.fitness.describe(func() protocol.SealReply {
-		return protocol.SealReply{RunID: n.runID, Incarnation: n.group.incarnation(), Promised: n.roleSnapshot.Load().Epoch,
-			DataEpoch: n.stream.History().DataEpoch(), Offset: int64(n.stream.Published())}
+// sealReply returns the node's identity and replication position.
+func (m *roleManager) sealReply() protocol.SealReply {
+	return m.fitness.Describe(func() protocol.SealReply {
+		return protocol.SealReply{RunID: m.identity.RunID, Incarnation: m.identity.Incarnation(), Promised: m.snapshot.Load().Epoch,
+			DataEpoch: m.stream.History().DataEpoch(), Offset: int64(m.stream.Published())}
 	})
 }
 
-// seal promises an epoch. Its steps must come in this order: the promise is on disk; the node has
-// left its master and acknowledges nothing more to it; the node writes nothing more; and only then
-// it says where its data stands.
-func (n *Node) seal(group string, epoch uint64) error {
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	st := n.roleSnapshot.Load()
-	if err := st.accepts(group, epoch); err != nil {
+// seal implements SEAL, the first step of a failover, in which the node promises to acknowledge no
+// more writes of older epochs. The order is essential: persist the new epoch, disconnect from the old
+// master, stop accepting writes, and only then report the replication position.
+func (m *roleManager) seal(group string, epoch uint64) error {
+	m.change.Lock()
+	defer m.change.Unlock()
+	st := m.snapshot.Load()
+	if err := st.Accepts(group, epoch); err != nil {
 		return err
 	}
 	if st.Group == group && st.Epoch == epoch {
-		return nil // sealed before
+		return nil // a repeated request: the node has already stored this epoch
 	}
-	if err := n.storePromise(group, epoch); err != nil {
-		if st.draining { // its epoch has ended, even if the node cannot store the promise
-			n.resign()
+	if err := m.storePromise(group, epoch); err != nil {
+		if st.Draining { // a master that is handing over steps down even if it cannot persist the new epoch
+			m.resign()
 		}
 		return err
 	}
-	n.stopUpstream()
-	n.resign()
-	n.log.Warn("Sealed: waiting for the master of a new epoch", "epoch", epoch, "offset", n.stream.Published())
+	m.upstream.stop()
+	m.resign()
+	m.Log.Warn("Sealed: waiting for the master of a new epoch. The sentinels are choosing a master, and this node accepts no writes meanwhile", "epoch", epoch, "offset", m.stream.Published())
 	return nil
 }
 
-// resign ends the node's role. Replies that wait for confirmations are never sent, because
-// this node cannot know whether their writes survive.
-func (n *Node) resign() {
-	n.mu.Lock()
-	wasMaster := n.role.kind == roleMaster
+// resign leaves the node without a role. On a master, replies that are waiting for acknowledgements
+// from replicas are never sent, because the node cannot know whether their writes will survive.
+func (m *roleManager) resign() {
+	m.Mu.Lock()
+	wasMaster := m.Kind == role.Master
 	if wasMaster {
-		n.unit.Keys.Confirm(n.highestConfirmed()) // what is not confirmed stays hidden
-		n.discarded.answeredOffset = n.unit.Keys.Confirmed()
-		current, pending, _ := n.confirm.Version()
-		n.group.demotion.demoted(max(current, pending), n.group.founding.ID())
+		m.unit.Keys.Confirm(m.gate.highestConfirmed()) // record the final confirmed offset; later writes, which replicas have not acknowledged, stay hidden from readers
+		m.hooks.setAnswered(m.unit.Keys.Confirmed())
+		current, pending, _ := m.confirm.Version()
+		m.demotion.demoted(max(current, pending), m.founding.ID())
 	}
-	st := n.role
-	st.kind, st.serving, st.draining, st.master = roleNone, false, false, ""
-	n.setRole(st)
+	st := m.State
+	st.Kind, st.Serving, st.Draining, st.Master = role.None, false, false, ""
+	m.set(st)
 	if wasMaster {
-		n.clients.unblockAll("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
-		n.stream.Publish()
+		m.hooks.unblockClients("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
+		m.stream.Publish()
 	}
-	n.mu.Unlock()
-	n.confirm.Close()
-	n.lease.End()
+	m.Mu.Unlock()
+	m.confirm.Close()
+	m.gate.lease.End()
 	if wasMaster {
-		n.stream.Wake()
-		n.dropPending()
+		m.stream.Wake()
+		m.gate.dropPending()
 	}
 }
 
-// promote makes the node the master of an epoch. The node does not serve yet: its barrier opens
-// when the epoch record is confirmed and the group has committed the holders.
-func (n *Node) promote(group string, epoch uint64, runID string, h repl.Holders) error {
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	st := n.roleSnapshot.Load()
-	switch err := st.accepts(group, epoch); {
+// promote makes the node the master for the given epoch (the number of a master's term). The node does
+// not serve clients yet. First, replicas must acknowledge the start of the epoch, and the sentinels
+// must commit which replicas have to acknowledge writes; see openBarrier.
+func (m *roleManager) promote(group string, epoch uint64, runID string, h repl.Holders) error {
+	m.change.Lock()
+	defer m.change.Unlock()
+	st := m.snapshot.Load()
+	switch err := st.Accepts(group, epoch); {
 	case err != nil:
 		return err
-	case runID != n.runID:
-		return errNotRunID
-	case st.actedEpoch == epoch && st.kind == roleMaster:
+	case runID != m.identity.RunID:
+		return role.ErrNotRunID
+	case st.ActedEpoch == epoch && st.Kind == role.Master:
 		return nil
-	case st.actedEpoch == epoch:
-		return stale(st.Epoch)
+	case st.ActedEpoch == epoch:
+		return role.Stale(st.Epoch)
 	}
-	if err := n.storePromise(group, epoch); err != nil {
+	if err := m.storePromise(group, epoch); err != nil {
 		return err
 	}
-	n.stopUpstream()
-	if err := n.fitness.err(); err != nil {
-		n.resign()
+	m.upstream.stop()
+	if err := m.fitness.Err(); err != nil {
+		m.resign()
 		return fmt.Errorf("%s %w", protocol.NotMaster, err)
 	}
-	n.upstream.rejoined()
-	n.mu.Lock()
-	n.stream.Lead()
-	end := n.stream.BeginEpoch(epoch, n.runID)
-	n.lease.End()
-	n.confirm.Open(h, end)
-	n.group.demotion.promoted(n.group.founding.ID())
-	n.unit.Keys.Inherit(end, h.N)
-	st2 := n.role
-	st2.kind, st2.serving, st2.actedEpoch, st2.master, st2.draining = roleMaster, false, epoch, "", false
-	n.setRole(st2)
-	n.leadSetup()
-	n.roleChanged("")
-	// The node's replicas have to reconnect. What they confirm over connections of an
-	// earlier epoch does not count, and they have to learn the new id. Those that
-	// reconnect at once wait for the lock; otherwise a Redis would be disconnected twice, and then pause.
-	n.feeds.DropAll("this node was promoted")
-	n.stream.Publish()
-	n.mu.Unlock()
-	n.stream.Wake()
-	n.log.Info("Promoted: master of a new epoch, waiting for its barrier", "epoch", epoch, "offset", end)
+	m.upstream.rejoined()
+	m.Mu.Lock()
+	m.hooks.fenceLinks(m.stream.History().DataEpoch(), epoch)
+	m.stream.Lead()
+	end := m.stream.BeginEpoch(epoch, m.identity.RunID)
+	m.gate.lease.End()
+	m.confirm.Open(h, end)
+	m.demotion.promoted(m.founding.ID())
+	m.unit.Keys.Inherit(end, h.N)
+	st2 := m.State
+	st2.Kind, st2.Serving, st2.ActedEpoch, st2.Master, st2.Draining = role.Master, false, epoch, "", false
+	m.hooks.beginExpiryGrace(epoch)
+	m.set(st2)
+	m.hooks.leadSetup()
+	m.recordMaster("")
+	// The node's replicas must reconnect: acknowledgements over connections of an earlier epoch do not
+	// count, and the replicas must learn the new replication ID. They are dropped under the engine
+	// lock, so a replica that reconnects at once waits until the promotion is complete. Otherwise a
+	// Redis replica would be disconnected twice, and then pause before retrying.
+	m.feeds.DropAll("this node was promoted")
+	m.stream.Publish()
+	m.Mu.Unlock()
+	m.stream.Wake()
+	m.Log.Info("Promoted: master of a new epoch, waiting for replicas and sentinels to confirm the promotion before this node serves clients", "epoch", epoch, "offset", end)
 	return nil
 }
 
-// openBarrier makes a promoted master serve when its holders are committed.
+// openBarrier lets a newly promoted master start serving, once the sentinels have committed which
+// replicas must acknowledge its writes.
 //
-// Every probe calls it. A probe must not wait for a long command, so openBarrier first looks
-// without the engine lock whether there is anything to do.
-func (n *Node) openBarrier() {
-	if st := n.roleSnapshot.Load(); st.kind != roleMaster || st.serving {
+// Every sentinel probe calls openBarrier. A probe must not wait for a long command, so openBarrier
+// first checks, without the engine lock, whether there is anything to do.
+func (m *roleManager) openBarrier() {
+	if st := m.snapshot.Load(); st.Kind != role.Master || st.Serving {
 		return
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	st := n.role
-	current, _, _ := n.confirm.Version()
-	if st.kind != roleMaster || st.serving || st.draining || !st.managed || current == 0 {
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	st := m.State
+	current, _, _ := m.confirm.Version()
+	if st.Kind != role.Master || st.Serving || st.Draining || !st.Managed || current == 0 {
 		return
 	}
-	st.serving = true
-	n.setRole(st)
-	n.announceHolders()
-	n.stream.Publish()
-	n.log.Info("Serving as master", "epoch", st.Epoch, "holders-version", current)
+	st.Serving = true
+	m.hooks.beginExpiryGrace(st.ActedEpoch)
+	m.set(st)
+	m.gate.announceHolders()
+	m.stream.Publish()
+	m.Log.Info("Serving as master", "epoch", st.Epoch, "holders-version", current)
 }
 
-// follow makes the node a replica of the master of an epoch.
-func (n *Node) follow(group string, epoch uint64, host, port string) error {
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
+// follow makes the node a replica of host:port, which is the master for the given epoch (the number of
+// a master's term).
+func (m *roleManager) follow(group string, epoch uint64, host, port string) error {
+	m.change.Lock()
+	defer m.change.Unlock()
 	addr := net.JoinHostPort(host, port)
-	st := n.roleSnapshot.Load()
-	switch err := st.accepts(group, epoch); {
+	st := m.snapshot.Load()
+	switch err := st.Accepts(group, epoch); {
 	case err != nil:
 		return err
-	case st.kind == roleReplica && st.master == addr && st.actedEpoch == epoch:
+	case st.Kind == role.Replica && st.Master == addr && st.ActedEpoch == epoch:
 		return nil
-	case st.kind == roleMaster && st.actedEpoch == epoch:
-		return stale(st.Epoch)
+	case st.Kind == role.Master && st.ActedEpoch == epoch:
+		return role.Stale(st.Epoch)
 	}
-	if err := n.storePromise(group, epoch); err != nil {
+	if err := m.storePromise(group, epoch); err != nil {
 		return err
 	}
-	n.becomeReplica(addr, epoch)
-	n.log.Info("Following the master of an epoch", "epoch", epoch, "master", addr)
+	m.becomeReplica(addr, epoch)
+	m.Log.Info("Following the master of an epoch: the sentinels have made this node a replica of that master", "epoch", epoch, "master", addr)
 	return nil
 }
 
-// becomeReplica begins to follow the master at addr. The caller holds roleChange.
-func (n *Node) becomeReplica(addr string, epoch uint64) { n.becomeReplicaAsking(addr, epoch, nil) }
-
-// becomeReplicaAsking is becomeReplica for FAILOVER: the node at addr is asked to take over, and
-// answered is called with its reply. answered is nil otherwise.
-func (n *Node) becomeReplicaAsking(addr string, epoch uint64, answered func(accepted bool)) {
-	n.stopUpstream()
-	n.resign()
-	n.mu.Lock()
-	n.stream.Follow()
-	st := n.role
-	st.kind, st.master, st.actedEpoch = roleReplica, addr, epoch
-	n.setRole(st)
-	n.roleChanged(addr)
-	n.mu.Unlock()
-	n.startUpstream(addr, answered)
+// becomeReplica begins to follow the master at addr. The caller holds roleManager.change.
+func (m *roleManager) becomeReplica(addr string, epoch uint64) {
+	m.becomeReplicaAsking(addr, epoch, nil)
 }
 
-// becomeStandaloneMaster carries out REPLICAOF NO ONE.
-func (n *Node) becomeStandaloneMaster() {
-	n.stopUpstream()
-	n.upstream.awaitEnd()
-	n.upstream.rejoined()
-	n.group.demotion.promoted("")
-	n.mu.Lock()
-	n.acceptData()
-	n.stream.Lead()
-	n.resetKeyOffsets()
-	st := n.role
-	st.kind, st.serving, st.master = roleMaster, true, ""
-	n.setRole(st)
-	n.roleChanged("")
-	n.requireAcks(n.cfg().WriteAcks)
-	n.feeds.DropAll("this node became a master")
-	n.stream.Publish()
-	n.mu.Unlock()
-	n.stream.Wake()
+// becomeReplicaAsking makes the node a replica of the server at addr. For the FAILOVER command, the
+// answered callback is not nil: that server is then asked to become the master, and the callback
+// receives its decision.
+func (m *roleManager) becomeReplicaAsking(addr string, epoch uint64, answered func(accepted bool)) {
+	m.upstream.stop()
+	m.resign()
+	m.Mu.Lock()
+	m.stream.Follow()
+	st := m.State
+	st.Kind, st.Master, st.ActedEpoch = role.Replica, addr, epoch
+	m.set(st)
+	m.recordMaster(addr)
+	m.Mu.Unlock()
+	m.upstream.start(addr, answered)
 }
 
-// drain stops a master from appending to the stream, and returns the offset at which the stream
-// ends. It prepares a planned switchover.
-func (n *Node) drain(group string, epoch uint64) (uint64, error) {
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	st := n.role
-	switch err := st.accepts(group, epoch); {
+// drain prepares a planned switchover. It stops this master from adding writes to its replication
+// stream, and returns the stream's final offset.
+func (m *roleManager) drain(group string, epoch uint64) (uint64, error) {
+	m.change.Lock()
+	defer m.change.Unlock()
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	st := m.State
+	switch err := st.Accepts(group, epoch); {
 	case err != nil:
 		return 0, err
-	case st.kind != roleMaster || st.actedEpoch != epoch:
-		return 0, errNotMaster
+	case st.Kind != role.Master || st.ActedEpoch != epoch:
+		return 0, role.ErrNotMaster
 	}
-	st.serving, st.draining = false, true
-	n.setRole(st)
-	n.stream.Publish()
-	return n.stream.Offset(), nil
+	st.Serving, st.Draining = false, true
+	m.set(st)
+	m.stream.Publish()
+	return m.stream.Offset(), nil
 }
 
-// changeHolders begins to change (H, N).
-func (n *Node) changeHolders(group string, epoch uint64, h repl.Holders) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	switch err := n.role.accepts(group, epoch); {
+// changeHolders starts a change of the holder set: which replicas acknowledge writes, and how many must.
+func (m *roleManager) changeHolders(group string, epoch uint64, h repl.Holders) error {
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	switch err := m.Accepts(group, epoch); {
 	case err != nil:
 		return err
-	case n.role.kind != roleMaster || n.role.actedEpoch != epoch || n.role.draining:
-		return errNotMaster
+	case m.Kind != role.Master || m.ActedEpoch != epoch || m.Draining:
+		return role.ErrNotMaster
 	}
-	if n.confirm.Change(h, n.stream.Offset()) { // the change counts from this offset on, so the record must follow it
-		n.announceHolders()
-		n.stream.Publish()
+	if m.confirm.Change(h, m.stream.Offset()) { // Change needs the offset from before the new replica set is announced, because the set applies from that offset
+		m.gate.announceHolders()
+		m.stream.Publish()
 	}
 	return nil
+}
+
+// Most client libraries ask the sentinels for the master only when they connect. A client that stayed
+// connected to a demoted master would get READONLY forever. So Redis Sentinel makes a demoted master
+// close its clients (CLIENT KILL TYPE normal and pubsub). A Holdfast node closes them by itself, but
+// only once the sentinels report the new master: a client that reconnected earlier would be sent back
+// to this node.
+//
+// The connections of proxies stay open when a master is demoted, because some may still carry replies.
+// Proxies learn of the new master from the sentinels.
+
+// demotion tracks a demoted master until it has disconnected its clients.
+type demotion struct {
+	founding string        // ID of the raft log of the sentinels that promoted the node; guarded by roleManager.change
+	after    atomic.Uint64 // a probe whose replica set has at least this version number shows that a new master is serving; 0 if this node was not demoted
+}
+
+// promoted resets d when the node becomes master. The founding argument is the ID of the raft log of
+// the sentinels that promoted the node.
+func (d *demotion) promoted(founding string) {
+	d.founding = founding
+	d.after.Store(0)
+}
+
+// demoted is called when the node stops being the master. The sentinels give a version number to each
+// set of replicas whose acknowledgements count; newest is the highest that this node has seen.
+// founding is the ID of the sentinels' raft log. If the log has changed, newest is ignored, because
+// versions restart at 1.
+func (d *demotion) demoted(newest uint64, founding string) {
+	if d.founding != "" && d.founding != founding {
+		newest = 0
+	}
+	d.after.Store(newest + 1)
+}
+
+// pending reports whether the node was demoted and has not yet learned that another master serves.
+func (d *demotion) pending() bool { return d.after.Load() > 0 }
+
+// published reports whether a sentinel's probe shows that another node has taken over as master. The
+// sentinels number each set of replicas that acknowledges writes, and version is the number in the
+// probe. A number higher than any that this node saw as master belongs to a new master. published
+// returns true only once per demotion.
+func (d *demotion) published(version uint64) bool {
+	after := d.after.Load()
+	return after > 0 && version >= after && d.after.CompareAndSwap(after, 0)
+}
+
+// sentinelPropagation is the time allowed for the sentinel leader's decision to reach the other sentinels, any of which
+// a client may query.
+const sentinelPropagation = 200 * time.Millisecond
+
+// closeClients disconnects all clients except proxies from a demoted master, so that they reconnect to
+// the new master. It first waits for the news to reach all sentinels.
+func (n *Node) closeClients() {
+	select {
+	case <-n.tasks.Context().Done():
+		return
+	case <-time.After(sentinelPropagation):
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.role.Kind == role.Master {
+		return
+	}
+	closed := n.clients.kill(nil, func(c *session) bool { return !c.native })
+	if closed > 0 {
+		n.log.Info("Disconnected clients so that they reconnect to the new master", "clients", closed, "master", n.role.Master)
+	}
 }

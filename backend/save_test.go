@@ -13,6 +13,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
@@ -75,7 +76,7 @@ func TestShutdownSavesAndStartLoads(t *testing.T) {
 			p := begin(t, dir, c.flags...)
 			work(p, 0)
 			p.must("SET gone x PX 1")
-			await(t, "the key is gone", func() bool { return p.must("EXISTS gone").Int == 0 })
+			testkit.Eventually(t, "the key is gone", func() bool { return p.must("EXISTS gone").Int == 0 })
 			digest := p.must("DEBUG DIGEST").Text
 			switch c.end {
 			case "":
@@ -90,7 +91,7 @@ func TestShutdownSavesAndStartLoads(t *testing.T) {
 				p.left()
 			}
 			q := begin(t, dir)
-			await(t, "the data is loaded", func() bool { _, err := ask(t, q.data, "GET", "a"); return err == nil })
+			testkit.Eventually(t, "the data is loaded", func() bool { _, err := ask(t, q.data, "GET", "a"); return err == nil })
 			if got := q.must("DEBUG DIGEST").Text; (got == digest) != c.saved {
 				t.Errorf("the same data after the restart: %v, want %v", got == digest, c.saved)
 			}
@@ -115,7 +116,7 @@ func TestHistorySurvivesARestart(t *testing.T) {
 	w.ended()
 	m.left()
 	m = begin(t, dir)
-	await(t, "the data is loaded", func() bool { _, err := ask(t, m.data, "GET", "a"); return err == nil })
+	testkit.Eventually(t, "the data is loaded", func() bool { _, err := ask(t, m.data, "GET", "a"); return err == nil })
 	m.must("SET k v")
 	r.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", m.port))
 	r.inSync()
@@ -138,14 +139,14 @@ func TestHistorySurvivesARestart(t *testing.T) {
 }
 
 // A managed node restarts with its data and position, but without a role. If it has saved at a
-// clean end, that proves what it has, and it keeps its incarnation.
+// clean shutdown, that proves what it has, and it keeps its incarnation.
 func TestManagedNodeComesBackWithItsPosition(t *testing.T) {
 	t.Parallel()
 	all := found(t, 2, 1)
 	m, r := all[0], all[1]
 	m.must("SET k v")
 	dir, before := r.dir, ""
-	await(t, "the replica has it", func() bool { return r.must("GET k").Text == "v" })
+	testkit.Eventually(t, "the replica has it", func() bool { return r.must("GET k").Text == "v" })
 	before = r.fact("g 1 1 1", "offset")
 	was := r.fact("g 1 1 1", "incarnation")
 	w := r.wire()
@@ -153,7 +154,7 @@ func TestManagedNodeComesBackWithItsPosition(t *testing.T) {
 	w.ended()
 	r.left()
 	r = begin(t, dir, "--managed", "yes")
-	await(t, "it is loaded", func() bool { return r.fact("g 1 1 1", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return r.fact("g 1 1 1", "loading") == "0" })
 	if got := r.fact("g 1 1 1", "offset"); got < before {
 		t.Errorf("offset %s, was %s", got, before)
 	}
@@ -164,13 +165,14 @@ func TestManagedNodeComesBackWithItsPosition(t *testing.T) {
 		t.Error("the incarnation changed")
 	}
 	r.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", m.port))
-	await(t, "it follows", func() bool { return r.fact("g 1 1 1", "link") == "up" })
+	testkit.Eventually(t, "it follows", func() bool { return r.fact("g 1 1 1", "link") == "up" })
 	if got := m.must("INFO stats").Text; field(got, "sync_full") != "1" { // the first one
 		t.Errorf("sync_full is %s", field(got, "sync_full"))
 	}
 }
 
 func TestBackgroundSave(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	p := begin(t, dir)
@@ -178,7 +180,7 @@ func TestBackgroundSave(t *testing.T) {
 		t.Error(got)
 	}
 	saved := func() bool { return field(p.must("INFO persistence").Text, "rdb_bgsave_in_progress") == "0" }
-	await(t, "it is saved", saved)
+	testkit.Eventually(t, "it is saved", saved)
 	if _, err := os.Stat(filepath.Join(dir, "dump.rdb")); err != nil {
 		t.Error(err)
 	}
@@ -190,7 +192,7 @@ func TestBackgroundSave(t *testing.T) {
 	if _, err := ask(t, p.data, "CONFIG", "SET", "save", "1 1"); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the save point is reached", func() bool { return field(p.must("INFO persistence").Text, "rdb_changes_since_last_save") == "0" })
+	testkit.Eventually(t, "the save point is reached", func() bool { return field(p.must("INFO persistence").Text, "rdb_changes_since_last_save") == "0" })
 	if got := p.must("LASTSAVE").Int; got < last {
 		t.Errorf("LASTSAVE fell from %d to %d", last, got)
 	}
@@ -210,7 +212,7 @@ func TestSaveFails(t *testing.T) {
 	}
 	p.must("SET a 1") // the client of SAVE has got the error
 	p.must("BGSAVE")
-	await(t, "the snapshot fails", func() bool { return field(p.must("INFO persistence").Text, "rdb_last_bgsave_status") == "err" })
+	testkit.Eventually(t, "the snapshot fails", func() bool { return field(p.must("INFO persistence").Text, "rdb_last_bgsave_status") == "err" })
 	if _, err := ask(t, p.data, "SET", "a", "2"); err == nil || !strings.HasPrefix(err.Error(), "MISCONF ") {
 		t.Errorf("a write after that: %v", err)
 	}
@@ -271,9 +273,7 @@ func TestLoading(t *testing.T) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	if err := mkfifo(file); err != nil {
-		t.Skipf("no named pipes here: %v", err)
-	}
+	testkit.Require(t, "fifo", mkfifo(file))
 	pipe, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -293,7 +293,7 @@ func TestLoading(t *testing.T) {
 	if _, err := pipe.Write(whole); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "it is loaded", func() bool { return q.fact("g 1 1 0", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return q.fact("g 1 1 0", "loading") == "0" })
 	q.group("", "SEAL g 1")
 	if got := q.must("GET a").Text; got != "1" {
 		t.Errorf("GET after loading: %q", got)
@@ -307,7 +307,7 @@ func TestShutdownWaitsForReplicas(t *testing.T) {
 	r.follows(m)
 	slow := r.wire()
 	slow.command("DEBUG SLEEP 0.5")
-	await(t, "the replica sleeps", func() bool {
+	testkit.Eventually(t, "the replica sleeps", func() bool {
 		m.must("SET k v")
 		return field(m.must("INFO replication").Text, "master_repl_offset") > "0"
 	})
@@ -350,7 +350,7 @@ func TestFlushAllReplacesTheSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := begin(t, crashed)
-	await(t, "the file is loaded", func() bool { return again.info("loading") == "0" })
+	testkit.Eventually(t, "the file is loaded", func() bool { return again.info("loading") == "0" })
 	if got := again.must("DBSIZE").Int; got != 0 {
 		t.Errorf("%d keys came back", got)
 	}
@@ -375,7 +375,7 @@ func TestSnapshotProgress(t *testing.T) {
 	for file, name := range map[string]string{"BGSAVE": "rdb_last_cow_size", "BGREWRITEAOF": "aof_last_cow_size"} {
 		p.must("CONFIG SET rdb-key-save-delay 30000000")
 		p.must(file)
-		await(t, "the snapshot has begun", func() bool { return figure("current_save_keys_total") == keys })
+		testkit.Eventually(t, "the snapshot has begun", func() bool { return figure("current_save_keys_total") == keys })
 		early := figure("current_cow_size")
 		for i := range keys {
 			p.must(fmt.Sprintf("APPEND k:%d x", i))
@@ -388,7 +388,7 @@ func TestSnapshotProgress(t *testing.T) {
 			t.Errorf("%s: %d bytes were encoded ahead, and %d before anything was changed", file, ahead, early)
 		}
 		p.must("CONFIG SET rdb-key-save-delay 0")
-		await(t, "the snapshot is over", func() bool { return figure("current_save_keys_total") == 0 })
+		testkit.Eventually(t, "the snapshot is over", func() bool { return figure("current_save_keys_total") == 0 })
 		if now, last := figure("current_cow_size"), figure(name); now != 0 || last != ahead {
 			t.Errorf("%s: %d bytes now and %d in the last one, want 0 and %d", file, now, last, ahead)
 		}

@@ -3,6 +3,8 @@ package backend_test
 import (
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestScripts(t *testing.T) {
@@ -124,7 +126,7 @@ func TestDeclaredScriptsAtTheGate(t *testing.T) {
 		t.Errorf("a reader while writers are paused: %q", got)
 	}
 	paused := m.answer("EVAL", writes, "0")
-	await(t, "the writer waits", func() bool { return field(m.must("INFO clients").Text, "blocked_clients") == "1" })
+	testkit.Eventually(t, "the writer waits", func() bool { return field(m.must("INFO clients").Text, "blocked_clients") == "1" })
 	m.must("CLIENT UNPAUSE")
 	m.soon("w", paused)
 }

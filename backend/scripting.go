@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"bytes"
+	"strings"
 	"time"
 
 	"holdfast/backend/acl"
@@ -16,6 +18,7 @@ var scriptRows = []row{
 	{"evalsha", eval(script.Request{BySHA: true})},
 	{"evalsha_ro", eval(script.Request{BySHA: true, ReadOnly: true})},
 	{"script|load", scriptCommand},
+	{"script|show", scriptCommand},
 	{"script|exists", scriptCommand},
 	{"script|flush", scriptFlush},
 	{"script|kill", kill(script.Script)},
@@ -23,14 +26,14 @@ var scriptRows = []row{
 	{"script|help", scriptCommand},
 }
 
-// eval runs a script inside the open unit of its request. The changes of its commands are
+// eval returns the handler of EVAL or one of its variants. The changes that the script makes are
 // replicated as one transaction.
 func eval(req script.Request) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
 		req, n := req, s.node
 		h := scriptHost{s: s, db: s.db}
 		req.Args, req.Proto, req.FromMaster = x.Args, s.proto, h.obeys()
-		if f, ok := n.scriptFlags(req); ok {
+		if f, ok := n.scripts.declaredFlags(req); ok {
 			if text := h.declared(f); text != "" {
 				x.Err(text)
 				return
@@ -45,13 +48,13 @@ func eval(req script.Request) func(*session, *commands.Ctx) {
 	}
 }
 
-// afterScript resets what a script may have set, and releases the memory of its commands.
+// afterScript undoes redis.set_repl and releases the buffers that the script's commands used.
 func (n *Node) afterScript() {
 	n.muted = false
 	n.ctx.script.LetGo()
 }
 
-// kill carries out SCRIPT KILL and FUNCTION KILL.
+// kill implements SCRIPT KILL and FUNCTION KILL.
 func kill(k script.Kind) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
 		if problem := s.node.scripts.Kill(k); problem != "" {
@@ -63,12 +66,13 @@ func kill(k script.Kind) func(*session, *commands.Ctx) {
 	}
 }
 
-// obeys reports whether the script comes from a master or a file. Then it has to run whatever the
-// state of this node is.
+// obeys reports whether the script is replayed from the master or the append-only file. Such a script
+// must run regardless of this node's state.
 func (h *scriptHost) obeys() bool { return h.s == &h.s.node.origin }
 
-// declared takes the flags of a script. It returns why the script cannot run at all, else "". If a
-// script declares nothing, each of its commands is checked (script.c, scriptPrepareForRun).
+// declared checks the flags that a script declares, such as no-writes, against the node's state. It
+// returns an error text if the script cannot run at all, or "". For a script without declared flags,
+// each command is checked as it runs instead (Redis: script.c, scriptPrepareForRun).
 func (h *scriptHost) declared(f script.Flags) string {
 	n := h.s.node
 	switch {
@@ -87,19 +91,19 @@ func (h *scriptHost) declared(f script.Flags) string {
 	return n.unavailable(facts)
 }
 
-// scriptHost is the node as a script sees it (script.Host).
+// scriptHost implements script.Host: it runs a script's commands on the node.
 type scriptHost struct {
 	s    *session
-	db   int  // database of the script; its SELECT does not change the session's
+	db   int  // database that the script uses; a SELECT in the script does not affect the calling client
 	free bool // the script declares allow-oom
 
-	found *handler // handler of the command that Find has found
+	found *handler // handler of the command most recently looked up by scriptHost.Find
 
-	wrote bool // the script has written, so maxmemory must not stop it half-way
+	wrote bool // the script has written, so maxmemory must not stop it partway
 }
 
-// Find finds a command by the names that clients use, and replaces the name in args by the real
-// one.
+// Find returns the command that args names, taking rename-command into account. It replaces a renamed
+// command's name in args with the original name.
 func (h *scriptHost) Find(args [][]byte) *command.Command {
 	if h.found = h.s.node.commands.lookup(args); h.found == nil {
 		return nil
@@ -115,16 +119,16 @@ func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
 	outer := h.s.db
 	h.s.db = h.db
 	if !atOnce {
-		n.timing.clock = n.uptime() // excludes the time of the script itself
+		n.timing.clock = n.timing.uptime() // restart the clock, so that the command's duration excludes time spent in Lua
 	}
 	n.run(h.s, x, h.found, args)
 	h.db, h.s.db = h.s.db, outer
 	return x.Out
 }
 
-// Refuses returns why the node does not run a script's command, else "". The checks come in Redis's
-// order (script.c, scriptCall). After the script has written, it can be stopped only by its user's
-// permissions and by the memory of the machine.
+// Refuses returns an error text if a script may not run a command, or "". The checks come in Redis's
+// order (script.c, scriptCall). Once the script has written, limits such as maxmemory no longer stop
+// it, but ACL rules and a lack of memory on the machine still do.
 func (h *scriptHost) Refuses(c *command.Command, args [][]byte, readOnly bool) string {
 	n := h.s.node
 	if !h.obeys() {
@@ -132,7 +136,7 @@ func (h *scriptHost) Refuses(c *command.Command, args [][]byte, readOnly bool) s
 			return "ERR Can not execute the command on a stale replica"
 		}
 		if d := h.s.user.Check(c, args); !d.OK() {
-			n.noteDenial(h.s, c, args, d, acl.InScript)
+			n.denials.addRequest(h.s, c, args, d, acl.InScript)
 			return "ERR ACL failure in script: " + d.Text(h.s.user, c)
 		}
 	}
@@ -164,8 +168,8 @@ func (h *scriptHost) Refused(c *command.Command, text string) {
 	}
 }
 
-// Allowed reports whether the caller's user may run a command. If words are missing, the keys
-// cannot be found; then only an unrestricted user may.
+// Allowed reports whether the script's ACL user may run a command. With the wrong number of arguments
+// the keys cannot be identified, so only an unrestricted user is allowed.
 func (h *scriptHost) Allowed(args [][]byte) bool {
 	c := command.Find(args)
 	if !c.ArityOK(len(args)) {
@@ -174,13 +178,13 @@ func (h *scriptHost) Allowed(args [][]byte) bool {
 	return h.s.user.Check(c, args).OK()
 }
 
-// SetRepl carries out redis.set_repl until the script ends. Replicas and the append-only file get
-// the same stream, so what the replicas do not get is not in the file either. In a group everything
-// is replicated, because a replica may become the next master, and acknowledged writes must not be
-// lost then.
+// SetRepl implements redis.set_repl, whose effect lasts until the script ends. Turning replication off
+// also keeps the writes out of the append-only file, which gets the same stream as the replicas. A
+// node that sentinels manage ignores the call and replicates everything. Otherwise a failover would
+// lose acknowledged writes.
 func (h *scriptHost) SetRepl(_, replicas bool) {
 	n := h.s.node
-	n.muted = !replicas && !n.role.managed
+	n.muted = !replicas && !n.role.Managed
 }
 
 // Log writes a line of a script to the log.
@@ -193,14 +197,83 @@ func (h *scriptHost) Log(level int, text string) {
 }
 
 // Interrupt is called regularly while a script runs.
-func (h *scriptHost) Interrupt(ran time.Duration) { h.s.node.onScriptProgress(h.s, ran) }
+func (h *scriptHost) Interrupt(ran time.Duration) {
+	n := h.s.node
+	n.scripts.onProgress(h.obeys() && n.applying, ran)
+}
 
 func scriptCommand(s *session, x *commands.Ctx) { x.Out = s.node.scripts.Command(x.Args, x.Out) }
 
 func scriptFlush(s *session, x *commands.Ctx) {
 	n, before := s.node, len(x.Out)
 	scriptCommand(s, x)
-	if n.ownsSetup() && x.Out[before] != '-' {
-		n.announceSetup(setup.Change{Key: setup.Key{Kind: setup.Flush}})
+	if n.setup.Leads() && x.Out[before] != '-' {
+		n.setup.Announce(setup.Change{Key: setup.Key{Kind: setup.Flush}})
 	}
+}
+
+// facts returns the command description whose flags decide whether a request may run. Usually this is
+// h.cmd. For a script that declares flags such as no-writes, it is a pseudo-command with the
+// equivalent command flags (Redis: script.c, scriptFlagsToCmdFlags).
+func (r *scriptRunner) facts(h *handler, args [][]byte) *command.Command {
+	if !h.scripts || h.cmd.Name == "exec" || !h.cmd.ArityOK(len(args)) {
+		return h.cmd
+	}
+	var f script.Flags
+	var ok bool
+	if strings.HasPrefix(h.cmd.Name, "fcall") {
+		f, ok = r.FunctionFlags(args[1])
+	} else {
+		f, ok = r.declaredFlags(script.Request{Args: args, BySHA: strings.HasPrefix(h.cmd.Name, "evalsha")})
+	}
+	if !ok || f.Compat {
+		return h.cmd
+	}
+	return declaredFacts(f)
+}
+
+// declaredFlags returns the flags that a script declares. ok is false if there is no such script.
+func (r *scriptRunner) declaredFlags(req script.Request) (f script.Flags, ok bool) {
+	if req.BySHA || bytes.HasPrefix(req.Args[1], []byte("#!")) {
+		return r.Flags(req)
+	}
+	return script.Flags{Compat: true}, true
+}
+
+// Each of these bits is one property of a script. Combined, they form an index into the table
+// scriptFacts.
+const (
+	factWrites = 1 << iota
+	factMemory
+	factStale
+	allFacts = 1 << iota
+)
+
+// scriptFacts holds a pseudo-command for each combination of script flags, so that the checks for
+// ordinary commands can also decide whether a script may run.
+var scriptFacts = func() (all [allFacts]command.Command) {
+	for i := range all {
+		c := &all[i]
+		c.Name, c.Full = "script", "script"
+		for bit, flag := range map[int]command.Flags{factWrites: command.Write, factMemory: command.DenyOOM, factStale: command.Stale} {
+			if i&bit != 0 {
+				c.Flags |= flag
+			}
+		}
+	}
+	return all
+}()
+
+func declaredFacts(f script.Flags) *command.Command {
+	i := 0
+	if !f.NoWrites {
+		i |= factWrites
+		if !f.AllowOOM {
+			i |= factMemory
+		}
+	}
+	if f.AllowStale {
+		i |= factStale
+	}
+	return &scriptFacts[i]
 }

@@ -2,12 +2,15 @@ package backend
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/redact"
+	"holdfast/backend/internal/types"
+	"holdfast/conf"
 )
 
 var serverRows = []row{
@@ -20,7 +23,7 @@ var serverRows = []row{
 
 func emptyArray(_ *session, x *commands.Ctx) { x.Array(0) }
 
-// serverTime carries out TIME. Within a transaction or a script the time stands still.
+// serverTime implements TIME. Within a transaction or a script the time is frozen.
 func serverTime(s *session, x *commands.Ctx) {
 	now := time.Now()
 	if !x.CanWait {
@@ -40,8 +43,8 @@ func monitor(s *session, x *commands.Ctx) {
 	x.OK()
 }
 
-// feedMonitors shows a command to the clients that have called MONITOR, in Redis's format. What a proxy
-// asks on a connection before that is a link concerns none of its clients.
+// feedMonitors sends a command to MONITOR clients in Redis's format. It omits the handshake commands
+// that a proxy sends on a new connection, before HOLDFAST LINK.
 func (t *clientTable) feedMonitors(s *session, inScript bool, c *command.Command, args [][]byte) {
 	if c.Has(command.Admin) || c.Has(command.SkipMonitor) && c.Name != "exec" && c.Cats&command.CatScripting == 0 || s.native && s.linkID == "" {
 		return
@@ -63,7 +66,7 @@ func (t *clientTable) feedMonitors(s *session, inScript bool, c *command.Command
 	}
 }
 
-// quote prints bytes as sdscatrepr does.
+// quote returns b in double quotes with special characters escaped, like Redis's sdscatrepr.
 func quote(b []byte) string {
 	var out strings.Builder
 	out.WriteByte('"')
@@ -93,3 +96,59 @@ func quote(b []byte) string {
 }
 
 func equalFold(s, word string) bool { return strings.EqualFold(s, word) }
+
+// lolwut draws a maze of random diagonals and prints the Redis and Holdfast versions. LOLWUT VERSION n
+// [columns [rows]] sets its size.
+func lolwut(_ *session, x *commands.Ctx) {
+	size := []int64{64, 8}
+	most := []int64{1000, 200}
+	if len(x.Args) > 2 && equalFold(string(x.Args[1]), "version") {
+		for i, word := range x.Args[2:min(len(x.Args), 5)] {
+			v, ok := types.ParseInt(word)
+			if !ok {
+				x.Err(errNotInt)
+				return
+			}
+			if i > 0 { // skip the version, which does not affect the picture
+				size[i-1] = min(max(v, 1), most[i-1])
+			}
+		}
+	}
+	var b strings.Builder
+	for range size[1] {
+		for range size[0] {
+			b.WriteRune([]rune("╱╲")[rand.IntN(2)])
+		}
+		b.WriteByte('\n')
+	}
+	b.WriteString("\nRedis ver. " + conf.NewestRedisVersion + ", Holdfast ver. " + Version + "\n") // clients search for "Redis ver."
+	x.Out = appendText(x, b.String())
+}
+
+// Cluster mode and modules are not supported. Their commands return the same errors as a Redis server with
+// these features disabled.
+const (
+	noCluster = "ERR This instance has cluster support disabled"
+	noModules = "ERR MODULE command not allowed. If the enable-module-command option is set to \"local\", you can run it from a local connection, " +
+		"otherwise you need to set this option in the configuration file, and then restart the server."
+)
+
+// absentRows registers stubs for the unsupported cluster and module commands. They return errors,
+// except that MODULE LIST returns an empty list. HELP is registered elsewhere.
+var absentRows = func() []row {
+	all := []row{
+		{"asking", refuseWith(noCluster)}, {"readonly", refuseWith(noCluster)}, {"readwrite", refuseWith(noCluster)},
+		{"module|list", emptyArray}, {"module|load", refuseWith(noModules)}, {"module|loadex", refuseWith(noModules)},
+		{"module|unload", refuseWith(noModules)},
+	}
+	for _, sub := range command.Named("cluster").Subs {
+		if sub.Name != "help" {
+			all = append(all, row{sub.Full, refuseWith(noCluster)})
+		}
+	}
+	return all
+}()
+
+func refuseWith(text string) func(*session, *commands.Ctx) {
+	return func(_ *session, x *commands.Ctx) { x.Err(text) }
+}

@@ -2,83 +2,92 @@ package backend
 
 import (
 	"sync/atomic"
+	"time"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/tracking"
 	"holdfast/backend/netio"
+	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
-// session is one client. Its loop owns it. Fields that other goroutines read or change (CLIENT
-// LIST, KILL, waking a blocked client) are guarded by the engine lock. Only the loop touches replica,
-// pending and softSince.
+// session is the state of one client connection, owned by that connection's event loop. Fields that
+// other goroutines read or change (for CLIENT LIST, CLIENT KILL, or to wake a blocked client) are
+// guarded by the engine lock. Only the event loop accesses s.replica, s.pending and s.softSince.
 type session struct {
 	node   *Node
 	conn   *netio.Conn
+	slot   *admission.Slot // the connection's entry in the table that enforces maxclients; nil for a pseudo-client
 	parser resp.Requests
 
 	id         int64
 	addr       string
 	localAddr  string
-	created    int64    // unix ms
-	lastActive int64    // unix ms
+	created    int64    // when the client connected, in Unix milliseconds
+	lastActive int64    // when the client's requests last ran, in Unix milliseconds
 	last       *handler // the last command; nil before the first one, and if the command was unknown
 	unread     int      // bytes received and not executed
-	tooLarge   string   // the current request is too large: the error that it will get
-	noPrefetch int      // number of batches for which keys are not prefetched
+	tooLarge   string   // error reply for the oversized request that is being discarded; empty if there is none
+	noPrefetch int      // number of upcoming request batches that skip prefetching keys into the CPU cache
 
 	proto       int
 	db          int
 	name        string
-	libs        [2]string // lib-name, lib-ver
-	user        *acl.User // nil: the node itself, which may do everything
+	libs        [2]string // name and version of the client library, from CLIENT SETINFO
+	user        *acl.User // the client's ACL user; nil for the node's own pseudo-clients, which may do everything
 	authed      bool      // the client has logged in, or did not need to
-	login       acl.Login // how it has logged in
-	native      bool      // a link of a proxy, which gets frames beside the replies
-	strongReads bool      // the proxy wants linearizable reads (readindex.go)
-	refusedWith string    // text of the refusal after which nothing more is executed on a native link
-	linkID      string    // id of the proxy's link (proxylink.go); empty: none
-	linkShared  bool      // the link carries the requests of many clients
-	linkSkips   bool      // requests are not executed until HOLDFAST ALONE (proxylink.go)
-	linkPaused  bool      // except for the next one, which waits for the end of CLIENT PAUSE
+	login       acl.Login // user name and password hash with which the client authenticated
+	native      bool      // the client is a Holdfast proxy, and receives status messages between replies
+	strongReads bool      // the client is a proxy that has asked for linearizable reads (see visible.go)
+	refusedWith string    // error that rejected an earlier request on this proxy connection; if set, all later requests get the same error
+	linkID      string    // ID that a proxy gave this connection with HOLDFAST LINK; empty if none
+	linkEpoch   uint64    // epoch of the node's data when the proxy sent HOLDFAST HELLO
+	linkShared  bool      // this proxy connection carries the requests of many clients
+	linkSkips   bool      // a slow script or paused write blocks this proxy connection, so later requests are ignored until HOLDFAST ALONE; the proxy resends them on another connection
+	linkPaused  bool      // the next request is a write delayed by CLIENT PAUSE; it must run, although linkSkips makes the node ignore the requests after it
 	noEvict,
-	noTouch bool // CLIENT NO-EVICT, NO-TOUCH
+	noTouch bool // set by CLIENT NO-EVICT and CLIENT NO-TOUCH
+
+	followsSettings bool // the client is a proxy that has subscribed to setting changes with HOLDFAST SETTINGS
 
 	multi    *transaction
 	watch    watchSet
-	subs     *pubsub.Subscriptions // nil: none
-	waiting  *waiter               // what the client is blocked in; nil: it is not
-	tracking *tracking.Client      // nil: the client does not track
+	subs     *pubsub.Subscriptions // Pub/Sub subscriptions; nil if there are none
+	waiting  *waiter               // what the client is waiting for; nil if it is not blocked
+	tracking *tracking.Client      // CLIENT TRACKING state; nil if tracking is off
 
 	replica   replicaHandshake  // what a replica has said about itself before PSYNC
-	replConn  *replConn         // for a replication connection in CLIENT LIST; nil: a client
-	reported  protocol.Position // the last position that the proxy of a native link was told
+	replConn  *replConn         // set if the session only represents a replication connection in CLIENT LIST
+	reported  protocol.Position // epoch and replication offset last reported to the proxy on this connection
 	lastWrite uint64            // offset just after the session's last write, for WAIT
-	request   uint64            // on a link: its newest request (longrequest.Links)
+	request   uint64            // identifies the latest request on a proxy connection (see longrequest.Links)
 
-	// posted counts replies that other goroutines have posted to the loop. Later requests of this
-	// client must not be answered before them.
-	posted atomic.Int32
+	// posted is the number of replies that other goroutines have queued for this client and that its
+	// event loop has not sent yet. Later requests of this client must not be answered before these
+	// replies.
+	posted  atomic.Int32
+	mailbox mailbox
 
-	debugMode debugMode // how its EVALs are debugged
-	console   *console  // of the EVAL that is being debugged; nil: none
+	debugMode debugMode // mode set by SCRIPT DEBUG
+	console   *console  // debugger console of the EVAL that is being debugged; nil means none
 
 	closing   bool // nothing more is read from this client
 	replyMode replyMode
 	batch     batch
 
-	pending       ackgate.PendingReplies
-	closeWhenSent bool         // the connection is closed when pending is empty
-	memory        atomic.Int64 // memory of this client as counted in the node's sum; the loop writes it
-	unsent        atomic.Int64 // part of it: unread replies; the loop writes it
-	bufferedBytes atomic.Int64 // bytes of queued requests, watched keys, subscriptions and prefixes
-	subscribed    atomic.Bool  // the client has subscriptions; for limitOutput
-	dropped       atomic.Bool  // the client is about to be closed, and its memory does not count any more
-	recounts      bool         // the client's memory is counted at the end of the loop's turn
-	softSince     int64        // unix ms since which the output exceeds the soft limit; 0: it does not
+	pending         ackgate.PendingReplies
+	closeWhenSent   bool         // close the connection once the replies in s.pending have been sent
+	memory          atomic.Int64 // bytes that this client contributes to clientTable.memory; written by its event loop
+	unsent          atomic.Int64 // bytes of s.memory that are unsent replies; written by the client's event loop
+	bufferedBytes   atomic.Int64 // bytes used by commands queued in MULTI, watched keys, subscriptions and tracking prefixes
+	subscribed      atomic.Bool  // the client has subscriptions; lets limitOutput check without the engine lock
+	overOutputLimit atomic.Bool  // the client has exceeded client-output-buffer-limit
+	dropped         atomic.Bool  // the client is about to be closed, and its memory does not count anymore
+	recounts        bool         // the client's memory usage will be recalculated at the end of this event loop iteration
+	softSince       int64        // Unix milliseconds since which the output exceeds the soft limit, or 0
 }
 
 // replyMode is the state of CLIENT REPLY.
@@ -88,12 +97,20 @@ const (
 	replyOn       replyMode = iota
 	replyOff                // replies are suppressed
 	replySkip               // the next reply is suppressed
-	replySkipping           // this reply is suppressed
+	replySkipping           // the reply to the current request is suppressed, after CLIENT REPLY SKIP
 )
 
-// Data executes the complete requests in in. It takes the engine lock once for all of them, so that
-// a pipeline shares the cost of the lock and of the clock.
+// Data executes the complete requests in the client's input and returns the number of bytes consumed.
+// It takes the engine lock and reads the time once for all of them, so that a pipeline shares these
+// costs.
 func (s *session) Data(_ *netio.Conn, in []byte) int {
+	if s.slot.Class() == admission.Unidentified && !s.screen(in) {
+		return 0
+	}
+	if s.native && s.conn.Unsent() > linkBacklog {
+		s.conn.PauseUntilSent()
+		return 0
+	}
 	n := s.node
 	n.mu.LockDuringScript()
 	if s.console != nil && !s.closing {
@@ -101,18 +118,20 @@ func (s *session) Data(_ *netio.Conn, in []byte) int {
 		n.mu.Unlock()
 		return took
 	}
-	if n.mu.Yielded() && n.slowScript.stalls(s) || s.waiting != nil || s.posted.Load() > 0 || s.closing || n.shutdown.stopped {
+	if n.mu.Yielded() && n.scripts.stalls(s) || s.waiting != nil || s.posted.Load() > 0 || s.closing || n.shutdown.stopped {
 		n.mu.Unlock()
 		s.countMemory()
 		s.limitInput(len(in))
 		return 0
 	}
+	s.sendPosted()
 	took, more := n.runBatch(s, in)
 	wake := n.unit.Publish()
 	closing := s.closing
 	n.mu.Unlock()
 	if wake {
-		n.stream.Wake()
+		loopState(s.conn.Loop()).published = true
+		n.feeds.ExpectFlush()
 	}
 	switch {
 	case s.replica.detached:
@@ -127,7 +146,7 @@ func (s *session) Data(_ *netio.Conn, in []byte) int {
 	return took
 }
 
-// closeAfterReplies closes the connection when the pending replies have left.
+// closeAfterReplies closes the connection when the pending replies have been sent.
 func (s *session) closeAfterReplies() {
 	if s.pending.Empty() {
 		s.conn.CloseAfterWrite()
@@ -137,8 +156,8 @@ func (s *session) closeAfterReplies() {
 	s.conn.Pause()
 }
 
-// limitInput keeps a client that cannot be answered yet from filling the memory with requests:
-// beyond the bound the node stops reading from it.
+// limitInput stops reading from a waiting client that has more than 1 MiB of buffered input, so that
+// it cannot fill the memory with requests.
 func (s *session) limitInput(buffered int) {
 	const most = 1 << 20
 	if buffered > most {
@@ -146,22 +165,25 @@ func (s *session) limitInput(buffered int) {
 	}
 }
 
-// limitRequest closes a client whose incomplete request exceeds client-query-buffer-limit. The
-// limit is lower before the login (networking.c, readQueryFromClient).
+// bufferBeforeLogin bounds the input and the unread output of a client that has yet to log in, in bytes.
+const bufferBeforeLogin = 1 << 20
+
+// limitRequest closes a client whose incomplete request and open transaction together exceed
+// client-query-buffer-limit. The limit is lower before the login (networking.c, readQueryFromClient).
 func (s *session) limitRequest() {
-	const stranger = 1 << 20
 	limit := s.node.cfg().ClientQueryBufferMax
-	if !s.authed {
-		limit = min(limit, stranger)
+	if s.parser.Unauthenticated {
+		limit = min(limit, bufferBeforeLogin)
 	}
-	if int64(s.unread) > limit {
+	if int64(s.unread+s.queuedBytes()) > limit && !s.native && !s.closing {
+		s.node.stats.QueryLimit++
 		s.node.log.Warn("Closing client that reached max query buffer length: " + s.describe())
 		s.closing = true
 	}
 }
 
-// resume continues with the requests that a client has sent while it had to wait. It runs on the
-// client's loop.
+// resume continues with the requests that a client has sent while it had to wait. It runs on the client's
+// event loop.
 func (s *session) resume() {
 	switch {
 	case s.closeWhenSent: // the connection is about to be closed
@@ -172,8 +194,8 @@ func (s *session) resume() {
 	}
 }
 
-// Ended is called by netio when the client sends no more. The connection stays open for pending
-// replies, but not for a blocked command, as in Redis.
+// Ended is called by netio when the client has closed its side of the connection. The connection stays
+// open for pending replies, but not for a blocked command, as in Redis.
 func (s *session) Ended(*netio.Conn) (stay bool) {
 	s.closeWhenSent = !s.pending.Empty()
 	return s.closeWhenSent
@@ -196,6 +218,7 @@ func (s *session) forget() {
 	if s.console != nil {
 		s.console.leave()
 	}
+	s.slot.Release()
 	s.unblock()
 	s.endProxyLink()
 	s.unwatch()
@@ -204,6 +227,28 @@ func (s *session) forget() {
 	s.endMulti()
 	delete(n.clients.all, s.id)
 	delete(n.clients.monitors, s)
-	delete(n.slowScript.stalled, s)
+	delete(n.scripts.stalled, s)
 	delete(n.pause.stalled, s)
+}
+
+// closeIfIdle closes a client that has been idle for as long as the timeout directive allows. It runs
+// once a second on the client's event loop, with the engine lock held.
+func (s *session) closeIfIdle(now time.Time) {
+	idle, timeout := s.conn.SampleIdle(now), s.node.cfg().Timeout
+	if timeout > 0 && idle >= timeout && s.canTimeOut() {
+		s.node.log.Debug("Closing idle client", "addr", s.addr)
+		s.forget()
+		s.conn.Loop().Post(s.conn.Close)
+	}
+}
+
+// canTimeOut reports whether the idle timeout applies to the client. As in Redis, subscribers,
+// monitors, replicas and clients that are waiting for a reply are exempt. So are proxies, which apply
+// the timeout to their own clients.
+func (s *session) canTimeOut() bool {
+	n := s.node
+	_, monitors := n.clients.monitors[s]
+	_, paused := n.pause.stalled[s]
+	waits := s.waiting != nil || paused || !s.pending.Empty() || s.posted.Load() > 0 || n.mu.Yielded()
+	return !waits && !monitors && s.subs == nil && !s.native && !s.replica.detached && s.console == nil
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // TestWire compares the bytes of requests and replies. Each case has a connection of its own.
@@ -76,7 +78,7 @@ func TestRESP3(t *testing.T) {
 	p := begin(t, t.TempDir())
 	w := p.wire()
 	w.command("HELLO 3 SETNAME me", "CLIENT GETNAME", "GET nosuch", "HSET h f v", "HGETALL h", "EXEC")
-	w.expect("%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.6\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:")
+	w.expect("%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.1\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:")
 	for b := []byte{0}; b[0] != '\r'; {
 		if _, err := w.Read(b); err != nil {
 			t.Fatal(err)
@@ -211,7 +213,7 @@ func TestOutputLimit(t *testing.T) {
 	}
 	w := p.wire()
 	w.send(strings.Repeat("GET big\r\n", 200))
-	await(t, "the greedy client is gone", func() bool { return !strings.Contains(p.must("CLIENT LIST").Text, "cmd=get ") })
+	testkit.Eventually(t, "the greedy client is gone", func() bool { return !strings.Contains(p.must("CLIENT LIST").Text, "cmd=get ") })
 }
 
 // A reply that would certainly exceed the client's limit is not completed.
@@ -244,7 +246,7 @@ func TestMaxClients(t *testing.T) {
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--maxclients", "2")
 	p.wire().command("PING")
-	await(t, "two clients are in", func() bool { return strings.Count(p.must("CLIENT LIST").Text, "\n") == 2 })
+	testkit.Eventually(t, "two clients are in", func() bool { return strings.Count(p.must("CLIENT LIST").Text, "\n") == 2 })
 	w := p.wire()
 	w.expect("-ERR max number of clients reached\r\n")
 	w.ended()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 )
 
 // doAll makes requests whose words may contain blanks.
@@ -48,7 +49,7 @@ func takesOver(t *testing.T, p *process, epoch int, others ...*process) {
 	for _, r := range others {
 		r.group("", fmt.Sprintf("FOLLOW g %d 127.0.0.1 %d", epoch, p.port))
 	}
-	await(t, "the new master serves", func() bool { return p.fact(fmt.Sprintf("g 1 %d %d", epoch, epoch), "serving") == "1" })
+	testkit.Eventually(t, "the new master serves", func() bool { return p.fact(fmt.Sprintf("g 1 %d %d", epoch, epoch), "serving") == "1" })
 }
 
 // What clients change at the master of a group holds at every node of it, also at one that comes
@@ -85,10 +86,10 @@ func TestSetupOfAGroup(t *testing.T) {
 	doAll(t, a.data, []string{"SCRIPT", "FLUSH"}, []string{"EVAL", "return 3", "0"}, []string{"CONFIG", "SET", "maxmemory", "0"}, []string{"ACL", "DELUSER", "alice"})
 	want = setupOf(t, a)
 	late := begin(t, t.TempDir(), "--managed", "yes")
-	await(t, "it is loaded", func() bool { return late.fact("g 0 0 0", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return late.fact("g 0 0 0", "loading") == "0" })
 	late.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", a.port))
 	for _, p := range []*process{m, b, late} {
-		await(t, "all nodes have the same setup", func() bool { return setupOf(t, p) == want })
+		testkit.Eventually(t, "all nodes have the same setup", func() bool { return setupOf(t, p) == want })
 	}
 }
 
@@ -111,20 +112,20 @@ func TestSetupInFiles(t *testing.T) {
 			change("64gb")
 			if name != "snapshot" {
 				p.must("BGREWRITEAOF")
-				await(t, "the file is rewritten", func() bool { return strings.Contains(p.must("INFO persistence").Text, "aof_rewrite_in_progress:0") })
+				testkit.Eventually(t, "the file is rewritten", func() bool { return strings.Contains(p.must("INFO persistence").Text, "aof_rewrite_in_progress:0") })
 				change("32gb")
 			}
 			p.must("SET k v")
 			want := setupOf(t, p)
 			p.stop()
 			again := begin(t, p.dir, append(flags, "--managed", "yes")...)
-			await(t, "it is loaded", func() bool { return again.fact("g 0 0 0", "loading") == "0" })
+			testkit.Eventually(t, "it is loaded", func() bool { return again.fact("g 0 0 0", "loading") == "0" })
 			if got := setupOf(t, again); got != want {
 				t.Errorf("after the restart:\n%s\nwant\n%s", got, want)
 			}
 			again.stop()
 			alone := begin(t, p.dir, append(flags, "--managed", "no")...)
-			await(t, "it is loaded", func() bool { _, err := ask(t, alone.data, "GET", "k"); return err == nil })
+			testkit.Eventually(t, "it is loaded", func() bool { _, err := ask(t, alone.data, "GET", "k"); return err == nil })
 			if got := setupOf(t, alone); got != before {
 				t.Errorf("without a group:\n%s\nwant\n%s", got, before)
 			}
@@ -139,10 +140,10 @@ func TestSetupWaitsForOldReplicas(t *testing.T) {
 	all := found(t, 2, 0)
 	m, r := all[0], all[1]
 	m.group("", fmt.Sprintf("PROBE g 1 1 1 %s 3600000", m.fact("g 1 1 1", "nonce"))) // a lease
-	await(t, "the replica follows", func() bool { return r.fact("g 1 1 1", "link") == "up" })
+	testkit.Eventually(t, "the replica follows", func() bool { return r.fact("g 1 1 1", "link") == "up" })
 	old, before := newMuteAs(t, m, "old"), setupOf(t, r)
 	doAll(t, m.data, []string{"SET", "k", "v"})
-	await(t, "both are equal", func() bool { return r.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
+	testkit.Eventually(t, "both are equal", func() bool { return r.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
 	at := m.fact("g 1 1 1", "offset")
 	doAll(t, m.data, []string{"CONFIG", "SET", "maxmemory", "64gb"}, []string{"EVAL", "return 1", "0"}, []string{"SCRIPT", "LOAD", "return 2"},
 		[]string{"ACL", "SETUSER", "alice", "on"})
@@ -150,7 +151,7 @@ func TestSetupWaitsForOldReplicas(t *testing.T) {
 		t.Errorf("something was written: the stream ends at %s, before at %s", now, at)
 	}
 	old.Close()
-	await(t, "the replica has the setup", func() bool { return setupOf(t, r) == setupOf(t, m) })
+	testkit.Eventually(t, "the replica has the setup", func() bool { return setupOf(t, r) == setupOf(t, m) })
 }
 
 // A replica that comes back with files of an earlier release, which have no setup, gets it although
@@ -162,7 +163,7 @@ func TestSetupForAnUpgradedReplica(t *testing.T) {
 	m.group("", fmt.Sprintf("PROBE g 1 1 1 %s 3600000", m.fact("g 1 1 1", "nonce"))) // a lease
 	old := newMuteAs(t, m, "old")                                                    // keeps the setup out of the stream and of the snapshot
 	doAll(t, m.data, []string{"CONFIG", "SET", "maxmemory", "64gb"}, []string{"SET", "k", "v"})
-	await(t, "both are equal", func() bool {
+	testkit.Eventually(t, "both are equal", func() bool {
 		return r.info("master_link_status") == "up" && r.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset")
 	})
 	sub := newMuteAs(t, r, "sub")
@@ -171,10 +172,10 @@ func TestSetupForAnUpgradedReplica(t *testing.T) {
 	sub.Close()
 	old.Close()
 	r = begin(t, r.dir, "--managed", "yes", "--save", "")
-	await(t, "it is loaded", func() bool { return r.fact("g 1 1 1", "loading") == "0" })
+	testkit.Eventually(t, "it is loaded", func() bool { return r.fact("g 1 1 1", "loading") == "0" })
 	full := m.info("sync_full")
 	r.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", m.port))
-	await(t, "the replica has the setup", func() bool { return setupOf(t, r) == setupOf(t, m) })
+	testkit.Eventually(t, "the replica has the setup", func() bool { return setupOf(t, r) == setupOf(t, m) })
 	if now := m.info("sync_full"); now != full {
 		t.Errorf("%s full resyncs, before %s", now, full)
 	}
@@ -217,7 +218,7 @@ func TestSetupOfAnotherGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := begin(t, dir, "--managed", "yes")
-	await(t, "it is loaded", func() bool { return strings.Contains(p.must("INFO persistence").Text, "\r\nloading:0") })
+	testkit.Eventually(t, "it is loaded", func() bool { return strings.Contains(p.must("INFO persistence").Text, "\r\nloading:0") })
 	if got := setupOf(t, p); got != before {
 		t.Errorf("it has\n%s\nwant\n%s", got, before)
 	}
@@ -244,7 +245,7 @@ func TestUsersOfAFileReachTheGroup(t *testing.T) {
 	}
 	write("user bob on >p +set ~b\nuser dave on >p +get ~d\n")
 	all[0].node.Reread()
-	await(t, "the replica has the users of the changed file", func() bool {
+	testkit.Eventually(t, "the replica has the users of the changed file", func() bool {
 		return strings.Join(all[1].must("ACL USERS").Strings(), " ") == "bob dave default"
 	})
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,42 +13,49 @@ import (
 
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/resp"
 )
 
-// shutdownOptions has the options of a shutdown.
+// shutdownOptions holds the options of a shutdown.
 type shutdownOptions struct {
 	save         bool // write the snapshot file
-	skipReplicas bool // do not wait for slow replicas
-	force        bool // end even if the file cannot be written
-	closeFirst   bool // close all connections before the file is written
+	skipReplicas bool // wait neither for a switchover nor for slow replicas
+	force        bool // shut down even if the data cannot be saved
+	closeFirst   bool // close all connections before saving the data
 }
 
 var (
 	errEnding  = errors.New("the node is shutting down")
 	errAborted = errors.New("the shutdown was aborted")
-	// An append-only file that was just switched on and still lacks its base has
-	// nothing of the data.
-	errFirstLog = errors.New("the append-only file is not complete yet")
+	// errFirstLog means that appendonly was just enabled and the base file is not written yet, so the
+	// append-only file cannot restore the data.
+	errFirstLog = errors.New("the append-only file is not complete yet: its first rewrite must finish before the node can shut down")
 )
 
 // shutdownState is the state of a shutdown.
 type shutdownState struct {
 	mu         sync.Mutex                      // held while a shutdown is attempted
-	attempt    atomic.Pointer[shutdownAttempt] // in progress, or successful; nil: there is none
-	signalled  atomic.Bool                     // a signal has begun a shutdown that is not called off
-	waitsUntil atomic.Int64                    // unix ms until which the shutdown waits for replicas; 0: it does not
+	attempt    atomic.Pointer[shutdownAttempt] // the shutdown that is in progress or has succeeded; nil if there is none
+	signalled  atomic.Bool                     // a signal has begun a shutdown that has not been aborted
+	waitsUntil atomic.Int64                    // Unix milliseconds until which the shutdown waits for replicas, or 0
+	departure  departure
 
 	// The engine lock guards the rest.
-	stopped bool   // nothing is executed any more
-	abort   func() // for SHUTDOWN ABORT; nil while there is nothing to abort
+	stopped bool   // the node executes no more commands
+	abort   func() // cancels the wait for a switchover or replicas, for SHUTDOWN ABORT; nil while there is nothing to abort
 }
 
-// Signal handles SIGINT and SIGTERM: it begins the shutdown with the options of shutdown-on-sigint
-// or shutdown-on-sigterm, and returns at once. Run returns when the node has ended. The node goes
-// on if its file cannot be written, or after SHUTDOWN ABORT. A second SIGINT, or any signal while
-// the data is loaded, ends the node without saving (server.c, sigShutdownHandler).
+// begun reports whether the node is shutting down.
+func (s *shutdownState) begun() bool { return s.attempt.Load() != nil }
+
+// Signal handles SIGINT and SIGTERM: it begins the shutdown with the options of shutdown-on-sigint or
+// shutdown-on-sigterm, and returns at once. Run returns when the node has stopped. The node keeps
+// running if its data cannot be saved, or after SHUTDOWN ABORT. A second SIGINT, or either signal
+// while the data is still loading, stops the node without saving (Redis: server.c,
+// sigShutdownHandler).
 func (n *Node) Signal(sig os.Signal) {
 	cfg := n.cfg()
 	name, words := "SIGTERM", cfg.ShutdownOnSigterm
@@ -58,32 +63,33 @@ func (n *Node) Signal(sig os.Signal) {
 		name, words = "SIGINT", cfg.ShutdownOnSigint
 	}
 	switch {
-	case !n.life.started.Load(), n.loading.Load():
+	case !n.life.started.Load(), n.loading.Active():
 		n.log.Warn("Received shutdown signal during loading, exiting now.")
-		n.life.halt()
+		n.tasks.Cancel()
 		return
 	case n.shutdown.signalled.Swap(true):
 		if sig == os.Interrupt {
 			n.log.Warn("You insist... exiting now.")
-			n.life.halt()
+			n.tasks.Cancel()
 		}
 		return
 	}
 	n.log.Warn("Received " + name + " scheduling shutdown...")
-	n.life.background(func() {
+	n.tasks.Go(func() {
 		defer n.shutdown.signalled.Store(false)
 		resume := n.endScripts()
 		if ended, _ := n.endNode(n.onSignal(words)); ended {
-			n.life.halt()
+			n.tasks.Cancel()
 		}
 		resume()
 	})
 }
 
-// onSignal returns the options of a shutdown by a signal. A node of a group ends in any case, and
-// closes its connections first, so that the others notice at once.
+// onSignal returns the options for a shutdown caused by a signal. A node managed by sentinels shuts
+// down even if saving fails, and closes its connections before it saves, so that the rest of the group
+// notices at once.
 func (n *Node) onSignal(words []string) shutdownOptions {
-	managed := n.roleSnapshot.Load().managed
+	managed := n.role.snapshot.Load().Managed
 	m := shutdownOptions{save: len(n.cfg().Save) > 0, closeFirst: managed, force: managed}
 	for _, word := range words {
 		m.set(word)
@@ -108,12 +114,12 @@ func (m *shutdownOptions) set(word string) (known bool) {
 	return true
 }
 
-// shutdown carries out SHUTDOWN. The client gets a reply only if that fails.
+// shutdown implements SHUTDOWN. The client gets a reply only if the shutdown fails.
 func shutdown(s *session, x *commands.Ctx) {
 	n := s.node
-	// In a group the connections are closed first, so that the others notice the end of
-	// their master before the file is written.
-	m := shutdownOptions{save: len(n.cfg().Save) > 0, closeFirst: n.role.managed}
+	// In a group, close the connections before saving, so that the sentinels, replicas and proxies
+	// notice at once that this node is gone.
+	m := shutdownOptions{save: len(n.cfg().Save) > 0, closeFirst: n.role.Managed}
 	var words []string
 	for _, option := range x.Args[1:] {
 		words = append(words, strings.ToLower(string(option)))
@@ -142,11 +148,11 @@ func shutdown(s *session, x *commands.Ctx) {
 			m.skipReplicas = true
 			n.abandonScript()
 		}
-		n.waitFor(s, nil, func(func() bool) []byte {
+		n.blocking.waitFor(s, nil, func(func() bool) []byte {
 			if ended, _ := n.endNode(m); !ended {
 				return resp.AppendError(nil, "ERR Errors trying to SHUTDOWN. Check logs.")
 			}
-			n.life.halt()
+			n.tasks.Cancel()
 			return nil
 		})
 	}
@@ -159,9 +165,9 @@ type shutdownAttempt struct {
 	err   error
 }
 
-// endNode prepares the node for Close: the replicas get the rest of the stream, nothing is executed
-// any more, and the file is written. If that fails, and m does not force the end, the node goes on
-// as before. If a shutdown is in progress already, finish waits for its result and returns it.
+// endNode prepares the node for Close: it lets replicas catch up, stops executing commands and saves the
+// data. If that fails and m does not force the shutdown, the node resumes. A concurrent call waits for the
+// first and returns its result.
 func (n *Node) endNode(m shutdownOptions) (ended bool, err error) {
 	own := &shutdownAttempt{done: make(chan struct{})}
 	for !n.shutdown.attempt.CompareAndSwap(nil, own) {
@@ -180,23 +186,24 @@ func (n *Node) endNode(m shutdownOptions) (ended bool, err error) {
 	return own.ended, own.err
 }
 
-// attempt carries out finish.
+// attempt makes one attempt to shut down: it waits for a switchover and for the replicas, stops
+// executing commands and saves the data.
 func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
-	if n.life.ctx.Err() != nil {
+	if n.tasks.Canceled() {
 		return true, nil
 	}
 	if !m.skipReplicas {
-		if err := n.awaitReplicas(); err != nil {
+		if err := n.awaitGroup(); err != nil {
 			return false, err
 		}
 	}
 	n.mu.Lock()
 	n.shutdown.stopped = true
-	if n.slowScript.dead { // the data is half-changed, and must neither be saved nor served again
+	if n.scripts.dead { // an abandoned script left the data half-changed, so it must be neither saved nor served again
 		m.save, m.force = false, true
 	}
-	fit := n.fitness.fit() // otherwise the files are better than the data
-	first := n.aof.log != nil && n.aof.log.Fresh() && fit
+	fit := n.fitness.Fit() // false if this replica's data is inconsistent, in which case it must not overwrite the data files
+	first := n.aof.LacksBase() && fit
 	n.mu.Unlock()
 	if first && !m.closeFirst && !m.force {
 		n.log.Error("Writing initial AOF, can't exit.")
@@ -208,73 +215,58 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	switch {
 	case first && m.force && !m.closeFirst:
 		n.log.Warn("Writing initial AOF. Exit anyway.")
-	case fit && !n.loading.Load():
-		err = errors.Join(err, n.finishLog())
+	case fit && !n.loading.Active():
+		err = errors.Join(err, n.aof.EnsureBase())
 	}
 	var saved *member.Proof
-	if m.save && fit && !n.loading.Load() {
+	if m.save && fit && !n.loading.Active() {
 		n.log.Info("Saving the final RDB snapshot before exiting.")
 		n.mu.Lock()
-		saved = n.proofNow(member.ByEnd)
+		saved = n.identity.CurrentProof(member.ByEnd)
 		n.mu.Unlock()
-		err = errors.Join(err, n.saveLast())
+		err = errors.Join(err, n.saves.SaveWhenFree())
 	}
 	if err != nil && !m.closeFirst && !m.force {
 		n.log.Error("Error trying to save the DB, can't exit.", "err", err)
 		return n.abandonShutdown(err)
 	}
 	if err == nil {
-		n.noteComplete(saved)
+		n.identity.NoteComplete(saved)
 	}
 	return true, err
 }
 
-// lastAckPatience is how long a master of a group waits for the acknowledgement of its last writes.
-const lastAckPatience = 500 * time.Millisecond
+// lastAckTimeout is how long a sentinel-managed master waits at shutdown for its replicas to
+// acknowledge its last writes.
+const lastAckTimeout = 500 * time.Millisecond
 
-// disconnect closes all connections before the files are written, which may take minutes. In a group
-// that includes the replication links: the sentinels replace a master at once only if its replicas
-// have lost it, and a master must not wait for a replica that applies nothing any more.
+// disconnect closes the node's connections before the final save, which may take minutes. A node
+// managed by sentinels also closes its replication connections. If it is the master, that lets the
+// sentinels replace it at once, since they require that the replicas have lost it. If it is a replica,
+// its master stops waiting for its acknowledgements.
 func (n *Node) disconnect() error {
-	if !n.roleSnapshot.Load().managed {
+	if !n.role.snapshot.Load().Managed {
 		return n.ports.close()
 	}
-	// Writes that no other node has would have to be undone after the restart.
+	// Give the replicas a moment to catch up. Writes that only this node has would have to be undone
+	// after its restart.
 	n.stream.Wake()
-	for began := time.Now(); n.hasLaggingReplica() && time.Since(began) < lastAckPatience; {
+	for began := time.Now(); n.hasLaggingReplica() && time.Since(began) < lastAckTimeout; {
 		time.Sleep(time.Millisecond)
 	}
 	err := n.ports.close()
 	n.feeds.DropAll("this node is shutting down")
-	n.roleChange.Lock()
-	defer n.roleChange.Unlock()
-	n.stopUpstream()
+	n.role.change.Lock()
+	defer n.role.change.Unlock()
+	n.upstream.stop()
 	return err
 }
 
-// abandonShutdown ends a failed shutdown: the node goes on.
+// abandonShutdown ends a failed shutdown: the node continues.
 func (n *Node) abandonShutdown(why error) (ended bool, err error) {
 	n.log.Error("Errors trying to shut down the server. Check the logs for more information.")
 	n.resumeWork()
 	return false, why
-}
-
-// saveLast writes the snapshot file when no other save is in progress.
-func (n *Node) saveLast() error {
-	for {
-		n.mu.Lock()
-		free := !n.saves.busy
-		if free {
-			n.saves.busy = true
-		}
-		n.mu.Unlock()
-		if free {
-			return n.saveNow(n.life.ctx, false)
-		}
-		if err := sleep(n.life.ctx, 10*time.Millisecond); err != nil {
-			return err
-		}
-	}
 }
 
 // resumeWork makes the node execute commands again.
@@ -282,50 +274,63 @@ func (n *Node) resumeWork() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.shutdown.stopped = false
-	n.unpause()
+	n.pause.end()
 	for _, s := range n.clients.all {
 		s.conn.Loop().Post(s.resume)
 	}
 }
 
+// awaitGroup waits for a switchover and then for the replicas. It returns errAborted after SHUTDOWN
+// ABORT. A switchover that the sentinels have already begun still completes.
+func (n *Node) awaitGroup() error {
+	ctx, cancel := context.WithCancelCause(n.tasks.Context())
+	defer cancel(nil)
+	n.mu.Lock()
+	n.shutdown.abort = func() { cancel(errAborted) }
+	n.mu.Unlock()
+	n.shutdown.departure.await(ctx, &n.role, n.cfg().ShutdownTimeout)
+	paused := ctx.Err() == nil && n.awaitReplicas(ctx)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.shutdown.abort = nil
+	if !errors.Is(context.Cause(ctx), errAborted) {
+		return nil
+	}
+	if paused {
+		n.pause.end()
+	}
+	n.log.Warn("Shutdown manually aborted.")
+	return errAborted
+}
+
 // awaitReplicas pauses writes until the replicas have the whole stream, for shutdown-timeout at
-// most.
-func (n *Node) awaitReplicas() error {
+// most. It reports whether it had to pause them.
+func (n *Node) awaitReplicas(ctx context.Context) (paused bool) {
 	limit := n.cfg().ShutdownTimeout
-	ctx, cancel := context.WithTimeout(n.life.ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	n.mu.Lock()
-	waits := limit != 0 && n.role.kind == roleMaster && n.hasLaggingReplica()
+	waits := limit != 0 && n.role.Kind == role.Master && n.hasLaggingReplica()
 	if !waits && !n.debug.cronPaused {
 		n.mu.Unlock()
 		n.logInSync()
-		return nil
+		return false
 	}
-	aborted, abort := context.WithCancel(ctx)
-	n.shutdown.abort = abort
 	until := time.Now().Add(limit)
 	n.shutdown.waitsUntil.Store(until.UnixMilli())
 	defer n.shutdown.waitsUntil.Store(0)
-	n.pauseClients(until.UnixMilli()+1000, false)
+	n.pause.begin(until.UnixMilli()+1000, false)
 	if n.unit.Leads {
 		n.stream.GetAck()
 		n.stream.Publish()
 	}
 	n.mu.Unlock()
 	n.stream.Wake()
-	for aborted.Err() == nil && (n.hasLaggingReplica() || n.cronIsPaused()) {
-		_ = sleep(aborted, time.Millisecond)
+	for ctx.Err() == nil && (n.hasLaggingReplica() || n.cronIsPaused()) {
+		_ = nodeenv.Sleep(ctx, time.Millisecond)
 	}
 	n.logInSync()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.shutdown.abort = nil
-	if aborted.Err() != nil && ctx.Err() == nil {
-		n.unpause()
-		n.log.Warn("Shutdown manually aborted.")
-		return errAborted
-	}
-	return nil
+	return true
 }
 
 // cronIsPaused reports whether DEBUG PAUSE-CRON is on, which delays the shutdown, too.
@@ -335,8 +340,7 @@ func (n *Node) cronIsPaused() bool {
 	return n.debug.cronPaused
 }
 
-// logInSync logs which replicas have the whole stream at the end, for whoever chooses the next
-// master.
+// logInSync logs which replicas are up to date at shutdown, to help an operator choose the next master.
 func (n *Node) logInSync() {
 	all, end, inSync := n.feeds.Replicas(), n.stream.Published(), 0
 	for _, r := range all {
@@ -345,19 +349,19 @@ func (n *Node) logInSync() {
 			continue
 		}
 		n.log.Warn(fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=%s.",
-			net.JoinHostPort(r.IP, strconv.Itoa(r.Port)), end-r.Offset, int(r.Lag.Seconds()), r.State))
+			r.Addr(), end-r.Offset, int(r.Lag.Seconds()), r.State))
 	}
 	if len(all) > 0 {
 		n.log.Info(fmt.Sprintf("%d of %d replicas are in sync when shutting down.", inSync, len(all)))
 	}
 }
 
-// hasLaggingReplica reports whether a connected replica lacks a part of the stream that it could
-// not get later. In a group the next master has all that the holders have confirmed, so clients need
-// not wait for the slowest replica.
+// hasLaggingReplica reports whether a shutdown should wait for an online replica to catch up. A node
+// managed by sentinels need not wait once enough replicas have acknowledged all its writes, because
+// the next master is then certain to have them.
 func (n *Node) hasLaggingReplica() bool {
 	end := n.stream.Published()
-	if n.roleSnapshot.Load().managed && n.confirm.Reached() >= end {
+	if n.role.snapshot.Load().Managed && n.confirm.Reached() >= end {
 		return false
 	}
 	return slices.ContainsFunc(n.feeds.Replicas(), func(r repl.ReplicaInfo) bool {

@@ -3,55 +3,70 @@ package backend
 import (
 	"iter"
 	"runtime"
+	"slices"
 	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/script"
+	"holdfast/backend/internal/watchdog"
+	"holdfast/backend/netio/bufpool"
 )
 
-// slowScript runs the requests that contain a script: EVAL, FCALL, and an EXEC with one of these. They
-// run on a coroutine, so that a slow script can pause in the middle of a loop's turn. The loop then
-// serves other clients, which get -BUSY, and continues the script a slice at a time.
+// scriptRunner runs the requests that contain a script: EVAL, FCALL, and an EXEC with one of these. They
+// run on a coroutine, so that a slow script can pause in the middle of an event loop iteration. The loop
+// then serves other clients, which get -BUSY, and continues the script a slice at a time.
 //
-//  1. There is one coroutine with one request. It runs only while the loop of its client waits for
-//     it and holds the engine lock, so nothing ever happens at the same time.
-//  2. While the script pauses, the engine lock is free but marked as yielded. Goroutines that need
-//     the data between two units (role changes, snapshots, the cron, a master's stream) block in
-//     Lock until the script ends. Only loops get in, with LockDuringScript, and the gate lets them
-//     run no command that touches data.
-//  3. The unit of the script stays open. The stream gets it when the script ends, so everything
-//     that is published meanwhile ends with the unit before it.
-//  4. What the engine remembers about the current request (afterReply, ready) is put aside while
-//     other requests run. The clock of the data stands still.
-//  5. The client of the script counts as waiting. Its later requests run after the reply to the
-//     script. If the client disconnects, the script goes on.
-//  6. SHUTDOWN NOSAVE ends the node in the middle of the script. Then nothing more is executed, and
-//     the open unit reaches neither replicas nor a file.
-type slowScript struct {
-	logged time.Time              // begin of the last slow script of a master, or a file, that was logged
-	next   func() (done, ok bool) // continues the request; nil before the first one
+//  1. There is one coroutine, which executes one request at a time. It runs only while its client's event
+//     loop waits for it and holds the engine lock, so it never runs concurrently with another command.
+//  2. While the script pauses, the engine lock is free but marked as yielded. Goroutines that must not
+//     see a half-finished script (role changes, snapshots, the cron, replication from a master) block in
+//     Lock until the script ends. Only event loops acquire the lock, with LockDuringScript, and they
+//     refuse every command that touches data.
+//  3. The script's changes are collected, and enter the replication stream together when the script ends.
+//     Until then, the stream ends with the changes that preceded the script.
+//  4. The script's pending push messages (afterReply) and changed keys with blocked clients (ready) are
+//     set aside while other requests run. The time used for key expiry does not advance.
+//  5. The client of the script counts as waiting. Its later requests run after the reply to the script. If
+//     the client disconnects, the script continues.
+//  6. SHUTDOWN NOSAVE stops the node in the middle of the script. Then nothing more is executed, and the
+//     script's changes reach neither replicas nor a file.
+type scriptRunner struct {
+	*script.Engine
+	nodeenv.Env
+	watchdog     *watchdog.Watchdog
+	current      *current
+	blocking     *blocking
+	coroutine    iter.Seq[bool] // executes one request after another, and yields true after each
+	runSlice     func()         // continues a paused script on its client's event loop
+	yieldChanged func()         // called after a script pauses or resumes
+
+	logged time.Time              // start time of the last replayed script (from the master or the AOF) that was logged as slow
+	next   func() (done, ok bool) // resumes the coroutine; nil until the first script runs
 	stop   func()
 	yield  func(done bool) bool // called by the coroutine to return control
 
 	running      bool                  // the coroutine is running
 	atBreakpoint bool                  // the script waits for its debugger, which waits for the client
-	stalled      map[*session]struct{} // sessions whose requests wait for the debugger (debugging.go)
+	stalled      map[*session]struct{} // sessions whose requests wait for the debugger (scriptdebug.go)
 	began        time.Time
-	dead         bool // the node ends, and the script will never continue
+	dead         bool // the paused script was abandoned because the node is stopping
 
 	s          *session
 	h          *handler
 	args       requestCopy
 	x          commands.Ctx
-	wait       *waiter // s waits in it while the script pauses; nil until then
+	wait       *waiter // marks the script's client as blocked; nil until the script first pauses
 	afterReply []byte
 	ready      []dbKey
 }
 
 const (
-	// busySlice is how long a slow script holds the engine at a time.
+	// busySlice is how long a slow script holds the engine lock before it pauses again.
 	busySlice = 10 * time.Millisecond
-	// busyPause is how long a slow script waits in between while the loop serves others.
+	// busyPause is how long a slow script pauses between time slices, while the event loop serves
+	// other clients.
 	busyPause = time.Millisecond
 )
 
@@ -63,7 +78,11 @@ type requestCopy struct {
 
 // set copies a request.
 func (w *requestCopy) set(args [][]byte) {
-	w.list, w.bytes = w.list[:0], w.bytes[:0]
+	size := 0
+	for _, a := range args {
+		size += len(a)
+	}
+	w.list, w.bytes = slices.Grow(w.list[:0], len(args)), bufpool.Grow(w.bytes[:0], size)
 	for _, a := range args {
 		w.bytes = append(w.bytes, a...)
 	}
@@ -77,126 +96,129 @@ func (w *requestCopy) set(args [][]byte) {
 // scriptCommands are the commands that may run a script.
 var scriptCommands = []string{"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro", "exec"}
 
-// runsScript reports whether a request has to run on the coroutine.
+// runsScript reports whether a command from scriptCommands really runs a script. EXEC does so only if
+// the transaction contains one.
 func runsScript(s *session, c *command.Command) bool {
 	return c.Name != "exec" || s.multi != nil && s.multi.scripted
 }
 
-// callScript runs a request on the coroutine. When it returns, the request is done and answered, or
-// its script pauses.
-func (n *Node) callScript(s *session, x *commands.Ctx, h *handler, args [][]byte) {
-	a := &n.slowScript
-	if a.next == nil {
-		a.next, a.stop = iter.Pull(n.scriptCoroutine)
+// run runs a request that contains a script on the script coroutine. It returns when the reply is in
+// x.Out, or when the script pauses; the client is then blocked until the script ends.
+func (r *scriptRunner) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
+	if r.next == nil {
+		r.next, r.stop = iter.Pull(r.coroutine)
 	}
-	a.s, a.h = s, h
-	a.args.set(args)
-	a.x.Out, a.x.Proto, a.x.Now, a.x.CanWait = a.x.Out[:0], x.Proto, x.Now, x.CanWait
-	if n.resumeCoroutine() {
-		x.Out = append(x.Out, a.x.Out...)
-		a.forget()
+	r.s, r.h = s, h
+	r.args.set(args)
+	r.x.Out, r.x.Proto, r.x.Now, r.x.CanWait = r.x.Out[:0], x.Proto, x.Now, x.CanWait
+	if r.resumeCoroutine() {
+		x.Out = append(bufpool.Grow(x.Out, len(r.x.Out)), r.x.Out...)
+		r.forget()
 		return
 	}
-	a.wait = new(waiter)
-	s.waiting = a.wait
+	r.wait = new(waiter)
+	s.waiting = r.wait
 	if s.linkID != "" {
-		n.mu.SetScript(s.request)
+		r.Mu.SetScript(s.request)
 	}
 	s.batch.replies--
-	x.Out = append(x.Out, a.takeConsole()...)
-	n.resumeLater()
+	x.Out = append(x.Out, r.takeConsole()...)
+	r.resumeLater()
 }
 
-// forget releases a request that is done.
-func (a *slowScript) forget() {
-	const most = 64 << 10 // bytes that are kept for reuse
-	if cap(a.x.Out) > most {
-		a.x.Out = nil
+// forget clears the state of a finished script request, and releases its buffers if they are large.
+func (r *scriptRunner) forget() {
+	const most = 64 << 10 // largest buffer that is kept for reuse, in bytes
+	if cap(r.x.Out) > most {
+		r.x.Out = nil
 	}
-	if cap(a.args.bytes) > most {
-		a.args, a.x.Args = requestCopy{}, nil
+	if cap(r.args.bytes) > most {
+		bufpool.Put(r.args.bytes)
+		r.args, r.x.Args = requestCopy{}, nil
 	}
-	if a.wait != nil {
-		a.s.node.mu.SetScript(0)
+	if r.wait != nil {
+		r.Mu.SetScript(0)
 	}
-	a.s, a.h, a.wait = nil, nil, nil
-	a.endStall()
+	r.s, r.h, r.wait = nil, nil, nil
+	r.endStall()
 }
 
-// scriptCoroutine runs one request after another until the node ends.
+// scriptCoroutine runs one request after another until the node stops.
 func (n *Node) scriptCoroutine(yield func(bool) bool) {
-	n.slowScript.yield = yield
+	n.scripts.yield = yield
 	for more := true; more; more = yield(true) {
-		a := &n.slowScript
-		n.callInUnit(a.s, &a.x, a.h, a.args.list)
+		r := &n.scripts
+		n.callInUnit(r.s, &r.x, r.h, r.args.list)
 	}
 }
 
 // resumeCoroutine runs the coroutine until the request is done or its script pauses. It returns true if it is
 // done.
-func (n *Node) resumeCoroutine() (done bool) {
-	a := &n.slowScript
-	a.running, a.began = true, time.Now()
-	done, _ = a.next()
-	a.running = false
+func (r *scriptRunner) resumeCoroutine() (done bool) {
+	r.running, r.began = true, time.Now()
+	done, _ = r.next()
+	r.running = false
 	if !done {
-		n.yieldEngine()
+		r.yieldEngine()
 	}
 	return done
 }
 
-// yieldEngine marks the engine lock, which is held, as yielded by a script.
-func (n *Node) yieldEngine() {
-	a := &n.slowScript
-	a.afterReply, n.current.afterReply = n.current.afterReply, nil
-	a.ready, n.blocking.ready = n.blocking.ready, nil
-	n.mu.Yield()
-	n.refreshFlags()
+// yieldEngine prepares to pause a slow script. It sets aside the script's pending push messages and
+// the changed keys that blocked clients wait for. It also marks the engine lock, so that only
+// LockDuringScript can acquire it during the pause. The caller holds the lock.
+func (r *scriptRunner) yieldEngine() {
+	r.afterReply, r.current.afterReply = r.current.afterReply, nil
+	r.ready = r.blocking.swapReady(nil)
+	r.Mu.Yield()
+	r.yieldChanged()
 }
 
-// resumeEngine ends that. The engine lock is held.
-func (n *Node) resumeEngine() {
-	a := &n.slowScript
-	n.current.afterReply, a.afterReply = a.afterReply, nil
-	n.blocking.ready, a.ready = a.ready, nil
-	n.mu.Resume()
-	n.refreshFlags()
+// resumeEngine restores the state that yieldEngine set aside, so that a paused script can continue.
+// The engine lock is held.
+func (r *scriptRunner) resumeEngine() {
+	r.current.afterReply, r.afterReply = r.afterReply, nil
+	r.blocking.swapReady(r.ready)
+	r.ready = nil
+	r.Mu.Resume()
+	r.yieldChanged()
 }
 
-// resumeLater makes the loop continue the script after it has served others. It needs a timer for
-// that: if a task posted itself again, it would run many times before the loop looks at its
+// resumeLater schedules the paused script to continue after the event loop has served other clients.
+// It uses a timer, because a task that reposted itself would run many times before the loop polled its
 // connections.
-func (n *Node) resumeLater() {
-	s := n.slowScript.s
-	if n.slowScript.atBreakpoint {
+func (r *scriptRunner) resumeLater() {
+	s := r.s
+	if r.atBreakpoint {
 		s.conn.Loop().Post(s.conn.Redeliver) // the client may have sent a command to the debugger already
 		return
 	}
-	s.conn.Loop().After(busyPause, n.resumeScript)
+	s.conn.Loop().After(busyPause, r.runSlice)
 }
 
-// resumeScript runs a slice of a slow script. It runs on the loop of the script's client.
+// resumeScript continues a paused script for one time slice. It runs on the event loop of the script's
+// client.
 func (n *Node) resumeScript() {
 	n.mu.LockDuringScript()
-	a := &n.slowScript
-	if a.dead {
+	r := &n.scripts
+	if r.dead {
 		n.mu.Unlock()
 		return
 	}
-	s := a.s
+	s := r.s
 	n.current.loop, n.current.client = s.conn.Loop(), s
-	s.batch = batch{waitsFor: s.batch.waitsFor, needsReadIndex: s.batch.needsReadIndex} // for what the earlier slices have shown
-	n.resumeEngine()
-	done := n.resumeCoroutine()
+	s.batch = batch{waitsFor: s.batch.waitsFor, needsReadIndex: s.batch.needsReadIndex} // reset the session's batch state, except what the reply must still wait for because of commands that the script ran before it paused
+	n.scripts.resumeEngine()
+	done := n.scripts.resumeCoroutine()
 	n.current.client = nil
 	if done {
 		n.finishScript()
 	} else {
-		s.sendHere(a.takeConsole(), 0, 0)
+		s.sendHere(r.takeConsole(), 0, 0)
 		s.moveOthers()
-		n.resumeLater()
+		n.scripts.resumeLater()
 	}
-	n.broadcast()
+	n.tracker.broadcast()
 	n.current.loop = nil
 	wake, closing := n.unit.Publish(), s.closing
 	n.mu.Unlock()
@@ -208,79 +230,80 @@ func (n *Node) resumeScript() {
 	}
 }
 
-// finishScript replies to the client of a slow script, like serve does for other requests.
+// finishScript sends the reply of a slow script that has ended, and serves the clients blocked on keys
+// that it changed.
 func (n *Node) finishScript() {
-	a, s := &n.slowScript, n.slowScript.s
-	if len(n.blocking.ready) > 0 {
+	r, s := &n.scripts, n.scripts.s
+	if n.blocking.readyKeys() > 0 {
 		n.serveReady()
 	}
 	pushed := n.current.afterReply
 	n.current.afterReply = nil
-	if s.waiting == a.wait {
+	if s.waiting == r.wait {
 		s.unblock()
 		s.conn.Loop().Post(s.resume)
 	}
 	if n.clients.all[s.id] == s {
-		n.stats.NetOut += int64(len(a.x.Out))
-		s.reply(a.x.Out, max(s.batch.waitsFor, n.readIndexFor(&s.batch)))
+		n.stats.NetOut += int64(len(r.x.Out))
+		s.reply(r.x.Out, max(s.batch.waitsFor, n.gate.readIndexFor(&s.batch)))
 		s.push(pushed)
 	}
-	a.forget()
+	r.forget()
 }
 
-// onScriptProgress is called regularly while a script runs. After busy-reply-threshold it lets other clients
-// in.
-func (n *Node) onScriptProgress(s *session, ran time.Duration) {
-	n.endless.update(ran)
-	limit := n.cfg().BusyReply
-	if !n.endless.restarts.Load() && (limit <= 0 || ran < limit) {
+// onProgress is called periodically while a script runs. After busy-reply-threshold it pauses the script so
+// that other clients get replies. replayed is true for a script from the master or the AOF.
+func (r *scriptRunner) onProgress(replayed bool, ran time.Duration) {
+	r.watchdog.Update(ran)
+	limit := r.Config().BusyReply
+	if !r.watchdog.RestartDue() && (limit <= 0 || ran < limit) {
 		return
 	}
-	a := &n.slowScript
 	switch {
-	case a.running && (a.wait == nil || time.Since(a.began) >= busySlice):
-		if a.wait == nil && !n.endless.restarts.Load() {
-			n.logSlowScript(ran)
+	case r.running && (r.wait == nil || time.Since(r.began) >= busySlice):
+		if r.wait == nil && !r.watchdog.RestartDue() {
+			r.logSlow(ran)
 		}
-		if !a.yield(false) {
-			runtime.Goexit() // the node ends
+		if !r.yield(false) {
+			runtime.Goexit() // the node is shutting down
 		}
-	case s == &n.origin && n.applying:
-		// The master's stream is applied by a goroutine of its own, which can wait.
-		if began := time.Now().Add(-ran); began.Sub(a.logged) > limit { // it was not logged yet
-			a.logged = began
-			n.logSlowScript(ran)
+	case replayed:
+		// A script replayed from the master or the AOF does not run on an event loop, so it can pause
+		// by simply releasing the engine lock.
+		if began := time.Now().Add(-ran); began.Sub(r.logged) > limit { // this run of the script has not been logged as slow yet
+			r.logged = began
+			r.logSlow(ran)
 		}
-		n.yieldEngine()
-		n.mu.Unlock()
-		n.mu.LockDuringScript()
-		if a.dead {
-			runtime.Goexit() // the node ends: the deferred calls release the lock and all else
+		r.yieldEngine()
+		r.Mu.Unlock()
+		r.Mu.LockDuringScript()
+		if r.dead {
+			runtime.Goexit() // the node is shutting down; deferred calls release the engine lock and other resources
 		}
-		n.resumeEngine()
+		r.resumeEngine()
 	}
 }
 
-func (n *Node) logSlowScript(ran time.Duration) {
-	what, _ := n.scripts.Running()
-	n.log.Warn("Slow script detected: still in execution", "ms", ran.Milliseconds(), "name", what.Name,
+func (r *scriptRunner) logSlow(ran time.Duration) {
+	what, _ := r.Running()
+	r.Log.Warn("Slow script detected: still in execution", "ms", ran.Milliseconds(), "name", what.Name,
 		"end-it-with", what.Kind.KillCommand())
 }
 
-// abandonScript gives up a script that pauses half-way: the node ends without it. Nothing is
-// executed any more, since the data stays half-changed. The engine lock is held.
+// abandonScript abandons a paused script during shutdown. No further commands run, because the script's
+// changes are only partly applied. The engine lock is held.
 func (n *Node) abandonScript() {
 	if n.mu.Yielded() {
-		n.shutdown.stopped, n.slowScript.dead = true, true
+		n.shutdown.stopped, n.scripts.dead = true, true
 		n.mu.Resume()
 	}
 }
 
-// end ends the coroutine, so that no goroutine is left behind. A paused script unwinds
-// without continuing, and that also ends the goroutine that called stop. So stop gets a goroutine
-// of its own. The engine lock is held.
-func (a *slowScript) end() {
-	stop := a.stop
+// end stops the script coroutine, so that no goroutine is left behind. A paused script exits with
+// runtime.Goexit, which also ends the goroutine that called r.stop, so r.stop is called on a separate
+// goroutine. The engine lock is held.
+func (r *scriptRunner) end() {
+	stop := r.stop
 	if stop == nil {
 		return
 	}

@@ -4,7 +4,7 @@ import "testing"
 
 // The large arguments of a script are released before the next script.
 func TestScriptsLetGoOfLargeArguments(t *testing.T) {
-	var a slowScript
+	var a scriptRunner
 	for _, size := range []int{100, 1 << 20} {
 		a.args.set([][]byte{[]byte("eval"), make([]byte, size)})
 		a.x.Args = a.args.list

@@ -1,26 +1,29 @@
 package backend
 
 import (
+	"context"
+	"io"
 	"time"
 
+	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
 )
 
-// snapshotEngine is the node as package snapshot sees it.
+// snapshotEngine adapts Node to the interface that package snapshot needs.
 type snapshotEngine Node
 
 func (e *snapshotEngine) Lock()   { e.mu.Lock() }
 func (e *snapshotEngine) Unlock() { e.mu.Unlock() }
 
-// Store fails when the node ends in the middle of a script, which has left the data half-changed,
-// and while the node is unfit.
+// Store returns the data to snapshot. It fails if the data is inconsistent: a shutdown interrupted a
+// script, or the node needs a full resync.
 func (e *snapshotEngine) Store() (*store.Store, error) {
-	if e.slowScript.dead {
+	if e.scripts.dead {
 		return nil, errEnding
 	}
-	if err := e.fitness.err(); err != nil {
+	if err := e.fitness.Err(); err != nil {
 		return nil, err
 	}
 	return e.store, nil
@@ -50,13 +53,46 @@ func (e *snapshotEngine) Pressure() float64 {
 	return min(float64(e.feeds.Behind())/float64(limit), 1)
 }
 
-// rdbEncoder returns an encoder for the RDB format with the configured compression.
-func (n *Node) rdbEncoder() *rdb.Writer { return rdb.NewWriter(n.cfg().RDBCompression) }
+// source takes the snapshots for full resyncs of replicas (repl.Source).
+type source Node
 
-// baseEncoder returns an encoder for a base of the append-only file.
-func (n *Node) baseEncoder(preamble bool) snapshot.Encoder {
-	if preamble {
-		return n.rdbEncoder()
+// Snapshot writes an RDB snapshot of the data, or of the requested part, to w. The snapshot shows the
+// data as of the moment when the begin callback is called.
+func (f *source) Snapshot(ctx context.Context, part repl.Part, begin func() repl.Cut, w io.Writer) error {
+	n := (*Node)(f)
+	cut := func() rdb.Info { return n.snapshotHeader(begin()) }
+	if part == repl.Whole {
+		return n.snapshots.TakeForReplica(ctx, persist.NewEncoder(n.cfg()), cut, w)
 	}
-	return snapshot.NewCommandWriter(n.cfg().AOFTimestamps)
+	_, err := w.Write(n.withoutKeys(part, cut))
+	return err
+}
+
+// withoutKeys returns an RDB snapshot that contains only the function libraries or, for repl.Nothing,
+// no data at all.
+func (n *Node) withoutKeys(part repl.Part, cut func() rdb.Info) []byte {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	about := cut()
+	about.ScanOrder = ""
+	about.Setup = ""
+	if part == repl.Nothing {
+		about.Functions = nil
+	}
+	enc := persist.NewEncoder(n.cfg())
+	enc.Header(about)
+	return enc.Seal(enc.Take(rdb.Piece{}), true)
+}
+
+// snapshotHeader returns the header for a snapshot taken now at the given stream position. The engine lock
+// is held.
+func (n *Node) snapshotHeader(at repl.Cut) rdb.Info {
+	return rdb.Info{
+		RedisVersion: RedisVersion, Created: n.now / 1000, UsedMemory: n.store.UsedMemory(), Keys: rdb.CountKeys(n.store),
+		StreamID: at.ID, StreamOffset: at.Offset, StreamDB: at.DB, DataEpoch: at.Epoch, CommitInfo: at.CommitInfo,
+		ReplyCache: n.links.replies.String(),
+		Functions:  n.scripts.Codes(),
+		ScanOrder:  n.store.ScanOrder().Secret(),
+		Setup:      n.setup.ForSnapshot(),
+	}
 }

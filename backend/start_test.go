@@ -3,6 +3,7 @@ package backend_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"holdfast/backend"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
@@ -133,7 +135,7 @@ func TestUnixSocket(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "s")
 	begin(t, t.TempDir(), "--unixsocket", name, "--unixsocketperm", "700")
-	await(t, "the socket is there with its permissions", func() bool { // it opens after the port
+	testkit.Eventually(t, "the socket is there with its permissions", func() bool { // it opens after the port
 		info, err := os.Stat(name)
 		return err == nil && info.Mode().Perm() == 0o700
 	})
@@ -158,7 +160,7 @@ func TestProtectedMode(t *testing.T) {
 		}
 	}
 	if outside == nil {
-		t.Skip("this machine has no address but loopback")
+		testkit.Require(t, "network", errors.New("this machine has only loopback addresses"))
 	}
 	dial := func(port string) *wire {
 		conn, err := net.Dial("tcp", net.JoinHostPort(outside.String(), port))

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -96,8 +96,10 @@ func TestReadingInTransactionsAndScripts(t *testing.T) {
 	w := p.wire()
 	w.command("XGROUP CREATE s g $ MKSTREAM", "MULTI", "XREAD BLOCK 0 STREAMS s $", "XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "EXEC")
 	w.expect("+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n*-1\r\n*-1\r\n")
-	w.command(`EVAL "return {redis.pcall('xread','BLOCK','0','STREAMS','s','$').err}" 0`)
-	w.expect("*1\r\n$63\r\nERR xread command is not allowed with BLOCK option from scripts\r\n")
+	w.command(`EVAL "return redis.call('xread','BLOCK','0','STREAMS','s','$')" 0`)
+	w.expect("$-1\r\n")
+	w.command(`EVAL "return redis.call('waitaof',0,1,0)" 0`)
+	w.expect("*2\r\n:0\r\n:0\r\n")
 	w.command("XREAD BLOCK 20 STREAMS s $", "XREAD STREAMS s 0")
 	w.expect("*-1\r\n*-1\r\n")
 }
@@ -201,6 +203,7 @@ func flat(v resp.Value) string {
 // Streams are the same on the master and its replicas, whether these are nodes or redis-servers,
 // and whether they got a snapshot or the commands.
 func TestStreamsAreReplicated(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for _, c := range []string{"a node is the master", "redis-server is the master"} {
 		t.Run(c, func(t *testing.T) {
@@ -224,14 +227,12 @@ func TestStreamsAreReplicated(t *testing.T) {
 				want := streamState(master)
 				for i, follower := range replicas {
 					equal(t, master, follower)
-					deadline := time.Now().Add(patience)
-					got := streamState(follower)
-					for ; got != want && time.Now().Before(deadline); got = streamState(follower) {
-						time.Sleep(2 * time.Millisecond)
-					}
-					if got != want {
-						t.Fatalf("round %d, replica %d:\n got %s\nwant %s", round, i, got, want)
-					}
+					testkit.Within(t, patience, "the streams are equal", func() error {
+						if got := streamState(follower); got != want {
+							return fmt.Errorf("round %d, replica %d:\n got %s\nwant %s", round, i, got, want)
+						}
+						return nil
+					})
 				}
 				work()
 			}

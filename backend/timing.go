@@ -5,25 +5,31 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/redact"
 	"holdfast/conf"
 )
 
-// One look at the clock per command is enough to measure all of them: a command's time lasts from
-// the last look, at the end of the command before or at the beginning of the batch, to its own end.
+// Timing needs one clock read per command: a command starts when the previous one ended, or when the batch
+// began.
 
 // timing measures commands. The engine lock guards it.
 type timing struct {
-	clock   int64 // last look at the clock, in ns since the node's start
-	notable int64 // duration in ns from which the slow log or the latency monitor notes a command
-	tracks  bool  // latency-tracking
+	clock   int64 // last clock read, in ns since the node's start
+	notable int64 // minimum duration in ns for a command to be recorded by the slow log or the latency monitor
+	tracks  bool  // the latency-tracking setting is enabled
 	turns   latency.Turns
 	slowlog latency.Log
 	latency latency.Monitor
-}
 
-// uptime reads the clock: ns since the node's start.
-func (n *Node) uptime() int64 { return int64(time.Since(n.started)) }
+	nodeenv.Env
+	started time.Time
+	now     *int64 // the engine's clock, in Unix milliseconds
+	stats   *info.Counters
+}
 
 // configure applies the settings of the slow log, the latency monitor and latency-tracking.
 func (t *timing) configure(cfg *conf.NodeConfig) {
@@ -37,26 +43,6 @@ func (t *timing) configure(cfg *conf.NodeConfig) {
 	}
 }
 
-// elapsed reads the clock and returns the time since from, an earlier value of timing.clock.
-func (n *Node) elapsed(from int64) (ns int64) {
-	n.timing.clock = n.uptime()
-	return n.timing.clock - from
-}
-
-// countCall counts a command that has ended after so many ns.
-func (n *Node) countCall(s *session, h *handler, args [][]byte, ns int64) {
-	n.stats.Commands++
-	h.calls++
-	h.nanos += ns
-	h.ofKind.Add(ns)
-	if n.timing.tracks {
-		h.times.Add(time.Duration(ns))
-	}
-	if ns >= n.timing.notable {
-		n.logSlowCall(s, h, args, ns)
-	}
-}
-
 // setFacts caches the command's properties that are needed at each call.
 func (h *handler) setFacts(c *command.Command) {
 	h.shows = scopeOf(c)
@@ -64,14 +50,156 @@ func (h *handler) setFacts(c *command.Command) {
 	h.observes = observers[c.Full]
 }
 
+// uptime reads the clock: ns since the node's start.
+func (t *timing) uptime() int64 { return int64(time.Since(t.started)) }
+
+// elapsed updates t.clock and returns the nanoseconds since the given earlier value of t.clock.
+func (t *timing) elapsed(from int64) (ns int64) {
+	t.clock = t.uptime()
+	return t.clock - from
+}
+
+// countCall records a completed command that took ns nanoseconds.
+func (t *timing) countCall(s *session, h *handler, args [][]byte, ns int64) {
+	t.stats.Commands++
+	h.calls++
+	h.nanos += ns
+	h.ofKind.Add(ns)
+	if t.tracks {
+		h.times.Add(time.Duration(ns))
+	}
+	if ns >= t.notable {
+		t.logSlowCall(s, h, args, ns)
+	}
+}
+
 // logSlowCall passes a slow command to the slow log and the latency monitor.
-func (n *Node) logSlowCall(s *session, h *handler, args [][]byte, ns int64) {
+func (t *timing) logSlowCall(s *session, h *handler, args [][]byte, ns int64) {
 	event := "command"
 	if h.fast {
 		event = "fast-command"
 	}
-	n.noteEvent(event, time.Duration(ns))
-	if limit := n.cfg().SlowlogSlowerThan; limit >= 0 && ns >= int64(limit) && !h.unlogged {
-		n.noteSlow(s, h.cmd, args, time.Duration(ns))
+	t.noteEvent(event, time.Duration(ns))
+	if limit := t.Config().SlowlogSlowerThan; limit >= 0 && ns >= int64(limit) && !h.unlogged {
+		t.noteSlow(s, h.cmd, args, time.Duration(ns))
 	}
+}
+
+// noteEvent passes an event to the latency monitor if it took at least latency-monitor-threshold
+// (0: the monitor is off).
+func (t *timing) noteEvent(event string, took time.Duration) {
+	if at := t.Config().LatencyMonitorThreshold; at > 0 && took >= at {
+		t.latency.Add(event, *t.now, took)
+	}
+}
+
+// noteSlow adds a request to the slow log.
+func (t *timing) noteSlow(s *session, c *command.Command, args [][]byte, took time.Duration) {
+	t.slowlog.Add(t.Config().SlowlogMaxLen, latency.Entry{
+		At: *t.now / 1000, Took: took, Addr: s.addr, Name: s.name,
+		Args: latency.Clip(len(args), func(i int) []byte { return redact.Word(c, args, i) }),
+	})
+}
+
+var latencyRows = []row{
+	{"latency|latest", func(s *session, x *commands.Ctx) { info.ReplyLatest(x, &s.node.timing.latency) }},
+	{"latency|history", func(s *session, x *commands.Ctx) { info.ReplyHistory(x, &s.node.timing.latency) }},
+	{"latency|reset", latencyReset},
+	{"latency|graph", latencyGraph},
+	{"latency|doctor", latencyDoctor},
+	{"latency|histogram", latencyHistogram},
+}
+
+func latencyReset(s *session, x *commands.Ctx) {
+	names := texts(x.Args[2:])
+	if len(names) == 0 {
+		names = s.node.timing.latency.Events()
+	}
+	forgotten := int64(0)
+	for _, name := range names {
+		if s.node.timing.latency.Forget(name) {
+			forgotten++
+		}
+	}
+	x.Int(forgotten)
+}
+
+func latencyGraph(s *session, x *commands.Ctx) {
+	event := string(x.Args[2])
+	series := s.node.timing.latency.Series(event)
+	if series == nil {
+		x.Err("ERR No samples available for event '" + event + "'")
+		return
+	}
+	x.Out = appendText(x, series.Graph(event, s.node.now/1000))
+}
+
+func latencyDoctor(s *session, x *commands.Ctx) {
+	n := s.node
+	text := n.timing.latency.Doctor(n.now / 1000)
+	switch {
+	case text != "":
+	case n.cfg().LatencyMonitorThreshold == 0:
+		text = "The latency monitor is off and has nothing to report. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n"
+	default:
+		text = "No event has taken as long as latency-monitor-threshold.\n"
+	}
+	x.Out = appendText(x, text)
+}
+
+// latencyHistogram implements LATENCY HISTOGRAM. For the named commands, or for all commands, it
+// reports how many calls took at most 1, 2, 4, … µs.
+func latencyHistogram(s *session, x *commands.Ctx) {
+	var shown []*handler
+	add := func(h *handler) {
+		if h.times.Len() > 0 {
+			shown = append(shown, h)
+		}
+	}
+	n := s.node
+	if len(x.Args) == 2 {
+		for i := range n.commands.handlers {
+			add(&n.commands.handlers[i])
+		}
+	}
+	for _, name := range x.Args[2:] {
+		c := command.Named(string(name))
+		if c == nil {
+			continue
+		}
+		add(&n.commands.handlers[c.ID])
+		for _, sub := range c.Subs {
+			add(&n.commands.handlers[sub.ID])
+		}
+	}
+	x.Map(len(shown))
+	for _, h := range shown {
+		x.BulkString(h.cmd.Full)
+		info.ReplyHistogram(x, &h.times)
+	}
+}
+
+// latencyLines returns the lines of INFO latencystats: the percentiles of
+// latency-tracking-info-percentiles in µs.
+func (n *Node) latencyLines() (out []string) {
+	for i := range n.commands.handlers {
+		if h := &n.commands.handlers[i]; h.times.Len() > 0 {
+			out = append(out, "latency_percentiles_usec_"+h.cmd.Full+":"+h.times.Percentiles(n.cfg().LatencyPercentiles...))
+		}
+	}
+	return out
+}
+
+var slowlogRows = []row{
+	{"slowlog|get", slowlogGet},
+	{"slowlog|len", func(s *session, x *commands.Ctx) { x.Int(int64(s.node.timing.slowlog.Len())) }},
+	{"slowlog|reset", func(s *session, x *commands.Ctx) { s.node.timing.slowlog.Clear(); x.OK() }},
+}
+
+func slowlogGet(s *session, x *commands.Ctx) {
+	if len(x.Args) > 3 {
+		x.Err(errUnknownSub("SLOWLOG", clip(x.Args[1])))
+		return
+	}
+	info.ReplySlowlog(x, &s.node.timing.slowlog)
 }

@@ -10,14 +10,15 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/netio/resolver"
 	"holdfast/conf"
 )
 
-// tlsContexts are the TLS configurations that the tls-* directives make. They are replaced as a whole
-// when a directive changes; open connections keep theirs.
+// tlsContexts holds the TLS configurations built from the tls-* directives. They are replaced together
+// when a directive changes; open connections keep the old configuration.
 type tlsContexts struct {
 	server *tls.Config // for the TLS listener; nil without one
-	client *tls.Config // for connections to the master; nil: plain TCP
+	client *tls.Config // for connections to the master; nil means plain TCP
 }
 
 // loadTLS reads the certificates and keys that cfg names.
@@ -36,43 +37,43 @@ func (p *ports) loadTLS(cfg *conf.NodeConfig) error {
 	return err
 }
 
-// reloadTLS is loadTLS for CONFIG SET. Setting a file name to its present value reads the file
-// again, which is how a renewed certificate is put to use.
-func (n *Node) reloadTLS(next *conf.NodeConfig, changed []string) error {
+// reloadTLS reads the certificates and keys again if CONFIG SET has set any tls-* directive. This
+// happens even if the value is unchanged, which is how a renewed certificate is put to use.
+func (p *ports) reloadTLS(next *conf.NodeConfig, changed []string) error {
 	i := slices.IndexFunc(changed, func(name string) bool { return strings.HasPrefix(name, "tls-") })
 	if i < 0 {
 		return nil
 	}
-	if err := n.ports.loadTLS(next); err != nil {
-		n.log.Warn("Failed to configure TLS: " + err.Error())
+	if err := p.loadTLS(next); err != nil {
+		p.Log.Warn("Failed to configure TLS: " + err.Error())
 		return &conf.SetError{Name: changed[i], Err: errTLS}
 	}
 	return nil
 }
 
-// masterSilence is how long the machine of a group's master may acknowledge no packet before its replica
-// connects again. TCP doubles the pause between retransmissions, so the old connection could stay silent
-// for as long again after the network has recovered.
+// masterSilence is the TCP user timeout of a replica in a group: if the master's host acknowledges no
+// packet for this long, the replica reconnects. TCP doubles the pause between retransmissions, so
+// after an outage the old connection could stay silent for as long as the outage lasted.
 const masterSilence = 5 * time.Second
 
 // dialMaster connects to a master: from bind-source-addr, and with TLS if tls-replication asks for
 // it. A node that is shutting down does not connect again.
 func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
-	if n.shutdown.attempt.Load() != nil || n.life.ctx.Err() != nil {
+	if n.shutdown.attempt.Load() != nil || n.tasks.Canceled() {
 		return nil, errEnding
 	}
 	var d net.Dialer
-	if n.roleSnapshot.Load().managed {
+	if n.role.snapshot.Load().Managed {
 		d.Control = netio.UserTimeout(masterSilence)
 	}
 	if from := n.cfg().BindSourceAddr; from != "" {
 		ip := net.ParseIP(from)
 		if ip == nil {
-			return nil, fmt.Errorf("bind-source-addr %s is no address", from)
+			return nil, fmt.Errorf("bind-source-addr %s is not an IP address", from)
 		}
 		d.LocalAddr = &net.TCPAddr{IP: ip}
 	}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	conn, err := resolver.Default.Dial(ctx, &d, addr)
 	if s := n.ports.tls.Load(); err == nil && s.client != nil {
 		secret := tls.Client(conn, s.client)
 		if err = secret.HandshakeContext(ctx); err != nil {
@@ -84,7 +85,7 @@ func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // controlTLS returns the TLS configuration for the control port. It is nil, for plain TCP, unless
-// tls-replication says that the parts of the group use TLS and there is a certificate.
+// tls-replication says that the components of the group use TLS and there is a certificate.
 func (p *ports) controlTLS() *tls.Config {
 	s := p.tls.Load()
 	if s.client == nil {

@@ -14,6 +14,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/selfsigned"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
@@ -34,6 +35,7 @@ func secretly(t *testing.T, port int, cert string) (*client.Conn, error) {
 }
 
 func TestTLS(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	cert := selfsigned.File(t, "first")
 	secure := func() (port int, flags []string) {
@@ -62,7 +64,7 @@ func TestTLS(t *testing.T) {
 	r.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", port))
 	r.inSync()
 	m.must("SET k 1")
-	await(t, "the stream goes through TLS", func() bool { return r.must("GET k").Text == "1" })
+	testkit.Eventually(t, "the stream goes through TLS", func() bool { return r.must("GET k").Text == "1" })
 	equal(t, m, r)
 
 	// New connections get the renewed certificate, and old connections stay.

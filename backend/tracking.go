@@ -5,13 +5,21 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/tracking"
 	"holdfast/backend/internal/types"
 	"holdfast/backend/resp"
 )
 
-// CLIENT TRACKING: package tracking knows who has to be told of a change; the node tells them.
+// tracker sends the invalidation messages of CLIENT TRACKING. The engine lock guards it.
+type tracker struct {
+	table *tracking.Table // which client has read which key; nil while no client uses tracking
+
+	nodeenv.Env
+	clients *clientTable
+	current *current
+}
 
 var trackingRows = []row{
 	{"client|tracking", clientTracking},
@@ -69,8 +77,8 @@ func (s *session) parseTracking(words [][]byte) (mode tracking.Mode, prefixes []
 	return mode, prefixes, ""
 }
 
-// parseRedirect reads the id of a client, which must be connected. The id 0 is for proxies, which pass
-// on the messages that their link gets.
+// parseRedirect parses the client ID after REDIRECT; that client must be connected. A proxy may give
+// ID 0 to receive the invalidations as push messages on its own connection, and forwards them itself.
 func (s *session) parseRedirect(mode *tracking.Mode, word []byte) (problem string) {
 	if mode.Redirect != 0 || mode.Pushes {
 		return "ERR A client can only redirect to a single other client"
@@ -89,21 +97,21 @@ func (s *session) parseRedirect(mode *tracking.Mode, word []byte) (problem strin
 	return ""
 }
 
-// track makes the session track, or changes how it does.
+// track turns CLIENT TRACKING on for the session, or changes its options.
 func (s *session) track(mode tracking.Mode, prefixes []string) {
 	n := s.node
-	if n.tracking == nil {
-		n.tracking = tracking.NewTable()
+	if n.tracker.table == nil {
+		n.tracker.table = tracking.NewTable()
 	}
 	if s.tracking == nil {
-		s.tracking = n.tracking.Join(s.id)
+		s.tracking = n.tracker.table.Join(s.id)
 	}
 	s.tracking.Mode, s.tracking.Broken = mode, false
 	if mode.BCast && len(prefixes) == 0 {
 		prefixes = []string{""}
 	}
 	for _, p := range prefixes {
-		if n.tracking.AddPrefix(s.tracking, p) {
+		if n.tracker.table.AddPrefix(s.tracking, p) {
 			s.countName(len(p), 1)
 		}
 	}
@@ -117,8 +125,8 @@ func (s *session) untrack() {
 		s.countName(len(p), -1)
 	}
 	n := s.node
-	if n.tracking.Leave(s.tracking); n.tracking.Empty() {
-		n.tracking = nil
+	if n.tracker.table.Leave(s.tracking); n.tracker.table.Empty() {
+		n.tracker.table = nil
 	}
 	s.tracking = nil
 }
@@ -140,8 +148,8 @@ func clientCaching(s *session, x *commands.Ctx) {
 	}
 }
 
-// endCaching is called after each command of a tracking client. CLIENT CACHING counts for one
-// command, or one transaction.
+// endCaching clears the effect of CLIENT CACHING, which applies only to the next command or
+// transaction. It is called after each command of a client that has tracking on.
 func (s *session) endCaching() {
 	aboutClients := s.last != nil && s.last.cmd.Parent != nil && s.last.cmd.Parent.Name == "client"
 	if s.tracking.Caching && s.multi == nil && !aboutClients {
@@ -164,33 +172,33 @@ func clientTrackingInfo(s *session, x *commands.Ctx) {
 }
 
 // remember records the keys that a tracking client has read.
-func (n *Node) remember(s *session, c *command.Command, args [][]byte) {
+func (t *tracker) remember(s *session, c *command.Command, args [][]byte) {
 	if !s.tracking.Remembers() || !c.Has(command.ReadOnly) || c.Cats&command.CatScripting != 0 {
 		return
 	}
-	c.Keys(args, func(i int, _ command.KeyFlags) { n.tracking.Remember(args[i], s.id) })
-	n.limitTracking(n.cfg().TrackingTableMaxKeys)
+	c.Keys(args, func(i int, _ command.KeyFlags) { t.table.Remember(args[i], s.id) })
+	t.limit(t.Config().TrackingTableMaxKeys)
 }
 
-// limitTracking enforces tracking-table-max-keys. The readers of the keys that it removes have to
-// forget these.
-func (n *Node) limitTracking(limit int) {
-	if n.tracking != nil {
-		n.tracking.Limit(limit, func(key []byte, readers []int64) { n.invalidateAt(readers, key, nil) })
+// limit enforces tracking-table-max-keys and sends invalidations for the keys that it drops.
+func (t *tracker) limit(limit int) {
+	if t.table != nil {
+		t.table.Limit(limit, func(key []byte, readers []int64) { t.invalidateAt(readers, key, nil) })
 	}
 }
 
-// invalidate is called when a key has changed. It tells the clients that may have the key in their
-// cache; those in BCAST mode hear of it at the end of the batch.
-func (n *Node) invalidate(key []byte, expired bool) {
-	author, id := n.current.author(), int64(0)
+// invalidate is called when a key has changed. It tells the clients that may have the key in their cache;
+// those in BCAST mode learn of it at the end of the batch.
+func (t *tracker) invalidate(key []byte, expired bool) {
+	author, id := t.current.author(), int64(0)
 	if author != nil {
 		id = author.id
 	}
-	n.invalidateAt(n.tracking.Changed(key, id, expired), key, author)
+	t.invalidateAt(t.table.Changed(key, id, expired), key, author)
 }
 
-// author returns the client whose command runs, nil if the node itself does something.
+// author returns the client whose command is running, or nil during background work such as active
+// expiry.
 func (c *current) author() *session {
 	if c.woken != nil {
 		return c.woken
@@ -198,41 +206,42 @@ func (c *current) author() *session {
 	return c.client
 }
 
-func (n *Node) invalidateAt(readers []int64, key []byte, author *session) {
+func (t *tracker) invalidateAt(readers []int64, key []byte, author *session) {
 	for _, id := range readers {
-		if s := n.clients.all[id]; s != nil && s.tracking != nil && !s.tracking.BCast && !(s == author && s.tracking.NoLoop) {
+		if s := t.clients.all[id]; s != nil && s.tracking != nil && !s.tracking.BCast && !(s == author && s.tracking.NoLoop) {
 			s.sendInvalidation(key)
 		}
 	}
 }
 
 // invalidateAll tells all tracking clients to forget all keys.
-func (n *Node) invalidateAll() {
-	if n.tracking == nil {
+func (t *tracker) invalidateAll() {
+	if t.table == nil {
 		return
 	}
-	for _, s := range n.clients.byID() {
+	for _, s := range t.clients.byID() {
 		if s.tracking != nil {
 			s.sendInvalidation()
 		}
 	}
-	n.tracking.Clear()
+	t.table.Clear()
 }
 
-// broadcast tells the clients in BCAST mode what has changed. It runs at the end of a batch.
-func (n *Node) broadcast() {
-	if n.tracking == nil {
+// broadcast sends the names of the changed keys to the clients that use CLIENT TRACKING BCAST. It runs
+// after each batch of requests.
+func (t *tracker) broadcast() {
+	if t.table == nil {
 		return
 	}
-	n.tracking.Broadcast(func(c *tracking.Client, keys [][]byte) {
-		if s := n.clients.all[c.ID]; s != nil {
+	t.table.Broadcast(func(c *tracking.Client, keys [][]byte) {
+		if s := t.clients.all[c.ID]; s != nil {
 			s.sendInvalidation(keys...)
 		}
 	})
 }
 
-// sendInvalidation tells the client, or the one that it redirects to, to forget keys; without any:
-// all keys. RESP2 has no push messages: with it, only a subscriber can be told.
+// sendInvalidation sends an invalidation message to the client or its redirect target. No keys means all
+// keys. RESP2 has no push messages, so there the target must be a subscriber.
 func (s *session) sendInvalidation(keys ...[]byte) {
 	to := s
 	if id := s.tracking.Redirect; id != 0 {
@@ -262,7 +271,7 @@ func (s *session) sendInvalidation(keys ...[]byte) {
 	to.push(b)
 }
 
-// redirectBroken tells the client that the one it redirects to is gone.
+// redirectBroken tells a tracking client that its REDIRECT target has disconnected.
 func (s *session) redirectBroken() {
 	s.tracking.Broken = true
 	if s.proto >= 3 {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // everywhere runs a story on nodes and on redis-server, which must reply the same.
@@ -45,6 +47,7 @@ func invalid(keys ...string) string {
 const invalidAll = ">2\r\n$10\r\ninvalidate\r\n_\r\n"
 
 func TestTracking(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	everywhere(t, func(t *testing.T, p *process) {
 		p.must("MSET a 1 b 2 c 3")
@@ -80,6 +83,7 @@ func TestTracking(t *testing.T) {
 }
 
 func TestTrackingOfExpiry(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	everywhere(t, func(t *testing.T, p *process) {
 		w := p.resp3()
@@ -89,6 +93,7 @@ func TestTrackingOfExpiry(t *testing.T) {
 }
 
 func TestTrackingOfWhatWaited(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	everywhere(t, func(t *testing.T, p *process) {
 		w := p.resp3()
@@ -164,7 +169,7 @@ func TestTrackingRedirection(t *testing.T) {
 		three.command("CLIENT TRACKING ON REDIRECT "+id, "GET a")
 		three.expect("+OK\r\n_\r\n")
 		listener.Close()
-		await(t, "the listener is gone", func() bool { return !strings.Contains(p.must("CLIENT LIST").Text, "id="+id+" ") })
+		testkit.Eventually(t, "the listener is gone", func() bool { return !strings.Contains(p.must("CLIENT LIST").Text, "id="+id+" ") })
 		p.must("SET a 1")
 		three.expect(">2\r\n$21\r\ntracking-redir-broken\r\n:" + id + "\r\n")
 		if list := p.must("CLIENT LIST").Text; !strings.Contains(list, "flags=tR ") || !strings.Contains(list, "redir="+id+" ") {
@@ -199,7 +204,7 @@ func TestTrackingTable(t *testing.T) {
 		}
 	}
 	w.Close()
-	await(t, "nobody tracks", func() bool { return strings.Contains(p.must("INFO stats").Text, "tracking_total_keys:0\r\n") })
+	testkit.Eventually(t, "nobody tracks", func() bool { return strings.Contains(p.must("INFO stats").Text, "tracking_total_keys:0\r\n") })
 }
 
 // A message reaches its client on any loop.

@@ -1,26 +1,34 @@
 package backend
 
 import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
 	"holdfast/backend/acl"
 	"holdfast/backend/acl/userconf"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/role"
 	"holdfast/conf"
 )
 
-// usersIn returns what a configuration says about users.
+// usersIn returns the directives of cfg that define ACL users and passwords.
 func usersIn(cfg *conf.NodeConfig) userconf.Source {
-	return userconf.Source{RequirePass: cfg.RequirePass, Lines: cfg.Users, File: cfg.ACLFile, Dir: cfg.Dir, AllChannels: cfg.ACLPubSub == "allchannels"}
+	return userconf.Source{Group: cfg.GroupPassword, RequirePass: cfg.RequirePass, Lines: cfg.Users, File: cfg.ACLFile, Dir: cfg.Dir, AllChannels: cfg.ACLPubSub == "allchannels"}
 }
 
-// logIn logs the session in as a user. If the password is wrong, it replies an error and changes
+// logIn logs the session in as a user. If the password is wrong, it replies with an error and changes
 // nothing.
 func (s *session) logIn(x *commands.Ctx, name, password []byte) bool {
 	n := s.node
 	user := n.users.Login(name, password)
 	if user == nil {
-		n.noteFailedLogin(s, x.Args[0], name)
+		n.denials.addLogin(s, x.Args[0], name)
 		x.Err(wrongPass)
 		return false
 	}
@@ -29,16 +37,16 @@ func (s *session) logIn(x *commands.Ctx, name, password []byte) bool {
 	return true
 }
 
-// logOut gives the session the state of a new connection.
+// logOut resets the session's authentication to that of a new connection.
 func (s *session) logOut() {
 	users := s.node.users
 	s.user, s.authed, s.login = users.Default(), users.Open(), acl.Login{}
 	s.parser.Unauthenticated = !s.authed
 }
 
-// permits reports whether the session's user may make a request, and refuses the request otherwise.
-// It does not check a proxy's own HOLDFAST commands, because the permission for them was checked
-// when the link was opened.
+// permits reports whether the ACL allows a request, and replies with NOPERM if not. It does not check
+// a proxy's own HOLDFAST commands, because the permission for them was checked when the proxy
+// connected.
 func (n *Node) permits(s *session, x *commands.Ctx, h *handler, args [][]byte) bool {
 	if s.native && h.cmd.Cats&command.CatHoldfast != 0 {
 		return true
@@ -51,23 +59,24 @@ func (n *Node) permits(s *session, x *commands.Ctx, h *handler, args [][]byte) b
 	if s.multi != nil {
 		where = acl.InMulti
 	}
-	n.noteDenial(s, h.cmd, args, d, where)
+	n.denials.addRequest(s, h.cmd, args, d, where)
 	n.fail(s, x, noPerm(s, h, d))
 	if s.native && h.cmd.Name == "multi" && s.multi == nil {
-		s.multi = &transaction{spoiled: true} // the proxy has sent the rest of the transaction along
+		s.multi = &transaction{aborted: true} // the proxy has already sent the commands after MULTI, which must not run on their own
 	}
 	return false
 }
 
 func noPerm(s *session, h *handler, d acl.Denial) string { return "NOPERM " + d.Text(s.user, h.cmd) }
 
-// forbidsQueued returns why a queued request may not run any more, else "".
+// forbidsQueued returns a NOPERM error text if the ACL no longer allows a command that MULTI has
+// queued, or "" otherwise.
 func (n *Node) forbidsQueued(s *session, q queued) string {
 	d := s.user.Check(q.h.cmd, q.args)
 	if d.OK() {
 		return ""
 	}
-	n.noteDenial(s, q.h.cmd, q.args, d, acl.InMulti)
+	n.denials.addRequest(s, q.h.cmd, q.args, d, acl.InMulti)
 	why := "no permission to execute the command or subcommand"
 	switch d.Reason {
 	case acl.DeniedKey:
@@ -79,22 +88,152 @@ func (n *Node) forbidsQueued(s *session, q queued) string {
 		"This command is no longer allowed for the following reason: " + why
 }
 
-// rulesChanged applies new rules to the sessions of a user. It closes those that listen to channels
-// which the user may not hear any more. If the default user needs no password any more, the limits
-// for clients without a login are lifted.
+// rulesChanged applies a user's new ACL rules to existing connections. It closes the user's
+// connections that subscribe to channels that are now forbidden. If the default user no longer needs a
+// password, the request size limits for unauthenticated clients are lifted.
 func (n *Node) rulesChanged(user *acl.User) {
 	for _, c := range n.clients.all {
 		c.parser.Unauthenticated = !c.authed && !n.users.Open()
 	}
-	n.clients.kill(nil, func(c *session) bool { return c.user == user && c.hearsForbidden() })
+	n.clients.kill(nil, func(c *session) bool { return c.user == user && c.hasForbiddenSubscription() })
 }
 
-// hearsForbidden reports whether the session listens to a channel that its user may not hear.
-func (s *session) hearsForbidden() bool {
+// hasForbiddenSubscription reports whether the session is subscribed to a channel that its user may not access.
+func (s *session) hasForbiddenSubscription() bool {
 	if s.subs == nil {
 		return false
 	}
 	found := false
 	s.subs.Each(func(kind pubsub.Kind, name string) { found = found || !s.user.MayHear(name, kind == pubsub.Patterns) })
 	return found
+}
+
+// The sentinels and proxies of a group log in to the control port of every node, and replicas log in
+// to their master. An ACL change is replicated to all nodes at once, so it could lock all of these
+// components out and leave the group without a master. Such a change is refused: the new password must
+// be configured in all components before the old password is removed.
+
+// componentLogin describes the credentials with which a component of the group authenticates to a node.
+type componentLogin struct {
+	acl.Login
+	who    string
+	needs  []*command.Command
+	remedy string // the directives to update, for the error message
+}
+
+// The commands that the ACL must allow for sentinels and proxies (neededByComponents) and for replicas
+// (neededByNodes).
+var (
+	neededByComponents = commandsNamed("holdfast|hello", "holdfast|probe", "ping", "info")
+	neededByNodes      = commandsNamed("ping", "replconf", "psync")
+)
+
+func commandsNamed(names ...string) (all []*command.Command) {
+	for _, name := range names {
+		all = append(all, command.Named(name))
+	}
+	return all
+}
+
+func nodeLogin(who string, l acl.Login) componentLogin {
+	return componentLogin{l, who, neededByNodes, "masterauth, and masteruser if needed, at every node"}
+}
+
+// componentLogins tracks the credentials of the sentinels and proxies connected to the control port.
+type componentLogins struct {
+	mu    sync.Mutex
+	conns map[*controlSession]componentLogin
+}
+
+// note records that the connection is that of a sentinel or proxy.
+func (p *componentLogins) note(s *controlSession) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.conns == nil {
+		p.conns = make(map[*controlSession]componentLogin)
+	}
+	p.conns[s] = componentLogin{s.login, "the sentinel or proxy at " + s.addr, neededByComponents,
+		"auth-pass, and auth-user if needed, of the sentinels (SENTINEL SET) and of the proxies"}
+}
+
+func (p *componentLogins) forget(s *controlSession) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.conns, s)
+}
+
+func (p *componentLogins) all() []componentLogin {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Collect(maps.Values(p.conns))
+}
+
+// locksOut returns an error if an ACL change would lock out a sentinel, proxy or node that can
+// currently authenticate. To find out, it applies the change function to copies of the ACL users that
+// these components log in as. If that function fails, locksOut returns nil, because the real change
+// will report the same error.
+func (n *Node) locksOut(change func(*acl.Users) error) error {
+	if !n.setup.Leads() {
+		return nil
+	}
+	logins, next := append(n.nodeLogins(), n.logins.all()...), n.users.Blank()
+	for _, l := range logins {
+		if user := n.users.Find(orDefault(l.User)); user != nil {
+			_, _ = next.Set(user.Name(), groupsetup.RuleWords(user.Rules())) // cannot fail, because these are the rules of an existing user
+		}
+	}
+	if change(next) != nil {
+		return nil
+	}
+	for _, l := range logins {
+		if n.users.Admits(l.Login, l.needs...) && !next.Admits(l.Login, l.needs...) {
+			return fmt.Errorf("%s logs in as '%s' and would be locked out: first set %s to the new credentials", l.who, orDefault(l.User), l.remedy)
+		}
+	}
+	return nil
+}
+
+// nodeLogins returns the credentials that this master would use as a replica, and those that its replicas
+// have used.
+func (n *Node) nodeLogins() []componentLogin {
+	own, cfg := acl.Login{}, n.cfg()
+	if user, password := cfg.Login(cfg.MasterUser, cfg.MasterAuth); password != "" {
+		own = acl.LoginOf(orDefault(user), password)
+	}
+	all := []componentLogin{nodeLogin("this node, once it is a replica,", own)}
+	for _, r := range n.feeds.Replicas() {
+		if s, ok := r.Client.(*session); ok && r.Native {
+			all = append(all, nodeLogin("the replica "+r.Addr(), s.login))
+		}
+	}
+	return all
+}
+
+// logInAgain makes a replica connect to its master again after CONFIG SET has changed how it logs
+// in, so that the master knows that the new password is in use.
+func (n *Node) logInAgain(changes []conf.Pair) {
+	changed := func(p conf.Pair) bool {
+		return strings.EqualFold(p.Name, "masterauth") || strings.EqualFold(p.Name, "masteruser")
+	}
+	if n.role.Managed && n.role.Kind == role.Replica && slices.ContainsFunc(changes, changed) {
+		n.tasks.Go(n.role.restartUpstream)
+	}
+}
+
+// locksOutBySettings returns an error if a CONFIG SET of requirepass, the default user's password,
+// would lock out a sentinel, proxy or node of the group.
+func (n *Node) locksOutBySettings(changes []conf.Pair) error {
+	for _, p := range changes {
+		if strings.EqualFold(p.Name, "requirepass") {
+			return n.locksOut(func(next *acl.Users) error { next.SetPassword(p.Value); return nil })
+		}
+	}
+	return nil
+}
+
+func orDefault(user string) string {
+	if user == "" {
+		return acl.DefaultName
+	}
+	return user
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 )
 
 // as opens a connection for a user whose password is p.
@@ -31,7 +32,7 @@ func refused(t *testing.T, c *client.Conn, want, line string) {
 // cut waits until the node has closed a connection.
 func cut(t *testing.T, c *client.Conn) {
 	t.Helper()
-	await(t, "the connection is closed", func() bool {
+	testkit.Eventually(t, "the connection is closed", func() bool {
 		_, err := c.Do(t.Context(), "PING")
 		return err != nil && c.Broken() != nil
 	})
@@ -108,12 +109,21 @@ func TestACLFile(t *testing.T) {
 	p.must("ACL SAVE")
 	carol := p.as("carol")
 	p.must("ACL DELUSER bob")
+	p.must("ACL SETUSER dave on >p +ping")
+	p.must("ACL SETUSER carol +subscribe &news")
+	dave, listener := p.as("dave"), p.wire()
+	listener.command("AUTH carol p", "SUBSCRIBE news")
+	listener.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n")
 	p.must("ACL LOAD")
 	if got := strings.Join(p.must("ACL USERS").Strings(), " "); got != "alice bob carol default" {
 		t.Errorf("what was saved was not read back: %s", got)
 	}
-	cut(t, alice)
-	cut(t, carol)
+	cut(t, dave)
+	listener.ended()
+	if _, err := ask(t, alice, "GET", "a"); err != nil {
+		t.Errorf("a client of an unchanged user: %v", err)
+	}
+	refused(t, carol, "NOPERM User carol has no permissions to run the 'subscribe' command", "SUBSCRIBE news")
 	write("user alice on\nuser alice off\n")
 	_, err := ask(t, p.data, "ACL", "LOAD")
 	if err == nil || !strings.HasPrefix(err.Error(), "ERR WARNING: Duplicate user 'alice' found on line 2.") {
@@ -254,7 +264,7 @@ func TestClientKillUser(t *testing.T) {
 	cut(t, b)
 }
 
-// The control port carries out orders only for a user who may give them.
+// The control port executes orders only for a user who may give them.
 func TestControlPortAsksWho(t *testing.T) {
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--requirepass", "secret", "--user", "default on #"+strings.Repeat("0", 64)+" ~* &* +@all",
@@ -295,7 +305,7 @@ func TestReplicaLogsIn(t *testing.T) {
 	r := begin(t, t.TempDir(), "--masteruser", "replica", "--masterauth", "wrong")
 	m.must("CONFIG SET requirepass secret") // our own connection stays logged in
 	r.must("REPLICAOF 127.0.0.1 " + strconv.Itoa(m.port))
-	await(t, "the login fails", func() bool { return strings.Contains(logOf(m), "auth") })
+	testkit.Eventually(t, "the login fails", func() bool { return strings.Contains(logOf(m), "auth") })
 	r.must("CONFIG SET masterauth p")
 	r.inSync()
 	plain := redis(t, "--masteruser", "replica", "--masterauth", "p")
@@ -304,7 +314,7 @@ func TestReplicaLogsIn(t *testing.T) {
 	equal(t, m, plain)
 	m.must("ACL DELUSER replica")
 	for _, p := range []*process{r, plain} {
-		await(t, "who replicates as a deleted user is cut off", func() bool {
+		testkit.Eventually(t, "who replicates as a deleted user is cut off", func() bool {
 			return strings.Contains(p.must("INFO replication").Text, "master_link_status:down")
 		})
 	}

@@ -1,36 +1,40 @@
 package backend
 
 import (
+	"time"
+
 	"holdfast/backend/command"
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 )
 
-// No reply shows what could still be lost. This file finds the offset of the replication stream
-// that a reply has to wait for (ackgate.KeyOffsets), and the offset up to which the stream is
-// confirmed. ackgate.go holds the replies in between.
+// No reply may expose a write that a failover could still lose. This file computes the replication
+// offset that a reply must wait for (ackgate.KeyOffsets), and the offset up to which writes are
+// confirmed by enough replicas. ackgate.go delays each reply until the confirmed offset reaches the
+// reply's offset.
 
-// scope says which part of the data a command's reply shows.
+// scope describes which part of the data a command's reply shows.
 type scope uint8
 
 const (
-	showsNothing scope = iota // only the session, the node, or a message
-	showsKeys                 // the keys that the request names
-	showsAll                  // possibly any key
+	showsNothing scope = iota // the reply reveals nothing about any key
+	showsKeys                 // the reply reveals only the keys that the request names
+	showsAll                  // the reply may reveal any key
 )
 
-// scopeOf returns the scope of a command's reply. EXEC itself shows nothing; the commands that it
-// runs do.
+// scopeOf returns which keys a command's reply may reveal. EXEC itself counts as revealing none,
+// because each of its commands is considered separately.
 func scopeOf(c *command.Command) scope {
 	switch c.Full {
 	case "eval", "evalsha", "fcall", "eval_ro", "evalsha_ro", "fcall_ro", // a script may read any key
-		"copy", "move", // they name a key of another database
+		"copy", "move", // these commands may access a key in another database
 		"sort", "sort_ro", // BY and GET read keys that the request does not name
 		"migrate",
 		"function|list", "function|dump":
 		return showsAll
 	case "watch", "lolwut":
-		return showsNothing // EXEC shows what WATCH has found
+		return showsNothing // only the EXEC reply reveals the result of WATCH
 	}
 	switch {
 	case c.HasKeys():
@@ -41,10 +45,11 @@ func scopeOf(c *command.Command) scope {
 	return showsNothing
 }
 
-// offsetShown returns the offset that the reply to a request on database db waits for because of
-// what it shows, 0 if there is none. The request's own changes are not included.
-func (n *Node) offsetShown(db int, h *handler, args [][]byte) uint64 {
-	k := &n.unit.Keys
+// offsetShown returns the replication offset of the latest write that changed the data a request reads
+// and that replicas have not confirmed yet. It returns 0 if there is no such write. The request's own
+// writes are not included.
+func (g *ackGate) offsetShown(db int, h *handler, args [][]byte) uint64 {
+	k := &g.unit.Keys
 	offset := uint64(0)
 	switch h.shows {
 	case showsAll:
@@ -55,19 +60,22 @@ func (n *Node) offsetShown(db int, h *handler, args [][]byte) uint64 {
 	return k.Unconfirmed(offset)
 }
 
-// waitForShown makes the replies of the batch wait for what the reply to a request shows.
+// waitForShown delays the replies of the current batch until enough replicas have acknowledged the
+// latest writes to the data that the given request has read.
 func (s *session) waitForShown(h *handler, args [][]byte) {
-	s.batch.waitsFor = max(s.batch.waitsFor, s.node.offsetShown(s.db, h, args))
+	s.batch.waitsFor = max(s.batch.waitsFor, s.node.gate.offsetShown(s.db, h, args))
 }
 
-// waitForAll makes the replies of the batch wait for the last change of any key.
+// waitForAll delays the replies of the current batch until enough replicas have acknowledged the
+// latest write to any key.
 func (s *session) waitForAll() {
 	k := &s.node.unit.Keys
 	s.batch.waitsFor = max(s.batch.waitsFor, k.Unconfirmed(k.Latest()))
 }
 
-// offsetShown returns the offset that the reply to a blocked client waits for when its time is
-// over: the reply shows that the keys were not there. The engine lock is held.
+// offsetShown returns the replication offset that replicas must acknowledge before a blocked client is
+// told that it has timed out, because that reply reveals that its keys were empty. The engine lock is
+// held.
 func (w *waiter) offsetShown(n *Node) (offset uint64) {
 	for _, k := range w.keys {
 		offset = max(offset, n.unit.Keys.Of(k.db, []byte(k.key)))
@@ -75,44 +83,45 @@ func (w *waiter) offsetShown(n *Node) (offset uint64) {
 	return n.unit.Keys.Unconfirmed(offset)
 }
 
-// updateConfirmed records, when a batch begins, up to where the stream is confirmed and, with
-// appendfsync always, on disk.
-func (n *Node) updateConfirmed() {
-	offset := min(n.highestConfirmed(), n.aof.durable.Releasable())
-	n.unit.Keys.Confirm(offset)
-	n.unit.Keys.Track(offset != repl.Everything)
+// updateConfirmed caches, at the start of a batch, the offset up to which writes are acknowledged by
+// enough replicas and, with appendfsync always, synced to disk.
+func (g *ackGate) updateConfirmed() {
+	offset := min(g.highestConfirmed(), g.durable.Releasable())
+	g.unit.Keys.Confirm(offset)
+	g.unit.Keys.Track(offset != repl.Everything)
 }
 
-// highestConfirmed returns the highest offset that replicas have confirmed in this term, also if
-// they would not now. A node that is no master returns the offset up to which it may show its
-// data. The engine lock is held.
-func (n *Node) highestConfirmed() uint64 {
-	if n.role.kind != roleMaster {
-		return n.gate.readable.Load()
+// highestConfirmed returns the highest replication offset that enough replicas have acknowledged since
+// this node became the master. On other nodes it returns the offset up to which data may be read. The
+// engine lock is held.
+func (g *ackGate) highestConfirmed() uint64 {
+	if g.role.Kind != role.Master {
+		return g.readable.Load()
 	}
-	return max(n.confirm.Confirmed(), n.confirm.Reached())
+	return max(g.confirm.Confirmed(), g.confirm.Reached())
 }
 
-// confirmed returns the offset up to which replies may leave: enough replicas have confirmed the
-// stream up to there and, with appendfsync always, it is on disk. Where a lease takes the place
-// of confirmations, the offset is 0 after the lease has ended. Any goroutine may call it.
-func (n *Node) confirmed() uint64 {
-	confirmed := n.confirmedNow()
-	if n.gate.dropping.Load() > 0 { // read last: dropPending raises it before the confirmed offset rises
+// confirmed returns the offset up to which replies may be sent: enough replicas have acknowledged the
+// stream up to there and, with appendfsync always, it is on this node's disk. A master that requires
+// no acknowledgements may need a lease (a time-limited permission from the sentinels) instead; the
+// result is then 0 once the lease has expired. It is safe for concurrent use.
+func (g *ackGate) confirmed() uint64 {
+	confirmed := g.confirmedNow()
+	if g.dropping.Load() > 0 { // delayed replies are being discarded; checked after reading the offset, because g.dropping is raised before the offset can refer to a new replication history
 		return 0
 	}
 	return confirmed
 }
 
-func (n *Node) confirmedNow() uint64 {
-	if n.roleSnapshot.Load().kind != roleMaster {
-		return min(n.gate.readable.Load(), n.aof.durable.Releasable())
+func (g *ackGate) confirmedNow() uint64 {
+	if g.snapshot.Load().Kind != role.Master {
+		return min(g.readable.Load(), g.durable.Releasable())
 	}
-	confirmed, leased := n.confirm.Releasable()
-	if leased && !n.lease.valid() {
+	confirmed, leased := g.confirm.Releasable()
+	if leased && !g.lease.valid() {
 		return 0
 	}
-	return min(confirmed, n.aof.durable.Releasable())
+	return min(confirmed, g.durable.Releasable())
 }
 
 // touchAllKeys records that all keys have changed: a database was flushed or exchanged, or the
@@ -126,11 +135,116 @@ func (n *Node) touchAllKeys() {
 	}
 }
 
-// resetKeyOffsets is called when the data of a replaced master was replaced, too: nothing of the
-// old data has to be hidden any more. Replies about it that still wait are never sent.
-func (n *Node) resetKeyOffsets() {
-	if k := &n.unit.Keys; k.Latest() > 0 {
+// resetKeyOffsets stops tracking unconfirmed writes after a former master's data has been replaced. Delayed
+// replies about the old data are never sent.
+func (g *ackGate) resetKeyOffsets() {
+	if k := &g.unit.Keys; k.Latest() > 0 {
 		*k = ackgate.KeyOffsets{}
-		n.dropPending()
+		g.dropPending()
 	}
+}
+
+// Strong reads are linearizable: the node replies only after proving that no newer master has accepted
+// writes that it lacks. The proof resembles raft's read index. The node appends a record to the
+// replication stream after the read, and replies when enough replicas have acknowledged the record. If
+// a new master had already been elected, too many replicas would have promised to stop acknowledging
+// this node's stream. The rules:
+//
+//  1. One acknowledged record in the replication stream confirms, for all reads in a batch of requests,
+//     that this node is still the master. Any record qualifies if no replica can have
+//     received it before the batch ended: a write of the batch itself, or an earlier write not yet
+//     released to the replicas. Otherwise the node appends a ping.
+//  2. A write that has changed nothing counts as a read.
+//  3. Only a serving master answers. Replicas, nodes that have given up their role for a failover, and
+//     masters that are handing over their role refuse, and the proxy looks for the current master.
+//  4. If no replica has to acknowledge writes, the master's lease (its time-limited permission from the
+//     sentinels) is the proof instead of the record. Without a lease the node does not reply.
+
+// needsReadIndex reports whether the command's reply reveals stored data. For a linearizable read, the
+// node must then confirm that it is still the master, because a newer master may have changed that
+// data.
+func (h *handler) needsReadIndex() bool { return h.shows != showsNothing }
+
+// requireReadIndex is called for linearizable reads. If the command reveals data, the batch's replies
+// must wait until the node has proved that it is still the master (see readIndex).
+func (s *session) requireReadIndex(h *handler) {
+	if h.needsReadIndex() {
+		s.batch.needsReadIndex = true
+	}
+}
+
+// readIndexFor returns the offset that must be confirmed before the batch's linearizable reads are
+// answered, or 0 if the batch has none.
+func (g *ackGate) readIndexFor(b *batch) uint64 {
+	if !b.needsReadIndex {
+		return 0
+	}
+	return g.readIndex()
+}
+
+// readIndex returns the offset that must be confirmed before a linearizable read is answered; the
+// confirmation proves that this node is still the master. It may append a ping to the replication
+// stream, which is published at the end of the batch or by the caller. The engine lock is held.
+func (g *ackGate) readIndex() uint64 {
+	if !g.unit.Leads || g.confirm.Confirmed() == repl.Everything {
+		return 1 // no acknowledgement to wait for: offset 1 always counts as confirmed, unless the master's lease (permission to serve) has expired
+	}
+	if g.stream.Published() == g.stream.Offset() {
+		g.unit.Record(func() bool { g.stream.Ping(); return true })
+	}
+	return g.stream.Offset()
+}
+
+// lease is the time for which the sentinels allow a master to serve without replica acknowledgements.
+// The field "over" caches whether the lease had expired at the start of the last batch, and is guarded
+// by the engine lock.
+type lease struct {
+	ackgate.Lease
+	over bool
+}
+
+// grantLease extends this master's lease, its time-limited permission to serve, as granted in a probe
+// from the sentinel leader. The length counts from the moment when this node issued the nonce. A
+// length of 0 means no expiry.
+func (n *Node) grantLease(nonce string, length time.Duration) {
+	now, until := ackgate.Now(), int64(ackgate.Endless)
+	if length > 0 {
+		issued, ok := ackgate.ParseNonce(nonce, n.runID)
+		if !ok || issued > now {
+			return
+		}
+		until = ackgate.EndOf(issued, length)
+	}
+	if n.gate.lease.Extend(until, now, n.timing.uptime()) {
+		n.gate.onAckProgress() // send the replies that were waiting for the sentinels to renew this master's permission to serve
+	}
+}
+
+func (l *lease) valid() bool { return l.Valid(ackgate.Now()) }
+
+// checkLease runs before each batch of requests. If the master needs a lease (a time-limited
+// permission from the sentinels), it makes the node stop serving when the lease has expired, and
+// resume when it is renewed. The engine lock is held.
+func (n *Node) checkLease() {
+	lapsed := n.confirm.NeedsLease() && n.gate.lease.Over(n.timing.clock)
+	if lapsed == n.gate.lease.over {
+		return
+	}
+	n.gate.lease.over = lapsed
+	n.refreshFlags()
+	if lapsed {
+		n.log.Warn("Not serving: this master has no valid lease from the sentinels (their time-limited permission to serve). Check that they can reach its control port")
+	} else {
+		n.log.Info("Serving: the sentinels have granted a lease")
+	}
+}
+
+// leaseLeft returns the milliseconds left on the master's lease, its time-limited permission from the
+// sentinels to serve. It returns -1 if the master needs no lease or the lease never expires.
+func (g *ackGate) leaseLeft() int64 {
+	until := g.lease.Until()
+	if !g.confirm.NeedsLease() || until == ackgate.Endless {
+		return -1
+	}
+	return max(0, (until-ackgate.Now())/int64(time.Millisecond))
 }

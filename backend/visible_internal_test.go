@@ -50,7 +50,7 @@ func TestVisibilityDoesNotAllocate(t *testing.T) {
 		}
 		run := func() {
 			n.ctx.client.Out, n.ctx.client.Proto, s.batch = n.ctx.client.Out[:0], s.proto, batch{}
-			n.updateConfirmed()
+			n.gate.updateConfirmed()
 			n.exec(s, &n.ctx.client, args)
 			n.unit.Publish()
 		}

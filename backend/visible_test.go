@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // Nobody sees the effect of a write before it is confirmed, be it a value, an absence, a count or
 // an error. Everything that the write has not changed is visible.
 func TestRepliesWaitForWhatTheyShow(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	each(t, func(t *testing.T, p *process) {
 		p.must("MSET gone 1 other o")
@@ -29,7 +32,7 @@ func TestRepliesWaitForWhatTheyShow(t *testing.T) {
 		writer := p.wire()
 		before := p.offset()
 		writer.command("SET a 1", "DEL gone", "LPOP list", "EVAL \"return redis.call('set', KEYS[1], 1)\" 1 lua", "SELECT 1", "SET b 1")
-		await(t, "it is written", func() bool { return p.offset() > before })
+		testkit.Eventually(t, "it is written", func() bool { return p.offset() > before })
 		var held []func()
 		for _, x := range []struct {
 			waits          bool
@@ -110,11 +113,11 @@ func TestAbsenceByExpiryWaits(t *testing.T) {
 	w := p.wire()
 	before := p.offset()
 	w.command("SET e 1 PX 100")
-	await(t, "it is written", func() bool { return p.offset() > before })
+	testkit.Eventually(t, "it is written", func() bool { return p.offset() > before })
 	before = p.offset()
 	r.ack(before)
 	w.expect("+OK\r\n")
-	await(t, "it has expired", func() bool { return p.offset() > before })
+	testkit.Eventually(t, "it has expired", func() bool { return p.offset() > before })
 	w.command("GET other", "GET e")
 	w.expect("$-1\r\n")
 	w.silent()
@@ -141,22 +144,23 @@ func TestServedReaderWaits(t *testing.T) {
 // A value that was confirmed stays visible when the replica has left. An unconfirmed value stays
 // hidden, even if the master then becomes a replica.
 func TestUnconfirmedValuesStayHidden(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--write-acks", "1")
 	r := newMute(t, p)
 	w := p.wire()
 	before := p.offset()
 	w.command("SET a 1")
-	await(t, "it is written", func() bool { return p.offset() > before })
+	testkit.Eventually(t, "it is written", func() bool { return p.offset() > before })
 	r.ack(p.offset())
 	w.expect("+OK\r\n")
 	r.Close()
-	await(t, "the replica has left", func() bool { return field(p.must("INFO replication").Text, "connected_slaves") == "0" })
+	testkit.Eventually(t, "the replica has left", func() bool { return field(p.must("INFO replication").Text, "connected_slaves") == "0" })
 	w.command("GET a")
 	w.expect("$1\r\n1\r\n")
 	before = p.offset()
 	w.command("SET b 1")
-	await(t, "it is written", func() bool { return p.offset() > before })
+	testkit.Eventually(t, "it is written", func() bool { return p.offset() > before })
 	reader := p.wire()
 	reader.command("GET a", "GET b")
 	reader.expect("$1\r\n1\r\n")

@@ -13,11 +13,13 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 )
 
 // TestMain makes sure that no goroutine is left at the end, except for the pool that gnet creates
 // when it is linked.
 func TestMain(m *testing.M) {
+	testkit.SetParallelism(4)
 	const pool = "github.com/panjf2000/ants/v2.(*poolCommon)."
 	const idle = "github.com/panjf2000/ants/v2.(*goWorker).run.func1" // a worker that works has another function on top
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction(pool+"purgeStaleWorkers"), goleak.IgnoreTopFunction(pool+"ticktock"),
@@ -96,13 +98,7 @@ func (w *wire) ended() {
 // redisServer starts the redis-server on PATH and returns its port.
 func redisServer(t *testing.T, args ...string) int {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		if strings.Contains(os.Getenv("HOLDFAST_REQUIRE"), "redis") {
-			t.Fatal("HOLDFAST_REQUIRE asks for redis-server, and it is not installed")
-		}
-		t.Skip("redis-server is not installed")
-	}
+	path := testkit.RequireProgram(t, "redis-server")
 	port := freeport.Port(t)
 	cmd := exec.Command(path, append([]string{"--port", fmt.Sprint(port), "--bind", "127.0.0.1", "--dir", t.TempDir(),
 		"--save", "", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1", "--enable-debug-command", "yes"}, args...)...)
@@ -128,7 +124,7 @@ func (p *process) follows(m *process) {
 	p.t.Helper()
 	p.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", m.port))
 	p.inSync()
-	await(p.t, "the master lists the replica as online", func() bool { // from the first acknowledgement on
+	testkit.Eventually(p.t, "the master lists the replica as online", func() bool { // from the first acknowledgement on
 		text := m.must("INFO replication").Text
 		online := strings.Count(text, "state=online")
 		return online > 0 && online == strings.Count(text, "state=")
@@ -137,7 +133,7 @@ func (p *process) follows(m *process) {
 
 func (p *process) inSync() {
 	p.t.Helper()
-	await(p.t, "the replica is in sync", func() bool {
+	testkit.Eventually(p.t, "the replica is in sync", func() bool {
 		return strings.Contains(p.must("INFO replication").Text, "master_link_status:up")
 	})
 }
@@ -145,5 +141,5 @@ func (p *process) inSync() {
 // equal waits until two servers have the same data.
 func equal(t *testing.T, a, b *process) {
 	t.Helper()
-	await(t, "the data sets are equal", func() bool { return a.must("DEBUG DIGEST").Text == b.must("DEBUG DIGEST").Text })
+	testkit.Eventually(t, "the data sets are equal", func() bool { return a.must("DEBUG DIGEST").Text == b.must("DEBUG DIGEST").Text })
 }

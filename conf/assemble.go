@@ -3,49 +3,63 @@ package conf
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 )
 
-// Warning is a setting that is accepted and has no effect, with the reason.
+// Warning reports a setting that is accepted but has no effect, and why. If Key is empty, Why is
+// instead a general remark about the setting at Place.
 type Warning struct {
 	Place
 	Key string
 	Why string
 }
 
-func (w Warning) String() string { return fmt.Sprintf("%s: %s is ignored: %s", w.Place, w.Key, w.Why) }
+func (w Warning) String() string {
+	if w.Key == "" {
+		return fmt.Sprintf("%s: %s", w.Place, w.Why)
+	}
+	return fmt.Sprintf("%s: %s is ignored: %s", w.Place, w.Key, w.Why)
+}
 
-// directiveSources collects what the file and the flags say about one directive or, if it
-// belongs to a monitored group, about that directive of one group.
+// directiveSources collects the values that the file and the flags give for one directive. A
+// sentinel's per-group directive has a separate directiveSources for each monitored group.
 type directiveSources struct {
 	directive *Directive
 	monitor   string
 	syntax    syntax
-	at        Place // of the last word on it
+	at        Place // location of the last setting
 	key       string
 	texts     []string
 }
 
-// allSources are the directives that were set, in the order in which they first were.
+// allSources holds all directives that were set, in order of first appearance, with the resulting
+// warnings and errors.
 type allSources struct {
 	part     Part
 	all      []*directiveSources
-	monitors []*directiveSources // one "monitor.name" for each group, in order
+	monitors []*directiveSources // the setting that declared each monitored group, in order
 	warnings []Warning
 	problems problems
+
+	discovered Discovery // what redis-sentinel has saved about the sentinels
+
+	workDir     string   // the directory against which relative file names are resolved
+	secretFiles []string // the files in which passwords were found
 }
 
-// gather finds each setting in the table. A later setting replaces an earlier one, or adds to
-// it.
+// gather looks up each setting in the directive table and groups the settings by directive. A later
+// value replaces an earlier one, except that the values of a Repeated directive can accumulate.
 func gather(part Part, settings []setting) *allSources {
 	s := &allSources{part: part}
+	settings = append(environment(part), settings...)
 	for i := range settings {
 		s.take(&settings[i])
 	}
 	for _, v := range s.all {
 		if v.monitor != "" && s.group(v.monitor) == nil {
-			s.problems.add(v.at, shortKey(v.key)+" "+v.monitor, errNoMonitor)
+			s.problems.add(v.at, withoutSecret(shortKey(v.key)+" "+v.monitor), errNoMonitor)
 		}
 	}
 	return s
@@ -54,13 +68,14 @@ func gather(part Part, settings []setting) *allSources {
 func shortKey(key string) string { return strings.TrimPrefix(key, monitorPrefix) }
 
 func (s *allSources) take(from *setting) {
+	s.replaceLaterValue(from)
 	d := Lookup(s.part, from.key)
 	switch {
 	case d == nil && from.syntax != inTOML && s.part == Sentinel && Lookup(Node, from.key) != nil:
 		s.takeOfNode(from, Lookup(Node, from.key))
 		return
 	case d == nil && from.syntax != inTOML && s.part != Proxy && isLater(from.key):
-		if !slices.Equal(from.words, []string{"no"}) { // what is turned off is not missed
+		if !isLaterDefault(from.key, from.words) {
 			s.warn(from, notYet)
 		}
 		return
@@ -77,22 +92,25 @@ func (s *allSources) take(from *setting) {
 		value, err = d.Parse(text, nil)
 	}
 	if err != nil {
-		s.problems.add(from.at, from.name(d), withValue(err, text))
+		s.problems.add(from.at, from.name(d), withValue(d, err, text))
 		return
 	}
 	if d.Inert != "" && !d.holds(value) {
 		s.warn(from, d.Inert)
 	}
+	if from.at.Line > 0 && d.Has(Secret) && holdsSecret(d.Name+" "+text) {
+		s.secretFiles = append(s.secretFiles, from.at.File)
+	}
 	s.put(d, from, text)
 }
 
-// withValue adds the value to an error that does not have it. It leaves out the values of
-// secrets.
-func withValue(err error, text string) error {
-	if text == "" || errors.Is(err, errArgs) || strings.Contains(err.Error(), ", got ") {
+// withValue appends the rejected value, text, to the message of err, unless the message already shows
+// it or the value may be a secret.
+func withValue(d *Directive, err error, text string) error {
+	if text == "" || d.Has(Secret) || namesSecret(text) || errors.Is(err, errArgs) || strings.Contains(err.Error(), ", got ") {
 		return err
 	}
-	return fmt.Errorf("%w, got %q", err, text)
+	return fmt.Errorf("%w, got %q", err, HideURLPasswords(text))
 }
 
 func (s *allSources) warn(from *setting, why string) {
@@ -134,7 +152,8 @@ func (s *allSources) find(d *Directive, monitor string) *directiveSources {
 	return nil
 }
 
-// group is the setting that made the group known; nil when none did.
+// group returns the setting that declared the sentinel's monitored group with this name, or nil if
+// there is none.
 func (s *allSources) group(name string) *directiveSources {
 	for _, v := range s.monitors {
 		if v.monitor == name {
@@ -144,8 +163,8 @@ func (s *allSources) group(name string) *directiveSources {
 	return nil
 }
 
-// at is where a directive was set, for errors about values that do not fit each other. It is
-// the zero Place when the directive was not set.
+// at returns where a directive was set, for use in errors about conflicting directives. It returns the
+// zero Place if the directive was not set.
 func (s *allSources) at(name, monitor string) Place {
 	if v := s.find(Lookup(s.part, name), monitor); v != nil {
 		return v.at
@@ -153,7 +172,8 @@ func (s *allSources) at(name, monitor string) Place {
 	return Place{}
 }
 
-// fill makes the typed configuration: the defaults, and then the settings.
+// fill creates the component's configuration struct. It sets the defaults and then overrides them with
+// the values in s.
 func fill[C Config](s *allSources) *C {
 	cfg := new(C)
 	setDefaults(cfg, s.part, false)
@@ -163,6 +183,7 @@ func fill[C Config](s *allSources) *C {
 		}
 	}
 	if sentinel, ok := any(cfg).(*SentinelConfig); ok {
+		sentinel.DefaultAuthPass = os.Getenv(Variable("auth-pass"))
 		for _, declared := range s.monitors {
 			sentinel.Monitors = append(sentinel.Monitors, s.monitorOf(declared.monitor))
 		}

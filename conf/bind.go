@@ -9,14 +9,14 @@ import (
 // BindAddr is one address to listen on.
 type BindAddr struct {
 	Host     string // an IP address or host name
-	Optional bool   // when the address does not exist on this machine, go on without it
+	Optional bool   // when the address does not exist on this machine, continue without it
 }
 
-// Join is host:port.
+// Join returns the address with the given port, as host:port.
 func (b BindAddr) Join(port int) string { return net.JoinHostPort(b.Host, strconv.Itoa(port)) }
 
-// BindAddrs reads bind as Redis does: a leading "-" makes an address optional, "*" is every IPv4 address and "::*" every
-// IPv6 address.
+// BindAddrs parses the bind directive as Redis does: a leading "-" makes an address optional, "*" is
+// every IPv4 address and "::*" every IPv6 address.
 func (c *Common) BindAddrs() []BindAddr {
 	var out []BindAddr
 	for _, word := range c.Bind {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// What Redis asks of single directives besides what their types do, and what it makes of values that it takes: the Check
-// of their rows. The texts are Redis's.
+// This file holds the Directive.Check functions: the validation and normalization that Redis applies to
+// individual directives beyond their type. The error texts match Redis.
 
 const (
 	errSaveAndNot = redisText("shutdown options SAVE and NOSAVE can't be used simultaneously")
@@ -18,7 +18,8 @@ const (
 	errNodeName   = redisText("Announced human node name contained invalid character")
 )
 
-// baseName accepts a file name in dir itself. what is Redis's word for the file.
+// baseName returns a check that accepts a plain file name and rejects a path. The what argument is the
+// noun that Redis uses in the error message, such as "filename".
 func baseName(directive, what string, mayBeEmpty bool) func(any) (any, error) {
 	return func(v any) (any, error) {
 		switch name := v.(string); {
@@ -31,10 +32,10 @@ func baseName(directive, what string, mayBeEmpty bool) func(any) (any, error) {
 	}
 }
 
-// clampHz limits a frequency to the range that has an effect.
+// clampHz limits the value of the hz directive to the range 1 to 500.
 func clampHz(v any) (any, error) { return min(max(v.(int), 1), 500), nil }
 
-// leastBacklog raises the size of a backlog to the smallest useful one.
+// leastBacklog raises the size of the replication backlog to its minimum of 16 KiB.
 func leastBacklog(v any) (any, error) { return max(v.(int64), 16<<10), nil }
 
 func saveOrNot(v any) (any, error) {
@@ -62,10 +63,11 @@ func plainLocale(v any) (any, error) {
 
 var titleVariables = []string{"title", "listen-addr", "server-mode", "port", "tls-port", "unixsocket", "config-file"}
 
-// mayBeEmpty are the variables that are empty for some servers.
+// mayBeEmpty lists the variables of proc-title-template that can expand to an empty string.
 var mayBeEmpty = []string{"title", "server-mode", "unixsocket"}
 
-// titleTemplate accepts text with {variables}, and {{ for a brace, that comes to more than blanks whatever they say.
+// titleTemplate validates proc-title-template: text with known {variables}, in which {{ is a literal
+// brace. It rejects a template that could expand to nothing but spaces.
 func titleTemplate(v any) (any, error) {
 	var fixed strings.Builder
 	for rest := v.(string); ; {

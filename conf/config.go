@@ -2,21 +2,23 @@ package conf
 
 import "time"
 
-// Config is the typed configuration of one part. Its type chooses the part: Load[NodeConfig]
-// knows the directives of a node.
+// Config is the set of configuration structs, one for each component. As a type argument, the struct
+// selects the component: for example, Load[NodeConfig] accepts the directives of a node.
 type Config interface {
 	NodeConfig | SentinelConfig | ProxyConfig
 }
 
-// Common has the directives that all three parts know. Each field has the directive's name as
-// its tag; the table in this package has the default, the limits and the meaning.
+// Common holds the directives that nodes, sentinels and proxies all accept. Each field's tag is the
+// directive's name. This package's tables of Directive values give the defaults, limits and
+// descriptions.
 type Common struct {
-	Bind          []string `conf:"bind"` // as written; BindAddrs resolves "-" and "*"
-	Port          int      `conf:"port"` // 0: no plain listener (with tls-port), or any free port in tests
+	Bind          []string `conf:"bind"` // listening addresses as written; BindAddrs interprets "-" and "*"
+	Port          int      `conf:"port"` // TCP port without TLS; 0: none if tls-port is set, or any free port in tests
 	ProtectedMode bool     `conf:"protected-mode"`
 	UnixSocket    string   `conf:"unixsocket"`
-	UnixPerm      int      `conf:"unixsocketperm"` // file mode; 0: leave the umask's
+	UnixPerm      int      `conf:"unixsocketperm"` // file mode of the Unix socket; 0: determined by the umask
 	RequirePass   string   `conf:"requirepass"`
+	GroupPassword
 
 	LogLevel   string `conf:"loglevel"` // debug | verbose | notice | warning | nothing
 	LogFile    string `conf:"logfile"`  // empty: standard output
@@ -27,16 +29,16 @@ type Common struct {
 	Dir        string `conf:"dir"`
 
 	MaxClients   int           `conf:"maxclients"`
-	Timeout      time.Duration `conf:"timeout"`       // idle client; 0: never
-	TCPKeepalive time.Duration `conf:"tcp-keepalive"` // 0: off
+	Timeout      time.Duration `conf:"timeout"`       // idle time after which a client is disconnected; 0: never
+	TCPKeepalive time.Duration `conf:"tcp-keepalive"` // interval of TCP keepalive probes; 0: off
 
 	TLS TLS
 }
 
-// Serving has the further directives that nodes and proxies share, since both serve
-// applications.
+// Serving holds the directives, beyond those in Common, that nodes and proxies share because both
+// serve application clients.
 type Serving struct {
-	EventLoops           int          `conf:"event-loops"` // 0: chosen by the part
+	EventLoops           int          `conf:"event-loops"` // number of network event loops; 0: chosen automatically
 	OutputLimits         OutputLimits `conf:"client-output-buffer-limit"`
 	ProtoMaxBulkLen      int64        `conf:"proto-max-bulk-len"`        // bytes
 	ClientQueryBufferMax int64        `conf:"client-query-buffer-limit"` // bytes
@@ -48,13 +50,13 @@ type TLS struct {
 	CertFile          string   `conf:"tls-cert-file"`
 	KeyFile           string   `conf:"tls-key-file"`
 	KeyFilePass       string   `conf:"tls-key-file-pass"`
-	ClientCertFile    string   `conf:"tls-client-cert-file"` // for outgoing connections; empty: CertFile
+	ClientCertFile    string   `conf:"tls-client-cert-file"` // certificate for outgoing connections; empty: use CertFile
 	ClientKeyFile     string   `conf:"tls-client-key-file"`
 	ClientKeyFilePass string   `conf:"tls-client-key-file-pass"`
 	CACertFile        string   `conf:"tls-ca-cert-file"`
 	CACertDir         string   `conf:"tls-ca-cert-dir"`
 	AuthClients       string   `conf:"tls-auth-clients"` // no | yes | optional
-	Protocols         []string `conf:"tls-protocols"`    // empty: TLSv1.2 TLSv1.3
+	Protocols         []string `conf:"tls-protocols"`    // allowed TLS versions; empty: TLSv1.2 and TLSv1.3
 	SessionCaching    bool     `conf:"tls-session-caching"`
 	Outgoing          bool     `conf:"tls-replication"` // use TLS towards nodes (and a node towards its master)
 }
@@ -64,16 +66,17 @@ type OutputLimits struct {
 	Normal, Replica, PubSub OutputLimit
 }
 
-// OutputLimit closes a client whose unsent replies pass Hard bytes at once, or Soft bytes for SoftFor without a break.
-// 0 turns the limit off.
+// OutputLimit disconnects a client whose unsent replies exceed Hard bytes, or exceed Soft bytes continuously
+// for SoftFor. 0 disables a limit.
 type OutputLimit struct {
 	Hard, Soft int64
 	SoftFor    time.Duration
 }
 
-// SavePoint asks for a snapshot when Changes keys changed within Every.
+// SavePoint is one condition of the save directive: a snapshot is due once the time Every has passed
+// since the last snapshot and there were at least Changes changes to the data.
 type SavePoint struct {
-	Every   time.Duration // whole seconds
+	Every   time.Duration // minimum time since the last snapshot; a whole number of seconds
 	Changes int
 }
 

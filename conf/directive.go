@@ -1,9 +1,9 @@
 package conf
 
-// Part is a set of the three parts of Holdfast.
+// Part is a bit set of Holdfast's three components: node, sentinel and proxy.
 type Part uint8
 
-// The parts, and all of them together.
+// These constants identify Holdfast's components, individually and as a set of all three.
 const (
 	Node Part = 1 << iota
 	Sentinel
@@ -12,7 +12,8 @@ const (
 	All = Node | Sentinel | Proxy
 )
 
-// String names the part as the command line does; sets are not named.
+// String returns the component's name as used on the command line, or "part" if p is not exactly one
+// component.
 func (p Part) String() string {
 	switch p {
 	case Node:
@@ -29,49 +30,52 @@ func (p Part) String() string {
 type Flag uint8
 
 const (
-	// Mutable directives can be changed by CONFIG SET while the part runs.
+	// Mutable directives can be changed by CONFIG SET while the component runs.
 	Mutable Flag = 1 << iota
-	// Hidden directives are found by their exact name only, never by a glob, and stand in no sample.
+	// Hidden directives are returned by CONFIG GET only when requested by exact name, never for a glob
+	// pattern. They appear in no sample file.
 	Hidden
 	// Secret values must be kept out of logs, SLOWLOG and MONITOR.
 	Secret
-	// Repeated directives may stand on several lines of one source; their values add up. Of any other the last line counts.
+	// Repeated directives may occur on several lines of one source, and their values accumulate. For other
+	// directives the last line wins.
 	Repeated
 	// Protected directives need enable-protected-configs before CONFIG SET changes them.
 	Protected
-	// Steady directives are ours and cannot change while the part runs: setting the value they have is no error, so that
-	// tools which write back whatever they read can. Redis refuses that for its own.
+	// Steady directives cannot be changed at run time, but CONFIG SET succeeds if it gives their
+	// current value, so that tools can write back what they read. Only directives that Redis lacks
+	// have this flag, because Redis rejects every CONFIG SET of an immutable directive.
 	Steady
-	// Volatile directives name something outside, such as a file, which may be another by now: setting the same value
-	// again is a change.
+	// Volatile directives name an external resource, such as a file, that may have changed. Setting the same
+	// value again counts as a change.
 	Volatile
 	// Required directives have no default and must be given.
 	Required
 )
 
-// Directive is one row of the table: everything there is to know about one name.
+// Directive describes one configuration directive. It is a row of the directive table.
 type Directive struct {
-	Name     string   // kebab-case; a table of TOML stands before a dot ("raft.id"), one per monitor under "monitor."
-	Alias    string   // the name older files use
+	Name     string   // kebab-case, prefixed by its TOML table ("raft.id"); per-group directives start with "monitor."
+	Alias    string   // an older name of the directive, which is also accepted
 	Type     Type     // decides how the text is read and printed
-	Default  string   // as text of Type
-	Redis    string   // the default of redis-server or redis-sentinel, where it is another and that matters
-	Min, Max int64    // inclusive, in the unit of Type; Max 0 means no upper bound
-	Enum     []string // the words Enum and Words accept
-	In       Part     // the parts that know it
+	Default  string   // the default value, as it would be written in a file
+	Redis    string   // Redis's default, if it differs in a way that matters
+	Min, Max int64    // inclusive bounds of the value, in the unit of Type; Max 0 means no upper bound
+	Enum     []string // the allowed values, if Type is Enum or Words
+	In       Part     // the components that accept the directive
 	Flags    Flag
-	OfGroup  bool   // whether CONFIG SET at the master of a group changes it at every node; else it is each node's own
-	Inert    string // not empty: accepted for the sake of Redis's files, does nothing, and this is why
-	Always   string // of such a directive: the value by which the part acts whatever is set
-	Doc      string // one line
+	OfGroup  bool   // CONFIG SET on a group's master applies it to every node; otherwise it is per node
+	Inert    string // if not empty, why the directive has no effect; it is accepted for compatibility with Redis
+	Always   string // for a directive without effect, the value that describes Holdfast's fixed behavior
+	Doc      string // a one-line description of the directive
 
-	// Check refuses values that Type takes and Redis does not, or returns what Redis makes of them; nil: there are none.
-	// That of an inert directive is for CONFIG SET alone: in a file it does no harm.
+	// Check, if not nil, validates or normalizes a parsed value as Redis does. For a directive that
+	// has no effect (Inert is set), it applies only to CONFIG SET, not to files.
 	Check func(value any) (any, error)
 }
 
 // Has reports whether all of the flags are set.
 func (d *Directive) Has(f Flag) bool { return d.Flags&f == f }
 
-// Settable reports whether CONFIG SET may change the directive in a running part.
+// Settable reports whether CONFIG SET may change the directive in a running component.
 func (d *Directive) Settable() bool { return d.Has(Mutable) }

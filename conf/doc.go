@@ -1,19 +1,21 @@
-// Package conf is Holdfast's vocabulary of configuration: for every directive its name, its type, its default, the
-// parts that know it, and how it is read from a file or a command line.
+// Package conf defines Holdfast's configuration: each directive's name, type, default and components, and how
+// it is read from a file or the command line.
 //
-// The journey of one value: a source (a .toml file, a redis.conf or sentinel.conf, the flags) is read into settings,
-// each with the place it stands at. The package looks each setting up in the table of directives, parses the value by
-// its type, and fills the typed struct of the part (NodeConfig, SentinelConfig, ProxyConfig). Then it checks how the
-// values stand to each other. Load does all of that and returns Settings: an immutable typed struct behind one atomic
-// pointer, with CONFIG GET and CONFIG SET by name beside it. Rewrite carries changed values back into the file.
+// Load reads the sources (a .toml file, a redis.conf or sentinel.conf, and flags) into settings, each with
+// its location. It looks each setting up in the directive table, parses the value by its type, fills the
+// component's struct (NodeConfig, SentinelConfig or ProxyConfig), and validates the combination. The result
+// is Settings: an immutable struct behind an atomic pointer, with access by name for CONFIG GET and CONFIG
+// SET. Rewrite writes changed values back to the file.
 //
-// The table is the only place that knows a name, a default or a bound. Struct fields name their directive in a tag, and
-// tests hold structs, samples and table to each other.
+// The directive table is the only place that defines the directives' names, defaults and bounds. Each
+// field of a configuration struct names its directive in a tag. Tests check that the structs and
+// sample files agree with the table.
 //
-// A row also says whose a setting is in a group: the group's, if clients of the server can notice it, or the node's own, if
-// it is about one machine, its files, its addresses or its replication.
+// The directive table also says whether a directive applies to the whole group (a master and its
+// replicas) or to one node. Directives whose effect clients can observe apply to the group. Directives
+// about a node's machine, files, addresses or replication apply to that node.
 //
-// What it does not do: it reads no environment but the addresses of this machine, opens no socket, and creates nothing but
-// the directory that PrepareDir is asked for. It does not know whether an address answers or a certificate fits its key; the
-// part that uses the value reports that.
+// From its environment the package reads only secrets (see Variable) and the machine's addresses. It does not
+// check whether an address is reachable or a certificate matches its key; the component that uses the value
+// reports that.
 package conf

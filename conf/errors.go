@@ -30,10 +30,10 @@ func (p Place) String() string {
 	return fmt.Sprintf("%s:%d", p.File, p.Line)
 }
 
-// Error is one thing that is wrong with a configuration: where, which directive, and what.
+// Error is one configuration error, with its location and directive.
 type Error struct {
 	Place
-	Key string // as it was written; empty when the whole is wrong
+	Key string // the directive's name as written; empty if the error concerns the whole configuration
 	Err error
 }
 
@@ -44,15 +44,16 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s: %s: %v", e.Place, e.Key, e.Err)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// UnknownError says that a part has no such directive, and which one may have been meant.
+// UnknownError reports a directive that a component does not have, with a suggestion of what the user
+// may have meant.
 type UnknownError struct {
 	Key   string
 	Part  Part
-	Near  string // the nearest known name; empty when none is near
-	Other Part   // a part that knows the key; 0 when none does
+	Near  string // the most similar directive name; empty if none is similar enough
+	Other Part   // a component that knows the key; 0 when none does
 }
 
 // badDirective is what redis-server says about an unknown directive. Scripts look for it.
@@ -74,8 +75,8 @@ func unknown(part Part, key string) *UnknownError {
 	return &UnknownError{Key: key, Part: part, Near: Nearest(part, key), Other: otherPart(part, key)}
 }
 
-// nearestMonitor is Nearest for the options of a monitored group, which are written without
-// their prefix.
+// nearestMonitor returns the name of the sentinel's per-group option that is most similar to option,
+// or "". Both names lack the "monitor." prefix.
 func nearestMonitor(option string) string {
 	near, ok := strings.CutPrefix(Nearest(Sentinel, monitorPrefix+option), monitorPrefix)
 	if !ok {
@@ -84,7 +85,7 @@ func nearestMonitor(option string) string {
 	return near
 }
 
-// problems collects everything that is wrong, so that a file can be repaired at once.
+// problems collects all configuration errors, so that the user can fix them in one pass.
 type problems []*Error
 
 func (p *problems) add(at Place, key string, err error) {

@@ -5,7 +5,8 @@ import (
 	"reflect"
 )
 
-// fieldPaths finds the field of each directive in a config struct, through embedded and nested structs.
+// fieldPaths maps each directive's name to the reflect index path of its field in a configuration
+// struct. A path may lead through embedded and nested structs.
 type fieldPaths map[string][]int
 
 var paths = map[reflect.Type]fieldPaths{
@@ -28,7 +29,7 @@ func tagged(t reflect.Type, above []int) fieldPaths {
 	return found
 }
 
-// field is the settable field of a directive in *cfg; the zero Value when the struct has none.
+// field returns the settable field of a directive in *cfg; the zero Value when the struct has none.
 func field[C Config | Monitor](cfg *C, d *Directive) reflect.Value {
 	v := reflect.ValueOf(cfg).Elem()
 	path, ok := paths[v.Type()][d.Name]
@@ -38,9 +39,8 @@ func field[C Config | Monitor](cfg *C, d *Directive) reflect.Value {
 	return v.FieldByIndex(path)
 }
 
-// assign parses text and stores it in the directive's field of *cfg. A directive without a
-// field is parsed all the same, so that a wrong value is an error although the directive has no
-// effect.
+// assign parses text and stores it in the directive's field of *cfg. A directive without a field is parsed
+// anyway, so that a wrong value is an error although the directive has no effect.
 func assign[C Config | Monitor](cfg *C, d *Directive, text string) error {
 	f := field(cfg, d)
 	var base any
@@ -59,7 +59,9 @@ func assign[C Config | Monitor](cfg *C, d *Directive, text string) error {
 	return nil
 }
 
-// setDefaults fills *cfg from the table. A test makes sure that every default parses.
+// setDefaults sets the fields of *cfg to the defaults of the component's directives: a sentinel's
+// per-group directives if monitor is true, and all others if it is false. It panics on an invalid
+// default, which a test rules out.
 func setDefaults[C Config | Monitor](cfg *C, part Part, monitor bool) {
 	for _, d := range Directives(part) {
 		if isMonitorKey(d) == monitor {
@@ -70,7 +72,7 @@ func setDefaults[C Config | Monitor](cfg *C, part Part, monitor bool) {
 	}
 }
 
-// partOf is the part whose configuration C is.
+// partOf returns the component (node, sentinel or proxy) that uses the configuration type C.
 func partOf[C Config]() Part {
 	var c C
 	switch any(c).(type) {
@@ -82,7 +84,7 @@ func partOf[C Config]() Part {
 	return Proxy
 }
 
-// NewMonitor is a monitored group with every default, for groups that come to be at run time (SENTINEL MONITOR).
+// NewMonitor returns a monitored group with default settings, for groups created at run time (SENTINEL MONITOR).
 func NewMonitor(name, master string) Monitor {
 	m := Monitor{}
 	setDefaults(&m, Sentinel, true)

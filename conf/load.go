@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 )
 
-// Load reads the configuration of the part that C belongs to: first the defaults, then the file
-// ("" for none, Stdin for standard input), then standard input if Stdin is the last flag, then
-// the flags (--key and its values). The error lists everything that is wrong, each with its
-// place.
+// Load reads the configuration of the component that C belongs to. Later sources override earlier
+// ones: the defaults, the environment, the file, standard input (if the last element of flags is "-"),
+// and the flags (--key and its values). The file argument may be "" for no file or "-" for standard
+// input. The error lists every problem found, each with its location.
 func Load[C Config](file string, flags []string) (*Settings[C], error) {
 	return load[C](file, flags, os.Stdin)
 }
@@ -19,7 +19,10 @@ func Load[C Config](file string, flags []string) (*Settings[C], error) {
 func New[C Config](flags ...string) (*Settings[C], error) { return load[C]("", flags, nil) }
 
 func load[C Config](file string, flags []string, stdin io.Reader) (*Settings[C], error) {
-	r := reader{part: partOf[C](), stdin: stdin}
+	return loadBy[C](reader{part: partOf[C](), stdin: stdin}, file, flags)
+}
+
+func loadBy[C Config](r reader, file string, flags []string) (*Settings[C], error) {
 	if file != "" {
 		if err := r.file(file); err != nil {
 			return nil, fmt.Errorf("cannot read the configuration: %w", err)
@@ -37,11 +40,11 @@ func load[C Config](file string, flags []string, stdin io.Reader) (*Settings[C],
 		return nil, err
 	}
 	s := Of(*cfg)
-	s.file, s.flags, s.warnings = file, flags, said.warnings
+	s.file, s.flags, s.warnings, s.secretFiles = file, flags, said.warnings, said.secretFiles
 	if r.inLines {
 		s.inLines, s.byRedis, s.leftToDefault = true, r.byRedis, said.leftToDefault()
 	}
-	s.workDir, _ = os.Getwd() // without it, relative names start wherever the process is later
+	s.workDir, _ = os.Getwd() // on failure, relative names use the working directory at the time of use
 	for _, v := range said.all {
 		if v.directive.Inert != "" {
 			s.now.Load().keepInert(v.directive, combine(v.directive, v.texts))
@@ -50,13 +53,14 @@ func load[C Config](file string, flags []string, stdin io.Reader) (*Settings[C],
 	return s, nil
 }
 
-// assembled makes the configuration of what was read, and collects what is wrong with it.
+// assembled builds the configuration from the settings that r has read, and collects their errors.
 func assembled[C Config](r *reader, file string) (*C, *allSources) {
 	said := gather(r.part, r.settings)
+	said.workDir, said.discovered = r.workDir, r.discovered
 	said.problems = append(r.problems, said.problems...)
 	said.warnings = append(r.ignored, said.warnings...)
 	cfg := fill[C](said)
-	if len(said.problems) == 0 { // relations between wrong values say nothing
+	if len(said.problems) == 0 { // cross-checks on invalid values would only add noise
 		validate(said, file, cfg)
 	}
 	return cfg, said

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// write makes a file in the working directory, which is the test's own, so that messages name it as the tests do.
+// write creates a file in the working directory, which is the test's own, so that messages name it as the tests do.
 func write(t *testing.T, name, text string) string {
 	t.Helper()
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
@@ -283,16 +283,16 @@ dbfilename = ""
 		"node.toml:2: tls-port: needs tls-cert-file and tls-key-file",
 		"node.toml:2: tls-port: is the same as port, 60000",
 		"node.toml:3: aclfile: users come from the file or from user lines, not from both",
-		"node.toml:5: dbfilename: can't be empty, but a name in dir")
+		"node.toml:5: dbfilename: can't be empty: it must be a name in dir")
 	faults[NodeConfig](t, "node.toml", "managed = true\ntls-replication = true\n", nil,
-		"node.toml:2: tls-replication: needs tls-port here, too: the other parts of the group connect by TLS")
-	faults[ProxyConfig](t, "", "", nil, "command line: a proxy needs either sentinels and group, or master")
+		"node.toml:2: tls-replication: needs tls-port here, too: the other components of the group connect with TLS")
+	faults[ProxyConfig](t, "", "", nil, "command line: a proxy needs either sentinels and group, or master, or cluster")
 	faults[ProxyConfig](t, "", "", []string{"--sentinels", "a:1", "--master", "b:2"},
-		"command line: master: contradicts sentinels: the topology has one source")
+		"command line: master: cannot be combined with sentinels: remove one of them")
 	faults[ProxyConfig](t, "proxy.toml", "sentinels = [\"a:1\"]\n", nil,
 		"proxy.toml:1: sentinels: needs group, the name of the monitored group")
 	faults[ProxyConfig](t, "", "", []string{"--sentinels", "a:1", "--group", "g", "--replicas", "b:2"},
-		"command line: replicas: comes from the sentinels; it belongs to master only")
+		"command line: replicas: can only be used with master: with sentinels, replicas are discovered")
 }
 
 func TestAFileThatCannotBeRead(t *testing.T) {
@@ -321,7 +321,7 @@ func TestDirectivesWithoutMeaningWarnOnce(t *testing.T) {
 	equal(t, "warnings", got, []string{
 		"redis.conf:1: io-threads is ignored: set event-loops instead",
 		"redis.conf:3: active-defrag-max-scan-fields is ignored: collections of any size are compacted in small steps",
-		"redis.conf:4: supervised upstart is ignored: only systemd can be told",
+		"redis.conf:4: supervised upstart is ignored: only systemd is supported",
 	})
 	if v, _ := s.Value("io-threads"); v != "2" {
 		t.Errorf("io-threads = %q: tools read back what the file says", v)
@@ -330,7 +330,7 @@ func TestDirectivesWithoutMeaningWarnOnce(t *testing.T) {
 		`redis.conf:1: io-threads: argument must be between 1 and 128 inclusive, got "1000"`)
 }
 
-// A value by which the node acts anyway is not called ignored.
+// An inert directive causes no warning if its value matches the actual behavior.
 func TestNoWarningOfWhatHolds(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for line, warnings := range map[string]int{"lazyfree-lazy-user-del yes": 0, "set-proc-title no": 0, "repl-diskless-sync yes": 0, "repl-diskless-sync no": 1} {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// formerDirectives are those of old versions of Redis that redis-server refuses by now, and that no other replaces.
+// formerDirectives lists the directives that Redis has removed without a replacement.
 var formerDirectives = strings.Fields(`can-failover glueoutputbuf gopher-enabled really-use-vm shareobjects shareobjectspoolsize
 	vm-enabled vm-max-memory vm-max-threads vm-page-size vm-pages vm-swap-file`)
 

@@ -2,7 +2,7 @@ package conf
 
 import "testing"
 
-// What Redis has dropped is refused, as by redis-server, and no directive of today is proposed for it that means something else.
+// Directives that Redis has removed are rejected, without suggesting an unrelated current directive.
 func TestDirectivesThatRedisDropped(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const dropped = "Bad directive or wrong number of arguments; Redis itself has dropped this directive: remove the line"

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Files of Redis 8 and Valkey name some directives otherwise, and have others that this version does not know.
+// Redis 8 and Valkey have renamed some directives and added others that this version does not support.
 
-// laterNames are their names for directives of the table.
+// laterNames holds the Redis 8 and Valkey names of supported directives.
 var laterNames = map[string]string{
 	"primaryuser":                       "masteruser",
 	"primaryauth":                       "masterauth",
@@ -21,33 +21,60 @@ var laterNames = map[string]string{
 	"monitor.primary-reboot-down-after-period": "monitor.master-reboot-down-after-period",
 }
 
-// laterWords are their words for values of the table, after the name of the directive.
+// laterWords maps a "directive value" pair of Redis 8 or Valkey to the equivalent value in Holdfast.
 var laterWords = map[string]string{"log-format legacy": "redis"}
 
-// goesBy reports whether name, in lower case, is one of the directive's.
-func (d *Directive) goesBy(name string) bool {
+// hasName reports whether name, in lower case, is the directive's name or one of its aliases.
+func (d *Directive) hasName(name string) bool {
 	return name == d.Name || name == d.Alias && name != "" || laterNames[name] == d.Name
 }
 
 const notYet = "a directive of later versions of Redis or Valkey, which this version does not have"
 
-// isLater reports whether a later version has a directive of that name, which means nothing here.
+// isLater reports whether name is a directive of Redis 8 or Valkey that Holdfast does not support.
 func isLater(name string) bool {
-	return slices.Contains(laterDirectives, name) ||
-		slices.ContainsFunc(laterPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	_, listed := laterDirectives[name]
+	return listed || slices.ContainsFunc(laterPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// laterDirectives are those that have no counterpart here, and laterPrefixes begin those of modules.
+// isLaterDefault reports whether words turn an unsupported directive off or leave it at its default.
+// Such a line deserves no warning.
+func isLaterDefault(name string, words []string) bool {
+	return len(words) == 1 && (strings.EqualFold(words[0], "no") || strings.EqualFold(words[0], laterDirectives[name]))
+}
+
+// laterDirectives maps the directives of Redis 8 and Valkey that Holdfast does not support to their
+// defaults, where these matter. laterPrefixes lists the prefixes of their modules' directives.
 var (
-	laterDirectives = strings.Fields(`
-		aof-load-corrupt-tail-max-size auto-failover-on-shutdown availability-zone client-default-resp
-		cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port cluster-announce-client-tls-port
-		cluster-blacklist-ttl cluster-manual-failover-timeout cluster-slot-stats-enabled
-		commandlog-large-reply-max-len commandlog-large-request-max-len commandlog-reply-larger-than commandlog-request-larger-than
-		debug-context dual-channel-replication-enabled enable-debug-assert events-per-io-thread extended-redis-compatibility
-		hash-seed hide-user-data-from-log import-mode log-timestamp-format lookahead lua-enable-insecure-api
-		max-new-connections-per-cycle max-new-tls-connections-per-cycle mptcp prefetch-batch-max-size rdb-version-check
-		rdma-bind rdma-completion-vector rdma-port rdma-rx-size repl-compression repl-mptcp repl-rdb-channel
-		replica-full-sync-buffer-limit tls-auth-clients-user unixsocketgroup`)
-	laterPrefixes = []string{"search-", "ts-", "bf-", "cf-", "json-", "vset-"}
+	laterDirectives = withDefaults(`
+		active-defrag-cycle-us=500 aof-load-broken aof-load-broken-max-size aof-load-corrupt-tail-max-size=0
+		array-slice-size=4096 array-sparse-kmax=10 array-sparse-kmin=5 auto-failover-on-shutdown availability-zone
+		client-default-resp cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port=0
+		cluster-announce-client-tls-port=0 cluster-blacklist-ttl=60 cluster-compatibility-sample-ratio=0
+		cluster-config-save-behavior=sync cluster-databases=1 cluster-manual-failover-timeout=5000
+		cluster-message-gossip-perc cluster-slot-migration-handoff-max-lag-bytes=1048576
+		cluster-slot-migration-log-max-len=1000 cluster-slot-migration-max-archived-tasks
+		cluster-slot-migration-sync-buffer-drain-timeout cluster-slot-migration-write-pause-timeout=10000
+		cluster-slot-stats-enabled commandlog-large-reply-max-len=128 commandlog-large-request-max-len=128
+		commandlog-reply-larger-than=1048576 commandlog-request-larger-than=1048576 debug-context
+		dual-channel-replication-enabled enable-debug-assert events-per-io-thread extended-redis-compatibility hash-seed
+		import-mode io-threads-always-active key-memory-histograms lazyexpire-nested-arbitrary-keys
+		log-timestamp-format=legacy lookahead=16 lua-enable-deprecated-api lua-enable-insecure-api
+		min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded mptcp
+		prefetch-batch-max-size=16 rdb-version-check=strict rdma-bind rdma-completion-vector=-1 rdma-port=0
+		rdma-rx-size=1048576 repl-compression repl-mptcp repl-rdb-channel replica-full-sync-buffer-limit=0
+		slot-migration-max-failover-repl-bytes=0 slowlog-entry-max-argc=32 slowlog-entry-max-string-len=128
+		stream-idmp-duration=100 stream-idmp-maxsize=100 tls-auth-clients-user=off tls-auto-reload-interval=0
+		unixsocketgroup`)
+	laterPrefixes = []string{"search-", "ts-", "bf-", "cf-", "json-", "vset-", "search.", "bf.", "json.", "lua."}
 )
+
+// withDefaults parses a list of words of the form name or name=default.
+func withDefaults(list string) map[string]string {
+	defaults := map[string]string{}
+	for word := range strings.FieldsSeq(list) {
+		name, value, _ := strings.Cut(word, "=")
+		defaults[name] = value
+	}
+	return defaults
+}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Files of Redis 8 and Valkey load. What they name otherwise counts, and what they have besides is ignored with a warning.
+// Redis 8 and Valkey files load. Renamed directives take effect, and unsupported ones cause a warning.
 func TestFilesOfLaterVersions(t *testing.T) {
 	t.Chdir(t.TempDir())
 	file := write(t, "valkey.conf", "primaryauth x\nlog-format legacy\nhide-user-data-from-log yes\ncommandlog-execution-slower-than 5\nts-num-threads 3\nimport-mode no\n")
@@ -38,5 +38,54 @@ func TestFilesOfLaterVersions(t *testing.T) {
 	}
 	if _, err := New[ProxyConfig]("--master", "a:1", "--import-mode", "yes"); err == nil {
 		t.Error("a proxy, which no file of Redis is for, takes a directive that it does not know")
+	}
+}
+
+// Unsupported directives cause no warning at their defaults, as in the stock files.
+func TestDefaultsOfLaterVersions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s, err := Load[NodeConfig](write(t, "redis.conf", "array-slice-size 4096\narray-sparse-kmax 10\narray-sparse-kmin 3\n"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w := s.Warnings(); len(w) != 1 || w[0].Key != "array-sparse-kmin" {
+		t.Errorf("warnings: %v", w)
+	}
+}
+
+func TestValuesOfLaterVersions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for line, want := range map[string]string{
+		"io-threads 200":                      "128",
+		"log-format logfmt":                   "redis",
+		"maxmemory-policy Volatile-LRM":       "volatile-lru",
+		"notify-keyspace-events KoxcS":        "xK",
+		"repl-diskless-load flushdb":          "flush-before-load",
+		"shutdown-on-sigint safe":             "default",
+		"shutdown-on-sigterm failover nosave": "nosave",
+	} {
+		file := write(t, "redis.conf", line+"\n")
+		name, value, _ := strings.Cut(line, " ")
+		s, err := Load[NodeConfig](file, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if w := s.Warnings(); len(w) == 0 || !strings.Contains(w[0].Why, value) {
+			t.Errorf("%s: warnings: %v", line, w)
+		}
+		if s.Set(true, Pair{name, value}) == nil {
+			t.Errorf("CONFIG SET accepts %s", line)
+		}
+		if err := s.Rewrite(false); err != nil {
+			t.Fatal(err)
+		}
+		if s, err = Load[NodeConfig](file, nil); err != nil {
+			t.Fatal(err)
+		}
+		got, _ := s.Value(name)
+		equal(t, line, got, want)
+		if _, err := CheckSetting(name, value+"?"); err == nil {
+			t.Errorf("a typing error in %s is accepted", line)
+		}
 	}
 }

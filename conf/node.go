@@ -2,8 +2,8 @@ package conf
 
 import "time"
 
-// NodeConfig is the configuration of `holdfast node`. Directives of Redis that have no effect
-// here are in the table only.
+// NodeConfig is the configuration of `holdfast node`. Redis directives that have no effect in Holdfast
+// have no field here; inertTable lists them.
 type NodeConfig struct {
 	Common
 	Serving
@@ -12,25 +12,26 @@ type NodeConfig struct {
 	ACLFile      string   `conf:"aclfile"`
 	ACLLogMaxLen int      `conf:"acllog-max-len"`
 	ACLPubSub    string   `conf:"acl-pubsub-default"` // allchannels | resetchannels
-	Users        []string `conf:"user"`               // each the words after "user": "alice on >secret ~* +@all"
+	Users        []string `conf:"user"`               // one ACL user per entry, such as "alice on >secret ~* +@all"
 
-	// The role, and the group the node belongs to.
-	Managed           string        `conf:"managed"`      // auto | yes | no
-	ControlPort       int           `conf:"control-port"` // see EffectiveControlPort
-	WriteAcks         int           `conf:"write-acks"`   // counts only without a group
+	// These settings govern the node's part in failovers, the acknowledgement of writes, time limits
+	// and shutdown.
+	Managed           string        `conf:"managed"`      // whether sentinels assign the node's role: auto | yes | no
+	ControlPort       int           `conf:"control-port"` // port for the sentinels' probes; see EffectiveControlPort
+	WriteAcks         int           `conf:"write-acks"`   // replicas that must acknowledge a write; ignored if sentinels manage the node
 	WriteAcksTimeout  time.Duration `conf:"write-acks-timeout"`
 	WriteAcksDurable  bool          `conf:"write-acks-durable"`
-	BusyReply         time.Duration `conf:"busy-reply-threshold"` // 0: never -BUSY
-	BusyScriptLimit   time.Duration `conf:"busy-script-limit"`    // 0: a script may run for ever
-	BusyCommandLimit  time.Duration `conf:"busy-command-limit"`   // 0: no limit
+	BusyReply         time.Duration `conf:"busy-reply-threshold"` // script run time after which clients get -BUSY; 0: never
+	BusyScriptLimit   time.Duration `conf:"busy-script-limit"`    // script run time after which the sentinels intervene; 0: no limit
+	BusyCommandLimit  time.Duration `conf:"busy-command-limit"`   // command run time after which the master is replaced; 0: no limit
 	ShutdownTimeout   time.Duration `conf:"shutdown-timeout"`
 	ShutdownOnSigint  []string      `conf:"shutdown-on-sigint"`
 	ShutdownOnSigterm []string      `conf:"shutdown-on-sigterm"`
 	OOMScoreAdj       string        `conf:"oom-score-adj"`        // no | yes | relative | absolute
-	OOMScores         []int         `conf:"oom-score-adj-values"` // of a master, a replica, a background process
+	OOMScores         []int         `conf:"oom-score-adj-values"` // scores for a master, a replica and a background process
 
 	// Replication.
-	ReplicaOf              string        `conf:"replicaof"` // host:port; empty: a master
+	ReplicaOf              string        `conf:"replicaof"` // host:port of the master; empty if this node is a master
 	MasterUser             string        `conf:"masteruser"`
 	MasterAuth             string        `conf:"masterauth"`
 	BindSourceAddr         string        `conf:"bind-source-addr"`
@@ -38,7 +39,7 @@ type NodeConfig struct {
 	PropagationErrors      string        `conf:"propagation-error-behavior"`
 	ReplicaReadOnly        bool          `conf:"replica-read-only"`
 	ReplicaIgnoreMaxMemory bool          `conf:"replica-ignore-maxmemory"`
-	ReplicaPriority        int           `conf:"replica-priority"` // 0: never promoted
+	ReplicaPriority        int           `conf:"replica-priority"` // lower values are preferred as the next master; 0: never promoted
 	ReplicaAnnounceIP      string        `conf:"replica-announce-ip"`
 	ReplicaAnnouncePort    int           `conf:"replica-announce-port"`
 	ReplicaAnnounced       bool          `conf:"replica-announced"`
@@ -91,11 +92,11 @@ type NodeConfig struct {
 	StopWritesOnSaveError bool   `conf:"stop-writes-on-bgsave-error"`
 
 	// Persistence.
-	Save                   []SavePoint `conf:"save"` // empty: no snapshots by themselves
+	Save                   []SavePoint `conf:"save"` // empty: no automatic snapshots
 	DBFilename             string      `conf:"dbfilename"`
 	RDBCompression         bool        `conf:"rdbcompression"`
-	KeySaveDelay           int         `conf:"rdb-key-save-delay"` // microseconds
-	KeyLoadDelay           int         `conf:"key-load-delay"`     // microseconds
+	KeySaveDelay           int         `conf:"rdb-key-save-delay"` // artificial delay per saved key, in microseconds
+	KeyLoadDelay           int         `conf:"key-load-delay"`     // artificial delay per loaded key, in microseconds
 	AppendOnly             bool        `conf:"appendonly"`
 	AppendFilename         string      `conf:"appendfilename"`
 	AppendDirname          string      `conf:"appenddirname"`
@@ -111,19 +112,20 @@ type NodeConfig struct {
 	EnableProtectedConfigs string      `conf:"enable-protected-configs"` // no | yes | local
 	EnableDebugCommand     string      `conf:"enable-debug-command"`     // no | yes | local
 
-	// Watching.
-	SlowlogSlowerThan       time.Duration `conf:"slowlog-log-slower-than"` // negative: off
+	// Monitoring.
+	SlowlogSlowerThan       time.Duration `conf:"slowlog-log-slower-than"` // run time from which a command enters SLOWLOG; negative: off
 	SlowlogMaxLen           int           `conf:"slowlog-max-len"`
-	LatencyMonitorThreshold time.Duration `conf:"latency-monitor-threshold"` // 0: off
+	LatencyMonitorThreshold time.Duration `conf:"latency-monitor-threshold"` // shortest event that LATENCY records; 0: off
 	LatencyTracking         bool          `conf:"latency-tracking"`
 	LatencyPercentiles      []float64     `conf:"latency-tracking-info-percentiles"`
 }
 
-// controlOffset is how far the control port lies above the port when it is not given.
+// controlOffset is added to a node's client port to get the default control port, on which sentinels
+// probe the node.
 const controlOffset = 10000
 
-// EffectiveControlPort is control-port, or the clients' port (tls-port where there is no other) + 10000 where that is 0.
-// Without a port of the clients it is 0 too: any that is free.
+// EffectiveControlPort returns control-port or, if that is 0, the client port (tls-port if port is 0) plus
+// 10000. Without a client port it returns 0, which means any free port.
 func (c *NodeConfig) EffectiveControlPort() int {
 	data := c.Port
 	if data == 0 {

@@ -2,32 +2,42 @@ package conf
 
 import "time"
 
-// ProxyConfig is what `holdfast proxy` knows: either Sentinels and Group, or Master and Replicas.
+// ProxyConfig is the configuration of `holdfast proxy`. It names one back end: the fields Sentinels and
+// Group, the field Cluster, or the fixed addresses Master and Replicas.
 type ProxyConfig struct {
 	Common
 	Serving
 	Admin string `conf:"admin"` // host:port of /metrics and /healthz; empty: none
 
-	// Where the topology comes from.
-	Sentinels    []string `conf:"sentinels"` // host:port of each
+	// How the proxy finds the master and its replicas.
+	Sentinels    []string `conf:"sentinels"` // host:port of each sentinel
 	Group        string   `conf:"group"`
+	SentinelKind string   `conf:"sentinel-kind"` // auto | holdfast | redis
 	SentinelUser string   `conf:"sentinel-user"`
 	SentinelPass string   `conf:"sentinel-pass"`
-	Master       string   `conf:"master"` // host:port; static mode
+	Master       string   `conf:"master"` // host:port of a fixed master, for use without sentinels
 	Replicas     []string `conf:"replicas"`
 
-	// Reads.
+	// Settings for a Redis or Valkey Cluster.
+	Cluster           []string `conf:"cluster"`             // host:port of some of its nodes
+	ClusterAddressMap []string `conf:"cluster-address-map"` // entries of the form ANNOUNCED=REACHABLE
+	ClusterSplit      bool     `conf:"cluster-split"`       // split MGET, MSET and similar commands by slot
+	ClusterRehearsal  string   `conf:"cluster-rehearsal"`   // off | count | refuse
+
+	// Which nodes serve reads, and how stale their data may be.
 	ReadPolicy    string        `conf:"read-policy"` // master | prefer-replica | replica | nearest
 	Consistency   string        `conf:"consistency"` // eventual | session | strong
 	MaxReplicaLag time.Duration `conf:"max-replica-lag"`
 
-	// The hold, over all groups and clients.
+	// Limits on the requests that wait in the proxy while there is no master. The limits apply to all
+	// groups and clients together.
 	HoldTimeout     time.Duration `conf:"hold-timeout"`
 	HoldMaxBytes    int64         `conf:"hold-max-bytes"`
 	HoldMaxCommands int           `conf:"hold-max-commands"`
 
-	// Upstreams. Each bound counts per event loop and node.
-	AuthUser             string        `conf:"auth-user"` // the proxy's own connections, not the clients'
+	// Settings for the proxy's connections to the nodes. Each connection count is the number of
+	// connections from one event loop to one node.
+	AuthUser             string        `conf:"auth-user"` // ACL user for the proxy's own requests; clients log in as themselves
 	AuthPass             string        `conf:"auth-pass"`
 	SharedConnections    int           `conf:"shared-connections"`
 	DedicatedMax         int           `conf:"dedicated-max"`
@@ -36,13 +46,16 @@ type ProxyConfig struct {
 	ConnectTimeout       time.Duration `conf:"connect-timeout"`
 	TCPUserTimeout       time.Duration `conf:"tcp-user-timeout"`
 
-	// CPUScheduling is the kernel's policy for the process: batch | normal.
+	// CPUScheduling is the Linux scheduling policy of the proxy process: "batch" or "normal".
 	CPUScheduling string `conf:"cpu-scheduling"`
 
 	// Limits per client.
 	ClientMaxPipeline int           `conf:"client-max-pipeline"`
-	ClientHighWater   int64         `conf:"client-high-water"` // bytes
+	ClientHighWater   int64         `conf:"client-high-water"` // bytes of unanswered requests at which reading from the client pauses
 	ClientRateLimit   int           `conf:"client-rate-limit"` // commands a second; 0: off
 	ClientRateBurst   int           `conf:"client-rate-burst"`
 	DrainTimeout      time.Duration `conf:"drain-timeout"`
+
+	// ShutdownDelay is how long the proxy keeps serving after it was told to stop.
+	ShutdownDelay time.Duration `conf:"shutdown-delay"`
 }

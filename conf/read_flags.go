@@ -16,7 +16,8 @@ func SplitFlags(args []string) (file string, flags []string) {
 	return "", args
 }
 
-// flags reads options as lines of redis.conf that were given on the command line.
+// flags parses command-line arguments. Each "--name value" option is treated like the line "name
+// value" in redis.conf.
 func (r *reader) flags(args []string) {
 	for _, option := range splitOptions(args) {
 		if len(option) == 0 || option[0] == "" {
@@ -27,9 +28,10 @@ func (r *reader) flags(args []string) {
 	}
 }
 
-// splitOptions parts arguments into options, each a name and its values, as redis-server does (server.c, main):
-// "--name" begins one; the argument after it is its value whatever it begins with, and so are all further ones up to the
-// next that begins with "--". Name and value may be one argument. Alone, --save means an empty value, and --sentinel has none.
+// splitOptions splits arguments into options, each a name and its values, as redis-server does (server.c,
+// main). "--name" starts an option. The next argument is always its value, and so are further ones up to the
+// next "--". Name and value may be one argument. A bare --save has an empty value, and a bare --sentinel has
+// none.
 func splitOptions(args []string) (options [][]string) {
 	mayBegin := true
 	for i, arg := range args {
@@ -56,18 +58,19 @@ func splitOptions(args []string) (options [][]string) {
 	return options
 }
 
-// flag takes one option. The name of a group in --monitor.NAME.option keeps its case and may hold dots; an option holds none.
+// flag records one command-line option as a setting. In --monitor.NAME.option, the group's NAME keeps
+// its case and may contain dots, so the option is the part after the last dot.
 func (r *reader) flag(key string, values []string) {
 	if len(key) < len(monitorPrefix) || !strings.EqualFold(key[:len(monitorPrefix)], monitorPrefix) {
 		r.directive(Place{}, onCommandLine, strings.ToLower(key), values)
 		return
 	}
 	name, option := key[len(monitorPrefix):], ""
-	if dot := strings.LastIndexByte(name, '.'); dot > 0 {
+	if dot := strings.LastIndexByte(name, '.'); dot > 0 && !strings.Contains(name, "=") {
 		name, option = name[:dot], strings.ToLower(name[dot+1:])
 	}
 	if option == "" {
-		r.problems.add(Place{}, "--"+key, errNoGroup)
+		r.problems.add(Place{}, "--"+withoutSecret(key), errNoGroup)
 		return
 	}
 	r.settings = append(r.settings, setting{

@@ -5,20 +5,25 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
-// reader reads the files of one part into settings, and remembers what is wrong with them.
+// reader parses the configuration files and flags of one component into settings, and collects the
+// errors that it finds.
 type reader struct {
 	part     Part
-	workDir  string // where relative names of files start; empty: where the process is
+	workDir  string // base directory of relative file names; empty: the working directory
 	stdin    io.Reader
+	edited   map[string]string // maps a file name to a text that is read instead of the file on disk
 	settings []setting
-	ignored  []Warning // sentinel lines that mean nothing here
+	ignored  []Warning // warnings found while reading, such as for sentinel.conf lines without effect
 	problems problems
 	nesting  int
-	byRedis  bool // a file has the line rewrittenByRedis
-	inLines  bool // a file is in Redis's syntax
+	byRedis  bool // a file contains the marker line that Redis adds in CONFIG REWRITE
+	inLines  bool // at least one file is in redis.conf syntax rather than TOML
+
+	discovered Discovery // what redis-sentinel has saved about the sentinels
 }
 
 // maxNesting limits include, so that a file that includes itself causes an error and not a
@@ -28,7 +33,8 @@ const maxNesting = 16
 // Stdin is the file name that means standard input, as for redis-server.
 const Stdin = "-"
 
-// file reads one file, in the syntax that its name implies.
+// file reads one configuration file: as TOML if its name ends in .toml, and otherwise in redis.conf
+// syntax.
 func (r *reader) file(name string) error {
 	data, err := r.content(name)
 	if err != nil {
@@ -38,18 +44,7 @@ func (r *reader) file(name string) error {
 	return nil
 }
 
-// plainText removes what some editors add: a byte-order mark, which means nothing in UTF-8, and lines that end with a
-// carriage return alone, which would make a single line of the file.
-func plainText(data string) string {
-	data = strings.TrimPrefix(data, "\ufeff")
-	if !strings.Contains(data, "\n") {
-		data = strings.ReplaceAll(data, "\r", "\n")
-	}
-	return data
-}
-
 func (r *reader) text(name, data string) {
-	data = plainText(data)
 	if inRedisSyntax(name) {
 		r.inLines = true
 		r.lines(name, data)
@@ -59,15 +54,17 @@ func (r *reader) text(name, data string) {
 }
 
 func (r *reader) content(name string) (string, error) {
-	if name == Stdin {
-		data, err := io.ReadAll(r.stdin)
-		return string(data), err
+	if text, ok := r.edited[name]; ok {
+		return text, nil
 	}
-	data, err := os.ReadFile(inDir(r.workDir, name))
-	return string(data), err
+	if name == Stdin && r.stdin != nil {
+		data, err := io.ReadAll(r.stdin)
+		return DecodeText(data), err
+	}
+	return ReadText(inDir(r.workDir, name))
 }
 
-// inDir is the name of a file, from dir on if it is relative.
+// inDir resolves a relative file name against dir.
 func inDir(dir, name string) string {
 	if filepath.IsAbs(name) {
 		return name
@@ -75,7 +72,8 @@ func inDir(dir, name string) string {
 	return filepath.Join(dir, name)
 }
 
-// lines reads redis.conf syntax: one directive and its words a line, # for comments, include for other files.
+// lines parses a file in redis.conf syntax: each line holds one directive and its arguments, "#"
+// starts a comment line, and "include" reads other files.
 func (r *reader) lines(name, data string) {
 	number := 0
 	for line := range strings.SplitSeq(data, "\n") {
@@ -95,14 +93,14 @@ func (r *reader) lines(name, data string) {
 	}
 }
 
-// isSentinelMode reports whether an option is the word that has redis-server start as a sentinel.
+// isSentinelMode reports whether an option is the flag that makes redis-server start as a sentinel.
 func isSentinelMode(words []string) bool {
 	return len(words) == 1 && strings.EqualFold(words[0], "sentinel")
 }
 
 const errNotSentinel = redisText("sentinel directive while not in sentinel mode: start it with `holdfast sentinel`")
 
-// directive takes one line or flag. Those that begin with "include" and "sentinel" are no settings themselves.
+// directive processes one line or flag. "include" and "sentinel" lines get special handling.
 func (r *reader) directive(at Place, from syntax, key string, words []string) {
 	switch {
 	case key == "include":
@@ -116,8 +114,9 @@ func (r *reader) directive(at Place, from syntax, key string, words []string) {
 	}
 }
 
-// include reads other files in place of its line or flag. A name with wildcards may match none.
-// Relative names start at the working directory. Both are as in Redis.
+// include reads the files named by an include directive, as if their lines stood in its place. As in
+// Redis, a wildcard pattern may match no file, and relative names are resolved against the working
+// directory.
 func (r *reader) include(at Place, words []string) {
 	if len(words) != 1 {
 		r.problems.add(at, "include", errArgs)
@@ -132,13 +131,27 @@ func (r *reader) include(at Place, words []string) {
 	names := []string{words[0]}
 	if strings.ContainsAny(words[0], "*?[") {
 		var err error
-		if names, err = filepath.Glob(inDir(r.workDir, words[0])); err != nil {
+		if names, err = filepath.Glob(inDir(globEscaper.Replace(r.workDir), words[0])); err != nil {
 			r.problems.add(at, "include", err)
 		}
+		names = slices.DeleteFunc(names, isClutter)
 	}
 	for _, name := range names {
 		if err := r.file(name); err != nil {
 			r.problems.add(at, "include", err)
 		}
 	}
+}
+
+var globEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`)
+
+// isClutter reports whether a match of an include pattern cannot be a configuration file: a directory, such as ..data in a
+// Kubernetes volume, or a hidden file without text, such as an editor's lock or swap file.
+func isClutter(name string) bool {
+	if strings.HasPrefix(filepath.Base(name), ".") {
+		text, err := ReadText(name)
+		return err != nil || strings.Contains(text, "\x00")
+	}
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
 }

@@ -5,31 +5,34 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"holdfast/conf/internal/tomlspan"
 )
 
 var (
 	errTable      = errors.New("there is no such table")
 	errMonitors   = errors.New("groups are written as tables [[monitor]]")
 	errNoName     = errors.New("every [[monitor]] needs a name")
-	errNameString = errors.New("a name is a string")
+	errNameString = errors.New("the name must be a string")
 )
 
-// toml reads a TOML document. The library returns the values; scanTOML, which knows only the
-// outline, tells where they are.
+// toml reads a TOML document. The library decodes the values, and package tomlspan locates them.
 func (r *reader) toml(name, data string) {
 	var doc map[string]any
 	if _, err := toml.Decode(data, &doc); err != nil {
 		var parse toml.ParseError
 		if errors.As(err, &parse) {
-			r.problems.add(Place{name, parse.Position.Line}, parse.LastKey, errors.New(parse.Message))
+			r.problems.add(Place{name, parse.Position.Line}, parse.LastKey, errors.New(syntaxMessage(parse.Message, parse.LastKey, data, parse.Position.Line)))
 		} else {
 			r.problems.add(Place{name, 0}, "", err)
 		}
 		return
 	}
-	t := tomlReader{reader: r, name: name, outline: scanTOML(data)}
+	t := tomlReader{reader: r, name: name, source: data, outline: tomlspan.Scan(data)}
 	first := len(r.settings)
 	for key, value := range doc {
 		if key == "monitor" {
@@ -38,7 +41,7 @@ func (r *reader) toml(name, data string) {
 			t.value(key, key, "", value)
 		}
 	}
-	// The document came as a map: the order of its lines makes messages and repeated runs the same.
+	// The decoded document is a map. Sort by line, so that results and messages are deterministic.
 	slices.SortStableFunc(r.settings[first:], func(a, b setting) int {
 		return cmp.Or(cmp.Compare(a.at.Line, b.at.Line), cmp.Compare(a.key, b.key))
 	})
@@ -47,15 +50,18 @@ func (r *reader) toml(name, data string) {
 type tomlReader struct {
 	*reader
 	name    string
-	outline outline
+	source  string
+	outline tomlspan.Outline
 }
 
-// value takes one key: path is where it stands in the document, key what the table calls it.
+// value records one TOML value as a setting, or recurses into a table. The path argument locates the
+// value in the document ("monitor[0].quorum"), and the key argument is its directive's name
+// ("monitor.quorum").
 func (t *tomlReader) value(path, key, monitor string, value any) {
-	at := Place{t.name, t.outline.line(path)}
+	at := Place{t.name, t.outline.Line(path)}
 	switch v := value.(type) {
 	case map[string]any:
-		if len(v) == 0 && !hasTable(t.part, key) {
+		if len(v) == 0 && t.part != All && !hasTable(t.part, key) {
 			t.problems.add(at, key, errTable)
 		}
 		for sub, value := range v {
@@ -64,20 +70,45 @@ func (t *tomlReader) value(path, key, monitor string, value any) {
 	case []map[string]any:
 		t.problems.add(at, key, errTable)
 	default:
+		if n, ok := value.(int64); ok && t.isDecimalMode(path, key) {
+			value = t.decimalMode(at, key, n)
+		}
 		t.settings = append(t.settings, setting{at: at, key: key, monitor: monitor, value: value})
 	}
 }
 
-// monitors takes the array of tables [[monitor]].
+// isDecimalMode reports whether a key has file permissions as its value, written as an integer without the prefix 0o.
+func (t *tomlReader) isDecimalMode(path, key string) bool {
+	d := Lookup(t.part, key)
+	if t.part == All { // in a file for all components, the table names the component
+		d = Lookup(Node, key[strings.IndexByte(key, '.')+1:])
+	}
+	return d != nil && d.Type == Octal &&
+		slices.ContainsFunc(t.outline.Keys, func(s tomlspan.Span) bool { return s.Path == path && t.source[s.Value] != '0' })
+}
+
+// decimalMode interprets file permissions that were written as a decimal TOML integer. A number such
+// as 770 is too large for a mode, so its digits are read as octal. A number such as 440 is ambiguous:
+// it stays decimal, as TOML defines, and causes a warning.
+func (t *tomlReader) decimalMode(at Place, key string, n int64) any {
+	if n > 0o777 {
+		return strconv.FormatInt(n, 10)
+	}
+	why := fmt.Sprintf(`%s = %d is a decimal number and sets the permissions %o; if it is meant as octal, write "%[2]d"`, key, n, n)
+	t.ignored = append(t.ignored, Warning{Place: at, Why: why})
+	return n
+}
+
+// monitors reads the [[monitor]] tables, each of which configures one monitored group.
 func (t *tomlReader) monitors(value any) {
 	groups, ok := value.([]map[string]any)
 	if !ok {
-		t.problems.add(Place{t.name, t.outline.line("monitor")}, "monitor", errMonitors)
+		t.problems.add(Place{t.name, t.outline.Line("monitor")}, "monitor", errMonitors)
 		return
 	}
 	for i, group := range groups {
 		path := fmt.Sprintf("monitor[%d]", i)
-		at := Place{t.name, t.outline.line(path)}
+		at := Place{t.name, t.outline.Line(path)}
 		name, isString := group["name"].(string)
 		switch {
 		case group["name"] == nil:

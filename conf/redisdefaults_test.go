@@ -60,7 +60,7 @@ func TestOtherDefaultsThanRedisAreSaid(t *testing.T) {
 	}
 }
 
-// Some images name no file first, but include theirs by a flag. It is a redis.conf all the same.
+// Some images name no file first, but include theirs by a flag. It is a redis.conf anyway.
 func TestAnIncludedFileIsARedisConf(t *testing.T) {
 	t.Chdir(t.TempDir())
 	s, err := New[NodeConfig]("--port", "1", "--include", write(t, "redis.conf", "hz 20\n"))

@@ -1,11 +1,14 @@
 package conf
 
-// Reread reads the file again, with the flags of the start, and has take make the changes. take gets the configuration
-// of the file and the directives of which the file says something else than when it was last read, and that differ from
-// the settings now: changes are those that CONFIG SET can make, fixed the names of the others. After an error, which may
-// list all that is wrong with the file, the next Reread finds the same changes again.
+import "os"
+
+// Reread loads the file again with the startup flags, and calls the take function to apply the
+// differences. A directive counts as different if it has changed in the file since the last read and
+// also differs from the running value. The callback receives the new configuration, the differences
+// that CONFIG SET can apply (changes), and the names of the other differing directives (fixed). After
+// an error, the next Reread finds the same differences again.
 func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) error) error {
-	read, err := Load[C](s.File(), s.flags)
+	read, err := loadBy[C](reader{part: s.part, workDir: s.workDir, stdin: os.Stdin}, s.File(), s.flags)
 	if err != nil {
 		return err
 	}

@@ -10,24 +10,24 @@ import (
 // Change is one value to write into a file.
 type Change struct {
 	Key     string // the directive
-	Monitor string // the group, for keys under "monitor."
+	Monitor string // name of the monitored group, if Key starts with "monitor."
 	Text    string // the value, as CONFIG GET shows it
-	Remove  bool   // take the directive out of the file; with "monitor.name", the whole group
+	Remove  bool   // remove the directive from the file; if Key is "monitor.name", remove the whole monitored group
 }
 
-// Rewrite writes changes into a part's file, in the file's syntax. Everything else in the file,
-// with its comments and order, stays as it is. The file is replaced in one step, so that a
-// crash leaves either the old or the new one.
+// Rewrite writes changes into a component's file, in the file's syntax. Everything else in the file, with its
+// comments and order, stays as it is. The file is replaced in one step, so that a crash leaves either the old
+// or the new one.
 func Rewrite(file string, part Part, changes ...Change) error {
-	real, data, mode, err := readToEdit(file)
+	original, err := ReadText(file)
 	if err != nil {
 		return fmt.Errorf("rewriting %s: %w", file, err)
 	}
-	text, err := edit(file, string(data), part, changes)
-	if err != nil || text == string(data) {
+	text, err := edit(file, original, part, changes)
+	if err != nil || text == original {
 		return err
 	}
-	return WriteAtomic(real, []byte(text), mode)
+	return WriteText(file, text)
 }
 
 // edit makes changes to the text of a file.
@@ -35,7 +35,6 @@ func edit(file, text string, part Part, changes []Change) (string, error) {
 	if len(changes) == 0 {
 		return text, nil
 	}
-	text = plainText(text)
 	one := editLines
 	if !inRedisSyntax(file) {
 		one = editTOML
@@ -50,22 +49,9 @@ func edit(file, text string, part Part, changes []Change) (string, error) {
 	return text, nil
 }
 
-// readToEdit reads a file. It follows links, which stay links.
-func readToEdit(file string) (real string, data []byte, mode os.FileMode, err error) {
-	real, err = filepath.EvalSymlinks(file)
-	if err != nil {
-		return "", nil, 0, err
-	}
-	info, err := os.Stat(real)
-	if err != nil {
-		return "", nil, 0, err
-	}
-	data, err = os.ReadFile(real)
-	return real, data, info.Mode().Perm(), err
-}
-
-// WriteAtomic replaces a file in one step that survives a crash: a temporary file beside it, synced, renamed over it, and
-// the directory synced so that the new name is on disk too.
+// WriteAtomic replaces a file so that a crash leaves either the old or the new content. It writes and
+// syncs a temporary file in the same directory, renames it to the target, and syncs the directory to
+// make the rename durable.
 func WriteAtomic(file string, data []byte, mode os.FileMode) error {
 	return ReplaceFile(file, mode, func(temp *os.File) error {
 		_, err := temp.Write(data)
@@ -73,8 +59,8 @@ func WriteAtomic(file string, data []byte, mode os.FileMode) error {
 	})
 }
 
-// ReplaceFile is WriteAtomic for content that depends on the very file that will have it: write gets the temporary file,
-// which keeps its inode when it is renamed.
+// ReplaceFile is like WriteAtomic, but calls the write function to fill the temporary file. The
+// content can thus depend on the file's inode, which the rename preserves.
 func ReplaceFile(file string, mode os.FileMode, write func(temp *os.File) error) error {
 	dir := filepath.Dir(file)
 	temp, err := os.CreateTemp(dir, "."+filepath.Base(file)+"-*")
@@ -103,11 +89,12 @@ func syncDir(dir string) error {
 // ErrNoFile is Redis's reply to CONFIG REWRITE of a server that was started without a file.
 var ErrNoFile = redisText("The server is running without a config file")
 
-// Rewrite is CONFIG REWRITE: it carries every directive whose value is not what the file says into the file. With all it
-// writes the others out too, defaults and what does nothing included (DEBUG CONFIG-REWRITE-FORCE-ALL).
+// Rewrite implements CONFIG REWRITE: it writes every directive whose value differs from the file. If
+// all is true, it also writes directives that have their default value or no effect (DEBUG
+// CONFIG-REWRITE-FORCE-ALL).
 func (s *Settings[C]) Rewrite(all bool) error { return s.rewrite(Directives(s.part), all) }
 
-// RewriteOnly is Rewrite for one directive. What somebody has edited in the file since the part started stays.
+// RewriteOnly is like Rewrite for one directive. It preserves other edits made to the file since startup.
 func (s *Settings[C]) RewriteOnly(name string) error {
 	return s.rewrite([]*Directive{Lookup(s.part, name)}, false)
 }
@@ -116,39 +103,40 @@ func (s *Settings[C]) rewrite(which []*Directive, all bool) error {
 	if s.file == "" || s.file == Stdin {
 		return ErrNoFile
 	}
-	// Held against Set: two rewrites at once would each keep only their own changes.
+	// The lock excludes Set and other rewrites, which would overwrite each other's changes.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	real, data, mode, err := readToEdit(s.File())
+	original, err := ReadText(s.File())
 	if err != nil {
 		return fmt.Errorf("rewriting %s: %w", s.file, err)
 	}
-	text, err := s.rewritten(string(data), which, all)
-	if err != nil || text == string(data) {
+	text, err := s.rewritten(original, which, all)
+	if err != nil || text == original {
 		return err
 	}
-	return WriteAtomic(real, []byte(text), mode)
+	return WriteText(s.File(), text)
 }
 
-// AfterRewrite is the configuration that the part would start with, with the same flags, were the file rewritten now.
+// AfterRewrite returns the configuration that a restart with the same flags would load if the file were rewritten now.
 func (s *Settings[C]) AfterRewrite() (*C, error) {
 	if s.file == "" || s.file == Stdin {
 		return nil, ErrNoFile
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	data, err := os.ReadFile(s.File())
+	original, err := ReadText(s.File())
 	if err != nil {
 		return nil, err
 	}
-	text, err := s.rewritten(string(data), Directives(s.part), false)
+	text, err := s.rewritten(original, Directives(s.part), false)
 	if err != nil {
 		return nil, err
 	}
 	return s.read(text, s.flags).cfg, nil
 }
 
-// rewritten is the text of the file with these directives as they are now.
+// rewritten returns the original text of the file, edited so that the given directives have their
+// current values.
 func (s *Settings[C]) rewritten(original string, which []*Directive, all bool) (string, error) {
 	was, now := s.read(original, nil), s.now.Load()
 	var changes []Change
@@ -160,6 +148,9 @@ func (s *Settings[C]) rewritten(original string, which []*Directive, all bool) (
 		if before == text && !(all && d.Type != Lines && d.Type != Renames) || d.Name == "dir" && samePath(before, text) {
 			continue
 		}
+		if d.Type == Renames && s.read(original, s.flags).text(d) == text {
+			continue // the rename-command entries that the file lacks come from flags; repeating them in the file would be an error
+		}
 		gone := text == "" && (d.Name == "replicaof" || d.Type == Lines || d.Type == Renames)
 		changes = append(changes, Change{Key: d.Name, Text: text, Remove: gone})
 	}
@@ -167,24 +158,25 @@ func (s *Settings[C]) rewritten(original string, which []*Directive, all bool) (
 	if err != nil {
 		return "", err
 	}
-	// An included file may say otherwise after the line: then it has to be the last.
+	// A file included further down may override a line that was just written. In that case, move the
+	// directive to the end of the file.
 	then := s.read(text, nil)
 	var again []Change
 	for _, c := range changes {
-		if d := Lookup(s.part, c.Key); !c.Remove && d.Type != Lines && d.Type != Renames && then.text(d) != now.text(d) {
-			again = append(again, Change{Key: c.Key, Remove: true}, c)
+		if d := Lookup(s.part, c.Key); d.Type != Lines && d.Type != Renames && then.text(d) != now.text(d) {
+			again = append(again, overriding(c)...)
 		}
 	}
 	if text, err = edit(s.file, text, s.part, again); err != nil {
 		return "", err
 	}
 	if err := s.wrong(text); err != nil && s.wrong(original) == nil {
-		return "", fmt.Errorf("%s stays as it is, since the part would not start with the changed one: %w", s.file, err)
+		return "", fmt.Errorf("%s was not changed, because the component would not start with the result: %w", s.file, err)
 	}
 	return text, nil
 }
 
-// wrong is why the part would not start with that text in its file, and the same flags.
+// wrong returns the error that a restart with this file text and the same flags would report.
 func (s *Settings[C]) wrong(text string) error {
 	r := reader{part: s.part, workDir: s.workDir}
 	r.text(s.file, text)
@@ -193,10 +185,11 @@ func (s *Settings[C]) wrong(text string) error {
 	return said.problems.err()
 }
 
-// derived names what follows from other directives at the start: the file says less on purpose.
-var derived = map[string]bool{"raft.members": true, "raft.listen": true, "raft.advertise": true}
+// derived lists the directives whose running values may have been computed from other directives at
+// startup. A rewrite of the configuration file deliberately skips them.
+var derived = map[string]bool{"raft.members": true, "raft.listen": true, "raft.advertise": true, "password": true}
 
-// read is the configuration as the file's text and flags have it.
+// read returns the configuration that the given file text and flags produce.
 func (s *Settings[C]) read(text string, flags []string) *snapshot[C] {
 	r := reader{part: s.part, workDir: s.workDir}
 	r.text(s.file, text)
@@ -211,7 +204,8 @@ func (s *Settings[C]) read(text string, flags []string) *snapshot[C] {
 	return was
 }
 
-// samePath reports whether two names mean the same directory: what was relative when the part started is absolute now.
+// samePath reports whether path a, made absolute, equals b. The configuration file may give dir as a
+// relative path, while the running component holds it as an absolute one.
 func samePath(a, b string) bool {
 	abs, err := filepath.Abs(a)
 	return err == nil && abs == b

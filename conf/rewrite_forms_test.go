@@ -41,7 +41,7 @@ var forms = map[string][]string{
 	},
 }
 
-// Whatever a file looks like, after a rewrite it loads and says what the part does.
+// Whatever its formatting, a rewritten file loads and matches the running configuration.
 func TestARewrittenFileMeansTheSame(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for ext, all := range forms {
@@ -79,7 +79,7 @@ func rewritten(t *testing.T, file, text string, c Pair) {
 	equal(t, became, again.Config().RenameCommands, s.Config().RenameCommands)
 }
 
-// What may be set while the part runs can be impossible at its start. Then the file stays as it is.
+// A value that is valid at run time may be invalid at startup. The rewrite then leaves the file unchanged.
 func TestARewriteThatWouldNotLoadIsRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const text = "managed yes\n"
@@ -91,7 +91,7 @@ func TestARewriteThatWouldNotLoadIsRefused(t *testing.T) {
 	if err := s.Set(false, Pair{"tls-replication", "yes"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Rewrite(false); err == nil || !strings.Contains(err.Error(), "redis.conf stays as it is") || !strings.Contains(err.Error(), "needs tls-port") {
+	if err := s.Rewrite(false); err == nil || !strings.Contains(err.Error(), "redis.conf was not changed") || !strings.Contains(err.Error(), "needs tls-port") {
 		t.Error(err)
 	}
 	if after, _ := os.ReadFile(file); string(after) != text {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// editLines makes one change to a file in the syntax of redis.conf: the first line of the directive is replaced, its
-// other lines go, and a directive that has no line yet is put at the end.
+// editLines makes one change to a file in the syntax of redis.conf: the first line of the directive is
+// replaced, its other lines are removed, and a directive that has no line yet is put at the end.
 func editLines(text string, d *Directive, c Change) string {
 	var out []string
 	fresh := freshLines(d, c)
@@ -31,26 +31,27 @@ func editLines(text string, d *Directive, c Change) string {
 	return strings.TrimLeft(strings.Join(out, "\n")+"\n", "\n")
 }
 
-// onMonitorLine reports whether the directive is one of the three that `sentinel monitor NAME HOST PORT QUORUM` holds.
+// onMonitorLine reports whether d is a group's name, master address or quorum. In sentinel.conf these
+// three share one line: `sentinel monitor NAME HOST PORT QUORUM`.
 func onMonitorLine(d *Directive) bool {
 	return d.Name == "monitor.name" || d.Name == "monitor.master" || d.Name == "monitor.quorum"
 }
 
-// says reports whether a line, as words, is one of the directive's.
+// says reports whether a line, split into words, sets the directive.
 func says(words []string, d *Directive, c Change) bool {
 	if len(words) == 0 {
 		return false
 	}
 	name := strings.ToLower(words[0])
 	if name != "sentinel" {
-		return c.Monitor == "" && d.goesBy(name)
+		return c.Monitor == "" && d.hasName(name)
 	}
 	if len(words) < 3 {
 		return false
 	}
 	option := strings.ToLower(words[1])
 	if c.Monitor == "" {
-		return d.goesBy(option)
+		return d.hasName(option)
 	}
 	if words[2] != c.Monitor {
 		return false
@@ -64,10 +65,10 @@ func says(words []string, d *Directive, c Change) bool {
 	case d.Name == "monitor.replicas":
 		return option == "replicas" || option == "known-replica" || option == "known-slave"
 	}
-	return d.goesBy(monitorPrefix + option)
+	return d.hasName(monitorPrefix + option)
 }
 
-// monitorLine writes `sentinel monitor` anew with one of its words changed.
+// monitorLine returns a `sentinel monitor` line with one argument changed.
 func monitorLine(words []string, d *Directive, text string) string {
 	switch d.Name {
 	case "monitor.master":
@@ -80,10 +81,10 @@ func monitorLine(words []string, d *Directive, text string) string {
 	return JoinArgs(words)
 }
 
-// freshLines are the lines that say the change; none when it takes the directive out.
+// freshLines returns the lines that express the change, or none if it removes the directive.
 func freshLines(d *Directive, c Change) []string {
 	if c.Remove || d.Name == "monitor.name" || d.Name == "monitor.quorum" {
-		return nil // a quorum without a master's line has no place to stand
+		return nil // a quorum cannot be written without a `sentinel monitor` line
 	}
 	if d.Name == "monitor.master" {
 		quorum := Lookup(Sentinel, "monitor.quorum").Default
@@ -96,7 +97,8 @@ func freshLines(d *Directive, c Change) []string {
 	return lines
 }
 
-// opening is how a line of the directive begins.
+// opening returns the words that precede the value on the directive's line in redis.conf syntax, such
+// as "sentinel auth-pass mymaster".
 func opening(d *Directive, c Change) []string {
 	switch {
 	case d.Name == "monitor.replicas":
@@ -111,7 +113,8 @@ func opening(d *Directive, c Change) []string {
 	return []string{d.Name}
 }
 
-// values are the words of each line that is needed to say the value.
+// values splits text, the value of directive d, into lines of redis.conf, and returns the arguments of
+// each line. Some values, such as a list of ACL users, need several lines.
 func values(d *Directive, text string) [][]string {
 	var lines [][]string
 	switch {
@@ -128,7 +131,9 @@ func values(d *Directive, text string) [][]string {
 			host, port, _ := net.SplitHostPort(addr)
 			lines = append(lines, []string{host, port})
 		}
-	case d.Type.takesWords() && text != "":
+	case d.Type == Save && strings.HasPrefix(text, resetSave):
+		lines = append(lines, []string{""}, splitOrNil(text))
+	case d.Type.takesWords() && len(splitOrNil(text)) > 1: // a lone word must keep its quotes (default case), because the parser unquotes a lone argument twice
 		lines = append(lines, splitOrNil(text))
 	default:
 		lines = append(lines, []string{text})

@@ -148,7 +148,7 @@ func TestRewriteRefuses(t *testing.T) {
 		change Change
 		want   string
 	}{
-		{"none.conf", Change{Key: "port"}, "rewriting none.conf: lstat none.conf: no such file or directory"},
+		{"none.conf", Change{Key: "port"}, "rewriting none.conf: open none.conf: no such file or directory"},
 		{file, Change{Key: "prot"}, "rewriting a.conf: prot: Bad directive or wrong number of arguments; did you mean port?"},
 		{file, Change{Key: "group"}, "rewriting a.conf: group: a directive of the proxy, not of the node"},
 	} {
@@ -156,31 +156,4 @@ func TestRewriteRefuses(t *testing.T) {
 			t.Errorf("%v, want %s", err, c.want)
 		}
 	}
-}
-
-func TestScanTOML(t *testing.T) {
-	o := scanTOML("a=1\r\n\"b c\" = '''x\n'''' # y\n[t.u]\n  v = [ # ]\n 1 ]\nw.z = {q=\"}\"}\n[[m]]\nx = \"\"\"\n\\\"\"\"\"\n[[m]]\nx = 2")
-	want := map[string]int{"a": 1, "b c": 2, "t.u.v": 5, "t.u.w.z": 7, "m[0].x": 9, "m[1].x": 12}
-	for _, k := range o.keys {
-		if want[k.path] != k.line {
-			t.Errorf("%q stands in line %d, want %d", k.path, k.line, want[k.path])
-		}
-	}
-	equal(t, "keys", len(o.keys), len(want))
-	equal(t, "line of a table", o.line("m[1]"), 11)
-	equal(t, "line of what is inside a value", o.line("t.u.w.z.q"), 7)
-	equal(t, "line of nothing", o.line("zz"), 0)
-}
-
-func FuzzScanTOML(f *testing.F) {
-	f.Add("a = \"\"\"\n[b\n'")
-	f.Add("[[m]]\nx = [1,\n2] # c\n\"k\".z = '")
-	f.Fuzz(func(t *testing.T, src string) {
-		o := scanTOML(src)
-		for _, s := range o.keys {
-			if s.start > s.value || s.value > s.valueEnd || s.valueEnd > s.end || s.end > len(src) {
-				t.Errorf("%q: spans out of order: %+v", src, s)
-			}
-		}
-	})
 }

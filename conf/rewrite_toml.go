@@ -6,16 +6,22 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/BurntSushi/toml"
+
+	"holdfast/conf/internal/tomlspan"
 )
 
 // editTOML makes one change to a document.
 func editTOML(text string, d *Directive, c Change) string {
-	o := scanTOML(text)
 	table := tableOf(d)
+	text = expandInlineTable(text, table)
+	o := tomlspan.Scan(text)
 	if c.Monitor != "" {
-		table = o.group(text, c.Monitor)
+		table = monitorTable(o, text, c.Monitor)
 		if c.Remove && d.Name == "monitor.name" {
-			return o.cutTable(text, table)
+			return removeTable(o, text, table)
 		}
 		if table == "" {
 			if c.Remove {
@@ -25,84 +31,83 @@ func editTOML(text string, d *Directive, c Change) string {
 			return editTOML(text, d, c)
 		}
 		if d.Name == "monitor.name" {
-			return text // it is there: that is all there is to say
+			return text // the group already exists
 		}
 	}
 	key := d.Name[strings.LastIndexByte(d.Name, '.')+1:]
-	for _, s := range o.keys {
-		if s.path != joinPath(table, key) && (c.Monitor != "" || !d.goesBy(s.path)) {
+	for _, s := range o.Keys {
+		if path := strings.ToLower(s.Path); path != tomlspan.Join(table, key) && (c.Monitor != "" || !d.hasName(path)) {
 			continue
 		}
 		if c.Remove {
-			return text[:s.start] + text[min(s.end+1, len(text)):]
+			return text[:s.Start] + text[min(s.End+1, len(text)):]
 		}
-		return text[:s.value] + tomlValue(d, c.Text) + text[s.valueEnd:]
+		return text[:s.Value] + tomlValue(d, c.Text) + text[s.ValueEnd:]
 	}
 	if c.Remove {
 		return text
 	}
-	return o.insert(text, table, key, tomlValue(d, c.Text))
+	return insertKey(o, text, table, key, tomlValue(d, c.Text))
 }
 
-// tableOf is the TOML table that a directive belongs to: "raft" for "raft.id", "" for most.
-func tableOf(d *Directive) string { return parentPath(d.Name) }
-
-// group is the path of the [[monitor]] table with that name; "" when there is none.
-func (o outline) group(text, name string) string {
-	for _, s := range o.keys {
-		if !strings.HasPrefix(s.path, "monitor[") || !strings.HasSuffix(s.path, "].name") {
+// expandInlineTable turns `table = { a = 1, b = 2 }` into dotted keys, one on each line, which can be edited.
+func expandInlineTable(text, table string) string {
+	for _, s := range tomlspan.Scan(text).Keys {
+		var doc map[string]map[string]any
+		if s.Path != table || toml.Unmarshal([]byte(text[s.Start:s.ValueEnd]), &doc) != nil {
 			continue
 		}
-		value := text[s.value:s.valueEnd]
+		keys, _ := toml.Marshal(doc[table]) // cannot fail for values that were just decoded
+		var dotted strings.Builder
+		for line := range strings.Lines(string(keys)) {
+			dotted.WriteString(table + "." + line)
+		}
+		return text[:s.Start] + strings.TrimSuffix(dotted.String(), "\n") + text[s.ValueEnd:]
+	}
+	return text
+}
+
+// tableOf returns the TOML table that a directive belongs to: "raft" for "raft.id", "" for most.
+func tableOf(d *Directive) string { return tomlspan.Parent(d.Name) }
+
+// monitorTable returns the path of the [[monitor]] table with that name, or "" if there is none.
+func monitorTable(o tomlspan.Outline, text, name string) string {
+	for _, s := range o.Keys {
+		if !strings.HasPrefix(s.Path, "monitor[") || !strings.HasSuffix(s.Path, "].name") {
+			continue
+		}
+		value := text[s.Value:s.ValueEnd]
 		if unquoted, err := strconv.Unquote(value); err == nil && unquoted == name || strings.Trim(value, "'") == name {
-			return parentPath(s.path)
+			return tomlspan.Parent(s.Path)
 		}
 	}
 	return ""
 }
 
-// cutTable removes a table, from its header to its last key. Comments after that belong to what
-// follows.
-func (o outline) cutTable(text, table string) string {
-	i := slices.IndexFunc(o.tables, func(s span) bool { return s.path == table })
+// removeTable removes a TOML table from its header through its last key. Comments after that key stay,
+// because they describe what follows.
+func removeTable(o tomlspan.Outline, text, table string) string {
+	i := slices.IndexFunc(o.Tables, func(s tomlspan.Span) bool { return s.Path == table })
 	if table == "" || i < 0 {
 		return text
 	}
-	return text[:o.tables[i].start] + text[min(o.lastOf(i)+1, len(text)):]
+	return text[:o.Tables[i].Start] + text[min(o.TableEnd(i)+1, len(text)):]
 }
 
-// lastOf is where the last key of the i-th table ends, or the table's header if it has none.
-func (o outline) lastOf(i int) int {
-	end, next := o.tables[i].end, o.nextTable(i, 1<<62)
-	for _, s := range o.keys {
-		if s.start >= o.tables[i].start && s.start < next {
-			end = max(end, s.end)
-		}
-	}
-	return end
-}
-
-// nextTable is where the table after the i-th starts, or otherwise.
-func (o outline) nextTable(i, otherwise int) int {
-	if i+1 < len(o.tables) {
-		return o.tables[i+1].start
-	}
-	return otherwise
-}
-
-// insert adds a key to a table: below the comment that shows its default, as in the samples, or else after the table's
-// last key. A key of a table that has no header goes to the root under its dotted name.
-func (o outline) insert(text, table, key, value string) string {
-	i := slices.IndexFunc(o.tables, func(s span) bool { return s.path == table })
+// insertKey adds "key = value" to a TOML table. The line goes below a commented-out line for the same
+// key, which the sample files have, or else after the table's last key. If the document has no header
+// for the table, the key is added at the top level as "table.key".
+func insertKey(o tomlspan.Outline, text, table, key, value string) string {
+	i := slices.IndexFunc(o.Tables, func(s tomlspan.Span) bool { return s.Path == table })
 	if i < 0 {
-		return o.insert(text, "", joinPath(table, key), value)
+		return insertKey(o, text, "", tomlspan.Join(table, key), value)
 	}
 	line := fmt.Sprintf("%s = %s\n", key, value)
-	from, to := o.tables[i].end, o.nextTable(i, len(text))
+	from, to := o.Tables[i].End, o.NextTable(i, len(text))
 	at := to
-	if sample := o.sampleOf(text[:to], from, key); sample > 0 {
+	if sample := sampleEnd(o, text[:to], from, key); sample > 0 {
 		at = sample + 1
-	} else if last := o.lastOf(i); last > 0 {
+	} else if last := o.TableEnd(i); last > 0 {
 		at = last + 1
 	}
 	if at > len(text) || at == len(text) && text != "" && !strings.HasSuffix(text, "\n") {
@@ -111,13 +116,13 @@ func (o outline) insert(text, table, key, value string) string {
 	return text[:at] + line + text[at:]
 }
 
-// sampleOf is where the comment ends that shows a key with its default, from that offset on; 0 when there is none. What looks
-// like one inside a value, which may have several lines, is none.
-func (o outline) sampleOf(text string, from int, key string) int {
+// sampleEnd returns the end offset of the first commented-out `key = value` line at or after from, or 0 if
+// there is none. It ignores matches inside multi-line values.
+func sampleEnd(o tomlspan.Outline, text string, from int, key string) int {
 	sample := regexp.MustCompile(`(?m)^# ?` + regexp.QuoteMeta(key) + `[ \t]*=.*$`)
 	for _, where := range sample.FindAllStringIndex(text, -1) {
-		inside := func(s span) bool { return s.start < where[0] && where[0] < s.end }
-		if where[0] >= from && !slices.ContainsFunc(o.keys, inside) {
+		inside := func(s tomlspan.Span) bool { return s.Start < where[0] && where[0] < s.End }
+		if where[0] >= from && !slices.ContainsFunc(o.Keys, inside) {
 			return where[1]
 		}
 	}
@@ -133,8 +138,13 @@ func tomlValue(d *Directive, text string) string {
 		lines, _ := parseLines(d, text, nil)
 		return tomlStrings(lines.([]string))
 	case List, Words, Addrs, Members:
-		words, _ := SplitArgs(text)
-		return tomlStrings(words)
+		if words := splitOrNil(text); utf8.ValidString(strings.Join(words, " ")) {
+			return tomlStrings(words)
+		}
+	case String:
+		if !utf8.ValidString(text) { // a TOML string must be UTF-8, so write an array of bytes; see tomlBytes
+			return strings.ReplaceAll(fmt.Sprint([]byte(text)), " ", ", ")
+		}
 	case Renames:
 		var pairs []string
 		for pair := range slices.Chunk(splitOrNil(text), 2) {
@@ -165,7 +175,8 @@ func tomlStrings(words []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
-// tomlString quotes as TOML's basic strings do, which know fewer escapes than Go's.
+// tomlString quotes text as a TOML basic string. strconv.Quote would produce escapes that TOML does
+// not have.
 func tomlString(text string) string {
 	var out strings.Builder
 	out.WriteByte('"')

@@ -11,8 +11,8 @@ var sentinelSample string
 //go:embed proxy.toml
 var proxySample string
 
-// Sample is the annotated sample file of one part, in TOML: every directive that means something there, commented out with
-// its default. The node's sample turns appendonly on.
+// Sample returns the annotated sample file of one component, in TOML: every directive that has an effect
+// there, commented out with its default. The node's sample turns appendonly on.
 func Sample(part Part) string {
 	switch part {
 	case Node:

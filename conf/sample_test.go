@@ -76,7 +76,7 @@ func TestSamplesShowTheTable(t *testing.T) {
 	}
 }
 
-// A sample with every "#" taken away is a configuration that loads; as it stands it only turns appendonly on.
+// A sample loads with all its directives uncommented. Unchanged, it only enables appendonly.
 func TestSamplesLoad(t *testing.T) {
 	t.Chdir(t.TempDir())
 	uncomment := func(part Part) string {

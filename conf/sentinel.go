@@ -2,8 +2,8 @@ package conf
 
 import "time"
 
-// SentinelConfig is the configuration of `holdfast sentinel`. Monitors is what the file says;
-// as soon as the group has a state in raft, that state overrides it.
+// SentinelConfig is the configuration of `holdfast sentinel`. Monitors holds the monitored groups as
+// the file describes them. Once a group is stored in the raft log, the stored state takes precedence.
 type SentinelConfig struct {
 	Common
 	Admin string `conf:"admin"` // host:port of /metrics and /healthz; empty: none
@@ -11,26 +11,34 @@ type SentinelConfig struct {
 	ACLFile      string   `conf:"aclfile"`
 	ACLLogMaxLen int      `conf:"acllog-max-len"`
 	ACLPubSub    string   `conf:"acl-pubsub-default"` // allchannels | resetchannels
-	Users        []string `conf:"user"`               // each the words after "user": "alice on >secret &* +@all"
+	Users        []string `conf:"user"`               // one ACL user per entry, such as "alice on >secret &* +@all"
 
-	Raft             Raft
-	AnnounceIP       string `conf:"announce-ip"`
-	AnnouncePort     int    `conf:"announce-port"` // 0: the port listened at
-	Join             string `conf:"join"`          // host:port of a sentinel whose group this one joins; "": it founds one
-	ResolveHostnames bool   `conf:"resolve-hostnames"`
-	DenyScripts      bool   `conf:"deny-scripts-reconfig"` // whether SENTINEL SET may not name scripts
-	SentinelUser     string `conf:"sentinel-user"`
-	SentinelPass     string `conf:"sentinel-pass"`
+	Raft              Raft
+	AnnounceIP        string `conf:"announce-ip"`
+	AnnouncePort      int    `conf:"announce-port"` // port announced to others; 0: the listening port
+	Join              string `conf:"join"`          // host:port of a sentinel whose raft group to join; "": create a new raft group
+	ResolveHostnames  bool   `conf:"resolve-hostnames"`
+	AnnounceHostnames bool   `conf:"announce-hostnames"`
+	DenyScripts       bool   `conf:"deny-scripts-reconfig"` // forbid changing the scripts' paths with SENTINEL SET
+	SentinelUser      string `conf:"sentinel-user"`
+	SentinelPass      string `conf:"sentinel-pass"`
 
-	Monitors []Monitor // in the order of the file, names unique
+	ForgetNodesAfter time.Duration `conf:"forget-nodes-after"` // 0: never
+
+	Discovery *Discovery // nil if raft.members, raft.single or join is set
+
+	DefaultAuthPass string // $HOLDFAST_AUTH_PASS, the nodes' password in groups that do not set auth-pass
+
+	Monitors []Monitor // the monitored groups, in the order of the file; their names are unique
 }
 
-// Raft is this sentinel's place in the raft group. After Load, Listen and Advertise are never empty.
+// Raft is this sentinel's raft configuration. After Load, Listen and Advertise are empty only with
+// SentinelConfig.Discovery.
 type Raft struct {
 	ID        string        `conf:"raft.id"`
-	Listen    string        `conf:"raft.listen"`    // host:port bound; default: this member's address
-	Advertise string        `conf:"raft.advertise"` // host:port the others dial; default: this member's address
-	Members   []Member      `conf:"raft.members"`   // that found the group: identical on each of them
+	Listen    string        `conf:"raft.listen"`    // host:port that raft listens on; default: this sentinel's address in Members
+	Advertise string        `conf:"raft.advertise"` // host:port that other sentinels dial; default: this sentinel's address in Members
+	Members   []Member      `conf:"raft.members"`   // the initial raft members; all of them must be given the same list
 	Single    bool          `conf:"raft.single"`
 	TLS       string        `conf:"raft.tls"`     // no | optional | yes
 	Timeout   time.Duration `conf:"raft.timeout"` // heartbeat and election timeout
@@ -39,7 +47,7 @@ type Raft struct {
 // Monitor is one monitored group of nodes.
 type Monitor struct {
 	Name     string   `conf:"monitor.name"`
-	Master   string   `conf:"monitor.master"`   // host:port at the first start
+	Master   string   `conf:"monitor.master"`   // host:port of the master when the group is first monitored
 	Replicas []string `conf:"monitor.replicas"` // host:port of the other nodes known at the first start
 
 	Quorum          int           `conf:"monitor.quorum"`

@@ -128,9 +128,9 @@ func TestFaultsOfASentinel(t *testing.T) {
 		t.Helper()
 		faults[SentinelConfig](t, "sentinel.conf", text+"raft-single yes\n", nil, want...)
 	}
-	toml("", "sentinel.toml: a sentinel needs raft.members, the same list on every sentinel; set raft.single to run only one sentinel")
+	toml("", "sentinel.toml: a sentinel needs raft.members, the same list on every sentinel, or a master to monitor, through which it finds the others; set raft.single to run only one sentinel")
 	toml("[raft]\n"+threeMembers,
-		"sentinel.toml: raft.id: is missing, and the addresses of this machine do not tell: which of the members s1=10.0.0.1:27379 s2=10.0.0.2:27379 s3=10.0.0.3:27379 is this sentinel?")
+		"sentinel.toml: raft.id: is missing and cannot be derived from this machine's addresses: set it to one of the members s1=10.0.0.1:27379 s2=10.0.0.2:27379 s3=10.0.0.3:27379")
 	toml("[raft]\nid = \"s4\"\n"+threeMembers,
 		`sentinel.toml:3: raft.members: this sentinel, "s4" (raft.id), is not among the members s1=10.0.0.1:27379 s2=10.0.0.2:27379 s3=10.0.0.3:27379`)
 	toml("[raft]\nid = \"s1\"\nmembers = [\"s1=a:1\", \"s1=b:1\"]\n", "sentinel.toml:3: raft.members: s1=a:1 and s1=b:1 are the same member")
@@ -141,8 +141,8 @@ func TestFaultsOfASentinel(t *testing.T) {
 	toml("[raft]\nsingle = true\n"+threeMembers, "sentinel.toml:2: raft.single: contradicts raft.members, which has 3")
 	toml("raft-single = true\n[[monitor]]\nname = \"a b\"\nquorum = 2\nlease-milliseconds = 500\n",
 		"sentinel.toml: a b master: is missing: host:port of the master at the first start",
-		"sentinel.toml:3: a b name: a name has letters, digits and any of . - _ only",
-		"sentinel.toml:4: a b quorum: is 2, more than there are raft.members, 1",
+		"sentinel.toml:3: a b name: a name may contain only letters, digits and . - _",
+		"sentinel.toml:4: a b quorum: is 2, which exceeds the number of raft.members, 1",
 		"sentinel.toml:5: a b lease-milliseconds: is 500, but must be at least 3 x raft.timeout, 750")
 	toml("raft-single = true\n[[monitor]]\nname = \"m\"\nmaster = \"a:1\"\nqorum = 1\n\n[[monitor]]\nname = \"m\"\nmaster = \"b:1\"\n[[monitor]]\nmaster = \"c:1\"\n",
 		"sentinel.toml:5: monitor.qorum: Bad directive or wrong number of arguments; did you mean monitor.quorum?",
@@ -163,8 +163,8 @@ func TestFaultsOfASentinel(t *testing.T) {
 		"sentinel.conf:3: aclfile: users come from the file or from user lines, not from both")
 }
 
-// Packages start redis-sentinel with flags of redis-server, and its file has them too. One warning says what does nothing,
-// and none what holds anyway.
+// Distribution packages pass redis-server directives to redis-sentinel. Those without effect cause one
+// warning, unless they match the actual behavior.
 func TestASentinelTakesDirectivesOfTheNode(t *testing.T) {
 	t.Chdir(t.TempDir())
 	file := write(t, "sentinel.conf", "sentinel monitor m 127.0.0.1 1 1\nacllog-max-len 128\nsentinel announce-hostnames yes\nsyslog-enabled yes\n")
@@ -180,7 +180,6 @@ func TestASentinelTakesDirectivesOfTheNode(t *testing.T) {
 		"sentinel.conf:4: syslog-enabled is ignored: systemd and containers collect standard output; or set logfile",
 		"command line: maxmemory is ignored: a directive of the node, which redis-sentinel accepts too",
 	})
-	faults[SentinelConfig](t, "sentinel.conf", "sentinel monitor m 127.0.0.1 1 1\n", nil, "sentinel.conf: "+errNoMembersLines.Error())
 }
 
 // A sentinel that joins a group is not among the members that its file names, if it names any.

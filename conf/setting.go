@@ -6,21 +6,22 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
-// setting is one directive with its value as a file or flag has it, before it is looked up in
-// the table.
+// setting is one directive and its raw value as read from a file or a flag, before the name and the
+// value are validated.
 type setting struct {
 	at      Place
 	syntax  syntax
-	key     string   // as written; in sentinel lines, the table's name
-	monitor string   // the group, for keys of the table's "monitor."
-	words   []string // the value of a line or a flag
+	key     string   // the directive's name as written, or as derived from a "sentinel" line
+	monitor string   // for a directive that applies to one monitored group ("monitor." prefix), the group's name
+	words   []string // the value, split into words, if it came from a configuration line or a command-line flag
 	value   any      // the value in TOML
 }
 
-// syntax is where a setting was read from. Flags count as lines of redis.conf after those of the file; what a file in TOML
-// says, they replace.
+// syntax is the kind of source that a setting was read from. It matters for directives that may be
+// repeated: a flag adds to the values from a redis.conf, but replaces the values from a TOML file.
 type syntax uint8
 
 const (
@@ -29,36 +30,38 @@ const (
 	onCommandLine
 )
 
-// name is how an error names the setting: by its directive and, on a command line, with the
-// values as they were given, since these show where one option ended and the next began.
-// Secrets are left out.
+// name returns the label for the setting in an error message. That is the directive's name and, for a
+// command-line flag, also its values, which show the user how the arguments were split into flags.
+// Secret values are omitted.
 func (s *setting) name(d *Directive) string {
 	if s.syntax != onCommandLine {
-		return s.key
+		return withoutSecret(s.key)
 	}
 	var b strings.Builder
-	b.WriteString("'" + s.key)
+	b.WriteString("'" + withoutSecret(s.key))
+	secret := d == nil && namesSecret(s.key) || d != nil && d.Has(Secret)
 	for _, word := range s.words {
-		if d != nil && d.Has(Secret) {
+		if secret {
 			break
 		}
-		b.WriteString(" " + doubleQuoted(word))
+		b.WriteString(" " + doubleQuoted(withoutSecret(word)))
+		secret = namesSecret(word) // hide the word after a name such as --requirepass; that name is parsed as a value if the flag before it had no value
 	}
 	return b.String() + "'"
 }
 
-// text is the setting's value in the form the directive's codec reads.
+// text returns the setting's value in the text form that Directive.Parse accepts.
 func (s *setting) text(d *Directive) (string, error) {
 	text, err := s.original(d)
 	if err == nil && d.Type.takesWords() && d.Type != Lines {
 		if words, ok := SplitArgs(text); ok {
-			text = JoinArgs(words) // one blank between them
+			text = JoinArgs(words) // normalize to single spaces between the words
 		}
 	}
 	return text, err
 }
 
-// original is the text as it was written.
+// original returns the setting's value as one string, before the text method normalizes its spacing.
 func (s *setting) original(d *Directive) (string, error) {
 	if s.syntax == inTOML {
 		return tomlText(d, s.value)
@@ -104,11 +107,30 @@ func tomlText(d *Directive, value any) (string, error) {
 		if d.Type.takesWords() {
 			return tomlArray(d, v)
 		}
+		if text, ok := tomlBytes(v); ok && d.Type == String {
+			return text, nil
+		}
 	}
 	return "", fmt.Errorf("%w: it takes %s", errTOMLKind, tomlTakes(d))
 }
 
-// tomlArray joins an array. Types whose text is more than a list of words take an element for each line of redis.conf.
+// tomlBytes converts a TOML array of byte values to a string. Values that are not valid UTF-8 are
+// stored this way, because a TOML string cannot hold them. For any other array, ok is false.
+func tomlBytes(array []any) (text string, ok bool) {
+	b := make([]byte, len(array))
+	for i, element := range array {
+		n, ok := element.(int64)
+		if !ok || n < 0 || n > 0xff {
+			return "", false
+		}
+		b[i] = byte(n)
+	}
+	return string(b), !utf8.Valid(b)
+}
+
+// tomlArray converts a TOML array to the text of directive d. For structured types, such as save
+// points, each element stands for one line of redis.conf. For the other types, each element is one
+// word.
 func tomlArray(d *Directive, array []any) (string, error) {
 	words := make([]string, len(array))
 	for i, element := range array {
@@ -144,8 +166,8 @@ func tomlTakes(d *Directive) string {
 	return "a string"
 }
 
-// combine joins the texts of a directive that has several lines. An empty `save` drops those
-// before it.
+// combine joins the values of a directive that appears on several lines. An empty `save` value
+// discards the save points of the earlier lines.
 func combine(d *Directive, texts []string) string {
 	if d.Type == Lines {
 		return strings.Join(texts, "\n")

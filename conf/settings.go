@@ -11,17 +11,19 @@ import (
 	"sync/atomic"
 )
 
-// Settings is the configuration of a running part: an immutable typed struct, and the same by name for CONFIG GET and
-// CONFIG SET. All methods may be called by any goroutine.
+// Settings is the configuration of a running component. It provides the values as an immutable typed
+// struct, and by directive name for CONFIG GET and CONFIG SET. It is safe for concurrent use.
 type Settings[C Config] struct {
 	part     Part
-	workDir  string // at the start: relative names of files begin there
+	workDir  string // working directory at startup, the base of relative file names
 	file     string
 	flags    []string
 	warnings []Warning
 
-	inLines       bool     // see InRedisSyntax
-	leftToDefault []Change // see OtherDefaults
+	secretFiles []string // files that contain a password; see ExposedSecrets
+
+	inLines       bool     // a file is in redis.conf syntax; see InRedisSyntax
+	leftToDefault []Change // unset directives whose default differs in Redis; see OtherDefaults
 	byRedis       bool     // whether Redis has rewritten the file
 
 	now atomic.Pointer[snapshot[C]]
@@ -32,10 +34,11 @@ type Settings[C Config] struct {
 	apply func(next *C, changed []string) error
 }
 
-// snapshot is one state of all directives. It is never changed once it can be seen.
+// snapshot holds the values of all directives at one time. It is immutable once it is stored in
+// Settings.
 type snapshot[C Config] struct {
 	cfg   *C
-	inert map[string]string // the texts of directives without a field
+	inert map[string]string // values of the directives that have no effect and so no field in cfg, by name
 }
 
 // Pair is a directive and its value as text.
@@ -49,17 +52,18 @@ func Of[C Config](cfg C) *Settings[C] {
 	return s
 }
 
-// Default is a part's configuration with every default.
+// Default returns a component's configuration with every default.
 func Default[C Config]() C {
 	var cfg C
 	setDefaults(&cfg, partOf[C](), false)
 	return cfg
 }
 
-// Config is the configuration as it is now: one atomic load, and a struct that will not change.
+// Config returns the current configuration at the cost of one atomic load. The returned struct is
+// never modified: a later change creates a new struct.
 func (s *Settings[C]) Config() *C { return s.now.Load().cfg }
 
-// File is the full name of the file that was loaded; empty when there was none.
+// File returns the full name of the file that was loaded; empty when there was none.
 func (s *Settings[C]) File() string {
 	if s.file == "" || s.file == Stdin {
 		return s.file
@@ -67,23 +71,26 @@ func (s *Settings[C]) File() string {
 	return inDir(s.workDir, s.file)
 }
 
-// InRedisSyntax reports whether the settings come from a redis.conf or sentinel.conf, if only by --include.
+// InRedisSyntax reports whether any loaded file, even one given only with --include, is in the syntax
+// of redis.conf or sentinel.conf.
 func (s *Settings[C]) InRedisSyntax() bool { return s.inLines }
 
-// Warnings are the settings that were accepted and do nothing.
+// Warnings returns the settings that were accepted and do nothing.
 func (s *Settings[C]) Warnings() []Warning { return s.warnings }
 
-// OnChange names the function that Set calls with the next configuration and the names that differ, before anyone sees
-// it. It runs under the writers' lock: it must not call Set or Put. Its error cancels the change; a SetError in it names the directive.
+// OnChange registers the function apply, which Set and Put call with the new configuration and the
+// names of the changed directives before the change becomes visible. It runs with s.mu held, so it
+// must not call Set or Put. If it returns an error, the change is canceled; it can return a SetError
+// to name the directive at fault.
 func (s *Settings[C]) OnChange(apply func(next *C, changed []string) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.apply = apply
 }
 
-// Get lists, in the table's order, the directives that match any of the glob patterns, whatever their case: what CONFIG
-// GET answers. A name that was asked for without a glob is answered in that spelling, an older one only where a pattern
-// matches it.
+// Get implements CONFIG GET: it lists, in table order, the directives that match any of the glob patterns,
+// ignoring case. A name given without wildcards is returned in the caller's spelling. An alias is listed only
+// if a pattern matches it.
 func (s *Settings[C]) Get(patterns ...string) []Pair {
 	return s.GetBy(func(pattern, name []byte, _ bool) bool {
 		ok, _ := path.Match(strings.ToLower(string(pattern)), string(name))
@@ -91,8 +98,8 @@ func (s *Settings[C]) Get(patterns ...string) []Pair {
 	}, patterns...)
 }
 
-// GetBy is Get with the globs of the caller: match reports whether a pattern matches a name, whatever the case of letters
-// where fold is set. A part gives the matcher here that its other commands have.
+// GetBy is like Get with the caller's glob matcher, so that CONFIG GET matches patterns as the component's
+// other commands do. match ignores case if fold is set.
 func (s *Settings[C]) GetBy(match func(pattern, name []byte, fold bool) bool, patterns ...string) []Pair {
 	now := s.now.Load()
 	var out []Pair
@@ -109,13 +116,13 @@ func (s *Settings[C]) GetBy(match func(pattern, name []byte, fold bool) bool, pa
 	return out
 }
 
-// isParameter reports whether CONFIG knows the directive: what takes lines of a file is none (user, rename-command,
-// loadmodule), as in Redis.
+// isParameter reports whether CONFIG GET and CONFIG SET support the directive. As in Redis, they do
+// not support "user", "rename-command", "loadmodule" or a sentinel's per-group directives.
 func isParameter(d *Directive) bool {
 	return !isMonitorKey(d) && d.Type != Lines && d.Type != Renames
 }
 
-// Value is one directive's text, by its name or older name.
+// Value returns one directive's text, by its name or older name.
 func (s *Settings[C]) Value(name string) (text string, ok bool) {
 	d := Lookup(s.part, name)
 	if d == nil || isMonitorKey(d) {
@@ -124,7 +131,9 @@ func (s *Settings[C]) Value(name string) (text string, ok bool) {
 	return s.now.Load().text(d), true
 }
 
-// asked is the name as the first pattern that matches has it; "" when none does.
+// asked matches a directive's name against the patterns of CONFIG GET, and returns the name to show in
+// the reply, or "" if no pattern matches. A pattern without wildcards is returned as the client
+// spelled it. If exactOnly is set, patterns with wildcards never match.
 func asked(match func(pattern, name []byte, fold bool) bool, patterns []string, name string, exactOnly bool) string {
 	for _, pattern := range patterns {
 		if !strings.ContainsAny(pattern, "[*?") {
@@ -167,18 +176,17 @@ func (e *SetError) Error() string {
 	return fmt.Sprintf("CONFIG SET failed (possibly related to argument '%s') - %v", e.Name, e.Err)
 }
 
-// Unwrap gives the cause; nil for an unknown name.
+// Unwrap returns the cause; nil for an unknown name.
 func (e *SetError) Unwrap() error { return e.Err }
 
-// The refusals of Set that are not about a value; their texts are Redis's.
+// Errors of Set that do not concern the value. The texts match Redis.
 var (
 	ErrImmutable = errors.New("can't set immutable config")
 	ErrProtected = errors.New("can't set protected config")
 	ErrDuplicate = errors.New("duplicate parameter")
 )
 
-// Set changes directives all together or not at all, as CONFIG SET does. Whether Protected ones may be changed by this
-// caller is the caller's to know.
+// Set changes directives atomically, as CONFIG SET does. mayProtected allows changes to Protected directives.
 func (s *Settings[C]) Set(mayProtected bool, pairs ...Pair) error {
 	now := s.now.Load()
 	for i, pair := range pairs {
@@ -194,6 +202,8 @@ func (s *Settings[C]) Set(mayProtected bool, pairs ...Pair) error {
 			err = ErrProtected
 		case slices.ContainsFunc(pairs[:i], func(p Pair) bool { return strings.EqualFold(p.Name, pair.Name) }):
 			err = ErrDuplicate
+		case isBadHost(d, pair.Value) && pair.Value != now.text(d):
+			err = errHost
 		}
 		if err != nil {
 			return &SetError{Name: pair.Name, Err: err}
@@ -202,13 +212,15 @@ func (s *Settings[C]) Set(mayProtected bool, pairs ...Pair) error {
 	return s.change(pairs, true)
 }
 
-// Put changes directives from within the part, immutable ones too: REPLICAOF changes replicaof, a listener on any free
-// port its port.
+// Put changes directives, including immutable ones, on behalf of the component itself. For example, REPLICAOF
+// sets replicaof, and a listener on port 0 records its actual port.
 func (s *Settings[C]) Put(pairs ...Pair) error {
 	return s.change(pairs, false)
 }
 
-// change makes the pairs' values the settings. Of directives that do nothing it checks them too when a client asks.
+// change sets the given directives atomically. The parameter "asked" is true if a client sent CONFIG
+// SET. In that case, even the directives that Holdfast accepts but ignores are validated with
+// Directive.Check.
 func (s *Settings[C]) change(pairs []Pair, asked bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -236,8 +248,8 @@ func (s *Settings[C]) change(pairs []Pair, asked bool) error {
 	return nil
 }
 
-// with is the snapshot with the pairs changed, and their names. Slices are shared with the old one: none is ever changed
-// in place.
+// with returns a copy of the snapshot with the pairs applied, and the changed names. The copy shares slices
+// with the original; they are never modified in place.
 func (s *snapshot[C]) with(part Part, pairs []Pair, asked bool) (*snapshot[C], []string, error) {
 	cfg := *s.cfg
 	next := &snapshot[C]{cfg: &cfg, inert: maps.Clone(s.inert)}
@@ -262,7 +274,8 @@ func (s *snapshot[C]) with(part Part, pairs []Pair, asked bool) (*snapshot[C], [
 	return next, names, nil
 }
 
-// keepInert remembers the text of a directive that has no field.
+// keepInert stores the value of a directive that has no effect, and so no struct field, for CONFIG GET
+// to return.
 func (s *snapshot[C]) keepInert(d *Directive, text string) {
 	if field(s.cfg, d).IsValid() {
 		return

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func names(pairs []Pair) []string {
@@ -95,7 +97,7 @@ func TestSetIsAllOrNothing(t *testing.T) {
 	}
 }
 
-// What Redis takes, and what it makes of it.
+// Set normalizes values as Redis does.
 func TestSetRespells(t *testing.T) {
 	s := Of(Default[NodeConfig]())
 	for _, c := range []struct{ name, text, want string }{
@@ -118,7 +120,7 @@ func TestSetRespells(t *testing.T) {
 	}
 }
 
-// What CONFIG SET refuses although the directive does nothing; in a file that is no reason not to start.
+// CONFIG SET rejects invalid values of inert directives, although a file may contain them.
 func TestSetRefusesWhatDoesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, c := range []struct{ name, text, want string }{
@@ -224,14 +226,15 @@ func TestRewriteOnly(t *testing.T) {
 	equal(t, "file", string(got), "port = 0\ntls-port = 6379\nreplicaof = \"10.0.0.1 6379\"\n")
 }
 
-// Whatever can be set is written into either syntax and read back from it, and what stood there before stays as it was.
+// Every settable value survives a rewrite in both syntaxes, and the rest of the file is preserved.
 func TestRewriteCarriesEveryDirective(t *testing.T) {
 	t.Chdir(t.TempDir())
 	special := map[string]string{"save": "60 5 30 100", "user": "alice on ~* +@all", "rename-command": `DEBUG ""`, "bind": "127.0.0.1 -::*",
 		"replicaof": "10.0.0.1 6379", "tls-protocols": "TLSv1.3", "shutdown-on-sigint": "nosave now", "shutdown-on-sigterm": "force",
 		"latency-tracking-info-percentiles": "50 99.99", "notify-keyspace-events": "KEA", "maxmemory-clients": "5%", "unixsocketperm": "770",
 		"client-output-buffer-limit": "normal 1 2 3 slave 4 5 6 pubsub 7 8 9", "oom-score-adj-values": "1 2 3", "loadmodule": "a.so b",
-		"admin": "127.0.0.1:9121", "write-acks-timeout": "1m30s", "port": "7001", "tls-port": "7002"}
+		"admin": "127.0.0.1:9121", "write-acks-timeout": "1m30s", "port": "7001", "tls-port": "7002",
+		"password": "word", "password-file": write(t, "password", "word")}
 	for _, name := range []string{"node.toml", "redis.conf"} {
 		start := "# mine\n\nmaxclients 50\n"
 		if strings.HasSuffix(name, ".toml") {
@@ -272,7 +275,7 @@ func TestRewriteCarriesEveryDirective(t *testing.T) {
 	}
 }
 
-// otherValue is a value that is not the directive's default.
+// otherValue returns a value that is not the directive's default.
 func otherValue(d *Directive, special map[string]string) string {
 	switch {
 	case special[d.Name] != "":
@@ -305,8 +308,9 @@ func TestRewriteOfAReadOnlyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if os.Geteuid() == 0 {
-		t.Skip("root writes everywhere")
+		testkit.Require(t, "non-root", errors.New("file permissions do not restrict root"))
 	}
+	os.Chmod(file, 0o400)
 	os.Chmod("conf", 0o500)
 	defer os.Chmod("conf", 0o700)
 	if err := s.Rewrite(false); err == nil || !strings.Contains(err.Error(), "permission denied") {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// unitValue is what a unit says after key=; "" if it says nothing.
+// unitValue returns what a unit says after key=; "" if it says nothing.
 func unitValue(unit, key string) string {
 	m := regexp.MustCompile(`(?m)^` + key + `=(.*)$`).FindStringSubmatch(unit)
 	if m == nil {
@@ -16,7 +16,7 @@ func unitValue(unit, key string) string {
 	return m[1]
 }
 
-// The units start each part with flags that it knows, and again after any failure.
+// The units start each component with flags that it knows, and again after any failure.
 func TestUnitsStartTheirPart(t *testing.T) {
 	for _, part := range parts {
 		b, err := os.ReadFile("systemd/holdfast-" + part.String() + ".service")
@@ -55,7 +55,7 @@ func TestUnitsStartTheirPart(t *testing.T) {
 	}
 }
 
-// An installed sample takes one or two edited lines until its part starts.
+// An installed sample takes one or two edited lines until its component starts.
 func TestSamplesNeedFewLines(t *testing.T) {
 	t.Chdir(t.TempDir())
 	sentinel := write(t, "sentinel.toml", strings.NewReplacer(

@@ -15,7 +15,7 @@ const (
 // table is the one table of directives, in the order of the manual.
 var table = slices.Concat(commonTable, nodeTable, sentinelTable, proxyTable, inertTable)
 
-// index finds a part's row by name or alias.
+// index maps each component to its directives, by name and by alias.
 var index = func() map[Part]map[string]*Directive {
 	m := map[Part]map[string]*Directive{}
 	for _, p := range []Part{Node, Sentinel, Proxy} {
@@ -39,7 +39,8 @@ var index = func() map[Part]map[string]*Directive {
 	return m
 }()
 
-// Directives lists the rows a part knows, in the order of the manual. The rows are shared and not to be changed.
+// Directives returns the directives that a component accepts, in the order of the manual. They are
+// shared, so the caller must not modify them.
 func Directives(part Part) []*Directive {
 	var out []*Directive
 	for i := range table {
@@ -50,22 +51,23 @@ func Directives(part Part) []*Directive {
 	return out
 }
 
-// Lookup finds a part's directive by its name or its older name, whatever the case; nil when the part knows none.
+// Lookup finds a component's directive by its name or its older name, ignoring case; nil when the component knows none.
 func Lookup(part Part, name string) *Directive {
 	return index[part][strings.ToLower(name)]
 }
 
-// isMonitorKey reports whether the directive belongs to a monitored group, of which there may be many.
+// isMonitorKey reports whether d is a sentinel directive that is set separately for each monitored
+// group.
 func isMonitorKey(d *Directive) bool { return strings.HasPrefix(d.Name, monitorPrefix) }
 
 const monitorPrefix = "monitor."
 
-// hasTable reports whether the part knows keys in a TOML table of that name.
+// hasTable reports whether the component knows keys in a TOML table of that name.
 func hasTable(part Part, name string) bool {
 	return slices.ContainsFunc(Directives(part), func(d *Directive) bool { return strings.HasPrefix(d.Name, name+".") })
 }
 
-// otherPart names a part that knows name where this one does not; 0 when none does.
+// otherPart returns a component other than part that has the named directive, or 0 if there is none.
 func otherPart(part Part, name string) Part {
 	for _, p := range []Part{Node, Sentinel, Proxy} {
 		if p != part && Lookup(p, name) != nil {
@@ -75,11 +77,11 @@ func otherPart(part Part, name string) Part {
 	return 0
 }
 
-// Nearest is the name of the part's directive that takes the fewest edits to reach, or "" when none is close: half of a
-// short name changed is no typing error.
+// Nearest returns the component's directive with the smallest edit distance to name, or "" if none is close
+// enough to suggest a typo.
 func Nearest(part Part, name string) string {
 	name = strings.ToLower(name)
-	own := name[strings.LastIndexByte(name, '.')+1:] // without its table, which may well be right
+	own := name[strings.LastIndexByte(name, '.')+1:] // ignore a prefix such as "raft." when the name's length determines how many typos are allowed
 	best, at := "", min(len(own)/2, 4)
 	for _, d := range Directives(part) {
 		if d.Has(Hidden) {
@@ -94,7 +96,7 @@ func Nearest(part Part, name string) string {
 	return best
 }
 
-// distance is the Levenshtein distance of two names.
+// distance returns the Levenshtein distance of two names.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

@@ -1,6 +1,6 @@
 package conf
 
-// Rows that stand in more than one part's table. A name may have several rows, one per part, where the defaults differ.
+// Directives that several components share. A name has one row per component if the defaults differ.
 
 var (
 	yesNoLocal = []string{"no", "yes", "local"}
@@ -18,7 +18,10 @@ var commonTable = []Directive{
 	{Name: "protected-mode", Type: Bool, Default: "yes", In: Node | Proxy, Flags: Mutable, Doc: "while no password is set, accept only clients on this machine"},
 	{Name: "protected-mode", Type: Bool, Default: "no", In: Sentinel, Flags: Mutable, Doc: "while no password is set, accept only clients on this machine"},
 	{Name: "unixsocket", Type: String, In: All, Doc: "unix socket to also listen on; empty: none"},
-	{Name: "unixsocketperm", Type: Octal, Default: "0", Max: 0o777, In: All, Doc: "permissions of the Unix socket, octal; 0: those that the umask leaves"},
+	{Name: "unixsocketperm", Type: Octal, Default: "0", Max: 0o777, In: All, Doc: "permissions of the Unix socket, in octal; 0: determined by the umask"},
+	{Name: "password", Type: Lines, In: All, Flags: Secret, Doc: "the group's password: it protects every port, and the components use it to authenticate to each other. If several are given, all are accepted and the first is sent. Default: the environment variable HOLDFAST_PASSWORD"},
+	{Name: "password-file", Type: String, In: All, Flags: Steady, Doc: "file that holds password, one per line. A reload reads it again"},
+	{Name: "password-optional", Type: Bool, Default: "no", In: All, Flags: Steady, Doc: "send and accept password, but do not require it yet: the first step in adding a password to a running group"},
 	{Name: "requirepass", Type: String, In: All, Flags: Mutable | Secret, Doc: "password of the default user"},
 	{Name: "user", Type: Lines, In: Node | Sentinel, Flags: Repeated | Secret, Doc: "one ACL user: name and rules, as ACL SETUSER takes them"},
 	{Name: "aclfile", Type: String, In: Node | Sentinel, Doc: "file of ACL users. It cannot be combined with user lines"},
@@ -29,16 +32,17 @@ var commonTable = []Directive{
 	{Name: "admin", Type: Addr, In: Proxy, Flags: Steady, Doc: "address (host:port) on which to serve /metrics, /healthz and a status page; empty: none"},
 	{Name: "loglevel", Type: Enum, Default: "notice", Enum: logLevels, In: All, Flags: Mutable, Doc: "least severe level that is logged: debug, verbose, notice, warning, or nothing"},
 	{Name: "logfile", Type: String, In: All, Doc: "file to log to; empty: standard output"},
-	{Name: "log-format", Type: Enum, Default: "redis", Enum: []string{"redis", "json"}, In: All, Flags: Steady, Doc: "format of the log: redis (Redis's lines) or json (one object a line)"},
+	{Name: "log-format", Type: Enum, Default: "redis", Enum: []string{"redis", "json"}, In: All, Flags: Steady, Doc: "log format: redis or json (one object per line)"},
 	{Name: "pidfile", Type: String, In: All, Doc: "file that holds the process id while the program runs; empty: none"},
 	{Name: "daemonize", Type: Bool, Default: "no", In: All, Doc: "run in the background"},
-	{Name: "supervised", Type: Enum, Default: "no", Enum: []string{"upstart", "systemd", "auto", "no"}, In: All, Doc: "whether to tell systemd when the part serves and when it stops: systemd, auto (if systemd waits for that), or no. upstart has no effect"},
-	{Name: "dir", Type: String, Default: ".", In: All, Flags: Mutable | Protected, Doc: "directory of all files that the program writes. It is made, with permissions 0700, if it is missing"},
+	{Name: "supervised", Type: Enum, Default: "no", Enum: []string{"upstart", "systemd", "auto", "no"}, In: All, Doc: "whether to notify systemd when the component is ready and when it stops: systemd, auto (if systemd expects it), or no. upstart has no effect"},
+	{Name: "dir", Type: String, Default: ".", In: Node | Sentinel, Flags: Mutable | Protected, Doc: "directory for all files that the program writes. It is created with permissions 0700 if it is missing"},
+	{Name: "dir", Type: String, Default: ".", In: Proxy, Always: anyValue, Inert: "a proxy stores no data"},
 
-	{Name: "event-loops", Type: Int, Default: "0", Max: 256, In: Node | Proxy, Flags: Steady, Doc: "threads that serve connections; 0: chosen from the number of cores"},
+	{Name: "event-loops", Type: Int, Default: "0", Max: 256, In: Node | Proxy, Flags: Steady, Doc: "threads that serve connections; 0: one in a node, half the number of cores in a proxy"},
 	{Name: "maxclients", Type: Int, Default: "10000", Min: 1, Max: maxUint32, In: All, Flags: Mutable, Doc: "how many clients may be connected at a time. Further ones are refused with an error"},
 	{Name: "timeout", Type: Seconds, Default: "0", Max: maxInt32, In: All, Flags: Mutable, OfGroup: true, Doc: "seconds after which an idle client is disconnected; 0: never"},
-	{Name: "tcp-keepalive", Type: Seconds, Default: "300", Max: maxInt32, In: All, Flags: Mutable, OfGroup: true, Doc: "seconds of silence after which the kernel checks that the peer is still there; 0: it does not"},
+	{Name: "tcp-keepalive", Type: Seconds, Default: "300", Max: maxInt32, In: All, Flags: Mutable, OfGroup: true, Doc: "idle seconds before TCP keepalive probes are sent; 0: disabled"},
 	{Name: "client-output-buffer-limit", Type: Limits, Default: "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60", In: Node | Proxy, Flags: Mutable | Repeated, OfGroup: true, Doc: "for each class of clients a hard limit, a soft limit, and seconds. A client is disconnected when its unsent replies exceed the hard limit, or the soft limit for that many seconds"},
 	{Name: "proto-max-bulk-len", Type: Size, Default: "512mb", Min: 1 << 20, In: Node | Proxy, Flags: Mutable, OfGroup: true, Doc: "largest argument of a command"},
 	{Name: "client-query-buffer-limit", Type: Size, Default: "1gb", Min: 1 << 20, In: Node | Proxy, Flags: Mutable, OfGroup: true, Doc: "largest command. A larger one is refused, and its client disconnected"},
@@ -51,8 +55,8 @@ var commonTable = []Directive{
 	{Name: "tls-client-cert-file", Type: String, In: All, Flags: Mutable | Volatile, Doc: "certificate for outgoing connections; empty: tls-cert-file"},
 	{Name: "tls-client-key-file", Type: String, In: All, Flags: Mutable | Volatile, Doc: "private key for outgoing connections; empty: tls-key-file"},
 	{Name: "tls-client-key-file-pass", Type: String, In: All, Flags: Mutable | Secret, Doc: "pass phrase of the private key for outgoing connections"},
-	{Name: "tls-ca-cert-file", Type: String, In: All, Flags: Mutable | Volatile, Doc: "certificates of the authorities that must have signed the peers' certificates, PEM"},
-	{Name: "tls-ca-cert-dir", Type: String, In: All, Flags: Mutable | Volatile, Doc: "directory of such certificates"},
+	{Name: "tls-ca-cert-file", Type: String, In: All, Flags: Mutable | Volatile, Doc: "CA certificates for verifying peers, PEM"},
+	{Name: "tls-ca-cert-dir", Type: String, In: All, Flags: Mutable | Volatile, Doc: "directory of CA certificates"},
 	{Name: "tls-auth-clients", Type: Enum, Default: "yes", Enum: []string{"no", "yes", "optional"}, In: All, Flags: Mutable, Doc: "whether clients must present a certificate: yes, no, or optional (checked if presented)"},
 	{Name: "tls-protocols", Type: Words, Enum: []string{"TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, In: All, Flags: Mutable, Doc: "versions of TLS to accept: TLSv1, TLSv1.1, TLSv1.2, TLSv1.3. Empty: TLSv1.2 and TLSv1.3"},
 	{Name: "tls-session-caching", Type: Bool, Default: "yes", In: All, Flags: Mutable, Doc: "let clients resume sessions"},

@@ -1,13 +1,16 @@
 package conf
 
-// Rows of Redis 7.2 that have no meaning here. They keep Redis's types, defaults and bounds, so that every redis.conf is
-// read and checked as Redis reads it, CONFIG GET answers what tools expect, and one warning each says why nothing happens.
+// Redis 7.4 directives that have no effect in Holdfast. They keep Redis's types, defaults and bounds, so that
+// any redis.conf is validated as Redis would, and CONFIG GET returns what tools expect. A warning explains
+// why each has no effect.
 
 var inertTable = []Directive{
 	// Threads.
 	{Name: "io-threads", Type: Int, Default: "1", Min: 1, Max: 128, In: Node, Inert: "set event-loops instead"},
 	{Name: "io-threads-do-reads", Type: Bool, Default: "no", In: Node, Inert: "set event-loops instead"},
 	{Name: "tcp-backlog", Type: Int, Default: "511", Max: maxInt32, In: Node, Inert: "the kernel's net.core.somaxconn is used"},
+	{Name: "max-new-connections-per-cycle", Type: Int, Default: "10", Min: 1, Max: 1000, In: Node, Flags: Mutable, Inert: "connections are accepted as they arrive"},
+	{Name: "max-new-tls-connections-per-cycle", Type: Int, Default: "1", Min: 1, Max: 1000, In: Node, Flags: Mutable, Inert: "connections are accepted as they arrive"},
 	{Name: "socket-mark-id", Type: Int, Default: "0", Max: maxUint32, In: Node, Inert: "sockets are not marked"},
 	{Name: "server_cpulist", Type: String, In: Node, Inert: "bind processes to cores with taskset or systemd's CPUAffinity"},
 	{Name: "bio_cpulist", Type: String, In: Node, Inert: "bind processes to cores with taskset or systemd's CPUAffinity"},
@@ -20,6 +23,7 @@ var inertTable = []Directive{
 	{Name: "syslog-enabled", Type: Bool, Default: "no", In: Node, Inert: "systemd and containers collect standard output; or set logfile"},
 	{Name: "syslog-ident", Type: String, Default: "redis", In: Node, Inert: "systemd and containers collect standard output; or set logfile"},
 	{Name: "syslog-facility", Type: Enum, Default: "local0", Enum: []string{"user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"}, In: Node, Inert: "systemd and containers collect standard output; or set logfile"},
+	{Name: "hide-user-data-from-log", Type: Bool, Default: "no", In: Node, Flags: Mutable, Inert: "errors in the log may name keys"},
 	{Name: "crash-log-enabled", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Inert: "a crash always prints Go's stack traces to standard error"},
 	{Name: "crash-memcheck-enabled", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Always: "no", Inert: "memory is not tested after a crash"},
 	{Name: "ignore-warnings", Type: String, In: Node, Flags: Mutable, Inert: "the node starts in spite of any such warning"},
@@ -36,12 +40,12 @@ var inertTable = []Directive{
 
 	// Replication and persistence.
 	{Name: "repl-diskless-sync", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Inert: "a full resync never touches the disk"},
-	{Name: "repl-diskless-load", Type: Enum, Default: "disabled", Enum: []string{"disabled", "on-empty-db", "swapdb", "flush-before-load"}, In: Node, Flags: Mutable, Inert: "a replica loads new data beside the old if both fit in memory, and by way of the disk if not"},
+	{Name: "repl-diskless-load", Type: Enum, Default: "disabled", Enum: []string{"disabled", "on-empty-db", "swapdb", "flush-before-load"}, In: Node, Flags: Mutable, Inert: "a replica loads new data alongside the old if both fit in memory, and through the disk otherwise"},
 	{Name: "repl-disable-tcp-nodelay", Type: Bool, Default: "no", In: Node, Flags: Mutable, Inert: "replicas always get the stream without delay"},
 	{Name: "replica-ignore-disk-write-errors", Type: Bool, Default: "no", In: Node, Flags: Mutable, Always: "yes", Inert: "a replica always follows its master, even if its disk fails"},
 	{Name: "rdbchecksum", Type: Bool, Default: "yes", In: Node, Inert: "snapshots always have a checksum"},
-	{Name: "rdb-save-incremental-fsync", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Inert: "files are always synced to the disk piece by piece"},
-	{Name: "aof-rewrite-incremental-fsync", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Inert: "files are always synced to the disk piece by piece"},
+	{Name: "rdb-save-incremental-fsync", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Inert: "files are always synced to disk incrementally"},
+	{Name: "aof-rewrite-incremental-fsync", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Inert: "files are always synced to disk incrementally"},
 	{Name: "rdb-del-sync-files", Type: Bool, Default: "no", In: Node, Flags: Mutable, Always: "yes", Inert: "a full resync leaves no file on disk"},
 	{Name: "loading-process-events-interval-bytes", Type: Int, Default: "2097152", Min: 1024, Max: maxInt32, In: Node, Flags: Mutable | Hidden, Inert: "events are always served while data is loaded"},
 	{Name: "enable-module-command", Type: Enum, Default: "no", Enum: yesNoLocal, In: Node, Inert: "there are no modules"},
@@ -55,7 +59,7 @@ var inertTable = []Directive{
 	{Name: "tls-session-cache-timeout", Type: Int, Default: "300", Max: maxInt32, In: Node, Flags: Mutable, Inert: "sessions are resumed by tickets: nothing is cached"},
 	{Name: "tls-cluster", Type: Bool, Default: "no", In: Node, Flags: Mutable, Inert: "there are no cluster slots: a group is one keyspace"},
 	{Name: "tls-prefer-server-ciphers", Type: Bool, Default: "no", In: Node, Flags: Mutable, Inert: "Go's crypto/tls decides"},
-	{Name: "tls-dh-params-file", Type: String, In: Node, Flags: Mutable, Inert: "keys are agreed on by elliptic curves only"},
+	{Name: "tls-dh-params-file", Type: String, In: Node, Flags: Mutable, Inert: "key exchange uses elliptic curves only"},
 	{Name: "tls-ciphers", Type: String, In: Node, Flags: Mutable, Inert: "Go's crypto/tls decides"},
 	{Name: "tls-ciphersuites", Type: String, In: Node, Flags: Mutable, Inert: "Go's crypto/tls decides"},
 

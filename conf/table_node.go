@@ -1,26 +1,27 @@
 package conf
 
-// Rows of the node: Redis's names, units and defaults, and the few of ours.
+// Node directives. Most have Redis's names, units and defaults.
 
 var evictionPolicies = []string{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
 	"allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"}
 
 var nodeTable = []Directive{
-	// The role, and the group the node belongs to.
+	// These directives govern the node's part in failovers, the acknowledgement of writes, time limits
+	// and shutdown.
 	{Name: "managed", Type: Enum, Default: "auto", Enum: []string{"auto", "yes", "no"}, In: Node, Flags: Steady, Doc: "whether to start without a role and wait for the sentinels: yes, no, or auto (yes once dir/epoch exists)"},
 	{Name: "control-port", Type: Port, Default: "0", In: Node, Flags: Steady, Doc: "port on which sentinels probe the node and change its role; 0: port + 10000"},
 	{Name: "write-acks", Type: Int, Default: "0", Max: 16, In: Node, Flags: Mutable, Doc: "how many replicas must have a write before it is answered. In a group the sentinels' setting overrides this one"},
-	{Name: "write-acks-timeout", Type: Duration, Default: "10s", In: Node, Flags: Mutable, OfGroup: true, Doc: "how long a write waits for these replicas. After that it is answered -NOACKS: it may or may not last. 0: for ever"},
+	{Name: "write-acks-timeout", Type: Duration, Default: "10s", In: Node, Flags: Mutable, OfGroup: true, Doc: "how long a write waits for write-acks replicas. After that it gets -NOACKS, and may or may not persist. 0: no limit"},
 	{Name: "write-acks-durable", Type: Bool, Default: "no", In: Node, Flags: Mutable, Doc: "as a replica, confirm a write only when the append-only file with it is on disk, not when it is in memory. A replica whose append-only file is off, or never synced, confirms nothing then"},
-	{Name: "busy-reply-threshold", Alias: "lua-time-limit", Type: Millis, Default: "5000", In: Node, Flags: Mutable, OfGroup: true, Doc: "milliseconds after which a running script has other clients answered -BUSY; 0: never"},
-	{Name: "busy-script-limit", Type: Duration, Default: "30s", In: Node, Flags: Mutable, OfGroup: true, Doc: "how long a script may keep a node of a group busy. After that the sentinels have it killed or, if it has written, make another node the master. 0: for ever"},
+	{Name: "busy-reply-threshold", Alias: "lua-time-limit", Type: Millis, Default: "5000", In: Node, Flags: Mutable, OfGroup: true, Doc: "milliseconds a script may run before other clients get -BUSY; 0: never"},
+	{Name: "busy-script-limit", Type: Duration, Default: "30s", In: Node, Flags: Mutable, OfGroup: true, Doc: "how long a script may keep a node of a group busy. After that the sentinels kill it or, if it has written, promote another node. 0: no limit"},
 	{Name: "busy-command-limit", Type: Duration, Default: "10s", In: Node, Flags: Mutable, OfGroup: true, Doc: "how long one command may keep the master of a group from serving. After that the sentinels make another node the master. Scripts, saving and loading do not count. 0: no limit"},
 	{Name: "shutdown-timeout", Type: Seconds, Default: "10", Max: maxInt32, In: Node, Flags: Mutable, Doc: "seconds that a shutdown waits for replicas that do not have all writes yet"},
 	{Name: "shutdown-on-sigint", Type: Words, Default: "default", Enum: shutdownOn, In: Node, Flags: Mutable, Check: saveOrNot, Doc: "how SIGINT stops the node: default, or any of save, nosave, now, force"},
 	{Name: "shutdown-on-sigterm", Type: Words, Default: "default", Enum: shutdownOn, In: Node, Flags: Mutable, Check: saveOrNot, Doc: "how SIGTERM stops the node: default, or any of save, nosave, now, force"},
 
 	{Name: "oom-score-adj", Type: Enum, Default: "no", Enum: []string{"no", "yes", "relative", "absolute"}, In: Node, Flags: Mutable, Doc: "whether to set the score by which the kernel chooses a process to kill when memory is short: no, relative (to the score at the start; yes means the same), or absolute"},
-	{Name: "oom-score-adj-values", Type: Scores, Default: "0 200 800", In: Node, Flags: Mutable, Doc: "that score, -2000 to 2000, for a master, a replica, and background processes. A node has no background processes"},
+	{Name: "oom-score-adj-values", Type: Scores, Default: "0 200 800", In: Node, Flags: Mutable, Doc: "OOM scores, -2000 to 2000, for a master, a replica, and background processes. A node has no background processes"},
 
 	// Replication.
 	{Name: "replicaof", Alias: "slaveof", Type: HostPort, In: Node, Doc: "host and port of the master to replicate; empty: the node is a master"},
@@ -38,18 +39,18 @@ var nodeTable = []Directive{
 	{Name: "repl-timeout", Type: Seconds, Default: "60", Min: 1, Max: maxInt32, In: Node, Flags: Mutable, Doc: "seconds of silence after which a replication connection counts as lost"},
 	{Name: "repl-ping-replica-period", Alias: "repl-ping-slave-period", Type: Seconds, Default: "10", Min: 1, Max: maxInt32, In: Node, Flags: Mutable, Doc: "seconds between a master's PINGs to its replicas"},
 	{Name: "repl-diskless-sync-delay", Type: Seconds, Default: "0", Max: maxInt32, In: Node, Flags: Mutable, Doc: "seconds that a full resync waits for other replicas, so that they share it. Replicas that ask while another full resync is running share the next one in any case"},
-	{Name: "repl-diskless-sync-max-replicas", Type: Int, Default: "0", Max: maxInt32, In: Node, Flags: Mutable, Doc: "so many replicas end this wait early; 0: no number does"},
+	{Name: "repl-diskless-sync-max-replicas", Type: Int, Default: "0", Max: maxInt32, In: Node, Flags: Mutable, Doc: "number of waiting replicas that ends repl-diskless-sync-delay early; 0: disabled"},
 	{Name: "repl-backlog-size", Type: Size, Default: "1mb", Min: 1, In: Node, Flags: Mutable, Check: leastBacklog, Doc: "size of the backlog: writes that are kept for replicas that reconnect. At least 16kb"},
 	{Name: "repl-backlog-max-size", Type: Size, Default: "1gb", In: Node, Flags: Mutable, Doc: "in a group, how far the backlog may grow for a member that lags or restarts. It takes only free memory, at most a quarter of the process's limit, and does not count toward maxmemory; 0: it does not grow"},
-	{Name: "repl-backlog-ttl", Type: Seconds, Default: "3600", In: Node, Flags: Mutable, Doc: "seconds for which a master keeps the backlog while it has no replicas, no append-only file and no write-acks; 0: for ever"},
-	{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Type: Int, Default: "0", Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "a master refuses writes while fewer replicas than this are connected; 0: it does not"},
-	{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Type: Seconds, Default: "10", Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "a replica counts for min-replicas-to-write if it was heard in the last so many seconds; 0: min-replicas-to-write is off"},
+	{Name: "repl-backlog-ttl", Type: Seconds, Default: "3600", In: Node, Flags: Mutable, Doc: "seconds for which a master keeps the backlog while it has no replicas, no append-only file and no write-acks; 0: forever"},
+	{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Type: Int, Default: "0", Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "a master refuses writes while fewer replicas than this are connected; 0: disabled"},
+	{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Type: Seconds, Default: "10", Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "maximum lag, in seconds, of a replica that counts toward min-replicas-to-write; 0: min-replicas-to-write is off"},
 
 	// Keyspace and memory.
 	{Name: "databases", Type: Int, Default: "16", Min: 1, Max: maxInt32, In: Node, Doc: "number of databases"},
-	{Name: "hz", Type: Int, Default: "10", Max: maxInt32, In: Node, Flags: Mutable, Check: clampHz, Doc: "how often a second background tasks run, 1 to 500"},
-	{Name: "dynamic-hz", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether they run more often while many clients are connected"},
-	{Name: "activerehashing", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether growing hash tables are completed between commands, too, not only by the commands that use them"},
+	{Name: "hz", Type: Int, Default: "10", Max: maxInt32, In: Node, Flags: Mutable, Check: clampHz, Doc: "how many times per second background tasks run, 1 to 500"},
+	{Name: "dynamic-hz", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether background tasks run more often while many clients are connected"},
+	{Name: "activerehashing", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether hash tables are also rehashed in the background, not only by the commands that use them"},
 	{Name: "activedefrag", Type: Bool, Default: "yes", In: Node, Flags: Mutable, OfGroup: true, Doc: "whether keys and values are moved out of sparse pages in the background, so that the memory of deleted data returns to the system. A node that runs out of memory does that in any case"},
 	{Name: "active-defrag-ignore-bytes", Type: Size, Default: "4mb", Min: 1, In: Node, Flags: Mutable, OfGroup: true, Doc: "bytes of fragmentation below which compaction does not start"},
 	{Name: "active-defrag-threshold-lower", Type: Int, Default: "10", Max: 1000, In: Node, Flags: Mutable, OfGroup: true, Doc: "fragmentation, in percent of the data, below which compaction does not start"},
@@ -69,33 +70,33 @@ var nodeTable = []Directive{
 	{Name: "lazyfree-lazy-expire", Type: Bool, Default: "no", In: Node, Flags: Mutable, OfGroup: true, Doc: "whether replicas are sent UNLINK, not DEL, when a key expires. Memory is freed in the background in either case"},
 	{Name: "lazyfree-lazy-server-del", Type: Bool, Default: "no", In: Node, Flags: Mutable, OfGroup: true, Doc: "whether replicas are sent UNLINK, not DEL, when a command deletes a key as a side effect"},
 	{Name: "notify-keyspace-events", Type: Events, In: Node, Flags: Mutable, OfGroup: true, Doc: "classes of keyspace events to publish, any of Ag$lshzxeKEtmdn; empty: none"},
-	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Type: Int, Default: "512", In: Node, Flags: Mutable, OfGroup: true, Doc: "most fields of a compact hash"},
+	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Type: Int, Default: "512", In: Node, Flags: Mutable, OfGroup: true, Doc: "maximum number of fields in a compact hash"},
 	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Type: Size, Default: "64", In: Node, Flags: Mutable, OfGroup: true, Doc: "longest field or value of a compact hash, bytes"},
-	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Type: Int, Default: "-2", Min: minInt32, Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "size of each node of a list: so many elements, or -1 to -5 for 4, 8, 16, 32 or 64 kb"},
-	{Name: "set-max-intset-entries", Type: Int, Default: "512", In: Node, Flags: Mutable, OfGroup: true, Doc: "most elements of a compact set of integers"},
-	{Name: "set-max-listpack-entries", Type: Int, Default: "128", In: Node, Flags: Mutable, OfGroup: true, Doc: "most elements of any other compact set"},
+	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Type: Int, Default: "-2", Min: minInt32, Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "size of each node of a list: a number of elements, or -1 to -5 for 4, 8, 16, 32 or 64 kb"},
+	{Name: "set-max-intset-entries", Type: Int, Default: "512", In: Node, Flags: Mutable, OfGroup: true, Doc: "maximum number of elements in a compact set of integers"},
+	{Name: "set-max-listpack-entries", Type: Int, Default: "128", In: Node, Flags: Mutable, OfGroup: true, Doc: "maximum number of elements in any other compact set"},
 	{Name: "set-max-listpack-value", Type: Int, Default: "64", In: Node, Flags: Mutable, OfGroup: true, Doc: "longest element of a compact set, bytes"},
-	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Type: Int, Default: "128", In: Node, Flags: Mutable, OfGroup: true, Doc: "most elements of a compact sorted set"},
+	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Type: Int, Default: "128", In: Node, Flags: Mutable, OfGroup: true, Doc: "maximum number of elements in a compact sorted set"},
 	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Type: Size, Default: "64", In: Node, Flags: Mutable, OfGroup: true, Doc: "longest element of a compact sorted set, bytes"},
 	{Name: "hll-sparse-max-bytes", Type: Size, Default: "3000", In: Node, Flags: Mutable, OfGroup: true, Doc: "largest sparse HyperLogLog"},
 	{Name: "stream-node-max-bytes", Type: Size, Default: "4096", In: Node, Flags: Mutable, OfGroup: true, Doc: "largest size of each node of a stream; 0: no limit"},
-	{Name: "stream-node-max-entries", Type: Int, Default: "100", In: Node, Flags: Mutable, OfGroup: true, Doc: "most entries in each node of a stream; 0: no limit"},
+	{Name: "stream-node-max-entries", Type: Int, Default: "100", In: Node, Flags: Mutable, OfGroup: true, Doc: "maximum number of entries in each node of a stream; 0: no limit"},
 	{Name: "sanitize-dump-payload", Type: Enum, Default: "no", Enum: []string{"no", "yes", "clients"}, In: Node, Flags: Mutable, OfGroup: true, Doc: "whether RESTORE checks the inside of a payload, and refuses a damaged one: no, yes, or clients (yes, except for users with skip-sanitize-payload)"},
 	{Name: "stop-writes-on-bgsave-error", Type: Bool, Default: "yes", In: Node, Flags: Mutable, OfGroup: true, Doc: "whether writes are refused after a snapshot has failed"},
 
 	// Persistence.
-	{Name: "save", Type: Save, Default: "3600 1 300 100 60 10000", In: Node, Flags: Mutable | Repeated, Doc: "pairs of seconds and changes: a snapshot is taken when so many seconds have passed with at least so many changes. Empty: never"},
+	{Name: "save", Type: Save, Default: "3600 1 300 100 60 10000", In: Node, Flags: Mutable | Repeated, Doc: "pairs of seconds and changes: a snapshot is taken when that many seconds have passed with at least that many changes. Empty: never"},
 	{Name: "dbfilename", Type: String, Default: "dump.rdb", In: Node, Flags: Mutable | Protected, Check: baseName("dbfilename", "filename", true), Doc: "file name of the snapshot, in dir"},
 	{Name: "rdbcompression", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether snapshots, also those sent to replicas, have strings of more than 20 bytes compressed"},
 	{Name: "rdb-key-save-delay", Type: Int, Default: "0", Min: minInt32, Max: maxInt32, In: Node, Flags: Mutable | Hidden, Doc: "for tests: microseconds each key of a snapshot takes longer to write"},
 	{Name: "key-load-delay", Type: Int, Default: "0", Min: minInt32, Max: maxInt32, In: Node, Flags: Mutable | Hidden, Doc: "for tests: microseconds each kilobyte of a snapshot takes longer to read"},
 	{Name: "appendonly", Type: Bool, Default: "no", In: Node, Flags: Mutable, Doc: "whether every change is written to the append-only file"},
 	{Name: "appendfilename", Type: String, Default: "appendonly.aof", In: Node, Check: baseName("appendfilename", "filename", false), Doc: "base name of the append-only files"},
-	{Name: "appenddirname", Type: String, Default: "appendonlydir", In: Node, Check: baseName("appenddirname", "dirname", false), Doc: "directory of these files, in dir"},
+	{Name: "appenddirname", Type: String, Default: "appendonlydir", In: Node, Check: baseName("appenddirname", "dirname", false), Doc: "directory of the append-only files, in dir"},
 	{Name: "appendfsync", Type: Enum, Default: "everysec", Enum: []string{"everysec", "always", "no"}, In: Node, Flags: Mutable, Doc: "when the append-only file is synced to disk: always (before the reply), everysec, or no (when the kernel does)"},
-	{Name: "no-appendfsync-on-rewrite", Type: Bool, Default: "no", In: Node, Flags: Mutable, Doc: "whether it is not synced while a snapshot is taken or the file is rewritten"},
-	{Name: "auto-aof-rewrite-percentage", Type: Int, Default: "100", Max: maxInt32, In: Node, Flags: Mutable, Doc: "the append-only file is rewritten when it has grown by so many percent since the last rewrite; 0: never"},
-	{Name: "auto-aof-rewrite-min-size", Type: Size, Default: "64mb", In: Node, Flags: Mutable, Doc: "it is not rewritten while it is smaller than this"},
+	{Name: "no-appendfsync-on-rewrite", Type: Bool, Default: "no", In: Node, Flags: Mutable, Doc: "whether to skip syncing the append-only file during a snapshot or rewrite"},
+	{Name: "auto-aof-rewrite-percentage", Type: Int, Default: "100", Max: maxInt32, In: Node, Flags: Mutable, Doc: "growth since the last rewrite, in percent, that triggers a rewrite of the append-only file; 0: never"},
+	{Name: "auto-aof-rewrite-min-size", Type: Size, Default: "64mb", In: Node, Flags: Mutable, Doc: "minimum size of the append-only file for an automatic rewrite"},
 	{Name: "aof-load-truncated", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether the node starts although the last command of the append-only file is incomplete"},
 	{Name: "aof-use-rdb-preamble", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether rewritten files begin with a snapshot"},
 	{Name: "aof-timestamp-enabled", Type: Bool, Default: "no", In: Node, Flags: Mutable, Doc: "whether the append-only file has timestamps"},
@@ -106,10 +107,10 @@ var nodeTable = []Directive{
 	{Name: "enable-protected-configs", Type: Enum, Default: "no", Enum: yesNoLocal, In: Node, Doc: "who may change dir and dbfilename by CONFIG SET: no (nobody), yes (everyone), or local (clients of this machine)"},
 	{Name: "enable-debug-command", Type: Enum, Default: "no", Enum: yesNoLocal, In: Node, Doc: "who may use DEBUG: no (nobody), yes (everyone), or local (clients of this machine)"},
 
-	// Watching.
-	{Name: "slowlog-log-slower-than", Type: Micros, Default: "10000", Min: -1, In: Node, Flags: Mutable, OfGroup: true, Doc: "SLOWLOG has commands that took at least so many microseconds; -1: none"},
+	// Monitoring.
+	{Name: "slowlog-log-slower-than", Type: Micros, Default: "10000", Min: -1, In: Node, Flags: Mutable, OfGroup: true, Doc: "SLOWLOG records commands that take at least this many microseconds; -1: none"},
 	{Name: "slowlog-max-len", Type: Int, Default: "128", In: Node, Flags: Mutable, OfGroup: true, Doc: "entries that SLOWLOG keeps"},
-	{Name: "latency-monitor-threshold", Type: Millis, Default: "0", In: Node, Flags: Mutable, OfGroup: true, Doc: "LATENCY has events that took at least so many milliseconds; 0: none"},
+	{Name: "latency-monitor-threshold", Type: Millis, Default: "0", In: Node, Flags: Mutable, OfGroup: true, Doc: "LATENCY records events that take at least this many milliseconds; 0: none"},
 	{Name: "latency-tracking", Type: Bool, Default: "yes", In: Node, Flags: Mutable, OfGroup: true, Doc: "whether to keep a latency histogram for each command"},
 	{Name: "latency-tracking-info-percentiles", Type: Percentiles, Default: "50 99 99.9", In: Node, Flags: Mutable, OfGroup: true, Doc: "percentiles that INFO latencystats shows"},
 }

@@ -1,20 +1,21 @@
 package conf
 
-// Rows of the sentinel. In sentinel.conf "raft.id" is written `sentinel raft-id …`, and "monitor.quorum" and its like
-// `sentinel quorum NAME …`; the parser of that syntax knows the two rules.
+// Sentinel directives. In sentinel.conf, "raft.id" is written `sentinel raft-id …`, and per-group directives
+// such as "monitor.quorum" are written `sentinel quorum NAME …`.
 
 var sentinelTable = []Directive{
 	{Name: "announce-ip", Type: String, In: Sentinel, Doc: "address at which others reach this sentinel, if it is not the host of its raft address"},
 	{Name: "announce-port", Type: Port, Default: "0", In: Sentinel, Doc: "port at which others reach this sentinel, if it is not port"},
-	{Name: "join", Type: Addr, Min: 1, In: Sentinel, Doc: "address (host:port) of a running sentinel, whose group this one joins at its first start. Later starts ignore it. Empty: found a group with the other raft.members"},
+	{Name: "join", Type: Addr, Min: 1, In: Sentinel, Doc: "address (host:port) of a running sentinel, whose group this one joins at its first start. Later starts ignore it. Empty: bootstrap a group with the other raft.members"},
+	{Name: "forget-nodes-after", Type: Duration, Default: "0s", In: Sentinel, Doc: "a replica that has been unreachable for this time is removed from its group, if enough others acknowledge writes. The leader's value counts. 0: only SENTINEL RESET removes nodes"},
 	{Name: "resolve-hostnames", Type: Bool, Default: "yes", In: Sentinel, Doc: "whether nodes may be named by host names, not only by IP addresses"},
-	{Name: "announce-hostnames", Type: Bool, Default: "no", In: Sentinel, Always: "yes", Inert: "clients always get the configured addresses, also host names"},
-	{Name: "deny-scripts-reconfig", Type: Bool, Default: "yes", In: Sentinel, Doc: "whether SENTINEL SET is kept from changing notification-script and client-reconfig-script. Otherwise every client that may use SENTINEL SET can have this sentinel run any program"},
+	{Name: "announce-hostnames", Type: Bool, Default: "yes", In: Sentinel, Doc: "whether clients get host names as they are configured. Otherwise they get the IP addresses of these names"},
+	{Name: "deny-scripts-reconfig", Type: Bool, Default: "yes", In: Sentinel, Doc: "whether to deny changing notification-script and client-reconfig-script with SENTINEL SET. Otherwise any client allowed to use SENTINEL SET can make this sentinel run any program"},
 
 	{Name: "raft.id", Alias: "raft-id", Type: String, In: Sentinel, Doc: "this sentinel's name in members. It must never change. Empty: that of the only member at an address of this machine"},
 	{Name: "raft.listen", Alias: "raft-listen", Type: Addr, In: Sentinel, Doc: "address to listen on for raft; empty: this sentinel's address in members"},
 	{Name: "raft.advertise", Alias: "raft-advertise", Type: Addr, Min: 1, In: Sentinel, Doc: "address at which the other sentinels reach this one. It must be this sentinel's address in members, which is also the default. A sentinel that joins a group needs it"},
-	{Name: "raft.members", Alias: "raft-members", Type: Members, Min: 1, In: Sentinel, Doc: "the sentinels that found the group, including this one, as id=host:port. The list must be the same on each of them. SENTINEL RAFT ADD and REMOVE change it, here too"},
+	{Name: "raft.members", Alias: "raft-members", Type: Members, Min: 1, In: Sentinel, Doc: "the sentinels that bootstrap the group, including this one, as id=host:port. The list must be the same on each of them. SENTINEL RAFT ADD and REMOVE update it"},
 	{Name: "raft.single", Alias: "raft-single", Type: Bool, Default: "no", In: Sentinel, Doc: "whether this is the only sentinel. While it is down, no failed master is replaced"},
 	{Name: "raft.tls", Alias: "raft-tls", Type: Enum, Default: "no", Enum: []string{"no", "optional", "yes"}, In: Sentinel, Doc: "TLS between the raft ports, with the certificates of the directives tls-*, which both sides check: yes, no, or optional (where the other side takes it). To turn it on while the group runs, restart each sentinel with optional, and then each with yes"},
 	{Name: "raft.timeout", Alias: "raft-timeout", Type: Duration, Default: "250ms", Min: 50, Max: 10_000, In: Sentinel, Doc: "how long the leading sentinel may be silent before another is elected. Below 200ms, short pauses cause elections"},
@@ -25,10 +26,10 @@ var sentinelTable = []Directive{
 	{Name: "monitor.quorum", Type: Int, Default: "2", Min: 1, Max: maxInt32, In: Sentinel, Doc: "how many sentinels must agree that the master is down"},
 	{Name: "monitor.down-after-milliseconds", Type: Millis, Default: "1000", Redis: "30000", Min: 1, In: Sentinel, Doc: "milliseconds without a valid reply after which a sentinel considers a node down"},
 	{Name: "monitor.failover-timeout", Type: Millis, Default: "10000", Redis: "180000", Min: 1, In: Sentinel, Doc: "milliseconds that a failover may take before it is tried again"},
-	{Name: "monitor.parallel-syncs", Type: Int, Default: "1", Min: 1, Max: maxInt32, In: Sentinel, Doc: "how many replicas may load a full copy of the new master's data at a time"},
+	{Name: "monitor.parallel-syncs", Type: Int, Default: "1", Min: 1, Max: maxInt32, In: Sentinel, Doc: "how many replicas may be in a full resync at a time, or write-acks if that is more. Partial resyncs never wait"},
 	{Name: "monitor.master-reboot-down-after-period", Type: Millis, Default: "0", In: Sentinel, Inert: "a node that answers -LOADING is never down"},
 	{Name: "monitor.fast-down", Type: Bool, Default: "yes", In: Sentinel, Doc: "whether a master counts as down at once when a quorum of sentinels has its connections refused and a replica has lost it"},
-	{Name: "monitor.promotion", Type: Enum, Default: "safe", Enum: []string{"safe", "available"}, In: Sentinel, Doc: "safe: a failover waits until it has reached enough nodes to be sure that no answered write is lost. available: it goes on without them after failover-timeout"},
+	{Name: "monitor.promotion", Type: Enum, Default: "safe", Enum: []string{"safe", "available"}, In: Sentinel, Doc: "safe: a failover waits until it has reached enough nodes to be sure that no acknowledged write is lost. available: it continues without them after failover-timeout"},
 	{Name: "monitor.fencing", Type: Bool, Default: "yes", In: Sentinel, Doc: "whether a master with write-acks 0 serves only while it holds a lease from the sentinels. Without fencing it always serves, as in Redis, and two masters may serve at a time"},
 	{Name: "monitor.lease-milliseconds", Type: Millis, Default: "2000", Min: 150, Max: 60_000, In: Sentinel, Doc: "duration of a lease in milliseconds, at least 3 times raft.timeout"},
 	{Name: "monitor.write-acks", Type: Int, Default: "1", Max: 16, In: Sentinel, Doc: "how many replicas must have a write before it is answered"},

@@ -61,7 +61,8 @@ func TestFieldsAndTableAgree(t *testing.T) {
 	check := func(typ reflect.Type, rows []*Directive) {
 		for _, d := range rows {
 			path, ok := paths[typ][d.Name]
-			if ok == (d.Inert != "") {
+			// The proxy shares the field of dir.
+			if ok != (d.Inert == "" || d.Name == "dir") {
 				t.Errorf("%s: %s: a field %v, inert %q", typ, d.Name, ok, d.Inert)
 			}
 			if ok && typ.FieldByIndex(path).Type != fieldTypes[d.Type] {
@@ -155,7 +156,7 @@ func TestNearest(t *testing.T) {
 	}
 }
 
-// What a master tells its whole group must fit every machine, and must be no secret.
+// Group-wide settings must be valid on every machine and must not be secrets.
 func TestSettingsOfAGroupFitEveryNode(t *testing.T) {
 	aboutMachines := []Type{Port, Addr, HostPort, String, Octal}
 	for i := range table {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// readers are the folders whose code goes by the configuration of a part.
+// readers lists the directories whose code reads each component's configuration.
 var readers = map[Part][]string{
 	Node:     {"../backend", "../cmd/holdfast", "."},
 	Sentinel: {"../election", "../cmd/holdfast", "../backend/netio", "."},
@@ -20,8 +20,8 @@ var readers = map[Part][]string{
 // checks are the files of this package that look at values without putting them to use.
 var checks = []string{"validate.go"}
 
-// The samples are the manual: what they show does something. A directive whose field no code of its part reads is one
-// that the table has to call Inert, or must not know.
+// Every directive in a sample must have an effect. If no code of the component reads its field, it must be
+// Inert or removed.
 func TestEveryFieldIsRead(t *testing.T) {
 	for part, typ := range map[Part]reflect.Type{
 		Node: reflect.TypeFor[NodeConfig](), Sentinel: reflect.TypeFor[SentinelConfig](), Proxy: reflect.TypeFor[ProxyConfig](),
@@ -46,7 +46,7 @@ func wantRead(t *testing.T, code string, part Part, name, field string) {
 	}
 }
 
-// sourceOf is all code below the folders but tests and checks.
+// sourceOf returns all code below the directories but tests and checks.
 func sourceOf(t *testing.T, folders []string) string {
 	var code strings.Builder
 	for _, folder := range folders {
@@ -70,7 +70,7 @@ func sourceOf(t *testing.T, folders []string) string {
 	return code.String()
 }
 
-// Whoever chooses among words must find them where the directive stands.
+// A sample lists the allowed values next to each enum directive.
 func TestSamplesNameTheWords(t *testing.T) {
 	for _, part := range parts {
 		for _, d := range Directives(part) {

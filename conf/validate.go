@@ -7,10 +7,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
-// validator checks whether the values fit each other. It adds to the problems, and fills in
-// values that follow from others.
+// validator checks that the values are consistent with each other. It records errors and fills in derived values.
 type validator struct {
 	*allSources
 	file string
@@ -35,7 +35,8 @@ func validate[C Config](s *allSources, file string, cfg *C) {
 	}
 }
 
-// fault reports at the place where the first of the names was set, or else for the file as a whole.
+// fault records a validation error for the named directive. The error points to where the directive
+// was set or, if it was not set, to the configuration file as a whole.
 func (v validator) fault(name, format string, args ...any) { v.faultOf("", name, format, args...) }
 
 func (v validator) faultOf(monitor, name, format string, args ...any) {
@@ -51,6 +52,7 @@ func (v validator) faultOf(monitor, name, format string, args ...any) {
 }
 
 func (v validator) common(c *Common) {
+	v.groupPassword(&c.GroupPassword)
 	if c.TLS.Port != 0 && (c.TLS.CertFile == "" || c.TLS.KeyFile == "") {
 		v.fault("tls-port", "needs tls-cert-file and tls-key-file")
 	}
@@ -58,7 +60,7 @@ func (v validator) common(c *Common) {
 		v.fault("tls-port", "is the same as port, %d", c.Port)
 	}
 	if c.Supervised == "upstart" {
-		v.warnings = append(v.warnings, Warning{v.at("supervised", ""), "supervised upstart", "only systemd can be told"})
+		v.warnings = append(v.warnings, Warning{v.at("supervised", ""), "supervised upstart", "only systemd is supported"})
 	}
 	if len(c.Bind) == 0 && c.Port != 0 && c.UnixSocket == "" {
 		v.fault("bind", "needs at least one address, or port 0")
@@ -77,31 +79,29 @@ func (v validator) node(c *NodeConfig) {
 		v.fault("port", "port + %d, the control port, would be %d: set control-port", controlOffset, control)
 	}
 	if c.ControlPort != 0 && (c.ControlPort == c.Port || c.ControlPort == c.TLS.Port) {
-		v.fault("control-port", "is the port of the clients too, %d", c.ControlPort)
+		v.fault("control-port", "is the same as the client port, %d", c.ControlPort)
 	}
 	if c.DBFilename == "" {
-		v.fault("dbfilename", "can't be empty, but a name in dir")
+		v.fault("dbfilename", "can't be empty: it must be a name in dir")
 	}
 	if c.Managed == "yes" {
 		v.reachableByTLS(&c.TLS)
 	}
 }
 
-// reachableByTLS checks a part that the others of its group connect to. With tls-replication they do so by TLS.
+// reachableByTLS requires tls-port if tls-replication is on, because the other components of the group
+// then connect to this component with TLS.
 func (v validator) reachableByTLS(t *TLS) {
 	if t.Outgoing && t.Port == 0 {
-		v.fault("tls-replication", "needs tls-port here, too: the other parts of the group connect by TLS")
+		v.fault("tls-replication", "needs tls-port here, too: the other components of the group connect with TLS")
 	}
 }
 
-var (
-	errNoMembers      = errors.New("a sentinel needs raft.members, the same list on every sentinel; set raft.single to run only one sentinel")
-	errNoMembersLines = errors.New("a sentinel needs the line 'sentinel raft-members s1=HOST:27379 s2=HOST:27379 s3=HOST:27379', the same on every sentinel, " +
-		"and 'sentinel raft-id s1', its own id; or, to run only one sentinel, 'sentinel raft-single yes'")
-)
+var errNoMembers = errors.New("a sentinel needs raft.members, the same list on every sentinel, or a master to monitor, through which it finds the others; set raft.single to run only one sentinel")
 
-// raft checks the membership and derives the addresses from it. Groups of one that nobody asked for would each elect
-// their own master.
+// raft validates the list of raft members and derives this sentinel's raft addresses from it. Running
+// without other members must be requested explicitly, because sentinels that ran alone by accident
+// would each elect their own master.
 func (v validator) raft(c *SentinelConfig) {
 	r := &c.Raft
 	if t := c.TLS; r.TLS != "no" && (t.CertFile == "" || t.KeyFile == "" || t.CACertFile == "" && t.CACertDir == "") {
@@ -113,11 +113,7 @@ func (v validator) raft(c *SentinelConfig) {
 	}
 	v.reachableByTLS(&c.TLS)
 	if len(r.Members) == 0 && c.Join == "" {
-		err := errNoMembers
-		if inRedisSyntax(v.file) {
-			err = errNoMembersLines
-		}
-		v.problems.add(Place{File: v.file}, "", err)
+		v.discovery(c)
 		return
 	}
 	if !v.membersDiffer(r.Members) {
@@ -130,10 +126,10 @@ func (v validator) raft(c *SentinelConfig) {
 	switch {
 	case c.Join != "" && (r.ID == "" || own < 0 && r.Advertise == ""):
 		v.fault("join", "needs raft.id, the name under which this sentinel joins, and raft.advertise, its address for the others (HOST:27379)")
-	case own < 0 && r.ID != "" && r.Advertise != "": // it has joined a running group, whose log names it
+	case own < 0 && r.ID != "" && r.Advertise != "": // a sentinel that joined later is listed in the raft log, not in raft.members
 		v.raftAddresses(r, r.Advertise)
 	case r.ID == "":
-		v.fault("raft.id", "is missing, and the addresses of this machine do not tell: which of the members %s is this sentinel?", formatMembers(r.Members))
+		v.fault("raft.id", "is missing and cannot be derived from this machine's addresses: set it to one of the members %s", formatMembers(r.Members))
 	case own < 0:
 		v.fault("raft.members", "this sentinel, %q (raft.id), is not among the members %s", r.ID, formatMembers(r.Members))
 	default:
@@ -141,9 +137,9 @@ func (v validator) raft(c *SentinelConfig) {
 	}
 }
 
-// memberHere is the id of the one member that has an address of this machine; "" unless there is exactly one.
+// memberHere returns the id of the one member that has an address of this machine; "" unless there is exactly one.
 func memberHere(members []Member) (id string) {
-	own, _ := net.InterfaceAddrs() // without them raft.id has to be set
+	own, _ := net.InterfaceAddrs() // on error no member matches, and the user must set raft.id
 	for _, m := range members {
 		host, _, _ := net.SplitHostPort(m.Addr)
 		ip := net.ParseIP(host)
@@ -180,9 +176,6 @@ func (v validator) raftAddresses(r *Raft, own string) {
 	}
 }
 
-// raftOffset is how far a lone sentinel's raft port lies above its port when no address is given.
-const raftOffset = 1000
-
 func (v validator) singleRaft(c *SentinelConfig) {
 	r := &c.Raft
 	if len(r.Members) > 1 {
@@ -201,7 +194,7 @@ func (v validator) singleRaft(c *SentinelConfig) {
 			addr = r.Listen
 		}
 		if addr == "" {
-			addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port+raftOffset))
+			addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port+RaftOffset))
 		}
 		r.Members = []Member{{r.ID, addr}}
 	}
@@ -221,16 +214,16 @@ func IsGroupName(name string) bool { return groupName.MatchString(name) }
 func (v validator) monitor(c *SentinelConfig, m *Monitor) {
 	fault := func(option, format string, args ...any) { v.faultOf(m.Name, monitorPrefix+option, format, args...) }
 	if !IsGroupName(m.Name) {
-		fault("name", "a name has letters, digits and any of . - _ only")
+		fault("name", "a name may contain only letters, digits and . - _")
 	}
 	if m.Master == "" {
 		fault("master", "is missing: host:port of the master at the first start")
 	}
 	if m.Quorum > len(c.Raft.Members) && len(c.Raft.Members) > 0 {
 		if v.find(Lookup(Sentinel, "monitor.quorum"), m.Name) == nil {
-			m.Quorum = len(c.Raft.Members) // the default is for three and more
+			m.Quorum = len(c.Raft.Members) // no quorum was configured, so lower the default to the number of sentinels
 		} else {
-			fault("quorum", "is %d, more than there are raft.members, %d", m.Quorum, len(c.Raft.Members))
+			fault("quorum", "is %d, which exceeds the number of raft.members, %d", m.Quorum, len(c.Raft.Members))
 		}
 	}
 	if least := 3 * c.Raft.Timeout; m.Lease < least {
@@ -248,13 +241,47 @@ func (v validator) monitor(c *SentinelConfig, m *Monitor) {
 func (v validator) proxy(c *ProxyConfig) {
 	dynamic, static := len(c.Sentinels) > 0, c.Master != ""
 	switch {
+	case len(c.Cluster) > 0:
+		v.cluster(c)
 	case dynamic && static:
-		v.fault("master", "contradicts sentinels: the topology has one source")
+		v.fault("master", "cannot be combined with sentinels: remove one of them")
 	case !dynamic && !static:
-		v.problems.add(Place{File: v.file}, "", errors.New("a proxy needs either sentinels and group, or master"))
+		v.problems.add(Place{File: v.file}, "", errors.New("a proxy needs either sentinels and group, or master, or cluster"))
 	case dynamic && c.Group == "":
 		v.fault("sentinels", "needs group, the name of the monitored group")
 	case dynamic && len(c.Replicas) > 0:
-		v.fault("replicas", "comes from the sentinels; it belongs to master only")
+		v.fault("replicas", "can only be used with master: with sentinels, replicas are discovered")
 	}
+}
+
+// cluster validates a proxy in front of a Redis or Valkey Cluster. Reads go to the masters unless the
+// user chooses otherwise, because a Redis replica answers nil for a key that has moved to another shard.
+func (v validator) cluster(c *ProxyConfig) {
+	switch {
+	case len(c.Sentinels) > 0:
+		v.fault("cluster", "cannot be combined with sentinels: remove one of them")
+	case c.Master != "":
+		v.fault("cluster", "cannot be combined with master: remove one of them")
+	case len(c.Replicas) > 0:
+		v.fault("replicas", "can only be used with master: with cluster, replicas are discovered")
+	}
+	for _, entry := range c.ClusterAddressMap {
+		from, to, _ := strings.Cut(entry, "=")
+		if !(isHost(from) && isHost(to)) && !(isHostPort(from) && isHostPort(to)) {
+			v.fault("cluster-address-map", "an entry must be HOST:PORT=HOST:PORT or HOST=HOST, got %q", HideURLPasswords(entry))
+		}
+	}
+	if v.find(Lookup(Proxy, "read-policy"), "") == nil {
+		c.ReadPolicy = "master"
+	}
+}
+
+func isHost(text string) bool {
+	return net.ParseIP(text) != nil || text != "" && !strings.ContainsAny(text, ":=, ")
+}
+
+func isHostPort(text string) bool {
+	host, _, _ := net.SplitHostPort(text)
+	_, err := parseAddr(&Directive{Min: 1}, text, nil)
+	return err == nil && isHost(host)
 }

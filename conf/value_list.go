@@ -30,8 +30,8 @@ func parseList(_ *Directive, text string, _ any) (any, error) {
 	return words, nil
 }
 
-// atBlanks splits where there is one blank, as CONFIG SET splits values that are several words. A file's are split as its
-// lines are, and come here with one blank between them.
+// atBlanks splits at each single space, as CONFIG SET does with multi-word values. Values from a file arrive
+// normalized to single spaces.
 func atBlanks(text string) []string {
 	if text == "" {
 		return nil
@@ -41,7 +41,7 @@ func atBlanks(text string) []string {
 
 func formatList(v any) string { return JoinArgs(v.([]string)) }
 
-// eachWord parses text as a list whose words all pass check, which may respell them.
+// eachWord parses text as a list whose words all pass check, which may normalize them.
 func eachWord(text string, check func(string) (string, error)) (any, error) {
 	list, err := parseList(nil, text, nil)
 	if err != nil {
@@ -56,7 +56,8 @@ func eachWord(text string, check func(string) (string, error)) (any, error) {
 	return words, nil
 }
 
-// parseWords keeps each word once and in the table's order, so that CONFIG GET answers as Redis does.
+// parseWords parses a list of words from d.Enum. It removes duplicates and sorts the words in the
+// order of d.Enum, so that CONFIG GET answers as Redis does.
 func parseWords(d *Directive, text string, _ any) (any, error) {
 	words := atBlanks(text)
 	if len(words) == 0 && d.Default != "" {
@@ -79,7 +80,7 @@ func parseAddrs(d *Directive, text string, _ any) (any, error) {
 	return eachWord(text, func(word string) (string, error) {
 		addr, err := parseAddr(d, word, nil)
 		if err != nil {
-			return "", fmt.Errorf("%w, got %q", err, word)
+			return "", fmt.Errorf("%w, got %q", err, HideURLPasswords(word))
 		}
 		return addr.(string), nil
 	})
@@ -88,7 +89,7 @@ func parseAddrs(d *Directive, text string, _ any) (any, error) {
 func parseLines(_ *Directive, text string, _ any) (any, error) {
 	var lines []string
 	for line := range strings.SplitSeq(text, "\n") {
-		if line = strings.TrimSpace(line); line != "" {
+		if line = strings.Trim(line, blanks); line != "" {
 			lines = append(lines, line)
 		}
 	}
@@ -180,7 +181,7 @@ func parseMembers(d *Directive, text string, _ any) (any, error) {
 		id, addr, ok := strings.Cut(word, "=")
 		parsed, err := parseAddr(d, addr, nil)
 		if !ok || id == "" || addr == "" || err != nil {
-			return nil, fmt.Errorf("%w, got %q", errMember, word)
+			return nil, fmt.Errorf("%w, got %q", errMember, HideURLPasswords(word))
 		}
 		members = append(members, Member{id, parsed.(string)})
 	}
@@ -215,7 +216,8 @@ func parseScores(_ *Directive, text string, _ any) (any, error) {
 
 func formatScores(v any) string { return strings.Trim(fmt.Sprint(v.([]int)), "[]") }
 
-// parseLimits changes the classes that text names and keeps the others as base has them, as Redis does.
+// parseLimits parses client-output-buffer-limit. As in Redis, client classes that text does not
+// mention keep their current limits, which are passed in base.
 func parseLimits(_ *Directive, text string, base any) (any, error) {
 	limits, _ := base.(OutputLimits)
 	words := atBlanks(text)

@@ -35,7 +35,7 @@ func formatBool(v any) string {
 	return "no"
 }
 
-// upper is the directive's inclusive upper bound.
+// upper returns the directive's inclusive upper bound.
 func (d *Directive) upper() int64 {
 	if d.Max == 0 {
 		return math.MaxInt64
@@ -59,7 +59,8 @@ func parseInteger(d *Directive, text string) (int64, error) {
 	return n, d.within(n)
 }
 
-// readInteger reads a number in its only spelling, as Redis's string2ll does: no sign but a minus, no leading zero.
+// readInteger parses a decimal integer as strictly as Redis's string2ll: a plus sign and leading zeros
+// are errors.
 func readInteger(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || strconv.FormatInt(n, 10) != text {
@@ -92,12 +93,13 @@ func parseOctal(d *Directive, text string, _ any) (any, error) {
 
 func formatOctal(v any) string { return strconv.FormatInt(int64(v.(int)), 8) }
 
-// sizeUnits are Redis's (memtoull in util.c): the plain letter is decimal, with a b it is binary.
+// sizeUnits maps Redis's size suffixes to bytes (memtoull in util.c): k, m and g are powers of 1000,
+// and kb, mb and gb are powers of 1024.
 var sizeUnits = map[string]int64{
 	"": 1, "b": 1, "k": 1000, "kb": 1 << 10, "m": 1000 * 1000, "mb": 1 << 20, "g": 1000 * 1000 * 1000, "gb": 1 << 30,
 }
 
-// readSize reads bytes without looking at bounds; -1 is more than an int64 holds.
+// readSize parses a byte size without checking the directive's bounds. It returns -1 on overflow.
 func readSize(text string) (int64, bool) {
 	digits := strings.TrimRightFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 	unit, known := sizeUnits[strings.ToLower(text[len(digits):])]
@@ -146,7 +148,7 @@ func formatPercentSize(v any) string {
 	return formatSize(v)
 }
 
-// parseDuration reads our own durations. A bare number is milliseconds, as in every Redis name that ends so.
+// parseDuration parses the value of a Duration directive. A bare number means milliseconds.
 func parseDuration(d *Directive, text string, _ any) (any, error) {
 	v, err := time.ParseDuration(text)
 	if ms, intErr := strconv.ParseInt(text, 10, 64); intErr == nil {
@@ -168,7 +170,7 @@ func parseDuration(d *Directive, text string, _ any) (any, error) {
 	return v, nil
 }
 
-// formatDuration is time.Duration's text without its zero tail: 1m, not 1m0s.
+// formatDuration formats a time.Duration without trailing zero units: 1m, not 1m0s.
 func formatDuration(v any) string {
 	text := v.(time.Duration).String()
 	for _, zero := range []string{"0s", "0m"} {
@@ -179,7 +181,8 @@ func formatDuration(v any) string {
 	return text
 }
 
-// unitCodec reads an integer of unit; bounds are in that unit too.
+// unitCodec returns the codec for a duration that is written as a whole number of the given unit, such
+// as seconds. The directive's Min and Max are in the same unit.
 func unitCodec(unit time.Duration) codec {
 	return codec{
 		parse: func(d *Directive, text string, _ any) (any, error) {
@@ -187,7 +190,7 @@ func unitCodec(unit time.Duration) codec {
 			if err != nil {
 				return nil, err
 			}
-			// What a Duration cannot hold is no sensible wait: it is refused with the bounds a Duration has.
+			// Reject values that overflow a time.Duration.
 			bounded := Directive{Min: d.Min, Max: min(d.upper(), math.MaxInt64/int64(unit))}
 			return time.Duration(n) * unit, bounded.within(n)
 		},

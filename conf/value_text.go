@@ -14,7 +14,7 @@ func parseString(_ *Directive, text string, _ any) (any, error) { return text, n
 
 func formatString(v any) string { return v.(string) }
 
-// choose finds word among the directive's words, whatever its case, and returns it as the table spells it.
+// choose looks up word in d.Enum, ignoring case, and returns it in the spelling of d.Enum.
 func (d *Directive) choose(word string) (string, error) {
 	word = cmp.Or(laterWords[d.Name+" "+strings.ToLower(word)], word)
 	i := slices.IndexFunc(d.Enum, func(w string) bool { return strings.EqualFold(w, word) })
@@ -26,7 +26,8 @@ func (d *Directive) choose(word string) (string, error) {
 
 func parseEnum(d *Directive, text string, _ any) (any, error) { return d.choose(text) }
 
-// The classes of keyspace events in the order Redis prints them; A stands for the first ten.
+// eventOrder lists the class letters of notify-keyspace-events in the order in which Redis prints
+// them. eventAll lists the classes that the letter "A" stands for.
 const (
 	eventOrder = "g$lshzxetdnKEm"
 	eventAll   = "g$lshzxetd"
@@ -34,7 +35,8 @@ const (
 
 var errEvents = redisText("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
 
-// parseEvents keeps each class once and in Redis's order, so that CONFIG GET answers as Redis does.
+// parseEvents parses notify-keyspace-events. It removes duplicate event classes and sorts them in
+// Redis's order, so that CONFIG GET answers as Redis does.
 func parseEvents(_ *Directive, text string, _ any) (any, error) {
 	set := strings.ReplaceAll(text, "A", eventAll)
 	if strings.Trim(set, eventOrder) != "" {
@@ -46,7 +48,8 @@ func parseEvents(_ *Directive, text string, _ any) (any, error) {
 			out.WriteRune(class)
 		}
 	}
-	// n is no part of A, and Redis drops it where A is printed; it is kept here, or it could not be read back.
+	// The alias "A" does not include the class "n" (new keys). Redis omits "n" when it prints "A"; it
+	// is kept here so that parsing the result gives the same classes.
 	return strings.Replace(out.String(), eventAll, "A", 1), nil
 }
 
@@ -85,7 +88,7 @@ func parseHostPort(d *Directive, text string, _ any) (any, error) {
 	if len(words) != 2 {
 		return nil, errArgs
 	}
-	if _, err := strconv.ParseUint(words[1], 10, 16); err != nil { // 0 is a master that never answers, as in Redis
+	if _, err := strconv.ParseUint(words[1], 10, 16); err != nil { // as in Redis, port 0 is accepted although no master can answer there
 		return nil, errMasterPort
 	}
 	return net.JoinHostPort(strings.Trim(words[0], "[]"), words[1]), nil

@@ -1,10 +1,13 @@
 package conf
 
-import "strings"
+import (
+	"strings"
+	"unicode/utf8"
+)
 
-// SplitArgs splits a line into words as Redis splits the lines of its configuration (sdssplitargs): blanks separate,
-// "…" takes the escapes \n \r \t \b \a \xHH \" and \\, '…' takes \' only, and a closing quote ends its word. It reports
-// false when a quote is not closed or is followed by anything but a blank.
+// SplitArgs splits a line into words as Redis splits the lines of its configuration (sdssplitargs): spaces
+// separate, "…" takes the escapes \n \r \t \b \a \xHH \" and \\, '…' takes \' only, and a closing quote ends
+// its word. It reports false when a quote is not closed or is followed by anything but a space.
 func SplitArgs(line string) (words []string, ok bool) {
 	for {
 		line = strings.TrimLeft(line, blanks)
@@ -21,7 +24,7 @@ func SplitArgs(line string) (words []string, ok bool) {
 
 const blanks = " \t\r\n\v\f"
 
-// splitWord takes the first word off a line that does not begin with a blank. A quote may open in the middle of a word.
+// splitWord takes the first word off a line that does not begin with a space. A quote may open in the middle of a word.
 func splitWord(line string) (word, rest string, ok bool) {
 	var out []byte
 	for i := 0; i < len(line); i++ {
@@ -77,7 +80,7 @@ func unescape(text string) (b byte, length int) {
 	return text[0], 1
 }
 
-// hexDigit is the digit's value, or -1.
+// hexDigit returns the digit's value, or -1.
 func hexDigit(c byte) int {
 	if c >= 'A' && c <= 'F' {
 		c += 'a' - 'A'
@@ -96,9 +99,9 @@ func JoinArgs(words []string) string {
 	return strings.Join(quoted, " ")
 }
 
-// quoteArg quotes a word that is empty or holds what would not be read as it stands.
+// quoteArg quotes a word that is empty or contains special characters.
 func quoteArg(word string) string {
-	plain := word != "" && strings.IndexFunc(word, func(r rune) bool {
+	plain := word != "" && utf8.ValidString(word) && strings.IndexFunc(word, func(r rune) bool {
 		return r <= ' ' || r == '"' || r == '\'' || r == 0x7f || r == '\v'
 	}) < 0
 	if plain {
@@ -107,9 +110,10 @@ func quoteArg(word string) string {
 	return doubleQuoted(word)
 }
 
-// doubleQuoted writes a word in double quotes, with escapes for what has no other form there.
+// doubleQuoted returns word in double quotes. It escapes quotes, backslashes and control characters,
+// and also non-ASCII bytes if word is not valid UTF-8.
 func doubleQuoted(word string) string {
-	out := []byte{'"'}
+	out, binary := []byte{'"'}, !utf8.ValidString(word)
 	for i := range len(word) {
 		switch c := word[i]; {
 		case c == '"' || c == '\\':
@@ -120,7 +124,7 @@ func doubleQuoted(word string) string {
 			out = append(out, `\r`...)
 		case c == '\t':
 			out = append(out, `\t`...)
-		case c < ' ' || c == 0x7f:
+		case c < ' ' || c == 0x7f || binary && c >= utf8.RuneSelf:
 			out = append(out, '\\', 'x', hexDigits[c>>4], hexDigits[c&15])
 		default:
 			out = append(out, c)

@@ -2,25 +2,25 @@ package election
 
 import (
 	"context"
-	"errors"
+	"os"
 	"time"
 
+	"holdfast/backend/netio/portcheck"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
-	"holdfast/conf"
-	"holdfast/election/internal/consensus"
+	"holdfast/election/internal/api"
 	"holdfast/election/internal/failover"
 	"holdfast/election/internal/group"
-	"holdfast/election/internal/health"
 )
 
-// callToken goes with a request to a node, and tells which request it was and whose memory the
-// outcome belongs to.
+// callToken accompanies a request that the leader sends to a node during a failover. When the reply
+// arrives, the token tells which request it answers (field call) and where to record it (field by).
 type callToken struct {
 	by   *failover.Answers
 	call failover.Call
 }
 
-// act carries out what package failover has decided.
+// act executes the plan that failover.Step returned.
 func (l *loop) act(g *group.Group, m *monitored, a *failover.Answers, p failover.Plan, now time.Time) {
 	for _, action := range p.Actions {
 		switch x := action.(type) {
@@ -47,8 +47,9 @@ func (l *loop) send(m *monitored, a *failover.Answers, c failover.Call) {
 	m.nodes[c.Addr].probe.Send(c.Request, callToken{by: a, call: c})
 }
 
-// verify asks raft whether this sentinel still leads, before it grants a lease. A leader that
-// no majority answers loses its term in raft, and the question fails.
+// verify confirms with raft that this sentinel is still the leader, before it grants the master a
+// lease (a time-limited permission to serve). The check fails if a majority of the sentinels does not
+// respond.
 func (l *loop) verify(a *failover.Answers, lease failover.Lease) {
 	l.start(func(context.Context) {
 		err := l.raft.Verify()
@@ -56,18 +57,21 @@ func (l *loop) verify(a *failover.Answers, lease failover.Lease) {
 	})
 }
 
-// Bounds of a proposal.
+// Timing of raft proposals.
 const (
-	proposeWait  = 8 * time.Second       // then its outcome is unknown, and it is decided anew
-	proposeAgain = 20 * time.Millisecond // after a failure; not at once, or a deposed leader spins
+	proposeWait  = 8 * time.Second       // timeout of a raft proposal; the entry may still be committed afterward
+	proposeRetry = 20 * time.Millisecond // delay after a failed proposal, so that a sentinel that lost leadership does not retry in a tight loop
 )
 
-// propose proposes a command on a group. The committed state shows its outcome.
+// propose submits command c for group g to the raft log, and clears a.Committing when the attempt has
+// finished. It ignores errors, because the main loop sees in the committed state whether c took
+// effect.
 func (l *loop) propose(g *group.Group, a *failover.Answers, c group.Command, now time.Time) {
 	l.commit(g.Name, c, now, func(error) { a.Committing = false })
 }
 
-// commit proposes a command. done runs in the loop.
+// commit submits command c for the named group to the raft log in the background. It then calls done
+// with the result on the main loop's goroutine.
 func (l *loop) commit(name string, c group.Command, now time.Time, done func(error)) {
 	entry := group.Encode(name, now, c)
 	l.start(func(ctx context.Context) {
@@ -77,74 +81,18 @@ func (l *loop) commit(name string, c group.Command, now time.Time, done func(err
 		if err != nil && ctx.Err() == nil {
 			select {
 			case <-ctx.Done():
-			case <-time.After(proposeAgain):
+			case <-time.After(proposeRetry):
 			}
 		}
 		l.post(func() {
 			if err == nil {
 				l.simulate(c)
 			} else {
-				l.log.Info("An entry was not committed to the raft log", "kind", group.KindOf(c), "error", err.Error())
+				l.log.Info("An entry was not committed to the raft log: this sentinel's proposed change to a group's state was rejected or not confirmed", "kind", group.KindOf(c), "error", err.Error())
 			}
 			done(err)
 		})
 	})
-}
-
-// register commits what the configuration has and the log does not: this sentinel, the other
-// sentinels that have reported, and the monitored groups. It also has the others forget
-// sentinels that were removed.
-func (l *loop) register(state *group.State, now time.Time) {
-	if l.proposing {
-		return
-	}
-	name, c := l.unregistered(state)
-	if c == nil {
-		return
-	}
-	l.proposing = true
-	l.commit(name, c, now, func(error) { l.proposing = false })
-}
-
-func (l *loop) unregistered(state *group.State) (string, group.Command) {
-	if me := l.self(); state.Sentinels[l.id] != me {
-		return "", &group.Join{Sentinel: me}
-	}
-	for id, r := range l.reports {
-		if s := r.sentinel(); state.Sentinels[id] != s {
-			return "", &group.Join{Sentinel: s}
-		}
-	}
-	for _, m := range l.cfg.Monitors {
-		if state.Groups[m.Name] == nil && !state.Removed[m.Name] {
-			return m.Name, createOf(m)
-		}
-	}
-	if c := l.leaver(state); c != nil {
-		return "", c
-	}
-	if c := l.levelToRaise(state); c != nil {
-		return "", c
-	}
-	return "", nil
-}
-
-func (l *loop) self() group.Sentinel {
-	return group.Sentinel{ID: l.id, Addr: l.s.announced(), RunID: l.s.runID}
-}
-
-func createOf(m conf.Monitor) *group.Create {
-	lease := m.Lease
-	if !m.Fencing {
-		lease = 0
-	}
-	return &group.Create{
-		Name: m.Name, ID: randomID(), Master: m.Master, Nodes: m.Replicas,
-		Settings: group.Settings{
-			Quorum: m.Quorum, DownAfter: m.DownAfter, FailoverTimeout: m.FailoverTimeout, ParallelSyncs: m.ParallelSyncs,
-			WriteAcks: m.WriteAcks, FastDown: m.FastDown, Strict: m.WriteAcksPolicy == "strict", Lease: lease, Available: m.Promotion == "available",
-		},
-	}
 }
 
 // recheck asks the other sentinels, and this one, whether the master is still down, before a
@@ -155,36 +103,45 @@ func (l *loop) recheck(g *group.Group, a *failover.Answers, r failover.Recheck, 
 		p.call([]string{"HOLDFAST", "VERDICT", g.Name, r.RunID}, func(v resp.Value, err error) {
 			l.due = true
 			if err == nil {
-				a.Rechecked(id, r.RunID, counts(g, a, health.Verdict{Down: v.Int == verdictDown, ConnRefused: v.Int == verdictGone, ProcessExited: v.Int == verdictDead}))
+				a.Rechecked(id, r.RunID, counts(g, a, api.ParseVerdict(v.Int)))
 			}
 		})
 	}
 }
 
-// failover is SENTINEL FAILOVER at the leader. done gets the error for the client; nil when the
-// failover has begun.
-func (l *loop) failover(name string, force bool, done func(error)) {
-	g := l.machine.state.Load().Groups[name]
-	m := l.groups[name]
-	switch {
-	case !l.leads():
-		done(consensus.ErrNotLeader)
-		return
-	case g == nil || m == nil || m.answers == nil:
-		done(errNoSuchMaster)
-		return
-	}
-	now := time.Now()
-	c, err := failover.Planned(g, m.answers, force, now)
-	if err != nil {
-		done(err)
-		return
-	}
-	l.log.Info("Executing user requested FAILOVER of '" + name + "'")
-	l.commit(name, c, now, func(err error) {
-		if errors.Is(err, group.ErrStale) {
-			err = failover.ErrChanging // something else was committed first: look again
+// checkPort tests in the background whether the master answers on its client port, and records the
+// result with a.PortChecked.
+func (l *loop) checkPort(a *failover.Answers, c failover.CheckPort) {
+	secure := l.s.nodeOptions().TLS
+	l.start(func(ctx context.Context) {
+		var outage *protocol.Outage
+		if r := portcheck.Check(ctx, c.Master.Addr, c.Others, secure); !r.Answers {
+			outage = &protocol.Outage{Connects: r.Connects, Reached: r.Reached}
 		}
-		done(err)
+		l.post(func() { a.PortChecked(c, outage, time.Now()) })
 	})
+}
+
+// simulate exits the process if SENTINEL SIMULATE-FAILURE requested a crash at the failover step that
+// was just committed to the raft log.
+func (l *loop) simulate(committed group.Command) {
+	asked := l.s.failure.Load()
+	if asked != 0 && failureAt(committed)&asked != 0 {
+		l.log.Warn("Sentinel CRASH because of SENTINEL simulate-failure")
+		os.Exit(99) // same exit status as Redis
+	}
+}
+
+// failureAt returns the SENTINEL SIMULATE-FAILURE flag that calls for a crash after the given raft
+// command is committed, or 0 if there is none.
+func failureAt(committed group.Command) uint32 {
+	switch c := committed.(type) {
+	case *group.Seal:
+		if c.Cause != group.ForBirth {
+			return api.CrashAfterElection
+		}
+	case *group.Open:
+		return api.CrashAfterPromotion
+	}
+	return 0
 }

@@ -3,6 +3,8 @@ package election
 import (
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // master asks a sentinel for a field of SENTINEL MASTER.
@@ -17,6 +19,7 @@ func (c *cluster) master(id, field string) string {
 // A setting that is changed at one sentinel holds there with the reply, then at
 // every other, at one that was not there, and after all were restarted.
 func TestSetHoldsEverywhere(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, quiet)
 	c.whole(2)
@@ -34,8 +37,8 @@ func TestSetHoldsEverywhere(t *testing.T) {
 	c.start("s3")
 	holds := func(id string) {
 		t.Helper()
-		eventually(t, "the setting at "+id, func() bool { return c.master(id, "quorum") == "4" })
-		eventually(t, id+" to log in to the nodes as another user", func() bool { return c.sentinels[id].asUser("other") })
+		testkit.Eventually(t, "the setting at "+id, func() bool { return c.master(id, "quorum") == "4" })
+		testkit.Eventually(t, id+" to log in to the nodes as another user", func() bool { return c.sentinels[id].asUser("other") })
 	}
 	for _, id := range ids {
 		holds(id)
@@ -67,7 +70,7 @@ func (s *Sentinel) asUser(user string) bool {
 	return <-all
 }
 
-// write-acks is a wish: the pair in force follows through the master, and comes
+// write-acks is a wish: the pair in effect follows through the master, and comes
 // back the same way.
 func TestSetWriteAcks(t *testing.T) {
 	t.Parallel()
@@ -78,7 +81,7 @@ func TestSetWriteAcks(t *testing.T) {
 		if v, err := c.do("s2", "SENTINEL", "SET", "mymaster", "write-acks", n); err != nil || v.Text != "OK" {
 			t.Fatalf("SENTINEL SET: %v, %v", v.Text, err)
 		}
-		eventually(t, "write-acks "+n+" in force", func() bool {
+		testkit.Eventually(t, "write-acks "+n+" in force", func() bool {
 			g := c.sentinels["s1"].group()
 			return g.Holders.N == int(n[0]-'0') && g.Next == nil && !g.Degraded
 		})
@@ -94,6 +97,7 @@ func TestSetWriteAcks(t *testing.T) {
 
 // A setting is not committed where no majority is, and says so.
 func TestSetWithoutMajority(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, quiet)
 	c.whole(2)

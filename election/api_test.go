@@ -3,6 +3,7 @@ package election
 import (
 	"bufio"
 	"context"
+	"errors"
 	"net"
 	"os/exec"
 	"regexp"
@@ -13,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/topology"
@@ -29,16 +31,16 @@ func TestAPI(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, quiet)
 	top := c.whole(2)
-	masterHost, masterPort := splitHostPort(top.Master.Addr)
-	eventually(t, "every sentinel to know the others", func() bool {
+	masterHost, masterPort, _ := net.SplitHostPort(top.Master.Addr)
+	testkit.Eventually(t, "every sentinel to know the others", func() bool {
 		for _, s := range c.sentinels {
-			if len(s.machine.state.Load().Sentinels) != 3 {
+			if len(s.machine.State().Sentinels) != 3 {
 				return false
 			}
 		}
 		return true
 	})
-	eventually(t, "every sentinel to be connected to the master", func() bool {
+	testkit.Eventually(t, "every sentinel to be connected to the master", func() bool {
 		for _, id := range ids {
 			if v, err := c.do(id, "SENTINEL", "MASTER", "mymaster"); err != nil || v.Pairs()["flags"].Text != "master" {
 				return false
@@ -66,19 +68,21 @@ func TestAPI(t *testing.T) {
 				"CLIENT TRACKING maybe":        "^ERR syntax error$",
 				"CLIENT GETREDIR":              "^-1$",
 				"CLIENT KILL 127.0.0.1:1":      "^ERR No such client$",
+				"CLIENT KILL MAXAGE 99999":     "^0$",
+				"CLIENT KILL MAXAGE 0":         "^ERR maxage should be greater than 0$",
 				"CLIENT KILL ID 9999999":       "^0$",
 				"CLIENT KILL ID 1 SKIPME some": "^ERR syntax error$",
 				"COMMAND COUNT":                `^\d+$`,
 				"SHUTDOWN please":              "^ERR syntax error$",
 				"HELLO 4":                      "^NOPROTO unsupported protocol version$",
-				"HELLO":                        "^server redis version 7.2.6 proto 2 id .* mode sentinel role sentinel modules",
+				"HELLO":                        "^server redis version 7.4.1 proto 2 id .* mode sentinel role sentinel modules",
 				"COMMAND":                      "^$",
 
 				"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster": "^" + masterHost + " " + masterPort + "$",
 				"SENTINEL get-master-addr-by-name nosuch":   "^nil$",
 				"SENTINEL GET-MASTER-ADDR-BY-NAME":          "^ERR wrong number of arguments for 'sentinel|get-master-addr-by-name' command$",
 				"SENTINEL MASTER nosuch":                    "^ERR No such master with that name$",
-				"SENTINEL MASTER mymaster":                  "name mymaster ip " + masterHost + " port " + masterPort + " runid [0-9a-f]{40} flags master .* num-slaves 2 num-other-sentinels 2 quorum 2 failover-timeout \\d+ parallel-syncs 1 write-acks 1 write-acks-policy degrade lease-milliseconds \\d+ fast-down no promotion safe$",
+				"SENTINEL MASTER mymaster":                  "name mymaster ip " + masterHost + " port " + masterPort + " runid [0-9a-f]{40} flags master .* num-slaves 2 num-other-sentinels 2 quorum 2 failover-timeout \\d+ parallel-syncs 1 write-acks 1 write-acks-policy degrade lease-milliseconds \\d+ fast-down no promotion safe feature-level 0$",
 				"SENTINEL MYID":                             "^" + c.sentinels[id].runID + "$",
 				"SENTINEL CKQUORUM mymaster":                "^OK 3 usable Sentinels. Quorum and failover authorization can be reached$",
 				"SENTINEL IS-MASTER-DOWN-BY-ADDR " + masterHost + " " + masterPort + " 0 *": `^0 \* 0$`,
@@ -106,13 +110,15 @@ func TestAPI(t *testing.T) {
 				"SENTINEL DEBUG info-period":                                                "^ERR Unknown option or number of arguments for SENTINEL DEBUG 'info-period'$",
 				"SENTINEL DEBUG nosuch 1":                                                   "^ERR Unknown option or number of arguments for SENTINEL DEBUG 'nosuch'$",
 				"SENTINEL DEBUG INFO-period 0":                                              "^ERR Invalid argument '0' for SENTINEL DEBUG 'INFO-period'$",
-				"SENTINEL DEBUG info-period 1":                                              "^ERR SENTINEL DEBUG changes nothing here: ",
+				"SENTINEL DEBUG info-period 10000":                                          "^OK$",
+				"COMMAND DOCS ping get":                                                     "^ping summary .* group connection$",
+				"COMMAND LIST":                                                              " client.setinfo .* sentinel.monitor ",
 				"SENTINEL PENDING-SCRIPTS":                                                  "^$",
 				"SENTINEL FAILOVER mymaster SOON":                                           "^ERR syntax error$",
 				"SENTINEL RESET nosuch*":                                                    "^0$",
 				"SENTINEL HELP":                                                             "SENTINEL FAILOVER|FAILOVER <master-name>",
 				"INFO sentinel":                                                             `master0:name=mymaster,status=ok,address=` + top.Master.Addr + `,slaves=2,sentinels=3`,
-				"INFO server":                                                               `^# Server\r\nredis_version:7.2.6\r\nholdfast_version:[0-9.]+\r\n[^#]*redis_mode:sentinel\r\nos:Linux [^#]*run_id:[0-9a-f]{40}\r\ntcp_port:\d+\r\n[^#]*config_file:\r\n[^#]*listener0:name=tcp,bind=127.0.0.1,port=\d+\r\nholdfast_admin:\r\n$`,
+				"INFO server":                                                               `^# Server\r\nredis_version:7.4.1\r\nholdfast_version:[0-9.]+\r\n[^#]*redis_mode:sentinel\r\nos:Linux [^#]*run_id:[0-9a-f]{40}\r\ntcp_port:\d+\r\n[^#]*config_file:\r\n[^#]*listener0:name=tcp,bind=127.0.0.1,port=\d+\r\nholdfast_admin:\r\n$`,
 				"INFO":                                                                      `(?s)^# Server\r\n.*\r\n\r\n# Clients\r\nconnected_clients:[1-9].*\r\n\r\n# Stats\r\n.*\r\n\r\n# CPU\r\nused_cpu_sys:\d+\.\d{6}\r\n.*\r\n\r\n# Sentinel\r\nsentinel_masters:1\r\n`,
 				"INFO CPU nosuch clients":                                                   `^# Clients\r\n[^#]*\r\n\r\n# CPU\r\n[^#]*$`,
 				"INFO nosuch":                                                               "^$",
@@ -120,7 +126,7 @@ func TestAPI(t *testing.T) {
 				"HOLDFAST HELLO 1":                                                          "^version 1 part sentinel id " + id + "$",
 				"HOLDFAST HELLO 2":                                                          "^ERR this sentinel speaks version 1",
 				"HOLDFAST WATCH nosuch":                                                     "^ERR No such master with that name$",
-				"HOLDFAST REPORT {":                                                         "^ERR cannot read the report$",
+				"HOLDFAST REPORT {":                                                         "^ERR invalid sentinel report$",
 				"HOLDFAST VERDICT mymaster " + top.Master.RunID:                             "^0$",
 			} {
 				v, err := c.do(id, strings.Fields(request)...)
@@ -197,12 +203,10 @@ func killClient(t *testing.T, c *cluster) {
 }
 
 func redisCLI(t *testing.T, c *cluster, top *topology.Topology) {
-	if _, err := exec.LookPath("redis-cli"); err != nil {
-		t.Skip("redis-cli is not installed")
-	}
-	_, port := splitHostPort(c.sentinels["s2"].Addr())
+	testkit.RequireProgram(t, "redis-cli")
+	_, port, _ := net.SplitHostPort(c.sentinels["s2"].Addr())
 	out, err := exec.Command("redis-cli", "-p", port, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").CombinedOutput()
-	if host, p := splitHostPort(top.Master.Addr); err != nil || string(out) != host+"\n"+p+"\n" {
+	if host, p, _ := net.SplitHostPort(top.Master.Addr); err != nil || string(out) != host+"\n"+p+"\n" {
 		t.Errorf("%q, %v", out, err)
 	}
 	out, err = exec.Command("redis-cli", "-3", "-p", port, "SENTINEL", "MASTER", "mymaster").CombinedOutput()
@@ -231,7 +235,7 @@ func goRedis(t *testing.T, c *cluster, top *topology.Topology) {
 }
 
 func python(t *testing.T, c *cluster, top *topology.Topology) {
-	_, port := splitHostPort(c.sentinels["s3"].Addr())
+	_, port, _ := net.SplitHostPort(c.sentinels["s3"].Addr())
 	script := `
 import sys
 try:
@@ -244,7 +248,7 @@ print(len(s.discover_slaves("mymaster")))
 `
 	out, err := exec.Command(interpreter(), "-c", script).CombinedOutput()
 	if e, ok := err.(*exec.ExitError); ok && e.ExitCode() == 77 {
-		t.Skip("python3-redis is not installed")
+		testkit.Require(t, "python-redis", errors.New("python3-redis is not installed"))
 	}
 	if err != nil || string(out) != top.Master.Addr+"\n2\n" {
 		t.Errorf("%s, %v", out, err)
@@ -276,6 +280,7 @@ func brokenClients(t *testing.T, c *cluster) {
 // Subscribers of any sentinel see the switch, in RESP2 and RESP3; watching
 // proxies get the topology.
 func TestEventsAndWatch(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	old := c.whole(2).Master.Addr
@@ -347,7 +352,7 @@ func TestPasswordsAndLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	eventually(t, "the sentinel to know the others", func() bool {
+	testkit.Eventually(t, "the sentinel to know the others", func() bool {
 		v, err := conn.Do(ctx, "SENTINEL", "CKQUORUM", "mymaster")
 		if conn.Broken() != nil {
 			t.Fatalf("with the password: %v", err)
@@ -358,17 +363,33 @@ func TestPasswordsAndLimits(t *testing.T) {
 		t.Errorf("with a wrong password: %v", err)
 	}
 	refused := ""
-	eventually(t, "a client too many", func() bool {
+	testkit.Eventually(t, "a client too many", func() bool {
 		nc, err := net.Dial("tcp", c.sentinels["s1"].Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { nc.Close() })
-		nc.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+		nc.SetDeadline(time.Now().Add(30 * time.Second))
+		nc.Write([]byte("PING\r\n"))
 		refused, _ = bufio.NewReader(nc).ReadString('\n')
-		return refused != ""
+		return !strings.HasPrefix(refused, "-NOAUTH")
 	})
 	if refused != "-ERR max number of clients reached\r\n" {
 		t.Errorf("above maxclients: %q", refused)
+	}
+	testkit.Eventually(t, "a proxy to get the topology from the full sentinel", func() bool {
+		proxy, err := client.Dial(ctx, c.sentinels["s1"].Addr(), client.Options{Password: "secret"})
+		if err != nil {
+			return false
+		}
+		defer proxy.Close()
+		_, err = proxy.Do(ctx, "HOLDFAST", "WATCH", "mymaster")
+		return err == nil
+	})
+	if _, err := c.do("s2", strings.Fields("PING 2 3 4 5 6 7 8 9 10 11")...); err == nil || !strings.Contains(err.Error(), "unauthenticated multibulk length") {
+		t.Errorf("11 arguments before the login: %v", err)
+	}
+	if _, err := c.do("s2", strings.Fields("HOLDFAST INTRODUCE id run 127.0.0.1:1 2 a b c d e f")...); err != nil && strings.Contains(err.Error(), "Protocol") {
+		t.Errorf("a node with many passwords cannot introduce itself: %v", err)
 	}
 }

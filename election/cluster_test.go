@@ -3,7 +3,6 @@ package election
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
@@ -23,25 +23,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if f := flag.Lookup("test.parallel"); f.Value.String() == f.DefValue {
-		f.Value.Set("4") // the tests wait, they do not compute
-	}
+	testkit.SetParallelism(6)
 	// Raft never answers an entry that was queued in the moment it shut down; the
 	// goroutine that waits for it ends with the process.
 	const pool = "github.com/panjf2000/ants/v2.(*poolCommon)." // of gnet, for as long as the process lives
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*deferError).Error"),
 		goleak.IgnoreTopFunction(pool+"purgeStaleWorkers"), goleak.IgnoreTopFunction(pool+"ticktock"))
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second * patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if ok() {
-			return
-		}
-	}
-	t.Fatalf("never came: %s", what)
 }
 
 // patience stretches the times of these tests where the machine is too busy to
@@ -159,9 +146,9 @@ func (c *cluster) stop(id string) {
 	s.Close()
 }
 
-func (s *Sentinel) group() *group.Group { return s.machine.state.Load().Groups["mymaster"] }
+func (s *Sentinel) group() *group.Group { return s.machine.State().Groups["mymaster"] }
 
-// stable waits until every running sentinel says that the group is stable, and
+// stable waits until every running sentinel reports that the group is stable, and
 // returns the topology.
 func (c *cluster) stable() *topology.Topology {
 	c.t.Helper()
@@ -171,7 +158,7 @@ func (c *cluster) stable() *topology.Topology {
 func (c *cluster) until(what string, ok func(t *topology.Topology) bool) *topology.Topology {
 	c.t.Helper()
 	var t *topology.Topology
-	eventually(c.t, what, func() bool {
+	testkit.Eventually(c.t, what, func() bool {
 		for _, s := range c.sentinels {
 			t = s.Topology("mymaster")
 			if t == nil || t.Phase != topology.Stable || !ok(t) {
@@ -195,7 +182,7 @@ func (c *cluster) whole(replicas int) *topology.Topology {
 		}
 		return up == replicas
 	})
-	eventually(c.t, "all replicas are holders", func() bool {
+	testkit.Eventually(c.t, "all replicas are holders", func() bool {
 		for _, s := range c.sentinels {
 			g := s.group()
 			if len(g.Holders.Members) != replicas || g.Next != nil {
@@ -210,7 +197,7 @@ func (c *cluster) whole(replicas int) *topology.Topology {
 func (c *cluster) leader() *Sentinel {
 	c.t.Helper()
 	var leader *Sentinel
-	eventually(c.t, "a leading sentinel", func() bool {
+	testkit.Eventually(c.t, "a leading sentinel", func() bool {
 		for _, s := range c.sentinels {
 			if s.raft.IsLeader() {
 				leader = s
@@ -226,7 +213,7 @@ func (c *cluster) leader() *Sentinel {
 func (c *cluster) mustWrite(value string) {
 	c.t.Helper()
 	i := 0
-	eventually(c.t, "a write to be answered", func() bool {
+	testkit.Eventually(c.t, "a write to be answered", func() bool {
 		for _, s := range c.sentinels {
 			if t := s.Topology("mymaster"); t != nil {
 				i++
@@ -237,7 +224,7 @@ func (c *cluster) mustWrite(value string) {
 	})
 }
 
-// nothingLost checks the master for every answered write.
+// nothingLost checks the master for every acknowledged write.
 func (c *cluster) nothingLost() {
 	c.t.Helper()
 	t := c.stable()
@@ -266,7 +253,7 @@ func doAt(addr string, args ...string) (resp.Value, error) {
 func (c *cluster) printed(id string, words ...string) {
 	c.t.Helper()
 	missing := ""
-	eventually(c.t, id+" to print the events", func() bool {
+	testkit.Eventually(c.t, id+" to print the events", func() bool {
 		text := c.logs[id].String()
 		for _, w := range words {
 			at := strings.Index(text, w)

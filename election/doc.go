@@ -1,38 +1,42 @@
-// Package election is the sentinel: one member of the group that watches the nodes,
-// agrees through raft on who is master, and carries a failover through.
+// Package election implements the sentinel. Sentinels monitor the nodes, agree through raft on the master
+// of each group, and perform failovers.
 //
-// # The journey of a failure
+// # How a failover proceeds
 //
-// A probe (internal/probe) hears nothing from the master any more. At every turn of the
-// loop (loop.go) internal/health judges the silence. The sentinel reports its verdict to
-// the one that leads the raft group, which commits it. When enough of them agree,
-// internal/failover decides the next step from the committed state (internal/group) and
-// from the nodes' answers. The loop carries the step out: a commit, a request to a node,
-// or a question to the other sentinels. Every sentinel applies each commit, prints its
-// events, informs its subscribers and the proxies that watch it, and wakes its own loop.
+// A probe (internal/probe) stops getting replies from the master. In each iteration of the loop (loop.go),
+// called a turn, internal/health decides whether the master is down. Each sentinel reports this verdict to
+// the raft leader, which commits it. Once a quorum agrees, internal/failover derives the next step from the
+// committed state (internal/group) and the nodes' replies. The loop executes the step: a commit, a request
+// to a node, or a query to the other sentinels. Every sentinel applies each commit (internal/fsm),
+// publishes its events (internal/events), notifies the proxies and wakes its own loop.
 //
-// When the leader dies, the next one finds in the committed state where the failover
-// stands, and in the nodes' answers the rest. A leader that does not reach a node which
-// others reach, and which the group needs, hands the lead over: it could give that node
-// no orders.
+// If the leader fails, its successor resumes from the committed state and the nodes' replies. A leader that
+// cannot reach a required node transfers leadership to a sentinel that can.
 //
-// docs/safety.md has the rules of a failover and the reason for each step.
-// docs/protocol.md has the commands between sentinels, nodes and proxies.
+// docs/safety.md explains the failover rules. docs/protocol.md describes the commands between sentinels,
+// nodes and proxies.
 //
-// # Who owns what
+// # Membership
 //
-// Only the loop's goroutine touches what belongs to the loop; others hand functions to
-// it. The committed state is immutable, and every goroutine may read it.
+// The raft log lists the sentinels. The first list comes from their configuration or, without one, from
+// the sentinels that find each other through the nodes (internal/discovery). Package internal/membership
+// adds and removes sentinels afterwards.
 //
-// # What clients get
+// # Concurrency
 //
-// Redis Sentinel's API on its port, in Redis's formats and texts: SENTINEL …, INFO, PING,
-// ROLE, and the events by SUBSCRIBE and PSUBSCRIBE. users.go decides what a user may ask.
-// docs/compatibility.md lists the differences.
+// Only the loop's goroutine accesses the loop's state; other goroutines send it functions to run. The
+// committed state is immutable, so any goroutine may read it.
 //
-// # What it does not guarantee
+// # Client API
 //
-// Clients of Redis Sentinel learn of a new master no sooner than they ask or hear an
-// event. Only the nodes' own protocol keeps a replaced master from answering. Plain Redis
-// nodes are watched and listed; they are not failed over yet.
+// Package internal/api serves the Redis Sentinel commands and events. It accesses the main loop only
+// through two types, `local` (local.go) and `leader` (leader.go). docs/compatibility.md lists the
+// differences from Redis.
+//
+// # Limitations
+//
+// Redis Sentinel clients learn of a new master only when they ask or receive an event, so they may
+// still write to the old one. The protocol between sentinels and Holdfast nodes keeps that replaced
+// master from acknowledging the writes. Plain Redis nodes are monitored and listed, but not failed
+// over.
 package election

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/topology"
@@ -24,6 +25,7 @@ func TestFirstMasterIsTheConfiguredOne(t *testing.T) {
 // A group is not born before every configured node has answered: one that is
 // still away may know an epoch.
 func TestFirstMasterWaitsForEveryNode(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(c *cluster) { c.nodes.nodes[c.nodes.order[2]].kill() })
 	away := c.nodes.nodes[c.nodes.order[2]]
@@ -35,7 +37,7 @@ func TestFirstMasterWaitsForEveryNode(t *testing.T) {
 // waitsFor waits until every sentinel's topology gives a reason that names what.
 func (c *cluster) waitsFor(what string) {
 	c.t.Helper()
-	eventually(c.t, "a reason that names "+what, func() bool {
+	testkit.Eventually(c.t, "a reason that names "+what, func() bool {
 		for _, s := range c.sentinels {
 			t := s.Topology("mymaster")
 			if t == nil || t.Phase != topology.Failover || !strings.Contains(t.Reason, what) {
@@ -47,6 +49,7 @@ func (c *cluster) waitsFor(what string) {
 }
 
 func TestMasterDies(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	old := c.whole(2).Master.Addr
@@ -73,6 +76,7 @@ func TestMasterDies(t *testing.T) {
 
 // A master that was only frozen still believes in its epoch when it thaws.
 func TestFrozenMasterReturns(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	old := c.whole(2).Master.Addr
@@ -100,6 +104,7 @@ func TestMasterRestartsFasterThanDownAfter(t *testing.T) {
 // With write-acks 1 and two holders both must be heard before one is chosen:
 // either may be the one that confirmed.
 func TestWaitsForTheHolders(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	top := c.whole(2)
@@ -118,12 +123,13 @@ func TestWaitsForTheHolders(t *testing.T) {
 // A dead replica leaves the holders while the master serves, so that the other
 // one alone may succeed the master afterwards.
 func TestDeadReplicaLeavesTheHolders(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, strict)
 	top := c.whole(2)
 	gone, last := c.nodes.nodes[top.Replicas[0].Addr], top.Replicas[1].Addr
 	gone.kill()
-	eventually(t, "one holder", func() bool {
+	testkit.Eventually(t, "one holder", func() bool {
 		g := c.leader().group()
 		return len(g.Holders.Members) == 1 && g.Next == nil
 	})
@@ -137,13 +143,14 @@ func TestDeadReplicaLeavesTheHolders(t *testing.T) {
 }
 
 func TestWholeGroupRestarts(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.whole(2)
 	for _, n := range c.nodes.nodes {
 		n.kill()
 	}
-	eventually(t, "the group to have no master", func() bool { return c.leader().Topology("mymaster").Phase == topology.Failover })
+	testkit.Eventually(t, "the group to have no master", func() bool { return c.leader().Topology("mymaster").Phase == topology.Failover })
 	for _, n := range c.nodes.nodes {
 		n.start()
 	}
@@ -157,6 +164,7 @@ func TestWholeGroupRestarts(t *testing.T) {
 }
 
 func TestAllSentinelsRestart(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, hasty)
 	before := c.whole(2)
@@ -179,6 +187,7 @@ func TestAllSentinelsRestart(t *testing.T) {
 // A replica process that is replaced by a new one is replaced among the
 // holders too: the new one holds nothing of what the old one confirmed.
 func TestReplicaRestarts(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, quiet)
 	top := c.whole(2)
@@ -186,7 +195,7 @@ func TestReplicaRestarts(t *testing.T) {
 	old := r.incarnation
 	r.kill()
 	r.start()
-	eventually(t, "the new incarnation among the holders", func() bool {
+	testkit.Eventually(t, "the new incarnation among the holders", func() bool {
 		g := c.leader().group()
 		return g.Holders.Has(r.incarnation) && !g.Holders.Has(old) && len(g.Holders.Members) == 2
 	})
@@ -202,7 +211,7 @@ func TestPlannedSwitchover(t *testing.T) {
 	c.mustWrite("before")
 	for round := range 3 {
 		asked := time.Now()
-		eventually(t, "the switchover to begin", func() bool { // a leader may miss a replica for a moment
+		testkit.Eventually(t, "the switchover to begin", func() bool { // a leader may miss a replica for a moment
 			v, _ := c.do(ids[round], "SENTINEL", "FAILOVER", "mymaster")
 			return v.Text == "OK"
 		})
@@ -218,7 +227,7 @@ func TestPlannedSwitchover(t *testing.T) {
 	}
 }
 
-// A candidate that dies while the master drains: the group goes on at a higher
+// A candidate that dies while the master drains: the group continues at a higher
 // epoch with the best there is, which may be the master itself.
 func TestCandidateDiesWhileDraining(t *testing.T) {
 	t.Parallel()
@@ -230,7 +239,7 @@ func TestCandidateDiesWhileDraining(t *testing.T) {
 			do(c.nodes.nodes[r.Addr])
 		}
 	}
-	eventually(t, "the switchover to begin", func() bool {
+	testkit.Eventually(t, "the switchover to begin", func() bool {
 		each((*fakeNode).freeze)
 		v, _ := c.do("s1", "SENTINEL", "FAILOVER", "mymaster")
 		if v.Text != "OK" { // a slow moment: they were found to be frozen first
@@ -245,6 +254,7 @@ func TestCandidateDiesWhileDraining(t *testing.T) {
 }
 
 func TestFailoverRefused(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	top := c.whole(2)
@@ -256,7 +266,7 @@ func TestFailoverRefused(t *testing.T) {
 	}
 	// The topology drops a replica as soon as the master misses it; to be chosen it
 	// must also be up for the leader itself, and that may be any of them by then.
-	eventually(t, "no replica up for any sentinel", func() bool {
+	testkit.Eventually(t, "no replica up for any sentinel", func() bool {
 		return !slices.ContainsFunc(ids, func(id string) bool {
 			v, err := c.do(id, "SENTINEL", "REPLICAS", "mymaster")
 			return err != nil || len(v.Elems) != len(top.Replicas) || slices.ContainsFunc(v.Elems, func(r resp.Value) bool {
@@ -264,7 +274,7 @@ func TestFailoverRefused(t *testing.T) {
 			})
 		})
 	})
-	eventually(t, "the reason of the refusal", func() bool { // there may be no leader for a moment
+	testkit.Eventually(t, "the reason of the refusal", func() bool { // there may be no leader for a moment
 		v, err := c.do("s2", "SENTINEL", "FAILOVER", "mymaster")
 		if err == nil {
 			t.Fatalf("without a replica: %+v", v)
@@ -274,8 +284,9 @@ func TestFailoverRefused(t *testing.T) {
 }
 
 // Sentinels that lost their memory take the group up again from what its nodes
-// remember: under its id, above every epoch, without a loss.
+// remember: under its ID, above every epoch, without a loss.
 func TestSentinelsLoseTheirData(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, quiet)
 	before := c.whole(2)
@@ -301,10 +312,11 @@ func strict(c *cluster) {
 	c.adjust = func(cfg *conf.SentinelConfig) { cfg.Monitors[0].WriteAcksPolicy = "strict" }
 }
 
-// Without replicas the group goes on with fewer confirmations, under a lease, and
+// Without replicas the group continues with fewer confirmations, under a lease, and
 // asks for them again when a replica is back. What is answered from then on is
 // never lost.
 func TestDegradesWithoutReplicas(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	top := c.whole(2)
@@ -329,8 +341,9 @@ func TestDegradesWithoutReplicas(t *testing.T) {
 	c.nothingLost()
 }
 
-// The replicas that are left do not reach each other: one of them goes on alone.
+// The replicas that are left do not reach each other: one of them continues alone.
 func TestHoldersThatDoNotReachTheChosenMaster(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	top := c.whole(2)
@@ -353,12 +366,13 @@ func TestHoldersThatDoNotReachTheChosenMaster(t *testing.T) {
 
 // With write-acks-policy strict writes wait for replicas, however long.
 func TestStrictWaitsForReplicas(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 2, strict)
 	top := c.whole(1)
 	replica := c.nodes.nodes[top.Replicas[0].Addr]
 	replica.kill()
-	eventually(t, "the reason to be told", func() bool {
+	testkit.Eventually(t, "the reason to be told", func() bool {
 		return strings.Contains(c.leader().Topology("mymaster").Reason, "writes wait: write-acks is 1, and only 0 replicas are up")
 	})
 	time.Sleep(2 * testDownAfter) // in which a group that degrades would
@@ -374,6 +388,7 @@ func TestStrictWaitsForReplicas(t *testing.T) {
 // With N = 0 a master that its sentinels have lost stops serving by itself, and
 // the next one begins no sooner than that.
 func TestLeases(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(c *cluster) { c.writeAcks = 0 })
 	top := c.whole(2)
@@ -400,7 +415,7 @@ func TestLeases(t *testing.T) {
 			}
 		}
 	}
-	eventually(t, "the lease to run out without a quorum", func() bool { return !served(last) })
+	testkit.Eventually(t, "the lease to run out without a quorum", func() bool { return !served(last) })
 	for _, id := range ids[1:] {
 		for _, other := range ids {
 			if other != id {
@@ -413,6 +428,7 @@ func TestLeases(t *testing.T) {
 
 // Without fencing a master with N = 0 serves as Redis does, whoever watches it.
 func TestWithoutFencing(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(c *cluster) {
 		c.writeAcks = 0
@@ -454,6 +470,7 @@ func TestFastDown(t *testing.T) {
 
 // Where no replica lost its link, a host that refuses is no proof.
 func TestFastDownNeedsAWitness(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, hasty)
 	top := c.whole(2)

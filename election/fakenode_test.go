@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -37,6 +38,7 @@ type fakeNode struct {
 	group    string
 	promised uint64
 	priority int
+	info     string // additional lines of INFO
 
 	// what does not
 	up          bool
@@ -93,7 +95,7 @@ func (n *fakeNode) start() {
 	n.conns, n.lns, n.up = map[net.Conn]bool{}, nil, true
 	for _, at := range []string{n.addr, n.control} {
 		var ln net.Listener
-		eventually(n.g.t, "the port "+at+" to be free", func() (ok bool) {
+		testkit.Eventually(n.g.t, "the port "+at+" to be free", func() (ok bool) {
 			var err error
 			ln, err = net.Listen("tcp", at)
 			return err == nil
@@ -132,7 +134,7 @@ func (n *fakeNode) closeControl() {
 	}
 }
 
-// freeze stops the process as SIGSTOP does; thaw lets it go on.
+// freeze stops the process as SIGSTOP does; thaw lets it continue.
 func (n *fakeNode) freeze() {
 	n.g.mu.Lock()
 	defer n.g.mu.Unlock()
@@ -249,7 +251,7 @@ func (n *fakeNode) answer(words []string) []byte {
 	case name == "PING":
 		return []byte("+PONG\r\n")
 	case name == "INFO":
-		return resp.AppendBulkString(nil, "# Server\r\nrun_id:"+n.runID+"\r\nrole:"+map[bool]string{true: "master", false: "slave"}[n.role == "master"]+"\r\n")
+		return resp.AppendBulkString(nil, "# Server\r\nrun_id:"+n.runID+"\r\nrole:"+map[bool]string{true: "master", false: "slave"}[n.role == "master"]+"\r\n"+n.info)
 	case name == "HOLDFAST" && len(words) > 1:
 		return n.holdfast(strings.ToUpper(words[1]), words[2:])
 	}
@@ -454,7 +456,7 @@ func (g *fakeGroup) write(addr, value string) bool {
 	return true
 }
 
-// lost are answered writes that the node does not have.
+// lost are acknowledged writes that the node does not have.
 func (g *fakeGroup) lost(addr string) (lost []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 	"holdfast/election/internal/group"
 	"holdfast/election/topology"
@@ -12,6 +13,7 @@ import (
 // A leader that does not reach the master, which the others reach, hands over;
 // replicas that come back meanwhile count all the same.
 func TestLeaderThatDoesNotReachTheMaster(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, slow)
 	top := c.whole(2)
@@ -27,7 +29,7 @@ func TestLeaderThatDoesNotReachTheMaster(t *testing.T) {
 	if got.Epoch != top.Epoch {
 		t.Errorf("epoch %d, was %d: a master that most sentinels reach was replaced", got.Epoch, top.Epoch)
 	}
-	eventually(t, "another leader", func() bool { return c.leader() != old })
+	testkit.Eventually(t, "another leader", func() bool { return c.leader() != old })
 	c.nothingLost()
 }
 
@@ -42,13 +44,14 @@ func slow(c *cluster) {
 // A leader that does not reach the one replica which can be the next master, and
 // which the others reach, hands over.
 func TestLeaderThatDoesNotReachTheNextMaster(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, slow)
 	top := c.whole(2)
 	frozen, next := c.nodes.nodes[top.Replicas[0].Addr], c.nodes.nodes[top.Replicas[1].Addr]
 	frozen.freeze()
 	defer frozen.thaw()
-	eventually(t, "the other replica to be the only holder", func() bool {
+	testkit.Eventually(t, "the other replica to be the only holder", func() bool {
 		g := c.leader().group()
 		return g.Next == nil && len(g.Holders.Members) == 1
 	})
@@ -60,7 +63,7 @@ func TestLeaderThatDoesNotReachTheNextMaster(t *testing.T) {
 	if got.Epoch == top.Epoch {
 		t.Errorf("epoch %d, as before", got.Epoch)
 	}
-	c.printed(old.id, "Handing the lead over to sentinel", next.addr)
+	c.printed(old.id, "Transferring leadership to sentinel", next.addr)
 	c.nothingLost()
 }
 
@@ -90,6 +93,7 @@ func TestReachOfNodes(t *testing.T) {
 // A replica that only the master reaches counts for confirmations where no other
 // is left.
 func TestReplicaThatOnlyTheMasterReaches(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	top := c.whole(1)
@@ -97,7 +101,7 @@ func TestReplicaThatOnlyTheMasterReaches(t *testing.T) {
 	for _, id := range ids {
 		defer c.nodes.part(id, replica.addr)()
 	}
-	eventually(t, "the sentinels to miss it", func() bool {
+	testkit.Eventually(t, "the sentinels to miss it", func() bool {
 		return !c.leader().Topology("mymaster").Replicas[0].Up
 	})
 	time.Sleep(2 * testDownAfter) // in which the group would degrade

@@ -8,51 +8,54 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/election/internal/api"
+	"holdfast/election/internal/membership"
 )
 
-// joinAgain is the pause between two requests to join.
-const joinAgain = 250 * time.Millisecond
+// joinRetry is the pause between this sentinel's attempts to join the raft cluster.
+const joinRetry = 250 * time.Millisecond
 
-// join has the sentinel that --join names add this one to its group, and returns when this one
-// has a vote. It asks again while the others are out of reach or busy, and gives up when they
-// refuse. At later starts, when this sentinel is a member, it does nothing.
+// join asks the sentinel given by --join to add this sentinel to the raft cluster, and returns once
+// this sentinel is a voting member. It retries while the other sentinels are unreachable or busy, and
+// fails if they refuse. It does nothing if this sentinel is already a member, or uses discovery.
 func (s *Sentinel) join(ctx context.Context) error {
 	switch {
-	case hasID(s.raft.Members(), s.id):
+	case membership.Contains(s.raft.Members(), s.id), s.discovery != nil:
 		return nil
 	case s.cfg.Join == "":
-		s.log.Warn("This sentinel has no vote: start it with --join and the address of another one")
+		s.log.Warn("This sentinel has no vote: start it with --join and the address of another one that is already a raft member")
 		return nil
 	}
 	s.log.Info("Joining the sentinels", "id", s.id, "raft", s.raftConfig().Addr, "through", s.cfg.Join)
 	said := ""
 	for {
-		again, err := s.askToJoin(ctx)
+		again, err := s.askToJoin(ctx, s.cfg.Join)
 		switch {
-		case err == nil && hasID(s.raft.Members(), s.id):
-			s.log.Info("This sentinel has joined", "members", membersText(s.raft.Members()))
+		case err == nil && membership.Contains(s.raft.Members(), s.id):
+			s.log.Info("This sentinel has joined", "members", membership.Format(s.raft.Members()))
 			return nil
 		case err != nil && !again:
 			return fmt.Errorf("sentinel: cannot join the group of %s: %w", s.cfg.Join, err)
 		case err != nil && err.Error() != said && ctx.Err() == nil:
 			said = err.Error()
-			s.log.Warn("Cannot join yet, and tries again", "through", s.cfg.Join, "error", said)
+			s.log.Warn("Cannot join the sentinels yet; retrying", "through", s.cfg.Join, "error", said)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-s.stopped:
 			return nil
-		case <-time.After(joinAgain):
+		case <-time.After(joinRetry):
 		}
 	}
 }
 
-// askToJoin sends one request to join. again says that the next one may succeed.
-func (s *Sentinel) askToJoin(ctx context.Context) (again bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, addWait+2*leadWait)
+// askToJoin asks the sentinel at addr, once, to add this sentinel to the raft cluster. The
+// boolean result reports whether a retry may succeed.
+func (s *Sentinel) askToJoin(ctx context.Context, addr string) (again bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, membership.AddWait+2*api.LeaderWait)
 	defer cancel()
-	conn, err := client.Dial(ctx, s.cfg.Join, s.peerOptions())
+	conn, err := client.Dial(ctx, addr, s.peerOptions())
 	if err != nil {
 		return true, err
 	}
@@ -63,7 +66,7 @@ func (s *Sentinel) askToJoin(ctx context.Context) (again bool, err error) {
 	}
 	code, text, _ := strings.Cut(v.Text, " ")
 	if code == "ERR" && strings.HasPrefix(text, "unknown subcommand") {
-		return false, errors.New("it runs an earlier release: upgrade all sentinels first")
+		return false, errors.New("the sentinel given by --join runs an earlier release: upgrade all sentinels first")
 	}
 	return code == "TRYAGAIN" || code == "NOQUORUM" || strings.Contains(text, "may have been carried out"), errors.New(text)
 }

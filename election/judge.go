@@ -8,8 +8,11 @@ import (
 	"holdfast/election/internal/health"
 )
 
-// judge updates this sentinel's own verdicts. In TILT it has none.
+// judge decides which nodes and other sentinels this sentinel considers down (SDOWN). It decides
+// nothing in TILT mode, which follows a pause of this process.
 func (l *loop) judge(state *group.State, now time.Time) {
+	timings := l.s.server.Timings()
+	l.clock.Trigger, l.clock.Period = timings.TiltTrigger, timings.TiltPeriod
 	lost, tilt := l.clock.Step(now, tick)
 	if lost > 0 {
 		l.addLostTime(lost)
@@ -30,7 +33,7 @@ func (l *loop) judge(state *group.State, now time.Time) {
 				l.wakeBy(left+time.Millisecond, now)
 			}
 			agreed := addr == g.Opened.Addr && g.Attempt.ODown
-			l.events.sdown(name, addr, func() string { return g.Instance(addr) }, down || agreed)
+			l.events.SetDown(name, addr, func() string { return g.Instance(addr) }, down || agreed)
 		}
 	}
 	for id, p := range l.peers {
@@ -38,7 +41,8 @@ func (l *loop) judge(state *group.State, now time.Time) {
 	}
 }
 
-// masterEpoch is the epoch in which the node at addr serves as master; 0 when it does not.
+// masterEpoch returns the group's epoch, the number that identifies the current master's tenure, if
+// the node at addr is the serving master. Otherwise it returns 0.
 func masterEpoch(g *group.Group, addr string) uint64 {
 	if addr == g.Master.Addr && g.Serving() {
 		return g.Epoch
@@ -46,8 +50,8 @@ func masterEpoch(g *group.Group, addr string) uint64 {
 	return 0
 }
 
-// addLostTime gives the nodes and the other sentinels the time back in which this process did
-// not run.
+// addLostTime accounts for a pause of this process that lasted for the duration lost. The pause does
+// not count as time in which nodes and other sentinels failed to reply.
 func (l *loop) addLostTime(lost time.Duration) {
 	for _, m := range l.groups {
 		for _, w := range m.nodes {
@@ -63,14 +67,14 @@ func (l *loop) setTilt(tilt bool, now time.Time) {
 	switch {
 	case tilt && !l.tilt:
 		l.tiltSince = now
-		l.events.say("", "+tilt", "#tilt mode entered")
+		l.events.Publish("", "+tilt", "#tilt mode entered")
 	case !tilt && l.tilt:
-		l.events.say("", "-tilt", "#tilt mode exited")
+		l.events.Publish("", "-tilt", "#tilt mode exited")
 	}
 	l.tilt = tilt
 }
 
-// verdict is this sentinel's verdict on a group's master.
+// verdict returns this sentinel's own opinion on whether the master of g is down.
 func (l *loop) verdict(g *group.Group, now time.Time) health.Verdict {
 	v := health.Verdict{RunID: g.Master.RunID}
 	m := l.groups[g.Name]
@@ -80,7 +84,8 @@ func (l *loop) verdict(g *group.Group, now time.Time) health.Verdict {
 	return m.nodes[g.Master.Addr].health.Judge(g.Master.RunID, now, g.Settings.DownAfter)
 }
 
-// vote commits the sentinels' verdicts on the master when they differ from the committed ones.
+// vote writes each sentinel's opinion on whether the master is down to the raft log, if it differs
+// from the opinion already committed.
 func (l *loop) vote(g *group.Group, m *monitored, a *failover.Answers, now time.Time) {
 	if g.Master.RunID == "" || a.Committing {
 		return
@@ -113,9 +118,11 @@ func (l *loop) vote(g *group.Group, m *monitored, a *failover.Answers, now time.
 	l.propose(g, a, c, now)
 }
 
-// counts reports whether a verdict says that the master is down. With fast-down it is enough that
-// the process has exited or, once a replica says that it has lost the master, that connections
-// to it are refused. The replica is needed because the sentinel's own host may be what refuses.
+// counts reports whether v, one sentinel's opinion of the master, counts as a vote that the master is
+// down. It does if v.Down is set. With the fast-down setting, it also counts if the master's process
+// has exited, or if connections to the master are refused and a replica has lost its connection to the
+// master too. The replica's evidence is needed because the sentinel's own host could be refusing the
+// connections.
 func counts(g *group.Group, a *failover.Answers, v health.Verdict) bool {
 	return v.Down || g.Settings.FastDown && (v.ProcessExited || v.ConnRefused && a.LinkBroke(g))
 }

@@ -10,19 +10,24 @@ import (
 	"holdfast/backend/netio/pace"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
+	"holdfast/election/internal/events"
 	"holdfast/election/internal/failover"
+	"holdfast/election/internal/fsm"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
+	"holdfast/election/internal/localconf"
+	"holdfast/election/internal/membership"
 )
 
-// Pace of the loop. Everything that is news makes it turn; the tick is for what fails to happen.
+// The main loop wakes immediately for an event, such as a reply from a node. It also wakes once per
+// tick to detect timeouts. inboxSize is the capacity of its event queue.
 const (
-	tick      = 250 * time.Millisecond
+	tick      = health.Tick
 	inboxSize = 256
 )
 
-// proposer is what the loop needs of raft. Tests that kill a leader at some step of a failover
-// wrap it.
+// proposer is the subset of raft that the loop uses. Tests wrap it to stop a leader at a chosen step of a
+// failover.
 type proposer interface {
 	Propose(ctx context.Context, entry []byte) error
 	Barrier(ctx context.Context) error
@@ -34,60 +39,62 @@ type proposer interface {
 	Term() uint64
 }
 
-// loop makes all decisions of a sentinel. Each turn observes, judges, proposes, steps and acts,
-// and none of that blocks. The loop's fields belong to its goroutine; other goroutines pass it
-// functions by post.
+// loop is the sentinel's main loop, which makes all its decisions. Each iteration (the turn method)
+// updates what is known about the nodes, detects failures, and plans and starts the next actions,
+// without blocking. Only the loop's goroutine accesses the fields; other goroutines pass it functions
+// through the post and do methods.
 type loop struct {
 	s       *Sentinel
 	cfg     *conf.SentinelConfig
 	id      string
 	log     *slog.Logger
-	machine *machine
-	events  *events
+	machine *fsm.Machine
+	events  *events.Bus
 	raft    proposer
 
 	inbox chan func()
-	due   bool           // something has happened that the next turn must see
+	due   bool           // the loop must run another iteration
 	ended chan struct{}  // closed when run returns
-	wg    sync.WaitGroup // everything started by the loop
+	wg    sync.WaitGroup // counts the goroutines that the loop started
 	ctx   context.Context
 
-	term            uint64 // the term that this sentinel leads, once it has applied all entries before it; 0: it does not lead
+	term            uint64 // raft term in which this sentinel leads, set once all earlier log entries are applied; 0 on a follower
 	groups          map[string]*monitored
-	peers           map[string]*peer  // other sentinels, by raft id
-	reports         map[string]report // the newest of each other sentinel; only the leader gets them
-	observed        observed          // at the last turn
+	peers           map[string]*peer  // other sentinels, by raft ID
+	reports         map[string]report // latest report of each follower; only on the leader
+	observed        observed          // the raft state and configuration from which the current set of node monitors was started
 	clock           health.Clock
 	tilt            bool
 	tiltSince       time.Time
-	written         map[string]string // see keepGroups
+	written         map[string]string // each group's master as saved in the configuration file
 	members         members
-	removal         removal
-	changingMembers bool // a request to change them is under way at this leader
+	removalAskedAt  time.Time // when this sentinel last asked its peers whether it is still a member
+	changingMembers bool      // this leader is executing a membership change
 	handover        handover
 	waitTimes       waitTimes
-	proposing       bool      // a proposal that belongs to no group is under way
-	wakeAt          time.Time // when the next turn is due though nothing happens; zero: at the tick
+	proposing       bool      // a raft proposal made by loop.register, such as adding a sentinel or group, has not finished yet
+	wakeAt          time.Time // when the next iteration must run at the latest; zero means at the next tick
 }
 
 func newLoop(s *Sentinel) *loop {
 	l := &loop{
 		s: s, cfg: s.cfg, id: s.id, log: s.log, machine: s.machine, events: s.events, raft: s.raft,
 		inbox: make(chan func(), inboxSize), ended: make(chan struct{}),
-		written: mastersIn(s.cfg), groups: map[string]*monitored{}, peers: map[string]*peer{}, reports: map[string]report{},
+		written: localconf.Masters(s.cfg), groups: map[string]*monitored{}, peers: map[string]*peer{}, reports: map[string]report{},
 	}
-	l.members.written = membersText(s.raftConfig().Members)
+	l.members.written = membership.Format(s.raftConfig().Members)
 	if s.wrapRaft != nil {
 		l.raft = s.wrapRaft(l.raft)
 	}
 	return l
 }
 
-// post has the loop run f, and then make a turn. It waits for a place in the queue, and returns
-// false when the loop has ended.
+// post queues f to run on the loop's goroutine, after which the loop runs an iteration. It blocks
+// while the queue is full, and returns false if the loop has stopped.
 func (l *loop) post(f func()) bool { return l.enqueue(func() { f(); l.due = true }) }
 
-// enqueue is post for what is mostly no news: f sets due if a turn must see it.
+// enqueue queues f to run on the loop's goroutine, and returns false if the loop has stopped. Unlike
+// post, it causes a loop iteration only if f sets l.due.
 func (l *loop) enqueue(f func()) bool {
 	select {
 	case l.inbox <- f:
@@ -97,11 +104,12 @@ func (l *loop) enqueue(f func()) bool {
 	}
 }
 
-// do has the loop run f, and then make a turn. It waits until f has run, and returns false when the
-// loop has ended; f has then not run and will not.
+// do runs f on the loop's goroutine, waits for f to return, and causes a loop iteration. It returns
+// false if the loop has stopped.
 func (l *loop) do(f func(l *loop)) bool { return l.look(func(l *loop) { f(l); l.due = true }) }
 
-// look is do for what is mostly no news: f sets due if a turn must see it.
+// look runs f on the loop's goroutine and waits for f to return. Unlike do, it causes a loop iteration
+// only if f sets l.due. It returns false if the loop has stopped.
 func (l *loop) look(f func(l *loop)) bool {
 	done := make(chan struct{})
 	if !l.enqueue(func() { f(l); close(done) }) {
@@ -115,12 +123,15 @@ func (l *loop) look(f func(l *loop)) bool {
 	}
 }
 
-// run is the loop. It returns when ctx has ended and everything it started has.
+// run runs the loop until ctx is canceled, and then waits for the goroutines that it started.
 func (l *loop) run(ctx context.Context) {
 	var cancel context.CancelFunc
 	l.ctx, cancel = context.WithCancel(ctx)
 	defer func() { cancel(); close(l.ended); l.wg.Wait() }()
 	l.start(l.followLeadership)
+	if l.s.discovery != nil {
+		l.start(l.s.discover)
+	}
 	ticker := pace.NewTimer(tick)
 	defer ticker.Stop()
 	wake := time.NewTimer(time.Hour)
@@ -138,7 +149,7 @@ func (l *loop) run(ctx context.Context) {
 			case f := <-l.inbox:
 				f()
 				l.drain()
-			case <-l.machine.changed:
+			case <-l.machine.Changed():
 				l.due = true
 			case <-ticker.C:
 				ticker.Next()
@@ -150,14 +161,15 @@ func (l *loop) run(ctx context.Context) {
 	}
 }
 
-// wakeBy has the next turn begin after wait at the latest.
+// wakeBy makes the loop run its next iteration no later than now+wait.
 func (l *loop) wakeBy(wait time.Duration, now time.Time) {
 	if at := now.Add(wait); l.wakeAt.IsZero() || at.Before(l.wakeAt) {
 		l.wakeAt = at
 	}
 }
 
-// drain runs what else is in the queue, so that a burst of answers is handled in one turn.
+// drain runs the functions that are waiting in the inbox, so that a burst of replies causes only one
+// loop iteration.
 func (l *loop) drain() {
 	for range inboxSize {
 		select {
@@ -175,13 +187,13 @@ func (l *loop) start(f func(ctx context.Context)) {
 	go func() { defer l.wg.Done(); f(l.ctx) }()
 }
 
-// turn is one turn of the loop. It reads the committed state once, so that all decisions of a
-// turn are based on the same state.
+// turn runs one iteration of the main loop. It reads the state committed by raft once, so that all
+// decisions of the iteration are based on the same state.
 func (l *loop) turn(now time.Time) {
 	l.wakeAt = time.Time{}
-	state := l.machine.state.Load()
+	state := l.machine.State()
 	l.readMembers()
-	l.keepGroups(state)
+	l.saveGroups(state)
 	l.observe(state)
 	l.judge(state, now)
 	l.warnIfLeaderless(state, now)
@@ -203,7 +215,7 @@ func (l *loop) turn(now time.Time) {
 			m.shortcuts.delayNews(&plan, a, now)
 		}
 		l.act(g, m, a, plan, now)
-		l.announceSentinels(state, g, m, now)
+		m.announceAddrs(state, g, now)
 	}
 }
 
@@ -227,9 +239,9 @@ func (l *loop) followLeadership(ctx context.Context) {
 	}
 }
 
-// takeOver returns the term that this sentinel leads once it may act in it, and 0 when it has
-// lost the lead before that. It repeats what fails otherwise: raft announces a lead only once,
-// so a leader that gave up would never act.
+// takeOver waits until this newly elected leader has applied all earlier raft log entries. It returns
+// the raft term, or 0 if leadership is lost first. After any other failure it tries again, because
+// raft announces a won election only once.
 func (l *loop) takeOver(ctx context.Context) uint64 {
 	for ctx.Err() == nil && l.raft.IsLeader() {
 		term := l.raft.Term()
@@ -238,23 +250,24 @@ func (l *loop) takeOver(ctx context.Context) uint64 {
 			return term
 		}
 		if err != nil && !errors.Is(err, consensus.ErrNotLeader) {
-			l.log.Warn("This sentinel was elected, but cannot lead yet", "term", term, "error", err.Error())
+			l.log.Warn("This sentinel was elected, but cannot lead yet: it must first apply all earlier raft log entries, and starts no failover until then. Retrying", "term", term, "error", err.Error())
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(proposeAgain):
+		case <-time.After(proposeRetry):
 		}
 	}
 	return 0
 }
 
-// lead begins or ends this sentinel's term.
+// lead records that this sentinel has become the raft leader in the given term or, if term is 0, that
+// it no longer leads. It discards what was collected during the previous term.
 func (l *loop) lead(term uint64) {
 	if term == l.term {
 		return
 	}
 	l.term = term
-	l.s.scripts.leads.Store(term > 0)
+	l.s.scripts.SetLeader(term > 0)
 	l.reports = map[string]report{}
 	for _, m := range l.groups {
 		m.answers = nil
@@ -263,15 +276,18 @@ func (l *loop) lead(term uint64) {
 		}
 	}
 	if term > 0 {
-		l.log.Info("This sentinel leads", "term", term)
+		l.log.Info("This sentinel is now the leader", "term", term)
 	}
 }
 
-// updateAnswers returns what this leader knows of a group, with everything that was heard since
-// the last turn. In a new term it starts with what the probes have seen already.
+// updateAnswers refreshes and returns m.answers, the information on which the leader bases its
+// failover decisions for group g. It adds the other sentinels' latest reports and the health of each
+// node. The first call in a raft term creates m.answers from the state of the connections to the
+// nodes.
 func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failover.Answers {
 	if m.answers == nil {
 		m.answers = failover.NewAnswers(l.term, now)
+		m.answers.ForgetAfter = l.cfg.ForgetNodesAfter
 		for addr, w := range m.nodes {
 			switch {
 			case w.connected:
@@ -281,7 +297,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 			}
 		}
 	}
-	m.answers.Level = l.writableLevel(l.machine.state.Load())
+	m.answers.Level = l.writableLevel(l.machine.State())
 	m.answers.Heard(l.id, l.tilt, now)
 	for id, r := range l.reports {
 		m.answers.Heard(id, r.Tilt, r.at)

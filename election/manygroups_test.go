@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 	"holdfast/election/topology"
 )
@@ -30,6 +31,7 @@ const nodesOf = "HOLDFAST_SIMULATED_GROUPS"
 // Three sentinels watch many groups, and replace the master of each as soon as that of a single one. The
 // nodes are simulated by a process of their own, so that the time which this one takes is the sentinels'.
 func TestManyGroups(t *testing.T) {
+	testkit.Slow(t)
 	if os.Getenv(nodesOf) != "" {
 		simulateNodes(t)
 		return
@@ -86,7 +88,7 @@ func (c *cluster) awaitMaster(name, other string) string {
 
 func (c *cluster) awaitTopology(name string, ok func(t *topology.Topology) bool) (t *topology.Topology) {
 	c.t.Helper()
-	w := c.sentinels["s1"].machine.watch(name)
+	w := c.sentinels["s1"].machine.Watch(name)
 	limit := time.After(2 * time.Minute * patience)
 	for {
 		t, changed := w.Next()

@@ -1,48 +1,47 @@
 package election
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"holdfast/backend/acl"
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/resp"
-	"holdfast/conf"
+	"holdfast/election/internal/api"
 	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/group"
+	"holdfast/election/internal/membership"
 )
 
-// members are the sentinels that raft has in force, as the loop reads them at the beginning of
-// a turn. raft.members in the file is the list of the founding.
+// members caches the raft membership, refreshed at the start of each loop iteration. The raft.members
+// directive cannot serve as this list, because it is used only to bootstrap the cluster.
 type members struct {
 	voters  []consensus.Member
-	joining []consensus.Member // they copy the log, and have no vote yet
-	written string             // the list that the file has
+	joining []consensus.Member // members that are still copying the raft log and have no vote yet
+	written string             // the list of raft members as saved in the configuration file
 
-	told   map[string]time.Time // when the leader last heard each of the others, as it reported
-	toldAt time.Time            // zero: an earlier release leads, which reports nothing
+	contacts   map[string]time.Time // the leader's last contact with each member
+	contactsAt time.Time            // when the leader last sent the contacts map; zero if the leader runs a release that does not send it
 }
 
-// readMembers reads the members in force, and forgets the reports of all others.
+// readMembers refreshes the member list and drops the reports of non-members.
 func (l *loop) readMembers() {
 	l.members.voters, l.members.joining = l.s.raft.Members(), l.s.raft.Joining()
 	maps.DeleteFunc(l.reports, func(id string, _ report) bool { return !l.members.has(id) })
-	l.keepMembers()
+	l.saveMembers()
+	for _, m := range l.members.voters {
+		resolver.Default.Prefetch(m.Addr) // resolve early: a follower does not dial the others until an election
+	}
 }
 
 func (m *members) has(id string) bool {
-	return hasID(m.voters, id) || hasID(m.joining, id)
+	return membership.Contains(m.voters, id) || membership.Contains(m.joining, id)
 }
 
-func hasID(all []consensus.Member, id string) bool {
-	return slices.ContainsFunc(all, func(m consensus.Member) bool { return m.ID == id })
-}
-
-// lastContact is when raft last heard a sentinel; the zero time if it never did. The leader
-// hears all others. Any other sentinel knows it from the leader or, while none leads, from
-// those that it asks for their votes.
+// lastContact returns the time of the last raft contact with a sentinel, or the zero time. The leader knows
+// it directly. A follower learns it from the leader or, during an election, from its vote requests.
 func (l *loop) lastContact(id string, now time.Time) time.Time {
 	m, leader := &l.members, l.raft.Leader()
 	switch {
@@ -50,21 +49,21 @@ func (l *loop) lastContact(id string, now time.Time) time.Time {
 		return now
 	case leader == "" || leader == l.id || leader == id:
 		return l.s.raft.Heard(id)
-	case m.toldAt.IsZero() && l.peers[id] != nil:
+	case m.contactsAt.IsZero() && l.peers[id] != nil:
 		return now.Add(-l.peers[id].health.Unanswered(now))
 	}
-	return m.told[id]
+	return m.contacts[id]
 }
 
-// hears reports whether raft hears a sentinel.
+// hears reports whether raft has had recent contact with a sentinel.
 func (l *loop) hears(id string, now time.Time) bool {
-	return now.Sub(l.lastContact(id, now)) < max(leastSilence, 4*l.cfg.Raft.Timeout)
+	return now.Sub(l.lastContact(id, now)) < max(minSilence, 4*l.cfg.Raft.Timeout)
 }
 
-// leastSilence is how long a sentinel is silent at least before it counts as gone.
-const leastSilence = time.Second
+// minSilence is the minimum time without contact before a sentinel counts as unreachable.
+const minSilence = time.Second
 
-// heard returns the members with a vote that raft hears, this sentinel included.
+// heard returns the voters with recent raft contact, including this sentinel.
 func (l *loop) heard(now time.Time) (ids []string) {
 	for _, m := range l.members.voters {
 		if l.hears(m.ID, now) {
@@ -74,86 +73,57 @@ func (l *loop) heard(now time.Time) (ids []string) {
 	return ids
 }
 
-// appendContacts writes the leader's reply to REPORT: each other member, and for how many
-// milliseconds it has been silent.
-func (l *loop) appendContacts(out []byte) []byte {
-	now, pairs := time.Now(), []string{}
-	for _, m := range slices.Concat(l.members.voters, l.members.joining) {
-		if at := l.lastContact(m.ID, now); !at.IsZero() {
-			pairs = append(pairs, m.ID, strconv.FormatInt(now.Sub(at).Milliseconds(), 10))
-		}
+// memberStatus returns the voters followed by the joining members.
+func (l *loop) memberStatus(now time.Time) (all []api.Member) {
+	for i, m := range slices.Concat(l.members.voters, l.members.joining) {
+		all = append(all, api.Member{Member: m, Voter: i < len(l.members.voters), Heard: l.hears(m.ID, now), LastContact: l.lastContact(m.ID, now)})
 	}
-	out = resp.AppendArray(out, len(pairs))
-	for _, p := range pairs {
-		out = resp.AppendBulkString(out, p)
-	}
-	return out
+	return all
 }
 
-// takeContacts reads what appendContacts wrote. A leader of an earlier release says OK.
-func (m *members) takeContacts(v resp.Value, now time.Time) {
-	m.told, m.toldAt = map[string]time.Time{}, time.Time{}
+// setContacts stores when the leader last had contact with each sentinel. v is the leader's reply to
+// HOLDFAST REPORT. A leader that runs an older release replies only OK, which leaves the times empty.
+func (m *members) setContacts(v resp.Value, now time.Time) {
+	m.contacts, m.contactsAt = map[string]time.Time{}, time.Time{}
 	if v.Kind != '*' {
 		return
 	}
-	m.toldAt = now
+	m.contactsAt = now
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		ms, _ := strconv.ParseInt(v.Elems[i+1].Text, 10, 64)
-		m.told[v.Elems[i].Text] = now.Add(-time.Duration(ms) * time.Millisecond)
+		m.contacts[v.Elems[i].Text] = now.Add(-time.Duration(ms) * time.Millisecond)
 	}
 }
 
-// keepMembers writes the members into the file when they have changed, so that the file founds
-// no other group should the log be lost. Only a member does that: one that was removed does not
-// know what has become of the others.
-func (l *loop) keepMembers() {
-	now := membersText(l.members.voters)
-	if now == l.members.written || !hasID(l.members.voters, l.id) || !l.s.file.exists() {
+const askRemovedPace = time.Second
+
+// askWhetherRemoved asks the other sentinels whether this sentinel is still a raft member. It asks
+// only while no leader is known: a removed sentinel gets no notice and may have been down, so a
+// missing leader is its only symptom. The peers forward the query to the leader. The query includes a
+// hash which proves that the sender knows the ID of a monitored group, so that an unrelated cluster at
+// a reused address refuses to answer.
+//
+// A removed sentinel shuts down, because it would give clients outdated masters.
+func (l *loop) askWhetherRemoved(state *group.State, now time.Time) {
+	names := state.Names()
+	if l.waitTimes.leaderlessFor(now) < 1 || now.Sub(l.removalAskedAt) < askRemovedPace || len(names) == 0 || membership.Contains(l.members.joining, l.id) {
 		return
 	}
-	l.members.written = now
-	l.wg.Add(1)
-	go func() {
-		defer l.wg.Done()
-		if err := l.s.file.writeLatest(l.s.membersInFile); err != nil {
-			l.log.Warn("Cannot write the new list of sentinels into the configuration file; the raft log has it", "raft.members", now, "error", err)
-		}
-	}()
+	l.removalAskedAt = now
+	name, self := names[0], l.s.asMember()
+	for _, p := range l.peers {
+		p.call([]string{"HOLDFAST", "LEAD", "MEMBER", self, name, memberProof(state.Groups[name], self)}, func(v resp.Value, err error) {
+			if err == nil && v.Kind == ':' && v.Int == 0 {
+				l.s.endWith(l.s.raft.NoteRemoved())
+			}
+		})
+	}
 }
 
-// membersText is the list as raft.members has it, sorted by the ids.
-func membersText(all []consensus.Member) string {
-	var words []string
-	for _, m := range all {
-		words = append(words, m.ID+"="+m.Addr)
-	}
-	slices.Sort(words)
-	return strings.Join(words, " ")
-}
+func memberProof(g *group.Group, member string) string { return acl.Proof(g.ID, "", "member", member) }
 
-// membersInFile are the changes that bring the file up to date: raft.members, and what would
-// contradict it at the next start.
-func (s *Sentinel) membersInFile() (changes []conf.Change) {
-	all := s.raft.Members()
-	changes = append(changes, conf.Change{Key: "raft.members", Text: membersText(all)})
-	if single := len(all) == 1; single != s.cfg.Raft.Single {
-		changes = append(changes, conf.Change{Key: "raft.single", Text: map[bool]string{true: "yes", false: "no"}[single]})
-	}
-	for _, m := range s.cfg.Monitors {
-		if g := s.machine.state.Load().Groups[m.Name]; g != nil && m.Quorum > len(all) {
-			changes = append(changes, conf.Change{Key: "monitor.quorum", Monitor: m.Name, Text: fmt.Sprint(min(g.Settings.Quorum, len(all)))})
-		}
-	}
-	return changes
-}
-
-// leaver returns the command that forgets a sentinel which raft has removed; nil if there is
-// none. Sentinels of earlier releases cannot read it, but then nobody can have been removed.
-func (l *loop) leaver(state *group.State) group.Command {
-	for _, id := range state.SentinelIDs() {
-		if state.Level >= group.LevelMembers && !l.members.has(id) {
-			return &group.Leave{ID: id}
-		}
-	}
-	return nil
-}
+// asMember returns the raft ID and address with which this sentinel joined, as id=host:port. It does
+// not look the address up in the local raft log, because a replacement sentinel can reuse an ID. The
+// log may then hold the address of this sentinel's successor or, while the log is catching up, of its
+// predecessor. Only the leader can tell which.
+func (s *Sentinel) asMember() string { return membership.Format([]consensus.Member{s.raft.Self()}) }

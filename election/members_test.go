@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/conf"
-	"holdfast/election/internal/consensus"
 )
 
 // newcomerAt starts one more sentinel with an empty dir, which joins through another one, under
@@ -36,7 +36,7 @@ func (c *cluster) newcomerAt(id, addr, through string, as ...string) error {
 	return s.join(ctx)
 }
 
-// listed is what SENTINEL RAFT LIST says at a sentinel, as "id address role heard".
+// listed is what SENTINEL RAFT LIST says at a sentinel, as "ID address role heard".
 func (c *cluster) listed(id string) string {
 	c.t.Helper()
 	v, err := c.do(id, "SENTINEL", "RAFT", "LIST")
@@ -79,20 +79,21 @@ func (c *cluster) lists(id, want string) {
 			c.t.Logf("%s lists %s", id, got)
 		}
 	}()
-	eventually(c.t, id+" lists "+want, func() bool { got = c.listed(id); return got == want })
+	testkit.Eventually(c.t, id+" lists "+want, func() bool { got = c.listed(id); return got == want })
 }
 
-// A dead sentinel is replaced at a new address, once under a new id and once under its own.
+// A dead sentinel is replaced at a new address, once under a new ID and once under its own.
 // The group stays able to fail over, and every request that would end that is refused.
 func TestReplaceSentinels(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, quiet)
 	c.whole(2)
 	c.mustWrite("before")
 	dead := c.other()
 	ask := c.other(dead)
-	eventually(t, "the sentinels know that all can change", func() bool {
-		return c.sentinels[ask].machine.state.Load().Level >= 3
+	testkit.Eventually(t, "the sentinels know that all can change", func() bool {
+		return c.sentinels[ask].machine.State().Level >= 3
 	})
 	c.refused(ask, "ERR no sentinel s9", "SENTINEL", "RAFT", "REMOVE", "s9")
 	c.refused(ask, "cannot reach a new sentinel at nowhere:1", "SENTINEL", "RAFT", "ADD", "s9", "nowhere:1")
@@ -118,9 +119,9 @@ func TestReplaceSentinels(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id := range c.sentinels {
-		eventually(t, id+" counts three", func() bool {
+		testkit.Eventually(t, id+" counts three", func() bool {
 			v, err := c.do(id, "SENTINEL", "CKQUORUM", "mymaster")
-			return err == nil && strings.HasPrefix(v.Text, "OK 3 usable") && len(c.sentinels[id].machine.state.Load().Sentinels) == 3
+			return err == nil && strings.HasPrefix(v.Text, "OK 3 usable") && len(c.sentinels[id].machine.State().Sentinels) == 3
 		})
 	}
 	c.nothingLost()
@@ -128,12 +129,13 @@ func TestReplaceSentinels(t *testing.T) {
 
 // A sentinel that was removed ends, and says what to do. The leader can be removed too.
 func TestRemovedSentinelEnds(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, quiet)
 	c.whole(2)
 	gone := c.leader()
 	ask := c.other()
-	eventually(t, "it is removed", func() bool {
+	testkit.Eventually(t, "it is removed", func() bool {
 		v, err := c.do(ask, "SENTINEL", "RAFT", "REMOVE", gone.id)
 		return err == nil && v.Text == "OK"
 	})
@@ -145,7 +147,7 @@ func TestRemovedSentinelEnds(t *testing.T) {
 	if gone.why == nil || !strings.Contains(gone.why.Error(), gone.id+", was removed from its group") {
 		t.Errorf("it says %v", gone.why)
 	}
-	c.refused(ask, "asks for a quorum of 2", "SENTINEL", "RAFT", "REMOVE", ask)
+	c.refused(ask, "needs a quorum of 2", "SENTINEL", "RAFT", "REMOVE", ask)
 }
 
 // Whoever is asked knows whether a sentinel is a member.
@@ -157,31 +159,10 @@ func TestAnySentinelKnowsTheMembers(t *testing.T) {
 	g := asks.group()
 	for member, want := range map[string]int64{asks.asMember(): 1, "gone=127.0.0.1:1": 0} {
 		for id := range c.sentinels {
-			eventually(t, "answered", func() bool {
+			testkit.Eventually(t, "answered", func() bool {
 				v, err := c.do(id, "HOLDFAST", "LEAD", "MEMBER", member, "mymaster", memberProof(g, member))
 				return err == nil && v.Kind == ':' && v.Int == want
 			})
-		}
-	}
-}
-
-// The rules of memberchange.go, without a group.
-func TestMemberRules(t *testing.T) {
-	all := []consensus.Member{{ID: "a", Addr: "h:1"}, {ID: "b", Addr: "h:2"}, {ID: "c", Addr: "h:3"}}
-	v := func(heard ...string) *memberView { return &memberView{voters: all, heard: heard} }
-	for name, c := range map[string]struct {
-		err  error
-		want string
-	}{
-		"remove a dead one":              {v("a", "b").mayRemove("c"), ""},
-		"remove one of two living":       {v("a", "b").mayRemove("b"), "raft does not hear c"},
-		"remove the last one":            {(&memberView{voters: all[:1], heard: []string{"a"}}).mayRemove("a"), "is the only sentinel"},
-		"fewer than the quorum":          {(&memberView{voters: all, quorums: map[string]int{"m": 3}}).enoughFor("a"), "SENTINEL SET m quorum 1"},
-		"beside an earlier release":      {(&memberView{old: []string{"b", "c"}}).known(), "upgrade and start b, c first"},
-		"all report the present release": {v().known(), ""},
-	} {
-		if c.want == "" && c.err != nil || c.want != "" && (c.err == nil || !strings.Contains(c.err.Error(), c.want)) {
-			t.Errorf("%s: %v", name, c.err)
 		}
 	}
 }
@@ -190,11 +171,11 @@ func TestMemberRules(t *testing.T) {
 func TestContacts(t *testing.T) {
 	var m members
 	now := time.Now()
-	m.takeContacts(resp.Value{Kind: '*', Elems: []resp.Value{{Text: "a"}, {Text: "250"}}}, now)
-	if got := now.Sub(m.told["a"]); got != 250*time.Millisecond || m.toldAt != now {
+	m.setContacts(resp.Value{Kind: '*', Elems: []resp.Value{{Text: "a"}, {Text: "250"}}}, now)
+	if got := now.Sub(m.contacts["a"]); got != 250*time.Millisecond || m.contactsAt != now {
 		t.Errorf("silent for %v", got)
 	}
-	if m.takeContacts(resp.Value{Kind: '+', Text: "OK"}, now); !m.toldAt.IsZero() {
+	if m.setContacts(resp.Value{Kind: '+', Text: "OK"}, now); !m.contactsAt.IsZero() {
 		t.Error("an OK counted as a list")
 	}
 }

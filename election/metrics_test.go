@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 	"holdfast/election/internal/history"
 	"holdfast/election/topology"
@@ -31,6 +32,7 @@ func (s *Sentinel) scrape(t *testing.T) string {
 
 // Every sentinel knows the failovers, also after a restart.
 func TestFailoversAreRemembered(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(c *cluster) { c.adjust = func(cfg *conf.SentinelConfig) { cfg.Admin = "127.0.0.1:0" } })
 	old := c.whole(2).Master.Addr
@@ -39,7 +41,7 @@ func TestFailoversAreRemembered(t *testing.T) {
 	check := func(id string) {
 		t.Helper()
 		var past []history.Failover
-		eventually(t, "the failover in the history of "+id, func() bool {
+		testkit.Eventually(t, "the failover in the history of "+id, func() bool {
 			v, err := c.do(id, "HOLDFAST", "FAILOVERS", "mymaster")
 			if err == nil {
 				err = json.Unmarshal([]byte(v.Text), &past)
@@ -55,7 +57,7 @@ func TestFailoversAreRemembered(t *testing.T) {
 			fmt.Sprintf("holdfast_sentinel_node_answers{group=\"mymaster\",node=%q} ", next),
 			"holdfast_sentinel_members 3\n",
 		} {
-			eventually(t, want+"in the metrics of "+id, func() bool { return strings.Contains(c.sentinels[id].scrape(t), want) })
+			testkit.Eventually(t, want+"in the metrics of "+id, func() bool { return strings.Contains(c.sentinels[id].scrape(t), want) })
 		}
 	}
 	for _, id := range ids {

@@ -1,25 +1,27 @@
 package election
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
 // A second group is monitored and removed again, at any sentinel, and the files follow. The
-// first group goes on.
+// first group continues.
 func TestMonitorAndRemove(t *testing.T) {
 	t.Parallel()
 	files := t.TempDir()
 	file := func(id string) string { return filepath.Join(files, id+".toml") }
 	c := newCluster(t, 3, quiet, func(c *cluster) {
 		c.wrap = func(id string, s *Sentinel, p proposer) proposer {
-			s.file.path = file(id)
-			if err := os.WriteFile(file(id), []byte("port = 1\n"), 0o600); err != nil {
+			s.file.Path = file(id)
+			if err := os.WriteFile(file(id), []byte("port = 1\n[raft]\nid = \"a\"\nmembers = [\"a=127.0.0.1:2\", \"b=127.0.0.1:3\", \"c=127.0.0.1:4\"]\n"), 0o600); err != nil {
 				t.Error(err)
 			}
 			return p
@@ -27,9 +29,9 @@ func TestMonitorAndRemove(t *testing.T) {
 	})
 	c.whole(2)
 	second := newFakeGroup(t, 2)
-	host, port := splitHostPort(second.order[0])
+	host, port, _ := net.SplitHostPort(second.order[0])
 	ask := c.other()
-	eventually(t, "it is monitored", func() bool {
+	testkit.Eventually(t, "it is monitored", func() bool {
 		v, err := c.do(ask, "SENTINEL", "MONITOR", "second", host, port, "2")
 		return err == nil && v.Text == "OK"
 	})
@@ -39,41 +41,42 @@ func TestMonitorAndRemove(t *testing.T) {
 		"third " + host + " 99999 2":         "ERR Invalid port number",
 		"third " + host + " 1 0":             "ERR Quorum must be 1 or greater.",
 		"th/ird " + host + " 1 1":            "ERR Invalid master name",
-		"third " + host + " 1 4":             "more than there are sentinels, 3",
+		"third " + host + " 1 4":             "exceeds the number of sentinels (3)",
 	} {
 		c.refused(ask, want, append([]string{"SENTINEL", "MONITOR"}, strings.Fields(request)...)...)
 	}
 	inFiles := func(what string, ok func(string) bool) {
 		t.Helper()
 		for id := range c.sentinels {
-			eventually(t, what, func() bool { b, _ := os.ReadFile(file(id)); return ok(string(b)) })
+			testkit.Eventually(t, what, func() bool { b, _ := os.ReadFile(file(id)); return ok(string(b)) })
 		}
 	}
 	inFiles("the file has it", func(text string) bool { return strings.Contains(text, second.order[0]) })
 	for id := range c.sentinels {
-		eventually(t, id+" has a master for it", func() bool { top := c.sentinels[id].Topology("second"); return top != nil && top.Serves() })
+		testkit.Eventually(t, id+" has a master for it", func() bool { top := c.sentinels[id].Topology("second"); return top != nil && top.Serves() })
 	}
-	eventually(t, "it is removed", func() bool {
+	testkit.Eventually(t, "it is removed", func() bool {
 		v, err := c.do(ask, "SENTINEL", "REMOVE", "second")
 		return err == nil && v.Text == "OK"
 	})
 	c.refused(ask, "ERR No such master with that name", "SENTINEL", "REMOVE", "second")
 	inFiles("the file forgets it", func(text string) bool { return !strings.Contains(text, "second") })
-	if _, err := conf.Load[conf.SentinelConfig](file(ask), []string{"--raft.single", "yes"}); err != nil {
+	if _, err := conf.Load[conf.SentinelConfig](file(ask), nil); err != nil {
 		t.Errorf("the file is damaged: %v", err)
 	}
 	c.nothingLost()
 }
 
-// A master that serves within leases, since nobody confirms its writes, goes on for good when the
+// A master that serves within leases, since nobody confirms its writes, continues permanently when the
 // sentinels leave it.
 func TestRemovedGroupKeepsServing(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, quiet, func(c *cluster) { c.writeAcks = 0 })
 	top := c.whole(2)
 	c.mustWrite("with sentinels")
 	ask := c.other()
-	eventually(t, "it is removed", func() bool {
+	testkit.Eventually(t, "it is removed", func() bool {
 		v, err := c.do(ask, "SENTINEL", "REMOVE", "mymaster")
 		return err == nil && v.Text == "OK"
 	})

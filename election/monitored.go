@@ -9,6 +9,7 @@ import (
 
 	"holdfast/backend/netio/process"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/internal/failover"
 	"holdfast/election/internal/group"
@@ -16,45 +17,47 @@ import (
 	"holdfast/election/internal/probe"
 )
 
-// monitored is one group as this sentinel sees it. It belongs to the loop.
+// monitored holds this sentinel's observations of one group (a master and its replicas). Only the main
+// loop's goroutine accesses it.
 type monitored struct {
 	name      string
 	nodes     map[string]*node
-	answers   *failover.Answers // what this leader has heard; nil while this sentinel does not lead
+	answers   *failover.Answers // the nodes' replies, on which the raft leader bases failover decisions; nil on a follower
 	shortcuts shortcuts
 	newcomers map[string]*newcomer // nodes that asked this leader to join, by address
-	strangers protocol.Strangers   // nodes of other groups at the addresses of this one's
+	strangers protocol.Strangers   // nodes of other groups found at this group's addresses
 }
 
-// node is one node as this sentinel sees it.
+// node holds this sentinel's probe of one data node, and what the probe has observed.
 type node struct {
 	addr         string
 	probe        *probe.Probe
-	tuning       probe.Tuning // of the probe
+	tuning       probe.Tuning // the probe's current settings
 	cancel       context.CancelFunc
-	probeRequest protocol.Request // what the probe sends in place of PING; zero: PING
+	probeRequest protocol.Request // what the probe sends instead of PING; zero means PING
 	health       health.Node
-	down         bool      // SDOWN, at the last judgement
-	since        time.Time // since when
+	down         bool      // subjectively down (SDOWN)
+	since        time.Time // when the down field last changed
 
 	connected    bool
 	lost         bool // a connection was lost, or could not be made
 	hello        *protocol.HelloReply
-	authRejected string // the error by which the node refuses this sentinel's user
+	authRejected string // the error with which the node rejected this sentinel's credentials
 	control      string
 
-	sentinelsTold   string    // the list of sentinels that this process was told, and its run id
-	sentinelsToldAt time.Time // when that was last tried
+	sentinelList, nodeList, resyncLimit announcement
 
-	info     map[string]string // of INFO
-	infoText string            // of INFO
+	info     map[string]string // the fields of infoText; replaced, never modified
+	infoText string            // the last INFO reply
 	infoAt   time.Time
-	pongAt   time.Time // when it last replied to anything
+	pongAt   time.Time // when the node last replied to any request
 }
 
-// observe has the nodes in the state probed, and INFO read often from those in trouble.
+// observe starts and stops node probes and sentinel connections to match the committed state. It polls
+// a node's INFO more often while the node is down or its group is not stable.
 func (l *loop) observe(state *group.State) {
-	if now := (observed{state, l.cfg}); l.observed != now {
+	if now := (observed{state, l.cfg, l.s.server.Timings()}); l.observed != now {
+		l.releaseRemoved(l.observed.state, state)
 		l.observed = now
 		l.startProbes(state)
 		l.connectPeers(state)
@@ -66,11 +69,13 @@ func (l *loop) observe(state *group.State) {
 	}
 }
 
-// observed has the state and the configuration that the probes were started for. Neither is changed in place, so a turn
-// that finds both again need not look at hundreds of groups.
+// observed holds the state and the configuration for which the probes were started. Both are
+// immutable, so the loop detects a change by comparing pointers instead of scanning hundreds of groups
+// in every iteration.
 type observed struct {
-	state *group.State
-	cfg   *conf.SentinelConfig
+	state   *group.State
+	cfg     *conf.SentinelConfig
+	timings health.Timings
 }
 
 // startProbes starts probes for the nodes in the state, and ends those for nodes that are no longer in it.
@@ -82,7 +87,7 @@ func (l *loop) startProbes(state *group.State) {
 		for _, w := range m.nodes {
 			w.cancel()
 		}
-		m.nodes = nil // answers on their way find nobody
+		m.nodes = nil // makes handleProbeReport ignore reports still in flight
 		delete(l.groups, name)
 	}
 	for name, g := range state.Groups {
@@ -107,7 +112,7 @@ func (l *loop) startProbes(state *group.State) {
 	}
 }
 
-// reached are the addresses of the nodes that are connected and not down, sorted.
+// reached returns the addresses of the nodes that are connected and not down, sorted.
 func (m *monitored) reached() (addrs []string) {
 	for addr, w := range m.nodes {
 		if w.connected && !w.down {
@@ -134,7 +139,7 @@ func (l *loop) watch(m *monitored, n group.Node, tuning probe.Tuning) *node {
 	w.probe = probe.New(probe.Options{
 		Addr: n.Addr, Control: n.Control, Tuning: tuning,
 		Client: l.s.nodeOptions(),
-		Sink:   func(r probe.Report) { l.enqueue(func() { l.takeReportOf(m, w, r) }) },
+		Sink:   func(r probe.Report) { l.enqueue(func() { l.handleProbeReport(m, w, r) }) },
 	})
 	ctx, cancel := context.WithCancel(l.ctx)
 	w.cancel = cancel
@@ -143,25 +148,27 @@ func (l *loop) watch(m *monitored, n group.Node, tuning probe.Tuning) *node {
 	return w
 }
 
-// tuning says how the nodes of a group are probed: by the committed settings or, where those
-// say nothing, by the file.
+// tuning returns a group's probe settings. Committed settings take precedence over the configuration file.
 func (l *loop) tuning(g *group.Group) probe.Tuning {
-	file, downAfter := l.monitorOf(g.Name), g.Settings.DownAfter
-	interval := min(maxPing, max(minPing, downAfter/4))
+	login, fallback := nodeLogins(g, l.monitorOf(g.Name), l.s.settings.Config())
+	downAfter := g.Settings.DownAfter
+	timings := l.s.server.Timings()
+	interval := max(minPing, min(timings.PingPeriod, downAfter/4))
 	return probe.Tuning{
-		User: valueOr(g.Settings.AuthUser, file.AuthUser), Password: valueOr(g.Settings.AuthPass, file.AuthPass),
+		User: login.User, Password: login.Password, Fallback: fallback,
 		Group: settledID(g), Interval: interval, Phase: l.phase(g.Name, interval),
-		Timeout: min(maxWait, max(minWait, downAfter/2)),
+		Timeout: min(maxWait, max(minWait, downAfter/2)), InfoPeriod: timings.InfoPeriod,
 	}
 }
 
-// manyGroups is how many have their probes spread.
+// manyGroups is the number of monitored groups at which the sentinel starts to spread their probes
+// over the probe interval instead of sending them all at once.
 const manyGroups = 20
 
-// phase spreads the probes of many groups over the interval. Those of a few all leave at once, so that
-// an idle machine wakes seldom.
+// phase returns the offset that staggers a group's probes within the interval. With few groups all probes
+// are sent together, to minimize wakeups on an idle machine.
 func (l *loop) phase(group string, interval time.Duration) time.Duration {
-	if len(l.machine.state.Load().Groups) < manyGroups {
+	if len(l.machine.State().Groups) < manyGroups {
 		return 0
 	}
 	return interval / manyGroups * time.Duration(crc32.ChecksumIEEE([]byte(group))%manyGroups)
@@ -181,17 +188,17 @@ func (w *node) tune(t probe.Tuning) {
 	}
 }
 
-// Limits of a probe's pace: often enough to notice a silence within down-after, seldom enough
-// to cost nothing.
+// Limits of the probe interval and timeout. Probes must detect a failure within down-after at negligible
+// cost.
 const (
 	minPing = 20 * time.Millisecond
-	maxPing = 500 * time.Millisecond
-	minWait = time.Second // a slow disk under a SEAL must not cost the connection
+	minWait = time.Second // minimum timeout; long enough for a node with a slow disk to save a new epoch (SEAL)
 	maxWait = 5 * time.Second
 )
 
-// probeNodes has the leader's probes send PROBE with the committed state. The master's probe
-// also grants its lease, if it needs one.
+// probeNodes makes the leader's probes send HOLDFAST PROBE instead of PING, which tells each node the
+// group's committed state. If the master needs a lease (a time-limited permission to serve), its PROBE
+// grants one.
 func (m *monitored) probeNodes(g *group.Group, term uint64) {
 	lease, leased := m.answers.Grant(g)
 	for addr, w := range m.nodes {
@@ -208,7 +215,8 @@ func (m *monitored) probeNodes(g *group.Group, term uint64) {
 	}
 }
 
-// probeWith has the probe send r from now on, and at once if r is new.
+// probeWith makes the node's probe send r instead of PING from now on. If r differs from the previous
+// request, it is also sent immediately.
 func (w *node) probeWith(r protocol.Request) {
 	if reflect.DeepEqual(r, w.probeRequest) {
 		return
@@ -218,27 +226,27 @@ func (w *node) probeWith(r protocol.Request) {
 	w.probe.ProbeNow()
 }
 
-// pingOnly has the probe send PING again.
+// pingOnly makes the probe send PING again.
 func (w *node) pingOnly() {
 	w.probeRequest = protocol.Request{}
 	w.probe.SendInPlaceOfPing(nil)
 }
 
-// takeReportOf takes the report of a node's probe. Most say only that the node lives, which needs no
-// turn of the loop.
-func (l *loop) takeReportOf(m *monitored, w *node, r probe.Report) {
+// handleProbeReport records a report from a node's probe. Most reports only confirm that the node is
+// alive, and do not trigger a loop iteration.
+func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 	if m.nodes[w.addr] != w {
 		return
 	}
 	a := m.answers
-	g := l.machine.state.Load().Groups[m.name]
+	g := l.machine.State().Groups[m.name]
 	news := w.down || g == nil || g.Phase != group.Stable || w.runIDOf(r) != w.health.RunID() || r.Kind != probe.Replied && r.Kind != probe.Probed
 	switch r.Kind {
 	case probe.Connected:
 		l.noteStranger(m, w.addr, nil)
 		w.connected, w.lost, w.hello, w.control = true, false, r.Hello, r.Control
 		if w.authRejected != r.AuthRejected && r.AuthRejected != "" {
-			l.log.Warn("A node refuses this sentinel's login: check auth-user and auth-pass", "node", w.addr, "error", r.AuthRejected)
+			l.log.Warn("A node refuses this sentinel's login: check auth-user and auth-pass, or password", "node", w.addr, "error", r.AuthRejected)
 		}
 		w.authRejected = r.AuthRejected
 		if r.Hello != nil {
@@ -277,8 +285,8 @@ func (l *loop) takeReportOf(m *monitored, w *node, r probe.Report) {
 	l.due = l.due || news
 }
 
-// checkProcess finds out whether the process that last answered has exited. Only a sentinel on
-// the same machine can tell.
+// checkProcess checks whether the process of a disconnected node has exited, and records an exit in
+// the node's health. Only a sentinel on the node's machine can tell.
 func (l *loop) checkProcess(w *node) {
 	if w.connected || w.hello == nil || w.health.ProcessExited() || w.hello.RunID != w.health.RunID() {
 		return
@@ -304,8 +312,8 @@ func (w *node) replied(runID string, at time.Time) {
 	w.health.Replied(runID, at)
 }
 
-// runIDOf is the run id of the process that a report is about. That of a plain Redis is known
-// from its INFO.
+// runIDOf returns the run ID of the node process that r is about. Reports about a plain Redis server
+// carry no run ID, so it is taken from the server's last INFO reply.
 func (w *node) runIDOf(r probe.Report) string {
 	if r.RunID != "" {
 		return r.RunID
@@ -314,21 +322,21 @@ func (w *node) runIDOf(r probe.Report) string {
 }
 
 func (w *node) informed(text string, at time.Time) {
-	w.infoText, w.info, w.infoAt = text, parseInfo(text), at
+	w.infoText, w.info, w.infoAt = text, resp.ParseInfo(text), at
 	if role := w.info["role"]; role != "" {
 		w.health.Role(role != "master", at)
 	}
 }
 
-// answered takes the outcome of a request that act has sent.
+// answered records the result of a request to a node.
 func (l *loop) answered(m *monitored, r probe.Report) {
-	if t, ok := r.Token.(sentinelsToken); ok {
+	if t, ok := r.Token.(announcementToken); ok {
 		t.answered(r.Err)
 		return
 	}
 	sent := r.Token.(callToken)
 	if m.answers != sent.by {
-		return // of an earlier term
+		return // the request was sent in an earlier raft term, so its result is obsolete
 	}
 	var sealed protocol.SealReply
 	err := r.Err

@@ -3,58 +3,58 @@ package election
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"reflect"
+	"strings"
 	"time"
 
 	"holdfast/backend/client"
 	"holdfast/backend/resp"
+	"holdfast/election/internal/api"
+	"holdfast/election/internal/events"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
+	"holdfast/election/internal/localconf"
 )
 
-// report is what a sentinel reports to the leader (HOLDFAST REPORT).
+// report holds the latest status report (which masters are down, which nodes are reachable) that a
+// sentinel has sent to the raft leader.
 type report struct {
-	ID       string                    `json:"id"`
-	Addr     string                    `json:"addr"`
-	RunID    string                    `json:"run_id"`
-	Tilt     bool                      `json:"tilt"`
-	Verdicts map[string]health.Verdict `json:"verdicts"` // by group
-	Reached  map[string][]string       `json:"reached"`  // nodes that answer it, by group; sorted
-	Level    int                       `json:"level"`    // of the log entries that its program can read; earlier releases send none
-
-	at time.Time // of receipt
+	api.Report
+	at time.Time // when the leader received the report
 }
 
 func (r report) sentinel() group.Sentinel {
 	return group.Sentinel{ID: r.ID, Addr: r.Addr, RunID: r.RunID}
 }
 
-// peer is another sentinel. Everything but its queue belongs to the loop.
+// peer is this sentinel's connection to another sentinel. Only the main loop's goroutine changes its
+// fields; runPeer receives the requests through calls.
 type peer struct {
 	id, addr string
 	cancel   context.CancelFunc
 	calls    chan peerCall
 
 	health   health.Node
-	pingAt   time.Time // of the last PING or REPORT sent
-	waiting  bool      // for the reply to that
-	reported report    // the last report that it accepted as leader
+	pingAt   time.Time // when the last PING or REPORT was sent
+	waiting  bool      // the last PING or REPORT has not been answered yet
+	reported report    // the last status report that this sentinel delivered to the peer while the peer was the raft leader
 	down     bool
+	refuses  bool // the peer rejected this sentinel's login at the last request
 }
 
 type peerCall struct {
 	args []string
-	done func(resp.Value, error) // runs in the loop; sets due if a turn must see the outcome
+	done func(resp.Value, error) // called in the main loop with the reply; it may set loop.due to make the loop run again
 }
 
-// Pace of the communication between sentinels.
+// Intervals and limits of requests between sentinels.
 const (
-	peerPing    = time.Second - tick/2  // one leaves in the tick of each second
-	reportPace  = tick / 2              // one leaves in each tick
-	reportPause = 10 * time.Millisecond // between two reports, however much is new
-	peerWait    = time.Second           // for a reply
+	peerPing    = time.Second - tick/2  // PING interval; it is checked once per tick, so in effect one second
+	reportPace  = tick / 2              // report interval; it is checked once per tick, so in effect one tick
+	reportPause = 10 * time.Millisecond // minimum time between two reports
 	peerQueue   = 16
-	peerRestart = 100 * time.Millisecond // between two dials
+	peerRestart = 100 * time.Millisecond // minimum time between a failed dial and the next attempt
 )
 
 // connectPeers keeps a connection to every other sentinel in the state.
@@ -86,7 +86,7 @@ func (l *loop) newPeer(id, addr string) *peer {
 	return p
 }
 
-// call queues a request to the other sentinel. It fails at once when too many are waiting.
+// call queues a request to the other sentinel. It fails immediately when too many are waiting.
 func (p *peer) call(args []string, done func(resp.Value, error)) {
 	select {
 	case p.calls <- peerCall{args: args, done: done}:
@@ -104,7 +104,7 @@ func (l *loop) runPeer(ctx context.Context, p *peer) {
 			conn.Close()
 		}
 	}()
-	var as client.Options // how conn was made
+	var as client.Options // the options with which conn was opened
 	var failed time.Time
 	for {
 		select {
@@ -113,7 +113,7 @@ func (l *loop) runPeer(ctx context.Context, p *peer) {
 		case c := <-p.calls:
 			var v resp.Value
 			var err error
-			wait, cancel := context.WithTimeout(ctx, peerWait)
+			wait, cancel := context.WithTimeout(ctx, api.PeerWait)
 			if now := l.s.peerOptions(); conn != nil && (now.User != as.User || now.Password != as.Password) {
 				conn.Close()
 				conn = nil
@@ -134,19 +134,14 @@ func (l *loop) runPeer(ctx context.Context, p *peer) {
 	}
 }
 
-// peerOptions are for connections to other sentinels. These have the same passwords as this
-// one.
+// peerOptions returns the options for connections to other sentinels.
 func (s *Sentinel) peerOptions() client.Options {
-	now := s.settings.Config()
-	o := client.Options{User: now.SentinelUser, Password: now.SentinelPass, TLS: s.tls.outward}
-	if o.Password == "" {
-		o.User, o.Password = "", now.RequirePass
-	}
-	return o
+	user, password := localconf.PeerLogin(s.settings.Config())
+	return client.Options{User: user, Password: password, TLS: s.tls.outward}
 }
 
-// report reports this sentinel's verdicts to the leader, after each change and at intervals,
-// and PINGs the other sentinels.
+// report tells the leader which masters this sentinel considers down, after each change and at regular
+// intervals. It sends PING to the other sentinels.
 func (l *loop) report(state *group.State, now time.Time) {
 	leader := l.raft.Leader()
 	if p := l.peers[leader]; p != nil && leader != l.id && !p.waiting {
@@ -164,30 +159,31 @@ func (l *loop) report(state *group.State, now time.Time) {
 
 func (l *loop) ownReport(state *group.State, now time.Time) report {
 	me := l.self()
-	r := report{ID: me.ID, Addr: me.Addr, RunID: me.RunID, Tilt: l.tilt, Verdicts: map[string]health.Verdict{}, Reached: map[string][]string{}, Level: group.KnownLevel}
+	r := api.Report{ID: me.ID, Addr: me.Addr, RunID: me.RunID, Tilt: l.tilt, Verdicts: map[string]health.Verdict{}, Reached: map[string][]string{}, Level: group.KnownLevel}
 	for name, g := range state.Groups {
 		r.Verdicts[name] = l.verdict(g, now)
 		r.Reached[name] = l.groups[name].reached()
 	}
-	return r
+	return report{Report: r}
 }
 
 func (l *loop) sendReport(p *peer, r report, now time.Time) {
-	b, err := json.Marshal(r)
+	b, err := json.Marshal(r.Report)
 	if err != nil { // no field of a report can fail to marshal
 		panic(err)
 	}
 	l.ask(p, []string{"HOLDFAST", "REPORT", string(b)}, now, func(v resp.Value, err error) {
-		l.due = true // there may be news that had to wait for this reply
+		l.due = true // run the loop again: a newer report may have been held back until this reply
 		if err == nil {
 			p.reported = r
-			l.members.takeContacts(v, time.Now())
+			l.members.setContacts(v, time.Now())
 		}
 		p.heard(v, err)
 	})
 }
 
-// pingPeers PINGs the sentinels that get no reports.
+// pingPeers sends PING to each sentinel that is due for one. A follower skips the leader, because its
+// reports to the leader already check liveness.
 func (l *loop) pingPeers(leader string, now time.Time) {
 	for id, p := range l.peers {
 		if !p.waiting && now.Sub(p.pingAt) >= peerPing && (id != leader || l.leads()) {
@@ -196,7 +192,7 @@ func (l *loop) pingPeers(leader string, now time.Time) {
 	}
 }
 
-// ask sends a request by which the other sentinel shows that it lives.
+// ask sends a request that also serves as a liveness check.
 func (l *loop) ask(p *peer, args []string, now time.Time, done func(resp.Value, error)) {
 	p.pingAt, p.waiting = now, true
 	p.health.Asked(now)
@@ -207,34 +203,23 @@ func (l *loop) ask(p *peer, args []string, now time.Time, done func(resp.Value, 
 	})
 }
 
-// heard takes any reply for a sign of life, also an error.
+// heard treats any reply, including an error reply, as a sign of life.
 func (p *peer) heard(v resp.Value, err error) {
+	var reply resp.Error
+	p.refuses = errors.As(err, &reply) && (strings.HasPrefix(string(reply), "NOAUTH") || strings.HasPrefix(string(reply), "WRONGPASS"))
 	if err == nil || v.Kind == '-' {
 		p.health.Replied("", time.Now())
 	}
 }
 
-// judgePeer logs +sdown and -sdown of another sentinel, for each group. It is down once it has left a
-// request without a reply for down-after-milliseconds.
+// judgePeer logs the +sdown and -sdown events of another sentinel, for each group. A sentinel counts
+// as down once it has left a request unanswered for the group's down-after-milliseconds.
 func (l *loop) judgePeer(state *group.State, id string, p *peer, now time.Time) {
 	s := state.Sentinels[id]
 	p.down = false
 	for name, g := range state.Groups {
 		down := p.health.Unanswered(now) > g.Settings.DownAfter
 		p.down = p.down || down
-		l.events.sdown(name, peerKey+id, func() string { return g.Other("sentinel", s.RunID, s.Addr) }, down)
+		l.events.SetDown(name, events.PeerPrefix+id, func() string { return g.Other("sentinel", s.RunID, s.Addr) }, down)
 	}
-}
-
-// takeReport is HOLDFAST REPORT at the leader. It returns false when this sentinel does not
-// lead.
-func (l *loop) takeReport(r report) bool {
-	if !l.leads() {
-		return false
-	}
-	r.at = l.reports[r.ID].at
-	l.due = l.due || !reflect.DeepEqual(r, l.reports[r.ID])
-	r.at = time.Now()
-	l.reports[r.ID] = r
-	return true
 }

@@ -11,8 +11,10 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
+	"holdfast/election/internal/events"
 	"holdfast/election/topology"
 )
 
@@ -39,6 +41,7 @@ func (r recorder) wasCalled(args string) bool { return slices.Contains(r.calls()
 
 // After a failover every sentinel has called its own two scripts, and one of them as the leader.
 func TestScriptsOfAFailover(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	notified, reconfigured := map[string]recorder{}, map[string]recorder{}
 	for _, id := range ids {
@@ -57,15 +60,15 @@ func TestScriptsOfAFailover(t *testing.T) {
 	leaders := 0
 	for _, id := range ids {
 		for _, event := range []string{"+sdown master mymaster " + was, "+failover-end master mymaster " + was, "+switch-master mymaster " + was + " " + is} {
-			eventually(t, id+" to call its notification-script with "+event, func() bool { return notified[id].wasCalled(event) })
+			testkit.Eventually(t, id+" to call its notification-script with "+event, func() bool { return notified[id].wasCalled(event) })
 		}
 		for _, call := range notified[id].calls() {
-			if name, _, _ := strings.Cut(call, " "); levelOf(name) != slog.LevelWarn {
+			if name, _, _ := strings.Cut(call, " "); events.Level(name) != slog.LevelWarn {
 				t.Errorf("%s called its notification-script with %s, which is no warning", id, call)
 			}
 		}
 		leads, follows := fmt.Sprintf("mymaster leader start %s %s", was, is), fmt.Sprintf("mymaster observer start %s %s", was, is)
-		eventually(t, id+" to call its client-reconfig-script", func() bool {
+		testkit.Eventually(t, id+" to call its client-reconfig-script", func() bool {
 			return reconfigured[id].wasCalled(leads) || reconfigured[id].wasCalled(follows)
 		})
 		if reconfigured[id].wasCalled(leads) {
@@ -107,10 +110,10 @@ func TestSetScripts(t *testing.T) {
 		t.Errorf("an option beside a wrong one was applied: the quorum is %s", got)
 	}
 	set("OK", "quorum", "3", "Notification-Script", string(script))
-	eventually(t, "the new script to be called", func() bool {
+	testkit.Eventually(t, "the new script to be called", func() bool {
 		return script.wasCalled("+set master mymaster " + strings.ReplaceAll(c.nodes.order[0], ":", " ") + " notification-script " + string(script))
 	})
-	eventually(t, "the quorum at the others", func() bool { return c.master("s2", "quorum") == "3" && c.master("s3", "quorum") == "3" })
+	testkit.Eventually(t, "the quorum at the others", func() bool { return c.master("s2", "quorum") == "3" && c.master("s3", "quorum") == "3" })
 	if here, there := c.master("s1", "notification-script"), c.master("s2", "notification-script"); here != string(script) || there != "" {
 		t.Errorf("s1 calls %q, s2 calls %q", here, there)
 	}
@@ -142,7 +145,7 @@ func TestSettingsAreReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	do := connect(t, s.Addr(), "")
-	eventually(t, "m to be monitored", func() bool { return strings.Contains(do("SENTINEL MASTERS"), "name m ") })
+	testkit.Eventually(t, "m to be monitored", func() bool { return strings.Contains(do("SENTINEL MASTERS"), "name m ") })
 	set := "SENTINEL SET m notification-script " + string(script)
 	if got := do(set); !strings.Contains(got, "denied for security reasons") {
 		t.Errorf("before: %s", got)
@@ -155,8 +158,8 @@ func TestSettingsAreReadAgain(t *testing.T) {
 	if got := do("INFO clients") + do("SENTINEL CONFIG GET announce-port"); !strings.Contains(got, "maxclients:77") || !strings.Contains(got, "announce-port 5") {
 		t.Error(got)
 	}
-	eventually(t, "n to be monitored", func() bool { return strings.Contains(do("SENTINEL MASTERS"), "name n ") })
-	for _, want := range []string{"needs-restart=logfile", "The file has other settings for m now, and they have no effect"} {
+	testkit.Eventually(t, "n to be monitored", func() bool { return strings.Contains(do("SENTINEL MASTERS"), "name n ") })
+	for _, want := range []string{"needs-restart=logfile", "The changed settings of m in the configuration file have no effect"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q:\n%s", want, log)
 		}
@@ -204,14 +207,14 @@ func TestScriptsInFile(t *testing.T) {
 			}
 			t.Cleanup(func() { s.Close() })
 			monitored := "master m " + strings.ReplaceAll(master, ":", " ")
-			eventually(t, "the script of the start to be called", func() bool { return first.wasCalled("+monitor " + monitored + " quorum 1") })
+			testkit.Eventually(t, "the script of the start to be called", func() bool { return first.wasCalled("+monitor " + monitored + " quorum 1") })
 
 			write(string(second))
 			s.Reread()
 			if v, err := doAt(s.Addr(), "SENTINEL", "SET", "m", "failover-timeout", "9000"); err != nil || v.Text != "OK" {
 				t.Fatal(v.Text, err)
 			}
-			eventually(t, "the new script of the file to be called", func() bool { return second.wasCalled("+set " + monitored + " failover-timeout 9000") })
+			testkit.Eventually(t, "the new script of the file to be called", func() bool { return second.wasCalled("+set " + monitored + " failover-timeout 9000") })
 
 			if v, err := doAt(s.Addr(), "SENTINEL", "SET", "m", "notification-script", string(third)); err != nil || v.Text != "OK" {
 				t.Fatal(v.Text, err)
@@ -222,7 +225,7 @@ func TestScriptsInFile(t *testing.T) {
 
 			write("/absent")
 			s.Reread()
-			if got := s.scripts.of("m"); len(got) != 1 || got[0][1] != string(third) || !strings.Contains(log.String(), "nothing was changed") {
+			if got := s.scripts.Paths("m"); len(got) != 1 || got[0][1] != string(third) || !strings.Contains(log.String(), "nothing was changed") {
 				t.Errorf("after a wrong file the scripts are %v; the log has\n%s", got, log)
 			}
 			want := file + ": notification-script of m: Notification script seems non existing or non executable: /absent: no such file or directory."

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
 )
 
@@ -90,6 +91,7 @@ func (p *point) arm() {
 // The leader is killed at every commit of a failover; whoever leads next
 // completes it, with nothing lost and one master.
 func TestLeaderDiesAtEveryStep(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	stories := []struct {
 		name  string
@@ -189,7 +191,7 @@ func (n *fakeNode) alive() bool {
 // the rest follow it.
 func (c *cluster) oneMaster() {
 	c.t.Helper()
-	eventually(c.t, "one master that the others follow", func() bool {
+	testkit.Eventually(c.t, "one master that the others follow", func() bool {
 		top := c.leader().Topology("mymaster")
 		c.nodes.mu.Lock()
 		defer c.nodes.mu.Unlock()
@@ -207,6 +209,7 @@ func (c *cluster) oneMaster() {
 // A leader that is cut off from the others but not from the nodes must not
 // disturb what they do.
 func TestPartitionedLeader(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	top := c.whole(2)
@@ -217,7 +220,7 @@ func TestPartitionedLeader(t *testing.T) {
 		}
 	}
 	c.nodes.nodes[top.Master.Addr].kill()
-	eventually(t, "the others to fail over", func() bool {
+	testkit.Eventually(t, "the others to fail over", func() bool {
 		return !slices.ContainsFunc(ids, func(id string) bool {
 			g := c.sentinels[id].group()
 			return id != old.id && (g.Opened.Epoch <= before || g.Phase != "stable")

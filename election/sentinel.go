@@ -21,52 +21,68 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admin"
 	"holdfast/conf"
+	"holdfast/election/internal/api"
 	"holdfast/election/internal/consensus"
+	"holdfast/election/internal/discovery"
+	"holdfast/election/internal/events"
+	"holdfast/election/internal/fsm"
+	"holdfast/election/internal/group"
 	"holdfast/election/internal/history"
+	"holdfast/election/internal/localconf"
+	"holdfast/election/internal/metrics"
+	"holdfast/election/internal/scripts"
 	"holdfast/election/topology"
 )
 
-// Sentinel is one sentinel. New makes it, Run runs it until its context ends,
-// Close stops it.
+// Sentinel monitors groups of nodes as one member of a raft cluster. Create it with New, and start it with
+// Run or Start.
 type Sentinel struct {
-	cfg      *conf.SentinelConfig                // as at the start
-	settings *conf.Settings[conf.SentinelConfig] // with the changes of SENTINEL CONFIG SET: the log's level, the announced address, the login at sentinels
+	cfg      *conf.SentinelConfig                // configuration at startup
+	settings *conf.Settings[conf.SentinelConfig] // current configuration, including runtime changes
 	users    *acl.Users
-	file     *file
+	file     *localconf.File
 	log      *slog.Logger
 	network  *consensus.Network      // raft without sockets, for tests
-	wrapRaft func(proposer) proposer // for tests: stands between the loop and raft
+	wrapRaft func(proposer) proposer // for tests: intercepts the loop's calls to raft
 
 	tls tlsContexts
 
-	id      string // among the raft members
-	runID   string // what SENTINEL MYID answers; kept in dir
+	discovery *discovery.Agent               // nil if the sentinel has a member list
+	monitors  atomic.Pointer[[]conf.Monitor] // the groups in the configuration file, as last read
+
+	id      string // raft member ID
+	runID   string // the reply to SENTINEL MYID; saved in the data directory
 	started time.Time
 
 	failure    atomic.Uint32          // bits of SENTINEL SIMULATE-FAILURE
-	leaderless atomic.Pointer[string] // see whyLeaderless
+	leaderless atomic.Pointer[string] // explains why there is no leader; empty if there is one
 
-	events  *events
-	scripts *scripts
+	events  *events.Bus
+	scripts *scripts.Runner
 	history *history.Log
-	machine *machine
+	machine *fsm.Machine
 	raft    *consensus.Node
 	loop    *loop
-	server  *server
-	admin   *admin.Server // nil: there is no admin address
+	server  *api.Server
+	admin   *admin.Server // nil means there is no admin address
 
-	ready    func()        // called when the sentinel serves; nil: nobody waits for that
+	ready    func()        // optional; called once clients can connect
+	running  chan struct{} // closed when Start has succeeded
 	stopped  chan struct{} // closed by Close, or by SHUTDOWN
 	stopOnce sync.Once
-	why      error    // of a sentinel that ended by itself; set before stopped is closed
+	why      error    // the error that Run returns; set before stopped is closed
 	closers  []func() // run by Close, the last one first
 }
 
-// New makes a sentinel of its configuration. It opens nothing; an error says
-// what is wrong with the configuration.
+// New validates the configuration and returns a Sentinel. It opens no files or sockets.
 func New(settings *conf.Settings[conf.SentinelConfig], log *slog.Logger) (*Sentinel, error) {
 	cfg := settings.Config()
-	s := &Sentinel{cfg: cfg, settings: settings, file: &file{path: settings.File()}, log: log, id: cfg.Raft.ID, started: time.Now(), stopped: make(chan struct{})}
+	s := &Sentinel{cfg: cfg, settings: settings, log: log, id: cfg.Raft.ID, started: time.Now(), running: make(chan struct{}), stopped: make(chan struct{})}
+	s.file = localconf.New(settings, func() *group.State { return s.machine.State() }, func() []consensus.Member { return s.raft.Members() })
+	s.monitors.Store(&cfg.Monitors)
+	if cfg.Discovery != nil {
+		return s, nil // Start chooses the raft ID and address
+	}
 	rc := s.raftConfig()
 	if err := rc.Validate(); err != nil {
 		return nil, err
@@ -74,13 +90,13 @@ func New(settings *conf.Settings[conf.SentinelConfig], log *slog.Logger) (*Senti
 	return s, nil
 }
 
-// Start opens the ports and the log and begins to watch. After an error nothing
-// is left open.
+// Start opens the ports and the raft log, and starts monitoring. On error it leaves nothing open.
 func (s *Sentinel) Start() error {
 	if err := s.start(); err != nil {
 		s.Close()
 		return err
 	}
+	close(s.running)
 	return nil
 }
 
@@ -90,26 +106,30 @@ func (s *Sentinel) start() error {
 	if err != nil {
 		return fmt.Errorf("sentinel: %w", err)
 	}
-	if s.users, err = usersIn(s.cfg).Start(s.log); err != nil {
+	if s.users, err = localconf.Users(s.cfg).Start(s.log); err != nil {
 		return err
 	}
-	s.warnOfLockout()
-	if err := s.checkScripts(s.cfg.Monitors); err != nil { // a master without a sentinel would be worse
+	localconf.WarnOfLockout(s.settings.Config(), s.users, s.log)
+	s.warnOfOpenPorts()
+	if err := scripts.CheckAll(s.file.Name(), s.cfg.Monitors); err != nil { // not fatal: a broken notification or reconfiguration script must not prevent monitoring
 		s.log.Warn("A script will not be called: " + err.Error())
 	}
 	if s.runID, err = loadRunID(s.cfg.Dir); err != nil {
 		return err
 	}
-	s.events = newEvents(s.log, s.runID)
-	s.scripts = newScripts(s.log, s.events, s.cfg.Monitors)
-	s.closers = append(s.closers, s.scripts.queue.Close)
-	s.history = history.Open(s.cfg.Dir, s.log)
-	s.closers = append(s.closers, s.history.Close)
-	s.machine = newMachine(s.events, s.history)
-	if s.server, err = listen(s); err != nil {
+	if err := s.openDiscovery(); err != nil {
 		return err
 	}
-	s.closers = append(s.closers, s.server.close)
+	s.events = events.New(s.log, s.runID)
+	s.scripts = scripts.New(s.log, s.events, s.cfg.Monitors)
+	s.closers = append(s.closers, s.scripts.Close)
+	s.history = history.Open(s.cfg.Dir, s.log)
+	s.closers = append(s.closers, s.history.Close)
+	s.machine = fsm.New(s.events, s.history)
+	if s.server, err = s.listen(); err != nil {
+		return err
+	}
+	s.closers = append(s.closers, s.server.Close)
 	if s.raft, err = consensus.Open(s.raftConfig(), s.machine); err != nil {
 		return netio.Advised(err)
 	}
@@ -123,30 +143,46 @@ func (s *Sentinel) start() error {
 	done := make(chan struct{})
 	go func() { defer close(done); s.loop.run(ctx) }()
 	s.closers = append(s.closers, func() { cancel(); <-done })
-	if s.admin, err = s.startAdmin(); err != nil {
+	return s.serve()
+}
+
+// listen opens the client port. Connections wait there until serve is called.
+func (s *Sentinel) listen() (*api.Server, error) {
+	return api.Listen(api.Options{
+		ID: s.id, RunID: s.runID, Started: s.started, Stopped: s.stopped, Log: s.log,
+		Settings: s.settings, File: s.file, TLS: s.tls.inward, Users: s.users, Discovery: s.discovery,
+		Machine: s.machine, Events: s.events, Scripts: s.scripts, History: s.history,
+	})
+}
+
+// serve starts the admin endpoint and begins to accept clients.
+func (s *Sentinel) serve() (err error) {
+	m := &metrics.Source{Local: local{s}, Raft: s.raft, Machine: s.machine, History: s.history}
+	s.admin, err = admin.Start(admin.Options{Addr: s.cfg.Admin, Part: "sentinel", Metrics: admin.Collect(m.Write), Health: m.Health, Ready: s.checkReady, Log: s.log})
+	if err != nil {
 		return err
 	}
 	s.closers = append(s.closers, s.admin.Close)
-	s.server.serve()
+	s.server.Serve(api.Sentinel{Local: local{s}, Leader: leader{s.loop}, Raft: s.raft, AdminAddr: s.admin.Addr()})
 	s.log.Info(fmt.Sprintf("Sentinel ID is %s", s.runID))
 	return nil
 }
 
-// announce logs in Redis's words what is starting.
+// announce logs the startup banner in Redis's format.
 func (s *Sentinel) announce() {
 	s.log.Info("oO0OoO0OoO0Oo Holdfast is starting oO0OoO0OoO0Oo")
-	s.log.Info(fmt.Sprintf("Redis version=%s, Holdfast version=%s, bits=%d, pid=%d, just started", conf.RedisVersion, conf.Version, strconv.IntSize, os.Getpid()))
-	if s.file.path != "" {
+	s.log.Info(fmt.Sprintf("Redis version=%s, Holdfast version=%s, bits=%d, pid=%d, just started", conf.NewestRedisVersion, conf.Version, strconv.IntSize, os.Getpid()))
+	if s.file.Path != "" {
 		s.log.Info("Configuration loaded")
 	}
 	s.log.Info(fmt.Sprintf("Running mode=sentinel, port=%d.", s.cfg.Port))
 }
 
-// OnReady has f called once clients can connect. It must be called before Run.
+// OnReady registers f to be called once clients can connect. It must be called before Run.
 func (s *Sentinel) OnReady(f func()) { s.ready = f }
 
-// Run starts the sentinel and serves until ctx ends, Close, or SHUTDOWN. A
-// leader hands its leadership over before it goes.
+// Run starts the sentinel and serves until ctx is canceled, Close is called, or a client sends
+// SHUTDOWN. If the sentinel is the raft leader, it transfers leadership before it stops.
 func (s *Sentinel) Run(ctx context.Context) error {
 	if err := s.Start(); err != nil {
 		return err
@@ -162,9 +198,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-s.stopped:
 	}
-	if err := s.raft.StepDown(); err != nil {
-		s.log.Info("No other sentinel took over the lead: " + err.Error())
-	}
+	s.resign()
 	s.Close()
 	return s.why
 }
@@ -182,23 +216,26 @@ func (s *Sentinel) Close() error {
 // shutdown ends Run.
 func (s *Sentinel) shutdown() { s.endWith(nil) }
 
-// endWith ends Run, which returns the error.
+// endWith makes Run stop and return the given error. Only the first call has an effect.
 func (s *Sentinel) endWith(why error) {
 	s.stopOnce.Do(func() { s.why = why; close(s.stopped) })
 }
 
-// Addr is the address of the client port.
-func (s *Sentinel) Addr() string { return s.server.addr() }
+// Addr returns the address of the client port.
+func (s *Sentinel) Addr() string { return s.server.Addr() }
 
-// Topology is the newest committed topology of a group as this sentinel has
-// applied it, nil before the first.
-func (s *Sentinel) Topology(group string) *topology.Topology { return s.machine.watch(group).Current() }
+// Topology returns a group's master, replicas and epoch according to the raft entries that this
+// sentinel has applied. It returns nil if the group has no topology yet.
+func (s *Sentinel) Topology(group string) *topology.Topology { return s.machine.Watch(group).Current() }
 
 func (s *Sentinel) raftConfig() consensus.Config {
 	r := s.cfg.Raft
 	c := consensus.Config{
 		ID: r.ID, Addr: r.Advertise, Listen: r.Listen, Join: s.cfg.Join != "", Single: r.Single, Dir: s.cfg.Dir, Timeout: r.Timeout, TLS: s.tls.raft,
-		Foundings: s.foundings, Logger: s.log, Network: s.network, NoSync: s.network != nil,
+		Passwords: s.raftPasswords, Foundings: s.foundings, Logger: s.log, Network: s.network, NoSync: s.network != nil,
+	}
+	if s.discovery != nil {
+		c.Join, c.Discovery = len(r.Members) == 0, s.discovery.Greeting
 	}
 	for _, m := range r.Members {
 		c.Members = append(c.Members, consensus.Member{ID: m.ID, Addr: m.Addr})
@@ -206,10 +243,9 @@ func (s *Sentinel) raftConfig() consensus.Config {
 	return c
 }
 
-// announced is the address at which clients and other sentinels reach this one: announce-ip and
-// announce-port. By default it is the host of its raft address, which the others are known to
-// reach, with the port that it listens on. Sentinels that use TLS between each other announce
-// their TLS port.
+// announced returns the address at which clients and other sentinels reach this one: announce-ip and
+// announce-port. By default it is the host of its raft address, which the others are known to reach, with
+// the port that it listens on. Sentinels that use TLS between each other announce their TLS port.
 func (s *Sentinel) announced() string {
 	now := s.settings.Config()
 	host, port := now.AnnounceIP, now.AnnouncePort
@@ -217,7 +253,7 @@ func (s *Sentinel) announced() string {
 		host = s.raftHost()
 	}
 	if port == 0 {
-		port = s.server.port()
+		port = s.server.Port()
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port))
 }
@@ -236,12 +272,11 @@ func (s *Sentinel) raftHost() string {
 	return host
 }
 
-// loadRunID returns the id that this sentinel keeps over restarts, made at its
-// first start.
+// loadRunID returns the ID that this sentinel keeps over restarts, made at its first start.
 func loadRunID(dir string) (string, error) {
 	path := filepath.Join(dir, "sentinel-id")
-	b, err := os.ReadFile(path)
-	if id := strings.TrimSpace(string(b)); err == nil && len(id) == 40 {
+	text, err := conf.ReadText(path)
+	if id := strings.TrimSpace(text); err == nil && len(id) == 40 {
 		return id, nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -249,12 +284,12 @@ func loadRunID(dir string) (string, error) {
 	}
 	id := randomID()
 	if err := conf.WriteAtomic(path, []byte(id+"\n"), 0o600); err != nil {
-		return "", fmt.Errorf("sentinel: cannot keep this sentinel's id: %w", err)
+		return "", fmt.Errorf("sentinel: cannot save this sentinel's id: %w", err)
 	}
 	return id, nil
 }
 
-// randomID is 40 hexadecimal digits, as Redis's run ids.
+// randomID returns 40 hexadecimal digits, as Redis's run IDs.
 func randomID() string {
 	var b [20]byte
 	rand.Read(b[:]) // never fails

@@ -11,21 +11,26 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// shortcuts leave a failover three commits in a row while commits are slow: the epoch, the choice and
-// the new master's holders. Each further commit would add two fsyncs to the pause. Neither of them
-// touches a safety rule:
+// shortcuts holds the state of two optimizations that speed up a failover while raft commits are slow.
+// With them, a failover needs only three commits in sequence: one starts a new epoch (master's term),
+// one names the new master, and one names the replicas that must acknowledge its writes. Each extra
+// commit would add two fsyncs to the outage. Neither optimization affects data safety:
 //
-//  1. A verdict counts as soon as it is proposed, so that it is committed together with the new epoch.
-//  2. News about nodes waits for a moment, in case a failover is about to begin.
+//  1. A sentinel's verdict on whether the master is down counts as soon as it is proposed to raft, so
+//     that it is committed together with the new epoch.
+//  2. Node status updates (group.See) are delayed briefly, in case a failover is about to begin.
 type shortcuts struct {
-	verdicts  map[string]group.Verdict // proposed and not committed yet, by sentinel
-	newsSince time.Time                // since when news about nodes waits; zero if none does
+	verdicts  map[string]group.Verdict // up/down verdicts on the master that are proposed but not committed, by sentinel ID
+	newsSince time.Time                // when a node status update was first delayed, or zero
 }
 
-// newsDelay covers the time in which all sentinels find the same master down.
+// newsDelay is how long the leader delays the raft commit of a node status update, so that a slow
+// commit does not hold up a failover that is about to begin. It is long enough for all sentinels to
+// detect the same master failure.
 const newsDelay = 2 * tick
 
-// proposeVerdicts makes verdicts count until settled is called.
+// proposeVerdicts records the sentinels' up/down verdicts in c, so that they count before raft has
+// committed them. The caller must call settled when the proposal has succeeded or failed.
 func (s *shortcuts) proposeVerdicts(c *group.Judge) (settled func(error)) {
 	if s.verdicts == nil {
 		s.verdicts = map[string]group.Verdict{}
@@ -40,7 +45,8 @@ func (s *shortcuts) proposeVerdicts(c *group.Judge) (settled func(error)) {
 	}
 }
 
-// withVerdicts returns g as it will be when the proposed verdicts are committed.
+// withVerdicts returns the group state g with the sentinels' latest opinions on whether the master is
+// down, including those that raft has not committed yet.
 func (s *shortcuts) withVerdicts(g *group.Group) *group.Group {
 	if len(s.verdicts) == 0 {
 		return g
@@ -52,7 +58,7 @@ func (s *shortcuts) withVerdicts(g *group.Group) *group.Group {
 	return &next
 }
 
-// delayNews takes a commit of news about nodes out of a plan, until it has been planned for newsDelay.
+// delayNews removes a node status update from the plan until it has been pending for newsDelay.
 func (s *shortcuts) delayNews(p *failover.Plan, a *failover.Answers, now time.Time) {
 	at := slices.IndexFunc(p.Actions, func(action failover.Action) bool {
 		commit, _ := action.(failover.Commit)
@@ -69,14 +75,16 @@ func (s *shortcuts) delayNews(p *failover.Plan, a *failover.Answers, now time.Ti
 	p.Actions, a.Committing = slices.Delete(p.Actions, at, at+1), false
 }
 
-// A write to raft.db that takes slowWrite is reported for slowWriteMemory. An idle sentinel writes
-// nothing, so it does not learn that its disk has recovered.
+// A write to raft.db that takes at least slowWrite is reported as slow until slowWriteMemory has
+// passed. The report must expire, because an idle sentinel writes nothing and would never learn that
+// its disk has recovered.
 const (
 	slowWrite       = 180 * time.Millisecond
 	slowWriteMemory = 5 * time.Minute
 )
 
-// reportDisk names a disk that fails or is slow. The other sentinels can do without it.
+// reportDisk adds a notice to cs if the disk that holds this sentinel's raft log is failing or slow.
+// It is only a notice, not a problem, because the other sentinels can continue without this one.
 func reportDisk(cs *protocol.Conditions, d consensus.DiskState) {
 	if time.Since(d.Ended) > slowWriteMemory {
 		d.Took = 0

@@ -13,12 +13,11 @@ import (
 // tlsContexts are made from the tls-* directives.
 type tlsContexts struct {
 	inward  *tls.Config // for the listener on tls-port; nil without one
-	outward *tls.Config // for connections to nodes and other sentinels; nil: plain TCP
+	outward *tls.Config // for connections to nodes and other sentinels; nil means plain TCP
 	raft    *consensus.TLS
 }
 
-// loadTLS reads the certificates and keys that the configuration names. Others that it names later count for new
-// connections.
+// loadTLS loads the configured certificates and keys. Later configuration changes apply to new connections.
 func (s *Sentinel) loadTLS() (err error) {
 	now := func() *conf.TLS { return &s.settings.Config().TLS }
 	if s.cfg.TLS.Port != 0 {
@@ -37,7 +36,8 @@ func (s *Sentinel) loadTLS() (err error) {
 	return err
 }
 
-// mayLoadTLS returns why the certificates and keys of another configuration cannot be used, or nil.
+// mayLoadTLS returns an error if the certificates and keys of the proposed configuration, next, cannot
+// be loaded.
 func (s *Sentinel) mayLoadTLS(next *conf.SentinelConfig) error {
 	if reflect.DeepEqual(next.TLS, s.settings.Config().TLS) {
 		return nil
@@ -46,8 +46,8 @@ func (s *Sentinel) mayLoadTLS(next *conf.SentinelConfig) error {
 	return trial.loadTLS()
 }
 
-// raftTLS is for the raft ports. Each side checks the certificate of the other, whatever
-// tls-auth-clients says: raft has no password.
+// raftTLS returns the TLS configuration for raft connections. Each side checks the other's certificate
+// regardless of tls-auth-clients, because the raft port may have no password.
 func raftTLS(now func() *conf.TLS, optional bool) (*consensus.TLS, error) {
 	strict := func() *conf.TLS {
 		t := *now()
@@ -62,5 +62,6 @@ func raftTLS(now func() *conf.TLS, optional bool) (*consensus.TLS, error) {
 	return &consensus.TLS{Inward: inward, Outward: outward, Optional: optional}, err
 }
 
-// nodeOptions are for connections to nodes. The probe logs in by itself.
+// nodeOptions returns the options for connections to nodes. They contain no credentials, because the
+// probe authenticates after it has connected.
 func (s *Sentinel) nodeOptions() client.Options { return client.Options{TLS: s.tls.outward} }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,6 +14,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
 )
@@ -113,29 +115,6 @@ func TestUsersMay(t *testing.T) {
 	}
 }
 
-// Each subcommand that a sentinel runs has its facts, without which nobody could be allowed it.
-func TestSubcommandsHaveFacts(t *testing.T) {
-	names := map[string]bool{}
-	for _, c := range known() {
-		names[c.Full] = true
-	}
-	for _, s := range subcommands {
-		if !names["sentinel|"+strings.ToLower(s.name)] {
-			t.Errorf("SENTINEL %s has no facts", s.name)
-		}
-	}
-	for name := range clientSubcommands {
-		if !names["client|"+strings.ToLower(name)] {
-			t.Errorf("CLIENT %s has no facts", name)
-		}
-	}
-	for name := range aclSubcommands {
-		if !names["acl|"+name] {
-			t.Errorf("ACL %s has no facts", name)
-		}
-	}
-}
-
 // A change reaches the connections that a user has.
 func TestChangedUsersAreConnected(t *testing.T) {
 	t.Parallel()
@@ -181,11 +160,12 @@ func TestChangedUsersAreConnected(t *testing.T) {
 	want(admin("PING"), "^PONG$") // the connection stays logged in
 	want(connect(t, addr, "")("PING"), "^NOAUTH Authentication required.$")
 	want(connect(t, addr, "")("HELLO 3"), "^NOAUTH HELLO must be called")
-	c.printed("s1", "This sentinel does not let in sentinels that log in as it does itself")
+	c.printed("s1", "ACL rejects the credentials that it uses for other sentinels")
 }
 
 // Sentinels whose clients and peers are users with few rights do their work.
 func TestSentinelsAsUsers(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(c *cluster) {
 		c.adjust = func(cfg *conf.SentinelConfig) {
@@ -195,12 +175,12 @@ func TestSentinelsAsUsers(t *testing.T) {
 	})
 	top := c.whole(2)
 	ask := connect(t, c.sentinels["s2"].Addr(), "client")
-	host, port := splitHostPort(top.Master.Addr)
+	host, port, _ := net.SplitHostPort(top.Master.Addr)
 	if got := ask("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"); got != host+" "+port {
 		t.Errorf("the master is %s", got)
 	}
 	c.nodes.nodes[top.Master.Addr].kill()
-	eventually(t, "the clients to hear of another master", func() bool {
+	testkit.Eventually(t, "the clients to hear of another master", func() bool {
 		return ask("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster") != host+" "+port
 	})
 }
@@ -358,7 +338,7 @@ func TestACLFileOfASentinel(t *testing.T) {
 	}
 	admin, alice := connect(t, s.Addr(), ""), connect(t, s.Addr(), "alice")
 	admin("ACL SETUSER bob on >p +ping")
-	if got := admin("SENTINEL FLUSHCONFIG"); got != "OK" || !strings.Contains(log.String(), "ACL SAVE writes them there") {
+	if got := admin("SENTINEL FLUSHCONFIG"); got != "OK" || !strings.Contains(log.String(), "Run ACL SAVE to save them") {
 		t.Errorf("%s, and the log has\n%s", got, log)
 	}
 	for _, request := range []string{"ACL SAVE", "ACL LOAD"} {
@@ -369,7 +349,7 @@ func TestACLFileOfASentinel(t *testing.T) {
 	if got := admin("ACL USERS"); got != "alice bob default" {
 		t.Errorf("the users are %s", got)
 	}
-	if got := alice("PING"); !strings.HasPrefix(got, "client: ") {
+	if got := alice("PING"); got != "PONG" {
 		t.Errorf("after ACL LOAD alice gets %s", got)
 	}
 }

@@ -6,16 +6,17 @@ import (
 	"time"
 
 	"holdfast/election/internal/group"
+	"holdfast/election/internal/membership"
 )
 
-// waitTimes remembers since when something is wrong that may not pass by itself.
+// waitTimes tracks how long the sentinels have had no leader, and each group no master.
 type waitTimes struct {
-	leaderless time.Time            // since when no sentinel leads; zero: one does
-	masterless map[string]time.Time // since when a group has had no master and a reason for that, by the group's name
+	leaderless time.Time            // when the leader was lost; zero while there is one
+	masterless map[string]time.Time // when each group without a master began to wait, by name
 }
 
-// reportAfter is how long that must have lasted before an operator is told. An election takes
-// less, and so does a failover that waits for nobody.
+// reportAfter is how long a leader or master must be missing before it is reported. Normal elections and
+// failovers take less.
 const reportAfter = 3 * time.Second
 
 func (o *waitTimes) observe(leader string, state *group.State, now time.Time) {
@@ -38,7 +39,8 @@ func (o *waitTimes) observe(leader string, state *group.State, now time.Time) {
 	}
 }
 
-// waitsFor says what a group without a master waits for; "" if that may be over in a moment.
+// waitsFor returns why a group has no master. It returns "" if the group has a master, or lost it too
+// recently to report.
 func (o *waitTimes) waitsFor(g *group.Group, now time.Time) string {
 	since, headless := o.masterless[g.Name]
 	if !headless || now.Sub(since) < reportAfter+g.LongestLease {
@@ -47,8 +49,8 @@ func (o *waitTimes) waitsFor(g *group.Group, now time.Time) string {
 	return g.Reason
 }
 
-// warnIfLeaderless logs when the sentinels can no longer replace a master, and when they can
-// again. Nothing else would log that.
+// warnIfLeaderless logs a warning when raft has had no leader for some time, which makes failover
+// impossible, and another when a leader is elected. No other log message reveals this condition.
 func (l *loop) warnIfLeaderless(state *group.State, now time.Time) {
 	o := &l.waitTimes
 	o.observe(l.raft.Leader(), state, now)
@@ -61,11 +63,11 @@ func (l *loop) warnIfLeaderless(state *group.State, now time.Time) {
 	case trouble != "" && before == "":
 		l.log.Warn(trouble)
 	case trouble == "" && before != "":
-		l.log.Warn("Sentinel " + l.raft.Leader() + " leads: masters that fail are replaced again")
+		l.log.Warn("Sentinel " + l.raft.Leader() + " is the leader: failover is available again")
 	}
 }
 
-// whyLeaderless says why no sentinel leads, and what to do; "" while one leads.
+// whyLeaderless explains why no sentinel leads, and what to do; "" while one leads.
 func (s *Sentinel) whyLeaderless() string {
 	if t := s.leaderless.Load(); t != nil {
 		return *t
@@ -73,7 +75,7 @@ func (s *Sentinel) whyLeaderless() string {
 	return ""
 }
 
-// leaderlessFor is for how many seconds no sentinel has led; -1 while one leads.
+// leaderlessFor returns the seconds without a leader, or -1 if there is one.
 func (o *waitTimes) leaderlessFor(now time.Time) int {
 	if o.leaderless.IsZero() {
 		return -1
@@ -86,11 +88,14 @@ func (o *waitTimes) isLeaderless(now time.Time) bool {
 	return !o.leaderless.IsZero() && now.Sub(o.leaderless) >= reportAfter
 }
 
-// leaderlessText says why no sentinel leads: who is missing, and what to do.
+// leaderlessText explains why no sentinel leads: who is missing, and what to do.
 func (l *loop) leaderlessText(now time.Time) string {
 	members := l.members.voters
-	if !hasID(members, l.id) {
-		return "this sentinel is no member of the raft group that it knows, so it replaces no master: see SENTINEL RAFT LIST at the others"
+	if len(members) == 0 && l.s.discovery != nil {
+		return l.s.discovery.Waiting()
+	}
+	if !membership.Contains(members, l.id) {
+		return "this sentinel is not a member of its raft cluster and cannot perform failovers: see SENTINEL RAFT LIST on the other sentinels"
 	}
 	var silent, all []string
 	for _, m := range members {
@@ -106,5 +111,5 @@ func (l *loop) leaderlessText(now time.Time) string {
 			"make sure that they can connect to each other's raft addresses, %s", run, len(members), strings.Join(all, ", "))
 	}
 	return fmt.Sprintf("%d of %d sentinels run, and %d are needed, so a master that fails is not replaced: "+
-		"start %s again, with the same file and dir (holdfast sentinel FILE)", run, len(members), needed, strings.Join(silent, " and "))
+		"start %s again, with the same file and dir (holdfast sentinel FILE), or with holdfast serve if that ran it", run, len(members), needed, strings.Join(silent, " and "))
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // A session with a WATCH, with tracking or with subscriptions can change its database, protocol
@@ -75,7 +76,7 @@ func TestSessionChangesWithItsOwnConnection(t *testing.T) {
 		a.send("GET", "k")
 		a.expect("$1|w|")
 	})
-	eventually(t, "nobody else is left", func() bool { return p.clients.Load() == 1 })
+	testkit.Eventually(t, "nobody else is left", func() bool { return p.clients.Load() == 1 })
 }
 
 // Programs look for the fields of CLIENT LIST by Redis's names.
@@ -89,6 +90,7 @@ func TestClientListHasRedisFields(t *testing.T) {
 	}
 	want, got := named(connect(t, r.Addr).do("CLIENT", "INFO")), named(a.do("CLIENT", "INFO"))
 	want = strings.Replace(want, " sub psub multi", " sub psub ssub multi", 1)
+	want = strings.Replace(want, " multi qbuf", " multi watch qbuf", 1)
 	want = strings.TrimSuffix(strings.TrimSpace(want), " lib-name lib-ver") + " lib-name lib-ver"
 	if got = strings.TrimSpace(got); got != want {
 		t.Errorf("CLIENT INFO has the fields\n%s, Redis\n%s", got, want)
@@ -116,5 +118,5 @@ func TestClientListHasRedisFields(t *testing.T) {
 	shows(" flags=Pt ", " sub=1 ", " redir=0 ")
 	a.Send("BLPOP", "l", "0")
 	a.flush()
-	eventually(t, "blocked", func() bool { return strings.Contains(b.do("CLIENT", "LIST"), " flags=b ") })
+	testkit.Eventually(t, "blocked", func() bool { return strings.Contains(b.do("CLIENT", "LIST"), " flags=b ") })
 }

@@ -1,77 +1,94 @@
 package proxy
 
 import (
-	"bytes"
 	"holdfast/backend/command"
 	"holdfast/backend/netio"
-	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
-// client is one connection of an application, and its session.
+// client is one application connection.
 //
-// Data finds each request in the input, dispatch chooses where it goes, an upstream keeps it
-// until its reply comes, and receive passes the reply on. All unanswered requests of a client
-// are in one upstream at a time, so that upstream's order is the client's.
+// The Data method parses the requests, and dispatch chooses an upstream (a request queue for a node)
+// for each. The upstream keeps the request until the node replies, and the receive method forwards the
+// reply. Most of the state belongs to the types of the fields below, which client coordinates.
 type client struct {
 	loop     *loop
 	conn     *netio.Conn
 	requests resp.Requests
+
+	router    *router    // sends requests to the shards of a cluster; nil without a cluster
+	rehearser *rehearser // nil unless cluster-rehearsal is on
+	replyOrder
+	remoteState
+	reads  readState
+	access access
 	session
+	rate rateLimit
 
-	current   *upstream            // the upstream that has its unanswered requests; nil without any
-	pending   int                  // how many requests are unanswered
-	shared    *sharedSubscriptions // those that it has together with other clients (broadcast.go); nil without any
-	dedicated *upstream            // the upstream that it keeps to itself beyond one request; nil without one
+	delayed     *delayedMessages // pub/sub messages held back until the replicas have the writes that preceded them; usually nil
+	completion  *execCompletion  // the EXEC reply that the proxy is assembling; usually nil
+	query       *query           // the proxy's query to a node that the current request waits for; usually nil
+	lookup      *streamLookup    // finds the stream IDs that $ stands for in the current XREAD; usually nil
+	reserved    *streamLookup    // early lookup of the stream IDs that "$" stands for, for an XREAD that still waits in the input buffer; usually nil
+	undescribed *undescribed     // the latest command that the master could not describe; usually nil
+	lastCommand *command.Command // the most recent command; nil if it was unknown or there was none
 
-	stalled            bool            // it stopped in its input until the loop wakes it
-	awaitsAnswer       bool            // its next requests depend on an answer that has not come
-	completion         *execCompletion // the reply to its EXEC that the proxy is putting together; nil: there is none
-	question           *question       // what a node is being asked for it; nil: nothing
-	askedInVain        bool            // the present request goes on without the answer to a question
-	mustLogIn          bool            // the master has just said that the default user needs a password
-	permissionKnown    bool            // the master has just said whether the user may make the present request
-	refusal            []byte          // the master's refusal of it; nil: it is allowed
-	willResume         bool            // it is in loop.toResume
-	awaitsReplica      bool            // it is in loop.awaitingReplica
-	halfClosed         bool            // it has closed its sending side
-	closed             bool
-	moving             moving            // to another process (handover.go)
-	monitors           bool              // it counts in masterSees.monitors
-	waitsForMove       bool              // it counts in answered.waitingMoves
-	overflowSince      uint32            // since when its next request does not fit into the hold; 0: it fits
-	awaitsReplicaSince uint32            // since when its next read waits for a replica; 0: it does not
-	lastReplica        int               // index in upstreams.replicas of the one that it used last
-	lastWrite          uint32            // when it last wrote, coarse; 0: never
-	token              protocol.Position // the newest state of the data that it has seen (reads.go)
-	rate               rateLimit
 	connectedAt        uint32
-	overSoftLimitSince uint32           // since when its unsent output is past the soft limit; 0: it is not
-	unblockedAt        uint32           // when a node was last asked to unblock it; 0: never
-	lastActive         uint32           // when its last request came, coarse
-	lastCommand        *command.Command // of its last readable request; nil: unknown, or there was none
+	lastActive         uint32 // time of the last request, in ms since the proxy started
+	overflowSince      uint32 // since when hold-max-bytes or hold-max-commands has blocked the next request; 0 if not blocked
+	overSoftLimitSince uint32 // when the unsent output exceeded the soft limit of client-output-buffer-limit; 0 while it is below
+	unblocker          unblocker
+
+	stalled          bool // input processing is suspended until the loop wakes the client
+	awaitsAnswer     bool // the client's next requests cannot be processed until a node has answered an earlier request
+	willResume       bool // the client is in loop.toResume
+	halfClosed       bool // the peer has shut down its sending side
+	closed           bool
+	moving           moveState // how far this client's transfer to the new proxy process has progressed during a reload
+	isRedirectTarget bool      // named by another client's CLIENT TRACKING REDIRECT
+	monitors         bool      // the client has run MONITOR
 }
 
-// Data implements netio.Session: requests have come.
+func newClient(l *loop, conn *netio.Conn, connectedAt uint32) *client {
+	c := &client{loop: l, conn: conn, connectedAt: connectedAt, lastActive: connectedAt}
+	c.access = access{session: &c.session, order: &c.replyOrder, parser: &c.requests, asker: c}
+	c.rehearser = newRehearser(c)
+	if l.cluster != nil {
+		c.router = newRouter(c)
+	}
+	return c
+}
+
+// Data implements netio.Session. It dispatches the complete requests in the input and returns the number
+// of bytes consumed.
 func (c *client) Data(conn *netio.Conn, in []byte) int {
 	c.lastActive = c.loop.proxy.clock.coarse()
-	c.loop.proxy.use.note(c.lastActive)
-	c.stalled = false
+	c.loop.proxy.lastActivity.note(c.lastActive)
+	c.loop.memory.spend(min(len(in), readSize))
+	if u := c.current; u != nil && u.queue.bytes() > maxBacklog && u.ready() {
+		c.stall(len(in))
+		return 0
+	}
+	c.stalled, c.reads.replicaChecked = false, false
+	c.requests.BulkLimit = int(c.loop.proxy.settings.current().ProtoMaxBulkLen)
 	limited := c.loop.proxy.cfg.ClientRateLimit > 0
 	off := 0
 	for off < len(in) && !c.leaving {
 		args, n, err := c.requests.Next(in[off:])
 		if err != nil {
-			c.protocolError(err)
-			return len(in)
+			if handleParseError(c, err, len(in)-off) {
+				continue
+			}
+			break
 		}
 		if n == 0 {
 			c.checkRequestSize(len(in) - off)
+			expectRequest(c, len(in)-off)
 			break
 		}
 		if len(args) > 0 {
 			frame := in[off : off+n]
-			if c.requests.Inline() {
+			if !c.requests.Verbatim() {
 				c.loop.scratch = resp.AppendRequest(c.loop.scratch[:0], args)
 				frame = c.loop.scratch
 			}
@@ -79,156 +96,59 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 				c.stall(len(in) - off)
 				break
 			}
+			if c.lookup != nil { // the XREAD has been dispatched, so the lookup of the stream IDs for its "$" arguments is no longer needed
+				c.lookup.release()
+				c.lookup = nil
+			}
 			if limited {
 				c.rate.tokens--
 			}
 		}
 		off += n
 	}
+	if c.stalled || c.reserved != nil {
+		reserveLookup(c, in[off:])
+	}
 	c.requests.Release(in)
-	if c.loop.proxy.limitsOutput {
+	c.loop.memory.credit -= off // count the consumed request bytes against the event loop's memory budget; the budget is checked later, once the input buffer is freed
+	if c.loop.proxy.settings.current().limitsOutput {
 		c.checkOutputLimit()
 	}
 	c.closeIfDone()
+	if c.leaving {
+		return len(in)
+	}
 	return off
 }
 
-// dispatch passes one request on. It returns false, and has done nothing, when the request has
-// to wait.
-func (c *client) dispatch(args [][]byte, frame []byte) bool {
-	if c.awaitsAnswer || c.completion != nil || c.pending >= c.loop.proxy.cfg.ClientMaxPipeline {
-		return false
-	}
-	cmd := command.Lookup(args[0])
-	if cmd != nil && cmd.Subs != nil {
-		cmd = command.Find(args)
-	}
-	c.lastCommand = cmd
-	k := classFor(cmd, args)
-	if cmd == infoCommand && !c.inMulti && asksForConditions(args) {
-		k = classSession
-	}
-	if !c.authenticated && !(cmd != nil && cmd.Has(command.NoAuth)) {
-		if cmd != nil && !cmd.ArityOK(len(args)) {
-			return c.reply(wrongArity(cmd))
-		}
-		urgent := k == classSession || k == classSessionControl
-		if in, known := c.mayEnter(urgent); !known {
-			return false
-		} else if !in {
-			return c.reply(errNoAuth)
-		}
-		c.askedInVain = c.askedInVain && urgent // serve needs to know
-	}
-	if c.shared != nil && k != classSubscribe && k != classSession && k != classSessionControl && c.onlySubscriber() {
-		return c.reply(onlySubscribersCommands(args))
-	}
-	if answer := c.answerForGroup(cmd); answer != nil && k != classSession && cmd.ArityOK(len(args)) {
-		return c.askGroup(cmd, answer, args, frame)
-	}
-	switch route(k, c.situation()) {
-	case toProxy:
-		return c.serve(cmd, args)
-	case toTransaction:
-		return c.queue(cmd, args, frame)
-	case notPassedOn:
-		if cmd != nil && cmd.Parent != nil {
-			return c.reply(notThroughProxy(bytes.Join(args[:2], []byte(" "))))
-		}
-		return c.reply(notThroughProxy(args[0]))
-	case toMaster:
-		return c.send(c.upstreams.master, cmd, k, c.keysOf(cmd, args), frame)
-	case toReplica:
-		return c.read(cmd, args, frame)
-	case toDedicated:
-		return c.sendDedicated(cmd, k, args, frame)
-	}
-	return false
-}
-
-// read queues a read that a replica may answer. It follows the session's unanswered reads to
-// their replica, or waits for their replies if that replica may not answer this one.
-func (c *client) read(cmd *command.Command, args [][]byte, frame []byte) bool {
-	keys := c.keysOf(cmd, args)
-	needs := c.needs(keys, cmd, args)
-	u := c.current
-	if u != nil && !u.mayAnswer(c, needs, c.loop.proxy.policy == readReplica) {
-		return false
-	} else if u == nil {
-		u = c.upstreams.chooseReader(c, needs)
-	}
-	if u == nil {
-		return c.awaitReplica()
-	}
-	c.awaitsReplicaSince = 0
-	return c.send(u, cmd, classRead, keys, frame)
-}
-
-func (c *client) situation() situation {
-	s := situation{inMulti: c.inMulti, hasDedicated: c.dedicated != nil, policy: c.loop.proxy.policy}
-	if c.current != nil {
-		s.unansweredAt = c.current.target()
-	}
-	if s.policy != readMaster && c.loop.proxy.masterSees.everything(c.loop.proxy) {
-		s.policy = readMaster
-	}
-	return s
-}
-
-// send queues a request in an upstream.
-func (c *client) send(u *upstream, cmd *command.Command, k class, keys keySlot, frame []byte) bool {
-	if c.current != nil {
-		u = c.current
-	}
-	if !u.ready() {
-		if ok, expired := c.fitsHold(u); expired {
-			c.loop.stats.unavailable++
-			return c.reply(u.unavailableReply())
-		} else if !ok {
-			return false
-		}
-	}
-	e := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindWrite, keys: keys, noReply: c.muted()}
-	if changesNothing(k) {
-		e.kind = kindRead
-	} else {
-		c.lastWrite = c.loop.proxy.clock.coarse()
-	}
-	e.extra = c.loop.proxy.noticeFor(cmd, k, frame)
-	c.countRequest(u, k)
-	c.enqueue(u, e, frame)
-	return true
-}
-
-// enqueue adds an entry of this client to an upstream.
-func (c *client) enqueue(u *upstream, e entry, frame []byte) {
-	c.current = u
-	c.pending++
-	u.push(e, frame)
-}
-
-// receive takes n replies, whose bytes are in b.
+// receive forwards b, which contains n replies from uc, to the client.
 func (c *client) receive(uc *upstreamConn, b []byte, n int) {
-	if len(b) > 0 {
+	if len(b) >= directReply && takesDirectReplies(c) {
+		c.conn.Forward(uc.nc, b)
+		c.loop.memory.spend(len(b))
+	} else if len(b) > 0 {
 		c.write(b)
-		if c.loop.proxy.limitsOutput {
+		if c.loop.proxy.settings.current().limitsOutput {
 			c.checkOutputLimit()
 		}
 	}
-	if uc.native && c.token.Before(uc.position) {
-		c.token = uc.position
+	if uc.native {
+		c.reads.observe(uc.shard, uc.position)
 	}
 	c.countAnswered(n)
 }
 
-// countAnswered notes that n requests have had their replies.
+// countAnswered removes n requests from the pending count, and resumes or closes the client if it was
+// waiting for them.
 func (c *client) countAnswered(n int) {
 	if c.pending -= n; c.pending == 0 {
-		c.noteWaitingMove(false)
+		if c.reads.waitsForMove {
+			c.reads.noteWaitingMove(c.pinnedPool().shard, false)
+		}
 		u := c.current
 		c.current = nil
-		if u != nil && u.owner == c && c.dedicated != u {
-			u.release()
+		if u != nil && u.owner == c {
+			u.ownerAnswered()
 		}
 	}
 	c.closeIfDone()
@@ -237,9 +157,12 @@ func (c *client) countAnswered(n int) {
 	}
 }
 
-// resume goes on in the input where the client has stopped.
+// resume continues to process the input of a stalled client.
 func (c *client) resume() {
 	c.willResume = false
+	if c.router != nil {
+		c.router.advance()
+	}
 	if c.completion != nil {
 		c.completeExec()
 	}
@@ -256,26 +179,35 @@ func (c *client) resume() {
 
 // write sends replies to the client.
 func (c *client) write(b []byte) {
+	if c.delayed != nil {
+		c.loop.fence.release(c)
+	}
 	switch {
 	case c.closed:
+		return
 	case c.completion != nil:
 		c.completion.reply = append(c.completion.reply, b...)
 	default:
-		c.conn.SetBuf(append(c.conn.Buf(), b...))
+		c.conn.Write(b)
 	}
+	c.loop.memory.spend(len(b))
 }
 
-// writeMessage sends the client what it has not just asked for.
+// writeMessage sends an unsolicited message, such as a pub/sub message or an invalidation.
 func (c *client) writeMessage(b []byte) {
+	if c.leaving || c.loop.fence.intercept(c, b) {
+		return
+	}
 	if c.completion != nil {
 		c.completion.messages = append(c.completion.messages, b...)
+		c.loop.memory.spend(len(b))
 		return
 	}
 	c.write(b)
 }
 
-// reply answers a request of this session here. The answer leaves after the replies that are
-// still to come. It always returns true, for the convenience of its callers.
+// reply sends a reply generated by the proxy, after all pending replies. It always returns true, so that
+// handlers can return its result.
 func (c *client) reply(b []byte) bool {
 	if c.muted() {
 		return true
@@ -284,17 +216,24 @@ func (c *client) reply(b []byte) bool {
 		c.write(b)
 		return true
 	}
+	if c.router.isBusy() {
+		c.router.reply(b)
+		return true
+	}
 	c.enqueue(c.current, entry{client: c, kind: kindLocalReply, repliesLeft: 1, extra: &extra{reply: b}}, nil)
 	return true
 }
 
-// stall notes that the client has stopped in its input. If it sends on and on, it is not read
-// from until it can go on. But while a command blocks for it, only another client may be able to
-// end that, and the application may have to finish this write first. So it is read from then, up
-// to client-query-buffer-limit.
+// stall suspends input processing, and stops reading from the socket once too much input is buffered.
+// waiting is the number of unprocessed input bytes. A client in a blocking command is still read up to
+// client-query-buffer-limit, because the application may have to finish its write before it can
+// unblock that command from another connection.
 func (c *client) stall(waiting int) {
 	c.stalled = true
-	if waiting <= int(c.loop.proxy.cfg.ClientHighWater) {
+	if c.router != nil {
+		c.router.waiting = waiting
+	}
+	if waiting <= int(c.loop.proxy.cfg.ClientHighWater) && (waiting < readSize || !c.loop.memory.tight) {
 		return
 	}
 	if c.current != nil && c.current.dedicated && c.current.queue.hasBlocking() {
@@ -304,18 +243,66 @@ func (c *client) stall(waiting int) {
 	}
 }
 
-// Closed implements netio.Session: the client has left. Its unsent requests are dropped.
+// Closed implements netio.Session: the client has disconnected. Its unsent requests are dropped.
 func (c *client) Closed(*netio.Conn, error) {
 	c.closed = true
 	delete(c.loop.clients, c.id)
 	delete(c.loop.halfClosed, c)
-	c.noteWaitingMove(false)
+	c.reads.noteWaitingMove(c.pinnedPool().shard, false)
 	c.loop.proxy.clients.Add(-1)
+	c.upstreams.key.tracker.close()
 	c.upstreams.sessions--
-	if u := c.current; u != nil && !u.dedicated {
+	if c.router.isBusy() {
+		c.router.close()
+	} else if u := c.current; u != nil && !u.dedicated {
 		u.queue.forgetClient(c)
 		u.settleSoon()
 	}
-	c.leaveBroadcasts()
+	c.shared.leaveAll(c)
+	c.shared = nil
 	c.discardDedicated()
+}
+
+// replyOrder keeps a client's replies in the order of its requests. All of the client's pending
+// requests are in a single upstream (a request queue for one node), which replies in order. A request
+// for another upstream waits until the pending requests have been answered. In a cluster, the
+// router lifts that restriction for most requests.
+type replyOrder struct {
+	current *upstream // the request queue that holds all of the client's unanswered requests; nil if there are none
+	pending int       // number of unanswered requests
+}
+
+// pendingOutside reports whether the client has unanswered requests in an upstream (request queue for
+// a node) other than u. A request for u must then wait, so that replies stay in order.
+func (o *replyOrder) pendingOutside(u *upstream) bool { return o.current != nil && o.current != u }
+
+// enqueue queues a request of this client in u and counts it as pending.
+func (o *replyOrder) enqueue(u *upstream, e entry, frame []byte) {
+	o.addPending(u)
+	u.push(e, frame)
+}
+
+// addPending counts a request that is being queued in u.
+func (o *replyOrder) addPending(u *upstream) { o.current, o.pending = u, o.pending+1 }
+
+// blocked reports whether the client's oldest unanswered request is a blocking command.
+func (o *replyOrder) blocked() bool {
+	return o.current != nil && o.current.dedicated && o.current.queue.len() > 0 && o.current.queue.peek().kind == kindBlocking
+}
+
+// hasOnlyBlocked reports whether nothing is pending, except possibly one blocking command on a dedicated
+// connection.
+func (o *replyOrder) hasOnlyBlocked() bool {
+	if o.pending == 0 {
+		return true
+	}
+	u := o.current
+	return o.pending == 1 && u.dedicated && u.queue.len() == 1 && u.queue.inFlight() == 1 && u.queue.peek().canMove()
+}
+
+// isBlocked reports whether the last request queued in u is a blocking command. u may be nil. As in
+// Redis, a blocked client's further requests stay in its input buffer, so they can be passed to the
+// new process with the client during a reload.
+func (u *upstream) isBlocked() bool {
+	return u != nil && u.dedicated && u.queue.len() > 0 && u.queue.at(u.queue.tail-1).kind == kindBlocking
 }

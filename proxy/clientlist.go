@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"net"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -9,8 +10,8 @@ import (
 	"holdfast/backend/resp"
 )
 
-// askLoops collects one part of an answer from every loop, and then passes all of them to
-// answer on the client's own loop. The client's next requests wait meanwhile.
+// askLoops calls part(l) on every event loop l. It then calls answer(all) with the combined results,
+// on the client's own loop. The client's further requests wait until then.
 func (c *client) askLoops(part func(l *loop) []string, answer func(all []string)) bool {
 	loops := c.loop.proxy.allLoops()
 	parts := make(chan []string, len(loops))
@@ -37,7 +38,8 @@ func (c *client) askLoops(part func(l *loop) []string, answer func(all []string)
 	return true
 }
 
-// clientList is CLIENT LIST [TYPE type] [ID id …], about the clients of all loops.
+// clientList handles CLIENT LIST [TYPE type] [ID id …]. The reply covers the clients of all event
+// loops.
 func (c *client) clientList(args [][]byte) bool {
 	if c.pending > 0 {
 		return false
@@ -73,47 +75,28 @@ type filter struct {
 	ids               []int64
 	addr, laddr, user string
 	kind              string
+	age               int64 // minimum age of the connection, in seconds
 	not               *client
 }
 
 func (f *filter) matches(c *client) bool {
 	switch {
 	case c == f.not,
-		f.ids != nil && !hasID(f.ids, c.id),
+		f.ids != nil && !slices.Contains(f.ids, c.id),
 		f.addr != "" && !sameAddr(c.conn.RemoteAddr(), f.addr),
 		f.laddr != "" && !sameAddr(c.conn.LocalAddr(), f.laddr),
 		f.user != "" && f.user != c.upstreams.key.cred.userName(),
+		int64(c.loop.proxy.clock.now()-c.connectedAt)/1000 < f.age,
 		f.kind != "" && f.kind != c.kindName():
 		return false
 	}
 	return true
 }
 
-func (c *client) kindName() string {
-	if c.subscriptionCount() > 0 {
-		return "pubsub"
-	}
-	return "normal"
-}
-
-// integer reads a number as Redis does: only in its shortest form.
-func integer(b []byte) (int64, bool) {
-	n, err := strconv.ParseInt(string(b), 10, 64)
-	return n, err == nil && strconv.FormatInt(n, 10) == string(b)
-}
-
-func hasID(ids []int64, id int64) bool {
-	for _, x := range ids {
-		if x == id {
-			return true
-		}
-	}
-	return false
-}
-
 func sameAddr(a net.Addr, text string) bool { return a != nil && a.String() == text }
 
-// matching calls what for each client of this loop that f chooses, and returns the results.
+// matching calls the given function for each client of this loop that matches f, and returns the
+// results.
 func (l *loop) matching(f filter, what func(*client) string) []string {
 	var all []string
 	for _, c := range l.clients {
@@ -145,7 +128,7 @@ func parseList(args [][]byte) (f filter, problem []byte) {
 }
 
 func parseKind(word []byte) (string, []byte) {
-	for _, k := range []string{"normal", "master", "replica", "slave", "pubsub"} {
+	for _, k := range []string{"normal", "master", "primary", "replica", "slave", "pubsub"} {
 		if is(word, k) {
 			return k, nil
 		}
@@ -153,7 +136,7 @@ func parseKind(word []byte) (string, []byte) {
 	return "", appendError("ERR Unknown client type '" + string(word) + "'")
 }
 
-// clientKill is CLIENT KILL addr, or CLIENT KILL with options.
+// clientKill handles CLIENT KILL addr, or CLIENT KILL with options.
 func (c *client) clientKill(args [][]byte) bool {
 	if c.pending > 0 {
 		return false
@@ -166,7 +149,7 @@ func (c *client) clientKill(args [][]byte) bool {
 	} else if problem = f.parseKill(args[2:], c); problem != nil {
 		return c.reply(problem)
 	}
-	itself := false // which ends after the reply
+	itself := false // a client that kills itself is closed after the reply
 	kill := func(victim *client) string {
 		if victim == c {
 			itself = true
@@ -215,6 +198,14 @@ func (f *filter) parseKill(args [][]byte, self *client) []byte {
 				return problem
 			}
 			f.kind = kind
+		case is(args[i], "maxage"):
+			age, okay := integer(args[i+1])
+			if !okay {
+				return appendError("ERR maxage is not an integer or out of range")
+			}
+			if f.age = age; age <= 0 {
+				return appendError("ERR maxage should be greater than 0")
+			}
 		case is(args[i], "skipme") && is(args[i+1], "no"):
 			f.not = nil
 		case is(args[i], "skipme") && is(args[i+1], "yes"):
@@ -224,4 +215,46 @@ func (f *filter) parseKill(args [][]byte, self *client) []byte {
 		}
 	}
 	return nil
+}
+
+// clientUnblock handles CLIENT UNBLOCK. The node knows the blocked client by the id of its dedicated
+// connection.
+func (c *client) clientUnblock(args [][]byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	if len(args) > 4 {
+		return c.reply(appendError("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try CLIENT HELP."))
+	}
+	rest := []string{}
+	if len(args) == 4 {
+		if !is(args[3], "timeout") && !is(args[3], "error") {
+			return c.reply(appendError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"))
+		}
+		rest = append(rest, string(args[3]))
+	}
+	id, okay := integer(args[2])
+	if !okay {
+		return c.reply(appendError("ERR value is not an integer or out of range"))
+	}
+	find := func(l *loop) []string {
+		victim := l.clients[id]
+		if victim == nil || victim.current == nil || !victim.current.dedicated || victim.current.conn == nil {
+			return nil
+		}
+		return []string{itoa(int(victim.current.conn.clientID)), itoa(victim.current.shard.index)}
+	}
+	return c.askLoops(find, func(found []string) {
+		if len(found) == 0 {
+			c.reply(resp.AppendInt(nil, 0))
+			return
+		}
+		request := append([]string{"CLIENT", "UNBLOCK", found[0]}, rest...)
+		shard, _ := integer([]byte(found[1]))
+		if int(shard) >= len(c.upstreams.pools) { // this loop has not seen the shard yet
+			c.reply(resp.AppendInt(nil, 0))
+			return
+		}
+		c.enqueue(c.upstreams.pools[shard].master, entry{client: c, repliesLeft: 1, kind: kindRead}, resp.AppendCommand(nil, request...))
+	})
 }

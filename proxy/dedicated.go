@@ -5,47 +5,48 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/route"
 )
 
-// Commands that change the state of their connection need a dedicated one, which no other
-// client uses: blocking commands until they are answered, WATCH until EXEC, and subscribers,
-// monitors and tracked clients for as long as they are that. Between such uses the connections
-// wait in a pool.
+// Commands that change the state of their connection need a dedicated one that no other client uses:
+// blocking commands until they return, WATCH until EXEC, and subscriptions, MONITOR and tracking for as
+// long as they are active. Unused dedicated connections are pooled.
 
 // sendDedicated queues a request on a dedicated connection.
-func (c *client) sendDedicated(cmd *command.Command, k class, args [][]byte, frame []byte) bool {
+func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) bool {
 	if cmd != nil && !cmd.ArityOK(len(args)) {
 		return c.reply(wrongArity(cmd))
 	}
 	switch k {
-	case classSubscribe:
+	case route.Subscribe:
 		return c.subscribe(cmd, args)
-	case classMonitor:
+	case route.Monitor:
 		return c.monitor(frame)
-	case classTracking:
+	case route.Tracking:
 		if cmd.Full == "client|no-touch" {
 			return c.noTouch(args)
 		}
 		return c.tracking(args)
-	case classBlock:
-		return c.block(cmd, args, frame)
+	case route.Block:
+		return c.block(pool, cmd, args, frame)
 	}
 	u := c.dedicated
-	if u == nil { // a blocking command is not answered yet, and this one follows it
+	if u == nil { // use the connection of the client's pending blocking command
 		u = c.current
 	}
-	e := entry{repliesLeft: 1, cmd: cmd, kind: kindWrite, keys: c.keysOf(cmd, args)}
-	if changesNothing(k) {
+	e := entry{repliesLeft: 1, cmd: cmd, kind: kindWrite, keys: pool.keysOf(cmd, args)}
+	if k.Repeatable() {
 		e.kind = kindRead
 	}
 	e.extra = c.loop.proxy.noticeFor(cmd, k, frame)
-	if r := c.redirection(); r != nil && k == classCaching {
-		e.extra = &extra{onReply: r.describe}
+	if k == route.Caching {
+		e.extra = u.subscriptions.observe(cmd)
 	}
 	return c.enqueueDedicated(u, e, frame)
 }
 
-// enqueueDedicated adds an entry to a dedicated upstream.
+// enqueueDedicated queues the request e on u, a connection that only this client uses. It returns
+// false if the request has to wait because too many requests are already waiting for a master.
 func (c *client) enqueueDedicated(u *upstream, e entry, frame []byte) bool {
 	if ok, expired := c.fitsHold(u); expired {
 		c.loop.stats.unavailable++
@@ -55,64 +56,65 @@ func (c *client) enqueueDedicated(u *upstream, e entry, frame []byte) bool {
 	}
 	e.client, e.noReply = c, c.muted()
 	if e.kind != kindRead {
-		c.lastWrite = c.loop.proxy.clock.coarse()
+		c.reads.lastWrite = c.loop.proxy.clock.coarse()
 	}
-	c.countRequest(u, classMaster)
+	c.loop.stats.countRequest(u, route.MasterRead)
 	c.enqueue(u, e, frame)
 	return true
 }
 
-// claim gives the client a dedicated upstream to keep. If there are too many, it answers that
+// claim ensures that the client has a dedicated upstream, which is a connection to the master that no
+// other client uses. If the limit on dedicated connections is reached, claim sends the client an error
 // and returns false.
 func (c *client) claim() bool {
 	if c.dedicated == nil {
-		c.dedicated = c.takeDedicated(c.upstreams)
+		var refusal []byte
+		if c.dedicated, refusal = c.pinnedPool().takeDedicated(c); refusal != nil {
+			c.reply(refusal)
+		}
 	}
 	return c.dedicated != nil
 }
 
-// giveBackDedicated returns the client's upstream to the pool, at once or after its last reply,
-// if the client has no more use for it.
+// giveBackDedicated returns the client's dedicated upstream to the pool, unless WATCH, subscriptions
+// or similar connection state still need it. If requests are pending, the upstream is returned after
+// their last reply.
 func (c *client) giveBackDedicated() {
 	u := c.dedicated
-	if u == nil || c.watching || u.subscriptions.any() {
+	if u == nil || c.tx.watching || u.subscriptions.any() {
 		return
 	}
 	c.dedicated = nil
-	if c.pending == 0 {
+	if c.current != u {
 		u.release()
 	}
 }
 
-// takeDedicated takes an idle dedicated upstream of a set, or makes one. If there are too many,
-// it answers that and returns nil.
-func (c *client) takeDedicated(s *upstreamSet) *upstream {
+// takeDedicated reserves an idle or new node connection for the exclusive use of the client owner. It
+// returns an error reply if the limit on dedicated connections has been reached.
+func (s *upstreamPool) takeDedicated(owner *client) (_ *upstream, refusal []byte) {
 	for len(s.idle) > 0 {
 		u := s.idle[len(s.idle)-1]
 		s.idle = s.idle[:len(s.idle)-1]
 		if !u.closed && u.ready() {
-			u.owner = c
-			return u
+			u.owner = owner
+			return u, nil
 		}
 		u.discard()
 	}
-	if why := c.loop.whyNoMoreDedicated(); why != "" {
-		c.reply(appendError("ERR too many dedicated connections: see " + why))
-		return nil
+	if why := s.loop.whyNoMoreDedicated(); why != "" {
+		return nil, appendError("ERR too many dedicated connections: see " + why)
 	}
-	c.loop.countDedicated(1)
-	u := &upstream{loop: c.loop, set: s, owner: c, dedicated: true}
-	s.dedicated = append(s.dedicated, u)
-	return u
+	return s.newDedicated(owner), nil
 }
 
-// whyNoMoreDedicated names the limit that keeps the loop from making another dedicated upstream;
-// "" if there is none.
+// whyNoMoreDedicated returns the name of the limit that forbids another dedicated (single-client)
+// connection to a node, or "" if no limit has been reached.
 func (l *loop) whyNoMoreDedicated() string {
 	switch p := l.proxy; {
 	case p.cfg.DedicatedMax > 0 && l.dedicated >= p.cfg.DedicatedMax:
 		return "dedicated-max"
-	case p.maxDedicated > 0 && p.dedicated.Load() >= p.maxDedicated:
+	case p.settings.current().maxDedicated > 0 && p.dedicated.Load() >= p.settings.current().maxDedicated:
 		return "ulimit -n"
 	}
 	return ""
@@ -123,19 +125,20 @@ func (l *loop) countDedicated(more int) {
 	l.proxy.dedicated.Add(int64(more))
 }
 
-// release puts a dedicated upstream into the pool for the next client, or ends it.
+// release puts a dedicated upstream into the idle pool for another client. It closes the upstream
+// instead if it cannot be reused or the pool is full.
 func (u *upstream) release() {
 	u.owner = nil
-	if u.closed || !u.ready() || u.singleUse || len(u.set.idle) >= u.loop.proxy.cfg.DedicatedIdle {
+	if u.closed || !u.ready() || u.singleUse || len(u.pool.idle) >= u.loop.proxy.cfg.DedicatedIdle {
 		u.discard()
 		return
 	}
 	u.endMessages()
 	u.idleSince = u.loop.proxy.clock.coarse()
-	u.set.idle = append(u.set.idle, u)
+	u.pool.idle = append(u.pool.idle, u)
 }
 
-// discard ends a dedicated upstream.
+// discard closes u, a node connection that serves one client at a time, and removes it from its pool.
 func (u *upstream) discard() {
 	if u.closed {
 		return
@@ -143,26 +146,28 @@ func (u *upstream) discard() {
 	u.close()
 	u.endMessages()
 	u.loop.countDedicated(-1)
-	u.set.dedicated = without(u.set.dedicated, u)
+	u.pool.dedicated = without(u.pool.dedicated, u)
 }
 
-// join moves a dedicated upstream to another set, after its connection was changed to that
-// set's protocol, user and database. So a lost connection is restored as what it was, and only
-// clients that it suits take it from the pool.
+// join moves u to the set s after u's connection has changed its protocol, user or database. A set
+// holds the node connections that share those three settings. The move ensures that u keeps the new
+// settings when it reconnects or is reused by another client.
 func (u *upstream) join(s *upstreamSet) {
-	u.set.dedicated = without(u.set.dedicated, u)
-	u.set = s
-	s.dedicated = append(s.dedicated, u)
+	u.pool.dedicated = without(u.pool.dedicated, u)
+	u.set, u.pool = s, s.to(u.shard)
+	u.pool.dedicated = append(u.pool.dedicated, u)
 }
 
 func without(all []*upstream, u *upstream) []*upstream {
 	return slices.DeleteFunc(all, func(x *upstream) bool { return x == u })
 }
 
-// discardDedicated ends the client's dedicated upstream when the client leaves, and with it a
-// command that blocks for it.
+// discardDedicated closes the dedicated upstream of a client that is leaving. This also cancels any
+// blocking command that the client has pending.
 func (c *client) discardDedicated() {
 	c.noteMonitor(false)
+	c.lookup.release()
+	c.reserved.release()
 	if c.dedicated != nil {
 		c.dedicated.discard()
 		c.dedicated = nil
@@ -173,85 +178,131 @@ func (c *client) discardDedicated() {
 	c.current = nil
 }
 
-// dedicatedLost notes that the dedicated connection is gone, and with it the client's WATCH.
-func (c *client) dedicatedLost() {
-	if c.watching {
-		c.watchLost = true
+// loseWatch records that the dedicated connection is gone, and with it the client's WATCH.
+func (t *transaction) loseWatch() {
+	if t.watching {
+		t.watchLost = true
 	}
 }
 
-// block queues a command that may block. If its connection is lost and it has changed nothing,
-// it is issued again with the time that remains (lostconn.go). A second blocking command waits
-// for the first.
-func (c *client) block(cmd *command.Command, args [][]byte, frame []byte) bool {
-	u, by := c.dedicated, c.upstreams
-	marked := (cmd.Name == "wait" || cmd.Name == "waitaof") && !c.loop.masterIsNative()
+// block queues a command that may block. If the connection is lost before the command has changed
+// anything, the command is resent with the remainder of its timeout (lostconn.go). A client's second
+// blocking command is not queued until the first has returned.
+func (c *client) block(pool *upstreamPool, cmd *command.Command, args [][]byte, frame []byte) bool {
+	u, by := c.dedicated, pool
+	marked := (cmd.Name == "wait" || cmd.Name == "waitaof") && !pool.shard.masterIsNative()
 	switch {
 	case c.halfClosed:
 		c.closeWhenAnswered()
 		return true
 	case c.current != nil && c.current.queue.hasBlocking():
 		return false
+	case c.lookup.expired():
+		c.loop.stats.unavailable++
+		return c.reply(pool.master.unavailableReply())
+	case c.lookup != nil && c.lookup.overtaken.Load():
+		return c.reply(errLookupOvertaken)
 	case marked && u == nil:
-		refusal, known := c.mayWait(cmd)
+		refusal, known := c.access.mayWait(cmd)
 		if !known {
 			return false
 		} else if refusal != nil {
 			return c.reply(refusal)
 		}
 		if !c.upstreams.rights.all {
-			by = c.loop.upstreamsFor(sessionKey{proto: 2, cred: c.loop.proxy.own})
+			by = pool.shard.ownPool()
 		}
 	}
 	switch {
-	case u != nil:
+	case u != nil && u.shard == pool.shard:
 	case c.current != nil:
 		u = c.current
 	default:
-		if u = c.takeDedicated(by); u == nil {
-			return true
+		var refusal []byte
+		if u, refusal = by.takeDedicated(c); u == nil {
+			return c.reply(refusal)
 		}
 	}
-	e := entry{repliesLeft: 1, cmd: cmd, kind: kindBlocking, keys: c.keysOf(cmd, args), extra: &extra{issuedAt: c.loop.proxy.clock.now()}}
+	e := entry{repliesLeft: 1, cmd: cmd, kind: kindBlocking, keys: pool.keysOf(cmd, args), extra: &extra{issuedAt: c.loop.proxy.clock.now()}}
+	e.extra.onReply = c.reads.terms.guard(pool.shard, cmd)
+	if q := c.lookup; q != nil {
+		frame, e.extra.issuedAt = q.request(args), q.began
+	}
 	if marked {
-		// WAIT waits for the last write of its own connection, which has written
-		// nothing. So a PUBLISH to a channel without subscribers goes first: it counts
-		// as a write, and comes after all that the session has written on any
-		// connection. (A native node waits for all of that by itself.) Both are sent
-		// again together, since the next connection has written nothing either. For a
-		// user that may not run PUBLISH, the proxy's own user sends both.
-		frame = append(slices.Clone(markRequest), frame...) // it may be in the loop's scratch
+		// In plain Redis, WAIT covers only the writes of its own connection, and this dedicated
+		// connection has written nothing. So WAIT is preceded by a PUBLISH to an unused channel, which
+		// is replicated after all of the session's writes. (A Holdfast node needs no such marker.)
+		// After a reconnect both commands are resent. If the user may not run PUBLISH, the proxy's own
+		// user sends both.
+		frame = append(slices.Clone(markRequest), frame...) // copy, because frame may alias loop.scratch
 		e.repliesLeft, e.extra.replies, e.extra.lastOnly = 2, 2, true
 	}
-	if c.enqueueDedicated(u, e, frame) {
-		c.noteWaitingMove(cmd.Name == "blmove" || cmd.Name == "brpoplpush")
-		return true
-	}
-	if c.dedicated != u && c.current != u {
+	done := c.enqueueDedicated(u, e, frame)
+	if c.current == u {
+		c.reads.noteWaitingMove(u.shard, mayMoveElements(cmd))
+	} else if c.dedicated != u { // the request was not queued, because too many requests are already waiting for a master
 		u.discard()
 	}
-	return false
+	return done
 }
 
 var markRequest = resp.AppendCommand(nil, "PUBLISH", "__holdfast__:wait", "")
 
-// mayWait reports whether the session's user may run WAIT or WAITAOF: refusal is nil if so. known
-// is false while the master is being asked, which is not necessary for users that may do
-// everything.
-func (c *client) mayWait(cmd *command.Command) (refusal []byte, known bool) {
-	if c.permissionKnown {
-		return c.takePermission(), true
+// remoteState refers to the client's state that lives on connections to nodes: subscriptions, tracking,
+// MONITOR and WATCH.
+type remoteState struct {
+	dedicated *upstream            // the node connection reserved for this client between requests; nil if none
+	shared    *sharedSubscriptions // subscriptions on shared connections; nil if none
+}
+
+// subscriptions returns the session's subscriptions; nil without a dedicated connection.
+func (r *remoteState) subscriptions() *subscriptions {
+	if r.dedicated == nil {
+		return nil
 	}
-	if free, known := c.mayDoEverything(false); free || !known {
-		return nil, known
+	return r.dedicated.subscriptions
+}
+
+// subscriptionCount is how many channels and patterns the session is subscribed to.
+func (r *remoteState) subscriptionCount() int { return r.subscriptions().count() + r.shared.count() }
+
+// onlySubscriber reports whether the session speaks RESP2 and is subscribed, so that it may send
+// only a few commands.
+func (r *remoteState) onlySubscriber(proto int) bool {
+	return (r.dedicated != nil || r.shared != nil) && proto == 2 && r.subscriptionCount() > 0
+}
+
+// sharesSubscriptions reports whether the client subscribes through a connection that is shared with
+// other subscribers (a broadcast), rather than through a dedicated connection.
+func (r *remoteState) sharesSubscriptions(ownSubscribers int) bool {
+	return r.shared != nil || r.dedicated == nil && ownSubscribers >= maxOwnSubscribers
+}
+
+func (r *remoteState) kindName() string {
+	if r.subscriptionCount() > 0 {
+		return "pubsub"
 	}
-	if c.pending > 0 {
+	return "normal"
+}
+
+// redirection returns the target of the client's CLIENT TRACKING REDIRECT, or nil if tracking is off
+// or not redirected.
+func (c *client) redirection() *redirection {
+	if s := trackingState(c); s != nil {
+		return s.redirect
+	}
+	return nil
+}
+
+func (r *remoteState) trackingChanged(cmd *command.Command, args [][]byte) func([]byte) ([]byte, bool) {
+	on, request := is(args[2], "on"), resp.AppendRequest(nil, args)
+	return func(reply []byte) ([]byte, bool) {
+		if cmd == noTouchCommand {
+			r.subscriptions().noteNoTouch(on, reply)
+		} else {
+			r.dedicated.singleUse = r.dedicated.singleUse || on
+			r.subscriptions().noteTracking(on, request, nil, reply)
+		}
 		return nil, false
 	}
-	request := []string{"WAIT", "0", "0"} // which is answered at once
-	if cmd.Name == "waitaof" {
-		request = []string{"WAITAOF", "0", "0", "0"}
-	}
-	c.askPermission(false, request...)
-	return nil, false
 }

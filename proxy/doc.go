@@ -1,55 +1,79 @@
-// Package proxy is the endpoint that applications see.
+// Package proxy implements the endpoint that applications connect to. It serves a Holdfast group, the
+// servers behind Redis Sentinel, or a Redis or Valkey Cluster.
 //
-// # The journey of a request
+// # Request path
 //
-// An event loop reads from a client (client.go). The proxy looks each request up and
-// chooses its target (route.go, a pure function): the proxy itself, the master, a replica
-// that is fresh enough, or a connection that the client gets for itself. The proxy then
-// copies the request once, into a queue toward that target.
+// An event loop reads from a client (client.go). For each request, dispatch (dispatch.go) chooses a
+// shard, which is a master with its replicas, and then a target: the proxy itself, the master, a
+// sufficiently fresh replica, or a dedicated connection. The request is copied once, into the queue of
+// an upstream. A large request is not copied: the queue takes over its buffer (large.go).
 //
-// Such a queue is a FIFO toward a role, "the master" or one replica. All sessions of one
-// loop that have protocol, user and database in common share it. A queue with a
-// connection sends at the end of the loop's turn, or later while the node has plenty to
-// do. Replies come back in order. The proxy passes them on without looking into them,
-// neighbouring ones of a client in one piece.
+// An upstream is a FIFO queue of requests for the current master or for one replica. All clients of an
+// event loop with the same protocol, user and database share it. It sends its requests at the end of
+// the loop iteration, or later if the node is busy. Replies arrive in order and are forwarded without
+// being decoded. Consecutive replies for one client are copied together, and large replies are sent
+// directly from the receive buffer.
 //
-// A queue without a connection keeps its requests (hold.go). First stand those that were
-// sent and not answered, then those that were not sent, then new ones. So nothing has to
-// be put back into order when a new master takes over: the queue gets another connection,
-// asks the node what became of the requests that were sent, and goes on.
+// While an upstream has no connection, it keeps its requests in order (hold.go). After a failover it
+// connects to the new master, asks which of the unanswered requests were executed, and continues
+// (lostconn.go). A plain Redis cannot tell, so its unanswered writes fail with -UNKNOWN.
 //
-// A request that does not end keeps its connection busy, and everybody on it waiting. If
-// it is a script, the node says so after a while, and the queue goes on over another
-// connection.
+// A long-running request delays all clients on its connection. If it is a script, the node reports
+// that, and the other clients continue on a new connection (pushframes.go).
 //
-// Some requests ask what the server has done: INFO, SLOWLOG, LATENCY. The master answers them, and
-// the proxy adds what the replicas have done (wholegroup.go).
+// The master answers INFO, SLOWLOG and LATENCY. The proxy adds the replicas' statistics (groupquery.go)
+// and its own clients (infoclients.go). CONFIG SET also changes the limits that every proxy applies to
+// its clients (settings.go).
 //
-// # Who owns what
+// # Cluster
 //
-// A loop owns its clients, queues, connections and its view of the topology. No other
-// goroutine touches them, and a request meets no lock. The loops share, by atomics, what was
-// answered about which keys (keypositions.go) and how far each replica is (replicaposition.go), so that a
-// read sees what was answered on any connection. The watchers of the sentinels and
-// the admin server have goroutines of their own and talk to loops through Post.
+// In front of a Redis Cluster, each client has a router (cluster_router.go). It chooses the shard by the
+// slot of a request's keys (cluster_dispatch.go), and may have requests in the upstreams of many shards
+// at once. A reply that arrives before its turn waits in a ring (cluster_ring.go). A request that a node
+// refuses with MOVED or a similar error is sent again (cluster_redirect.go). Commands that need more,
+// such as MGET, SCAN, EXEC and SUBSCRIBE, have handlers in the other cluster_*.go files.
 //
-// # Who a client is
+// # Packages
 //
-// Each client is the user it logged in as, at the nodes: its requests go over connections
-// that are logged in as that user, and the nodes check them. Before the proxy answers a
-// request itself, it asks the master whether the user may make that request.
-// docs/compatibility.md has the rules for users, and all that differs from one server.
+//   - internal/cluster computes slots and layouts, splits requests and merges replies.
+//   - internal/route classifies commands and chooses the target.
+//   - internal/discovery gets the topology from the sentinels or the configuration, and polls a cluster.
+//   - internal/redissentinel derives a topology from the reports of Redis Sentinel.
+//   - internal/freshness decides whether a replica is recent enough for a read.
+//   - internal/aggregate merges the statistics of several nodes.
+//   - internal/scripts remembers scripts for the Redis servers that lack them.
+//   - internal/catalog describes the commands that the proxy learns from a server (learning.go).
+//   - internal/rehearsal finds the requests that a cluster would refuse.
+//   - internal/statuspage serves the status page.
 //
-// # How a proxy is replaced
+// # Ownership
 //
-// Another process takes over the listeners and, one by one, the clients, with what the proxy knows of
-// each (handover.go has the rules, takeover.go the other side). The clients notice nothing.
+// Each event loop owns its clients, request queues, node connections and its view of the nodes. No
+// other goroutine touches them, so handling a request takes no lock. The loops share the replication
+// positions of writes and replicas through atomics (freshness.Table and freshness.Progress). A read
+// therefore sees writes that were answered on any loop. Discovery, polling and the admin server run in
+// their own goroutines and pass work to the loops with Post.
 //
-// # What it does not guarantee
+// # Authentication
 //
-//   - Exactly once when the proxy itself dies: a client that repeats its request may
-//     double a write.
-//   - That a read through one proxy shows what another proxy has answered.
-//   - An answer in every case. docs/guarantees.md lists the errors, and what each says of
-//     the outcome.
+// A client's requests use connections that are logged in as the client's user, so the nodes enforce the
+// ACLs. Before the proxy answers a request itself, it checks the permission with the master (access.go).
+// docs/compatibility.md describes the rules and the differences from a single server.
+//
+// # Reload
+//
+// A new process takes over the listeners, then each client with its state (handover*.go).
+// docs/reload.md lists what is preserved.
+//
+// # Terms
+//
+// A native node is a Holdfast node, as opposed to a plain Redis. A position is an epoch and a replication
+// offset. A refusal is a node's notice that it is not serving and has not executed a request.
+//
+// # Limits
+//
+//   - In a cluster, the requests of one pipeline for different keys may take effect in any order.
+//   - If the proxy itself dies, a client that retries may apply a write twice.
+//   - A read through one proxy may miss a write that another proxy has acknowledged.
+//   - Requests can fail. docs/guarantees.md lists the errors and what each implies about the outcome.
 package proxy

@@ -4,31 +4,31 @@ import (
 	"bytes"
 	"time"
 
+	"holdfast/backend/netio"
 	"holdfast/backend/resp"
 )
 
-// drainLook is how often a proxy that stops checks whether its clients are gone.
-const drainLook = 5 * time.Millisecond
+// drainInterval is how often the proxy checks, during shutdown, whether all clients have disconnected.
+const drainInterval = 5 * time.Millisecond
 
-// drain gives requests that are under way drain-timeout to be answered. No new client is let
-// in, and no more requests are read: each client is closed after the last reply that it waits
-// for. Blocked clients are unblocked.
+// drain waits up to drain-timeout for pending requests. It stops accepting and reading, unblocks blocked
+// clients, and closes each client after its last reply.
 func (p *Proxy) drain() {
-	if err := p.server.Listen(nil); err != nil { // it has stopped already
+	if err := p.server.Listen(nil); err != nil { // the server has already stopped
 		return
 	}
 	enough := time.NewTimer(p.cfg.DrainTimeout)
 	defer enough.Stop()
 	for p.clients.Load() > 0 {
-		// Again and again, because a client may have been on its way in.
+		// Do this in every iteration, because a new client may have been accepted since the last one.
 		p.eachLoop((*loop).closeAnswered)
 		select {
 		case <-enough.C:
-			p.log.Warn("drain-timeout is over, but clients still wait for replies", "clients", p.clients.Load())
+			p.log.Warn("drain-timeout expired with replies still pending: closing the remaining clients to finish the shutdown", "clients", p.clients.Load())
 			return
 		case <-p.server.Done():
 			return
-		case <-time.After(drainLook):
+		case <-time.After(drainInterval):
 		}
 	}
 }
@@ -39,33 +39,96 @@ func (l *loop) closeAnswered() {
 		if !c.leaving {
 			c.closeWhenAnswered()
 		}
-		c.unblock()
+		if !c.closed {
+			c.unblocker.unblock(c.current)
+		}
 	}
+}
+
+// unblocker ends the blocking command of a client during shutdown.
+type unblocker struct {
+	askedAt uint32 // when CLIENT UNBLOCK was last sent, in ms since the proxy started; 0 if never
 }
 
 // unblockAgain is how long a node has to answer before it is asked again to unblock a client.
 const unblockAgain = 100 * time.Millisecond
 
-// unblock ends the wait of a blocked client that is to leave. Closing its connection to the
-// node would not do: the node may be serving the client in this moment, and what it took from a
-// list would be lost. So the node is asked to unblock the client. Either way it answers the
-// blocked command, with an error or with what the client waited for. The node is asked again
-// until it does, since it may not have had the command yet.
-func (c *client) unblock() {
-	u := c.current
-	if c.closed || u == nil || !u.dedicated || !u.ready() || u.conn.clientID == 0 || u.queue.inFlight() == 0 || u.queue.peek().kind != kindBlocking {
+// unblock sends CLIENT UNBLOCK for the blocking command in u, if there is one. Closing the connection
+// instead could lose an element that the node is popping at that moment. The request is repeated until
+// the command returns, because the node may not have received the command yet.
+func (b *unblocker) unblock(u *upstream) {
+	if u == nil || !u.dedicated || !u.ready() || u.conn.clientID == 0 || u.queue.inFlight() == 0 || u.queue.peek().kind != kindBlocking {
 		return
 	}
-	if clock := c.loop.proxy.clock; c.unblockedAt == 0 || clock.since(c.unblockedAt) >= unblockAgain {
-		c.unblockedAt = clock.now()
-		own := c.loop.upstreamsFor(sessionKey{proto: 2, cred: c.loop.proxy.own}).master
+	if clock := u.loop.proxy.clock; b.askedAt == 0 || clock.since(b.askedAt) >= unblockAgain {
+		b.askedAt = clock.now()
+		own := u.shard.ownPool().master
 		own.push(entry{repliesLeft: 1, kind: kindOwn}, resp.AppendCommand(nil, "CLIENT", "UNBLOCK", itoa(int(u.conn.clientID)), "ERROR"))
 	}
 }
 
-// isUnblocked reports whether a reply is the error that unblock has asked for, and is the last
-// one that the client waits for. The client is then closed without it, as by a server that
-// shuts down.
-func (c *client) isUnblocked(frame []byte) bool {
-	return c.unblockedAt != 0 && c.leaving && c.pending == 1 && bytes.HasPrefix(frame, []byte("-UNBLOCKED client unblocked "))
+// isUnblocked reports whether frame is the error caused by the CLIENT UNBLOCK that the proxy sends
+// during shutdown. The client is closed without seeing the error, as if the server had shut down.
+func (b *unblocker) isUnblocked(frame []byte) bool {
+	return b.askedAt != 0 && bytes.HasPrefix(frame, []byte("-UNBLOCKED client unblocked "))
+}
+
+// A client that shuts down its sending side may have disconnected, or may be waiting for replies, as
+// `printf … | nc -N` does. The proxy cannot tell which, so it closes the client:
+//
+//  1. after the last reply, even with subscriptions or an open transaction;
+//  2. immediately if a command blocks or is about to, as Redis does, because an element popped later
+//     would be lost;
+//  3. as soon as its requests would have to wait for a master. The application has probably timed out
+//     and will retry elsewhere, so the unsent requests are dropped.
+
+// Ended is called by netio when the client has shut down its sending side. It reports whether the
+// connection should stay open for the outstanding replies.
+func (c *client) Ended(*netio.Conn) (stay bool) {
+	if c.hasAllReplies() || c.awaitsMoreThanReplies() {
+		return false
+	}
+	c.halfClosed = true
+	c.loop.halfClosed[c] = struct{}{}
+	return true
+}
+
+// hasAllReplies reports whether everything that the client has sent is answered.
+func (c *client) hasAllReplies() bool {
+	return c.pending == 0 && !c.stalled && !c.awaitsAnswer && c.completion == nil
+}
+
+// awaitsMoreThanReplies reports whether the client's requests are waiting for a master to become
+// available, or include a blocking command.
+func (c *client) awaitsMoreThanReplies() bool {
+	u := c.current
+	return c.overflowSince != 0 || c.router.awaitsMaster() || u != nil && (u.isDown() || u.dedicated && u.queue.hasBlocking())
+}
+
+// isDown reports whether the upstream has lost its connection or its master, or cannot get one. A
+// new upstream, which has not tried yet, is not down.
+func (u *upstream) isDown() bool {
+	return !u.ready() && (u.downReason != "" || !u.shard.serves)
+}
+
+// closeIfDone closes the connection if the client has all its replies and is either marked for closing
+// or has shut down its sending side.
+func (c *client) closeIfDone() {
+	if c.leaving && c.pending == 0 && !c.awaitsAnswer && c.completion == nil || c.halfClosed && c.hasAllReplies() {
+		c.loop.fence.release(c)
+		c.conn.CloseAfterWrite()
+	}
+}
+
+// closeHalfClosed closes the clients that have shut down their sending side and have requests in u, if
+// u is down and the requests would have to wait for a new connection.
+func (u *upstream) closeHalfClosed() {
+	if len(u.loop.halfClosed) == 0 || !u.isDown() {
+		return
+	}
+	for c := range u.loop.halfClosed {
+		if c.current == u || c.router.awaitsMaster() {
+			c.conn.Close()
+		}
+	}
 }

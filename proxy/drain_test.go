@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // A proxy that is told to stop first answers the requests that it has. It closes idle clients
@@ -21,7 +22,7 @@ func TestStoppingAnswersWhatIsUnderWay(t *testing.T) {
 	r.Freeze(t)
 	waiting.Send("SET", "k", "w")
 	waiting.flush()
-	eventually(t, "under way", func() bool { return inFlight(p) == 1 })
+	testkit.Eventually(t, "under way", func() bool { return inFlight(p) == 1 })
 
 	stop, told := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -30,7 +31,7 @@ func TestStoppingAnswersWhatIsUnderWay(t *testing.T) {
 	if v, err := idle.Receive(idle.ctx); err == nil {
 		t.Errorf("an idle client of a proxy that stops got %v", v)
 	}
-	eventually(t, "closed to new clients", func() bool {
+	testkit.Eventually(t, "closed to new clients", func() bool {
 		nc, err := net.DialTimeout("tcp", addr, time.Second)
 		if err == nil {
 			nc.Close()
@@ -55,7 +56,7 @@ func TestStoppingEndsWithDrainTimeout(t *testing.T) {
 	r.Freeze(t)
 	c.Send("SET", "k", "w")
 	c.flush()
-	eventually(t, "under way", func() bool { return inFlight(p) == 1 })
+	testkit.Eventually(t, "under way", func() bool { return inFlight(p) == 1 })
 	stop, told := context.WithCancel(context.Background())
 	told()
 	if err := p.serve(stop); err != nil {
@@ -66,9 +67,8 @@ func TestStoppingEndsWithDrainTimeout(t *testing.T) {
 	}
 }
 
-// A blocked client is unblocked, and takes no element that comes later. A client that has sent
-// more requests after the blocking one gets the error for that one, and the replies to the
-// others.
+// A blocked client is unblocked, and takes no element that comes later. Requests behind the
+// blocking one are not executed, as at a Redis that shuts down.
 func TestStoppingLetsBlockedClientsGo(t *testing.T) {
 	r := redistest.Start(t)
 	p, addr := startProxy(t, "--master", r.Addr, "--drain-timeout", "5m")
@@ -80,27 +80,22 @@ func TestStoppingLetsBlockedClientsGo(t *testing.T) {
 	for _, c := range []*conn{first, second, third} {
 		c.flush()
 	}
-	eventually(t, "blocked", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:3") })
+	testkit.Eventually(t, "blocked", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:3") })
 	stop, told := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- p.serve(stop) }()
 	told()
-	for _, c := range []*conn{first, second} {
+	for _, c := range []*conn{first, second, third} {
 		if v, err := c.Receive(c.ctx); err == nil || v.Err() != nil {
 			t.Errorf("a blocked client got %v", v)
 		}
-	}
-	if got := third.receive(); !strings.HasPrefix(got, "-UNBLOCKED ") {
-		t.Errorf("who asked for more got %q", got)
-	}
-	if got := third.receive(); got != "OK" {
-		t.Errorf("what it asked for got %q", got)
 	}
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
 	direct.want("1", "RPUSH", "list", "x")
 	direct.want("1", "LLEN", "list")
+	direct.want("nil", "GET", "behind")
 }
 
 // inFlight counts the requests to masters that wait for their replies.
@@ -109,7 +104,7 @@ func inFlight(p *Proxy) (count int) {
 		n := make(chan int, 1)
 		l.io.Post(func() {
 			sum := 0
-			for _, s := range l.upstreamSets {
+			for s := range l.pools {
 				sum += s.master.queue.inFlight()
 			}
 			n <- sum

@@ -8,49 +8,48 @@ import (
 	"holdfast/backend/resp"
 )
 
-// The proxy keeps a transaction until EXEC (multi.go), whereas a node refuses a command that
-// the user may not run as soon as it is queued. So for users that may not do everything there
-// is a connection on which MULTI stands open, and on which one request was refused already.
-// Whatever is queued there is checked as in any transaction, and can never be executed. The
-// clients of an upstreamSet share it. It also serves all users while the master may refuse commands for
-// its own state.
+// The proxy buffers a transaction until EXEC, but Redis rejects a forbidden command as soon as it is
+// queued. To match Redis, the proxy also sends each queued command to the master on a shared "dry-run"
+// connection. That connection is inside a MULTI that has already failed, so the master validates the
+// commands but never executes them. The proxy does this for users with ACL restrictions, and for all
+// users while the master is busy or out of memory.
 
-// openDryRun ends the handshake of such a connection.
+// openDryRun adds the handshake steps that send MULTI and then an invalid command. On this connection,
+// the node then validates all further commands but can never execute them.
 func (h *handshake) openDryRun() {
 	h.add(func(_ *upstreamConn, v resp.Value) string { return errorText(v) }, "MULTI")
-	h.add(func(*upstreamConn, resp.Value) string { return "" }, "GET") // too short: EXEC would fail
+	h.add(func(*upstreamConn, resp.Value) string { return "" }, "GET") // the missing argument aborts the transaction
 }
 
-// doubtFor is how long the master is asked about the commands of all transactions after it has refused
-// one for want of memory, or its settings were changed.
+// doubtFor is how long, after an OOM error or a configuration change, the proxy has the master
+// validate every command that a client queues after MULTI.
 const doubtFor = 5 * time.Second
 
-// checksQueueing reports whether the master is asked about each command that a transaction gets. A single
-// server would refuse some for its own state, which the proxy cannot know: it asks while there is a sign
-// of that.
-func (c *client) checksQueueing() bool {
-	p := c.loop.proxy
+// mayRejectCommands reports whether the master may reject commands because of its own state, such as a busy
+// script or a lack of memory. Commands queued after MULTI are then validated by the master.
+func (sh *shard) mayRejectCommands() bool {
+	p := sh.loop.proxy
 	doubted := p.doubted.Load()
-	return c.checkedByMaster || c.loop.busyMaster() != nil || doubted != 0 && p.clock.since(doubted) < doubtFor
+	return sh.busyMaster() != nil || doubted != 0 && p.clock.since(doubted) < doubtFor
 }
 
-// doubtMaster notes a sign that the master may refuse commands now.
+// doubtMaster records that the master may now reject commands, for example after an OOM error. For the
+// duration doubtFor, commands queued after MULTI are then validated by the master.
 func (p *Proxy) doubtMaster() { p.doubted.Store(p.clock.now()) }
 
 func isOutOfMemory(frame []byte) bool { return bytes.HasPrefix(frame, []byte("-OOM ")) }
 
-// maxDryRunBytes limits what a node has to keep for such a connection, bytes: it stores even
-// what can never be executed.
+// maxDryRunBytes is how many bytes of commands the proxy sends on a dry-run connection (one that only
+// validates commands, inside a failed MULTI) before it reconnects. Reconnecting frees the commands
+// that the node has buffered.
 const maxDryRunBytes = 1 << 20
 
-// checkQueueing has the master say whether the session's user may queue a request. answer gets
-// the master's reply, nil if none comes, and returns what the client is answered.
+// checkQueueing asks the master whether it would accept a request inside MULTI, using the dry-run
+// connection, on which nothing is executed. The callback answer receives the master's reply, or nil on
+// failure, and returns the reply for the client.
 func (c *client) checkQueueing(cmd *command.Command, frame []byte, answer func(frame []byte) []byte) bool {
-	if c.upstreams.dryRun == nil {
-		c.upstreams.dryRun = &upstream{loop: c.loop, set: c.upstreams, dryRun: true}
-	}
-	u := c.upstreams.dryRun
-	if c.current != nil && c.current != u {
+	u := transactionPool(c).dryRunUpstream()
+	if c.pendingOutside(u) {
 		return false
 	}
 	if ok, expired := c.fitsHold(u); expired {
@@ -59,7 +58,7 @@ func (c *client) checkQueueing(cmd *command.Command, frame []byte, answer func(f
 		return false
 	}
 	if u.dryRunBytes += len(frame); u.dryRunBytes > maxDryRunBytes && u.queue.len() == 0 {
-		u.disconnect("enough was queued there", false)
+		u.disconnect("the dry-run connection reached its size limit", false)
 		u.dryRunBytes = len(frame)
 	}
 	x := &extra{
@@ -77,14 +76,20 @@ func (c *client) beginCheckedMulti() bool {
 	tried := c.checkQueueing(multiCommand, multiRequest, func(frame []byte) []byte {
 		c.awaitsAnswer = false
 		c.loop.wake(c)
-		if !bytes.HasPrefix(frame, []byte("-ERR MULTI calls can not be nested")) {
+		if !refusesNestedMulti(frame) {
 			return frame
 		}
-		c.inMulti, c.checkedByMaster = true, true
+		c.tx.inMulti, c.tx.checkedByMaster = true, true
 		return ok
 	})
 	c.awaitsAnswer = c.awaitsAnswer && tried
 	return tried
+}
+
+// refusesNestedMulti reports whether a reply is the error of Redis or Valkey for MULTI inside MULTI.
+func refusesNestedMulti(reply []byte) bool {
+	return bytes.HasPrefix(reply, []byte("-ERR MULTI calls can not be nested")) ||
+		bytes.HasSuffix(reply, []byte(" not allowed inside a transaction\r\n"))
 }
 
 var (

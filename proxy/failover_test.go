@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
 )
 
@@ -31,13 +32,13 @@ func startGroup(t testing.TB, flags ...string) *group {
 // other.
 func (g *group) awaitView(t testing.TB, what string, ok func(*topology.Topology) bool) {
 	t.Helper()
-	eventually(t, what, func() bool {
+	testkit.Eventually(t, what, func() bool {
 		if now := g.p.watch.Current(); now == nil || !ok(now) {
 			return false
 		}
 		for _, l := range g.p.allLoops() {
 			sees := make(chan bool, 1)
-			l.io.Post(func() { sees <- l.topology != nil && ok(l.topology) })
+			l.io.Post(func() { sees <- l.anyShard().topology != nil && ok(l.anyShard().topology) })
 			if !<-sees {
 				return false
 			}
@@ -75,7 +76,7 @@ func TestHeldRequestsGoToTheNewMasterInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "held", func() bool { return g.p.hold.commands.Load() == 100 })
+	testkit.Eventually(t, "held", func() bool { return g.p.hold.commands.Load() == 100 })
 	g.promote()
 	for _, c := range clients {
 		for range 20 {
@@ -107,15 +108,15 @@ func TestNewMasterIsDialledAtOnce(t *testing.T) {
 		done := make(chan struct{})
 		l.io.Post(func() {
 			defer close(done)
-			for _, s := range l.upstreamSets {
+			for s := range l.pools {
 				u := s.master
 				u.disconnect("the test says so", true)
 				u.triedAddr = g.a.addr
 				u.connectLater("connection refused")
 				u.dialling = true
-				next := *l.topology
+				next := *l.anyShard().topology
 				next.Master.Addr = g.b.addr
-				if l.setTopology(&next); u.dialling || u.retryTimer != nil || u.failures != 0 {
+				if l.anyShard().setTopology(&next); u.dialling || u.retryTimer != nil || u.failures != 0 {
 					t.Errorf("it waits after %d failures, dialling: %v", u.failures, u.dialling)
 				}
 				tried++
@@ -139,7 +140,7 @@ func TestWriteInFlightIsUnknownAndTheNextOnesWait(t *testing.T) {
 	if err := c.Flush(c.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
 	c.Send("INCR", "n")
@@ -149,7 +150,7 @@ func TestWriteInFlightIsUnknownAndTheNextOnesWait(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "held", func() bool { return g.p.hold.commands.Load() == 3 })
+	testkit.Eventually(t, "held", func() bool { return g.p.hold.commands.Load() == 3 })
 	g.promote()
 	if got := c.receive(); !strings.HasPrefix(got, "-UNKNOWN outcome of INCR") {
 		t.Fatal(got)
@@ -174,7 +175,7 @@ func TestRefusedRequestsAreSentElsewhere(t *testing.T) {
 	if err := c.Flush(c.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "refused", func() bool { return g.p.gather().refusals > 0 })
+	testkit.Eventually(t, "refused", func() bool { return g.p.gather().refusals > 0 })
 	g.promote()
 	for i := range 30 {
 		want := strconv.Itoa(i + 2)
@@ -201,7 +202,7 @@ func TestRefusedTransactionIsSentElsewhereWhole(t *testing.T) {
 	if err := c.Flush(c.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "refused", func() bool { return g.p.gather().refusals > 0 })
+	testkit.Eventually(t, "refused", func() bool { return g.p.gather().refusals > 0 })
 	g.promote()
 	for _, want := range []string{"OK", "QUEUED", "QUEUED", "[2 3]", "3"} {
 		if got := c.receive(); got != want {
@@ -235,9 +236,9 @@ func TestPlannedSwitchoverIsSilent(t *testing.T) {
 			}
 		}()
 	}
-	eventually(t, "writing", func() bool { return len(g.a.executed()) > 100 })
+	testkit.Eventually(t, "writing", func() bool { return len(g.a.executed()) > 100 })
 	g.s.say(1, topology.Switching, g.a, g.b)
-	eventually(t, "quiet", func() bool {
+	testkit.Eventually(t, "quiet", func() bool {
 		before := len(g.a.executed())
 		time.Sleep(20 * time.Millisecond)
 		return len(g.a.executed()) == before && g.p.hold.commands.Load() > 0
@@ -251,7 +252,7 @@ func TestPlannedSwitchoverIsSilent(t *testing.T) {
 	})
 	g.a.mu.Unlock()
 	g.promote()
-	eventually(t, "writing again", func() bool { return len(g.b.executed()) > 100 })
+	testkit.Eventually(t, "writing again", func() bool { return len(g.b.executed()) > 100 })
 	close(stop)
 	wg.Wait()
 }
@@ -260,7 +261,7 @@ func TestUnavailableNamesTheReason(t *testing.T) {
 	g := startGroup(t, "--hold-timeout", "200")
 	c := connect(t, g.addr)
 	// The hold is so short that a slow machine may not have connected in time.
-	eventually(t, "connected", func() bool { return c.do("SET", "k", "1") == "OK" })
+	testkit.Eventually(t, "connected", func() bool { return c.do("SET", "k", "1") == "OK" })
 	g.a.kill()
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.s.mu.Lock()
@@ -283,7 +284,7 @@ func TestUnavailableNamesTheReason(t *testing.T) {
 		t.Error(got)
 	}
 	g.promote()
-	eventually(t, "recovered", func() bool { return c.do("SET", "k", "4") == "OK" })
+	testkit.Eventually(t, "recovered", func() bool { return c.do("SET", "k", "4") == "OK" })
 	for _, line := range g.b.executed() {
 		if line == "SET k 2" || line == "SET k 3" {
 			t.Errorf("%s was applied after -UNAVAILABLE", line)
@@ -300,7 +301,7 @@ func TestReadsComeBackAfterTheMasterDied(t *testing.T) {
 	if err := c.Flush(c.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "read", func() bool { return len(g.a.executed()) == 2 })
+	testkit.Eventually(t, "read", func() bool { return len(g.a.executed()) == 2 })
 	g.b.set(func() { g.b.data["k"] = "1" })
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
@@ -320,7 +321,7 @@ func TestFrozenMasterIsLeft(t *testing.T) {
 	if err := c.Flush(c.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
 	g.promote()
 	if got := c.receive(); !strings.HasPrefix(got, "-UNKNOWN") {
 		t.Fatal(got)
@@ -342,9 +343,9 @@ func TestUnsentWritesOfAClientThatLeftAreDropped(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "held", func() bool { return g.p.hold.commands.Load() == 2 })
+	testkit.Eventually(t, "held", func() bool { return g.p.hold.commands.Load() == 2 })
 	c.Close()
-	eventually(t, "dropped", func() bool { return g.p.hold.commands.Load() == 1 })
+	testkit.Eventually(t, "dropped", func() bool { return g.p.hold.commands.Load() == 1 })
 	g.promote()
 	if got := stays.receive(); got != "OK" {
 		t.Fatal(got)
@@ -366,7 +367,7 @@ func TestHoldIsBounded(t *testing.T) {
 	if err := c.Flush(c.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "full", g.p.hold.full)
+	testkit.Eventually(t, "full", g.p.hold.full)
 	other.Send("SET", "o", "1")
 	if err := other.Flush(other.ctx); err != nil {
 		t.Fatal(err)
@@ -390,7 +391,7 @@ func TestOldTopologiesAreIgnored(t *testing.T) {
 	c := connect(t, g.addr)
 	c.want("OK", "SET", "k", "1")
 	g.promote()
-	eventually(t, "writes go to the new master", func() bool {
+	testkit.Eventually(t, "writes go to the new master", func() bool {
 		c.want("OK", "SET", "k", "2")
 		return len(g.b.executed()) > 0
 	})
@@ -412,7 +413,7 @@ func TestTransactionIsOneBlockAndLostWatchAnswersNil(t *testing.T) {
 	g.a.kill()
 	g.promote()
 	g.awaitView(t, "epoch 2 known", epochTwo)
-	eventually(t, "the loss known", func() bool {
+	testkit.Eventually(t, "the loss known", func() bool {
 		c.want("OK", "MULTI")
 		c.want("QUEUED", "SET", "k", "2")
 		return c.do("EXEC") == "nil"
@@ -435,7 +436,7 @@ func TestReadIsNotSentAgainPastItsClientsOwnWrite(t *testing.T) {
 	if err := c.Flush(c.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "executed", func() bool { return len(g.a.executed()) == 5 })
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 5 })
 	g.b.set(func() { g.b.data["k"], g.b.data["other"] = "2", "o" })
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()

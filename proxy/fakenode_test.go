@@ -20,32 +20,33 @@ type fakeNode struct {
 	addr, runID string
 	ln          net.Listener
 
-	mu       sync.Mutex
-	role     string
-	epoch    int64
-	offset   int64
-	late     int64 // how much the offset grows after the reply: FLUSHALL that waits for a snapshot
-	data     map[string]string
-	log      []string                        // what was executed, in order
-	refuse   string                          // reason of a routing refusal; "" = none
-	plain    bool                            // know no HOLDFAST
-	capa     string                          // what HELLO says of its abilities
-	order    string                          // the scan order that HELLO names
-	group    string                          // the id that HELLO names, if not "g"
-	placed   map[string]protocol.LongRequest // where a request came last, by its words
-	swallow  bool                            // execute, and answer nothing any more
-	noAcks   bool                            // execute, and answer that it is not confirmed
-	inTurns  bool                            // but what a transaction's commands answer before EXEC is
-	links    map[string]map[uint64]string    // what was answered to requests that changed something
-	knowsAll bool                            // of links that are not among them it knows that they changed nothing
-	audience int                             // how many connections have subscribed
-	ignores  string                          // a command that is not answered
-	busy     int                             // so many questions for its position it answers with -BUSY
-	confirm  *fakeNode                       // a replica that gets every write before its reply leaves
-	conns    map[net.Conn]bool
-	accepted int
-	asked    int    // INFO, which is how polls ask
-	info     string // what it answers beside its role
+	mu        sync.Mutex
+	role      string
+	epoch     int64
+	offset    int64
+	late      int64 // how much the offset grows after the reply: FLUSHALL that waits for a snapshot
+	data      map[string]string
+	log       []string                        // what was executed, in order
+	refuse    string                          // reason of a routing refusal; "" = none
+	plain     bool                            // know no HOLDFAST
+	capa      string                          // what HELLO says of its abilities
+	order     string                          // the scan order that HELLO names
+	group     string                          // the id that HELLO names, if not "g"
+	placed    map[string]protocol.LongRequest // where a request came last, by its words
+	swallow   bool                            // execute, and answer nothing any more
+	truncates bool                            // send half of the next large reply, and then swallow
+	noAcks    bool                            // execute, and answer that it is not confirmed
+	inTurns   bool                            // but what a transaction's commands answer before EXEC is
+	links     map[string]map[uint64]string    // what was answered to requests that changed something
+	knowsAll  bool                            // of links that are not among them it knows that they changed nothing
+	audience  int                             // how many connections have subscribed
+	ignores   string                          // a command that is not answered
+	busy      int                             // so many questions for its position it answers with -BUSY
+	confirm   *fakeNode                       // a replica that gets every write before its reply leaves
+	conns     map[net.Conn]bool
+	accepted  int
+	asked     int    // INFO, which is how polls ask
+	info      string // what it answers beside its role
 }
 
 func startNode(t testing.TB, runID, role string) *fakeNode {
@@ -141,8 +142,14 @@ func (n *fakeNode) serve(c net.Conn) {
 				words[i] = string(a)
 			}
 			in = in[size:]
+			if len(words) == 0 { // see emptyLine
+				continue
+			}
 			n.mu.Lock()
 			out = n.execute(&state, out, words)
+			if n.truncates && !n.swallow && len(out) > readSize {
+				out, n.swallow = out[:len(out)/2], true
+			}
 			n.mu.Unlock()
 		}
 		if _, err := c.Write(out); err != nil {
@@ -158,6 +165,9 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 	n.placed[strings.Join(args, " ")] = protocol.LongRequest{Link: s.link, Number: s.counted}
 	switch name {
 	case "ROLE":
+		if n.ignores == name {
+			return out
+		}
 		return resp.AppendBulkString(resp.AppendArray(out, 1), map[string]string{"master": "master"}[n.role]+map[string]string{"replica": "slave"}[n.role])
 	case "HELLO":
 		return append(out, "%0\r\n"...)

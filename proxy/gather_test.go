@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
 )
 
@@ -80,7 +81,7 @@ func TestWhatGathersGoesOutWhenItFillsARead(t *testing.T) {
 	g.third.Send(strings.Fields(large)...)
 	g.flushed(g.third)
 	g.thaw()
-	eventually(t, "both are executed", func() bool { return g.executed("SET k v") && g.executed(large) })
+	testkit.Eventually(t, "both are executed", func() bool { return g.executed("SET k v") && g.executed(large) })
 }
 
 // Requests that gather were not sent, so their outcome is known when the connection breaks.
@@ -90,7 +91,7 @@ func TestWhatGathersWasNotSent(t *testing.T) {
 	g.other.Send("SET", "k", "v")
 	g.flushed(g.other)
 	g.thaw()
-	eventually(t, "the many are executed", func() bool { return len(g.a.executed()) == 1+plentyInFlight })
+	testkit.Eventually(t, "the many are executed", func() bool { return len(g.a.executed()) == 1+plentyInFlight })
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
 	g.promote()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
 )
 
@@ -66,10 +67,10 @@ func TestClientThatSendsNoMoreIsAnswered(t *testing.T) {
 	r.Freeze(t) // so that the end is seen before the replies
 	w := rawConnect(t, addr)
 	w.finish("INCR n", "GET k")
-	eventually(t, "its end is seen", func() bool { return p.finished() == 1 })
+	testkit.Eventually(t, "its end is seen", func() bool { return p.finished() == 1 })
 	r.Thaw(t)
 	w.expectEnd(":1|$1|v|")
-	eventually(t, "it is forgotten", func() bool { return p.finished() == 0 && p.clients.Load() == 1 })
+	testkit.Eventually(t, "it is forgotten", func() bool { return p.finished() == 0 && p.clients.Load() == 1 })
 }
 
 func repeated(s string, n int) []string {
@@ -84,7 +85,7 @@ func TestClientThatSendsNoMoreIsNotHeld(t *testing.T) {
 	stays.want("OK", "SET", "k", "1")
 	g.a.set(func() { g.a.swallow = true })
 	w.finish("SET k sent", "BLPOP q 0", "SET k left")
-	eventually(t, "its end is seen", func() bool { return g.p.finished() == 1 })
+	testkit.Eventually(t, "its end is seen", func() bool { return g.p.finished() == 1 })
 	g.s.say(1, topology.Switching, g.a, g.b)
 	w.expectEnd("")
 	g.a.kill()

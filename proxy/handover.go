@@ -3,121 +3,182 @@ package proxy
 import (
 	"errors"
 	"fmt"
+	"net"
+	"os"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/netio/unixmsg"
+	"holdfast/backend/protocol"
+	"holdfast/proxy/internal/aggregate"
+	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/scripts"
+	"holdfast/proxy/internal/statuspage"
 )
 
-// A proxy is replaced by another process, with a new program or a new file, and its clients notice
-// nothing. The two processes have a unix socket in common. The rules:
+// In a handover, a process with a new binary or configuration replaces this one without disconnecting its
+// clients. The two communicate over a Unix socket. The rules:
 //
-//  1. The next process gets the listeners first, and says when it serves. Until then nothing has
-//     changed, and if it fails, this process goes on.
-//  2. One process uses a connection at any time. A client moves while nothing of it is in flight,
-//     except for one request that blocks on a connection of the client's own. That connection
-//     moves with it, as do WATCH, subscriptions and tracking.
-//  3. This process keeps a client until the next one has confirmed that it has it, and goes on
-//     serving it if that does not happen.
-//  4. As long as both have clients, neither knows what the other has answered. So the master
-//     alone answers reads (masterSees).
-//  5. A client that cannot move is closed after its last reply, as by a proxy that stops: one
-//     with TLS, one whose invalidations another client gets, and any client if the next process
-//     does not know this version of the messages.
+//  1. The next process receives the listeners first, but accepts no client until it can serve
+//     (awaitReady). If it fails before that, nothing has changed.
+//  2. Only one process uses a connection at a time. A client moves to the new process when it has no
+//     unanswered requests, except possibly one blocking command on its own connection to the master.
+//     That connection moves too, with its WATCH, subscriptions and tracking; if it uses TLS, the old
+//     process relays its traffic. Clients that depend on each other move together (handover_convoy.go).
+//  3. The old process keeps a client until the new one confirms that it has taken the client. Without
+//     that confirmation, the old process resumes serving it.
+//  4. While both have clients, neither knows which writes the other has acknowledged, so the master
+//     serves all reads (masterOnly).
+//  5. A client that cannot move is closed after its last reply, as in a shutdown. This applies to TLS
+//     clients and to state that the next process does not understand.
 
-// handoverVersion is the version of the messages below. A field may be added without a new version
-// if a process that does not know it does the right thing.
+// handoverVersion is the version of the messages that the old and the new process exchange during a
+// reload. A field may be added without changing the version if a process that ignores the field still
+// behaves correctly.
 const handoverVersion = 2
 
-// welcome is the first message, from the process that hands over. The files of the listeners come
-// with it.
+// welcome is the first message, sent by the old process with the listeners' file descriptors attached.
 type welcome struct {
 	Version   int
-	Listeners []string   // as netio names them, and adminAddr
-	NextID    int64      // of clients
-	Group     knownGroup // zero from an earlier release
+	Listeners []string                // the address of each attached listener, or adminAddr for the admin listener
+	NextID    int64                   // the next process assigns client IDs above this
+	Group     discovery.State         // the known topology and sentinels; zero if the sender is an earlier release
+	Cluster   *discovery.ClusterState // the known layout; nil unless the sender serves a cluster
+	Hosts     map[string][]string     // the last good addresses of host names; earlier releases do not send them
+	Master    string                  // the master address in the old process's configuration; empty if none is set
+	Reach     *reach                  // the sender's connectivity to the master and sentinels; earlier releases do not send it
+	PausedMS  uint64                  // remaining duration of a CLIENT PAUSE, in milliseconds
+
+	Settings protocol.EndpointSettings // settings changed by CONFIG SET; earlier releases do not send them
+	Counters aggregate.Counts          // the proxy's counters for INFO; see clientCounters
+	Scripts  scripts.Snapshot          // earlier releases do not send them
+	History  statuspage.Past           // the charts of the status page; earlier releases do not send them
 }
 
-// readyToTake is the answer: the next process serves.
+// readyToTake is the next process's reply to welcome, sent once it can serve.
 type readyToTake struct {
-	Version int // of the clients' states that it understands
+	Version int  // the handoverVersion that both processes support; 0 if there is none
+	Convoys bool // the new process can adopt interdependent clients as a batch (see convoy); earlier releases cannot
 }
 
-// taken says that the next process has a client, or cannot have it.
+// taken is the message with which the new process accepts or rejects a client that the old process has
+// offered.
 type taken struct {
 	ID      int64
-	Refused string // why; empty: it has it
+	Refused string // reason for the rejection; empty if accepted
 }
 
 const (
-	// startLimit is how long the next process may take until it serves.
-	startLimit = time.Minute
-	// offerEvery is how often the loops look for clients that can move now.
+	// startLimit is how long the old process waits for the new process to become ready to serve.
+	startLimit = 20 * time.Second
+	// offerEvery is how often, during a reload, the event loops look for clients that are ready to
+	// move to the new process.
 	offerEvery = 2 * time.Millisecond
-	// maxStopped is how many clients of a loop may be waiting to move. Nobody serves a client
-	// while it waits.
+	// maxStopped is how many clients of an event loop may be suspended at once while they wait to move
+	// to the new process. Neither process serves a suspended client.
 	maxStopped = 32
-	// maxMoved is how many bytes may move with a client. One with more goes on here until it has read or
-	// sent them.
+	// maxMoved is the maximum number of buffered bytes that are passed to the new process with a
+	// client. A client with more stays in the old process until its buffers drain.
 	maxMoved = 4 << 20
-	// idMargin keeps the ids of clients that are being accepted out of the next process's.
-	idMargin = 1000
+	// maxMovedLate replaces maxMoved after half of the handover's time. An open transaction, or the
+	// requests behind a blocked command, may never drain.
+	maxMovedLate = 64 << 20
+	// idMargin is the number of client IDs reserved for the clients that the old process accepts while
+	// the new process is starting.
+	idMargin = 1_000_000
 )
 
-// HandOver passes the listeners and the clients on to the process at the other end of next, which
-// calls TakeOver. After that Run returns. After an error this process has kept what the other one
-// does not have, and goes on.
+// HandOver transfers the listeners and clients to the new process, which is at the other end of the
+// socket next and calls TakeOver. On success, Proxy.Run returns in this process. After an error, this
+// process continues to serve everything that was not transferred.
 func (p *Proxy) HandOver(next *unixmsg.Conn) error {
 	defer next.Close()
-	p.masterSees.otherProcess.Store(true)
-	version, err := p.introduce(next)
-	if err != nil {
-		p.learnAnswered()
-		return fmt.Errorf("the next process did not begin to serve, and has said why where this one logs or on stderr: %w", err)
+	select {
+	case <-p.established:
+	case <-p.stop:
 	}
-	addrs := listenAddrs(p.cfg)
-	if err := p.server.Listen(nil); err != nil {
+	if p.stopping() {
+		return net.ErrClosed
+	}
+	p.handingOver.Store(true)
+	p.masterOnly.otherProcess.Store(true)
+	if err := p.handOver(next); err != nil {
+		p.handingOver.Store(false)
+		p.resumeReplicaReads()
 		return err
 	}
-	if version == handoverVersion {
-		if err := newHandover(p, next).run(); err != nil {
-			p.learnAnswered()
-			return errors.Join(err, p.server.Listen(addrs))
-		}
-	}
 	close(p.replaced)
-	<-p.stop // until then the next process has the master answer all reads
+	<-p.stop // keep the socket open: until it closes, the new process sends all reads to the master
 	return nil
 }
 
-// introduce passes the listeners on, and waits until the next process serves.
-func (p *Proxy) introduce(next *unixmsg.Conn) (version int, err error) {
+// AwaitRelays waits until the TLS connections to nodes that were handed over in a reload have closed.
+// This process relays their traffic for the new process, and must therefore keep running after Run has
+// returned.
+func (p *Proxy) AwaitRelays() { p.server.AwaitRelays() }
+
+func (p *Proxy) handOver(next *unixmsg.Conn) error {
 	addrs, fds, err := p.server.ShareListeners()
 	if err != nil {
-		return 0, err
+		return err
 	}
+	spare := map[string]*os.File{} // copies of the listeners, which keep the ports open if the new process dies
+	for i, addr := range addrs {
+		spare[addr] = os.NewFile(uintptr(fds[i]), addr)
+		defer spare[addr].Close()
+	}
+	ready, err := p.introduce(next, addrs, fds)
+	if err != nil {
+		return fmt.Errorf("the next process did not become ready: %w", err)
+	}
+	p.server.StopListening()
+	if ready.Version != handoverVersion {
+		return nil
+	}
+	if err := newHandover(p, next, ready).run(); err != nil {
+		p.server.Inherit(spare)
+		return errors.Join(err, p.server.Listen(addrs))
+	}
+	return nil
+}
+
+// welcome builds the first message of a handover, with the state that the new process inherits.
+func (p *Proxy) welcome() welcome {
+	reach := p.ownReach() // done first because it may be slow, which would make the values below stale
+	w := welcome{Version: handoverVersion, NextID: p.nextID.Load() + idMargin, Group: p.source.State(), Hosts: resolver.Default.Known(),
+		Settings: p.settings.current().overrides, Counters: p.counters.load(), Scripts: p.scripts.Snapshot(), History: p.history.Past()}
+	w.Master, w.Cluster, w.Reach = p.cfg.Master, p.source.ClusterState(), reach
+	if until, now := p.masterOnly.pausedUntil.Load(), p.clock.elapsed(); until > now {
+		w.PausedMS = until - now
+	}
+	return w
+}
+
+// introduce sends the welcome message and the listeners to the new process, and waits until that
+// process is ready to serve.
+func (p *Proxy) introduce(next *unixmsg.Conn, addrs []string, fds []int) (r readyToTake, err error) {
 	if p.admin != nil {
-		fd, err := netio.ShareListener(p.admin)
-		if err == nil {
+		if fd, err := netio.ShareListener(p.admin); err == nil {
+			defer unix.Close(fd)
 			addrs, fds = append(addrs, adminAddr), append(fds, fd)
 		}
 	}
-	err = next.Send(welcome{Version: handoverVersion, Listeners: addrs, NextID: p.nextID.Load() + idMargin, Group: p.group.known()}, fds...)
-	closeAll(fds)
-	if err != nil {
-		return 0, err
+	w := p.welcome()
+	w.Listeners = addrs
+	if err := next.Send(w, fds...); err != nil {
+		return r, err
 	}
 	if err := next.SetReceiveLimit(time.Now().Add(startLimit)); err != nil {
-		return 0, err
+		return r, err
 	}
-	var r readyToTake
 	if _, err := next.Receive(&r); err != nil {
-		return 0, err
+		return r, err
 	}
-	return r.Version, next.SetReceiveLimit(time.Time{})
+	return r, next.SetReceiveLimit(time.Time{})
 }
 
 func closeAll(fds []int) {
@@ -126,55 +187,121 @@ func closeAll(fds []int) {
 	}
 }
 
-// handover moves the clients.
+// handover is the old process's side of a reload: it offers its clients to the new process and
+// collects the confirmations.
 type handover struct {
 	p      *Proxy
 	next   *unixmsg.Conn
-	offers chan *offer   // from the loops to send
-	gone   chan struct{} // closed when no more confirmations come
+	convoy *convoy       // the clients that must move together; nil if the new process does not support that
+	offers chan *offer   // offers waiting to be sent to the new process; large enough that queueing never blocks
+	gone   chan struct{} // closed when this process has stopped reading the new process's confirmations
+	lateAt time.Time     // when maxMovedLate begins to apply
 
-	mu      sync.Mutex
-	offered map[int64]*offer // by client; those that are not confirmed yet
+	mu          sync.Mutex
+	unconfirmed map[int64]*offer
+	progressAt  time.Time // when the new process last answered an offer, or when the current wait for an answer began
 }
 
-// offer is a client that the next process may have.
+// offer holds clients that the old process asks the new process to take over during a reload. The new
+// process accepts or rejects it as a whole. It contains a single client, or several clients that
+// depend on each other.
 type offer struct {
-	client *client
-	state  *clientState
-	fds    []int // of the client and, if it has one, of its own connection to the master
+	id      int64
+	parcels []parcel
+	settle  func(moved bool) // called once, on any goroutine, with whether the new process has taken over the offered clients
 }
 
-func newHandover(p *Proxy, next *unixmsg.Conn) *handover {
-	return &handover{p: p, next: next, offers: make(chan *offer, maxStopped*len(p.allLoops())), gone: make(chan struct{}), offered: map[int64]*offer{}}
+// parcel is a message for the new process with the file descriptors to attach to it. The parcel owns
+// the descriptors.
+type parcel struct {
+	message any
+	fds     []int
 }
 
-// run offers clients until there are none left that can move, or those that are left have had their time.
-// An error says that the next process has ended.
+func (o *offer) close() {
+	for _, p := range o.parcels {
+		closeAll(p.fds)
+	}
+}
+
+// maxUnconfirmed is the maximum number of offered clients that the new process has not yet accepted or
+// rejected.
+const maxUnconfirmed = 256
+
+func newHandover(p *Proxy, next *unixmsg.Conn, ready readyToTake) *handover {
+	h := &handover{p: p, next: next, offers: make(chan *offer, maxUnconfirmed), gone: make(chan struct{}), unconfirmed: map[int64]*offer{}}
+	h.lateAt = time.Now().Add(h.timeout() / 2)
+	if ready.Convoys {
+		h.convoy = &convoy{stale: p.staleLogins()}
+	}
+	return h
+}
+
+// run transfers to the new process all clients that become ready to move before the timeout. After an
+// error, this process resumes serving the clients that the new process has not confirmed.
 func (h *handover) run() error {
+	h.p.clientsMove.Store(true)
+	defer h.p.clientsMove.Store(false)
 	var both sync.WaitGroup
 	both.Go(h.send)
 	both.Go(h.receive)
-	err := h.offerAll()
-	close(h.offers) // no loop offers any more
+	err := h.moveAll()
+	close(h.offers) // safe, because the event loops have stopped making offers
 	_ = h.next.StopReceiving()
+	<-h.gone
+	if err != nil {
+		h.next.Close() // unblocks the h.send goroutine if it is stuck in a write
+	}
 	both.Wait()
+	if err != nil {
+		for _, o := range h.unconfirmed {
+			o.settle(false)
+		}
+		h.p.sumLoops((*loop).keepClients)
+	}
 	return err
 }
 
-func (h *handover) offerAll() error {
-	enough := time.NewTimer(max(h.p.cfg.DrainTimeout, h.p.cfg.HoldTimeout)) // a request may wait for a master
-	defer enough.Stop()
-	over, offer := false, func(l *loop) int { return l.offerClients(h) }
-	for h.p.sumLoops(offer) > 0 {
+func (h *handover) moveAll() error {
+	deadline := time.Now().Add(h.timeout())
+	if err := h.repeat(deadline, func(l *loop) int { return l.offerClients(h) }); err != nil {
+		return err
+	}
+	if time.Now().After(deadline) { // timed out; otherwise the remaining clients move together in moveConvoy
+		h.p.sumLoops(func(l *loop) int { return l.offerNoMore(h) })
+	}
+	if err := h.awaitConfirmations(); err != nil || h.convoy == nil {
+		return err
+	}
+	if err := h.moveConvoy(); err != nil {
+		return err
+	}
+	return h.awaitConfirmations()
+}
+
+// timeout returns how long clients get during a reload to finish their pending requests. It is at
+// least hold-timeout, because the requests may be waiting for a master.
+func (h *handover) timeout() time.Duration { return max(h.p.cfg.DrainTimeout, h.p.cfg.HoldTimeout) }
+
+// repeat calls the function step on every event loop, again and again, until all calls return 0 or the
+// deadline has passed.
+func (h *handover) repeat(deadline time.Time, step func(*loop) int) error {
+	return h.poll(func() bool { return h.p.sumLoops(step) == 0 || time.Now().After(deadline) })
+}
+
+func (h *handover) awaitConfirmations() error {
+	return h.poll(func() bool { return h.waitingSince().IsZero() })
+}
+
+// poll waits until done reports true or the proxy stops. It fails if the next process exits or hangs.
+func (h *handover) poll(done func() bool) error {
+	for !done() {
+		if since := h.waitingSince(); !since.IsZero() && time.Since(since) > h.p.successorWait() {
+			return fmt.Errorf("the next process has not answered for %v while taking over clients in the reload: see its log", h.p.successorWait())
+		}
 		select {
 		case <-h.gone:
-			h.p.sumLoops((*loop).keepClients)
-			return errNextEnded
-		case <-enough.C:
-			if enough.Reset(startLimit); over { // it confirms nothing any more
-				_ = h.next.StopReceiving()
-			}
-			over, offer = true, (*loop).offerNoMore
+			return errors.New("the next process has ended before taking over all clients in the reload: see its log")
 		case <-h.p.stop:
 			return nil
 		case <-time.After(offerEvery):
@@ -183,26 +310,51 @@ func (h *handover) offerAll() error {
 	return nil
 }
 
-var errNextEnded = errors.New("the next process has ended")
+// waitingSince returns when this process began waiting for the new process to accept or reject the
+// clients sent to it. It returns the zero time if no answer is outstanding.
+func (h *handover) waitingSince() time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.unconfirmed) == 0 {
+		return time.Time{}
+	}
+	return h.progressAt
+}
 
-// send passes offers on.
+// offer queues o to be sent to the new process. If too many earlier offers are still unanswered, it
+// closes o's file descriptors instead and returns false.
+func (h *handover) offer(o *offer) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch len(h.unconfirmed) {
+	case maxUnconfirmed:
+		o.close()
+		return false
+	case 0:
+		h.progressAt = time.Now()
+	}
+	h.unconfirmed[o.id] = o
+	h.offers <- o
+	return true
+}
+
 func (h *handover) send() {
 	for o := range h.offers {
-		h.mu.Lock()
-		h.offered[o.state.ID] = o
-		h.mu.Unlock()
-		switch err := h.next.Send(o.state, o.fds...); {
-		case errors.Is(err, unixmsg.ErrTooLarge):
-			h.answered(taken{o.state.ID, err.Error()})
-		case err != nil:
-			_ = h.next.StopReceiving() // then receive ends after what was confirmed
+		var err error
+		for i := 0; i < len(o.parcels) && err == nil; i++ {
+			err = h.next.Send(o.parcels[i].message, o.parcels[i].fds...)
 		}
-		closeAll(o.fds)
+		if errors.Is(err, unixmsg.ErrTooLarge) {
+			h.answered(taken{o.id, err.Error()})
+		} else if err != nil {
+			_ = h.next.StopReceiving() // makes h.receive return once it has read the confirmations already sent
+		}
+		o.close()
 	}
 }
 
-// receive has the loops close what the next process has. It reads all confirmations, also after an error of
-// send: a client that was confirmed is the next process's.
+// receive reads the new process's confirmations until the socket ends. It continues even after sending
+// has failed, because a confirmed client belongs to the new process and must no longer be served here.
 func (h *handover) receive() {
 	defer close(h.gone)
 	for {
@@ -214,21 +366,15 @@ func (h *handover) receive() {
 	}
 }
 
-// answered has the client's loop give it up, or keep it.
 func (h *handover) answered(t taken) {
-	h.mu.Lock()
-	o := h.offered[t.ID]
-	delete(h.offered, t.ID)
-	h.mu.Unlock()
-	if o == nil {
-		return
+	if t.Refused != "" {
+		h.p.log.Warn("the next process rejected a client during the handover: the client does not move to the reloaded proxy", "client", t.ID, "err", t.Refused)
 	}
-	o.client.loop.io.Post(func() {
-		if t.Refused == "" {
-			o.client.movedAway()
-			return
-		}
-		h.p.log.Warn("the next process cannot take a client over", "client", t.ID, "err", t.Refused)
-		o.client.staysForGood()
-	})
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if o := h.unconfirmed[t.ID]; o != nil {
+		o.settle(t.Refused == "")
+		delete(h.unconfirmed, t.ID)
+		h.progressAt = time.Now()
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 	dial "holdfast/backend/client"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/netio/unixmsg"
 	"holdfast/backend/resp"
 )
@@ -82,7 +83,7 @@ func TestReplacedWithoutLosingAClient(t *testing.T) {
 	clients["tracked"].want("OK", "CLIENT", "TRACKING", "ON")
 	clients["tracked"].want("v", "GET", "k")
 	clients["monitor"].want("OK", "MONITOR")
-	eventually(t, "blocked", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:2") })
+	testkit.Eventually(t, "blocked", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:2") })
 
 	p = replace(t, p, addr, flags...)
 	direct.want("2", "PUBLISH", "news", "early")
@@ -124,11 +125,11 @@ func TestReplacedWithoutLosingAClient(t *testing.T) {
 		t.Errorf("who listens to a channel that is not UTF-8 got %q", got)
 	}
 	direct.want("OK", "SET", "k", "w")
-	eventually(t, "told that the key has changed", func() bool {
+	testkit.Eventually(t, "told that the key has changed", func() bool {
 		clients["tracked"].want("PONG", "PING")
 		return slices.Equal(pushed, []string{"[invalidate [k]]"})
 	})
-	eventually(t, "shown to the monitor", func() bool { return strings.Contains(clients["monitor"].receive(), `"PUBLISH" "news" "late"`) })
+	testkit.Eventually(t, "shown to the monitor", func() bool { return strings.Contains(clients["monitor"].receive(), `"PUBLISH" "news" "late"`) })
 }
 
 // What a client has sent in part, or has not read yet, moves with it.
@@ -146,7 +147,7 @@ func TestReplacedWithBytesUnderWay(t *testing.T) {
 	long := strings.Repeat("x", size)
 	connect(t, r.Addr).want("OK", "SET", "long", long)
 	fmt.Fprint(nc, "*2\r\n$3\r\nGET\r\n$4\r\nlong\r\n*3\r\n$3\r\nSET\r\n$4\r\nha")
-	eventually(t, "answered", func() bool {
+	testkit.Eventually(t, "answered", func() bool {
 		return p.sumLoops(func(l *loop) (n int) {
 			for _, c := range l.clients {
 				n += c.conn.Unsent()
@@ -175,6 +176,7 @@ func TestReplacedWithBytesUnderWay(t *testing.T) {
 // A client with more under way than can be passed on moves once it has read or sent that. Others do not
 // wait for it.
 func TestReplacedWithMuchUnderWay(t *testing.T) {
+	testkit.Slow(t)
 	r := redistest.Start(t)
 	flags := []string{"--master", r.Addr, "--drain-timeout", "60s"}
 	p, addr := startProxy(t, flags...)
@@ -196,10 +198,10 @@ func TestReplacedWithMuchUnderWay(t *testing.T) {
 	if _, err := sender.Write(request[:size]); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "under way", func() bool {
+	testkit.Eventually(t, "under way", func() bool {
 		return p.sumLoops(func(l *loop) (n int) {
 			for _, c := range l.clients {
-				if !c.canCarry() {
+				if c.conn.UnreadBytes()+c.conn.Unsent()+c.tx.bytes > maxMoved {
 					n++
 				}
 			}
@@ -209,7 +211,7 @@ func TestReplacedWithMuchUnderWay(t *testing.T) {
 	finished := make(chan struct{})
 	go func() {
 		defer close(finished)
-		eventually(t, "moved", func() bool { return p.clients.Load() == 3 })
+		testkit.Eventually(t, "moved", func() bool { return p.clients.Load() == 3 })
 		other.want("OK", "SET", "k", "v")
 		if got := reader.receive(); got != long {
 			t.Errorf("the reader got %d bytes of %d", len(got), len(long))
@@ -227,6 +229,28 @@ func TestReplacedWithMuchUnderWay(t *testing.T) {
 	other.want(fmt.Sprint(size), "STRLEN", "sent")
 	queuer.want(fmt.Sprint(size), "STRLEN", "queued")
 	reader.want("v", "GET", "k")
+}
+
+// Buffers that do not drain move with their client.
+func TestReplacedWithMuchThatWaits(t *testing.T) {
+	testkit.Slow(t)
+	r := redistest.Start(t)
+	flags := []string{"--master", r.Addr, "--drain-timeout", "6s", "--hold-timeout", "6s"}
+	p, addr := startProxy(t, flags...)
+	long := strings.Repeat("x", maxMoved+1)
+	queuer, sender := connect(t, addr), rawConnect(t, addr)
+	queuer.want("OK", "MULTI")
+	queuer.want("QUEUED", "SET", "queued", long)
+	request := resp.AppendCommand(nil, "SET", "sent", long)
+	if _, err := sender.Conn.Write(request[:100_000]); err != nil {
+		t.Fatal(err)
+	}
+	replace(t, p, addr, flags...)
+	queuer.want("[OK]", "EXEC")
+	if _, err := sender.Conn.Write(request[100_000:]); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Eventually(t, "the request is complete", func() bool { return queuer.do("STRLEN", "sent") == fmt.Sprint(len(long)) })
 }
 
 // A client that has closed its sending side before it could move gets its last reply, and the end.
@@ -248,11 +272,12 @@ func TestReplacedWhileAClientLeaves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.Freeze(t) // so that its next request is under way
-	fmt.Fprint(leaves, "GET k\r\n")
+	direct := connect(t, r.Addr)
+	direct.want("OK", "CLIENT", "PAUSE", "300000", "WRITE") // so that its next request is under way
+	fmt.Fprint(leaves, "GETSET k v\r\n")
 	go func() {
-		defer r.Thaw(t)
-		eventually(t, "asked to stop", func() bool {
+		defer direct.want("OK", "CLIENT", "UNPAUSE")
+		testkit.Eventually(t, "asked to stop", func() bool {
 			return p.sumLoops(func(l *loop) (n int) {
 				for _, c := range l.clients {
 					if c.pending > 0 && c.moving == stopped {
@@ -263,7 +288,7 @@ func TestReplacedWhileAClientLeaves(t *testing.T) {
 			}) == 1
 		})
 		_ = leaves.(*net.TCPConn).CloseWrite()
-		eventually(t, "known to leave", func() bool { return p.sumLoops(func(l *loop) int { return len(l.halfClosed) }) == 1 })
+		testkit.Eventually(t, "known to leave", func() bool { return p.sumLoops(func(l *loop) int { return len(l.halfClosed) }) == 1 })
 	}()
 	replace(t, p, addr, flags...)
 	if got, err := io.ReadAll(in); string(got) != "$1\r\nv\r\n" {
@@ -278,10 +303,10 @@ func TestBusyMasterKeepsTheReads(t *testing.T) {
 	connect(t, addr).want("OK", "SET", "k", "v")
 	left := func() (busy int) { n.set(func() { busy = n.busy }); return busy }
 	n.set(func() { n.busy = 2 })
-	p.masterSees.otherProcess.Store(true)
-	p.learnAnswered()
-	eventually(t, "free to reads at replicas", func() bool {
-		free := !p.masterSees.otherProcess.Load()
+	p.masterOnly.otherProcess.Store(true)
+	p.resumeReplicaReads()
+	testkit.Eventually(t, "free to reads at replicas", func() bool {
+		free := !p.masterOnly.otherProcess.Load()
 		if free && left() > 0 {
 			t.Fatal("the master has not said where it is")
 		}
@@ -371,7 +396,7 @@ func TestReplacedUnderLoad(t *testing.T) {
 	}
 	for range 5 {
 		before := turns.Load()
-		eventually(t, "at work", func() bool { return turns.Load() > before+workers })
+		testkit.Eventually(t, "at work", func() bool { return turns.Load() > before+workers })
 		p = replace(t, p, addr, flags...)
 	}
 	close(stop)

@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
 // Clients get exactly the replies to what they send, although they send requests without waiting, cut
 // anywhere, and take their time to read, while one proxy after the other takes over.
 func TestReplacedInTheMiddleOfStreams(t *testing.T) {
+	testkit.Slow(t)
 	r := redistest.Start(t)
 	flags := []string{"--master", r.Addr, "--drain-timeout", "60s"}
 	p, addr := startProxy(t, flags...)
@@ -36,7 +38,7 @@ func TestReplacedInTheMiddleOfStreams(t *testing.T) {
 	}
 	for range replacements {
 		before := answered.Load()
-		eventually(t, "at work", func() bool { return answered.Load() > before+streams })
+		testkit.Eventually(t, "at work", func() bool { return answered.Load() > before+streams })
 		p = replace(t, p, addr, flags...)
 	}
 	close(stop)

@@ -8,31 +8,32 @@ import (
 	"holdfast/backend/resp"
 )
 
-// handshake is what the proxy asks on a new connection before the first request: whether the
-// node is native and what it serves. It also logs in, and selects the protocol and the
-// database.
+// handshake sets up a new connection to a node. It has up to three phases, each sent in one write:
 //
-// The proxy asks what it wants to know as its own user, since the session's user may have few
-// rights. Only then does the connection log in as the session's user. Each of the two parts
-// leaves in one write. On a connection to a native node a third part follows, by which the node
-// numbers the requests (lostconn.go).
+//  1. As the proxy's own user, find out the node's type and role. The session's user may lack the
+//     permissions for that.
+//  2. Log in as the session's user, and select the protocol and database.
+//  3. Ask a Holdfast node to number the requests, so that their outcomes can be recovered if the
+//     connection is lost (lostconn.go).
 type handshake struct {
 	steps        []handshakeStep
-	next         func(uc *upstreamConn) // the second part, once the first is answered; nil: there is none
-	askAgain     bool                   // the node refused to answer the proxy's user something: the session's user is to ask
-	dbSelected   bool                   // the database is selected
-	loginRefused bool                   // the session's user is not let in
-	stranger     bool                   // the server is not a node of the group, so its errors are not for clients
+	next         func(uc *upstreamConn) // starts the next phase; nil if there is none
+	askAgain     bool                   // the node denied the proxy's user a handshake command; repeat the commands as the client's user
+	dbSelected   bool                   // SELECT has already succeeded on this connection
+	loginRefused bool                   // the node rejected the session's credentials
+	nodeFull     bool                   // the node is at its connection limit, and refused this connection for a single client
+	otherGroup   bool                   // the server does not belong to this group, so its errors are not forwarded to clients
 }
 
-// handshakeStep is one request of a handshake. reply gets the answer, and returns why the
-// connection cannot be used, or "".
+// handshakeStep is one request of a handshake. The function reply receives the node's answer, and
+// returns the reason why the connection cannot be used, or "" on success.
 type handshakeStep struct {
 	args  []string
 	reply func(uc *upstreamConn, v resp.Value) (trouble string)
 }
 
-// begin starts as the proxy's own user or, if it has none, as the default user.
+// begin sends the first phase of the handshake, as the proxy's own user or, if none is configured, as
+// the default user.
 func (h *handshake) begin(uc *upstreamConn) {
 	key, own := uc.upstream.set.key, uc.upstream.loop.proxy.own
 	if own.login {
@@ -40,7 +41,7 @@ func (h *handshake) begin(uc *upstreamConn) {
 			if trouble := takeOwnLogin(uc, v); key.cred == own {
 				return trouble
 			}
-			return "" // the session's user may be let in all the same
+			return "" // the proxy's own login is not essential here, because the client's credentials may still work
 		}, own.authArgs()...)
 	}
 	h.introduce(uc)
@@ -50,7 +51,7 @@ func (h *handshake) begin(uc *upstreamConn) {
 		return
 	}
 	h.next = (*upstreamConn).logInAsSessionUser
-	if key.db != 0 { // which the session's user may have lost the right to
+	if key.db != 0 { // run SELECT as the proxy's user, because the session's user may no longer be allowed to
 		h.add(func(uc *upstreamConn, v resp.Value) string {
 			uc.handshake.dbSelected = v.Err() == nil
 			return ""
@@ -59,8 +60,8 @@ func (h *handshake) begin(uc *upstreamConn) {
 	h.send(uc)
 }
 
-// logInAsSessionUser makes the connection that of the session's user. If the node refuses that
-// user, the session must not go on as the user that the connection had before.
+// logInAsSessionUser authenticates the connection as the session's user. A failure is fatal to the
+// connection, which would otherwise keep the permissions of the proxy's user.
 func (uc *upstreamConn) logInAsSessionUser() {
 	h, key := &uc.handshake, uc.upstream.set.key
 	h.add(func(uc *upstreamConn, v resp.Value) string {
@@ -77,15 +78,16 @@ func (uc *upstreamConn) logInAsSessionUser() {
 	h.send(uc)
 }
 
-// logInAsDefaultUser is for a session that logged in with the default user's password when that
-// user had one. Now it needs none, and any password does if the user is named.
+// logInAsDefaultUser retries a failed AUTH <password> as AUTH default <password>. This is needed if
+// the default user's password was removed after the client logged in. Redis then rejects the first
+// form, but accepts any password in the second.
 func (uc *upstreamConn) logInAsDefaultUser() {
 	cred := credentials{"default", uc.upstream.set.key.cred.pass, true}
 	uc.handshake.add(func(uc *upstreamConn, v resp.Value) string { return uc.loginTrouble(cred, v) }, cred.authArgs()...)
 	uc.handshake.send(uc)
 }
 
-// loginTrouble says why a node does not let a session's user in; "" if it does.
+// loginTrouble returns the reason why a node rejected the session's AUTH, or "".
 func (uc *upstreamConn) loginTrouble(cred credentials, v resp.Value) string {
 	if v.Err() != nil && !cred.login {
 		return noAuth
@@ -94,12 +96,18 @@ func (uc *upstreamConn) loginTrouble(cred credentials, v resp.Value) string {
 	return errorText(v)
 }
 
-// selectState asks for the protocol and the database of the session.
+// selectState adds the handshake steps that switch the connection to the session's protocol version
+// and database.
 func (h *handshake) selectState(uc *upstreamConn) {
 	key := uc.upstream.set.key
 	must := func(_ *upstreamConn, v resp.Value) string { return errorText(v) }
 	if key.proto == 3 {
-		h.add(must, "HELLO", "3")
+		h.add(func(uc *upstreamConn, v resp.Value) string {
+			takeIdentity(uc, v)
+			return errorText(v)
+		}, "HELLO", "3")
+	} else if uc.wantsIdentity() {
+		h.add(takeIdentity, "HELLO", "2")
 	}
 	if key.db != 0 && !h.dbSelected {
 		h.add(must, "SELECT", itoa(key.db))
@@ -117,28 +125,41 @@ func (h *handshake) send(uc *upstreamConn) {
 	uc.nc.SetBuf(b)
 }
 
-// takeOwnLogin takes the answer to the AUTH of the proxy's own user. If the node refuses that
-// user, the log says so: only the operator can change that.
+// takeOwnLogin handles the reply to the proxy's own AUTH. A failure is logged, because only the operator
+// can fix it.
 func takeOwnLogin(uc *upstreamConn, v resp.Value) (trouble string) {
 	trouble = errorText(v)
 	uc.upstream.loop.proxy.logLogin(uc.addr, trouble)
 	return trouble
 }
 
-// introduce asks what the node is, and says that the connection is a proxy's.
+// introduce adds the steps that identify the node and announce the connection as a proxy's.
 func (h *handshake) introduce(uc *upstreamConn) {
 	ask := func(reply func(*upstreamConn, resp.Value) string, args ...string) {
 		h.add(func(uc *upstreamConn, v resp.Value) string {
-			uc.handshake.askAgain = uc.handshake.askAgain || isAboutUser(v)
+			uc.handshake.askAgain = uc.handshake.askAgain || isAuthError(v)
 			return reply(uc, v)
 		}, args...)
 	}
-	ask(takeHello, protocol.HelloArgs(true, uc.upstream.loop.proxy.strong)...)
+	if uc.upstream.leadsToMaster() && uc.shard.redisTerm() != 0 {
+		ask(takeMasterInfo, "INFO")
+	}
+	if uc.shard.loop.cluster == nil {
+		ask(takeHello, protocol.HelloArgs(true, uc.upstream.loop.proxy.strong)...)
+	} else {
+		ask(takeNodeID, "CLUSTER", "MYID")
+		if !uc.upstream.leadsToMaster() {
+			ask(takeReadOnly, "READONLY")
+		}
+	}
 	if uc.upstream.leadsToMaster() {
 		ask(takeRole, "ROLE")
 	}
+	if u := uc.upstream; u.loop.cluster != nil && u == u.pool.master {
+		ask(takeScanOrder, "INFO", "server")
+	}
 	if uc.upstream.owner != nil {
-		ask(dedicatedID, "CLIENT", "ID") // after HELLO: a busy node answers this to proxies only
+		ask(dedicatedID, "CLIENT", "ID") // must follow HOLDFAST HELLO, because a busy node answers CLIENT ID only to a known proxy
 	}
 }
 
@@ -146,7 +167,8 @@ func (h *handshake) add(reply func(*upstreamConn, resp.Value) string, args ...st
 	h.steps = append(h.steps, handshakeStep{args, reply})
 }
 
-// reply takes the next answer. The last one opens the connection.
+// reply handles the node's reply to the oldest unanswered handshake step. After the last step, it
+// opens the connection for requests.
 func (h *handshake) reply(uc *upstreamConn, frame []byte) {
 	v, err := resp.Parse(frame)
 	if err != nil {
@@ -154,7 +176,7 @@ func (h *handshake) reply(uc *upstreamConn, frame []byte) {
 		return
 	}
 	if len(h.steps) == 0 {
-		uc.fail(uc.addr + " greets with more than it was asked for")
+		uc.fail(uc.addr + " sent an unexpected reply during the handshake")
 		return
 	}
 	step := h.steps[0]
@@ -171,15 +193,17 @@ func (h *handshake) reply(uc *upstreamConn, frame []byte) {
 	case trouble == "" && len(h.steps) == 0:
 		uc.handshakeDone()
 	case trouble == "":
-	case v.Err() != nil && !h.stranger && !uc.upstream.isTemporary(frame):
-		uc.loginFailed(trouble)
+	case h.nodeFull:
+		uc.rejectOwner(trouble)
+	case v.Err() != nil && !h.otherGroup && !uc.upstream.isTemporary(frame):
+		uc.loginFailed(uc.withNodeAdvice(trouble))
 	default:
 		uc.fail(uc.addr + ": " + trouble)
 	}
 }
 
-// isTemporary reports whether an error in a handshake will pass: the node does not serve now, or
-// cannot say yet what became of the lost connection's requests.
+// isTemporary reports whether the handshake error in frame is worth a retry: the node is not serving,
+// or is too busy to report the outcome of the requests that were in flight on the previous connection.
 func (u *upstream) isTemporary(frame []byte) bool {
 	return isRefusal(frame) || bytes.HasPrefix(frame, []byte("-MAX")) || u.lost != nil && u.lost.askNext && bytes.HasPrefix(frame, []byte("-BUSY "))
 }
@@ -187,30 +211,33 @@ func (u *upstream) isTemporary(frame []byte) bool {
 // handshakeDone opens the connection for requests.
 func (uc *upstreamConn) handshakeDone() {
 	u := uc.upstream
-	if u.leadsToMaster() && !u.loop.isMaster(uc) {
-		uc.fail(uc.addr + " is not the process that was made master")
+	if u.leadsToMaster() && !u.shard.isMaster(uc) {
+		uc.fail(uc.addr + " is not the current master: it has restarted or been replaced")
 		return
 	}
 	uc.open, uc.openedAt, u.userMayBeGone = true, u.loop.proxy.clock.now(), false
 	uc.node.failures = 0
-	uc.learnWhoAnswers()
+	uc.prepareFreshness()
+	uc.dialSlot.release()
+	uc.startKeepAlive()
+	u.set.key.tracker.connected(uc)
 	u.connected()
 	if uc.native && !u.leadsToMaster() {
-		uc.askPosition() // the first read finds a replica of which something is known
+		uc.askPosition() // ask for the replica's replication position now, so that it is known before the first read
 	}
 }
 
-// loginFailed passes the node's refusal of the session's user or database on to all clients
-// whose requests wait for this connection: a wrong password, a database that does not exist.
-// What a replica refuses the master may allow.
+// loginFailed forwards a handshake error, such as a wrong password or an invalid database, to all clients
+// with requests in the upstream. Requests for a replica go to the master instead, which may accept them.
 func (uc *upstreamConn) loginFailed(text string) {
 	u := uc.upstream
 	u.disconnect(text, false)
-	if u.node != nil { // its requests are the master's now
+	if u.node != nil { // the node is a replica, and u.disconnect has already moved the requests to the master's queue
 		u.loginRefusedAt = max(1, u.loop.proxy.clock.coarse())
 		return
 	}
 	owner, reply, barred := u.owner, resp.AppendError(nil, text), uc.handshake.loginRefused
+	u.loginError, u.loginRefusedAt = reply, u.loop.proxy.clock.now()
 	for u.queue.len() > 0 {
 		e := *u.queue.peek()
 		u.queue.pop()
@@ -218,26 +245,24 @@ func (uc *upstreamConn) loginFailed(text string) {
 			e.giveUpOwn()
 			continue
 		}
-		if e.kind == kindLocalReply {
-			e.client.write(e.localReply())
-		} else if e.maybeExecuted() && !e.noReply {
+		switch {
+		case e.kind == kindLocalReply:
+			e.answer(e.localReply())
+		case e.maybeExecuted():
 			u.loop.stats.countOutcome(unknown)
-			e.client.write(outcomeReply(unknown, &e, lostBeforeReply(uc.addr)))
-		} else if !e.noReply {
-			e.client.write(reply)
+			e.answer(outcomeReply(unknown, &e, lostBeforeReply(uc.addr)))
+		default:
+			e.answer(reply)
 		}
-		if e.extra != nil && e.extra.onFail != nil {
-			e.extra.onFail()
-		}
-		e.client.countAnswered(1)
 		if barred && e.client.upstreams == u.set {
 			e.client.logOut()
 		}
 	}
+	u.closeSubscribers(text)
 	if barred && owner != nil {
 		owner.logOut()
 	}
-	if barred && u == u.set.master {
+	if barred && u == u.pool.master {
 		for _, c := range u.loop.clients {
 			if c.upstreams == u.set {
 				c.logOut()
@@ -247,11 +272,25 @@ func (uc *upstreamConn) loginFailed(text string) {
 	u.set.forgetUnused()
 }
 
-// logOut closes a client whose user the master no longer lets in. At a single server it would
-// have stayed logged in for as long as its connection lasted, or been closed together with its
-// user. So it is closed, and may log in again.
+// rejectOwner handles a node's refusal to accept another dedicated connection: it sends the error to
+// the client that owns the connection, and closes that client. If the client had requests in flight on
+// a lost connection, the proxy keeps reconnecting until hold-timeout instead.
+func (uc *upstreamConn) rejectOwner(text string) {
+	u := uc.upstream
+	owner := u.owner
+	if owner == nil || u.lost != nil && u.queue.len() > 0 {
+		uc.fail(uc.addr + ": " + text)
+		return
+	}
+	uc.loginFailed(text)
+	u.connectLater(text)
+	owner.closeWhenAnswered()
+}
+
+// logOut closes a client whose credentials the master no longer accepts, so that it can reconnect and log
+// in again. Redis never logs out a connection while keeping it open.
 func (c *client) logOut() {
-	if c.authenticated {
+	if c.access.authenticated {
 		c.closeWhenAnswered()
 	}
 }
@@ -263,20 +302,19 @@ func errorText(v resp.Value) string {
 	return ""
 }
 
-// takeRole keeps requests to the master away from a plain Redis that is a replica. If the user
-// may not ask for the role, the node is taken to be a master.
+// takeRole checks the reply to ROLE, so that requests for the master are not sent to a plain Redis
+// that is a replica. If the user may not run ROLE, the node is assumed to be a master.
 func takeRole(_ *upstreamConn, v resp.Value) string {
 	if v.Err() != nil && strings.HasPrefix(v.Text, "LOADING ") {
 		return v.Text
 	}
 	if len(v.Elems) > 0 && v.Elems[0].Text != "master" {
-		return "it is a replica now"
+		return "the node is now a replica"
 	}
 	return ""
 }
 
-// dedicatedID notes by which number the node knows a dedicated connection, for CLIENT UNBLOCK
-// and redirections.
+// dedicatedID records the node's client ID for a dedicated connection, which CLIENT UNBLOCK needs.
 func dedicatedID(uc *upstreamConn, v resp.Value) string {
 	if v.Err() == nil {
 		uc.clientID = v.Int
@@ -284,17 +322,17 @@ func dedicatedID(uc *upstreamConn, v resp.Value) string {
 	return ""
 }
 
-// takeHello learns whether the node speaks the native protocol. An error says that it does not,
-// unless the error is about the user, which says nothing of the node: such a connection is used
-// like one to a plain Redis.
+// takeHello handles the reply to HOLDFAST HELLO, which shows whether the server is a Holdfast node. An
+// error reply means that it is a plain Redis. An authentication error proves nothing about the node,
+// but this connection is still treated as one to a plain Redis.
 func takeHello(uc *upstreamConn, v resp.Value) string {
-	hello, _ := protocol.ParseHelloReply(v) // a proxy can do without what is missing
+	hello, _ := protocol.ParseHelloReply(v) // missing fields are tolerated
 	if err := uc.checkGroup(v, hello); err != nil {
-		uc.handshake.stranger = true
+		uc.handshake.otherGroup = true
 		return err.Error()
 	}
 	if v.Err() != nil {
-		if !uc.native && !isAboutUser(v) {
+		if !uc.native && !isAuthError(v) {
 			uc.node.native = false
 		}
 		return ""
@@ -306,17 +344,20 @@ func takeHello(uc *upstreamConn, v resp.Value) string {
 	return ""
 }
 
-// learnNode notes what a native node has said of itself.
+// learnNode records the details that a Holdfast node has reported about itself in its reply to
+// HOLDFAST HELLO.
 func (uc *upstreamConn) learnNode(hello protocol.HelloReply) {
 	uc.native, uc.node.native, uc.hello = true, true, hello
+	uc.lacksNewerReads = !hello.Can(protocol.CapFieldExpiry) // the same release added both
 	uc.node.noteProcess(uc.upstream.loop.proxy, hello.RunID)
 	uc.node.scanOrder = hello.ScanOrder
+	uc.upstream.loop.proxy.version.noteHello(hello)
 	if hello.Can(protocol.CapWatch) {
 		uc.upstream.loop.proxy.watchLongRequests(uc.addr, controlAddr(uc.addr, hello.ControlPort))
 	}
 }
 
-// isAboutUser reports whether an answer refuses the user, and so says nothing about the node.
-func isAboutUser(v resp.Value) bool {
+// isAuthError reports whether v is a NOAUTH or NOPERM error.
+func isAuthError(v resp.Value) bool {
 	return v.Err() != nil && (strings.HasPrefix(v.Text, "NOAUTH ") || strings.HasPrefix(v.Text, "NOPERM "))
 }

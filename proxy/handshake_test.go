@@ -1,9 +1,13 @@
 package proxy
 
 import (
+	"log/slog"
 	"testing"
 
 	"holdfast/backend/resp"
+	"holdfast/conf"
+	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/freshness"
 )
 
 // A node that names no capabilities, like those of the first release, has none.
@@ -17,7 +21,8 @@ func TestLinkKnowsAbilities(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := &loop{proxy: &Proxy{reached: make(map[string]*reached)}}
+		l := &loop{proxy: &Proxy{progress: make(map[string]*freshness.Progress)}}
+		l.proxy.source = discovery.New(&conf.ProxyConfig{}, nil, slog.Default(), &l.proxy.watch)
 		uc := &upstreamConn{upstream: &upstream{loop: l, node: &node{}}, node: &node{}}
 		if trouble := takeHello(uc, v); trouble != "" || uc.hello.Can("one") != want {
 			t.Errorf("capa %q: %q, can %v", capa, trouble, uc.hello.Can("one"))

@@ -23,16 +23,6 @@ import (
 
 const patience = time.Minute
 
-// eventually waits until cond holds.
-func eventually(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !cond(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("after %s: not %s", patience, what)
-		}
-	}
-}
-
 // startProxy runs the production assembly with flags as on a command line.
 func startProxy(t testing.TB, flags ...string) (p *Proxy, addr string) {
 	t.Helper()
@@ -136,6 +126,7 @@ type fakeSentinel struct {
 	mu      sync.Mutex
 	current *topology.Topology
 	changed chan struct{}
+	stop    func()
 }
 
 func startSentinel(t testing.TB) *fakeSentinel {
@@ -146,7 +137,8 @@ func startSentinel(t testing.TB) *fakeSentinel {
 	}
 	s := &fakeSentinel{addr: ln.Addr().String(), changed: make(chan struct{})}
 	done := make(chan struct{})
-	t.Cleanup(func() { close(done); ln.Close() })
+	s.stop = sync.OnceFunc(func() { close(done); ln.Close() })
+	t.Cleanup(s.stop)
 	go func() {
 		for {
 			c, err := ln.Accept()

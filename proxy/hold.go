@@ -8,18 +8,21 @@ import (
 	"holdfast/backend/resp"
 )
 
-// The proxy holds requests while no master takes them. The rules:
+// While no master accepts requests, the proxy keeps ("holds") them in its queues, by these rules:
 //
-//  1. An upstream that cannot send keeps its requests, in order, until it can.
+//  1. An upstream (a request queue for a node) that cannot send keeps its requests, in order, until it
+//     can.
 //  2. A request that has waited for hold-timeout is answered -UNAVAILABLE, which means that it
 //     was certainly not applied. A request that may have been sent to a master is never
 //     answered so.
 //  3. All held requests of the process together stay within hold-max-bytes and
 //     hold-max-commands. A client whose next request does not fit is not read from until there
-//     is room. Its hold-timeout runs all the same.
+//     is room. Its hold-timeout runs anyway.
 //  4. When a client leaves, or sends no more, its unsent requests are dropped.
+//  5. In a cluster, one shard gets at most as much of those limits as is still free, so a shard that
+//     stays down leaves room for the others.
 
-// holdBudget counts what the upstreams of all loops hold.
+// holdBudget counts and limits the requests that are waiting for a master, across all event loops.
 type holdBudget struct {
 	commands, bytes       atomic.Int64
 	maxCommands, maxBytes int64
@@ -29,10 +32,25 @@ func (b *holdBudget) full() bool {
 	return b.commands.Load() >= b.maxCommands || b.bytes.Load() >= b.maxBytes
 }
 
-// heldUsage is one upstream's part of the budget.
+// holdIsFull reports whether no more requests may wait for the shard. Each event loop has an equal part
+// of a shard's share.
+func (sh *shard) holdIsFull() bool {
+	b := &sh.loop.proxy.hold
+	if sh.loop.cluster == nil {
+		return b.full()
+	}
+	loops := int64(loopCount(sh.loop.proxy.cfg))
+	return sh.held.commands*loops >= b.maxCommands-b.commands.Load() || sh.held.bytes*loops >= b.maxBytes-b.bytes.Load()
+}
+
+// heldUsage counts the requests and bytes in one queue that are waiting for a master. They are
+// included in the process-wide total, holdBudget.
 type heldUsage struct{ commands, bytes int64 }
 
-func (h *heldUsage) set(b *holdBudget, commands, bytes int64) {
+func (h *heldUsage) set(sh *shard, commands, bytes int64) {
+	sh.held.commands += commands - h.commands
+	sh.held.bytes += bytes - h.bytes
+	b := &sh.loop.proxy.hold
 	b.commands.Add(commands - h.commands)
 	b.bytes.Add(bytes - h.bytes)
 	h.commands, h.bytes = commands, bytes
@@ -40,20 +58,31 @@ func (h *heldUsage) set(b *holdBudget, commands, bytes int64) {
 
 func (h *heldUsage) release(u *upstream) {
 	if h.commands != 0 || h.bytes != 0 {
-		h.set(&u.loop.proxy.hold, 0, 0)
+		h.set(u.shard, 0, 0)
 	}
 	u.holdTimer.Stop()
 	u.holdTimer = nil
 }
 
-func (h *heldUsage) remove(u *upstream) { h.release(u) }
+// countHeld counts a request of size bytes as waiting for a master, and returns the current time, from
+// which the request's hold-timeout runs.
+func (u *upstream) countHeld(size int) uint32 {
+	u.held.set(u.shard, u.held.commands+1, u.held.bytes+int64(size))
+	return u.loop.proxy.clock.now()
+}
 
-// hold keeps the requests of an upstream that cannot send, and sees to a new connection.
+// hold runs while requests cannot be sent to the node. It keeps them queued, fails those that have
+// waited for hold-timeout, and starts to reconnect.
 func (u *upstream) hold() {
 	u.closeHalfClosed()
 	u.startHoldTimes()
+	if v := u.loop.cluster; v != nil {
+		v.rehomeHeld(u)
+		v.rerouteHeld(u)
+		limitSilence(u)
+	}
 	u.expire()
-	u.held.set(&u.loop.proxy.hold, int64(u.queue.len()), int64(u.queue.bytes()))
+	u.held.set(u.shard, int64(u.queue.len()), int64(u.queue.bytes()))
 	if u.queue.len() > 0 || u.subscriptions != nil || u.broadcast.any() || u.userMayBeGone && u.set.sessions > 0 {
 		u.dial()
 	}
@@ -66,8 +95,8 @@ func (u *upstream) hold() {
 	}
 }
 
-// startHoldTimes begins the hold-timeout of the requests that were queued while the upstream
-// could send, and were not sent.
+// startHoldTimes starts the hold-timeout for each unsent request that has no start time yet. These
+// requests were queued while the node was still available.
 func (u *upstream) startHoldTimes() {
 	first := u.queue.firstUnsent()
 	if first == nil || first.heldSince != 0 {
@@ -81,16 +110,20 @@ func (u *upstream) startHoldTimes() {
 	}
 }
 
-// expire answers the requests that have waited for hold-timeout. They stand in front, since the
-// others came later.
+// expire fails the requests that have waited for hold-timeout. They are at the front of the queue.
 func (u *upstream) expire() {
 	for {
 		first := u.queue.firstUnsent()
 		if first == nil || u.loop.proxy.clock.since(first.heldSince) < u.loop.proxy.cfg.HoldTimeout {
 			return
 		}
-		if u.queue.inFlight() > 0 { // a master that answers nothing and is not replaced either
+		if u.queue.inFlight() > 0 { // the master is unresponsive and has not been replaced
 			u.disconnect(fmt.Sprintf("%s did not answer within %s", u.conn.addr, u.loop.proxy.cfg.HoldTimeout), false)
+			u.deliverLocalReplies()
+			continue
+		}
+		if u.conn != nil && first.endsWatch() {
+			u.disconnect("UNWATCH could not be sent in time", false)
 			u.deliverLocalReplies()
 			continue
 		}
@@ -102,7 +135,8 @@ func (u *upstream) expire() {
 	}
 }
 
-// answerExpired answers the request at the head, which has waited for hold-timeout.
+// answerExpired removes e, the oldest request in the queue, and answers it with an error because it
+// has waited for hold-timeout.
 func (u *upstream) answerExpired(e entry) {
 	u.queue.pop()
 	reply := u.unavailableReply()
@@ -113,18 +147,11 @@ func (u *upstream) answerExpired(e entry) {
 	} else {
 		u.loop.stats.unavailable++
 	}
-	c := e.client
-	if c == nil {
+	if e.client == nil {
 		e.giveUpOwn()
-		return
+	} else {
+		e.answer(reply)
 	}
-	if !e.noReply {
-		c.write(reply)
-	}
-	if e.extra != nil && e.extra.onFail != nil {
-		e.extra.onFail()
-	}
-	c.countAnswered(1)
 }
 
 // unavailableReply is the reply to a request that was certainly not applied.
@@ -133,26 +160,29 @@ func (u *upstream) unavailableReply() []byte {
 		u.loop.proxy.cfg.HoldTimeout, u.whyNotReady()))
 }
 
-// whyNotReady says why the upstream cannot send, for error texts.
+// whyNotReady returns the reason why requests cannot be sent to the node, for error messages.
 func (u *upstream) whyNotReady() string {
-	t := u.loop.topology
+	t := u.shard.topology
 	switch {
+	case t == nil && u.loop.cluster != nil:
+		return u.loop.cluster.whyNoLayout()
 	case t == nil:
-		return "no sentinel has reported a master yet" + u.loop.proxy.watchTrouble()
+		return "no sentinel has reported a master yet" + u.loop.proxy.source.ErrorSummary()
 	case t.Reason != "":
 		return t.Reason
-	case !u.loop.masterServes():
+	case !u.shard.serves:
 		return fmt.Sprintf("group %s is in phase %s", t.Group, t.Phase)
 	case u.downReason != "":
-		return u.downReason + u.loop.proxy.whyNotReplaced()
+		return u.downReason + u.loop.proxy.source.NoFailoverReason()
 	}
 	return "the connection to " + u.addr() + " is not ready"
 }
 
-// fitsHold reports whether a request fits into the hold. If it does not, the client waits until
-// there is room, or is told by expired that hold-timeout is over.
+// fitsHold reports whether a request can be queued in u: either u can send, or hold-max-bytes and
+// hold-max-commands leave room for the request to wait. If not, the client is woken later to retry,
+// and expired is true once the client has waited for hold-timeout.
 func (c *client) fitsHold(u *upstream) (ok, expired bool) {
-	if u.ready() || !c.loop.proxy.hold.full() {
+	if u.ready() || !u.shard.holdIsFull() {
 		c.overflowSince = 0
 		return true, false
 	}
@@ -179,7 +209,8 @@ func (l *loop) watchOverflow() {
 	}
 }
 
-// retryOverflow lets the clients whose next request did not fit into the hold try again.
+// retryOverflow wakes the clients whose next request was blocked by hold-max-bytes or
+// hold-max-commands, so that they try again.
 func (l *loop) retryOverflow() {
 	waiting := l.overflow
 	l.overflow = nil
@@ -187,7 +218,7 @@ func (l *loop) retryOverflow() {
 		if c.closed || c.overflowSince == 0 {
 			continue
 		}
-		if !c.stalled { // it has asked for nothing more
+		if !c.stalled { // no request is waiting any more
 			c.overflowSince = 0
 			continue
 		}

@@ -5,21 +5,22 @@ import (
 	"testing"
 
 	"holdfast/backend/command"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
 )
 
 func TestKeysOf(t *testing.T) {
-	p := &Proxy{answered: newAnswered()}
-	c := &client{loop: &loop{proxy: p}}
-	c.upstreams = &upstreamSet{}
-	k := p.answered.slotOf(0, []byte("k"))
-	for request, want := range map[string]keySlot{
+	table := freshness.NewTable()
+	pool := &upstreamPool{set: &upstreamSet{}, shard: &shard{fresh: table}}
+	k := table.BucketOf(0, []byte("k"))
+	for request, want := range map[string]freshness.Bucket{
 		"SET k v": k, "GET k": k, "DEL k": k, "MGET k": k, "LPUSH k a b": k, "OBJECT ENCODING k": k, "BLPOP k 0": k,
-		"GET": noKeys, "PING": noKeys, "PUBLISH c m": noKeys, "INFO": noKeys, "WAIT 1 0": noKeys,
-		"MSET k v l w": severalKeys, "BLMOVE k l LEFT LEFT 0": severalKeys, "RENAME k l": severalKeys, "DEL k l": severalKeys,
-		"FLUSHALL": anyKey, "FLUSHDB": anyKey, "SWAPDB 0 1": anyKey, "MOVE k 1": anyKey, "COPY k l DB 1": anyKey, "EVAL x 0": anyKey,
-		"EVALSHA x 1 k": anyKey, "FCALL f 1 k": anyKey, "SORT k STORE l": anyKey, "DBSIZE": anyKey, "SCAN 0": anyKey, "NOSUCH k": anyKey,
+		"GET": freshness.NoKeys, "PING": freshness.NoKeys, "PUBLISH c m": freshness.NoKeys, "INFO": freshness.NoKeys, "WAIT 1 0": freshness.NoKeys,
+		"MSET k v l w": freshness.SeveralKeys, "BLMOVE k l LEFT LEFT 0": freshness.SeveralKeys, "RENAME k l": freshness.SeveralKeys, "DEL k l": freshness.SeveralKeys,
+		"FLUSHALL": freshness.AnyKey, "FLUSHDB": freshness.AnyKey, "SWAPDB 0 1": freshness.AnyKey, "MOVE k 1": freshness.AnyKey, "COPY k l DB 1": freshness.AnyKey, "EVAL x 0": freshness.AnyKey,
+		"EVALSHA x 1 k": freshness.AnyKey, "FCALL f 1 k": freshness.AnyKey, "SORT k STORE l": freshness.AnyKey, "DBSIZE": freshness.AnyKey, "SCAN 0": freshness.AnyKey, "NOSUCH k": freshness.AnyKey,
 	} {
 		var args [][]byte
 		for _, w := range strings.Fields(request) {
@@ -29,61 +30,32 @@ func TestKeysOf(t *testing.T) {
 		if cmd != nil && cmd.Subs != nil {
 			cmd = command.Find(args)
 		}
-		if got := c.keysOf(cmd, args); got != want {
+		if got := pool.keysOf(cmd, args); got != want {
 			t.Errorf("%s: %d, want %d", request, got, want)
 		}
 	}
-	c.upstreams.key.db = 1
-	if c.keysOf(command.Lookup([]byte("get")), [][]byte{[]byte("GET"), []byte("k")}) == k {
-		t.Error("databases share the slot of a key")
-	}
-}
-
-func TestAnsweredPositions(t *testing.T) {
-	a := newAnswered()
-	position := func(k keySlot) protocol.Position {
-		var n readNeeds
-		n.add(a, k)
-		return n.position
-	}
-	expect := func(k keySlot, epoch, offset uint64) {
-		t.Helper()
-		if got := position(k); got != (protocol.Position{Epoch: epoch, Offset: offset}) {
-			t.Errorf("slot %d: %v, want %d %d", k, got, epoch, offset)
-		}
-	}
-	expect(1, 0, 0)
-	a.inEpoch(2).raise(1, 10)
-	a.inEpoch(2).raise(1, 5)
-	expect(1, 2, 10)
-	expect(2, 2, 0)
-	expect(anyKey, 2, 10)
-	a.inEpoch(2).raise(anyKey, 7)
-	expect(1, 2, 10)
-	expect(2, 2, 7)
-	a.inEpoch(3).raise(2, 1) // whoever is in epoch 3 has all of epoch 2
-	expect(1, 3, 0)
-	if a.inEpoch(2) != nil {
-		t.Error("a late reply of an old epoch counts")
+	pool.set.key.db = 1
+	if pool.keysOf(command.Lookup([]byte("get")), [][]byte{[]byte("GET"), []byte("k")}) == k {
+		t.Error("databases share the bucket of a key")
 	}
 }
 
 func TestChoosingAReplicaDoesNotAllocate(t *testing.T) {
-	p := &Proxy{answered: newAnswered()}
-	c := &client{loop: &loop{proxy: p}}
-	c.upstreams = &upstreamSet{}
-	uc := &upstreamConn{native: true, upstream: &upstream{loop: c.loop, set: c.upstreams}}
+	sh := &shard{fresh: freshness.NewTable()}
+	pool := &upstreamPool{loop: &loop{proxy: &Proxy{clock: newClock()}}, set: &upstreamSet{}, shard: sh}
+	uc := &upstreamConn{native: true, shard: sh, upstream: pool.newUpstream()}
+	var parser resp.Requests
 	for _, request := range []string{"GET k", "SET k v", "MGET k l m"} {
 		frame := resp.AppendCommand(nil, strings.Fields(request)...)
-		args, _, err := c.requests.Next(frame)
+		args, _, err := parser.Next(frame)
 		if err != nil {
 			t.Fatal(err)
 		}
 		cmd := command.Lookup(args[0])
 		if n := testing.AllocsPerRun(100, func() {
 			uc.position.Offset++
-			e := entry{cmd: cmd, keys: c.keysOf(cmd, args)}
-			c.needs(e.keys, cmd, args)
+			e := entry{cmd: cmd, keys: pool.keysOf(cmd, args)}
+			sh.fresh.Require(new(freshness.Requirement), e.keys, 0, cmd, args)
 			uc.noteAnswered(&e, frame)
 		}); n > 0 {
 			t.Errorf("%s: %v allocations", request, n)
@@ -92,17 +64,17 @@ func TestChoosingAReplicaDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkAnswered(b *testing.B) {
-	p := &Proxy{answered: newAnswered()}
-	c := &client{loop: &loop{proxy: p}}
-	c.upstreams = &upstreamSet{}
-	uc := &upstreamConn{native: true, upstream: &upstream{loop: c.loop, set: c.upstreams}}
+	sh := &shard{fresh: freshness.NewTable()}
+	pool := &upstreamPool{loop: &loop{proxy: &Proxy{clock: newClock()}}, set: &upstreamSet{}, shard: sh}
+	uc := &upstreamConn{native: true, shard: sh, upstream: pool.newUpstream()}
+	var parser resp.Requests
 	frame := resp.AppendCommand(nil, "GET", "session:0123456789")
-	args, _, _ := c.requests.Next(frame)
+	args, _, _ := parser.Next(frame)
 	cmd := command.Lookup(args[0])
 	for b.Loop() {
 		uc.position.Offset++
-		e := entry{cmd: cmd, keys: c.keysOf(cmd, args)}
-		c.needs(e.keys, cmd, args)
+		e := entry{cmd: cmd, keys: pool.keysOf(cmd, args)}
+		sh.fresh.Require(new(freshness.Requirement), e.keys, 0, cmd, args)
 		uc.noteAnswered(&e, frame)
 	}
 }
@@ -113,7 +85,7 @@ func TestConnectionsSeeWhatOthersWrote(t *testing.T) {
 	g := startGroup(t, "--event-loops", "2")
 	g.b.set(func() { g.b.data["k"], g.b.data["l"] = "old", "old" })
 	writer := connect(t, g.addr)
-	eventually(t, "a replica answers reads", func() bool {
+	testkit.Eventually(t, "a replica answers reads", func() bool {
 		connect(t, g.addr).do("GET", "l")
 		return g.p.gather().toReplica > 0
 	})
@@ -128,10 +100,10 @@ func TestConnectionsSeeWhatOthersWrote(t *testing.T) {
 		}
 		connect(t, g.addr).want("new", "GET", "k")
 	}
-	var known []*reached
+	var known []*freshness.Progress
 	for _, l := range g.p.allLoops() {
-		at := make(chan *reached, 1)
-		l.io.Post(func() { at <- l.nodeAt(g.b.addr).reached })
+		at := make(chan *freshness.Progress, 1)
+		l.io.Post(func() { at <- l.nodeAt(g.b.addr).progress })
 		known = append(known, <-at)
 	}
 	if len(known) != 2 || known[0] != known[1] {
@@ -154,36 +126,64 @@ func TestReplyWithoutAPosition(t *testing.T) {
 	g.a.set(func() { g.a.confirm = g.b })
 	writer, reader := connect(t, g.addr), connect(t, g.addr)
 	writer.want("OK", "SET", "k", "old")
-	eventually(t, "the replica answers", func() bool { reader.want("old", "GET", "k"); return g.p.gather().toReplica > 0 })
+	testkit.Eventually(t, "the replica answers", func() bool { reader.want("old", "GET", "k"); return g.p.gather().toReplica > 0 })
 	g.a.set(func() { g.a.confirm = nil })
 	writer.want("OK", "FLUSHALL")
 	reader.want("nil", "GET", "k")
-	eventually(t, "the proxy knows the position", func() bool { return g.p.answered.positions.Load().asking[anyKey].Load() == 0 })
+	table := g.p.shards[0].fresh
+	required := func(k freshness.Bucket) protocol.Position {
+		var needs freshness.Requirement
+		table.Require(&needs, k, 0, nil, nil)
+		return needs.Position
+	}
+	testkit.Eventually(t, "the proxy knows the position", func() bool { return required(freshness.AnyKey) != freshness.OnlyMaster })
 	reader.want("nil", "GET", "k")
 	connect(t, g.addr).want("nil", "GET", "k")
 
 	// A question that was lost with its connection is asked again.
-	l, table := g.p.allLoops()[0], g.p.answered.positions.Load()
+	l := g.p.allLoops()[0]
+	q := &positionQuery{shard: l.anyShard(), pin: table.Pin(required(1).Epoch, []freshness.Bucket{1})}
 	l.io.Post(func() {
-		table.asking[1].Add(1)
-		q := &positionQuestion{loop: l, table: table, slots: []keySlot{1}}
 		g.a.cut()
-		q.ask(l.upstreamsFor(sessionKey{proto: 2, cred: g.p.own}).master)
+		q.ask(q.shard.ownPool().master)
 	})
-	eventually(t, "the proxy knows that position too", func() bool { return table.asking[1].Load() == 0 })
+	testkit.Eventually(t, "the proxy knows that position too", func() bool { return required(1) != freshness.OnlyMaster })
 }
 
 // The proxy shares what it knows of a replica among its loops.
 func TestReachedIsShared(t *testing.T) {
-	p := &Proxy{reached: make(map[string]*reached)}
-	one, two := p.reachedBy("a", "run"), p.reachedBy("a", "run")
-	one.note(protocol.Position{Epoch: 1, Offset: 9})
-	one.note(protocol.Position{Epoch: 2, Offset: 3})
-	one.note(protocol.Position{Epoch: 1, Offset: 99})
-	if at, known := two.position(); !known || at != (protocol.Position{Epoch: 2, Offset: 3}) {
-		t.Error(at, known)
+	p := &Proxy{progress: make(map[string]*freshness.Progress)}
+	one, two := p.progressOf("a", "run"), p.progressOf("a", "run")
+	one.Advance(protocol.Position{Epoch: 1, Offset: 9})
+	one.Advance(protocol.Position{Epoch: 2, Offset: 3})
+	one.Advance(protocol.Position{Epoch: 1, Offset: 99})
+	if !two.Covers(protocol.Position{Epoch: 2, Offset: 3}, 2) || two.Covers(protocol.Position{Epoch: 2, Offset: 4}, 2) {
+		t.Error("the shared position is not 2:3")
 	}
-	if _, known := p.reachedBy("a", "another").position(); known {
+	if p.progressOf("a", "another").Covers(protocol.Position{}, 0) {
 		t.Error("a new process has the history of the old one")
+	}
+}
+
+func TestTokensAreKeptPerShard(t *testing.T) {
+	var r readState
+	shards := []*shard{{index: 0}, {index: 1}, {index: 2}}
+	for i, sh := range shards {
+		r.observe(sh, protocol.Position{Epoch: 1, Offset: uint64(9 - i)})
+		r.observe(sh, protocol.Position{Epoch: 1, Offset: 1})
+	}
+	for i, sh := range shards {
+		if got := r.token(sh).Offset; got != uint64(9-i) {
+			t.Errorf("shard %d: offset %d, want %d", i, got, 9-i)
+		}
+	}
+}
+
+func TestSpecsMarkEveryObservedCommand(t *testing.T) {
+	p := new(Proxy)
+	for _, s := range specs {
+		if want := p.noticeFor(s.cmd, s.class, pingRequest) != nil || scriptUseOf(s.cmd) != noScripts; s.observed != want {
+			t.Errorf("%s: observed is %v, want %v", s.cmd.Full, s.observed, want)
+		}
 	}
 }

@@ -1,13 +1,23 @@
 package proxy
 
-// A client may write a pipeline of any length before it reads the first reply, as many client
-// libraries do. So the proxy never waits for a client to read. It bounds a client's memory as
-// Redis does: unsent replies by client-output-buffer-limit, unserved requests by
-// client-query-buffer-limit. Only while nodes work on the requests of a client does the proxy
-// leave further ones in the socket (client.stall): that ends without the client's doing.
+import (
+	"time"
 
-// protocolError answers input that is no request, and closes the connection, since nobody can
-// tell where the next request begins.
+	"holdfast/conf"
+)
+
+// Many client libraries write a whole pipeline before they read, so the proxy never waits for a client to
+// read. It bounds memory as Redis does: replies by client-output-buffer-limit, requests by
+// client-query-buffer-limit, and all clients together by the budgets in memory.go. It stops reading from
+// a client only while it waits for nodes (client.stall), which cannot deadlock with the client.
+
+// maxBacklog limits the bytes of unanswered requests in one upstream. Above it, the proxy stops
+// processing input from the clients that have requests there. A client that loads data in bulk is thus
+// slowed to the node's pace instead of being closed for its memory use.
+const maxBacklog = 4 << 20
+
+// protocolError reports malformed input and closes the connection, because the start of the next request
+// cannot be found.
 func (c *client) protocolError(err error) {
 	c.leaving = true
 	c.loop.stats.protocolErrors++
@@ -23,24 +33,24 @@ func (c *client) closeWhenAnswered() {
 
 // checkRequestSize closes a client whose request is larger than client-query-buffer-limit.
 func (c *client) checkRequestSize(have int) {
-	if limit := c.loop.proxy.cfg.ClientQueryBufferMax; limit > 0 && int64(have) > limit {
-		c.loop.proxy.log.Warn("closing client that reached max query buffer length", "addr", c.conn.RemoteAddr(), "bytes", have)
-		c.conn.Close()
+	if limit := c.loop.proxy.settings.current().ClientQueryBufferMax; limit > 0 && int64(have) > limit {
+		c.loop.proxy.counters.queryLimit.Add(1)
+		dropClient(c, "closing client that reached max query buffer length", "bytes", have)
+	} else if !c.access.authenticated && have > bufferBeforeLogin {
+		awaitAdmission(c)
 	}
 }
 
-// checkOutputLimit closes a client whose unsent replies pass client-output-buffer-limit, as
-// Redis does (networking.c, checkClientOutputBufferLimits): at once past the hard limit, and
-// past the soft one when that lasts.
+// checkOutputLimit closes a client whose unsent replies exceed client-output-buffer-limit, as Redis
+// does (networking.c, checkClientOutputBufferLimits): immediately at the hard limit, and at the soft
+// limit after the configured time.
 func (c *client) checkOutputLimit() {
-	limit := c.loop.proxy.cfg.OutputLimits.Normal
-	if c.subscriptionCount() > 0 {
-		limit = c.loop.proxy.cfg.OutputLimits.PubSub
-	}
+	limit := outputLimit(c)
 	if limit.Hard == 0 && limit.Soft == 0 || c.closed {
+		c.overSoftLimitSince = 0
 		return
 	}
-	unsent := int64(c.conn.Unsent())
+	unsent := int64(c.conn.Unsent() + c.router.unsent())
 	switch {
 	case limit.Hard > 0 && unsent >= limit.Hard:
 	case limit.Soft == 0 || unsent < limit.Soft:
@@ -48,10 +58,91 @@ func (c *client) checkOutputLimit() {
 		return
 	case c.overSoftLimitSince == 0:
 		c.overSoftLimitSince = c.loop.proxy.clock.now()
+		c.loop.memory.runSoon()
 		return
 	case c.loop.proxy.clock.since(c.overSoftLimitSince) < limit.SoftFor:
 		return
 	}
-	c.loop.proxy.log.Warn("closing client that passed its output buffer limit", "addr", c.conn.RemoteAddr(), "bytes", unsent)
+	dropForOutput(c, unsent)
+}
+
+// outputLimit returns client-output-buffer-limit for the client's class.
+func outputLimit(c *client) conf.OutputLimit {
+	limits := &c.loop.proxy.settings.current().OutputLimits
+	if c.subscriptionCount() > 0 {
+		return limits.PubSub
+	}
+	return limits.Normal
+}
+
+func dropForOutput(c *client, unsent int64) {
+	if !c.closed {
+		c.loop.proxy.counters.outputLimit.Add(1)
+		dropClient(c, "closing client that exceeded its output buffer limit", "bytes", unsent)
+	}
+}
+
+// dropClient closes a client that has exceeded a limit, and logs why. The socket is closed when the
+// current event handler returns; until then nothing more is buffered or executed for the client.
+func dropClient(c *client, why string, attrs ...any) {
+	c.loop.proxy.log.Warn(why, append([]any{"addr", c.conn.RemoteAddr()}, attrs...)...)
+	c.closed, c.leaving = true, true
 	c.conn.Close()
+}
+
+// maxUnusedSets is how many unused upstreamSets (the node connections for one login, protocol and
+// database) an event loop keeps for later clients. A nopass user accepts any password, and each
+// distinct password gets its own set, so without a limit one client could use up all file descriptors.
+const maxUnusedSets = 64
+
+func (l *loop) limitUnusedSets() {
+	unused := 0
+	for key, s := range l.upstreamSets {
+		if s.sessions == 0 && key.cred != l.proxy.own {
+			if unused++; unused > maxUnusedSets {
+				s.forgetUnused()
+			}
+		}
+	}
+}
+
+// rateLimit is the token bucket that enforces client-rate-limit for one client. Each request takes a
+// token. The bucket refills at client-rate-limit tokens per second, up to client-rate-burst. Time is
+// measured in milliseconds, the resolution of the proxy's clock.
+type rateLimit struct {
+	tokens float64
+	at     uint32 // when tokens was last updated; 0 means a full bucket
+	timed  bool   // a timer will wake the client when there is a token
+}
+
+// wait refills the bucket and returns how long the next request has to wait for a token, or 0 if a
+// token is available.
+func (r *rateLimit) wait(limit, burst int, now uint32) time.Duration {
+	if r.at == 0 {
+		r.tokens = float64(burst)
+	} else {
+		r.tokens = min(float64(burst), r.tokens+float64(now-r.at)*float64(limit)/1000)
+	}
+	r.at = now
+	if r.tokens >= 1 {
+		return 0
+	}
+	return max(time.Millisecond, time.Duration((1-r.tokens)*float64(time.Second)/float64(limit)))
+}
+
+// overRate reports whether the client has exceeded client-rate-limit. If so, it sets a timer that
+// wakes the client when its next request is allowed.
+func (c *client) overRate() bool {
+	cfg := c.loop.proxy.cfg
+	wait := c.rate.wait(cfg.ClientRateLimit, cfg.ClientRateBurst, c.loop.proxy.clock.now())
+	if wait > 0 && !c.rate.timed {
+		c.rate.timed = true
+		c.loop.io.After(wait, func() {
+			c.rate.timed = false
+			if !c.closed {
+				c.loop.wake(c)
+			}
+		})
+	}
+	return wait > 0
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -30,12 +31,11 @@ func TestClientThatDoesNotReadIsClosed(t *testing.T) {
 			other.want("OK", "SET", "large", strings.Repeat("x", 2<<20))
 			other.do("DEL", "stream")
 			other.do("XADD", "stream", "*", "f", strings.Repeat("x", 2<<20))
-			for range 10 {
-				for _, request := range requests {
-					slow.send(strings.Fields(request)...)
-				}
+			// In one write, because the proxy may close the connection after the first request.
+			if _, err := slow.Conn.Write([]byte(strings.Repeat(strings.Join(requests, "\r\n")+"\r\n", 10))); err != nil {
+				t.Fatal(err)
 			}
-			eventually(t, "it is closed", func() bool {
+			testkit.Eventually(t, "it is closed", func() bool {
 				other.want("PONG", "PING")
 				other.want("OK", "SET", "k", "v")
 				return p.clients.Load() == 1
@@ -45,8 +45,20 @@ func TestClientThatDoesNotReadIsClosed(t *testing.T) {
 	}
 }
 
+func TestSuppressedReplyIsNoOutput(t *testing.T) {
+	_, addr := startProxy(t, "--master", redistest.Start(t).Addr, "--client-output-buffer-limit", "normal 1mb 0 0")
+	c := connect(t, addr)
+	c.want("OK", "SET", "large", strings.Repeat("x", 3<<20))
+	for _, request := range []string{"CLIENT REPLY OFF", "GET large", "MGET large large"} {
+		c.Send(strings.Fields(request)...)
+	}
+	c.want("OK", "CLIENT", "REPLY", "ON")
+	c.want("1", "EXISTS", "large")
+}
+
 // A client may write any number of requests before it reads the first reply.
 func TestPipelineThatIsWrittenBeforeItIsRead(t *testing.T) {
+	testkit.Slow(t)
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
 	other := connect(t, addr)

@@ -1,59 +1,85 @@
 package proxy
 
 import (
-	"strconv"
-	"strings"
 	"time"
 
 	"holdfast/backend/netio"
 	"holdfast/backend/resp"
-	"holdfast/election/topology"
+	"holdfast/proxy/internal/catalog"
+	"holdfast/proxy/internal/freshness"
 )
 
-// loop is everything that one event loop owns: its clients, its upstreams, and its view of the
-// group. No other goroutine touches it.
+// loop holds the state of one event loop: its clients, its request queues for the nodes (upstreams),
+// and what it knows about the master and replicas. Only the event loop's goroutine accesses it.
 type loop struct {
-	proxy          *Proxy
-	io             *netio.Loop
-	topology       *topology.Topology // nil until one is known
-	resubscription *resubscription    // keeps requests that may publish until the subscribers have moved; nil: they have
+	proxy   *Proxy
+	io      *netio.Loop
+	shards  []*shard
+	cluster *clusterView // nil without a cluster
 
 	clients         map[int64]*client
-	halfClosed      map[*client]struct{} // the clients that have closed their sending side (halfclose.go)
+	halfClosed      map[*client]struct{} // the clients that have closed their sending side (drain.go)
 	upstreamSets    map[sessionKey]*upstreamSet
 	nodes           []*node
-	toSettle        []*upstream // upstreams whose settle runs when the handler ends
-	toSend          []*upstream // upstreams whose send runs when the turn ends
-	toResume        []*client   // clients that stopped in their input and can go on when the handler ends
-	overflow        []*client   // clients whose next request does not fit into the hold
+	toSettle        []*upstream // upstreams with deferred work (upstream.settle), which runs when the current event handler returns
+	toSend          []*upstream // upstreams on which to call send at the end of the loop iteration
+	toResume        []*client   // stalled clients to resume when the handler ends
+	overflow        []*client   // clients blocked by hold-max-bytes or hold-max-commands
 	awaitingReplica []*client   // clients whose next read waits for a replica
-	urgentQuestions []*question // those that their clients can do without after a while, oldest first
+	urgentQueries   []*query    // the proxy's own queries to nodes that are abandoned after queryTimeout, oldest first
+	fence           messageFence
 	replicaWatch    replicaWatch
-	waitingHeads    map[*upstream]uint // at the last call of stalledUpstreams
+	waitingHeads    map[*upstream]uint // queue position of each waiting upstream at the last call of stalledUpstreams; an unchanged position means no progress
+	keepAlive       *netio.Timer       // timer that keeps idle connections to plain Redis servers open; nil until the first such connection
+	idleTimer       *netio.Timer
 	overflowTimer   *netio.Timer
-	dedicated       int // upstreams that belong to one client each, idle ones too
-	ownSubscribers  int // of these, how many deliver messages
+	dedicated       int // number of upstreams (request queues for a node) that serve only one client at a time, including idle ones
+	ownSubscribers  int // number of single-client connections that carry pub/sub, MONITOR or tracking messages
 
+	learner learner
+	server  serverIdentity // empty until a master has answered HELLO
+
+	memory  memoryAudit
 	stats   stats
-	scratch []byte        // for frames that are composed here
-	parser  resp.Requests // for requests that are read again when their reply comes
-	slots   []keySlot     // of the keys of such a request
+	scratch []byte             // reusable buffer for requests that the proxy encodes
+	parser  resp.Requests      // parses a queued request again when its reply arrives
+	buckets []freshness.Bucket // reusable buffer in which bucketsIn collects the hash buckets of a request's keys
+
+	scriptParser resp.Requests // parses a request that may name scripts when it is queued
 }
 
 func newLoop(p *Proxy, io *netio.Loop) *loop {
 	l := &loop{proxy: p, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), upstreamSets: make(map[sessionKey]*upstreamSet)}
 	io.Local, l.replicaWatch.loop = l, l
+	l.learner = learner{l, catalog.Catalog{}}
+	l.memory.loop, l.memory.receiving = l, make(map[*upstreamConn]struct{})
+	for _, s := range p.shards {
+		l.shards = append(l.shards, &shard{loop: l, index: s.index, fresh: s.fresh})
+	}
+	l.fence.loop, l.fence.shard = l, l.anyShard()
 	p.clock.beginTurn(time.Now())
 	io.OnTurnBegin = p.clock.beginTurn
 	io.OnHandled = l.settle
 	io.OnTurnEnd = l.sendQueued
-	l.setTopology(p.watch.Current())
+	if len(p.cfg.Cluster) > 0 {
+		l.cluster = newClusterView(l)
+	}
+	l.loadTopology()
 	l.closeIdle()
 	return l
 }
 
-// settle does what the handler that ends has left to do. One thing leads to another, so it goes
-// on until nothing is left.
+// loadTopology installs the latest topology, or the latest layout of a cluster.
+func (l *loop) loadTopology() {
+	if l.cluster != nil {
+		l.cluster.install(l.proxy.source.Layout())
+	} else {
+		l.anyShard().setTopology(l.proxy.watch.Current())
+	}
+}
+
+// settle runs the work deferred by the current event handler, and repeats until that creates no more
+// work.
 func (l *loop) settle() {
 	for len(l.toSettle) > 0 || len(l.toResume) > 0 {
 		for i := 0; i < len(l.toSettle); i++ {
@@ -69,7 +95,7 @@ func (l *loop) settle() {
 	}
 }
 
-// sendQueued sends what the clients of this turn have queued.
+// sendQueued sends the requests that were queued during this event loop iteration to the nodes.
 func (l *loop) sendQueued() {
 	for i := 0; i < len(l.toSend); i++ {
 		u := l.toSend[i]
@@ -80,7 +106,7 @@ func (l *loop) sendQueued() {
 	l.toSend = l.toSend[:0]
 }
 
-// wake has a client that has stopped in its input go on when the handler ends.
+// wake schedules a stalled client to resume when the current event handler ends.
 func (l *loop) wake(c *client) {
 	if !c.willResume {
 		c.willResume = true
@@ -88,48 +114,13 @@ func (l *loop) wake(c *client) {
 	}
 }
 
-// masterServes reports whether the group has a master that takes requests.
-func (l *loop) masterServes() bool {
-	return l.topology != nil && l.topology.Serves()
-}
-
-// masterIsNative reports whether the master is known to be a native node.
-func (l *loop) masterIsNative() bool {
-	return l.topology != nil && l.nodeAt(l.topology.Master.Addr).native
-}
-
-// busyMaster returns the master if it has been executing one request for long, or answered its
-// last PING with -BUSY; else nil.
-func (l *loop) busyMaster() *node {
-	if !l.masterServes() {
-		return nil
-	}
-	if n := l.nodeAt(l.topology.Master.Addr); n.executesLong || n.answersBusy {
-		return n
-	}
-	return nil
-}
-
-// isMaster reports whether a connection leads to the process that the topology names as master.
-// The same address with another run id is a restarted node, which is not the master any more.
-func (l *loop) isMaster(uc *upstreamConn) bool {
-	if l.topology == nil || uc.addr != l.topology.Master.Addr {
-		return false
-	}
-	return l.topology.Master.RunID == "" || uc.node.runID == "" || uc.node.runID == l.topology.Master.RunID
-}
-
-// setTopology makes t the loop's view, and has every upstream follow it.
-func (l *loop) setTopology(t *topology.Topology) {
-	if t == nil {
-		return
-	}
-	l.topology = t
+// pools iterates over all upstream pools of the loop.
+func (l *loop) pools(yield func(*upstreamPool) bool) {
 	for _, s := range l.upstreamSets {
-		s.follow(t)
+		for _, p := range s.pools {
+			if !yield(p) {
+				return
+			}
+		}
 	}
 }
-
-func itoa(n int) string { return strconv.Itoa(n) }
-
-func upper(s string) string { return strings.ToUpper(s) }

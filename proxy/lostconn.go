@@ -5,61 +5,64 @@ import (
 	"encoding/hex"
 	"strings"
 
+	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
-// A native master numbers the requests on a connection, and so does the proxy. Every node that
-// has the change of a request has the reply to it as well (package backend). So when the
-// connection is lost, the next master can tell what became of the requests that were in flight.
-// The rules:
+// A Holdfast master and the proxy both number the requests on a connection, and the master replicates
+// each write's reply together with the write (package backend). So after a connection is lost, the
+// next master can report the outcome of the requests that were in flight. The rules:
 //
-//  1. What was sent and not answered waits, in its order and with its numbers, until the next
-//     connection is open, whose handshake has asked the node about it. By then the node executes
-//     nothing more that came on the lost connection.
-//  2. A request that has changed something gets the reply that the node has kept.
-//  3. A request that has changed nothing is sent again if its command can only change data.
-//     But if its client wrote to the same keys after it, and that write took effect, the request
-//     could see what came later. An EXEC after WATCH is answered that it was not executed.
-//  4. If the node cannot tell, the outcome is unknown.
-//  5. The node must not have forgotten anything since all of these requests were in flight. A
-//     client may be blocked for long, so the node reports now and then that it was not served.
-//  6. As many requests may be in flight on a connection as the node keeps replies of.
+//  1. Unanswered requests keep their order and numbers until the next connection's handshake has asked
+//     the node for their outcomes. From then on, the node executes nothing more from the lost
+//     connection.
+//  2. A request that modified data gets the reply that the node stored.
+//  3. A request that modified nothing is resent if its command has no other side effects. The exception
+//     is a request whose client later wrote to the same keys successfully, because it would see that
+//     write. An EXEC after WATCH is reported as not executed.
+//  4. If the node has no information about a request, the outcome is unknown.
+//  5. The node's information must cover the whole time for which the requests were in flight. For a
+//     client in a blocking command, the node reports periodically that it is still blocked, so only the
+//     time since that report has to be covered.
+//  6. The number of requests in flight is limited to the number of replies that the node stores.
 
 // lostConn is a connection that was lost with requests in flight.
 type lostConn struct {
-	askNext     bool // the next node is to be asked about some of the requests
+	askNext     bool // the next connection's handshake must query the outcome of some requests
 	id          string
-	after       uint64            // so many requests were answered
-	unchangedAt protocol.Position // where the history was when none of the others had changed anything
-	runID       string            // of the process that said so
+	after       uint64            // number of requests that had been answered when the connection was lost
+	unchangedAt protocol.Position // a replication position at which no unanswered request had taken effect
+	runID       string            // run ID of the node process that reported the position in unchangedAt
 	addr        string
-	longRequest uint64 // the number of the request that the node had been executing for long; 0: there was none
+	longRequest uint64 // sequence number of the request that the node reported as long-running; 0 if none
 }
 
-// requestsNumbered takes the node's answer that it numbers the requests from here on, and of how
-// many unanswered ones it keeps the replies.
+// requestsNumbered handles the reply to HOLDFAST LINK, which is the number of replies that the node
+// stores for the connection.
 func (uc *upstreamConn) requestsNumbered(v resp.Value) {
 	if v.Err() == nil && v.Kind == ':' && v.Int > 0 {
 		uc.numbersRequests, uc.window, uc.unchangedAt = true, int(v.Int), uc.position
 	}
 }
 
-// canNumberRequests reports whether the node is asked to number the requests. A replica is if it
-// can also report which of them it executes for long.
+// canNumberRequests reports whether the node should assign sequence numbers to the requests on this
+// connection. A master uses them to report outcomes after a lost connection; a replica only to
+// identify long-running requests.
 func (uc *upstreamConn) canNumberRequests() bool {
 	return uc.native && !uc.upstream.dryRun && (uc.upstream.leadsToMaster() || uc.hello.Can(protocol.CapShared))
 }
 
-// numberRequests has the node number the requests on the connection from here on, and asks it what
-// became of those on the lost one.
+// numberRequests adds two handshake steps: one asks for the outcomes of the requests that were in
+// flight on the previous connection, if necessary, and one makes the node number the requests on the
+// new connection.
 func (h *handshake) numberRequests(uc *upstreamConn) {
 	uc.id = newLinkID()
 	if lost := uc.upstream.lost; lost != nil && lost.askNext {
 		question := protocol.LinkPos{ID: lost.id, After: lost.after, At: lost.unchangedAt, RunID: lost.runID}
 		h.add(func(uc *upstreamConn, v resp.Value) string {
 			uc.outcomes = protocol.ParseLinkOutcomes(v)
-			if strings.HasPrefix(v.Text, "BUSY ") { // with a script that may be one of them
+			if strings.HasPrefix(v.Text, "BUSY ") { // retry later: the script that keeps the node busy may be a request of the lost connection
 				return v.Text
 			}
 			return ""
@@ -67,13 +70,17 @@ func (h *handshake) numberRequests(uc *upstreamConn) {
 	}
 	shared := uc.hello.Can(protocol.CapShared) && !uc.upstream.dedicated
 	h.add(func(uc *upstreamConn, v resp.Value) string {
+		if v.Text == admission.Full {
+			uc.handshake.nodeFull = true
+			return v.Text
+		}
 		uc.requestsNumbered(v)
 		return ""
 	}, protocol.LinkArgs(uc.id, shared)...)
 }
 
-// setNumber notes that a request was in flight on the lost connection. number is that of the last
-// request in its frame.
+// setNumber records the sequence number that the request had on the lost connection. If e holds
+// several commands, as a transaction does, the number is that of the last command.
 func (e *entry) setNumber(number uint64) {
 	x := new(extra)
 	if e.extra != nil {
@@ -83,7 +90,8 @@ func (e *entry) setNumber(number uint64) {
 	e.extra = x
 }
 
-// number is the number of a request that was in flight on the lost connection; 0 for any other.
+// number returns the sequence number that the request had on the lost connection, or 0 if it was not
+// in flight there.
 func (e *entry) number() uint64 {
 	if e.extra == nil {
 		return 0
@@ -91,8 +99,9 @@ func (e *entry) number() uint64 {
 	return e.extra.lostNumber
 }
 
-// outcomeIn tells what the node knows of a request: executed, with its reply, replyTooLarge, unknown,
-// or sentAgain if it has changed nothing. A nil known says that the node knows nothing.
+// outcomeIn looks up a request by its sequence number in the outcomes that a node has reported. The
+// result is one of the constants executed (returned with the stored reply), replyTooLarge, unknown, or
+// sentAgain if the request changed nothing. known is nil if the node has no information.
 func outcomeIn(known *protocol.LinkOutcomes, number uint64) (outcome, []byte) {
 	if known == nil {
 		return unknown, nil
@@ -108,7 +117,9 @@ func outcomeIn(known *protocol.LinkOutcomes, number uint64) (outcome, []byte) {
 	return sentAgain, nil
 }
 
-// resolveLost decides about the requests of the lost connection by what the next node knows of them.
+// resolveLost handles the requests that were in flight when the previous connection was lost. The
+// newly connected node has reported which of them took effect. Based on that report, each request is
+// answered or queued again.
 func (u *upstream) resolveLost() {
 	lost, known := u.lost, u.conn.outcomes
 	if lost == nil {
@@ -142,16 +153,17 @@ func (u *upstream) resolveLost() {
 			return
 		}
 		u.loop.stats.countOutcome(o)
-		if c := e.client; c != nil && c.token.Before(u.conn.position) { // its next reads are to see it
-			c.token = u.conn.position
+		if c := e.client; c != nil { // later reads must see this request's effect
+			c.reads.observe(u.conn.shard, u.conn.position)
 		}
 		u.conn.noteAnswered(e, frame)
 		u.queue.push(newLocalReply(e, reply), nil)
 	})
 }
 
-// judge decides what becomes of a request of the lost connection, now that next is open. isOverwritten
-// says that its client may have written to its keys after it.
+// judge decides the outcome of the request e, which was in flight on the lost connection, and returns
+// the client's reply unless e is to be resent. The parameter next is the new connection. isOverwritten
+// is true if a later request of the same client may have written to the keys of e.
 func (lost *lostConn) judge(next *upstreamConn, known *protocol.LinkOutcomes, e *entry, isOverwritten bool) (o outcome, reply []byte) {
 	o, reply = outcomeIn(known, e.number())
 	repeatable := !e.mayHaveChanged() || o == sentAgain && changesDataAlone(e.cmd)
@@ -175,8 +187,8 @@ func (lost *lostConn) judge(next *upstreamConn, known *protocol.LinkOutcomes, e 
 	return o, outcomeReply(o, e, why)
 }
 
-// stillBlocked takes the node's report that the request at the head, which keeps those after it from
-// being executed, still waits.
+// stillBlocked handles the node's report that the oldest request in flight is still blocked. It
+// records that none of the requests in flight had taken effect at the given replication position.
 func (uc *upstreamConn) stillBlocked(at protocol.Position) {
 	if q := &uc.upstream.queue; q.inFlight() > 0 && q.peek().kind == kindBlocking {
 		uc.unchangedAt = at

@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/command"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 	"holdfast/election/topology"
 )
 
@@ -33,7 +36,7 @@ func TestInFlightRequestsTakeEffectOnce(t *testing.T) {
 		c.Send(strings.Fields(request)...)
 	}
 	c.flush()
-	eventually(t, "executed", func() bool { return len(g.a.executed()) == 7 })
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 7 })
 	g.b.takesOver(g.a)
 	g.b.set(func() { // it has not got the transaction, and kept no reply to SET
 		g.b.data["n"] = "2"
@@ -77,7 +80,7 @@ func TestCutConnectionLosesNothing(t *testing.T) {
 	g.a.set(func() { g.a.swallow = true })
 	c.Send("INCR", "n")
 	c.flush()
-	eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
 	g.a.set(func() { g.a.swallow = false })
 	g.a.cut()
 	if got := c.receive(); got != "2" {
@@ -98,7 +101,7 @@ func TestRepeatedRequestsSeeNothingOfLaterOnes(t *testing.T) {
 			c.Send(strings.Fields(request)...)
 		}
 		c.flush()
-		eventually(t, "executed", func() bool { return len(g.a.executed()) == 6 })
+		testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 6 })
 		g.b.takesOver(g.a)
 		want := []string{"-UNKNOWN outcome of GET", "-UNKNOWN outcome of SETNX", "nil", "OK", "2"}
 		if !applied {
@@ -121,6 +124,20 @@ func TestRepeatedRequestsSeeNothingOfLaterOnes(t *testing.T) {
 	}
 }
 
+func TestQuestionsAboutTheConnectionSeeNoLaterWrite(t *testing.T) {
+	c := &client{}
+	later := laterWrites{c: {anyKey: 2}}
+	for request, sees := range map[string]bool{
+		"PING": false, "CLIENT TRACKINGINFO": false, "CLIENT GETREDIR": false, "CLIENT NO-TOUCH on": false,
+		"CLIENT CACHING no": true, "DBSIZE": true, "GET k": true,
+	} {
+		frame := resp.AppendCommand(nil, strings.Fields(request)...)
+		if got := later.cover(&entry{client: c, cmd: command.Find(argumentsOf(frame))}, frame, 1); got != sees {
+			t.Errorf("%s: may see the later write: %v", request, got)
+		}
+	}
+}
+
 // A request that does more than change data is not sent again: subscribers may have got the
 // message.
 func TestMessageIsNotRepeated(t *testing.T) {
@@ -130,7 +147,7 @@ func TestMessageIsNotRepeated(t *testing.T) {
 	g.a.set(func() { g.a.swallow = true })
 	c.Send("PUBLISH", "ch", "m")
 	c.flush()
-	eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
 	g.b.takesOver(g.a)
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
@@ -150,7 +167,7 @@ func TestWindowOfALink(t *testing.T) {
 		c.Send("INCR", "n")
 	}
 	c.flush()
-	eventually(t, "the window is full", func() bool { return len(g.a.executed()) == 1+4096 })
+	testkit.Eventually(t, "the window is full", func() bool { return len(g.a.executed()) == 1+4096 })
 	g.b.takesOver(g.a)
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
@@ -174,11 +191,11 @@ func TestBlockingPopTakesEffectOnce(t *testing.T) {
 	waits.want("[first f]", "BLPOP", "first", "0")
 	waits.Send("BLPOP", "q", "0")
 	waits.flush()
-	eventually(t, "one is blocked", func() bool { return len(g.a.lines("BLPOP")) == 2 })
+	testkit.Eventually(t, "one is blocked", func() bool { return len(g.a.lines("BLPOP")) == 2 })
 	g.a.set(func() { g.a.swallow, g.a.data["full"] = true, "x" })
 	served.Send("BLPOP", "full", "0")
 	served.flush()
-	eventually(t, "the other is served", func() bool { return len(g.a.lines("BLPOP")) == 3 })
+	testkit.Eventually(t, "the other is served", func() bool { return len(g.a.lines("BLPOP")) == 3 })
 	g.b.takesOver(g.a)
 	g.b.set(func() { g.b.data["q"] = "y" })
 	g.s.say(1, topology.Failover, g.a, g.b)
@@ -206,7 +223,7 @@ func TestWatchedTransactionInFlight(t *testing.T) {
 		g.a.set(func() { g.a.swallow = true })
 		c.Send("EXEC")
 		c.flush()
-		eventually(t, "executed", func() bool { return len(g.a.lines("INCR")) == 1 })
+		testkit.Eventually(t, "executed", func() bool { return len(g.a.lines("INCR")) == 1 })
 		g.b.takesOver(g.a)
 		want := "[1]"
 		if !applied {
@@ -239,7 +256,7 @@ func TestSessionChangedByLostTransaction(t *testing.T) {
 	c.Send("EXEC")
 	c.Send("GET", "k")
 	c.flush()
-	eventually(t, "executed", func() bool { return len(g.a.lines("INCR")) == 1 })
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.lines("INCR")) == 1 })
 	g.b.takesOver(g.a)
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
@@ -274,12 +291,12 @@ func TestMasterReturnsBeforeTheNextIsAsked(t *testing.T) {
 	g.a.set(func() { g.a.swallow = true })
 	c.Send("EXEC")
 	c.flush()
-	eventually(t, "executed", func() bool { return len(g.a.lines("INCR")) == 1 })
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.lines("INCR")) == 1 })
 	g.b.takesOver(g.a)
 	met := 0
 	g.a.set(func() { g.a.role, met = "none", g.a.accepted })
 	g.a.cut()
-	eventually(t, "the proxy has come back twice", func() (back bool) {
+	testkit.Eventually(t, "the proxy has come back twice", func() (back bool) {
 		g.a.set(func() { back = g.a.accepted > met+1 })
 		return back
 	})
@@ -311,12 +328,12 @@ func TestLostPopAtAPlainNodeIsUnknown(t *testing.T) {
 		c := connect(t, addr)
 		c.Send(strings.Fields(request)...)
 		c.flush()
-		eventually(t, "blocked", blocked(1))
+		testkit.Eventually(t, "blocked", blocked(1))
 		cut()
 		if got, want := c.receive(), "-UNKNOWN outcome of "+strings.Fields(request)[0]; !strings.HasPrefix(got, want) {
 			t.Errorf("%d: %s: got %q", i, request, got)
 		}
-		eventually(t, "it does not wait any more", blocked(0))
+		testkit.Eventually(t, "it does not wait any more", blocked(0))
 		c.want("OK", "SET", "k", "1")
 	}
 	c := connect(t, addr)
@@ -324,16 +341,16 @@ func TestLostPopAtAPlainNodeIsUnknown(t *testing.T) {
 	direct.want("OK", "XGROUP", "CREATE", "s", "g", "$")
 	c.Send("XREADGROUP", "GROUP", "g", "me", "BLOCK", "0", "STREAMS", "s", ">")
 	c.flush()
-	eventually(t, "blocked", blocked(1))
+	testkit.Eventually(t, "blocked", blocked(1))
 	cut()
 	if got := c.receive(); !strings.HasPrefix(got, "-UNKNOWN outcome of XREADGROUP") {
 		t.Error(got)
 	}
 	c.Send("XREAD", "BLOCK", "0", "STREAMS", "s", "$")
 	c.flush()
-	eventually(t, "blocked", blocked(1))
+	testkit.Eventually(t, "blocked", blocked(1))
 	cut()
-	eventually(t, "it waits again", blocked(1))
+	testkit.Eventually(t, "it waits again", blocked(1))
 	direct.want("2-1", "XADD", "s", "2-1", "f", "v")
 	if got := c.receive(); got != "[[s [[2-1 [f v]]]]]" {
 		t.Error(got)
@@ -347,10 +364,10 @@ func TestHeldPopThatWasSentIsUnknown(t *testing.T) {
 	c := connect(t, g.addr)
 	g.a.set(func() { g.a.data["first"] = "f" })
 	// The hold is so short that a slow machine may not have connected in time.
-	eventually(t, "connected", func() bool { return c.do("BLPOP", "first", "0") == "[first f]" })
+	testkit.Eventually(t, "connected", func() bool { return c.do("BLPOP", "first", "0") == "[first f]" })
 	c.Send("BLPOP", "q", "0")
 	c.flush()
-	eventually(t, "blocked", func() bool { return slices.Contains(g.a.lines("BLPOP"), "BLPOP q 0") })
+	testkit.Eventually(t, "blocked", func() bool { return slices.Contains(g.a.lines("BLPOP"), "BLPOP q 0") })
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
 	if got := c.receive(); !strings.HasPrefix(got, "-UNKNOWN outcome of BLPOP") {
@@ -364,7 +381,7 @@ func TestLostPopIsNotRepeatedAtAPlainSuccessor(t *testing.T) {
 	c := connect(t, g.addr)
 	c.Send("BLPOP", "q", "0")
 	c.flush()
-	eventually(t, "blocked", func() bool { return len(g.a.lines("BLPOP")) == 1 })
+	testkit.Eventually(t, "blocked", func() bool { return len(g.a.lines("BLPOP")) == 1 })
 	g.b.set(func() { g.b.plain = true })
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bufio"
+	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // connectMany has so many clients make a request.
@@ -30,12 +32,13 @@ func connectMany(t *testing.T, addr string, n int, request string) []*raw {
 
 // As many clients may block as may connect.
 func TestThousandsOfBlockedClients(t *testing.T) {
+	testkit.Slow(t)
 	const n = 1500
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
 	workers := connectMany(t, addr, n, "BLPOP jobs 0")
 	direct := connect(t, r.Addr)
-	eventually(t, "all wait", func() bool {
+	testkit.Eventually(t, "all wait", func() bool {
 		return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:"+strconv.Itoa(n)+"\r")
 	})
 	for i := range n {
@@ -57,12 +60,13 @@ func TestDedicatedMax(t *testing.T) {
 	_, addr := startProxy(t, "--master", r.Addr, "--dedicated-max", "2", "--event-loops", "1")
 	connectMany(t, addr, 2, "BLPOP jobs 0")
 	direct := connect(t, r.Addr)
-	eventually(t, "two wait", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:2\r") })
+	testkit.Eventually(t, "two wait", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:2\r") })
 	connect(t, addr).want("-ERR too many dedicated connections: see dedicated-max", "BLPOP", "jobs", "0")
 }
 
 // Past a thousand, subscribers share a connection. None of them notices.
 func TestThousandsOfSubscribers(t *testing.T) {
+	testkit.Slow(t)
 	const n = maxOwnSubscribers + 200
 	r := redistest.Start(t)
 	p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
@@ -116,13 +120,14 @@ func TestThousandsOfSubscribers(t *testing.T) {
 	three.expect(">3|$7|message|$5|other|$1|x|")
 	three.Close()
 	direct := connect(t, r.Addr)
-	eventually(t, "the channel without clients is left", func() bool { return direct.do("PUBSUB", "NUMSUB", "other") == "[other 0]" })
+	testkit.Eventually(t, "the channel without clients is left", func() bool { return direct.do("PUBSUB", "NUMSUB", "other") == "[other 0]" })
 
-	direct.do("CLIENT", "KILL", "TYPE", "pubsub") // all subscribe again by themselves
-	eventually(t, "all are back", func() bool {
-		return direct.do("PUBSUB", "NUMSUB", "news") == "[news "+strconv.Itoa(maxOwnSubscribers+1)+"]"
-	})
-	hear("three")
+	direct.do("CLIENT", "KILL", "TYPE", "pubsub")
+	for i, s := range subscribers {
+		if _, err := s.r.ReadByte(); err != io.EOF {
+			t.Fatalf("subscriber %d after its connection to the master was killed: %v", i, err)
+		}
+	}
 }
 
 // CLIENT REPLY OFF leaves out replies. What SUBSCRIBE answers is a message.

@@ -15,24 +15,26 @@ import (
 	"holdfast/election/topology"
 )
 
-// The sentinels cannot see that a master is cut off from the proxies only. So when requests wait for the
-// master and no reply comes, the proxy checks the master's data port with new connections. While these fail
-// too, it reports that to the sentinels, with the nodes that it does reach. The sentinels decide.
+// The sentinels cannot detect that a master is unreachable only from the proxies. So when requests to
+// the master get no reply, the proxy tests the master's data port with new connections. As long as
+// these tests fail, the proxy reports the outage to the sentinels, along with the nodes that it can
+// reach. The sentinels decide whether to fail over.
 
-// The time between two looks at the requests that wait for the master.
+// Intervals between checks for stalled requests.
 const (
-	reachLook     = 250 * time.Millisecond
-	reachLookIdle = time.Second
+	reachInterval     = 250 * time.Millisecond
+	idleReachInterval = time.Second
 )
 
-// masterReach is the goroutine that does so.
+// masterReach probes an unresponsive master and reports outages to the sentinels.
 type masterReach struct {
 	proxy   *Proxy
-	name    string // of this proxy, for the operator
+	name    string // identifies this proxy in reports
 	reports sync.WaitGroup
 }
 
-// watchMasterReach runs until the proxy stops.
+// watchMasterReach periodically checks for signs that the master is unreachable from this proxy, and
+// reports outages to the sentinels. It runs until the proxy stops.
 func (p *Proxy) watchMasterReach() {
 	host, _ := os.Hostname()
 	r := masterReach{proxy: p, name: fmt.Sprintf("%s:%d pid %d", host, p.cfg.Port, os.Getpid())}
@@ -40,9 +42,9 @@ func (p *Proxy) watchMasterReach() {
 	ctx, cancel := p.untilStop()
 	defer cancel()
 	for {
-		period := reachLook
-		if p.rests() {
-			period = reachLookIdle
+		period := reachInterval
+		if p.isIdle() {
+			period = idleReachInterval
 		}
 		select {
 		case <-ctx.Done():
@@ -55,13 +57,15 @@ func (p *Proxy) watchMasterReach() {
 	}
 }
 
-// inDoubt reports whether the proxy has a reason to check the master.
+// inDoubt reports whether the master may be unreachable: connecting has failed, polls go unanswered,
+// or requests are stalled.
 func (r *masterReach) inDoubt(t *topology.Topology) bool {
 	p := r.proxy
-	return p.unreached(t.Master.Addr) != nil || p.unanswered(t) != nil || !p.rests() && p.sumLoops((*loop).stalledUpstreams) > 0
+	return p.unreached(t.Master.Addr) != nil || p.unanswered(t) != nil || !p.isIdle() && p.sumLoops((*loop).stalledUpstreams) > 0
 }
 
-// followOutage checks the master of t until it answers or is replaced.
+// followOutage probes the master of the topology t until it answers or is replaced, and reports each
+// failed probe to the sentinels.
 func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
 	p, began := r.proxy, time.Now()
 	for now := t; now.Serves() && now.Epoch == t.Epoch; now = p.watch.Current() {
@@ -69,11 +73,11 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
 		for _, n := range now.Replicas {
 			others = append(others, n.Addr)
 		}
-		found := portcheck.Check(ctx, t.Master.Addr, others, p.outward)
+		found := portcheck.Check(ctx, t.Master.Addr, others, p.clientTLS)
 		if found.Answers || ctx.Err() != nil {
 			return
 		}
-		for _, addr := range p.sentinels.connected() {
+		for _, addr := range p.source.Connected() {
 			o := protocol.Outage{Witness: r.name, Via: addr, RunID: t.Master.RunID, Epoch: t.Epoch,
 				For: time.Since(began), Connects: found.Connects, Reached: found.Reached}
 			r.reports.Go(func() { r.report(ctx, o) })
@@ -81,12 +85,13 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
 	}
 }
 
-// report sends an outage to one sentinel. A report that is lost is replaced by the next one.
+// report tells the sentinel at o.Via that this proxy cannot reach the master. Errors are ignored,
+// because the next failed probe of the master causes another report.
 func (r *masterReach) report(ctx context.Context, o protocol.Outage) {
 	p := r.proxy
-	ctx, cancel := context.WithTimeout(ctx, sentinelSilence)
+	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
-	c, err := dial.Dial(ctx, o.Via, dial.Options{User: p.cfg.SentinelUser, Password: p.cfg.SentinelPass, TLS: p.outward})
+	c, err := dial.Dial(ctx, o.Via, dial.Options{User: p.cfg.SentinelUser, Password: p.cfg.SentinelPass, TLS: p.clientTLS})
 	if err != nil {
 		return
 	}
@@ -97,15 +102,16 @@ func (r *masterReach) report(ctx context.Context, o protocol.Outage) {
 	}
 }
 
-// stalledUpstreams counts the upstreams to the master that have had no reply since the previous call,
-// although a request was waiting then. A master that is known to be busy needs no check.
+// stalledUpstreams counts this loop's connections to the master on which a request was waiting at the
+// previous call and no reply has arrived since. It skips a master that is known to be busy with a long
+// request, which explains the missing replies.
 func (l *loop) stalledUpstreams() (stalled int) {
 	before := l.waitingHeads
 	l.waitingHeads = map[*upstream]uint{}
-	if l.busyMaster() != nil {
-		return 0
-	}
-	for _, s := range l.upstreamSets {
+	for s := range l.pools {
+		if s.shard.busyMaster() != nil {
+			continue
+		}
 		for _, u := range slices.Concat([]*upstream{s.master}, s.dedicated) {
 			if !u.leadsToMaster() || u.queue.len() == 0 || u.queue.peek().kind == kindBlocking && u.ready() {
 				continue

@@ -1,49 +1,137 @@
 package proxy
 
-import "time"
+import (
+	"time"
 
-// node is what a loop knows of one node, in whatever role.
+	"holdfast/backend/netio"
+	"holdfast/proxy/internal/freshness"
+)
+
+// node is one loop's view of a master or replica.
 type node struct {
 	addr         string
-	runID        string // of the process that the last connection led to; empty for a plain Redis
+	runID        string // run ID seen on the latest connection; empty for plain Redis
 	native       bool
-	scanOrder    string   // see protocol.HelloReply; "" of a node that names none
-	executesLong bool     // it has been executing one request for long (longrequests.go)
-	answersBusy  bool     // it answered the last PING with -BUSY
-	reached      *reached // how far the history of that process has certainly come
-	retryAt      uint32   // it failed, and is not tried before this time on the proxy's clock; 0: it works
-	failures     int      // in a row
+	scanOrder    string              // identifies the order in which SCAN visits keys; cursors work across nodes with equal values; empty if not reported
+	executesLong bool                // the node has been executing one request for a long time (suspect.go)
+	answersBusy  bool                // the node answered the last PING with -BUSY
+	progress     *freshness.Progress // the replication position reached by the process with runID
+	retryAt      uint32              // earliest time to reconnect after a failure; 0 if none
+	failures     int                 // consecutive connection failures
+	dials        dialQueue
 
-	standing  standing
-	checkedAt uint32        // when the poller reported the standing, coarse
-	lag       time.Duration // as last polled
+	health    freshness.Health
+	checkedAt uint32        // when the poller last set the health field, in ms since the proxy started
+	lag       time.Duration // replication lag at the last poll
 	lagKnown  bool
-	rtt       time.Duration // smoothed; 0: not known
+	rtt       time.Duration // smoothed round-trip time of polls; 0 if unknown
 }
 
-// nodeAt returns the node at an address, and makes it at the first call.
+// nodeAt returns the node at an address, creating it if necessary.
 func (l *loop) nodeAt(addr string) *node {
 	for _, n := range l.nodes {
 		if n.addr == addr {
 			return n
 		}
 	}
-	n := &node{addr: addr, reached: new(reached)}
+	n := &node{addr: addr, progress: new(freshness.Progress)}
 	l.nodes = append(l.nodes, n)
 	return n
 }
 
-// noteProcess notes which process a connection leads to. A new process may have lost data, so
-// what was known of the old one's history is forgotten.
+// noteProcess records the run ID that the node reported on a new connection. A restarted node may have
+// lost data, so its known replication progress is reset when the run ID changes.
 func (n *node) noteProcess(p *Proxy, runID string) {
 	if n.runID != runID {
-		n.runID, n.reached = runID, p.reachedBy(n.addr, runID)
+		n.runID, n.progress = runID, p.progressOf(n.addr, runID)
 	}
 }
 
-// noteFailure keeps the node from being tried for a while, longer after each failure.
+// noteFailure delays the next connection attempt, with exponential backoff.
 func (n *node) noteFailure(l *loop) {
 	wait := min(firstRetry<<min(n.failures, 10), time.Second)
 	n.failures++
 	n.retryAt = l.proxy.clock.now() + uint32(wait.Milliseconds())
+}
+
+// progressOf returns the record of how far the node process with the given address and run ID has
+// replicated. All event loops share the record.
+func (p *Proxy) progressOf(addr, runID string) *freshness.Progress {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.progress[addr]
+	if r == nil || r.RunID != runID {
+		r = &freshness.Progress{RunID: runID}
+		p.progress[addr] = r
+	}
+	return r
+}
+
+// notePoll records the replication lag and round-trip time measured by the proxy's periodic check of
+// this node.
+func (n *node) notePoll(lag time.Duration, known bool, rtt time.Duration) {
+	n.lag, n.lagKnown = lag, known
+	if rtt > 0 {
+		n.rtt += (rtt - n.rtt) / 8
+	}
+}
+
+// isWithinMaxLag reports whether the node's data is no older than max-replica-lag.
+func (n *node) isWithinMaxLag(p *Proxy) bool { return n.lagKnown && n.lag <= p.cfg.MaxReplicaLag }
+
+// maxDials is how many single-client connections one event loop may be opening to one node at the same
+// time. Further attempts wait in a dialQueue.
+const maxDials = 32
+
+// dialQueue limits how many single-client connections an event loop opens to one node at the same
+// time. After a failover, thousands of them must be reopened. If all their TLS handshakes ran at once,
+// none would finish within connect-timeout, and they would also delay the connections that clients
+// share.
+type dialQueue struct {
+	running int
+	waiting []func() (started bool)
+}
+
+// add calls dial as soon as fewer than maxDials connection attempts are running. If dial returns true,
+// the caller must call q.done when that attempt ends.
+func (q *dialQueue) add(dial func() (started bool)) {
+	q.waiting = append(q.waiting, dial)
+	q.advance()
+}
+
+// done records that a connection attempt has ended, and starts the next waiting attempt.
+func (q *dialQueue) done() {
+	q.running--
+	q.advance()
+}
+
+func (q *dialQueue) advance() {
+	for q.running < maxDials && len(q.waiting) > 0 {
+		dial := q.waiting[0]
+		q.waiting[0], q.waiting = nil, q.waiting[1:]
+		if dial() {
+			q.running++
+		}
+	}
+}
+
+// dialSlot represents one of the concurrent connection attempts that a dialQueue allows. A connection
+// keeps its slot until its handshake is done, so that connections become usable batch by batch,
+// instead of all advancing slowly together.
+type dialSlot struct {
+	done  func() // returns the slot to the dialQueue; nil once released
+	timer *netio.Timer
+}
+
+// maxSlotHold is how long a handshake counts toward maxDials, the limit on concurrent connection
+// attempts, so that hanging handshakes do not block other attempts.
+const maxSlotHold = 3 * time.Second
+
+// release frees the slot for the next connection attempt. Further calls do nothing.
+func (s *dialSlot) release() {
+	if done := s.done; done != nil {
+		s.timer.Stop()
+		*s = dialSlot{}
+		done()
+	}
 }

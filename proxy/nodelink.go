@@ -3,20 +3,24 @@ package proxy
 import (
 	"context"
 	"slices"
+	"time"
 
 	dial "holdfast/backend/client"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/discovery"
 )
 
-// nodeLink is a connection on which a goroutine of the proxy asks a node. It connects when it is first
-// needed, and again after an error.
+// nodeLink is a blocking connection to a node, for background goroutines. It connects on first use and
+// reconnects after an error.
 type nodeLink struct {
 	p    *Proxy
 	addr string
 	as   credentials
-	conn *dial.Conn // nil: there is none
+	conn *dial.Conn // nil while disconnected
+
+	hello protocol.HelloReply // the node's HELLO reply; set only for the proxy's own user
 }
 
 // do sends one request and returns its reply, all before ctx's deadline.
@@ -33,11 +37,11 @@ func (l *nodeLink) connect(ctx context.Context) error {
 		return nil
 	}
 	l.conn = nil
-	c, err := dial.Dial(ctx, l.addr, dial.Options{User: l.as.user, Password: l.as.pass, TLS: l.p.outward})
+	c, err := dial.Dial(ctx, l.addr, dial.Options{User: l.as.user, Password: l.as.pass, TLS: l.p.clientTLS})
 	if err != nil {
 		return err
 	}
-	if l.as.login && l.as.pass == "" { // Dial does not log in then
+	if l.as.login && l.as.pass == "" { // Dial skips AUTH for an empty password
 		if _, err = c.Do(ctx, l.as.authArgs()...); err != nil {
 			c.Close()
 			return err
@@ -55,16 +59,17 @@ func (l *nodeLink) connect(ctx context.Context) error {
 // own user, since a client's user may lack the right.
 func (l *nodeLink) checkGroup(ctx context.Context, c *dial.Conn) error {
 	if l.as == l.p.own {
-		v, _ := c.Do(ctx, protocol.HelloArgs(true, false)...) // a node then leaves the questions out of MONITOR
-		hello, _ := protocol.ParseHelloReply(v)               // empty from a plain Redis
-		return l.p.checkNode(l.addr, hello)
+		v, _ := c.Do(ctx, protocol.HelloArgs(true, false)...) // identifying as a proxy in HOLDFAST HELLO also hides this connection's commands from MONITOR
+		l.hello, _ = protocol.ParseHelloReply(v)              // empty from a plain Redis
+		l.p.version.noteHello(l.hello)
+		return l.p.source.CheckNode(l.addr, l.hello)
 	}
-	if l.p.groupID() == "" {
+	if l.p.source.GroupID() == "" {
 		return nil
 	}
 	own := nodeLink{p: l.p, addr: l.addr, as: l.p.own}
 	defer own.close()
-	if err := own.connect(ctx); isStranger(err) {
+	if err := own.connect(ctx); discovery.IsOtherGroup(err) {
 		return err
 	}
 	return nil
@@ -76,10 +81,11 @@ func (l *nodeLink) close() {
 	}
 }
 
-// nodeLinks are the links of one goroutine, by address. They ask as the proxy's own user.
+// nodeLinks holds one goroutine's connections to nodes, by address. They log in as the proxy's own
+// user.
 type nodeLinks map[string]*nodeLink
 
-// at returns the link to a node, and makes it at the first call.
+// at returns the link to a node, creating it if necessary.
 func (all nodeLinks) at(p *Proxy, addr string) *nodeLink {
 	if all[addr] == nil {
 		all[addr] = &nodeLink{p: p, addr: addr, as: p.own}
@@ -87,8 +93,8 @@ func (all nodeLinks) at(p *Proxy, addr string) *nodeLink {
 	return all[addr]
 }
 
-// closeUnneeded closes the links to nodes that are not asked any more: those that have left the group,
-// and the master where there is no replica beside it.
+// closeUnneeded closes the connections to nodes that are no longer polled: nodes that have left the
+// group, and the master if it has no replicas.
 func (all nodeLinks) closeUnneeded(t *topology.Topology) {
 	for addr, l := range all {
 		asked := t != nil && len(t.Replicas) > 0 && (addr == t.Master.Addr ||
@@ -105,3 +111,9 @@ func (all nodeLinks) close() {
 		l.close()
 	}
 }
+
+// Timing of the background connections to nodes and sentinels.
+const (
+	controlTimeout = 3 * time.Second
+	controlRetry   = 250 * time.Millisecond
+)

@@ -7,78 +7,97 @@ import (
 	"time"
 
 	"holdfast/backend/netio/pace"
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/freshness"
 )
 
 // poller asks the master and then each replica for its replication state, and tells the loops how old
-// each replica's data is and whether it should get reads. A node that hangs does not delay the questions
+// each replica's data is and whether it should get reads. A node that hangs does not delay the queries
 // to the others. All fields belong to the goroutine of run.
 type poller struct {
-	p       *Proxy
-	often   time.Duration // between two rounds while reads depend on them
-	nodes   map[string]*polledNode
-	answers chan pollAnswer
+	p          *Proxy
+	fastPeriod time.Duration // poll interval while replicas serve reads
+	nodes      map[string]*polledNode
+	answers    chan pollAnswer
 
-	lags       lagTracker
-	masterTook time.Duration // for its last answer
-	masterLost bool          // it did not answer the last question
-	readsAt    time.Time     // when a loop last had reads for replicas
+	lags       freshness.LagTracker
+	masterTook time.Duration // round-trip time of the master's last poll
+	masterLost bool          // the master did not answer the last poll
+	readsAt    time.Time     // when an event loop last reported reads that replicas could serve
 }
 
 type polledNode struct {
-	link       nodeLink // belongs to the question while asking is set
+	link       nodeLink // connection to the node; while asking is true, only the goroutine that runs the poll may use it
 	asking     bool
-	slowness   slowness
-	completeAt time.Time // it has all that the master had at this time
-	standing   standing  // the last one other than unchecked
+	slowness   freshness.Slowness
+	completeAt time.Time        // the replica has all the data that the master had at this time
+	health     freshness.Health // the replica's health at the last poll that could determine it
 }
 
 type pollAnswer struct {
-	replicationState
+	freshness.Replication
 	err error
 }
 
-// heard reports whether the node replied. It may refuse INFO to the proxy's own user, and serve clients.
+// heard reports whether the node replied to the poll. An error reply counts, because a node may deny
+// INFO to the proxy's own user and still serve clients.
 func (a *pollAnswer) heard() bool {
 	_, replied := errors.AsType[resp.Error](a.err)
 	return a.err == nil || replied
 }
 
 const (
-	pollOften    = 250 * time.Millisecond
-	pollSeldom   = time.Second // when only metrics need the answers
-	pollPatience = 750 * time.Millisecond
+	fastPoll    = 250 * time.Millisecond
+	slowPoll    = time.Second // poll interval while the results are needed only for metrics
+	pollTimeout = 750 * time.Millisecond
 )
 
-// pollReplicas polls until the proxy stops.
+// pollReplicas polls the replication state of the master and the replicas until the proxy stops.
 func (p *Proxy) pollReplicas() {
 	ctx, cancel := p.untilStop()
 	defer cancel()
-	often := min(max(p.cfg.MaxReplicaLag/4, 50*time.Millisecond), pollOften)
-	o := &poller{p: p, often: often, nodes: map[string]*polledNode{}, answers: make(chan pollAnswer)}
-	defer o.keepOnly(nil)
-	o.run(ctx)
+	if len(p.cfg.Cluster) > 0 {
+		(&shardMonitor{proxy: p}).run(ctx)
+		return
+	}
+	newPoller(p).run(ctx, &p.watch, p.pollSignals)
 }
 
-func (o *poller) run(ctx context.Context) {
-	ticker := pace.NewTimer(o.often)
+// pollSignals carries the event loops' hints to a poller.
+type pollSignals struct {
+	readsWanted  chan struct{} // replicas are needed for reads, so they should be polled more often
+	readsStalled chan string   // the address of a replica that left reads unanswered
+}
+
+func newPollSignals() pollSignals { return pollSignals{make(chan struct{}, 1), make(chan string, 1)} }
+
+func newPoller(p *Proxy) *poller {
+	often := min(max(p.cfg.MaxReplicaLag/4, 50*time.Millisecond), fastPoll)
+	return &poller{p: p, fastPeriod: often, nodes: map[string]*polledNode{}, answers: make(chan pollAnswer)}
+}
+
+// run polls the nodes of the topology in watch until ctx is done.
+func (o *poller) run(ctx context.Context, watch *topology.Watch, signals pollSignals) {
+	defer o.keepOnly(nil)
+	ticker := pace.NewTimer(o.fastPeriod)
 	defer ticker.Stop()
-	t, changed := o.p.watch.Next()
+	t, changed := watch.Next()
 	for {
 		select {
 		case <-ticker.C:
 			o.beginRound(ctx, t)
 		case <-changed:
-			t, changed = o.p.watch.Next()
+			t, changed = watch.Next()
 			o.beginRound(ctx, t)
-		case <-o.p.readsWanted:
+		case <-signals.readsWanted:
 			o.readsAt = time.Now()
 			o.beginRound(ctx, t)
-		case addr := <-o.p.readsStalled:
+		case addr := <-signals.readsStalled:
 			if n := o.nodes[addr]; n != nil {
-				n.slowness.add(slowScore, time.Now())
+				n.slowness.NoteStall(time.Now())
 			}
 		case a := <-o.answers:
 			o.take(ctx, t, a)
@@ -91,17 +110,19 @@ func (o *poller) run(ctx context.Context) {
 
 func (o *poller) period() time.Duration {
 	switch {
-	case time.Since(o.readsAt) < restAfter:
-		return o.often
-	case o.p.rests() && !o.masterLost:
-		return restLook / 2
+	case time.Since(o.readsAt) < idleAfter:
+		return o.fastPeriod
+	case o.p.isIdle() && !o.masterLost:
+		return idlePollInterval / 2
 	}
-	return pollSeldom
+	return slowPoll
 }
 
-// beginRound asks the master. The replicas are asked after its answer, so that those which keep up have
-// reached its offset, or at once if it still owes the last answer.
+// beginRound starts a round of polls with the master. The replicas are polled after the master has
+// answered, so that an up-to-date replica has reached the offset that the master reported. If the
+// master's previous poll is still unanswered, the replicas are polled immediately.
 func (o *poller) beginRound(ctx context.Context, t *topology.Topology) {
+	prefetchNodes(t)
 	if t == nil || len(t.Replicas) == 0 {
 		o.keepOnly(nil)
 		return
@@ -113,7 +134,20 @@ func (o *poller) beginRound(ctx context.Context, t *topology.Topology) {
 	o.ask(ctx, t.Master)
 }
 
-// keepOnly forgets all other nodes, unless they are being asked.
+// prefetchNodes keeps the host names of all nodes in the DNS cache, including nodes that no client has
+// needed yet.
+func prefetchNodes(t *topology.Topology) {
+	if t == nil {
+		return
+	}
+	resolver.Default.Prefetch(t.Master.Addr)
+	for _, r := range t.Replicas {
+		resolver.Default.Prefetch(r.Addr)
+	}
+}
+
+// keepOnly disconnects from and forgets every node that is not in the given list, unless a poll of
+// that node is in progress.
 func (o *poller) keepOnly(nodes []topology.Node) {
 	for addr, n := range o.nodes {
 		if !n.asking && !slices.ContainsFunc(nodes, func(x topology.Node) bool { return x.Addr == addr }) {
@@ -123,7 +157,7 @@ func (o *poller) keepOnly(nodes []topology.Node) {
 	}
 }
 
-// ask asks those of the nodes that have answered the last question.
+// ask polls each of the nodes that has no poll outstanding.
 func (o *poller) ask(ctx context.Context, nodes ...topology.Node) {
 	for _, x := range nodes {
 		n := o.nodes[x.Addr]
@@ -146,94 +180,97 @@ func (o *poller) ask(ctx context.Context, nodes ...topology.Node) {
 }
 
 func askReplication(ctx context.Context, node *nodeLink) (a pollAnswer) {
-	a.addr = node.addr
-	connecting, cancel := context.WithTimeout(ctx, max(node.p.cfg.ConnectTimeout, pollPatience))
+	a.Addr = node.addr
+	connecting, cancel := context.WithTimeout(ctx, max(node.p.cfg.ConnectTimeout, pollTimeout))
 	defer cancel()
 	if a.err = node.connect(connecting); a.err != nil {
 		return a
 	}
-	asking, cancel := context.WithTimeout(ctx, pollPatience)
+	asking, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	began := time.Now()
 	v, err := node.do(asking, "INFO", "replication")
-	a = pollAnswer{parseReplicationInfo(v.Text), err}
-	a.addr, a.at, a.rtt = node.addr, began, time.Since(began)
+	node.p.source.RedisSentinel().NotePoll(node.addr, v.Text, began)
+	node.p.version.notePoll(v.Text)
+	a = pollAnswer{freshness.ParseReplication(v.Text), err}
+	a.Addr, a.At, a.RTT = node.addr, began, time.Since(began)
 	return a
 }
 
 func (o *poller) take(ctx context.Context, t *topology.Topology, a pollAnswer) {
-	n := o.nodes[a.addr]
-	defer func() { n.asking = false }() // only then, or a master that is also listed as a replica is asked without pause
-	if t == nil || a.addr != t.Master.Addr {
+	n := o.nodes[a.Addr]
+	defer func() { n.asking = false }() // cleared last; otherwise a master that is also listed as a replica would be polled again at once, endlessly
+	if t == nil || a.Addr != t.Master.Addr {
 		o.takeReplica(n, a)
 		return
 	}
 	o.masterLost = !a.heard()
-	o.p.polled.noteMaster(a.addr, a.heard())
+	o.p.polled.noteMaster(a.Addr, a.heard())
 	if a.heard() {
-		o.masterTook = a.rtt
+		o.masterTook = a.RTT
 	}
-	if a.role == "master" || a.linkUp { // a master that has restarted or sealed is no measure
-		o.lags.noteMaster(a.replicationState)
+	if a.Role == "master" || a.LinkUp { // ignore the offset of a master that has restarted or is being replaced
+		o.lags.NoteMaster(a.Replication)
 	}
 	if a.err == nil {
-		o.p.polled.note(a.addr, poll{replicationState: a.replicationState})
-		o.p.eachLoop(func(l *loop) { l.nodeAt(a.addr).notePoll(0, false, a.rtt) })
+		o.p.polled.note(a.Addr, poll{Replication: a.Replication})
+		o.p.eachLoop(func(l *loop) { l.nodeAt(a.Addr).notePoll(0, false, a.RTT) })
 	}
 	o.ask(ctx, t.Replicas...)
 }
 
 func (o *poller) takeReplica(n *polledNode, a pollAnswer) {
-	lag, known := o.lags.lag(a.replicationState)
+	lag, known := o.lags.Lag(a.Replication)
 	s := o.judge(n, a)
-	returns := s == sound && n.standing > sound
-	if s != unchecked && s != n.standing {
-		n.standing = s
-		o.logChange(a.addr, s, returns)
+	returns := s == freshness.Healthy && n.health > freshness.Healthy
+	if s != freshness.Unchecked && s != n.health {
+		n.health = s
+		o.logChange(a.Addr, s, returns)
 	}
 	if a.err != nil {
-		a.rtt = 0
+		a.RTT = 0
 	}
-	o.p.polled.note(a.addr, poll{a.replicationState, lag, known, s})
+	o.p.polled.note(a.Addr, poll{a.Replication, lag, known, s})
 	o.p.eachLoop(func(l *loop) {
-		node := l.nodeAt(a.addr)
-		node.notePoll(lag, known, a.rtt)
-		node.standing, node.checkedAt = s, o.p.clock.coarse()
+		node := l.nodeAt(a.Addr)
+		node.notePoll(lag, known, a.RTT)
+		node.health, node.checkedAt = s, o.p.clock.coarse()
 		if returns {
 			l.replicaWatch.returnTo(node)
 		}
 	})
 }
 
-// judge updates what is known of a replica by its answer, and returns its standing.
-func (o *poller) judge(n *polledNode, a pollAnswer) standing {
-	n.slowness.observe(a.rtt, o.masterTook, time.Now())
-	if at := o.lags.completeAt(a.replicationState); at.After(n.completeAt) {
+// judge updates a replica's latency and lag tracking with the poll result a, and returns the replica's
+// health.
+func (o *poller) judge(n *polledNode, a pollAnswer) freshness.Health {
+	n.slowness.Observe(a.RTT, o.masterTook, time.Now())
+	if at := o.lags.CompleteAt(a.Replication); at.After(n.completeAt) {
 		n.completeAt = at
 	}
-	s := sound
-	if a.replID != "" {
-		s = o.lags.freshness(n.completeAt, max(o.p.cfg.MaxReplicaLag, 2*o.often))
+	s := freshness.Healthy
+	if a.ReplID != "" {
+		s = o.lags.Health(n.completeAt, max(o.p.cfg.MaxReplicaLag, 2*o.fastPeriod))
 	}
 	switch {
 	case !a.heard():
-		return silent
-	case s == sound && n.slowness.isSlow:
-		return slow
+		return freshness.Silent
+	case s == freshness.Healthy && n.slowness.IsSlow:
+		return freshness.Slow
 	}
 	return s
 }
 
-func (o *poller) logChange(addr string, s standing, returns bool) {
-	if time.Since(o.readsAt) > restAfter {
-		return // no read is affected
+func (o *poller) logChange(addr string, s freshness.Health, returns bool) {
+	if time.Since(o.readsAt) > idleAfter {
+		return // no recent read could have used a replica, so the change of health is not worth logging
 	}
 	var cs protocol.Conditions
-	s.report(&cs, addr)
+	s.Report(&cs, addr)
 	for _, c := range cs {
 		o.p.log.Warn(c.Text)
 	}
 	if returns {
-		o.p.log.Info("replica gets reads again", "node", addr)
+		o.p.log.Info("replica has recovered and serves reads again", "node", addr)
 	}
 }

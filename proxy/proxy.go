@@ -15,68 +15,85 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
-	"holdfast/backend/protocol"
+	"holdfast/backend/netio/memlimit"
 	"holdfast/conf"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/rehearsal"
+	"holdfast/proxy/internal/route"
+	"holdfast/proxy/internal/scripts"
+	"holdfast/proxy/internal/statuspage"
 )
 
-// Proxy is one endpoint for the clients of a group.
+// Proxy accepts client connections and routes their requests to the master and replicas of one group.
 type Proxy struct {
 	cfg    *conf.ProxyConfig
 	log    *slog.Logger
-	policy readPolicy
-	// eventual: a read asks only how old a replica's data is.
+	policy route.Policy
+	// eventual is set for "consistency eventual": any replica within max-replica-lag may serve a read.
 	eventual bool
-	// strong: the master answers all reads, after it has proved that it was the only one.
-	strong bool
-	// limitsOutput: ordinary clients have an output buffer limit.
-	limitsOutput bool
-	own          credentials // the proxy's own user
-	clock        *clock
-	watch        topology.Watch
-	group        *groupChoice // publishes to watch
-	strangers    protocol.Strangers
-	hold         holdBudget // counts the requests that wait for a master, over all loops
+	// strong is set for "consistency strong": the master serves all reads, after confirming that it is
+	// still the only master.
+	strong   bool
+	settings settings    // cfg, overridden by the values that clients have set with CONFIG SET
+	own      credentials // the credentials with which the proxy logs in to the nodes for its own requests
+	clock    *clock
+	watch    topology.Watch
+	source   *discovery.Source // discovers the topology and publishes it to the watch field
+	hold     holdBudget        // counts the requests that wait for a master, over all loops
 
-	inward  *tls.Config // of the TLS listener; nil without one
-	outward *tls.Config // for connections to nodes and sentinels; nil: plain TCP
+	serverTLS *tls.Config // for the TLS listener; nil without one
+	clientTLS *tls.Config // for connections to nodes and sentinels; nil: plain TCP
 
-	ready      func() // called when the proxy serves; nil: nobody waits for that
-	server     *netio.Server
-	maxClients int64 // maxclients, or less if there are too few file descriptors; 0: no limit
-	clients    atomic.Int64
+	ready    func() // called once clients can connect; may be nil
+	server   *netio.Server
+	memory   *memlimit.Limit
+	counters clientCounters
+	clients  atomic.Int64
 
-	maxDedicated int64 // how many dedicated connections the file descriptors suffice for; 0: no limit is known
-	dedicated    atomic.Int64
-	nextID       atomic.Int64
+	dedicated atomic.Int64
+	nextID    atomic.Int64
 
-	masterSees     masterSees
-	newSubscribers atomic.Int32 // subscriptions that wait for a connection (newsubscribers.go)
-	figures        figures      // the counters of all nodes
-	use            use          // of this proxy by clients
-	answered       *answered    // what reads at replicas must see; nil: they need not see anything, or there are none
+	masterOnly     masterOnly
+	newSubscribers atomic.Int32 // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
+	plainMaster    atomic.Bool  // the master directive names a plain Redis, which reports no replication positions
+	lookups        lookupGate
+	scripts        scripts.Table // the scripts that clients have sent to a plain Redis
+	groupStats     groupStats    // the counters of all nodes
+	lastActivity   lastActivity  // when a client last sent a request
+	shards         []*sharedShard
 
-	polled        polls         // what the nodes last said of their replication
-	readsWanted   chan struct{} // tells the poller that a loop has reads for replicas
-	readsStalled  chan string   // tells it the address of a replica that left reads unanswered
-	pastFailovers failovers     // for the live page
+	polled        polls // the latest poll result of each node
+	version       groupVersion
+	layoutChanged chan struct{} // tells the shardMonitor that the cluster has a new layout
+	pollSignals
+
+	directFanouts   chan struct{} // has one element for each running fanout.askDirectly
+	scanOrder       scanOrderCache
+	publishedEvents cluster.RecentMessages // what clients have published on the keyspace channels of a cluster
+
+	history statuspage.History // what the charts of the status page show
+
+	rehearsed rehearsal.Tally // the requests that cluster-rehearsal has found
 
 	userChanges atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy
 
-	doubted atomic.Uint32 // when there was a sign that the master may refuse commands for its own state (dryrun.go), on the clock; 0: never
+	doubted atomic.Uint32 // clock time of the last sign that the master may reject commands (an OOM error or a configuration change); 0 if none
 
 	mu           sync.Mutex
 	loops        []*loop
-	trouble      map[string]string // sentinel or node → why it cannot be reached; "": it can
-	sentinels    sentinelSet
-	onSentinels  func(addrs []string) // see OnSentinels
-	leaderless   map[string]string    // sentinel → why no sentinel could replace the master; "": one could
-	reached      map[string]*reached  // node → how far its process has come
-	watchedNodes map[string]string    // node → the control port that longrequests.go listens to
+	progress     map[string]*freshness.Progress // replication progress by node address
+	watchedNodes map[string]string              // control port address of each node watched for long-running requests
 
-	admin    net.Listener  // of the admin server; nil: there is none
-	previous *previous     // the process that this one takes the clients from; nil: there is none
-	replaced chan struct{} // closed when another process has taken over
+	readiness   readiness
+	admin       net.Listener  // the admin server's listener; may be nil
+	predecessor *predecessor  // the process that this one takes the clients from; nil if there is none
+	established chan struct{} // closed when the proxy serves and has all clients of the previous process
+	clientsMove atomic.Bool   // clients are being transferred to the next process
+	handingOver atomic.Bool   // HandOver is running
+	replaced    chan struct{} // closed when another process has taken over
 
 	stop     chan struct{}
 	stopOnce sync.Once
@@ -84,7 +101,7 @@ type Proxy struct {
 	started  time.Time
 }
 
-// New makes a proxy that does not listen yet. cfg must not change afterwards.
+// New creates a proxy that does not listen yet. cfg must not change afterwards.
 func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Proxy, error) {
 	if log == nil {
 		log = slog.Default()
@@ -93,26 +110,34 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Master == "" && len(cfg.Sentinels) == 0 {
-		return nil, errors.New("a proxy needs either sentinels and group, or master")
+	if cfg.Master == "" && len(cfg.Sentinels) == 0 && len(cfg.Cluster) == 0 {
+		return nil, errors.New("a proxy needs either sentinels and group, or master, or cluster")
 	}
+	cfg = withLogins(*cfg)
 	p := &Proxy{
 		cfg: cfg, log: log, policy: policy, eventual: cfg.Consistency == "eventual", strong: cfg.Consistency == "strong", clock: newClock(),
-		limitsOutput: cfg.OutputLimits.Normal.Hard > 0 || cfg.OutputLimits.Normal.Soft > 0,
-		trouble:      make(map[string]string), leaderless: make(map[string]string), watchedNodes: make(map[string]string), reached: make(map[string]*reached),
-		readsWanted: make(chan struct{}, 1), readsStalled: make(chan string, 1),
-		replaced: make(chan struct{}), stop: make(chan struct{}), started: time.Now(),
+		watchedNodes: make(map[string]string), progress: make(map[string]*freshness.Progress),
+		pollSignals: newPollSignals(), layoutChanged: make(chan struct{}, 1),
+		directFanouts: make(chan struct{}, maxDirectFanouts),
+		established:   make(chan struct{}), replaced: make(chan struct{}), stop: make(chan struct{}), started: time.Now(),
 	}
-	if policy != readMaster && !p.eventual {
-		p.answered = newAnswered()
+	group := &sharedShard{}
+	if policy != route.MasterOnly && !p.eventual {
+		group.fresh = freshness.NewTable()
 	}
-	p.group = newGroupChoice(cfg.Sentinels, &p.watch)
-	p.figures = figures{p: p, links: nodeLinks{}, silent: map[string]bool{}}
+	p.shards = []*sharedShard{group}
+	p.groupStats = groupStats{p: p, links: nodeLinks{}, silent: map[string]bool{}}
 	p.own = credentials{cfg.AuthUser, cfg.AuthPass, cfg.AuthUser != "" || cfg.AuthPass != ""}
 	p.hold.maxBytes, p.hold.maxCommands = cfg.HoldMaxBytes, int64(cfg.HoldMaxCommands)
+	if err := p.settings.init(p); err != nil {
+		return nil, err
+	}
 	if err := p.loadTLS(); err != nil {
 		return nil, err
 	}
+	p.source = discovery.New(cfg, p.clientTLS, log, &p.watch)
+	p.memory = memlimit.Open()
+	p.hold.maxBytes = min(p.hold.maxBytes, p.clientBudgets()[processBudget]/2) // requests that wait for a master get at most half of the client memory limit, so that they alone cannot cause evictions
 	p.server = netio.NewServer(netio.Options{
 		Addrs: listenAddrs(cfg), Loops: loopCount(cfg), Accept: p.accept,
 		UnixPerm: os.FileMode(cfg.UnixPerm), KeepAlive: cfg.TCPKeepalive, Log: log, TLS: p.listenerTLS,
@@ -120,25 +145,25 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Proxy, error) {
 	return p, nil
 }
 
-func policyOf(cfg *conf.ProxyConfig) (readPolicy, error) {
+func policyOf(cfg *conf.ProxyConfig) (route.Policy, error) {
 	if cfg.Consistency == "strong" {
-		return readMaster, nil
+		return route.MasterOnly, nil
 	}
 	switch cfg.ReadPolicy {
 	case "", "prefer-replica":
-		return readPrefer, nil
+		return route.PreferReplica, nil
 	case "master":
-		return readMaster, nil
+		return route.MasterOnly, nil
 	case "replica":
-		return readReplica, nil
+		return route.ReplicaOnly, nil
 	case "nearest":
-		return readNearest, nil
+		return route.Nearest, nil
 	}
-	return 0, fmt.Errorf("read-policy %q is not known", cfg.ReadPolicy)
+	return 0, fmt.Errorf("unknown read-policy %q", cfg.ReadPolicy)
 }
 
-// loopCount leaves half of the processors to the kernel's share of the work, and to the other
-// processes of the machine.
+// loopCount returns the number of event loops. The default leaves half of the CPUs to the kernel and
+// other processes.
 func loopCount(cfg *conf.ProxyConfig) int {
 	if cfg.EventLoops > 0 {
 		return cfg.EventLoops
@@ -146,58 +171,14 @@ func loopCount(cfg *conf.ProxyConfig) int {
 	return max(1, runtime.GOMAXPROCS(0)/2)
 }
 
-func listenAddrs(cfg *conf.ProxyConfig) []string {
-	var all []string
-	for _, bind := range cfg.BindAddrs() {
-		if bind.Optional && !canListen(bind.Join(0)) {
-			continue
-		}
-		if cfg.Port != 0 {
-			all = append(all, "tcp://"+bind.Join(cfg.Port))
-		}
-		if cfg.TLS.Port != 0 {
-			all = append(all, "tls://"+bind.Join(cfg.TLS.Port))
-		}
-	}
-	if cfg.UnixSocket != "" {
-		all = append(all, "unix://"+cfg.UnixSocket)
-	}
-	return all
-}
-
-// canListen reports whether this machine has the address.
-func canListen(addr string) bool {
-	ln, err := net.Listen("tcp", addr)
-	if err != nil {
-		return false
-	}
-	ln.Close()
-	return true
-}
-
 // Start listens, and returns once clients can connect.
 func (p *Proxy) Start() error {
-	if p.cfg.Master != "" {
-		p.watch.Offer(staticTopology(p.cfg))
-	}
-	if err := p.fitClients(); err != nil {
-		return err
-	}
-	p.spawn(p.spreadTopology)
 	p.spawn(p.pollReplicas)
+	p.spawn(p.settings.run)
 	if p.countsReplicas() {
-		p.spawn(p.figures.run)
+		p.spawn(p.groupStats.run)
 	}
-	err := p.inherit()
-	if err == nil {
-		p.watchSentinels() // after inherit, which may tell the group
-		err = p.server.Start()
-	}
-	if err != nil {
-		p.Close()
-		return err
-	}
-	if err := p.startAdmin(); err != nil {
+	if err := p.open(); err != nil {
 		p.Close()
 		return err
 	}
@@ -206,10 +187,30 @@ func (p *Proxy) Start() error {
 	return nil
 }
 
-// OnReady has f called once clients can connect. It must be called before Run.
+// open starts topology discovery and opens the listeners. The client ports come last, so that a new
+// process that fails during a reload has not accepted any client.
+func (p *Proxy) open() error {
+	if p.predecessor != nil {
+		defer p.predecessor.admin.Close()
+	}
+	if err := p.inherit(); err != nil {
+		return err
+	}
+	p.spawn(p.discover) // must follow p.inherit, which may supply the previous process's topology
+	p.spawn(p.watchMasterReach)
+	if err := p.awaitReady(); err != nil {
+		return err
+	}
+	if err := p.startAdmin(); err != nil {
+		return err
+	}
+	return p.server.Start()
+}
+
+// OnReady registers f to be called once clients can connect. It must be called before Run.
 func (p *Proxy) OnReady(f func()) { p.ready = f }
 
-// Run starts the proxy, and serves until ctx is done or the proxy cannot go on.
+// Run starts the proxy, and serves until ctx is done or the proxy cannot continue.
 func (p *Proxy) Run(ctx context.Context) error {
 	if err := p.Start(); err != nil {
 		return err
@@ -220,10 +221,12 @@ func (p *Proxy) Run(ctx context.Context) error {
 	return p.serve(ctx)
 }
 
-// serve waits until a started proxy is to stop, and stops it.
+// serve blocks until ctx is done, a new process has taken over, or the server fails. It then shuts the
+// proxy down.
 func (p *Proxy) serve(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
+		p.linger()
 		p.drain()
 		return p.Close()
 	case <-p.replaced:
@@ -245,6 +248,7 @@ func (p *Proxy) Close() error {
 		defer cancel()
 		err = p.server.Stop(ctx)
 		p.done.Wait()
+		p.memory.Close()
 	})
 	return err
 }
@@ -258,24 +262,7 @@ func (p *Proxy) spawn(fn func()) {
 	}()
 }
 
-// accept makes the session of a new client connection.
-func (p *Proxy) accept(conn *netio.Conn) netio.Session {
-	l := p.loopOf(conn)
-	if why := p.whyNotAccepted(conn); why != nil {
-		conn.Write(why)
-		return nil
-	}
-	p.clients.Add(1)
-	c := &client{loop: l, conn: conn, connectedAt: p.clock.now()}
-	c.id = p.nextID.Add(1)
-	c.requests.BulkLimit = int(p.cfg.ProtoMaxBulkLen)
-	c.beginSession()
-	l.clients[c.id] = c
-	l.stats.connections++
-	return c
-}
-
-// loopOf returns the loop of a connection, and makes it for the first one there.
+// loopOf returns the loop of a connection, creating it if necessary.
 func (p *Proxy) loopOf(conn *netio.Conn) *loop {
 	l, _ := conn.Loop().Local.(*loop)
 	if l == nil {
@@ -283,64 +270,20 @@ func (p *Proxy) loopOf(conn *netio.Conn) *loop {
 		p.mu.Lock()
 		p.loops = append(p.loops, l)
 		p.mu.Unlock()
-		l.setTopology(p.watch.Current()) // it may have changed before the loop was listed
+		l.loadTopology() // the topology may have changed before l was added to p.loops
 	}
 	return l
 }
 
-// whyNotAccepted returns the error for a connection that is not accepted; nil when it is.
-func (p *Proxy) whyNotAccepted(conn *netio.Conn) []byte {
-	if p.maxClients > 0 && p.clients.Load() >= p.maxClients {
-		return errMaxOpen
-	}
-	if p.cfg.ProtectedMode && p.cfg.RequirePass == "" {
-		if a, ok := conn.RemoteAddr().(*net.TCPAddr); ok && !a.IP.IsLoopback() {
-			return errProtected
-		}
-	}
-	return nil
-}
-
-// spreadTopology passes each new topology on to every loop.
-func (p *Proxy) spreadTopology() {
-	var last, served *topology.Topology // served is the last one whose master served
-	for {
-		t, changed := p.watch.Next()
-		if t != nil {
-			p.noteTopology(last, t)
-			last = t
-			loops := p.allLoops()
-			var r *resubscription
-			if t.Serves() {
-				if served != nil && !sameMaster(t, served) {
-					r = newResubscription(p, len(loops))
-				}
-				served = t
-			}
-			for _, l := range loops {
-				l.io.Post(func() {
-					l.setTopology(t)
-					r.count(l)
-				})
-			}
-		}
-		select {
-		case <-changed:
-		case <-p.stop:
-			return
-		}
-	}
-}
-
-// eachLoop has every loop run fn, some time soon.
+// eachLoop runs fn asynchronously on every loop.
 func (p *Proxy) eachLoop(fn func(*loop)) {
 	for _, l := range p.allLoops() {
 		l.io.Post(func() { fn(l) })
 	}
 }
 
-// sumLoops has every loop run fn, and returns the sum of the results. Loops do not block, so that takes
-// little time; after the proxy has stopped the result means nothing.
+// sumLoops runs fn on every loop, waits, and returns the sum of the results. The result is meaningless
+// once the proxy has stopped.
 func (p *Proxy) sumLoops(fn func(*loop) int) (sum int) {
 	loops := p.allLoops()
 	results := make(chan int, len(loops))
@@ -363,3 +306,30 @@ func (p *Proxy) allLoops() []*loop {
 	defer p.mu.Unlock()
 	return append([]*loop(nil), p.loops...)
 }
+
+// untilStop returns a context that is canceled when the proxy stops. The caller must call cancel.
+func (p *Proxy) untilStop() (ctx context.Context, cancel context.CancelFunc) {
+	ctx, cancel = context.WithCancel(context.Background())
+	go func() {
+		select {
+		case <-p.stop:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
+// stopping reports whether the proxy is closed.
+func (p *Proxy) stopping() bool {
+	select {
+	case <-p.stop:
+		return true
+	default:
+		return false
+	}
+}
+
+// OnSentinels registers f to receive the current sentinels when the configured list is out of date. It
+// must be called before Run.
+func (p *Proxy) OnSentinels(f func(addrs []string)) { p.source.OnSentinels = f }

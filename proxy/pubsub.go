@@ -2,21 +2,25 @@ package proxy
 
 import (
 	"bytes"
-	"maps"
-	"slices"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/route"
 )
 
-// subscriptions are what a dedicated connection delivers without being asked each time. They
-// belong to the session: when the connection is lost, another one takes them over.
+// subscriptions mirrors the pub/sub, MONITOR and tracking state of a dedicated connection, so that it can
+// be restored on another one. It changes only when the node confirms a request.
 type subscriptions struct {
-	sets       [3]map[string]struct{} // by subKind
-	monitoring bool                   // MONITOR
-	tracking   []byte                 // the CLIENT TRACKING ON in force; nil without one
-	noTouch    bool                   // CLIENT NO-TOUCH is on
-	redirect   *redirection           // who gets its invalidations; nil: the client itself
+	sets        [3]map[string]struct{} // the subscribed channels and patterns, indexed by subKind
+	monitoring  bool                   // the connection is in MONITOR mode
+	tracking    []byte                 // a CLIENT TRACKING ON request with the current options and prefixes; nil if tracking is off
+	noTouch     bool                   // CLIENT NO-TOUCH is on
+	redirect    *redirection           // the REDIRECT target of invalidations; nil if the client receives them itself
+	tracksAll   bool                   // CLIENT TRACKING BCAST was enabled without a prefix, so it covers all keys even if prefixes were added
+	caching     bool                   // CLIENT CACHING applies to the next command
+	cachingSent bool                   // CLIENT CACHING was sent, possibly not yet confirmed
+	flushOwed   bool                   // the client still has to be told to flush its client-side cache; the message was postponed because the connection uses RESP2
+	changing    bool                   // a request that may change these fields is still unanswered
 }
 
 type subKind int
@@ -24,23 +28,24 @@ type subKind int
 const (
 	channels subKind = iota
 	patterns
-	shards
+	shardChannels
 )
 
 var subscribeWords = [3]string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"}
 
 var unsubscribeWords = [3]string{"UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"}
 
-// subscribeKinds tells what each command of the SUBSCRIBE family does.
+// subscribeKinds reports what each command of the SUBSCRIBE family does.
 var subscribeKinds = map[string]struct {
 	kind subKind
 	add  bool
 }{
-	"subscribe": {channels, true}, "psubscribe": {patterns, true}, "ssubscribe": {shards, true},
-	"unsubscribe": {channels, false}, "punsubscribe": {patterns, false}, "sunsubscribe": {shards, false},
+	"subscribe": {channels, true}, "psubscribe": {patterns, true}, "ssubscribe": {shardChannels, true},
+	"unsubscribe": {channels, false}, "punsubscribe": {patterns, false}, "sunsubscribe": {shardChannels, false},
 }
 
-// takesMessages has a dedicated upstream expect what is delivered without being asked.
+// takesMessages prepares a client's dedicated node connection to receive data other than replies, such
+// as pub/sub messages.
 func (u *upstream) takesMessages() {
 	if u.subscriptions == nil {
 		u.subscriptions = &subscriptions{}
@@ -48,7 +53,8 @@ func (u *upstream) takesMessages() {
 	}
 }
 
-// endMessages undoes takesMessages.
+// endMessages discards the upstream's subscription state and stops counting it as a subscriber
+// connection.
 func (u *upstream) endMessages() {
 	if u.subscriptions != nil {
 		u.subscriptions = nil
@@ -56,19 +62,20 @@ func (u *upstream) endMessages() {
 	}
 }
 
-// any reports whether anything is to be delivered.
+// any reports whether the client needs a node connection of its own: it has subscriptions, MONITOR,
+// tracking or NO-TOUCH, or a request that may change them is unanswered.
 func (s *subscriptions) any() bool {
-	return s != nil && (s.count() > 0 || s.monitoring || s.tracking != nil || s.noTouch)
+	return s != nil && (s.changing || s.count() > 0 || s.monitoring || s.tracking != nil || s.noTouch)
 }
 
 func (s *subscriptions) count() int {
 	if s == nil {
 		return 0
 	}
-	return len(s.sets[channels]) + len(s.sets[patterns]) + len(s.sets[shards])
+	return len(s.sets[channels]) + len(s.sets[patterns]) + len(s.sets[shardChannels])
 }
 
-// change begins or ends a subscription, and reports whether that is new.
+// change adds or removes a subscription, and reports whether the set has changed.
 func (s *subscriptions) change(kind subKind, add bool, name string) bool {
 	set := s.sets[kind]
 	_, has := set[name]
@@ -83,117 +90,88 @@ func (s *subscriptions) change(kind subKind, add bool, name string) bool {
 	return has != add
 }
 
-// subscribe queues a command of the SUBSCRIBE family. Each channel gets a reply of its own, so
-// the number of replies is known. UNSUBSCRIBE without arguments is sent with the channels'
-// names, since on another connection it would find none. CLIENT REPLY OFF leaves out errors only:
-// the other replies are messages.
+// subscribe queues a command of the SUBSCRIBE family. Each channel gets its own reply, so the number
+// of replies is known. UNSUBSCRIBE without arguments is sent with explicit channel names, because if
+// it were resent on a new connection it would find no subscriptions. CLIENT REPLY OFF suppresses only
+// errors, since the confirmations count as pub/sub messages.
 func (c *client) subscribe(cmd *command.Command, args [][]byte) bool {
-	if c.sharesSubscriptions() {
+	if c.sharesSubscriptions(c.loop.ownSubscribers) {
 		return c.subscribeShared(cmd, args)
 	}
-	if c.current != nil && c.current != c.dedicated {
+	if c.pendingOutside(c.dedicated) || len(args) == 1 && c.current.changesSubscriptions() {
 		return false
 	}
 	if !c.claim() {
 		return true
 	}
-	c.dedicated.takesMessages()
-	s, what := c.dedicated.subscriptions, subscribeKinds[cmd.Name]
-	names := make([]string, 0, len(args)) // outlives the request
-	for _, name := range args[1:] {
-		names = append(names, string(name))
-	}
+	s, what := c.dedicated.beginChange(), subscribeKinds[cmd.Name]
 	if len(args) == 1 {
-		names = slices.AppendSeq(names, maps.Keys(s.sets[what.kind]))
+		args = append(args[:1:1], sortedNames(s.sets[what.kind])...)
 	}
-	var added []string
-	for _, name := range names {
-		if s.change(what.kind, what.add, name) && what.add {
-			added = append(added, name)
-		}
-	}
-	want, muted, awaited := int32(max(1, len(names))), c.muted(), c.dedicated.awaitNewSubscriber()
+	want, muted, awaited := int32(max(1, len(args)-1)), c.muted(), c.dedicated.awaitNewSubscriber()
 	x := &extra{replies: want, onReply: func(frame []byte) ([]byte, bool) {
 		awaited.end()
-		if frame[0] != '-' {
-			return nil, false
+		if _, name := firstBulks(frame); name != nil {
+			s.change(what.kind, what.add, string(name))
 		}
-		for _, name := range added { // the user may not run it
-			s.change(what.kind, false, name)
-		}
-		c.giveBackDedicated()
-		return nil, muted
+		return nil, muted && frame[0] == '-'
 	}}
-	request := resp.AppendCommand(nil, append([]string{cmd.Name}, names...)...)
-	c.enqueue(c.dedicated, entry{client: c, cmd: cmd, repliesLeft: want, kind: kindRead, extra: x}, request)
-	c.giveBackDedicated()
+	c.enqueue(c.dedicated, entry{client: c, cmd: cmd, repliesLeft: want, kind: kindRead, extra: x}, resp.AppendRequest(nil, args))
 	return true
 }
 
-// monitor makes the client's connection a monitor, for good.
+// beginChange marks the subscriptions as changing and returns them. Call it before queuing a request
+// that may change them. The client then keeps its dedicated node connection u at least until all its
+// requests are answered.
+func (u *upstream) beginChange() *subscriptions {
+	u.takesMessages()
+	u.subscriptions.changing = true
+	return u.subscriptions
+}
+
+// changesSubscriptions reports whether unanswered requests in u may change a client's subscriptions. u
+// may be nil. Replies that the proxy generates itself can depend on the subscriptions, so they have to
+// wait in that case.
+func (u *upstream) changesSubscriptions() bool {
+	return u != nil && (u.broadcast != nil || u.subscriptions != nil && u.subscriptions.changing)
+}
+
+// ownerAnswered is called when the client that owns this dedicated upstream has received all its
+// replies. It releases the upstream if the client no longer needs it.
+func (u *upstream) ownerAnswered() {
+	if s := u.subscriptions; s != nil && s.flushOwed {
+		u.flushCache()
+	}
+	switch c := u.owner; {
+	case c.dedicated != u:
+		u.release()
+	case u.changesSubscriptions():
+		u.subscriptions.changing = false
+		c.giveBackDedicated()
+	}
+}
+
+// monitor makes the client's connection a monitor once the master has agreed. As in Redis, a second MONITOR
+// has no reply.
 func (c *client) monitor(frame []byte) bool {
-	if c.current != nil && c.current != c.dedicated {
+	if c.pending > 0 {
 		return false
 	}
-	if !c.claim() {
+	if c.monitors || !c.claim() {
 		return true
 	}
-	c.dedicated.singleUse = true
-	c.dedicated.takesMessages()
-	s := c.dedicated.subscriptions
-	s.monitoring = true
-	c.noteMonitor(true)
-	x := &extra{onReply: func(frame []byte) ([]byte, bool) {
-		if frame[0] == '-' { // the user may not run it
-			s.monitoring = false
-			c.noteMonitor(false)
-			c.giveBackDedicated()
+	u := c.dedicated
+	s := u.beginChange()
+	u.sendSetting(c.lastCommand, frame, func(reply []byte) {
+		if reply[0] != '-' {
+			u.singleUse, s.monitoring = true, true
+			c.noteMonitor(true)
 		}
-		return nil, false
-	}}
-	return c.enqueueDedicated(c.dedicated, entry{repliesLeft: 1, kind: kindRead, extra: x}, frame)
+	})
+	return true
 }
 
-// restore queues the requests that bring a new connection to the state of the lost one, ahead
-// of everything else in the upstream.
-func (s *subscriptions) restore(u *upstream) {
-	old := u.queue
-	u.queue = queue{}
-	again := func(want int, request []byte) {
-		x := &extra{onReply: func(frame []byte) ([]byte, bool) {
-			if c := u.owner; frame[0] == '-' && c != nil { // the user has lost the right to subscribe, and so to stay
-				c.closeWhenAnswered()
-			}
-			return nil, false
-		}}
-		u.queue.push(entry{repliesLeft: int32(want), kind: kindOwn, extra: x}, request)
-	}
-	for kind, set := range s.sets {
-		if len(set) == 0 {
-			continue
-		}
-		args := []string{subscribeWords[kind]}
-		for name := range set {
-			args = append(args, name)
-		}
-		again(len(set), resp.AppendCommand(nil, args...))
-	}
-	if s.monitoring {
-		again(1, resp.AppendCommand(nil, "MONITOR"))
-	}
-	if s.noTouch {
-		again(1, noTouchRequest)
-	}
-	if s.tracking != nil {
-		again(1, s.tracking)
-		u.deliverInvalidation(invalidateAll) // keys may have changed meanwhile, and no node can tell which
-	}
-	u.awaitSubscriptions()
-	old.each(func(e *entry, frame []byte, _ bool) { u.queue.push(*e, frame) })
-}
-
-// takeMessage passes on what a subscriber's connection delivers by itself. It returns false for
-// the reply to a request that is no subscription.
+// takeMessage forwards a message or a subscription confirmation. It returns false for any other frame.
 func (s *subscriptions) takeMessage(uc *upstreamConn, frame []byte) bool {
 	u := uc.upstream
 	if frame[0] == '*' && u.awaitsArray() {
@@ -226,14 +204,19 @@ func (s *subscriptions) takeMessage(uc *upstreamConn, frame []byte) bool {
 	return false
 }
 
-// awaitsArray reports whether an array that arrives now is a reply, although it may look like a message.
-// RESP3 has push frames for messages. In RESP2 a subscriber can do nothing but subscribe and PING.
+// awaitsArray reports whether an array that arrives now is the reply to a command, even if it looks
+// like a pub/sub message. This is always so in RESP3, where messages are push frames. In RESP2 it is
+// never so while the connection is subscribed, because a subscriber may run only the SUBSCRIBE family
+// and PING.
 func (u *upstream) awaitsArray() bool {
 	if u.set.key.proto == 3 {
 		return true
 	}
+	if u.subscriptions.count() > 0 {
+		return false
+	}
 	cmd := u.queue.peekCommand()
-	return cmd != nil && cmd != pingCommand && classes[cmd.ID] != classSubscribe
+	return cmd != nil && cmd != pingCommand && route.ClassOf(cmd) != route.Subscribe
 }
 
 func (u *upstream) deliverMessage(frame []byte) {
@@ -265,7 +248,8 @@ func firstBulks(frame []byte) (first, second []byte) {
 	return first, second
 }
 
-// cutBulk takes a bulk string off b; nil if b begins with something else.
+// cutBulk returns the contents of the bulk string at the start of b, and the bytes after it. Both are
+// nil if b does not begin with a complete bulk string.
 func cutBulk(b []byte) (text, rest []byte) {
 	size, rest := cutLine(b)
 	if len(size) == 0 || size[0] != '$' {
@@ -276,50 +260,4 @@ func cutBulk(b []byte) (text, rest []byte) {
 		return nil, nil
 	}
 	return rest[:n], rest[n+2:]
-}
-
-// subscriptionCount is how many channels and patterns the session is subscribed to.
-func (c *client) subscriptionCount() int { return c.subscriptions().count() + c.shared.count() }
-
-// onlySubscriber reports whether the session speaks RESP2 and is subscribed, so that it may send
-// only a few commands.
-func (c *client) onlySubscriber() bool {
-	return (c.dedicated != nil || c.shared != nil) && c.proto() == 2 && c.subscriptionCount() > 0
-}
-
-// clientUnblock is CLIENT UNBLOCK. The node knows the blocked client by the id of its dedicated
-// connection.
-func (c *client) clientUnblock(args [][]byte) bool {
-	if c.pending > 0 {
-		return false
-	}
-	if len(args) > 4 {
-		return c.reply(appendError("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try CLIENT HELP."))
-	}
-	rest := []string{}
-	if len(args) == 4 {
-		if !is(args[3], "timeout") && !is(args[3], "error") {
-			return c.reply(appendError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"))
-		}
-		rest = append(rest, string(args[3]))
-	}
-	id, okay := integer(args[2])
-	if !okay {
-		return c.reply(appendError("ERR value is not an integer or out of range"))
-	}
-	find := func(l *loop) []string {
-		victim := l.clients[id]
-		if victim == nil || victim.current == nil || !victim.current.dedicated || victim.current.conn == nil {
-			return nil
-		}
-		return []string{itoa(int(victim.current.conn.clientID))}
-	}
-	return c.askLoops(find, func(found []string) {
-		if len(found) == 0 {
-			c.reply(resp.AppendInt(nil, 0))
-			return
-		}
-		request := append([]string{"CLIENT", "UNBLOCK", found[0]}, rest...)
-		c.enqueue(c.upstreams.master, entry{client: c, repliesLeft: 1, kind: kindRead}, resp.AppendCommand(nil, request...))
-	})
 }

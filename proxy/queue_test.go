@@ -3,6 +3,8 @@ package proxy
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -25,12 +27,23 @@ func TestQueueAgainstASlice(t *testing.T) {
 		switch rand.IntN(6) {
 		case 0, 1, 2:
 			c, frame := clients[rand.IntN(3)], fmt.Sprint("frame", step)
+			if rand.IntN(400) == 0 {
+				frame += strings.Repeat("x", readSize)
+			}
 			q.push(entry{client: c, repliesLeft: 1}, []byte(frame))
 			model = append(model, item{c: c, frame: frame})
 		case 3:
-			q.markSent(q.len())
-			for i := range model {
-				model[i].sent = true
+			q.unmarkSent(q.markSent(rand.IntN(8)))
+			from, want := q.inFlight(), ""
+			b := q.markSent(rand.IntN(12))
+			for i := from; i < from+b.entries; i++ {
+				model[i].sent, want = true, want+model[i].frame
+			}
+			if b.large != nil {
+				b.frames = b.large.frame
+			}
+			if string(b.frames) != want {
+				t.Fatalf("step %d: sent %.80q, want %.80q", step, b.frames, want)
 			}
 		case 4:
 			if len(model) > 0 && model[0].sent {
@@ -54,16 +67,19 @@ func TestQueueAgainstASlice(t *testing.T) {
 				model = rest
 			}
 		}
-		i, unsent := 0, ""
+		i, size, unsent := 0, 0, ""
 		q.each(func(e *entry, frame []byte, sent bool) {
 			if m := model[i]; m.c != e.client || m.frame != string(frame) || m.sent != sent {
 				t.Fatalf("step %d, entry %d: %v %q %v, want %v", step, i, e.client, frame, sent, m)
 			}
-			if !sent {
+			if size += len(frame); !sent && len(frame) <= readSize {
 				unsent += string(frame)
 			}
 			i++
 		})
+		if q.bytes() != size || q.hasUnsent() != slices.ContainsFunc(model, func(m item) bool { return !m.sent }) {
+			t.Fatalf("step %d: %d bytes, want %d; hasUnsent is %v", step, q.bytes(), size, q.hasUnsent())
+		}
 		if i != len(model) || string(q.unsent()) != unsent {
 			t.Fatalf("step %d: %d entries, want %d; unsent %q, want %q", step, i, len(model), q.unsent(), unsent)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
@@ -71,6 +72,7 @@ func TestRefusedLoginIsLogged(t *testing.T) {
 
 // When the proxy cannot connect to a fixed master, the log says so once.
 func TestUnreachableMasterIsLogged(t *testing.T) {
+	testkit.Slow(t)
 	log, addr := startLogged(t, "--master", freeport.Addr(t), "--hold-timeout", "300ms")
 	if got := connect(t, addr).do("GET", "k"); !strings.Contains(got, "connection refused") { // many attempts later
 		t.Errorf("the reply is %q", got)
@@ -83,6 +85,7 @@ func TestUnreachableMasterIsLogged(t *testing.T) {
 // A sentinel that does not monitor the group is reached: the log says what is wrong, once, and
 // so does the reply to a request.
 func TestUnknownGroupIsLogged(t *testing.T) {
+	testkit.Slow(t)
 	sentinel, err := net.Listen("tcp", freeport.Addr(t))
 	if err != nil {
 		t.Fatal(err)

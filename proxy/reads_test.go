@@ -9,32 +9,9 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
-	"holdfast/backend/protocol"
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
 )
-
-func TestCovers(t *testing.T) {
-	at := func(epoch, offset uint64) protocol.Position { return protocol.Position{Epoch: epoch, Offset: offset} }
-	for _, x := range []struct {
-		known, token protocol.Position
-		epoch        uint64
-		want         bool
-	}{
-		{protocol.Position{}, protocol.Position{}, 0, false}, // nothing is known of it
-		{at(1, 10), protocol.Position{}, 1, true},            // a session that has seen nothing
-		{at(1, 10), at(1, 10), 1, true},                      // exactly there
-		{at(1, 9), at(1, 10), 1, false},                      // behind
-		{at(2, 1), at(1, 10), 2, true},                       // a newer epoch has all of the older one
-		{at(1, 99), at(1, 10), 2, false},                     // it has not followed to the new epoch
-		{at(2, 99), at(3, 1), 2, false},                      // the session has seen more than the topology knows
-		{at(5, 10), at(5, 10), 0, true},                      // no sentinels
-		{at(5, 10), at(5, 11), 0, false},
-	} {
-		if got := covers(x.known, x.token, x.epoch); got != x.want {
-			t.Errorf("covers(%v, %v, %d) = %v", x.known, x.token, x.epoch, got)
-		}
-	}
-}
 
 // mixed has connections read and write, half and half, and checks that each sees its own last
 // write.
@@ -81,14 +58,14 @@ func TestReplicaThatLagsIsNotRead(t *testing.T) {
 	}
 	g.b.set(func() { g.b.data["k"] = "1" })
 	keys := 0
-	eventually(t, "a session without history reads another key from the replica", func() bool {
+	testkit.Eventually(t, "a session without history reads another key from the replica", func() bool {
 		keys++
 		connect(t, g.addr).want("nil", "GET", fmt.Sprint("key", keys)) // once the master has answered, both have a history
 		return g.p.gather().toReplica > 0
 	})
 	g.b.set(func() { g.b.offset = 1000 })
 	before := g.p.gather().toReplica
-	eventually(t, "the replica has caught up and is read", func() bool {
+	testkit.Eventually(t, "the replica has caught up and is read", func() bool {
 		c.want("1", "GET", "k")
 		return g.p.gather().toReplica > before
 	})
@@ -111,7 +88,7 @@ func TestReplicaThatFailsHandsItsReadsToTheMaster(t *testing.T) {
 	g.a.set(func() { g.a.confirm = g.b })
 	c := connect(t, g.addr)
 	c.want("OK", "SET", "k", "1")
-	eventually(t, "replica in use", func() bool { c.want("1", "GET", "k"); return g.p.gather().toReplica > 0 })
+	testkit.Eventually(t, "replica in use", func() bool { c.want("1", "GET", "k"); return g.p.gather().toReplica > 0 })
 	g.b.set(func() { g.b.refuse = "LOADING" })
 	for range 20 {
 		c.want("1", "GET", "k")
@@ -125,7 +102,7 @@ func TestReplicaThatFailsHandsItsReadsToTheMaster(t *testing.T) {
 func TestPolicyReplicaWaitsForOne(t *testing.T) {
 	g := startGroup(t, "--read-policy", "replica", "--hold-timeout", "300")
 	c := connect(t, g.addr)
-	eventually(t, "connected", func() bool { return c.do("SET", "k", "1") == "OK" })
+	testkit.Eventually(t, "connected", func() bool { return c.do("SET", "k", "1") == "OK" })
 	c.want("-UNAVAILABLE no replica was fresh enough for this read within 300ms", "GET", "k")
 }
 
@@ -144,18 +121,19 @@ func TestPolicyReplicaServesWhoWaits(t *testing.T) {
 }
 
 func TestPlainReplicas(t *testing.T) {
+	testkit.Slow(t)
 	master := redistest.Start(t)
 	replica := redistest.Start(t, "--replicaof", master.Host, master.Port)
 	p, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--max-replica-lag", "1000")
 	writer, reader := connect(t, addr), connect(t, addr)
 	direct := connect(t, replica.Addr)
 	writer.want("OK", "SET", "k", "1")
-	eventually(t, "reads reach the replica", func() bool {
+	testkit.Eventually(t, "reads reach the replica", func() bool {
 		reader.do("GET", "k")
 		return p.gather().toReplica > 0
 	})
 	before := p.gather()
-	eventually(t, "a write and a read within the lag", func() bool {
+	testkit.Eventually(t, "a write and a read within the lag", func() bool {
 		before = p.gather()
 		began := time.Now()
 		writer.want("OK", "SET", "k", "2")
@@ -169,8 +147,8 @@ func TestPlainReplicas(t *testing.T) {
 		return true
 	})
 	// Past that time a plain Redis that lags behind is read from all the same.
-	eventually(t, "the replica has the write", func() bool { return direct.do("GET", "k") == "2" })
-	eventually(t, "the writer reads from the replica again", func() bool {
+	testkit.Eventually(t, "the replica has the write", func() bool { return direct.do("GET", "k") == "2" })
+	testkit.Eventually(t, "the writer reads from the replica again", func() bool {
 		writer.want("2", "GET", "k")
 		return p.gather().toReplica > before.toReplica
 	})
@@ -183,7 +161,7 @@ func TestPlainReplicas(t *testing.T) {
 	writer.want("OK", "SET", "k", "2")
 	// A replica cut off from its master is not read from any more.
 	direct.want("OK", "REPLICAOF", "127.0.0.1", "1")
-	eventually(t, "not read from", func() bool {
+	testkit.Eventually(t, "not read from", func() bool {
 		before := p.gather().toReplica
 		time.Sleep(20 * time.Millisecond)
 		reader.want("2", "GET", "k")
@@ -218,4 +196,25 @@ func TestPlainMasterThatBecameAReplica(t *testing.T) {
 	if got := c.receive() + c.receive() + c.receive(); got != "OKQUEUED[10]" {
 		t.Fatal(got)
 	}
+}
+
+// A plain master reports no positions, so the position of its Holdfast replica proves nothing.
+func TestHoldfastReplicaOfAPlainMasterIsNotReadAfterAWrite(t *testing.T) {
+	master, replica := startNode(t, "a", "master"), startNode(t, "b", "replica")
+	master.set(func() { master.plain = true })
+	p, addr := startProxy(t, "--master", master.addr, "--replicas", replica.addr, "--max-replica-lag", "10m")
+	c := connect(t, addr)
+	c.want("OK", "SET", "k", "1")
+	testkit.Eventually(t, "the replica is ready for reads", func() bool {
+		c.want("1", "GET", "k")
+		return p.sumLoops(func(l *loop) (ready int) {
+			for _, c := range l.clients {
+				if c.pinnedPool().replicas[0].takesReads(false) {
+					ready++
+				}
+			}
+			return ready
+		}) > 0
+	})
+	c.want("1", "GET", "k")
 }

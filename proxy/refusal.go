@@ -1,28 +1,33 @@
 package proxy
 
-import "holdfast/backend/command"
+import (
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+)
 
-// A plain Redis refuses requests one by one, and may execute those that follow a refused one on
-// the same connection. So nothing more is sent on that connection, and each reply that is still
-// to come decides about its own request:
+// A plain Redis refuses individual requests, with errors such as READONLY or LOADING, and may still
+// execute later requests on the same connection. So after a refusal the proxy sends nothing more on
+// that connection, and handles each request in flight according to its own reply:
 //
-//  1. After a refusal, the request was not executed and is sent again.
-//  2. Any other reply to a client that has a request under 1 must not overtake the reply to
-//     that request. So a read is sent again too, and the reply to a write waits.
+//  1. A refused request was not executed, and is resent.
+//  2. If a client has a request that is to be resent, the replies to its later requests must not
+//     overtake the reply to that request. So a later read is resent too, and the reply to a later write
+//     waits.
 //  3. All other clients get their replies.
 
-// isScript reports whether a command runs a script or function, which may answer an error in the
-// words of a refusal after it has changed something.
+// isScript reports whether a command runs a script or function. A script can return an error such as
+// READONLY after it has modified data.
 func isScript(c *command.Command) bool {
 	return c != nil && (c.Name == "eval" || c.Name == "evalsha" || c.Name == "fcall")
 }
 
-// takeRefusal takes the refusal of the request at the head. It returns false when the text may
-// come from a script.
+// takeRefusal handles an error such as READONLY by setting the oldest request aside to be resent. It
+// does nothing and returns false if the request is a script that may have modified data before the
+// error.
 func (uc *upstreamConn) takeRefusal(frame []byte) bool {
 	u := uc.upstream
 	e := u.queue.peek()
-	if isScript(e.cmd) {
+	if isScript(e.cmd) && !uc.noteRefusedScript(e, frame) {
 		return false
 	}
 	if uc.toResend == nil {
@@ -40,37 +45,43 @@ func (uc *upstreamConn) takeRefusal(frame []byte) bool {
 	return true
 }
 
-// takeRefusedBlock counts the replies to a transaction of which a command was refused. The last
-// reply, that to EXEC, says that nothing was executed.
+// takeRefusedBlock consumes one reply to a transaction in which the node has refused a command. The
+// last reply, the one to EXEC, means that nothing was executed, so the whole transaction can then be
+// resent.
 func (uc *upstreamConn) takeRefusedBlock() {
 	e := uc.upstream.queue.peek()
 	if e.repliesLeft--; e.repliesLeft > 0 {
 		return
 	}
 	e.repliesLeft, e.extra.refused = e.extra.replies, false
-	if !uc.answerIfOverwritten() {
+	if e.extra.watched { // the next connection would run the transaction without its WATCH
+		uc.toResend.push(newLocalReply(e, e.extra.reply), nil)
+		uc.upstream.queue.pop()
+	} else if !uc.answerIfOverwritten() {
 		uc.resendHead(*e)
 	}
 }
 
-// resendHead moves the request at the head to those that are sent again.
+// resendHead moves e, the oldest request in the queue, to uc.toResend, to be sent again on the next
+// connection.
 func (uc *upstreamConn) resendHead(e entry) {
 	u := uc.upstream
-	frame := u.queue.log[u.queue.headAt : u.queue.headAt+e.size]
+	frame := u.queue.firstFrame()
 	now := u.loop.proxy.clock.now()
 	if e.heldSince == 0 {
 		e.heldSince = now
 	}
 	if e.kind == kindBlocking {
-		frame = withRemainingTimeout(&e, frame, now)
+		frame = uc.reissue(u.loop, &e, frame)
 	}
 	uc.toResend.push(e, frame)
 	u.queue.pop()
 }
 
-// holdBackReply keeps a reply from overtaking an earlier request of its client that is sent
-// again. It returns false when the client has none. Of several replies to one request the last
-// decides.
+// holdBackReply keeps a client's replies in order when one of its earlier requests has to be resent.
+// If the given reply answers a read, it is dropped and the read is resent too. If it answers a write,
+// it is queued behind the earlier request. Of a request with several replies, only the last reply is
+// treated this way. The result is false if the client has no request to resend.
 func (uc *upstreamConn) holdBackReply(frame []byte) bool {
 	u := uc.upstream
 	e := *u.queue.peek()
@@ -90,8 +101,8 @@ func (uc *upstreamConn) holdBackReply(frame []byte) bool {
 		}
 		uc.resendHead(e)
 	} else {
-		if uc.native && e.client.token.Before(uc.position) { // its later reads are to see what it did
-			e.client.token = uc.position
+		if uc.native { // a Holdfast node reports its replication position; record it so that the client's later reads see this write
+			e.client.reads.observe(uc.shard, uc.position)
 		}
 		uc.noteAnswered(&e, u.queue.firstFrame())
 		uc.toResend.push(newLocalReply(&e, append([]byte(nil), frame...)), nil)
@@ -100,11 +111,74 @@ func (uc *upstreamConn) holdBackReply(frame []byte) bool {
 	return true
 }
 
-// finishResend gives the connection up once all replies have come.
+// finishResend closes a connection on which a request was refused, once all outstanding replies have
+// arrived. The refused requests are resent after reconnecting.
 func (uc *upstreamConn) finishResend() {
 	u := uc.upstream
 	if u.queue.inFlight() == 0 {
 		u.disconnect(uc.refusal, false)
 		u.connectLater(uc.refusal)
 	}
+}
+
+// If replicas do not acknowledge writes in time, the data might be lost in a failover. A Holdfast
+// master then sends an "Unconfirmed" notice in place of each reply. For a write, the outcome is
+// unknown. A read is resent until a master answers it or hold-timeout expires. But a read fails if its
+// client has since written to the same keys, because the resent read would see that later write.
+
+// unconfirmed handles the master's notice that it withholds the reply to the oldest request, because
+// replicas have not acknowledged the data in time. text is the error message for the client.
+func (uc *upstreamConn) unconfirmed(text string) {
+	u := uc.upstream
+	if u.queue.inFlight() == 0 {
+		uc.fail(uc.addr + " sent a reply without a request")
+		return
+	}
+	e := u.queue.peek()
+	if e.client == nil || e.kind != kindRead {
+		if e.repliesLeft <= 1 { // count a transaction only once
+			u.loop.stats.noAcks++
+			u.flushCache() // make a CLIENT TRACKING client flush its cache, because the node dropped invalidation messages along with the reply
+		}
+		if reply := resp.AppendError(nil, text); uc.toResend == nil || !uc.holdBackReply(reply) {
+			uc.deliverReply(reply)
+		}
+		return
+	}
+	u.loop.stats.unconfirmed++
+	if uc.toResend == nil {
+		uc.toResend = &queue{}
+		uc.refusal = uc.addr + " did not get acknowledgements from its replicas in time"
+		uc.laterWrites, uc.laterWritesFrom = laterWritesIn(&u.queue, ifSent), u.queue.head
+		u.loop.stats.refusals++
+	}
+	switch {
+	case e.extra != nil && e.extra.lastOnly: // a transaction, of which more replies may come
+		e.extra.refused = true
+		uc.takeRefusedBlock()
+	case !uc.answerIfOverwritten():
+		uc.resendHead(*e)
+	}
+}
+
+// answerIfOverwritten fails the read at the head of the queue if its client has sent a later write to
+// the same keys, because a resent read would see that write. It reports whether it did so. All of the
+// node's replies to the read must have arrived.
+func (uc *upstreamConn) answerIfOverwritten() bool {
+	u := uc.upstream
+	e := u.queue.peek()
+	place := int(u.queue.head-uc.laterWritesFrom) + 1
+	if !uc.laterWrites.cover(e, u.queue.firstFrame(), place) {
+		return false
+	}
+	u.loop.stats.countOutcome(overwritten)
+	reply := outcomeReply(overwritten, e, uc.refusal)
+	if uc.toResend.hasClient(e.client) {
+		uc.toResend.push(newLocalReply(e, reply), nil)
+		u.queue.pop()
+	} else {
+		e.repliesLeft = 1
+		uc.deliverReply(reply)
+	}
+	return true
 }

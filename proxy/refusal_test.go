@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // A plain node that became a replica refuses writes one by one, and goes on answering reads. A
@@ -24,7 +25,7 @@ func TestTransactionBehindARefusedWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "refused", func() bool { return p.gather().refusals > 0 })
+	testkit.Eventually(t, "refused", func() bool { return p.gather().refusals > 0 })
 	direct.want("OK", "REPLICAOF", "NO", "ONE")
 	for _, want := range []string{"OK", "OK", "QUEUED", "QUEUED", "[1 2]", "1", "1"} {
 		if got := c.receive(); got != want {
@@ -45,9 +46,9 @@ func TestBlockedClientOutlivesItsMastersRole(t *testing.T) {
 	if err := c.Flush(c.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "blocked", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:1") })
+	testkit.Eventually(t, "blocked", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:1") })
 	direct.want("OK", "REPLICAOF", "127.0.0.1", "1")
-	eventually(t, "refused", func() bool { return p.gather().refusals > 0 })
+	testkit.Eventually(t, "refused", func() bool { return p.gather().refusals > 0 })
 	direct.want("OK", "REPLICAOF", "NO", "ONE")
 	direct.want("1", "RPUSH", "queue", "x")
 	if got := c.receive(); got != "[queue x]" {

@@ -4,53 +4,57 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/proxy/internal/freshness"
 )
 
-// replicaWatch keeps one loop's reads away from replicas that do not serve them. New reads follow the
-// poller's judgement. Reads in flight move to the master when their connection has delivered nothing for
-// stallChecks checks in a row, except for a read that the replica is busy with: it would stop the master,
-// and all writes, for just as long.
+// replicaWatch keeps one event loop's reads away from unresponsive replicas. New reads are routed by
+// the health that the poller reports. Reads in flight are resent to the master when their connection
+// has delivered nothing for stallChecks checks in a row. The exception is a long-running read that the
+// replica is executing: it would block the master, and so all writes, for just as long.
 type replicaWatch struct {
 	loop     *loop
 	armed    bool   // a check is scheduled
-	wantedAt uint32 // when the poller was last told of reads, coarse
+	wantedAt uint32 // when this loop last told the poller that it needs replicas for reads, in ms since the proxy started
 }
 
 const (
-	// Counting checks in place of time keeps a proxy that was paused itself from blaming its replicas.
+	// A replica is considered stalled after stallChecks checks without data, made stallCheck apart.
+	// Counting checks instead of elapsed time keeps the proxy from blaming replicas after its own
+	// process was paused.
 	stallCheck  = 200 * time.Millisecond
 	stallChecks = 3
 
-	wantEvery        = 1000 // ms
-	standingValidFor = 1500 // ms; an idle proxy polls less often than that
+	wantEvery      = 1000 // minimum ms between signals to the poller that replica health is needed
+	healthValidFor = 1500 // how long the result of a replica's health check stays valid, in ms; it can expire while an idle proxy polls rarely
 )
 
-// admits reports whether a replica may get a new read. As a last resort, when the master cannot take the
-// read, a slow replica may.
+// admits reports whether a replica is healthy enough for a new read. If lastResort is set, because the
+// master cannot take the read, a slow replica is accepted too.
 func (w *replicaWatch) admits(u *upstream, lastResort bool) bool {
-	switch w.standingOf(u.node) {
-	case sound:
-		return u.conn.progress.idleChecks < stallChecks
-	case slow:
+	switch w.healthOf(u.node) {
+	case freshness.Healthy:
+		return u.conn.stall.idleChecks < stallChecks
+	case freshness.Slow:
 		return lastResort
-	case unchecked:
-		return lastResort && u.set.master.isDown()
+	case freshness.Unchecked:
+		return lastResort && u.pool.master.isDown()
 	}
 	return false
 }
 
-// standingOf returns a replica's standing, and keeps the poller polling.
-func (w *replicaWatch) standingOf(n *node) standing {
+// healthOf returns a replica's health. It also tells the goroutine that polls the replicas that their
+// health is still needed.
+func (w *replicaWatch) healthOf(n *node) freshness.Health {
 	p := w.loop.proxy
 	now := p.clock.coarse()
 	if now-w.wantedAt > wantEvery || w.wantedAt == 0 {
 		w.wantedAt = now
 		trySend(p.readsWanted, struct{}{})
 	}
-	if now-n.checkedAt > standingValidFor && n.standing <= slow {
-		return unchecked
+	if now-n.checkedAt > healthValidFor && n.health <= freshness.Slow {
+		return freshness.Unchecked
 	}
-	return n.standing
+	return n.health
 }
 
 // trySend sends v unless the channel is full.
@@ -61,7 +65,8 @@ func trySend[T any](to chan<- T, v T) {
 	}
 }
 
-// arm schedules a check. It is called whenever something is sent to a replica.
+// arm schedules a check for stalled replica connections, unless one is scheduled. It is called
+// whenever something is sent to a replica.
 func (w *replicaWatch) arm() {
 	if !w.armed {
 		w.armed = true
@@ -69,28 +74,28 @@ func (w *replicaWatch) arm() {
 	}
 }
 
-// progress is what the watch knows of one connection.
-type progress struct {
-	idle       bool // it owed a reply at the last check, and nothing has arrived since
+// stallState tracks how long a replica connection has delivered nothing.
+type stallState struct {
+	idle       bool // a reply was outstanding at the last check, and nothing has arrived since
 	idleChecks int
 }
 
 func (w *replicaWatch) check() {
 	w.armed = false
-	for _, s := range w.loop.upstreamSets {
+	for s := range w.loop.pools {
 		if s.keepsDownReplica {
-			s.follow(w.loop.topology)
+			s.follow(s.shard.topology)
 		}
 		for _, u := range s.replicas {
 			if uc := u.conn; uc != nil && (!uc.open || u.queue.len() > 0) {
-				w.checkConn(u, &uc.progress)
+				w.checkConn(u, &uc.stall)
 				w.arm()
 			}
 		}
 	}
 }
 
-func (w *replicaWatch) checkConn(u *upstream, p *progress) {
+func (w *replicaWatch) checkConn(u *upstream, p *stallState) {
 	if p.idle {
 		p.idleChecks++
 	}
@@ -102,30 +107,32 @@ func (w *replicaWatch) checkConn(u *upstream, p *progress) {
 		u.moveOthersToMaster(busy)
 		return
 	}
-	u.node.standing = silent
+	u.node.health = freshness.Silent
 	trySend(w.loop.proxy.readsStalled, u.node.addr)
 	u.conn.fail(u.node.addr + " does not answer")
 }
 
-// returnTo connects to a replica that has recovered. A session stays with the replica that it used last,
-// so all sessions choose again once the connections have had time to open.
+// returnTo reconnects to the replica n after it has recovered. Clients keep reading from the replica
+// that they used last, so they would not return to n. returnTo therefore clears that preference once
+// the new connections have had time to open.
 func (w *replicaWatch) returnTo(n *node) {
-	for _, s := range w.loop.upstreamSets {
+	for s := range w.loop.pools {
 		for _, u := range s.replicas {
-			if u.node == n && u.triedAddr != "" && s.sessions > 0 {
+			if u.node == n && u.triedAddr != "" && s.set.sessions > 0 {
 				u.dial()
 			}
 		}
 	}
 	w.loop.io.After(stallCheck, func() {
 		for _, c := range w.loop.clients {
-			c.lastReplica = 0
+			c.reads.lastReplica = 0
 		}
 	})
 }
 
-// longReader returns the client whose read the replica has been executing for long, or nil. A plain Redis
-// does not report that, so the first command that can take long counts as that read.
+// longReader returns the client whose read the replica has been executing for a long time, or nil. A
+// plain Redis does not report long-running requests, so there the first command in flight of the @slow
+// category is assumed to be the cause.
 func (u *upstream) longReader() (busy *client) {
 	uc, number := u.conn, u.queue.answered
 	if uc == nil || uc.native && !u.node.executesLong {
@@ -143,19 +150,21 @@ func (u *upstream) longReader() (busy *client) {
 	return busy
 }
 
-// moveOthersToMaster sends the reads of all clients but one to the master. The replica's replies to them
-// will be dropped. A client with a refused read stays too: its later reads would overtake that one.
+// moveOthersToMaster resends this replica's pending reads to the master, except those of the given
+// client. The replica's replies to the moved reads will be dropped. If the replica has refused one of
+// a client's reads, that client's reads are not moved either, because they would overtake the refused
+// read.
 func (u *upstream) moveOthersToMaster(stays *client) {
-	to, refused := u.set.master, u.conn.toResend
+	to, refused := u.pool.master, u.conn.toResend
 	u.queue.each(func(e *entry, frame []byte, _ bool) {
 		if e.client == nil || e.client == stays || refused != nil && refused.hasClient(e.client) {
 			return
 		}
-		e.client.current = to
+		e.noteMove(to)
 		to.push(*e, frame)
 		e.client = nil
 		if e.extra != nil {
-			e.extra = new(extra) // its callbacks run at the master's reply
+			e.extra = new(extra) // drop the callbacks here; they run when the master replies
 		}
 	})
 }

@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/route"
 )
 
 // readingGroup is a group whose client reads from the replica. The key "who" names the node that answers.
@@ -29,7 +32,7 @@ func replicationInfo(role, link string, offset int) string {
 
 func (c *conn) awaitReader(who string) {
 	c.t.Helper()
-	eventually(c.t, "the "+who+" answers reads", func() bool {
+	testkit.Eventually(c.t, "the "+who+" answers reads", func() bool {
 		got := c.do("GET", "who")
 		if got != "master" && got != "replica" {
 			c.t.Fatalf("a read was answered %s", got)
@@ -55,6 +58,7 @@ func (n *fakeNode) throttle(period time.Duration) (end func()) {
 }
 
 func TestReadsLeaveAFaultyReplicaAndReturn(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	reports := func(link string, offset int) func(*fakeNode) func() {
 		return func(b *fakeNode) func() {
@@ -80,7 +84,7 @@ func TestReadsLeaveAFaultyReplicaAndReturn(t *testing.T) {
 			g, c := readingGroup(t, "--max-replica-lag", "200")
 			func() {
 				defer x.begin(g.b)()
-				eventually(t, "INFO names "+x.kind, func() bool {
+				testkit.Eventually(t, "INFO names "+x.kind, func() bool {
 					c.awaitReader("master")
 					return strings.Contains(c.do("INFO", "proxy"), ":"+x.kind+" reads avoid the replica "+g.b.addr)
 				})
@@ -94,7 +98,7 @@ func TestSlowReplicaIsTheLastResort(t *testing.T) {
 	t.Parallel()
 	g, c := readingGroup(t, "--read-policy", "replica")
 	defer g.b.throttle(150 * time.Millisecond)()
-	eventually(t, "the slow replica answers", func() bool {
+	testkit.Eventually(t, "the slow replica answers", func() bool {
 		isSlow := strings.Contains(c.do("INFO", "proxy"), "replica-slow")
 		return c.do("GET", "who") == "replica" && isSlow
 	})
@@ -110,10 +114,10 @@ func TestLongReadStaysAtItsReplica(t *testing.T) {
 	g.b.mu.Lock()
 	l := g.p.allLoops()[0]
 	l.io.Post(func() { // in one step, so that no check comes before the replica's report
-		u := l.clients[1].upstreams.replicas[0]
+		u := l.clients[1].pinnedPool().replicas[0]
 		u.node.executesLong, u.conn.longRequest = true, u.queue.answered+uint64(u.queue.len())+1
 		for id := range int64(2) {
-			l.clients[id+1].send(u, nil, classRead, noKeys, []byte("GET who\r\n"))
+			l.clients[id+1].send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
 		}
 	})
 	if got := other.receive(); got != "master" {
@@ -128,46 +132,6 @@ func TestLongReadStaysAtItsReplica(t *testing.T) {
 		t.Errorf("the long read was answered %q", got)
 	}
 	other.want("1", "INCR", "n") // it gets no second reply
-}
-
-func TestSlowness(t *testing.T) {
-	took := map[rune][2]time.Duration{ // of the replica and of the master, in ms
-		'.': {1, 1}, 'l': {40, 1}, 'L': {400, 1}, 'o': {400, 200},
-	}
-	for answers, want := range map[string]bool{
-		"L...l..L...l": false, "oooooooo": false, "lll": true, "LL": true, "L.L.L": true,
-		"LLLLLL.....": true, "LLLLLL......": false, "LL......LL......": true, "LL......LL............": false,
-	} {
-		var s slowness
-		now := time.Now()
-		for _, a := range answers {
-			now = now.Add(pollOften)
-			s.observe(took[a][0]*time.Millisecond, took[a][1]*time.Millisecond, now)
-		}
-		if s.isSlow != want {
-			t.Errorf("after %s: slow is %v", answers, s.isSlow)
-		}
-	}
-}
-
-func TestFreshness(t *testing.T) {
-	for _, x := range []struct {
-		period  time.Duration
-		reached int64 // of the master's offsets 1 to 10
-		want    standing
-	}{
-		{pollOften, 10, sound}, {pollOften, 6, sound}, {pollOften, 5, stale}, {pollOften, 0, stale},
-		{restLook, 10, sound}, {restLook, 9, unchecked}, {restLook, 8, stale},
-	} {
-		var b lagTracker
-		for i := range int64(10) {
-			b.noteMaster(replicationState{replID: "r", offset: i + 1, at: time.Unix(0, i*int64(x.period))})
-		}
-		at := b.completeAt(replicationState{replID: "r", linkUp: true, offset: x.reached})
-		if got := b.freshness(at, time.Second); got != x.want {
-			t.Errorf("%+v: %v", x, got)
-		}
-	}
 }
 
 // The proxy follows a failover while its first sentinel accepts connections and says nothing.
@@ -186,7 +150,7 @@ func TestSilentSentinelHoldsNoFailoverUp(t *testing.T) {
 	c := connect(t, addr)
 	c.want("run-a", "WHO")
 	current.say(2, topology.Stable, b, a)
-	eventually(t, "the new master answers", func() bool { return c.do("WHO") == "run-b" })
+	testkit.Eventually(t, "the new master answers", func() bool { return c.do("WHO") == "run-b" })
 }
 
 // A read behind a long one does not overtake an earlier read of its client that the replica has refused.
@@ -197,20 +161,20 @@ func TestMovedReadsKeepTheirOrder(t *testing.T) {
 	c := connect(t, g.addr)
 	stall := func(l *loop) int {
 		busy, other := l.clients[1], l.clients[2]
-		u := busy.upstreams.replicas[0]
+		u := busy.pinnedPool().replicas[0]
 		if !u.ready() || u.queue.len() > 0 {
 			return 0
 		}
-		other.send(u, nil, classRead, noKeys, []byte("GET a\r\n"))
-		busy.send(u, nil, classRead, noKeys, []byte("GET who\r\n"))
-		other.send(u, nil, classRead, noKeys, []byte("GET b\r\n"))
+		other.send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET a\r\n"))
+		busy.send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
+		other.send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET b\r\n"))
 		u.queue.markSent(u.queue.len())
 		u.conn.takeRefusal([]byte("-MASTERDOWN no link\r\n"))
 		u.moveOthersToMaster(busy)
 		u.conn.fail("it has ended")
 		return 1
 	}
-	eventually(t, "the replica's connection is idle", func() bool {
+	testkit.Eventually(t, "the replica's connection is idle", func() bool {
 		c.awaitReader("replica")
 		return g.p.sumLoops(stall) > 0
 	})
@@ -225,11 +189,11 @@ func TestMasterAmongTheReplicasIsPolledOnceARound(t *testing.T) {
 	a, began := startNode(t, "run-a", "master"), time.Now()
 	startProxy(t, "--master", a.addr, "--replicas", a.addr)
 	var asked int
-	eventually(t, "the master is polled again", func() bool {
+	testkit.Eventually(t, "the master is polled again", func() bool {
 		a.set(func() { asked = a.asked })
-		return asked > 1 && time.Since(began) > 2*pollOften
+		return asked > 1 && time.Since(began) > 2*fastPoll
 	})
-	if took := time.Since(began); asked > 10+int(took/pollOften) {
+	if took := time.Since(began); asked > 10+int(took/fastPoll) {
 		t.Errorf("%d polls in %v", asked, took)
 	}
 }

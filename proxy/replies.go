@@ -3,14 +3,14 @@ package proxy
 import (
 	"bytes"
 	"crypto/subtle"
-	"fmt"
+	"strconv"
 	"strings"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
 )
 
-// The replies that the proxy gives itself, in Redis's words.
+// Replies that the proxy generates itself.
 var (
 	ok          = []byte("+OK\r\n")
 	pong        = []byte("+PONG\r\n")
@@ -33,19 +33,11 @@ func wrongArity(cmd *command.Command) []byte {
 }
 
 // notThroughProxy refuses a command that a proxy cannot pass on.
-func notThroughProxy(name []byte) []byte {
-	return appendError(fmt.Sprintf("ERR %s is not possible through a proxy", printable(name)))
+func notThroughProxy(cmd *command.Command) []byte {
+	return appendError("ERR " + upper(strings.ReplaceAll(cmd.Full, "|", " ")) + " is not possible through a proxy")
 }
 
-// printable shortens a word of a client for an error text.
-func printable(b []byte) string {
-	if len(b) > 128 {
-		b = b[:128]
-	}
-	return strings.ToUpper(string(b))
-}
-
-// is compares a word of a request with word, in any case.
+// is reports whether an argument equals word, ignoring case.
 func is(b []byte, word string) bool {
 	return len(b) == len(word) && bytes.EqualFold(b, []byte(word))
 }
@@ -64,7 +56,7 @@ func validName(name []byte) bool {
 // sameSecret compares two passwords. The time that it takes gives away only their length.
 func sameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// cutLine takes the first line off b, and returns it without its end.
+// cutLine splits b after its first line, and returns that line without the line ending.
 func cutLine(b []byte) (line, rest []byte) {
 	i := bytes.IndexByte(b, '\n')
 	if i < 0 {
@@ -72,3 +64,13 @@ func cutLine(b []byte) (line, rest []byte) {
 	}
 	return bytes.TrimSuffix(b[:i], []byte("\r")), b[i+1:]
 }
+
+// integer parses an integer as strictly as Redis does: no leading zeros or plus sign.
+func integer(b []byte) (int64, bool) {
+	n, err := strconv.ParseInt(string(b), 10, 64)
+	return n, err == nil && strconv.FormatInt(n, 10) == string(b)
+}
+
+func itoa(n int) string { return strconv.Itoa(n) }
+
+func upper(s string) string { return strings.ToUpper(s) }

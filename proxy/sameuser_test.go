@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // usersStories are about users whose rules, passwords and accounts change. Each line begins
@@ -153,6 +154,7 @@ var usersStories = map[string]string{
 
 // A client of the proxy gets the same answers as at the node, whatever happens to the users.
 func TestUsersAreThoseOfTheNode(t *testing.T) {
+	testkit.Slow(t)
 	for name, story := range usersStories {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,6 +1,10 @@
 package proxy
 
-import "testing"
+import (
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+)
 
 // Cursors are understood by nodes of the same scan order. All nodes answer SSCAN with their names.
 func TestScansGoToReplicasOfTheMastersOrder(t *testing.T) {
@@ -10,11 +14,11 @@ func TestScansGoToReplicasOfTheMastersOrder(t *testing.T) {
 	g.a.cut() // the next connections hear of it
 	g.b.cut()
 	c := connect(t, g.addr)
-	eventually(t, "the replica answers", func() bool {
+	testkit.Eventually(t, "the replica answers", func() bool {
 		c.want("OK", "SET", "k", "1")
 		return c.do("SSCAN", "k", "0") == "run-b"
 	})
-	eventually(t, "the replica answers SCAN", func() bool {
+	testkit.Eventually(t, "the replica answers SCAN", func() bool {
 		c.want("OK", "SET", "k", "1")
 		return c.do("SCAN", "0") == "run-b"
 	})
@@ -29,7 +33,7 @@ func TestScansStayAtTheMasterWhenReplicasHaveAnotherOrder(t *testing.T) {
 			g.a.cut()
 			g.b.cut()
 			c := connect(t, g.addr)
-			eventually(t, "the replica answers other reads", func() bool {
+			testkit.Eventually(t, "the replica answers other reads", func() bool {
 				c.want("OK", "SET", "k", "1")
 				c.want("1", "GET", "k")
 				return g.p.gather().toReplica > 0

@@ -5,45 +5,54 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
-	"holdfast/conf"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/route"
 )
 
-// session is what a client has said about its connection: all that a single server would
-// remember of it.
+// session holds the connection settings that a client has chosen. RESET restores their defaults.
 type session struct {
-	id            int64
-	upstreams     *upstreamSet // those of its protocol, user and database
-	name          string
-	libName       string
-	libVersion    string
-	authenticated bool // it has logged in, or connected when that was not necessary
-	leaving       bool // after QUIT or an error: nothing more is read
-	repliesOff    bool // CLIENT REPLY OFF
-	skipReplies   int  // so many replies are left out after CLIENT REPLY SKIP
-	noEvict       bool // CLIENT NO-EVICT: the proxy evicts nobody, and only lists it
-	transaction
+	id          int64
+	upstreams   *upstreamSet // the request queues to the nodes for the session's protocol, user and database
+	name        string
+	libName     string
+	libVersion  string
+	tx          transaction
+	skipReplies int  // replies still to suppress after CLIENT REPLY SKIP
+	repliesOff  bool // CLIENT REPLY OFF
+	noEvict     bool // CLIENT NO-EVICT: exempt from maxmemory-clients
+	leaving     bool // after QUIT or a fatal error: no more requests are read
 }
 
 // proto is the protocol version of the session.
 func (s *session) proto() int { return s.upstreams.key.proto }
 
-// handlers answer the commands that belong to the session, by command id. They return false,
-// and have done nothing, when the request has to wait for the replies to earlier ones.
+// handlers holds the functions for the commands that the proxy answers itself, indexed by command ID.
+// A handler returns false, without any effect, if the request has to wait for the replies to earlier
+// requests.
 var handlers = byID(map[string]func(c *client, args [][]byte) bool{
-	"ping": (*client).ping, "echo": (*client).echo, "quit": (*client).quit, "reset": (*client).reset,
+	"ping": (*client).ping, "echo": onSession((*session).echo), "quit": (*client).quit, "reset": (*client).reset,
 	"hello": (*client).hello, "auth": (*client).auth, "select": (*client).selectDB,
 	"multi": (*client).multiBegin, "exec": (*client).exec, "discard": (*client).discard,
 	"watch": (*client).watch, "unwatch": (*client).unwatch, "info": answerConditions,
 
-	"client":    (*client).clientUnknown,
-	"client|id": (*client).clientID, "client|getname": (*client).clientGetName,
-	"client|setname": (*client).clientSetName, "client|setinfo": (*client).clientSetInfo,
+	"client":    onSession((*session).clientUnknown),
+	"client|id": onSession((*session).clientID), "client|getname": onSession((*session).clientGetName),
+	"client|setname": onSession((*session).clientSetName), "client|setinfo": onSession((*session).clientSetInfo),
 	"client|info": (*client).clientInfo, "client|list": (*client).clientList, "client|kill": (*client).clientKill,
-	"client|reply": (*client).clientReply, "client|no-evict": (*client).clientNoEvict, "client|help": (*client).clientHelp,
-	"client|unblock": (*client).clientUnblock,
+	"client|reply": onSession((*session).clientReply), "client|no-evict": onSession((*session).clientNoEvict), "client|help": onSession((*session).clientHelp),
+	"client|unblock": (*client).clientUnblock, "client|capa": onSession((*session).clientCapa),
 })
 
-// byID returns the functions for commands, which named has by full name, by command id.
+// onSession adapts a function that needs only the session to the signature used in the handlers table.
+// If that function returns nil, the client gets no reply.
+func onSession(run func(*session, [][]byte) []byte) func(*client, [][]byte) bool {
+	return func(c *client, args [][]byte) bool {
+		reply := run(&c.session, args)
+		return reply == nil || c.reply(reply)
+	}
+}
+
+// byID converts a map keyed by full command name into a slice indexed by command ID.
 func byID[F any](named map[string]F) []F {
 	all := make([]F, command.Count)
 	for _, c := range command.All {
@@ -55,27 +64,29 @@ func byID[F any](named map[string]F) []F {
 	return all
 }
 
-// serve answers a request that belongs to the session.
+// serve handles a command that the proxy answers itself, such as PING or SELECT. It returns false if
+// the request has to wait.
 func (c *client) serve(cmd *command.Command, args [][]byte) bool {
-	if !c.answer(cmd, args) {
+	if c.current.changesSubscriptions() || c.tx.watchPending || !c.answer(cmd, args) {
 		return false
 	}
-	c.askedInVain = false
+	if c.dedicated != nil && !c.tx.inMulti {
+		c.dedicated.endCaching(cmd)
+	}
+	c.access.queryUnanswered = false
 	return true
 }
 
 func (c *client) answer(cmd *command.Command, args [][]byte) bool {
 	if !cmd.ArityOK(len(args)) {
-		c.abortTransaction()
-		return c.reply(wrongArity(cmd))
+		return reject(c, cmd, wrongArity(cmd))
 	}
-	if refusal, known := c.checkPermission(cmd, args); refusal != nil {
-		c.abortTransaction()
-		return c.reply(refusal)
+	if refusal, known := c.access.checkPermission(cmd, args); refusal != nil {
+		return reject(c, cmd, refusal)
 	} else if !known {
 		return false
 	}
-	if c.completion == nil && c.onlySubscriber() {
+	if c.completion == nil && c.onlySubscriber(c.proto()) {
 		if answer := c.whileSubscribed(cmd, args); answer {
 			return true
 		}
@@ -84,14 +95,17 @@ func (c *client) answer(cmd *command.Command, args [][]byte) bool {
 	return handlers[cmd.ID](c, args)
 }
 
-// whileSubscribed answers a subscriber that speaks RESP2, except for the two commands that end
-// the subscription.
+// whileSubscribed answers a command from a subscribed RESP2 client, which may run only a few commands.
+// It returns false for QUIT and RESET, which are handled as usual.
 func (c *client) whileSubscribed(cmd *command.Command, args [][]byte) bool {
 	switch cmd.Name {
 	case "quit", "reset":
 		return false
-	case "ping": // in the form that subscribers get
-		if c.dedicated == nil {
+	case "ping": // a subscriber gets PING's reply as an array
+		if len(args) > 2 {
+			return c.reply(wrongArity(cmd))
+		}
+		if c.shared != nil {
 			pong := resp.AppendBulkString(resp.AppendArray(nil, 2), "pong")
 			return c.reply(resp.AppendBulk(pong, bytes.Join(args[1:], nil)))
 		}
@@ -108,17 +122,18 @@ func onlySubscribersCommands(args [][]byte) []byte {
 	return appendError("ERR Can't execute '" + name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 }
 
-// ping is answered here, unless the master has to see it (masterSees) or has been executing one request
-// for long. Then the master answers, with -BUSY when a single server would do so.
+// ping answers PING in the proxy. During MONITOR, CLIENT PAUSE or a reload, and while the master is
+// busy, it forwards PING to the master instead, which may answer -BUSY.
 func (c *client) ping(args [][]byte) bool {
-	if n := c.loop.busyMaster(); n == nil && c.current == nil && c.loop.proxy.masterSees.everything(c.loop.proxy) {
-		return c.send(c.upstreams.master, pingCommand, classMaster, noKeys, resp.AppendRequest(nil, args))
+	sh := c.loop.busyOrAnyShard()
+	if n := sh.busyMaster(); n == nil && c.current == nil && c.loop.proxy.masterOnly.active(c.loop.proxy) {
+		return c.send(c.upstreams.anyMaster(), specOf(pingCommand), route.MasterRead, freshness.NoKeys, resp.AppendRequest(nil, args))
 	} else if n != nil && c.current == nil {
 		x := &extra{onReply: func(frame []byte) ([]byte, bool) {
 			n.answersBusy = bytes.HasPrefix(frame, []byte("-BUSY "))
 			return nil, false
 		}}
-		c.enqueue(c.upstreams.master, entry{client: c, repliesLeft: 1, cmd: pingCommand, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
+		c.enqueue(c.upstreams.to(sh).master, entry{client: c, repliesLeft: 1, cmd: pingCommand, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
 		return true
 	}
 	switch {
@@ -132,8 +147,6 @@ func (c *client) ping(args [][]byte) bool {
 
 var pingCommand = command.Lookup([]byte("ping"))
 
-func (c *client) echo(args [][]byte) bool { return c.reply(resp.AppendBulk(nil, args[1])) }
-
 func (c *client) quit([][]byte) bool {
 	if c.pending > 0 {
 		return false
@@ -144,36 +157,40 @@ func (c *client) quit([][]byte) bool {
 	return true
 }
 
-// reset is RESET. It brings the session back to its beginning: as in Redis, a session that
-// needs a password has to log in again.
+// reset handles RESET, which restores the state of a new connection. As in Redis, the client must then
+// log in again if a password is required.
 func (c *client) reset([][]byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	c.leaveBroadcasts()
+	c.shared.leaveAll(c)
+	c.shared = nil
 	c.discardDedicated()
+	c.upstreams.key.tracker.close()
 	c.upstreams.sessions--
 	c.session = session{id: c.id, libName: c.libName, libVersion: c.libVersion}
 	c.beginSession()
 	return c.reply([]byte("+RESET\r\n"))
 }
 
-// beginSession makes the session of a connection that has said nothing yet.
+// beginSession initializes the session of a new or reset connection.
 func (c *client) beginSession() {
-	c.requests.Unauthenticated = c.loop.proxy.cfg.RequirePass != ""
-	c.moveTo(sessionKey{proto: 2, stripe: c.loop.stripeOf(c.id)})
+	c.access.authenticated, c.requests.Unauthenticated = false, true
+	c.moveTo(c.loop.upstreamsFor(sessionKey{proto: 2, stripe: c.loop.stripeOf(c.id)}))
 }
 
-// stripeOf spreads clients over the connections that they share.
+// stripeOf returns which of the parallel connections to a node (see the shared-connections directive)
+// the client with the given ID uses.
 func (l *loop) stripeOf(client int64) int { return int(client) % max(1, l.proxy.cfg.SharedConnections) }
 
-// moveTo moves the session to the upstreams of another key.
-func (c *client) moveTo(key sessionKey) {
-	if c.upstreams != nil {
-		c.upstreams.sessions--
+// moveTo switches the session to another set of request queues (upstreams), after a change of its
+// protocol, user or database.
+func (s *session) moveTo(set *upstreamSet) {
+	if s.upstreams != nil {
+		s.upstreams.sessions--
 	}
-	c.upstreams = c.loop.upstreamsFor(key)
-	c.upstreams.sessions++
+	s.upstreams = set
+	s.upstreams.sessions++
 }
 
 func (c *client) selectDB(args [][]byte) bool {
@@ -189,7 +206,7 @@ func (c *client) selectDB(args [][]byte) bool {
 	}
 	key := c.upstreams.key
 	key.db = int(db)
-	return c.changeSession(key, []string{"SELECT", itoa(int(db))}, func() { c.write(ok) })
+	return c.changeSession(key, []string{"SELECT", itoa(int(db))}, func() { confirm(c, ok) })
 }
 
 func (c *client) auth(args [][]byte) bool {
@@ -203,62 +220,60 @@ func (c *client) auth(args [][]byte) bool {
 	if len(args) == 3 {
 		user = string(args[1])
 	}
-	return c.login(user, pass, c.proto(), func() { c.write(ok) })
+	return c.login(user, pass, c.proto(), func() { confirm(c, ok) })
 }
 
-// login checks a user and its password: the proxy's own password here, all others at the
-// master.
+// login authenticates the client, and runs the callback on success. The proxy checks the passwords in
+// its own configuration itself; the master checks all others.
 func (c *client) login(user, pass string, proto int, then func()) bool {
 	key := c.upstreams.key
 	key.proto = proto
-	if want := c.loop.proxy.cfg.RequirePass; want != "" && (user == "" || user == "default") {
-		if !sameSecret(pass, want) {
-			return c.reply(appendError("WRONGPASS invalid username-password pair or user is disabled."))
-		}
-		key.cred = c.loop.proxy.own
+	var verdict loginVerdict
+	switch key.cred, verdict = c.loop.proxy.checkLogin(user, pass); verdict {
+	case loginRejected:
+		return c.reply(appendError("WRONGPASS invalid username-password pair or user is disabled."))
+	case loginAccepted:
 		if c.dedicated != nil && key.cred != c.upstreams.key.cred {
+			if key.cred.login {
+				break // continue below: the client's dedicated connection must log in too
+			}
 			return c.reply(appendError("ERR the user cannot be changed back while the connection has a WATCH or subscriptions"))
 		}
 		return c.changeProtocol(key, func() {
-			c.admit()
+			c.access.admit()
 			then()
 		})
 	}
-	key.cred = credentials{user, pass, true}
 	ask := key.cred.authArgs()
 	if c.dedicated != nil && proto != c.proto() {
-		ask = []string{"HELLO", itoa(proto), "AUTH", key.cred.userName(), pass}
+		ask = []string{"HELLO", itoa(proto), "AUTH", key.cred.userName(), key.cred.pass}
 	}
 	return c.changeSession(key, ask, func() {
-		c.admit()
+		c.access.admit()
 		then()
 	})
 }
 
-func (c *client) admit() {
-	c.authenticated = true
-	c.requests.Unauthenticated = false
-}
-
-// changeProtocol moves the session to a key of which only the protocol may be new to its
-// dedicated connection. A session without such a connection finds or makes one with its next
-// request.
+// changeProtocol switches the session to the protocol and credentials in key, which the master does
+// not have to verify. If the client has a dedicated connection, HELLO is sent on it; otherwise no node
+// is contacted.
 func (c *client) changeProtocol(key sessionKey, then func()) bool {
 	if c.dedicated != nil && key != c.upstreams.key {
 		return c.changeSession(key, []string{"HELLO", itoa(key.proto)}, then)
 	}
-	c.moveTo(key)
+	c.moveTo(c.loop.upstreamsFor(key))
 	then()
 	return true
 }
 
-// changeSession moves the session to another key after the master has agreed. The request asks
-// on a connection of the new key, and the master's answer decides. A dedicated connection is
-// changed itself, since it keeps the session's WATCH and subscriptions.
+// changeSession sends the master the command "ask" (AUTH, HELLO or SELECT). If the master accepts it,
+// the session switches to the protocol, user and database in "key", and the callback runs. The command
+// normally goes over a shared connection that has the new settings. A client with its own connection
+// to the master uses that connection instead, so that WATCH and subscriptions are kept.
 func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 	u := c.dedicated
 	if u == nil {
-		u = c.loop.upstreamsFor(key).master
+		u = bypassGate(c, c.loop.upstreamsFor(key).anyMaster())
 	}
 	c.awaitsAnswer = true
 	finish := func() {
@@ -267,27 +282,38 @@ func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 	}
 	x := &extra{
 		showsNoData: true,
-		onFail:      finish,
+		onFail: func() {
+			finish()
+			c.muted() // the failed request counts as the one whose reply CLIENT REPLY SKIP suppresses
+		},
 		onReply: func(frame []byte) ([]byte, bool) {
 			finish()
 			if frame[0] == '-' || c.closed {
-				return nil, false
+				return nil, c.muted()
 			}
 			if c.dedicated != nil {
 				c.dedicated.join(c.loop.upstreamsFor(key))
 			}
-			c.moveTo(key)
+			c.moveTo(c.loop.upstreamsFor(key))
 			then()
 			return nil, true
 		},
 	}
-	c.enqueue(u, entry{client: c, repliesLeft: 1, kind: kindRead, extra: x}, resp.AppendCommand(nil, ask...))
+	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.repliesOff || c.skipReplies > 0}
+	sessionCheck{e, resp.AppendCommand(nil, ask...)}.send(u)
 	return true
 }
 
-// hello is HELLO [protover [AUTH user pass] [SETNAME name]].
+// confirm answers a request that has changed the session, unless CLIENT REPLY suppresses that.
+func confirm(c *client, reply []byte) {
+	if !c.muted() {
+		c.write(reply)
+	}
+}
+
+// hello handles HELLO [protover [AUTH user pass] [SETNAME name]].
 func (c *client) hello(args [][]byte) bool {
-	if c.pending > 0 {
+	if c.pending > 0 || awaitsIdentity(c) {
 		return false
 	}
 	proto := c.proto()
@@ -322,12 +348,12 @@ func (c *client) hello(args [][]byte) bool {
 		if hasName {
 			c.name = newName
 		}
-		c.write(c.helloReply())
+		confirm(c, c.helloReply())
 	}
 	if user != nil {
 		return c.login(string(user), string(pass), proto, then)
 	}
-	if in, known := c.mayEnter(true); !known {
+	if in, known := c.access.mayEnter(true); !known {
 		return false
 	} else if !in {
 		return c.reply(appendError("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"))
@@ -337,18 +363,7 @@ func (c *client) hello(args [][]byte) bool {
 	return c.changeProtocol(key, then)
 }
 
-// helloReply is the answer to HELLO.
-func (c *client) helloReply() []byte {
-	b := resp.AppendMap(nil, c.proto(), 7)
-	text := func(name, value string) {
-		b = resp.AppendBulkString(b, name)
-		b = resp.AppendBulkString(b, value)
-	}
-	text("server", "redis")
-	text("version", conf.RedisVersion)
-	b = resp.AppendInt(resp.AppendBulkString(b, "proto"), int64(c.proto()))
-	b = resp.AppendInt(resp.AppendBulkString(b, "id"), c.id)
-	text("mode", "standalone")
-	text("role", "master")
-	return resp.AppendArray(resp.AppendBulkString(b, "modules"), 0)
-}
+// pinnedPool returns the request queues that the session uses for transactions, WATCH, subscriptions
+// and client tracking. These features keep state across requests, so their requests must all go to the
+// same master.
+func (s *session) pinnedPool() *upstreamPool { return s.upstreams.to(s.upstreams.loop.anyShard()) }

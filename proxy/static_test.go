@@ -10,12 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/command"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
+	"holdfast/proxy/internal/route"
 )
 
 // TestAnswersAreThoseOfTheServer sends the same requests to redis-server directly and through a
 // proxy, in both protocols.
 func TestAnswersAreThoseOfTheServer(t *testing.T) {
+	testkit.Slow(t)
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
 	for _, proto := range []string{"2", "3"} {
@@ -111,9 +115,9 @@ func TestWaitIsSentAgainWithItsMark(t *testing.T) {
 	id := a.do("CLIENT", "ID")
 	a.Send("WAIT", "1", "60000")
 	a.flush()
-	eventually(t, "it waits behind its mark", marks(1))
+	testkit.Eventually(t, "it waits behind its mark", marks(1))
 	direct.do("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes")
-	eventually(t, "it waits again, behind another", marks(2))
+	testkit.Eventually(t, "it waits again, behind another", marks(2))
 	b.want("1", "CLIENT", "UNBLOCK", id)
 	if got := a.receive(); got != "0" {
 		t.Fatal(got)
@@ -131,7 +135,7 @@ func TestBlockedClientIsServedAndUnblocked(t *testing.T) {
 	}
 	direct := connect(t, r.Addr)
 	blocked := func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:1") }
-	eventually(t, "blocked", blocked)
+	testkit.Eventually(t, "blocked", blocked)
 	b.want("1", "RPUSH", "l", "x")
 	if got := a.receive(); got != "[l x]" {
 		t.Fatal(got)
@@ -141,7 +145,7 @@ func TestBlockedClientIsServedAndUnblocked(t *testing.T) {
 	if err := a.Flush(a.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "blocked again", blocked)
+	testkit.Eventually(t, "blocked again", blocked)
 	b.want("1", "CLIENT", "UNBLOCK", id)
 	if got := a.receive(); got != "nil" {
 		t.Fatal(got)
@@ -151,9 +155,9 @@ func TestBlockedClientIsServedAndUnblocked(t *testing.T) {
 	if err := a.Flush(a.ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "blocked once more", blocked)
+	testkit.Eventually(t, "blocked once more", blocked)
 	a.Close()
-	eventually(t, "unblocked", func() bool { return !blocked() && p.clients.Load() == 1 })
+	testkit.Eventually(t, "unblocked", func() bool { return !blocked() && p.clients.Load() == 1 })
 	b.want("1", "RPUSH", "l", "y")
 	b.want("1", "LLEN", "l")
 }
@@ -162,7 +166,7 @@ func TestSubscriber(t *testing.T) {
 	for _, proto := range []string{"2", "3"} {
 		t.Run("RESP"+proto, func(t *testing.T) {
 			r := redistest.Start(t)
-			_, addr := startProxy(t, "--master", r.Addr)
+			p, addr := startProxy(t, "--master", r.Addr)
 			sub, pub := rawConnect(t, addr), connect(t, addr)
 			push := map[string]string{"2": "*", "3": ">"}[proto]
 			sub.send("HELLO", proto)
@@ -184,8 +188,17 @@ func TestSubscriber(t *testing.T) {
 				sub.send("SET", "k", "v")
 				sub.expect("+OK|")
 			}
+			r.Kill()
+			testkit.Eventually(t, "the proxy finds the port closed", func() (found bool) {
+				runOnLoops(p, func(l *loop) {
+					for _, c := range l.clients {
+						found = found || c.dedicated != nil && strings.Contains(c.dedicated.downReason, "refused")
+					}
+				})
+				return found
+			})
 			r.Restart(t) // the subscriptions must move to the next server
-			eventually(t, "subscribed again", func() bool { return pub.do("PUBLISH", "b", "two") == "1" })
+			testkit.Eventually(t, "subscribed again", func() bool { return pub.do("PUBLISH", "b", "two") == "1" })
 			sub.expect(push + "3|$7|message|$1|b|$3|two|")
 			pub.want("1", "PUBLISH", "cd", "three")
 			sub.expect(push + "4|$8|pmessage|$2|c*|$2|cd|$5|three|")
@@ -295,6 +308,7 @@ func TestMalformedRequests(t *testing.T) {
 }
 
 func TestLargeValuesAndSlowReader(t *testing.T) {
+	testkit.Slow(t)
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
 	c := connect(t, addr)
@@ -445,19 +459,17 @@ func TestMaxClients(t *testing.T) {
 }
 
 func TestBenchmarkRunsItsWholeList(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short")
-	}
+	testkit.Slow(t)
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
 	host, port, _ := net.SplitHostPort(addr)
 	for _, depth := range []string{"1", "16"} {
-		out, err := exec.Command("redis-benchmark", "-h", host, "-p", port, "-n", "2000", "-P", depth, "-q").CombinedOutput()
+		out, err := exec.Command(testkit.RequireProgram(t, "redis-benchmark"), "-h", host, "-p", port, "-n", "2000", "-P", depth, "-q").CombinedOutput()
 		if err != nil || strings.Contains(strings.ToLower(string(out)), "error") {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
-	out, err := exec.Command("redis-cli", "-h", host, "-p", port, "set", "abc", "hahahahah").CombinedOutput()
+	out, err := exec.Command(testkit.RequireProgram(t, "redis-cli"), "-h", host, "-p", port, "set", "abc", "hahahahah").CombinedOutput()
 	if err != nil || strings.TrimSpace(string(out)) != "OK" {
 		t.Fatalf("%v %s", err, out)
 	}
@@ -489,5 +501,15 @@ func TestFailedLoginsLeaveNothing(t *testing.T) {
 	}
 	if most > 2*len(p.allLoops()) {
 		t.Errorf("%d sets of lanes are left", most)
+	}
+}
+
+func TestEveryCommandOfTheSessionHasAHandler(t *testing.T) {
+	for _, c := range command.All {
+		for _, x := range append([]*command.Command{c}, c.Subs...) {
+			if k := route.ClassOf(x); (k == route.Session || k == route.SessionControl) && handlers[x.ID] == nil {
+				t.Errorf("%s has no handler", x.Full)
+			}
+		}
 	}
 }

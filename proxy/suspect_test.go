@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 )
@@ -22,7 +23,7 @@ func flight(t *testing.T, n *fakeNode, c *conn, requests ...string) {
 		c.Send(strings.Fields(request)...)
 	}
 	c.flush()
-	eventually(t, "in flight", func() bool { return len(n.executed()) >= before+len(requests) })
+	testkit.Eventually(t, "in flight", func() bool { return len(n.executed()) >= before+len(requests) })
 }
 
 // succeed kills the master and makes another one.
@@ -44,10 +45,10 @@ func TestNoRequestGetsAThirdMaster(t *testing.T) {
 	flight(t, g.a, c, "INCR n", "GET n")
 	g.b.set(func() { g.b.swallow = true })
 	g.succeed(2, g.a, g.b)
-	eventually(t, "sent again", func() bool { return len(g.b.lines("INCR", "GET")) == 2 })
+	testkit.Eventually(t, "sent again", func() bool { return len(g.b.lines("INCR", "GET")) == 2 })
 	other.Send("INCR", "o") // was in flight once
 	other.flush()
-	eventually(t, "sent", func() bool { return len(g.b.lines("INCR")) == 2 })
+	testkit.Eventually(t, "sent", func() bool { return len(g.b.lines("INCR")) == 2 })
 	g.succeed(3, g.b, third)
 	for _, want := range []string{"-NOTAPPLIED INCR ", "-NOTAPPLIED GET "} {
 		if got := c.receive(); !strings.HasPrefix(got, want) || !strings.Contains(got, g.b.addr) {
@@ -75,11 +76,11 @@ func TestLostConnectionsAreNoDeaths(t *testing.T) {
 	flight(t, g.a, c, "GET k")
 	for i := range 4 {
 		g.a.cut()
-		eventually(t, "sent again", func() bool { return len(g.a.lines("GET")) == i+2 })
+		testkit.Eventually(t, "sent again", func() bool { return len(g.a.lines("GET")) == i+2 })
 	}
 	g.b.set(func() { g.b.swallow, g.b.data["k"] = true, "1" })
 	g.promote() // a is frozen
-	eventually(t, "sent to the next", func() bool { return len(g.b.lines("GET")) == 1 })
+	testkit.Eventually(t, "sent to the next", func() bool { return len(g.b.lines("GET")) == 1 })
 	third := startNode(t, "run-c", "replica")
 	third.set(func() { third.data["k"] = "1" })
 	g.succeed(3, g.b, third)
@@ -97,7 +98,7 @@ func TestBlockedClientsOutliveManyMasters(t *testing.T) {
 	c.flush()
 	from := g.a
 	for epoch := uint64(2); epoch < 4; epoch++ {
-		eventually(t, "blocked", func() bool { return len(from.lines("BLPOP")) == 1 })
+		testkit.Eventually(t, "blocked", func() bool { return len(from.lines("BLPOP")) == 1 })
 		time.Sleep(blockedAfter + 50*time.Millisecond)
 		to := startNode(t, "run-"+itoa(int(epoch)), "replica")
 		if epoch == 3 {
@@ -159,8 +160,8 @@ func TestLongRequestThatEndsTooLateStaysASuspect(t *testing.T) {
 	flight(t, g.a, c, "INCR n")
 	g.tellLong(g.a, "INCR n", true)
 	g.s.say(1, topology.Failover, g.a, g.b)
-	eventually(t, "every loop knows of the failover", func() bool {
-		return g.p.sumLoops(func(l *loop) int { return map[bool]int{true: 1}[l.masterServes()] }) == 0
+	testkit.Eventually(t, "every loop knows of the failover", func() bool {
+		return g.p.sumLoops(func(l *loop) int { return map[bool]int{true: 1}[l.anyShard().serves] }) == 0
 	})
 	g.tellLong(g.a, "INCR n", false)
 	g.succeed(2, g.a, g.b)
@@ -177,7 +178,7 @@ func TestLongReadOfADeadReplicaIsASuspect(t *testing.T) {
 		g.b.set(func() { g.b.capa = "shared" })
 		c := connect(t, g.addr)
 		c.want("OK", "SET", "k", "1")
-		eventually(t, "replica in use", func() bool { c.want("1", "GET", "k"); return len(g.b.lines("GET")) > 0 })
+		testkit.Eventually(t, "replica in use", func() bool { c.want("1", "GET", "k"); return len(g.b.lines("GET")) > 0 })
 		flight(t, g.b, c, "GET k")
 		g.tellLong(g.b, "GET k", long)
 		g.b.kill()

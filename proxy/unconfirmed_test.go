@@ -3,6 +3,8 @@ package proxy
 import (
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func (c *conn) flush() {
@@ -61,7 +63,7 @@ func TestUnconfirmedReadsAreSentAgain(t *testing.T) {
 		if s := g.p.gather(); s.noAcks != 4 || s.unconfirmed < 6 {
 			t.Errorf("%d writes and %d reads are counted as unconfirmed", s.noAcks, s.unconfirmed)
 		}
-		eventually(t, "tried again and again", func() bool { return g.p.gather().refusals > 2 })
+		testkit.Eventually(t, "tried again and again", func() bool { return g.p.gather().refusals > 2 })
 		want := []string{"2", "2", "2", "behind", "2", "[2 2]", "2"}
 		if healed {
 			g.a.set(func() { g.a.noAcks = false })
@@ -82,11 +84,11 @@ func TestUnconfirmedReadIsGivenUp(t *testing.T) {
 	g := startGroup(t, "--read-policy", "master", "--hold-timeout", "200ms")
 	c := connect(t, g.addr)
 	// The hold is so short that a slow machine may not have connected in time.
-	eventually(t, "connected", func() bool { return c.do("INCR", "n") == "1" })
+	testkit.Eventually(t, "connected", func() bool { return c.do("INCR", "n") == "1" })
 	g.a.set(func() { g.a.noAcks = true })
 	if got := c.do("GET", "n"); !strings.HasPrefix(got, "-UNAVAILABLE") {
 		t.Error(got)
 	}
 	g.a.set(func() { g.a.noAcks = false })
-	eventually(t, "it is given up no more", func() bool { return c.do("INCR", "n") == "2" })
+	testkit.Eventually(t, "it is given up no more", func() bool { return c.do("INCR", "n") == "2" })
 }

@@ -7,51 +7,62 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
 )
 
-// upstreamConn is one connection to a node. It belongs to one upstream until that gives it up;
-// whatever arrives later is ignored.
+// upstreamConn is one connection to a node. It belongs to an upstream, the request queue for that
+// node. Once the upstream has abandoned the connection, any data that still arrives is ignored.
 type upstreamConn struct {
-	upstream        *upstream // nil: it was given up
+	upstream        *upstream // the request queue that uses this connection; nil once the connection is abandoned
+	shard           *shard
 	nc              *netio.Conn
 	addr            string
 	parser          resp.Replies
+	large           largeReply
+	lent            *largeRequest // the last large request sent, whose buffer the connection may still be writing from; nil once answered
 	handshake       handshake
-	progress        progress
+	dialSlot        dialSlot
+	messages        messageStream
+	stall           stallState
+	scripts         sentScripts
 	open            bool   // the handshake is over
 	openedAt        uint32 // when the handshake ended, on the proxy's clock
-	peerMayHaveDied bool   // the connection was lost in a way that the end of the node's process can cause
-	native          bool   // the node speaks HOLDFAST; else it is a plain Redis
+	peerMayHaveDied bool   // the connection error is consistent with a crash of the node
+	native          bool   // true for a Holdfast node, false for a plain Redis
+	lacksNewerReads bool   // the node runs a release of Holdfast that has only the reads of Redis 7.2
 	node            *node
-	hello           protocol.HelloReply // of a native node
-	position        protocol.Position   // of the node's data, as of its last replies
-	positionIsNew   bool                // no reply has come since the node reported it
-	// toResend is set once the node has refused a request (a plain Redis), or not confirmed a
-	// read in time (a native node). From then on nothing more is sent on this connection, each
-	// reply that is still to come decides about its own request, and toResend collects the
-	// requests that are sent again on the next connection (refusal.go, unconfirmed.go).
+	hello           protocol.HelloReply // the reply to HOLDFAST HELLO; zero for a plain Redis
+	position        protocol.Position   // the node's replication position as of its latest replies
+	positionIsNew   bool                // no reply has arrived since the node last reported its replication position
+	// toResend collects the requests to send again on the next connection (refusal.go). It is normally
+	// nil. It is created when a plain Redis refuses a request, or when a Holdfast node withholds a
+	// read's reply because replica acknowledgements are missing. From then on nothing more is sent on
+	// this connection. Each reply that still arrives determines whether its request is resent.
 	toResend *queue
-	// laterWrites are the writes among the requests that were in flight when toResend was set
-	// on a native connection, and laterWritesFrom was the queue's head then. A read must not be
-	// sent again if its client has written to the same keys after it.
+	// laterWrites holds the writes that were in flight when the proxy began to collect requests in
+	// toResend for a Holdfast node. laterWritesFrom is the index of the oldest queued request at that
+	// time. The proxy uses both to avoid resending a read whose client has since written to the same
+	// keys.
 	laterWrites     laterWrites
 	laterWritesFrom uint
-	refusal         string // why toResend was set, for error texts
-	positionAsked   bool   // HOLDFAST EPOCH is on its way
+	refusal         string // why the requests in toResend were not served, for error messages
+	positionAsked   bool   // a HOLDFAST EPOCH query for the node's position is unanswered
 
-	// For a connection whose requests the node numbers (lostconn.go):
-	numbersRequests bool                   // it does
-	id              string                 // by which the node knows the connection (HOLDFAST LINK)
-	window          int                    // how many entries may be in flight
-	unchangedAt     protocol.Position      // where the history was when nothing that is in flight had changed anything
-	outcomes        *protocol.LinkOutcomes // what the node knows of the requests on the connection before; nil: nothing
-	longRequest     uint64                 // the number of the request that the node has been executing for long; 0: there is none
+	// The following fields are used if the node assigns sequence numbers to the requests, so that
+	// their outcomes can be recovered after a lost connection (lostconn.go).
+	numbersRequests bool                   // the node assigns sequence numbers to the requests on this connection
+	id              string                 // random ID by which the node knows this connection; sent with HOLDFAST LINK
+	window          int                    // maximum number of unanswered requests; the node keeps this many replies in case the connection is lost
+	unchangedAt     protocol.Position      // a replication position at which none of the unanswered requests had taken effect
+	outcomes        *protocol.LinkOutcomes // the node's report of what happened to the requests sent on the previous connection; may be nil
+	longRequest     uint64                 // sequence number of the request that the node has been executing for a long time; 0 if there is none
 
-	clientID int64 // by which the node knows a dedicated connection
+	redisTerm uint32 // behind Redis Sentinel, the master's term when requests were last sent; otherwise 0
+	clientID  int64  // the CLIENT ID that the node gave this connection, if the connection is dedicated to one client
 }
 
 func newUpstreamConn(u *upstream, conn *netio.Conn, addr string) *upstreamConn {
-	uc := &upstreamConn{upstream: u, nc: conn, addr: addr, node: u.loop.nodeAt(addr)}
+	uc := &upstreamConn{upstream: u, shard: u.shard, nc: conn, addr: addr, node: u.loop.nodeAt(addr)}
 	u.conn = uc
 	if u.node != nil {
 		u.loop.replicaWatch.arm()
@@ -63,7 +74,8 @@ func newUpstreamConn(u *upstream, conn *netio.Conn, addr string) *upstreamConn {
 // takesRequests reports whether requests may be sent on the connection.
 func (uc *upstreamConn) takesRequests() bool { return uc.open && uc.toResend == nil }
 
-// room is how many more entries may be in flight.
+// room returns how many more requests may be sent before further replies arrive. A node that numbers
+// the requests stores only uc.window replies for recovery after a lost connection.
 func (uc *upstreamConn) room() int {
 	if !uc.numbersRequests {
 		return math.MaxInt
@@ -71,10 +83,12 @@ func (uc *upstreamConn) room() int {
 	return max(uc.window-uc.upstream.queue.inFlight(), 0)
 }
 
-// abandon closes the connection, whose upstream goes on without it.
+// abandon closes the connection and detaches it from its request queue (the upstream). The queue
+// remains usable.
 func (uc *upstreamConn) abandon() {
 	uc.upstream = nil
 	uc.nc.Close()
+	uc.dialSlot.release()
 }
 
 // Closed implements netio.Session: the node, or an error, has ended the connection.
@@ -87,24 +101,42 @@ func (uc *upstreamConn) Closed(_ *netio.Conn, err error) {
 		why = "the connection to " + uc.addr + " was lost: " + err.Error()
 	}
 	uc.peerMayHaveDied = mayHaveDied(err)
+	if u := uc.upstream; uc.open && !u.subscriptionsLost {
+		u.cutByMaster = u.shard.isMaster(uc)
+	}
 	uc.fail(why)
 }
 
-// fail has the upstream give the connection up and make another one.
+// Drained implements netio.Draining. It is called when the connection can accept output again, and
+// resumes sending.
+func (uc *upstreamConn) Drained(*netio.Conn) {
+	if uc.upstream != nil {
+		uc.upstream.settleSoon()
+	}
+}
+
+// fail drops the connection and schedules a reconnect.
 func (uc *upstreamConn) fail(why string) {
 	u := uc.upstream
 	u.disconnect(why, false)
 	u.connectLater(why)
 }
 
-// Data implements netio.Session: replies have come.
+// Data implements netio.Session. It processes the node's replies and returns the number of bytes
+// consumed.
 func (uc *upstreamConn) Data(_ *netio.Conn, in []byte) int {
-	uc.progress = progress{}
+	uc.stall, uc.messages.quiet = stallState{}, false
+	uc.large.recipients = nil
 	off := 0
+	if uc.large.discarding && uc.upstream != nil {
+		if off = uc.discardReply(in); uc.large.discarding {
+			return off
+		}
+	}
 	for uc.upstream != nil && !uc.open && off < len(in) {
 		n, err := uc.parser.Next(in[off:])
 		if err != nil {
-			uc.fail("the greeting of " + uc.addr + " is not understood: " + err.Error())
+			uc.fail(uc.addr + " sent an invalid reply during the handshake: " + err.Error())
 		}
 		if n == 0 || err != nil {
 			break
@@ -118,17 +150,23 @@ func (uc *upstreamConn) Data(_ *netio.Conn, in []byte) int {
 	if uc.upstream != nil && uc.open {
 		off += uc.deliver(in[off:])
 	}
+	if len(in)-off > readSize && uc.upstream != nil && uc.open {
+		off += uc.limitLargeReply(in[off:])
+	}
 	if uc.upstream == nil {
 		return len(in)
+	}
+	if have := len(in) - off; have > 0 && !uc.large.discarding {
+		uc.upstream.loop.memory.expect(uc.nc, max(have, uc.parser.Expected()))
 	}
 	return off
 }
 
-// deliver passes the replies on to the clients, and then looks at what had to wait for them.
+// deliver forwards replies to clients, then resumes the work that was waiting for them.
 func (uc *upstreamConn) deliver(in []byte) int {
 	off, err := uc.deliverReplies(in)
 	if err != nil {
-		uc.fail(uc.addr + " sent what is no reply: " + err.Error())
+		uc.fail(uc.addr + " sent an invalid reply: " + err.Error())
 	}
 	u := uc.upstream
 	if u == nil {
@@ -137,7 +175,7 @@ func (uc *upstreamConn) deliver(in []byte) int {
 	if u.queue.localReplies > 0 {
 		u.deliverLocalReplies()
 	}
-	if len(u.queue.unsent()) > 0 { // they may have gathered long enough
+	if u.queue.hasUnsent() { // requests that were kept back for a larger batch may be sent now
 		u.settleSoon()
 	}
 	if uc.toResend != nil && uc.upstream != nil {
@@ -146,12 +184,16 @@ func (uc *upstreamConn) deliver(in []byte) int {
 	return off
 }
 
-// deliverReplies takes whole replies off in, until the upstream gives the connection up.
+// deliverReplies forwards the complete replies in the input to their clients, and returns the number
+// of bytes consumed. It stops if the connection is abandoned.
 func (uc *upstreamConn) deliverReplies(in []byte) (off int, err error) {
+	if uc.shard.loop.cluster != nil {
+		return uc.deliverInCluster(in)
+	}
 	r := replyRun{link: uc, in: in}
 	for off < len(in) && uc.upstream != nil {
 		var n int
-		u := uc.upstream // another one after a SlowScript frame
+		u := uc.upstream // read in each iteration: if the node reports a slow script, the connection moves to another request queue
 		if n, err = uc.parser.Next(in[off:]); n == 0 || err != nil {
 			break
 		}
@@ -162,12 +204,15 @@ func (uc *upstreamConn) deliverReplies(in []byte) (off int, err error) {
 		}
 		if uc.upstream != nil && !uc.mayBeSpecial(frame) && u.queue.headIsPlain() {
 			e := u.queue.peek()
-			if e.keys != noKeys {
+			if e.keys != freshness.NoKeys {
 				uc.noteAnswered(e, u.queue.firstFrame())
+			}
+			if e.large != nil {
+				uc.recycle(e.large)
 			}
 			r.add(e.client, off)
 			u.queue.pop()
-		} else if r.end(off); uc.upstream != nil { // else its client was answered all and gave it back
+		} else if r.end(off); uc.upstream != nil { // check again: forwarding the earlier replies (r.end) may have made their client release this connection
 			uc.deliverSpecial(frame)
 		}
 		uc.positionIsNew = frame[0] == '>' && uc.positionIsNew
@@ -177,16 +222,17 @@ func (uc *upstreamConn) deliverReplies(in []byte) (off int, err error) {
 	return off, err
 }
 
-// replyRun is a run of neighbouring replies to one client, which are copied in one piece.
+// replyRun is a run of consecutive replies to one client, which are copied in one piece.
 type replyRun struct {
 	link *upstreamConn
 	in   []byte
 	c    *client
-	from int // of in
-	n    int // replies
+	from int // start offset in the input
+	n    int // number of replies in the run
 }
 
-// add lets the reply at off join the client's run.
+// add appends the reply at offset off to the run of consecutive replies for c. If the current run is
+// for another client, it is forwarded first.
 func (r *replyRun) add(c *client, off int) {
 	if c != r.c {
 		r.end(off)
@@ -195,7 +241,7 @@ func (r *replyRun) add(c *client, off int) {
 	r.n++
 }
 
-// end passes on the run, which reaches to off.
+// end forwards the collected replies, which end at offset off of the input, to their client.
 func (r *replyRun) end(off int) {
 	if r.n > 0 {
 		r.c.receive(r.link, r.in[r.from:off], r.n)
@@ -210,19 +256,22 @@ func (uc *upstreamConn) mayBeSpecial(frame []byte) bool {
 	case '>':
 		return true
 	case '-':
-		if !uc.native && isRefusal(frame) || isOutOfMemory(frame) {
+		if !uc.native && (isRefusal(frame) || isMoved(frame)) || isOutOfMemory(frame) {
 			return true
 		}
 	}
 	return uc.toResend != nil || uc.upstream.subscriptions != nil || uc.upstream.broadcast != nil
 }
 
-// deliverSpecial deals with push frames, refusals, and replies to requests that need more than
-// to be passed on.
+// deliverSpecial handles the frames that cannot simply be forwarded: push frames, pub/sub messages,
+// errors that mean the node is not serving, and replies that the proxy has to inspect.
 func (uc *upstreamConn) deliverSpecial(frame []byte) {
 	u := uc.upstream
 	if isOutOfMemory(frame) {
 		u.loop.proxy.doubtMaster()
+	}
+	if isMoved(frame) && u.loop.cluster == nil {
+		u.loop.proxy.logStrayRedirect(uc.addr)
 	}
 	switch {
 	case frame[0] == '>' && uc.native && uc.takePush(frame):
@@ -231,13 +280,24 @@ func (uc *upstreamConn) deliverSpecial(frame []byte) {
 		return
 	case u.broadcast != nil && u.broadcast.takeMessage(frame):
 		return
+	case frame[0] == '>' && u.set.key.tracker != nil:
+		u.set.key.tracker.takePush(frame)
+		return
 	case frame[0] == '>' && u.broadcast == nil:
 		if u.owner != nil {
 			u.owner.writeMessage(frame)
 		}
 		return
+	case u.queue.inFlight() == 0 && uc.messages.draining:
+		u.disconnect(masterChanged, false)
+		return
 	case u.queue.inFlight() == 0:
 		uc.fail(uc.addr + " sent a reply without a request")
+		return
+	case u.queue.peek().routed:
+		uc.deliverRouted(frame)
+		return
+	case frame[0] == '-' && u.dedicated && u.loop.cluster != nil && uc.takeDetour(frame):
 		return
 	case uc.toResend != nil && u.queue.peek().refused():
 		uc.takeRefusedBlock()
@@ -263,16 +323,26 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 		case x.passedOn > 0:
 			x.passedOn--
 			pass = false
-		case x.lastOnly && !done, pass && e.kind == kindBlocking && c.isUnblocked(frame):
+		case x.lastOnly && !done, pass && e.kind == kindBlocking && c.leaving && c.pending == 1 && c.unblocker.isUnblocked(frame):
 			pass = false
 		}
 	}
+	woken := e.kind == kindBlocking && e.keys != freshness.NoKeys && !uc.positionIsNew
 	stuck := false
 	if e.cmd == execCommand && x != nil && x.lastOnly && (frame[0] == '-' || x.multiRefused) {
 		frame, stuck = x.refusedBySteps(frame, e.repliesLeft)
 	}
 	if done {
+		if c != nil && c.router != nil && e.mayHaveChanged() && changesDataAlone(e.cmd) {
+			c.router.written.note(uc)
+		}
+		if u.subscriptions != nil && !u.subscriptionsLost {
+			u.subscriptions.noteCaching(e.cmd, frame)
+		}
 		uc.noteAnswered(e, u.queue.firstFrame())
+		if e.large != nil {
+			uc.recycle(e.large)
+		}
 		u.queue.pop()
 	}
 	if x != nil && x.onReply != nil && (done || !x.lastOnly) {
@@ -280,7 +350,7 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 			frame = replacement
 		}
 	}
-	if pass && len(frame) > 0 {
+	if pass && len(frame) > 0 && !(woken && u.loop.fence.interceptWoken(c, frame)) {
 		c.write(frame)
 	}
 	if done && c != nil && x != nil && x.showsNoData {
@@ -288,7 +358,7 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 	} else if done && c != nil {
 		c.receive(uc, nil, 1)
 	}
-	if pass && c.loop.proxy.limitsOutput {
+	if pass && c.loop.proxy.settings.current().limitsOutput {
 		c.checkOutputLimit()
 	}
 	if stuck && uc.upstream != nil {
@@ -300,5 +370,6 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 // the request now. The proxy then finds a node that does; the client must not see the error.
 func isRefusal(frame []byte) bool {
 	return bytes.HasPrefix(frame, []byte("-READONLY ")) || bytes.HasPrefix(frame, []byte("-LOADING ")) ||
-		bytes.HasPrefix(frame, []byte("-MASTERDOWN ")) || bytes.HasPrefix(frame, []byte("-UNBLOCKED force unblock "))
+		bytes.HasPrefix(frame, []byte("-MASTERDOWN ")) || bytes.HasPrefix(frame, []byte("-UNBLOCKED force unblock ")) ||
+		bytes.HasPrefix(frame, []byte("-ERR WAIT cannot be used with replica ")) || bytes.HasPrefix(frame, []byte("-ERR WAITAOF cannot be used with replica "))
 }

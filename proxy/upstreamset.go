@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"crypto/rand"
+	"slices"
 
 	"holdfast/election/topology"
 )
@@ -11,17 +12,19 @@ type sessionKey struct {
 	proto  int
 	db     int
 	cred   credentials
-	stripe int // one of shared-connections
+	stripe int // selects one of the parallel connections configured by shared-connections
+
+	tracker *tracker // set for a client with CLIENT TRACKING in a cluster, which shares no connection
 }
 
-// credentials are the user as which a connection logs in. The zero value does not log in: the
-// connection is the default user's, as long as that one needs no password.
+// credentials identify the user of a connection. The zero value sends no AUTH, and works only while the
+// default user has no password.
 type credentials struct {
-	user, pass string // may be empty; a user with nopass takes any
+	user, pass string // either may be empty; a nopass user accepts any password
 	login      bool
 }
 
-// authArgs is the AUTH for a connection that may have been another user's before.
+// authArgs returns the AUTH command that switches a connection to these credentials.
 func (c credentials) authArgs() []string {
 	switch {
 	case !c.login:
@@ -43,40 +46,99 @@ func (c credentials) userName() string {
 	return c.user
 }
 
-// upstreamSet holds the upstreams that the sessions of one key use.
+// upstreamSet holds the node connections shared by all client sessions with the same RESP version,
+// user and database. It also caches that user's permissions.
 type upstreamSet struct {
 	loop      *loop
 	key       sessionKey
-	master    *upstream
-	replicas  []*upstream // in the topology's order
-	dryRun    *upstream   // checks what may be queued after MULTI; nil until a session needs it
-	broadcast *broadcast  // of the subscribers that share a connection; nil until there is one
-	dedicated []*upstream // those that belong to one client each, idle ones too
-	idle      []*upstream // dedicated ones that no client uses now
+	pools     []*upstreamPool // the node connections for each shard, by shard index
 	sessions  int
-	rights    userRights // what the user may do
+	rights    userRights
+	idleSince uint32 // when the set was first found to have no sessions, in ms since the proxy started; 0 while it has some
 
-	keepsDownReplica bool // until it has finished a long read, for which the sentinels take it to be down
-
-	idleSince uint32 // since when it has no sessions, coarse; 0: it has some
+	commandDenial commandDenial
 }
 
-// upstreamsFor returns the upstreams of a key, and makes them at the first call.
+// to returns the set's connections to the master and replicas of shard sh.
+func (s *upstreamSet) to(sh *shard) *upstreamPool { return s.pools[sh.index] }
+
+// anyMaster returns the shared request queue for the master, for requests that involve no keys.
+func (s *upstreamSet) anyMaster() *upstream {
+	if v := s.loop.cluster; v != nil {
+		return s.to(v.reachableShard()).master
+	}
+	return s.to(s.loop.anyShard()).master
+}
+
+// upstreamPool holds the upstreams (request queues) for one master and its replicas, all with the same
+// protocol, user and database. They connect on first use.
+type upstreamPool struct {
+	loop      *loop
+	set       *upstreamSet
+	shard     *shard
+	master    *upstream
+	replicas  []*upstream // connections to the replicas, in the order in which the topology lists them
+	dryRun    *upstream   // validates commands queued after MULTI; nil until needed
+	broadcast *broadcast  // for subscribers that share a connection; nil until needed
+	dedicated []*upstream // node connections that serve one client at a time, including idle ones
+	idle      []*upstream // single-client node connections that are free for reuse
+
+	keepsDownReplica bool // a replica that the sentinels consider down is still executing a long read
+}
+
+func (s *upstreamPool) newUpstream() *upstream {
+	return &upstream{loop: s.loop, set: s.set, shard: s.shard, pool: s}
+}
+
+// newDedicated adds a node connection for the exclusive use of the client owner, which may be nil. It
+// does not check the limit on such connections.
+func (s *upstreamPool) newDedicated(owner *client) *upstream {
+	u := s.newUpstream()
+	u.owner, u.dedicated = owner, true
+	s.loop.countDedicated(1)
+	s.dedicated = append(s.dedicated, u)
+	return u
+}
+
+// dryRunUpstream returns the connection on which the master validates commands queued after MULTI
+// without executing them. It creates the connection if necessary.
+func (s *upstreamPool) dryRunUpstream() *upstream {
+	if s.dryRun == nil {
+		s.dryRun = s.newUpstream()
+		s.dryRun.dryRun = true
+	}
+	return s.dryRun
+}
+
+// upstreamsFor returns the set of node connections for the RESP version, user and database in key,
+// creating it if necessary.
 func (l *loop) upstreamsFor(key sessionKey) *upstreamSet {
 	s := l.upstreamSets[key]
 	if s == nil {
 		s = &upstreamSet{loop: l, key: key}
-		s.master = &upstream{loop: l, set: s}
 		l.upstreamSets[key] = s
-		if l.topology != nil {
-			s.follow(l.topology)
+		if len(l.upstreamSets) > maxUnusedSets {
+			l.io.Post(l.limitUnusedSets)
+		}
+		for _, sh := range l.shards {
+			s.addPool(sh)
 		}
 	}
 	return s
 }
 
-// follow makes the set match a new topology.
-func (s *upstreamSet) follow(t *topology.Topology) {
+// addPool adds the upstreams for sh, which must be the shard with the next index.
+func (s *upstreamSet) addPool(sh *shard) {
+	p := &upstreamPool{loop: s.loop, set: s, shard: sh}
+	p.master = p.newUpstream()
+	s.pools = append(s.pools, p)
+	if sh.topology != nil {
+		p.follow(sh.topology)
+	}
+}
+
+// follow updates the pool for a new topology.
+func (s *upstreamPool) follow(t *topology.Topology) {
 	old := s.replicas
 	s.replicas = make([]*upstream, 0, len(t.Replicas))
 	s.keepsDownReplica = false
@@ -87,8 +149,8 @@ func (s *upstreamSet) follow(t *topology.Topology) {
 		}
 	}
 	for _, u := range old {
-		if !contains(s.replicas, u) {
-			u.disconnect("it is no replica of the group any more", false)
+		if !slices.Contains(s.replicas, u) {
+			u.disconnect("the node is no longer a replica of the group", false)
 			u.moveToMaster()
 			u.close()
 		}
@@ -105,20 +167,13 @@ func (s *upstreamSet) follow(t *topology.Topology) {
 	}
 }
 
-func (s *upstreamSet) replica(old []*upstream, addr string) *upstream {
+func (s *upstreamPool) replica(old []*upstream, addr string) *upstream {
 	for _, u := range old {
 		if u.node.addr == addr {
 			return u
 		}
 	}
-	return &upstream{loop: s.loop, set: s, node: s.loop.nodeAt(addr)}
-}
-
-func contains(all []*upstream, u *upstream) bool {
-	for _, x := range all {
-		if x == u {
-			return true
-		}
-	}
-	return false
+	u := s.newUpstream()
+	u.node = s.loop.nodeAt(addr)
+	return u
 }

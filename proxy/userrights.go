@@ -8,34 +8,32 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Only the nodes know what a user may do. The rules:
+// The ACLs are stored on the nodes, not in the proxy. The proxy enforces them as follows:
 //
-//  1. A request that is passed on is checked by the node that executes it, on a connection that
-//     is logged in as the client's user.
-//  2. Before the proxy answers a request itself, it asks the master whether the user may make
-//     it, by a form of the request that does nothing there (permission.go, dryrun.go). So the
-//     rules of that moment count, the client gets the node's own words, and the master's ACL
-//     LOG has the refusals.
-//  3. Nobody asks about a user who may do everything, as the master said a moment ago, except
-//     for what concerns the connections of others.
-//  4. While there is no master to ask, sessions go on with requests that concern them alone.
+//  1. A forwarded request is checked by the node that executes it, on a connection that is logged in as
+//     the client's user.
+//  2. Before the proxy answers a request itself, it sends the master a harmless form of it (access.go,
+//     dryrun.go). So current ACLs apply, the client gets the node's error text, and denials appear in the
+//     master's ACL LOG.
+//  3. That check is skipped for a user who recently had all permissions, unless the command concerns
+//     other clients.
+//  4. While no master is reachable, requests that concern only the client's own connection are allowed.
 
-// userRights is what the master has said about the user of an upstreamSet.
+// userRights caches one user's permissions, as reported by the master's reply to ACL GETUSER.
 type userRights struct {
-	askedAt         uint32 // on the proxy's clock; 0: never
-	userChanges     uint64 // the proxy's count of changed users before it asked
-	known           bool   // the master answered; else the fields below mean nothing, since whoever asked may not know
-	notLoggedIn     bool   // it did not answer because the asking user is not logged in
+	askedAt         uint32 // when the master answered, in ms on the proxy's clock; 0 if never
+	userChanges     uint64 // the value of Proxy.userChanges before the query, to detect later ACL changes
+	known           bool   // the user's permissions are known; false if the master denied ACL GETUSER
+	notLoggedIn     bool   // ACL GETUSER was denied with NOAUTH
 	all             bool   // the user may do everything
-	needsNoPassword bool   // and it is on
-	rules           string // all that it may do
+	needsNoPassword bool   // the user is enabled and has nopass
+	rules           string // the user's ACL rules, for comparison between nodes
 }
 
 const (
-	// rightsValidFor is how long the master's answer about a user is relied on, ms.
+	// rightsValidFor is how long the master's reply to ACL GETUSER is cached, in ms.
 	rightsValidFor = 100
-	// askAgainAfter is how long a user that may not ask does not ask again, ms: ACL LOG would
-	// fill with its attempts.
+	// askAgainAfter is the pause in ms after a denied ACL GETUSER, to avoid flooding ACL LOG.
 	askAgainAfter = 60_000
 )
 
@@ -47,8 +45,8 @@ func (a *userRights) fresh(p *Proxy) bool {
 	return a.askedAt != 0 && p.clock.now()-a.askedAt <= limit && a.userChanges == p.userChanges.Load()
 }
 
-// changesUsers is the extra of a request that may change what users may do. Once such a request
-// is answered, no loop relies on what it knew before.
+// changesUsers returns a reply hook for a request that may change ACLs. When the reply arrives, the
+// hook invalidates the permissions that the event loops have cached.
 func (p *Proxy) changesUsers() *extra {
 	return &extra{onReply: func([]byte) ([]byte, bool) {
 		p.userChanges.Add(1)
@@ -57,23 +55,24 @@ func (p *Proxy) changesUsers() *extra {
 	}}
 }
 
-// parseRights reads the answer to ACL GETUSER. answered is false for the answer of a busy node.
+// parseRights parses a reply to ACL GETUSER. answered is false if the reply says nothing about
+// permissions, such as a BUSY error.
 func parseRights(frame []byte) (a userRights, answered bool) {
 	v, err := resp.Parse(frame)
 	switch {
 	case err != nil:
 		return a, false
-	case strings.HasPrefix(v.Text, "ERR unknown command"): // it has one user
+	case strings.HasPrefix(v.Text, "ERR unknown command"): // a server without ACLs
 		return userRights{known: true, all: true, needsNoPassword: true}, true
 	case v.Err() != nil:
 		a.notLoggedIn = strings.HasPrefix(v.Text, "NOAUTH ")
-		return a, isAboutUser(v)
+		return a, isAuthError(v)
 	}
 	facts := v.Pairs()
 	flags := facts["flags"].Strings()
 	every := func(name, sign string) bool {
 		f := facts[name]
-		words := append(f.Strings(), f.Text) // Redis 6 has a list of patterns, 6.0 none of channels
+		words := append(f.Strings(), f.Text) // Redis 6 returns the patterns as a list, and 6.0 has no channels field
 		return slices.Contains(words, "*") || slices.Contains(words, sign+"*") || name == "channels" && f.Kind == 0
 	}
 	a.known = true
@@ -85,23 +84,8 @@ func parseRights(frame []byte) (a userRights, answered bool) {
 	return a, true
 }
 
-// mayDoEverything reports whether the session's user may do everything. known is false while the
-// master is being asked, and the present request has to wait. A request of a pipeline does not
-// wait: the last answer serves it, whatever its age.
-func (c *client) mayDoEverything(urgent bool) (yes, known bool) {
-	a := &c.upstreams.rights
-	switch {
-	case a.fresh(c.loop.proxy):
-		return a.all, true
-	case c.pending > 0, c.askedInVain, c.upstreams.master.isDown():
-		return a.all || a.askedAt == 0, true
-	}
-	c.askRights(urgent)
-	return false, false
-}
-
-// rightsAsker returns the set whose connections ask about the user of this one: that of the
-// proxy's own user or, where that one may not ask, this set itself.
+// rightsAsker returns the connections on which to run ACL GETUSER to look up the user of s. It prefers
+// connections logged in as the proxy's own user, and returns s if that user was denied the command.
 func (s *upstreamSet) rightsAsker() *upstreamSet {
 	if own := s.loop.upstreamsFor(sessionKey{proto: 2, cred: s.loop.proxy.own}); !own.mayNotAsk() {
 		return own
@@ -109,11 +93,11 @@ func (s *upstreamSet) rightsAsker() *upstreamSet {
 	return s
 }
 
-// mayNotAsk reports whether the set's user was lately refused an answer.
+// mayNotAsk reports whether the user that these connections log in as was recently denied ACL GETUSER.
 func (s *upstreamSet) mayNotAsk() bool { return !s.rights.known && s.rights.fresh(s.loop.proxy) }
 
-// noteRefusedAsker notes that the set's user was refused an answer about another user, so that
-// another set asks next.
+// noteRefusedAsker records that this set's user may not run ACL GETUSER, if the parsed reply shows a
+// denial. The proxy then tries the command as another user.
 func (s *upstreamSet) noteRefusedAsker(a userRights) {
 	if !a.known {
 		a.askedAt, a.userChanges = s.loop.proxy.clock.now(), s.loop.proxy.userChanges.Load()
@@ -121,61 +105,92 @@ func (s *upstreamSet) noteRefusedAsker(a userRights) {
 	}
 }
 
-// askRights asks the master about the session's user.
-func (c *client) askRights(urgent bool) {
-	set, p, changes := c.upstreams, c.loop.proxy, c.loop.proxy.userChanges.Load()
-	by := set.rightsAsker()
-	c.ask(by.master, urgent, func(frame []byte) {
-		a, answered := parseRights(frame)
-		switch a.askedAt, a.userChanges = p.clock.now(), changes; {
-		case !answered:
-			c.askedInVain = true
-		case a.known:
-			set.rights = a
-			c.applyLoginRule(a.needsNoPassword)
-		default:
-			by.rights = a
-			if by == set && a.notLoggedIn {
-				c.applyLoginRule(false)
-			}
-		}
-	}, "ACL", "GETUSER", set.key.cred.userName())
+// Redis does not replicate users: ACL SETUSER on the master changes nothing on its replicas. So a
+// replica serves a user's reads only while it gives that user the same permissions as the master. The
+// proxy compares the permissions every second while it has reads for the replica, and immediately
+// after an ACL change through this proxy. If no user may run ACL GETUSER, the operator has to keep the
+// nodes' users identical.
+
+// rightsComparison is the result of comparing a user's permissions at a replica with those at the
+// master.
+type rightsComparison uint8
+
+const (
+	unknownRights rightsComparison = iota
+	sameRights
+	otherRights
+)
+
+const (
+	compareEvery = 1000 // ms between comparisons of a user's permissions on master and replica
+	compareRetry = 100  // ms until an unanswered comparison of a user's permissions on master and replica is retried
+	// compareTimeout is how long, in milliseconds, reads avoid a replica whose ACLs could not be
+	// compared with the master's. After that the replica is used anyway, so that a hung master does
+	// not keep replicas from serving.
+	compareTimeout = 500
+)
+
+// hasMastersRights reports whether the replica gives the upstream's user the same ACL permissions as
+// the master does. It starts a new comparison if the last one is outdated.
+func (u *upstream) hasMastersRights() bool {
+	p := u.loop.proxy
+	now := p.clock.coarse()
+	if changes := p.userChanges.Load(); u.userChanges != changes || u.rightsWantedAt == 0 {
+		u.comparedRights, u.userChanges, u.rightsWantedAt, u.rightsComparedAt = unknownRights, changes, max(1, now), 0
+	}
+	switch age := now - u.rightsComparedAt; {
+	case u.rightsComparedAt == 0, age >= compareEvery, age >= compareRetry && u.comparedRights == unknownRights:
+		u.compareRights(max(1, now))
+	}
+	if u.comparedRights == unknownRights {
+		return now-u.rightsWantedAt >= compareTimeout || u.pool.master.isDown()
+	}
+	return u.comparedRights == sameRights
 }
 
-// applyLoginRule takes the master's word on whether clients need not log in now.
-func (c *client) applyLoginRule(open bool) {
+// compareRights sends ACL GETUSER to the master and to the replica, and records in u.comparedRights
+// whether the user's rules match.
+func (u *upstream) compareRights(now uint32) {
+	by := u.set.rightsAsker()
+	pool := by.to(u.shard)
+	here, there := pool.master, pool.replica(pool.replicas, u.node.addr)
 	switch {
-	case c.authenticated:
-	case open:
-		c.admit()
-	default:
-		c.mustLogIn = true
+	case !there.ready():
+		there.dialReplica()
+		return
+	case !here.ready() && (here.isDown() || here.queue.len() > 0):
+		return
+	case by == u.set && by.mayNotAsk():
+		u.rightsComparedAt, u.comparedRights = now, sameRights
+		return
 	}
+	u.rightsComparedAt = now
+	var told []userRights
+	ask := func(at *upstream) {
+		x := &extra{onReply: func(frame []byte) ([]byte, bool) {
+			a, answered := parseRights(frame)
+			if answered {
+				told = append(told, a)
+				by.noteRefusedAsker(a)
+			}
+			if len(told) == 2 && u.rightsComparedAt == now {
+				u.comparedRights = otherRights
+				if told[0].rules == told[1].rules || !told[0].known || !told[1].known {
+					u.comparedRights = sameRights
+				}
+			}
+			return nil, true
+		}}
+		at.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, resp.AppendCommand(nil, "ACL", "GETUSER", u.set.key.cred.userName()))
+	}
+	ask(here)
+	ask(there)
 }
 
-// mayEnter reports whether a client that has not logged in may go on as the default user, which
-// it may if that one needs no password now. known is false while the master is being asked.
-func (c *client) mayEnter(urgent bool) (in, known bool) {
-	switch a := &c.upstreams.rights; {
-	case c.authenticated:
-		return true, true
-	case c.loop.proxy.cfg.RequirePass != "":
-		return false, true
-	case c.mustLogIn:
-		c.mustLogIn = false
-		return false, true
-	case c.askedInVain, c.upstreams.master.isDown(): // the next master will tell
-		return true, true
-	case c.pending > 0:
-	case c.upstreams.mayNotAsk() && c.upstreams.rightsAsker() == c.upstreams && !a.notLoggedIn:
-		// A default user with few rights, and no one who may ask about it.
-		c.ask(c.upstreams.master, urgent, func(frame []byte) {
-			if frame != nil {
-				c.applyLoginRule(frame[0] != '-')
-			}
-		}, credentials{}.authArgs()...)
-	default:
-		c.askRights(urgent)
+// dialReplica connects to the replica, unless a recent attempt to connect or log in has failed.
+func (u *upstream) dialReplica() {
+	now := u.loop.proxy.clock.coarse()
+	if (u.node.retryAt == 0 || int32(now-u.node.retryAt) > 0) && (u.loginRefusedAt == 0 || now-u.loginRefusedAt > loginRefusedPause) {
+		u.dial()
 	}
-	return false, false
 }

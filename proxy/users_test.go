@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // closed makes sure that the proxy ends a connection.
@@ -107,7 +108,7 @@ func TestRulesThatOnlyTheMasterKnows(t *testing.T) {
 	served := func(user string) bool {
 		return strings.Contains(at.do("CLIENT", "LIST"), "cmd=get user="+user)
 	}
-	eventually(t, "the replica answers both", func() bool {
+	testkit.Eventually(t, "the replica answers both", func() bool {
 		bob.want("nil", "GET", "k")
 		eve.want("nil", "GET", "k")
 		return served("bob") && served("eve")

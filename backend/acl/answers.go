@@ -10,8 +10,8 @@ import (
 	"holdfast/backend/resp"
 )
 
-// The answers to subcommands of ACL that nodes and sentinels share. args is always the whole request, whose arity fits.
-// The errors are Redis's replies.
+// This file implements the ACL subcommands that nodes and sentinels share. args is always the complete
+// request, with valid arity. Error texts match Redis's replies.
 
 var errNotInt = errors.New("ERR value is not an integer or out of range")
 
@@ -19,23 +19,24 @@ func errUnknownSub(args [][]byte) error {
 	return fmt.Errorf("ERR unknown subcommand or wrong number of arguments for '%.128s'. Try ACL HELP.", args[1])
 }
 
-// Help has the subcommands of ACL. A description follows each one.
+// Help lists the ACL subcommands, each followed by its description.
 var Help = []string{
 	"CAT [<category>]", "List all categories, or the commands of one.",
 	"DELUSER <username> [<username> ...]", "Delete users and close their connections.",
-	"DRYRUN <username> <command> [<arg> ...]", "Tell whether the user may run the command, without running it.",
-	"GENPASS [<bits>]", "Generate a random password of 256 bits, or as many as are given.",
-	"GETUSER <username>", "Show what a user may do.",
+	"DRYRUN <username> <command> [<arg> ...]", "Check whether the user may run the command, without running it.",
+	"GENPASS [<bits>]", "Generate a random password with the given number of bits (default 256).",
+	"GETUSER <username>", "Show a user's permissions.",
 	"LIST", "Show the users as lines of a configuration file.",
 	"LOAD", "Read the users from the ACL file.",
-	"LOG [<count> | RESET]", "Show what was refused, or forget it.",
+	"LOG [<count> | RESET]", "Show or clear the log of denied requests.",
 	"SAVE", "Write the users to the ACL file.",
 	"SETUSER <username> <rule> [<rule> ...]", "Create or change a user.",
 	"USERS", "List the names of the users.",
-	"WHOAMI", "Tell who this connection is logged in as.",
+	"WHOAMI", "Return the user name of this connection.",
 }
 
-// Cat answers ACL CAT [category]: all categories, or those of the known commands that are in one.
+// Cat implements ACL CAT [category]. Without a category it returns all category names. Otherwise it
+// returns the names of the given commands that belong to the category.
 func Cat(args [][]byte, known []*command.Command) (names []string, err error) {
 	if len(args) == 2 {
 		return command.CategoryNames(), nil
@@ -55,7 +56,7 @@ func Cat(args [][]byte, known []*command.Command) (names []string, err error) {
 	return names, nil
 }
 
-// NewPassword answers ACL GENPASS [bits].
+// NewPassword implements ACL GENPASS [bits].
 func NewPassword(args [][]byte) (string, error) {
 	bits := GenPassDefault
 	if len(args) > 3 {
@@ -74,8 +75,8 @@ func NewPassword(args [][]byte) (string, error) {
 	return GenPass(bits), nil
 }
 
-// DryRun answers ACL DRYRUN user command [arg …]: why the user may not make the request, or "" for OK. find returns the command of a request;
-// nil: there is none.
+// DryRun implements ACL DRYRUN user command [arg …]. It returns the reason for a denial, or "" if the request
+// is allowed. find returns a request's command, or nil if the command is unknown.
 func (u *Users) DryRun(args [][]byte, find func(request [][]byte) *command.Command) (denied string, err error) {
 	user, request := u.Find(string(args[2])), args[3:]
 	if user == nil {
@@ -94,7 +95,7 @@ func (u *Users) DryRun(args [][]byte, find func(request [][]byte) *command.Comma
 	return "", nil
 }
 
-// Answer answers ACL LOG [count | RESET] with the newest entries. After RESET there are none, and reset is true.
+// Answer implements ACL LOG [count | RESET]. It returns the newest entries, or for RESET no entries and reset = true.
 func (l *Log) Answer(args [][]byte) (entries []Entry, reset bool, err error) {
 	switch {
 	case len(args) > 3:

@@ -6,11 +6,11 @@ import (
 	"holdfast/backend/command"
 )
 
-// Reason is why something is refused. The greater one tells more: a user who may
-// not touch a key may at least run the command.
+// Reason says why an ACL check denied a request. Higher values are more specific. For example,
+// DeniedKey is higher than DeniedCommand, because it means that the command itself was allowed.
 type Reason uint8
 
-// The reasons; DeniedAuth stands in the log only.
+// Denial reasons. DeniedAuth appears only in the ACL log.
 const (
 	Allowed Reason = iota
 	DeniedCommand
@@ -19,13 +19,12 @@ const (
 	DeniedChannel
 )
 
-// String returns the word of ACL LOG.
+// String returns the reason as ACL LOG prints it.
 func (r Reason) String() string {
 	return [...]string{"allowed", "command", "key", "auth", "channel"}[r]
 }
 
-// Denial is the answer to whether a request is allowed, and which of its words is
-// the reason when it is not.
+// Denial is the result of a permission check. For a denied request, it identifies the offending argument.
 type Denial struct {
 	Reason Reason
 	Arg    int
@@ -34,8 +33,7 @@ type Denial struct {
 // OK reports whether the request is allowed.
 func (d Denial) OK() bool { return d.Reason == Allowed }
 
-// Text says in Redis's words why a user's request is refused; without a code,
-// and without the name of what is not to be seen.
+// Text returns Redis's message for the denial, without an error code and without the name of the key or channel.
 func (d Denial) Text(u *User, c *command.Command) string {
 	switch d.Reason {
 	case DeniedKey:
@@ -46,7 +44,7 @@ func (d Denial) Text(u *User, c *command.Command) string {
 	return "User " + u.Name() + " has no permissions to run the '" + c.Full + "' command"
 }
 
-// FullText is Text for those who may know: it names the key or the channel.
+// FullText is like Text, but names the denied key or channel.
 func (d Denial) FullText(u *User, c *command.Command, args [][]byte) string {
 	if d.Reason != DeniedKey && d.Reason != DeniedChannel {
 		return d.Text(u, c)
@@ -54,8 +52,8 @@ func (d Denial) FullText(u *User, c *command.Command, args [][]byte) string {
 	return "User " + u.Name() + " has no permissions to access the '" + string(args[d.Arg]) + "' " + d.Reason.String()
 }
 
-// Check reports whether the user may make a request: args is the whole of it, of the
-// command c, whose arity fits. It does not allocate.
+// Check checks the user's permission for a request. args is a complete request for command c, with valid
+// arity. Check does not allocate.
 func (u *User) Check(c *command.Command, args [][]byte) Denial {
 	if u == nil {
 		return Denial{}
@@ -67,8 +65,9 @@ func (u *User) Check(c *command.Command, args [][]byte) Denial {
 	return r.check(c, args)
 }
 
-// check asks the selectors one by one. Of their reasons the one that tells most
-// is given, and of several keys or channels the last.
+// check allows a request if any of the user's selectors allows it. Otherwise it returns the most
+// specific denial; if several have the same reason, it picks the denial whose key or channel comes
+// last in the request.
 func (r *rights) check(c *command.Command, args [][]byte) Denial {
 	most := Denial{Reason: DeniedCommand}
 	for i := range r.selectors {
@@ -96,7 +95,7 @@ func (s *selector) check(c *command.Command, args [][]byte) (d Denial) {
 	}
 	if d.OK() && !s.allChannels {
 		c.Channels(args, func(i int, pattern bool) {
-			if d.OK() && !s.mayHear(args[i], pattern) {
+			if d.OK() && !s.allowsChannel(args[i], pattern) {
 				d = Denial{DeniedChannel, i}
 			}
 		})
@@ -104,8 +103,8 @@ func (s *selector) check(c *command.Command, args [][]byte) (d Denial) {
 	return d
 }
 
-// mayRunAny reports whether the command is allowed whatever its first argument is.
-// How to log in is never forbidden.
+// mayRunAny reports whether the command is allowed regardless of its first argument. Authentication commands
+// are always allowed.
 func (s *selector) mayRunAny(c *command.Command) bool {
 	return s.commands.has(c.ID) || c.Has(command.NoAuth)
 }
@@ -124,8 +123,8 @@ func (s *selector) mayRun(c *command.Command, args [][]byte) bool {
 	return false
 }
 
-// needs is the access that a command's use of a key takes. Commands that only
-// tell whether a key is there take none of the two, but some pattern must match.
+// needs returns the access that a command requires for a key. Commands that only test for existence need
+// neither read nor write access, but the key must still match a pattern.
 func needs(flags command.KeyFlags) (a access) {
 	if flags&command.KeyAccess != 0 {
 		a |= mayRead
@@ -150,10 +149,10 @@ func (s *selector) mayTouch(key []byte, flags command.KeyFlags) bool {
 	return false
 }
 
-// mayHear reports whether a channel may be published to or listened to. A pattern
-// that one wants to listen to must be allowed by the same pattern: whether what
-// it matches lies within another cannot be told.
-func (s *selector) mayHear(channel []byte, pattern bool) bool {
+// allowsChannel reports whether the selector allows publishing or subscribing to a channel. A pattern subscription
+// must equal an allowed pattern literally, because the matcher cannot decide whether one pattern covers
+// another.
+func (s *selector) allowsChannel(channel []byte, pattern bool) bool {
 	if s.allChannels {
 		return true
 	}
@@ -165,23 +164,23 @@ func (s *selector) mayHear(channel []byte, pattern bool) bool {
 	return false
 }
 
-// MayHear reports whether any selector of the user allows a channel, or a pattern
-// of channels, whatever the command is: whether a subscriber may stay one.
+// MayHear reports whether any selector of the user allows a channel or channel pattern, regardless of the
+// command. It decides whether a subscription survives an ACL change.
 func (u *User) MayHear(channel string, pattern bool) bool {
 	if u == nil {
 		return true
 	}
 	r := u.now.Load()
 	for i := range r.selectors {
-		if r.selectors[i].mayHear([]byte(channel), pattern) {
+		if r.selectors[i].allowsChannel([]byte(channel), pattern) {
 			return true
 		}
 	}
 	return false
 }
 
-// MayReadAny reports whether the user may make a request and, by the same selector,
-// read any key there is: what SORT's BY and GET take, which build names of keys.
+// MayReadAny reports whether one selector allows both the request and read access to all keys. SORT's BY and
+// GET options require this because they construct key names.
 func (u *User) MayReadAny(c *command.Command, args [][]byte) bool {
 	if u.Unrestricted() {
 		return true

@@ -7,7 +7,7 @@ import (
 	"holdfast/backend/command"
 )
 
-// ask checks one request in words.
+// ask checks the user's permission for a space-separated request.
 func ask(t testing.TB, u *User, line string) (Denial, *command.Command, [][]byte) {
 	t.Helper()
 	var args [][]byte
@@ -41,7 +41,7 @@ func TestCheck(t *testing.T) {
 		{"+select|0 -select", "SELECT 0", "select command"},
 		{"+select|0 +@all -@all", "SELECT 0", "select command"},
 		{"+@all -ping +ping ~* &*", "PING", ""},
-		// What a command does with a key decides.
+		// The permission required depends on how the command uses the key.
 		{"+@all %R~r %W~w", "GET r", ""},
 		{"+@all %R~r %W~w", "GET w", "'w' key"},
 		{"+@all %R~r %W~w", "SET w 1", ""},
@@ -65,7 +65,7 @@ func TestCheck(t *testing.T) {
 		{"+@all %R~r %W~w", "GEORADIUS r 0 0 1 m STOREDIST w", ""},
 		{"+@all %R~r %W~w", "GEORADIUS r 0 0 1 m STORE r", "'r' key"},
 		{"+@all %R~r %W~w", "XREAD STREAMS r w 0 0", "'w' key"},
-		// Selectors do not add up.
+		// Permissions of different selectors are not combined.
 		{"(+get ~a) (+set ~b)", "GET a", ""},
 		{"(+get ~a) (+set ~b)", "SET b 1", ""},
 		{"(+get ~a) (+set ~b)", "GET b", "'b' key"},
@@ -127,7 +127,7 @@ func TestMayReadAny(t *testing.T) {
 	}
 }
 
-// A session sees a change at once, and nothing is left of a user that is gone.
+// A session sees ACL changes immediately, and a deleted user has no permissions.
 func TestHeldUsersChange(t *testing.T) {
 	users := NewUsers()
 	u := given(t, users, "on +@all ~* &* >a")

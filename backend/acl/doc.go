@@ -1,29 +1,23 @@
-// Package acl decides who may do what: users and their passwords, the rules that give
-// them commands, keys and channels, and the log of refusals. It knows nothing of
-// connections; nodes, sentinels and proxies use it alike.
+// Package acl implements access control: users, passwords, rules for commands, keys and channels, and the log
+// of denied requests. It is independent of connections and is shared by nodes, sentinels and proxies.
 //
-// # The journey of a rule
+// # Applying rules
 //
-// The rules of a user come as words: from ACL SETUSER, from a `user` line of the
-// configuration, from a line of the ACL file (file.go). rules.go applies them one by one
-// to a copy of the user's rules. The copy replaces the old rules only after every word
-// was understood. Package command knows what commands mean; a user has one bit for each
-// command and subcommand.
+// Rules come from ACL SETUSER, a `user` directive or the ACL file (file.go). rules.go applies them in order
+// to a copy of the user's permissions. The copy replaces the original only if every rule is valid. A user has
+// one bit for each command and subcommand in package command.
 //
-// # The journey of a check
+// # Checking a request
 //
-// A session holds its *User. The pointer stays the same for the user's life, and a change
-// replaces everything that it leads to at once. So a change of rules reaches every
-// session at once, and no check sees half of one. Two facts are worked out when the rules
-// change, not when a command runs: whether the user may do everything (Unrestricted), and
-// which commands the user may run with any arguments. Only the other commands have their
-// keys and channels checked (check.go).
+// A session holds a *User. The pointer is stable for the user's lifetime, and its permissions are replaced
+// atomically, so a change reaches all sessions immediately and no check sees a partial update. Two facts are
+// precomputed when the rules change: whether the user is Unrestricted, and which commands are allowed with
+// any arguments. Keys and channels are checked only for the remaining commands (check.go).
 //
-// A deleted user may do nothing, so a session that still holds one is safe.
+// A deleted user has no permissions, so a session can safely keep its pointer.
 //
-// All exported functions may be called by any goroutine, except those of Log.
+// All exported functions are safe for concurrent use, except the methods of Log.
 //
-// The rules, their order, their texts and the form in which they are printed are those of
-// Redis 7.2 (acl.c). docs/compatibility.md lists three details that differ, so that
-// everything that is printed can be read again.
+// Rule semantics, ordering and output follow Redis 7.2 (acl.c). docs/compatibility.md lists three
+// differences, which ensure that printed rules can always be parsed again.
 package acl

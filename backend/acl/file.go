@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Declare makes the users that the lines of a configuration tell, each the words
-// after `user`. A user stands in one line only; the default one loses what it had.
+// Declare creates users from `user` directives, each given as its arguments. A user may be declared only
+// once. Declaring the default user resets its rules.
 func (u *Users) Declare(lines [][]string) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -16,7 +16,7 @@ func (u *Users) Declare(lines [][]string) error {
 		name := words[0]
 		switch {
 		case seen[name]:
-			return fmt.Errorf("Error in user declaration '%s': %w", name, errDuplicate)
+			return fmt.Errorf("Error in user declaration '%s': %w", withoutPassword(name), errDuplicate)
 		case hasBlank(name):
 			return ErrName
 		}
@@ -31,12 +31,12 @@ func (u *Users) Declare(lines [][]string) error {
 func (u *Users) declare(name string, words []string) error {
 	rules, unclosed := join(words)
 	if unclosed != "" {
-		return fmt.Errorf("Error in user declaration '%s': Unmatched parenthesis in selector definition.", unclosed)
+		return fmt.Errorf("Error in user declaration '%s': Unmatched parenthesis in selector definition.", withoutPassword(unclosed))
 	}
 	e := u.editor()
 	for _, rule := range rules {
 		if err := e.apply(rule); err != nil {
-			return fmt.Errorf("Error in user declaration '%s': %w", rule, err)
+			return fmt.Errorf("Error in user declaration '%s': %w", withoutPassword(rule), err)
 		}
 	}
 	user := u.byName[name]
@@ -46,6 +46,14 @@ func (u *Users) declare(name string, words []string) error {
 	}
 	user.now.Store(e.settle())
 	return nil
+}
+
+// withoutPassword redacts the password in a rule, so that an error message can quote the rule.
+func withoutPassword(rule string) string {
+	if i := strings.IndexAny(rule, "><#!"); i >= 0 {
+		return rule[:i+1] + "…"
+	}
+	return rule
 }
 
 // File returns the users as the text of an ACL file: one line each.
@@ -64,19 +72,18 @@ func (u *Users) FileText() string {
 	return u.fileText
 }
 
-// SetFileText is called with the text of the ACL file after the users were brought in line with it.
+// SetFileText records the text of the ACL file after the users were synchronized with it.
 func (u *Users) SetFileText(text string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.fileText = text
 }
 
-// Load puts the users of an ACL file's text in the place of all there are, or
-// changes nothing and returns all that is wrong with the text. file is its name,
-// for the error. The default user stays the same one, as it is told or as it is in
-// a new server; the users that were there before are returned: whoever is logged in
-// as one of them must log in again.
-func (u *Users) Load(file, text string) (before []*User, err error) {
+// Load replaces all users with those in the text of an ACL file. If the text is invalid, it changes
+// nothing and returns all errors, prefixed with the file name. A user that the file defines keeps its
+// *User. So does the default user, which gets its initial rules if the file omits it. Load returns the
+// removed users, whose clients must be closed.
+func (u *Users) Load(file, text string) (removed []*User, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	read := fileReader{file: file, users: map[string]*rights{}, fresh: u.editor}
@@ -87,27 +94,26 @@ func (u *Users) Load(file, text string) (before []*User, err error) {
 		return nil, errors.New(read.problems.String() + "WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
 	}
 	for name, user := range u.byName {
-		if user != u.first {
+		if user != u.first && read.users[name] == nil {
 			delete(u.byName, name)
 			user.now.Store(gone)
-			before = append(before, user)
+			removed = append(removed, user)
 		}
 	}
 	if read.users[DefaultName] == nil {
 		read.users[DefaultName] = defaultRights()
 	}
 	for name, r := range read.users {
-		if name != DefaultName {
+		if u.byName[name] == nil {
 			u.byName[name] = &User{name: name}
 		}
 		u.byName[name].now.Store(r.settle())
 	}
 	u.fileText = text
-	return before, nil
+	return removed, nil
 }
 
-// fileReader reads the lines of an ACL file and collects what is wrong with them.
-// Its texts are Redis's (acl.c, ACLLoadFromFile).
+// fileReader parses an ACL file and collects its errors. The error texts match Redis (acl.c, ACLLoadFromFile).
 type fileReader struct {
 	file     string
 	users    map[string]*rights
@@ -118,7 +124,7 @@ type fileReader struct {
 func (f *fileReader) line(number int, line string) {
 	words := strings.Split(line, " ")
 	switch {
-	case line == "":
+	case line == "" || line[0] == '#':
 	case words[0] != "user" || len(words) < 2:
 		f.problem("%s:%d should start with user keyword followed by the username. ", f.file, number)
 	case hasBlank(words[1]):
@@ -130,8 +136,8 @@ func (f *fileReader) line(number int, line string) {
 	}
 }
 
-// user reads one user's rules. Of the errors that may name a password only the
-// first is told, without its rule.
+// user parses one user's rules. Errors about unknown commands quote the rule. Of all other errors only
+// the first is reported, without the rule, which might contain a password.
 func (f *fileReader) user(number int, name string, words []string) {
 	e := f.fresh()
 	f.users[name] = e.rights

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Context is where a request that was refused came from.
+// Context is the origin of a denied request: top level, script or transaction.
 type Context uint8
 
 // The contexts of ACL LOG.
@@ -15,38 +15,36 @@ const (
 	InMulti
 )
 
-// String returns the word of ACL LOG.
+// String returns the context as ACL LOG prints it.
 func (c Context) String() string { return [...]string{"toplevel", "lua", "multi"}[c] }
 
-// Entry is one line of the log: a refusal, and those like it that followed. Times
-// are in unix milliseconds.
+// Entry is one ACL LOG entry: a denial and the similar denials that followed it. Times are in Unix milliseconds.
 type Entry struct {
-	ID      int64 // never given twice by one Log
+	ID      int64 // unique within one Log
 	Count   int64
 	Reason  Reason
 	Context Context
-	Object  string // the command, the key or the channel; of a failed login the command that tried
+	Object  string // the denied command, key or channel; for a failed login, the login command
 	User    string
-	Client  string // its line of CLIENT LIST, when it was refused last
+	Client  string // CLIENT LIST line of the most recently denied client
 	Created int64
 	Updated int64
 }
 
-// Log keeps what was refused, newest first. The zero value is empty. One goroutine
-// at a time may use it.
+// Log records denied requests, newest first. The zero value is an empty log. It is not safe for concurrent use.
 type Log struct {
 	entries []Entry
 	nextID  int64
 }
 
 const (
-	sameWithin = 60_000 // ms after which a like refusal is an entry of its own
-	sameAmong  = 10     // newest entries that are looked through for a like one
-	mostText   = 1024   // bytes kept of an object or a user's name, which whoever is refused chooses
+	sameWithin = 60_000 // ms after which a similar denial starts a new entry
+	sameAmong  = 10     // number of recent entries searched for a similar denial
+	maxText    = 1024   // maximum bytes kept of an object or user name, which the client controls
 )
 
-// Add notes a refusal, of which Reason, Context, Object, User, Client and Created
-// are given, and keeps at most the newest max entries.
+// Add records a denial and keeps the newest max entries. The caller sets Reason, Context, Object, User,
+// Client and Created.
 func (l *Log) Add(e Entry, max int) {
 	e.Count, e.Updated, e.ID = 1, e.Created, l.nextID
 	e.Object, e.User = clip(e.Object), clip(e.User)
@@ -64,10 +62,10 @@ func (l *Log) Add(e Entry, max int) {
 	}
 }
 
-// clip copies the beginning of a text, so that the rest need not be kept.
-func clip(s string) string { return strings.Clone(s[:min(len(s), mostText)]) }
+// clip truncates s into a copy, so that the original can be garbage collected.
+func clip(s string) string { return strings.Clone(s[:min(len(s), maxText)]) }
 
-// like reports whether two refusals are counted as one.
+// like reports whether two denials belong in the same entry.
 func (e *Entry) like(old Entry) bool {
 	apart := e.Updated - old.Updated
 	return e.Reason == old.Reason && e.Context == old.Context && e.Object == old.Object && e.User == old.User &&
@@ -78,5 +76,5 @@ func (e *Entry) like(old Entry) bool {
 // Add.
 func (l *Log) Newest(n int) []Entry { return l.entries[:max(0, min(n, len(l.entries)))] }
 
-// Reset forgets all entries. IDs go on.
+// Reset removes all entries. It does not restart the IDs.
 func (l *Log) Reset() { l.entries = nil }

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// hash is how passwords are kept: the SHA-256 in lower-case hex.
+// hash returns the stored form of a password: its SHA-256 in lower-case hex.
 func hash(password string) string {
 	sum := sha256.Sum256([]byte(password))
 	return hex.EncodeToString(sum[:])
@@ -18,15 +18,13 @@ func isHash(s string) bool {
 	return len(s) == 2*sha256.Size && strings.Trim(s, "0123456789abcdef") == ""
 }
 
-// accepts reports whether one can log in with a password, in a time that does not
-// depend on which of the characters are right.
+// accepts reports whether the password authenticates the user.
 func (r *rights) accepts(password []byte) bool {
-	switch {
-	case !r.enabled:
-		return false
-	case r.noPass:
-		return true
-	}
+	return r.enabled && (r.noPass || r.hasPassword(password))
+}
+
+// hasPassword compares password with the stored hashes in constant time.
+func (r *rights) hasPassword(password []byte) bool {
 	given, found := []byte(hash(string(password))), 0
 	for _, p := range r.passwords {
 		found |= subtle.ConstantTimeCompare(given, []byte(p))
@@ -34,8 +32,7 @@ func (r *rights) accepts(password []byte) bool {
 	return found == 1
 }
 
-// GenPassBits is the largest and GenPassDefault the usual strength of a password
-// that GenPass makes, in bits.
+// GenPassBits and GenPassDefault are the maximum and default strength of a generated password, in bits.
 const (
 	GenPassBits    = 4096
 	GenPassDefault = 256

@@ -9,8 +9,8 @@ import (
 	"holdfast/backend/command"
 )
 
-// Proof vouches for words in the name of a group: nobody can make it who does not know
-// the group's id and, unless it is empty, the password. It tells neither.
+// Proof returns an HMAC of the given words, keyed with the group ID and the password, if there is one.
+// It proves that the sender knows both without revealing either.
 func Proof(group, password string, words ...string) string {
 	if password != "" {
 		password = hash(password)
@@ -26,20 +26,20 @@ func proof(group, hash string, words []string) string {
 	return hex.EncodeToString(m.Sum(nil))
 }
 
-// mostProofs bounds what Proofs returns.
-const mostProofs = 64
+// maxProofs is the maximum number of HMACs that Users.Proofs returns.
+const maxProofs = 64
 
-// Proofs returns the Proof without a password, and after it one for every password by
-// which somebody can log in here and run a command.
+// Proofs returns HMACs of the given words, as computed by Proof: first with an empty password, then
+// with each password of each enabled user who may run command c, up to maxProofs in all.
 func (u *Users) Proofs(c *command.Command, group string, words ...string) []string {
 	all := []string{proof(group, "", words)}
 	for _, user := range u.All() {
-		r := user.now.Load()
+		r := user.effective()
 		if !r.enabled || !user.Check(c, nil).OK() {
 			continue
 		}
 		for _, hash := range r.passwords {
-			if len(all) < mostProofs {
+			if len(all) < maxProofs {
 				all = append(all, proof(group, hash, words))
 			}
 		}

@@ -7,8 +7,7 @@ import (
 	"holdfast/backend/command"
 )
 
-// A proof holds for those who know the id of the group and a password that opens the
-// door here, and for nothing but its words.
+// A proof requires the group ID and a valid password, and authenticates only its own words.
 func TestProofs(t *testing.T) {
 	users := NewUsers()
 	users.SetPassword("one")

@@ -8,7 +8,7 @@ import (
 	"holdfast/backend/command"
 )
 
-// What can be wrong with a rule; the texts are Redis's.
+// Errors for invalid rules. The texts match Redis.
 var (
 	errSyntax        = errors.New("Syntax error")
 	errUnknown       = errors.New("Unknown command or category name in ACL")
@@ -20,16 +20,15 @@ var (
 	errDuplicate     = errors.New("Duplicate user found. A user can only be defined once in config files")
 )
 
-// editor applies rules to rights that are not yet a user's.
+// editor applies rules to a private copy of a user's rights.
 type editor struct {
 	*rights
-	named        func(full string) *command.Command // finds the commands that rules name
-	openChannels bool                               // new selectors may use all channels
-	warn         func(text string)                  // is told what works and should not be relied on
+	named        func(full string) *command.Command // looks up a command by its full name, such as "config|get"
+	openChannels bool                               // a new ACL selector starts with access to all pub/sub channels
+	warn         func(text string)                  // receives warnings about deprecated and ignored rules
 }
 
-// apply applies one rule (acl.c, ACLSetUser). What cannot be understood changes
-// nothing.
+// apply applies one rule (acl.c, ACLSetUser). An invalid rule changes nothing.
 func (e *editor) apply(rule string) error {
 	switch strings.ToLower(rule) {
 	case "":
@@ -52,7 +51,7 @@ func (e *editor) apply(rule string) error {
 
 func (e *editor) reset() { *e.rights = *newRights(e.openChannels) }
 
-// applyWord applies a rule that begins with what kind it is of.
+// applyWord applies a rule whose first character determines its kind.
 func (e *editor) applyWord(rule string) error {
 	switch rest := rule[1:]; {
 	case rule[0] == '>':
@@ -93,9 +92,9 @@ func isSelector(rule string) bool { return len(rule) > 1 && rule[0] == '(' && ru
 
 func (e *editor) addSelector(rule string) error {
 	s := newSelector(e.openChannels)
-	for _, word := range strings.Fields(rule[1 : len(rule)-1]) {
+	for _, word := range SplitRules(rule[1 : len(rule)-1]) {
 		if strings.HasSuffix(word, ")") {
-			return errSyntax // printed among others it would end the selector
+			return errSyntax // in the output of ACL LIST, this word's trailing ")" would close the selector early
 		}
 		if err := e.applyTo(&s, word); err != nil {
 			return err
@@ -105,8 +104,7 @@ func (e *editor) addSelector(rule string) error {
 	return nil
 }
 
-// applyTo applies a rule that may also stand in a selector (acl.c,
-// ACLSetSelector).
+// applyTo applies a rule that is also valid inside a selector (acl.c, ACLSetSelector).
 func (e *editor) applyTo(s *selector, rule string) error {
 	switch strings.ToLower(rule) {
 	case "allkeys", "~*":
@@ -127,6 +125,8 @@ func (e *editor) applyTo(s *selector, rule string) error {
 	case "nocommands", "-@all":
 		s.allowNone()
 		return nil
+	case "alldbs": // Valkey writes this for every user who may use all databases, as all users here may
+		return nil
 	}
 	switch rule[0] {
 	case '~', '%':
@@ -134,13 +134,20 @@ func (e *editor) applyTo(s *selector, rule string) error {
 	case '&':
 		return s.addChannel(rule[1:])
 	case '+', '-':
-		return e.allowNamed(s, rule[1:], rule[0] == '+')
+		err := e.allowNamed(s, rule[1:], rule[0] == '+')
+		if errors.Is(err, errUnknown) {
+			return e.skipLater(rule)
+		}
+		return err
+	}
+	if limitsDatabases(rule) {
+		return errDatabases
 	}
 	return errSyntax
 }
 
-// addKeys takes ~pattern, %R~pattern, %W~pattern and %RW~pattern. Without ~ the pattern is
-// empty; a bare %, by which Redis ends when it lists the user, is refused.
+// addKeys applies ~pattern, %R~pattern, %W~pattern or %RW~pattern. Without ~ the pattern is empty. A bare %
+// is rejected; Redis accepts it and crashes when it lists the user.
 func (s *selector) addKeys(rule string) error {
 	if s.allKeys {
 		return errAfterAll
@@ -183,8 +190,8 @@ func (s *selector) addChannel(pattern string) error {
 	return nil
 }
 
-// allowNamed takes what follows + or -: a command, a subcommand, a category,
-// or, after + only, a command with its first argument.
+// allowNamed applies a + or - rule for the given name: a command, a subcommand, a category, or, after + only,
+// a command with its first argument.
 func (e *editor) allowNamed(s *selector, name string, yes bool) error {
 	if category, ok := strings.CutPrefix(name, "@"); ok {
 		return s.allowCategory(category, yes)
@@ -209,7 +216,7 @@ func (e *editor) allowNamed(s *selector, name string, yes bool) error {
 	case c.Subs != nil:
 		return errUnknown
 	case hasBlank(word):
-		return errSyntax // it could not be read back
+		return errSyntax // a rule that contains white space could not be parsed again once it is saved
 	}
 	if e.warn != nil {
 		e.warn("Deprecation warning: Allowing a first arg of an otherwise blocked command is a misuse of ACL and may get disabled in the future (offender: +" + name + ")")
@@ -233,11 +240,17 @@ func (s *selector) allowCategory(name string, yes bool) error {
 	return nil
 }
 
-// hasBlank reports whether a name or a pattern holds what separates words in files.
+// SplitRules splits a list of ACL rules, such as the result of User.Rules, into words. Only ASCII
+// white space separates words, because a pattern may contain other Unicode spaces.
+func SplitRules(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || '\t' <= r && r <= '\r' })
+}
+
+// hasBlank reports whether s contains white space or NUL, which separate words in files.
 func hasBlank(s string) bool { return strings.ContainsAny(s, " \t\r\n\v\f\x00") }
 
-// join puts the words of each selector together: "(~a" "+get)" is one rule. It
-// returns the word that opens the one which is not closed, if any is not.
+// join merges the words of each parenthesized selector into one rule: "(~a" and "+get)" become "(~a
+// +get)". If a selector lacks its closing parenthesis, the second result is its first word.
 func join(words []string) (rules []string, unclosed string) {
 	open := -1
 	for i, word := range words {

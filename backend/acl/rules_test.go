@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// given returns a user with rules; they must be right.
+// given returns a user with the given rules, which must be valid.
 func given(t testing.TB, users *Users, rules string) *User {
 	t.Helper()
 	u, err := users.Set("u", strings.Fields(rules))
@@ -129,8 +129,7 @@ func TestNewUsersFollowPubSubDefault(t *testing.T) {
 	}
 }
 
-// Whatever rules are understood, what is printed of them must be understood again
-// and mean the same.
+// Printing and reparsing any accepted rules must give the same permissions.
 func FuzzRules(f *testing.F) {
 	for _, seed := range []string{
 		"on >a ~* &* +@all", "+select|0 +select|1 -select +debug|a", "(%R~a* +get &c) (-@all +@read)", "reset ( +set ) +@all -@dangerous",

@@ -12,8 +12,8 @@ import (
 // the user allows all of it: the command, each of its keys, each of its channels.
 type selector struct {
 	commands    commandSet
-	future      bool     // began with +@all: rules take away from everything
-	rules       []string // the rules after +@all or -@all, "+get", "-@set", each once
+	future      bool     // the rules start from +@all instead of -@all
+	rules       []string // command rules that follow +@all or -@all, such as "+get" or "-@set", without duplicates
 	firstArgs   map[int][]string
 	keys        []keyPattern
 	channels    []string
@@ -21,7 +21,7 @@ type selector struct {
 	allChannels bool
 }
 
-// access is what may be done with a key.
+// access is a set of key permissions: read, write or both.
 type access uint8
 
 const (
@@ -61,7 +61,7 @@ func (s *selector) clone() selector {
 	return c
 }
 
-// allowAll and allowNone forget every rule about commands.
+// allowAll and allowNone discard all earlier command rules.
 func (s *selector) allowAll() { s.beginWith(true) }
 
 func (s *selector) allowNone() { s.beginWith(false) }
@@ -80,7 +80,7 @@ func (s *selector) allow(c *command.Command, yes bool) {
 	}
 }
 
-// allowFirst allows a command with one first argument.
+// allowFirst allows command c when its first argument is the given word, as in the rule +select|0.
 func (s *selector) allowFirst(c *command.Command, word string) {
 	if s.firstArgs == nil {
 		s.firstArgs = make(map[int][]string)
@@ -91,8 +91,8 @@ func (s *selector) allowFirst(c *command.Command, word string) {
 	}
 }
 
-// note keeps a rule about what, a command or a category, in the place of those it
-// makes meaningless: of the same name, and of the subcommands of that name.
+// note records a rule for a command or category. It removes the rules that this one supersedes: those for the
+// same name and its subcommands.
 func (s *selector) note(what string, yes bool) {
 	what = strings.ToLower(what)
 	s.rules = slices.DeleteFunc(s.rules, func(rule string) bool {
@@ -106,7 +106,7 @@ func (s *selector) note(what string, yes bool) {
 	s.rules = append(s.rules, sign+what)
 }
 
-// everything reports whether the selector allows all there is.
+// everything reports whether the selector allows all commands, keys and channels.
 func (s *selector) everything() bool {
 	all := s.allKeys && s.allChannels
 	command.Each(func(c *command.Command) { all = all && s.commands.has(c.ID) })
@@ -126,7 +126,11 @@ func (s *selector) keyWords() (words []string) {
 		return []string{"~*"}
 	}
 	for _, k := range s.keys {
-		words = append(words, k.String())
+		word := k.String()
+		if word == "~*" && len(s.keys) > 1 {
+			word = "%RW~*" // spelled out because "~*" would be parsed as allkeys, which cannot be combined with other patterns
+		}
+		words = append(words, word)
 	}
 	return words
 }
@@ -141,8 +145,8 @@ func (s *selector) channelWords() (words []string) {
 	return words
 }
 
-// describe returns the rules that make the selector. It says resetchannels, or a
-// server that gives new users all channels would read it differently.
+// describe returns the selector as rules. It includes resetchannels so that the result does not depend on
+// acl-pubsub-default.
 func (s *selector) describe() string {
 	words := s.keyWords()
 	if !s.allChannels {

@@ -8,37 +8,36 @@ import (
 	"holdfast/backend/command"
 )
 
-// User is a name under which clients log in. A nil *User stands for the server
-// itself, as when it executes what its master sends: it may do everything.
+// User is an ACL user. A nil *User represents the server itself, for example when it applies the replication
+// stream, and has all permissions.
 type User struct {
-	name string
-	now  atomic.Pointer[rights]
+	name  string
+	now   atomic.Pointer[rights]
+	group atomic.Pointer[groupPassword] // passwords from the `password` directive; nil if there are none, and for all but the default user
 }
 
-// rights is all that a user is beside its name. It is never changed once a User
-// leads to it.
+// rights holds a user's flags, passwords and selectors. It is immutable once a User points to it.
 type rights struct {
 	enabled      bool
 	noPass       bool
-	skipSanitize bool     // what it RESTOREs is not checked in depth
-	passwords    []string // as hash writes them, in the order they were added
+	skipSanitize bool     // skip deep validation of RESTORE payloads
+	passwords    []string // password hashes, in the order they were added
 	selectors    []selector
 
-	// Worked out by settle.
+	// The settle method precomputes these fields to speed up permission checks.
 	everything bool       // some selector allows all commands, keys and channels
-	free       commandSet // allowed whatever their arguments are
+	free       commandSet // commands allowed with any arguments
 }
 
-// gone are the rights of a user that was deleted.
+// gone is the empty set of rights given to deleted users.
 var gone = (&rights{}).settle()
 
-// newRights are those of a user that has just been created: none.
+// newRights returns the rights of a new user, who has no permissions.
 func newRights(openChannels bool) *rights {
 	return &rights{selectors: []selector{newSelector(openChannels)}}
 }
 
-// defaultRights are those of the default user of a server that was told nothing
-// about it: everything, without a password.
+// defaultRights returns the initial rights of the default user: all permissions and no password.
 func defaultRights() *rights {
 	r := newRights(true)
 	r.enabled, r.noPass = true, true
@@ -48,7 +47,7 @@ func defaultRights() *rights {
 	return r.settle()
 }
 
-// own is the selector that the rules outside of parentheses change.
+// own returns the root selector, which holds the rules outside parentheses.
 func (r *rights) own() *selector { return &r.selectors[0] }
 
 // clone returns a copy that may be changed.
@@ -62,7 +61,7 @@ func (r *rights) clone() *rights {
 	return &c
 }
 
-// settle works out what checks want to know at once.
+// settle precomputes the fields that speed up permission checks.
 func (r *rights) settle() *rights {
 	r.everything, r.free = false, newCommandSet()
 	for i := range r.selectors {
@@ -91,15 +90,18 @@ func (u *User) Unrestricted() bool { return u == nil || u.now.Load().everything 
 // Enabled reports whether one can log in as the user.
 func (u *User) Enabled() bool { return u.now.Load().enabled }
 
-// NoPass reports whether every password is the user's.
-func (u *User) NoPass() bool { return u.now.Load().noPass }
+// NoPass reports whether the user accepts any password.
+func (u *User) NoPass() bool {
+	g := u.group.Load()
+	return u.now.Load().noPass && (g == nil || !g.required)
+}
 
-// SkipsSanitize reports whether what the user RESTOREs need not be checked in
-// depth where only clients' payloads are. For the server itself it need not.
+// SkipsSanitize reports whether the user's RESTORE payloads are exempt from deep validation under
+// `sanitize-dump-payload clients`. The server itself is exempt.
 func (u *User) SkipsSanitize() bool { return u == nil || u.now.Load().skipSanitize }
 
-// Flags returns the user's switches in the words of its rules.
-func (u *User) Flags() []string { return u.now.Load().flags() }
+// Flags returns the user's flags as rules, such as "on" and "nopass".
+func (u *User) Flags() []string { return u.effective().flags() }
 
 func (r *rights) flags() (words []string) {
 	if r.enabled {
@@ -117,13 +119,12 @@ func (r *rights) flags() (words []string) {
 }
 
 // Passwords returns the SHA-256 of each of the user's passwords, in hex.
-func (u *User) Passwords() []string { return slices.Clone(u.now.Load().passwords) }
+func (u *User) Passwords() []string { return slices.Clone(u.effective().passwords) }
 
-// Grant is a selector in words: the commands, key patterns and channel patterns
-// that together make a command allowed.
+// Grant is the text form of a selector: its command rules, key patterns and channel patterns.
 type Grant struct{ Commands, Keys, Channels string }
 
-// Grants returns the user's selectors, its own one first.
+// Grants returns the user's selectors, root selector first.
 func (u *User) Grants() []Grant {
 	r := u.now.Load()
 	all := make([]Grant, len(r.selectors))
@@ -134,8 +135,7 @@ func (u *User) Grants() []Grant {
 	return all
 }
 
-// Rules returns the rules that make the user what it is, as ACL LIST shows them
-// and a file keeps them. Read again they give the same user.
+// Rules returns the user's rules as an ACL file stores them. Parsing them yields an identical user.
 func (u *User) Rules() string {
 	r := u.now.Load()
 	words := r.flags()

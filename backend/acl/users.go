@@ -14,10 +14,10 @@ import (
 // DefaultName is the user that every connection belongs to before it logs in.
 const DefaultName = "default"
 
-// Users are all users of a server. The default one is always there.
+// Users is the set of a server's users. It always contains the default user.
 type Users struct {
-	// Warn is told what was accepted and should not be relied on; set it before
-	// the first rule. It is called with the users locked.
+	// Warn receives warnings about deprecated and ignored rules. Set it before applying any rule.
+	// It is called with the lock held.
 	Warn func(text string)
 
 	mu           sync.RWMutex
@@ -25,10 +25,10 @@ type Users struct {
 	first        *User
 	openChannels bool
 	named        func(full string) *command.Command
-	fileText     string // see FileText
+	fileText     string // contents of the ACL file when it was last loaded or saved
 }
 
-// NewUsers returns the default user alone, who may do everything without a
+// NewUsers returns a set that contains only the default user, who has all permissions and needs no
 // password.
 func NewUsers() *Users {
 	u := &Users{first: &User{name: DefaultName}, named: command.Named}
@@ -37,16 +37,15 @@ func NewUsers() *Users {
 	return u
 }
 
-// OpenChannels says whether users that come to be from now on may use all
-// channels: acl-pubsub-default.
+// OpenChannels sets whether new users may use all channels (acl-pubsub-default).
 func (u *Users) OpenChannels(yes bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.openChannels = yes
 }
 
-// NameBy has the rules from now on name commands as find knows them: those of a sentinel, say. At first they name the
-// commands of a node.
+// NameBy sets the function that looks up the command names in rules applied from now on. Sentinels use
+// it because they have their own commands. By default, names refer to the commands of a data node.
 func (u *Users) NameBy(find func(full string) *command.Command) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -56,10 +55,9 @@ func (u *Users) NameBy(find func(full string) *command.Command) {
 // Default returns the default user.
 func (u *Users) Default() *User { return u.first }
 
-// Open reports whether who does not log in is the default user all the same.
+// Open reports whether clients are logged in as the default user without authenticating.
 func (u *Users) Open() bool {
-	r := u.first.now.Load()
-	return r.noPass && r.enabled
+	return u.first.NoPass() && u.first.Enabled()
 }
 
 // Find returns a user by its name; nil when there is none.
@@ -79,17 +77,16 @@ func (u *Users) All() []*User {
 // Login returns the user whose name and password are given; nil when they are
 // wrong, or the user is off.
 func (u *Users) Login(name, password []byte) *User {
-	if user := u.Find(string(name)); user != nil && user.now.Load().accepts(password) {
+	if user := u.Find(string(name)); user != nil && user.effective().accepts(password) {
 		return user
 	}
 	return nil
 }
 
-// ErrName is why a name cannot be a user's.
+// ErrName is returned for an invalid user name.
 var ErrName = errors.New("Usernames can't contain spaces or null characters")
 
-// Set changes a user by rules, all of them or, with an error, none; a user that is
-// not there is made. The errors are those of ACL SETUSER.
+// Set applies rules to a user atomically, creating the user if necessary. It returns the same errors as ACL SETUSER.
 func (u *Users) Set(name string, words []string) (*User, error) {
 	if hasBlank(name) {
 		return nil, ErrName
@@ -118,18 +115,20 @@ func (u *Users) Set(name string, words []string) (*User, error) {
 	return user, nil
 }
 
-// editor begins a user that is not there yet.
+// editor returns a rule editor that starts with the rights of a new user, who has no permissions.
 func (u *Users) editor() *editor {
 	return &editor{rights: newRights(u.openChannels), named: u.named, openChannels: u.openChannels, warn: u.Warn}
 }
 
-// SetPassword gives the default user that password and no other; an empty one
-// means that it needs none: requirepass.
+// SetPassword implements requirepass: it replaces the default user's passwords. An empty password
+// normally sets nopass. If Holdfast's separate `password` directive is set, an empty password only
+// removes the passwords from the user's ACL rules, because nopass would be replicated and could leave
+// another node unprotected.
 func (u *Users) SetPassword(password string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	r := u.first.now.Load().clone()
-	r.passwords, r.noPass = nil, password == ""
+	r.passwords, r.noPass = nil, password == "" && u.first.group.Load() == nil
 	if password != "" {
 		r.passwords = []string{hash(password)}
 	}
@@ -150,8 +149,7 @@ func (u *Users) Delete(name string) *User {
 	return user
 }
 
-// Changed reports whether anything was said about users beside the default user's
-// password.
+// Changed reports whether the users differ from the initial state in anything but the default user's password.
 func (u *Users) Changed() bool {
 	u.mu.RLock()
 	defer u.mu.RUnlock()

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestLogin(t *testing.T) {
@@ -80,6 +82,8 @@ func TestDeclare(t *testing.T) {
 		"foo on;foo off":  "Error in user declaration 'foo': Duplicate user found. A user can only be defined once in config files",
 		"default;default": "Error in user declaration 'default': Duplicate user found. A user can only be defined once in config files",
 		"foo +nosuch":     "Error in user declaration '+nosuch': Unknown command or category name in ACL",
+		"foo on (>secret": "Error in user declaration '(>…': Unmatched parenthesis in selector definition.",
+		">secret;>secret": "Error in user declaration '>…': Duplicate user found. A user can only be defined once in config files",
 		"foo on (+get ~x": "Error in user declaration '(+get': Unmatched parenthesis in selector definition.",
 	} {
 		if err := NewUsers().Declare(lines(text)); err == nil || err.Error() != want {
@@ -122,9 +126,9 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// While a file is loaded nobody may be let in whom neither the old rules nor the
-// new ones let in: those who ask do not wait for the end of it.
+// Logins run concurrently with Load. Credentials that both the old and the new rules reject must never be accepted.
 func TestLoadLetsNobodyInMeanwhile(t *testing.T) {
+	testkit.Slow(t)
 	users := NewUsers()
 	const closed = "user default on >secret ~* &* +@all"
 	if _, err := users.Load("f", closed); err != nil {
@@ -186,12 +190,12 @@ func TestLog(t *testing.T) {
 	if all := l.Newest(100); len(all) != 12 || all[0].Object != "19" || all[11].Object != "8" {
 		t.Errorf("%d entries are kept", len(all))
 	}
-	add(DeniedAuth, "8", 70000) // the twelfth is not looked at
+	add(DeniedAuth, "8", 70000) // the twelfth entry is outside the search range
 	if all := l.Newest(1); all[0].Count != 1 {
 		t.Errorf("%+v", all)
 	}
 	add(DeniedKey, strings.Repeat("k", 1<<20), 75000)
-	if all := l.Newest(1); len(all[0].Object) != mostText {
+	if all := l.Newest(1); len(all[0].Object) != maxText {
 		t.Errorf("%d bytes of a key are kept", len(all[0].Object))
 	}
 	l.Reset()

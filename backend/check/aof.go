@@ -2,7 +2,6 @@ package check
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -10,33 +9,31 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/conf"
 )
 
-// ErrNotCut is wrapped by the errors that say why a file was left as it is, though
-// what stands in it is later than the time it was to be cut at.
+// ErrNotCut is wrapped by the errors that explain why a file could not be truncated to the requested time.
 var ErrNotCut = errors.New("not cut")
 
-// AOFOptions say what to do beside looking.
+// AOFOptions selects the repairs that AOF makes in addition to checking.
 type AOFOptions struct {
-	// Fix cuts the last file after its last whole unit. What is cut off is kept
-	// in a file beside it, whose name Kept tells.
+	// Fix truncates the last file after its last complete command or transaction. The removed bytes
+	// are saved in the file that AOFReport.Kept names.
 	Fix bool
-	// Until, a Unix time in seconds, cuts the last file before what was written
-	// later, as its annotations of the time tell it, and keeps that too; what is
-	// after the cut is not checked. 0: there is no such time.
+	// Until is a Unix time in seconds. If it is not 0, the last file is truncated at the first
+	// timestamp annotation after that time. The removed bytes are saved but not checked.
 	Until    int64
 	Progress Progress
 }
 
-// AOFReport is what was found in the files of an append-only file.
+// AOFReport is the result of checking an append-only file.
 type AOFReport struct {
 	Manifest bool // a manifest lists the files
 	Files    []Report
-	Kept     string // where the bytes are that were cut off the last of Files; empty: nothing was
+	Kept     string // path of the file in which the truncated bytes were saved; empty if nothing was truncated
 }
 
-// AOF checks an append-only file: all files that a manifest lists, or a single
-// one. The first fault ends it.
+// AOF checks an append-only file: all files that a manifest lists, or a single one. It stops at the first error.
 func AOF(name string, o AOFOptions) (AOFReport, error) {
 	var report AOFReport
 	files, manifest, err := filesOf(name)
@@ -58,7 +55,7 @@ func AOF(name string, o AOFOptions) (AOFReport, error) {
 		case errors.As(err, &late):
 			report.Kept, err = cutLate(r, late, o.Until, last)
 		case o.Fix && errors.As(err, &f):
-			report.Kept, err = mend(f, last)
+			report.Kept, err = repair(f, last)
 		}
 		return report, err
 	}
@@ -72,13 +69,13 @@ type part struct {
 	until int64
 }
 
-// filesOf lists what there is to check, and reports whether a manifest does.
+// filesOf returns the files to check, and reports whether they come from a manifest.
 func filesOf(name string) (files []part, manifest bool, err error) {
 	text, err := head(name)
 	if err != nil {
 		return nil, false, err
 	}
-	if !strings.HasSuffix(name, ".manifest") && !bytes.HasPrefix(text, []byte("file ")) {
+	if !strings.EqualFold(filepath.Ext(name), ".manifest") && !strings.HasPrefix(conf.DecodeText(text), "file ") {
 		return []part{{name: name}}, false, nil
 	}
 	if text, err = os.ReadFile(name); err != nil {
@@ -112,8 +109,8 @@ func head(name string) ([]byte, error) {
 	return b[:n], err
 }
 
-// command checks one file: a snapshot and commands after it, or commands
-// alone.
+// command checks one append-only file, which contains commands, optionally preceded by an RDB
+// snapshot.
 func command(of part, at *position, p Progress) (Report, error) {
 	name := of.name
 	in, size, file, err := open(name, p)
@@ -129,18 +126,14 @@ func command(of part, at *position, p Progress) (Report, error) {
 	}
 	c.Names = c.names.list()
 	var f *aof.Fault
-	var torn *Fault
-	switch {
-	case errors.As(err, &f):
+	if errors.As(err, &f) {
 		_, hole := errors.AsType[*aof.Gap](f.Err)
-		err = &Fault{File: name, Offset: f.At, Good: f.Good, Err: f.Err, mendable: !hole, text: c.text}
-	case errors.As(err, &torn):
-		torn.File = name
+		err = &Fault{File: name, Offset: f.At, Good: f.Good, Err: f.Err, repairable: !hole, text: c.text}
 	}
 	return c.Report, err
 }
 
-// counter is an aof.Sink.
+// counter is an aof.Sink that counts keys and commands for the report.
 type counter struct {
 	Report
 	names tally
@@ -148,24 +141,24 @@ type counter struct {
 	text  int64 // offset where the commands begin
 }
 
-// position is where in the stream the files stand, once one of them tells it.
+// position is the replication position reached so far. It is unknown until a file records it.
 type position struct {
 	known  bool
 	offset uint64
 }
 
-// Snapshot notes what is in a base. One that is broken cannot be cut: nothing
-// after its fault can be told apart.
+// Snapshot counts the contents of an RDB base. Truncation cannot repair a corrupt base, because nothing after
+// the error can be parsed.
 func (c *counter) Snapshot(r *bufio.Reader) error {
 	at, err := c.snapshot(r)
 	if err != nil {
-		return &Fault{Offset: at, Good: c.whole, Err: err}
+		return c.snapshotError(at, err)
 	}
 	c.text, c.Preamble = at, true
 	return nil
 }
 
-// Unit counts the commands of a unit.
+// Unit adds one command, or the commands of one transaction, to the report.
 func (c *counter) Unit(u *aof.Unit) error {
 	c.Units++
 	c.at.offset += uint64(len(u.Raw))
@@ -179,7 +172,8 @@ func (c *counter) Unit(u *aof.Unit) error {
 	return nil
 }
 
-// Place looks whether the file goes on where the one before it ended.
+// Place handles a replication offset recorded in the file. It returns an error if the offset is beyond
+// the commands read so far, which means that some are missing.
 func (c *counter) Place(p aof.Place) error {
 	if c.at.known && p.Offset > c.at.offset {
 		return &aof.Gap{End: c.at.offset, Begin: p.Offset}

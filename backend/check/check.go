@@ -1,5 +1,5 @@
-// Package check reads the files of a node, or of a Redis, without a node: are
-// they whole, what is in them, and where does the first fault stand.
+// Package check validates the RDB and append-only files of Holdfast or Redis offline. It summarizes their
+// contents and locates the first error.
 package check
 
 import (
@@ -12,57 +12,57 @@ import (
 	"holdfast/backend/internal/rdb"
 )
 
-// ErrBroken is wrapped by the errors that say that a file is not valid, unlike
-// those that say that it could not be read.
+// ErrBroken is wrapped by the errors for invalid file contents, as opposed to I/O errors.
 var ErrBroken = errors.New("not valid")
 
-// Fault is a file that is not valid.
+// Fault describes the first error in an invalid file.
 type Fault struct {
 	File   string
-	Offset int64 // of the fault, bytes
-	Good   int64 // up to where all is whole
+	Offset int64 // byte offset of the error
+	Good   int64 // number of bytes at the start of the file that are valid
 	Err    error
 
-	mendable bool  // the file can be cut at Good
-	text     int64 // offset where the lines begin
+	repairable bool  // truncating at Good repairs the file
+	text       int64 // byte offset at which the commands begin, after any RDB preamble
 }
 
 func (f *Fault) Error() string {
-	return fmt.Sprintf("%s is not valid: the first fault stands at offset %d, and all is whole up to %d: %v", f.File, f.Offset, f.Good, f.Err)
+	return fmt.Sprintf("%s is not valid: first error at offset %d, valid up to %d: %v", f.File, f.Offset, f.Good, f.Err)
 }
 
-// Is tells that every Fault is ErrBroken.
+// Is makes every Fault match ErrBroken.
 func (f *Fault) Is(target error) bool { return target == ErrBroken }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (f *Fault) Unwrap() error { return f.Err }
 
-// Count sums up what is alike.
+// Count holds the totals for one data type or command.
 type Count struct {
-	Name     string // a type, or a command
-	Number   int64  // keys, or commands
-	Elements int64  // of collections; bytes of strings
-	Bytes    int64  // in the file
+	Name     string // name of the data type or command
+	Number   int64  // number of keys or commands
+	Elements int64  // collection elements, or bytes for strings
+	Bytes    int64  // size in the file
 }
 
-// Report is what was found in one file.
+// Report is the result of checking one file.
 type Report struct {
 	File     string
-	Base     bool  // the manifest says so
-	Size     int64 // bytes
-	Version  int   // of the RDB format; 0: there is no snapshot in the file
-	Preamble bool  // commands may follow the snapshot, which is whole
+	Base     bool  // the manifest lists this file as the base
+	Size     int64 // file size in bytes
+	Version  int   // RDB format version; 0 if the file has no snapshot
+	Preamble bool  // the snapshot is complete, and commands may follow it
 	Writer   string
-	Keys     int64 // of the snapshot
-	Expires  int64 // of them, those that expire
+	Keys     int64 // keys in the snapshot
+	Expires  int64 // keys with an expiry
 	Types    []Count
-	Units    int64   // commands and transactions after it
-	Names    []Count // commands
+	Units    int64    // commands and transactions after the snapshot
+	Names    []Count  // totals per command
+	Warnings []string // what a node would leave out or change when it loads the snapshot
 
-	whole int64 // offset after the last whole key of the snapshot
+	whole int64 // offset after the last complete key of the snapshot
 }
 
-// tally counts by name.
+// tally maps the name of a data type or command to its totals.
 type tally map[string]*Count
 
 func (t tally) add(name string, elements, bytes int64) {
@@ -91,14 +91,15 @@ func (t tally) list() []Count {
 	return all
 }
 
-// Progress sees every byte that is read; nil: nobody wants to know.
+// Progress observes every byte that is read. A nil Progress disables reporting.
 type Progress interface {
-	// File says which file comes, and its size in bytes.
+	// File announces the next file and its size in bytes.
 	File(name string, size int64)
 	io.Writer
 }
 
-// open opens a file to read through p.
+// open opens a file for reading. If p is not nil, everything that is read is also written to p, to
+// report progress.
 func open(name string, p Progress) (in io.Reader, size int64, closer io.Closer, err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -115,7 +116,7 @@ func open(name string, p Progress) (in io.Reader, size int64, closer io.Closer, 
 	return io.TeeReader(f, p), stat.Size(), f, nil
 }
 
-// RDB checks a snapshot file. What was read up to a fault is in the report too.
+// RDB checks a snapshot file. On error, the report covers the data read up to that point.
 func RDB(name string, p Progress) (Report, error) {
 	in, size, file, err := open(name, p)
 	if err != nil {
@@ -125,15 +126,24 @@ func RDB(name string, p Progress) (Report, error) {
 	r := Report{File: name, Size: size}
 	at, err := r.snapshot(in)
 	if err != nil {
-		return r, &Fault{File: name, Offset: at, Good: r.whole, Err: err}
+		return r, r.snapshotError(at, err)
 	}
 	if at != size {
-		return r, &Fault{File: name, Offset: at, Good: at, Err: fmt.Errorf("%d bytes stand behind the end of the snapshot", size-at)}
+		return r, &Fault{File: name, Offset: at, Good: at, Err: fmt.Errorf("%d unexpected bytes after the end of the snapshot", size-at)}
 	}
 	return r, nil
 }
 
-// snapshot reads one and notes what is in it.
+// snapshotError returns the error for a snapshot that could not be read beyond offset at. Unsupported data
+// is no Fault, because the file may be valid.
+func (r *Report) snapshotError(at int64, err error) error {
+	if errors.Is(err, rdb.ErrUnsupported) {
+		return fmt.Errorf("%s contains unsupported data: %w", r.File, err)
+	}
+	return &Fault{File: r.File, Offset: at, Good: r.whole, Err: err}
+}
+
+// snapshot reads a snapshot and adds its contents to the report.
 func (r *Report) snapshot(in io.Reader) (at int64, err error) {
 	types := make(tally)
 	info, at, err := rdb.Check(in, func(e rdb.Entry) {
@@ -144,6 +154,6 @@ func (r *Report) snapshot(in io.Reader) (at int64, err error) {
 			r.Expires++
 		}
 	})
-	r.Version, r.Writer, r.Types = info.Version, info.RedisVersion, types.list()
+	r.Version, r.Writer, r.Types, r.Warnings = info.Version, info.RedisVersion, types.list(), info.Warnings
 	return at, err
 }

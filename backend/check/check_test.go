@@ -12,6 +12,7 @@ import (
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -23,7 +24,7 @@ func write(t *testing.T, name string, b []byte) string {
 	return name
 }
 
-// snapshot is a file of 20 strings, 5 of which expire, and a list.
+// snapshot returns a file of 20 strings, 5 of which expire, and a list.
 func snapshot(t *testing.T) []byte {
 	t.Helper()
 	s, err := store.New(2)
@@ -61,6 +62,7 @@ func snapshot(t *testing.T) []byte {
 }
 
 func TestRDB(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir, all := t.TempDir(), snapshot(t)
 	r, err := check.RDB(write(t, filepath.Join(dir, "whole.rdb"), all), nil)
@@ -92,9 +94,9 @@ func commands(lines ...string) (b []byte) {
 	return b
 }
 
-// A file that is cut anywhere is valid once it is mended, and nothing of it is
-// lost.
+// A file truncated at any offset is valid after repair, and no bytes are lost.
 func TestFix(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	manifest := write(t, filepath.Join(dir, "a.manifest"), []byte("file a.base.rdb seq 1 type b\nfile a.incr seq 1 type i\n"))
@@ -123,8 +125,7 @@ func TestFix(t *testing.T) {
 	}
 }
 
-// A time cuts the last file after the last whole unit that is not later, and
-// nowhere else; what is cut off is kept.
+// Until truncates only the last file, after the last complete unit up to that time, and saves the removed bytes.
 func TestUntil(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -158,7 +159,7 @@ func TestUntil(t *testing.T) {
 	for name, files := range map[string][2]string{
 		"has nothing before timestamp 5":         {string(commands("SET z 1")), all},
 		"because it is not the last file":        {string(commands("SET z 1")) + parts[0], all},
-		"the first fault stands at offset 27":    {string(commands("SET z 1")), string(commands("SET y 1")) + "!" + parts[0]},
+		"first error at offset 27":               {string(commands("SET z 1")), string(commands("SET y 1")) + "!" + parts[0]},
 		"AOF a.1 has nothing before timestamp 5": {parts[0], all},
 	} {
 		write(t, base, []byte(files[0]))
@@ -171,8 +172,8 @@ func TestUntil(t *testing.T) {
 	}
 }
 
-// After a cut that may have taken away what was confirmed, nothing proves to a group
-// that the node still has it; a torn end never was.
+// A truncation that may remove acknowledged writes also removes the node's proof that it has them. A torn
+// tail was never acknowledged.
 func TestCutDisproves(t *testing.T) {
 	t.Parallel()
 	const proof = `{"incarnation":"0123456789012345678901234567890123456789","by":"appendfsync always"}`

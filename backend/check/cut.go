@@ -11,21 +11,24 @@ import (
 	"path/filepath"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/conf"
 )
 
-// mend cuts the last file where all before a fault is whole.
-func mend(f *Fault, last bool) (kept string, err error) {
+// repair truncates the last file to its valid prefix.
+func repair(f *Fault, last bool) (kept string, err error) {
 	switch {
 	case !last:
 		return "", fmt.Errorf("%w. Failed to truncate AOF %s because it is not the last file", f, filepath.Base(f.File))
-	case !f.mendable:
-		return "", fmt.Errorf("%w; a cut cannot mend it", f)
+	case !f.repairable:
+		return "", fmt.Errorf("%w; truncating the file cannot repair it: restore the data from a backup or a replica", f)
 	}
-	// What a torn end held was never whole on the disk, and so never confirmed.
+	// An incomplete last command (ErrTruncated) never fully reached the disk, so it was never
+	// acknowledged.
 	return cut(f.File, f.Good, !errors.Is(f.Err, aof.ErrTruncated))
 }
 
-// cutLate cuts the last file before what is later than until.
+// cutLate truncates the last file before the first entry whose timestamp is later than the given Unix
+// time.
 func cutLate(r Report, late *aof.Late, until int64, last bool) (kept string, err error) {
 	name := filepath.Base(r.File)
 	switch {
@@ -33,13 +36,15 @@ func cutLate(r Report, late *aof.Late, until int64, last bool) (kept string, err
 		return "", fmt.Errorf("%w: AOF %s has nothing before timestamp %d, aborting", ErrNotCut, name, until)
 	case !last:
 		return "", fmt.Errorf("%w: Failed to truncate AOF %s to timestamp %d to offset %d because it is not the last file: "+
-			"delete the files behind it, and their lines of the manifest, first", ErrNotCut, name, until, late.At)
+			"first delete the later files and remove them from the manifest", ErrNotCut, name, until, late.At)
 	}
 	return cut(r.File, late.At, true)
 }
 
-// cut moves what follows an offset into a file of its own. Where that may
-// have been confirmed, the node is not any more what its group takes it for.
+// cut truncates a file at the given offset, saves the removed bytes in a separate file, and returns
+// that file's name. The confirmed argument is true if these bytes may hold acknowledged writes. In
+// that case cut first deletes the file with which the node claims to have all acknowledged writes (see
+// disprove).
 func cut(name string, at int64, confirmed bool) (kept string, err error) {
 	if confirmed {
 		if err := disprove(name); err != nil {
@@ -66,9 +71,9 @@ func cut(name string, at int64, confirmed bool) (kept string, err error) {
 	return kept, aof.OS.Truncate(name, at)
 }
 
-// disprove takes away, durably, what proves to the group of the node whose
-// append-only file this is that it has all it confirmed: its dir is the one above
-// the files of a manifest. A file of that name which is no proof stays.
+// disprove durably removes aof.ProofFile, a marker file that states that the node's append-only files
+// contain every write that it acknowledged. The marker is in the parent of the given append-only
+// file's directory. A file with the marker's name but unrelated contents is kept.
 func disprove(file string) error {
 	file, err := filepath.Abs(file)
 	if err != nil {
@@ -76,14 +81,14 @@ func disprove(file string) error {
 	}
 	dir := filepath.Dir(filepath.Dir(file))
 	proof := filepath.Join(dir, aof.ProofFile)
-	b, err := os.ReadFile(proof)
+	text, err := conf.ReadText(proof)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	var says struct {
 		Incarnation string `json:"incarnation"`
 	}
-	if err != nil || json.Unmarshal(b, &says) != nil || says.Incarnation == "" {
+	if err != nil || json.Unmarshal([]byte(text), &says) != nil || says.Incarnation == "" {
 		return err
 	}
 	if err := os.Remove(proof); err != nil {
@@ -96,8 +101,7 @@ func disprove(file string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Line counts the lines up to where all is whole, from where the commands begin in
-// the file: the number of the line that is not whole.
+// Line returns the number of the first invalid line, counted from the start of the commands in the file.
 func (f *Fault) Line() (int64, error) {
 	file, err := os.Open(f.File)
 	if err != nil {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -9,13 +10,22 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// Restore reads a snapshot file and calls send with the requests that give its data to a server: a
-// SELECT before the keys of each database, a RESTORE for each key, and a FUNCTION RESTORE for all
-// functions. They replace what exists under the same names. Their words are valid during the call
-// only. An error of send ends it.
+// Restore reads a snapshot file and calls send with the requests that load it into a server: a SELECT per
+// database, a RESTORE per key, and one FUNCTION RESTORE. The requests replace existing keys and functions.
+// Their arguments are valid only during the call. Restore stops if send returns an error.
 //
-// Users and settings of a group, which its snapshots have, too, are not restored.
+// Restore ignores the ACL users and configuration settings that Holdfast stores in a snapshot.
 func Restore(name string, p Progress, send func(words ...[]byte) error) (keys int, err error) {
+	return restore(name, p, send, func(string) {})
+}
+
+// Rehearse reads a snapshot file as Restore does, but sends nothing. It calls warn for everything that
+// Restore would leave out or change.
+func Rehearse(ctx context.Context, name string, p Progress, warn func(string)) (keys int, err error) {
+	return restore(name, p, func(...[]byte) error { return ctx.Err() }, warn)
+}
+
+func restore(name string, p Progress, send func(words ...[]byte) error, warn func(string)) (keys int, err error) {
 	in, _, file, err := open(name, p)
 	if err != nil {
 		return 0, err
@@ -38,11 +48,14 @@ func Restore(name string, p Progress, send func(words ...[]byte) error) (keys in
 		}
 		return refused
 	})
+	for _, warning := range info.Warnings {
+		warn(warning)
+	}
 	switch {
 	case refused != nil:
 		return keys, refused
 	case errors.Is(err, rdb.ErrUnsupported):
-		return keys, fmt.Errorf("%s has what a node cannot hold: %w. Delete such keys at the server that wrote the file, or change them, and save again", name, err)
+		return keys, fmt.Errorf("%s contains unsupported data: %w", name, err)
 	case err != nil:
 		return keys, fmt.Errorf("%s is damaged after %d bytes: %w. Take another copy of the file, or an older backup", name, at, err)
 	case len(info.Functions) > 0:

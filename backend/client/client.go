@@ -9,42 +9,42 @@ import (
 	"os"
 	"time"
 
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/resp"
 )
 
-// Limits of a connection whose Options leave them open.
+// Defaults for unset Options.
 const (
-	DefaultTimeout  = 5 * time.Second // of one wait without a deadline of its own
-	DefaultMaxReply = 64 << 20        // bytes of one reply
+	DefaultTimeout  = 5 * time.Second // per operation, if its context has no deadline
+	DefaultMaxReply = 64 << 20        // maximum size of one reply, in bytes
 	readChunk       = 4 << 10
-	maxKeptBuffer   = 64 << 10 // a larger buffer is given back once it is empty
+	maxKeptBuffer   = 64 << 10 // a larger buffer is released once it is empty
 )
 
 // ErrClosed is returned by every call on a closed connection. The error text also says why the
 // connection was closed.
 var ErrClosed = errors.New("connection closed")
 
-// Options are those of a connection. The zero value is a plain connection without
-// authentication.
+// Options configures a connection. The zero value is a plain connection without authentication.
 type Options struct {
-	User     string             // "" with a Password: the default user
-	Password string             // "": no AUTH is sent
-	TLS      *tls.Config        // nil: no TLS; an empty ServerName takes the host of the address
-	Timeout  time.Duration      // of one wait whose context has no deadline; 0: DefaultTimeout
-	MaxReply int                // bytes of one reply; 0: DefaultMaxReply
-	OnPush   func(v resp.Value) // runs inside Do and Receive; nil: pushes are dropped
+	User     string             // user name for AUTH; empty means the default user
+	Password string             // password for AUTH; if empty, no AUTH is sent
+	TLS      *tls.Config        // TLS settings, or nil for plain TCP; ServerName defaults to the dialed host
+	Timeout  time.Duration      // limit for each operation whose context has no deadline; 0 means DefaultTimeout
+	MaxReply int                // maximum size of one reply in bytes; 0 means DefaultMaxReply
+	OnPush   func(v resp.Value) // called for each push message during Do and Receive; if nil, pushes are dropped
 }
 
 // Conn is one connection. It is not safe for concurrent use, except for Close.
 type Conn struct {
 	nc       net.Conn
-	again    *os.File // the same connection, for Ended; nil: that was not called
+	again    *os.File // duplicate of the socket's file descriptor, used by Ended; nil until Ended is called
 	opt      Options
 	parser   resp.Replies
 	unsent   []byte // requests that are not written yet
 	received []byte // bytes that were read
-	consumed int    // so many of them belong to earlier replies
-	broken   error  // why no further call can work; nil while one can
+	consumed int    // length of the prefix of c.received that has already been parsed
+	broken   error  // the error that made the connection unusable, or nil
 	pending  int    // requests, written or not, whose replies were not received
 }
 
@@ -53,8 +53,7 @@ type Conn struct {
 func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 	ctx, cancel := withDefaultTimeout(ctx, opt)
 	defer cancel()
-	var d net.Dialer
-	nc, err := d.DialContext(ctx, "tcp", addr)
+	nc, err := resolver.Default.Dial(ctx, new(net.Dialer), addr)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +70,7 @@ func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 	return c, nil
 }
 
-// New makes a client of an open connection. It sends nothing.
+// New wraps an open connection. It sends nothing.
 func New(nc net.Conn, opt Options) *Conn {
 	if opt.MaxReply <= 0 {
 		opt.MaxReply = DefaultMaxReply
@@ -109,15 +108,15 @@ func (c *Conn) auth(ctx context.Context) error {
 	return err
 }
 
-// SameHost reports whether the other end has the same address as this one, and so is on this
-// machine.
+// SameHost reports whether both ends of the connection have the same IP address, which means that the
+// peer is on this machine.
 func (c *Conn) SameHost() bool {
 	here, _, err := net.SplitHostPort(c.nc.LocalAddr().String())
 	there, _, err2 := net.SplitHostPort(c.nc.RemoteAddr().String())
 	return err == nil && err2 == nil && here == there
 }
 
-// LocalHost is the address of this end, without its port.
+// LocalHost returns the address of this end, without its port.
 func (c *Conn) LocalHost() string {
 	host, _, _ := net.SplitHostPort(c.nc.LocalAddr().String())
 	return host
@@ -131,7 +130,7 @@ func (c *Conn) Do(ctx context.Context, args ...string) (resp.Value, error) {
 		return resp.Value{}, c.broken
 	}
 	if c.pending > 0 {
-		return resp.Value{}, fmt.Errorf("client: Do with %d replies of a pipeline not received", c.pending)
+		return resp.Value{}, fmt.Errorf("client: Do with %d replies of a pipeline not received; call Receive for each of them first", c.pending)
 	}
 	c.Send(args...)
 	return c.Receive(ctx)
@@ -143,8 +142,8 @@ func (c *Conn) Send(args ...string) {
 	c.pending++
 }
 
-// Tell buffers a request that gets no reply: in RESP3 the answers to UNSUBSCRIBE are push
-// frames.
+// Tell buffers a request for which no reply is expected, such as UNSUBSCRIBE in RESP3, which is
+// answered with push messages only.
 func (c *Conn) Tell(args ...string) { c.unsent = resp.AppendCommand(c.unsent, args...) }
 
 // Flush writes the buffered requests.
@@ -165,9 +164,8 @@ func (c *Conn) Flush(ctx context.Context) error {
 	return nil
 }
 
-// Receive flushes, and returns the reply to the oldest request that has none yet, as Do does.
-// Without such a request it waits for a reply all the same: so a subscriber reads its messages
-// in RESP2.
+// Receive flushes and returns the reply to the oldest pending request, as Do does. It waits for a reply even
+// if no request is pending, which is how a RESP2 subscriber reads messages.
 func (c *Conn) Receive(ctx context.Context) (resp.Value, error) {
 	if err := c.Flush(ctx); err != nil {
 		return resp.Value{}, err
@@ -199,7 +197,7 @@ func (c *Conn) readFrame() (resp.Value, error) {
 		}
 		size := n
 		if n == 0 {
-			size = len(c.received) - c.consumed // of it so far
+			size = len(c.received) - c.consumed // bytes of the frame received so far
 		}
 		if size > c.opt.MaxReply {
 			return resp.Value{}, fmt.Errorf("a reply exceeds %d bytes", c.opt.MaxReply)
@@ -247,8 +245,8 @@ func (c *Conn) readMore() error {
 	return err
 }
 
-// setDeadline sets ctx's deadline, or the default one, on the connection, and ends the wait at
-// once when ctx is cancelled. release stops watching ctx.
+// setDeadline applies ctx's deadline, or the default timeout, to the connection, and interrupts any
+// read or write when ctx is canceled. The returned function stops watching ctx.
 func (c *Conn) setDeadline(ctx context.Context) (release func()) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -265,7 +263,7 @@ func (c *Conn) setDeadline(ctx context.Context) (release func()) {
 	})
 	return func() {
 		if !stop() {
-			<-done // or its deadline would hit the next call
+			<-done // wait for the running callback, or the deadline that it sets could fail the next call
 		}
 	}
 }
@@ -286,7 +284,7 @@ func withDefaultTimeout(ctx context.Context, opt Options) (context.Context, cont
 	return context.WithTimeout(ctx, timeoutOf(opt))
 }
 
-// closeWith closes the connection for good, and remembers why.
+// closeWith closes the connection and records the cause.
 func (c *Conn) closeWith(ctx context.Context, doing string, err error) error {
 	switch {
 	case ctx.Err() != nil:
@@ -305,10 +303,10 @@ func (c *Conn) closeWith(ctx context.Context, doing string, err error) error {
 // Broken returns why the connection cannot be used any more; nil while it can.
 func (c *Conn) Broken() error { return c.broken }
 
-// Pending is how many requests have no reply yet.
+// Pending returns how many requests have no reply yet.
 func (c *Conn) Pending() int { return c.pending }
 
-// Addr is the address of the peer.
+// Addr returns the address of the peer.
 func (c *Conn) Addr() string {
 	if a := c.nc.RemoteAddr(); a != nil {
 		return a.String()
@@ -316,7 +314,7 @@ func (c *Conn) Addr() string {
 	return "unknown peer"
 }
 
-// Close closes the connection. A call under way in another goroutine fails.
+// Close closes the connection. A call in progress in another goroutine fails.
 func (c *Conn) Close() error {
 	if c.again != nil {
 		c.again.Close()

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Ended returns a channel that is closed when the other end has closed the connection, which the
-// kernel does for a process that dies. So whoever sends a request only now and then hears of that at
-// once. Without a TCP connection the channel is nil. It may be called once, before Close.
+// Ended returns a channel that is closed when the peer closes the connection or its process dies, so that an
+// idle caller notices immediately. The channel is nil unless the connection is TCP. Ended may be called once,
+// before Close.
 func (c *Conn) Ended() <-chan struct{} {
 	nc := c.nc
 	if secured, ok := nc.(interface{ NetConn() net.Conn }); ok {
@@ -19,7 +19,7 @@ func (c *Conn) Ended() <-chan struct{} {
 	if !ok {
 		return nil
 	}
-	again, err := tcp.File() // on the first descriptor this wait would keep replies from being read
+	again, err := tcp.File() // a duplicate descriptor, because waiting on the original would block reads
 	if err != nil {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (c *Conn) Ended() <-chan struct{} {
 	}
 	c.again = again
 	ended := make(chan struct{})
-	go func() { // ends with the connection
+	go func() { // this goroutine exits when the connection is closed
 		defer close(ended)
 		var b [1]byte
 		_ = raw.Read(func(fd uintptr) (done bool) {

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Whoever waits without a request hears that the other end has closed the connection, and takes no reply
-// for that.
+// Ended fires when the peer closes the connection, and not when a reply arrives.
 func TestEnded(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -41,7 +41,7 @@ func (f Flags) Names() []string { return names(uint32(f), flagNames, "") }
 // Categories are the ACL categories a command belongs to.
 type Categories uint32
 
-// The categories of Redis 7.2, and one for the native protocol.
+// The ACL categories of Redis 7.2, plus CatHoldfast for Holdfast's own commands.
 const (
 	CatKeyspace Categories = 1 << iota
 	CatRead
@@ -88,29 +88,29 @@ func Category(name string) Categories {
 	return 0
 }
 
-// Command is the facts about one command or subcommand. It is never changed.
+// Command is the immutable metadata of one command or subcommand.
 type Command struct {
-	// ID numbers all commands and subcommands from 0 without gaps, so that a
-	// face can keep its own facts in an array. Count is the number of IDs.
+	// ID numbers all commands and subcommands from 0 without gaps, so that a component can keep per-command
+	// data in an array. Count is the number of IDs.
 	ID    int
-	Name  string // in lower case; of a subcommand only its own word
+	Name  string // lower case; for a subcommand, without the parent's name
 	Full  string // "config|get" for a subcommand, else Name
-	Arity int    // number of words including the name; negative: at least
+	Arity int    // number of arguments including the command name; -n means at least n
 	Flags Flags
 	Cats  Categories
-	// First, Last and Step tell where the keys stand in the simple cases, as
-	// COMMAND INFO does; Last counts from the end when negative.
+	// First, Last and Step give the key positions in simple cases, as in COMMAND INFO. A negative Last counts
+	// from the end.
 	First, Last, Step int
-	Specs             []KeySpec // where the keys stand, in full
+	Specs             []KeySpec // complete key specifications
 	Tips              []string
-	Parent            *Command // of a subcommand
+	Parent            *Command // nil unless this is a subcommand
 	Subs              []*Command
 }
 
 // Has reports whether the command has all the flags f.
 func (c *Command) Has(f Flags) bool { return c.Flags&f == f }
 
-// ArityOK reports whether a request of n words, the name included, fits.
+// ArityOK reports whether n arguments, including the name, satisfy the command's arity.
 func (c *Command) ArityOK(n int) bool {
 	return n == c.Arity || c.Arity < 0 && n >= -c.Arity
 }

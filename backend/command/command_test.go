@@ -69,7 +69,7 @@ func TestKeys(t *testing.T) {
 		"GETEX a PX 1":                       "a",
 		"RENAME a b":                         "a b",
 		"LMOVE a b LEFT RIGHT":               "a b",
-		"MIGRATE h 1  0 10 COPY KEYS a b":    "", // the empty word is lost to Fields: two places name keys
+		"MIGRATE h 1  0 10 COPY KEYS a b":    "", // Fields drops the empty argument, so keys appear in both positions
 		"ZRANGESTORE dst src 0 -1":           "dst src",
 		"SSUBSCRIBE ch":                      "ch",
 		"XGROUP CREATE a g $":                "a",

@@ -1,6 +1,5 @@
-// Package command has the facts about a command that are known without running it: its
-// arity, flags, categories and the positions of its keys, for every command of Redis 7.2
-// and for Holdfast's own. A node asks the package at its gate, a proxy when it routes.
+// Package command holds the static metadata of all Redis 7.2 and Holdfast commands: arity, flags, categories
+// and key positions. Nodes use it to validate requests, and proxies to route them.
 //
-// The package does not know which commands a node can run.
+// The package does not know which commands a node implements.
 package command

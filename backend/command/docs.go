@@ -8,30 +8,30 @@ import (
 	"sync"
 )
 
-// Docs is what COMMAND DOCS tells of a command. The facts in it (names, versions,
-// groups, arguments) are those of Redis 7.2.
+// Docs is a command's entry in COMMAND DOCS. Names, versions, groups and arguments match Redis, or
+// Valkey where Redis lacks the command or argument.
 type Docs struct {
 	Summary    string
-	Since      string // version
+	Since      string // version that introduced the command
 	Group      string
 	Complexity string
-	Flags      []string    // deprecated, syscmd
-	Deprecated string      // version since which it is; empty: it is not
-	Replaced   string      // what to use instead
-	History    [][2]string // version and change
+	Flags      []string    // documentation flags: "deprecated" or "syscmd"
+	Deprecated string      // version that deprecated the command; empty if none did
+	Replaced   string      // what to use instead of the command if it is deprecated
+	History    [][2]string // pairs of a version and a description of what changed in it
 	Arguments  []*Argument
 }
 
-// Argument is one argument of a command, or an alternative or a sequence of
-// several (types oneof and block).
+// Argument describes one argument of a command. It can also group the nested Arguments: Type "oneof"
+// is a choice between them, and Type "block" is a sequence of them.
 type Argument struct {
 	Name, Type string
-	Display    string // what to show in a usage line; empty for oneof and block
-	KeySpec    int    // which of the command's key specifications it belongs to; -1: to none
-	Token      string // the word in front of it, or that it is; `""` is the empty word
+	Display    string // name to show in a usage line; empty if Type is "oneof" or "block"
+	KeySpec    int    // index of the argument's key specification, or -1
+	Token      string // keyword that precedes the argument or is the argument itself; two quotes (`""`) stand for an empty keyword
 	Since      string
 	Deprecated string
-	Flags      []string // optional, multiple, multiple_token
+	Flags      []string // any of "optional", "multiple" and "multiple_token"
 	Arguments  []*Argument
 }
 
@@ -42,14 +42,30 @@ type Argument struct {
 //go:embed docs.txt
 var docsText string
 
-// Documentation is the documentation of all commands by their full names. It is
-// read at the first call.
+// Documentation returns the documentation of all commands, keyed by full name, such as "config|get".
+// The first call parses the embedded text.
 var Documentation = sync.OnceValue(func() map[string]*Docs { return parseDocs(docsText) })
+
+// NewerThan reports whether c was introduced after the given version of Redis, such as "7.0" or
+// "7.2.6". For a command that only Valkey has, Valkey's version counts.
+func (c *Command) NewerThan(version string) bool {
+	d := Documentation()[c.Full]
+	return d != nil && slices.Compare(versionNumbers(d.Since), versionNumbers(version)) > 0
+}
+
+// versionNumbers returns the major, minor and patch numbers of a version.
+func versionNumbers(version string) []int {
+	numbers := make([]int, 3)
+	for i, part := range strings.SplitN(version, ".", len(numbers)) {
+		numbers[i], _ = strconv.Atoi(part) // a part that is not a number counts as 0
+	}
+	return numbers
+}
 
 func parseDocs(text string) map[string]*Docs {
 	all := make(map[string]*Docs)
 	var d *Docs
-	var above []*Argument // the last argument of each depth
+	var above []*Argument // above[i] is the argument most recently parsed at nesting depth i+1
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")
 		switch {
@@ -104,7 +120,7 @@ func parseArgument(words []string) *Argument {
 	for _, w := range words[2:] {
 		switch field, value, _ := strings.Cut(w, "="); field {
 		case "spec":
-			a.KeySpec, _ = strconv.Atoi(value) // the tests hold that it is a number
+			a.KeySpec, _ = strconv.Atoi(value) // tests verify that every spec= value in docs.txt is a number
 		case "token":
 			a.Token = value
 		case "display":
@@ -120,8 +136,8 @@ func parseArgument(words []string) *Argument {
 	return a
 }
 
-// HelpLines returns the lines of a container's subcommand HELP in Redis's format: one about the container, and then each
-// subcommand with its description. pairs has them by turns, without HELP itself.
+// HelpLines returns the HELP reply of a container command in Redis's format: a usage line, then each
+// subcommand with its description. pairs alternates subcommands and descriptions, and excludes HELP itself.
 func HelpLines(container string, pairs []string) []string {
 	lines := []string{strings.ToUpper(container) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
 	for i, line := range append(slices.Clone(pairs), "HELP", "Print this help.") {

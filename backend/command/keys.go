@@ -26,24 +26,25 @@ var keyFlagNames = []string{"RO", "RW", "OW", "RM", "access", "update", "insert"
 // Names returns the flags as COMMAND INFO prints them.
 func (f KeyFlags) Names() []string { return names(uint32(f), keyFlagNames, "") }
 
-// Begin says where to start looking for keys, Find how they follow.
+// Begin selects the argument at which the search for a command's keys starts. FindBy selects how the
+// keys are located from there.
 type (
 	Begin  uint8
 	FindBy uint8
 )
 
-// The ways of Redis's key specifications (server.h, keySpec).
+// The begin_search types of Redis's key specifications (server.h, keySpec).
 const (
-	Unknown   Begin = iota // the place depends on data; see Command.Keys
-	AtIndex                // at word Index
-	AtKeyword              // after the word Keyword, looked for from word From (from the end when negative)
+	Unknown   Begin = iota // the position of the keys depends on the other arguments; see Command.Keys
+	AtIndex                // the search starts at argument KeySpec.Index
+	AtKeyword              // the search starts after KeySpec.Keyword, which is looked for from argument From (backwards if From is negative)
 )
 
-// How the keys follow from there.
+// The find_keys types of Redis's key specifications.
 const (
 	Nowhere FindBy = iota
-	Range          // up to Last words further, or counted from the end when negative
-	Counted        // a number of keys stands CountAt words further, the keys from First on
+	Range          // the last key is KeySpec.Last arguments after the first; a negative Last counts from the end of the request
+	Counted        // an argument holds the number of keys; KeySpec.CountAt and KeySpec.First locate that argument and the first key, relative to the start of the search
 )
 
 // KeySpec is one key specification of a command.
@@ -56,16 +57,14 @@ type KeySpec struct {
 	Find    FindBy
 	Last    int
 	Step    int
-	Limit   int // with Last = -1: only the first 1/Limit of the words are keys
+	Limit   int // if Last is -1, only the first 1/Limit of the remaining arguments are keys (2 for XREAD)
 	CountAt int
 	First   int
 }
 
-// Keys calls visit with the index of each key among args, which is a whole
-// request of this command whose arity fits, and with what is done to it. It
-// does not allocate. A request whose keys stand outside of it, as when a number of
-// keys is too large, has none; channels of sharded publish/subscribe are visited
-// with NotKey (db.c, getKeysFromCommandWithSpecs).
+// Keys calls visit with the index and flags of each key in args, a complete request with valid arity. It does
+// not allocate. If key positions are out of range, for example because numkeys is too large, it visits
+// nothing. Shard channels are visited with NotKey (db.c, getKeysFromCommandWithSpecs).
 func (c *Command) Keys(args [][]byte, visit func(i int, flags KeyFlags)) {
 	if c.First > 0 && len(c.Specs) == 1 && c.Specs[0].Begin == AtIndex && c.Flags&MovableKeys == 0 && c.Specs[0].Flags&KeyVariable == 0 {
 		last, flags := c.Last, c.Specs[0].Flags
@@ -78,7 +77,7 @@ func (c *Command) Keys(args [][]byte, visit func(i int, flags KeyFlags)) {
 		return
 	}
 	for i := range c.Specs {
-		if !c.Specs[i].tells(args) {
+		if !c.Specs[i].tells(args) || c.Name == "georadius" || c.Name == "georadiusbymember" {
 			c.searchKeys(args, visit)
 			return
 		}
@@ -101,8 +100,8 @@ func (c *Command) HasKeys() bool {
 	return false
 }
 
-// tells reports whether the specification alone can be trusted for a request: it
-// finds keys inside of it, or there are none that it is about.
+// tells reports whether k alone is enough to locate its keys in the request args: either all the
+// positions that k gives are within args, or k's keyword is absent, so that k selects no key.
 func (k *KeySpec) tells(args [][]byte) bool {
 	if k.Begin == Unknown || k.Find == Nowhere || k.Flags&KeyVariable != 0 {
 		return false
@@ -114,8 +113,7 @@ func (k *KeySpec) tells(args [][]byte) bool {
 	return first > 0 && first <= last && last < len(args) && k.Flags&KeyIncomplete == 0
 }
 
-// span returns the indices of the first and of the last word that may be a key;
-// the last below the first where there is none.
+// span returns the indices of the first and last argument that may be a key. If there is none, last is less than first.
 func (k *KeySpec) span(args [][]byte) (first, last int) {
 	first = k.start(args)
 	if first == 0 {
@@ -129,7 +127,7 @@ func (k *KeySpec) span(args [][]byte) (first, last int) {
 			}
 		}
 		first += k.First
-		return first, first + n - 1
+		return first, first + (n-1)*k.Step
 	}
 	switch {
 	case k.Last >= 0:
@@ -142,8 +140,8 @@ func (k *KeySpec) span(args [][]byte) (first, last int) {
 	return first, last
 }
 
-// start returns where the search for keys begins; 0 when the keyword that it
-// depends on is missing.
+// start returns the index in args at which the search for keys begins. It returns 0 if the keys should
+// follow a keyword that args does not contain.
 func (k *KeySpec) start(args [][]byte) int {
 	if k.Begin == AtIndex {
 		return k.Index

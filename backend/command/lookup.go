@@ -5,15 +5,16 @@ import (
 	"strings"
 )
 
-// All commands of a node by name; subcommands hang below their parents.
+// All lists a node's commands by name. Subcommands are nested in their parents.
 var All = number(slices.Concat(stringCommands, bitmapCommands, hyperloglogCommands, listCommands, hashCommands,
 	setCommands, sortedsetCommands, streamCommands, geoCommands, keyspaceCommands, transactionCommands,
 	pubsubCommands, scriptingCommands, connectionCommands, serverCommands, nativeCommands))
 
-// Count is the number of IDs in use. The commands that only sentinels have come last.
+// Count is the number of commands and subcommands, and so the upper bound of Command.ID. The commands
+// that only sentinels have get the highest IDs.
 var Count = countAll(All) + countAll(numberFrom(countAll(All), sentinelCommands))
 
-// index is an open-addressed hash table over All, at most a quarter full, so
+// index is an open-addressed hash table over All, about a quarter full, so
 // that a lookup usually compares one name.
 var index = buildIndex(All)
 
@@ -30,12 +31,12 @@ func Lookup(name []byte) *Command {
 	}
 }
 
-// Find is Lookup with the subcommand resolved: args is a whole request. A
-// container whose subcommand is missing or unknown is returned itself.
+// Find returns the command or subcommand that the complete request args invokes. If a command with
+// subcommands, such as CONFIG, is given none or an unknown one, Find returns the parent command.
 func Find(args [][]byte) *Command { return Lookup(args[0]).Resolve(args) }
 
-// Resolve returns the subcommand that a request of the command c asks for; c
-// itself when it has none of that name, also when c is nil.
+// Resolve returns the subcommand of c that args[1] names. It returns c itself if there is no such
+// subcommand or c is nil.
 func (c *Command) Resolve(args [][]byte) *Command {
 	if c == nil || c.Subs == nil || len(args) < 2 {
 		return c
@@ -67,7 +68,7 @@ func (c *Command) Sub(name []byte) *Command {
 	return nil
 }
 
-// Each visits all commands and subcommands, those that only sentinels have too.
+// Each visits all commands and subcommands, including the sentinel-only ones.
 func Each(visit func(*Command)) {
 	for _, c := range slices.Concat(All, sentinelCommands) {
 		visit(c)
@@ -121,7 +122,7 @@ func hash(name []byte) uint32 {
 	return h
 }
 
-// equalFold compares with a lower-case ASCII word.
+// equalFold reports whether b equals word, ignoring ASCII case. word must be in lower case.
 func equalFold(word string, b []byte) bool {
 	if len(word) != len(b) {
 		return false

@@ -1,18 +1,17 @@
 package command
 
-// Match reports whether s matches a pattern as KEYS, SCAN and PSUBSCRIBE understand
-// it, and ACL rules (util.c, stringmatchlen): * any bytes, ? one byte, [a-c^…] one of a class, \ the
-// next byte as it is. fold ignores the case of ASCII letters.
+// Match reports whether s matches a glob pattern as used by KEYS, SCAN, PSUBSCRIBE and ACL rules (util.c,
+// stringmatchlen): * matches any bytes, ? one byte, [a-c^…] one byte of a class, and \ escapes the next byte.
+// fold ignores ASCII case.
 //
-// It goes back to the last * alone: what an earlier * could take more of, the later
-// one can take as well. So it takes at most len(pattern) * len(s) steps. A pattern
-// of which more than 1000 stars would have to be tried matches nothing, which is
-// where Redis gives up.
+// Match backtracks only to the last *, which can absorb anything that an earlier one could, so it takes at
+// most len(pattern) * len(s) steps. As in Redis, the match fails if more than 1000 stars would have to be
+// tried.
 func Match(pattern, s []byte, fold bool) bool {
 	p, i := 0, 0
 	const most = 1000
 	stars := 0
-	star, from := -1, 0 // the pattern after the last *, and where it was tried in s
+	star, from := -1, 0 // index in pattern after the most recent *, and index in s at which that rest of the pattern is being tried
 	for i < len(s) {
 		if p < len(pattern) && pattern[p] == '*' {
 			for p++; p < len(pattern) && pattern[p] == '*'; p++ {
@@ -42,8 +41,7 @@ func Match(pattern, s []byte, fold bool) bool {
 	return p == len(pattern)
 }
 
-// matchByte compares one byte with the pattern at p, which is not a *, and returns
-// where the pattern goes on.
+// matchByte compares one byte with the pattern at p, which is not a *, and returns where the pattern continues.
 func matchByte(pattern []byte, p int, b byte, fold bool) (next int, ok bool) {
 	switch pattern[p] {
 	case '?':

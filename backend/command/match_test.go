@@ -32,7 +32,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// Redis gives up after 1000 stars, and the last one at the end is free.
+// Redis gives up after 1000 stars. A trailing star does not count.
 func TestMatchGivesUpOnManyStars(t *testing.T) {
 	s := bytes.Repeat([]byte("a"), 3000)
 	for stars, want := range map[int]bool{1000: true, 1001: false, 1500: false} {

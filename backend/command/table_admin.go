@@ -1,6 +1,6 @@
 package command
 
-// transactionCommands are the facts about commands of this group: transactions.
+// transactionCommands holds the command metadata for transactions.
 var transactionCommands = []*Command{
 	{Name: "discard", Arity: 1, Flags: NoScript | Loading | Stale | Fast | AllowBusy, Cats: CatFast | CatTransaction},
 	{Name: "exec", Arity: 1, Flags: NoScript | Loading | Stale | SkipSlowlog, Cats: CatSlow | CatTransaction},
@@ -9,7 +9,7 @@ var transactionCommands = []*Command{
 	{Name: "watch", Arity: -2, Flags: NoScript | Loading | Stale | Fast | AllowBusy, First: 1, Last: -1, Step: 1, Cats: CatFast | CatTransaction, Specs: []KeySpec{{Flags: KeyRO, Begin: AtIndex, Index: 1, Find: Range, Last: -1, Step: 1, Limit: 0}}},
 }
 
-// pubsubCommands are the facts about commands of this group: publish and subscribe.
+// pubsubCommands holds the command metadata for publish and subscribe.
 var pubsubCommands = []*Command{
 	{Name: "psubscribe", Arity: -2, Flags: PubSub | NoScript | Loading | Stale, Cats: CatPubSub | CatSlow},
 	{Name: "publish", Arity: 3, Flags: PubSub | Loading | Stale | Fast, Cats: CatPubSub | CatFast},
@@ -29,7 +29,7 @@ var pubsubCommands = []*Command{
 	{Name: "unsubscribe", Arity: -1, Flags: PubSub | NoScript | Loading | Stale, Cats: CatPubSub | CatSlow},
 }
 
-// scriptingCommands are the facts about commands of this group: scripting.
+// scriptingCommands holds the command metadata for scripting.
 var scriptingCommands = []*Command{
 	{Name: "eval", Arity: -3, Flags: NoScript | Stale | SkipMonitor | NoMandatoryKeys | MovableKeys, Cats: CatSlow | CatScripting, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 2, Find: Counted, CountAt: 0, First: 1, Step: 1}}},
 	{Name: "eval_ro", Arity: -3, Flags: ReadOnly | NoScript | Stale | SkipMonitor | NoMandatoryKeys | MovableKeys, Cats: CatSlow | CatScripting, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 2, Find: Counted, CountAt: 0, First: 1, Step: 1}}},
@@ -55,15 +55,17 @@ var scriptingCommands = []*Command{
 		{Name: "help", Arity: 2, Flags: Loading | Stale, Cats: CatSlow | CatScripting},
 		{Name: "kill", Arity: 2, Flags: NoScript | AllowBusy, Cats: CatSlow | CatScripting, Tips: []string{"request_policy:all_shards", "response_policy:one_succeeded"}},
 		{Name: "load", Arity: 3, Flags: NoScript | Stale, Cats: CatSlow | CatScripting, Tips: []string{"request_policy:all_nodes", "response_policy:all_succeeded"}},
+		{Name: "show", Arity: 3, Flags: NoScript | Stale, Cats: CatSlow | CatScripting},
 	}},
 }
 
-// connectionCommands are the facts about commands of this group: connection.
+// connectionCommands holds the command metadata for connection management.
 var connectionCommands = []*Command{
 	{Name: "asking", Arity: 1, Flags: Fast, Cats: CatFast | CatConnection},
 	{Name: "auth", Arity: -2, Flags: NoScript | Loading | Stale | Fast | NoAuth | AllowBusy, Cats: CatFast | CatConnection},
 	{Name: "client", Arity: -2, Flags: 0, Cats: CatSlow, Subs: []*Command{
 		{Name: "caching", Arity: 3, Flags: NoScript | Loading | Stale, Cats: CatSlow | CatConnection},
+		{Name: "capa", Arity: -3, Flags: NoScript | Loading | Stale | AllowBusy, Cats: CatSlow | CatConnection},
 		{Name: "getname", Arity: 2, Flags: NoScript | Loading | Stale, Cats: CatSlow | CatConnection},
 		{Name: "getredir", Arity: 2, Flags: NoScript | Loading | Stale, Cats: CatSlow | CatConnection},
 		{Name: "help", Arity: 2, Flags: Loading | Stale, Cats: CatSlow | CatConnection},
@@ -100,10 +102,10 @@ var connectionCommands = []*Command{
 	{Name: "reset", Arity: 1, Flags: NoScript | Loading | Stale | Fast | NoAuth | AllowBusy, Cats: CatFast | CatConnection},
 	{Name: "select", Arity: 2, Flags: Loading | Stale | Fast, Cats: CatFast | CatConnection},
 	{Name: "wait", Arity: 3, Flags: 0, Cats: CatSlow | CatConnection, Tips: []string{"request_policy:all_shards", "response_policy:agg_min"}},
-	{Name: "waitaof", Arity: 4, Flags: NoScript, Cats: CatSlow | CatConnection, Tips: []string{"request_policy:all_shards", "response_policy:agg_min"}},
+	{Name: "waitaof", Arity: 4, Flags: 0, Cats: CatSlow | CatConnection, Tips: []string{"request_policy:all_shards", "response_policy:agg_min"}},
 }
 
-// serverCommands are the facts about commands of this group: server.
+// serverCommands holds the command metadata for server management.
 var serverCommands = []*Command{
 	{Name: "acl", Arity: -2, Flags: 0, Cats: CatSlow, Subs: []*Command{
 		{Name: "cat", Arity: -2, Flags: NoScript | Loading | Stale, Cats: CatSlow},

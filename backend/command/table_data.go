@@ -1,10 +1,13 @@
 package command
 
-// stringCommands are the facts about commands of this group: strings.
+// stringCommands holds the command metadata for strings.
 var stringCommands = []*Command{
 	{Name: "append", Arity: 3, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyInsert, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "decr", Arity: 2, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "decrby", Arity: 3, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "delex", Arity: -2, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyDelete | KeyVariable, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "delifeq", Arity: 3, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRM | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "digest", Arity: 2, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "get", Arity: 2, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "getdel", Arity: 2, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "getex", Arity: -2, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
@@ -13,9 +16,11 @@ var stringCommands = []*Command{
 	{Name: "incr", Arity: 2, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "incrby", Arity: 3, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "incrbyfloat", Arity: 3, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "increx", Arity: -2, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "lcs", Arity: -3, Flags: ReadOnly, First: 1, Last: 2, Step: 1, Cats: CatRead | CatString | CatSlow, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 1, Step: 1, Limit: 0}}},
 	{Name: "mget", Arity: -2, Flags: ReadOnly | Fast, First: 1, Last: -1, Step: 1, Cats: CatRead | CatString | CatFast, Tips: []string{"request_policy:multi_shard"}, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: -1, Step: 1, Limit: 0}}},
 	{Name: "mset", Arity: -3, Flags: Write | DenyOOM, First: 1, Last: -1, Step: 2, Cats: CatWrite | CatString | CatSlow, Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"}, Specs: []KeySpec{{Flags: KeyOW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: -1, Step: 2, Limit: 0}}},
+	{Name: "msetex", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Cats: CatWrite | CatString | CatSlow, Specs: []KeySpec{{Flags: KeyOW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Counted, CountAt: 0, First: 1, Step: 2}}, Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"}},
 	{Name: "msetnx", Arity: -3, Flags: Write | DenyOOM, First: 1, Last: -1, Step: 2, Cats: CatWrite | CatString | CatSlow, Specs: []KeySpec{{Flags: KeyOW | KeyInsert, Begin: AtIndex, Index: 1, Find: Range, Last: -1, Step: 2, Limit: 0}}},
 	{Name: "psetex", Arity: 4, Flags: Write | DenyOOM, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatSlow, Specs: []KeySpec{{Flags: KeyOW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "set", Arity: -3, Flags: Write | DenyOOM, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatString | CatSlow, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate | KeyVariable, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
@@ -26,7 +31,7 @@ var stringCommands = []*Command{
 	{Name: "substr", Arity: 4, Flags: ReadOnly, First: 1, Last: 1, Step: 1, Cats: CatRead | CatString | CatSlow, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 }
 
-// bitmapCommands are the facts about commands of this group: bitmaps.
+// bitmapCommands holds the command metadata for bitmaps.
 var bitmapCommands = []*Command{
 	{Name: "bitcount", Arity: -2, Flags: ReadOnly, First: 1, Last: 1, Step: 1, Cats: CatRead | CatBitmap | CatSlow, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "bitfield", Arity: -2, Flags: Write | DenyOOM, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatBitmap | CatSlow, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate | KeyVariable, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
@@ -37,7 +42,7 @@ var bitmapCommands = []*Command{
 	{Name: "setbit", Arity: 4, Flags: Write | DenyOOM, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatBitmap | CatSlow, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 }
 
-// hyperloglogCommands are the facts about commands of this group: hyperloglog.
+// hyperloglogCommands holds the command metadata for HyperLogLog.
 var hyperloglogCommands = []*Command{
 	{Name: "pfadd", Arity: -2, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHyperLogLog | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyInsert, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "pfcount", Arity: -2, Flags: ReadOnly, First: 1, Last: -1, Step: 1, Cats: CatRead | CatHyperLogLog | CatSlow, Specs: []KeySpec{{Flags: KeyRW | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: -1, Step: 1, Limit: 0}}},
@@ -46,7 +51,7 @@ var hyperloglogCommands = []*Command{
 	{Name: "pfselftest", Arity: 1, Flags: Admin, Cats: CatHyperLogLog | CatAdmin | CatSlow | CatDangerous},
 }
 
-// listCommands are the facts about commands of this group: lists.
+// listCommands holds the command metadata for lists.
 var listCommands = []*Command{
 	{Name: "blmove", Arity: 6, Flags: Write | DenyOOM | Blocking, First: 1, Last: 2, Step: 1, Cats: CatWrite | CatList | CatSlow | CatBlocking, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}, {Flags: KeyRW | KeyInsert, Begin: AtIndex, Index: 2, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "blmpop", Arity: -5, Flags: Write | Blocking | MovableKeys, Cats: CatWrite | CatList | CatSlow | CatBlocking, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyDelete, Begin: AtIndex, Index: 2, Find: Counted, CountAt: 0, First: 1, Step: 1}}},
@@ -72,27 +77,39 @@ var listCommands = []*Command{
 	{Name: "rpushx", Arity: -3, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatList | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyInsert, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 }
 
-// hashCommands are the facts about commands of this group: hashes.
+// hashCommands holds the command metadata for hashes.
 var hashCommands = []*Command{
 	{Name: "hdel", Arity: -3, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hexists", Arity: 3, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hexpire", Arity: -6, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hexpireat", Arity: -6, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hexpiretime", Arity: -5, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hget", Arity: 3, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hgetall", Arity: 2, Flags: ReadOnly, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatSlow, Tips: []string{"nondeterministic_output_order"}, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hgetdel", Arity: -5, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hgetex", Arity: -5, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hincrby", Arity: 4, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hincrbyfloat", Arity: 4, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hkeys", Arity: 2, Flags: ReadOnly, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatSlow, Tips: []string{"nondeterministic_output_order"}, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hlen", Arity: 2, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hmget", Arity: -3, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hmset", Arity: -4, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hpersist", Arity: -5, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hpexpire", Arity: -6, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hpexpireat", Arity: -6, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hpexpiretime", Arity: -5, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hpttl", Arity: -5, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}, Tips: []string{"nondeterministic_output"}},
 	{Name: "hrandfield", Arity: -2, Flags: ReadOnly, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatSlow, Tips: []string{"nondeterministic_output"}, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hscan", Arity: -3, Flags: ReadOnly, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatSlow, Tips: []string{"nondeterministic_output"}, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hset", Arity: -4, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "hsetex", Arity: -6, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hsetnx", Arity: 4, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyInsert, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "hstrlen", Arity: 3, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "httl", Arity: -5, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatFast, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}, Tips: []string{"nondeterministic_output"}},
 	{Name: "hvals", Arity: 2, Flags: ReadOnly, First: 1, Last: 1, Step: 1, Cats: CatRead | CatHash | CatSlow, Tips: []string{"nondeterministic_output_order"}, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 }
 
-// setCommands are the facts about commands of this group: sets.
+// setCommands holds the command metadata for sets.
 var setCommands = []*Command{
 	{Name: "sadd", Arity: -3, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatSet | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyInsert, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "scard", Arity: 2, Flags: ReadOnly | Fast, First: 1, Last: 1, Step: 1, Cats: CatRead | CatSet | CatFast, Specs: []KeySpec{{Flags: KeyRO, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
@@ -113,7 +130,7 @@ var setCommands = []*Command{
 	{Name: "sunionstore", Arity: -3, Flags: Write | DenyOOM, First: 1, Last: -1, Step: 1, Cats: CatWrite | CatSet | CatSlow, Specs: []KeySpec{{Flags: KeyOW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}, {Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 2, Find: Range, Last: -1, Step: 1, Limit: 0}}},
 }
 
-// sortedsetCommands are the facts about commands of this group: sorted sets.
+// sortedsetCommands holds the command metadata for sorted sets.
 var sortedsetCommands = []*Command{
 	{Name: "bzmpop", Arity: -5, Flags: Write | Blocking | MovableKeys, Cats: CatWrite | CatSortedSet | CatSlow | CatBlocking, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyDelete, Begin: AtIndex, Index: 2, Find: Counted, CountAt: 0, First: 1, Step: 1}}},
 	{Name: "bzpopmax", Arity: -3, Flags: Write | Blocking | Fast, First: 1, Last: -2, Step: 1, Cats: CatWrite | CatSortedSet | CatFast | CatBlocking, Specs: []KeySpec{{Flags: KeyRW | KeyAccess | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: -2, Step: 1, Limit: 0}}},
@@ -154,13 +171,15 @@ var sortedsetCommands = []*Command{
 	{Name: "zunionstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatSortedSet | CatSlow, Specs: []KeySpec{{Flags: KeyOW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}, {Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 2, Find: Counted, CountAt: 0, First: 1, Step: 1}}},
 }
 
-// streamCommands are the facts about commands of this group: streams.
+// streamCommands holds the command metadata for streams.
 var streamCommands = []*Command{
 	{Name: "xack", Arity: -4, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatStream | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "xackdel", Arity: -6, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatStream | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "xadd", Arity: -5, Flags: Write | DenyOOM | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatStream | CatFast, Tips: []string{"nondeterministic_output"}, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "xautoclaim", Arity: -6, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatStream | CatFast, Tips: []string{"nondeterministic_output"}, Specs: []KeySpec{{Flags: KeyRW | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "xclaim", Arity: -6, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatStream | CatFast, Tips: []string{"nondeterministic_output"}, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "xdel", Arity: -3, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatStream | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
+	{Name: "xdelex", Arity: -5, Flags: Write | Fast, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatStream | CatFast, Specs: []KeySpec{{Flags: KeyRW | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "xgroup", Arity: -2, Flags: 0, Cats: CatSlow, Subs: []*Command{
 		{Name: "create", Arity: -5, Flags: Write | DenyOOM, First: 2, Last: 2, Step: 1, Cats: CatWrite | CatStream | CatSlow, Specs: []KeySpec{{Flags: KeyRW | KeyInsert, Begin: AtIndex, Index: 2, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 		{Name: "createconsumer", Arity: 5, Flags: Write | DenyOOM, First: 2, Last: 2, Step: 1, Cats: CatWrite | CatStream | CatSlow, Specs: []KeySpec{{Flags: KeyRW | KeyInsert, Begin: AtIndex, Index: 2, Find: Range, Last: 0, Step: 1, Limit: 0}}},
@@ -185,7 +204,7 @@ var streamCommands = []*Command{
 	{Name: "xtrim", Arity: -4, Flags: Write, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatStream | CatSlow, Tips: []string{"nondeterministic_output"}, Specs: []KeySpec{{Flags: KeyRW | KeyDelete, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 }
 
-// geoCommands are the facts about commands of this group: geo.
+// geoCommands holds the command metadata for geospatial indexes.
 var geoCommands = []*Command{
 	{Name: "geoadd", Arity: -5, Flags: Write | DenyOOM, First: 1, Last: 1, Step: 1, Cats: CatWrite | CatGeo | CatSlow, Specs: []KeySpec{{Flags: KeyRW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "geodist", Arity: -4, Flags: ReadOnly, First: 1, Last: 1, Step: 1, Cats: CatRead | CatGeo | CatSlow, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}}},
@@ -199,7 +218,7 @@ var geoCommands = []*Command{
 	{Name: "geosearchstore", Arity: -8, Flags: Write | DenyOOM, First: 1, Last: 2, Step: 1, Cats: CatWrite | CatGeo | CatSlow, Specs: []KeySpec{{Flags: KeyOW | KeyUpdate, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}, {Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 2, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 }
 
-// keyspaceCommands are the facts about commands of this group: keyspace.
+// keyspaceCommands holds the command metadata for generic key operations.
 var keyspaceCommands = []*Command{
 	{Name: "copy", Arity: -3, Flags: Write | DenyOOM, First: 1, Last: 2, Step: 1, Cats: CatKeyspace | CatWrite | CatSlow, Specs: []KeySpec{{Flags: KeyRO | KeyAccess, Begin: AtIndex, Index: 1, Find: Range, Last: 0, Step: 1, Limit: 0}, {Flags: KeyOW | KeyUpdate, Begin: AtIndex, Index: 2, Find: Range, Last: 0, Step: 1, Limit: 0}}},
 	{Name: "dbsize", Arity: 1, Flags: ReadOnly | Fast, Cats: CatKeyspace | CatRead | CatFast, Tips: []string{"request_policy:all_shards", "response_policy:agg_sum"}},

@@ -1,7 +1,6 @@
 package command
 
-// nativeCommands is the protocol between the parts of Holdfast; package
-// backend documents it.
+// nativeCommands describes the protocol between Holdfast components. Package backend documents it.
 var nativeCommands = []*Command{
 	{Name: "holdfast", Arity: -2, Flags: Admin | NoScript | NoMulti | Loading | Stale | SkipMonitor | SkipSlowlog, Cats: CatHoldfast | CatAdmin | CatDangerous, Subs: []*Command{
 		native("hello", -3, Fast|AllowBusy),
@@ -9,6 +8,8 @@ var nativeCommands = []*Command{
 		native("link", -3, Fast|AllowBusy),
 		native("alone", 2, Fast|AllowBusy),
 		native("linkpos", 7, 0),
+		native("settings", 2, AllowBusy),
+		native("lastid", 3, Fast),
 		native("dropdata", 2, 0),
 		native("by", -5, 0),
 		native("watch", 2, 0),
@@ -19,7 +20,11 @@ var nativeCommands = []*Command{
 		native("drain", 4, 0),
 		native("holders", -6, 0),
 		native("sentinels", -5, 0),
+		native("nodes", -4, 0),
 		native("endscript", 4, 0),
+		native("release", 3, 0),
+		native("resyncs", 4, 0),
+		native("features", 5, 0),
 		native("retain", -4, 0),
 	}},
 }

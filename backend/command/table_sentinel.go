@@ -2,8 +2,8 @@ package command
 
 import "strings"
 
-// sentinelCommands are the commands that only sentinels have, and HOLDFAST with the subcommands that it has there.
-// Any other command that a sentinel has stands in All.
+// sentinelCommands lists the sentinel-only commands and the sentinel's HOLDFAST subcommands. A sentinel's
+// other commands are in All.
 var sentinelCommands = []*Command{
 	{Name: "sentinel", Arity: -2, Flags: Admin, Cats: CatAdmin | CatSlow | CatDangerous, Subs: []*Command{
 		ofSentinel("ckquorum", 3),
@@ -12,14 +12,18 @@ var sentinelCommands = []*Command{
 		ofSentinel("failover", -3),
 		ofSentinel("flushconfig", 2),
 		ofSentinel("get-master-addr-by-name", 3),
+		ofSentinel("get-primary-addr-by-name", 3),
 		{Name: "help", Arity: 2, Flags: Loading | Stale, Cats: CatSlow},
 		ofSentinel("info-cache", -3),
 		ofSentinel("is-master-down-by-addr", 6),
+		ofSentinel("is-primary-down-by-addr", 6),
 		ofSentinel("master", 3),
 		ofSentinel("masters", 2),
 		ofSentinel("monitor", 6),
 		ofSentinel("myid", 2),
 		ofSentinel("pending-scripts", 2),
+		ofSentinel("primaries", 2),
+		ofSentinel("primary", 3),
 		ofSentinel("raft", -3),
 		ofSentinel("remove", 3),
 		ofSentinel("replicas", 3),
@@ -32,7 +36,7 @@ var sentinelCommands = []*Command{
 	{Name: "holdfast", Arity: -2, Flags: Admin, Cats: CatHoldfast | CatAdmin | CatDangerous, Subs: []*Command{
 		native("failovers", 3, 0),
 		native("hello", -3, Fast),
-		native("introduce", -2, NoAuth), // the proof in the request stands for a login
+		native("introduce", -2, NoAuth), // the proof in the request replaces a login
 		native("lead", -3, 0),
 		native("outage", 4, 0),
 		native("report", 3, 0),

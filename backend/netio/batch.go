@@ -9,28 +9,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Batch puts the whole process under SCHED_BATCH (sched(7)). The process then only loses the
-// right to interrupt a running process as soon as there is something to read. Otherwise a
-// process that gets its input from other processes runs after each small piece, and pays a
-// switch, a turn of the loop and a write to its upstream for each. If it runs after the others,
-// it finds all that they have written meanwhile. An idle core runs it at once in either case.
+// Batch switches all threads of the process to SCHED_BATCH (sched(7)), so that arriving input no longer
+// preempts a running process. Otherwise the process would wake for each small piece of input, at the cost of
+// a context switch, a loop turn and an upstream write. By running after the senders, it handles all their
+// input together. An idle core still runs it immediately.
 //
-// Threads with another policy than the normal one were given it on purpose, and keep it. A new
-// thread inherits the policy of the one that makes it.
+// Threads with a non-default policy keep it. New threads inherit the policy of their creator.
 func Batch() error {
 	for {
 		changed, err := batchThreads()
 		if err != nil {
 			return fmt.Errorf("cannot set the scheduling policy SCHED_BATCH: %w", err)
 		}
-		if !changed { // all threads made from now on inherit
+		if !changed { // no thread was left to switch, and new threads inherit the policy
 			return nil
 		}
 	}
 }
 
-// batchThreads changes the threads that exist now, and reports whether there were any to change:
-// those may have made others meanwhile.
+// batchThreads switches the existing threads and reports whether it changed any. Those threads may have
+// created others in the meantime.
 func batchThreads() (changed bool, err error) {
 	tasks, err := os.ReadDir("/proc/self/task")
 	if err != nil {
@@ -44,10 +42,10 @@ func batchThreads() (changed bool, err error) {
 		attr, err := unix.SchedGetAttr(tid, 0)
 		if err == nil && attr.Policy == unix.SCHED_NORMAL {
 			changed = true
-			attr.Policy, attr.Runtime = unix.SCHED_BATCH, 0 // 0: the slice stays the system's
+			attr.Policy, attr.Runtime = unix.SCHED_BATCH, 0 // 0 keeps the default time slice
 			err = unix.SchedSetAttr(tid, attr, 0)
 		}
-		if err != nil && !errors.Is(err, unix.ESRCH) { // the thread has ended
+		if err != nil && !errors.Is(err, unix.ESRCH) { // ESRCH only means that the thread has exited
 			return changed, err
 		}
 	}

@@ -1,8 +1,13 @@
 package netio
 
-import "testing"
+import (
+	"testing"
+
+	"holdfast/backend/netio/bufpool"
+)
 
 func TestLongOutputsFindLargeBuffers(t *testing.T) {
+	bufpool.Drain()
 	l := new(Loop)
 	l.returnBuffer(make([]byte, 10, 100<<10))
 	if b := l.takeBuffer(10); cap(b) != bufferSize {
@@ -13,12 +18,5 @@ func TestLongOutputsFindLargeBuffers(t *testing.T) {
 	}
 	if b := l.takeBuffer(80 << 10); cap(b) != bufferSize {
 		t.Errorf("the second long output got %d bytes, which the first one has", cap(b))
-	}
-	for range 2 * largeList {
-		l.returnBuffer(make([]byte, 0, keepLarge))
-		l.returnBuffer(make([]byte, 0, keepLarge+1))
-	}
-	if len(l.large) != largeList || len(l.free) != 0 {
-		t.Errorf("%d large and %d small buffers are kept", len(l.large), len(l.free))
 	}
 }

@@ -11,16 +11,13 @@ import (
 // connection was detached.
 const restDeadline = 5 * time.Second
 
-// Detach takes the connection away from its loop and returns it as an ordinary
-// net.Conn, with the bytes that the session left unconsumed; what had been
-// written goes out in order ahead of anything written to the result. For peers
-// that are better served by a goroutine, such as replicas. Called inside Data,
-// unread holds none of that call's bytes: the session has them. The session's
-// Closed is called as for any other end.
+// Detach removes the connection from its event loop and returns it as a net.Conn, together with the
+// input that the session has not consumed. Buffered output is sent before Detach returns. Detach is
+// meant for peers that a goroutine serves better, such as replicas. If it is called inside
+// Session.Data, unread excludes the input of that Data call. Session.Closed is called as usual.
 func (c *Conn) Detach() (conn net.Conn, unread []byte, err error) {
-	if n := c.gnet.OutboundBuffered(); n > 0 {
-		// gnet would send them at its own close, after what we write here.
-		return nil, nil, fmt.Errorf("%d bytes of earlier replies have not been sent", n)
+	if n := c.Untaken() + c.splicedBytes(); n > 0 {
+		return nil, nil, fmt.Errorf("cannot take over the client connection for this command: %d bytes of earlier replies have not been sent", n)
 	}
 	fd, err := c.gnet.Dup()
 	if err != nil {
@@ -36,7 +33,7 @@ func (c *Conn) Detach() (conn net.Conn, unread []byte, err error) {
 	unread = append([]byte(nil), c.in...)
 	if c.tls != nil {
 		conn = c.tls.detach(conn)
-		c.tls = nil // the end on this loop is not TLS's
+		c.tls = nil // closing the loop's descriptor must not end the TLS session
 	}
 	c.Close()
 	if len(pending) > 0 {

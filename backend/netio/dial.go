@@ -8,25 +8,26 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+
+	"holdfast/backend/netio/resolver"
 )
 
-// DialOptions are for a connection that a loop opens.
+// DialOptions configures an outgoing connection.
 type DialOptions struct {
-	Timeout time.Duration // for the whole of name look-up and connect; required
-	// Unacknowledged is how long the peer's machine may acknowledge nothing that was sent before the
-	// connection ends with ETIMEDOUT. A peer that is too busy to read does not count as silent. 0
-	// leaves it to the system.
+	Timeout time.Duration // covers name lookup and connect; required
+	// Unacknowledged is how long sent data may remain without a TCP acknowledgement before the connection
+	// fails with ETIMEDOUT. A peer that is only too busy to read is not affected. 0 uses the system default.
 	Unacknowledged time.Duration
-	// TLS is the configuration to shake hands with, within Timeout as well; nil:
-	// plain TCP.
+	// TLS is the TLS configuration, or nil for plain TCP. Timeout also applies to the handshake.
 	TLS *tls.Config
 }
 
-// dialled passes a connection that was dialled to OnOpen.
+// dialled is the gnet context of an outgoing connection. It carries the callback and the settings of
+// Dial to Server.OnOpen.
 type dialled struct {
 	done  func(*Conn, error) Session
-	tls   *tlsState     // TLS; nil without
-	limit time.Duration // DialOptions.Unacknowledged
+	tls   *tlsState     // nil without TLS
+	limit time.Duration // how long sent data may wait for a TCP acknowledgement; 0 uses the system default
 }
 
 func (d *dialled) accepted(l *Loop, g gnet.Conn) {
@@ -41,21 +42,21 @@ func (d *dialled) accepted(l *Loop, g gnet.Conn) {
 		c.Close()
 	}
 	if d.tls != nil {
-		c.arrived(nil) // what came after the handshake
+		c.arrived(nil) // deliver data that arrived with the handshake
 	}
 }
 
-// Dial connects to addr (host:port) and brings the connection to this loop. It does not block.
-// It calls done once, on the loop, with the connection or with the reason why there is none.
-// done returns the connection's session; nil closes the connection. With an error the result is
-// ignored.
+// Dial connects to addr (host:port) and registers the connection with this loop. It does not block. It calls
+// done once, on the loop, with the connection or an error. done returns the connection's session; nil closes
+// the connection. With an error the result is ignored.
 func (l *Loop) Dial(addr string, opts DialOptions, done func(*Conn, error) Session) {
 	fail := func(err error) {
 		l.Post(func() { done(nil, fmt.Errorf("cannot connect to %s: %w", addr, err)) })
 	}
-	go func() { // ends within twice opts.Timeout
-		d := net.Dialer{Timeout: opts.Timeout}
-		conn, err := d.Dial("tcp", addr)
+	go func() { // this goroutine cannot leak: the connect and the TLS handshake each time out
+		connecting, cancel := context.WithTimeout(context.Background(), opts.Timeout)
+		conn, err := resolver.Default.Dial(connecting, new(net.Dialer), addr)
+		cancel()
 		if err != nil {
 			fail(err)
 			return

@@ -10,22 +10,20 @@ import (
 	"github.com/panjf2000/gnet/v2/pkg/pool/goroutine"
 )
 
-// workers is gnet's pool of goroutines, one of which brings each connection to its loop. While it is
-// open it wakes the process twice a second, which is much for a process that does nothing else. So it
-// is open only while connections come.
+// workers manages gnet's goroutine pool, which registers new connections with their loops. An open pool wakes
+// the process twice a second, so it is closed while no connections arrive.
 var workers struct {
-	mu     sync.Mutex // held for every use of gnet's variable
+	mu     sync.Mutex // guards gnet's global pool variable
 	isOpen bool
 	usedAt time.Time
 }
 
-// keepWorkers is how long the pool stays open after a connection.
+// keepWorkers is how long gnet's goroutine pool stays open after a connection was registered.
 const keepWorkers = 2 * time.Second
 
 func init() { goroutine.DefaultWorkerPool.Release() }
 
-// enroll has gnet bring a connection to a loop. ctx may have what OnOpen gets as the connection's
-// context.
+// enroll registers a connection with a gnet loop. ctx may carry the connection context for OnOpen.
 func enroll(ctx context.Context, l gnet.EventLoop, conn net.Conn) (<-chan gnet.RegisteredResult, error) {
 	workers.mu.Lock()
 	defer workers.mu.Unlock()
@@ -38,8 +36,7 @@ func enroll(ctx context.Context, l gnet.EventLoop, conn net.Conn) (<-chan gnet.R
 	return l.Enroll(ctx, conn)
 }
 
-// closeWorkers closes the pool once no connection has come for a while. A connection that is still on
-// its way arrives all the same.
+// closeWorkers closes the pool after a period without new connections. Registrations in progress still complete.
 func closeWorkers() {
 	workers.mu.Lock()
 	defer workers.mu.Unlock()

@@ -6,39 +6,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Ending is a Session that may still owe answers to a peer that has closed its sending side and
-// waits for them, as `printf … | nc -N` does. Any other session ends then, after what is
-// already written. A peer that is gone looks the same until something is sent to it.
+// Ending is a Session that may still have replies for a peer that has half-closed the connection, as `printf
+// … | nc -N` does. Other sessions are closed at EOF, once their output is written. A dead peer is
+// indistinguishable from a half-closed one until a write fails.
 type Ending interface {
-	// Ended is called once, when everything the peer has sent was passed to Data.
-	// It returns true if the connection is to stay; the session closes it then, by
-	// CloseAfterWrite, after its last answer.
+	// Ended is called once, after all input was passed to Data. It returns true to keep the connection open;
+	// the session must then call CloseAfterWrite after its last reply.
 	Ended(c *Conn) (stay bool)
 }
 
-// lingerCheck is how long a peer may take none of the last bytes before they are given up: a
-// connection that is closed must end some time.
+// lingerCheck is how long a closing connection waits for a peer that reads nothing before it discards the
+// remaining output.
 const lingerCheck = 10 * time.Second
 
-// read reads once from the socket of c, in gnet's place. At the end of the input gnet would
-// close the connection, although answers may still be owed. If the session has none to give,
-// the end is left to gnet. done reports whether the event has been dealt with.
+// read reads once from the socket of c. It replaces gnet's read, which closes the connection at EOF
+// even if replies are pending. It returns false if gnet should handle the event and close the
+// connection: after an error, or at EOF with no replies pending.
 func (p *poller) read(c *Conn) (done bool) {
-	if c.halfClosed || c.frozen { // another process may have a frozen one already, and is to get what comes
-		c.stopReading() // gnet listens again when all was written
+	if c.halfClosed || c.frozen { // if the connection is moving to another process (frozen), that process reads the input
 		return true
 	}
-	n, err := unix.Read(c.gnet.Fd(), p.input)
-	switch {
-	case n > 0:
-		c.loop.enter()
-		c.arrived(p.input[:n])
-		c.loop.leave()
-		return true
-	case err == unix.EAGAIN || err == unix.EINTR:
+	switch n, err := c.read(p.input); {
+	case n > 0, err == unix.EAGAIN, err == unix.EINTR, c.closed:
 		return true
 	case err != nil:
-		c.readError = err // which gnet will not read again
+		c.readError = err // gnet's own read will not see this error
 		return false
 	}
 	return c.staysHalfOpen()
@@ -67,19 +59,17 @@ func (c *Conn) staysHalfOpen() bool {
 		c.CloseAfterWrite()
 	}
 	c.halfClosed = true
-	c.stopReading()
+	c.updateEvents()
 	return true
 }
 
-// linger keeps a connection that is to be closed until the kernel has taken its last bytes, for
-// as long as the peer takes any.
+// linger keeps a closing connection open until the kernel has accepted all output, as long as the peer keeps reading.
 func (c *Conn) linger() {
-	c.stopReading()
-	if c.isLingering {
-		return
+	if !c.isLingering {
+		c.isLingering = true
+		c.giveUpWhenStuck(c.Untaken())
 	}
-	c.isLingering = true
-	c.giveUpWhenStuck(c.Untaken())
+	c.updateEvents()
 }
 
 func (c *Conn) giveUpWhenStuck(before int) {
@@ -92,11 +82,4 @@ func (c *Conn) giveUpWhenStuck(before int) {
 			c.giveUpWhenStuck(left)
 		}
 	})
-}
-
-// afterWrite is called when gnet has written what it could.
-func (c *Conn) afterWrite() {
-	if !c.closed && c.gnet.OutboundBuffered() == 0 && (c.closing || len(c.longOutput) > 0) {
-		c.markDirty()
-	}
 }

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ShareListeners returns the addresses that the server listens on, with a descriptor for each, to
-// pass on to another process and to close. Clients that have connected and not been accepted yet
-// stay in the kernel's queue, from which either process takes them.
+// ShareListeners returns the server's listen addresses and a duplicate descriptor for each, which the caller
+// passes to another process and then closes. Pending connections stay in the kernel's accept queue, where
+// either process can accept them.
 func (s *Server) ShareListeners() (addrs []string, fds []int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,8 +29,8 @@ func (s *Server) ShareListeners() (addrs []string, fds []int, err error) {
 	return addrs, fds, nil
 }
 
-// ShareListener returns another descriptor of a listener. The file of a unix socket stays when this
-// process closes the listener.
+// ShareListener returns a duplicate of the listener's file descriptor, for another process. For a Unix
+// socket, it also keeps ln.Close from removing the socket file.
 func ShareListener(ln net.Listener) (fd int, err error) {
 	if kept, ok := ln.(keptAlive); ok {
 		ln = kept.Listener
@@ -48,30 +48,30 @@ func ShareListener(ln net.Listener) (fd int, err error) {
 	return fd, err
 }
 
-// Inherit has the server use these listeners of another process for their addresses, instead of
-// opening them. It goes before Start.
-func (s *Server) Inherit(listeners map[string]*os.File) { s.inherited = listeners }
-
-// takeInherited returns the inherited listener of an address; nil without one.
-func (s *Server) takeInherited(addr string) (net.Listener, error) {
-	file := s.inherited[addr]
-	if file == nil {
-		return nil, nil
+// Inherit supplies listeners received from another process. The next Start or Listen reuses the
+// listeners that are bound to a requested address, and closes the rest.
+func (s *Server) Inherit(listeners map[string]*os.File) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, file := range listeners {
+		s.inherited.Add(file)
 	}
-	delete(s.inherited, addr)
-	defer file.Close()
-	ln, err := net.FileListener(file)
-	if err != nil {
-		return nil, err
-	}
-	if u, ok := ln.(*net.UnixListener); ok {
-		u.SetUnlinkOnClose(true)
-		return u, nil
-	}
-	return keptAlive{ln, keepAliveConfig(s.opts.KeepAlive)}, nil
 }
 
-// keptAlive is an inherited listener, which does not know how its connections are kept alive.
+// StopListening closes the listeners, and returns when the accepted clients without TLS have reached
+// their loops. It must not be called on a loop.
+func (s *Server) StopListening() {
+	s.mu.Lock()
+	ports := s.ports
+	s.ports = nil
+	s.mu.Unlock()
+	closePorts(ports, nil)
+	for _, p := range ports {
+		<-p.ended
+	}
+}
+
+// keptAlive wraps an inherited listener to enable TCP keepalive on accepted connections.
 type keptAlive struct {
 	net.Listener
 	cfg net.KeepAliveConfig
@@ -85,7 +85,7 @@ func (l keptAlive) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// KeepAlive has the kernel check after that idle time whether the peer is still there, as ListenTCP does; 0: it does not.
+// KeepAlive enables TCP keepalive probes after the given idle time, as ListenTCP does. 0 disables them.
 func KeepAlive(conn net.Conn, idle time.Duration) {
 	if secured, is := conn.(*tls.Conn); is {
 		conn = secured.NetConn()

@@ -7,35 +7,38 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+
+	"holdfast/backend/netio/resolver"
 )
 
 // listener is one address that the server listens on.
 type listener struct {
 	net.Listener
-	tls bool
+	tls   bool
+	ended chan struct{} // closed when its accept loop has returned
 }
 
-// Listen makes the server listen on exactly these addresses. It opens the new ones first, and
-// closes those that are no longer named only when that has worked. But where an old listener is
-// in the way of a new one (a wildcard address is in the way of every other), the old ones are
-// closed first, and opened again if the new ones fail. Open connections stay. After an error,
-// which names the address, nothing has changed. It is safe on any goroutine.
+// Listen makes the server listen on exactly these addresses. It opens new listeners before it closes obsolete
+// ones. If the two conflict, as a wildcard address does with any other, it closes the old ones first and
+// reopens them on failure. Existing connections stay open. On error nothing changes, and the error names the
+// address. Listen is safe for concurrent use.
 func (s *Server) Listen(addrs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.inherited.Close()
 	if s.stopping.Load() {
 		return net.ErrClosed
 	}
 	next, err := s.openAll(addrs)
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if errors.Is(err, syscall.EADDRINUSE) && len(s.ports) > 0 {
 		before := maps.Clone(s.ports)
 		s.closeOthers(addrs)
 		if next, err = s.openAll(addrs); err != nil {
@@ -56,11 +59,16 @@ func (s *Server) Listen(addrs []string) error {
 // startAccepting begins to accept clients on a new listener.
 func (s *Server) startAccepting(addr string, p *listener) {
 	if s.ports[addr] != p {
-		s.accepting.Go(func() { s.accept(p) })
+		p.ended = make(chan struct{})
+		s.accepting.Go(func() {
+			defer close(p.ended)
+			s.accept(p)
+		})
 	}
 }
 
-// openAll opens those of addrs that are not open. It opens all of them or none.
+// openAll returns a listener for each of addrs, reusing listeners that are already open. If an address
+// fails, it closes the listeners that it has just opened.
 func (s *Server) openAll(addrs []string) (map[string]*listener, error) {
 	next := make(map[string]*listener, len(addrs))
 	for _, addr := range addrs {
@@ -87,7 +95,7 @@ func (s *Server) closeOthers(addrs []string) {
 	}
 }
 
-// reopen opens again what closeOthers has closed.
+// reopen restores the listeners that closeOthers closed.
 func (s *Server) reopen(before map[string]*listener) {
 	for addr := range before {
 		if s.ports[addr] != nil {
@@ -116,46 +124,56 @@ func closePorts(old, kept map[string]*listener) {
 // unix:///run/x.sock. A socket that exists at that path is replaced.
 func (s *Server) open(addr string) (*listener, error) {
 	scheme, at, _ := strings.Cut(addr, "://")
-	if ln, err := s.takeInherited(addr); ln != nil || err != nil {
-		return &listener{Listener: ln, tls: scheme == "tls"}, err
-	}
 	if scheme == "unix" {
-		ln, err := ListenUnix(at, s.opts.UnixPerm)
+		ln, err := s.inherited.listenUnix(at, s.opts.UnixPerm)
 		return &listener{Listener: ln}, err
+	}
+	if len(s.inherited.unused) > 0 {
+		ln, err := s.inherited.Listen(networkOf(at), at)
+		return &listener{Listener: keptAlive{ln, keepAliveConfig(s.opts.KeepAlive)}, tls: scheme == "tls"}, Advised(err)
 	}
 	ln, err := ListenTCP(at, s.opts.KeepAlive)
 	return &listener{Listener: ln, tls: scheme == "tls"}, err
 }
 
-// ListenTCP listens on host:port. An IPv4 or IPv6 address, also a wildcard one, means that
-// family alone, as in Redis's bind. keepAlive is the idle time before the first probe; further
-// ones come three times as often. 0 turns them off. An error says what to do about it.
+// ListenTCP listens on host:port. As with Redis's bind, an IPv4 or IPv6 address, including a wildcard,
+// accepts connections of that address family only. keepAlive is the idle time before the first TCP
+// keepalive probe, and further probes follow at a third of that interval; 0 disables them. Errors
+// include advice for the operator.
 func ListenTCP(at string, keepAlive time.Duration) (net.Listener, error) {
-	network := "tcp"
-	if host, _, err := net.SplitHostPort(at); err == nil {
-		if ip := net.ParseIP(host); ip != nil {
-			network = "tcp6"
-			if ip.To4() != nil {
-				network = "tcp4"
-			}
-		}
-	}
 	cfg := net.ListenConfig{
 		KeepAlive:       -1,
 		KeepAliveConfig: keepAliveConfig(keepAlive),
 	}
-	ln, err := cfg.Listen(context.Background(), network, at)
+	addr, err := resolver.Default.Resolve(context.Background(), networkOf(at), at)
+	if err != nil {
+		return nil, Advised(err)
+	}
+	ln, err := cfg.Listen(context.Background(), networkOf(at), addr.String())
 	return ln, Advised(err)
 }
 
-// Advised adds to an error of listening what to do about it.
+// networkOf returns "tcp4" or "tcp6" according to the IP address in a host:port string, so that a
+// listener accepts only that address family. It returns "tcp" if the host is not an IP address.
+func networkOf(at string) string {
+	host, _, _ := net.SplitHostPort(at)
+	switch ip := net.ParseIP(host); {
+	case ip == nil:
+		return "tcp"
+	case ip.To4() != nil:
+		return "tcp4"
+	}
+	return "tcp6"
+}
+
+// Advised adds advice for the operator to a listen error.
 func Advised(err error) error {
 	advice := ""
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, syscall.EADDRINUSE):
-		advice = "stop what listens there or choose another port"
+		advice = "stop the process that listens there or choose another port"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		advice = "this machine does not have that address: change bind"
 	case errors.Is(err, syscall.EACCES):
@@ -169,15 +187,18 @@ func Advised(err error) error {
 // accept passes the clients of one listener to the loops until the listener is closed.
 func (s *Server) accept(p *listener) {
 	var under arrivals
-	defer under.await(0) // the loops still run: Stop waits for us
+	defer under.await(0) // wait until all accepted connections are registered with event loops; Stop keeps the loops running until then
 	for {
 		conn, err := p.Accept()
+		if idle := s.keepAlive.Load(); idle != nil && err == nil {
+			KeepAlive(conn, *idle)
+		}
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			// Out of descriptors: others may free some. Waiting clients stay in
-			// the kernel's queue.
+			// The process is probably out of file descriptors. Retry shortly, when some may have been
+			// closed. Waiting clients stay in the kernel's accept queue.
 			s.opts.Log.Warn("Error accepting a client connection: " + err.Error())
 			time.Sleep(10 * time.Millisecond)
 		case p.tls:
@@ -188,13 +209,13 @@ func (s *Server) accept(p *listener) {
 	}
 }
 
-// assign passes a client to a loop, and does not wait until the loop has it. Otherwise, while a
-// process opens many connections and uses the first ones at once, each of the others would take
-// a turn of the loop and of the scheduler.
+// assign passes a new connection to an event loop, without waiting until the loop has registered it.
+// During a burst of connections, waiting would cost one loop iteration and one goroutine switch per
+// connection.
 func (s *Server) assign(conn net.Conn, under *arrivals) {
 	l := s.nextLoop()
-	if l == nil { // some do not exist yet: gnet makes them, one by one
-		_, _ = s.client.Enroll(conn) // it closes what it cannot take
+	if l == nil { // not all event loops are known yet (each becomes known with its first connection), so let the gnet library choose one
+		_, _ = s.client.Enroll(conn) // Enroll closes the connection on failure
 		return
 	}
 	done, err := enroll(context.Background(), l.gnet, conn)
@@ -206,13 +227,15 @@ func (s *Server) assign(conn net.Conn, under *arrivals) {
 	under.await(maxArriving - 1)
 }
 
-// maxArriving is how many clients of one listener may be on their way to a loop.
+// maxArriving is how many accepted connections of one listener may be waiting to be registered with an
+// event loop.
 const maxArriving = 64
 
-// arrivals are clients on their way to a loop, in order.
+// arrivals holds a result channel for each accepted connection that is being registered with an event
+// loop, oldest first.
 type arrivals []<-chan gnet.RegisteredResult
 
-// await blocks until at most so many are on their way.
+// await waits for the oldest registrations to complete until len(*a) <= most.
 func (a *arrivals) await(most int) {
 	for len(*a) > most {
 		<-(*a)[0]
@@ -220,11 +243,10 @@ func (a *arrivals) await(most int) {
 	}
 }
 
-// Limits of TLS handshakes, which cost a client nothing to begin and the server a lot. Clients
-// that begin one and then say nothing must not keep the others out: once half of the places are
-// taken, a handshake has to be finished sooner.
+// Limits on TLS handshakes, which are cheap for a client to start and expensive for the server. To keep
+// stalled handshakes from locking others out, the timeout is shorter once half of the slots are in use.
 const (
-	maxHandshakes    = 512 // under way at a time; further clients wait in the kernel's queue
+	maxHandshakes    = 512 // concurrent handshakes; further clients wait in the accept queue
 	handshakeTimeout = 10 * time.Second
 	hurriedTimeout   = 2 * time.Second
 )
@@ -255,19 +277,22 @@ func (s *Server) acceptTLS(conn net.Conn) {
 	})
 }
 
-var errNoTLS = errors.New("no TLS configuration")
+var errNoTLS = errors.New("no TLS configuration is loaded, so the TLS port cannot accept clients")
 
 // arrival passes the result of a client's handshake to OnOpen.
 type arrival struct{ tls *tlsState }
 
-// acceptors bring the clients of a Server to its loops.
+// acceptors holds the listeners and goroutines that accept clients and assign them to loops.
 type acceptors struct {
 	ports       map[string]*listener // the listeners by address; guarded by Server.mu
-	inherited   map[string]*os.File  // listeners of another process that are not in use yet; guarded by Server.mu
+	inherited   Inherited            // listeners of another process that are not in use yet; guarded by Server.mu
 	accepting   sync.WaitGroup
-	handshaking chan struct{}   // has an element for each handshake under way
-	untilStop   context.Context // ended by Stop
+	relays      sync.WaitGroup  // counts the goroutines that Relay starts to forward TLS traffic
+	handshaking chan struct{}   // has an element for each handshake in progress
+	untilStop   context.Context // cancelled by Stop
 	end         context.CancelFunc
+
+	keepAlive atomic.Pointer[time.Duration] // TCP keepalive idle time set by SetKeepAlive; if nil, Options.KeepAlive applies
 }
 
 func newAcceptors() *acceptors {

@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// A long output comes whole and in order with what is written after it, though its reader
-// takes its time, and is in memory once until then.
+// A large output reaches a slow reader complete and in order, and is not copied while it waits.
 func TestLongOutputIsNotCopied(t *testing.T) {
 	const size = 24 << 20
 	long := append(bytes.Repeat([]byte("0123456789abcde\n"), size/16), "end\n"...)
@@ -18,8 +17,8 @@ func TestLongOutputIsNotCopied(t *testing.T) {
 		return &lines{on: map[string]func(*Conn){
 			"long": func(c *Conn) { c.SetBuf(append(c.Buf(), long...)) },
 			"look": func(c *Conn) {
-				if held := c.gnet.OutboundBuffered(); held > outputPiece {
-					t.Errorf("gnet holds a copy of %d bytes", held)
+				if held := c.Footprint(); held > size+size/8 {
+					t.Errorf("the connection holds %d bytes", held)
 				}
 				unsent <- c.Unsent()
 			},
@@ -40,7 +39,7 @@ func TestLongOutputIsNotCopied(t *testing.T) {
 	}
 }
 
-// The room that a session asks for is made once, and given back when what came is consumed.
+// The buffer for an expected frame is allocated once and released when the frame is consumed.
 func TestExpectedInputGrowsOnce(t *testing.T) {
 	const size = 4 << 20
 	conns := make(chan *Conn, 1)
@@ -52,7 +51,7 @@ func TestExpectedInputGrowsOnce(t *testing.T) {
 	conn := <-conns
 	kept := make(chan int)
 	conn.Loop().Post(func() { kept <- conn.Unread() })
-	if n := <-kept; n > largeInput {
+	if n := <-kept; n > keepBuffer {
 		t.Errorf("%d bytes are kept for a rest of 4", n)
 	}
 	if len(seen) != 1 {

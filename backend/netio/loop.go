@@ -6,26 +6,25 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+
+	"holdfast/backend/netio/bufpool"
 )
 
 // Loop is one event loop: the owner of its connections, buffers and timers.
 type Loop struct {
-	// Local is the face's own state of this loop; netio does not touch it.
+	// Local holds the component's per-loop state. netio does not use it.
 	Local any
 	// OnTurnBegin runs at the beginning of every turn of the loop, once epoll_wait
 	// has reported something.
 	OnTurnBegin func(now time.Time)
-	// OnHandled runs at the end of every handler, before output is flushed, and
-	// again when flushing changed something: the place for work that handlers
-	// collect.
+	// OnHandled runs at the end of every event handler, before output is flushed, and again after each
+	// flush. Components use it to process work that their handlers have accumulated.
 	OnHandled func()
-	// OnTurnEnd runs at the end of every turn: after the handlers of what one
-	// epoll_wait has reported, which is what gathers the requests of many
-	// clients into one write.
+	// OnTurnEnd runs at the end of every loop iteration, after all events of one epoll_wait have been
+	// handled. Sending from here combines the requests of many clients into one write.
 	OnTurnEnd func()
 
-	// OnFlush runs before output that connections have collected leaves, once for
-	// all that leaves together.
+	// OnFlush runs once before each batch of connections is flushed.
 	OnFlush func()
 
 	gnet             gnet.EventLoop
@@ -33,22 +32,18 @@ type Loop struct {
 	depth            int     // nesting of handlers; the outermost one flushes when it ends
 	toFlush          []*Conn // connections to flush when the current handler ends
 	toFlushAtTurnEnd []*Conn // connections to flush at the end of the turn
-	unwritable       []*Conn // strict connections whose peer takes no more for now
 	free             [][]byte
-	large            [][]byte // for connections whose last output was long
 	timers           timerHeap
 
 	mu    sync.Mutex
-	inbox []func() // guarded by mu; posted by other goroutines
+	inbox []func() // functions queued by Post; guarded by mu
 	spare []func()
 }
 
 // Bounds of the loop's pool of output buffers.
 const (
 	bufferSize = 4 << 10
-	keepBuffer = 64 << 10 // a larger one is kept only as one of the few large ones
-	keepLarge  = 2 << 20  // a still larger one goes back to the collector
-	largeList  = 8
+	keepBuffer = 64 << 10 // largest buffer that the loop keeps; larger buffers are returned to bufpool
 	freeList   = 256
 )
 
@@ -58,9 +53,9 @@ func newLoop(g gnet.Conn) *Loop {
 	return l
 }
 
-// Post runs fn on the loop, after everything that was posted before. It is safe on any
-// goroutine and does not block. The loop is woken only if its mailbox was empty. After the
-// server has stopped, fn is not run.
+// Post runs fn on the loop, after everything that was posted before. It may be called from any goroutine and
+// does not block. The loop is woken only if its mailbox was empty. After the server has stopped, fn is not
+// run.
 func (l *Loop) Post(fn func()) {
 	l.mu.Lock()
 	first := len(l.inbox) == 0
@@ -88,11 +83,13 @@ func (l *Loop) drain(context.Context) error {
 	return nil
 }
 
-// enter marks the begin of a handler. Every handler ends with leave.
+// enter marks the start of an event handler. It must be paired with a call of Loop.leave, which
+// flushes the output.
 func (l *Loop) enter() { l.depth++ }
 
-// leave ends a handler. The outermost one flushes all that was written. Writing may close
-// connections, whose sessions may write again, so it goes on until nothing is left to flush.
+// leave marks the end of an event handler. When the outermost of nested handlers ends, leave flushes
+// the pending output. A flush may close connections, whose sessions may then write more, so leave
+// repeats until nothing is left to flush.
 func (l *Loop) leave() {
 	for l.depth == 1 {
 		if l.OnHandled != nil {
@@ -123,7 +120,8 @@ func (l *Loop) beginTurn(now time.Time) {
 	}
 }
 
-// endTurn flushes what was to wait until all events of the turn had been handled.
+// endTurn runs at the end of each loop iteration. It calls OnTurnEnd and flushes the connections whose
+// output was deferred with SetBufLater.
 func (l *Loop) endTurn() {
 	l.enter()
 	defer l.leave()
@@ -148,14 +146,14 @@ func (l *Loop) aboutToWrite() {
 	}
 }
 
-// takeBuffer returns an empty output buffer to a connection whose last output had so many
-// bytes; returnBuffer takes it back. To grow a small buffer for every long reply would cost
-// more than the reply.
+// takeBuffer returns an empty output buffer sized for last, the length of the connection's previous output;
+// returnBuffer recycles it. Growing a small buffer for every large reply would cost more than the reply
+// itself.
 func (l *Loop) takeBuffer(last int) []byte {
-	if n := len(l.large); n > 0 && last > keepBuffer/2 {
-		b := l.large[n-1]
-		l.large = l.large[:n-1]
-		return b
+	if last > keepBuffer {
+		if b := bufpool.Reuse(last); b != nil {
+			return b
+		}
 	}
 	if n := len(l.free); n > 0 {
 		b := l.free[n-1]
@@ -169,7 +167,7 @@ func (l *Loop) returnBuffer(b []byte) {
 	switch size := cap(b); {
 	case size > 0 && size <= keepBuffer && len(l.free) < freeList:
 		l.free = append(l.free, b[:0])
-	case size > keepBuffer && size <= keepLarge && len(l.large) < largeList:
-		l.large = append(l.large, b[:0])
+	case size > keepBuffer:
+		bufpool.Put(b)
 	}
 }

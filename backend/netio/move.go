@@ -7,18 +7,17 @@ import (
 	"github.com/panjf2000/gnet/v2"
 )
 
-// A connection can move to another process of the machine while its peer notices nothing: the
-// two processes share the socket for a moment, and only one of them uses it. This side freezes
-// the connection and shares it. Once the other process has it, this side closes its own
-// descriptor, which does not end the connection. If the other process does not take it, this
-// side thaws the connection and goes on.
+// A connection can move to another process on the same machine without its peer noticing. Both
+// processes hold the socket for a moment, but only one uses it. The old process suspends I/O (Freeze)
+// and duplicates the descriptor (Share). Once the new process has the duplicate, the old process
+// closes its own descriptor, which does not end the connection. If the new process does not take the
+// connection, the old process resumes I/O (Thaw).
 
-// Freeze stops all traffic of the connection: what comes stays in the socket, and what the
-// session writes stays in the output buffer.
+// Freeze stops all traffic on the connection: input stays in the socket, and output stays in the buffer.
 func (c *Conn) Freeze() {
 	if !c.frozen && !c.closed {
 		c.frozen = true
-		c.stopReading()
+		c.updateEvents()
 	}
 }
 
@@ -32,17 +31,18 @@ func (c *Conn) Thaw() {
 	c.listen()
 }
 
-// Shared is a frozen connection as another process can take it over.
+// Shared is the state that another process needs to take over a connection whose I/O was suspended
+// with Freeze.
 type Shared struct {
-	Fd             int    // a descriptor of the caller's, to pass on and to close
-	Unread, Unsent []byte // received and not consumed; written and not sent
+	Fd             int    // duplicate descriptor, which the caller passes on and closes
+	Unread, Unsent []byte // input that the session has not consumed, and output that has not been sent
 }
 
-// Share returns what another process needs to go on with a frozen connection. It returns false while
-// gnet still has bytes for the peer, and for a connection that cannot move: one with TLS, or one
-// that is about to end.
+// Share returns what another process needs to take over the connection. Freeze must have been called
+// first. Share returns false while flushed output is still waiting for room in the socket, and if the
+// connection cannot move because it uses TLS or is about to close.
 func (c *Conn) Share() (s Shared, ok bool) {
-	if !c.frozen || !c.CanMove() || c.gnet.OutboundBuffered() > 0 {
+	if !c.frozen || !c.CanMove() || c.Untaken() > 0 {
 		return s, false
 	}
 	fd, err := c.gnet.Dup()
@@ -51,29 +51,43 @@ func (c *Conn) Share() (s Shared, ok bool) {
 	}
 	s.Fd = fd
 	s.Unread = append(s.Unread, c.in...)
-	s.Unsent = append(append(s.Unsent, c.longOutput...), c.out...)
+	s.Unsent = append(s.Unsent, c.out...)
 	return s, true
 }
 
 // CanMove reports whether another process could take the connection over.
 func (c *Conn) CanMove() bool { return c.tls == nil && !c.closed && !c.closing && !c.halfClosed }
 
-// Moved is a connection that comes from another process. Session makes its session on the loop
-// that gets it; nil closes the connection.
+// Moved describes a connection received from another process. The Session function is called on the
+// adopting loop to create the connection's session; if it returns nil, the connection is closed.
 type Moved struct {
 	Conn           net.Conn
 	Unread, Unsent []byte
-	Dialled        bool // the other process opened it
+	Dialled        bool  // the connection is outgoing: the other process dialled it
+	Loop           *Loop // the loop to which Server.Adopt assigns the connection; if nil, the server chooses
 	Session        func(*Conn) Session
 }
 
-// Adopt goes on with a connection from another process, on a loop of the server's choice.
+// Adopt takes over a connection from another process, and blocks until the connection's session has
+// been created. It must not be called on an event loop.
 func (s *Server) Adopt(m *Moved) error {
-	_, err := s.client.EnrollContext(m.Conn, m)
-	return err
+	if m.Loop == nil {
+		_, err := s.client.EnrollContext(m.Conn, m)
+		return err
+	}
+	done, err := enroll(gnet.NewContext(context.Background(), m), m.Loop.gnet, m.Conn)
+	if err != nil {
+		return err
+	}
+	select {
+	case result := <-done:
+		return result.Err
+	case <-s.done:
+		return net.ErrClosed
+	}
 }
 
-// Adopt goes on with a connection from another process on this loop. It is called on the loop.
+// Adopt takes over a connection from another process. It must be called on the loop.
 func (l *Loop) Adopt(m *Moved) error {
 	_, err := enroll(gnet.NewContext(context.Background(), m), l.gnet, m.Conn)
 	return err

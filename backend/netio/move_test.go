@@ -10,16 +10,15 @@ import (
 	"time"
 )
 
-// What a peer sends after its connection was shared is left to the process that takes it over, also
-// if gnet had to finish a reply before.
+// Input that arrives after Share is left for the new process, even if a reply had to be completed first.
 func TestFrozenConnectionLeavesItsInput(t *testing.T) {
-	const size = outputPiece
+	const size = 1 << 20
 	conns := make(chan *Conn, 1)
 	addr := serve(t, func(*Conn) Session {
 		return &lines{on: map[string]func(*Conn){
 			"long": func(c *Conn) {
-				for c.gnet.OutboundBuffered() == 0 { // until the sockets hold no more
-					c.handOver([]byte(strings.Repeat("x", size)))
+				for c.Untaken() == 0 { // until the sockets hold no more
+					c.Send([]byte(strings.Repeat("x", size)))
 				}
 				c.Freeze()
 				conns <- c
@@ -35,7 +34,7 @@ func TestFrozenConnectionLeavesItsInput(t *testing.T) {
 		done := make(chan struct{})
 		c.loop.Post(func() {
 			defer close(done)
-			c.Resume() // the session may want to go on, but is to wait for Thaw
+			c.Resume() // Resume must have no effect until Thaw
 			if s, ok := c.Share(); ok {
 				shared <- s
 			}

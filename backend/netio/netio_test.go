@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 )
 
 const patience = time.Minute
@@ -85,6 +86,7 @@ func TestFramesArriveInPieces(t *testing.T) {
 }
 
 func TestPause(t *testing.T) {
+	testkit.Slow(t)
 	var paused *Conn
 	ready := make(chan *Loop, 1)
 	addr := serve(t, func(*Conn) Session {
@@ -286,7 +288,7 @@ func TestPeerThatClosedItsSideIsWaitedFor(t *testing.T) {
 	isWaitedFor(t, s, c.(*net.TCPConn))
 }
 
-// isWaitedFor has a client of s close its side, and s answer it.
+// isWaitedFor half-closes a client of s and checks that the reply still arrives.
 func isWaitedFor(t *testing.T, s *owing, c interface {
 	io.ReadWriter
 	CloseWrite() error
@@ -301,7 +303,7 @@ func isWaitedFor(t *testing.T, s *owing, c interface {
 	case <-time.After(patience):
 		t.Fatal("not told of the end")
 	}
-	const size = 32 << 20 // more than the sockets hold: gnet listens again when it is through
+	const size = 32 << 20 // larger than the socket buffers, so the epoll registration changes
 	mine.Loop().Post(func() { mine.Write(append(make([]byte, size), "\n"...)) })
 	if n, err := io.CopyN(io.Discard, r, size+1); err != nil {
 		t.Fatal(n, err)
@@ -322,8 +324,7 @@ func isWaitedFor(t *testing.T, s *owing, c interface {
 	}
 }
 
-// TestPeerThatLeavesWhileItIsWaitedFor: the end of a process looks like that of its
-// requests until something is sent to it.
+// A dead peer is indistinguishable from a half-closed one until a write fails.
 func TestPeerThatLeavesWhileItIsWaitedFor(t *testing.T) {
 	s := &owing{stays: true, ended: make(chan *Conn, 1)}
 	s.closed = make(chan error, 1)
@@ -389,7 +390,7 @@ func TestTakenAddress(t *testing.T) {
 	}
 }
 
-// Whatever way output leaves, OnFlush has run after what was written to it.
+// On every output path, OnFlush runs between the write and the send.
 func TestOnFlushRunsBeforeOutputLeaves(t *testing.T) {
 	var ran atomic.Int64
 	answer := func(put func(c *Conn, b []byte)) func(*Conn) {
@@ -436,6 +437,7 @@ func TestOnFlushRunsBeforeOutputLeaves(t *testing.T) {
 
 // gnet's pool of goroutines is closed once no connection comes any more, and opened for the next one.
 func TestWorkersRest(t *testing.T) {
+	testkit.Slow(t)
 	addr := serve(t, func(*Conn) Session { return &lines{} })
 	isOpen := func() bool {
 		workers.mu.Lock()
@@ -446,10 +448,6 @@ func TestWorkersRest(t *testing.T) {
 		c, r := dial(t, addr)
 		c.Write([]byte("hello\n"))
 		expect(t, r, "hello")
-		for end := time.Now().Add(patience); isOpen(); time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatal("the pool stays open")
-			}
-		}
+		testkit.Eventually(t, "the pool is closed", func() bool { return !isOpen() })
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The forms in which people have certificates and keys, all of which OpenSSL takes.
+// Common layouts of certificate and key files, all of which OpenSSL accepts.
 func TestCertificateFilesInEveryForm(t *testing.T) {
 	files := certificates(t)
 	read := func(name string) []byte {
@@ -49,8 +49,8 @@ func TestCertificateFilesInEveryForm(t *testing.T) {
 	}
 }
 
-// A directory of authorities may have links to directories (as the volume of a Kubernetes secret), links to nothing, and
-// other files.
+// A CA directory may contain links to directories (as in a Kubernetes secret volume), dangling links and
+// unrelated files.
 func TestDirectoryOfAuthorities(t *testing.T) {
 	files := certificates(t)
 	dir, other := t.TempDir(), t.TempDir()
@@ -75,12 +75,12 @@ func TestDirectoryOfAuthorities(t *testing.T) {
 func TestWhatIsMissingInACertificateFileIsSaid(t *testing.T) {
 	files := certificates(t)
 	encrypted := filepath.Join(t.TempDir(), "encrypted.key")
-	if err := os.WriteFile(encrypted, []byte(encryptedKeys["aes256 hmacWithSHA256"]), 0o600); err != nil {
+	if err := os.WriteFile(encrypted, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte{0}}), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ cert, key, want string }{
 		{files.CertFile, encrypted, "encrypted.key: the key is encrypted: set tls-key-file-pass"},
-		{files.CertFile, files.CertFile, files.CertFile + ": it has no private key"},
+		{files.CertFile, files.CertFile, files.CertFile + ": no PEM-encoded private key"},
 		{files.KeyFile, files.KeyFile, files.KeyFile + " has no certificate"},
 		{files.CACertFile, files.KeyFile, files.CACertFile + " with the key in " + files.KeyFile},
 	} {

@@ -3,95 +3,69 @@ package netio
 import (
 	"errors"
 	"fmt"
-	"reflect"
-	"runtime"
 	"sync/atomic"
 	"time"
-	"unsafe"
 
 	"github.com/panjf2000/gnet/v2"
 	errorx "github.com/panjf2000/gnet/v2/pkg/errors"
 	"github.com/panjf2000/gnet/v2/pkg/netpoll"
 	"github.com/panjf2000/gnet/v2/pkg/queue"
 	"golang.org/x/sys/unix"
+
+	"holdfast/backend/internal/sock"
 )
 
-// poller takes the place of gnet's: a task of gnet's poller, which gnet's own
-// loop runs and which does not come back before the end.
+// poller replaces gnet's polling loop. It runs as a gnet task that does not return until shutdown.
 //
-// gnet's loop has no place for what is to be done once per turn. A task for it
-// costs a write to the poller's eventfd and an epoll_wait that reports it, and
-// before it waits it looks once without waiting and yields to Go's scheduler:
-// three system calls per turn, which is a fifth of all where a turn has two
-// requests, and mostly a wake-up of another thread. Here a turn is one
-// epoll_wait, what it reports, the tasks, and the turn's end.
-//
-// It reaches for parts of gnet that its interface does not show. Their shapes
-// are pinned with gnet's version; tests fail when they change.
+// gnet has no hook that runs once per event loop iteration (turn). Emulating one with a task costs
+// three system calls per iteration (an eventfd write, the epoll_wait that reports it, and a
+// non-blocking epoll_wait) and usually wakes another thread. With two requests per iteration, that is
+// a fifth of all system calls. In the poller, an iteration calls epoll_wait once, handles its events,
+// runs the queued tasks and then calls the end hook.
 type poller struct {
-	*netpoll.Poller
-	fd      int    // of epoll
-	wakeFd  int    // the eventfd's descriptor
-	isAwake *int32 // 1: a new task need not write the eventfd
-	urgent  queue.AsyncTaskQueue
-	relaxed queue.AsyncTaskQueue
-	conns   []polledConn        // by their descriptors
-	input   []byte              // what was just read, during its handler
-	begin   func(now time.Time) // of a turn
+	gnetPoller
+	conns   []polledConn        // indexed by descriptor
+	input   []byte              // shared read buffer, valid during a handler
+	begin   func(now time.Time) // called at the start of each event loop iteration
 	end     func()
+	busy    busyPoll
 	quiet   quiet
-	yielded time.Time // when the loop last let Go's scheduler have its way
+	watches watches
+	blocker sock.Blocker
 }
 
 // polledConn is a connection and gnet's handler of its events.
 type polledConn struct {
 	gnet   gnet.Conn
-	handle netpoll.PollEventHandler // nil: the descriptor is free
+	handle netpoll.PollEventHandler // gnet's event handler; nil if no connection uses this descriptor
 }
 
-// inputSize is what is read from a socket at once, bytes.
+// inputSize is the size of an ordinary socket read in bytes.
 const inputSize = 64 << 10
 
-// Bounds of one turn.
+// Limits on the number of epoll events and of tasks that one loop iteration handles.
 const (
 	turnEvents = 512
-	turnTasks  = 256 // relaxed ones
+	turnTasks  = 256 // applies to low-priority tasks only; all urgent tasks run
 )
 
-// replacePoller finds gnet's poller by one of its connections, and has it run turns of this
-// package, with begin before and end after each.
+// replacePoller replaces gnet's polling in the event loop that owns g. The begin and end callbacks run
+// at the start and at the end of each loop iteration.
 func replacePoller(g gnet.Conn, begin func(now time.Time), end func()) *poller {
-	p := reflect.ValueOf(g).Elem().FieldByName("loop").Elem().FieldByName("poller")
-	raw := p.UnsafePointer()
-	tasks := reflect.TypeFor[queue.AsyncTaskQueue]()
 	own := &poller{
-		Poller:  (*netpoll.Poller)(raw),
-		fd:      *(*int)(field(raw, p.Type().Elem(), "fd", reflect.TypeFor[int]())),
-		wakeFd:  *(*int)(field(raw, p.Type().Elem(), "efd", reflect.TypeFor[int]())),
-		isAwake: (*int32)(field(raw, p.Type().Elem(), "wakeupCall", reflect.TypeFor[int32]())),
-		urgent:  *(*queue.AsyncTaskQueue)(field(raw, p.Type().Elem(), "urgentAsyncTaskQueue", tasks)),
-		relaxed: *(*queue.AsyncTaskQueue)(field(raw, p.Type().Elem(), "asyncTaskQueue", tasks)),
-		begin:   begin,
-		end:     end,
-		input:   make([]byte, inputSize),
+		gnetPoller: gnetPollerOf(g),
+		busy:       newBusyPoll(),
+		begin:      begin,
+		end:        end,
+		input:      make([]byte, mediumRead),
 	}
 	_ = own.Trigger(queue.HighPriority, func(any) error { return own.run() }, nil)
 	return own
 }
 
-// field returns the address of a field in one of gnet's structs.
-func field(raw unsafe.Pointer, of reflect.Type, name string, want reflect.Type) unsafe.Pointer {
-	f, ok := of.FieldByName(name)
-	if !ok || f.Type != want {
-		panic("netio: gnet's " + of.Name() + " has another shape than in the version this was written for: " + name)
-	}
-	return unsafe.Add(raw, f.Offset)
-}
-
-// add has the events of a new connection handled.
+// add registers a new connection for event handling.
 func (p *poller) add(g gnet.Conn) {
-	v := reflect.ValueOf(g)
-	at := (*netpoll.PollAttachment)(field(v.UnsafePointer(), v.Type().Elem(), "pollAttachment", reflect.TypeFor[netpoll.PollAttachment]()))
+	at := pollAttachmentOf(g)
 	if missing := at.FD + 1 - len(p.conns); missing > 0 {
 		p.conns = append(p.conns, make([]polledConn, missing)...)
 	}
@@ -101,10 +75,11 @@ func (p *poller) add(g gnet.Conn) {
 // remove is called for a connection whose descriptor is about to be closed.
 func (p *poller) remove(fd int) { p.conns[fd] = polledConn{} }
 
-// run makes turns until gnet's engine is shut down. It returns the error that says so.
+// run runs the event loop until gnet's engine shuts down, and returns the shutdown error.
 func (p *poller) run() error {
 	events := make([]unix.EpollEvent, turnEvents)
 	defer p.quiet.close()
+	defer p.blocker.SetActive(false)
 	for {
 		n, err := p.wait(events)
 		if err != nil {
@@ -112,6 +87,7 @@ func (p *poller) run() error {
 		}
 		now := time.Now()
 		p.quiet.turn(now)
+		p.blocker.SetActive(!p.quiet.holds())
 		p.begin(now)
 		for i := range n {
 			if err := p.handle(&events[i]); err != nil {
@@ -122,12 +98,12 @@ func (p *poller) run() error {
 			return err
 		}
 		p.end()
-		p.yield(now)
+		p.blocker.Yield(now)
 	}
 }
 
-// wait blocks until epoll reports an event, or another goroutine queues a task. It finds a task
-// that came before isAwake is 0 in the queue; a later one writes the eventfd.
+// wait blocks until epoll reports an event or another goroutine queues a task. No wake-up is lost: a task
+// queued before isAwake is cleared is found in the queue, and a later one writes the eventfd.
 func (p *poller) wait(events []unix.EpollEvent) (n int, err error) {
 	atomic.StoreInt32(p.isAwake, 0)
 	timeout := -1
@@ -137,6 +113,9 @@ func (p *poller) wait(events []unix.EpollEvent) (n int, err error) {
 	ok := false
 	if timeout < 0 && p.quiet.holds() {
 		n, ok, err = p.quiet.wait(p.fd, events)
+	} else if timeout < 0 {
+		n = p.busy.poll(p.fd, events)
+		ok = n > 0
 	}
 	if !ok {
 		n, err = unix.EpollWait(p.fd, events, timeout)
@@ -145,21 +124,24 @@ func (p *poller) wait(events []unix.EpollEvent) (n int, err error) {
 	if err == unix.EINTR {
 		return 0, nil
 	}
-	if err != nil { // the descriptor is not epoll's any more: nothing could go on
+	if err != nil { // the epoll descriptor is invalid, so the loop cannot continue
 		err = fmt.Errorf("%w: epoll_wait: %w", errorx.ErrEngineShutdown, err)
 	}
 	return n, err
 }
 
-// handle passes an event to gnet's handler of the connection, which writes, reads
-// or closes; what can only be read is read here.
+// handle writes to and reads from a connection. It passes errors and the end of the
+// input to gnet's handler, which closes the connection.
 func (p *poller) handle(ev *unix.EpollEvent) error {
 	fd := int(ev.Fd)
 	switch {
-	case fd == p.wakeFd: // it is edge-triggered: nobody has to read it
+	case fd == p.wakeFd: // the eventfd that wakes the loop; it is edge-triggered, so it need not be read
 		return nil
-	case fd >= len(p.conns) || p.conns[fd].handle == nil: // closed by a handler of the same turn
-		_ = p.Delete(fd) // mostly done already; never to be told again
+	case fd < 0:
+		p.watches.notify(ev.Fd)
+		return nil
+	case fd >= len(p.conns) || p.conns[fd].handle == nil: // the connection was closed earlier in this loop iteration
+		_ = p.Delete(fd) // stop further epoll events for fd; usually it has been removed from epoll already
 		return nil
 	}
 	w, events := p.conns[fd], ev.Events
@@ -168,10 +150,7 @@ func (p *poller) handle(ev *unix.EpollEvent) error {
 		return onlyShutdown(w.handle(fd, events, 0))
 	}
 	if events&netpoll.WriteEvents != 0 {
-		if err := onlyShutdown(w.handle(fd, netpoll.WriteEvents, 0)); err != nil {
-			return err
-		}
-		c.afterWrite()
+		c.writeQueued()
 	}
 	if c.closed || events&netpoll.ReadEvents == 0 || p.read(c) {
 		return nil
@@ -204,24 +183,11 @@ func runTask(t *queue.Task) error {
 	return err
 }
 
-// onlyShutdown returns the error that ends the loop, and drops errors of connections, which
-// gnet has closed.
+// onlyShutdown returns err if it is gnet's shutdown error, and nil otherwise. Other errors concern a
+// single connection, which gnet has already closed, and must not stop the loop.
 func onlyShutdown(err error) error {
 	if err != nil && errors.Is(err, errorx.ErrEngineShutdown) {
 		return err
 	}
 	return nil
-}
-
-// yieldEvery stays below the 10 ms after which Go's monitor thread interrupts a
-// goroutine that never yields. Each interruption keeps the monitor awake every
-// 20 µs for the next milliseconds, at the cost of several percent of a core.
-const yieldEvery = 4 * time.Millisecond
-
-// yield is called at the end of a turn that began at now.
-func (p *poller) yield(now time.Time) {
-	if now.Sub(p.yielded) >= yieldEvery {
-		runtime.Gosched()
-		p.yielded = now
-	}
 }

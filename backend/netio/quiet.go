@@ -7,27 +7,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// quiet has a loop with few turns wait in Go's own poller.
+// quiet lets a mostly idle loop wait in Go's network poller.
 //
-// A goroutine that blocks in epoll_wait keeps its processor, in the sense of Go's scheduler, until the
-// runtime's monitor thread takes that back. For up to 10 ms after each turn the monitor wakes every
-// 20 µs to see whether it should, which costs a process without clients more than all its work. Go's
-// poller gives the processor back at once. But then every event wakes two pollers, so a busy loop
-// waits by itself.
+// A goroutine blocked in epoll_wait keeps its scheduler P until the runtime's monitor thread retakes it. The
+// monitor wakes every 20 µs for up to 10 ms after each turn, which dominates the CPU use of an idle process.
+// Go's poller releases the P immediately, but every event then wakes two pollers, so a busy loop calls
+// epoll_wait directly.
 type quiet struct {
-	gap     time.Duration // mean time between the last turns
-	turned  time.Time     // when the last one began
-	epoll   *os.File      // the loop's epoll, known to Go's poller; nil while the loop is busy
-	refused bool          // that poller does not take it
+	gap     time.Duration // moving average of the time between loop iterations
+	turned  time.Time     // when the last event loop iteration began
+	epoll   *os.File      // duplicate of the loop's epoll descriptor, registered with Go's poller; nil while the loop is busy
+	refused bool          // Go's poller rejected the descriptor
 }
 
 const (
 	quietGap   = 2 * time.Millisecond
-	longestGap = 100 * time.Millisecond // a longer one says no more
-	gapWeight  = 8                      // so that the few turns of one request do not look like work
+	longestGap = 100 * time.Millisecond // longer pauses between loop iterations count as this value in the moving average
+	gapWeight  = 8                      // each new sample has a weight of 1/8 in the moving average, so a single request does not make the loop look busy
 )
 
-// turn notes that a turn begins.
+// turn updates the average time between loop iterations at the start of an iteration, and stops using
+// Go's poller if the loop has become busy.
 func (q *quiet) turn(now time.Time) {
 	q.gap += (min(now.Sub(q.turned), longestGap) - q.gap) / gapWeight
 	q.turned = now
@@ -65,7 +65,7 @@ func (q *quiet) wait(epoll int, events []unix.EpollEvent) (n int, ok bool, err e
 }
 
 func (q *quiet) open(epoll int) bool {
-	fd, err := unix.FcntlInt(uintptr(epoll), unix.F_DUPFD_CLOEXEC, 0) // its own, because os.File closes it
+	fd, err := unix.FcntlInt(uintptr(epoll), unix.F_DUPFD_CLOEXEC, 0) // a duplicate, because os.File closes it
 	if err != nil {
 		return false
 	}

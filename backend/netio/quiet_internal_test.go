@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A loop with few turns waits in Go's poller and gets its events from there; one with many does not.
+// An idle loop waits in Go's poller, and a busy loop does not.
 func TestQuiet(t *testing.T) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {

@@ -7,15 +7,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reserve is how many descriptors a process needs besides connections: for files, listeners,
-// raft, and the loops themselves.
+// reserve is the number of descriptors set aside for files, listeners, raft and the event loops.
 const reserve = 128
 
-// FitFileLimit raises the limit of open files to what so many clients, other
-// connections and the rest need, because gnet ends when an accept finds no free
-// descriptor. Where the hard limit is too low it says so, in Redis's words
-// (adjustOpenFilesLimit), and returns how many clients fit: a maxclients above
-// that would be a promise that cannot be kept. With none left it is an error.
+// FitFileLimit raises the open-file limit to cover the clients, the other connections and a reserve, because
+// gnet stops when accept runs out of descriptors. If the hard limit is too low, it logs Redis's warnings
+// (adjustOpenFilesLimit) and returns the reduced maxclients. It fails if no client fits.
 func FitFileLimit(clients, others int, log *slog.Logger) (fit int, err error) {
 	var lim unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &lim); err != nil {
@@ -43,8 +40,9 @@ func FitFileLimit(clients, others int, log *slog.Logger) (fit int, err error) {
 	return fit, nil
 }
 
-// clientsWithin is how many of the clients fit into a limit of open files. Other connections
-// give way to them first, down to half of what there is.
+// clientsWithin returns how many of the requested clients fit within an open-file limit. others is the
+// number of descriptors wanted for non-client connections. If descriptors are short, that allowance is
+// cut first, but not below half of the available descriptors.
 func clientsWithin(limit uint64, clients, others int) int {
 	room := int(limit) - reserve
 	return min(clients, max(room-others, room/2))

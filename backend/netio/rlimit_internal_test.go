@@ -28,8 +28,8 @@ func TestClientsWithin(t *testing.T) {
 	}
 }
 
-// A low hard limit lowers maxclients, says so, and ends a start that makes no
-// sense. It cannot be raised again, so a process of its own is asked.
+// A low hard limit reduces maxclients with a warning, or fails the start. The test uses a subprocess because
+// a hard limit cannot be raised again.
 func TestFitFileLimit(t *testing.T) {
 	if os.Getenv("FIT_FILE_LIMIT") == "" {
 		cmd := exec.Command(os.Args[0], "-test.run", "^TestFitFileLimit$", "-test.v")

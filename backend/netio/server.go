@@ -15,12 +15,10 @@ import (
 	"github.com/panjf2000/gnet/v2/pkg/logging"
 )
 
-// Session is what a connection means to a face. It is called on the
-// connection's loop only.
+// Session is a component's handler for one connection. Its methods are called only on the connection's loop.
 type Session interface {
-	// Data gets all bytes received and not consumed yet and returns how many of
-	// them it took. It is called again when more have come, or after Resume.
-	// in is valid during the call only.
+	// Data receives all unconsumed input and returns the number of bytes it consumed. It is called again when
+	// more input arrives, or after Resume. in is valid only during the call.
 	Data(c *Conn, in []byte) (consumed int)
 	// Closed is called once, after which the Conn must not be used. err is nil
 	// when this side closed it and io.EOF when the peer did.
@@ -29,36 +27,34 @@ type Session interface {
 
 // Options of a Server. Accept is required.
 type Options struct {
-	// Addrs are what to listen on at first: "tcp://127.0.0.1:6379", "tls://…",
-	// "unix:///run/x.sock".
+	// Addrs are the initial listen addresses: "tcp://127.0.0.1:6379", "tls://…", "unix:///run/x.sock".
 	Addrs []string
-	// UnixPerm are the permissions of unix addresses; 0: as the umask says.
+	// UnixPerm is the file mode of Unix sockets. 0 leaves it to the umask.
 	UnixPerm fs.FileMode
-	// TLS is asked for the configuration of every client that comes to a tls
-	// address; nil refuses it.
+	// TLS returns the configuration for each client of a tls:// address. A nil result rejects the client.
 	TLS func() *tls.Config
 	// Loops is the number of event loops, at least 1.
 	Loops int
-	// Accept makes the session of a new client; nil refuses it, after whatever
-	// Accept wrote to c has been sent.
+	// Accept creates the session of a new client. If it returns nil, the connection is closed once
+	// anything that Accept wrote to c has been sent.
 	Accept func(c *Conn) Session
 	// KeepAlive is the idle time before TCP keepalive probes; 0 turns them off.
 	KeepAlive time.Duration
-	// Log receives what gnet has to say; nil means slog.Default().
+	// Log receives gnet's log messages; nil means slog.Default().
 	Log *slog.Logger
 }
 
 // Server runs event loops and accepts clients on them.
 type Server struct {
 	opts   Options
-	client *gnet.Client // the loops; it has no listeners, which gnet can neither open nor close while it runs
+	client *gnet.Client // runs the loops; it has no listeners, because gnet cannot change them at run time
 	done   chan struct{}
 	*acceptors
 
 	mu    sync.Mutex
 	loops map[gnet.EventLoop]*Loop
-	order []*Loop // the same, as they came
-	next  int     // which of them gets the next client
+	order []*Loop // the loops in order of creation
+	next  int     // index of the loop for the next client
 
 	stopping atomic.Bool
 	gnet.BuiltinEventEngine
@@ -78,8 +74,7 @@ func NewServer(opts Options) *Server {
 	}
 }
 
-// Start listens and returns once clients can connect, or with the reason why
-// they cannot: an address that is taken or does not exist.
+// Start opens the listeners and returns once clients can connect. It fails if an address is in use or does not exist.
 func (s *Server) Start() error {
 	client, err := gnet.NewClient(s,
 		gnet.WithNumEventLoop(s.opts.Loops),
@@ -100,13 +95,13 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// Wait blocks until the server ended, by Stop or because it could not start.
+// Wait blocks until the server has stopped or failed to start.
 func (s *Server) Wait() error {
 	<-s.done
 	return nil
 }
 
-// Done is closed when the server ended.
+// Done returns a channel that is closed when the server has stopped.
 func (s *Server) Done() <-chan struct{} { return s.done }
 
 // Stop closes the listeners and all connections; it waits for the loops to end
@@ -122,10 +117,11 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.end()
 	go func() {
 		defer close(s.done)
-		// The loops have to run while an acceptor waits for one of them.
+		// Stop the loops last: a goroutine that accepts clients may be waiting for a loop to register
+		// a connection.
 		s.accepting.Wait()
 		if err := s.client.Stop(); err != nil {
-			s.opts.Log.Warn("Stopping the event loops: " + err.Error())
+			s.opts.Log.Warn("Stopping the event loops failed: " + err.Error())
 		}
 	}()
 	select {
@@ -136,7 +132,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 }
 
-// OnOpen implements gnet.EventHandler: a client came, or a dialled connection arrived.
+// OnOpen implements gnet.EventHandler for accepted and dialled connections.
 func (s *Server) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	l := s.loop(g)
 	l.poller.add(g)
@@ -161,15 +157,15 @@ func (s *Server) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		c.CloseAfterWrite()
 	}
 	if a != nil {
-		c.arrived(nil) // what came after the handshake
+		c.arrived(nil) // deliver data that arrived together with the end of the TLS handshake
 	}
 	return nil, gnet.None
 }
 
-// OnTraffic implements gnet.EventHandler: bytes came.
+// OnTraffic implements gnet.EventHandler. It delivers new input.
 func (s *Server) OnTraffic(g gnet.Conn) gnet.Action {
 	c, ok := g.Context().(*Conn)
-	if !ok { // a dialled connection that nobody waits for any more
+	if !ok { // a dialled connection that was abandoned
 		return gnet.Close
 	}
 	c.loop.enter()
@@ -207,8 +203,7 @@ func (s *Server) loop(g gnet.Conn) *Loop {
 	return l
 }
 
-// Loops returns the loops that have had a connection so far. It is safe on any
-// goroutine.
+// Loops returns the loops that have had a connection so far. It may be called from any goroutine.
 func (s *Server) Loops() []*Loop {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -227,7 +222,7 @@ func (s *Server) nextLoop() *Loop {
 	return s.order[s.next%len(s.order)]
 }
 
-// refusedSession is the session of a client that Accept did not take.
+// refusedSession is the session of a client that Accept rejected.
 type refusedSession struct{}
 
 func (refusedSession) Data(_ *Conn, in []byte) int { return len(in) }

@@ -8,23 +8,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel's own limit (TCP_USER_TIMEOUT) also ends connections to a peer that is merely busy: it
-// acknowledges every packet, but reads nothing, so its window is full. A connection that a loop has
-// opened is therefore watched here, and ends only if the peer's machine acknowledges nothing.
+// This file detects dead peers on outgoing connections. The kernel's TCP_USER_TIMEOUT is not used,
+// because it also closes connections to a peer that is merely busy: such a peer acknowledges every
+// packet but reads nothing, so its receive window is full. The check here closes a connection only if
+// the peer's machine acknowledges nothing.
 
-// looksPerTimeout is how often a connection is looked at within DialOptions.Unacknowledged.
-const looksPerTimeout = 4
+// checksPerTimeout is the number of times a connection is checked during one timeout period
+// (DialOptions.Unacknowledged).
+const checksPerTimeout = 4
 
-// probeGrace is how much longer the answer to a probe of a full window may take. A machine does not
-// answer a probe that comes within half a second of another one; the next one comes within a second.
+// probeGrace is the extra time allowed for the response to a zero-window probe. A host ignores a probe within
+// half a second of the previous one, and the next probe follows within a second.
 const probeGrace = time.Second
 
-// silence is for how long a peer's machine has acknowledged nothing although it should have.
+// silence tracks how long a TCP acknowledgement from the peer has been outstanding.
 type silence struct {
-	since time.Time // zero: nothing awaits an acknowledgement
+	since time.Time // when the wait for an acknowledgement began; zero if none is outstanding
 }
 
-// update returns the silence at a moment. info is the kernel's state of the connection at that moment.
+// update returns how long the peer has been silent, given the kernel's current TCP state.
 func (s *silence) update(now time.Time, info *unix.TCPInfo) time.Duration {
 	if info.Unacked == 0 && info.Probes == 0 {
 		s.since = time.Time{}
@@ -34,7 +36,7 @@ func (s *silence) update(now time.Time, info *unix.TCPInfo) time.Duration {
 	switch {
 	case s.since.IsZero() && info.Unacked == 0:
 		s.since = now.Add(probeGrace)
-	case s.since.IsZero(): // the bytes may have left just now, long after the last acknowledgement
+	case s.since.IsZero(): // start timing now: the unacknowledged bytes may have been sent long after the peer's last acknowledgement
 		s.since = now
 	case heard.After(s.since):
 		s.since = heard
@@ -42,8 +44,8 @@ func (s *silence) update(now time.Time, info *unix.TCPInfo) time.Duration {
 	return max(now.Sub(s.since), 0)
 }
 
-// endWhenSilent ends the connection with ETIMEDOUT once its peer's machine has been silent for that
-// long.
+// endWhenSilent checks the connection periodically, and closes it with ETIMEDOUT once a TCP
+// acknowledgement from the peer has been outstanding for the duration limit.
 func (c *Conn) endWhenSilent(limit time.Duration) {
 	var s silence
 	var look func()
@@ -57,7 +59,7 @@ func (c *Conn) endWhenSilent(limit time.Duration) {
 			c.Close()
 			return
 		}
-		c.loop.After(limit/looksPerTimeout, look)
+		c.loop.After(limit/checksPerTimeout, look)
 	}
-	c.loop.After(limit/looksPerTimeout, look)
+	c.loop.After(limit/checksPerTimeout, look)
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestSilence(t *testing.T) {
@@ -37,6 +39,7 @@ func TestSilence(t *testing.T) {
 // A peer that reads nothing for longer than the limit, but whose machine acknowledges packets, keeps its
 // connection and gets everything.
 func TestBusyPeerIsNotSilent(t *testing.T) {
+	testkit.Slow(t)
 	const limit, size = 50 * time.Millisecond, 32 << 20
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -10,7 +10,7 @@ type Timer struct {
 	loop *Loop
 	at   time.Time
 	fn   func()
-	pos  int // in the heap; -1 after it ran or was stopped
+	pos  int // heap index; -1 after the timer ran or was stopped
 }
 
 // After runs fn on the loop when d has passed. It is called on the loop.
@@ -23,8 +23,7 @@ func (l *Loop) After(d time.Duration, fn func()) *Timer {
 	return t
 }
 
-// Stop keeps the timer from running and says whether it would have. A nil
-// timer can be stopped.
+// Stop cancels the timer and reports whether it was pending. It may be called on a nil Timer.
 func (t *Timer) Stop() bool {
 	if t == nil || t.pos < 0 {
 		return false
@@ -33,8 +32,8 @@ func (t *Timer) Stop() bool {
 	return true
 }
 
-// timerHeap keeps the earliest deadline in front, and one runtime timer set to it. So an idle
-// loop with a thousand deadlines sleeps.
+// timerHeap orders a loop's timers by deadline. One runtime timer is set to the earliest, so an idle loop
+// sleeps however many timers it has.
 type timerHeap struct {
 	all   timers
 	clock *time.Timer
@@ -77,8 +76,8 @@ func (l *Loop) setAlarm() {
 	l.timers.clock.Reset(wait)
 }
 
-// runTimers runs what is due. If the runtime timer went off too early, because an earlier
-// deadline was stopped, nothing is due and it is set again.
+// runTimers runs the expired timers and sets the runtime timer to the next deadline. It may find none
+// expired if the earliest timer was stopped in the meantime.
 func (l *Loop) runTimers() {
 	now := time.Now()
 	for len(l.timers.all) > 0 && !l.timers.all[0].at.After(now) {

@@ -21,10 +21,11 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
-// certificates makes an authority and a certificate that it signed, as files.
+// certificates writes a CA and a certificate signed by it to files.
 func certificates(t *testing.T) conf.TLS {
 	t.Helper()
 	dir := t.TempDir()
@@ -65,7 +66,7 @@ func certificates(t *testing.T) conf.TLS {
 		CertFile: file("server.crt", "CERTIFICATE", leaf.Raw), KeyFile: file("server.key", "EC PRIVATE KEY", der)}
 }
 
-// serveTLS is serve at a tls address; dialling it shakes hands.
+// serveTLS is like serve, but listens with TLS.
 func serveTLS(t *testing.T, files conf.TLS, accept func(*Conn) Session) (addr string, client *tls.Config) {
 	t.Helper()
 	server, err := ServerTLS(&files)
@@ -171,8 +172,7 @@ func TestTLSRefusesStrangers(t *testing.T) {
 	}
 }
 
-// Over TLS a client that sends no more is waited for as over TCP, and so is one that
-// was paused when it said so.
+// A half-closed TLS client still gets its replies, even if it was paused when it sent close_notify.
 func TestTLSPeerThatClosedItsSideIsWaitedFor(t *testing.T) {
 	for _, pauses := range []bool{false, true} {
 		s := &owing{stays: true, ended: make(chan *Conn, 1)}
@@ -211,10 +211,10 @@ func (c *inOne) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// SetWriteDeadline keeps crypto/tls from ending the writing after its goodbye.
+// SetWriteDeadline keeps crypto/tls from disabling writes after close_notify.
 func (c *inOne) SetWriteDeadline(time.Time) error { return nil }
 
-// goodbye is a client whose last request and the end of whose side come together.
+// goodbye is a client that sends its last request and close_notify together.
 type goodbye struct {
 	*tls.Conn
 	packet *inOne
@@ -228,8 +228,9 @@ func (c *goodbye) CloseWrite() error {
 	return err
 }
 
-// Who begins handshakes and says nothing keeps nobody out for long.
+// Stalled handshakes do not lock other clients out for long.
 func TestSilentHandshakesGiveWay(t *testing.T) {
+	testkit.Slow(t)
 	addr, cfg := serveTLS(t, certificates(t), func(*Conn) Session { return &lines{} })
 	for range maxHandshakes {
 		dial(t, addr)
@@ -238,7 +239,7 @@ func TestSilentHandshakesGiveWay(t *testing.T) {
 	c := dialTLS(t, addr, cfg)
 	fmt.Fprint(c, "here\n")
 	expectText(t, c, "here")
-	if took := time.Since(began); took > handshakeTimeout*4/5 { // that of those after which it would else wait
+	if took := time.Since(began); took > handshakeTimeout*4/5 { // the client must not wait for the stalled handshakes' full timeout
 		t.Errorf("a client waited for %v", took)
 	}
 }
@@ -274,8 +275,8 @@ func TestListenMovesAndKeepsConnections(t *testing.T) {
 	expect(t, r, "still here")
 }
 
-// An address and every address of the same port stand in each other's way: the old
-// one is closed before, and is there again when the new one cannot be opened.
+// A specific and a wildcard address conflict on one port. The old listener is closed first, and restored if
+// the new one fails.
 func TestListenMovesWithinAPort(t *testing.T) {
 	one, taken := freeport.Addr(t), freeport.Addr(t)
 	_, port, _ := net.SplitHostPort(one)

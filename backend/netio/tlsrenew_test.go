@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/internal/tlsconfig"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
-// New connections use renewed files; until these fit each other, the ones before stay in force. Open connections
-// notice nothing.
+// New connections use renewed files once the certificate and key match. Existing connections are not affected.
 func TestCertificatesAreRenewed(t *testing.T) {
+	testkit.Slow(t)
 	files, next := certificates(t), certificates(t)
 	addr, client := serveTLS(t, files, func(*Conn) Session { return &lines{} })
 	nextClient, err := ClientTLS(&next)
@@ -33,24 +35,20 @@ func TestCertificatesAreRenewed(t *testing.T) {
 	}
 	letsIn := func(cfg *tls.Config) bool { return letsIn(t, addr, cfg) }
 	replace(files.CertFile, next.CertFile)
-	time.Sleep(renewEvery + renewEvery/10) // the server looks, and finds no key for it
+	time.Sleep(tlsconfig.CheckInterval + tlsconfig.CheckInterval/10) // the server checks the files and finds no matching key
 	if !letsIn(client) {
 		t.Error("a certificate without its key was taken into use")
 	}
 	replace(files.KeyFile, next.KeyFile)
 	replace(files.CACertFile, next.CACertFile)
 	for _, c := range []struct {
-		cfg    *tls.Config
-		unless string
+		cfg  *tls.Config
+		what string
 	}{
-		{nextClient, "the server does not use its renewed certificate"},
-		{client, "a client does not use its renewed certificate"}, // its files are the renewed ones, too, and it looks at another moment
+		{nextClient, "the server uses its renewed certificate"},
+		{client, "a client uses its renewed certificate"}, // the client reloads the same files on its own schedule
 	} {
-		for deadline := time.Now().Add(patience); !letsIn(c.cfg); time.Sleep(renewEvery / 20) {
-			if time.Now().After(deadline) {
-				t.Fatal(c.unless)
-			}
-		}
+		testkit.Eventually(t, c.what, func() bool { return letsIn(c.cfg) })
 	}
 	if _, err := first.Write([]byte("still here\n")); err != nil {
 		t.Error(err)
@@ -73,8 +71,9 @@ func letsIn(t *testing.T, addr string, cfg *tls.Config) bool {
 	return err == nil
 }
 
-// Directives that change count for new connections of both sides.
+// Changed directives apply to new connections, in servers and in clients.
 func TestOtherCertificatesAreNamed(t *testing.T) {
+	testkit.Slow(t)
 	first, second := certificates(t), certificates(t)
 	var now atomic.Pointer[conf.TLS]
 	now.Store(&first)
@@ -96,27 +95,5 @@ func TestOtherCertificatesAreNamed(t *testing.T) {
 		t.Fatal("the first certificates are not in force")
 	}
 	now.Store(&second)
-	for deadline := time.Now().Add(patience); !letsIn(t, addr, other) || !letsIn(t, addr, client); time.Sleep(renewEvery / 20) {
-		if time.Now().After(deadline) {
-			t.Fatal("the second certificates are not used")
-		}
-	}
-}
-
-func TestStateOfFiles(t *testing.T) {
-	dir := t.TempDir()
-	all := &conf.TLS{CACertDir: dir, KeyFile: dir + "/missing"}
-	before := stateOf(all)
-	if err := os.WriteFile(dir+"/ca.crt", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if stateOf(all) == before {
-		t.Error("a new file in a directory goes unnoticed")
-	}
-	if before = stateOf(all); stateOf(all) != before {
-		t.Error("nothing has changed, and the state has")
-	}
-	if all.CertFile = "other"; stateOf(all) == before {
-		t.Error("another name of a file goes unnoticed")
-	}
+	testkit.Eventually(t, "the second certificates are used", func() bool { return letsIn(t, addr, other) && letsIn(t, addr, client) })
 }

@@ -7,26 +7,28 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"holdfast/backend/netio/bufpool"
 )
 
-// tlsState is the TLS of one connection, without input or output of its own: decrypt takes the
-// bytes that came from the socket, and encrypt returns those to write. It holds a tls.Conn
-// whose connection is the tlsWire below.
+// tlsState is the TLS state of one connection. It does no I/O: decrypt takes ciphertext from the socket, and
+// Write leaves ciphertext in wire.out. Its tls.Conn runs on top of a tlsWire.
 type tlsState struct {
 	*tls.Conn
 	wire *tlsWire
 }
 
-// tlsWire is what the tls.Conn takes for its connection. During the handshake, and again after
-// the connection was detached, it is the real one and may block. In between it is a pair of
-// buffers, and reading from an empty one is a temporary error, after which crypto/tls can go
-// on.
+// tlsWire is the transport under a tls.Conn. During the handshake and after Detach it is the real connection
+// and may block. In between it is a pair of buffers, and reading an empty buffer returns a temporary error,
+// from which crypto/tls can resume.
 type tlsWire struct {
-	net.Conn        // nil while the loop has the connection
-	in, out  []byte // ciphertext that came
+	net.Conn        // the underlying socket; nil while the event loop does the I/O
+	in, out  []byte // received and outgoing ciphertext
+
+	largestInput int // most bytes that were decrypted at once
 }
 
-// errNoBytesYet says that nothing more has come.
+// errNoBytesYet is the temporary error for an empty input buffer.
 type errNoBytesYet struct{}
 
 func (errNoBytesYet) Error() string   { return "no bytes yet" }
@@ -64,10 +66,11 @@ func (w *tlsWire) SetWriteDeadline(t time.Time) error {
 	if w.Conn != nil {
 		return w.Conn.SetWriteDeadline(t)
 	}
-	return nil // tls.Conn sets one around its goodbye
+	return nil // tls.Conn sets a deadline when it sends close_notify
 }
 
-// tlsHandshake does the handshake over conn, within ctx, and then lets go of conn.
+// tlsHandshake performs the TLS handshake on conn. side creates the client or server tls.Conn. The
+// returned state no longer uses conn, so that an event loop can take over the socket.
 func tlsHandshake(ctx context.Context, conn net.Conn, side func(net.Conn) *tls.Conn) (*tlsState, error) {
 	w := &tlsWire{Conn: conn}
 	s := &tlsState{side(w), w}
@@ -78,13 +81,14 @@ func tlsHandshake(ctx context.Context, conn net.Conn, side func(net.Conn) *tls.C
 	return s, nil
 }
 
-// plaintextBuffers are for decrypted bytes, which are needed for one turn only.
+// plaintextBuffers pools the buffers for decrypted input, which is needed only until it has been
+// passed to the session.
 var plaintextBuffers = sync.Pool{New: func() any { b := make([]byte, 0, 64<<10); return &b }}
 
-// decrypt appends the decrypted bytes of in to out, and keeps the rest of an incomplete record.
-// An error is the end of the connection.
+// decrypt decrypts the ciphertext in its second argument and appends the plaintext to out. An
+// incomplete TLS record is buffered until the next call. After an error, no more input can be read.
 func (s *tlsState) decrypt(out, in []byte) ([]byte, error) {
-	s.wire.in = in
+	s.wire.in, s.wire.largestInput = in, max(s.wire.largestInput, len(in))
 	for {
 		if cap(out)-len(out) < 16<<10 {
 			out = append(make([]byte, 0, 2*cap(out)+16<<10), out...)
@@ -102,29 +106,20 @@ func (s *tlsState) decrypt(out, in []byte) ([]byte, error) {
 	}
 }
 
-// encrypt returns p encrypted, after everything that was to be sent before.
-func (s *tlsState) encrypt(p []byte) ([]byte, error) {
-	if len(p) > 0 {
-		if _, err := s.Conn.Write(p); err != nil {
-			return nil, err
-		}
+// discardOutput removes the first n bytes of the ciphertext that is to be written.
+func (w *tlsWire) discardOutput(n int) {
+	w.out = w.out[:copy(w.out, w.out[n:])]
+	if len(w.out) == 0 && cap(w.out) >= bufpool.MinSize {
+		bufpool.Put(w.out)
+		w.out = nil
 	}
-	return s.takeOutput(), nil
 }
 
-// takeOutput returns what crypto/tls wants to send: encrypted bytes, and messages of its own.
-// The slice is valid until the next use of the tlsState.
-func (s *tlsState) takeOutput() []byte {
-	out := s.wire.out
-	s.wire.out = s.wire.out[:0]
-	if cap(out) > keepBuffer {
-		s.wire.out = nil
-	}
-	return out
-}
+// reserveOutput makes room for the ciphertext of n bytes, which crypto/tls writes record by record.
+func (w *tlsWire) reserveOutput(n int) { w.out = bufpool.Grow(w.out, n+n/32) }
 
-// detach gives the TLS connection to a goroutine. From now on it reads and writes conn, after
-// the ciphertext that has come already.
+// detach switches the TLS session to blocking I/O on conn and returns it, for use by a goroutine.
+// Ciphertext that has already been received is read first.
 func (s *tlsState) detach(conn net.Conn) net.Conn {
 	s.wire.Conn = conn
 	return s.Conn

@@ -17,7 +17,7 @@ func ListenUnix(path string, perm fs.FileMode) (net.Listener, error) {
 	case err != nil:
 		return nil, err
 	case info.Mode()&os.ModeSocket == 0:
-		return nil, fmt.Errorf("%s is a file, not a socket", path)
+		return nil, fmt.Errorf("%s is a file, not a socket; move the file or choose another path for the Unix socket", path)
 	default:
 		if err := os.Remove(path); err != nil {
 			return nil, err

@@ -7,9 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// UserTimeout returns a function for net.Dialer.Control. It makes the kernel end the connection, or the
-// attempt to connect, when the peer's machine has acknowledged nothing for that long. It suits only
-// connections whose peer always reads: a full window counts as silence too.
+// UserTimeout returns a net.Dialer.Control function that sets TCP_USER_TIMEOUT to limit. The kernel
+// then aborts the connection, or the attempt to connect, if the peer acknowledges nothing within
+// limit. Use it only if the peer always reads, because a full receive window also triggers the
+// timeout.
 func UserTimeout(limit time.Duration) func(network, address string, c syscall.RawConn) error {
 	return func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {

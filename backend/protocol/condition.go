@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Condition is something that a component reports about itself or its group, for `holdfast status` to
-// print. It travels as a line of INFO:
+// Condition is a health problem or notice that a node, sentinel or proxy reports, for `holdfast
+// status` to print. It is sent as a line of INFO:
 //
 //	holdfast_problem<N>:<kind> <text>
 //	holdfast_notice<N>:<kind> <text>
@@ -19,20 +19,22 @@ type Condition struct {
 	Problem bool
 	// Kind is one word that programs can match, such as "replica-slow".
 	Kind string
-	// Group is the only group that is concerned, or "" if all groups of the component are.
+	// Group names the replication group that the condition applies to. It is empty if the condition
+	// applies to all of the component's groups.
 	Group string
 	// Text says what is wrong, where, and what to do.
 	Text string
 }
 
-// Conditions are the current conditions of one component.
+// Conditions lists the current health problems and notices of one node, sentinel or proxy.
 type Conditions []Condition
 
-// ProxySection is the section of INFO that has the conditions of a proxy. Nodes and earlier releases
-// answer with an empty text.
+// ProxySection is the INFO section in which a proxy reports its problems and notices. Nodes, and
+// proxies of earlier releases, return an empty reply for this section.
 const ProxySection = "proxy"
 
-// KindRaftDiskFailed is the kind of condition in which a sentinel cannot write its log.
+// KindRaftDiskFailed is the Condition.Kind that a sentinel reports when it cannot write its raft log
+// to disk.
 const KindRaftDiskFailed = "raft-disk-failed"
 
 const (
@@ -45,12 +47,13 @@ func (cs *Conditions) Problemf(kind, format string, args ...any) {
 	*cs = append(*cs, Condition{Problem: true, Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
 
-// Noticef adds a condition that the group copes with.
+// Noticef adds a notice: a condition that is worth reporting but does not keep clients from being
+// served.
 func (cs *Conditions) Noticef(kind, format string, args ...any) {
 	*cs = append(*cs, Condition{Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
 
-// InGroup marks the conditions as those of one group, and returns them.
+// InGroup sets the Group of every condition to name, and returns cs.
 func (cs Conditions) InGroup(name string) Conditions {
 	for i := range cs {
 		cs[i].Group = name

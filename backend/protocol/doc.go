@@ -1,28 +1,26 @@
-// Package protocol encodes and decodes HOLDFAST, the protocol by which sentinels
-// and proxies talk to nodes. Package backend documents what each request asks of a
-// node; this package knows only how it is written down.
+// Package protocol encodes and decodes HOLDFAST, the protocol by which sentinels and proxies talk to nodes.
+// Package backend documents what each request asks of a node; this package knows only the wire format.
 //
 //	frame.go    push frames, which a node puts between the replies to a proxy
-//	link.go     what a proxy asks on the data port, and the answers
-//	hello.go    HELLO: who a node is, and what it can do
-//	request.go  what sentinels ask on the control port (PROBE, SEAL, PROMOTE …)
-//	probe.go    the answers to PROBE and SEAL
+//	link.go     a proxy's requests on the data port, and their replies
+//	hello.go    HELLO: a node's identity and capabilities
+//	request.go  sentinels' requests on the control port (PROBE, SEAL, PROMOTE …)
+//	probe.go    the replies to PROBE and SEAL
 //	refusal.go  the errors that a node refuses requests with
-//	sentinel.go what nodes and proxies ask of sentinels
+//	sentinel.go requests from nodes and proxies to sentinels
 //
-// Every message has an encoder and a decoder side by side. Encoders append to a
-// buffer, and allocate nothing but that buffer's growth; the push frames, which
-// pass at the pace of the clients' requests, are decoded without allocations too.
+// Every message has an encoder and a decoder side by side. Encoders append to a buffer, and allocate nothing
+// but that buffer's growth; the push frames, which are on the request path, are decoded without allocations
+// too.
 //
-// Nodes, sentinels and proxies of different releases understand each other by three
-// rules:
+// Nodes, sentinels and proxies of different releases understand each other by three rules:
 //
 //  1. A decoder skips fields and arguments that it does not know.
-//  2. A field that the first release lacked is at its zero value where it is missing.
-//     Any other field that is missing makes the whole answer an error: a sentinel
-//     must not choose a master by half an answer.
+//  2. A field that was added after the first release may be missing, and is then decoded as its zero value.
+//     Any other field that is missing makes the reply invalid: a sentinel
+//     must not choose a master from an incomplete reply.
 //  3. A request that not every node understands is sent only to nodes that name the
-//     capability in their answer to HELLO (HelloReply.Can).
+//     capability in their reply to HELLO (HelloReply.Can).
 //
 // The package does no I/O and decides nothing.
 package protocol

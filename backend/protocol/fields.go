@@ -8,9 +8,8 @@ import (
 	"holdfast/backend/resp"
 )
 
-// fieldWriter appends an answer that is a flat array of names and values. The array's
-// head, which says how many there are, is put in front of them in the end, so that a
-// field is written in one place and counted nowhere.
+// fieldWriter appends a reply that is a flat array of names and values. It inserts the array header last, so
+// callers need not count the fields.
 type fieldWriter struct {
 	out    []byte
 	start  int
@@ -54,9 +53,9 @@ func (w *fieldWriter) finish() []byte {
 	return w.out
 }
 
-// fieldReader reads such an answer, and remembers the first thing that was wrong with it.
+// fieldReader reads a reply written by fieldWriter and records the first error.
 type fieldReader struct {
-	request string // that was answered
+	request string // name of the request, for error messages
 	fields  map[string]resp.Value
 	err     error
 }
@@ -64,14 +63,14 @@ type fieldReader struct {
 func readFields(request string, v resp.Value) *fieldReader {
 	r := &fieldReader{request: request, fields: v.Pairs()}
 	if len(r.fields) == 0 {
-		r.err = fmt.Errorf("the answer to HOLDFAST %s has no fields", request)
+		r.err = fmt.Errorf("the reply to HOLDFAST %s has no fields", request)
 	}
 	return r
 }
 
 func (r *fieldReader) fail(format string, args ...any) {
 	if r.err == nil {
-		r.err = fmt.Errorf("the answer to HOLDFAST %s "+format, append([]any{r.request}, args...)...)
+		r.err = fmt.Errorf("the reply to HOLDFAST %s "+format, append([]any{r.request}, args...)...)
 	}
 }
 
@@ -80,7 +79,7 @@ func (r *fieldReader) has(name string) bool {
 	return has
 }
 
-// optional is a text that older nodes do not send.
+// optional reads a string field that older nodes omit.
 func (r *fieldReader) optional(name string) string { return textOf(r.fields[name]) }
 
 func (r *fieldReader) text(name string) string {
@@ -108,7 +107,7 @@ func (r *fieldReader) epoch(name string) uint64 {
 	return uint64(max(0, n))
 }
 
-// flag takes 1 and yes for true.
+// flag reads a boolean field. 1 and yes mean true.
 func (r *fieldReader) flag(name string) bool {
 	text := r.text(name)
 	return text == "1" || text == "yes"

@@ -7,9 +7,8 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Position is a place in the history of a group's data: the epoch that the data
-// belongs to, and the offset in the replication stream. Positions are compared by
-// epoch first.
+// Position identifies a point in a group's write history by epoch (the number of a master's term) and
+// byte offset in the replication stream. Positions are compared by epoch first.
 type Position struct{ Epoch, Offset uint64 }
 
 // Before reports whether p comes before q in the history.
@@ -17,73 +16,71 @@ func (p Position) Before(q Position) bool {
 	return p.Epoch < q.Epoch || p.Epoch == q.Epoch && p.Offset < q.Offset
 }
 
-// FrameKind tells the push frames of a native link apart.
+// FrameKind is the type of a push frame on a native (proxy-to-node) link.
 type FrameKind uint8
 
-// The push frames. Refused and Unconfirmed stand in place of the reply to a request;
-// the others stand between replies.
+// The kinds of push frame that a node sends to a proxy. Refused and Unconfirmed replace the reply to a
+// request; the others are sent between replies.
 const (
-	NotNative        FrameKind = iota // it is no frame of this protocol
-	NodePosition                      // +hfp: the replies that follow show the node's data at Position
-	ReplicaConfirmed                  // +hfa: the replica with that RunID has confirmed Position
-	StillBlocked                      // +hfw: the blocked request of this link had changed nothing at Position
+	NotNative        FrameKind = iota // an ordinary push frame, not one of Holdfast's node-to-proxy frames
+	NodePosition                      // +hfp: the replies that follow reflect the node's data as of the replication position Frame.Position
+	ReplicaConfirmed                  // +hfa: the replica Frame.RunID has acknowledged the stream up to Frame.Position
+	StillBlocked                      // +hfw: the connection's blocked command had not changed any data as of Frame.Position
 	Refused                           // +hfx: the request was not executed, for the reason that Code and Text give
-	Unconfirmed                       // +hfn: the request was executed, and its effect not confirmed in time; Text is the error for the client
-	SlowScript                        // +hfs: a slow script at the head of this link keeps all requests after it from being executed
+	Unconfirmed                       // +hfn: the request was executed, but replicas did not acknowledge it in time; Text is the error for the client
+	SlowScript                        // +hfs: a slow script is delaying all later requests on this connection
 )
 
-// Frame is one push frame. Its texts are part of the buffer that it was decoded from.
+// Frame is one push frame. Its byte slices alias the buffer that it was decoded from.
 type Frame struct {
 	Kind     FrameKind
 	Position Position
 	RunID    []byte
-	Code     []byte // READONLY, SEALED, DRAINING, LOADING, NOTSERVING …
+	Code     []byte // error code of a Refused frame, such as READONLY or LOADING
 	Text     []byte
 }
 
-// AppendNodePosition appends the frame that tells a proxy where the node's data
-// stands.
+// AppendNodePosition appends the frame that tells a proxy the node's replication position.
 func AppendNodePosition(b []byte, at Position) []byte {
 	return appendPosition(append(b, ">3\r\n+hfp\r\n"...), at)
 }
 
-// AppendReplicaConfirmed appends the frame that tells a proxy how much a replica has
-// confirmed.
+// AppendReplicaConfirmed appends the frame that tells a proxy up to which replication position the
+// replica runID has acknowledged the stream.
 func AppendReplicaConfirmed(b []byte, runID string, at Position) []byte {
 	return appendPosition(resp.AppendSimple(append(b, ">4\r\n+hfa\r\n"...), runID), at)
 }
 
-// AppendStillBlocked appends the frame that tells a proxy that the blocked request of
-// its link had changed nothing at that position.
+// AppendStillBlocked appends the frame that tells a proxy that the command blocked on its connection,
+// such as BLPOP, had not changed any data as of the given replication position.
 func AppendStillBlocked(b []byte, at Position) []byte {
 	return appendPosition(append(b, ">3\r\n+hfw\r\n"...), at)
 }
 
-// AppendRefused appends the frame in place of the reply to a request that was not
-// executed. refusal is an error text, whose first word is its code.
+// AppendRefused appends the frame that a proxy receives instead of a reply when its request was not
+// executed. refusal is an error text whose first word is the error code.
 func AppendRefused(b []byte, refusal string) []byte {
 	code, text, _ := strings.Cut(refusal, " ")
 	return resp.AppendSimple(resp.AppendSimple(append(b, ">3\r\n+hfx\r\n"...), code), text)
 }
 
-// AppendUnconfirmed appends the frame in place of the reply to a request that was
-// executed and not confirmed in time.
+// AppendUnconfirmed appends the frame that a proxy receives instead of a reply when its request was
+// executed but too few replicas acknowledged it in time. text is the error for the client.
 func AppendUnconfirmed(b []byte, text string) []byte {
 	return resp.AppendSimple(append(b, ">2\r\n+hfn\r\n"...), text)
 }
 
-// AppendSlowScript appends the frame by which a node has the proxy take all other
-// clients off a link that a slow script keeps busy.
+// AppendSlowScript appends the frame that tells a proxy that one client's slow script is blocking a
+// shared connection, so that the proxy moves its other clients off that connection.
 func AppendSlowScript(b []byte) []byte { return append(b, ">1\r\n+hfs\r\n"...) }
 
 func appendPosition(b []byte, at Position) []byte {
 	return resp.AppendInt(resp.AppendInt(b, int64(at.Epoch)), int64(at.Offset))
 }
 
-// ParseFrame decodes a whole push frame. It does not allocate, and skips elements
-// after those that it knows.
+// ParseFrame decodes a complete push frame. It does not allocate, and skips elements after those that it knows.
 func ParseFrame(frame []byte) (f Frame) {
-	rest := frame[bytes.IndexByte(frame, '\n')+1:] // after the number of elements
+	rest := frame[bytes.IndexByte(frame, '\n')+1:] // skip the header line, which holds the element count
 	if len(rest) < len("+hfp\r\n") || rest[0] != '+' || rest[1] != 'h' || rest[2] != 'f' || rest[4] != '\r' {
 		return f
 	}
@@ -112,7 +109,7 @@ func ParseFrame(frame []byte) (f Frame) {
 	return f
 }
 
-// cutSimple takes a simple string off b.
+// cutSimple parses a simple string at the start of b.
 func cutSimple(b []byte) (text, rest []byte) {
 	end := bytes.IndexByte(b, '\n')
 	if end < 0 {
@@ -122,8 +119,7 @@ func cutSimple(b []byte) (text, rest []byte) {
 	return bytes.TrimPrefix(text, []byte("+")), b[end+1:]
 }
 
-// cutPosition takes two integers, the epoch and the offset, off b. One that is
-// missing is 0.
+// cutPosition parses two integers, epoch and offset, at the start of b. A missing one is 0.
 func cutPosition(b []byte) (at Position, rest []byte) {
 	at.Epoch, rest = cutInteger(b)
 	at.Offset, rest = cutInteger(rest)

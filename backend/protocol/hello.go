@@ -7,27 +7,41 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Version is the version of the protocol that this package speaks. HELLO names it.
+// Version is the version of the HOLDFAST protocol that this package implements. Peers exchange it in
+// HOLDFAST HELLO.
 const Version = 1
 
-// The capabilities that not every node of version 1 has. A peer looks for the word in
-// the answer to HELLO before it sends the node something that others do not know.
+// Optional capabilities of protocol version 1. A peer checks the HELLO reply for a capability before it sends
+// a request that depends on it.
 const (
-	CapFounding  = "founding"  // obeys one founding of sentinels (Request.Founding)
-	CapEndScript = "endscript" // ends a script for the sentinels (EndScript)
-	CapSentinels = "sentinels" // remembers where the sentinels are (Sentinels)
-	CapShared    = "shared"    // frees a shared link of a slow script (LinkArgs, SlowScript)
-	CapWatch     = "watch"     // reports requests that execute for long (WatchArgs)
-	CapRename    = "rename"    // takes another incarnation at SEAL (Request.Rename)
-	CapProgress  = "progress"  // reports progress and partial failures, and checks the group of its peers
+	CapFounding  = "founding"  // the node checks which raft cluster a sentinel belongs to, and obeys only one (see Request.Founding)
+	CapEndScript = "endscript" // the node stops a runaway script on ENDSCRIPT
+	CapSentinels = "sentinels" // the node remembers the sentinel addresses sent with SENTINELS
+	CapShared    = "shared"    // the node tells a proxy when a slow script blocks a shared connection (see LinkArgs, SlowScript)
+	CapWatch     = "watch"     // the node reports long-running requests (see WatchArgs)
+	CapRename    = "rename"    // SEAL can give the node's copy of the data a new ID (see Request.Rename)
+	CapProgress  = "progress"  // the component reports progress and partial failures, and checks that its peers are in its group
+	CapNodes     = "nodes"     // the node keeps DNS results cached for the addresses sent with NODES
+	CapLastID    = "lastid"    // the node reports the last ID of a stream (see LastIDArgs)
+	CapRelease   = "release"   // the node accepts REPLICAOF and other sentinels after RELEASE
+	CapResyncs   = "resyncs"   // the node limits concurrent full resyncs to the number sent with RESYNCS
+	CapSaves     = "saves"     // the node saves its own files when its master executes ACL SAVE or CONFIG REWRITE
 )
 
-// Capabilities are those that preceded CapProgress. The value of an exported constant cannot change, so
-// later ones are added to AllCapabilities.
+// CapAcked is the capability of a replica to trim its replication backlog at the master's signal. The
+// signal is a record in the replication stream with the offset that all nodes of the group have
+// acknowledged. A replica declares CapAcked only in the replication handshake.
+const CapAcked = "acked"
+
+// Capabilities lists the capabilities that were introduced before CapProgress, separated by spaces.
+// The value of an exported constant must not change, so newer capabilities are added to
+// AllCapabilities instead.
 const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " " + CapShared + " " + CapWatch + " " + CapRename
 
-// AllCapabilities returns the capabilities of a node of this release, separated by blanks.
-func AllCapabilities() string { return Capabilities + " " + CapProgress }
+// AllCapabilities returns the capabilities of a node of this release, separated by spaces.
+func AllCapabilities() string {
+	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry
+}
 
 // Roles, as HELLO and PROBE name them.
 const (
@@ -36,17 +50,19 @@ const (
 	RoleNone    = "none"
 )
 
-// HelloReply is a node's answer to HELLO: who it is.
+// HelloReply is a node's reply to HELLO: its identity and capabilities.
 type HelloReply struct {
-	RunID        string // of the process
+	RunID        string // run ID of the process
 	ControlPort  int
-	Role         string // one of the roles above
-	Managed      bool   // it takes its role from sentinels
-	Group        string // the id of its group; "" while it has none
-	Process      string // as package netio/process names it; "" where that cannot be known
-	Capabilities string // blank-separated words; "" of a node that has none of them
-	NodeID       string // its lasting id; "" while it belongs to no group
-	ScanOrder    string // nodes that name the same one understand each other's cursors; "" of a node that names none
+	Role         string // RoleMaster, RoleReplica or RoleNone
+	Managed      bool   // sentinels assign the node's role
+	Group        string // ID of the node's replication group; empty if it belongs to none
+	Process      string // boot ID, PID namespace and PID of the node (see process.Name); empty if unknown
+	Capabilities string // the node's capabilities (Cap constants), separated by spaces; may be empty
+	NodeID       string // ID of the node, which persists across restarts; empty while the node belongs to no group
+	ScanOrder    string // identifies the order in which SCAN visits keys; nodes with the same non-empty value have compatible cursors
+
+	UsableLevel FeatureLevel // the highest feature level that clients can use in the node's group
 }
 
 // Can reports whether the node has a capability.
@@ -54,7 +70,7 @@ func (h HelloReply) Can(capability string) bool {
 	return slices.Contains(strings.Fields(h.Capabilities), capability)
 }
 
-// AppendTo appends the answer to b.
+// AppendTo appends the reply to b.
 func (h HelloReply) AppendTo(b []byte) []byte {
 	w := writeFields(b)
 	w.number("version", Version)
@@ -67,10 +83,13 @@ func (h HelloReply) AppendTo(b []byte) []byte {
 	w.text("capa", h.Capabilities)
 	w.text("node-id", h.NodeID)
 	w.text("scan-order", h.ScanOrder)
+	if h.UsableLevel > BaseLevel {
+		w.number("feature-level-usable", int64(h.UsableLevel))
+	}
 	return w.finish()
 }
 
-// ParseHelloReply decodes a node's answer to HELLO.
+// ParseHelloReply decodes a node's reply to HELLO.
 func ParseHelloReply(v resp.Value) (HelloReply, error) {
 	r := readFields("HELLO", v)
 	h := HelloReply{
@@ -83,16 +102,19 @@ func ParseHelloReply(v resp.Value) (HelloReply, error) {
 		Capabilities: r.optional("capa"),
 		NodeID:       r.optional("node-id"),
 		ScanOrder:    r.optional("scan-order"),
+		UsableLevel:  r.level("feature-level-usable"),
 	}
 	return h, r.err
 }
 
-// DeclareArgs is the HELLO by which a peer tells a sentinel or a node's control port that it has
-// CapProgress. It holds for the connection. A node gets it only if it has named that capability;
-// sentinels of earlier releases ignore the additional arguments.
+// DeclareArgs returns a HOLDFAST HELLO request that announces the sender's support for CapProgress to
+// a sentinel or to a node's control port. The announcement lasts as long as the connection. Send it to
+// a node only if the node has advertised CapProgress itself; sentinels of earlier releases ignore the
+// extra arguments.
 func DeclareArgs() []string { return append(HelloArgs(false, false), "CAPA", CapProgress) }
 
-// Declares reports whether the arguments after HOLDFAST HELLO name a capability of the peer.
+// Declares reports whether args, the arguments after HOLDFAST HELLO, announce that the sender has the
+// given capability.
 func Declares(args []string, capability string) bool {
 	return len(args) > 2 && strings.EqualFold(args[1], "CAPA") && slices.Contains(args[2:], capability)
 }

@@ -8,9 +8,9 @@ import (
 	"holdfast/backend/resp"
 )
 
-// HelloArgs is the first request of any peer. With proxy the connection becomes a
-// native link, which carries push frames; with strong its replies wait until the
-// node has proved that it is the only master.
+// HelloArgs returns HOLDFAST HELLO, the first request that a peer sends to a node. If proxy is true,
+// the node also sends status messages (see FrameKind) on the connection. If strong is true as well,
+// reads are linearizable: the node replies only after confirming that no newer master has replaced it.
 func HelloArgs(proxy, strong bool) []string {
 	args := []string{"HOLDFAST", "HELLO", strconv.Itoa(Version)}
 	if proxy {
@@ -22,8 +22,8 @@ func HelloArgs(proxy, strong bool) []string {
 	return args
 }
 
-// ParseHelloArgs reads the arguments after HOLDFAST HELLO, of which there is at least one.
-// The error is a reply.
+// ParseHelloArgs reads the arguments after HOLDFAST HELLO, of which there is at least one. The error text is
+// the reply to send.
 func ParseHelloArgs(args [][]byte) (proxy, strong bool, err error) {
 	proxy, strong = len(args) > 1, len(args) > 2
 	switch {
@@ -35,9 +35,9 @@ func ParseHelloArgs(args [][]byte) (proxy, strong bool, err error) {
 	return proxy, strong, nil
 }
 
-// LinkArgs gives a native link its id; the node counts the requests on it from then on,
-// and answers how many of them may be unanswered at a time. shared says that the link
-// carries the requests of many clients (CapShared).
+// LinkArgs returns the request that assigns an ID to a link, a proxy's connection to a node. The node
+// numbers the link's requests from then on, and replies with how many may be in flight at once. shared
+// must be true if the link carries the requests of many clients, and requires CapShared.
 func LinkArgs(id string, shared bool) []string {
 	args := []string{"HOLDFAST", "LINK", id}
 	if shared {
@@ -55,7 +55,8 @@ func ParseLinkArgs(args [][]byte) (id string, shared, ok bool) {
 	return string(args[0]), shared, true
 }
 
-// isLinkID reports whether a word can be the id of a link: digits and small letters.
+// isLinkID reports whether b is a valid ID for a connection from a proxy to a node. An ID consists of
+// digits and lower-case letters.
 func isLinkID(b []byte) bool {
 	for _, c := range b {
 		if (c < '0' || c > '9') && (c < 'a' || c > 'z') {
@@ -65,18 +66,24 @@ func isLinkID(b []byte) bool {
 	return len(b) > 0 && len(b) <= 64
 }
 
-// AloneArgs tells the node that a shared link belongs to one client from here on.
+// AloneArgs returns the request by which a proxy tells a node that a connection shared by many clients
+// serves only one client from now on.
 func AloneArgs() []string { return []string{"HOLDFAST", "ALONE"} }
 
-// EpochArgs asks a node for its Position.
+// LastIDArgs returns the request that asks the master for the last ID of the stream at key, which is
+// what "$" means in XREAD. The master must support CapLastID.
+func LastIDArgs(key string) []string { return []string{"HOLDFAST", "LASTID", key} }
+
+// EpochArgs returns the request that asks a node for its replication offset and its epoch, a number
+// that increases with each new master.
 func EpochArgs() []string { return []string{"HOLDFAST", "EPOCH"} }
 
-// AppendEpochReply appends the answer to HOLDFAST EPOCH.
+// AppendEpochReply appends the reply to HOLDFAST EPOCH.
 func AppendEpochReply(b []byte, at Position) []byte {
 	return appendPosition(resp.AppendArray(b, 2), at)
 }
 
-// ParseEpochReply decodes the answer to HOLDFAST EPOCH.
+// ParseEpochReply decodes the reply to HOLDFAST EPOCH.
 func ParseEpochReply(v resp.Value) (at Position, ok bool) {
 	if len(v.Elems) < 2 {
 		return at, false
@@ -84,22 +91,22 @@ func ParseEpochReply(v resp.Value) (at Position, ok bool) {
 	return Position{uint64(v.Elems[0].Int), uint64(v.Elems[1].Int)}, true
 }
 
-// LinkPos asks what became of the requests on a link that was lost, and ends that link
-// wherever its connection is.
+// LinkPos is the HOLDFAST LINKPOS request. After a proxy has lost a connection (link) to the master,
+// it asks which of the requests in flight on that connection took effect. The node closes the old
+// connection if it is still open.
 type LinkPos struct {
 	ID    string
-	After uint64   // the last request that was answered; those after it are asked about
-	At    Position // the requests asked about had changed nothing here
-	RunID string   // of the process that said so
+	After uint64   // number of the last answered request; the query covers later ones
+	At    Position // a replication position at which the unanswered requests had not yet changed any data
+	RunID string   // run ID of the node process from which the proxy learned the position in At
 }
 
-// Args is the request.
+// Args encodes the request.
 func (l LinkPos) Args() []string {
 	return []string{"HOLDFAST", "LINKPOS", l.ID, decimal(l.After), decimal(l.At.Epoch), decimal(l.At.Offset), l.RunID}
 }
 
-// ParseLinkPosArgs reads the arguments after HOLDFAST LINKPOS. What is no number
-// counts as 0.
+// ParseLinkPosArgs reads the arguments after HOLDFAST LINKPOS. An invalid number is read as 0.
 func ParseLinkPosArgs(args [][]byte) (l LinkPos, ok bool) {
 	if len(args) < 5 || !isLinkID(args[0]) {
 		return l, false
@@ -111,26 +118,25 @@ func ParseLinkPosArgs(args [][]byte) (l LinkPos, ok bool) {
 	return LinkPos{ID: string(args[0]), After: number(args[1]), At: Position{number(args[2]), number(args[3])}, RunID: string(args[4])}, true
 }
 
-// LinkOutcomes is what a node knows of the requests on a lost link: which of them have
-// changed something, and what they were answered.
+// LinkOutcomes is the reply to HOLDFAST LINKPOS. It lists the requests on a lost proxy connection that
+// changed data, with their replies.
 type LinkOutcomes struct {
-	From    uint64            // of the requests up to this one some may be missing below
-	Replies map[uint64][]byte // by the request's number; empty: the reply was too large to be kept
+	From    uint64            // Replies is complete only for the requests numbered above From
+	Replies map[uint64][]byte // encoded replies by request number; an empty value means that the reply was too large to keep
 }
 
-// AppendLinkOutcomes appends the head of the answer to HOLDFAST LINKPOS, which n calls of
-// AppendLinkOutcome complete.
+// AppendLinkOutcomes appends the header of the reply to HOLDFAST LINKPOS, which n calls of AppendLinkOutcome complete.
 func AppendLinkOutcomes(b []byte, from uint64, n int) []byte {
 	return resp.AppendInt(resp.AppendArray(b, 1+2*n), int64(from))
 }
 
-// AppendLinkOutcome appends the reply to one request of the lost link.
+// AppendLinkOutcome appends one entry of the reply to HOLDFAST LINKPOS: the number of a request and
+// the reply that the request produced.
 func AppendLinkOutcome(b []byte, number uint64, reply []byte) []byte {
 	return resp.AppendBulk(resp.AppendInt(b, int64(number)), reply)
 }
 
-// ParseLinkOutcomes decodes the answer to HOLDFAST LINKPOS. It returns nil where the node
-// does not know what became of the requests.
+// ParseLinkOutcomes decodes the reply to HOLDFAST LINKPOS. It returns nil if the node does not know the outcomes.
 func ParseLinkOutcomes(v resp.Value) *LinkOutcomes {
 	if v.Kind != '*' || len(v.Elems)%2 == 0 {
 		return nil
@@ -142,12 +148,12 @@ func ParseLinkOutcomes(v resp.Value) *LinkOutcomes {
 	return o
 }
 
-// WatchArgs asks the control port to report, until the connection ends, which request
-// of a link has been executing for long (CapWatch).
+// WatchArgs returns the request that subscribes to a node's reports of long-running requests. It is
+// sent to the node's control port. The node must support CapWatch.
 func WatchArgs() []string { return []string{"HOLDFAST", "WATCH"} }
 
-// LongRequest names a request that has been executing for long: the link that it came on,
-// and its number there. The zero value says that there is none.
+// LongRequest identifies a long-running request by the ID of the proxy connection that carried it and
+// its sequence number on that connection. The zero value means that there is no long-running request.
 type LongRequest struct {
 	Link   string
 	Number uint64
@@ -161,7 +167,7 @@ func (r LongRequest) AppendTo(b []byte) []byte {
 // ParseLongRequest decodes one message of HOLDFAST WATCH.
 func ParseLongRequest(v resp.Value) (LongRequest, error) {
 	if len(v.Elems) < 2 {
-		return LongRequest{}, fmt.Errorf("HOLDFAST WATCH is answered %q", v.Text)
+		return LongRequest{}, fmt.Errorf("unexpected reply to HOLDFAST WATCH: %q", v.Text)
 	}
 	return LongRequest{v.Elems[0].Text, uint64(v.Elems[1].Int)}, nil
 }

@@ -6,16 +6,17 @@ import (
 	"strconv"
 )
 
-// Need says from which offset a member of the group would continue the replication stream.
+// Need holds the offset from which a node of the group would resume replication. Sentinels send it
+// with RETAIN, so that the receiver knows which part of the stream is still needed.
 type Need struct {
-	Member string // its address
-	Offset int64  // an offset, NeedUnknown or NeedResync
+	Member string // the node's address
+	Offset int64  // replication offset from which the node would resume, or NeedUnknown or NeedResync
 }
 
 // Values of Need.Offset for a member that has no offset to report.
 const (
-	NeedUnknown = -1 // it is loading its files, or this leader has not heard it: the last report stands
-	NeedResync  = -2 // it is in a full resync, and will continue from where that began
+	NeedUnknown = -1 // the node is loading, or the sentinel leader has not heard from it; its last reported offset still applies
+	NeedResync  = -2 // the node is in a full resync, and will resume from the offset at which the resync began
 )
 
 func appendNeeds(args []string, needs []Need) []string {

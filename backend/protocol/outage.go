@@ -7,18 +7,19 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Outage is the finding of a proxy or a sentinel that the master's data port does not answer it.
+// Outage is a report by a proxy or a sentinel that it gets no answer from the master's data port.
 type Outage struct {
-	Witness  string        `json:"witness"` // names the process that has checked
-	Via      string        `json:"via"`     // the address at which a proxy watches the sentinel that it reports to
-	RunID    string        `json:"run_id"`  // of the master
+	Witness  string        `json:"witness"` // name of the proxy or sentinel that observed the outage
+	Via      string        `json:"via"`     // address that the reporting proxy uses for the sentinel that receives this report
+	RunID    string        `json:"run_id"`  // run ID of the master
 	Epoch    uint64        `json:"epoch"`
-	For      time.Duration `json:"for"`      // how long every check has failed
+	For      time.Duration `json:"for"`      // how long the master's data port has been failing every check
 	Connects bool          `json:"connects"` // the port accepts connections, and does not answer on them
-	Reached  []string      `json:"reached"`  // the other nodes whose data ports answer the witness
+	Reached  []string      `json:"reached"`  // addresses of the other nodes whose data ports do answer the reporter
 }
 
-// Args is the request by which a proxy reports the outage to a sentinel that has CapProgress.
+// Args returns the HOLDFAST OUTAGE request with which a proxy reports o to a sentinel. Only sentinels
+// with the capability CapProgress accept this request.
 func (o *Outage) Args(group string) []string {
 	b, err := json.Marshal(o)
 	if err != nil { // no field of an Outage can fail to marshal
@@ -27,7 +28,8 @@ func (o *Outage) Args(group string) []string {
 	return []string{"HOLDFAST", "OUTAGE", group, string(b)}
 }
 
-// TakesOutages reports whether a sentinel's answer to DeclareArgs shows that it has CapProgress.
+// TakesOutages reports whether a sentinel accepts HOLDFAST OUTAGE, that is, whether it has
+// CapProgress. hello is the sentinel's reply to the request from DeclareArgs.
 func TakesOutages(hello resp.Value) bool { return readFields("HELLO", hello).has("identity") }
 
 // ParseOutage reads the last argument of HOLDFAST OUTAGE.

@@ -10,100 +10,112 @@ import (
 	"holdfast/backend/resp"
 )
 
-// SealReply is a node's answer to SEAL: who it is, and what it has. Its pair (DataEpoch,
-// Offset) orders histories.
+// SealReply is a node's reply to SEAL, the failover request that makes it stop acknowledging writes
+// from older masters. It holds the node's identity and replication position. To find the node with the
+// newest data, compare DataEpoch first and then Offset.
 type SealReply struct {
-	RunID       string // of the process
-	Incarnation string // the name under which it confirms writes
-	Promised    uint64 // the epoch below which it obeys nobody
+	RunID       string // run ID of the process
+	Incarnation string // ID of the node's copy of the data; it changes whenever the node may have lost data
+	Promised    uint64 // highest epoch (failover number) that the node has accepted; it rejects requests with a lower epoch
 	DataEpoch   uint64
 	Offset      int64
 
-	// Predecessors are the run ids, separated by commas, of earlier processes whose data the node is
-	// proven to have in full. Only the answer to SEAL has them (CapProgress).
+	// Predecessors lists, separated by commas, the run IDs of earlier processes whose data the node is
+	// known to hold completely. It is sent only in the reply to SEAL, and requires CapProgress.
 	Predecessors string
 
-	// Recovering and Unfit are sent only to sentinels with CapProgress. A node that reports either
-	// cannot become the master. Its incarnation has acknowledged nothing beyond its position.
-	Recovering bool   // the node is still loading the data of this position
-	Unfit      string // why the node needs a full resync before its data can be used; "": it does not
+	// Recovering and Unfit each mean that the node cannot become the master. The sentinels can still
+	// rely on its reported position: with its current copy of the data, the node has acknowledged no
+	// write after (DataEpoch, Offset). Both fields are sent only to sentinels with the capability
+	// CapProgress.
+	Recovering bool   // the node is still loading the data that DataEpoch and Offset describe
+	Unfit      string // the reason why the node's data is unusable until a full resync; empty if the data is usable
+
+	// Stopping and Restarted are also sent only to sentinels with the capability CapProgress.
+	Stopping  bool // the node is shutting down, so it cannot become the master; a master asks to be replaced
+	Restarted bool // the process has not replicated from a master yet, so it has only the data from its files; sent only in the reply to SEAL
 }
 
-// Succeeds reports whether a process is one of the Predecessors.
+// Succeeds reports whether the node is proven to have all data of the earlier process runID, that is,
+// whether Predecessors lists runID.
 func (s SealReply) Succeeds(runID string) bool {
 	return runID != "" && slices.Contains(strings.Split(s.Predecessors, ","), runID)
 }
 
-// CanLead reports whether the node has the data of its position, so that it can become the master.
-func (s SealReply) CanLead() bool { return !s.Recovering && s.Unfit == "" }
+// CanLead reports whether the node can become the master: it is not still loading its data, does not
+// need a full resync, and is not shutting down.
+func (s SealReply) CanLead() bool { return !s.Recovering && s.Unfit == "" && !s.Stopping }
 
 // States of the link to the master, as PROBE names them.
 const (
 	LinkUp   = "up"
 	LinkDown = "down"
 	LinkSync = "sync" // a full resync is being loaded
-	LinkNone = "none" // the node follows nobody
+	LinkNone = "none" // the node has no master
 )
 
-// ProbeReply is a node's answer to PROBE.
+// ProbeReply is a node's reply to HOLDFAST PROBE, the sentinels' periodic health check.
 type ProbeReply struct {
 	SealReply
 	Group      string
 	Role       string // RoleMaster, RoleReplica or RoleNone
-	Serving    bool   // a master that answers requests
+	Serving    bool   // the node is a master and currently serves clients
 	ReplID     string
 	MasterAddr string // host:port; "" without a master
-	Link       string // to the master: LinkUp, LinkDown, LinkSync or LinkNone
+	Link       string // replication link state: LinkUp, LinkDown, LinkSync or LinkNone
 	Priority   int
 	Loading    bool
-	Progress   string // of the loading, as a phrase for operators; "" if the node does not say
+	Progress   string // human-readable loading progress; may be empty
 	WriteAcks  int
 
-	HoldersVersion uint64 // in use
-	HoldersPending uint64 // of a change under way; 0: there is none
-	HoldersReady   bool   // that change can be committed
+	HoldersVersion uint64 // version number of the current set of replicas that must acknowledge writes
+	HoldersPending uint64 // version of an uncommitted change to the set of acknowledging replicas; 0 if there is none
+	HoldersReady   bool   // whether the sentinels can now commit the pending change to the set of acknowledging replicas
 
 	Nonce    string
-	Addr     string // host:port as announced; an empty host is the one that the node was reached at
-	NodeID   string // as in HelloReply
-	Founding string // of the sentinels that the node obeys; "" where it has heard of none
+	Addr     string // the node's announced host:port; if the host is empty, use the host that was probed
+	NodeID   string // ID of the node, which persists across restarts
+	Founding string // ID of the sentinels' raft cluster that the node obeys; empty if none
 
-	// Holders are who had to confirm the node's data (ReadHolders). Only sentinels
-	// that have no epoch yet are told.
+	// Holders encodes which replicas, and how many of them, had to acknowledge the writes in the
+	// node's data. ReadHolders parses it. It is sent only to sentinels that have no record of ever
+	// starting to appoint a master for the group.
 	Holders     string
 	TellHolders bool
 
 	Script      string // the name of a script that has been executing for longer than busy-script-limit; "": there is none
-	ScriptWrote bool   // it has written, so that it cannot be killed
+	ScriptWrote bool   // the script named in Script has written data, so it cannot be killed
 
 	Disk     Disk
 	Vitals   Vitals
+	Features NodeFeatures
 	Replicas []Replica
 }
 
-// Disk is what a node says of its disk.
+// Disk is the disk health that a node reports.
 type Disk struct {
-	Known  bool          // false: the node says nothing of it, as those of the first release
-	Fault  string        // why the node cannot write; "": it can
-	Stops  bool          // a master refuses writes because of the fault, or will soon
-	Proved time.Duration // since it began the last write that proved to be durable; negative: there was none
-	Failed time.Duration // since it had a fault; negative: it had none
+	Known  bool          // false if the node does not report disk health, as in the first release
+	Fault  string        // why the node cannot write to its disk; empty if the disk works
+	Stops  bool          // whether the disk fault makes the node, as a master, refuse writes now or soon
+	Proved time.Duration // time since the node began its last successful durable write to disk; negative if there was none
+	Failed time.Duration // time since the last fault; negative if there was none
 }
 
-// Replica is one replica in a master's answer to PROBE.
+// Replica is one replica in a master's reply to PROBE.
 type Replica struct {
 	Addr        string
 	RunID       string
 	Incarnation string
-	Acked       int64 // the offset that it has confirmed
+	Acked       int64 // the replication offset that the replica has acknowledged
 	State       string
-	Lag         int64 // milliseconds since it last confirmed
+	Lag         int64 // milliseconds since the replica's last acknowledgement
 }
 
-// StateOnline is the State of a replica that follows the stream.
+// StateOnline is the Replica.State of a replica that has finished its resync and receives the master's
+// ongoing writes.
 const StateOnline = "online"
 
-// AppendTo appends the answer to b.
+// AppendTo appends the reply to b.
 func (s SealReply) AppendTo(b []byte) []byte {
 	w := writeFields(b)
 	w.text("run-id", s.RunID)
@@ -112,6 +124,9 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.number("data-epoch", int64(s.DataEpoch))
 	w.number("offset", s.Offset)
 	w.fitness(s)
+	if s.Restarted {
+		w.flag("restarted", true)
+	}
 	if s.Predecessors != "" {
 		w.text("predecessors", s.Predecessors)
 	}
@@ -125,9 +140,13 @@ func (w *fieldWriter) fitness(s SealReply) {
 	if s.Unfit != "" {
 		w.text("unfit", s.Unfit)
 	}
+	if s.Stopping {
+		w.flag("stopping", true)
+	}
 }
 
-// ParseSealReply decodes a node's answer to SEAL.
+// ParseSealReply decodes a node's reply to HOLDFAST SEAL, the failover request that makes it stop
+// acknowledging the old master's writes.
 func ParseSealReply(v resp.Value) (SealReply, error) {
 	r := readFields("SEAL", v)
 	return r.sealReply(), r.err
@@ -142,12 +161,14 @@ func (r *fieldReader) sealReply() SealReply {
 		Offset:      r.number("offset"),
 		Recovering:  r.optional("recovering") == "1",
 		Unfit:       r.optional("unfit"),
+		Stopping:    r.optional("stopping") == "1",
+		Restarted:   r.optional("restarted") == "1",
 
 		Predecessors: r.optional("predecessors"),
 	}
 }
 
-// AppendTo appends the answer to b.
+// AppendTo appends the reply to b.
 func (p *ProbeReply) AppendTo(b []byte) []byte {
 	w := writeFields(b)
 	w.text("run-id", p.RunID)
@@ -185,6 +206,7 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	w.milliseconds("disk-proved", p.Disk.Proved)
 	w.milliseconds("disk-failed", p.Disk.Failed)
 	w.vitals(p.Vitals)
+	w.features(p.Features)
 	w.name("replicas")
 	w.out = resp.AppendArray(w.out, len(p.Replicas))
 	for i := range p.Replicas {
@@ -193,7 +215,7 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	return w.finish()
 }
 
-// ParseProbeReply decodes a node's answer to PROBE.
+// ParseProbeReply decodes a node's reply to PROBE.
 func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 	r := readFields("PROBE", v)
 	p := &ProbeReply{
@@ -220,6 +242,7 @@ func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 		ScriptWrote:    r.optional("endless-script-wrote") == "1",
 		Disk:           r.disk(),
 		Vitals:         r.vitals(),
+		Features:       r.features(),
 	}
 	p.WriteAcks, _ = strconv.Atoi(r.optional("write-acks"))
 	for _, e := range r.fields["replicas"].Elems {
@@ -251,20 +274,20 @@ func (r *Replica) appendTo(b []byte) []byte {
 
 func parseReplica(v resp.Value) (Replica, error) {
 	if len(v.Elems) < 6 {
-		return Replica{}, fmt.Errorf("the answer to HOLDFAST PROBE has a replica with %d fields instead of 6", len(v.Elems))
+		return Replica{}, fmt.Errorf("the reply to HOLDFAST PROBE has a replica with %d fields instead of 6", len(v.Elems))
 	}
 	t := v.Strings()
 	acked, err1 := strconv.ParseInt(t[3], 10, 64)
 	lag, err2 := strconv.ParseInt(t[5], 10, 64)
 	if err1 != nil || err2 != nil {
-		return Replica{}, fmt.Errorf("the answer to HOLDFAST PROBE has a replica with the confirmed offset %q and the lag %q", t[3], t[5])
+		return Replica{}, fmt.Errorf("the reply to HOLDFAST PROBE has a replica with the confirmed offset %q and the lag %q", t[3], t[5])
 	}
 	return Replica{Addr: t[0], RunID: t[1], Incarnation: t[2], Acked: acked, State: t[4], Lag: lag}, nil
 }
 
-// ReadHolders reads ProbeReply.Holders: when the node last heard of them, n of members had
-// to confirm its data. ok is false while two such sets had to, or none was agreed on. The
-// text is "confirmed offset:N:member,member…".
+// ReadHolders parses ProbeReply.Holders, whose format is "confirmed offset:N:member,member…". As far
+// as the node last knew, each write had to be acknowledged by n of the replicas listed in members. ok
+// is false if that set of replicas was being changed, or if no set was committed.
 func ReadHolders(text string) (n int, members []string, ok bool) {
 	parts := strings.Split(text, ":")
 	if len(parts) != 3 {

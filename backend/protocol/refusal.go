@@ -7,20 +7,20 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Refusal is the rule of the protocol by which a node refused a request: the code of its
-// error reply.
+// Refusal is the error code with which a node rejects a control request.
 type Refusal string
 
-// The refusals.
+// Refusal codes.
 const (
-	Stale          Refusal = "STALE"          // the node has promised a higher epoch (PromisedIn)
-	WrongGroup     Refusal = "WRONGGROUP"     // it belongs to another group
-	OtherSentinels Refusal = "OTHERSENTINELS" // it obeys another founding, which still lives
-	NotRunID       Refusal = "NOTRUNID"       // another process is meant
-	NotMaster      Refusal = "NOTMASTER"      // it is not the master of that epoch
+	Stale          Refusal = "STALE"          // the node has already accepted a higher epoch than the request's (see PromisedIn)
+	WrongGroup     Refusal = "WRONGGROUP"     // the node belongs to another replication group
+	OtherSentinels Refusal = "OTHERSENTINELS" // the node obeys a different set of sentinels, which is still active
+	NotRunID       Refusal = "NOTRUNID"       // the request names a different run ID
+	NotMaster      Refusal = "NOTMASTER"      // the node is not the master of the request's epoch
 )
 
-// RefusalOf returns which refusal an error reply is; "" for any other error, and for nil.
+// RefusalOf returns the Refusal code with which the error reply err begins. It returns "" for any
+// other error, and for nil.
 func RefusalOf(err error) Refusal {
 	reply, isReply := err.(resp.Error)
 	if !isReply {
@@ -34,13 +34,16 @@ func RefusalOf(err error) Refusal {
 	return ""
 }
 
-// stalePrefix stands before the promised epoch.
+// stalePrefix is the text of a STALE error up to the number at its end, which is the highest epoch
+// that the node has accepted.
 const stalePrefix = string(Stale) + " promised epoch is "
 
-// StaleText is the error by which a node refuses an epoch below the one it has promised.
+// StaleText returns the error reply to a request whose epoch (the number of a master's term) is
+// outdated. The argument is the highest epoch that the node has accepted.
 func StaleText(promised uint64) string { return stalePrefix + decimal(promised) }
 
-// PromisedIn returns the epoch that a Stale refusal names; 0 for any other error.
+// PromisedIn extracts the highest epoch that a node has accepted from its STALE error reply. It
+// returns 0 for any other error.
 func PromisedIn(err error) uint64 {
 	if RefusalOf(err) != Stale {
 		return 0

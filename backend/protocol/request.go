@@ -13,61 +13,72 @@ type Command string
 
 // The requests. All but Probe change something at the node.
 const (
-	Probe     Command = "PROBE"     // tells the node what is committed, and asks for its state
-	Seal      Command = "SEAL"      // asks for the promise to confirm nothing to a master of an older epoch
-	Promote   Command = "PROMOTE"   // makes the process RunID the master of the epoch
+	Probe     Command = "PROBE"     // asks for the node's state, and tells it the Request.Epoch and Request.HoldersVersion that the sentinels have agreed on
+	Seal      Command = "SEAL"      // makes the node promise never again to acknowledge writes from a master of an older epoch
+	Promote   Command = "PROMOTE"   // makes the node the master for Request.Epoch, provided that its run ID is Request.RunID
 	Follow    Command = "FOLLOW"    // makes the node a replica of the master at Host and Port
-	Drain     Command = "DRAIN"     // has the master append nothing any more
-	Holders   Command = "HOLDERS"   // begins a change of who has to confirm writes
+	Drain     Command = "DRAIN"     // stops the master from appending to the replication stream
+	Holders   Command = "HOLDERS"   // starts a change of the replicas that must acknowledge writes
 	EndScript Command = "ENDSCRIPT" // ends the script that has been executing for too long (CapEndScript)
 	Sentinels Command = "SENTINELS" // tells the node where its sentinels are (CapSentinels)
-	Retain    Command = "RETAIN"    // tells the node which part of the stream the members still need (CapProgress)
+	Nodes     Command = "NODES"     // tells the node where the nodes of its group are (CapNodes)
+	Release   Command = "RELEASE"   // tells the node that the sentinels no longer monitor its group (CapRelease)
+	Resyncs   Command = "RESYNCS"   // tells the node how many of its replicas may be in a full resync at a time (CapResyncs)
+	Features  Command = "FEATURES"  // tells the node the feature level of its group (CapFieldExpiry)
+	Retain    Command = "RETAIN"    // tells the node which part of the replication stream the group's nodes still need (CapProgress)
 )
 
-// Request is a request to a node's control port. Group and, but for Sentinels, Epoch
-// belong to every command; each other field belongs to the commands that it names.
+// Request is a request to a node's control port. All commands use Group, and all but Sentinels, Nodes,
+// Release, Resyncs and Features use Epoch. The comments on the other fields name the commands that use them.
 type Request struct {
 	Command Command
 	Group   string // id of the group
 	Epoch   uint64
 
-	// Founding names the sentinels that ask: one life of their raft log. It is empty
-	// where they name none, as those of the first release. With Force an operator
-	// has the node obey them though it obeys others that still live.
+	// Founding is the ID of the sending sentinel's raft cluster, assigned when the cluster was
+	// bootstrapped. Sentinels of the first Holdfast release leave it empty. Force is an operator's
+	// override: the node obeys the sender even if another sentinel cluster is still managing the node.
 	Founding string
 	Force    bool
 
-	// KnowsProgress is set by the node: the sender has declared CapProgress on this connection.
+	// KnowsProgress means that the sending sentinel understands reports of progress and partial
+	// failures. The field is not transmitted: the receiving node sets it if the sender has declared
+	// the capability CapProgress on this connection.
 	KnowsProgress bool
 
-	Term      uint64 // Probe: raft's, of the leader that asks
-	Lease     *Lease // Probe: the right to serve without confirmations; nil: it is not granted
-	ProveDisk bool   // Probe, without a Lease: the node is to write to its disk now, so that a later answer shows whether that works
+	Term      uint64 // for PROBE: the raft term of the sentinel leader that sends the request
+	Lease     *Lease // for PROBE: permission for the master to serve without replica acknowledgements; nil if not granted
+	ProveDisk bool   // for PROBE: asks the node to write to its disk now, so that a later reply shows whether the disk works; ignored if Lease is set
 
-	Rename bool // Seal: the node is to take another incarnation as well, since another one has its own (CapRename)
+	Rename bool // for SEAL: the node must choose a new ID for its copy of the data, because another node has the same ID (needs CapRename)
 
-	RunID string // Promote: of the process that is meant
+	RunID string // for PROMOTE: the run ID of the node process that is to become master
 
-	HoldersVersion uint64   // Probe: the newest committed one; Promote, Holders: the one to use
-	N              int      // Promote, Holders: so many of Members have to confirm a write
-	Members        []string // Promote, Holders: incarnations
+	HoldersVersion uint64   // version number of the set of replicas that must acknowledge writes. PROBE carries the newest agreed version; PROMOTE and HOLDERS carry the version to adopt
+	N              int      // for PROMOTE and HOLDERS: how many of Members must acknowledge a write
+	Members        []string // for PROMOTE and HOLDERS: the replicas whose acknowledgements count, each named by the ID of its copy of the data
 
-	Host, Port string // Follow: of the master
+	Host, Port string // for FOLLOW: the address of the master to replicate from
 
-	Name  string   // Sentinels: of the group
-	Addrs []string // Sentinels: host:port of each
+	Name  string   // for the SENTINELS request: the name under which the sentinels monitor the group
+	Addrs []string // for SENTINELS and NODES: host:port of each sentinel or node
 
-	Needs []Need // Retain: one for each member
+	Limit int // for RESYNCS: the maximum number of concurrent full resyncs
+
+	Features GroupFeatures // for FEATURES
+
+	Needs []Need // for RETAIN: the offset from which each node would resume replication
 }
 
-// Lease lets a master serve while nobody has to confirm its writes.
+// Lease is the sentinels' permission for a master to serve clients for a given time. A master needs it
+// only while no replica has to acknowledge its writes.
 type Lease struct {
-	Nonce string        // from the master's answer to an earlier Probe
-	For   time.Duration // counted from the moment at which the master issued the nonce; 0: for good, and without a nonce
+	Nonce string        // token from the master's reply to an earlier PROBE; it marks the start of the lease
+	For   time.Duration // how long the master may serve clients, counted from when it issued Nonce; 0 means indefinitely, and needs no Nonce
 }
 
-// Args is the request as the node understands it: one that knows of no foundings is
-// told of none.
+// Args encodes the request for the node that sent the given HELLO reply. The ID of the sentinels' raft
+// cluster (r.Founding) is included only if that node supports it.
 func (r *Request) Args(node HelloReply) []string {
 	args := []string{"HOLDFAST"}
 	if r.Founding != "" && node.Can(CapFounding) {
@@ -102,17 +113,23 @@ func (r *Request) Args(node HelloReply) []string {
 		args = append(args, decimal(r.Epoch))
 	case Sentinels:
 		args = append(append(args, r.Name), r.Addrs...)
+	case Nodes:
+		args = append(args, r.Addrs...)
+	case Resyncs:
+		args = append(args, strconv.Itoa(r.Limit))
+	case Features:
+		args = append(args, strconv.Itoa(int(r.Features.Level)), r.Features.Obstacle)
 	case Retain:
 		args = appendNeeds(append(args, decimal(r.Epoch)), r.Needs)
 	}
 	return args
 }
 
-// arity is how many arguments a request has after its name; negative: at least so many.
-var arity = map[Command]int{Probe: -4, Seal: -2, Promote: -5, Follow: 4, Drain: 2, Holders: -4, EndScript: 2, Sentinels: -3, Retain: -2}
+// arity is the number of arguments after a request's name. A negative value is a minimum.
+var arity = map[Command]int{Probe: -4, Seal: -2, Promote: -5, Follow: 4, Drain: 2, Holders: -4, EndScript: 2, Sentinels: -3, Nodes: -2, Retain: -2, Release: 1, Resyncs: 2, Features: 3}
 
-// ParseRequest reads what follows HOLDFAST, or what CutFounding leaves of it. The errors
-// are replies.
+// ParseRequest parses a sentinel's request to a node. args holds the arguments after HOLDFAST, without
+// the optional BY prefix that CutFounding removes. The text of a returned error is the reply to send.
 func ParseRequest(args []string) (r Request, err error) {
 	r.Command = Command(strings.ToUpper(args[0]))
 	want, known := arity[r.Command]
@@ -132,13 +149,13 @@ func ParseRequest(args []string) (r Request, err error) {
 	r.Group = args[0]
 	switch r.Command {
 	case Probe:
-		r.Term, _ = strconv.ParseUint(args[1], 10, 64) // for the log alone
+		r.Term, _ = strconv.ParseUint(args[1], 10, 64) // used only for logging
 		r.Epoch, r.HoldersVersion = number(args[2]), number(args[3])
 		switch more := args[4:]; {
 		case len(more) == 2:
 			ms, wrong := strconv.ParseUint(more[1], 10, 32)
 			if wrong != nil && err == nil {
-				err = fmt.Errorf("ERR HOLDFAST PROBE: %q is no lease in milliseconds", more[1])
+				err = fmt.Errorf("ERR HOLDFAST PROBE: %q is not a lease in milliseconds", more[1])
 			}
 			r.Lease = &Lease{Nonce: more[0], For: time.Duration(ms) * time.Millisecond}
 		case len(more) == 1:
@@ -156,6 +173,12 @@ func ParseRequest(args []string) (r Request, err error) {
 		r.Epoch = number(args[1])
 	case Sentinels:
 		r.Name, r.Addrs = args[1], args[2:]
+	case Nodes:
+		r.Addrs = args[1:]
+	case Resyncs:
+		r.Limit = int(number(args[1]))
+	case Features:
+		r.Features = GroupFeatures{Level: FeatureLevel(number(args[1])), Obstacle: args[2]}
 	case Retain:
 		r.Needs, err = parseNeeds(args[2:])
 		r.Epoch = number(args[1])
@@ -163,8 +186,8 @@ func ParseRequest(args []string) (r Request, err error) {
 	return r, err
 }
 
-// CutFounding reads BY founding [FORCE], which may stand between HOLDFAST and a request, and
-// returns that request.
+// CutFounding parses the optional prefix "BY <founding> [FORCE]" of the arguments after HOLDFAST,
+// where founding is the ID of the sending sentinels' raft log. request holds the remaining arguments.
 func CutFounding(args []string) (founding string, force bool, request []string) {
 	if len(args) < 3 || !strings.EqualFold(args[0], "BY") {
 		return "", false, args

@@ -1,25 +1,24 @@
 package protocol
 
-// Package election documents what sentinels answer. Here are the requests that come from
-// nodes and proxies.
+// This file encodes the requests that nodes and proxies send to sentinels. Package election documents the replies.
 
 // WatchGroupArgs asks a sentinel for the topology of a group, now and after each change.
 func WatchGroupArgs(group string) []string { return []string{"HOLDFAST", "WATCH", group} }
 
-// Introduction is what a node tells a sentinel when no leading sentinel has spoken to it for
-// a while: where it is.
+// Introduction announces a node's address to a sentinel. A node sends it when it has not heard from a
+// sentinel leader for a while.
 type Introduction struct {
-	NodeID  string // its lasting id
+	NodeID  string // the node's persistent ID
 	RunID   string
 	Addr    string   // host:port of the data port
 	Control string   // the control port
-	Proofs  []string // of what the node knows (acl.Proof); at least one
+	Proofs  []string // one or more authentication codes computed over the fields above (see acl.Proof)
 }
 
-// Proven are the words that the proofs are about.
+// Proven returns the fields over which the authentication codes in i.Proofs are computed.
 func (i *Introduction) Proven() []string { return []string{i.NodeID, i.RunID, i.Addr, i.Control} }
 
-// Args is the request.
+// Args encodes the request.
 func (i *Introduction) Args() []string {
 	return append(append([]string{"HOLDFAST", "INTRODUCE"}, i.Proven()...), i.Proofs...)
 }

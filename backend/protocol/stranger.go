@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// KindStranger is the kind of the condition that names a component of another group.
+// KindStranger is the Condition.Kind that is reported when an address leads to a node or sentinel of
+// another replication group.
 const KindStranger = "other-group"
 
-// StrangerError says that an address leads to a component of another group.
+// StrangerError means that an address leads to a component of another group.
 type StrangerError struct {
 	Addr      string
 	Component string // "node" or "sentinel"
-	Got, Want string // group ids; "": none
+	Got, Want string // the peer's group ID and the expected group ID; empty if there is none
 }
 
 func (e *StrangerError) Error() string {
@@ -23,11 +24,12 @@ func (e *StrangerError) Error() string {
 	if e.Got != "" && e.Want != "" {
 		ids = fmt.Sprintf(" (id %.8s, expected %.8s)", e.Got, e.Want)
 	}
-	return fmt.Sprintf("%s leads to a %s of another group%s and is not used: if this lasts, correct the address or its DNS record", e.Addr, e.Component, ids)
+	return fmt.Sprintf("%s leads to a %s of another group%s and is not used: if this persists, correct the address or its DNS record", e.Addr, e.Component, ids)
 }
 
-// CheckGroup returns a *StrangerError if the node, which answered at addr, belongs to another group
-// than want. A node without a group passes, and so does any node if want is empty.
+// CheckGroup returns a *StrangerError if the node that answered at addr belongs to the wrong
+// replication group. The want argument is the expected group ID. The check passes if either ID is
+// empty.
 func (h HelloReply) CheckGroup(addr, want string) error {
 	if h.Group == "" || want == "" || h.Group == want {
 		return nil
@@ -35,11 +37,12 @@ func (h HelloReply) CheckGroup(addr, want string) error {
 	return &StrangerError{Addr: addr, Component: "node", Got: h.Group, Want: want}
 }
 
-// Strangers remembers where a component has recently met another group, so that it logs each
-// address once and can report it. The zero value is ready, and safe for concurrent use.
+// Strangers remembers the addresses that recently led to a node or sentinel of another replication
+// group, so that each address is logged once and can be reported. The zero value is ready to use, and
+// is safe for concurrent use.
 type Strangers struct {
 	mu  sync.Mutex
-	met map[string]meeting // by address
+	met map[string]meeting // the reason and time of the last rejection, by peer address
 }
 
 type meeting struct {
@@ -48,12 +51,13 @@ type meeting struct {
 }
 
 const (
-	strangerMemory = 15 * time.Second // longer than the pause between two attempts to connect
+	strangerMemory = 15 * time.Second // how long an address is remembered; longer than the pause between connection attempts
 	maxStrangers   = 64
 )
 
-// Note records the outcome of checking the peer at addr: why it was refused, or nil. It reports
-// whether the peer is a stranger that was not known yet.
+// Note records whether the peer at addr belongs to another group. why is the error with which the peer
+// was rejected, or nil if it was accepted. Note returns true if it has recorded a rejected address
+// that was not known yet.
 func (s *Strangers) Note(addr string, why error, now time.Time) (news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +74,7 @@ func (s *Strangers) Note(addr string, why error, now time.Time) (news bool) {
 	return !known
 }
 
-// Report adds a notice for each stranger.
+// Report adds a notice to cs for each address that recently led to a peer of another group.
 func (s *Strangers) Report(cs *Conditions, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,31 +2,37 @@ package protocol
 
 import "time"
 
-// Vitals is what a node reports about its own progress (CapProgress).
+// Vitals holds a node's own measurements of whether it is busy, stuck in a command, or short of CPU
+// time. Only nodes that support CapProgress report them.
 type Vitals struct {
-	Known bool // false: the node does not report them
+	Known bool // false if the node does not report vitals
 
-	Held    time.Duration // how long the current command has held the engine; scripts, saving and loading do not count
-	Stuck   bool          // Held is above busy-command-limit
-	Busy    bool          // the engine has had enough work in the last seconds to explain a late reply
-	Working bool          // a replica is receiving or applying the stream
+	Held    time.Duration // how long the current command has been blocking all others; scripts, saving and loading do not count
+	Stuck   bool          // the current command has run for longer than busy-command-limit
+	Busy    bool          // the node has recently had enough work to explain a late reply
+	Working bool          // the node is a replica that is receiving or applying its master's replication stream
 	Starved int           // percentage of the last seconds in which the system did not run the process
 }
 
-// The levels of Vitals.Starved. The gap between them keeps two nodes on one overloaded machine from
-// looking different.
+// Thresholds for Vitals.Starved, the percentage of time in which a node was denied the CPU. At or
+// above throttledFrom the node counts as throttled; at or below promptUpTo it can count as healthy.
+// The gap is wide so that two nodes on the same overloaded machine are not judged as one throttled and
+// one healthy.
 const (
 	throttledFrom = 50
 	promptUpTo    = 15
 )
 
-// Throttled reports whether the process is stopped for most of the time.
+// Throttled reports whether the operating system has recently denied the node the CPU at least half of
+// the time.
 func (v Vitals) Throttled() bool { return v.Starved >= throttledFrom }
 
-// Blocked reports whether one command has held the engine for so long that nobody should wait for it.
+// Blocked reports whether a single command has occupied the node for at least a second, or for longer
+// than busy-command-limit. Callers should not wait for such a command to finish.
 func (v Vitals) Blocked() bool { return v.Stuck || v.Held >= time.Second }
 
-// Healthy reports whether the node is known to run when it has work, and to finish its commands.
+// Healthy reports whether the node reports vitals, is not blocked by a long command, and gets CPU time
+// when it needs it.
 func (v Vitals) Healthy() bool { return v.Known && !v.Blocked() && v.Starved <= promptUpTo }
 
 func (w *fieldWriter) vitals(v Vitals) {

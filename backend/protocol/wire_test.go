@@ -30,8 +30,8 @@ func same(t *testing.T, what string, got, want any) {
 	}
 }
 
-// These answers were recorded from a node of the first release, which knows neither capabilities
-// nor lasting ids. The ids are shortened.
+// These replies were recorded from a node of the first release, which knows neither capabilities nor
+// persistent IDs. The ids are shortened.
 const (
 	releasedHello = "*14|$7|version|:1|$6|run-id|$2|r1|$12|control-port|:33101|$4|role|$6|master|$7|managed|:0|$5|group|$0||$7|process|$1|p|"
 	releasedSeal  = "*10|$6|run-id|$2|r1|$11|incarnation|$2|i1|$14|promised-epoch|:3|$10|data-epoch|:0|$6|offset|:0|"
@@ -41,10 +41,10 @@ const (
 		"$8|replicas|*1|*6|$3|h:2|$2|r2|$2|i2|:70|$6|online|:12|"
 )
 
-// These are the answers of today.
+// These are the replies of the current release.
 const (
 	hello = "*20|$7|version|:1|$6|run-id|$2|r1|$12|control-port|:33101|$4|role|$4|none|$7|managed|:1|$5|group|$1|g|$7|process|$1|p|" +
-		"$4|capa|$57|founding endscript sentinels shared watch rename progress|$7|node-id|$2|n1|$10|scan-order|$2|77|"
+		"$4|capa|$113|founding endscript sentinels shared watch rename progress nodes lastid saves settings release resyncs fieldexpiry|$7|node-id|$2|n1|$10|scan-order|$2|77|"
 	probe = "*58|$6|run-id|$2|r1|$11|incarnation|$2|i1|$5|group|$1|g|$14|promised-epoch|:3|$10|data-epoch|:2|$6|offset|:77|" +
 		"$4|role|$7|replica|$7|serving|:0|$6|replid|$1|x|$11|master-addr|$3|h:1|$4|link|$2|up|$8|priority|:100|$7|loading|:0|$10|write-acks|:1|" +
 		"$15|holders-version|:5|$15|holders-pending|:6|$13|holders-ready|:1|$5|nonce|$1|n|$4|addr|$6|:23101|$7|node-id|$2|n1|$8|founding|$2|f1|" +
@@ -98,7 +98,7 @@ func TestProbeReply(t *testing.T) {
 	same(t, "error", err, nil)
 }
 
-// Half an answer is none; fields that nobody knows are skipped.
+// An incomplete reply is an error. Unknown fields are skipped.
 func TestIncompleteAnswers(t *testing.T) {
 	whole := value(t, releasedProbe)
 	for i := 0; i < len(whole.Elems)-2; i += 2 {
@@ -170,7 +170,7 @@ func BenchmarkParseNodePosition(b *testing.B) {
 	}
 }
 
-// Each line is what released programs send, and take.
+// Each line is a request that released versions send and accept.
 func TestRequests(t *testing.T) {
 	for line, r := range map[string]Request{
 		"PROBE g 7 3 2":         {Command: Probe, Group: "g", Term: 7, Epoch: 3, HoldersVersion: 2},
@@ -204,7 +204,7 @@ func TestRequests(t *testing.T) {
 		"SEAL g":            "ERR wrong number of arguments for 'holdfast|seal' command",
 		"drain g 1 2":       "ERR wrong number of arguments for 'holdfast|drain' command",
 		"SEAL g x":          `ERR HOLDFAST SEAL: "x" is not a number`,
-		"PROBE g 1 1 0 n x": `ERR HOLDFAST PROBE: "x" is no lease in milliseconds`,
+		"PROBE g 1 1 0 n x": `ERR HOLDFAST PROBE: "x" is not a lease in milliseconds`,
 	} {
 		if _, err := ParseRequest(strings.Split(line, " ")); err == nil || err.Error() != want {
 			t.Errorf("%s: %v", line, err)

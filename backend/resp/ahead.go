@@ -1,10 +1,10 @@
 package resp
 
-// Ahead looks at the pipeline in buf without executing it: it adds word which of
-// its requests, counted from 0, to words, but none twice in a row. It looks at as
-// many requests as words has room for. The words alias buf. n is how far it has
-// looked, all of buf when it came to what is incomplete or no ordinary request: it
-// is a glance, and Requests finds what is wrong.
+// Ahead previews the pipelined requests in buf without consuming or validating them. From each request
+// it appends the argument at index "which" to the slice "words", up to that slice's capacity. It skips
+// an argument that equals the previous one. The results point into buf. n is the number of bytes
+// examined, or len(buf) if Ahead reached a request that is incomplete or that the glance function
+// cannot parse.
 func Ahead(buf []byte, which int, words [][]byte) (_ [][]byte, n int) {
 	for left := cap(words) - len(words); left > 0 && n < len(buf); left-- {
 		word, size := glance(buf[n:], which)
@@ -19,9 +19,9 @@ func Ahead(buf []byte, which int, words [][]byte) (_ [][]byte, n int) {
 	return words, n
 }
 
-// glance finds a word of the request that b begins with, nil when it has not so
-// many, and the request's length, 0 when it is not one of up to 999 words of up to
-// 999 bytes, or not complete.
+// glance returns one argument of the first request in b, and the request's length in bytes. The
+// parameter "which" is the argument's index; word is nil if the request has too few arguments. The
+// length is 0 if the request is incomplete or exceeds 999 arguments or 999 bytes per argument.
 func glance(b []byte, which int) (word []byte, n int) {
 	count, n := number(b, '*')
 	if n == 0 {

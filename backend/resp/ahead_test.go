@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// What Ahead tells are words of what Requests finds, and it looks at
-// nothing that Requests would not take as whole requests.
+// Ahead returns only arguments of requests that Requests also accepts as complete.
 func TestAheadGlancesAtWhatComes(t *testing.T) {
 	set := func(key string) string { return "*3\r\n$3\r\nSET\r\n" + bulk(key) + bulk("v") }
 	const all = -1
@@ -41,7 +40,7 @@ func TestAheadGlancesAtWhatComes(t *testing.T) {
 	}
 }
 
-// bulk is one word of a request.
+// bulk returns one word of a request.
 func bulk(s string) string { return string(AppendBulkString(nil, s)) }
 
 func TestAheadDoesNotAllocate(t *testing.T) {

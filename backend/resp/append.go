@@ -2,9 +2,8 @@ package resp
 
 import "strconv"
 
-// The append functions add one reply, or the head of an aggregate, to b and
-// return it, as the built-in append does. None of them allocates but for the
-// growth of b.
+// The append functions add one reply, or the header of an aggregate, to b and return it, as the built-in
+// append does. None of them allocates except to grow b.
 
 // AppendSimple appends a simple string; s must not hold CR or LF.
 func AppendSimple(b []byte, s string) []byte {
@@ -13,9 +12,8 @@ func AppendSimple(b []byte, s string) []byte {
 	return append(b, '\r', '\n')
 }
 
-// AppendError appends an error whose text begins with its code ("ERR …",
-// "WRONGTYPE …"). Line breaks in it become blanks, as in Redis
-// (afterErrorReply), so that no text can forge a second reply.
+// AppendError appends an error whose text begins with its code ("ERR …", "WRONGTYPE …"). Line breaks in it
+// become spaces, as in Redis (afterErrorReply), so that no text can forge a second reply.
 func AppendError(b []byte, text string) []byte {
 	b = append(b, '-')
 	for i := 0; i < len(text); i++ {
@@ -67,10 +65,10 @@ func AppendNullArray(b []byte, proto int) []byte {
 	return append(b, "*-1\r\n"...)
 }
 
-// AppendArray appends the head of an array of n elements.
+// AppendArray appends the header of an array of n elements.
 func AppendArray(b []byte, n int) []byte { return appendHead(b, '*', int64(n)) }
 
-// AppendMap appends the head of a map of n pairs; RESP2 sees an array of 2n.
+// AppendMap appends the header of a map of n pairs; RESP2 sees an array of 2n.
 func AppendMap(b []byte, proto, n int) []byte {
 	if proto >= 3 {
 		return appendHead(b, '%', int64(n))
@@ -78,7 +76,7 @@ func AppendMap(b []byte, proto, n int) []byte {
 	return appendHead(b, '*', int64(2*n))
 }
 
-// AppendSet appends the head of a set of n elements; RESP2 sees an array.
+// AppendSet appends the header of a set of n elements; RESP2 sees an array.
 func AppendSet(b []byte, proto, n int) []byte {
 	if proto >= 3 {
 		return appendHead(b, '~', int64(n))
@@ -86,7 +84,7 @@ func AppendSet(b []byte, proto, n int) []byte {
 	return appendHead(b, '*', int64(n))
 }
 
-// AppendPush appends the head of a push of n elements; RESP2 sees an array.
+// AppendPush appends the header of a push of n elements; RESP2 sees an array.
 func AppendPush(b []byte, proto, n int) []byte {
 	if proto >= 3 {
 		return appendHead(b, '>', int64(n))
@@ -150,8 +148,13 @@ func AppendRequest(b []byte, args [][]byte) []byte {
 }
 
 func appendHead(b []byte, kind byte, v int64) []byte {
-	if v >= 0 && v < 10 {
-		return append(b, kind, byte('0'+v), '\r', '\n')
+	switch u := uint64(v); {
+	case u < 10:
+		return append(b, kind, byte('0'+u), '\r', '\n')
+	case u < 100:
+		return append(b, kind, byte('0'+u/10), byte('0'+u%10), '\r', '\n')
+	case u < 1000:
+		return append(b, kind, byte('0'+u/100), byte('0'+u/10%10), byte('0'+u%10), '\r', '\n')
 	}
 	b = append(b, kind)
 	b = strconv.AppendInt(b, v, 10)

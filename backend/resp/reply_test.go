@@ -127,8 +127,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var r Replies
 		if n, err := r.Next(b); err == nil && n > 0 {
-			// What is a whole reply to the one is one to the other, unless
-			// its texts are not what they claim to be.
+			// Parse must not panic on a reply that Next accepts. It may still reject the contents.
 			_, _ = Parse(b[:n])
 		}
 		_, _ = Parse(b)

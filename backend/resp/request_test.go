@@ -54,7 +54,7 @@ func TestRequestsInPiecesOfAnySize(t *testing.T) {
 	}
 }
 
-// A request can be left out from any point on at which it is not whole.
+// A request can be skipped from any point at which it is incomplete.
 func TestSkip(t *testing.T) {
 	const skipped = "*3\r\n$4\r\nMSET\r\n$10\r\n0123456789\r\n$11\r\n*1\r\n$1\r\nx\r\n\r\n"
 	const next = "*1\r\n$4\r\nPING\r\n"
@@ -145,7 +145,7 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 	}
 }
 
-// A large request in small reads must not be looked at from its start again.
+// A large request that arrives in small reads must not be rescanned.
 func TestLargeRequestIsLinear(t *testing.T) {
 	const args = 200_000
 	var b bytes.Buffer

@@ -1,10 +1,9 @@
 package resp
 
-// SplitArgs splits a line into arguments as redis-cli, inline requests and
-// redis.conf do (sds.c, sdssplitargs): blanks separate, "double quotes" take
-// \n \r \t \b \a \\ \" and \xHH, 'single quotes' take \'. It reports false
-// when a quote is not closed or is followed by something other than a blank.
-// The arguments are copies where they had quotes and alias line otherwise.
+// SplitArgs splits a line into arguments as redis-cli, inline requests and redis.conf do (sds.c,
+// sdssplitargs): spaces separate, "double quotes" take \n \r \t \b \a \\ \" and \xHH, 'single quotes' take
+// \'. It reports false when a quote is not closed or is followed by something other than a space. The
+// arguments are copies where they had quotes and alias line otherwise.
 func SplitArgs(line []byte) ([][]byte, bool) {
 	var args [][]byte
 	for i := 0; ; {
@@ -67,8 +66,8 @@ func splitQuoted(arg, line []byte, i int) ([]byte, int, bool) {
 	return nil, 0, false
 }
 
-// appendEscape appends what the escape whose letter stands at i means and
-// returns the index of its last byte.
+// appendEscape appends the byte for the escape sequence whose letter is at i, and returns the index of the
+// sequence's last byte.
 func appendEscape(arg, line []byte, i int) ([]byte, int) {
 	switch c := line[i]; c {
 	case 'n':

@@ -13,7 +13,7 @@ type Value struct {
 	Kind  byte
 	Null  bool
 	Int   int64
-	Text  string // of strings, errors, doubles, big numbers; "txt:…" of verbatim ones without its prefix
+	Text  string // content of a string, error, double or big number; a verbatim string without its "txt:" prefix
 	Elems []Value
 }
 
@@ -30,11 +30,11 @@ func (v Value) Err() error {
 	return nil
 }
 
-// Bool reports whether the value is a truth: a RESP3 true, an integer other than
-// 0, or the text OK.
+// Bool reports whether the value means true: a RESP3 true, an integer other than 0, or the text OK.
 func (v Value) Bool() bool { return v.Int != 0 || v.Text == "OK" }
 
-// Pairs returns a map, or a flat array of alternating names and values, by name.
+// Pairs converts a RESP3 map, or a flat array of alternating names and values, to a Go map keyed by
+// name.
 func (v Value) Pairs() map[string]Value {
 	m := make(map[string]Value, len(v.Elems)/2)
 	for i := 0; i+1 < len(v.Elems); i += 2 {
@@ -57,13 +57,13 @@ func (v Value) Strings() []string {
 
 var errShort = errors.New("resp: the reply is not complete")
 
-// Parse reads the reply that buf holds, for which Replies.Next reported its
-// length. It copies every text. Attributes are dropped. It is for small
-// replies; a proxy forwards without it.
+// Parse decodes buf, which must hold exactly one complete reply, as delimited by Replies.Next. It
+// copies all strings and drops RESP3 attributes. Parse is meant for small replies; the proxy forwards
+// replies to clients without parsing them.
 func Parse(buf []byte) (Value, error) {
 	v, rest, err := parseValue(buf, 0)
 	if err == nil && len(rest) > 0 {
-		err = ProtocolError("bytes behind the reply")
+		err = ProtocolError("unexpected bytes after the reply")
 	}
 	return v, err
 }

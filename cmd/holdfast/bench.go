@@ -17,11 +17,11 @@ import (
 	"holdfast/cmd/internal/load"
 )
 
-// benchOptions are the flags of bench, named as redis-benchmark's where that has them.
+// benchOptions are the flags of bench. They use redis-benchmark's names where it has an equivalent.
 type benchOptions struct {
 	host     string
 	port     int
-	password string
+	password passwordFlags
 	load     load.Options
 	tests    string
 	mix      bool
@@ -32,51 +32,53 @@ func benchCommand() *cobra.Command {
 	o := new(benchOptions)
 	cmd := &cobra.Command{
 		Use:   "bench [flags] [COMMAND [ARG …]]",
-		Short: "Load a server and print its throughput and latencies",
-		Long: `Bench runs the tests of redis-benchmark, and takes those of its flags that are listed
-below. With --rate it sends requests at fixed times, whether or not earlier ones
-were answered, and measures latency from the time at which a request was due.
+		Short: "Measure a server's throughput and latency",
+		Long: `Bench runs the tests of redis-benchmark and accepts the flags listed below. With --rate
+it sends requests on a fixed schedule, without waiting for earlier replies, and measures
+latency from the time at which each request was due.
 
-Give a COMMAND to measure it instead of the tests. In its arguments __rand_int__ stands
-for a random number below -r, with 12 digits, and __data__ for a payload of -d bytes.`,
+Specify a COMMAND to measure it instead of the tests. In its arguments, __rand_int__ is
+replaced with a random 12-digit number below -r, and __data__ with a payload of -d bytes.`,
 		Example: `  holdfast bench -p 6380 -t set,get -c 50 -n 100000 -P 16
   holdfast bench -p 6380 -t set,get --mix --rate 20000 --duration 10s
   holdfast bench -p 6380 -r 1000 HSET h:__rand_int__ f __data__`,
 		RunE: func(cmd *cobra.Command, args []string) error { return bench(cmd.Context(), o, args) },
 	}
 	f := cmd.Flags()
-	f.SetInterspersed(false) // a command's own dashes are the command's
+	f.SetInterspersed(false) // arguments after the command name are not flags, even if they start with a dash
 	f.Bool("help", false, "help for bench")
-	f.StringVarP(&o.host, "host", "h", "127.0.0.1", "host of the server")
-	f.IntVarP(&o.port, "port", "p", 6380, "port of the server")
-	f.StringVarP(&o.password, "password", "a", "", "password to log in with")
-	f.IntVarP(&o.load.Conns, "clients", "c", 50, "connections")
-	f.Int64VarP(&o.load.Requests, "requests", "n", 100_000, "how many requests each test sends; 0: as many as it can within --duration")
-	f.IntVarP(&o.load.Pipeline, "pipeline", "P", 1, "how many requests each connection sends before it waits for replies")
+	f.StringVarP(&o.host, "host", "h", "127.0.0.1", "server host")
+	f.IntVarP(&o.port, "port", "p", 6380, "server port")
+	o.password.register(f, "password to log in with")
+	f.IntVarP(&o.load.Conns, "clients", "c", 50, "number of connections")
+	f.Int64VarP(&o.load.Requests, "requests", "n", 100_000, "requests per test; 0: as many as possible within --duration")
+	f.IntVarP(&o.load.Pipeline, "pipeline", "P", 1, "pipeline depth of each connection")
 	f.StringVarP(&o.tests, "tests", "t", "", "run only these tests, separated by commas")
-	f.IntVarP(&o.load.DataSize, "size", "d", 3, "bytes in each payload")
-	f.Int64VarP(&o.load.Keyspace, "keyspace", "r", 1, "draw random keys from this many")
-	f.Float64Var(&o.load.Rate, "rate", 0, "requests to send a second, whether or not earlier ones were answered; 0: as fast as replies come")
-	f.DurationVar(&o.load.Duration, "duration", 0, "end each test after this time")
-	f.BoolVar(&o.mix, "mix", false, "mix all tests into one load instead of running them one after the other")
-	f.BoolP("quiet", "q", false, "print one line for each test; this is always done")
-	f.BoolVar(&o.csv, "csv", false, "print comma separated values")
+	f.IntVarP(&o.load.DataSize, "size", "d", 3, "payload size in bytes")
+	f.Int64VarP(&o.load.Keyspace, "keyspace", "r", 1, "number of distinct random keys")
+	f.Float64Var(&o.load.Rate, "rate", 0, "requests per second, sent without waiting for replies; 0: as fast as replies arrive")
+	f.DurationVar(&o.load.Duration, "duration", 0, "time limit for each test")
+	f.BoolVar(&o.mix, "mix", false, "run all tests as one mixed workload")
+	f.BoolP("quiet", "q", false, "print one line for each test (always on)")
+	f.BoolVar(&o.csv, "csv", false, "print CSV")
 	return cmd
 }
 
-// bench runs the tests one after the other, or mixed.
+// bench runs the selected benchmark tests, either one after the other or combined into one workload.
 func bench(ctx context.Context, o *benchOptions, args []string) error {
 	tests, err := o.choose(args)
 	if err != nil {
 		return err
 	}
 	o.load.Addrs = []string{net.JoinHostPort(o.host, strconv.Itoa(o.port))}
-	o.load.Password = o.password
+	if o.load.User, o.load.Password, err = o.password.login(""); err != nil {
+		return err
+	}
 	if o.load.Rate > 0 && o.load.Duration > 0 {
-		o.load.Requests = 0 // the two say how many
+		o.load.Requests = 0 // rate and duration determine the number of requests
 	}
 	if o.load.Requests == 0 && o.load.Duration == 0 {
-		return fmt.Errorf("without -n there must be a --duration")
+		return fmt.Errorf("-n 0 requires --duration, because the benchmark needs either a request count or a time limit")
 	}
 	if o.csv {
 		fmt.Println(`"test","rps","errors","p50_ms","p95_ms","p99_ms","p99.9_ms","max_ms"`)
@@ -95,7 +97,7 @@ func bench(ctx context.Context, o *benchOptions, args []string) error {
 	return nil
 }
 
-// choose lists the loads to run, each a row of ops.
+// choose returns the workloads to run, each as a list of operations.
 func (o *benchOptions) choose(args []string) ([][]load.Op, error) {
 	if len(args) > 0 {
 		return [][]load.Op{{load.Custom(args)}}, nil

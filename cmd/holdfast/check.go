@@ -15,8 +15,7 @@ import (
 	"holdfast/backend/check"
 )
 
-// Exit codes of the checks: 1 is a file that is not valid, 2 one that could not
-// be read at all.
+// Exit statuses of check-rdb and check-aof.
 const (
 	exitBroken     exitStatus = 1
 	exitUnreadable exitStatus = 2
@@ -25,10 +24,12 @@ const (
 func checkRDBCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check-rdb FILE",
-		Short: "Check a snapshot file, and show what is in it",
-		Long: `Check-rdb reads a snapshot file of a node or of a Redis to its end and sums up what
-is in it. Where it is not valid, the offset of the first fault is printed.
-It exits 0 when the file is valid, 1 when it is not, 2 when it cannot be read.`,
+		Short: "Check a snapshot file and summarize its contents",
+		Long: `Check-rdb reads a Holdfast or Redis snapshot and summarizes its contents. If the file
+is corrupt, it prints the offset of the first error.
+
+It exits 0 if the file is valid, 1 if it is corrupt, and 2 if it cannot be read or holds
+a type that Holdfast does not support.`,
 		Example: "  holdfast check-rdb data/n1/dump.rdb",
 		Args:    oneArgument("file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,22 +49,23 @@ func checkAOFCommand() *cobra.Command {
 	var o check.AOFOptions
 	cmd := &cobra.Command{
 		Use:   "check-aof FILE",
-		Short: "Check an append-only file, and show what is in it",
-		Long: `Check-aof reads an append-only file of a node or of a Redis: all files that a
-manifest lists, or a single one. Where one is not valid, the offset of the first
-fault is printed. With --fix the last file is cut behind its last whole command.
-With --truncate-to-timestamp it is cut before what was written later than that
-Unix time in seconds, as far as the file has annotations of the time
-(aof-timestamp-enabled), and the rest is not checked. What is cut off is kept in a
-file beside it. Stop the node first.
-It exits 0 when all is valid, or was cut, 1 when it is not, 2 when a file cannot be
-read.`,
+		Short: "Check an append-only file and summarize its contents",
+		Long: `Check-aof reads a Holdfast or Redis append-only file: either a single file or all files
+listed in a manifest. If one is corrupt, it prints the offset of the first error.
+
+--fix truncates the last file after its last complete command. --truncate-to-timestamp
+removes, without checking it, everything written after the given Unix time; this needs
+timestamps in the file (aof-timestamp-enabled). The removed data is saved in the same
+directory. Stop the node first.
+
+It exits 0 if the files are valid or were truncated, 1 if one is corrupt, and 2 if one
+cannot be read or its snapshot holds a type that Holdfast does not support.`,
 		Example: `  holdfast check-aof --fix data/n1/appendonlydir/appendonly.aof.manifest
   holdfast check-aof --truncate-to-timestamp $(date -d '10 minutes ago' +%s) data/n1/appendonlydir/appendonly.aof.manifest`,
 		Args: oneArgument("file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed(untilFlag) && o.Until <= 0 {
-				return fmt.Errorf("--%s: a Unix time in seconds is above 0", untilFlag)
+				return fmt.Errorf("--%s: expected a Unix time in seconds above 0", untilFlag)
 			}
 			bar := newBar()
 			o.Progress = bar
@@ -73,8 +75,8 @@ read.`,
 			return verdict(cmd, err)
 		},
 	}
-	cmd.Flags().BoolVar(&o.Fix, "fix", false, "cut the last file after its last complete command")
-	cmd.Flags().Int64Var(&o.Until, untilFlag, 0, "cut the last file before the first command that was written after this Unix time in `seconds`")
+	cmd.Flags().BoolVar(&o.Fix, "fix", false, "truncate the last file after its last complete command")
+	cmd.Flags().Int64Var(&o.Until, untilFlag, 0, "truncate the last file before the first command that was written after this Unix time in `seconds`")
 	cmd.MarkFlagsMutuallyExclusive("fix", untilFlag)
 	return cmd
 }
@@ -93,13 +95,16 @@ func verdict(cmd *cobra.Command, err error) error {
 
 func printReport(w io.Writer, r check.Report) {
 	if r.Size == 0 {
-		return // empty, or not to be read
+		return // empty or unreadable
 	}
 	fmt.Fprintf(w, "%s: %d bytes\n", r.File, r.Size)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	if r.Version > 0 {
 		fmt.Fprintf(w, "RDB version %d, written by version %s: %d keys, %d of them expire\n", r.Version, cmp.Or(r.Writer, "unknown"), r.Keys, r.Expires)
 		printCounts(t, "type\tkeys\telements\tbytes\t", r.Types)
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(w, "Warning: %s.\n", warning)
 	}
 	if r.Units > 0 {
 		fmt.Fprintf(w, "%d commands and transactions\n", r.Units)
@@ -115,12 +120,12 @@ func printCounts(t *tabwriter.Writer, head string, counts []check.Count) {
 	t.Flush()
 }
 
-// bar shows how far a file is read, on a terminal only.
+// bar displays the progress of reading a file, if standard error is a terminal.
 type bar struct{ now *progressbar.ProgressBar }
 
 func newBar() *bar { return new(bar) }
 
-// File begins a new bar.
+// File starts a new progress bar for a file of the given size in bytes.
 func (b *bar) File(name string, size int64) {
 	b.end()
 	if info, err := os.Stderr.Stat(); err != nil || info.Mode()&os.ModeCharDevice == 0 {
@@ -130,7 +135,7 @@ func (b *bar) File(name string, size int64) {
 		progressbar.OptionSetDescription(filepath.Base(name)), progressbar.OptionSetWidth(30), progressbar.OptionClearOnFinish())
 }
 
-// Write counts what was read.
+// Write advances the bar by len(p) bytes.
 func (b *bar) Write(p []byte) (int, error) {
 	if b.now != nil {
 		_ = b.now.Add(len(p)) // it can only fail to draw

@@ -11,8 +11,8 @@ import (
 
 const untilFlag = "truncate-to-timestamp"
 
-// printAOF tells of each file what redis-check-aof does, in its words, for the
-// scripts that look for them, and what is in it.
+// printAOF prints the result and a summary for each file. It uses the wording of redis-check-aof, because
+// scripts match it.
 func printAOF(w io.Writer, r check.AOFReport, o check.AOFOptions, err error) {
 	head := "Start checking Old-Style AOF"
 	if r.Manifest {
@@ -24,7 +24,7 @@ func printAOF(w io.Writer, r check.AOFReport, o check.AOFOptions, err error) {
 			fmt.Fprintln(w, "Start to check INCR files.")
 		}
 		printPart(w, file, r.Manifest)
-		switch last := i == len(r.Files)-1; { // the one that has the fault, or was cut
+		switch last := i == len(r.Files)-1; { // only the last file in the report can be corrupt or truncated
 		case last && r.Kept != "":
 			printCut(w, file, r.Kept, o.Until)
 		case !last || err == nil:
@@ -71,10 +71,10 @@ func printCut(w io.Writer, file check.Report, kept string, until int64) {
 	if until != 0 {
 		fmt.Fprint(w, " to timestamp ", until)
 	}
-	fmt.Fprintln(w, "\nWhat was cut off is now in", kept)
+	fmt.Fprintln(w, "\nThe removed data was saved in", kept)
 }
 
-// printFault says where the first fault is, or was.
+// printFault prints the position of the first error.
 func printFault(w io.Writer, r check.AOFReport, err error) {
 	var f *check.Fault
 	if !errors.As(err, &f) || len(r.Files) == 0 {
@@ -82,7 +82,7 @@ func printFault(w io.Writer, r check.AOFReport, err error) {
 	}
 	line, err := f.Line()
 	if err != nil {
-		return // the fault itself is told of
+		return // the caller still reports the corruption itself
 	}
 	size := r.Files[len(r.Files)-1].Size
 	fmt.Fprintf(w, "AOF analyzed: filename=%s, size=%d, ok_up_to=%d, ok_up_to_line=%d, diff=%d\n", filepath.Base(f.File), size, f.Good, line, size-f.Good)

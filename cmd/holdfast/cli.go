@@ -14,22 +14,22 @@ import (
 
 	"holdfast/backend"
 	"holdfast/cmd/internal/cli"
+	"holdfast/conf"
 )
 
 func cliCommand() *cobra.Command {
 	var f cliFlags
 	cmd := &cobra.Command{
 		Use:   "cli [flags] [COMMAND [ARG …]]",
-		Short: "Send one command, or commands from a prompt",
-		Long: `Cli sends a command and prints its reply. Without a command it opens a prompt with
-history, completion and hints or, if standard input is no terminal, reads one command
-from each line. It prints replies as redis-cli does: formatted on a terminal, otherwise
-unformatted. It exits 1 when the reply is an error.
+		Short: "Run a command, or open an interactive prompt",
+		Long: `Cli sends a command and prints the reply. Without a command it opens a prompt with
+history, completion and hints or, if standard input is not a terminal, reads one command
+per line. Like redis-cli, it formats replies on a terminal and prints them raw otherwise.
+It exits 1 if the reply is an error.
 
-Further modes look at a whole server: --scan, --bigkeys, --memkeys, --stat,
---latency; --rdb and --functions-rdb save a snapshot of it, --restore puts it back
-to one, and --replica shows what it sends to replicas; --pipe sends what standard input holds, and --eval a
-script's file.`,
+--scan, --bigkeys, --memkeys, --stat and --latency inspect a server. --rdb and
+--functions-rdb save a snapshot, --restore loads one, and --replica prints the replication
+stream. --pipe sends requests from standard input, and --eval runs a script file.`,
 		Example: `  holdfast cli -p 6380 set abc hahahahah
   holdfast cli -p 26379 sentinel masters
   holdfast cli -u redis://alice:secret@10.0.0.1:6380/2 --scan --pattern 'user:*'
@@ -39,15 +39,15 @@ script's file.`,
   cat requests.txt | holdfast cli --pipe`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.version {
-				fmt.Fprintf(cmd.OutOrStdout(), "redis-cli %s (holdfast %s)\n", backend.RedisVersion, backend.Version)
+				fmt.Fprintf(cmd.OutOrStdout(), "redis-cli %s (holdfast %s)\n", conf.NewestRedisVersion, backend.Version)
 				return nil
 			}
 			err := f.run(cmd.Context(), cmd.Flags(), args)
 			switch {
 			case errors.Is(err, cli.ErrReply):
-				return exitStatus(1) // it was printed
+				return exitStatus(1) // the error reply has been printed
 			case err != nil:
-				return f.tell(err)
+				return f.reportError(err)
 			}
 			return nil
 		},
@@ -56,8 +56,9 @@ script's file.`,
 	return cmd
 }
 
-// tell prints a connection's error as redis-cli does, which scripts look for.
-func (f *cliFlags) tell(err error) error {
+// reportError prints connection errors in redis-cli's format, which scripts match. It returns other errors
+// unchanged.
+func (f *cliFlags) reportError(err error) error {
 	if text := err.Error(); !strings.HasPrefix(text, "Could not connect") && !strings.HasPrefix(text, "Error: ") {
 		return err
 	}
@@ -65,7 +66,7 @@ func (f *cliFlags) tell(err error) error {
 	return exitStatus(1)
 }
 
-// run chooses what the flags ask for.
+// run executes the mode that the flags select.
 func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string) error {
 	o, err := f.options(flags)
 	if err != nil {
@@ -111,11 +112,12 @@ func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string)
 	return c.Script(ctx, os.Stdin)
 }
 
-// fill puts what -x and -X read from in into the command.
+// fill implements -x and -X, which take an argument from standard input. With -x, the reader's
+// contents are appended to args. With -X, they replace each argument that equals the tag.
 func (f *cliFlags) fill(args []string, in io.Reader) ([]string, error) {
 	switch {
 	case f.last && f.tag != "":
-		return nil, errors.New("-x and -X cannot be combined: each says where standard input goes")
+		return nil, errors.New("-x and -X cannot be combined: both read standard input")
 	case !f.last && f.tag == "":
 		return args, nil
 	}
@@ -138,15 +140,15 @@ func (f *cliFlags) fill(args []string, in io.Reader) ([]string, error) {
 	return args, nil
 }
 
-// every is --interval, or otherwise when that was not given.
-func (f *cliFlags) every(otherwise time.Duration) time.Duration {
+// every returns --interval, or fallback if it is not set.
+func (f *cliFlags) every(fallback time.Duration) time.Duration {
 	if f.interval == 0 {
-		return otherwise
+		return fallback
 	}
 	return time.Duration(f.interval * float64(time.Second))
 }
 
-// isTerminal reports whether somebody looks at the file.
+// isTerminal reports whether f is a terminal.
 func isTerminal(f *os.File) bool {
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !strings.HasSuffix(f.Name(), os.DevNull)

@@ -9,7 +9,7 @@ import (
 	"holdfast/conf"
 )
 
-// completeDirectives completes the arguments of a part's command: the name of a file, or a directive
+// completeDirectives completes the arguments of a component's command: the name of a file, or a directive
 // and its value.
 func completeDirectives(name string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -31,17 +31,17 @@ func completeDirectives(name string) cobra.CompletionFunc {
 	}
 }
 
-// valuesOf lists the words that the last argument may be followed by, if that is a directive which
-// takes only some.
+// valuesOf returns the values to offer in shell completion when the last of args is the flag of a
+// boolean or enumerated directive, and nil otherwise. name is "node", "sentinel" or "proxy".
 func valuesOf(name string, args []string) []string {
 	if len(args) == 0 {
 		return nil
 	}
 	key, isFlag := strings.CutPrefix(args[len(args)-1], "--")
 	if words := strings.SplitN(key, ".", 3); len(words) == 3 {
-		key = words[0] + "." + words[2] // without the group's name
+		key = words[0] + "." + words[2] // turn monitor.GROUP.KEY into monitor.KEY
 	}
-	d := conf.Lookup(partOf[name], key)
+	d := conf.Lookup(componentOf[name], key)
 	switch {
 	case !isFlag || d == nil:
 		return nil
@@ -51,7 +51,8 @@ func valuesOf(name string, args []string) []string {
 	return d.Enum
 }
 
-// completeUp completes the flags of up itself.
+// completeUp provides shell completion for the flags of `holdfast up`, excluding the directives that
+// it passes on to the components.
 func completeUp(_ *cobra.Command, _ []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if !strings.HasPrefix(typed, "-") {
 		return nil, cobra.ShellCompDirectiveDefault

@@ -10,10 +10,9 @@ import (
 	"holdfast/backend"
 )
 
-// noteCrashes writes into the log that a signal of the kind that ends a broken
-// process has come from outside, in the words that tools look for, and lets it
-// take its course: Go then prints every goroutine's stack to standard error.
-func noteCrashes(log *slog.Logger) (stop func()) {
+// logCrashes logs fatal signals sent by another process, in the wording that Redis tools expect. It then
+// raises the signal again, so that the Go runtime prints all goroutine stacks to standard error.
+func logCrashes(log *slog.Logger) (stop func()) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGABRT, syscall.SIGSEGV, syscall.SIGBUS, syscall.SIGFPE, syscall.SIGILL)
 	go func() {

@@ -19,11 +19,11 @@ func drillCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "drill",
-		Short: "Break a part of a running group under load and report what clients saw",
-		Long: `Drill loads the group that "holdfast up" runs in a directory through its proxies,
-breaks the part, waits until the group is whole again, and reads everything
-back. It reports the pause, errors by kind, and lost and doubled writes, and
-exits 1 when a write was lost, doubled, or found where it must not be.`,
+		Short: "Inject a failure into a group under load and report its effect on clients",
+		Long: `Drill sends load through the proxies of a group started by "holdfast up", injects a
+failure, waits for the group to recover, and reads all data back. It reports the pause,
+errors by kind, and lost and duplicated writes. It exits 1 if a write was lost,
+duplicated, or is present although it must not be.`,
 		Example: `  holdfast up --down-after-milliseconds 1000 &
   holdfast drill kill-master --runs 10`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -37,10 +37,10 @@ exits 1 when a write was lost, doubled, or found where it must not be.`,
 	f := cmd.PersistentFlags()
 	f.StringVar(&o.Dir, "dir", up.Defaults().Dir, "directory of the running group")
 	login.register(f)
-	f.IntVar(&o.Writers, "writers", 16, "how many connections, over all proxies")
-	f.IntVar(&o.Pipeline, "pipeline", 1, "how many requests each connection sends before it waits for replies")
-	f.Float64Var(&o.Reads, "reads", 0.2, "share of the requests that are reads")
-	f.IntVar(&o.Runs, "runs", 1, "how often to repeat the drill")
+	f.IntVar(&o.Writers, "writers", 16, "total number of connections to the proxies")
+	f.IntVar(&o.Pipeline, "pipeline", 1, "pipeline depth of each connection")
+	f.Float64Var(&o.Reads, "reads", 0.2, "fraction of requests that are reads")
+	f.IntVar(&o.Runs, "runs", 1, "number of runs")
 	f.DurationVar(&o.Duration, "duration", time.Second, "how long to load the group before the failure, and again after it has recovered")
 	f.DurationVar(&o.Deadline, "deadline", time.Minute, "how long to wait for the group to recover")
 	f.BoolVar(&asJSON, "json", false, "print a JSON object for each run")
@@ -72,14 +72,14 @@ func runDrill(cmd *cobra.Command, o *drill.Options, asJSON bool) error {
 		row = func(out *drill.Outcome) { json.NewEncoder(os.Stdout).Encode(out) }
 	}
 	o.Waits = func(missing error) {
-		fmt.Fprintf(os.Stderr, "waiting until the group is whole: %v\n", missing)
+		fmt.Fprintf(os.Stderr, "waiting until the group is fully available: %v\n", missing)
 	}
 	all, err := drill.Run(cmd.Context(), *o, row)
 	if !asJSON {
 		drill.PrintSummary(os.Stdout, all)
 	}
 	if errors.Is(err, drill.ErrDirty) {
-		return exitStatus(1) // the report has said it
+		return exitStatus(1) // the summary has the details
 	}
 	return err
 }

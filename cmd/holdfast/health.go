@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -15,47 +16,79 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/status"
 	"holdfast/cmd/internal/view"
 )
 
 func healthCommand() *cobra.Command {
 	var timeout time.Duration
 	var login client.Options
-	var onlyAlive bool
+	var password passwordFlags
+	var onlyAlive, askReady bool
 	cmd := &cobra.Command{
 		Use:   "health ADDR",
-		Short: "Check a node, sentinel or proxy: exit 0 when it works, else 1",
-		Long: `Health checks a node, a sentinel or a proxy. It exits 0 when that one works. Otherwise it
-prints what is wrong and what to do, and exits 1. These count as working:
+		Short: "Check the health of a node, sentinel or proxy",
+		Long: `Health exits 0 if the component at ADDR is healthy. Otherwise it prints the problem and
+how to resolve it, and exits 1. A component is healthy under these conditions:
 
-  a node      that answers PING, also while it waits for its group: it may have data
-              that no other node has, and a restart could lose it
-  a sentinel  that could lead a failover, and none of whose groups waits for an operator
-  a proxy     that reaches a master which serves
+  node      It answers PING, even while waiting for its group: it may hold the only
+            copy of some data, which a restart could lose.
+  sentinel  It could lead a failover, and none of its groups needs an operator.
+  proxy     It can reach a master that is serving.
 
-A process that is loading, or asks for a password, counts as working too. A container can
-use this command as its HEALTHCHECK. With --alive every process that answers counts as
-working, a proxy without a master too.`,
+A process that is loading or requires a password also counts as healthy. With --alive,
+any process that responds does, including a proxy without a master. The command is
+suitable as a container's HEALTHCHECK.
+
+With --ready, ADDR is the component's admin address, and the command reports /readyz:
+whether a rolling update may go on to the next process.`,
 		Example: "  holdfast health 127.0.0.1:6380",
 		Args:    oneArgument("address"),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
+			if askReady {
+				return ready(ctx, args[0])
+			}
 			if onlyAlive {
 				return alive(ctx, args[0])
+			}
+			if login.User, login.Password, err = password.login(login.User); err != nil {
+				return err
 			}
 			return health(ctx, cmd.OutOrStdout(), args[0], login)
 		},
 	}
-	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "give up after this time")
+	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "time limit for the check")
 	cmd.Flags().StringVar(&login.User, "user", "", "user to log in as")
-	cmd.Flags().StringVarP(&login.Password, "password", "a", "", "password to log in with")
-	cmd.Flags().BoolVar(&onlyAlive, "alive", false, "check only that the process answers, also if the group has no master")
+	password.register(cmd.Flags(), "password to log in with")
+	cmd.Flags().BoolVar(&onlyAlive, "alive", false, "check only that the process responds, even if the group has no master")
+	cmd.Flags().BoolVar(&askReady, "ready", false, "check readiness instead, at the admin address")
+	cmd.MarkFlagsMutuallyExclusive("alive", "ready")
 	return cmd
 }
 
-// alive reports why the process at addr does not answer, or nil. It asks with QUIT, which needs neither a
-// password nor a master, and which CLIENT PAUSE does not hold.
+// ready returns an error unless /readyz at the admin address addr answers 200.
+func ready(ctx context.Context, addr string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+	if err != nil {
+		return fmt.Errorf("%q is not an address of the form host:port: %w", addr, err)
+	}
+	direct := http.Transport{DisableKeepAlives: true} // unlike the default transport, it ignores HTTP_PROXY
+	res, err := direct.RoundTrip(req)
+	if err != nil {
+		return fmt.Errorf("%s does not answer over HTTP (--ready needs the component's admin address): %w", addr, err)
+	}
+	defer res.Body.Close()
+	if res.StatusCode == http.StatusOK {
+		return nil
+	}
+	reason, _ := io.ReadAll(io.LimitReader(res.Body, 4<<10))
+	return fmt.Errorf("%s is not ready: %s", addr, strings.TrimSpace(string(reason)))
+}
+
+// alive returns an error if the process at addr does not respond. It sends QUIT, which needs neither a
+// password nor a master and is not delayed by CLIENT PAUSE.
 func alive(ctx context.Context, addr string) error {
 	conn, err := client.Dial(ctx, addr, client.Options{})
 	if err != nil {
@@ -68,12 +101,12 @@ func alive(ctx context.Context, addr string) error {
 	return nil
 }
 
-// health reports why the part at addr does not do its work, or nil. An error reply to a
-// question is a sign of life; one to the password is a mistake of who asks.
+// health returns an error if the component at addr is unhealthy. An error reply to a query still shows that
+// the component is alive, but a rejected login fails the check.
 func health(ctx context.Context, out io.Writer, addr string, login client.Options) error {
 	conn, err := client.Dial(ctx, addr, login)
 	if refused, is := errors.AsType[resp.Error](err); is {
-		return fmt.Errorf("%s refuses the login as %s: %w; --user and --password name another", addr, cmp.Or(login.User, "the default user"), refused)
+		return fmt.Errorf("%s refuses the login as %s: %w; check --user and --password", addr, cmp.Or(login.User, "the default user"), refused)
 	}
 	if err != nil {
 		return fmt.Errorf("%s does not answer: %w", addr, err)
@@ -82,12 +115,12 @@ func health(ctx context.Context, out io.Writer, addr string, login client.Option
 	if _, err = conn.Do(ctx, "PING"); conn.Broken() != nil {
 		return fmt.Errorf("%s accepted the connection but did not answer PING: %w", addr, err)
 	}
-	role, _ := conn.Do(ctx, "ROLE") // a proxy has the master answer it
+	role, _ := conn.Do(ctx, "ROLE") // a proxy forwards ROLE to the master
 	if conn.Broken() != nil {
 		return fmt.Errorf("%s answers, but reaches no master: `holdfast status` shows what the group waits for", addr)
 	}
 	switch {
-	case strings.HasPrefix(role.Text, "UNAVAILABLE "): // its hold-timeout is shorter than --timeout
+	case strings.HasPrefix(role.Text, "UNAVAILABLE "): // a proxy gave up waiting for a master, because its hold-timeout is shorter than --timeout
 		return fmt.Errorf("%s answers, but reaches no master: %s", addr, role.Text)
 	case len(role.Elems) == 2 && role.Elems[0].Text == "sentinel":
 		return errors.Join(healthOfGroups(ctx, conn, role.Elems[1].Elems), healthOfSentinel(ctx, out, conn))
@@ -97,15 +130,16 @@ func health(ctx context.Context, out io.Writer, addr string, login client.Option
 	return nil
 }
 
-// healthOfServer prints the conditions of a node or a proxy. Only a proxy fails for its problems: to
-// restart a node could lose data.
+// healthOfServer prints the problems and notices that a node or proxy reports in INFO. Only a proxy's
+// problems fail the check, because a failed check may cause a restart, and restarting a node could
+// lose data.
 func healthOfServer(ctx context.Context, out io.Writer, conn *client.Conn) error {
 	info, _ := view.InfoOf(ctx, conn, "INFO", protocol.ProxySection)
 	ofProxy := protocol.ParseConditions(info)
 	if err := ofProxy.Err(); err != nil {
 		return err
 	}
-	info, _ = view.InfoOf(ctx, conn, "INFO", "replication") // through a proxy, the master's
+	info, _ = view.InfoOf(ctx, conn, "INFO", "replication") // a proxy returns the master's replication section
 	if waits := info["holdfast_waits_for"]; waits != "" {
 		fmt.Fprintf(out, "%s answers, but waits: %s\n", conn.Addr(), waits)
 	}
@@ -113,8 +147,8 @@ func healthOfServer(ctx context.Context, out io.Writer, conn *client.Conn) error
 	return nil
 }
 
-// healthOfSentinel prints the conditions that a sentinel reports. It fails for its own disk, and not for
-// the problems of nodes, which it is needed to resolve.
+// healthOfSentinel prints the conditions that a sentinel reports. A failure of its own disk fails the check.
+// Problems of nodes do not, because the sentinel is needed to resolve them.
 func healthOfSentinel(ctx context.Context, out io.Writer, conn *client.Conn) error {
 	info, _ := view.InfoOf(ctx, conn, "INFO", "sentinel")
 	all := protocol.ParseConditions(info)
@@ -129,15 +163,15 @@ func healthOfSentinel(ctx context.Context, out io.Writer, conn *client.Conn) err
 
 func printConditions(out io.Writer, all protocol.Conditions) {
 	for _, c := range all {
-		fmt.Fprintf(out, "%s: %s\n", label(c), c.Text)
+		fmt.Fprintf(out, "%s: %s\n", status.Label(c), c.Text)
 	}
 }
 
-// startsWithin is the time that the sentinels of a group may take to start one after the
-// other, each once the one before is well.
-const startsWithin = 30 // seconds
+// startupGrace is how long a new sentinel counts as healthy without a leader. It lets an orchestrator start
+// the sentinels in sequence, waiting for each to pass its health check.
+const startupGrace = 30 // seconds
 
-// healthOfGroups returns what a sentinel says of the groups that it watches.
+// healthOfGroups returns an error if SENTINEL CKQUORUM fails for any monitored group.
 func healthOfGroups(ctx context.Context, conn *client.Conn, groups []resp.Value) error {
 	var problems []string
 	for _, g := range groups {
@@ -152,15 +186,15 @@ func healthOfGroups(ctx context.Context, conn *client.Conn, groups []resp.Value)
 	if len(problems) == 0 {
 		return nil
 	}
-	if info, err := view.InfoOf(ctx, conn, "INFO"); err == nil && starts(info) {
+	if info, err := view.InfoOf(ctx, conn, "INFO"); err == nil && isStarting(info) {
 		return nil
 	}
 	return errors.New(strings.Join(problems, "\n"))
 }
 
-// starts reports whether a sentinel has just been started and has had no leader since.
-func starts(info map[string]string) bool {
+// isStarting reports whether a sentinel has just been started and has had no leader since.
+func isStarting(info map[string]string) bool {
 	up, _ := strconv.Atoi(info["uptime_in_seconds"])
 	leaderless, err := strconv.Atoi(info["holdfast_raft_leaderless_seconds"])
-	return err == nil && up < startsWithin && leaderless >= up-1
+	return err == nil && up < startupGrace && leaderless >= up-1
 }

@@ -14,16 +14,15 @@ import (
 	"holdfast/conf"
 )
 
-// Redis has one level more than slog: verbose, between debug and notice.
+// levelVerbose is Redis's "verbose" log level, between debug and notice. slog has no equivalent.
 const levelVerbose = slog.Level(-2)
 
-// openLog makes the logger that cfg asks for. role is Redis's letter for what
-// the process is at the moment (M, S, X …). Levels follow CONFIG SET loglevel,
-// because level is asked for every line.
+// openLog creates the logger that cfg describes. role returns the process's current role letter in Redis's
+// log format (M, S, X …). level is called for every line, so CONFIG SET loglevel applies immediately.
 func openLog(cfg *conf.Common, role func() byte, level func() string) (*slog.Logger, io.Closer, error) {
 	var out io.WriteCloser = nopCloser{os.Stdout}
 	if cfg.LogFile != "" {
-		f, err := os.OpenFile(cfg.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+		f, err := openLogFile(cfg.LogFile)
 		if err != nil {
 			return nil, nil, fmt.Errorf("cannot open the logfile: %w", err)
 		}
@@ -40,7 +39,7 @@ type nopCloser struct{ io.Writer }
 
 func (nopCloser) Close() error { return nil }
 
-// levelFunc is the least level to log, by the name that loglevel has now.
+// levelFunc returns the current value of the loglevel directive.
 type levelFunc func() string
 
 // Level implements slog.Leveler.
@@ -64,12 +63,12 @@ func (f levelFunc) Level() slog.Level {
 //
 // Attributes follow the message as name=value.
 type redisHandler struct {
-	mu    *sync.Mutex // one line at a time, shared by all handlers of one log
+	mu    *sync.Mutex // serializes writes to out; shared by all handlers of one log
 	out   io.Writer
 	role  func() byte
 	level slog.Leveler
-	group string // dotted, in front of the names
-	attrs string // of With, formatted
+	group string // prefix of attribute names, such as "a.b."
+	attrs string // formatted attributes from WithAttrs
 }
 
 // Enabled implements slog.Handler.
@@ -95,7 +94,7 @@ func (h *redisHandler) Handle(_ context.Context, r slog.Record) error {
 	return err
 }
 
-// levelMark is Redis's sign of a level.
+// levelMark returns the character that marks a level in Redis's log format.
 func levelMark(l slog.Level) byte {
 	switch {
 	case l >= slog.LevelWarn:

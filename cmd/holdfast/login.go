@@ -8,36 +8,44 @@ import (
 	"github.com/spf13/pflag"
 
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
 )
 
-// loginFlags are those of commands that ask all parts of a group: -a as in redis-cli, and the directives by which a
-// proxy logs in to the nodes and to the sentinels.
+// loginFlags are the credentials of commands that query a whole group: -a as in redis-cli, and flags named
+// after the directives with which a proxy logs in to nodes and sentinels.
 type loginFlags struct {
-	password                   string
+	password                   passwordFlags
 	authUser, authPass         string
 	sentinelUser, sentinelPass string
 }
 
 func (l *loginFlags) register(f *pflag.FlagSet) {
-	f.StringVarP(&l.password, "password", "a", os.Getenv("REDISCLI_AUTH"), "password of the nodes, sentinels and proxies; default: the environment variable REDISCLI_AUTH")
-	f.Lookup("password").DefValue = "" // the help must not show it
+	l.password.register(f, "password of the nodes, sentinels and proxies")
 	f.StringVar(&l.authUser, "auth-user", "", "ACL user for logging in to the nodes and proxies; default: the default user")
-	f.StringVar(&l.authPass, "auth-pass", "", "password for logging in to the nodes and proxies; default: that of --password")
+	f.StringVar(&l.authPass, "auth-pass", "", "password for logging in to the nodes and proxies; default: HOLDFAST_AUTH_PASS, or that of --password")
 	f.StringVar(&l.sentinelUser, "sentinel-user", "", "ACL user for logging in to the sentinels; default: the default user")
-	f.StringVar(&l.sentinelPass, "sentinel-pass", "", "password for logging in to the sentinels; default: that of --password")
+	f.StringVar(&l.sentinelPass, "sentinel-pass", "", "password for logging in to the sentinels; default: HOLDFAST_SENTINEL_PASS, or that of --password")
 }
 
-// access returns how to ask the parts. What a flag says goes before the proxy's file.
+// access returns the credentials for nodes and sentinels. Flags override the proxy's configuration file.
 func (l *loginFlags) access(file view.Access) (view.Access, error) {
+	password, err := l.password.read()
+	if err != nil {
+		return file, err
+	}
+	if l.password == (passwordFlags{}) {
+		l.authPass = cmp.Or(l.authPass, os.Getenv(conf.Variable("auth-pass")))
+		l.sentinelPass = cmp.Or(l.sentinelPass, os.Getenv(conf.Variable("sentinel-pass")))
+	}
 	a := file
-	if l.password != "" {
-		a.Nodes = view.Login{Password: l.password}
+	if password != "" {
+		a.Nodes = view.Login{Password: password}
 	}
 	if l.authUser+l.authPass != "" {
-		a.Nodes = l.named(l.authUser, l.authPass, file.Nodes)
+		a.Nodes = loginOver(l.authUser, cmp.Or(l.authPass, password), file.Nodes)
 	}
 	if l.sentinelUser+l.sentinelPass != "" || file.Sentinels.Password == "" {
-		a.Sentinels = l.named(l.sentinelUser, l.sentinelPass, file.Sentinels)
+		a.Sentinels = loginOver(l.sentinelUser, cmp.Or(l.sentinelPass, password), file.Sentinels)
 	}
 	switch {
 	case l.authUser != "" && a.Nodes.Password == "":
@@ -48,6 +56,8 @@ func (l *loginFlags) access(file view.Access) (view.Access, error) {
 	return a, nil
 }
 
-func (l *loginFlags) named(user, password string, file view.Login) view.Login {
-	return view.Login{User: cmp.Or(user, file.User), Password: cmp.Or(password, l.password, file.Password)}
+// loginOver returns a login with the given user and password. Where either is empty, it uses the value
+// from the configuration file.
+func loginOver(user, password string, file view.Login) view.Login {
+	return view.Login{User: cmp.Or(user, file.User), Password: cmp.Or(password, file.Password)}
 }

@@ -1,9 +1,7 @@
-// Command holdfast is the whole of Holdfast: the node, the sentinel, the proxy
-// and the tools around them.
+// Command holdfast runs a node, a sentinel or a proxy, and provides the tools to operate them.
 //
-// Each subcommand is one thin file here. A part's file loads its configuration,
-// opens its log, assembles the part and waits for a signal or its end; what the
-// part does lives in its own package, which knows no file and no signal.
+// Each subcommand has a small file here. For a component, it loads the configuration, opens the log, creates
+// the component and handles signals. The component's logic is in its own package.
 package main
 
 import (
@@ -12,14 +10,20 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/child"
+	"holdfast/conf"
 )
 
-func main() { os.Exit(run(os.Args[1:])) }
+func main() {
+	argv.Hide()
+	os.Exit(run(os.Args[1:]))
+}
 
 // run is main without the exit, so that deferred functions run. The first SIGINT or SIGTERM
 // cancels the context, on which every subcommand stops cleanly. A second signal kills the
@@ -41,12 +45,12 @@ func run(args []string) int {
 	case errors.As(err, &status):
 		return int(status)
 	}
-	fmt.Fprintln(os.Stderr, "holdfast:", err)
+	fmt.Fprintln(os.Stderr, "holdfast:", conf.HideURLPasswords(err.Error()))
 	return 1
 }
 
-// exitStatus ends the program with that status and without a message: the subcommand has
-// printed one.
+// exitStatus is an error that makes the program exit with this value as its exit code. No message is
+// printed, because the subcommand has already printed its own.
 type exitStatus int
 
 func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
@@ -54,12 +58,13 @@ func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "holdfast",
-		Short: "One Redis endpoint that does not go down",
-		Long: `Holdfast gives an application one Redis endpoint that does not go down.
+		Short: "A highly available Redis endpoint",
+		Long: `Holdfast gives an application one Redis endpoint that stays up when the master fails.
 
-A group has three kinds of processes: nodes hold the data, sentinels watch the nodes
+A group has three kinds of components: nodes store the data, sentinels monitor the nodes
 and agree on the master, and clients connect to a proxy.
-"holdfast up" starts a whole group on this machine.`,
+"holdfast up" starts a whole group on this machine; "holdfast serve" runs one machine
+of a group in production.`,
 		Version:       versionText(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -70,12 +75,13 @@ and agree on the master, and clients connect to a proxy.
 	return root
 }
 
-// seeHelp adds to a usage error where to find the help.
+// seeHelp appends a pointer to --help to a usage error.
 func seeHelp(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 }
 
-// oneArgument is the Args of a command that takes exactly one, and says which.
+// oneArgument returns a validator that requires exactly one positional argument. Its parameter
+// describes that argument in the error message, for example "file".
 func oneArgument(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
@@ -85,7 +91,7 @@ func oneArgument(what string) cobra.PositionalArgs {
 	}
 }
 
-// noArguments is the Args of a command that takes flags alone.
+// noArguments rejects positional arguments.
 func noArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -93,19 +99,33 @@ func noArguments(cmd *cobra.Command, args []string) error {
 	return seeHelp(cmd, fmt.Errorf("%s takes flags only, not the argument %q", cmd.Name(), args[0]))
 }
 
-// subcommands lists them in the order of the help.
+// refuseURLs returns an error if one of the addresses is a URL. A report would show its password.
+func refuseURLs(addrs []string) error {
+	for _, addr := range addrs {
+		if strings.Contains(addr, "://") {
+			return fmt.Errorf("%s is a URL: give host:port, and the password with --password-file", addr)
+		}
+	}
+	return nil
+}
+
+// subcommands returns all subcommands of holdfast.
 func subcommands() []*cobra.Command {
 	return []*cobra.Command{
 		nodeCommand(),
 		sentinelCommand(),
 		proxyCommand(),
 		upCommand(),
+		serveCommand(),
+		removeCommand(),
 		statusCommand(),
+		reloadCommand(),
 		drillCommand(),
 		cliCommand(),
 		benchCommand(),
 		checkRDBCommand(),
 		checkAOFCommand(),
+		checkServerCommand(),
 		resetGroupIDCommand(),
 		healthCommand(),
 		versionCommand(),

@@ -12,7 +12,8 @@ import (
 	"holdfast/backend"
 )
 
-// manCommand writes the manual pages of all commands, for packages. The help does not show it.
+// manCommand returns the hidden subcommand that writes the manual pages of all commands, for use in
+// building distribution packages.
 func manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "man DIR",
@@ -42,13 +43,13 @@ func listedCommands(cmd *cobra.Command) []*cobra.Command {
 	return all
 }
 
-// pageName is holdfast-node for "holdfast node".
+// pageName returns the name of a command's manual page, such as holdfast-node for "holdfast node".
 func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
-// page is a manual page in the making, in the language of man(7).
+// page builds a manual page in man(7) format.
 type page struct{ bytes.Buffer }
 
-// manPage is the manual page of a command, made of what its help says.
+// manPage renders a command's help as a manual page.
 func manPage(cmd *cobra.Command) []byte {
 	p := new(page)
 	fmt.Fprintf(p, ".TH %s 1 \"\" \"Holdfast %s\" Holdfast\n", strings.ToUpper(roff(pageName(cmd))), backend.Version)
@@ -80,7 +81,8 @@ func manPage(cmd *cobra.Command) []byte {
 
 func (p *page) section(title string) { fmt.Fprintf(p, ".SH %s\n", title) }
 
-// text writes paragraphs. Indented ones, which are tables and examples, keep their lines.
+// text writes the paragraphs of s to the page. Indented paragraphs, which are tables and examples,
+// keep their line breaks.
 func (p *page) text(s string) {
 	for i, paragraph := range strings.Split(s, "\n\n") {
 		if i > 0 {
@@ -94,14 +96,14 @@ func (p *page) text(s string) {
 	}
 }
 
-// item writes a term and, indented, what it means.
+// item writes a term and its indented description.
 func (p *page) item(term, meaning string) {
 	fmt.Fprintf(p, ".TP\n\\fB%s\\fR\n%s\n", roff(term), roff(meaning))
 }
 
-// directives lists what the file and the flags of a part may set.
+// directives writes the DIRECTIVES section if command runs a component.
 func (p *page) directives(command string) {
-	if partOf[command] == 0 {
+	if componentOf[command] == 0 {
 		return
 	}
 	p.section("DIRECTIVES")
@@ -110,7 +112,7 @@ func (p *page) directives(command string) {
 	}
 }
 
-// roffSigns are the characters that man(7) would read as commands or print as typographic signs.
-var roffSigns = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`, "\n.", "\n\\&.")
+// roffEscaper escapes the characters that man(7) would interpret as commands or typeset differently.
+var roffEscaper = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`, "\n.", "\n\\&.")
 
-func roff(s string) string { return roffSigns.Replace(s) }
+func roff(s string) string { return roffEscaper.Replace(s) }

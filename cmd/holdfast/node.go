@@ -16,21 +16,21 @@ import (
 )
 
 func nodeCommand() *cobra.Command {
-	cmd := partCommand("node", "Run a node: a Redis-compatible store that replicates itself",
-		`Node keeps the data in memory and speaks RESP2 and RESP3. Alone it is a plain
-server; in a group the sentinels tell it who is master.`,
-		func(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) (part, error) {
+	cmd := componentCommand("node", "Run a node: a replicated, Redis-compatible store",
+		`Node keeps the data in memory and speaks RESP2 and RESP3. It runs either as a
+standalone server or in a group, where the sentinels assign its role.`,
+		func(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) (component, error) {
 			n, err := backend.New(settings, log)
 			if err != nil {
 				return nil, err
 			}
-			p := new(nodePart)
-			p.now.Store(n)
+			p := new(nodeComponent)
+			p.current.Store(n)
 			return p, nil
 		})
 	asNode := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if slices.Contains(args, "--sentinel") { // redis-server becomes a sentinel by it
+		if slices.Contains(args, "--sentinel") { // like redis-server --sentinel
 			return sentinelCommand().RunE(cmd, args)
 		}
 		return asNode(cmd, args)
@@ -38,28 +38,28 @@ server; in a group the sentinels tell it who is master.`,
 	return cmd
 }
 
-// nodePart is a node, and the next one in the same process when that had to give up its
-// data.
-type nodePart struct {
-	now atomic.Pointer[backend.Node]
+// nodeComponent runs a node. If the node has to discard its in-memory data, nodeComponent replaces it with a
+// new one in the same process.
+type nodeComponent struct {
+	current atomic.Pointer[backend.Node]
 
-	mu    sync.Mutex // held while now changes, and while a signal is passed on
-	ended bool       // a signal came: no other node is to follow
+	mu    sync.Mutex // held while replacing current or forwarding a signal
+	ended bool       // a signal has arrived, so the node must not be replaced
 }
 
-func (p *nodePart) Run(ctx context.Context) error {
+func (p *nodeComponent) Run(ctx context.Context) error {
 	for {
-		n := p.now.Load()
+		n := p.current.Load()
 		if err := n.Run(ctx); !errors.Is(err, backend.ErrStartAnew) {
 			return err
 		}
-		if goOn, err := p.next(n); !goOn || err != nil {
+		if restarted, err := p.next(n); !restarted || err != nil {
 			return err
 		}
 	}
 }
 
-func (p *nodePart) next(n *backend.Node) (goOn bool, err error) {
+func (p *nodeComponent) next(n *backend.Node) (restarted bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ended {
@@ -69,23 +69,23 @@ func (p *nodePart) next(n *backend.Node) (goOn bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	p.now.Store(next)
+	p.current.Store(next)
 	return true, nil
 }
 
-// OnReady has f called once the node serves, and once each node after it does.
-func (p *nodePart) OnReady(f func()) { p.now.Load().OnReady(f) }
+// OnReady registers f to be called when the node, or any replacement of it, starts serving.
+func (p *nodeComponent) OnReady(f func()) { p.current.Load().OnReady(f) }
 
-// Letter is that of the present node in Redis's log lines.
-func (p *nodePart) Letter() byte { return p.now.Load().Letter() }
+// Letter returns the current node's role letter for log lines.
+func (p *nodeComponent) Letter() byte { return p.current.Load().Letter() }
 
-// Reread has the present node read its file again.
-func (p *nodePart) Reread() { p.now.Load().Reread() }
+// Reload makes the current node read its files again.
+func (p *nodeComponent) Reload() error { return backend.Reload(p.current.Load()) }
 
-// Signal passes a signal on.
-func (p *nodePart) Signal(sig os.Signal) {
+// Signal forwards sig to the current node.
+func (p *nodeComponent) Signal(sig os.Signal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ended = true
-	p.now.Load().Signal(sig)
+	p.current.Load().Signal(sig)
 }

@@ -17,9 +17,9 @@ func resetGroupIDCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "reset-group-id DIR...",
 		Short: "Make stopped nodes and sentinels forget their group's id",
-		Long: `Reset-group-id makes a separate group of a copy, such as cloned machines. Stop all
+		Long: `Reset-group-id turns a copy, such as cloned machines, into a separate group. Stop all
 of its components, and run this on each machine. The group gets a new id at its
-next start. DIR is the dir of a node or sentinel, or the directory above them.
+next start. DIR is the dir of a node or sentinel, or its parent directory.
 
 Nodes keep their data, users and settings. Sentinels lose their raft log, and start
 from their configuration files. Nothing is changed if one of them is running.`,
@@ -41,7 +41,8 @@ from their configuration files. Nothing is changed if one of them is running.`,
 	}
 }
 
-// componentDir is the dir of a node or a sentinel.
+// componentDir is the data directory of a node or sentinel, with the function that resets the group ID
+// stored there.
 type componentDir struct {
 	kind, path string
 	reset      func(dir string, dryRun bool) (found bool, err error)

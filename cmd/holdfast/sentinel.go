@@ -11,20 +11,21 @@ import (
 	"holdfast/election"
 )
 
-// sentinelPart is a sentinel with its letter in log lines, which is Redis's.
-type sentinelPart struct{ *election.Sentinel }
+// sentinelComponent adapts a sentinel to the component interface. Its log lines carry the role letter
+// X, as Redis Sentinel's do.
+type sentinelComponent struct{ *election.Sentinel }
 
-func (sentinelPart) Letter() byte { return 'X' }
+func (sentinelComponent) Letter() byte { return 'X' }
 
 func sentinelCommand() *cobra.Command {
-	return partCommand("sentinel", "Run a sentinel: one of those who watch the nodes and agree on the master",
-		`Sentinel watches the nodes of its groups and agrees with the other sentinels on who
-is down and who becomes the master. It speaks Redis Sentinel's API.`,
-		func(settings *conf.Settings[conf.SentinelConfig], log *slog.Logger) (part, error) {
+	return componentCommand("sentinel", "Run a sentinel: it monitors the nodes and performs failovers",
+		`Sentinel monitors the nodes of its groups and agrees with the other sentinels on which
+nodes are down and which becomes the master. It implements the Redis Sentinel API.`,
+		func(settings *conf.Settings[conf.SentinelConfig], log *slog.Logger) (component, error) {
 			if os.Getenv("GOMAXPROCS") == "" {
-				runtime.GOMAXPROCS(1) // it has little to do, and wakes one thread for that and not several
+				runtime.GOMAXPROCS(1) // a sentinel is mostly idle, and a single thread causes fewer wake-ups
 			}
 			s, err := election.New(settings, log)
-			return sentinelPart{s}, err
+			return sentinelComponent{s}, err
 		})
 }

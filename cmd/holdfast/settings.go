@@ -9,11 +9,12 @@ import (
 	"holdfast/conf"
 )
 
-// prepare makes everything ready that the settings of a part name: what Redis's own file leaves out, dir, and where relative
-// names start. It returns the settings, which may have been loaded anew, and what the log should say about them.
+// prepare completes the settings before startup. If Redis wrote the configuration file, prepare adds
+// Redis's default values. It also creates the data directory and sets the working directory. It
+// returns the settings, possibly reloaded, and warnings to log.
 func prepare[C conf.Config](settings *conf.Settings[C], file string, flags []string) (_ *conf.Settings[C], notes []string, err error) {
 	if added, err := settings.TakeRedisDefaults(); err == nil && len(added) > 0 {
-		notes = append(notes, fmt.Sprintf("Redis has left its defaults out of %s, and others apply here. Added to the file: %s", file, strings.Join(added, "; ")))
+		notes = append(notes, fmt.Sprintf("%s relies on Redis defaults that differ from Holdfast's. Added to the file: %s", file, strings.Join(added, "; ")))
 		if settings, err = conf.Load[C](file, flags); err != nil {
 			return nil, nil, err
 		}
@@ -22,7 +23,11 @@ func prepare[C conf.Config](settings *conf.Settings[C], file string, flags []str
 		notes = append(notes, w.String())
 	}
 	notes = append(notes, settings.OtherDefaults()...)
-	if _, isProxy := any(settings).(*conf.Settings[conf.ProxyConfig]); isProxy { // it writes nothing
+	notes = append(notes, settings.ExposedSecrets()...)
+	if common(settings).PasswordOptional {
+		notes = append(notes, "password-optional is set, so the password is not enforced: remove the directive once all components and clients have the password")
+	}
+	if _, isProxy := any(settings).(*conf.Settings[conf.ProxyConfig]); isProxy { // a proxy has no data directory
 		return settings, notes, nil
 	}
 	dir, err := conf.PrepareDir(common(settings).Dir)
@@ -38,11 +43,11 @@ func prepare[C conf.Config](settings *conf.Settings[C], file string, flags []str
 	return settings, notes, err
 }
 
-// filesToRead are directives whose files have to be there at the start.
+// filesToRead are the directives that name files which must exist at startup.
 var filesToRead = []string{"tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir"}
 
-// enterDir makes dir the working directory, as redis-server does: relative names in a redis.conf mean files in dir. A file
-// that is only where the program was started is found there.
+// enterDir makes dir the working directory, because paths in a redis.conf are relative to dir. If a file
+// exists only relative to the original working directory, enterDir first makes its path absolute.
 func enterDir[C conf.Config](settings *conf.Settings[C], dir string) error {
 	for _, directive := range filesToRead {
 		name, _ := settings.Value(directive)

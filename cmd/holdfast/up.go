@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/cmd/internal/successor"
 	"holdfast/cmd/internal/up"
 )
 
@@ -19,26 +20,27 @@ func upCommand() *cobra.Command {
 		Use:   "up [--KEY VALUE …]",
 		Short: "Start a whole group on this machine",
 		Long: `Up starts nodes, sentinels and proxies as child processes on 127.0.0.1, waits
-until the endpoint serves, writes DIR/up.json and prints what to type next.
+until the endpoint is ready, writes DIR/up.json and prints example commands.
 
-  --dir data            directory of all files
-  --nodes 3             how many nodes, sentinels and proxies to start
+  --dir data            directory for all files
+  --nodes 3             number of nodes, sentinels and proxies
   --sentinels 3
   --proxies 1
-  --proxy-port 6380     first port of the proxies; the next proxy gets the next port, and so on
+  --proxy-port 6380     port of the first proxy; the others use consecutive ports
   --node-port 7001
   --sentinel-port 26379
   --raft-port 27379
   --admin-port 9121
-  --port-offset 0       is added to all these ports, so that another group can run beside the first
-  --restart-after 5s    time after which a process that has ended is started again; 0: never
+  --port-offset 0       added to all these ports, so that several groups can run on one machine
+  --restart-after 5s    delay before a process that has exited is restarted; 0: never
+  --password-file FILE  password for all ports; default: the environment variable HOLDFAST_PASSWORD
 
-Any further directive goes to every part that knows it; --node.KEY,
---sentinel.KEY and --proxy.KEY narrow it.
+Any other directive is passed to every component that supports it. Use --node.KEY,
+--sentinel.KEY or --proxy.KEY to pass it to one kind of component only.
 
 The nodes write the append-only file, unless --appendonly or --save is given.
 Ctrl-C, SIGTERM or SIGHUP stops everything. The nodes save their data and all
-processes stop also when up is killed.`,
+processes stop even if up is killed.`,
 		Example: `  holdfast up
   holdfast up --dir /tmp/try --nodes 5 --write-acks 2 --down-after-milliseconds 1000`,
 		DisableFlagParsing:    true,
@@ -58,7 +60,7 @@ func runUp(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("%w; see holdfast up --help", err)
 	}
-	program, err := os.Executable()
+	program, err := successor.Program()
 	if err != nil {
 		return err
 	}
@@ -79,8 +81,8 @@ func runUp(ctx context.Context, args []string) error {
 	return group.Run(ctx)
 }
 
-// endWithParent cancels when the parent process is gone: `go run` does not pass
-// a SIGTERM on, and would leave a group behind that nobody knows of.
+// endWithParent calls cancel when the parent process exits. `go run` does not forward SIGTERM, and would
+// otherwise leave the group running.
 func endWithParent(ctx context.Context, cancel func()) {
 	for parent := os.Getppid(); os.Getppid() == parent; {
 		select {
@@ -92,7 +94,7 @@ func endWithParent(ctx context.Context, cancel func()) {
 	cancel()
 }
 
-// wantsHelp is for subcommands that read their flags by themselves.
+// wantsHelp detects --help for subcommands that parse their own flags.
 func wantsHelp(args []string) bool {
 	return slices.Contains(args, "--help") || slices.Contains(args, "-h")
 }

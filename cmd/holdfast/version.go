@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/backend"
+	"holdfast/conf"
 )
 
 // buildCommit is the commit of a program that was built without its repository. The Dockerfile sets
@@ -28,7 +29,7 @@ func versionCommand() *cobra.Command {
 	}
 }
 
-// versionText is Holdfast's version with what the program was built from and by.
+// versionText returns Holdfast's version with the commit and the Go version of the build.
 func versionText() string {
 	return fmt.Sprintf("%s (commit %s, %s)", backend.Version, commit(), runtime.Version())
 }
@@ -36,10 +37,10 @@ func versionText() string {
 // redisVersionLine is what redis-server -v prints, for scripts that read it.
 func redisVersionLine() string {
 	return fmt.Sprintf("Redis server v=%s sha=00000000:0 malloc=holdfast bits=%d build=%s holdfast=%s",
-		backend.RedisVersion, strconv.IntSize, commit(), backend.Version)
+		conf.NewestRedisVersion, strconv.IntSize, commit(), backend.Version)
 }
 
-// commit names the commit that the program was built from, or says that it is unknown.
+// commit returns the commit that the program was built from, or "unknown".
 func commit() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		return commitOf(info.Settings, buildCommit)
@@ -47,10 +48,10 @@ func commit() string {
 	return commitOf(nil, buildCommit)
 }
 
-// commitOf finds the commit that the Go command has noted, with "+modified" if the checkout had
-// changes beside it. otherwise is the commit of a program for which it has noted none.
-func commitOf(settings []debug.BuildSetting, otherwise string) string {
-	revision, changes := otherwise, ""
+// commitOf returns the commit recorded in the build settings, with "+modified" if the checkout had
+// uncommitted changes. It uses fallback if no commit was recorded.
+func commitOf(settings []debug.BuildSetting, fallback string) string {
+	revision, changes := fallback, ""
 	for _, s := range settings {
 		switch {
 		case s.Key == "vcs.revision":

@@ -16,28 +16,29 @@ import (
 	"holdfast/cmd/internal/load"
 )
 
-// bench is what all measurements share.
+// bench holds the options, systems and program paths that all measurements share.
 type bench struct {
 	*options
 	systems  []system
 	programs map[string]string
-	built    string // directory of the program built here, if one was
+	built    string // temporary directory of the holdfast executable, if peerbench built it
 }
 
 // sample is one measurement of one system.
 type sample struct {
 	depth int
 	rate  float64       // requests/s
-	cpu   time.Duration // per request, all processes of the system
-	load  *load.Result  // with --rate
+	cpu   time.Duration // CPU time per request, summed over all processes of the system
+	load  *load.Result  // the load generator's result, whose latencies are printed with --rate
 }
 
-// newBench finds the programs and leaves out the systems that miss one.
+// newBench locates the programs that the selected systems need, and skips each system for which a
+// program is missing.
 func newBench(ctx context.Context, o *options) (*bench, error) {
 	b := &bench{options: o, programs: make(map[string]string)}
 	for _, name := range o.systems {
 		if !slices.Contains(systemNames(), name) {
-			return nil, fmt.Errorf("no system is called %q; known are %s", name, strings.Join(systemNames(), ", "))
+			return nil, fmt.Errorf("unknown system %q; choose from %s", name, strings.Join(systemNames(), ", "))
 		}
 	}
 	if o.client != "own" && o.client != "redis-benchmark" {
@@ -63,7 +64,7 @@ func newBench(ctx context.Context, o *options) (*bench, error) {
 	return b, nil
 }
 
-// missing says which program of s cannot be had, or nothing.
+// missing describes a program that s needs and that is not available, or returns "".
 func (b *bench) missing(ctx context.Context, s system) string {
 	for _, program := range s.needs {
 		if b.programs[program] != "" {
@@ -92,8 +93,7 @@ func (b *bench) find(ctx context.Context, program string) (string, error) {
 	return b.build(ctx)
 }
 
-// build compiles the program of this module, so that what is measured is what
-// stands in the tree.
+// build compiles holdfast from this module, so that the working tree is measured.
 func (b *bench) build(ctx context.Context) (string, error) {
 	dir, err := os.MkdirTemp("", "peerbench-bin-")
 	if err != nil {
@@ -114,8 +114,7 @@ func (b *bench) close() {
 	}
 }
 
-// measure starts s, measures it at every depth, or at the fixed rate, and stops
-// it.
+// measure starts system s, measures it at every pipeline depth (or once, with --rate), and stops it.
 func (b *bench) measure(ctx context.Context, s system) ([]sample, error) {
 	st, err := newStack(b.programs)
 	if err != nil {
@@ -131,7 +130,7 @@ func (b *bench) measure(ctx context.Context, s system) ([]sample, error) {
 	}
 	var samples []sample
 	for _, depth := range depths {
-		// A tenth first, unmeasured: connections, heaps and tables grow then.
+		// Warm up with a tenth of the requests, so that connections, heaps and tables have grown.
 		if _, err := b.offer(ctx, st, depth, max(b.requestsAt(depth)/10, 1)); err != nil {
 			return nil, err
 		}
@@ -163,7 +162,7 @@ func (b *bench) one(ctx context.Context, st *stack, depth int) (sample, error) {
 	return sample{depth: depth, rate: res.Rate(), cpu: (after - before) / time.Duration(res.Succeeded), load: res}, nil
 }
 
-// offer makes the load: half SET, half GET.
+// offer sends the benchmark's requests to st, half of them SET and half GET.
 func (b *bench) offer(ctx context.Context, st *stack, depth, count int) (*load.Result, error) {
 	if b.rate == 0 && b.client == "redis-benchmark" {
 		return b.redisBenchmark(ctx, st, depth, count)
@@ -184,8 +183,8 @@ func (b *bench) offer(ctx context.Context, st *stack, depth, count int) (*load.R
 	return res, err
 }
 
-// redisBenchmark runs half the requests as SET and then half as GET, which is
-// how redis-benchmark does it, and adds the times up.
+// redisBenchmark sends count requests to st with redis-benchmark, which runs one command at a time:
+// first half of them as SET, then half as GET. The result has the total time of both halves.
 func (b *bench) redisBenchmark(ctx context.Context, st *stack, depth, count int) (*load.Result, error) {
 	half := max(count/2, 1)
 	cmd := exec.CommandContext(ctx, "redis-benchmark", "-p", itoa(st.port), "-c", itoa(b.conns), "-n", itoa(half),
@@ -198,13 +197,13 @@ func (b *bench) redisBenchmark(ctx context.Context, st *stack, depth, count int)
 	}
 	rows, err := csv.NewReader(strings.NewReader(string(out))).ReadAll()
 	if err != nil || len(rows) != 3 {
-		return nil, fmt.Errorf("redis-benchmark printed what cannot be read:\n%s%s", out, stderr.String())
+		return nil, fmt.Errorf("cannot parse the output of redis-benchmark:\n%s%s", out, stderr.String())
 	}
 	res := new(load.Result)
 	for _, row := range rows[1:] {
 		rate, err := strconv.ParseFloat(row[1], 64)
 		if err != nil || rate <= 0 {
-			return nil, fmt.Errorf("redis-benchmark printed the rate %q", row[1])
+			return nil, fmt.Errorf("redis-benchmark printed the rate %q, which is not a valid number of requests per second", row[1])
 		}
 		res.Elapsed += time.Duration(float64(half) / rate * float64(time.Second))
 		res.Succeeded += int64(half)
@@ -212,7 +211,7 @@ func (b *bench) redisBenchmark(ctx context.Context, st *stack, depth, count int)
 	return res, nil
 }
 
-// machine describes where the figures come from.
+// machine describes the machine on which the measurements run.
 func machine() string {
 	return fmt.Sprintf("%d cores, %s/%s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 }

@@ -46,13 +46,13 @@ func commandsCommand() *cobra.Command {
 // benchTest is one test of redis-benchmark's default list.
 type benchTest struct {
 	name string
-	args []string // its own words for redis-benchmark
+	args []string // its arguments for redis-benchmark
 	long bool     // its replies hold hundreds of elements
 }
 
-// benchTests are in redis-benchmark's order, so that each finds the data that
-// the ones before it have left. LRANGE runs by its own words: as -t it would
-// push first.
+// benchTests returns the tests in redis-benchmark's order, so that each test finds the data that the
+// earlier tests left. LRANGE is given as an explicit command, because with -t redis-benchmark would
+// first run LPUSH.
 func benchTests() (all []benchTest) {
 	for _, name := range strings.Fields("ping_inline ping_mbulk set get incr lpush rpush lpop rpop sadd hset spop zadd zpopmin") {
 		all = append(all, benchTest{name: name, args: []string{"-t", name}})
@@ -63,7 +63,8 @@ func benchTests() (all []benchTest) {
 	return append(all, benchTest{name: "mset", args: []string{"-t", "mset"}})
 }
 
-// runCommands keeps both servers running, full of keys, and lets them take turns.
+// runCommands starts redis-server and a node, fills both with keys, and runs each test against one and
+// then the other.
 func runCommands(ctx context.Context, o *commandsOptions, w io.Writer) error {
 	b, err := newPair(ctx, o.holdfast)
 	if err != nil {
@@ -93,7 +94,8 @@ func runCommands(ctx context.Context, o *commandsOptions, w io.Writer) error {
 	return nil
 }
 
-// filled starts a system and writes the keys, and the list that LRANGE reads.
+// filled starts system s and fills it with the test data: o.keys string keys, and the list that the
+// LRANGE tests read.
 func (o *commandsOptions) filled(ctx context.Context, b *bench, s system) (*stack, error) {
 	st, err := newStack(b.programs)
 	if err != nil {
@@ -113,7 +115,7 @@ func (o *commandsOptions) filled(ctx context.Context, b *bench, s system) (*stac
 			return err
 		}
 		for range 1000 {
-			if _, err := c.Do("RPUSH", "benchlist", "VXK"); err != nil { // redis-benchmark's own value
+			if _, err := c.Do("RPUSH", "benchlist", "VXK"); err != nil { // "VXK" is the value that redis-benchmark itself writes
 				return err
 			}
 		}
@@ -126,10 +128,11 @@ func (o *commandsOptions) filled(ctx context.Context, b *bench, s system) (*stac
 	return st, nil
 }
 
-// figures are of all rounds of one test, of either server.
+// figures holds the results of all rounds of one test, for both servers.
 type figures struct{ rates, cpus, clients [2][]float64 }
 
-// compare runs all tests at one depth and prints a line for each.
+// compare runs the selected tests on both servers at one pipeline depth, and prints a line for each
+// test.
 func (o *commandsOptions) compare(ctx context.Context, stacks []*stack, depth int, w io.Writer) error {
 	results := map[string]*figures{}
 	tests := slices.DeleteFunc(benchTests(), func(t benchTest) bool { return len(o.only) > 0 && !slices.Contains(o.only, t.name) })
@@ -142,7 +145,7 @@ func (o *commandsOptions) compare(ctx context.Context, stacks []*stack, depth in
 				results[t.name] = r
 			}
 			for i := range stacks {
-				if round%2 == 1 { // neither is always the first
+				if round%2 == 1 { // alternate which server runs first
 					i = len(stacks) - 1 - i
 				}
 				m, err := o.run(ctx, stacks[i], t, depth)
@@ -166,11 +169,12 @@ func (o *commandsOptions) compare(ctx context.Context, stacks []*stack, depth in
 	return tw.Flush()
 }
 
-// measurement is one run of one test. Where the client's processor time comes
-// near to 1/rate for each of its threads, it is the client that has been measured.
+// measurement is the result of one run of one test. If the client field, divided by the number of
+// client threads, approaches the time between requests (1/rate), redis-benchmark was the bottleneck
+// rather than the server.
 type measurement struct {
 	rate        float64 // requests/s
-	cpu, client float64 // processor time of the server and of the client, µs a request
+	cpu, client float64 // CPU time of the server and of the client, in µs per request
 }
 
 func (o *commandsOptions) run(ctx context.Context, st *stack, t benchTest, depth int) (m measurement, err error) {
@@ -186,7 +190,7 @@ func (o *commandsOptions) run(ctx context.Context, st *stack, t benchTest, depth
 		return m, err
 	}
 	args := []string{"-p", itoa(st.port), "-c", itoa(o.conns), "-n", itoa(count), "-P", itoa(depth), "-r", itoa(o.keys), "--csv"}
-	if o.threads > 1 { // with 1 it would take its locks for nothing
+	if o.threads > 1 { // --threads 1 would only add locking overhead
 		args = append(args, "--threads", itoa(o.threads))
 	}
 	args = append(args, t.args...)
@@ -201,10 +205,10 @@ func (o *commandsOptions) run(ctx context.Context, st *stack, t benchTest, depth
 	}
 	rows, err := csv.NewReader(strings.NewReader(string(out))).ReadAll()
 	if err != nil || len(rows) != 2 || len(rows[1]) < 2 {
-		return m, fmt.Errorf("redis-benchmark %v printed what cannot be read:\n%s", args, out)
+		return m, fmt.Errorf("cannot parse the output of redis-benchmark %v:\n%s", args, out)
 	}
 	if m.rate, err = strconv.ParseFloat(rows[1][1], 64); err != nil || m.rate <= 0 {
-		return m, fmt.Errorf("redis-benchmark %v printed the rate %q", args, rows[1][1])
+		return m, fmt.Errorf("redis-benchmark %v printed the rate %q, which is not a valid number of requests per second", args, rows[1][1])
 	}
 	each := func(used time.Duration) float64 { return float64(used) / float64(time.Microsecond) / float64(count) }
 	m.cpu, m.client = each(after-before), each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())

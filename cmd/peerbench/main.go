@@ -1,13 +1,17 @@
-// Command peerbench runs Holdfast and its peers side by side on this machine
-// and prints what each costs beside redis-server alone.
+// Command peerbench runs Holdfast and its peers side by side on this machine and prints the cost of each
+// relative to redis-server alone.
 //
-// The systems take turns within each round, so that a machine that slows down
-// or speeds up does so for all of them. Every measurement starts the processes
-// of its system anew, loads them with one client program, and asks the kernel
-// how much processor time they used; the client's own is not counted. What is
-// printed are medians over the rounds, and their ratios to redis-server alone.
+// The systems take turns within each round, so that a machine that slows down or speeds up does so for all of
+// them. Every measurement starts the processes of its system again, loads them with one client program, and
+// asks the kernel how much CPU time they used; the client's own is not counted. It prints medians over the
+// rounds, and their ratios to redis-server alone.
 //
-// A peer whose program is not on PATH is left out, with a word about it.
+// A peer whose program is not on PATH is skipped with a notice.
+//
+// The subcommands group and node compare whole deployments (deployment.go) on a list of workloads
+// (workload.go). The deployments keep running and take turns (compare.go); each finishes its background work
+// before the next one's turn (settle.go). These subcommands, lock and idle print the Markdown tables of
+// docs/performance.md, and plot draws the first of them.
 package main
 
 import (
@@ -55,6 +59,9 @@ func command() *cobra.Command {
 		Example: `  peerbench                         # throughput and processor time, 5 rounds
   peerbench --rate 10000            # latency at a fixed load
   peerbench --systems redis,node --rounds 3
+  peerbench group --server valkey-server   # beside HAProxy and a master with two replicas
+  peerbench node --loads 'set-*'    # a node alone beside the server alone
+  peerbench cluster --shards 3,30   # the proxy in front of a Redis Cluster
   peerbench memory                  # resident size of the same keys, beside redis-server's
   peerbench scripts                 # Lua scripts, beside redis-server`,
 		Args:          cobra.NoArgs,
@@ -62,7 +69,8 @@ func command() *cobra.Command {
 		SilenceErrors: true,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
 	}
-	cmd.AddCommand(memoryCommand(), commandsCommand(), snapshotCommand(), replicationCommand(), scriptsCommand())
+	cmd.AddCommand(groupCommand(), nodeCommand(), clusterCommand(), lockCommand(), idleCommand(), plotCommand())
+	cmd.AddCommand(memoryCommand(), fieldsCommand(), commandsCommand(), snapshotCommand(), replicationCommand(), scriptsCommand())
 	f := cmd.Flags()
 	f.IntVar(&o.rounds, "rounds", 5, "rounds; every system runs once in each")
 	f.IntVar(&o.requests, "requests", 100_000, "requests of one measurement at depth 1")
@@ -74,7 +82,7 @@ func command() *cobra.Command {
 	f.StringSliceVar(&o.systems, "systems", nil, "only these of "+strings.Join(systemNames(), ","))
 	f.StringVar(&o.client, "client", "redis-benchmark", "redis-benchmark (SET, then GET) or own (SET and GET mixed)")
 	f.StringVar(&o.holdfast, "holdfast", "", "the holdfast program (default: built from this module)")
-	f.Float64Var(&o.rate, "rate", 0, "measure latency at so many requests a second instead (open loop, own client)")
+	f.Float64Var(&o.rate, "rate", 0, "measure latency at this many requests per second instead (open loop, own client)")
 	f.DurationVar(&o.duration, "duration", 5*time.Second, "length of one measurement with --rate")
 	return cmd
 }

@@ -35,7 +35,7 @@ func memoryCommand() *cobra.Command {
 	return cmd
 }
 
-// filling is what a server is filled with: count keys, each made by one command.
+// filling describes a data set: count keys, each created by one command.
 type filling struct {
 	name    string
 	count   int
@@ -65,14 +65,16 @@ func (o *memoryOptions) fillings() []filling {
 	}
 }
 
-// makeStream makes a stream in one command, as all others are made.
+// makeStream is a Lua script that creates a stream with ARGV[1] entries. A script is needed because
+// the benchmark creates each key with one command, and XADD adds only one entry.
 const makeStream = `for e = 1, tonumber(ARGV[1]) do redis.call('XADD', KEYS[1], '1700000000000-' .. e, 'sensor', e, 'value', e * 1000) end`
 
-func keyName(i int) string { return fmt.Sprintf("key:%012d", i) } // 16 bytes, as redis-benchmark's
+func keyName(i int) string { return fmt.Sprintf("key:%012d", i) } // 16 bytes, like redis-benchmark's keys
 
 func element(e int) []string { return []string{fmt.Sprintf("element:%d", e)} }
 
-// collection makes keys that all hold the same elements.
+// collection returns a function that appends the request to create the i-th key as a collection. All
+// keys get the same elements; words(e) returns the arguments for element e.
 func (o *memoryOptions) collection(command string, words func(e int) []string) func([]byte, int) []byte {
 	args := []string{command, ""}
 	for e := range o.elements {
@@ -84,8 +86,8 @@ func (o *memoryOptions) collection(command string, words func(e int) []string) f
 	}
 }
 
-// runMemory measures every filling in both servers, one after the other, each
-// in a process of its own.
+// runMemory measures the memory per key of each data set in redis-server and in a node. Each
+// measurement uses a new server process.
 func runMemory(ctx context.Context, o *memoryOptions, w io.Writer) error {
 	b, err := newPair(ctx, o.holdfast)
 	if err != nil {
@@ -132,10 +134,11 @@ func (b *bench) resident(ctx context.Context, s system, f filling) (int64, error
 	if v, err := c.Do("DBSIZE"); err != nil || v.Int != int64(f.count) {
 		return 0, fmt.Errorf("there are %d keys instead of %d (%v)", v.Int, f.count, err)
 	}
-	return settled(ctx, st.procs[len(st.procs)-1].PID)
+	return settled(ctx, st.lastPID())
 }
 
-// fillBatch is about how many bytes of requests are on their way at once.
+// fillBatch is the approximate number of request bytes that filling.write sends before it waits for
+// the replies.
 const fillBatch = 64 << 10
 
 func (f *filling) write(ctx context.Context, c *load.Conn) error {
@@ -167,8 +170,7 @@ func (f *filling) write(ctx context.Context, c *load.Conn) error {
 	return nil
 }
 
-// settled is a process's resident size once it has stopped to change: what was
-// needed for the writing alone has gone back to the system.
+// settled returns a process's resident size once it is stable, so that temporary memory used for writing is excluded.
 func settled(ctx context.Context, pid int) (int64, error) {
 	const every, still, most = 100 * time.Millisecond, 4, 50
 	var seen []int64

@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // A small filling of both servers: every kind has its line and its ratio.
 func TestMemoryOfBothServers(t *testing.T) {
+	testkit.Slow(t)
 	redistest.Path(t)
 	var out bytes.Buffer
-	o := &memoryOptions{keys: 2000, collections: 50, elements: 10, size: 16}
+	o := &memoryOptions{keys: 2000, collections: 50, elements: 10, size: 16, holdfast: holdfastProgram(t)}
 	if err := runMemory(t.Context(), o, &out); err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// pairCommand is a subcommand that compares a node with redis-server and prints
-// a report.
+// pairCommand returns a subcommand that compares a node with redis-server and prints a report.
 func pairCommand(use, short string, run func(ctx context.Context, w io.Writer) error) *cobra.Command {
 	return &cobra.Command{
 		Use:           use,
@@ -22,7 +21,8 @@ func pairCommand(use, short string, run func(ctx context.Context, w io.Writer) e
 	}
 }
 
-// newPair finds redis-server and a node, in this order; both must be there.
+// newPair returns a bench whose two systems are redis-server and a Holdfast node, in that order. It
+// fails if either program is missing.
 func newPair(ctx context.Context, holdfast string) (*bench, error) {
 	b, err := newBench(ctx, &options{rounds: 1, requests: 1, deep: 1, client: "own", holdfast: holdfast, systems: []string{baseline, "node"}})
 	if err != nil {
@@ -30,13 +30,13 @@ func newPair(ctx context.Context, holdfast string) (*bench, error) {
 	}
 	if len(b.systems) != 2 {
 		b.close()
-		return nil, fmt.Errorf("both redis-server and holdfast are needed to compare")
+		return nil, fmt.Errorf("both redis-server and holdfast are needed to compare them, but at least one of these programs was not found")
 	}
 	return b, nil
 }
 
-// sampled measures every system once in each round and returns its samples by
-// its name.
+// sampled calls measure once per round for each benchmarked system, and returns the results by system
+// name.
 func sampled[T any](b *bench, rounds int, measure func(s system) (T, error)) (map[string][]T, error) {
 	samples := map[string][]T{}
 	for round := range rounds {
@@ -53,7 +53,7 @@ func sampled[T any](b *bench, rounds int, measure func(s system) (T, error)) (ma
 	return samples, nil
 }
 
-// medianOf is the median of one figure of samples.
+// medianOf calls the figure function on each sample and returns the median of the results.
 func medianOf[T any](samples []T, figure func(T) float64) float64 {
 	var all []float64
 	for _, one := range samples {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,15 +17,16 @@ import (
 // cutLength is how long a replica is cut off from its master.
 const cutLength = 5 * time.Second
 
-// partialSample is what a replica needed after it was cut off under load.
+// partialSample holds the bytes and time that a replica needed to catch up after it was disconnected
+// under load.
 type partialSample struct {
-	missing, moved int64 // bytes of the stream, and all that the master sent for them
+	missing, moved int64 // stream bytes that the replica missed, and bytes that the master sent
 	took           time.Duration
 }
 
-// partial cuts a replica off while writes go on at a fixed rate, and counts what
-// the master sends it when it is back. The load is over by then, so that what was
-// missing is known to the byte.
+// partial measures a partial resync. It disconnects a replica while writes continue at a fixed rate,
+// and counts the bytes that the master sends after the replica reconnects. The writes stop before the
+// reconnection, so the number of missed bytes is known exactly.
 func (o *replicationOptions) partial(ctx context.Context, master *stack, m, r *load.Conn, one *partialSample) error {
 	way, err := newRelay(master.addr())
 	if err != nil {
@@ -68,32 +68,30 @@ func (o *replicationOptions) partial(ctx context.Context, master *stack, m, r *l
 			return err
 		}
 		if time.Since(began) > time.Minute {
-			return errors.New("the replica that was cut off does not catch up")
+			return errors.New("the replica that was cut off does not catch up with its master after reconnecting")
 		}
 	}
 	one.took, one.moved, one.missing = time.Since(began), way.moved.Load(), want-had
 	if now, err := infoNumber(m, "stats", "sync_full"); err != nil || now != full {
-		return fmt.Errorf("the replica that was cut off was sent everything (%v)", err)
+		return fmt.Errorf("cannot measure a partial resync: the disconnected replica needed a full resync (%v)", err)
 	}
 	return nil
 }
 
 // infoNumber reads a number from INFO.
 func infoNumber(c *load.Conn, section, field string) (int64, error) {
-	v, err := c.Do("INFO", section)
+	in, err := readInfo(c, section)
 	if err != nil {
 		return 0, err
 	}
-	for line := range strings.Lines(v.Text) {
-		if text, found := strings.CutPrefix(line, field+":"); found {
-			return strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-		}
+	if text, found := in[field]; found {
+		return strconv.ParseInt(text, 10, 64)
 	}
 	return 0, fmt.Errorf("INFO %s has no %s", section, field)
 }
 
-// relay is the way from a replica to its master. It can be cut, and counts what
-// the master sends since it was restored.
+// relay is a TCP forwarder between a replica and its master. Its cut and restore methods simulate a
+// network outage. It counts the bytes that the master has sent since the last restore.
 type relay struct {
 	ln    net.Listener
 	to    string
@@ -116,7 +114,7 @@ func newRelay(to string) (*relay, error) {
 
 func (r *relay) addr() string { return r.ln.Addr().String() }
 
-// run passes connections on until close.
+// run accepts connections and forwards them to the master until the relay is closed.
 func (r *relay) run() {
 	for {
 		in, err := r.ln.Accept()
@@ -131,12 +129,13 @@ func (r *relay) run() {
 			}
 			continue
 		}
-		go r.pass(out, in, new(atomic.Int64)) // what the replica says is not counted
+		go r.pass(out, in, new(atomic.Int64)) // bytes from the replica to the master are not counted
 		go r.pass(in, out, &r.moved)
 	}
 }
 
-// enter notes a pair of connections, unless the way is cut.
+// enter registers the two connections of one forwarded link. It returns false while the relay
+// simulates an outage.
 func (r *relay) enter(in, out net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -161,7 +160,7 @@ func (c counter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// cut breaks what goes over the relay, and whatever comes until it is restored.
+// cut closes all relayed connections and rejects new ones until the relay is restored.
 func (r *relay) cut() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

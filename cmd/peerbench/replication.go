@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/load"
 )
 
@@ -25,25 +25,25 @@ type replicationOptions struct {
 
 func replicationCommand() *cobra.Command {
 	o := new(replicationOptions)
-	cmd := pairCommand("replication", "Compare what two replicas cost, a full resync under load and what moves after a cut, with redis-server's; and what write-acks costs",
+	cmd := pairCommand("replication", "Compare replication cost, full resync under load and partial resync with redis-server, and measure the cost of write-acks",
 		func(ctx context.Context, w io.Writer) error { return runReplication(ctx, o, w) })
 	f := cmd.Flags()
 	f.IntVar(&o.rounds, "rounds", 3, "rounds; both servers run once in each")
 	f.IntVar(&o.keys, "keys", 2_000_000, "keys of 64 bytes")
 	f.IntVar(&o.conns, "conns", 50, "connections that SET")
 	f.DurationVar(&o.length, "length", 3*time.Second, "length of each measurement")
-	f.Float64Var(&o.resyncRate, "resync-rate", 20_000, "writes per second while a replica copies everything")
+	f.Float64Var(&o.resyncRate, "resync-rate", 20_000, "writes per second during a full resync")
 	f.StringVar(&o.holdfast, "holdfast", "", "the holdfast program (default: built from this module)")
 	return cmd
 }
 
-// replicationSample is what one round showed of one server.
+// replicationSample holds one server's results from one round of the replication benchmark.
 type replicationSample struct {
-	deep       float64       // SET/s at depth 16 with two replicas attached
-	resync     time.Duration // until a third replica has everything
-	acks       [3][2]float64 // requests/s by write-acks (0, 1, 2) and depth (1, 16)
+	deep       float64       // SET/s at pipeline depth 16 with two replicas attached
+	resync     time.Duration // duration of the full resync of a third replica
+	acks       [3][2]float64 // requests/s, indexed by write-acks (0, 1, 2) and then by pipeline depth (1, 16)
 	latency    [3][2]time.Duration
-	resyncLoad float64 // writes/s that were served meanwhile
+	resyncLoad float64 // writes/s that the master served during the full resync
 	partial    partialSample
 }
 
@@ -86,7 +86,8 @@ func runReplication(ctx context.Context, o *replicationOptions, w io.Writer) err
 	return t.Flush()
 }
 
-// measure runs a master with two replicas, later three.
+// measure runs one round for system s. It measures the throughput of a master with two replicas, and
+// then a full and a partial resync of a third replica.
 func (o *replicationOptions) measure(ctx context.Context, b *bench, s system) (one replicationSample, err error) {
 	var stacks []*stack
 	var conns []*load.Conn
@@ -143,7 +144,7 @@ func (o *replicationOptions) measure(ctx context.Context, b *bench, s system) (o
 	return one, o.partial(ctx, master, conns[0], conns[3], &one.partial)
 }
 
-// writeAcks measures what it costs that a replica confirms each write.
+// writeAcks measures throughput and latency when 0, 1 and 2 replicas must acknowledge each write.
 func (o *replicationOptions) writeAcks(ctx context.Context, master *stack, c *load.Conn, one *replicationSample) error {
 	for acks := range 3 {
 		if v, err := c.Do("CONFIG", "SET", "write-acks", itoa(acks)); err != nil || v.Err() != nil {
@@ -165,7 +166,7 @@ func (o *replicationOptions) writeAcks(ctx context.Context, master *stack, c *lo
 	return err
 }
 
-// resync attaches a further replica while writes go on at a fixed rate.
+// resync attaches a further replica while writes continue at a fixed rate.
 func (o *replicationOptions) resync(ctx context.Context, master *stack, c *load.Conn, one *replicationSample) error {
 	loadCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -183,7 +184,8 @@ func (o *replicationOptions) resync(ctx context.Context, master *stack, c *load.
 	return err
 }
 
-// attach makes a server a replica and waits until it has everything.
+// attach makes the server behind c a replica of master, waits until its resync is complete, and
+// returns the time taken.
 func (o *replicationOptions) attach(c *load.Conn, master string) (time.Duration, error) {
 	began := time.Now()
 	host, port, err := net.SplitHostPort(master)
@@ -198,12 +200,12 @@ func (o *replicationOptions) attach(c *load.Conn, master string) (time.Duration,
 		if err != nil {
 			return 0, err
 		}
-		if strings.Contains(v.Text, "master_link_status:up") {
+		if resp.ParseInfo(v.Text)["master_link_status"] == "up" {
 			return time.Since(began), nil
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	return 0, errors.New("the replica does not get into step")
+	return 0, errors.New("the replica did not finish its resync in time")
 }
 
 func (o *replicationOptions) load(ctx context.Context, st *stack, depth int, rate float64) (*load.Result, error) {

@@ -22,7 +22,8 @@ func (r *report) add(s system, samples []sample) {
 	r.samples[s.name] = append(r.samples[s.name], samples...)
 }
 
-// printThroughput prints a table per depth.
+// printThroughput prints the requests/s and CPU time of all systems, in one table for each pipeline
+// depth.
 func (r *report) printThroughput(w io.Writer, o *options) {
 	fmt.Fprintf(w, "%s\n%d connections, %d-byte values, half SET half GET, client %s, medians of %d rounds\n",
 		machine(), o.conns, o.size, o.client, o.rounds)
@@ -51,8 +52,8 @@ func (o *options) requestsAt(depth int) int {
 	return o.requests
 }
 
-// printLatencies prints the percentiles at the fixed rate. A request's latency
-// counts from when it was due.
+// printLatencies prints the latency percentiles of a run with --rate. A request's latency counts from
+// the time at which it was scheduled to be sent.
 func (r *report) printLatencies(w io.Writer, o *options) {
 	fmt.Fprintf(w, "%s\n%.0f requests/s offered on %d connections for %v, %d-byte values, half SET half GET, medians of %d rounds\n\n",
 		machine(), o.rate, o.conns, o.duration, o.size, o.rounds)
@@ -71,7 +72,7 @@ func (r *report) printLatencies(w io.Writer, o *options) {
 	t.Flush()
 }
 
-// figures are one figure of a system's samples at a depth, over the rounds.
+// figures returns one metric of a system at a pipeline depth, for every round.
 func (r *report) figures(name string, depth int, figure func(sample) float64) []float64 {
 	var all []float64
 	for _, s := range r.samples[name] {
@@ -82,7 +83,7 @@ func (r *report) figures(name string, depth int, figure func(sample) float64) []
 	return all
 }
 
-// ratio is the median of figures to the median of the baseline's.
+// ratio formats the median of figures divided by the median of the same metric for redis-server alone.
 func (r *report) ratio(figures []float64, depth int, figure func(sample) float64) string {
 	base := r.figures(baseline, depth, figure)
 	if len(base) == 0 {

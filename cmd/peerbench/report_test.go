@@ -2,10 +2,11 @@ package main
 
 import (
 	"bytes"
-	"os/exec"
 	"regexp"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestMedian(t *testing.T) {
@@ -40,10 +41,9 @@ func TestReportPrintsRatiosOfMedians(t *testing.T) {
 
 // A short round of what is installed, with both clients.
 func TestARoundOfWhatIsInstalled(t *testing.T) {
+	testkit.Slow(t)
 	for _, program := range []string{"redis-server", "redis-benchmark"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("skipped, because this machine lacks %s", program)
-		}
+		testkit.RequireProgram(t, program)
 	}
 	for _, o := range []*options{
 		{client: "redis-benchmark"},

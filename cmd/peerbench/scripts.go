@@ -36,8 +36,8 @@ func scriptsCommand() *cobra.Command {
 // scriptTest is a script with one key and one argument.
 type scriptTest struct {
 	name, source, arg string
-	held              bool // the keys hold the argument
-	long              bool // it takes several times as long as the calls of a few commands
+	held              bool // every key is set to arg before the test
+	long              bool // the script is slow, so the test sends only a tenth of the requests
 }
 
 var scriptTests = []scriptTest{
@@ -50,7 +50,7 @@ var scriptTests = []scriptTest{
 	{name: "100 calls", source: "for i = 1, 100 do redis.call('INCR', KEYS[1]) end return 1", long: true},
 }
 
-// jsonUsers is a list of objects of some 90 bytes each.
+// jsonUsers returns a JSON array of n objects, each about 90 bytes long.
 func jsonUsers(n int) string {
 	items := make([]string, n)
 	for i := range items {
@@ -59,7 +59,8 @@ func jsonUsers(n int) string {
 	return "[" + strings.Join(items, ",") + "]"
 }
 
-// runScripts prints what a call of each script costs both servers.
+// runScripts benchmarks each Lua script on the two servers being compared, and prints the cost per
+// call.
 func runScripts(ctx context.Context, o *scriptsOptions, w io.Writer) error {
 	b, err := newPair(ctx, o.holdfast)
 	if err != nil {
@@ -84,7 +85,7 @@ func runScripts(ctx context.Context, o *scriptsOptions, w io.Writer) error {
 	return tw.Flush()
 }
 
-// measure starts a system and has it run all scripts, one after the other.
+// measure starts the server setup s and benchmarks each Lua script on it in turn.
 func (o *scriptsOptions) measure(ctx context.Context, b *bench, s system) (map[string]sample, error) {
 	st, err := newStack(b.programs)
 	if err != nil {
@@ -103,7 +104,8 @@ func (o *scriptsOptions) measure(ctx context.Context, b *bench, s system) (map[s
 	return samples, nil
 }
 
-// one measures one script. It meets most of its keys once.
+// one measures the throughput and CPU time of script t. It draws from four times as many keys as it
+// sends requests, so few keys are accessed twice.
 func (o *scriptsOptions) one(ctx context.Context, st *stack, t scriptTest) (sample, error) {
 	count := o.requests
 	if t.long {
@@ -116,7 +118,7 @@ func (o *scriptsOptions) one(ctx context.Context, st *stack, t scriptTest) (samp
 	}
 	call := load.Options{Addrs: []string{st.addr()}, Conns: o.conns, Pipeline: o.depth, Requests: int64(max(count/10, 1)), Keyspace: int64(keys),
 		Ops: []load.Op{load.Custom([]string{"EVALSHA", sha, "1", "key:__rand_int__", t.arg})}}
-	if _, err := load.Run(ctx, call); err != nil { // unmeasured: heaps and tables grow then
+	if _, err := load.Run(ctx, call); err != nil { // an unmeasured warm-up, in which the server's heap and hash tables grow
 		return sample{}, err
 	}
 	before, err := st.cpu()
@@ -140,7 +142,7 @@ func (o *scriptsOptions) one(ctx context.Context, st *stack, t scriptTest) (samp
 	return sample{rate: res.Rate(), cpu: (after - before) / time.Duration(res.Succeeded)}, nil
 }
 
-// prepare makes the keys and loads the script. It returns the script's SHA1.
+// prepare creates the keys and loads the script. It returns the script's SHA1.
 func (o *scriptsOptions) prepare(ctx context.Context, st *stack, t scriptTest, keys int) (sha string, err error) {
 	c, err := load.Dial(ctx, st.addr(), load.Login{})
 	if err != nil {

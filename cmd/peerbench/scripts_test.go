@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // Few requests to both servers: every script has its line and its ratios.
 func TestScriptsOfBothServers(t *testing.T) {
+	testkit.Slow(t)
 	redistest.Path(t)
 	var out bytes.Buffer
-	o := &scriptsOptions{rounds: 1, requests: 2000, conns: 2, depth: 16}
+	o := &scriptsOptions{rounds: 1, requests: 2000, conns: 2, depth: 16, holdfast: holdfastProgram(t)}
 	if err := runScripts(t.Context(), o, &out); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/load"
 )
 
@@ -37,11 +38,11 @@ func snapshotCommand() *cobra.Command {
 	return cmd
 }
 
-// snapshotSample is what one round showed of one server.
+// snapshotSample holds one server's results from one round of the snapshot benchmark.
 type snapshotSample struct {
 	quiet, busy *load.Result
-	took        time.Duration // of the snapshot
-	data, extra int64         // bytes: resident before it, and more at its peak
+	took        time.Duration // duration of the snapshot
+	data, extra int64         // resident bytes before the snapshot, and additional bytes at its peak
 	loading     time.Duration // from the start of the process to the first answer
 }
 
@@ -77,8 +78,8 @@ func runSnapshot(ctx context.Context, o *snapshotOptions, w io.Writer) error {
 	return t.Flush()
 }
 
-// measure fills a server, loads it without and with a snapshot under way, and
-// starts it again from the file.
+// measure fills a server with keys, measures writes first without and then with a snapshot in
+// progress, and times a restart from the snapshot file.
 func (o *snapshotOptions) measure(ctx context.Context, b *bench, s system) (one snapshotSample, err error) {
 	st, err := newStack(b.programs)
 	if err != nil {
@@ -107,20 +108,21 @@ func (o *snapshotOptions) measure(ctx context.Context, b *bench, s system) (one 
 	last := st.procs[len(st.procs)-1]
 	last.Stop(ctx, stopWait)
 	began := time.Now()
-	err = s.start(st) // answers only when the file has been read
+	err = s.start(st) // returns only when the server has loaded the snapshot file
 	one.loading = time.Since(began)
 	return one, err
 }
 
-// lookSeldom times as long as a look at the memory took passes before the next:
-// the kernel counts every page, on the processors that the load shares.
-const lookSeldom = 50
+// samplePauseFactor is the pause between memory samples, as a multiple of the time that one sample took.
+// Sampling makes the kernel walk every page, on the cores that the load uses.
+const samplePauseFactor = 50
 
-// settle is how long a load runs before it is counted: its first batches come from
-// all connections at once, and from a load generator that is still growing.
+// settle is the warm-up time before a load is measured. The first batches are not typical: all
+// connections send them at once, and the load generator is still allocating its memory.
 const settle = time.Second
 
-// snapshot runs BGSAVE under load, and looks at the memory meanwhile.
+// snapshot runs BGSAVE under a write load. It stores the duration of the save, the server's peak extra
+// memory and the result of the load in *one.
 func (o *snapshotOptions) snapshot(ctx context.Context, st *stack, c *load.Conn, one *snapshotSample) error {
 	pid := st.procs[len(st.procs)-1].PID
 	one.data = familySize(pid)
@@ -145,10 +147,10 @@ func (o *snapshotOptions) snapshot(ctx context.Context, st *stack, c *load.Conn,
 		if err != nil {
 			return err
 		}
-		saving = strings.Contains(v.Text, "rdb_bgsave_in_progress:1")
+		saving = resp.ParseInfo(v.Text)["rdb_bgsave_in_progress"] == "1"
 		if now := time.Now(); now.After(look) {
 			one.extra = max(one.extra, familySize(pid)-one.data)
-			look = now.Add(lookSeldom * time.Since(now))
+			look = now.Add(samplePauseFactor * time.Since(now))
 		}
 	}
 	one.took = time.Since(began)
@@ -161,8 +163,7 @@ func (o *snapshotOptions) snapshot(ctx context.Context, st *stack, c *load.Conn,
 	return nil
 }
 
-// load sets random keys of those that are there until the time is over or ctx
-// is done.
+// load sends SET for random existing keys for the duration d, or until ctx is done.
 func (o *snapshotOptions) load(ctx context.Context, st *stack, d time.Duration) (*load.Result, error) {
 	ops, err := load.FindOps([]string{"set"})
 	if err != nil {
@@ -172,8 +173,8 @@ func (o *snapshotOptions) load(ctx context.Context, st *stack, d time.Duration) 
 		Ops: ops, DataSize: o.size, Keyspace: int64(o.keys)})
 }
 
-// familySize is the memory of a process and its children, bytes, in which what
-// they share counts once. 0 when the process is gone.
+// familySize returns the memory of a process and its children in bytes, counting shared pages once. It
+// returns 0 if the process has exited.
 func familySize(pid int) int64 {
 	sum := proportionalSize(pid)
 	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
@@ -186,7 +187,8 @@ func familySize(pid int) int64 {
 	return sum
 }
 
-// proportionalSize is Linux's Pss: what is shared by n processes counts 1/n.
+// proportionalSize returns the proportional set size (Pss) of a process in bytes, in which a page
+// shared by n processes counts 1/n.
 func proportionalSize(pid int) int64 {
 	rollup, _ := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	for line := range strings.Lines(string(rollup)) {

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"holdfast/cmd/internal/child"
@@ -16,15 +17,15 @@ import (
 )
 
 const (
-	startWait = 10 * time.Second // for a process to answer
-	stopWait  = 5 * time.Second  // for a process to end by itself
+	startWait = 30 * time.Second // time limit for a new process to answer
+	stopWait  = 5 * time.Second  // time limit for a process to exit before it is killed
 )
 
-// stack is the running processes of one system.
+// stack holds the running processes of one benchmarked system.
 type stack struct {
-	programs map[string]string // path by name
-	dir      string            // for their files; removed with the stack
-	port     int               // of the process started last: what clients talk to
+	programs map[string]string // maps each program's name to its path
+	dir      string            // temporary directory for the processes' files; stop removes it
+	port     int               // port of the process started last, which clients connect to
 	procs    []*child.Process
 	err      error // the first failure to write a file
 }
@@ -37,13 +38,23 @@ func newStack(programs map[string]string) (*stack, error) {
 	return &stack{programs: programs, dir: dir}, nil
 }
 
-func (s *stack) addr() string { return net.JoinHostPort("127.0.0.1", itoa(s.port)) }
+func (s *stack) addr() string { return loopback(s.port) }
 
-// spawn starts a program with the arguments made for a free port, and waits
-// until a request through that port is answered.
+func loopback(port int) string { return net.JoinHostPort("127.0.0.1", itoa(port)) }
+
+// lastPID returns the ID of the process that was started last.
+func (s *stack) lastPID() int { return s.procs[len(s.procs)-1].PID }
+
+// spawn picks a free port, starts the program with the arguments args(port), and waits until it
+// answers a request on that port.
 func (s *stack) spawn(program string, args func(port int) []string) error {
-	s.port = freePort()
-	argv := args(s.port)
+	port := freePort()
+	return s.spawnAt(port, program, args(port))
+}
+
+// spawnAt is spawn for a port that the caller has chosen.
+func (s *stack) spawnAt(port int, program string, argv []string) error {
+	s.port = port
 	if s.err != nil {
 		return s.err
 	}
@@ -62,23 +73,24 @@ func (s *stack) spawn(program string, args func(port int) []string) error {
 	s.procs = append(s.procs, p)
 	if err := s.awaitAnswer(p); err != nil {
 		said, _ := os.ReadFile(logFile)
-		return fmt.Errorf("%s %v: %w; it said:\n%s", program, argv, err, said)
+		return fmt.Errorf("%s %v: %w; output:\n%s", program, argv, err, said)
 	}
 	return nil
 }
 
-// awaitAnswer asks for a key rather than by PING, which a proxy may answer
-// before it reaches its server.
+// awaitAnswer waits until process p answers a GET. PING would not do, because a proxy may answer PING
+// before it has connected to its server.
 func (s *stack) awaitAnswer(p *child.Process) error {
 	for deadline := time.Now().Add(startWait); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		if !p.Running() {
-			return fmt.Errorf("it ended: %v", p.Err())
+			return fmt.Errorf("the process exited: %v", p.Err())
 		}
-		if asks(s.addr()) == nil {
+		// A new cluster node has no slots yet.
+		if err := asks(s.addr()); err == nil || strings.Contains(err.Error(), "Hash slot not served") {
 			return nil
 		}
 	}
-	return errors.New("no answer in time")
+	return errors.New("the process started, but gave no answer in time to a test GET")
 }
 
 func asks(addr string) error {
@@ -97,20 +109,21 @@ func asks(addr string) error {
 	return v.Err()
 }
 
-// cpu is the processor time that all processes have used so far.
+// cpu returns the CPU time that all processes have used so far.
 func (s *stack) cpu() (time.Duration, error) {
 	var sum time.Duration
 	for _, p := range s.procs {
 		used, err := child.CPU(p.PID)
 		if err != nil {
-			return 0, fmt.Errorf("processor time of process %d: %w", p.PID, err)
+			return 0, fmt.Errorf("cannot read the processor time of process %d: %w", p.PID, err)
 		}
 		sum += used
 	}
 	return sum, nil
 }
 
-// stop ends the processes, clients' side first, and removes their files.
+// stop stops the processes in the reverse of their start order, so proxies before servers, and removes
+// their files.
 func (s *stack) stop() {
 	for i := len(s.procs) - 1; i >= 0; i-- {
 		s.procs[i].Stop(context.Background(), stopWait)
@@ -121,7 +134,7 @@ func (s *stack) stop() {
 func freePort() int {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return 0 // the program that is given it will say what is wrong
+		return 0 // the program that gets port 0 reports the error
 	}
 	defer ln.Close()
 	return ln.Addr().(*net.TCPAddr).Port

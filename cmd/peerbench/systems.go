@@ -6,8 +6,7 @@ import (
 	"path/filepath"
 )
 
-// system is one row of the comparison: the processes that stand between the
-// client and the data, the data's own included.
+// system is one row of the comparison: a server and any proxies in front of it.
 type system struct {
 	name, title string
 	needs       []string // programs, by their name on PATH
@@ -23,7 +22,7 @@ var systems = []system{
 	{"node", "holdfast node alone", []string{"holdfast"}, (*stack).node},
 }
 
-// baseline is the system that all ratios are to.
+// baseline is the system that all ratios are relative to.
 const baseline = "redis"
 
 func systemNames() []string {
@@ -34,8 +33,8 @@ func systemNames() []string {
 	return names
 }
 
-// Each of these starts processes on free ports and leaves in s.port where the
-// client is to connect.
+// Each of the following methods starts the processes of one system on free ports, and sets s.port to
+// the port that clients connect to.
 
 func (s *stack) redis() error {
 	return s.spawn("redis-server", func(port int) []string {
@@ -86,7 +85,10 @@ func (s *stack) haproxy() error {
 	if err := s.redis(); err != nil {
 		return err
 	}
-	server := s.addr()
+	return s.haproxyTo(s.addr())
+}
+
+func (s *stack) haproxyTo(server string) error {
 	file := filepath.Join(s.dir, "haproxy.cfg")
 	return s.spawn("haproxy", func(port int) []string {
 		s.write(file, "global\n"+

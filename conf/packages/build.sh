@@ -30,7 +30,8 @@ for ARCH in amd64 arm64; do
     go run "$nfpm" package --config conf/packages/nfpm.yaml --packager "$format" --target "$out"
   done
   name=holdfast_${VERSION}_$ARCH
-  tar --create --directory="$TREE" --transform="s,^\.,$name," --sort=name --owner=0 --group=0 --numeric-owner . |
+  # The flag S keeps the transformation away from the targets of symbolic links.
+  tar --create --directory="$TREE" --transform="s,^\.,$name,S" --sort=name --owner=0 --group=0 --numeric-owner . |
     gzip --no-name >"$out/$name.tar.gz"
   echo "created package: $out/$name.tar.gz"
 done

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Has systemd read the units. It starts and restarts nothing: each part needs its file first, and after an upgrade the
-# parts of a group are to be restarted one after the other.
+# Reloads the systemd units. It starts nothing: each component must be configured first, and after an upgrade the
+# components must be restarted one at a time.
 set -e
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

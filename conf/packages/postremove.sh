@@ -1,6 +1,6 @@
 #!/bin/sh
-# Says what is left when the package is purged (dpkg) or removed for good (rpm). dpkg passes a word, rpm the number of
-# versions that are left.
+# Lists what remains after the package is purged (dpkg) or uninstalled (rpm). dpkg passes the action as $1, and rpm the
+# number of remaining versions.
 set -e
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 case $1 in purge | 0) ;; *) exit 0 ;; esac

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the user that the parts run as. It owns files of the package, so it has to exist before they are unpacked.
+# Creates the holdfast user. It owns files in the package, so it must exist before they are unpacked.
 set -e
 getent group holdfast >/dev/null || groupadd --system holdfast
 getent passwd holdfast >/dev/null ||

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Lays out below the folder TREE what the packages install. PROGRAM has to run on this machine: it writes its
-# manual pages and completions.
+# Creates the contents of the packages in the directory TREE. PROGRAM must be able to run on this machine, because it
+# generates the manual pages and completions.
 #
 #   conf/packages/tree.sh PROGRAM TREE
 set -euo pipefail
@@ -12,7 +12,7 @@ umask 022
 
 install -D --mode=0755 "$program" "$tree/usr/bin/holdfast"
 install -D --mode=0644 --target-directory="$tree/usr/lib/systemd/system" conf/systemd/*.service
-# Sentinels and nodes write into their files, which may have passwords.
+# All components rewrite their files, which may have passwords.
 install -d --mode=0750 "$tree/etc/holdfast"
 install --mode=0640 --target-directory="$tree/etc/holdfast" conf/*.toml
 
@@ -27,7 +27,11 @@ gzip --no-name --best "$share"/man/man1/*
 ln -s ../site-functions/_holdfast "$share/zsh/vendor-completions/_holdfast" # where Debian's zsh looks
 "$program" completion fish >"$share/fish/vendor_completions.d/holdfast.fish"
 
-# The program contains Go's runtime and the modules that it is built of: their licenses have to come along.
+# The manual, with the files that it links to.
+mapfile -t linked < <(grep -ohP '\]\((\.\./)?\K(conf/|compose)[^)#]*' README.md docs/*.md | sort -u)
+find README.md LICENSE docs "${linked[@]}" -type f -exec install -D --mode=0644 {} "$share/doc/holdfast/{}" \;
+
+# The executable includes the Go runtime and third-party modules, so the package must include their licenses.
 licenses() {
   cat LICENSE
   go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./cmd/holdfast | sort -u |

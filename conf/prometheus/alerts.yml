@@ -1,20 +1,20 @@
-# What needs an operator, for Prometheus. The names of the jobs are those of prometheus.yml beside this file.
+# Prometheus alerting rules. The job names match prometheus.yml in this directory.
 #
-# The state of a group is what a sentinel says that has led within 5 minutes. One that is cut off from the others knows an
-# old state; and while the sentinels elect, none leads.
-# `holdfast status` says what a group waits for and what to do about it. alerts_test.yml has an example of each rule:
+# The rules take a group's state from the sentinels that were the leader within the last 5 minutes: an isolated sentinel
+# has stale state, and there is no leader during an election.
+# `holdfast status` shows what a group is waiting for and how to resolve it. alerts_test.yml tests each rule:
 #
 #     promtool test rules alerts_test.yml
 groups:
   - name: holdfast
     rules:
-      # ---- Clients notice ----
+      # ---- Clients are affected ----
       - alert: HoldfastNoProxy
         expr: sum(up{job="holdfast-proxy"}) == 0
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: No proxy answers; clients have no endpoint.
+          summary: No proxy is responding; clients have no endpoint.
 
       - alert: HoldfastNoMaster
         expr: max by (group) (holdfast_sentinel_group_serving and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1) == 0
@@ -28,21 +28,21 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: Requests wait for a master at proxy {{ $labels.instance }}, or were answered -UNAVAILABLE.
+          summary: Requests are waiting for a master at proxy {{ $labels.instance }}, or failed with -UNAVAILABLE.
 
       - alert: HoldfastPossibleLoss
         expr: time() - max by (group) (holdfast_sentinel_last_possible_loss_timestamp_seconds) < 3600
         labels: {severity: critical}
         annotations:
-          summary: In a failover of group {{ $labels.group }} answered writes may have been lost.
+          summary: A failover of group {{ $labels.group }} may have lost acknowledged writes.
 
-      # ---- The next failure would hurt ----
+      # ---- Redundancy or capacity is reduced ----
       - alert: HoldfastSentinelsWithoutMajority
         expr: sum(up{job="holdfast-sentinel"}) <= count(up{job="holdfast-sentinel"}) / 2 or min(holdfast_sentinel_leaderless_seconds) > 5
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: No majority of the sentinels works together; a master that fails is not replaced.
+          summary: The sentinels have no majority; no failover is possible.
 
       - alert: HoldfastNoSpareNode
         expr: >-
@@ -51,7 +51,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: One node at most is left of group {{ $labels.group }}; the next failure stops it.
+          summary: At most one node is left in group {{ $labels.group }}; another failure will cause an outage.
 
       - alert: HoldfastDiskFails
         expr: holdfast_node_disk_fault == 1
@@ -74,7 +74,7 @@ groups:
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: Writes of group {{ $labels.group }} are answered with fewer confirmations than write-acks asks for.
+          summary: Writes to group {{ $labels.group }} are acknowledged by fewer replicas than write-acks requires.
 
       - alert: HoldfastReplicaLags
         expr: max by (replica) (holdfast_node_replica_lag_seconds) > 10
@@ -95,17 +95,58 @@ groups:
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} on {{ $labels.instance }} does not answer."
+          summary: "{{ $labels.job }} on {{ $labels.instance }} is not responding."
 
       - alert: HoldfastSentinelsElect
         expr: max(holdfast_sentinel_raft_term) - max(min_over_time(holdfast_sentinel_raft_term[5m])) > 5
         labels: {severity: warning}
         annotations:
-          summary: The sentinels elect a leader again and again; meanwhile no master is replaced.
+          summary: The sentinels hold frequent leader elections, during which no failover is possible.
 
-      # ---- Something was repaired ----
+      # ---- Behind a cluster or Redis Sentinel, only the proxies report on the nodes ----
+      - alert: HoldfastShardDown
+        expr: >-
+          holdfast_proxy_shard_serving == 0
+          and on (instance, shard) holdfast_proxy_shard_slots > 0
+          and on (instance) holdfast_proxy_backend{kind=~"cluster|redis-sentinel"}
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: Proxy {{ $labels.instance }} cannot use the master {{ $labels.master }}.
+
+      - alert: HoldfastSlotsUnassigned
+        expr: holdfast_proxy_unassigned_slots > 0 and on (instance) holdfast_proxy_backend{kind="cluster"}
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Proxy {{ $labels.instance }} knows no shard for {{ $value }} slots.
+
+      - alert: HoldfastMasterRestarted
+        expr: holdfast_proxy_master_restarted == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The master behind proxy {{ $labels.instance }} has restarted, and may have lost data.
+
+      - alert: HoldfastShardWithoutReplica
+        expr: >-
+          max by (master) (holdfast_proxy_shard_replicas
+          and on (instance, shard) holdfast_proxy_shard_slots > 0
+          and on (instance) holdfast_proxy_backend{kind=~"cluster|redis-sentinel"}) == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: No replica could replace the master {{ $labels.master }}.
+
+      - alert: HoldfastReshardingStuck
+        expr: sum by (instance) (holdfast_proxy_shard_moving_slots and changes(holdfast_proxy_shard_slots[1m]) == 0) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A resharding behind proxy {{ $labels.instance }} has completed no slot for 5 minutes.
+
+      # ---- The group has recovered ----
       - alert: HoldfastFailover
-        expr: time() - max by (group, cause) (holdfast_sentinel_last_failover_timestamp_seconds{cause!="asked"}) < 300
+        expr: time() - max by (group, cause) (holdfast_sentinel_last_failover_timestamp_seconds{cause!~"asked|shutdown"}) < 300
         labels: {severity: warning}
         annotations:
           summary: Group {{ $labels.group }} has a new master ({{ $labels.cause }}).

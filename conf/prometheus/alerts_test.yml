@@ -74,7 +74,7 @@ tests:
         alertname: HoldfastNoProxy
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "No proxy answers; clients have no endpoint."}
+            exp_annotations: {summary: "No proxy is responding; clients have no endpoint."}
 
   - name: no master
     interval: 5s
@@ -98,7 +98,7 @@ tests:
         alertname: HoldfastRequestsHeld
         exp_alerts:
           - exp_labels: {severity: critical, instance: p1}
-            exp_annotations: {summary: "Requests wait for a master at proxy p1, or were answered -UNAVAILABLE."}
+            exp_annotations: {summary: "Requests are waiting for a master at proxy p1, or failed with -UNAVAILABLE."}
 
   - name: requests were refused
     interval: 5s
@@ -110,9 +110,9 @@ tests:
         alertname: HoldfastRequestsHeld
         exp_alerts:
           - exp_labels: {severity: critical, instance: p1}
-            exp_annotations: {summary: "Requests wait for a master at proxy p1, or were answered -UNAVAILABLE."}
+            exp_annotations: {summary: "Requests are waiting for a master at proxy p1, or failed with -UNAVAILABLE."}
 
-  - name: answered writes may be lost
+  - name: acknowledged writes may be lost
     interval: 5s
     input_series:
       - {series: 'holdfast_sentinel_last_possible_loss_timestamp_seconds{group="g", instance="s1"}', values: "0x2 10x60"}
@@ -121,7 +121,7 @@ tests:
         alertname: HoldfastPossibleLoss
         exp_alerts:
           - exp_labels: {severity: critical, group: g}
-            exp_annotations: {summary: "In a failover of group g answered writes may have been lost."}
+            exp_annotations: {summary: "A failover of group g may have lost acknowledged writes."}
 
   - name: one of three sentinels runs
     interval: 5s
@@ -134,7 +134,7 @@ tests:
         alertname: HoldfastSentinelsWithoutMajority
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "No majority of the sentinels works together; a master that fails is not replaced."}
+            exp_annotations: {summary: "The sentinels have no majority; no failover is possible."}
 
   - name: all sentinels run and none leads
     interval: 5s
@@ -150,7 +150,7 @@ tests:
         alertname: HoldfastSentinelsWithoutMajority
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "No majority of the sentinels works together; a master that fails is not replaced."}
+            exp_annotations: {summary: "The sentinels have no majority; no failover is possible."}
 
   - name: one node is left, and two sentinels have led lately
     interval: 5s
@@ -168,7 +168,7 @@ tests:
         alertname: HoldfastNoSpareNode
         exp_alerts:
           - exp_labels: {severity: critical, group: g}
-            exp_annotations: {summary: "One node at most is left of group g; the next failure stops it."}
+            exp_annotations: {summary: "At most one node is left in group g; another failure will cause an outage."}
 
   - name: a disk is full
     interval: 5s
@@ -217,7 +217,7 @@ tests:
         alertname: HoldfastWriteAcksDegraded
         exp_alerts:
           - exp_labels: {severity: warning, group: g}
-            exp_annotations: {summary: "Writes of group g are answered with fewer confirmations than write-acks asks for."}
+            exp_annotations: {summary: "Writes to group g are acknowledged by fewer replicas than write-acks requires."}
 
   - name: a replica lags
     interval: 5s
@@ -268,9 +268,9 @@ tests:
         alertname: HoldfastSentinelsElect
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "The sentinels elect a leader again and again; meanwhile no master is replaced."}
+            exp_annotations: {summary: "The sentinels hold frequent leader elections, during which no failover is possible."}
 
-  - name: a part is down
+  - name: a component is down
     interval: 5s
     input_series:
       - {series: 'up{job="holdfast-node", instance="n1"}', values: "1 0x60"}
@@ -279,7 +279,7 @@ tests:
         alertname: HoldfastPartDown
         exp_alerts:
           - exp_labels: {severity: warning, job: holdfast-node, instance: n1}
-            exp_annotations: {summary: "holdfast-node on n1 does not answer."}
+            exp_annotations: {summary: "holdfast-node on n1 is not responding."}
 
   - name: a master was replaced
     interval: 5s
@@ -293,3 +293,51 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, group: g, cause: down}
             exp_annotations: {summary: "Group g has a new master (down)."}
+
+  - name: only shards that own slots and have no Holdfast sentinels cause shard alerts
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_proxy_backend{instance="p", kind="cluster"}', values: "1x70"}
+      - {series: 'holdfast_proxy_backend{instance="q", kind="holdfast"}', values: "1x70"}
+      - {series: 'holdfast_proxy_unassigned_slots{instance="p"}', values: "7x70"}
+      - {series: 'holdfast_proxy_master_restarted{instance="p"}', values: "1x70"}
+      - {series: 'holdfast_proxy_master_restarted{instance="q"}', values: "0x70"}
+      - {series: 'holdfast_proxy_shard_moving_slots{instance="p", shard="0"}', values: "1x70"}
+      - {series: 'holdfast_proxy_shard_slots{instance="p", shard="0"}', values: "9x70"}
+      - {series: 'holdfast_proxy_shard_serving{instance="p", shard="0", master="m0"}', values: "0x70"}
+      - {series: 'holdfast_proxy_shard_replicas{instance="p", shard="0", master="m0"}', values: "0x70"}
+      - {series: 'holdfast_proxy_shard_slots{instance="p", shard="1"}', values: "9x70"}
+      - {series: 'holdfast_proxy_shard_serving{instance="p", shard="1", master="healthy"}', values: "1x70"}
+      - {series: 'holdfast_proxy_shard_replicas{instance="p", shard="1", master="healthy"}', values: "1x70"}
+      - {series: 'holdfast_proxy_shard_slots{instance="p", shard="2"}', values: "0x70"}
+      - {series: 'holdfast_proxy_shard_serving{instance="p", shard="2", master="empty"}', values: "0x70"}
+      - {series: 'holdfast_proxy_shard_replicas{instance="p", shard="2", master="empty"}', values: "0x70"}
+      - {series: 'holdfast_proxy_shard_slots{instance="q", shard="0"}', values: "16384x70"}
+      - {series: 'holdfast_proxy_shard_serving{instance="q", shard="0", master="own"}', values: "0x70"}
+      - {series: 'holdfast_proxy_shard_replicas{instance="q", shard="0", master="own"}', values: "0x70"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: HoldfastShardDown
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: p, shard: "0", master: m0}
+            exp_annotations: {summary: "Proxy p cannot use the master m0."}
+      - eval_time: 1m
+        alertname: HoldfastSlotsUnassigned
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: p}
+            exp_annotations: {summary: "Proxy p knows no shard for 7 slots."}
+      - eval_time: 1m
+        alertname: HoldfastMasterRestarted
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: p}
+            exp_annotations: {summary: "The master behind proxy p has restarted, and may have lost data."}
+      - eval_time: 1m
+        alertname: HoldfastShardWithoutReplica
+        exp_alerts:
+          - exp_labels: {severity: warning, master: m0}
+            exp_annotations: {summary: "No replica could replace the master m0."}
+      - eval_time: 5m10s
+        alertname: HoldfastReshardingStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: p}
+            exp_annotations: {summary: "A resharding behind proxy p has completed no slot for 5 minutes."}

@@ -1,4 +1,4 @@
-# Scrapes the admin listeners of every part (admin = "host:port" in its file) and loads the rules beside this file.
+# Scrapes the admin listeners of every component (admin = "host:port" in its file) and loads the rules beside this file.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

@@ -2,8 +2,9 @@ package topology
 
 import "slices"
 
-// SameGroup reports whether two topologies describe one group. Their ids decide. If one has no id,
-// they must have a process in common, or most of the addresses of the smaller one.
+// SameGroup reports whether two topologies describe the same group. If both have a group ID, the IDs
+// must be equal. Otherwise the topologies must share a node's run ID, or more than half of the
+// addresses of the topology with fewer nodes.
 func (t *Topology) SameGroup(other *Topology) bool {
 	if t.GroupID != "" && other.GroupID != "" {
 		return t.GroupID == other.GroupID
@@ -22,8 +23,8 @@ func (t *Topology) SameGroup(other *Topology) bool {
 
 func (t *Topology) nodes() []Node { return append([]Node{t.Master}, t.Replicas...) }
 
-// MostReported returns the newest topology of the group that most of the reports describe, and how
-// many do. It returns nil if there are no reports.
+// MostReported finds the group that the largest number of reports describe, and returns its newest
+// topology and that number. It returns nil if there are no reports.
 func MostReported(reports []*Topology) (newest *Topology, count int) {
 	for _, t := range reports {
 		n := 0

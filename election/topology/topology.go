@@ -1,14 +1,10 @@
-// Package topology is what a proxy needs to know of a group: which node is the
-// master in which epoch, and which nodes are its replicas.
+// Package topology describes a group for proxies: its master, epoch and replicas.
 //
-// A Topology is immutable. The sentinel group makes one for every committed
-// change and numbers it; receivers keep the newest and ignore the rest, so that
-// late or doubled deliveries from several sentinels do no harm.
+// A Topology is immutable. The sentinels create a new version for every committed change. Receivers keep
+// only the newest, so late or duplicate deliveries are harmless.
 //
-// The package does not promise that the newest topology is still true: a proxy
-// learns that a master was replaced only when some sentinel can tell it. What
-// keeps a replaced master from acknowledging writes is the protocol of the
-// nodes, not this package.
+// The newest known topology may be outdated, because a proxy learns of a failover only when it can reach a
+// sentinel. The node protocol, not this package, stops a replaced master from acknowledging writes.
 package topology
 
 import (
@@ -26,11 +22,11 @@ const (
 	Failover  Phase = "failover"  // no master serves
 )
 
-// Node is one node as the group sees it.
+// Node describes a master or a replica in a Topology.
 type Node struct {
 	Addr  string `json:"addr"` // host:port, as announced
 	RunID string `json:"run_id,omitempty"`
-	Up    bool   `json:"up"` // its link to the master is up and it is not SDOWN
+	Up    bool   `json:"up"` // the node is a serving master, or a connected replica that is not SDOWN
 }
 
 // Topology is one committed view of a group. It is never changed once made.
@@ -39,28 +35,30 @@ type Topology struct {
 	Epoch     uint64 `json:"epoch"`
 	Version   uint64 `json:"version"` // rises with every change, also within an epoch
 	Phase     Phase  `json:"phase"`
-	Reason    string `json:"reason,omitempty"` // why no master serves, for humans
+	Reason    string `json:"reason,omitempty"` // why no master serves, for operators
 	Master    Node   `json:"master"`
 	Replicas  []Node `json:"replicas"`
-	WriteAcks int    `json:"write_acks"`         // in force
-	Degraded  bool   `json:"degraded,omitempty"` // fewer than the group is asked to have: replicas are missing
+	WriteAcks int    `json:"write_acks"`         // replica acknowledgements currently required per write
+	Degraded  bool   `json:"degraded,omitempty"` // WriteAcks is below the configured value because replicas are missing
 
-	// GroupID is the group's random id, which tells it from other groups of the same name. It is empty
-	// before the first master, and from a sentinel of an earlier release.
+	// GroupID is the group's random ID, which distinguishes it from other groups of the same name. It
+	// is empty until the group has its first master. Sentinels of earlier releases leave it empty.
 	GroupID string `json:"group_id,omitempty"`
 
-	// Leaderless says why no sentinel could replace the master, for humans. It is not agreed
-	// upon, and no change of it makes a new version: the sentinel that tells the topology
-	// adds what it sees itself.
+	// RedisTerm is 0 unless a proxy has derived the topology from Redis Sentinel, in which case Epoch is 0.
+	// That proxy raises RedisTerm whenever the master is replaced or restarts.
+	RedisTerm uint32 `json:"redis_term,omitempty"`
+
+	// Leaderless explains to operators why failover is unavailable. The sending sentinel adds it from its own
+	// view; it is not committed and does not affect Version.
 	Leaderless string `json:"leaderless,omitempty"`
 
-	// Sentinels are the addresses of the group's sentinels. They, too, are added by the one that
-	// tells the topology, and make no new version.
+	// Sentinels lists the sentinels' addresses. The sender adds it, and it does not affect Version.
 	Sentinels []string `json:"sentinels,omitempty"`
 }
 
-// Newer reports whether t replaces old. Epochs never fall; within one the version
-// decides. Anything is newer than nil.
+// Newer reports whether t is more recent than old: it has a higher epoch, or the same epoch and a
+// higher version. Any topology is newer than nil.
 func (t *Topology) Newer(old *Topology) bool {
 	switch {
 	case t == nil:
@@ -89,7 +87,7 @@ func (t *Topology) Marshal() []byte {
 func Unmarshal(b []byte) (*Topology, error) {
 	t := new(Topology)
 	if err := json.Unmarshal(b, t); err != nil {
-		return nil, fmt.Errorf("topology: cannot read %d bytes from a sentinel: %w", len(b), err)
+		return nil, fmt.Errorf("topology: cannot read %d bytes from a sentinel as the JSON description of a group: %w", len(b), err)
 	}
 	return t, nil
 }

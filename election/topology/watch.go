@@ -2,8 +2,7 @@ package topology
 
 import "sync"
 
-// Watch holds the newest Topology and tells those who wait that it changed. It
-// is safe for concurrent use.
+// Watch holds the newest Topology and notifies waiters of changes. It is safe for concurrent use.
 type Watch struct {
 	mu      sync.Mutex
 	current *Topology
@@ -17,7 +16,7 @@ func (w *Watch) Current() *Topology {
 	return w.current
 }
 
-// Offer makes t the current Topology if it is newer, and says whether it was.
+// Offer makes t the current Topology if it is newer, and reports whether it was.
 func (w *Watch) Offer(t *Topology) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -28,8 +27,8 @@ func (w *Watch) Offer(t *Topology) bool {
 	return true
 }
 
-// Replace makes t the current Topology even if it is not newer: epochs of
-// different groups cannot be compared.
+// Replace makes t the current Topology without checking that it is newer. It is for a topology of a
+// different group, whose epoch number cannot be compared with the current one.
 func (w *Watch) Replace(t *Topology) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

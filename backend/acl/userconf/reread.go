@@ -3,22 +3,23 @@ package userconf
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"holdfast/backend/acl"
 )
 
-// Changes are what has changed in the files that define users since they were read. Users that only ACL SETUSER knows
-// or has changed are not among them.
+// Changes lists the users whose definition in the files has changed since the files were read. It excludes
+// changes made only with ACL SETUSER.
 type Changes struct {
-	Users []*acl.User // new ones, and those with other rules
-	Gone  []string    // names
+	Users []*acl.User // added or modified users
+	Gone  []string    // names of removed users
 
 	fileText string
 }
 
-// ChangesOf compares what a configuration and its ACL file said when the users were made with the users that the files
-// define now (All). requirepass and acl-pubsub-default do not make a difference.
+// ChangesOf returns the users whose definitions in the configuration and ACL files have changed since
+// the files were loaded. The parameters "was" and "is" are the old and new directives, and "now" holds
+// the users that the files currently define (see All). Changes to requirepass and acl-pubsub-default
+// are ignored.
 func ChangesOf(users *acl.Users, was, is Source, now *acl.Users) (c Changes, err error) {
 	was.RequirePass, was.AllChannels = is.RequirePass, is.AllChannels
 	before, err := was.Users(nil)
@@ -59,7 +60,7 @@ func (c *Changes) Apply(users *acl.Users) (deleted []*acl.User, err error) {
 		}
 	}
 	for _, u := range c.Users {
-		if _, err := users.Set(u.Name(), append([]string{"reset"}, strings.Fields(u.Rules())...)); err != nil {
+		if _, err := users.Set(u.Name(), append([]string{"reset"}, acl.SplitRules(u.Rules())...)); err != nil {
 			return deleted, fmt.Errorf("user %s: %w", u.Name(), err)
 		}
 	}

@@ -1,16 +1,15 @@
-// Package userconf makes the users of a server from its configuration, and writes changed users back there. Nodes and
+// Package userconf creates a server's users from its configuration and writes changes back. Nodes and
 // sentinels share it.
 //
-// The default user has the password of requirepass. Further users stand either in `user` lines or in an ACL file, which
-// also say all about the default user where they name it. CONFIG REWRITE keeps changed users in lines (Keep), ACL SAVE
-// in the file (Source.Save).
+// requirepass sets the default user's password. Other users come from either `user` directives or an ACL
+// file; an entry for the default user there replaces all its rules. CONFIG REWRITE saves users as directives
+// (Keep), and ACL SAVE writes the ACL file (Source.Save).
 package userconf
 
 import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -26,18 +25,19 @@ const (
 	NotSaved = "ERR There was an error trying to save the ACLs. Please check the server logs for more information"
 )
 
-// Source is what a configuration says about users.
+// Source holds the directives that define users.
 type Source struct {
+	Group       conf.GroupPassword
 	RequirePass string
-	Lines       []string // the words after each `user`
-	File        string   // aclfile; empty: none
-	Dir         string   // where a relative File begins
+	Lines       []string // arguments of each `user` directive
+	File        string   // path of the ACL file (the aclfile directive); empty if there is none
+	Dir         string   // base directory of a relative File
 	AllChannels bool     // new users may use all channels
 
-	NameBy func(full string) *command.Command // finds the commands that rules name; nil: as a node does
+	NameBy func(full string) *command.Command // resolves command names in rules; nil: use a node's commands
 }
 
-// Start makes the users of a server that starts, those of the ACL file too. It logs which users are off.
+// Start creates all users at startup, including those in the ACL file, and logs the disabled ones.
 func (s Source) Start(log *slog.Logger) (*acl.Users, error) {
 	users, err := s.Users(func(text string) { log.Warn(text) })
 	if err != nil {
@@ -57,7 +57,7 @@ func (s Source) Start(log *slog.Logger) (*acl.Users, error) {
 	return users, nil
 }
 
-// Users makes the users without those of the ACL file. warn is told of rules that should not be relied on; it may be nil.
+// Users creates the users without reading the ACL file. warn, if not nil, receives deprecation warnings.
 func (s Source) Users(warn func(text string)) (*acl.Users, error) {
 	users := acl.NewUsers()
 	users.Warn = warn
@@ -66,18 +66,20 @@ func (s Source) Users(warn func(text string)) (*acl.Users, error) {
 	}
 	users.OpenChannels(s.AllChannels)
 	users.SetPassword(s.RequirePass)
+	users.SetGroupPasswords(s.Group.Passwords, s.Group.PasswordRequired())
 	var all [][]string
 	for _, line := range s.Lines {
 		words, ok := conf.SplitArgs(line)
 		if !ok || len(words) == 0 {
-			return users, fmt.Errorf("user %q: unbalanced quotes", line)
+			name, _, _ := strings.Cut(line, " ") // the rest may hold a password
+			return users, fmt.Errorf("user %q: unbalanced quotes", name)
 		}
 		all = append(all, words)
 	}
 	return users, users.Declare(all)
 }
 
-// All makes the users, those of the ACL file too.
+// All creates all users, including those in the ACL file.
 func (s Source) All() (*acl.Users, error) {
 	users, err := s.Users(nil)
 	if err == nil && s.File != "" {
@@ -86,7 +88,7 @@ func (s Source) All() (*acl.Users, error) {
 	return users, err
 }
 
-// path returns where the ACL file is.
+// path returns the path of the ACL file.
 func (s Source) path() string {
 	if filepath.IsAbs(s.File) {
 		return s.File
@@ -94,43 +96,40 @@ func (s Source) path() string {
 	return filepath.Join(s.Dir, s.File)
 }
 
-// Load puts the users of the ACL file in the place of all others, and returns those that it has removed.
+// Load replaces all users with those in the ACL file, and returns the removed users.
 func (s Source) Load(users *acl.Users) (removed []*acl.User, err error) {
-	text, err := os.ReadFile(s.path())
+	text, err := conf.ReadText(s.path())
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", s.File, err)
 	}
-	return users.Load(s.File, string(text))
+	return users.Load(s.File, text)
 }
 
 // Save writes the users to the ACL file.
 func (s Source) Save(users *acl.Users) error {
-	mode := os.FileMode(0o600)
-	if info, err := os.Stat(s.path()); err == nil {
-		mode = info.Mode().Perm()
-	}
 	text := users.File()
-	err := conf.WriteAtomic(s.path(), []byte(text), mode)
+	err := conf.WriteText(s.path(), text)
 	if err == nil {
 		users.SetFileText(text)
 	}
 	return err
 }
 
-// WarnOfUnsaved warns if the ACL file differs from the present users. CONFIG REWRITE does not write that file.
+// WarnOfUnsaved warns if the ACL file differs from the current users. CONFIG REWRITE does not write that file.
 func (s Source) WarnOfUnsaved(users *acl.Users, log *slog.Logger) {
 	if s.File == "" {
 		return
 	}
 	saved, err := Source{NameBy: s.NameBy, File: s.File, Dir: s.Dir}.All()
 	if err != nil || saved.File() != users.File() {
-		log.Warn("The users are not as " + s.File + " has them, and would be lost with the process: ACL SAVE writes them there.")
+		log.Warn("The current users differ from " + s.File + " and will be lost on restart. Run ACL SAVE to save them.")
 	}
 }
 
-// Keep writes the users into the settings, from where a rewrite takes them to the configuration file. It does nothing
-// if there is an ACL file, or if the next start would make the same users anyway; next is the configuration of that
-// start, and source returns what a configuration says about users. The line of a user takes precedence over requirepass.
+// Keep stores the users in the settings, so that CONFIG REWRITE saves them. It does nothing if there
+// is an ACL file or if a restart would create the same users anyway. The parameter "next" is the
+// configuration that a restart would load, and the source function extracts the user directives from a
+// configuration. A `user` directive takes precedence over requirepass.
 func Keep[C conf.Config](settings *conf.Settings[C], users *acl.Users, next *C, source func(*C) Source) error {
 	if source(next).File != "" {
 		return nil
@@ -149,7 +148,7 @@ func Keep[C conf.Config](settings *conf.Settings[C], users *acl.Users, next *C, 
 		}
 		return next, err
 	}
-	next, err := put(nil) // now only the users of the command line and of included files are left
+	next, err := put(nil) // clear the main file's users, to see which ones the command line and included files define
 	if err != nil {
 		return err
 	}
@@ -165,14 +164,15 @@ func Keep[C conf.Config](settings *conf.Settings[C], users *acl.Users, next *C, 
 	return errElsewhere
 }
 
-var errElsewhere = errors.New("the users cannot be kept there, since an included file or the command line defines some of them differently")
+var errElsewhere = errors.New("cannot save the users: an included file or the command line defines some of them differently")
 
-// lines returns the lines for all users. If some users are defined elsewhere, it leaves out those that are defined
-// alike there.
+// lines returns the arguments of a `user` directive for each user. The second parameter holds the
+// users that included files and the command line define. If the third parameter is true, users that
+// are already defined identically there are omitted.
 func lines(users, elsewhere *acl.Users, some bool) (all []string) {
 	for _, u := range users.All() {
 		if there := elsewhere.Find(u.Name()); !some || there == nil || there.Rules() != u.Rules() {
-			all = append(all, conf.JoinArgs(append([]string{u.Name()}, strings.Fields(u.Rules())...)))
+			all = append(all, conf.JoinArgs(append([]string{u.Name()}, acl.SplitRules(u.Rules())...)))
 		}
 	}
 	return all

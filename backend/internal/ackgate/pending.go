@@ -1,18 +1,23 @@
 package ackgate
 
-import "time"
+import (
+	"time"
 
-// PendingReplies are the replies of one client that must not leave before the replication
-// stream is confirmed up to some offset. They leave in order, so all later replies to the
-// client wait as well. They belong to the client's loop.
+	"holdfast/backend/netio/bufpool"
+)
+
+// PendingReplies holds the replies to one client that cannot be sent until replicas have confirmed some
+// replication offset. Replies are sent in order, so all later replies to the client wait as well. Only
+// the client's event loop may use it.
 type PendingReplies struct {
 	out     []byte
+	head    int     // out[:head] has been sent
 	batches []batch // oldest first
 }
 
-// batch is a run of replies that leave together.
+// batch is a sequence of replies that are sent together.
 type batch struct {
-	end     int // in out
+	end     int // end offset in PendingReplies.out
 	offset  uint64
 	replies int
 	since   time.Time
@@ -21,32 +26,33 @@ type batch struct {
 // Empty reports whether no reply waits.
 func (p *PendingReplies) Empty() bool { return len(p.batches) == 0 }
 
-// Len returns how many bytes wait.
-func (p *PendingReplies) Len() int { return len(p.out) }
+// Len returns the total size in bytes of the replies that have not been sent yet.
+func (p *PendingReplies) Len() int { return len(p.out) - p.head }
 
 // Cap returns the size of the buffer.
 func (p *PendingReplies) Cap() int { return cap(p.out) }
 
 // Drop removes all replies.
-func (p *PendingReplies) Drop() { p.out, p.batches = nil, nil }
+func (p *PendingReplies) Drop() { *p = PendingReplies{} }
 
-// UseBuffer makes buf the buffer, which must be empty. If the next replies stand at its
-// beginning already, Add does not copy them.
+// UseBuffer makes p store replies in buf. No replies may be pending. If the bytes passed to the next
+// Add are already at the start of buf, they need not be copied.
 func (p *PendingReplies) UseBuffer(buf []byte) { p.out = buf[:0] }
 
-// Add appends b, the replies to so many requests, until the stream is confirmed up to offset.
-// It returns the offset that they wait for, which is higher if earlier replies wait longer.
+// Add queues the encoded replies in b until the replication stream is confirmed up to offset. The last
+// parameter is the number of replies in b. Add returns the offset that they actually wait for: replies
+// are sent in order, so it is never lower than the offset of earlier replies.
 func (p *PendingReplies) Add(b []byte, offset uint64, replies int) uint64 {
 	if n := len(p.batches); n > 0 {
 		offset = max(offset, p.batches[n-1].offset)
 	}
-	p.out = append(p.out, b...)
+	p.out = append(bufpool.Grow(p.out, len(b)), b...)
 	p.batches = append(p.batches, batch{len(p.out), offset, replies, time.Now()})
 	return offset
 }
 
-// Ready returns the replies that may leave when the stream is confirmed up to an offset, and
-// the number of their batches.
+// Ready returns the queued replies that wait for the given confirmed replication offset or a lower
+// one, and so may be sent now. It also returns how many batches they make up.
 func (p *PendingReplies) Ready(confirmed uint64) (out []byte, batches int) {
 	for batches < len(p.batches) && p.batches[batches].offset <= confirmed {
 		batches++
@@ -54,28 +60,33 @@ func (p *PendingReplies) Ready(confirmed uint64) (out []byte, batches int) {
 	if batches == 0 {
 		return nil, 0
 	}
-	return p.out[:p.batches[batches-1].end], batches
+	return p.out[p.head:p.batches[batches-1].end], batches
 }
 
-// First returns the oldest batch: its bytes, the offset that it waits for, the number of
-// requests that it answers, and since when it waits. There must be one.
+// First returns the oldest batch of pending replies: its bytes, the replication offset that it waits
+// for, the number of replies in it, and the time at which it began to wait. p must not be empty.
 func (p *PendingReplies) First() (out []byte, offset uint64, replies int, since time.Time) {
 	b := &p.batches[0]
-	return p.out[:b.end], b.offset, b.replies, b.since
+	return p.out[p.head:b.end], b.offset, b.replies, b.since
 }
 
-// keepBuffer is the size up to which an empty buffer is kept.
+// keepBuffer is the largest capacity in bytes of a reply buffer that is kept once it is empty. Larger
+// buffers return to the pool.
 const keepBuffer = 64 << 10
 
-// Shift removes the oldest n batches.
+// Shift removes the oldest n batches. It invalidates the results of Ready and First.
 func (p *PendingReplies) Shift(n int) {
-	size := p.batches[n-1].end
-	p.out = p.out[:copy(p.out, p.out[size:])]
+	p.head = p.batches[n-1].end
 	p.batches = p.batches[:copy(p.batches, p.batches[n:])]
-	for i := range p.batches {
-		p.batches[i].end -= size
+	if p.Len() > p.head { // moving the unsent bytes to the front would copy more bytes than it frees
+		return
 	}
+	for i := range p.batches {
+		p.batches[i].end -= p.head
+	}
+	p.out, p.head = p.out[:copy(p.out, p.out[p.head:])], 0
 	if p.Empty() && cap(p.out) > keepBuffer {
+		bufpool.Put(p.out)
 		p.out = nil
 	}
 }

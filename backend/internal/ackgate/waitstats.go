@@ -7,16 +7,17 @@ import (
 	"holdfast/backend/internal/latency"
 )
 
-// WaitStats counts how long replies have waited until what they show was confirmed and, with
-// appendfsync always, on disk. A batch of replies counts once. All loops share it.
+// WaitStats measures how long replies wait for replica acknowledgements and, with appendfsync always,
+// for the disk. A batch of replies counts once. All event loops share it.
 type WaitStats struct {
 	mu       sync.Mutex
 	times    latency.Times
 	total    time.Duration
-	timeouts int64 // replies that -NOACKS has replaced
+	timeouts int64 // number of replies replaced with a -NOACKS error because their wait timed out
 }
 
-// Released counts the oldest n batches of p, which leave now.
+// Released records the waiting times of the oldest n batches of replies in p, which are now being
+// sent.
 func (w *WaitStats) Released(p *PendingReplies, n int) {
 	now := time.Now()
 	w.mu.Lock()
@@ -28,7 +29,7 @@ func (w *WaitStats) Released(p *PendingReplies, n int) {
 	}
 }
 
-// TimedOut counts replies that never leave.
+// TimedOut counts replies that were dropped because their acknowledgements did not arrive in time.
 func (w *WaitStats) TimedOut(replies int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -42,10 +43,10 @@ func (w *WaitStats) Reset() {
 	w.times, w.total, w.timeouts = latency.Times{}, 0, 0
 }
 
-// Waits are the counters as INFO prints them.
+// Waits is a copy of the counters of WaitStats, in the form that INFO prints.
 type Waits struct {
-	Count       int64 // batches
-	Usec        int64 // of all batches
+	Count       int64 // number of batches of replies that had to wait
+	Usec        int64 // total waiting time of all batches, in microseconds
 	Percentiles string
 	Timeouts    int64
 }
@@ -59,7 +60,7 @@ func (w *WaitStats) Waits() Waits {
 	return waits
 }
 
-// Counts returns the counters without the percentiles, which take longest.
+// Counts returns the counters without the percentiles, which are expensive to compute.
 func (w *WaitStats) Counts() Waits {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -155,6 +156,7 @@ func TestReadLongArguments(t *testing.T) {
 // A file cut anywhere in its last records loads up to the last whole one, or
 // says where it breaks off.
 func TestCutAnywhere(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	parts := [][]byte{commands("SET a 1"), commands("#TS:1"), commands("MULTI", "INCR a", "INCR b", "EXEC"), commands("PING hf:mark:x"), commands("RPUSH l x y z")}
 	whole := map[int]int{0: 0} // the lengths at which the file may end, and the units before

@@ -11,19 +11,19 @@ import (
 	"sync/atomic"
 )
 
-// Names beside those in the manifest (aof.c).
+// Parts of the names of the manifest and of temporary files, as in Redis's aof.c.
 const (
 	manifestSuffix = ".manifest"
 	tempPrefix     = "temp-"
 	tempBase       = "temp-rewriteaof-bg.aof"
 )
 
-// DirConfig says where the files are.
+// DirConfig gives the location and the names of the append-only files.
 type DirConfig struct {
-	Disk Disk // nil: OS
+	Disk Disk // file system to use; nil means OS
 	Root string
-	Dir  string // below Root: appenddirname
-	Name string // appendfilename: all names begin with it
+	Dir  string // name of the subdirectory of Root that holds the files (appenddirname)
+	Name string // common prefix of the file names (appendfilename)
 	Log  *slog.Logger
 }
 
@@ -33,15 +33,16 @@ type Dir struct {
 	cfg      DirConfig
 	disk     Disk
 	path     string
-	baseSize atomic.Int64 // bytes of all files when the base was new
+	baseSize atomic.Int64 // total size of the files after the last rewrite
 	size     atomic.Int64 // bytes of the base and the incremental files
 
 	keepHistory atomic.Bool // do not remove replaced files (aof-disable-auto-gc)
 
 	mu sync.Mutex // guards the fields below
 	m  Manifest
-	// The highest numbers that files ever had. After a failed sync and a crash an older manifest
-	// may come back and list such a file, so no number is used twice.
+	// baseSeq and incrSeq are the highest sequence numbers ever given to a base file and an
+	// incremental file. Numbers are never reused: after a failed sync and a crash, an older manifest
+	// may reappear that still lists a file with an earlier number.
 	baseSeq int64
 	incrSeq int64
 	fileID  int64 // counts the incremental files that were created or opened
@@ -97,8 +98,8 @@ func (d *Dir) Manifest() Manifest {
 // ManifestName returns the path of the manifest.
 func (d *Dir) ManifestName() string { return d.file(d.cfg.Name + manifestSuffix) }
 
-// Size returns how many bytes the files of the manifest have, and how many they had when the base
-// was new: aof_current_size and aof_base_size.
+// Size returns the total size of the listed files now and after the last rewrite: aof_current_size and
+// aof_base_size.
 func (d *Dir) Size() (now, base int64) { return d.size.Load(), d.baseSize.Load() }
 
 // make creates the directory, durably.
@@ -113,8 +114,8 @@ func (d *Dir) make() error {
 	return nil
 }
 
-// persist writes next to disk and then makes it the manifest. A crash leaves the old manifest or
-// the new one. The caller holds mu.
+// persist atomically replaces the manifest, on disk and in d, with the given manifest. A crash leaves
+// either the old or the new manifest on disk. The caller holds mu.
 func (d *Dir) persist(next Manifest) error {
 	temp := d.file(tempPrefix + d.cfg.Name + manifestSuffix)
 	f, err := d.disk.Create(temp)
@@ -143,7 +144,7 @@ func (d *Dir) persist(next Manifest) error {
 func (d *Dir) Continue() (File, int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_ = d.disk.Remove(d.tempIncr()) // left by a start that was interrupted
+	_ = d.disk.Remove(d.tempIncr()) // a temporary file may be left over from an interrupted attempt to start the AOF
 	n := len(d.m.Incr)
 	if n == 0 {
 		f, err := d.nextIncr()
@@ -161,7 +162,8 @@ func (d *Dir) Continue() (File, int64, error) {
 	return f, size, nil
 }
 
-// NextIncr creates the next incremental file and lists it. All writes go there from now on.
+// NextIncr creates the next incremental file and adds it to the manifest. All later writes go to the
+// new file.
 func (d *Dir) NextIncr() (File, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -212,15 +214,16 @@ func (d *Dir) create(name string) (File, error) {
 
 func (d *Dir) tempIncr() string { return d.file(tempPrefix + d.cfg.Name + ".incr") }
 
-// TempIncr creates an incremental file that the manifest does not list yet, because no base goes
-// with it. Until there is one, the files of the manifest stay as they are.
+// TempIncr creates an incremental file under a temporary name. The manifest does not list it, because
+// the base file that it continues has not been written yet. The listed files stay unchanged until
+// Commit adds that base.
 func (d *Dir) TempIncr() (File, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := d.make(); err != nil {
 		return nil, err
 	}
-	_ = d.disk.Remove(d.tempIncr()) // an earlier log may still have it open
+	_ = d.disk.Remove(d.tempIncr()) // remove instead of truncating: an earlier Log may still have the file open
 	f, err := d.create(filepath.Base(d.tempIncr()))
 	if err == nil {
 		d.temp = true
@@ -229,7 +232,7 @@ func (d *Dir) TempIncr() (File, error) {
 	return f, err
 }
 
-// FileID returns the id of the incremental file that was created or opened last, 0 if there was
+// FileID returns the id of the incremental file that was created or opened last, or 0 if there was
 // none.
 func (d *Dir) FileID() int64 {
 	d.mu.Lock()
@@ -237,8 +240,9 @@ func (d *Dir) FileID() int64 {
 	return d.fileID
 }
 
-// DropTemp removes the file with the id file (FileID) if TempIncr created it and it never got a
-// base. The caller's log has ended. If another log has created a file since, that one stays.
+// DropTemp removes the temporary incremental file with the given FileID, unless Commit has added it to
+// the manifest. The Log that wrote the file must have ended. If another Log has created a newer file
+// since, DropTemp does nothing.
 func (d *Dir) DropTemp(file int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

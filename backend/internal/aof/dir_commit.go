@@ -18,12 +18,13 @@ func (d *Dir) NewBase() (File, error) {
 // DropBase removes the file of a rewrite that failed.
 func (d *Dir) DropBase() { _ = d.disk.Remove(d.file(tempBase)) }
 
-var errOutOfDate = errors.New("another append-only file was begun since")
+var errOutOfDate = errors.New("the result of this AOF rewrite cannot be used: a newer append-only file has been started in the meantime")
 
-// Commit puts the new base, the file of size bytes that NewBase created, in the place of older
-// files. The base must be complete and synced. file is the id (FileID) of the incremental file that
-// was begun together with the base, which must be the last one: the base replaces everything before
-// it. With 0 the base replaces all files.
+// Commit finishes a rewrite: it adds the base file that NewBase created to the manifest, in place of
+// the older files. The base must be complete and synced, and size is its length in bytes. The file
+// parameter is the FileID of the incremental file that was started with the rewrite. That must be the
+// newest incremental file, and is the only one kept. If the parameter is 0, the base replaces all
+// files.
 func (d *Dir) Commit(size int64, snapshot bool, file int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -49,7 +50,7 @@ func (d *Dir) Commit(size int64, snapshot bool, file int64) error {
 		next.Incr = []Part{last}
 		next.History = without(next.History, last.Name)
 	}
-	if err := d.disk.SyncDir(d.path); err != nil { // before the manifest lists the names, so that it never lists a missing file
+	if err := d.disk.SyncDir(d.path); err != nil { // make the renames durable first, so that the manifest never lists a missing file
 		return err
 	}
 	if err := d.persist(next); err != nil {
@@ -63,7 +64,8 @@ func (d *Dir) Commit(size int64, snapshot bool, file int64) error {
 	return nil
 }
 
-// lastIncr returns the incremental file in use. A file of TempIncr gets its final name now.
+// lastIncr returns the incremental file being written. If TempIncr created the file, lastIncr renames
+// it to its final name.
 func (d *Dir) lastIncr() (Part, error) {
 	if !d.temp {
 		return d.m.Incr[len(d.m.Incr)-1], nil
@@ -76,7 +78,8 @@ func (d *Dir) lastIncr() (Part, error) {
 	return p, nil
 }
 
-// replaced returns the manifest with base in the place of all files, which move to History.
+// replaced returns a new manifest whose only active file is base. The base and incremental files of m
+// move to History.
 func (m *Manifest) replaced(base *Part) Manifest {
 	next := Manifest{Base: base, History: append([]Part(nil), m.History...)}
 	if m.Base != nil {
@@ -107,19 +110,19 @@ func (d *Dir) sizeOf(parts []Part) (sum int64) {
 	return sum
 }
 
-// SetKeepHistory sets whether replaced files stay (aof-disable-auto-gc). It does not use the disk:
-// Purge removes the files.
+// SetKeepHistory sets whether files that a rewrite has replaced are kept (aof-disable-auto-gc). It
+// only sets a flag; call Purge to remove the files.
 func (d *Dir) SetKeepHistory(keep bool) { d.keepHistory.Store(keep) }
 
-// Purge removes the replaced files, unless they are to stay.
+// Purge removes the files that rewrites have replaced, unless SetKeepHistory has asked to keep them.
 func (d *Dir) Purge() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.purge()
 }
 
-// purge removes the replaced files. It removes them from the manifest first, so that the manifest
-// never lists a missing file. A file that cannot be removed only takes room.
+// purge removes the replaced files. It removes them from the manifest first, so that the manifest never
+// lists a missing file. A file that cannot be removed only wastes space.
 func (d *Dir) purge() {
 	if d.keepHistory.Load() || len(d.m.History) == 0 {
 		return

@@ -2,14 +2,15 @@ package aof
 
 import "fmt"
 
-// ProofFile is the file in a node's dir that proves to the group that the append-only files have
-// every write that the node has confirmed. Whoever cuts off writes that may be confirmed removes it
-// first.
+// ProofFile is the name of a file in the node's directory. It serves as proof that the append-only
+// files contain every write that the node has acknowledged. It must therefore be removed before any
+// possibly acknowledged write is truncated from them.
 const ProofFile = "incarnation"
 
-// CutAt cuts the file named file at offset, which must lie between two units, and removes the later
-// files. Without a name only the base stays. After a crash the files are as they were, or the later
-// ones are gone and this one is cut or not. No log may write meanwhile.
+// CutAt truncates the named file at offset, which must be the end of a command or transaction, and
+// removes all later files. If the name is empty, only the base is kept. After a crash, either nothing
+// has changed, or the later files are gone and the named file may or may not be truncated. No Log may
+// be writing.
 func (d *Dir) CutAt(file string, offset int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -20,7 +21,7 @@ func (d *Dir) CutAt(file string, offset int64) error {
 		}
 	}
 	if last < 0 && (d.m.Base == nil || file != "" && d.m.Base.Name != file) {
-		return fmt.Errorf("aof: %s is none of the append-only files", file)
+		return fmt.Errorf("aof: %s is not listed in the manifest", file)
 	}
 	next.Incr = append([]Part(nil), d.m.Incr[:last+1]...)
 	gone := d.m.Incr[last+1:]
@@ -31,11 +32,11 @@ func (d *Dir) CutAt(file string, offset int64) error {
 	}
 	if file != "" {
 		if err := d.disk.Truncate(d.file(file), offset); err != nil {
-			return fmt.Errorf("cannot cut the append-only file %s at %d: %w", file, offset, err)
+			return fmt.Errorf("cannot truncate the append-only file %s at offset %d: %w", file, offset, err)
 		}
 	}
 	for _, p := range gone {
-		_ = d.disk.Remove(d.file(p.Name)) // the manifest does not list it any more
+		_ = d.disk.Remove(d.file(p.Name)) // a failure is harmless: the manifest no longer lists the file
 	}
 	d.size.Store(d.sizeOf(next.loaded()))
 	return nil

@@ -1,7 +1,8 @@
 package aof
 
-// Discard removes all files, to make room for a base of other data. No Log may be writing them. The
-// manifest goes first, so that a crash leaves none that lists a missing file.
+// Discard removes the base and the incremental files, to make room for the base of a different
+// dataset. No Log may be writing them. The manifest is removed first, so that after a crash it cannot
+// list a missing file.
 func (d *Dir) Discard() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -15,7 +16,7 @@ func (d *Dir) Discard() error {
 		return err
 	}
 	for _, p := range d.m.loaded() {
-		_ = d.disk.Remove(d.file(p.Name)) // a file that stays only takes room
+		_ = d.disk.Remove(d.file(p.Name)) // a leftover file only wastes space
 	}
 	d.m = Manifest{History: d.m.History}
 	d.size.Store(0)

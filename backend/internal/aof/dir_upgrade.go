@@ -6,8 +6,9 @@ import (
 	"path/filepath"
 )
 
-// Upgrade moves the single file that Redis wrote before 7.0 into the directory and makes it the
-// base. It also finishes an upgrade that was interrupted.
+// Upgrade converts an AOF from before Redis 7.0, which is a single file, to the multi-part format: it
+// moves the file into the AOF directory and lists it as the base file. It also finishes an interrupted
+// conversion.
 func (d *Dir) Upgrade() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk is the file layer under the append-only files. A test can replace it by one that forgets
-// what was not synced, as a machine does that loses its power.
+// Disk abstracts the file system that holds the append-only files. Tests substitute one that loses
+// unsynced data, to simulate a power failure.
 type Disk interface {
 	// MkdirAll creates a directory, unless it exists.
 	MkdirAll(dir string) error
@@ -24,7 +24,7 @@ type Disk interface {
 	Truncate(name string, size int64) error
 	Rename(from, to string) error
 	Remove(name string) error
-	// SyncDir makes durable what was created, renamed or removed in dir.
+	// SyncDir makes file creations, renames and removals in dir durable.
 	SyncDir(dir string) error
 }
 
@@ -37,7 +37,7 @@ type File interface {
 	Truncate(size int64) error
 }
 
-// OS is the machine's own disk.
+// OS is the Disk backed by the operating system's file system.
 var OS Disk = osDisk{}
 
 type osDisk struct{}
@@ -45,12 +45,12 @@ type osDisk struct{}
 func (osDisk) MkdirAll(dir string) error { return os.MkdirAll(dir, 0o755) }
 
 func (osDisk) Create(name string) (File, error) {
-	return os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o644)
+	return os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o640)
 }
 
 func (osDisk) Scratch(dir string) (File, error) {
 	f, err := os.OpenFile(dir, unix.O_TMPFILE|os.O_WRONLY, 0o600)
-	if !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EISDIR) { // some file systems have no files without names
+	if !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EISDIR) { // some file systems do not support O_TMPFILE
 		return f, err
 	}
 	if f, err = os.CreateTemp(dir, "temp-*"); err == nil {
@@ -60,7 +60,7 @@ func (osDisk) Scratch(dir string) (File, error) {
 }
 
 func (osDisk) Append(name string) (File, int64, error) {
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
 	if err != nil {
 		return nil, 0, err
 	}

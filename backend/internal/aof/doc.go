@@ -1,46 +1,44 @@
-// Package aof is the append-only file in the form that Redis has given it since 7.0: a
-// base, incremental files and a manifest that lists them, under the same names. So Redis
-// loads what a node wrote, and a node loads what Redis wrote.
+// Package aof implements the append-only file (AOF) in the multi-part format of Redis 7.0: a base,
+// incremental files, and a manifest that lists them. The file names are the same, so Redis and a node
+// can load each other's files.
 //
-// # The journey of a write
+// # Writing and loading
 //
-// The bytes come from the replication stream, through a Source, as they are. A Log writes
-// them to the last incremental file on a goroutine of its own and syncs the file as the
-// Policy says. It publishes how far it got, and replies that have to wait for the disk
-// wait for that position. Everything that comes between two turns of that goroutine
-// shares one write and one sync. The syncs of every second go on beside the writes.
-// Before replies leave that do not wait for the disk, their own loop has what they report
-// written, once for all replies that leave together.
+// A Log reads the replication stream from a Source and appends it unchanged to the last incremental
+// file, on its own goroutine. It syncs the file according to the Policy and publishes the durable
+// offset, for replies that must wait for the disk. All data that arrives between two iterations of that
+// goroutine shares one write and one sync. With appendfsync everysec, syncs run concurrently with
+// writes. Before an event loop sends replies that do not wait for a sync, it writes the pending data
+// itself, once for all those replies. Data that no reply depends on, as on a replica, is written every
+// 10 ms, or sooner if much has accumulated (Log.Prompt).
 //
-// A rewrite begins with Log.Rotate, at the moment of a snapshot: from there on the stream
-// goes to a new incremental file. When the snapshot is whole and synced, Dir.Commit puts
-// it in the place of all files before it. Until the manifest is renamed, nothing durable
-// is touched.
+// A rewrite starts with Log.Rotate at the moment of a snapshot, which switches the stream to a new
+// incremental file. Once the snapshot is complete and synced, Dir.Commit replaces all earlier files
+// with it. No durable state changes until the manifest is renamed.
 //
-// At a start Dir.Load reads the files in order into a Sink. A unit, one command or
-// MULTI…EXEC, counts as a whole or not at all.
+// At startup, Dir.Load reads the files in order into a Sink. A unit (one command, or MULTI…EXEC) is
+// applied completely or not at all.
 //
-// # The place of the data in the history
+// # Replication position
 //
-// The files hold the stream byte for byte. So the place of the data in the replication
-// history is that of the base plus the length of what follows. Lines that begin with #
-// are not counted, and Redis skips them. #TS: has the time. #HF: has the place, where the
-// length alone does not give it, and at the beginning of each file that follows another
-// one. A file that was cut after a whole unit looks whole, but the next file then does
-// not continue where it ends (Hole).
+// The files hold the replication stream byte for byte. The data's replication offset is therefore the
+// base file's offset plus the length of the commands after it. Lines that begin with # are
+// annotations: they are not counted, and Redis skips them. #TS: records the time. #HF: records the
+// replication position wherever the length does not give it, and at the start of each file that
+// follows another. This exposes a file that was truncated between two commands: it looks complete, but
+// the next file does not start where it ends (see Gap).
 //
-// A Lost file keeps the part of the stream that a node gives up. CutAt ends the files at
-// an earlier place, when the data is to continue from there.
+// A DiscardedFile saves the writes that a node discards because its new master does not have them.
+// Dir.CutAt truncates the files when the node must continue from an earlier replication offset.
 //
-// # What it does not do
+// # Limitations
 //
-// Only with the policy Always do replies wait for a sync. With the others a machine that
-// loses its power may lose the writes of the last second, or more without any sync. A
-// process that is killed while a sync runs, or a rewrite begins, loses the writes that
-// were answered meanwhile and were not yet written.
+// Replies wait for a sync only with appendfsync always. A power failure may lose the last second of
+// writes with everysec, and more with appendfsync no. With those two policies, a process that is
+// killed during a sync or at the start of a rewrite also loses the writes that it answered meanwhile
+// but had not yet written to the file.
 //
-// A directory that another server wrote to in between is loaded, but the place in the
-// history is then wrong by the length of what that server wrote. A node whose files were
-// lent to another server should get a new history (a full resync). The Log does not bound
-// how far it falls behind: its owner does.
+// If another server has appended to the files, they still load, but the replication position is then
+// off by the length of the appended writes, and the node should get a full resync. A Log does not
+// limit how far it falls behind the replication stream; the caller must do that.
 package aof

@@ -9,11 +9,11 @@ import (
 // Policy says when written bytes are synced to the disk (appendfsync).
 type Policy int32
 
-// The policies.
+// The policies correspond to appendfsync everysec, always and no.
 const (
 	EverySecond Policy = iota
-	Always             // before the reply is sent
-	Never              // whenever the kernel does it
+	Always             // sync before the reply to a write is sent
+	Never              // leave flushing to the kernel
 )
 
 // PolicyOf returns the policy for a value of appendfsync.
@@ -27,9 +27,9 @@ func PolicyOf(word string) Policy {
 	return EverySecond
 }
 
-// DurableOffset is the position up to which the stream is on disk. It lives longer than the Logs
-// that update it. Only the Log that was started last may do so: the last sync of an earlier one may
-// be about positions of another history.
+// DurableOffset is the offset up to which the replication stream is synced to the append-only file. It
+// outlives the Logs that update it. Only the most recently started Log may update it, because the
+// final sync of an earlier Log may report an offset from a different replication history.
 type DurableOffset struct {
 	synced     atomic.Uint64
 	releasable atomic.Uint64
@@ -38,36 +38,38 @@ type DurableOffset struct {
 	owner atomic.Pointer[Log]
 }
 
-// NewDurableOffset returns a DurableOffset that holds no reply back.
+// NewDurableOffset returns a DurableOffset in its initial state, in which no reply to a client has to
+// wait for an fsync.
 func NewDurableOffset() *DurableOffset {
 	d := new(DurableOffset)
 	d.releasable.Store(math.MaxUint64)
 	return d
 }
 
-// Releasable returns the position up to which replies may be sent. With the policy Always that is
-// the position up to which the stream is on disk. With the others nothing holds replies back.
+// Releasable returns the replication offset up to which writes may be answered. With appendfsync
+// always, that is the offset synced to disk. With the other policies replies do not wait for a sync,
+// and the result is math.MaxUint64.
 func (d *DurableOffset) Releasable() uint64 { return d.releasable.Load() }
 
-// Synced returns the position up to which a restart would find the stream, even after a power
-// failure.
+// Synced returns the replication offset up to which the append-only file is synced to disk, and so
+// survives even a power failure.
 func (d *DurableOffset) Synced() uint64 { return d.synced.Load() }
 
-// CatchUp writes the published stream to the file. The caller is about to send replies: after
-// CatchUp their writes survive the end of the process. CatchUp waits for no sync. So while a sync
-// runs, or a rewrite begins, replies may be sent before their writes are in the file. With the
-// policy Always it does nothing, since replies wait for Releasable then.
+// CatchUp appends the unwritten part of the replication stream to the file. Call it before sending
+// replies, so that the answered writes survive a crash of the process. CatchUp never waits for a sync,
+// so while a sync is running or a rewrite is starting, replies may be sent before their writes are in
+// the file. With appendfsync always it does nothing, because replies then wait for Releasable.
 func (d *DurableOffset) CatchUp() {
 	if l := d.owner.Load(); l != nil {
 		l.catchUp()
 	}
 }
 
-// Release lets all replies pass and forgets what is on disk. The caller uses it when no Log counts
-// any more.
+// Release is called when the append-only file is no longer written. It detaches the file's writer from
+// d, resets the synced offset, and lets replies to clients be sent without waiting for an fsync.
 func (d *DurableOffset) Release() { d.attach(nil) }
 
-// attach makes l the only Log that may update the position, and starts again from 0.
+// attach makes l the only Log that may update d, and resets the synced offset to 0.
 func (d *DurableOffset) attach(l *Log) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -76,8 +78,8 @@ func (d *DurableOffset) attach(l *Log) {
 	d.releasable.Store(math.MaxUint64)
 }
 
-// update calls f, which changes the position, if l may do so. It reports whether the position
-// changed.
+// update calls f to change the offsets in d, but only if l is the Log attached to d. It reports
+// whether either offset changed.
 func (d *DurableOffset) update(l *Log, f func()) (moved bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

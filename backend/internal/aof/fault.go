@@ -5,18 +5,18 @@ import (
 	"fmt"
 )
 
-// Why a file cannot be read on. Both come wrapped in a *Fault.
+// Reasons why reading a file cannot continue. Both are wrapped in a *Fault.
 var (
-	// ErrTruncated means that the file ends inside a unit.
+	// ErrTruncated means that the file ends in the middle of a command or transaction.
 	ErrTruncated = errors.New("unexpected end of file")
-	// ErrFormat means that the file has something else where a command should begin.
+	// ErrFormat means that the file contains invalid data where a command should begin.
 	ErrFormat = errors.New("bad file format")
 )
 
-// Fault says up to where a file can be read.
+// Fault is an error that locates the damage in a file.
 type Fault struct {
-	File string // its name; "" if only its content is known
-	Good int64  // offset after the last whole unit: the file can be cut there
+	File string // file name; "" if unknown
+	Good int64  // file offset after the last complete command or transaction, where the file can be truncated
 	At   int64  // offset of the fault
 	Err  error
 }
@@ -32,15 +32,16 @@ func (f *Fault) Error() string {
 // Unwrap returns ErrTruncated, ErrFormat, or the error of the disk.
 func (f *Fault) Unwrap() error { return f.Err }
 
-// Gap means that a part of the stream is missing between two files. Either the earlier file was cut
-// after a whole unit, which nothing else shows, or a file between the two is gone.
+// Gap is the error for a part of the replication stream that is missing between two files. Either a
+// file between them is gone, or the earlier file was truncated exactly between two commands and so
+// looks complete by itself.
 type Gap struct {
-	End   uint64 // position up to which the earlier files have the stream
-	Begin uint64 // position at which the next file begins
+	End   uint64 // replication offset at which the earlier files end
+	Begin uint64 // replication offset at which the next file begins
 }
 
 func (h *Gap) Error() string {
-	return fmt.Sprintf("%d bytes of the stream are missing: what follows begins at position %d, and what stands before it ends at %d. "+
-		"Restore the file before from a copy; or, to go on without what follows, take this file and those behind it out of the manifest",
+	return fmt.Sprintf("%d bytes of the stream are missing: the next data starts at offset %d, but the previous data ends at %d. "+
+		"Restore the previous file from a backup, or remove this file and all later ones from the manifest to continue without their data",
 		h.Begin-h.End, h.Begin, h.End)
 }

@@ -10,36 +10,39 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/backend/internal/rdb"
 )
 
-// Sink takes the content of the files, in order. An error that it returns ends the load.
+// Sink receives the contents of the files, in order. An error that it returns aborts loading.
 type Sink interface {
 	// Snapshot reads an RDB file from r, exactly to its end. The buffer of r has SnapshotBuffer
 	// bytes.
 	Snapshot(r *bufio.Reader) error
-	// Unit applies a unit.
+	// Unit applies one command or transaction.
 	Unit(u *Unit) error
-	// Place gives the position of the data in the replication history. The Sink returns a Gap if
-	// the data is at another position.
+	// Place receives the replication position that the file records at this point. It returns a Gap
+	// error if the data loaded so far does not reach that position.
 	Place(p Place) error
 }
 
-// SnapshotBuffer is the buffer size in bytes that a reader of snapshots may ask for. With it, it
-// does not read past the end of the snapshot.
+// SnapshotBuffer is the size in bytes of the bufio.Reader passed to Sink.Snapshot. An RDB decoder that
+// needs no larger buffer can use that reader directly, and so consumes nothing beyond the end of the
+// snapshot.
 const SnapshotBuffer = 256 << 10
 
-// Place is a position in a replication history. The files contain one wherever a reader cannot find
-// the position by counting bytes: where the history gets another name, and after bytes that belong
-// to no history.
+// Place is a position in the replication stream. The files record a Place as an annotation wherever a
+// reader cannot derive the position by counting bytes: where the replication ID changes, and after
+// bytes that were not part of the stream.
 type Place struct {
 	ID     string
 	Offset uint64
-	Epoch  uint64 // the data epoch
+	Epoch  uint64 // epoch that the data belongs to; each new master starts a higher epoch
 }
 
 const placePrefix = "#HF:"
 
-// AppendPlace appends p as an annotation.
+// AppendPlace appends p to b as a "#HF:" annotation line.
 func AppendPlace(b []byte, p Place) []byte {
 	return fmt.Appendf(b, "%s%s:%d:%d\r\n", placePrefix, p.ID, p.Offset, p.Epoch)
 }
@@ -49,13 +52,13 @@ func (a Annotation) place() (p Place, ok bool) {
 	if !strings.HasPrefix(string(a), placePrefix) || len(fields) != 3 {
 		return p, false
 	}
-	offset, err1 := strconv.ParseUint(fields[1], 10, 62) // 62 bits: offsets of Redis are signed, and the history must be able to go on
+	offset, err1 := strconv.ParseUint(fields[1], 10, 62) // 62 bits: Redis's offsets are signed and need room to grow
 	epoch, err2 := strconv.ParseUint(fields[2], 10, 64)
 	return Place{fields[0], offset, epoch}, err1 == nil && err2 == nil
 }
 
-// broken reports whether the annotation looks like a Place but cannot be read. Skipping it would
-// mean to continue at a wrong position of the history.
+// broken reports whether the annotation has the prefix of a replication position ("#HF:") but cannot
+// be parsed. A reader that skipped such a line would continue with a wrong replication position.
 func (a Annotation) broken() bool {
 	_, ok := a.place()
 	return !ok && strings.HasPrefix(string(a), placePrefix)
@@ -73,14 +76,15 @@ func (a Annotation) time() (unix int64, ok bool) {
 	return unix, ok && err == nil
 }
 
-// Late means that the rest of a file was written after the time up to which it is to be read.
+// Late is the error that ReadUntil returns when the rest of a file was written after the requested
+// time.
 type Late struct {
-	At   int64 // where the rest begins: after the last unit that was read
-	Unix int64 // when the rest was written, in seconds
+	At   int64 // file offset after the last command or transaction that was read
+	Unix int64 // Unix time in seconds at which the data after At was written
 }
 
 func (l *Late) Error() string {
-	return fmt.Sprintf("what begins at offset %d was written at %d", l.At, l.Unix)
+	return fmt.Sprintf("the data at offset %d was written at Unix time %d", l.At, l.Unix)
 }
 
 // Exists reports whether there is anything to load.
@@ -103,9 +107,9 @@ func (m *Manifest) loaded() []Part {
 	return append([]Part{*m.Base}, m.Incr...)
 }
 
-// Load reads all files into sink. All bytes pass through the reader that wrap returns; wrap may be
-// nil. With mend, the last file is cut after its last whole unit if it ends inside one
-// (aof-load-truncated). A *Fault says where a file is broken.
+// Load reads all files into sink. If wrap is not nil, each file is read through the reader that wrap
+// returns. If mend is true (aof-load-truncated), an incomplete command or transaction at the end of
+// the last file is truncated. A *Fault error locates the damage in a file.
 func (d *Dir) Load(sink Sink, mend bool, wrap func(io.Reader) io.Reader) error {
 	m := d.Manifest()
 	parts := m.loaded()
@@ -133,7 +137,9 @@ func (d *Dir) Load(sink Sink, mend bool, wrap func(io.Reader) io.Reader) error {
 	return nil
 }
 
-// mend cuts a truncated last file if it may. Otherwise it returns an error that says what to do.
+// mend handles err, the error from loading file p. If p is the last file, ends in an incomplete
+// command or transaction, and truncation is allowed, mend truncates it and returns the new size.
+// Otherwise it returns an error that explains how to repair the file.
 func (d *Dir) mend(p Part, err error, may, last bool) (size int64, _ error) {
 	var f *Fault
 	if !errors.As(err, &f) {
@@ -182,19 +188,19 @@ func (d *Dir) loadPart(p Part, sink Sink, wrap func(io.Reader) io.Reader) (size 
 	return size, err
 }
 
-// Read reads one file into sink. A file has units, or a snapshot followed by units, as bases and
-// the files of old Redis versions do. It returns a *Fault if the file ends inside a unit, or has
-// something else where a unit should begin.
+// Read reads one file into sink. The file contains commands, optionally preceded by an RDB snapshot,
+// as in base files and the files of old Redis versions. Read returns a *Fault if the file ends in the
+// middle of a command or transaction, or has invalid data where a command should begin.
 func Read(in io.Reader, sink Sink) error { return read(in, "", math.MaxInt64, sink) }
 
-// ReadUntil is Read for what was written until a Unix time in seconds, as far as the file has
-// annotations of the time. It returns *Late if there is more.
+// ReadUntil is like Read but stops at the first timestamp annotation later than until (Unix seconds),
+// and then returns *Late.
 func ReadUntil(in io.Reader, until int64, sink Sink) error { return read(in, "", until, sink) }
 
 func read(in io.Reader, name string, until int64, sink Sink) error {
 	counted := &counter{r: in}
 	buf := bufio.NewReaderSize(counted, SnapshotBuffer)
-	if magic, _ := buf.Peek(5); string(magic) == "REDIS" {
+	if magic, _ := buf.Peek(rdb.MagicSize); rdb.IsSnapshot(magic) {
 		if err := sink.Snapshot(buf); err != nil {
 			return err
 		}
@@ -204,7 +210,8 @@ func read(in io.Reader, name string, until int64, sink Sink) error {
 	return r.each(sink.Unit, sink.Place)
 }
 
-// Units cuts a part of a stream into units. db is the database that is selected at its beginning.
+// Units reads part of a replication stream and passes every command or transaction to the callback. db
+// is the database that is selected at the start of the input.
 func Units(in io.Reader, db int, each func(*Unit) error) error {
 	r := newUnitReader(bufio.NewReader(in), 0)
 	r.db = db

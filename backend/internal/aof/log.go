@@ -9,13 +9,15 @@ import (
 	"time"
 )
 
-// Source provides the bytes of the log: it reads the replication stream.
+// Source is the reader of the replication stream from which a Log gets the bytes to write.
 type Source interface {
-	// Published returns the position up to which there are bytes. It is always the end of a unit.
+	// Published returns the replication offset up to which the stream can be read. It is always the
+	// end of a command or transaction.
 	Published() uint64
 	Pos() uint64
-	// Peek appends the bytes from Pos to upTo to pieces without moving on. It returns how many
-	// bytes they are, 0 if the stream was replaced.
+	// Peek appends the stream's bytes between the offsets Pos and upTo to pieces, without advancing
+	// Pos. It also returns the number of bytes, which is 0 if the node has replaced its replication
+	// stream.
 	Peek(pieces [][]byte, upTo uint64) ([][]byte, int)
 	Advance(n int)
 	// Wait sleeps until there are more bytes, Interrupt is called or ctx ends. An error means that
@@ -25,91 +27,99 @@ type Source interface {
 	Close()
 }
 
-// LogConfig has what a Log needs.
+// LogConfig configures a Log.
 type LogConfig struct {
 	Dir     *Dir
 	Source  Source
 	Durable *DurableOffset
 	Policy  Policy
-	// File is the last incremental file, Size is its length in bytes, and Head is written to it
-	// first. File is nil if the files do not have the data that the stream continues from. Then
-	// nothing counts as durable before a rewrite has made a base (BaseWritten).
+	// File is the last incremental file, and Size is its length in bytes. Head is written before any
+	// data from Source. File is nil if the files on disk do not contain the node's existing data. In
+	// that case no write counts as durable until a rewrite has written a base file (see BaseWritten).
 	File File
 	Size int64
 	Head []byte
 	// Timestamps returns aof-timestamp-enabled. Lazy reports whether the log should not sync at the
 	// moment (no-appendfsync-on-rewrite).
 	Timestamps, Lazy func() bool
-	Delay            func() time.Duration // before each write, for tests
-	// The log's goroutine calls Moved after a change of Durable, and Changed after a change of Err.
+	Delay            func() time.Duration // delay before each write, for tests
+	// Moved and Changed are callbacks that run on the Log's goroutine. Moved is called when an offset
+	// in the Durable field changes. Changed is called when the result of Log.Err changes.
 	Moved, Changed func()
 	After          <-chan struct{} // closed when the previous Log has ended
 	Log            *slog.Logger
 }
 
-// Periods of the log's goroutine.
+// Intervals used by the log's goroutine.
 const (
 	syncPeriod  = time.Second
 	retryPeriod = time.Second
-	// writePace is the least time between two writes of the log's goroutine while no reply waits
-	// for a sync. Under load one write then takes the output of many batches.
-	writePace = time.Millisecond
-	// replyPace replaces writePace while loops write to the file before they send replies
-	// (catchUp). The goroutine would otherwise wake for each of their batches and find nothing to
-	// do.
-	replyPace = 10 * time.Millisecond
+	// writePace is the minimum time between two file writes by the Log's goroutine while no reply
+	// waits for a sync. One write then covers many batches of requests, and they need not wake the
+	// goroutine. The pause does not delay replies, because an event loop writes to the file itself
+	// before it replies (catchUp).
+	writePace = 10 * time.Millisecond
+	// overtakenPace is the minimum time between two writes by the Log's goroutine while an fsync is
+	// running. It is shorter than writePace because event loops cannot write to the file themselves
+	// during that time.
+	overtakenPace = time.Millisecond
 )
 
-// Log writes the stream to the last incremental file. It has a goroutine for that; loops that are
-// about to send replies write too (catchUp). So a slow sync delays only what waits for it. The
-// caller limits how far the log may fall behind (Pos).
+// promptBytes is the number of unwritten bytes at which Prompt makes the Log write immediately instead
+// of waiting for writePace.
+const promptBytes = 512 << 10
+
+// Log appends the replication stream to the last incremental file. It writes from its own goroutine,
+// and event loops that are about to send replies write too (catchUp). A slow sync therefore delays
+// only the replies that must wait for a sync. The caller must limit how far Pos falls behind the
+// stream.
 //
-// The file always ends after a whole unit. After a failed write it is cut there as soon as
-// possible.
+// The file always ends with a complete command or transaction. After a failed write, the partial data
+// is truncated as soon as possible.
 type Log struct {
 	cfg    LogConfig
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   chan struct{}
-	closed chan struct{} // Close was called
-	wake   chan struct{} // capacity 1: wakeUp was called
+	closed chan struct{} // closed by Close
+	wake   chan struct{} // signaled by wakeUp; capacity 1
 	policy atomic.Int32
-	pos    atomic.Uint64 // position up to which the stream is written
-	stop   atomic.Uint64 // the log writes nothing after this position
+	pos    atomic.Uint64 // replication offset up to which the stream is written to the file
+	stop   atomic.Uint64 // replication offset beyond which nothing is written, set by StopAt
 	fileID atomic.Int64
 
-	fileMu       sync.Mutex  // guards the following fields; locked before mu
-	exclusive    atomic.Bool // the log's goroutine uses the following fields without fileMu, because it waits for the disk
-	file         File
-	size         int64
-	torn         bool // there may be bytes after size that do not belong there
-	unsynced     bool
-	onDisk       uint64 // position up to which the file is synced
-	lastSync     time.Time
-	background   *backgroundSync // under way; nil: none
-	lastPut      time.Time
-	repliesWrote bool   // catchUp has written since the goroutine's last turn
-	head         []byte // still to be written
-	stamp        int64
-	pieces       [][]byte
+	fileMu     sync.Mutex  // guards the following fields; locked before mu
+	exclusive  atomic.Bool // true while the Log's goroutine has reserved the file, so that it can wait for the disk without holding fileMu; event loops must not write then
+	file       File
+	size       int64
+	torn       bool // a failed write may have left partial data in the file, beyond the length in the size field
+	unsynced   bool
+	onDisk     uint64 // replication offset up to which the file is synced
+	lastSync   time.Time
+	background *backgroundSync // the running sync, or nil
+	lastPut    time.Time
+	head       []byte // annotations or file header not yet written
+	stamp      int64
+	pieces     [][]byte
 
 	mu      sync.Mutex
 	tasks   []task
 	stopped bool // the goroutine runs no more tasks
-	fresh   bool // the file has no base yet
+	fresh   bool // the current incremental file has no base file yet, so it cannot be loaded until a rewrite completes
 	suspect bool // a sync of this file has failed
-	lost    bool // a sync has failed, and no base was written since
+	lost    bool // a sync has failed, and no rewrite has written a new base file since
 	err     error
 }
 
-// task is work for the log's goroutine once it has written the stream up to the position at.
+// task is a function that the Log's goroutine runs once it has written the replication stream up to
+// the offset task.at.
 type task struct {
 	at   uint64
 	do   func() error
-	done chan error // capacity 1
+	done chan error // receives the result of do; capacity 1
 }
 
-// StartLog begins to write. The caller closes the log.
+// StartLog creates a Log and starts the goroutine that writes the file. The caller must Close the Log.
 func StartLog(cfg LogConfig) *Log {
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
@@ -119,8 +129,8 @@ func StartLog(cfg LogConfig) *Log {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.onDisk, l.lastSync = cfg.Source.Pos(), time.Now()
 	l.pos.Store(l.onDisk)
-	l.exclusive.Store(true) // until its first turn
-	cfg.Durable.attach(l)   // forgets positions, which may belong to a former history
+	l.exclusive.Store(true) // keep event loops from writing until the goroutine's first iteration
+	cfg.Durable.attach(l)   // resets the durable offsets, which may belong to an earlier replication history
 	l.stop.Store(math.MaxUint64)
 	l.SetPolicy(cfg.Policy)
 	go l.run()
@@ -136,7 +146,7 @@ func (l *Log) SetPolicy(p Policy) {
 		if p != Always {
 			h.releasable.Store(math.MaxUint64)
 		} else if h.releasable.Load() == math.MaxUint64 {
-			h.releasable.Store(0) // the log's goroutine sets it to what is on disk
+			h.releasable.Store(0) // hold all replies until the Log's goroutine stores the synced offset
 		}
 	})
 	l.mu.Unlock()
@@ -145,10 +155,10 @@ func (l *Log) SetPolicy(p Policy) {
 
 func (l *Log) is(p Policy) bool { return Policy(l.policy.Load()) == p }
 
-// Pos returns the position up to which the stream is written.
+// Pos returns the replication offset up to which the stream has been written to the file.
 func (l *Log) Pos() uint64 { return l.pos.Load() }
 
-// Err returns why the file cannot be written at present, nil if it can.
+// Err returns why the file cannot be written at the moment, or nil if it can.
 func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,16 +172,18 @@ func (l *Log) Lost() bool {
 	return l.lost
 }
 
-// Fresh reports that the file has no base yet.
+// Fresh reports whether the current incremental AOF file still lacks its base file, which a rewrite
+// must write.
 func (l *Log) Fresh() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.fresh
 }
 
-// at runs do once the stream is written up to at. The position must be the end of a unit, and
-// nothing after it may be published yet. The caller holds the engine lock. The channel gets the
-// result of do.
+// at schedules the function do to run on the Log's goroutine once the stream is written up to the
+// given offset. The offset must be the end of a command or transaction, and nothing after it may be
+// readable from Source yet. The caller holds the engine lock. The returned channel receives the
+// function's result.
 func (l *Log) at(at uint64, do func() error) <-chan error {
 	o := task{at, do, make(chan error, 1)}
 	l.mu.Lock()
@@ -185,7 +197,7 @@ func (l *Log) at(at uint64, do func() error) <-chan error {
 	return o.done
 }
 
-// wakeUp makes the goroutine start its next turn at once.
+// wakeUp makes the goroutine start its next iteration at once.
 func (l *Log) wakeUp() {
 	select {
 	case l.wake <- struct{}{}:
@@ -194,8 +206,17 @@ func (l *Log) wakeUp() {
 	l.cfg.Source.Interrupt()
 }
 
-// Note writes an annotation at the end of the published stream, before anything that follows. The
-// caller holds the engine lock.
+// Prompt makes the Log write immediately if at least promptBytes are unwritten. The parameter "end" is
+// the current end offset of the replication stream. Writing early has two benefits: the bytes are
+// still in the CPU cache, and a replica that is killed has less to fetch again from its master.
+func (l *Log) Prompt(end uint64) {
+	if end >= l.Pos()+promptBytes {
+		l.wakeUp()
+	}
+}
+
+// Note writes the annotation text to the file at the given offset, which must be the current end of
+// the replication stream. The caller holds the engine lock.
 func (l *Log) Note(at uint64, text []byte) {
 	l.at(at, func() error {
 		l.head = append(l.head, text...)
@@ -203,20 +224,23 @@ func (l *Log) Note(at uint64, text []byte) {
 	})
 }
 
-// Rotate begins a new file at the end of the published stream, with head as its beginning. A
-// rewrite starts with it. The caller holds the engine lock.
+// Rotate switches to a new incremental file at the given offset, which must be the current end of the
+// replication stream. The new file starts with head. Rotate is the first step of a rewrite. The caller
+// holds the engine lock.
 func (l *Log) Rotate(at uint64, head []byte) <-chan error {
 	return l.at(at, func() error { return l.rotate(head) })
 }
 
-// FileID returns the id of the file that is being written, for Dir.Commit and Dir.DropTemp. It is 0
-// for a file that was there at the start.
+// FileID returns the id of the incremental file that is being written, for Dir.Commit and
+// Dir.DropTemp. It is 0 while the Log still writes the file passed in LogConfig.File.
 func (l *Log) FileID() int64 { return l.fileID.Load() }
 
-// Flush writes and syncs the stream up to at.
+// Flush asks the Log to write and sync the stream up to the given offset. The returned channel
+// receives the result.
 func (l *Log) Flush(at uint64) <-chan error { return l.at(at, l.sync) }
 
-// BaseWritten says that a base now has everything from before the last Rotate.
+// BaseWritten tells the Log that a rewrite has written a base file with all data from before the last
+// Rotate.
 func (l *Log) BaseWritten() {
 	l.mu.Lock()
 	if !l.suspect {
@@ -226,12 +250,13 @@ func (l *Log) BaseWritten() {
 	l.at(l.Pos(), func() error { l.publish(); return nil })
 }
 
-// StopAt makes the log write nothing after at. The position must be published and the end of a
-// unit. The caller holds the engine lock, and calls Close next.
+// StopAt makes the Log write nothing beyond the given offset, which must be the end of a command or
+// transaction that Source has published. The caller holds the engine lock, and calls Close next.
 func (l *Log) StopAt(at uint64) { l.stop.Store(at) }
 
-// Close writes and syncs what is published, as far as the disk allows, and ends the log. It waits
-// until ctx ends at most, and returns the error of the disk or of ctx. The caller calls it once.
+// Close writes and syncs the rest of the stream, unless the disk fails, and stops the Log. It waits
+// until that is done or ctx ends, and returns the disk's or the context's error. It must be called
+// only once.
 func (l *Log) Close(ctx context.Context) error {
 	close(l.closed)
 	l.cfg.Source.Interrupt()

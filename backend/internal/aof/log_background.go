@@ -2,16 +2,16 @@ package aof
 
 import "time"
 
-// backgroundSync is a sync during which the log goes on writing. The log uses it for the sync of
-// every second: no reply waits for that one, and written bytes survive the end of the process
-// anyway, however long the disk takes. Every sync of a file ends before the file is closed.
+// backgroundSync is an fsync that runs while the log continues writing. It is used for appendfsync
+// everysec: no reply waits for it, and written bytes survive a process crash however slow the disk is.
+// Every sync finishes before its file is closed.
 type backgroundSync struct {
-	pos  uint64 // position up to which it syncs the stream
-	size int64  // size of the file at that position
+	pos  uint64 // replication offset up to which this sync makes the stream durable
+	size int64  // size of the file in bytes when the sync began
 	done chan error
 }
 
-// syncInBackground begins a sync, unless one is under way.
+// syncInBackground begins a sync, unless one is in progress.
 func (l *Log) syncInBackground() {
 	if l.background != nil {
 		return
@@ -25,8 +25,8 @@ func (l *Log) syncInBackground() {
 	}()
 }
 
-// endBackgroundSync records the result of a background sync that has ended. With wait it first
-// waits for the end of the one under way.
+// endBackgroundSync records the result of a background sync that has finished. If wait is true, it
+// first waits for a running sync to finish.
 func (l *Log) endBackgroundSync(wait bool) error {
 	if l.background == nil || !wait && len(l.background.done) == 0 {
 		return nil

@@ -1,8 +1,8 @@
 package aof
 
-// catchUp carries out DurableOffset.CatchUp. It runs on a loop's goroutine and writes to the file
-// itself. It does not write while the log's goroutine has the file to itself (exclusive), so a loop
-// waits for a write at most, and never for a sync.
+// catchUp writes pending data to the append-only file directly from the calling event loop (see
+// DurableOffset.CatchUp). It does nothing while the Log's background goroutine has reserved the file
+// (l.exclusive). An event loop may thus wait for a write, but never for an fsync.
 //
 // If the write fails, the log's goroutine tries again and reports the error.
 func (l *Log) catchUp() {
@@ -15,15 +15,14 @@ func (l *Log) catchUp() {
 		return
 	}
 	clean := !l.unsynced
-	l.repliesWrote = true
 	err := l.write(min(l.published(), l.nextTask()))
 	if err != nil {
 		l.exclusive.Store(true)
 	}
 	switch {
-	case err != nil: // wake the goroutine at once: until it has reported the error, replies go out for writes that may be lost
+	case err != nil: // wake the Log's goroutine: until it reports the error, clients get replies to writes that may be lost
 		l.wakeUp()
-	case clean: // the goroutine may sleep without a deadline, but there is something to sync now
+	case clean: // this is the first write since the last fsync: wake the Log's goroutine, so that it schedules the next fsync
 		l.cfg.Source.Interrupt()
 	}
 }
@@ -39,7 +38,7 @@ func (l *Log) withoutLock(f func() error) error {
 	return err
 }
 
-// open begins a new file, which create makes.
+// open switches to the new file that create returns.
 func (l *Log) open(create func() (File, error)) error {
 	return l.withoutLock(func() error {
 		f, err := create()

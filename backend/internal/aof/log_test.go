@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/aof/disktest"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/netio/testkit"
 )
 
 // logged is a Log with the stream that it writes.
@@ -78,16 +79,6 @@ func (l *logged) add(lines ...string) {
 	l.stream.Wake()
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
-
 // A log that is switched off takes its own temporary file away, and not that of
 // the log that was switched on in the meantime.
 func TestDropTempOfAnother(t *testing.T) {
@@ -95,13 +86,13 @@ func TestDropTempOfAnother(t *testing.T) {
 	d := disktest.New()
 	dir := open(t, d)
 	a := newLogged(t, dir, d, true)
-	until(t, "the first log has its file", func() bool { return a.FileID() != 0 })
+	testkit.Eventually(t, "the first log has its file", func() bool { return a.FileID() != 0 })
 	first := a.FileID()
 	if err := a.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	a.start(true, nil)
-	until(t, "the second log has its file", func() bool { return a.FileID() != 0 })
+	testkit.Eventually(t, "the second log has its file", func() bool { return a.FileID() != 0 })
 	dir.DropTemp(first)
 	a.add("SET a 1")
 	base, err := dir.NewBase()
@@ -128,6 +119,7 @@ func TestDropTempOfAnother(t *testing.T) {
 // as soon as the disk lets it, and nothing before it: else a restart would
 // take what follows for a part of another history, or of another database.
 func TestAnnotationsOutliveAFullDisk(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	place := aof.Place{ID: "the-new-name", Offset: 7, Epoch: 2}
 	for name, say := range map[string]func(l *logged){
@@ -150,7 +142,7 @@ func TestAnnotationsOutliveAFullDisk(t *testing.T) {
 		d.Limit(int64(room))
 		say(l)
 		l.add("SET b 2")
-		until(t, "the disk is full", func() bool { return l.Err() != nil })
+		testkit.Eventually(t, "the disk is full", func() bool { return l.Err() != nil })
 		d.Limit(-1)
 		if err := <-l.Flush(l.stream.Written()); err != nil {
 			t.Fatal(err)
@@ -176,7 +168,7 @@ func TestDurableOffsetOfAReplacedLog(t *testing.T) {
 	d.Slow(100 * time.Millisecond)
 	syncs := d.Syncs()
 	l.add("SET a 1")
-	until(t, "the write is in the file", func() bool { return l.Pos() == l.stream.Written() })
+	testkit.Eventually(t, "the write is in the file", func() bool { return l.Pos() == l.stream.Written() })
 	old := l.Log
 	l.stream.Reset(5)
 	l.start(true, old.Done())
@@ -199,20 +191,21 @@ func TestWritesGoOnDuringASync(t *testing.T) {
 	release := sync.OnceFunc(d.Hold())
 	t.Cleanup(release)
 	l.add("SET a 1")
-	until(t, "a sync is under way", func() bool { return d.Holding() == 1 })
+	testkit.Eventually(t, "a sync is under way", func() bool { return d.Holding() == 1 })
 	during := l.Pos()
 	l.add("SET b 2")
-	until(t, "the file is written", func() bool { return l.Pos() == l.stream.Written() })
+	testkit.Eventually(t, "the file is written", func() bool { return l.Pos() == l.stream.Written() })
 	if synced := l.durable.Synced(); synced >= during || d.Holding() != 1 {
 		t.Errorf("%d bytes are called durable, and %d syncs are under way", synced, d.Holding())
 	}
 	release()
-	until(t, "all is durable", func() bool { return l.durable.Synced() == l.stream.Written() })
+	testkit.Eventually(t, "all is durable", func() bool { return l.durable.Synced() == l.stream.Written() })
 }
 
 // A reply that is about to leave has what it tells of written first, and waits for
 // no sync.
 func TestCatchingUp(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	d := disktest.New()
 	dir := openBased(t, d)
@@ -229,17 +222,17 @@ func TestCatchingUp(t *testing.T) {
 	}
 	l.SetPolicy(aof.Never)
 	l.add("SET a 1")
-	until(t, "the log has begun", written)
-	until(t, "there is no sync", func() bool { l.add("SET a 1"); l.durable.CatchUp(); return written() })
+	testkit.Eventually(t, "the log has begun", written)
+	testkit.Eventually(t, "there is no sync", func() bool { l.add("SET a 1"); l.durable.CatchUp(); return written() })
 	catchesUp("never")
 
 	release := sync.OnceFunc(d.Hold())
 	t.Cleanup(release)
 	l.SetPolicy(aof.EverySecond)
-	until(t, "a sync is under way", func() bool { return d.Holding() == 1 })
+	testkit.Eventually(t, "a sync is under way", func() bool { return d.Holding() == 1 })
 	l.add("SET b 2")
 	l.durable.CatchUp() // would wait for ever
-	until(t, "the file is written beside the sync", written)
+	testkit.Eventually(t, "the file is written beside the sync", written)
 	rotated := l.Rotate(l.stream.Written(), commands("SELECT 0"))
 	l.add("SET c 3")
 	l.durable.CatchUp()
@@ -250,15 +243,15 @@ func TestCatchingUp(t *testing.T) {
 	if err := <-rotated; err != nil {
 		t.Fatal(err)
 	}
-	until(t, "all is durable", func() bool { return l.durable.Synced() == l.stream.Written() })
+	testkit.Eventually(t, "all is durable", func() bool { return l.durable.Synced() == l.stream.Written() })
 	catchesUp("everysec, no second after a sync")
 
 	d.Limit(5)
 	l.add("SET d 4")
 	l.durable.CatchUp()
-	until(t, "the disk is full", func() bool { return l.Err() != nil })
+	testkit.Eventually(t, "the disk is full", func() bool { return l.Err() != nil })
 	d.Limit(-1)
-	until(t, "the file goes on", func() bool { return l.Err() == nil && written() })
+	testkit.Eventually(t, "the file goes on", func() bool { return l.Err() == nil && written() })
 	var s story
 	if err := open(t, d).Load(&s, false, nil); err != nil || s.told[len(s.told)-1] != "0:SET d 4" {
 		t.Errorf("loaded %q, %v", s.told, err)

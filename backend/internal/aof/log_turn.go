@@ -6,7 +6,9 @@ import (
 	"time"
 )
 
-// run writes until the log is closed or the stream is replaced.
+// run is the Log's goroutine. It copies the node's write commands from the replication stream to the
+// append-only file. It returns when the Log is closed, or when the node discards that stream, as a
+// replica does at a full resync.
 func (l *Log) run() {
 	defer close(l.done)
 	defer l.cfg.Source.Close()
@@ -15,8 +17,8 @@ func (l *Log) run() {
 		<-l.cfg.After
 	}
 	for goOn := true; goOn; {
-		// Read before the turn: something may be published after the turn has looked, but before
-		// the log is closed.
+		// Check whether the Log has ended before l.turn writes, not after, so that data added just
+		// before Close is still written.
 		ended := l.ended()
 		idle, err := l.turn()
 		l.settle(err)
@@ -32,8 +34,9 @@ func (l *Log) run() {
 	l.end()
 }
 
-// begin creates the file if there is none, and writes head first. Without head, a reader would take
-// what follows for another position of the history, or for another database.
+// begin creates the incremental file if there is none, and writes the pending header and annotations
+// (l.head). Without them, a reader would attribute the commands that follow to the wrong replication
+// position or database.
 func (l *Log) begin() (err error) {
 	if l.file == nil {
 		if err = l.open(l.cfg.Dir.TempIncr); err == nil {
@@ -49,8 +52,8 @@ func (l *Log) begin() (err error) {
 	return err
 }
 
-// turn writes what is published, runs the tasks that are due and syncs if that is due. idle reports
-// that nothing is left to do.
+// turn performs one iteration of the Log's goroutine: it writes the new part of the stream, runs the
+// tasks that are due, and syncs the file if a sync is due. idle reports that nothing is left to do.
 func (l *Log) turn() (idle bool, err error) {
 	l.slowDown()
 	l.fileMu.Lock()
@@ -59,7 +62,7 @@ func (l *Log) turn() (idle bool, err error) {
 	if err := l.begin(); err != nil {
 		return false, err
 	}
-	end := l.published() // read before the tasks: a task is added before anything after its position is published
+	end := l.published() // read the end offset before calling nextTask: all tasks due before this offset are queued by now, so the write cannot pass one
 	if err := l.write(min(end, l.nextTask())); err != nil {
 		return false, err
 	}
@@ -75,18 +78,18 @@ func (l *Log) turn() (idle bool, err error) {
 	return idle, nil
 }
 
-// published returns the position up to which the log writes.
+// published returns the offset up to which the Log may write: the end of the stream, or the limit set
+// by StopAt.
 func (l *Log) published() uint64 { return min(l.cfg.Source.Published(), l.stop.Load()) }
 
-// slowDown waits between two writes that no reply waits for. It also waits as long as tests demand
-// (Delay).
+// slowDown enforces a minimum interval between file writes, unless replies wait for them (appendfsync
+// always). It also applies the test delay (LogConfig.Delay).
 func (l *Log) slowDown() {
 	l.fileMu.Lock()
 	pace := writePace
-	if l.repliesWrote && l.background == nil {
-		pace = replyPace
+	if l.background != nil {
+		pace = overtakenPace
 	}
-	l.repliesWrote = false
 	rest := pace - time.Since(l.lastPut)
 	l.fileMu.Unlock()
 	if rest > 0 && !l.is(Always) && !l.ended() {
@@ -97,7 +100,7 @@ func (l *Log) slowDown() {
 	}
 }
 
-// rest waits for d, until wakeUp is called, or until the log is to end.
+// rest waits for d, until wakeUp is called, or until the log is stopped.
 func (l *Log) rest(d time.Duration) {
 	select {
 	case <-l.wake:
@@ -107,7 +110,7 @@ func (l *Log) rest(d time.Duration) {
 	}
 }
 
-// pause waits for d, or until the log is to end.
+// pause waits for d, or until the log is stopped.
 func (l *Log) pause(d time.Duration) {
 	select {
 	case <-l.closed:
@@ -135,7 +138,8 @@ func (l *Log) nextTask() uint64 {
 	return l.tasks[0].at
 }
 
-// runTasks runs the tasks for the position that has been reached.
+// runTasks runs the queued tasks that are due. A task is due once the Log has written the replication
+// stream up to the task's offset.
 func (l *Log) runTasks() {
 	for l.nextTask() <= l.cfg.Source.Pos() {
 		l.mu.Lock()
@@ -146,8 +150,8 @@ func (l *Log) runTasks() {
 	}
 }
 
-// await sleeps until there is something to do. It returns false if the stream was replaced, because
-// then nothing more will come.
+// await sleeps until the Log has work to do. It returns false if the node has replaced the replication
+// stream that the Log reads, because no more data will then arrive.
 func (l *Log) await() bool {
 	ctx := l.ctx
 	if at, due := l.nextSync(); due {
@@ -159,8 +163,8 @@ func (l *Log) await() bool {
 	return err == nil || ctx.Err() != nil && l.ctx.Err() == nil
 }
 
-// nextSync returns when the next sync is due. None is due during a background sync, which
-// interrupts the wait when it ends.
+// nextSync returns when the file must next be synced to disk. due is false while a background sync is
+// running, because that sync wakes the Log's goroutine when it ends.
 func (l *Log) nextSync() (at time.Time, due bool) {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// write appends the stream up to stop, which is the end of a unit.
+// write appends the replication stream to the file up to the offset stop, which is the end of a
+// command or transaction.
 func (l *Log) write(stop uint64) error {
 	from := l.cfg.Source.Pos()
 	if stop <= from {
@@ -19,7 +20,7 @@ func (l *Log) write(stop uint64) error {
 	}
 	var n int
 	if l.pieces, n = l.cfg.Source.Peek(l.pieces, stop); n == 0 {
-		return nil // the stream was replaced
+		return nil // the node has replaced its replication stream, so there is nothing more to read
 	}
 	if err := l.put(l.pieces); err != nil {
 		l.stamp = 0
@@ -31,7 +32,8 @@ func (l *Log) write(stop uint64) error {
 	return nil
 }
 
-// put appends whole units or annotations. If that fails, it removes what it has written of them.
+// put appends pieces, which hold complete commands, transactions or annotations, to the file. If the
+// write fails, put truncates the partial data.
 func (l *Log) put(pieces [][]byte) error {
 	if l.torn {
 		if err := l.file.Truncate(l.size); err != nil {
@@ -40,21 +42,17 @@ func (l *Log) put(pieces [][]byte) error {
 		l.torn = false
 	}
 	l.lastPut = time.Now()
-	size := l.size
-	for _, p := range pieces {
-		n, err := l.file.Write(p)
-		size += int64(n)
-		if err != nil {
-			l.torn = l.file.Truncate(l.size) != nil
-			return err
-		}
+	n, err := writePieces(l.file, pieces)
+	if err != nil {
+		l.torn = l.file.Truncate(l.size) != nil
+		return err
 	}
-	l.cfg.Dir.size.Add(size - l.size)
-	l.size = size
+	l.cfg.Dir.size.Add(n)
+	l.size += n
 	if !l.unsynced {
 		l.unsynced = true
 		if l.is(EverySecond) && time.Since(l.lastSync) > syncPeriod {
-			l.lastSync = l.lastPut // the next sync is due in a second from now, although the last one was long ago
+			l.lastSync = l.lastPut // schedule the next sync one second after this write, however old the last sync is
 		}
 	}
 	return nil
@@ -71,7 +69,7 @@ func (l *Log) syncIfDue() error {
 	case l.is(EverySecond) && time.Since(l.lastSync) < syncPeriod:
 		return nil
 	case l.cfg.Lazy():
-		l.lastSync = time.Now() // checks again after the next period
+		l.lastSync = time.Now() // no-appendfsync-on-rewrite: skip this sync and check again after syncPeriod
 		l.publish()
 		return nil
 	case l.is(EverySecond):
@@ -105,11 +103,12 @@ func (l *Log) syncFailed(err error) error {
 	return fmt.Errorf("Fail to fsync the AOF file: %w", err)
 }
 
-// publish updates the durable offset. After a failed sync nothing in that file counts as durable.
+// publish stores in cfg.Durable the replication offset up to which the file is on disk. Once an fsync
+// of the current file has failed, nothing more in that file counts as durable.
 func (l *Log) publish() {
 	h := l.cfg.Durable
 	l.mu.Lock()
-	if !l.unsynced { // the file has changed by annotations at most
+	if !l.unsynced { // no commands were written since the last fsync, so all commands read so far are on disk
 		l.onDisk = l.cfg.Source.Pos()
 	}
 	moved := h.update(l, func() {
@@ -130,13 +129,13 @@ func (l *Log) publish() {
 	}
 }
 
-// rotate begins a new file. It syncs the old one first, because only the last file may lack its
-// end.
+// rotate begins a new file. It syncs the old one first, because only the last file may be truncated by
+// a crash.
 func (l *Log) rotate(head []byte) error {
 	if err := l.begin(); err != nil {
 		return err
 	}
-	_ = l.sync() // if it fails, the log is fresh
+	_ = l.sync() // the error can be ignored: it sets l.fresh, so the next file stays out of the manifest until a rewrite has written a new base file
 	next := l.cfg.Dir.NextIncr
 	if l.Fresh() {
 		next = l.cfg.Dir.TempIncr
@@ -145,7 +144,7 @@ func (l *Log) rotate(head []byte) error {
 	if err := l.open(next); err != nil {
 		return err
 	}
-	_ = l.withoutLock(old.Close) // it is synced, or does not count any more
+	_ = l.withoutLock(old.Close) // ignore the error: the old file is already synced or no longer needed
 	l.size, l.torn, l.unsynced, l.stamp = 0, false, false, 0
 	l.fileID.Store(l.cfg.Dir.FileID())
 	l.mu.Lock()
@@ -155,8 +154,8 @@ func (l *Log) rotate(head []byte) error {
 	return l.begin()
 }
 
-// settle records the result of a turn, and logs it when it differs from the last one. The error of
-// a write ends with the next write that succeeds. The error of a sync stays until a rewrite.
+// settle stores the result of an iteration of run for Log.Err, and logs errors and recoveries. A write
+// error is cleared by the next successful write. A sync error remains until a rewrite.
 func (l *Log) settle(err error) {
 	l.mu.Lock()
 	if err == nil && l.lost {
@@ -176,7 +175,7 @@ func (l *Log) settle(err error) {
 	}
 }
 
-// end closes the file and fails the tasks that are left.
+// end closes the append-only file. Operations that are still queued in l.tasks fail with an error.
 func (l *Log) end() {
 	l.mu.Lock()
 	orders := l.tasks
@@ -187,7 +186,7 @@ func (l *Log) end() {
 	}
 	l.fileMu.Lock()
 	_ = l.endBackgroundSync(true)
-	l.exclusive.Store(true) // for good
+	l.exclusive.Store(true) // keeps event loops from ever writing to the file again
 	l.fileMu.Unlock()
 	if l.file != nil {
 		_ = l.file.Sync()
@@ -195,4 +194,4 @@ func (l *Log) end() {
 	}
 }
 
-var errClosed = errors.New("the append-only file was closed")
+var errClosed = errors.New("the append-only file was closed before the operation could finish")

@@ -12,30 +12,31 @@ import (
 	"holdfast/backend/resp"
 )
 
-// DiscardedRange is the part of a replication stream that a node discards, from position From to
-// To, because the master has another history.
+// DiscardedRange describes the part of its replication stream, between the offsets From and To, that a
+// node discards because its new master does not have those writes.
 type DiscardedRange struct {
-	ID       string // of the stream
-	Epoch    uint64 // the epoch at To; the writes may also belong to earlier ones
-	From, To uint64 // positions
+	ID       string // replication ID
+	Epoch    uint64 // epoch (master's term) at offset To; earlier writes in the range may belong to earlier epochs
+	From, To uint64 // replication offsets
 	Master   string // the master that does not have the writes: its address and, if known, its epoch
-	// Missing says why the file cannot begin at From, or why From is not known. "" if the file is
-	// complete.
+	// Missing is a message for the operator that explains why some discarded writes cannot be saved,
+	// or why the offset From is unknown. It is "" if all discarded writes are saved.
 	Missing string
-	// Answered is a position up to which the clients are known to have got their replies.
+	// Answered is the replication offset up to which clients are known to have received replies to
+	// their writes.
 	Answered uint64
 }
 
-// DiscardedFile writes the writes that a node discards to the file dir/lost-<epoch>.aof. It is an
-// append-only file by itself: Redis and a node can load it, and check-aof reads it. It begins with
-// four lines of comment (head). Then the writes follow, byte for byte and in order, each with its
-// database. Units that change no data are left out. If there are no others, there is no file.
+// DiscardedFile saves the writes that a node discards to the file dir/lost-<epoch>.aof. It is a
+// standalone append-only file: Redis and a node can load it, and check-aof reads it. It begins with
+// four comment lines (see head). The writes follow unchanged and in order, with SELECT where needed.
+// Commands that change no data are left out; if nothing remains, no file is created.
 //
-// Commit makes the file durable and gives it its name.
+// The file has a temporary name until Commit syncs and renames it.
 type DiscardedFile struct {
 	DiscardedRange
-	Writes   int // units in the file
-	Acked    int // units among them that end at or before Answered
+	Writes   int // number of commands and transactions in the file
+	Acked    int // number of writes in the file for which a client is known to have received a reply
 	disk     Disk
 	dir      string
 	file     File
@@ -44,7 +45,8 @@ type DiscardedFile struct {
 	position uint64
 }
 
-// NewDiscardedFile begins a file in dir. at is the position of the first Unit.
+// NewDiscardedFile returns a DiscardedFile that writes to dir. The last argument is the replication
+// offset of the first command that will be passed to Unit.
 func NewDiscardedFile(disk Disk, dir string, about DiscardedRange, at uint64) *DiscardedFile {
 	if disk == nil {
 		disk = OS
@@ -52,20 +54,20 @@ func NewDiscardedFile(disk Disk, dir string, about DiscardedRange, at uint64) *D
 	return &DiscardedFile{DiscardedRange: about, disk: disk, dir: dir, db: -1, position: at}
 }
 
-// headLines is the number of lines of head.
+// headLines is the number of comment lines at the start of a file of discarded writes.
 const headLines = 4
 
-// head returns the beginning of the file. Its first line is the same whenever the same part of a
-// stream is discarded.
+// head returns the comment lines at the start of the file. The first line depends only on the
+// discarded range, so freeName can use it to recognize a file with the same content.
 func (f *DiscardedFile) head() string {
 	whole := "All of them are here."
 	if f.Missing != "" {
 		whole = "NOT ALL OF THEM ARE HERE: " + f.Missing + "."
 	}
 	return fmt.Sprintf("#HF-LOST: epoch=%d from=%d to=%d replid=%s complete=%s\r\n"+
-		"# Writes that this node had and gave up, because %s does not have them.\r\n"+
+		"# Writes that this node discarded, because %s does not have them.\r\n"+
 		"# %s\r\n"+
-		"# To look: holdfast check-aof FILE. To replay: tail -n +%d FILE | redis-cli -p PORT --pipe\r\n",
+		"# To inspect: holdfast check-aof FILE. To replay: tail -n +%d FILE | redis-cli -p PORT --pipe\r\n",
 		f.Epoch, f.From, f.To, f.ID, map[bool]string{true: "yes", false: "no"}[f.Missing == ""], f.Master, whole, headLines+1)
 }
 
@@ -73,7 +75,8 @@ func (f *DiscardedFile) temp() string {
 	return filepath.Join(f.dir, fmt.Sprintf("temp-lost-%d.aof", f.Epoch))
 }
 
-// Unit adds the next unit of the stream. The caller passes all units, in order.
+// Unit adds the next command or transaction to the file, unless it changes no data. The caller must
+// pass everything in the stream, in order, so that the offsets are counted correctly.
 func (f *DiscardedFile) Unit(u *Unit) error {
 	f.position += uint64(len(u.Raw))
 	if !u.Effective() {
@@ -106,9 +109,8 @@ func (f *DiscardedFile) flush() (err error) {
 	return err
 }
 
-// Commit makes the file durable and gives it its name, which it returns. It returns "" if there is
-// nothing to keep. If a file of that name exists and has another part of a stream, the new name
-// gets a number.
+// Commit syncs the file, renames it and returns its final name, or "" if there is nothing to save. If
+// a file with different writes already has the name, a number is added to the new name.
 func (f *DiscardedFile) Commit() (name string, err error) {
 	defer f.Drop()
 	if f.Writes == 0 && f.Missing == "" {
@@ -127,7 +129,7 @@ func (f *DiscardedFile) Commit() (name string, err error) {
 		err = f.disk.SyncDir(f.dir)
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot keep what is given up in %s: %w", f.dir, err)
+		return "", fmt.Errorf("cannot save the discarded writes in %s: %w", f.dir, err)
 	}
 	return name, nil
 }
@@ -136,13 +138,14 @@ func (f *DiscardedFile) Commit() (name string, err error) {
 func (f *DiscardedFile) Drop() {
 	if f.file != nil {
 		_ = f.file.Close()
-		_ = f.disk.Remove(f.temp()) // fails after the rename, since the name is gone
+		_ = f.disk.Remove(f.temp()) // fails harmlessly if Commit has renamed the file
 		f.file = nil
 	}
 }
 
-// freeName returns the name for the file. That is the name with the epoch, unless a file with other
-// content has it. A crash may have left a file with the same content behind; it is replaced.
+// freeName returns the final name for the file: lost-<epoch>.aof, with a number added if a file with
+// different content has that name. A file with the same content, which a crash may have left behind,
+// is replaced.
 func (f *DiscardedFile) freeName() (string, error) {
 	own, _, _ := strings.Cut(f.head(), "\r\n")
 	for k := 1; ; k++ {
@@ -170,8 +173,8 @@ func (f *DiscardedFile) freeName() (string, error) {
 	}
 }
 
-// Effective reports whether the unit changes data. Keepalives, records and requests for
-// acknowledgement do not.
+// Effective reports whether u changes data. PING and REPLCONF do not: they carry keepalives,
+// Holdfast's metadata and requests for acknowledgement.
 func (u *Unit) Effective() bool {
 	for _, c := range u.Commands {
 		if name := string(c.Args[0]); !strings.EqualFold(name, "ping") && !strings.EqualFold(name, "replconf") {

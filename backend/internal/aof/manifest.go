@@ -1,7 +1,6 @@
 package aof
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -12,14 +11,14 @@ import (
 	"holdfast/conf"
 )
 
-// Kind says what a file is for. Its value is the letter in the manifest.
+// Kind is the role of a file. Its value is the letter in the manifest.
 type Kind byte
 
 // The kinds of files.
 const (
 	Base    Kind = 'b' // a snapshot, as RDB or as commands
 	Incr    Kind = 'i' // the writes since the base
-	History Kind = 'h' // replaced; it will be removed
+	History Kind = 'h' // a file that a rewrite has replaced and that will be removed
 )
 
 // Part is one file, which has one line in the manifest.
@@ -34,7 +33,7 @@ type Part struct {
 type Manifest struct {
 	Base    *Part
 	Incr    []Part
-	History []Part // the youngest first
+	History []Part // newest first
 }
 
 // Format prints the manifest as Redis does.
@@ -59,7 +58,7 @@ func (p Part) append(b []byte) []byte {
 // maxManifestLine is the longest line of a manifest in bytes (MANIFEST_MAX_LINE).
 const maxManifestLine = 1024
 
-// What is wrong with a manifest, in Redis's words.
+// Manifest errors. The texts match Redis.
 var (
 	errManifestEmpty  = errors.New("Found an empty AOF manifest")
 	errManifestLong   = errors.New("The AOF manifest file contains too long line")
@@ -72,7 +71,7 @@ var (
 
 // ManifestError names the line of a manifest that is wrong.
 type ManifestError struct {
-	Line int // from 1 on
+	Line int // 1-based
 	Text string
 	Err  error
 }
@@ -85,26 +84,27 @@ func (e *ManifestError) Error() string {
 func (e *ManifestError) Unwrap() error { return e.Err }
 
 // ParseManifest reads a manifest. Its errors are of type *ManifestError.
-func ParseManifest(text []byte) (Manifest, error) {
+func ParseManifest(data []byte) (Manifest, error) {
 	var m Manifest
+	text := conf.DecodeText(data)
 	if len(text) == 0 {
 		return m, &ManifestError{1, "", errManifestEmpty}
 	}
 	for n := 1; len(text) > 0; n++ {
-		line, rest, whole := bytes.Cut(text, []byte("\n"))
+		line, rest, _ := strings.Cut(text, "\n")
 		text = rest
-		if err := m.line(string(line), whole); err != nil {
-			return m, &ManifestError{n, string(line[:min(len(line), 128)]), err}
+		if err := m.line(line); err != nil {
+			return m, &ManifestError{n, line[:min(len(line), 128)], err}
 		}
 	}
 	return m, nil
 }
 
-func (m *Manifest) line(line string, whole bool) error {
+func (m *Manifest) line(line string) error {
 	if strings.HasPrefix(line, "#") {
 		return nil
 	}
-	if !whole || len(line) > maxManifestLine-2 {
+	if len(line) > maxManifestLine-2 {
 		return errManifestLong
 	}
 	p, err := parsePart(strings.Trim(line, " \t\r\n"))
@@ -130,8 +130,8 @@ func (m *Manifest) line(line string, whole bool) error {
 	return nil
 }
 
-// parsePart reads pairs of a name and a value. It knows three names and skips others, because later
-// versions may add some.
+// parsePart parses a manifest line, which consists of name-value pairs. It skips names other than
+// file, seq and type, because later versions may add more.
 func parsePart(line string) (p Part, err error) {
 	words, ok := conf.SplitArgs(line)
 	if !ok || len(words) < 6 || len(words)%2 != 0 {

@@ -10,41 +10,41 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Unit is a part of the file that takes effect as a whole: one command, the commands of a
-// MULTI…EXEC, or a PING with its payload. It is valid until the next one is read.
+// Unit is a part of the file that takes effect atomically: one command, the commands of a MULTI…EXEC,
+// or a PING with its payload. It is valid until the next one is read.
 type Unit struct {
 	Raw      []byte // the bytes in the file, without annotations
 	Commands []Command
-	DB       int    // selected database after the unit
-	File     string // name of the file in the directory; "" for a file by itself
-	End      int64  // offset in the file after the unit
+	DB       int    // database that is selected after these commands
+	File     string // name of the file in the directory; "" for a standalone file
+	End      int64  // file offset just after these commands
 }
 
-// Command is one command of a unit, with the database that it runs on.
+// Command is one command read from the file, with the number of the database that it runs on.
 type Command struct {
 	DB   int
 	Args [][]byte
 }
 
-// Annotation is a line that begins with #. It is no command; readers skip annotations that they do
+// Annotation is a line that begins with #. It is not a command; readers skip annotations that they do
 // not know. It is valid until the next read.
 type Annotation []byte
 
 const (
-	maxLine  = 64 << 10 // longest annotation or count in bytes
-	keepUnit = 1 << 20  // a larger buffer is released after its unit
-	believed = 1 << 20  // a length makes room for so many bytes at once, since it may be wrong
+	maxLine  = 64 << 10 // maximum length in bytes of an annotation or a RESP header line
+	keepUnit = 1 << 20  // largest read buffer, in bytes, that is kept for the next command
+	believed = 1 << 20  // at most this many bytes are allocated before an argument is read, since its length header may be corrupt
 )
 
-// unitReader cuts a file of commands into units.
+// unitReader splits a file of commands into Units: single commands and whole transactions.
 type unitReader struct {
 	in    *bufio.Reader
 	at    int64 // offset in the file
-	good  int64 // offset after the last unit
+	good  int64 // file offset after the last complete command or transaction
 	db    int
 	raw   []byte
-	args  []piece  // the arguments of all commands of the unit, in raw
-	cmds  []member // the commands of the unit, in args
+	args  []piece  // arguments of all commands in the current Unit, as index ranges in raw
+	cmds  []member // commands in the current Unit, as index ranges in args
 	unit  Unit
 	words [][]byte
 	until int64 // Unix time in seconds; nothing that was written later is read
@@ -58,8 +58,8 @@ func newUnitReader(in *bufio.Reader, at int64) *unitReader {
 	return &unitReader{in: in, at: at, good: at, until: math.MaxInt64}
 }
 
-// next reads a unit, or the annotation before one. It returns io.EOF at the end of the file, and a
-// *Fault if anything else ends the file.
+// next reads the next command, transaction or annotation. It returns io.EOF at a clean end of the
+// file, and a *Fault if the file is truncated, invalid or unreadable.
 func (r *unitReader) next() (*Unit, Annotation, error) {
 	r.raw, r.args, r.cmds = r.raw[:0], r.args[:0], r.cmds[:0]
 	if cap(r.raw) > keepUnit {
@@ -97,7 +97,8 @@ func (r *unitReader) next() (*Unit, Annotation, error) {
 	}
 }
 
-// note reads an annotation. The file can be cut after it, unless a transaction is open.
+// note reads an annotation line. Outside a transaction, it also advances r.good, the offset at which
+// the file can safely be truncated.
 func (r *unitReader) note() (Annotation, error) {
 	start := r.at
 	line, err := r.line()
@@ -126,7 +127,8 @@ const (
 	isExec
 )
 
-// command reads one command into raw. It carries out SELECT, and reports MULTI and EXEC.
+// command reads one command into r.raw, and returns whether it is SELECT, MULTI, EXEC or another
+// command. For SELECT it also updates r.db.
 func (r *unitReader) command() (commandKind, error) {
 	start, from := r.at, len(r.args)
 	count, err := r.count('*')
@@ -163,7 +165,8 @@ func (r *unitReader) command() (commandKind, error) {
 	return kind, nil
 }
 
-// count reads a line that has mark and then a number.
+// count reads a RESP header line that starts with the byte mark ('*' or '$'), and returns the number
+// in it.
 func (r *unitReader) count(mark byte) (int64, error) {
 	start := r.at
 	line, err := r.line()
@@ -249,7 +252,7 @@ func (r *unitReader) fault(err error, at int64) error {
 	return &Fault{Good: r.good, At: at, Err: err}
 }
 
-// build makes the Unit.
+// build returns the commands just read as a Unit, reusing the memory of the previous Unit.
 func (r *unitReader) build() *Unit {
 	u := &r.unit
 	*u = Unit{Raw: r.raw, Commands: u.Commands[:0], DB: r.db, File: u.File, End: r.at}

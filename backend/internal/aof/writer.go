@@ -10,35 +10,36 @@ import (
 	"holdfast/backend/resp"
 )
 
-// itemsPerCommand is the largest number of elements that one command of a base adds
-// (AOF_REWRITE_ITEMS_PER_CMD).
+// itemsPerCommand is the maximum number of collection elements per command when a rewrite encodes the
+// data as commands (AOF_REWRITE_ITEMS_PER_CMD in Redis).
 const itemsPerCommand = 64
 
-// Writer encodes a snapshot as commands that build it: a base without an RDB preamble. Its owner
-// takes the encoded bytes (Take).
+// Writer encodes a snapshot as the commands that recreate the data, for a base file without an RDB
+// preamble. The caller collects the encoded bytes with Take.
 type Writer struct {
 	buf  []byte
 	db   int
-	most int    // within a value, full is called when buf has more bytes
-	full func() // nil: never
+	most int    // size of buf in bytes above which the full callback runs, even in the middle of a value
+	full func() // callback that drains buf; nil if there is no limit
 }
 
 // NewWriter returns a Writer that has encoded nothing.
 func NewWriter() *Writer { return &Writer{db: -1} }
 
-// Take returns what was encoded since the last Take. The Writer continues in spare, which may be
-// nil.
+// Take returns the bytes encoded since the last Take. The Writer uses spare, which may be nil, as its
+// next buffer.
 func (w *Writer) Take(spare []byte) []byte {
 	out := w.buf
 	w.buf = spare[:0]
 	return out
 }
 
-// Limit makes the Writer call full within a value whenever more than so many bytes wait. full must
-// Take them.
+// Limit sets a callback that the Writer calls whenever its buffer exceeds the given number of bytes,
+// even in the middle of a value. The callback must drain the buffer with Take.
 func (w *Writer) Limit(bytes int, full func()) { w.most, w.full = bytes, full }
 
-// part is the size of the parts in which the owner takes a large value, bytes.
+// part is the size in bytes of the chunks in which the Writer encodes a large value. The caller can
+// drain the buffer after each chunk.
 const part = 256 << 10
 
 // bulk appends an argument of a command. It appends a very long one in parts.
@@ -58,7 +59,7 @@ func (w *Writer) bulk(word []byte) {
 	w.relieve()
 }
 
-// relieve calls full if necessary.
+// relieve calls the w.full callback to drain the buffer if the buffer exceeds its limit.
 func (w *Writer) relieve() {
 	if w.full != nil && len(w.buf) > min(w.most, part) {
 		w.full()
@@ -68,7 +69,7 @@ func (w *Writer) relieve() {
 // Pending returns how many bytes wait for Take.
 func (w *Writer) Pending() int { return len(w.buf) }
 
-// Prepend puts text before everything else. The caller has not called Take yet.
+// Prepend inserts text before all bytes encoded so far. It must be called before the first Take.
 func (w *Writer) Prepend(text []byte) { w.buf = append(text, w.buf...) }
 
 // Entry encodes one key. It is a store.Sink.
@@ -110,12 +111,12 @@ func (w *Writer) value(key []byte, v *store.Value) error {
 		z.Each(0, z.Len(), false, func(member []byte, score float64) bool { s.addScored(member, score); return true })
 	case store.Hash:
 		h := v.Hash()
-		s := w.series("HMSET", key, h.Len())
-		h.Each(func(field, value []byte) bool { s.addField(field, value); return true })
+		write := w.hash(key, h.Len(), h.NextExpiry() != 0)
+		h.EachWithExpiry(func(field, value []byte, at int64) bool { write(field, value, at); return true })
 	case store.Stream:
 		s := v.Stream()
 		w.stream(key, s.Image())
-	case store.Damaged: // its payload is all there is
+	case store.Damaged: // a corrupt value that RESTORE stored undecoded; only its raw payload is available
 		payload, err := rdb.AppendDump(nil, *v)
 		if err != nil {
 			return err
@@ -132,6 +133,21 @@ func (w *Writer) list(key []byte, l types.List) {
 	l.Each(0, l.Len(), types.Tail, func(element []byte) bool { s.add(element); return true })
 }
 
+// hash returns the function that writes each field of a hash. If some fields expire, every field gets
+// commands of its own, so that one pass over the hash suffices.
+func (w *Writer) hash(key []byte, fields int, expiring bool) func(field, value []byte, at int64) {
+	if !expiring {
+		s := w.series("HMSET", key, fields)
+		return func(field, value []byte, _ int64) { s.element(field, value) }
+	}
+	return func(field, value []byte, at int64) {
+		w.command("HMSET", key, field, value)
+		if at != 0 {
+			w.command("HPEXPIREAT", key, number(uint64(at)), []byte("FIELDS"), []byte("1"), field)
+		}
+	}
+}
+
 func (w *Writer) command(name string, args ...[]byte) {
 	w.buf = resp.AppendBulkString(resp.AppendArray(w.buf, 1+len(args)), name)
 	for _, a := range args {
@@ -139,13 +155,13 @@ func (w *Writer) command(name string, args ...[]byte) {
 	}
 }
 
-// series writes many elements, each of several words, in commands of limited size.
+// series splits a collection's elements over several commands of bounded size.
 type series struct {
 	w     *Writer
 	name  string
 	key   []byte
 	left  int // elements that are still to be written
-	inCmd int // elements that the present command still lacks
+	inCmd int // elements left to write in the current command
 }
 
 func (w *Writer) series(name string, key []byte, count int) *series {
@@ -153,8 +169,6 @@ func (w *Writer) series(name string, key []byte, count int) *series {
 }
 
 func (s *series) add(word []byte) { s.element(word) }
-
-func (s *series) addField(field, value []byte) { s.element(field, value) }
 
 func (s *series) addScored(member []byte, score float64) {
 	var digits [64]byte
@@ -171,8 +185,9 @@ func (s *series) element(words ...[]byte) {
 	s.inCmd--
 }
 
-// begin starts a command. If its first element is long, it gets fewer elements, because a loader has
-// each command in memory besides the data.
+// begin writes the header of the next command in the series. The longer the first element, the fewer
+// elements the command gets, because loading holds each whole command in memory in addition to the
+// data.
 func (s *series) begin(first [][]byte) {
 	size := 1
 	for _, word := range first {

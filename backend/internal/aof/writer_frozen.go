@@ -5,8 +5,10 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// Frozen encodes a key with a large value. The owner may interrupt it within the value's Pace or the
-// function of Limit, Take what was encoded and call Entry. Those entries belong after this key.
+// Frozen encodes the large key k. Its value is a view that keeps the contents from the start of the
+// snapshot while clients continue to write. Two callbacks may run during the encoding: the value's
+// Pace and the one set by Writer.Limit. They may call Writer.Take, and may encode other keys with
+// Writer.Entry. In the file, the caller must place those other keys after all bytes of k.
 func (w *Writer) Frozen(k store.FrozenKey) {
 	w.selectDB(k.DB)
 	switch v := k.Value.(type) {
@@ -19,15 +21,16 @@ func (w *Writer) Frozen(k store.FrozenKey) {
 	case *types.FrozenZSet:
 		v.Each(w.series("ZADD", k.Key, v.Len()).addScored)
 	case *types.FrozenHash:
-		v.Each(w.series("HMSET", k.Key, v.Len()).addField)
+		v.EachWithExpiry(w.hash(k.Key, v.Len(), v.NextExpiry() != 0))
 	case *types.StreamImage:
 		w.stream(k.Key, v)
 	}
 	w.expire(k.Key, k.Expire)
 }
 
-// frozenString writes a string in several commands, because a loader has each command in memory besides
-// the data. The first one gives the string its whole length, so that it never moves.
+// frozenString writes a large string as several SETRANGE commands, because loading holds each whole
+// command in memory in addition to the data. The first command extends the string to its full length,
+// so that loading never has to reallocate it.
 func (w *Writer) frozenString(key []byte, s *types.FrozenString) {
 	w.command("SETRANGE", key, number(uint64(s.Len()-1)), []byte{0})
 	bytes := make([]byte, 0, part)

@@ -15,7 +15,7 @@ func is(arg []byte, word string) bool {
 	return len(arg) == len(word) && bytes.EqualFold(arg, []byte(word))
 }
 
-// failed reports whether err is an error of the store, and replies it.
+// failed reports whether err is non-nil and, if so, sends it as the reply.
 func (c *Ctx) failed(err error) bool {
 	if err != nil {
 		c.Err(err.Error())
@@ -23,8 +23,8 @@ func (c *Ctx) failed(err error) bool {
 	return err != nil
 }
 
-// wrongArity replies the error for a wrong number of arguments. Commands whose right number depends
-// on other arguments call it.
+// wrongArity replies with the error for a wrong number of arguments. It is for commands whose valid
+// argument count depends on their options, which the general arity check cannot verify.
 func (c *Ctx) wrongArity() {
 	c.Err("ERR wrong number of arguments for '" + c.lowerName() + "' command")
 }
@@ -32,12 +32,12 @@ func (c *Ctx) wrongArity() {
 // lowerName returns the command's name as errors print it.
 func (c *Ctx) lowerName() string { return strings.ToLower(string(c.Args[0])) }
 
-// integer reads argument i. It replies an error if that is not an integer.
+// integer parses argument i. It replies with an error if that is not an integer.
 func (c *Ctx) integer(i int) (n int64, ok bool) {
 	return c.integerIn(i, math.MinInt64, math.MaxInt64, errNotInt)
 }
 
-// integers reads the arguments i and i+1, which are the ends of a range.
+// integers parses the arguments i and i+1, which are the ends of a range.
 func (c *Ctx) integers(i int) (first, last int64, ok bool) {
 	if first, ok = c.integer(i); ok {
 		last, ok = c.integer(i + 1)
@@ -45,7 +45,8 @@ func (c *Ctx) integers(i int) (first, last int64, ok bool) {
 	return first, last, ok
 }
 
-// integerIn reads argument i. It replies text if that is not an integer from low to high.
+// integerIn parses argument i as an integer from low to high. If the argument is invalid, it replies
+// with the error message text.
 func (c *Ctx) integerIn(i int, low, high int64, text string) (n int64, ok bool) {
 	n, ok = types.ParseInt(c.Args[i])
 	if !ok || n < low || n > high {
@@ -55,7 +56,8 @@ func (c *Ctx) integerIn(i int, low, high int64, text string) (n int64, ok bool) 
 	return n, true
 }
 
-// float reads argument i. It replies text if that is not a number.
+// float parses argument i as a floating-point number. If the argument is invalid, it replies with the
+// error message text.
 func (c *Ctx) float(i int, text string) (v float64, ok bool) {
 	if v, ok = types.ParseFloat(c.Args[i]); !ok {
 		c.Err(text)
@@ -63,8 +65,8 @@ func (c *Ctx) float(i int, text string) (v float64, ok bool) {
 	return v, ok
 }
 
-// span converts first and last to the indexes start and end of n elements, where end is the index
-// after the last element. Negative numbers count from the end. If no element lies between, start
+// span converts the inclusive range [first, last], in which negative indexes count from the end, to
+// the half-open range [start, end) within a sequence of n elements. If the range is empty, start
 // equals end.
 func span(first, last int64, n int) (start, end int) {
 	size := int64(n)
@@ -81,8 +83,8 @@ func span(first, last int64, n int) (start, end int) {
 	return int(first), int(last) + 1
 }
 
-// timeout reads argument i, a time in seconds, and returns the Unix time in ms at which it is over;
-// 0 means never.
+// timeout parses argument i as a timeout in seconds and returns the deadline as Unix time in ms, or 0
+// for no deadline.
 func (c *Ctx) timeout(i int) (until int64, ok bool) {
 	if _, err := strconv.ParseFloat(string(c.Args[i]), 64); errors.Is(err, strconv.ErrRange) {
 		text := errTimeoutRange // the error for a number that is too large
@@ -110,8 +112,8 @@ func (c *Ctx) timeout(i int) (until int64, ok bool) {
 	return c.Now + int64(ms), true
 }
 
-// event reports that a key was changed. With gone it also reports that the key was deleted because
-// it became empty.
+// event sends a keyspace notification for key. If gone is set, it also sends "del", because the key
+// became empty.
 func (c *Ctx) event(class Class, name string, key []byte, gone bool) {
 	c.Notify(class, name, key)
 	if gone {
@@ -119,7 +121,7 @@ func (c *Ctx) event(class Class, name string, key []byte, gone bool) {
 	}
 }
 
-// nothingStored deletes the destination key of a STORE variant whose result is empty, and replies
+// nothingStored deletes the destination key of a STORE variant whose result is empty, and replies with
 // 0.
 func (c *Ctx) nothingStored(key []byte) {
 	if c.DB.Delete(key) {

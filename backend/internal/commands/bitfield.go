@@ -9,8 +9,8 @@ import (
 
 // field is the part of a string in which an operation of BITFIELD reads or writes an integer.
 type field struct {
-	at     int64 // its first, highest bit
-	width  int64 // bits
+	at     int64 // offset of the most significant bit
+	width  int64 // size of the integer in bits
 	signed bool
 }
 
@@ -55,7 +55,8 @@ func bitfieldRO(c *Ctx) {
 	c.readFields(ops)
 }
 
-// bytesWritten returns how long the string must be for the operations that write, 0 if none does.
+// bytesWritten returns the length in bytes that the string needs for the SET and INCRBY operations in
+// ops, or 0 if there are only GETs.
 func bytesWritten(ops []bitOp) (size int64) {
 	for i := range ops {
 		if ops[i].kind != 'g' {
@@ -75,7 +76,7 @@ func spansWritten(spans []store.Span, ops []bitOp) []store.Span {
 	return spans
 }
 
-// bitOps reads all operations.
+// bitOps parses the GET, SET and INCRBY operations of a BITFIELD request.
 func (c *Ctx) bitOps() (ops []bitOp, ok bool) {
 	overflow := wrap
 	for i := 2; i < len(c.Args); {
@@ -126,7 +127,7 @@ func (c *Ctx) overflow(i int) (o overflow, ok bool) {
 	return wrap, false
 }
 
-// bitField reads type and offset.
+// bitField parses a BITFIELD type such as "i16" from argument i, and the bit offset from argument i+1.
 func (c *Ctx) bitField(i int) (f field, ok bool) {
 	kind := c.Args[i]
 	if len(kind) > 1 && (kind[0] == 'i' || kind[0] == 'u') {
@@ -181,7 +182,7 @@ func (c *Ctx) changeFields(ops []bitOp, size int64) {
 	}
 }
 
-// runField carries out one operation and replies its result. It reports whether the string has
+// runField executes one operation and replies with its result. It reports whether the string has
 // changed.
 func (c *Ctx) runField(op *bitOp, value []byte) bool {
 	old := op.read(value)
@@ -243,8 +244,8 @@ func (f *field) bounds() (least, greatest int64) {
 	return 0, 1<<f.width - 1
 }
 
-// add returns a + b, adapted to the field by the rule of OVERFLOW. ok is false if the rule is FAIL
-// and the sum does not fit.
+// add returns a + b, fitted to the field according to the OVERFLOW mode. ok is false if the mode is
+// FAIL and the sum does not fit.
 func (op *bitOp) add(a, b int64) (sum int64, ok bool) {
 	over, under := op.outside(a, b)
 	least, greatest := op.bounds()
@@ -264,13 +265,14 @@ func (op *bitOp) add(a, b int64) (sum int64, ok bool) {
 	return sum & greatest, true
 }
 
-// outside reports whether a + b lies above or below the range of the field. The differences may
-// wrap around, as they do in Redis (checkSignedBitfieldOverflow): a number far below the field then
-// counts as above it. A replica has to get the same result.
+// outside reports whether a + b lies above or below the range of the field. The subtractions may
+// overflow, so that a number far below the range counts as above it. This deliberately matches Redis
+// (checkSignedBitfieldOverflow), because a master and its replica must get the same result.
 func (f *field) outside(a, b int64) (over, under bool) {
 	least, greatest := f.bounds()
 	if !f.signed {
-		// SET treats a negative operand as a very large number.
+		// For an unsigned field, BITFIELD SET treats a negative value as a very large number, which
+		// overflows.
 		over = uint64(a) > uint64(greatest) || b > 0 && b > greatest-a
 		return over, !over && b < 0 && b < -a
 	}

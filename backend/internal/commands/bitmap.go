@@ -19,8 +19,7 @@ var bitmapRows = []Row{
 
 const errBitOffset = "ERR bit offset is not an integer or out of range"
 
-// bitOffset reads the number of a bit. With a width, "#3" stands for the first bit of the third
-// field of that width.
+// bitOffset parses a bit offset. If width is positive, "#n" means n*width.
 func (c *Ctx) bitOffset(arg []byte, width int64) (bit int64, ok bool) {
 	fields := width > 0 && len(arg) > 0 && arg[0] == '#'
 	if fields {
@@ -28,7 +27,7 @@ func (c *Ctx) bitOffset(arg []byte, width int64) (bit int64, ok bool) {
 	}
 	bit, ok = types.ParseInt(arg)
 	if ok && fields {
-		ok = bit < 1<<56 // else the product is not an int64
+		ok = bit < 1<<56 // otherwise the product overflows int64
 		bit *= width
 	}
 	if !ok || bit < 0 || !c.Replaying && bit>>3 >= c.Options.StringMax {
@@ -85,73 +84,4 @@ func setbit(c *Ctx) {
 		c.Notify(String, "setbit", key)
 	}
 	c.Int(int64(old))
-}
-
-// bitop copies its result and combines one string after the other with it, because looking up a
-// string may change the store.
-func bitop(c *Ctx) {
-	var combine func(result, operand byte) byte
-	invert := false
-	switch op := c.Args[1]; {
-	case is(op, "and"):
-		combine = func(a, b byte) byte { return a & b }
-	case is(op, "or"):
-		combine = func(a, b byte) byte { return a | b }
-	case is(op, "xor"):
-		combine = func(a, b byte) byte { return a ^ b }
-	case is(op, "not"):
-		invert = true
-	default:
-		c.Err(errSyntax)
-		return
-	}
-	if invert && len(c.Args) != 4 {
-		c.Err("ERR BITOP NOT must be called with a single source key.")
-		return
-	}
-	var result []byte
-	for i, key := range c.Args[3:] {
-		value, _, err := c.DB.Get(key)
-		if c.failed(err) {
-			return
-		}
-		if len(value) > len(result) && !c.Affords(3*int64(len(value))) { // memory for the old result, the new one and the stored one
-			return
-		}
-		if i == 0 {
-			result = append(result, value...)
-			continue
-		}
-		result = combined(result, value, combine)
-	}
-	if invert {
-		for i := range result {
-			result[i] = ^result[i]
-		}
-	}
-	c.storeBits(c.Args[2], result)
-}
-
-// combined combines two strings byte by byte. The shorter one counts as padded with zeroes.
-func combined(result, operand []byte, combine func(a, b byte) byte) []byte {
-	if more := len(operand) - len(result); more > 0 {
-		result = append(result, make([]byte, more)...)
-	}
-	for i, b := range operand {
-		result[i] = combine(result[i], b)
-	}
-	for i := len(operand); i < len(result); i++ {
-		result[i] = combine(result[i], 0)
-	}
-	return result
-}
-
-func (c *Ctx) storeBits(key, result []byte) {
-	if len(result) == 0 {
-		c.nothingStored(key)
-		return
-	}
-	if c.setString(key, result, store.NoExpire, "set", len(c.Out)) {
-		c.Int(int64(len(result)))
-	}
 }

@@ -5,16 +5,15 @@ import (
 	"math/bits"
 )
 
-// bitRange is the part of a bitmap that BITCOUNT and BITPOS examine, from bit first to before bit
-// end.
+// bitRange is the range of bits [first, end) that BITCOUNT and BITPOS examine.
 type bitRange struct {
 	first, end int64
-	ended      bool // the request named the end
+	ended      bool // the request has an explicit end
 }
 
-// bitRange reads [start [end [BYTE|BIT]]] from argument i on. It returns a function that computes
-// the range for a string of size bytes. As in Redis, BITPOS reads the unit before the end, and
-// BITCOUNT reads it only if the range cannot be empty.
+// bitRange parses [start [end [BYTE|BIT]]] starting at argument i. It returns a function that computes
+// the range for a string of size bytes. The order of checks matches Redis: BITPOS (unitFirst)
+// validates BYTE|BIT before the end argument, and BITCOUNT after it.
 func (c *Ctx) bitRange(i int, unitFirst bool) (r func(size int) bitRange, ok bool) {
 	first, last := int64(0), int64(-1)
 	given := len(c.Args) - i
@@ -36,7 +35,7 @@ func (c *Ctx) bitRange(i int, unitFirst bool) (r func(size int) bitRange, ok boo
 		}
 	}
 	nothing := first < 0 && last < 0 && first > last
-	if given == 3 && !unitFirst && !nothing && !c.bitUnit(i+2) {
+	if given == 3 && !unitFirst && !c.bitUnit(i+2) {
 		return nil, false
 	}
 	inBits := given == 3 && is(c.Args[i+2], "bit")
@@ -63,27 +62,19 @@ func (c *Ctx) bitUnit(i int) bool {
 }
 
 func bitcount(c *Ctx) {
-	value, found, err := c.DB.Get(c.Args[1])
-	if c.failed(err) {
-		return
-	}
-	if !found {
-		c.Int(0)
-		return
-	}
-	if len(c.Args) == 3 {
-		c.Err(errSyntax)
-		return
-	}
 	r, ok := c.bitRange(2, false)
 	if !ok {
+		return
+	}
+	value, _, err := c.DB.Get(c.Args[1])
+	if c.failed(err) {
 		return
 	}
 	of := r(len(value))
 	c.Int(countOnes(value, of.first, of.end))
 }
 
-// countOnes counts the ones from bit first to before bit end.
+// countOnes counts the ones in [first, end).
 func countOnes(b []byte, first, end int64) int64 {
 	if first >= end {
 		return 0
@@ -107,8 +98,8 @@ func ones(b []byte) (n int) {
 	return n
 }
 
-// bitpos replies the position of the first bit with the wanted value. After the end of a string all
-// bits are 0, unless the request names an end.
+// bitpos replies with the position of the first bit with the wanted value. The string counts as padded
+// with zero bits, unless the request has an explicit end argument.
 func bitpos(c *Ctx) {
 	want, ok := c.integer(2)
 	if !ok {
@@ -118,16 +109,16 @@ func bitpos(c *Ctx) {
 		c.Err("ERR The bit argument must be 1 or 0.")
 		return
 	}
+	r, ok := c.bitRange(3, true)
+	if !ok {
+		return
+	}
 	value, found, err := c.DB.Get(c.Args[1])
 	if c.failed(err) {
 		return
 	}
 	if !found {
 		c.Int(-want)
-		return
-	}
-	r, ok := c.bitRange(3, true)
-	if !ok {
 		return
 	}
 	of := r(len(value))
@@ -140,10 +131,10 @@ func bitpos(c *Ctx) {
 	c.Int(at)
 }
 
-// findBit returns the position of the first bit with value want, from first to before end. It
-// returns end if there is none.
+// findBit returns the position of the first bit with value want, in [first, end). It returns end if
+// there is none.
 func findBit(b []byte, first, end int64, want byte) int64 {
-	skip := byte(0) // a byte that has no such bit
+	skip := byte(0) // the byte value in which no bit equals want
 	if want == 0 {
 		skip = 0xff
 	}

@@ -24,10 +24,11 @@ func TestBitmaps(t *testing.T) {
 		BITCOUNT s -2 -1 => :7
 		BITCOUNT s 5 30 BIT => :17
 		BITCOUNT s 5 5 BIT => :1
-		BITCOUNT s 1 => -ERR syntax error
+		BITCOUNT s 1 => :22
+		BITCOUNT nothing 0 -1 => :0
 		BITCOUNT s 1 2 NO => -ERR syntax error
 		BITCOUNT s x 2 => -ERR value is not an integer or out of range
-		BITCOUNT nothing x 2 => :0
+		BITCOUNT nothing x 2 => -ERR value is not an integer or out of range
 		BITPOS s 1 => :1
 		BITPOS s 0 => :0
 		BITPOS s 1 2 => :17

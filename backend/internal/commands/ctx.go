@@ -2,8 +2,10 @@ package commands
 
 import (
 	"holdfast/backend/acl"
+	"holdfast/backend/internal/splice"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/types"
+	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 )
 
@@ -17,11 +19,12 @@ type Row struct {
 	Run  Handler
 }
 
-// Ctx has everything that a handler uses. The node owns it, and uses it again for the next request.
+// Ctx holds the request, the reply buffer and everything else that a handler uses. The node owns it and
+// reuses it for the next request.
 type Ctx struct {
 	Args  [][]byte // the whole request; valid only during the call
-	Proto int      // 2 or 3
-	Now   int64    // Unix time in ms, the same for the whole unit
+	Proto int      // RESP version of the reply: 2 or 3
+	Now   int64    // Unix time in ms, the same for the whole transaction or script
 
 	Store *store.Store
 	DB    *store.DB // the session's database
@@ -34,25 +37,26 @@ type Ctx struct {
 	CanWait bool
 	// InScript is true if a script runs the request.
 	InScript bool
-	// Replaying is true if the request comes from a master or an AOF. The master has already
-	// decided on it, so the handler carries it out whatever the clock says.
+	// Replaying is true if the request comes from a master or an AOF. The master has already executed
+	// the request, so the handler applies it regardless of the local clock.
 	Replaying bool
-	// Unread is true if nobody gets the reply. Then a reply of more than a MiB may stay incomplete;
-	// it has at least TooLong bytes.
+	// Unread is true if the reply will be discarded. A handler may then stop building a reply that
+	// would exceed 1 MiB. The incomplete reply is padded to at least TooLong bytes.
 	Unread bool
 
-	// User is the client's user, for checks that only the handler can make. The node has checked
-	// the command and the keys that it names.
+	// User is the client's ACL user, for permission checks that only the handler can make, such as for
+	// SORT's patterns. Access to the command and its key arguments has already been checked.
 	User *acl.User
 
-	Out []byte // the reply buffer
+	Out     []byte      // the reply buffer; when it is reallocated, the old buffer returns to the pool
+	Splices splice.List // large values that are part of the reply but not copied into Out
 
-	// Memory is shared by the contexts of all requests that may be refused. nil: the request gets
-	// any amount.
+	// Memory decides whether the request may allocate a large amount of memory. If Memory is nil, the
+	// request has no limit. All limited requests of a node share one Memory.
 	Memory *Memory
 
 	dirty   int
-	refusal string    // see Refusal
+	refusal string    // error that replaces a reply that was cut short; "" if the reply is complete
 	hll     types.HLL // a HyperLogLog that is being changed
 	effects Effects
 	wait    Wait
@@ -61,25 +65,27 @@ type Ctx struct {
 	log     func(text string)
 	notify  func(class Class, event string, db int, key []byte)
 	wake    func(db int, key []byte)
+
+	warnedOfProducers bool // the log already says that XADD IDMP is not supported
 }
 
 // outOfRange is the error for the number of a database that does not exist.
 const outOfRange = "ERR DB index is out of range"
 
-// Wait says what a blocked client waits for.
+// Wait describes what a blocked client waits for.
 type Wait struct {
-	Keys   [][]byte // they alias the request; nil: the client does not wait
-	Until  int64    // Unix time in ms; 0: without a limit
-	OnTime Null     // the reply after that time
+	Keys   [][]byte // keys to wait for, pointing into the request's arguments; nil if the client is not blocked
+	Until  int64    // deadline as Unix time in ms; 0 means no timeout
+	OnTime Null     // the reply on timeout
 
-	// With OrGone, the handler also runs again when a key was deleted or has got another type.
+	// OrGone makes the blocked command run again also when one of Keys is deleted or changes its type.
 	OrGone bool
 }
 
 // Null is the kind of null that a blocking command replies after its timeout.
 type Null uint8
 
-// The nulls of RESP2; RESP3 has one.
+// RESP2 has two kinds of null; RESP3 has only one.
 const (
 	NullBulk Null = iota
 	NullArray
@@ -97,28 +103,30 @@ func (c *Ctx) Begin(args [][]byte) {
 func (c *Ctx) LetGo() {
 	const keep = 64 << 10
 	if cap(c.Out) > keep {
+		bufpool.Put(c.Out)
 		c.Out = nil
 	}
 	c.Args = nil
+	c.effects.reset()
 }
 
 // SetNotify sets the function that gets keyspace events; nil drops them.
 func (c *Ctx) SetNotify(f func(class Class, event string, db int, key []byte)) { c.notify = f }
 
-// SetWake sets the function that makes clients blocked on a key look again although the key was not
-// changed; nil lets them wait.
+// SetWake sets the function that makes clients blocked on a key retry their commands even though the
+// key is unchanged. If f is nil, the clients keep waiting.
 func (c *Ctx) SetWake(f func(db int, key []byte)) { c.wake = f }
 
 // SetWarn sets the function that gets warnings for the log; nil drops them.
 func (c *Ctx) SetWarn(f func(text string)) { c.log = f }
 
-// SetReplyLimit sets two functions. limit returns how many bytes of replies the client may leave
-// unread (0: any number). A handler that exceeds the limit stops its reply and calls cut, which
-// closes the connection.
+// SetReplyLimit sets the callbacks that enforce the client's output buffer limit. The first returns
+// the limit in bytes, or 0 for no limit. The second closes the connection; a handler calls it after
+// abandoning a reply that exceeds the limit.
 func (c *Ctx) SetReplyLimit(limit func() int64, cut func()) { c.limit, c.cut = limit, cut }
 
-// replyLimit returns how many bytes Out may have before the client would be closed, 0 for any
-// number.
+// replyLimit returns the client's output buffer limit in bytes, above which the connection is closed,
+// or 0 if there is no limit.
 func (c *Ctx) replyLimit() int64 {
 	if c.limit == nil {
 		return 0
@@ -135,7 +143,7 @@ func (c *Ctx) warn(text string) {
 // Dirty returns how many changes the request has made.
 func (c *Ctx) Dirty() int { return c.dirty }
 
-// Effects returns the commands to propagate instead of the request.
+// Effects returns the commands to send to replicas and the AOF instead of the original request.
 func (c *Ctx) Effects() *Effects { return &c.effects }
 
 // Waiting returns what the client waits for. Keys is nil if it does not wait.
@@ -144,10 +152,10 @@ func (c *Ctx) Waiting() *Wait { return &c.wait }
 // Changed counts n changes, as Redis's server.dirty does.
 func (c *Ctx) Changed(n int) { c.dirty += n }
 
-// Propagate adds a command that is propagated instead of the request.
-func (c *Ctx) Propagate(words ...[]byte) { c.effects.add(words) }
+// Propagate adds a command to send to replicas and the AOF instead of the original request.
+func (c *Ctx) Propagate(words ...[]byte) { c.effects.add(words, c.Args) }
 
-// PropagateNothing prevents that the request is propagated although it has changed something.
+// PropagateNothing keeps the request from being replicated even though it changed data.
 func (c *Ctx) PropagateNothing() { c.effects.replace = true }
 
 // Notify reports a keyspace event on a key of the session's database.
@@ -157,8 +165,9 @@ func (c *Ctx) Notify(class Class, event string, key []byte) {
 	}
 }
 
-// Block makes the client wait for a change of one of the keys, until the given Unix time in ms (0:
-// without a limit). If the client must not wait, it gets onTime at once.
+// Block blocks the client until one of the keys changes or the deadline passes. The deadline is a Unix
+// time in ms, or 0 for none. onTime is the kind of null to reply on timeout. If blocking is not
+// allowed, as in MULTI, the client gets that null at once.
 func (c *Ctx) Block(keys [][]byte, until int64, onTime Null) {
 	if !c.CanWait {
 		c.NullOf(onTime)
@@ -167,29 +176,30 @@ func (c *Ctx) Block(keys [][]byte, until int64, onTime Null) {
 	c.wait = Wait{Keys: keys, Until: until, OnTime: onTime}
 }
 
-// BlockOrGone is Block for a command that also runs again when a key was deleted.
+// BlockOrGone is like Block, but also wakes the client to retry its command when one of the keys is
+// deleted or changes its type.
 func (c *Ctx) BlockOrGone(keys [][]byte, until int64, onTime Null) {
 	c.Block(keys, until, onTime)
 	c.wait.OrGone = true
 }
 
-// wakeFor makes the clients that wait for a key of the session's database look again.
+// wakeFor makes the clients blocked on key in the current database retry their commands.
 func (c *Ctx) wakeFor(key []byte) {
 	if c.wake != nil {
 		c.wake(c.DBNum, key)
 	}
 }
 
-// OK replies OK.
+// OK replies with OK.
 func (c *Ctx) OK() { c.Out = append(c.Out, "+OK\r\n"...) }
 
-// Err replies an error; text begins with its code.
+// Err replies with an error; text begins with its code.
 func (c *Ctx) Err(text string) { c.Out = resp.AppendError(c.Out, text) }
 
-// Int replies an integer.
+// Int replies with an integer.
 func (c *Ctx) Int(v int64) { c.Out = resp.AppendInt(c.Out, v) }
 
-// Flag replies 1 or 0, in both protocols.
+// Flag replies with 1 or 0, in both protocols.
 func (c *Ctx) Flag(v bool) {
 	if v {
 		c.Out = append(c.Out, ":1\r\n"...)
@@ -198,7 +208,7 @@ func (c *Ctx) Flag(v bool) {
 	}
 }
 
-// Bulk replies a bulk string.
+// Bulk replies with a bulk string.
 func (c *Ctx) Bulk(b []byte) {
 	if len(b)+aroundBulk > cap(c.Out)-len(c.Out) && !c.extend(len(b)) {
 		return
@@ -206,30 +216,30 @@ func (c *Ctx) Bulk(b []byte) {
 	c.Out = resp.AppendBulk(c.Out, b)
 }
 
-// BulkString replies a bulk string.
+// BulkString replies with a bulk string.
 func (c *Ctx) BulkString(s string) { c.Out = resp.AppendBulkString(c.Out, s) }
 
-// BulkInt replies an integer as a bulk string.
+// BulkInt replies with an integer as a bulk string.
 func (c *Ctx) BulkInt(v int64) { c.Out = resp.AppendBulkInt(c.Out, v) }
 
-// Simple replies a simple string.
+// Simple replies with a simple string.
 func (c *Ctx) Simple(s string) { c.Out = resp.AppendSimple(c.Out, s) }
 
-// Double replies a floating-point number with the same digits and in the same form as Redis. Scores
-// are stored that way too.
+// Double replies with a floating-point number, formatted exactly as Redis formats it. Sorted set
+// scores that are stored as text use the same format.
 func (c *Ctx) Double(v float64) {
 	var buf [types.MaxDoubleLen]byte
 	text := types.AppendDouble(buf[:0], v)
 	c.Out = resp.AppendDouble(c.Out, c.Proto, text)
 }
 
-// Null replies the null of a bulk string.
+// Null replies with a null bulk string.
 func (c *Ctx) Null() { c.Out = resp.AppendNull(c.Out, c.Proto) }
 
-// NullArray replies the null of an array.
+// NullArray replies with a null array.
 func (c *Ctx) NullArray() { c.Out = resp.AppendNullArray(c.Out, c.Proto) }
 
-// NullOf replies the null of the given kind.
+// NullOf replies with the null of the given kind.
 func (c *Ctx) NullOf(n Null) {
 	if n == NullArray {
 		c.NullArray()
@@ -241,7 +251,7 @@ func (c *Ctx) NullOf(n Null) {
 // Array opens an array of n elements.
 func (c *Ctx) Array(n int) { c.Out = resp.AppendArray(c.Out, n) }
 
-// Strings replies an array of bulk strings.
+// Strings replies with an array of bulk strings.
 func (c *Ctx) Strings(all []string) {
 	c.Array(len(all))
 	for _, s := range all {

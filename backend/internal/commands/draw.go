@@ -5,26 +5,28 @@ import (
 	"math/rand/v2"
 )
 
-// deck has the elements from which HRANDFIELD, SRANDMEMBER and ZRANDMEMBER draw.
+// deck is the collection from which HRANDFIELD, SRANDMEMBER and ZRANDMEMBER pick random elements.
 type deck struct {
 	size  int
-	pick  func() (name []byte) // draws an element at random
-	each  func(visit func())   // draws every element in turn
-	reply func()               // appends the element drawn last
+	pick  func() (name []byte) // selects a random element and returns its name
+	each  func(visit func())   // selects every element in turn and calls visit
+	reply func()               // appends the most recently selected element to the reply
 }
 
-// drawing has the arguments of those commands after the key.
+// drawing holds the arguments that follow the key in HRANDFIELD, SRANDMEMBER and ZRANDMEMBER.
 type drawing struct {
 	count  int64
 	single bool // no count was given
-	paired bool // with values or scores
+	paired bool // WITHVALUES or WITHSCORES was given
 }
 
-// maxDraws is the largest number of elements for a negative count if the client has no output
-// limit. The reply is built in memory, and one request must not end the process.
+// maxDraws is the largest number of random elements that a client without an output buffer limit may
+// request with a negative count. Larger counts are rejected, because the reply is built in memory and
+// could exhaust it.
 const maxDraws = 1 << 27
 
-// drawing reads [count [with]].
+// drawing parses [count [WITHVALUES|WITHSCORES]]. The parameter names which of the two options the
+// command accepts, or is "" for neither.
 func (c *Ctx) drawing(with string) (d drawing, ok bool) {
 	if len(c.Args) == 2 {
 		return drawing{single: true}, true
@@ -44,7 +46,7 @@ func (c *Ctx) drawing(with string) (d drawing, ok bool) {
 	return d, true
 }
 
-// draw replies the requested elements. With a negative count an element may come several times,
+// draw replies with the requested elements. With a negative count an element may come several times,
 // with a positive one at most once.
 func (c *Ctx) draw(d drawing, from deck) {
 	size := int64(from.size)
@@ -68,15 +70,15 @@ func (c *Ctx) draw(d drawing, from deck) {
 	}
 }
 
-// drawAgain replies the requested number of elements, which may repeat. If the reply becomes longer
-// than the client may leave unread, it stops and the client is closed.
+// drawAgain replies with the requested number of elements, which may repeat. If the reply exceeds the
+// client's output buffer limit, it stops and the client is closed.
 func (c *Ctx) drawAgain(d drawing, from deck) {
-	limit := c.replyLimit()
+	limit, start := c.replyLimit(), len(c.Out)
 	for range -d.count {
 		if c.CutShort() {
 			return
 		}
-		if limit > 0 && int64(len(c.Out)) > limit {
+		if limit > 0 && int64(len(c.Out)-start) > limit {
 			c.cut()
 			return
 		}
@@ -85,8 +87,9 @@ func (c *Ctx) drawAgain(d drawing, from deck) {
 	}
 }
 
-// drawDistinct replies some of the elements, each once. Normally it goes through all elements. If
-// there are many times more than requested, it draws until it has enough different ones.
+// drawDistinct replies with d.count distinct random elements. It normally selects them in one pass
+// over the collection. If the collection is much larger than the count, it instead picks at random
+// until it has enough distinct elements.
 func (c *Ctx) drawDistinct(d drawing, from deck) {
 	const fewElements = 1024
 	wanted := int(d.count)

@@ -32,10 +32,10 @@ func dump(c *Ctx) {
 	c.Bulk(payload)
 }
 
-// restoring has the arguments of RESTORE after the payload.
+// restoring holds the arguments of RESTORE after the payload.
 type restoring struct {
 	replace, absolute bool
-	idle, freq        int64 // seconds since the last access, access counter; -1: not given
+	idle, freq        int64 // values of the IDLETIME (seconds) and FREQ options; -1 if not given
 }
 
 func (c *Ctx) restoring() (o restoring, ok bool) {
@@ -73,8 +73,8 @@ func (c *Ctx) restoring() (o restoring, ok bool) {
 	return o, true
 }
 
-// restore creates a key from a reply of DUMP. The command is propagated with the time of expiry,
-// because the time to live is relative.
+// restore creates a key from a DUMP payload. A relative time to live is propagated as an absolute time
+// (ABSTTL), so that the key expires at the same moment on replicas.
 func restore(c *Ctx) {
 	o, ok := c.restoring()
 	if !ok {
@@ -89,12 +89,8 @@ func restore(c *Ctx) {
 	if !ok {
 		return
 	}
-	v, err := rdb.Undump(c.Store, c.Args[3], rdb.Undumping{Unsummed: c.Options.SkipChecksum, Deep: c.sanitizes(), Watch: rdb.Watch{Take: c.lend}})
-	if errors.Is(err, rdb.ErrDumpData) {
-		c.warn(err.Error())
-		err = rdb.ErrDumpData
-	}
-	if c.failed(err) {
+	v, ok := c.undump()
+	if !ok {
 		return
 	}
 	if until != store.NoExpire && c.past(until) {
@@ -102,22 +98,42 @@ func restore(c *Ctx) {
 		c.restoredPast(o)
 		return
 	}
+	if v.HasExpiringFields(c.Store) && !c.AllowFieldExpiry() {
+		v.Drop(c.Store)
+		return
+	}
 	if c.failed(v.Put(c.DB, key, until)) {
 		return
 	}
 	if v.Damaged() {
-		c.warn(fmt.Sprintf("RESTORE: the value of %.128q is damaged, it is kept as it is and cannot be used", key))
+		c.warn(fmt.Sprintf("RESTORE: the value of %.128q is damaged; it is stored unchanged but cannot be used", key))
 	}
 	c.setAccess(key, o)
 	c.Changed(1)
 	c.Notify(Generic, "restore", key)
 	c.OK()
-	if until != store.NoExpire && !o.absolute {
-		c.propagateRestore(until)
-	}
+	c.propagateRestore(until, until != store.NoExpire && !o.absolute)
 }
 
-// lend is Affords for a caller that replies the error itself.
+// undump decodes the payload of RESTORE, or replies with an error.
+func (c *Ctx) undump() (rdb.Undumped, bool) {
+	key := c.Args[1]
+	v, err := rdb.Undump(c.Store, c.Args[3], rdb.Undumping{Key: key, Unsummed: c.Options.SkipChecksum, Deep: c.sanitizes(), Watch: rdb.Watch{Take: c.lend}})
+	switch {
+	case errors.Is(err, rdb.ErrUnsupported):
+		err = fmt.Errorf("%w: the payload of key %.128q holds %w", rdb.ErrDumpData, key, err)
+	case errors.Is(err, rdb.ErrDumpData):
+		c.warn(err.Error())
+		err = rdb.ErrDumpData
+	}
+	for _, warning := range v.Warnings {
+		c.warn("RESTORE: " + warning)
+	}
+	return v, !c.failed(err)
+}
+
+// lend checks whether the request may allocate the given number of bytes. Unlike Affords, it returns a
+// refusal as an error instead of replying with it.
 func (c *Ctx) lend(bytes int64) error {
 	if c.Memory == nil {
 		return nil
@@ -128,14 +144,14 @@ func (c *Ctx) lend(bytes int64) error {
 	return nil
 }
 
-// sanitizes reports whether a payload is checked in depth (sanitize-dump-payload). Replicas accept
-// what their master has accepted, and so does a node that reads its files: otherwise their data
-// would differ.
+// sanitizes reports whether RESTORE must validate the payload in depth (sanitize-dump-payload).
+// Commands from a master or the AOF are never validated that way, because rejecting a payload that was
+// accepted earlier would make the data diverge.
 func (c *Ctx) sanitizes() bool {
 	return !c.Replaying && (c.Options.SanitizeDump == "yes" || c.Options.SanitizeDump == "clients" && !c.User.SkipsSanitize())
 }
 
-// restoredUntil reads the time to live and returns the expiry in Unix ms.
+// restoredUntil parses the time to live and returns the expiry in Unix ms.
 func (c *Ctx) restoredUntil(o restoring) (ms int64, ok bool) {
 	if ms, ok = c.integer(2); !ok {
 		return 0, false
@@ -153,8 +169,8 @@ func (c *Ctx) restoredUntil(o restoring) (ms int64, ok bool) {
 	return ms, true
 }
 
-// restoredPast finishes a RESTORE whose key would have expired already. It does not create the key,
-// and deletes the one that the new key was to replace.
+// restoredPast finishes a RESTORE whose expiry time has already passed. It creates no key, but with
+// REPLACE it deletes the existing key.
 func (c *Ctx) restoredPast(o restoring) {
 	if key := c.Args[1]; o.replace && c.DB.Delete(key) {
 		c.Changed(1)
@@ -164,7 +180,7 @@ func (c *Ctx) restoredPast(o restoring) {
 	c.OK()
 }
 
-// setAccess sets the access clock, if the clock keeps the kind of value that was given.
+// setAccess applies RESTORE's IDLETIME or FREQ option, whichever matches the eviction policy.
 func (c *Ctx) setAccess(key []byte, o restoring) {
 	switch lfu := c.Store.LFU(); {
 	case lfu && o.freq >= 0:
@@ -174,9 +190,19 @@ func (c *Ctx) setAccess(key []byte, o restoring) {
 	}
 }
 
-func (c *Ctx) propagateRestore(until int64) {
-	var digits [types.MaxIntLen]byte
+// propagateRestore replaces the request for replicas and the AOF if its expiry time is relative, or if
+// its payload is in a format that an older replica could not read.
+func (c *Ctx) propagateRestore(until int64, relative bool) {
+	v, _ := c.DB.Look(c.Args[1])
+	payload, changed := rdb.Portable(c.Args[3], v)
+	if !changed && !relative {
+		return
+	}
 	words := append([][]byte(nil), c.Args...)
-	words[2] = types.AppendInt(digits[:0], until)
-	c.Propagate(append(words, []byte("ABSTTL"))...)
+	words[3] = payload
+	if relative {
+		words[2] = types.AppendInt(nil, until)
+		words = append(words, []byte("ABSTTL"))
+	}
+	c.Propagate(words...)
 }

@@ -1,33 +1,73 @@
 package commands
 
-// Effects has the commands to propagate instead of a request. It copies their arguments, because
-// those often lie in the store.
+// Effects holds the commands that are sent to replicas and the AOF instead of the request. Their
+// arguments are copied, because they often point into the store. Only long arguments of the request
+// itself are referenced without a copy.
 type Effects struct {
-	replace bool
-	words   []byte // all arguments, one after the other
-	ends    []int  // where each argument ends
-	counts  []int  // number of arguments of each command
-	scratch [][]byte
+	replace  bool
+	words    []byte // all arguments, one after the other
+	ends     []int  // end offset of each argument in the words field
+	counts   []int  // number of arguments of each command
+	borrowed []borrowedWord
+	scratch  [][]byte
+}
+
+// borrowedWord refers to an argument of the request instead of copying it into Effects.words.
+type borrowedWord struct {
+	index int // index in Effects.ends
+	bytes []byte
+}
+
+// findLong returns the argument of request that occupies the same memory as word, or nil if it finds
+// none. It does not search for a short word, which is cheaper to copy.
+func findLong(word []byte, request [][]byte) []byte {
+	const long, searched = 1 << 10, 32
+	if len(word) < long {
+		return nil
+	}
+	for _, arg := range request[:min(len(request), searched)] {
+		if len(arg) == len(word) && &arg[0] == &word[0] {
+			return arg
+		}
+	}
+	return nil
 }
 
 func (e *Effects) reset() {
-	e.replace = false
+	if !e.replace {
+		return
+	}
+	clear(e.borrowed)
+	e.replace, e.borrowed = false, e.borrowed[:0]
 	if cap(e.words) > 64<<10 { // release the memory of a large request
 		e.words = nil
 	}
 	e.words, e.ends, e.counts = e.words[:0], e.ends[:0], e.counts[:0]
 }
 
-func (e *Effects) add(words [][]byte) {
+func (e *Effects) add(words, request [][]byte) {
 	e.replace = true
-	for _, w := range words {
-		e.words = append(e.words, w...)
-		e.ends = append(e.ends, len(e.words))
-	}
-	e.counts = append(e.counts, len(words))
+	e.counts = append(e.counts, 0)
+	e.extend(words, request)
 }
 
-// Replace reports whether the effects are propagated. Otherwise the request itself is.
+// propagateMore appends arguments to the command that was last passed to Propagate.
+func (c *Ctx) propagateMore(words ...[]byte) { c.effects.extend(words, c.Args) }
+
+// extend appends words to the last command.
+func (e *Effects) extend(words, request [][]byte) {
+	for _, w := range words {
+		if arg := findLong(w, request); arg != nil {
+			e.borrowed = append(e.borrowed, borrowedWord{len(e.ends), arg})
+		} else {
+			e.words = append(e.words, w...)
+		}
+		e.ends = append(e.ends, len(e.words))
+	}
+	e.counts[len(e.counts)-1] += len(words)
+}
+
+// Replace reports whether the commands in e are replicated instead of the original request.
 func (e *Effects) Replace() bool { return e.replace }
 
 // Len returns the number of commands.
@@ -35,14 +75,19 @@ func (e *Effects) Len() int { return len(e.counts) }
 
 // Each calls f for every command in order. The arguments are valid only during the call.
 func (e *Effects) Each(f func(args [][]byte)) {
-	word, from := 0, 0
+	word, from, borrowed := 0, 0, e.borrowed
 	for _, n := range e.counts {
 		e.scratch = e.scratch[:0]
 		for range n {
 			end := e.ends[word]
-			e.scratch = append(e.scratch, e.words[from:end:end])
+			arg := e.words[from:end:end]
+			if len(borrowed) > 0 && borrowed[0].index == word {
+				arg, borrowed = borrowed[0].bytes, borrowed[1:]
+			}
+			e.scratch = append(e.scratch, arg)
 			from, word = end, word+1
 		}
 		f(e.scratch)
+		clear(e.scratch)
 	}
 }

@@ -1,7 +1,7 @@
 package commands
 
-// The errors that more than one command replies, in Redis's words (server.c,
-// createSharedObjects, and the parsers of object.c and util.c).
+// Errors shared by several commands. The texts match Redis (server.c, createSharedObjects, and the
+// parsers of object.c and util.c).
 const (
 	errWrongType    = "WRONGTYPE Operation against a key holding the wrong kind of value"
 	errSyntax       = "ERR syntax error"

@@ -19,8 +19,9 @@ var expireRows = []Row{
 	{"ttl", func(c *Ctx) { c.ttl(1000, true) }},
 }
 
-// past reports whether a key with this expiry is deleted at once. A request from the master never
-// does that: the master sends a DEL if it means one.
+// past reports whether the expiry time ms has passed, so that the key must be deleted at once. It is
+// always false for a command from the master or the AOF, because the master sends an explicit DEL when
+// a key expires.
 func (c *Ctx) past(ms int64) bool { return ms <= c.Now && !c.Replaying }
 
 // expireAway deletes a key whose new expiry lies in the past.
@@ -31,10 +32,11 @@ func (c *Ctx) expireAway(key []byte) {
 	c.Propagate(deletion(c.Options.LazyExpire), key)
 }
 
-// expire sets the expiry of an existing key. If the store is full, the error replaces the reply
-// since at.
+// expire sets the expiry of an existing key to the Unix time ms, and reports whether it succeeded. If
+// the store is full, an error replaces the reply in c.Out[at:].
 func (c *Ctx) expire(key []byte, ms int64, at int) bool {
-	// At least 1, because 0 means no expiry. A replayed time may be negative.
+	// Store at least 1, because 0 means no expiry. A time from the master or the AOF may be zero or
+	// negative.
 	if _, err := c.DB.SetExpire(key, max(ms, 1)); err != nil {
 		c.Out = c.Out[:at]
 		c.Err(err.Error())
@@ -47,7 +49,7 @@ func (c *Ctx) expire(key []byte, ms int64, at int) bool {
 	return true
 }
 
-// conditions are the options of EXPIRE and similar commands.
+// conditions holds the NX, XX, GT and LT options of EXPIRE and its variants.
 type conditions struct{ nx, xx, gt, lt bool }
 
 func (c *Ctx) conditions() (o conditions, ok bool) {
@@ -77,7 +79,8 @@ func (c *Ctx) conditions() (o conditions, ok bool) {
 	return o, true
 }
 
-// allow reports whether an expiry may replace the present one. No expiry counts as infinite.
+// allow reports whether the options permit replacing the key's present expiry with ms. For GT and LT,
+// a key without an expiry counts as having an infinite time to live.
 func (o conditions) allow(ms, present int64) bool {
 	lasting := present == store.NoExpire
 	return !(o.nx && !lasting || o.xx && lasting ||
@@ -108,7 +111,8 @@ func (c *Ctx) expireCommand(m moment) {
 	c.expire(key, ms, at)
 }
 
-// anyMoment is moment for a time that may be negative.
+// anyMoment parses the expiry argument that m describes and returns it as Unix time in ms. Unlike
+// Ctx.moment, it accepts zero and negative values.
 func (c *Ctx) anyMoment(m moment) (ms int64, ok bool) {
 	if ms, ok = c.integer(m.arg); !ok {
 		return 0, false
@@ -130,8 +134,9 @@ func (c *Ctx) anyMoment(m moment) (ms int64, ok bool) {
 	return ms, true
 }
 
-// ttl replies an expiry in units of so many ms: with left the remaining time, otherwise the time
-// itself. It replies -1 if the key has no expiry and -2 if there is no key.
+// ttl replies with the key's remaining lifetime if left is true, and otherwise with its expiry time.
+// The unit parameter is 1000 for a reply in seconds and 1 for milliseconds. The reply is -1 if the key
+// has no expiry and -2 if it does not exist.
 func (c *Ctx) ttl(unit int64, left bool) {
 	ms, ok := c.DB.ExpireOf(c.Args[1])
 	switch {

@@ -1,7 +1,6 @@
 package commands
 
-// flushMode reads the only option of FLUSHDB and FLUSHALL. The store does the same for both of its
-// values.
+// flushMode parses the SYNC|ASYNC option of FLUSHDB and FLUSHALL. The store treats both alike.
 func (c *Ctx) flushMode() bool {
 	if len(c.Args) == 1 || len(c.Args) == 2 && (is(c.Args[1], "sync") || is(c.Args[1], "async")) {
 		return true
@@ -30,8 +29,8 @@ func flushall(c *Ctx) {
 	c.flushed(n)
 }
 
-// flushed replies, and counts the changes. It counts one even if there were no keys, so that
-// replicas flush nevertheless: they may have more data.
+// flushed replies OK to FLUSHDB or FLUSHALL and counts the deleted keys as changes. It counts at least
+// one change so that the command is always replicated: a replica may have keys that the master lacks.
 func (c *Ctx) flushed(keys int) {
 	c.Changed(max(keys, 1))
 	c.OK()

@@ -24,7 +24,7 @@ var geoRows = []Row{
 
 const errNoMember = "ERR could not decode requested zset member"
 
-// place reads longitude and latitude from argument i on.
+// place parses longitude and latitude starting at argument i.
 func (c *Ctx) place(i int) (p geo.Point, ok bool) {
 	if p.Lon, ok = c.float(i, errNotFloat); !ok {
 		return p, false
@@ -39,7 +39,7 @@ func (c *Ctx) place(i int) (p geo.Point, ok bool) {
 	return p, true
 }
 
-// fixed6 prints as C's %f does.
+// fixed6 formats v with six decimal places, like C's %f.
 func fixed6(v float64) string {
 	switch {
 	case math.IsInf(v, 1):
@@ -50,7 +50,7 @@ func fixed6(v float64) string {
 	return strconv.FormatFloat(v, 'f', 6, 64)
 }
 
-// unit reads argument i as a unit of length, metres.
+// unit parses argument i as a unit of length and returns its size in metres.
 func (c *Ctx) unit(i int) (metres float64, ok bool) {
 	switch word := c.Args[i]; {
 	case is(word, "m"):
@@ -66,14 +66,14 @@ func (c *Ctx) unit(i int) (metres float64, ok bool) {
 	return 0, false
 }
 
-// distance replies a length with four digits after the point.
+// distance replies with a length with four digits after the point.
 func (c *Ctx) distance(v float64) {
 	var buf [32]byte
 	c.Bulk(appendDistance(buf[:0], v))
 }
 
 func appendDistance(b []byte, v float64) []byte {
-	scaled := int64(math.MinInt64) // what C makes of that which does not fit
+	scaled := int64(math.MinInt64) // used if v is out of range: Redis's conversion in C overflows to this value
 	if r := math.RoundToEven(v * 10000); r >= math.MinInt64 && r < math.MaxInt64 {
 		scaled = int64(r)
 	}
@@ -85,18 +85,18 @@ func appendDistance(b []byte, v float64) []byte {
 	b = strconv.AppendUint(b, n/10000, 10)
 	point := len(b)
 	b = strconv.AppendUint(b, n%10000+10000, 10)
-	b[point] = '.' // in place of the 1 that kept the zeroes
+	b[point] = '.' // overwrite the leading 1 that preserved the fraction's zero padding
 	return b
 }
 
-// coordinates replies a place.
+// coordinates replies with a point's longitude and latitude.
 func (c *Ctx) coordinates(p geo.Point) {
 	c.Array(2)
 	c.coordinate(p.Lon)
 	c.coordinate(p.Lat)
 }
 
-// coordinate replies up to 17 digits after the point, as Redis shows doubles to people.
+// coordinate replies with v to at most 17 decimal places, Redis's human-readable format.
 func (c *Ctx) coordinate(v float64) {
 	var buf [32]byte
 	b := strconv.AppendFloat(buf[:0], v, 'f', 17, 64)
@@ -112,7 +112,7 @@ func (c *Ctx) coordinate(v float64) {
 	c.Out = resp.AppendDouble(c.Out, c.Proto, b)
 }
 
-// geoadd is ZADD of the places' scores, and is propagated as that.
+// geoadd implements GEOADD as a ZADD with geohash scores, and is replicated as that ZADD.
 func geoadd(c *Ctx) {
 	var a adding
 	i := 2
@@ -139,7 +139,8 @@ func geoadd(c *Ctx) {
 	}
 }
 
-// eachPlace replies, for every member from argument 2 on, its place, or null.
+// eachPlace replies with the position of each member from argument 2 on, or with null for a missing
+// member.
 func (c *Ctx) eachPlace(reply func(p geo.Point), null func()) {
 	z, found, err := c.DB.ZSet(c.Args[1])
 	if c.failed(err) {

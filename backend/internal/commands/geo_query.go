@@ -2,8 +2,8 @@ package commands
 
 import "holdfast/backend/internal/geo"
 
-// geoQuery reads a request. The source is looked up first, since Redis's errors depend
-// on whether it is there.
+// geoQuery parses a GEOSEARCH or GEORADIUS request into q. It looks up the source key first, because
+// the errors that Redis reports depend on whether the key exists.
 func (c *Ctx) geoQuery(q *geoQuery) (ok bool) {
 	key := 1
 	if q.from == fromOption && q.store {
@@ -36,8 +36,7 @@ func (c *Ctx) geoQuery(q *geoQuery) (ok bool) {
 	return c.geoConsistent(q)
 }
 
-// geoOption reads the option at argument i and returns how many words it has, 0 after
-// an error.
+// geoOption parses the option at argument i and returns how many words it has, 0 after an error.
 func (c *Ctx) geoOption(q *geoQuery, i int) (words int) {
 	word, left := c.Args[i], len(c.Args)-i-1
 	options := q.from == fromOption
@@ -79,7 +78,8 @@ func (c *Ctx) geoOption(q *geoQuery, i int) (words int) {
 	return words
 }
 
-// geoWhere reads one of the options of GEOSEARCH that say where to look.
+// geoWhere parses GEOSEARCH's FROMMEMBER, FROMLONLAT, BYRADIUS or BYBOX option at argument i. It
+// returns the number of arguments consumed, or 0 after an error.
 func (c *Ctx) geoWhere(q *geoQuery, i int) (words int) {
 	word, left := c.Args[i], len(c.Args)-i-1
 	ok := false
@@ -126,12 +126,12 @@ func (c *Ctx) geoConsistent(q *geoQuery) bool {
 		return false
 	}
 	if q.count > 0 && q.order == 0 && !q.any {
-		q.order = 1 // a count without an order asks for the nearest
+		q.order = 1 // COUNT without ASC or DESC returns the nearest members
 	}
 	return true
 }
 
-// centreOn makes the member in argument i the centre.
+// centreOn centres the search area on the position of the member named by argument i.
 func (c *Ctx) centreOn(q *geoQuery, i int) bool {
 	score, ok := q.source.Score(c.Args[i])
 	if !ok {
@@ -142,7 +142,7 @@ func (c *Ctx) centreOn(q *geoQuery, i int) bool {
 	return true
 }
 
-// circle reads radius and unit from argument i on.
+// circle parses radius and unit starting at argument i.
 func (c *Ctx) circle(q *geoQuery, i int) (ok bool) {
 	if q.shape.Radius, ok = c.float(i, "ERR need numeric radius"); !ok {
 		return false
@@ -155,7 +155,7 @@ func (c *Ctx) circle(q *geoQuery, i int) (ok bool) {
 	return ok
 }
 
-// box reads width, height and unit from argument i on.
+// box parses width, height and unit starting at argument i.
 func (c *Ctx) box(q *geoQuery, i int) (ok bool) {
 	if q.shape.Width, ok = c.float(i, "ERR need numeric width"); !ok {
 		return false

@@ -10,8 +10,8 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// geoSyntax has the differences between the commands of this family: where the request has the
-// centre of the search, and whether the result may be stored.
+// geoSyntax describes how the search commands differ: how the centre is specified, and whether the
+// result may be stored.
 type geoSyntax struct {
 	from  geoFrom
 	store bool
@@ -20,29 +20,29 @@ type geoSyntax struct {
 type geoFrom uint8
 
 const (
-	fromPlace  geoFrom = iota // key longitude latitude radius unit: GEORADIUS
-	fromMember                // key member radius unit: GEORADIUSBYMEMBER
-	fromOption                // key FROM… BY…: GEOSEARCH
+	fromPlace  geoFrom = iota // the centre is given as longitude and latitude, as in GEORADIUS
+	fromMember                // the centre is a member of the sorted set, as in GEORADIUSBYMEMBER
+	fromOption                // the centre is given by FROMMEMBER or FROMLONLAT, as in GEOSEARCH
 )
 
-// geoQuery is one search.
+// geoQuery holds the parsed arguments of a geospatial search.
 type geoQuery struct {
 	*geoSyntax
 	source                          types.ZSet
-	found                           bool // the source is there
+	found                           bool // the source key exists
 	shape                           geo.Shape
-	fromMember, fromPlace, byRadius bool // were given as options
+	fromMember, fromPlace, byRadius bool // which of these options were given
 
-	order                          int8 // 1 nearest first, -1 farthest first, 0 as found
+	order                          int8 // sort order: 1 is nearest first, -1 farthest first, 0 unsorted
 	count                          int64
-	any                            bool // any that lie in the shape, not the nearest
+	any                            bool // ANY: stop at the first count matches instead of finding the nearest
 	withDist, withHash, withCoords bool
 
-	dest      []byte // nil: reply
-	storeDist bool   // distances, not hashes
+	dest      []byte // destination key; nil: reply with the result
+	storeDist bool   // store distances instead of geohashes
 }
 
-// geoHit is a member that was found. Its name lies in the names of the search.
+// geoHit is a matching member. Its name is names[from:to] in the buffer that search returns.
 type geoHit struct {
 	from, to int
 	place    geo.Point
@@ -81,8 +81,8 @@ func geosearch(c *Ctx, syntax *geoSyntax) {
 	}
 }
 
-// search returns the members in the shape, as they are found, and their names, or replies
-// that there are too many.
+// search returns the members inside the shape, unsorted, and a buffer with their names. It replies with
+// an error if they do not fit in memory.
 func (q *geoQuery) search(c *Ctx) (hits []geoHit, names []byte, ok bool) {
 	const hitSize = int(unsafe.Sizeof(geoHit{}))
 	var taken growth
@@ -106,7 +106,7 @@ func (q *geoQuery) search(c *Ctx) (hits []geoHit, names []byte, ok bool) {
 	return hits, names, !taken.refused
 }
 
-// sort orders by distance; of those equally far, the first found comes first.
+// sort orders the hits by distance. The sort is stable.
 func (q *geoQuery) sort(hits []geoHit) {
 	if q.order != 0 {
 		slices.SortStableFunc(hits, func(a, b geoHit) int { return int(q.order) * cmp.Compare(a.metres, b.metres) })

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -143,7 +144,11 @@ func TestGeoSameAsRedis(t *testing.T) {
 	for i := range few(requests) {
 		request := g.geoRequest(split)
 		r.now(time.Now())
-		reply, wanted := parse(t, r.do(request...)), parse(t, redis.do(request...))
+		ours, theirs := r.do(request...), redis.do(request...)
+		if bytes.Equal(ours, theirs) {
+			continue
+		}
+		reply, wanted := parse(t, ours), parse(t, theirs)
 		if request[0] == "ZRANGE" && sameScores(reply.Elems, wanted.Elems) {
 			continue
 		}

@@ -24,6 +24,25 @@ var hashRows = []Row{
 	{"hscan", hscan},
 }
 
+// readHash opens the request's hash for reading. It first deletes those of the named fields that have
+// expired.
+func (c *Ctx) readHash(names [][]byte) (h types.Hash, found bool, err error) {
+	c.DB.ExpireFields(c.Args[1], names, 1)
+	return c.DB.Hash(c.Args[1])
+}
+
+// editHash is like readHash, but opens the hash for modification.
+func (c *Ctx) editHash(names [][]byte) (h store.HashEdit, found bool, err error) {
+	c.DB.ExpireFields(c.Args[1], names, 1)
+	return c.DB.EditHash(c.Args[1])
+}
+
+// makeHash is like editHash, but takes field-value pairs, and returns an empty hash for a missing key.
+func (c *Ctx) makeHash(pairs [][]byte) (store.HashEdit, error) {
+	c.DB.ExpireFields(c.Args[1], pairs, 2)
+	return c.DB.MakeHash(c.Args[1])
+}
+
 func hset(c *Ctx) {
 	if created, ok := c.setFields(); ok {
 		c.Int(int64(created))
@@ -36,14 +55,15 @@ func hmset(c *Ctx) {
 	}
 }
 
-// setFields sets the pairs after the key and returns how many fields are new.
+// setFields stores the field-value pairs of an HSET or HMSET request and returns how many fields are
+// new.
 func (c *Ctx) setFields() (created int, ok bool) {
 	pairs := c.Args[2:]
 	if len(pairs)%2 != 0 {
 		c.wrongArity()
 		return 0, false
 	}
-	h, err := c.DB.MakeHash(c.Args[1])
+	h, err := c.makeHash(c.Args[2:])
 	if c.failed(err) {
 		return 0, false
 	}
@@ -57,7 +77,8 @@ func (c *Ctx) setFields() (created int, ok bool) {
 	return created, true
 }
 
-// hashChanged finishes an edit with n changes.
+// hashChanged finishes editing the hash h. If n, the number of changed fields, is positive, it counts
+// the changes and sends the keyspace event.
 func (c *Ctx) hashChanged(h *store.HashEdit, event string, n int) {
 	gone := h.Done(n > 0)
 	if n > 0 {
@@ -67,7 +88,7 @@ func (c *Ctx) hashChanged(h *store.HashEdit, event string, n int) {
 }
 
 func hsetnx(c *Ctx) {
-	h, err := c.DB.MakeHash(c.Args[1])
+	h, err := c.makeHash(c.Args[2:])
 	if c.failed(err) {
 		return
 	}
@@ -81,31 +102,34 @@ func hsetnx(c *Ctx) {
 }
 
 func hget(c *Ctx) {
-	h, ok, err := c.DB.Hash(c.Args[1])
+	h, ok, err := c.readHash(c.Args[2:])
 	if c.failed(err) {
 		return
 	}
 	c.field(&h, ok, c.Args[2])
 }
 
-// field replies a field's value, null if there is none.
+// field replies with a field's value, null if there is none.
 func (c *Ctx) field(h *types.Hash, found bool, name []byte) {
 	if found {
-		if value, ok := h.Get(name); ok {
-			c.Bulk(value)
+		if value, pin, ok := h.GetPinned(name, c.Splices.Room()); ok {
+			c.bulkPinned(value, pin)
 			return
 		}
 	}
 	c.Null()
 }
 
-func hmget(c *Ctx) {
-	h, ok, err := c.DB.Hash(c.Args[1])
+func hmget(c *Ctx) { c.getFields(c.Args[2:]) }
+
+// getFields replies with the values of the named fields.
+func (c *Ctx) getFields(names [][]byte) {
+	h, ok, err := c.readHash(names)
 	if c.failed(err) {
 		return
 	}
-	c.Array(len(c.Args) - 2)
-	for _, name := range c.Args[2:] {
+	c.Array(len(names))
+	for _, name := range names {
 		c.field(&h, ok, name)
 	}
 }
@@ -117,6 +141,7 @@ func hdel(c *Ctx) {
 	}
 	deleted := 0
 	if ok {
+		h.HideExpired(0) // like HLEN, HDEL counts an expired field that is still stored
 		for _, name := range c.Args[2:] {
 			if h.Delete(name) {
 				deleted++
@@ -127,6 +152,7 @@ func hdel(c *Ctx) {
 	c.Int(int64(deleted))
 }
 
+// hlen includes the fields that have expired but are not deleted yet, as Redis does.
 func hlen(c *Ctx) {
 	h, ok, err := c.DB.Hash(c.Args[1])
 	switch {
@@ -139,7 +165,7 @@ func hlen(c *Ctx) {
 }
 
 func hstrlen(c *Ctx) {
-	h, ok, err := c.DB.Hash(c.Args[1])
+	h, ok, err := c.readHash(c.Args[2:])
 	if c.failed(err) {
 		return
 	}
@@ -151,7 +177,7 @@ func hstrlen(c *Ctx) {
 }
 
 func hexists(c *Ctx) {
-	h, ok, err := c.DB.Hash(c.Args[1])
+	h, ok, err := c.readHash(c.Args[2:])
 	if !c.failed(err) {
 		c.Flag(ok && h.Has(c.Args[2]))
 	}
@@ -163,7 +189,7 @@ func hvals(c *Ctx) { c.fields(false, true) }
 
 func hgetall(c *Ctx) { c.fields(true, true) }
 
-// fields replies the whole hash: its names, its values, or a map of both.
+// fields replies with the whole hash: its names, its values, or a map of both.
 func (c *Ctx) fields(names, values bool) {
 	h, ok, err := c.DB.Hash(c.Args[1])
 	if c.failed(err) {
@@ -171,7 +197,7 @@ func (c *Ctx) fields(names, values bool) {
 	}
 	n := 0
 	if ok {
-		n = h.Len()
+		n = h.LiveLen()
 	}
 	if names && values {
 		c.Map(n)
@@ -192,53 +218,22 @@ func (c *Ctx) fields(names, values bool) {
 	})
 }
 
-func hrandfield(c *Ctx) {
-	d, ok := c.drawing("withvalues")
-	if !ok {
-		return
-	}
-	h, found, err := c.DB.Hash(c.Args[1])
-	if c.failed(err) {
-		return
-	}
-	var name, value []byte
-	from := deck{
-		pick: func() []byte {
-			name, value = h.Random()
-			return name
-		},
-		each: func(visit func()) {
-			h.Each(func(n, v []byte) bool {
-				name, value = n, v
-				visit()
-				return true
-			})
-		},
-		reply: func() {
-			c.Bulk(name)
-			if d.paired {
-				c.Bulk(value)
-			}
-		},
-	}
-	if found {
-		from.size = h.Len()
-	}
-	c.draw(d, from)
-}
-
 func hscan(c *Ctx) {
 	h, found, err := c.DB.Hash(c.Args[1])
-	s, ok := c.scanningValue(found, err)
+	s, ok := c.scanningValue(store.Hash, found, err)
 	if !ok {
 		return
 	}
 	at, n := len(c.Out), 0
 	next := h.Scan(s.position, s.count, func(name, value []byte) {
-		if s.wants(name) {
-			c.Bulk(name)
+		if !s.wants(name) {
+			return
+		}
+		c.Bulk(name)
+		n++
+		if !s.namesOnly {
 			c.Bulk(value)
-			n += 2
+			n++
 		}
 	})
 	c.scannedAt(at, next, n)

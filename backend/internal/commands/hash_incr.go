@@ -11,7 +11,7 @@ func hincrby(c *Ctx) {
 	if !ok {
 		return
 	}
-	h, err := c.DB.MakeHash(c.Args[1])
+	h, err := c.makeHash(c.Args[2:])
 	if c.failed(err) {
 		return
 	}
@@ -30,13 +30,14 @@ func hincrby(c *Ctx) {
 		return
 	}
 	var digits [types.MaxIntLen]byte
-	h.Set(c.Args[2], types.AppendInt(digits[:0], old+by))
+	h.SetWithExpiry(c.Args[2], types.AppendInt(digits[:0], old+by), types.KeepExpiry)
 	c.hashChanged(&h, "hincrby", 1)
 	c.Int(old + by)
 }
 
-// hincrbyfloat is propagated as the HSET of its result: another machine's floating
-// point might print another one.
+// hincrbyfloat is replicated as an HSET of its result, because floating-point results may differ
+// between machines. HPEXPIREAT then restores the field's expiry, which also works on a replica that
+// runs Redis 7.4 and so lacks HSETEX.
 func hincrbyfloat(c *Ctx) {
 	by, ok := types.ParseLongDouble(c.Args[3])
 	switch {
@@ -47,7 +48,7 @@ func hincrbyfloat(c *Ctx) {
 		c.Err("ERR value is NaN or Infinity")
 		return
 	}
-	h, err := c.DB.MakeHash(c.Args[1])
+	h, err := c.makeHash(c.Args[2:])
 	if c.failed(err) {
 		return
 	}
@@ -66,8 +67,15 @@ func hincrbyfloat(c *Ctx) {
 		return
 	}
 	text := sum.Append(make([]byte, 0, 64))
-	h.Set(c.Args[2], text)
+	expiry := int64(0)
+	if h.NextExpiry() != 0 {
+		expiry, _ = h.Expiry(c.Args[2])
+	}
+	h.SetWithExpiry(c.Args[2], text, expiry)
 	c.hashChanged(&h, "hincrbyfloat", 1)
 	c.Bulk(text)
 	c.Propagate([]byte("HSET"), c.Args[1], c.Args[2], text)
+	if expiry != 0 {
+		c.propagateFieldExpiry(expiry, c.Args[2:3])
+	}
 }

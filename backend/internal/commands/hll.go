@@ -28,15 +28,15 @@ func (c *Ctx) readHLL(key []byte) (h types.HLL, found, ok bool) {
 	return b, found, true
 }
 
-// hllEdit is a HyperLogLog that is being changed: in the store if it is dense, in
-// a copy otherwise, so that a corrupt one is found out before anything changed.
+// hllEdit is a HyperLogLog being modified. A dense one is edited in place. A sparse one is edited in a
+// copy, so that corruption is detected before anything changes.
 type hllEdit struct {
 	types.HLL
 	in  store.StringEdit
 	new bool
 }
 
-// editHLL opens the HyperLogLog of a key, or begins one; ok is false after an error.
+// editHLL opens the HyperLogLog of a key, or creates one; ok is false after an error.
 func (c *Ctx) editHLL(key []byte) (h hllEdit, ok bool) {
 	in, found, err := c.DB.EditString(key)
 	switch {
@@ -57,7 +57,8 @@ func (c *Ctx) editHLL(key []byte) (h hllEdit, ok bool) {
 	return h, true
 }
 
-// done stores what was changed.
+// done finishes the edit. If the HyperLogLog was changed in a copy, done writes the copy back to the
+// store.
 func (h *hllEdit) done(changed bool) error {
 	var err error
 	inPlace := len(h.in.Bytes) > 0 && &h.HLL[0] == &h.in.Bytes[0]
@@ -77,7 +78,7 @@ func pfadd(c *Ctx) {
 	}
 	raised := 0
 	if h.new {
-		raised++ // that it is there now is a change
+		raised++ // creating the key counts as a change
 	}
 	for _, element := range c.Args[2:] {
 		next, changed, err := h.Add(element, c.Options.HLLSparseMax)
@@ -126,8 +127,9 @@ func pfcount(c *Ctx) {
 	c.Int(int64(n))
 }
 
-// cacheCount keeps the cardinality in the value, which is a change like any other
-// and propagated. A replica leaves it to its master: its data must not differ.
+// cacheCount stores the cardinality n in the HyperLogLog's header. That changes the value, so the
+// PFCOUNT is replicated. A replica does not cache the count, so that its data stays identical to the
+// master's.
 func (c *Ctx) cacheCount(n uint64) {
 	if c.Store.Follows() {
 		return
@@ -139,8 +141,8 @@ func (c *Ctx) cacheCount(n uint64) {
 	}
 }
 
-// mergeAll merges the HyperLogLogs of keys; ok is false after an error. dense tells
-// whether one of them is.
+// mergeAll merges the HyperLogLogs of keys; ok is false after an error. dense reports whether any of
+// them uses the dense encoding.
 func (c *Ctx) mergeAll(keys [][]byte, into *[types.HLLRegisters]byte) (dense, ok bool) {
 	for _, key := range keys {
 		h, found, ok := c.readHLL(key)

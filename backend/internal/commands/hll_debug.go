@@ -6,7 +6,7 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// pfdebug shows the inside of a HyperLogLog, for tests.
+// pfdebug shows the internals of a HyperLogLog, for tests.
 func pfdebug(c *Ctx) {
 	if !c.DB.Has(c.Args[2]) {
 		c.Err("ERR The specified key does not exist")

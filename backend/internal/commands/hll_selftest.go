@@ -9,9 +9,8 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// pfselftest adds a million elements, a tenth of a second's work, to a sparse and a
-// dense HyperLogLog and checks on the way that they agree and that the error is
-// within six times its standard deviation.
+// pfselftest adds a million elements to a sparse and a dense HyperLogLog, which takes about 0.1 s. It
+// checks that they agree and that the error stays within six standard deviations.
 func pfselftest(c *Ctx) {
 	const deviation = 1.04 / 128 // 1.04 / sqrt(registers)
 	sparse := types.InitHLL(nil)

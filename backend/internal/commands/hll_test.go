@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestHyperLogLog(t *testing.T) {
@@ -57,6 +59,7 @@ func TestHyperLogLog(t *testing.T) {
 
 // TestHyperLogLogBytesSameAsRedis compares the strings themselves, across the encodings.
 func TestHyperLogLogBytesSameAsRedis(t *testing.T) {
+	testkit.Slow(t)
 	redis := startRedis(t)
 	r := newRig(t)
 	r.now(time.Now())

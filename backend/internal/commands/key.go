@@ -31,7 +31,7 @@ var keyRows = []Row{
 	{"unlink", del},
 }
 
-// del is DEL and UNLINK: the store frees what is large later in any case.
+// del implements both DEL and UNLINK, since the store always frees large values lazily.
 func del(c *Ctx) {
 	n := 0
 	for _, key := range c.Args[1:] {
@@ -112,7 +112,7 @@ func (c *Ctx) renamed() bool {
 	return true
 }
 
-// database reads argument i as the number of a database.
+// database parses argument i as the number of a database.
 func (c *Ctx) database(i int) (n int, ok bool) {
 	v, ok := c.int32(i, errNotInt)
 	if !ok {
@@ -125,8 +125,8 @@ func (c *Ctx) database(i int) (n int, ok bool) {
 	return v, true
 }
 
-// int32 reads argument i as what fits into C's int, or replies text when it is no
-// number at all.
+// int32 parses argument i as a 32-bit integer. It replies with the error text if the argument is not an
+// integer.
 func (c *Ctx) int32(i int, text string) (n int, ok bool) {
 	v, ok := c.integerIn(i, math.MinInt64, math.MaxInt64, text)
 	if !ok {

@@ -127,6 +127,7 @@ func TestScan(t *testing.T) {
 		}
 	}
 	r.script(`
+		SCAN -1 => -ERR invalid cursor
 		SCAN x => -ERR invalid cursor
 		SCAN 0 COUNT 0 => -ERR syntax error
 		SCAN 0 COUNT x => -ERR value is not an integer or out of range

@@ -32,7 +32,8 @@ var listRows = []Row{
 	{"blmpop", blmpop},
 }
 
-// sideName returns a side as the first letter of commands and events.
+// sideName returns its second argument if side is the head of a list, and its third argument if side
+// is the tail.
 func sideName(side types.Side, left, right string) string {
 	if side == types.Head {
 		return left
@@ -40,7 +41,8 @@ func sideName(side types.Side, left, right string) string {
 	return right
 }
 
-// push adds the values after the key at an end; if only to a list that exists.
+// push adds the request's values at one end of the list. With onlyExisting, it does not create the
+// list.
 func (c *Ctx) push(side types.Side, onlyExisting bool) {
 	var l store.ListEdit
 	var err error
@@ -62,7 +64,8 @@ func (c *Ctx) push(side types.Side, onlyExisting bool) {
 	c.Int(int64(n))
 }
 
-// listChanged finishes an edit with n changes.
+// listChanged finishes editing the list l. If n, the number of changed elements, is positive, it
+// counts the changes and sends the keyspace event.
 func (c *Ctx) listChanged(l *store.ListEdit, key []byte, event string, n int) {
 	gone := l.Done(n > 0)
 	if n > 0 {
@@ -71,7 +74,7 @@ func (c *Ctx) listChanged(l *store.ListEdit, key []byte, event string, n int) {
 	}
 }
 
-// pop takes one element from an end, or an array of up to as many as are asked for.
+// pop implements LPOP and RPOP, with or without a count.
 func (c *Ctx) pop(side types.Side) {
 	if len(c.Args) > 3 {
 		c.wrongArity()
@@ -97,7 +100,7 @@ func (c *Ctx) pop(side types.Side) {
 	}
 }
 
-// popOne takes the element at an end and replies it.
+// popOne removes the element at one end and replies with it.
 func (c *Ctx) popOne(l *store.ListEdit, key []byte, side types.Side) {
 	at := 0
 	if side == types.Tail {
@@ -112,7 +115,7 @@ func (c *Ctx) popOne(l *store.ListEdit, key []byte, side types.Side) {
 	c.listChanged(l, key, sideName(side, "lpop", "rpop"), 1)
 }
 
-// popRange takes n elements from an end and replies them, the outermost first.
+// popRange removes n elements from an end and replies with them, the outermost first.
 func (c *Ctx) popRange(l *store.ListEdit, key []byte, side types.Side, n int) {
 	start, at, inwards := 0, 0, types.Tail
 	if side == types.Tail {
@@ -142,8 +145,8 @@ func llen(c *Ctx) {
 	}
 }
 
-// listIndex resolves an index that counts from the end if negative, false if there
-// is no such element.
+// listIndex resolves an index, where negative values count from the end. It returns false if the index
+// is out of range.
 func listIndex(index int64, n int) (int, bool) {
 	if index < 0 {
 		index += int64(n)

@@ -8,7 +8,7 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// side reads argument i, LEFT or RIGHT, or replies a syntax error.
+// side parses argument i, LEFT or RIGHT, or replies with a syntax error.
 func (c *Ctx) side(i int) (side types.Side, ok bool) {
 	switch {
 	case is(c.Args[i], "left"):
@@ -20,7 +20,7 @@ func (c *Ctx) side(i int) (side types.Side, ok bool) {
 	return side, false
 }
 
-// sides reads LEFT|RIGHT LEFT|RIGHT after the two keys.
+// sides parses LEFT|RIGHT LEFT|RIGHT after the two keys.
 func (c *Ctx) sides() (from, to types.Side, ok bool) {
 	if from, ok = c.side(3); !ok {
 		return from, to, false
@@ -41,7 +41,7 @@ func rpoplpush(c *Ctx) {
 	}
 }
 
-// blmove is propagated as the LMOVE that it was in the end.
+// blmove implements BLMOVE, which is replicated as LMOVE.
 func blmove(c *Ctx) {
 	from, to, ok := c.sides()
 	if !ok {
@@ -70,8 +70,8 @@ func brpoplpush(c *Ctx) {
 	}
 }
 
-// waitToMove waits for the source. Redis has two nulls here: a bulk string's where
-// waiting is not allowed, an array's when the time is over.
+// waitToMove blocks on the source key. As in Redis, the reply is a null bulk string if blocking is not
+// allowed, and a null array on timeout.
 func (c *Ctx) waitToMove(until int64) {
 	if !c.CanWait {
 		c.Null()
@@ -80,8 +80,8 @@ func (c *Ctx) waitToMove(until int64) {
 	c.Block(c.Args[1:2], until, NullArray)
 }
 
-// move takes an element from one end of the first key's list to an end of the second
-// key's, and replies it. It returns false, and replied nothing, if there is none.
+// move moves an element from the source list to the destination list and replies with it. If the source
+// is missing, it returns false without replying.
 func (c *Ctx) move(from, to types.Side) bool {
 	ok, err := c.DB.Check(c.Args[1], store.List)
 	if err == nil && !ok {
@@ -116,8 +116,8 @@ func (c *Ctx) move(from, to types.Side) bool {
 	return true
 }
 
-// turn moves an element within its list. It is copied, since it is removed first: a
-// list that were longer by one for a moment could change its encoding for nothing.
+// turn moves an element within one list. It copies and removes the element before pushing it, because a
+// temporary extra element could needlessly change the list's encoding.
 func (c *Ctx) turn(l *store.ListEdit, at int, from, to types.Side) {
 	value := append([]byte(nil), l.At(at)...)
 	l.RemoveRange(at, 1)
@@ -126,14 +126,14 @@ func (c *Ctx) turn(l *store.ListEdit, at int, from, to types.Side) {
 	c.listChanged(l, c.Args[1], sideName(from, "lpop", "rpop"), 1)
 }
 
-// multiPop has the arguments of LMPOP and BLMPOP.
+// multiPop holds the arguments of LMPOP and BLMPOP.
 type multiPop struct {
 	keys  [][]byte
 	side  types.Side
 	count int64
 }
 
-// multiPop reads numkeys key… LEFT|RIGHT [COUNT count] from argument i on.
+// multiPop parses numkeys key… LEFT|RIGHT [COUNT count] starting at argument i.
 func (c *Ctx) multiPop(i int) (m multiPop, ok bool) {
 	if m.keys, i, ok = c.keysAndMore(i); !ok {
 		return m, false
@@ -145,8 +145,8 @@ func (c *Ctx) multiPop(i int) (m multiPop, ok bool) {
 	return m, ok
 }
 
-// keysAndMore reads numkeys key… from argument i on, after which another argument
-// must stand: at rest.
+// keysAndMore parses numkeys key… starting at argument i. At least one more argument must follow; rest
+// is its index.
 func (c *Ctx) keysAndMore(i int) (keys [][]byte, rest int, ok bool) {
 	n, ok := c.integerIn(i, 1, math.MaxInt64, "ERR numkeys should be greater than 0")
 	if !ok {
@@ -160,7 +160,7 @@ func (c *Ctx) keysAndMore(i int) (keys [][]byte, rest int, ok bool) {
 	return c.Args[i+1 : rest], rest, true
 }
 
-// popCount reads [COUNT count] from argument i on, 1 if there is none.
+// popCount parses [COUNT count] starting at argument i. The count defaults to 1.
 func (c *Ctx) popCount(i int) (count int64, ok bool) {
 	if i == len(c.Args) {
 		return 1, true
@@ -194,9 +194,8 @@ func blmpop(c *Ctx) {
 	}
 }
 
-// popFirst pops from the first of the keys that holds a list, and replies the key and
-// the elements; the effect is an ordinary pop of that key. It returns false, and
-// replied nothing, if there is none.
+// popFirst pops from the first key that holds a list and replies with the key and the elements. It is
+// replicated as a plain pop. If no key exists, it returns false without replying.
 func (c *Ctx) popFirst(m multiPop) bool {
 	for _, key := range m.keys {
 		l, ok, err := c.DB.EditList(key)
@@ -216,7 +215,7 @@ func (c *Ctx) popFirst(m multiPop) bool {
 	return false
 }
 
-// blockingPop is BLPOP and BRPOP.
+// blockingPop implements BLPOP and BRPOP.
 func (c *Ctx) blockingPop(side types.Side) {
 	last := len(c.Args) - 1
 	until, ok := c.timeout(last)

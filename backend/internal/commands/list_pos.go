@@ -6,14 +6,14 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// seeking has the arguments of LPOS.
+// seeking holds the arguments of LPOS.
 type seeking struct {
 	rank   int64 // the match to begin with, counted from 1; from the tail if negative
-	count  int64 // matches to reply, 0 for all; -1: one, and not in an array
-	maxLen int64 // elements to compare, 0 for all
+	count  int64 // number of matches to return; 0: all; -1: a single match, not in an array
+	maxLen int64 // MAXLEN: maximum number of elements to compare; 0 means no limit
 }
 
-// seeking reads [RANK rank] [COUNT count] [MAXLEN len].
+// seeking parses [RANK rank] [COUNT count] [MAXLEN len].
 func (c *Ctx) seeking() (s seeking, ok bool) {
 	s = seeking{rank: 1, count: -1}
 	for i := 3; i < len(c.Args); i += 2 {
@@ -67,7 +67,8 @@ func lpos(c *Ctx) {
 	}
 }
 
-// positions appends the indexes of the matches asked for and returns how many.
+// positions appends the indexes of the elements that LPOS selects to the reply, and returns their
+// number.
 func (c *Ctx) positions(l *types.List, s seeking) (n int) {
 	size := l.Len()
 	start, towards := 0, types.Tail

@@ -1,23 +1,26 @@
 package commands
 
-import "math"
+import (
+	"math"
 
-// Memory says how much memory requests may take besides their own size. The node keeps it up to
-// date.
+	"holdfast/backend/netio/bufpool"
+)
+
+// Memory limits the working memory that requests may allocate. The node keeps it up to date.
 type Memory struct {
-	// Ample is a number of bytes that are certainly available.
+	// Ample is a lower bound on the available memory, in bytes.
 	Ample int64
-	// Ask is called before a request takes more than unasked bytes. If there is not enough memory,
-	// it returns the error to reply.
+	// Ask is called before a request allocates 1 MiB or more. It returns the text of the error reply
+	// if there is not enough memory, and "" otherwise.
 	Ask func(bytes int64) (refusal string)
 }
 
-// unasked is how many bytes every request may take without asking.
+// unasked is the number of bytes that a request may allocate without calling Memory.Ask.
 const unasked = 1 << 20
 
-// Affords reports whether the request may take so many bytes. If not, it replies an error. A
-// command that needs much memory calls it before it changes anything, because the kernel kills a
-// process that takes more than there is.
+// Affords reports whether the request may allocate the given number of bytes, and replies with an error
+// if not. A command that needs much memory calls it before changing anything, so that the kernel's OOM
+// killer does not end the process.
 func (c *Ctx) Affords(bytes int64) bool {
 	if bytes < unasked || c.Memory == nil {
 		return true
@@ -29,25 +32,27 @@ func (c *Ctx) Affords(bytes int64) bool {
 	return true
 }
 
-// affordsString is Affords for a string that grows. The string may have to move to a place with
-// room for another MiB.
+// affordsString reports whether there is memory to grow a string from old to size bytes, and replies
+// with an error if not. It checks only when the length crosses a MiB boundary, where the whole string
+// may have to be reallocated.
 func (c *Ctx) affordsString(old, size int) bool {
 	return size>>20 <= old>>20 || c.Affords(int64(size))
 }
 
-// affordsCopies is Affords for a command that takes up to times as much memory as the values of the
-// keys.
+// affordsCopies reports whether there is memory for the given number of copies of the keys' values,
+// and replies with an error if not.
 func (c *Ctx) affordsCopies(times int64, keys ...[]byte) bool {
 	return c.affordsPart(times, math.MaxInt, keys...)
 }
 
-// plenty reports whether there is room for so many copies of all data. Then nobody has to look at
-// single values.
+// plenty reports whether the given number of copies of the whole data set would fit in memory, in
+// which case individual values need not be measured.
 func (c *Ctx) plenty(times int64) bool {
 	return c.Memory == nil || c.Store.UsedMemory()*times <= c.Memory.Ample
 }
 
-// affordsPart is affordsCopies for n elements of each value.
+// affordsPart reports whether there is enough memory to copy n elements from the value of each key,
+// and replies with an error if not. The first parameter is the number of copies needed.
 func (c *Ctx) affordsPart(times int64, n int, keys ...[]byte) bool {
 	if c.plenty(times) {
 		return true
@@ -59,13 +64,14 @@ func (c *Ctx) affordsPart(times int64, n int, keys ...[]byte) bool {
 	return c.Affords(bytes * times)
 }
 
-// growth asks for memory step by step, for data whose size is not known in advance.
+// growth tracks the size of a result that is built incrementally. Each time the size doubles, it
+// checks that enough memory is available.
 type growth struct {
 	size, asked int
-	refused     bool // and replied
+	refused     bool // memory was refused and the error reply has been written
 }
 
-// add counts n more bytes and reports whether the request may take them.
+// add records that the result grows by n bytes, and reports whether there is enough memory.
 func (t *growth) add(c *Ctx, n int) bool {
 	if t.size += n; t.size > max(t.asked, unasked) && !t.refused {
 		t.asked = 2 * t.size
@@ -74,15 +80,16 @@ func (t *growth) add(c *Ctx, n int) bool {
 	return !t.refused
 }
 
-// Whether a reply is too large may show only after most of it was built. Then the rest is left out,
-// and the node replies an error instead. A command that removes the elements it replies checks
-// CutShort in between.
+// A reply may turn out to be too large only after most of it has been built. The rest is then omitted
+// and the node sends an error instead. A command that removes the elements it returns must check
+// CutShort before removing them.
 
-// aroundBulk is room for everything between two bulk strings, such as numbers and the heads of
-// arrays.
+// aroundBulk is the number of extra bytes reserved in the reply buffer for what comes between two bulk
+// strings, such as integers and array headers.
 const aroundBulk = 256
 
-// TooLong is the least size in bytes of a reply that was not completed because it is Unread.
+// TooLong is the size in bytes to which an unfinished reply is padded. A command may leave a very
+// large reply unfinished if nobody will read it (Ctx.Unread).
 const TooLong = 128 << 10
 
 // extend makes room for n more bytes of the reply and reports whether there was enough memory.
@@ -98,23 +105,28 @@ func (c *Ctx) extend(n int) bool {
 		return false
 	}
 	if size < unasked || c.Memory == nil {
+		c.Out = bufpool.Grow(c.Out, n+aroundBulk)
 		return true
 	}
 	size += size / 4
-	// Twice, because the connection copies what the kernel does not take at once.
+	// Ask for twice the size, because a reply that cannot be sent immediately may be copied.
 	if c.refusal = c.Memory.Ask(2 * int64(size)); c.refusal != "" {
 		return false
 	}
-	c.Out = append(make([]byte, 0, size), c.Out...)
+	c.Out = bufpool.Grow(c.Out, size-len(c.Out))
 	return true
 }
+
+// CutReply abandons the reply that is being built. The node replies with the error instead.
+func (c *Ctx) CutReply(refusal string) { c.refusal = refusal }
 
 // CutShort reports whether a part of the reply was left out.
 func (c *Ctx) CutShort() bool { return c.refusal != "" }
 
-// RefuseReply replaces a reply that was cut short by an error. The reply begins at at.
+// RefuseReply replaces the incomplete reply in c.Out[at:] with the error that explains why it was cut
+// short.
 func (c *Ctx) RefuseReply(at int) {
-	c.Out = c.Out[:at]
+	c.Truncate(at)
 	if c.dirty == 0 {
 		c.effects.reset()
 		c.Err(c.refusal)

@@ -17,8 +17,7 @@ func objectEncoding(c *Ctx) {
 	c.BulkString(enc.String())
 }
 
-// objectRefcount replies what Redis would: it shares the integers below 10,000, and
-// nothing else.
+// objectRefcount emulates Redis's reference counts: only integers below 10,000 are shared.
 func objectRefcount(c *Ctx) {
 	enc, ok := c.DB.Encoding(c.Args[2])
 	if !ok {
@@ -59,7 +58,7 @@ func objectFreq(c *Ctx) {
 	}
 }
 
-// help replies the text of a container's HELP, a line an element.
+// help replies to a HELP subcommand, with one array element per line.
 func (c *Ctx) help(lines ...string) {
 	c.Array(len(lines) + 3)
 	c.Simple(upperName(c.Args[0]) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
@@ -84,12 +83,12 @@ func upperName(name []byte) string {
 func objectHelp(c *Ctx) {
 	c.help(
 		"ENCODING <key>",
-		"    How the value of <key> is kept.",
+		"    Return the internal encoding of the value at <key>.",
 		"FREQ <key>",
-		"    The logarithmic access counter of <key>, under an LFU policy.",
+		"    Return the logarithmic access counter of <key>. Requires an LFU policy.",
 		"IDLETIME <key>",
-		"    The seconds since <key> was last accessed, unless under an LFU policy.",
+		"    Return the seconds since <key> was last accessed. Not available with an LFU policy.",
 		"REFCOUNT <key>",
-		"    How many references the value of <key> has.",
+		"    Return the reference count of the value at <key>.",
 	)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -101,7 +102,7 @@ func (g *generator) keyRequest(cat func(...any) []string) []string {
 func (g *generator) bitRequest(cat func(...any) []string) []string {
 	key := g.key("k")
 	bit := itoa(g.IntN(100) - 1)
-	unit := g.pick("", "", "BIT", "BYTE", "x")
+	unit := g.pick("", "", "BIT", "BYTE") // Redis before 7.4 ignores an invalid unit if the key is missing
 	switch g.IntN(8) {
 	case 0, 1:
 		return cat("SETBIT", key, bit, g.pick("0", "1", "1", "2"))
@@ -202,7 +203,7 @@ func (r *realRedis) any(words []string) []byte {
 
 func mistypedNames() (names []string) {
 	for _, row := range Rows() {
-		if !slices.Contains(random, row.Name) {
+		if !slices.Contains(random, row.Name) && !command.Named(row.Name).NewerThan("7.2") {
 			names = append(names, row.Name)
 		}
 	}
@@ -231,7 +232,7 @@ func TestMistypedSameAsRedis(t *testing.T) {
 		want := comparableReply(t, name, redis.any(request))
 		got := comparableReply(t, name, r.do(request...))
 		partial := strings.HasSuffix(name, "SCAN") && got[0] == '[' && want[0] == '['
-		if got != want && !partial && !newerThan70(request[0], want) {
+		if got != want && !partial && !newerThan70(request[0], want) && !newerBitRange(request, got, want) && !negativeCursor(request, got) {
 			t.Errorf("request %d of seed %d: %q\n got %.2000s\nwant %.2000s", i, seed, request, got, want)
 		}
 		if relative(request) { // so that nothing expires between two requests
@@ -242,6 +243,25 @@ func TestMistypedSameAsRedis(t *testing.T) {
 	if !sameDigest(r, redis) {
 		t.Errorf("seed %d: the digests differ at the end", seed)
 	}
+}
+
+// newerBitRange reports whether two replies differ because BITCOUNT needs no end, or because BITCOUNT and
+// BITPOS check their range before the key, as Redis does since 7.4.
+func newerBitRange(request []string, got, want string) bool {
+	name := strings.ToLower(request[0])
+	if name == "bitcount" && len(request) == 3 && want == "-"+errSyntax {
+		return true
+	}
+	return (name == "bitcount" || name == "bitpos") && (got == "-"+errSyntax || got == "-"+errNotInt) &&
+		slices.Contains([]string{":0", ":-1", wrongType}, want)
+}
+
+// negativeCursor reports whether got refuses a negative cursor, as Redis does since 7.4.
+func negativeCursor(request []string, got string) bool {
+	return got == "-ERR invalid cursor" && slices.ContainsFunc(request[1:min(3, len(request))], func(word string) bool {
+		n, err := strconv.ParseInt(word, 10, 64)
+		return err == nil && n < 0
+	})
 }
 
 // sameDigest compares all data. What has expired is deleted first, by looking it up:

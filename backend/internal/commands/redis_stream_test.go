@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -83,7 +84,7 @@ func (g *streamGenerator) streamRequest(cat func(...any) []string) []string {
 	case 9:
 		return cat(g.pick("XRANGE", "XREVRANGE"), key, g.streamBound(), g.streamBound(), count)
 	case 10:
-		return cat("XREAD", count, "STREAMS", key, g.key("x"), g.pick("0", "$", g.streamID(), ">", "+"), g.pick("0", g.streamID(), "$"))
+		return cat("XREAD", count, "STREAMS", key, g.key("x"), g.pick("0", "$", g.streamID(), ">", "-"), g.pick("0", g.streamID(), "$"))
 	case 11, 12:
 		return cat("XGROUP", g.pick("CREATE", "CREATE", "SETID"), key, group, g.pick("0", "$", g.streamID(), g.streamID(), "-", "x"),
 			g.pick("", "MKSTREAM", "ENTRIESREAD "+itoa(g.IntN(9)-2), "MKSTREAM ENTRIESREAD 3", "ENTRIESREAD"))
@@ -175,17 +176,16 @@ func startJournal(t *testing.T, redis *realRedis) *journal {
 	dir := parse(t, redis.do("CONFIG", "GET", "dir")).Elems[1].Text
 	redis.do("CONFIG", "SET", "appendfsync", "no")
 	redis.do("CONFIG", "SET", "appendonly", "yes")
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		info := parse(t, redis.do("INFO", "persistence")).Text
-		file, err := os.Open(filepath.Join(dir, "appendonlydir", "appendonly.aof.1.incr.aof"))
-		if err == nil && strings.Contains(info, "aof_rewrite_in_progress:0") && strings.Contains(info, "aof_rewrite_scheduled:0") {
-			t.Cleanup(func() { file.Close() })
-			return &journal{file: file}
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("redis-server writes no append-only file: %v", err)
-		}
+	testkit.Eventually(t, "redis-server has rewritten its append-only file", func() bool {
+		info := resp.ParseInfo(parse(t, redis.do("INFO", "persistence")).Text)
+		return info["aof_rewrite_in_progress"] == "0" && info["aof_rewrite_scheduled"] == "0"
+	})
+	file, err := os.Open(filepath.Join(dir, "appendonlydir", "appendonly.aof.1.incr.aof"))
+	if err != nil {
+		t.Fatal(err)
 	}
+	t.Cleanup(func() { file.Close() })
+	return &journal{file: file}
 }
 
 // next returns what was propagated since the last call, a command a line.
@@ -216,6 +216,9 @@ func (j *journal) next(t *testing.T) string {
 func untimed(propagated string) string { return deliveryTime.ReplaceAllString(propagated, "TIME now") }
 
 var deliveryTime = regexp.MustCompile(`TIME 1[5-9]\d{11}\b`)
+
+// readCounter matches the XGROUP SETID that follows the deliveries of XREADGROUP since Redis 7.4.
+var readCounter = regexp.MustCompile(`(LASTID [-\d]+); XGROUP SETID [^;]+`)
 
 // makeConsumers makes the consumer of a request that Redis 7.0 would make only if there
 // is something for it.
@@ -271,7 +274,7 @@ func sameStreams(t *testing.T, a, b *rig) {
 		}
 		for i, g := range parse(t, a.do("XINFO", "GROUPS", key)).Elems {
 			other := parse(t, b.do("XINFO", "GROUPS", key)).Elems[i]
-			if one, two := show(g.Elems[7]), show(other.Elems[7]); one != two {
+			if one, two := show(g.Elems[7])+show(g.Elems[9]), show(other.Elems[7])+show(other.Elems[9]); one != two {
 				t.Fatalf("%s %s is at %s, on the replica at %s", key, show(g.Elems[1]), one, two)
 			}
 		}
@@ -320,7 +323,7 @@ func TestStreamsSameAsRedis(t *testing.T) {
 				}
 				log.next(t)
 				got := streamReply(t, r.do(request...), knowsActive)
-				effects := untimed(r.propagated())
+				effects := untimed(readCounter.ReplaceAllString(r.propagated(), "$1"))
 				r.follow(t, replica)
 				want := streamReply(t, redis.do(request...), knowsActive)
 				if !knowsActive && strings.Contains(got, "smaller than current max_deleted_entry_id") {

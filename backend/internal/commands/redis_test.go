@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/redistest"
 	"holdfast/backend/resp"
 )
 
@@ -28,36 +26,15 @@ type realRedis struct {
 // startRedis starts one for the test, or skips where there is none to start.
 func startRedis(t *testing.T) *realRedis {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
+	server := redistest.Start(t, "--enable-debug-command", "yes", "--databases", "2")
+	conn, err := net.Dial("tcp", server.Addr)
 	if err != nil {
-		if strings.Contains(os.Getenv("HOLDFAST_REQUIRE"), "redis") {
-			t.Fatal("redis-server is required and not on the PATH")
-		}
-		t.Skip("redis-server is not on the PATH: nothing to compare with")
-	}
-	port := itoa(freeport.Port(t))
-	cmd := exec.Command(path, "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir(),
-		"--enable-debug-command", "yes", "--databases", "2")
-	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-	for deadline := time.Now().Add(time.Minute); ; {
-		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
-		if err == nil {
-			t.Cleanup(func() { conn.Close() })
-			r := &realRedis{t: t, conn: conn}
-			r.do("DEBUG", "SET-ACTIVE-EXPIRE", "0") // or digests would change by themselves
-			return r
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("redis-server does not listen: %v", err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	t.Cleanup(func() { conn.Close() })
+	r := &realRedis{t: t, conn: conn}
+	r.do("DEBUG", "SET-ACTIVE-EXPIRE", "0") // keeps the digests stable
+	return r
 }
 
 // do sends a request and returns its reply's bytes, valid until the next one.
@@ -73,12 +50,13 @@ func (r *realRedis) do(words ...string) []byte {
 	}
 	r.in = r.in[:0]
 	var whole resp.Replies
-	for buf := make([]byte, 64<<10); ; {
-		n, err := r.conn.Read(buf)
+	for {
+		r.in = slices.Grow(r.in, 64<<10)
+		n, err := r.conn.Read(r.in[len(r.in):cap(r.in)])
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		r.in = append(r.in, buf[:n]...)
+		r.in = r.in[:len(r.in)+n]
 		if n, err := whole.Next(r.in); n > 0 || err != nil {
 			return r.in[:n]
 		}

@@ -8,25 +8,26 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// scanning has the arguments of SCAN, or those of HSCAN, SSCAN and ZSCAN after the key.
+// scanning holds the arguments of SCAN, or those of HSCAN, SSCAN and ZSCAN after the key.
 type scanning struct {
-	position uint64 // in the table
+	position uint64 // position in the hash table
 	count    int
-	pattern  []byte // nil: all
-	kind     []byte // SCAN: the type of a key's value; nil: any
+	pattern  []byte // MATCH pattern; nil matches everything
+	kind     []byte // TYPE option of SCAN; nil matches any type
+
+	namesOnly bool // NOVALUES of HSCAN, or NOSCORES of ZSCAN
 }
 
-// maxScanCount bounds COUNT; more is all there is.
+// maxScanCount caps COUNT. Any larger count has the same effect.
 const maxScanCount = 1 << 30
 
-// scan visits the keys of a database. The name of a type that there is not is no error:
-// no key has it.
+// scan implements SCAN. An unknown TYPE is not an error; it matches no key.
 func scan(c *Ctx) {
 	position, ok := c.cursor(1)
 	if !ok {
 		return
 	}
-	s, ok := c.scanning(position, 2, true)
+	s, ok := c.scanning(position, 2, store.None)
 	if !ok {
 		return
 	}
@@ -40,9 +41,9 @@ func scan(c *Ctx) {
 	c.scannedAt(at, next, n)
 }
 
-// cursor reads argument i, and returns the position that it stands for here. A key of another
-// type is told next, and the options are read only if there is something to scan: that is the
-// order of Redis's errors.
+// cursor parses argument i as a SCAN cursor and converts it to a position in this node's hash table.
+// To report errors in Redis's order, callers check the cursor, then the key's type, and parse the
+// options only if the key exists.
 func (c *Ctx) cursor(i int) (position uint64, ok bool) {
 	cursor, ok := parseCursor(c.Args[i])
 	if !ok {
@@ -51,9 +52,9 @@ func (c *Ctx) cursor(i int) (position uint64, ok bool) {
 	return c.Store.Position(cursor), ok
 }
 
-// scanning reads [MATCH pattern] [COUNT count] from argument i on, and [TYPE type] if
-// the keys of a database are scanned.
-func (c *Ctx) scanning(position uint64, i int, keys bool) (s scanning, ok bool) {
+// scanning parses [MATCH pattern] [COUNT count] starting at argument i, and the options that are
+// specific to the type being scanned. That type is store.None for the keys of a database.
+func (c *Ctx) scanning(position uint64, i int, of store.Type) (s scanning, ok bool) {
 	s.position = position
 	s.count = 10
 	for ; i < len(c.Args); i += 2 {
@@ -73,8 +74,14 @@ func (c *Ctx) scanning(position uint64, i int, keys bool) (s scanning, ok bool) 
 			if s.pattern = c.Args[i+1]; string(s.pattern) == "*" {
 				s.pattern = nil
 			}
-		case more && keys && is(c.Args[i], "type"):
+		case more && of == store.None && is(c.Args[i], "type"):
 			s.kind = c.Args[i+1]
+		case of == store.Hash && is(c.Args[i], "novalues"), of == store.ZSet && is(c.Args[i], "noscores"):
+			s.namesOnly = true
+			i-- // the option has no value
+		case is(c.Args[i], "novalues"):
+			c.Err("ERR NOVALUES option can only be used in HSCAN")
+			return s, false
 		default:
 			c.Err(errSyntax)
 			return s, false
@@ -83,9 +90,9 @@ func (c *Ctx) scanning(position uint64, i int, keys bool) (s scanning, ok bool) 
 	return s, true
 }
 
-// scanningValue reads what HSCAN, SSCAN and ZSCAN ask of the value at their key, and
-// replies itself if there is nothing to scan.
-func (c *Ctx) scanningValue(found bool, err error) (s scanning, ok bool) {
+// scanningValue parses the arguments of HSCAN, SSCAN and ZSCAN. It writes the reply itself if there is
+// nothing to scan.
+func (c *Ctx) scanningValue(of store.Type, found bool, err error) (s scanning, ok bool) {
 	position, ok := c.cursor(2)
 	switch {
 	case !ok || c.failed(err):
@@ -94,15 +101,15 @@ func (c *Ctx) scanningValue(found bool, err error) (s scanning, ok bool) {
 		c.scannedAt(len(c.Out), 0, 0)
 		return s, false
 	}
-	return c.scanning(position, 3, false)
+	return c.scanning(position, 3, of)
 }
 
-// parseCursor reads an unsigned number as strtoul does: the empty string is 0, a sign may
-// stand before it, and a zero byte ends it.
+// parseCursor reads an unsigned number: the empty string is 0, a plus sign may precede it, and a zero
+// byte ends it. Like Redis 7.4, it refuses a negative number. No client has one to send back, because a
+// node's cursors also fit a signed integer.
 func parseCursor(b []byte) (cursor uint64, ok bool) {
 	b, _, _ = bytes.Cut(b, []byte{0})
-	negative := len(b) > 1 && b[0] == '-'
-	if negative || len(b) > 1 && b[0] == '+' {
+	if len(b) > 1 && b[0] == '+' {
 		b = b[1:]
 	}
 	for _, c := range b {
@@ -112,18 +119,16 @@ func parseCursor(b []byte) (cursor uint64, ok bool) {
 		}
 		cursor = cursor*10 + d
 	}
-	if negative {
-		cursor = -cursor
-	}
 	return cursor, true
 }
 
-// wants reports whether the pattern lets an element through.
+// wants reports whether name matches the MATCH pattern.
 func (s *scanning) wants(name []byte) bool {
 	return s.pattern == nil || command.Match(s.pattern, name, false)
 }
 
-// scannedAt replies the cursor of the next position and the n elements that were appended since at.
+// scannedAt completes a SCAN reply whose n elements are already in c.Out[at:]. It inserts the array
+// headers and the cursor for position in front of them.
 func (c *Ctx) scannedAt(at int, position uint64, n int) {
 	var digits [20]byte
 	end := len(c.Out)

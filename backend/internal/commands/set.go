@@ -44,7 +44,8 @@ func sadd(c *Ctx) {
 	c.Int(int64(added))
 }
 
-// setChanged finishes an edit with n changes.
+// setChanged finishes editing the set s. If n, the number of changed members, is positive, it counts
+// the changes and sends the keyspace event.
 func (c *Ctx) setChanged(s *store.SetEdit, key []byte, event string, n int) {
 	gone := s.Done(n > 0)
 	if n > 0 {
@@ -144,11 +145,12 @@ func smembers(c *Ctx) {
 	}
 }
 
-// popCost is how many times as much as a member it takes to pop it: it is replied, and
-// propagated as well.
+// popCost is the memory needed to pop a member, as a multiple of its size: it is copied into both the
+// reply and the replication stream.
 const popCost = 4
 
-// spop is propagated as what it took: a replica must not draw for itself.
+// spop is replicated as the removal of the chosen members, so that a replica does not make its own
+// random choice.
 func spop(c *Ctx) {
 	if len(c.Args) > 3 {
 		c.Err(errSyntax)
@@ -212,8 +214,8 @@ func spopCount(c *Ctx) {
 	c.setChanged(&s, c.Args[1], "spop", int(count))
 }
 
-// popMembers takes count of a set's members and replies them. They are propagated in
-// SREMs of bounded length.
+// popMembers removes count random members and replies with them. They are propagated in SREMs of
+// bounded length.
 func (c *Ctx) popMembers(s *store.SetEdit, count int) {
 	const batch = 1024
 	words := [][]byte{[]byte("SREM"), c.Args[1]}
@@ -272,7 +274,7 @@ func deckOf(c *Ctx, s types.Set) deck {
 
 func sscan(c *Ctx) {
 	set, found, err := c.DB.SetOf(c.Args[1])
-	s, ok := c.scanningValue(found, err)
+	s, ok := c.scanningValue(store.Set, found, err)
 	if !ok {
 		return
 	}

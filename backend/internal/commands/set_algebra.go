@@ -24,15 +24,15 @@ func (o *operand) len() int {
 
 func (o *operand) has(member []byte) bool { return !o.empty && o.set.Has(member) }
 
-// each visits the members. An operand must not be asked for members while it is
-// visited: looking up may move a table along under the visit.
+// each visits the members. The operand must not be queried during the iteration, because a lookup may
+// advance an incremental rehash.
 func (o *operand) each(visit func(member []byte) bool) {
 	if !o.empty {
 		o.set.Each(visit)
 	}
 }
 
-// operands opens the sets under keys, or replies that one is none.
+// operands opens the sets at keys. It replies with an error if a key has another type.
 func (c *Ctx) operands(keys [][]byte) (ops []operand, ok bool) {
 	ops = make([]operand, len(keys))
 	for i, key := range keys {
@@ -45,8 +45,7 @@ func (c *Ctx) operands(keys [][]byte) (ops []operand, ok bool) {
 	return ops, true
 }
 
-// intersect visits the members that are in all sets, the smallest being looked
-// through.
+// intersect visits the members that are in all sets, iterating over the smallest.
 func intersect(ops []operand, visit func(member []byte) bool) {
 	slices.SortStableFunc(ops, func(a, b operand) int { return a.len() - b.len() })
 	first, others := &ops[0], ops[1:]
@@ -102,8 +101,8 @@ func sintercard(c *Ctx) {
 	c.Int(n)
 }
 
-// countedKeys reads argument i, a number of keys, and returns those that follow, or
-// replies what is wrong: tooFew if there are less.
+// countedKeys parses numkeys at argument i and returns the keys that follow. It replies with the error
+// tooFew if keys are missing.
 func (c *Ctx) countedKeys(i int, tooFew string) (keys [][]byte, ok bool) {
 	n, ok := c.integerIn(i, 1, math.MaxInt64, "ERR numkeys should be greater than 0")
 	switch {
@@ -125,7 +124,7 @@ func sinterstore(c *Ctx) {
 	if !c.affordsCopies(1, smallest.key) {
 		return
 	}
-	var first []byte // an intset intersects to one, anything else begins as a listpack
+	var first []byte // sample member from which NewSet picks the encoding: "0" gives an intset, nil a listpack
 	if !smallest.empty && smallest.set.Encoding() == types.EncodingIntset {
 		first = []byte("0")
 	}
@@ -138,7 +137,7 @@ func sinterstore(c *Ctx) {
 	c.storeSet(&result, "sinterstore")
 }
 
-// storeSet puts a result under the first key and replies its size.
+// storeSet stores result in the destination key, argument 1, and replies with the number of members.
 func (c *Ctx) storeSet(result *types.Set, event string) {
 	if result.Len() == 0 {
 		result.Free()
@@ -196,11 +195,11 @@ func unite(result *types.Set, ops []operand) {
 	}
 }
 
-// subtract takes the members of the other sets out of the first, in the cheaper of
-// two ways: looking each of its members up in the others, or passing through all.
+// subtract computes the first set minus the others. It either looks up each member of the first set in
+// the others or iterates over all sets, whichever is cheaper.
 func subtract(result *types.Set, ops []operand) {
 	first, others := &ops[0], ops[1:]
-	lookups, passes := first.len()*len(ops)/2, 0 // a lookup costs half a pass
+	lookups, passes := first.len()*len(ops)/2, 0 // estimated costs of looking up each member and of iterating over all sets; a lookup counts half as much as visiting a member
 	for i := range ops {
 		passes += ops[i].len()
 	}

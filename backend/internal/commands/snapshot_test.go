@@ -18,6 +18,7 @@ import (
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -269,6 +270,7 @@ func (c *churn) save(t *testing.T, asCommands bool, writes int) {
 // Whatever happens to large keys during a snapshot, it has the data of its start, commands behave as
 // without it, and no memory stays behind.
 func TestSnapshotHasTheDataOfItsStart(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	seed := newSeed(t)
 	for round := range few(snapshotRounds) {
@@ -291,6 +293,7 @@ func TestSnapshotHasTheDataOfItsStart(t *testing.T) {
 // A large key is encoded in slices. While the receiver does not read, commands can change all of the
 // key, and the snapshot keeps only a fraction of it in memory.
 func TestSnapshotOfLargeKeyIsBounded(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	const elements, size, room = 4000, 4000 * 1000, 64 << 10
 	for name, c := range map[string]struct{ fill, change string }{

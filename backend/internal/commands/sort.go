@@ -17,23 +17,23 @@ var sortRows = []Row{
 	{"sort_ro", func(c *Ctx) { sortKey(c, false) }},
 }
 
-// sorting has the arguments of SORT.
+// sorting holds the arguments of SORT.
 type sorting struct {
-	by          []byte // pattern of the weights' keys; nil: the elements themselves
-	unsorted    bool   // BY names no pattern: elements in the order they have
+	by          []byte // BY pattern; nil sorts by the elements themselves
+	unsorted    bool   // the BY pattern has no *: keep the existing order
 	alpha, desc bool
 	start       int64
-	count       int64 // negative: all
+	count       int64 // LIMIT count; negative means all elements
 	get         [][]byte
-	dest        []byte // nil: reply
+	dest        []byte // STORE key; nil: reply with the result
 }
 
-// sortItem is an element that is sorted. All of its bytes are the command's own: looking
-// up weights may change the store.
+// sortItem is an element to sort. It holds copies of its bytes, because looking up weights may modify
+// the store.
 type sortItem struct {
 	element []byte
 	score   float64
-	weight  []byte // with ALPHA BY; nil when there is none
+	weight  []byte // sort key for ALPHA with BY; nil if missing
 }
 
 func sortKey(c *Ctx, store bool) {
@@ -48,7 +48,7 @@ func sortKey(c *Ctx, store bool) {
 	}
 	var items []sortItem
 	if found {
-		const times = 2 // the elements while they are copied
+		const times = 2 // memory needed to copy the elements, as a multiple of the value's size
 		if !c.affordsPart(times, math.MaxInt, c.Args[1]) || !c.Affords(int64(v.Len())*int64(unsafe.Sizeof(sortItem{}))) {
 			return
 		}
@@ -110,7 +110,8 @@ func (c *Ctx) sorting(store bool) (q sorting, ok bool) {
 	return q, true
 }
 
-// readsAny checks that the client may read keys that the request does not name.
+// readsAny checks that the client's ACL user may read every key, as SORT's BY and GET patterns
+// require. If not, it replies with an error that names the option.
 func (c *Ctx) readsAny(option string) bool {
 	if c.User.MayReadAny(command.Find(c.Args), c.Args) {
 		return true
@@ -119,18 +120,18 @@ func (c *Ctx) readsAny(option string) bool {
 	return false
 }
 
-// settle decides in what order a set that is not to be sorted comes: where the order
-// becomes data, or a script's, it must be the same on every node.
+// settle forces an otherwise unsorted set to be sorted when the result is stored or passed to a script,
+// because the order must then be the same on every node.
 func (q *sorting) settle(c *Ctx, t store.Type) {
 	if q.unsorted && t == store.Set && (q.dest != nil || c.InScript) {
 		q.unsorted, q.alpha, q.by = false, true, nil
 	}
 	if q.unsorted && t == store.Set {
-		q.desc = false // it has no order to reverse
+		q.desc = false // a set has no order to reverse
 	}
 }
 
-// load copies the elements.
+// load returns copies of the elements of the list, set or sorted set v.
 func (q *sorting) load(v *store.Value) (items []sortItem) {
 	var names []byte
 	ends := make([]int, 0, v.Len())
@@ -159,8 +160,7 @@ func (q *sorting) load(v *store.Value) (items []sortItem) {
 	return items
 }
 
-// sort orders the items. Equal scores are told apart by the elements, so that the
-// result depends on nothing else.
+// sort orders the items. Ties are broken by comparing the elements, so the result is deterministic.
 func (q *sorting) sort(items []sortItem) {
 	if q.unsorted {
 		if q.desc {
@@ -193,7 +193,7 @@ func (q *sorting) compare(a, b *sortItem) int {
 	return bytes.Compare(a.weight, b.weight)
 }
 
-// cut applies LIMIT.
+// cut returns the items that SORT's LIMIT offset and count select.
 func (q *sorting) cut(items []sortItem) []sortItem {
 	n := int64(len(items))
 	start := min(max(q.start, 0), n)
@@ -203,7 +203,8 @@ func (q *sorting) cut(items []sortItem) []sortItem {
 	return items[start : start+min(q.count, n-start)]
 }
 
-// results passes what is asked for of every item; ok is false where a GET finds nothing.
+// results passes each value of SORT's output to the callback: the items themselves, or what the GET
+// patterns find for them. ok is false if a pattern finds nothing.
 func (c *Ctx) results(q *sorting, items []sortItem, pass func(value []byte, ok bool)) {
 	for i := range items {
 		if len(q.get) == 0 {
@@ -232,7 +233,7 @@ func (c *Ctx) storeSorted(q *sorting, items []sortItem) {
 		return
 	}
 	list := c.Store.Space().NewList()
-	var taken growth // GET can bring any value, any number of times
+	var taken growth // check memory while the list grows: GET patterns can yield values of any size, repeatedly
 	c.results(q, items, func(value []byte, _ bool) {
 		if taken.add(c, len(value)) {
 			list.Push(types.Tail, value)

@@ -7,7 +7,7 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// weigh finds what each element is sorted by; false after an error.
+// weigh computes the sort key of each element. It returns false after an error.
 func (c *Ctx) weigh(q *sorting, items []sortItem) bool {
 	var taken growth
 	for i := range items {
@@ -35,8 +35,9 @@ func (c *Ctx) weigh(q *sorting, items []sortItem) bool {
 	return true
 }
 
-// sortScore reads a number as C's strtod does: blanks may lead, a zero byte ends the text, and
-// nothing is 0. A replica of Redis would otherwise fail a SORT … STORE that its master has executed.
+// sortScore reads a number as C's strtod does: leading blanks are skipped, a zero byte ends the text,
+// and the empty string is 0. A node that replicates from Redis would otherwise fail a SORT … STORE that
+// its master has executed.
 func sortScore(b []byte) (float64, bool) {
 	b, _, _ = bytes.Cut(b, []byte{0})
 	if len(b) == 0 {
@@ -45,8 +46,8 @@ func sortScore(b []byte) (float64, bool) {
 	return types.ParseFloat(bytes.TrimLeft(b, " \t\n\v\f\r"))
 }
 
-// byPattern looks up the value that a pattern names for an element: of the key, or of
-// the hash's field, that has the element in place of the first asterisk.
+// byPattern substitutes element for the first * in a BY or GET pattern, and returns the value of the
+// resulting key or hash field.
 func (c *Ctx) byPattern(pattern, element []byte) (value []byte, ok bool) {
 	if string(pattern) == "#" {
 		return element, true
@@ -61,6 +62,7 @@ func (c *Ctx) byPattern(pattern, element []byte) (value []byte, ok bool) {
 	}
 	key := slices.Concat(before, element, after)
 	if field != nil {
+		c.DB.ExpireFields(key, [][]byte{field}, 1) // so that SORT … STORE gives the same result on replicas
 		h, ok, err := c.DB.Hash(key)
 		if !ok || err != nil {
 			return nil, false

@@ -4,10 +4,12 @@ import "holdfast/backend/internal/types"
 
 var streamRows = []Row{
 	{"xack", xack},
+	{"xackdel", xackdel},
 	{"xadd", xadd},
 	{"xautoclaim", xautoclaim},
 	{"xclaim", xclaim},
 	{"xdel", xdel},
+	{"xdelex", xdelex},
 	{"xgroup|create", xgroupCreate},
 	{"xgroup|createconsumer", xgroupCreateConsumer},
 	{"xgroup|delconsumer", xgroupDelConsumer},
@@ -28,7 +30,7 @@ var streamRows = []Row{
 	{"xtrim", xtrim},
 }
 
-// streamEntry replies the entry on which a walk stands: its ID, fields and values.
+// streamEntry replies with the iterator's current entry: its ID, fields and values.
 func (c *Ctx) streamEntry(e *types.StreamEntries) {
 	c.Array(2)
 	c.streamID(e.ID)
@@ -40,7 +42,7 @@ func (c *Ctx) streamEntry(e *types.StreamEntries) {
 	}
 }
 
-// streamEntries replies up to count entries of a walk, all if count is 0.
+// streamEntries replies with up to count entries of an iterator, all if count is 0.
 func (c *Ctx) streamEntries(e types.StreamEntries, count int64) {
 	at, n := len(c.Out), 0
 	for (count == 0 || int64(n) < count) && e.Next() {
@@ -61,7 +63,7 @@ func xlen(c *Ctx) {
 	}
 }
 
-// xrange is XRANGE and XREVRANGE, which names the end first.
+// xrange implements XRANGE and XREVRANGE. The latter takes the end of the range first.
 func (c *Ctx) xrange(reverse bool) {
 	low, high := c.Args[2], c.Args[3]
 	if reverse {
@@ -107,7 +109,7 @@ func xdel(c *Ctx) {
 		c.Int(0)
 		return
 	}
-	doomed, ok := c.strictIDs(2)
+	doomed, ok := c.strictIDs(c.Args[2:])
 	deleted := 0
 	for _, id := range doomed {
 		if s.Delete(id) {
@@ -124,7 +126,7 @@ func xdel(c *Ctx) {
 	}
 }
 
-// xsetid sets what the stream knows about itself.
+// xsetid implements XSETID, which sets the stream's last ID and counters.
 func xsetid(c *Ctx) {
 	id, ok := c.strictID(c.Args[2], 0)
 	if !ok {

@@ -3,28 +3,38 @@ package commands
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/types"
 )
 
-// appending has the arguments of XADD, or of XTRIM, which has fewer.
+const errIdempotentAdd = "ERR the XADD options IDMP and IDMPAUTO are not supported"
+
+// appending holds the arguments of XADD, or of XTRIM, which has fewer.
 type appending struct {
-	idAt   int // argument of the ID; the fields follow
+	idAt   int // index of the ID argument; the fields follow it
 	id     types.StreamID
-	ownSeq bool // the second number of the ID is the stream's to choose
-	ownID  bool // the whole ID is
-	noMake bool // only to a stream that exists
+	ownSeq bool // generate the ID's sequence number (ms-*)
+	ownID  bool // generate the whole ID (*)
+	noMake bool // NOMKSTREAM
 
 	trims  bool
 	trim   types.StreamTrim
-	trimAt int // argument of the length or ID to trim to
+	trimAt int // index of the MAXLEN or MINID threshold argument
 	limit  int64
 	capped bool // LIMIT was given
+
+	refs       refPolicy
+	refsAt     int  // index of KEEPREF, DELREF or ACKED; 0 if there is none
+	idempotent bool // IDMP or IDMPAUTO was given
 }
 
-// appending reads the options after the key, of XADD up to the ID. The texts of errors
-// and the order in which they are found are those of t_stream.c.
+// trimsWithGroups reports whether the request trims under DELREF or ACKED.
+func (a *appending) trimsWithGroups() bool { return a.trims && a.refs.involvesGroups() }
+
+// appending parses the options after the key; for XADD, up to the ID. The errors and their order match
+// Redis's t_stream.c.
 func (c *Ctx) appending(add bool) (a appending, ok bool) {
 	i := 2
 	for ok = true; ok && i < len(c.Args); i++ {
@@ -43,6 +53,15 @@ func (c *Ctx) appending(add bool) (a appending, ok bool) {
 		case add && is(arg, "nomkstream"):
 			a.noMake = true
 			continue
+		case a.refs.parse(arg):
+			a.refsAt = i
+			continue
+		case add && more > 1 && is(arg, "idmp"):
+			a.idempotent, i = true, i+2
+			continue
+		case add && more > 0 && is(arg, "idmpauto"):
+			a.idempotent, i = true, i+1
+			continue
 		case add:
 			ok = c.newID(&a, arg)
 		default:
@@ -55,7 +74,7 @@ func (c *Ctx) appending(add bool) (a appending, ok bool) {
 	return a, ok && c.trimmable(&a, add)
 }
 
-// newID reads the ID of a new entry, whose second part may be left to the stream.
+// newID parses the ID of a new entry, whose sequence number may be *.
 func (c *Ctx) newID(a *appending, word []byte) (ok bool) {
 	if ms, seq, _ := bytes.Cut(word, []byte{'-'}); string(seq) == "*" {
 		a.ownSeq = true
@@ -67,8 +86,8 @@ func (c *Ctx) newID(a *appending, word []byte) (ok bool) {
 	return ok
 }
 
-// trimming reads MAXLEN or MINID, at argument i, and what belongs to it. It returns
-// the last argument it has read.
+// trimming parses the MAXLEN or MINID clause at argument i. It returns the index of the last argument
+// consumed.
 func (c *Ctx) trimming(a *appending, i int) (last int, ok bool) {
 	if a.trims {
 		c.Err("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
@@ -90,7 +109,7 @@ func (c *Ctx) trimming(a *appending, i int) (last int, ok bool) {
 	return i, ok
 }
 
-// integerFrom0 reads argument i, the value of an option, which is not negative.
+// integerFrom0 parses argument i as the non-negative value of an option.
 func (c *Ctx) integerFrom0(i int, option string) (n int64, ok bool) {
 	if n, ok = c.integer(i); ok && n < 0 {
 		c.Err("ERR The " + option + " argument must be >= 0.")
@@ -99,8 +118,8 @@ func (c *Ctx) integerFrom0(i int, option string) (n int64, ok bool) {
 	return n, ok
 }
 
-// trimmable checks the options against each other and sets how much may be trimmed at
-// once. What a master says it trimmed is trimmed, however much it is.
+// trimmable validates the combination of trim options and sets the trim limit. A trim replicated from
+// the master has no limit.
 func (c *Ctx) trimmable(a *appending, add bool) bool {
 	switch {
 	case a.limit > 0 && !a.trims:
@@ -127,7 +146,7 @@ func (c *Ctx) trimmable(a *appending, add bool) bool {
 
 func xadd(c *Ctx) {
 	a, ok := c.appending(true)
-	if !ok {
+	if !ok || a.idempotent && !c.isNewMessage(&a) {
 		return
 	}
 	pairs := c.Args[min(a.idAt+1, len(c.Args)):]
@@ -155,8 +174,34 @@ func xadd(c *Ctx) {
 	}
 }
 
-// addEntry adds an entry to the stream, trims this as it was asked to, and replies the
-// ID.
+// isNewMessage reports whether an XADD with IDMP or IDMPAUTO adds an entry, and replies if it does not. The
+// node keeps no record of producers, so it accepts these options only from a Redis master or its
+// append-only file. Redis has then decided already: it assigns an ID unless the message is a duplicate.
+func (c *Ctx) isNewMessage(a *appending) bool {
+	switch {
+	case !c.Replaying:
+		c.Err(errIdempotentAdd)
+	case a.ownID:
+		c.Null()
+	default:
+		c.warnOfProducers()
+		return true
+	}
+	return false
+}
+
+// trimStream trims the stream if the request asks for it, and returns the number of removed entries.
+func (c *Ctx) trimStream(s *types.Stream, a *appending) int64 {
+	switch {
+	case a.trimsWithGroups():
+		return c.trimWithGroups(*s, a)
+	case a.trims:
+		return s.Trim(a.trim)
+	}
+	return 0
+}
+
+// addEntry adds an entry to the stream, trims the stream as requested, and replies with the ID.
 func (c *Ctx) addEntry(s *store.StreamEdit, a *appending, pairs [][]byte) {
 	id, err := a.choose(s.Info().Last, c.Now)
 	if err == nil {
@@ -167,22 +212,21 @@ func (c *Ctx) addEntry(s *store.StreamEdit, a *appending, pairs [][]byte) {
 		return
 	}
 	c.streamID(id)
-	trimmed := int64(0)
-	if a.trims {
-		trimmed = s.Trim(a.trim)
+	if a.trimsWithGroups() { // the effects of the trim follow as separate commands
+		c.Propagate(append([][]byte{wordXAdd, c.Args[1], id.Append(nil)}, pairs...)...)
 	}
+	trimmed := c.trimStream(&s.Stream, a)
 	s.Done(true)
 	c.Changed(1)
 	c.Notify(Stream, "xadd", c.Args[1])
 	if trimmed > 0 {
 		c.Notify(Stream, "xtrim", c.Args[1])
 	}
-	if a.ownID || a.ownSeq || a.trim.Whole {
-		c.propagateAdded(&s.Stream, a, id)
-	}
+	c.propagateAdded(&s.Stream, a, id)
 }
 
-// choose returns the ID for an entry after the last one, at a time in Unix ms.
+// choose returns the ID for XADD's new entry, given the stream's last ID and the current Unix time in
+// ms.
 func (a *appending) choose(last types.StreamID, now int64) (types.StreamID, error) {
 	next, ok := last.Next()
 	switch {
@@ -200,10 +244,13 @@ func (a *appending) choose(last types.StreamID, now int64) (types.StreamID, erro
 	return a.id, nil
 }
 
-// propagateAdded propagates XADD or XTRIM with what came of it: the ID that was chosen
-// and, where the stream was trimmed by whole nodes, the bound that does the same
-// wherever the nodes are the same.
+// propagateAdded replicates XADD or XTRIM in deterministic form: the generated ID replaces "*", and an
+// approximate trim ("~") becomes an exact trim to the resulting length or first ID. The option for
+// references is left out, because older replicas do not know it.
 func (c *Ctx) propagateAdded(s *types.Stream, a *appending, id types.StreamID) {
+	if verbatim := !a.ownID && !a.ownSeq && !a.trim.Whole && a.refsAt == 0; verbatim || a.trimsWithGroups() {
+		return
+	}
 	var idText, boundText [types.MaxStreamIDLen]byte
 	words := append(make([][]byte, 0, 16), c.Args...)
 	if a.ownID || a.ownSeq {
@@ -216,6 +263,9 @@ func (c *Ctx) propagateAdded(s *types.Stream, a *appending, id types.StreamID) {
 		} else {
 			words[a.trimAt] = types.AppendInt(boundText[:0], int64(s.Len()))
 		}
+	}
+	if a.refsAt > 0 {
+		words = slices.Delete(words, a.refsAt, a.refsAt+1)
 	}
 	c.Propagate(words...)
 }
@@ -233,7 +283,7 @@ func xtrim(c *Ctx) {
 		c.Int(0)
 		return
 	}
-	trimmed := s.Trim(a.trim)
+	trimmed := c.trimStream(&s.Stream, &a)
 	s.Done(trimmed > 0)
 	c.Int(trimmed)
 	if trimmed == 0 {
@@ -241,7 +291,5 @@ func xtrim(c *Ctx) {
 	}
 	c.Changed(int(trimmed))
 	c.Notify(Stream, "xtrim", c.Args[1])
-	if a.trim.Whole {
-		c.propagateAdded(&s.Stream, &a, types.StreamID{})
-	}
+	c.propagateAdded(&s.Stream, &a, types.StreamID{})
 }

@@ -6,22 +6,21 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// claiming has the arguments of XCLAIM and XAUTOCLAIM.
+// claiming holds the arguments of XCLAIM and XAUTOCLAIM.
 type claiming struct {
-	key, name []byte // of the group
+	key, name []byte // stream key and group name
 	s         types.Stream
 	g         types.Group
 	consumer  types.Consumer
 
-	idle   int64 // ms that an entry has to be idle for
-	time   int64 // of the delivery, Unix ms
-	retry  int64 // deliveries to note; -1: one more
+	idle   int64 // minimum idle time in ms
+	time   int64 // delivery time, Unix ms
+	retry  int64 // delivery count to set; -1: increment it
 	justID bool
-	force  bool // what is not pending becomes so
+	force  bool // FORCE: also claim entries that are not pending
 }
 
-// claimable opens the stream for a claim of argument 2's group, or replies an error if
-// there is none.
+// claimable checks that the stream and the group in argument 2 exist, and replies with an error if not.
 func (c *Ctx) claimable() bool {
 	s, ok, err := c.DB.Stream(c.Args[1])
 	if c.failed(err) {
@@ -36,17 +35,17 @@ func (c *Ctx) claimable() bool {
 	return ok
 }
 
-// claimed is the state of one claim.
+// claimed is the outcome of claiming one entry.
 type claimed uint8
 
 const (
 	notClaimed claimed = iota
 	claimedIt
-	claimGone // the entry is no longer in the stream, nor pending
+	claimGone // the entry had been deleted from the stream, so it was removed from the pending list
 )
 
-// claim makes an entry pending for the consumer, if the conditions are met, and
-// replies it. id is the text under which it is propagated.
+// claim assigns the entry id to the consumer if the conditions in cl are met, and replies with the
+// entry. text is the ID as it is spelled in the replicated XCLAIM.
 func (c *Ctx) claim(cl *claiming, id types.StreamID, text []byte) claimed {
 	p, pending := cl.g.FindPending(id)
 	e := cl.s.Entries(id, id, false)
@@ -82,13 +81,13 @@ func (c *Ctx) claim(cl *claiming, id types.StreamID, text []byte) claimed {
 	return claimedIt
 }
 
-// minIdle reads argument 4, the time that entries must have been idle.
+// minIdle parses argument 4, the time that entries must have been idle.
 func (c *Ctx) minIdle() (ms int64, ok bool) {
 	ms, ok = c.integerIn(4, math.MinInt64, math.MaxInt64, "ERR Invalid min-idle-time argument for "+upperName(c.Args[0]))
 	return max(ms, 0), ok
 }
 
-// xclaim does nothing, not even make the consumer, before all arguments were read.
+// xclaim parses all arguments before it changes anything, including creating the consumer.
 func xclaim(c *Ctx) {
 	if !c.claimable() {
 		return
@@ -128,7 +127,7 @@ func xclaim(c *Ctx) {
 		if what == claimedIt {
 			n++
 		}
-		moved = moved && what == notClaimed // a claim tells it too
+		moved = moved && what == notClaimed // a replicated XCLAIM already carries the group's new last ID, so that ID then needs no command of its own
 	}
 	if moved {
 		c.propagateGroup(cl.key, cl.name, cl.g)
@@ -137,7 +136,7 @@ func xclaim(c *Ctx) {
 	c.arrayAt(at, n)
 }
 
-// claimOptions reads the options of XCLAIM from argument i on.
+// claimOptions parses the options of XCLAIM starting at argument i.
 func (c *Ctx) claimOptions(cl *claiming, i int) (last types.StreamID, ok bool) {
 	cl.time = -1
 	for ok = true; ok && i < len(c.Args); i++ {
@@ -213,8 +212,9 @@ func xautoclaim(c *Ctx) {
 	c.claimFrom(&cl, from, count)
 }
 
-// claimFrom claims up to count entries from an ID on, looking at ten times as many at
-// most, and replies where to go on, the entries, and the IDs of those that are gone.
+// claimFrom implements XAUTOCLAIM. Starting at the given ID, it claims up to count pending entries and
+// examines at most 10*count. It replies with the next cursor, the entries, and the IDs of deleted
+// entries.
 func (c *Ctx) claimFrom(cl *claiming, from types.StreamID, count int64) {
 	c.Array(3)
 	at, n := len(c.Out), 0

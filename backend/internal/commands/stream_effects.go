@@ -1,8 +1,12 @@
 package commands
 
-import "holdfast/backend/internal/types"
+import (
+	"slices"
 
-// The words of what stream commands are propagated as.
+	"holdfast/backend/internal/types"
+)
+
+// Keywords of the commands that replicate stream changes.
 var (
 	wordEqual          = []byte("=")
 	wordXClaim         = []byte("XCLAIM")
@@ -15,12 +19,19 @@ var (
 	wordSetID          = []byte("SETID")
 	wordEntriesRead    = []byte("ENTRIESREAD")
 	wordCreateConsumer = []byte("CREATECONSUMER")
+	wordXAck           = []byte("XACK")
+	wordXAdd           = []byte("XADD")
+	wordXDel           = []byte("XDEL")
+	wordXTrim          = []byte("XTRIM")
+	wordXSetID         = []byte("XSETID")
+	wordMaxLen         = []byte("MAXLEN")
+	wordMaxDeletedID   = []byte("MAXDELETEDID")
 	wordZero           = []byte("0")
 )
 
-// propagateClaim propagates that an entry is pending as it is now. A replica that gets
-// it for an entry which its stream does not hold drops it from the group instead. id is
-// the entry's ID as it was given.
+// propagateClaim replicates the current state of a pending entry as XCLAIM. If the entry is no longer
+// in the stream, the replica removes it from the group instead. id is the entry's ID as the client
+// wrote it.
 func (c *Ctx) propagateClaim(key, group []byte, g types.Group, id []byte, p types.Pending) {
 	var time, count [types.MaxIntLen]byte
 	var last [types.MaxStreamIDLen]byte
@@ -30,7 +41,8 @@ func (c *Ctx) propagateClaim(key, group []byte, g types.Group, id []byte, p type
 		wordForce, wordJustID, wordLastID, g.LastID().Append(last[:0]))
 }
 
-// propagateGroup propagates how far a group has read, where no claim tells.
+// propagateGroup replicates a consumer group's last-delivered ID and read count as XGROUP SETID.
+// A replicated XCLAIM includes the ID, but not the count.
 func (c *Ctx) propagateGroup(key, group []byte, g types.Group) {
 	var last [types.MaxStreamIDLen]byte
 	var read [types.MaxIntLen]byte
@@ -38,7 +50,21 @@ func (c *Ctx) propagateGroup(key, group []byte, g types.Group) {
 		wordEntriesRead, types.AppendInt(read[:0], g.EntriesRead()))
 }
 
-// propagateConsumer propagates a consumer that no claim makes.
+// propagateConsumer replicates the creation of a consumer as XGROUP CREATECONSUMER. It is needed when
+// the command replicates no XCLAIM, which would create the consumer implicitly.
 func (c *Ctx) propagateConsumer(key, group, name []byte) {
 	c.Propagate(wordXGroup, wordCreateConsumer, key, group, name)
+}
+
+// propagateIDs replicates a command that ends in a list of IDs. It splits a long list into several
+// commands, and replicates nothing for an empty one.
+func (c *Ctx) propagateIDs(ids []types.StreamID, command ...[]byte) {
+	const perCommand = 1000
+	for part := range slices.Chunk(ids, perCommand) {
+		words := slices.Grow(slices.Clip(command), len(part))
+		for _, id := range part {
+			words = append(words, id.Append(nil))
+		}
+		c.Propagate(words...)
+	}
 }

@@ -5,25 +5,26 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// errNoGroup returns the error of commands for which key and group must be there.
+// errNoGroup returns the error for commands that require both the key and the group to exist.
 func errNoGroup(key, group []byte) string {
 	return "NOGROUP No such key '" + string(key) + "' or consumer group '" + string(group) + "'"
 }
 
-// errNoSuchGroup returns the error of XGROUP and XINFO, which look for the key first.
+// errNoSuchGroup returns the error for a missing consumer group in XGROUP and XINFO, which report a
+// missing key separately.
 func errNoSuchGroup(key, group []byte) string {
 	return "NOGROUP No such consumer group '" + string(group) + "' for key name '" + string(key) + "'"
 }
 
-// subcommandSyntax replies that a subcommand has the wrong arguments.
+// subcommandSyntax replies with the error for invalid subcommand arguments.
 func (c *Ctx) subcommandSyntax() {
 	const shown = 128
 	name := c.Args[1][:min(len(c.Args[1]), shown)]
 	c.Err("ERR unknown subcommand or wrong number of arguments for '" + string(name) + "'. Try " + upperName(c.Args[0]) + " HELP.")
 }
 
-// groupOptions reads the options of XGROUP CREATE and SETID. The stream may be missing,
-// to be made, where MKSTREAM was given.
+// groupOptions parses the options of XGROUP CREATE and SETID. The result "read" is the value of
+// ENTRIESREAD. The result "missing" is true if MKSTREAM was given, so that the stream need not exist.
 func (c *Ctx) groupOptions(create bool) (read int64, missing, ok bool) {
 	read = types.EntriesUnknown
 	for i := 5; i < len(c.Args); i++ {
@@ -47,8 +48,7 @@ func (c *Ctx) groupOptions(create bool) (read int64, missing, ok bool) {
 	return read, missing, true
 }
 
-// groupStream opens the stream whose group XGROUP is about, or replies that there is
-// none.
+// groupStream opens the stream of an XGROUP command, or replies with an error if it does not exist.
 func (c *Ctx) groupStream() (s store.StreamEdit, ok bool) {
 	s, ok, err := c.DB.EditStream(c.Args[2])
 	switch {
@@ -61,7 +61,8 @@ func (c *Ctx) groupStream() (s store.StreamEdit, ok bool) {
 	return s, ok
 }
 
-// groupOf is groupStream for what needs the group too.
+// groupOf opens the stream and the consumer group named in an XGROUP command. It replies with an error
+// if either does not exist.
 func (c *Ctx) groupOf() (s store.StreamEdit, g types.Group, ok bool) {
 	if s, ok = c.groupStream(); !ok {
 		return s, g, false
@@ -73,7 +74,8 @@ func (c *Ctx) groupOf() (s store.StreamEdit, g types.Group, ok bool) {
 	return s, g, ok
 }
 
-// groupChanged counts a change of a group and reports the event.
+// groupChanged records that the command has changed a consumer group, and sends the given keyspace
+// notification.
 func (c *Ctx) groupChanged(event string) {
 	c.Changed(1)
 	c.Notify(Stream, event, c.Args[2])
@@ -99,7 +101,7 @@ func xgroupCreate(c *Ctx) {
 }
 
 func (c *Ctx) createGroup(s *store.StreamEdit, read int64) (created bool) {
-	const most = 8 // words: an option may come twice, but not at will
+	const most = 8 // maximum argument count, which limits how often options may repeat
 	if len(c.Args) > most {
 		c.subcommandSyntax()
 		return false
@@ -147,7 +149,7 @@ func xgroupSetID(c *Ctx) {
 	c.groupChanged("xgroup-setid")
 }
 
-// xgroupDestroy wakes those who wait for the group, and will wait in vain.
+// xgroupDestroy deletes a group and wakes the clients blocked on it, which can no longer be served.
 func xgroupDestroy(c *Ctx) {
 	s, ok := c.groupStream()
 	if !ok {
@@ -175,7 +177,7 @@ func xgroupCreateConsumer(c *Ctx) {
 	c.Flag(created)
 }
 
-// consumer returns the consumer of this name, which is made if need be.
+// consumer returns the named consumer, creating it if necessary.
 func (c *Ctx) consumer(g types.Group, key, name []byte) (consumer types.Consumer, created bool) {
 	if consumer, found := g.Consumer(name); found {
 		return consumer, false
@@ -204,14 +206,14 @@ func xgroupDelConsumer(c *Ctx) {
 func xgroupHelp(c *Ctx) {
 	c.help(
 		"CREATE <key> <groupname> <id|$> [MKSTREAM] [ENTRIESREAD <n>]",
-		"    Make a group that reads what comes behind <id>; with MKSTREAM the stream too.",
+		"    Create a group that reads the entries after <id>. MKSTREAM also creates the stream.",
 		"CREATECONSUMER <key> <groupname> <consumer>",
-		"    Make a consumer in a group.",
+		"    Create a consumer in a group.",
 		"DELCONSUMER <key> <groupname> <consumer>",
-		"    Remove a consumer with all that is pending for it.",
+		"    Remove a consumer and its pending entries.",
 		"DESTROY <key> <groupname>",
 		"    Remove a group.",
 		"SETID <key> <groupname> <id|$> [ENTRIESREAD <n>]",
-		"    Let a group go on reading behind <id>.",
+		"    Set the last-delivered ID of a group.",
 	)
 }

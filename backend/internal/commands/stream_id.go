@@ -8,8 +8,8 @@ import (
 
 const errStreamID = "ERR Invalid stream ID specified as stream command argument"
 
-// readID reads an ID in which "-" and "+" stand for the least and the greatest there
-// is.
+// readID parses a stream ID. "-" and "+" mean the smallest and the largest possible ID. The last
+// parameter is the sequence number to use if the ID has none.
 func readID(word []byte, missing uint64) (id types.StreamID, ok bool) {
 	switch string(word) {
 	case "-":
@@ -20,7 +20,8 @@ func readID(word []byte, missing uint64) (id types.StreamID, ok bool) {
 	return types.ParseStreamID(word, missing)
 }
 
-// looseID is readID that replies an error.
+// looseID parses a stream ID, which may also be "-" or "+". It replies with an error if the ID is
+// invalid.
 func (c *Ctx) looseID(word []byte, missing uint64) (id types.StreamID, ok bool) {
 	if id, ok = readID(word, missing); !ok {
 		c.Err(errStreamID)
@@ -28,7 +29,8 @@ func (c *Ctx) looseID(word []byte, missing uint64) (id types.StreamID, ok bool) 
 	return id, ok
 }
 
-// strictID reads an ID, or replies an error.
+// strictID parses a stream ID, which must not be "-" or "+". It replies with an error if the ID is
+// invalid.
 func (c *Ctx) strictID(word []byte, missing uint64) (id types.StreamID, ok bool) {
 	if id, ok = types.ParseStreamID(word, missing); !ok {
 		c.Err(errStreamID)
@@ -36,18 +38,18 @@ func (c *Ctx) strictID(word []byte, missing uint64) (id types.StreamID, ok bool)
 	return id, ok
 }
 
-// strictIDs reads the IDs from argument i on.
-func (c *Ctx) strictIDs(i int) (all []types.StreamID, ok bool) {
-	all = make([]types.StreamID, len(c.Args)-i)
+// strictIDs parses a list of IDs as strictID does.
+func (c *Ctx) strictIDs(words [][]byte) (all []types.StreamID, ok bool) {
+	all = make([]types.StreamID, len(words))
 	for j := range all {
-		if all[j], ok = c.strictID(c.Args[i+j], 0); !ok {
+		if all[j], ok = c.strictID(words[j], 0); !ok {
 			return nil, false
 		}
 	}
 	return all, true
 }
 
-// lowID reads an ID at which an interval begins, after it if it is written "(1-1".
+// lowID parses the start of an ID range. A leading "(" makes it exclusive.
 func (c *Ctx) lowID(word []byte) (id types.StreamID, ok bool) {
 	if len(word) < 2 || word[0] != '(' {
 		return c.looseID(word, 0)
@@ -61,7 +63,7 @@ func (c *Ctx) lowID(word []byte) (id types.StreamID, ok bool) {
 	return id, ok
 }
 
-// highID reads an ID at which an interval ends, before it if it is written "(1-1".
+// highID parses the end of an ID range. A leading "(" makes it exclusive.
 func (c *Ctx) highID(word []byte) (id types.StreamID, ok bool) {
 	if len(word) < 2 || word[0] != '(' {
 		return c.looseID(word, math.MaxUint64)
@@ -75,7 +77,7 @@ func (c *Ctx) highID(word []byte) (id types.StreamID, ok bool) {
 	return id, ok
 }
 
-// streamID replies an ID.
+// streamID replies with an ID.
 func (c *Ctx) streamID(id types.StreamID) {
 	var text [types.MaxStreamIDLen]byte
 	c.Bulk(id.Append(text[:0]))

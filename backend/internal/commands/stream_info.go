@@ -2,7 +2,7 @@ package commands
 
 import "holdfast/backend/internal/types"
 
-// namedInt replies a name and an integer.
+// namedInt replies with a name and an integer.
 func (c *Ctx) namedInt(name string, n int64) {
 	c.BulkString(name)
 	c.Int(n)
@@ -13,7 +13,7 @@ func (c *Ctx) namedID(name string, id types.StreamID) {
 	c.streamID(id)
 }
 
-// infoStream opens the stream that XINFO is about, or replies an error.
+// infoStream opens the stream that XINFO is about, or replies with an error.
 func (c *Ctx) infoStream() (s types.Stream, ok bool) {
 	s, ok, err := c.DB.Stream(c.Args[2])
 	switch {
@@ -68,7 +68,7 @@ func xinfoGroups(c *Ctx) {
 	})
 }
 
-// groupProgress replies how far a group has read, as three pairs.
+// groupProgress replies with a group's read position as three name-value pairs.
 func (c *Ctx) groupProgress(s *types.Stream, g types.Group) {
 	c.namedID("last-delivered-id", g.LastID())
 	c.BulkString("entries-read")
@@ -77,7 +77,7 @@ func (c *Ctx) groupProgress(s *types.Stream, g types.Group) {
 	c.known(s.Lag(g))
 }
 
-// known replies an integer, or null if it is not known.
+// known replies with an integer, or null if it is not known.
 func (c *Ctx) known(n int64, ok bool) {
 	if ok {
 		c.Int(n)
@@ -119,9 +119,10 @@ func xinfoStream(c *Ctx) {
 	c.edge(&s, true)
 }
 
-// streamFacts replies what both forms of XINFO STREAM begin with: seven pairs. Of the
-// radix tree that is not there, keys are the nodes, and its nodes are the blocks of the
-// index and what it hangs from.
+// streamFacts replies with the seven pairs that both forms of XINFO STREAM start with. Holdfast's
+// streams have no radix tree, so radix-tree-keys reports the number of stream nodes (chunks of
+// entries), and radix-tree-nodes the number of blocks in the index of those nodes, plus one for its
+// root.
 func (c *Ctx) streamFacts(s *types.Stream) {
 	info := s.Info()
 	nodes, index := s.Nodes()
@@ -134,7 +135,7 @@ func (c *Ctx) streamFacts(s *types.Stream) {
 	c.namedID("recorded-first-entry-id", info.First)
 }
 
-// edge replies the first or the last entry, null if there is none.
+// edge replies with the first or the last entry, null if there is none.
 func (c *Ctx) edge(s *types.Stream, last bool) {
 	if e := s.Entries(types.StreamID{}, types.MaxStreamID, last); e.Next() {
 		c.streamEntry(&e)
@@ -143,7 +144,8 @@ func (c *Ctx) edge(s *types.Stream, last bool) {
 	}
 }
 
-// streamContent replies entries and groups, up to count of each kind, 0 for all.
+// streamContent replies with the entries and consumer groups for XINFO STREAM FULL. count limits the
+// number of entries and the length of each pending list; 0 means no limit.
 func (c *Ctx) streamContent(s *types.Stream, count int64) {
 	c.BulkString("entries")
 	c.streamEntries(s.Entries(types.StreamID{}, types.MaxStreamID, false), count)
@@ -205,10 +207,10 @@ func (c *Ctx) consumerContent(g types.Group, consumer types.Consumer, count int6
 func xinfoHelp(c *Ctx) {
 	c.help(
 		"CONSUMERS <key> <groupname>",
-		"    The consumers of a group.",
+		"    List the consumers of a group.",
 		"GROUPS <key>",
-		"    The groups of a stream.",
+		"    List the groups of a stream.",
 		"STREAM <key> [FULL [COUNT <count>]]",
-		"    The stream itself; in full with its entries, groups and what is pending.",
+		"    Describe the stream. FULL includes its entries, groups and pending entries.",
 	)
 }

@@ -14,7 +14,7 @@ func xack(c *Ctx) {
 		c.Int(0)
 		return
 	}
-	done, ok := c.strictIDs(3)
+	done, ok := c.strictIDs(c.Args[3:])
 	if !ok {
 		return
 	}
@@ -31,12 +31,12 @@ func xack(c *Ctx) {
 	c.Int(int64(n))
 }
 
-// pendingRange has the arguments of the long form of XPENDING.
+// pendingRange holds the arguments of the long form of XPENDING.
 type pendingRange struct {
 	from, to types.StreamID
 	count    int64
-	idle     int64  // ms at least; 0: whatever
-	consumer []byte // nil: all
+	idle     int64  // minimum idle time in ms; 0: no minimum
+	consumer []byte // consumer whose entries to list; nil means all consumers
 }
 
 func xpending(c *Ctx) {
@@ -70,7 +70,7 @@ func xpending(c *Ctx) {
 	}
 }
 
-// pendingRange reads [IDLE ms] start end count [consumer] after the group.
+// pendingRange parses [IDLE ms] start end count [consumer] after the group.
 func (c *Ctx) pendingRange() (r pendingRange, ok bool) {
 	i := 3
 	if is(c.Args[i], "idle") {
@@ -97,7 +97,8 @@ func (c *Ctx) pendingRange() (r pendingRange, ok bool) {
 	return r, true
 }
 
-// pendingSummary replies how much is pending, from where to where, and for whom.
+// pendingSummary replies with the number of pending entries, their lowest and highest ID, and the count
+// per consumer.
 func (c *Ctx) pendingSummary(g types.Group) {
 	c.Array(4)
 	c.Int(int64(g.Pending()))
@@ -124,7 +125,7 @@ func (c *Ctx) pendingSummary(g types.Group) {
 	c.arrayAt(at, n)
 }
 
-// pendingIn replies what is pending in a range.
+// pendingIn replies with the pending entries in a range.
 func (c *Ctx) pendingIn(g types.Group, r *pendingRange) {
 	at, n := len(c.Out), 0
 	visit := func(p types.Pending) bool {

@@ -2,8 +2,8 @@ package commands
 
 import "holdfast/backend/internal/types"
 
-// read is XREAD, or XREADGROUP. What the latter changes is propagated as claims; a read
-// itself never is.
+// read implements XREAD and XREADGROUP. The changes made by XREADGROUP are replicated as XCLAIM and
+// XGROUP; the read itself is never replicated.
 func (c *Ctx) read(group bool) {
 	r, ok := c.reading(group)
 	if !ok || !c.readFrom(&r) {
@@ -28,8 +28,8 @@ func (c *Ctx) read(group bool) {
 	}
 }
 
-// readStream replies what lies after the ID in a stream, and nothing if there is
-// nothing.
+// readStream replies with the entries of stream i after the requested ID. It writes nothing if there
+// are none.
 func (c *Ctx) readStream(r *reading, i int) bool {
 	s, ok, _ := c.DB.Stream(r.keys[i])
 	if !ok {
@@ -44,7 +44,7 @@ func (c *Ctx) readStream(r *reading, i int) bool {
 	return true
 }
 
-// streamHead replies the key whose entries follow.
+// streamHead begins one stream's part of an XREAD or XREADGROUP reply by writing the stream's key.
 func (c *Ctx) streamHead(key []byte) {
 	if c.Proto < 3 {
 		c.Array(2)
@@ -52,8 +52,8 @@ func (c *Ctx) streamHead(key []byte) {
 	c.Bulk(key)
 }
 
-// readGroup is readStream for a consumer: new entries, or those that are pending for
-// it.
+// readGroup serves XREADGROUP for stream i: it replies with new entries for the ID ">", and otherwise
+// with the consumer's pending entries. It reports whether it wrote a reply.
 func (c *Ctx) readGroup(r *reading, i int) (served bool) {
 	key := r.keys[i]
 	s, ok, _ := c.DB.EditStream(key)
@@ -70,7 +70,6 @@ func (c *Ctx) readGroup(r *reading, i int) (served bool) {
 	if r.ids[i] != types.MaxStreamID {
 		c.streamHead(key)
 		c.readPending(r, &s.Stream, g, consumer, r.ids[i])
-		c.Changed(1)
 		return true
 	}
 	if last, ok := s.Edge(true); !ok || !g.LastID().Less(last) {
@@ -82,8 +81,8 @@ func (c *Ctx) readGroup(r *reading, i int) (served bool) {
 	return true
 }
 
-// readNew replies what lies after the group's last entry, and makes it pending for
-// the consumer.
+// readNew replies with the entries after the group's last-delivered ID and marks them pending for the
+// consumer.
 func (c *Ctx) readNew(r *reading, key []byte, s *types.Stream, g types.Group, consumer types.Consumer) {
 	from, _ := g.LastID().Next()
 	at, n := len(c.Out), 0
@@ -100,13 +99,13 @@ func (c *Ctx) readNew(r *reading, key []byte, s *types.Stream, g types.Group, co
 		c.propagateClaim(key, r.group, g, e.ID.Append(text[:0]), p)
 	}
 	c.arrayAt(at, n)
-	if n > 0 && r.noAck {
+	if n > 0 {
 		c.propagateGroup(key, r.group, g)
 	}
 }
 
-// readPending replies what is pending for the consumer after an ID, which counts as
-// another delivery. Of entries that are gone only the ID is left.
+// readPending replies with the consumer's pending entries after an ID, which counts as another
+// delivery. For a deleted entry it returns only the ID.
 func (c *Ctx) readPending(r *reading, s *types.Stream, g types.Group, consumer types.Consumer, behind types.StreamID) {
 	from, _ := behind.Next()
 	at, n := len(c.Out), 0
@@ -128,8 +127,8 @@ func (c *Ctx) readPending(r *reading, s *types.Stream, g types.Group, consumer t
 	c.arrayAt(at, n)
 }
 
-// waitToRead waits for entries after the IDs; the end of a stream is where it is now.
-// XREADGROUP also wants to hear that a key or a group is gone.
+// waitToRead blocks until there are entries after the IDs, resolving "$" to the stream's current last
+// ID. XREADGROUP is also woken when a key or group is deleted.
 func (c *Ctx) waitToRead(r *reading) {
 	if c.CanWait {
 		for i, word := range r.words {

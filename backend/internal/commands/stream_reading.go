@@ -6,20 +6,20 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// reading has the arguments of XREAD and XREADGROUP.
+// reading holds the arguments of XREAD and XREADGROUP.
 type reading struct {
 	keys   [][]byte
-	words  [][]byte         // of the IDs, one for each key
-	ids    []types.StreamID // what is read lies after these; the greatest: what no consumer was given yet
-	count  int64            // of each stream; 0: all
+	words  [][]byte         // ID arguments, one per key
+	ids    []types.StreamID // read after these IDs; the maximum ID means ">" (undelivered entries)
+	count  int64            // maximum entries per stream; 0: all
 	blocks bool
 	until  int64
 
-	group, consumer []byte // nil: XREAD
+	group, consumer []byte // names given in the GROUP option; nil for XREAD
 	noAck           bool
 }
 
-// reading reads the arguments up to the IDs.
+// reading parses the options and keys of XREAD or XREADGROUP. The IDs are parsed later, by readFrom.
 func (c *Ctx) reading(group bool) (r reading, ok bool) {
 	i := 1
 	for ; i < len(c.Args) && r.keys == nil; i++ {
@@ -85,12 +85,8 @@ func (c *Ctx) split(r *reading, i int, group bool) bool {
 	return true
 }
 
-// blockTime reads argument i, ms, as the moment at which they are over; 0 is never.
+// blockTime parses argument i as a timeout in ms and returns the deadline; 0 means none.
 func (c *Ctx) blockTime(i int) (until int64, ok bool) {
-	if c.InScript {
-		c.Err("ERR " + string(c.Args[0]) + " command is not allowed with BLOCK option from scripts")
-		return 0, false
-	}
 	ms, ok := c.integerIn(i, math.MinInt64, math.MaxInt64, "ERR timeout is not an integer or out of range")
 	switch {
 	case !ok:
@@ -106,8 +102,7 @@ func (c *Ctx) blockTime(i int) (until int64, ok bool) {
 	return ms, ok
 }
 
-// readFrom finds out after which IDs to read, and that the streams and groups are
-// what they should be.
+// readFrom resolves the IDs after which to read, and validates the streams and groups.
 func (c *Ctx) readFrom(r *reading) bool {
 	r.ids = make([]types.StreamID, len(r.keys))
 	for i, key := range r.keys {
@@ -126,13 +121,16 @@ func (c *Ctx) readFrom(r *reading) bool {
 		}
 		ok := true
 		switch word := string(r.words[i]); {
-		case word == "$" && r.group != nil:
-			c.Err("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
-				"specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
+		case (word == "$" || word == "+") && r.group != nil:
+			c.Err("ERR The " + word + " ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
+				"specifying a proper ID, or use the > ID to get new messages. The " + word + " ID would just return an empty result set.")
 			return false
 		case word == "$" && found:
 			r.ids[i] = s.Info().Last
-		case word == "$":
+		case word == "+" && found && s.Len() > 0:
+			last, _ := s.Edge(true)
+			r.ids[i], _ = last.Prev()
+		case word == "$", word == "+":
 		case word == ">" && r.group == nil:
 			c.Err("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
 			return false

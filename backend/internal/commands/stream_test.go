@@ -45,7 +45,7 @@ func TestStreamEffectsAndEvents(t *testing.T) {
 		XGROUP SETID s g 0 => OK | = | xgroup-setid s
 		XGROUP CREATECONSUMER s g c => :1 | = | xgroup-createconsumer s
 		XGROUP CREATECONSUMER s g c => :0 | |
-		XREADGROUP GROUP g c STREAMS s > => [[s [[1800000000000-9 [f v]]]]] | XCLAIM s g c 0 1800000000000-9 @ 1800000000000-9 |
+		XREADGROUP GROUP g c STREAMS s > => [[s [[1800000000000-9 [f v]]]]] | XCLAIM s g c 0 1800000000000-9 @ 1800000000000-9; XGROUP SETID s g 1800000000000-9 ENTRIESREAD 6 |
 		XREADGROUP GROUP g c STREAMS s > => nil-array | |
 		XREADGROUP GROUP g c STREAMS s 0 => [[s [[1800000000000-9 [f v]]]]] | |
 		XREADGROUP GROUP g d NOACK STREAMS s > => nil-array | XGROUP CREATECONSUMER s g d | xgroup-createconsumer s

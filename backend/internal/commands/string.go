@@ -6,6 +6,9 @@ var stringRows = []Row{
 	{"append", appendTo},
 	{"decr", decr},
 	{"decrby", decrby},
+	{"delex", delex},
+	{"delifeq", delifeq},
+	{"digest", stringDigest},
 	{"get", get},
 	{"getdel", getdel},
 	{"getex", getex},
@@ -14,9 +17,11 @@ var stringRows = []Row{
 	{"incr", incr},
 	{"incrby", incrby},
 	{"incrbyfloat", incrbyfloat},
+	{"increx", increx},
 	{"lcs", lcs},
 	{"mget", mget},
 	{"mset", mset},
+	{"msetex", msetex},
 	{"msetnx", msetnx},
 	{"psetex", psetex},
 	{"set", set},
@@ -27,7 +32,7 @@ var stringRows = []Row{
 	{"substr", getrange},
 }
 
-// The commands that others are propagated as.
+// Keywords of the commands that are replicated in place of the original request.
 var (
 	wordDel       = []byte("DEL")
 	wordKeepTTL   = []byte("KEEPTTL")
@@ -38,15 +43,16 @@ var (
 	wordUnlink    = []byte("UNLINK")
 )
 
-// replyString replies the string that a key holds, or null. It reports whether
-// there is one, and whether the command may go on: false after an error.
-func (c *Ctx) replyString(key []byte) (found, ok bool) {
-	value, found, err := c.DB.Get(key)
+// replyString replies with the string at key, or null. found reports whether the key exists; ok is
+// false after an error. The splice parameter is the size of the largest string that the reply may
+// reference in the store instead of copying. Callers that are about to overwrite the key pass 0.
+func (c *Ctx) replyString(key []byte, splice int) (found, ok bool) {
+	value, pin, found, err := c.DB.GetPinned(key, splice)
 	switch {
 	case c.failed(err):
 		return false, false
 	case found:
-		c.Bulk(value)
+		c.bulkPinned(value, pin)
 		if c.CutShort() {
 			return false, false
 		}
@@ -56,8 +62,8 @@ func (c *Ctx) replyString(key []byte) (found, ok bool) {
 	return found, true
 }
 
-// setString stores a string and reports it, unless the store is full; then the
-// error stands in place of what was replied since at.
+// setString stores a string and sends the keyspace event. If the store is full, an error replaces the
+// reply in c.Out[at:].
 func (c *Ctx) setString(key, value []byte, expire int64, event string, at int) bool {
 	if err := c.DB.Set(key, value, expire); err != nil {
 		c.Out = c.Out[:at]
@@ -69,13 +75,13 @@ func (c *Ctx) setString(key, value []byte, expire int64, event string, at int) b
 	return true
 }
 
-func get(c *Ctx) { c.replyString(c.Args[1]) }
+func get(c *Ctx) { c.replyString(c.Args[1], c.Splices.Room()) }
 
 func mget(c *Ctx) {
 	c.Array(len(c.Args) - 1)
 	for _, key := range c.Args[1:] {
-		if value, ok, err := c.DB.Get(key); ok && err == nil {
-			c.Bulk(value)
+		if value, pin, ok, err := c.DB.GetPinned(key, c.Splices.Room()); ok && err == nil {
+			c.bulkPinned(value, pin)
 		} else {
 			c.Null()
 		}
@@ -84,7 +90,7 @@ func mget(c *Ctx) {
 
 func getdel(c *Ctx) {
 	key := c.Args[1]
-	if found, _ := c.replyString(key); !found {
+	if found, _ := c.replyString(key, c.Splices.Room()); !found {
 		return
 	}
 	c.DB.Delete(key)
@@ -95,7 +101,7 @@ func getdel(c *Ctx) {
 
 func getset(c *Ctx) {
 	at := len(c.Out)
-	if _, ok := c.replyString(c.Args[1]); !ok {
+	if _, ok := c.replyString(c.Args[1], 0); !ok {
 		return
 	}
 	if c.setString(c.Args[1], c.Args[2], store.NoExpire, "set", at) {
@@ -125,9 +131,8 @@ func msetnx(c *Ctx) {
 	}
 }
 
-// setPairs stores the keys and values after the command's name. When the store
-// is full in the middle, what was stored stays, and is propagated as such: the
-// request as a whole would not be repeated faithfully.
+// setPairs stores the request's key-value pairs. If the store fills up midway, the pairs already stored
+// remain and only they are replicated, since the whole request would give a replica different data.
 func (c *Ctx) setPairs() bool {
 	if len(c.Args)%2 == 0 {
 		c.wrongArity()

@@ -28,7 +28,8 @@ func decrby(c *Ctx) {
 	}
 }
 
-// add adds to the integer that a key holds, 0 if there is none.
+// add increments the integer stored at the request's key and replies with the result. A missing key
+// counts as 0.
 func (c *Ctx) add(by int64) {
 	s, found, err := c.DB.EditString(c.Args[1])
 	if c.failed(err) {
@@ -55,8 +56,8 @@ func (c *Ctx) add(by int64) {
 	c.Int(old + by)
 }
 
-// incrbyfloat is propagated as the SET of its result: another machine's floating point
-// might print another one.
+// incrbyfloat is replicated as a SET of its result, because floating-point results may differ between
+// machines.
 func incrbyfloat(c *Ctx) {
 	key := c.Args[1]
 	text, found, err := c.DB.Old(key)

@@ -1,6 +1,6 @@
 package commands
 
-// lcsOptions are those of LCS.
+// lcsOptions holds the options of LCS.
 type lcsOptions struct {
 	length   bool
 	index    bool
@@ -8,8 +8,8 @@ type lcsOptions struct {
 	minMatch int64
 }
 
-// lcs replies the longest common subsequence of two strings. It takes time and memory
-// in proportion to the product of their lengths.
+// lcs replies with the longest common subsequence of two strings. It takes time and memory in
+// proportion to the product of their lengths.
 func lcs(c *Ctx) {
 	first, ok := c.lcsString(1)
 	if !ok {
@@ -41,7 +41,7 @@ func lcs(c *Ctx) {
 	}
 }
 
-// lcsString copies a string out of the store: looking the other one up may change it.
+// lcsString copies a string out of the store, because looking up the other key may modify the store.
 func (c *Ctx) lcsString(i int) ([]byte, bool) {
 	value, _, err := c.DB.Get(c.Args[i])
 	if err != nil {
@@ -80,7 +80,7 @@ func (c *Ctx) lcsOptions() (o lcsOptions, ok bool) {
 	return o, true
 }
 
-// lcsIndex replies where the matches are, the last one first.
+// lcsIndex replies with the positions of the matches, last match first.
 func (c *Ctx) lcsIndex(t *lcsTable, o lcsOptions) {
 	c.Map(2)
 	c.BulkString("matches")

@@ -1,7 +1,7 @@
 package commands
 
-// fits replies an error unless a string of n bytes may exist. What a master decided is
-// not judged again.
+// fits reports whether a string of n bytes is allowed, and replies with an error if not. Commands from
+// the master are not checked.
 func (c *Ctx) fits(n int64) bool {
 	if !c.Replaying && (n > c.Options.StringMax || n < 0) {
 		c.Err("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
@@ -62,7 +62,7 @@ func setrange(c *Ctx) {
 	c.Int(int64(n))
 }
 
-// getrange is GETRANGE, and SUBSTR, as it once was called.
+// getrange implements GETRANGE and its old name, SUBSTR.
 func getrange(c *Ctx) {
 	first, last, ok := c.integers(2)
 	if !ok {
@@ -76,8 +76,9 @@ func getrange(c *Ctx) {
 	c.Bulk(value[start:end])
 }
 
-// clampedSpan is span as strings have it: an end before the beginning means the first
-// element, unless both ends are counted from after in the wrong order.
+// clampedSpan converts GETRANGE's inclusive indexes to the half-open range [start, end) in a string of
+// n bytes. Negative indexes count from the end. A last index before the start of the string is clamped
+// to the first byte, unless both indexes are negative and first > last.
 func clampedSpan(first, last int64, n int) (start, end int) {
 	if first < 0 && last < 0 && first > last {
 		return 0, 0

@@ -7,25 +7,37 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// setOptions are the options of SET and GETEX.
+// setOptions are the options of SET, MSETEX and GETEX.
 type setOptions struct {
-	nx, xx  bool // only if the key is not there, or is
-	get     bool // reply what was there
+	nx, xx  bool // set only if the key is missing (NX) or exists (XX)
+	get     bool // reply with the old value
 	keepTTL bool
-	persist bool // GETEX: take the expiry away
+	persist bool // GETEX: remove the expiry
 	until   moment
+
+	comparison comparison
+	operand    int // index of the argument that the comparison uses
 }
 
-// moment names the argument that is an expiry, and how to read it.
+// setSyntax selects the command whose options are parsed. All accept EX, PX, EXAT and PXAT.
+type setSyntax uint8
+
+const (
+	forSet    setSyntax = iota // also NX, XX, KEEPTTL, GET and the comparisons
+	forMsetex                  // also NX, XX and KEEPTTL
+	forGetex                   // also PERSIST
+)
+
+// moment identifies an expiry argument and its format.
 type moment struct {
-	arg      int // 0: there is none
+	arg      int // argument index; 0: no expiry given
 	seconds  bool
-	relative bool // to now
+	relative bool // relative to the current time
 }
 
-// setOptions reads the options from argument i on. Those of GETEX are PERSIST and the
-// expiries, those of SET all the others.
-func (c *Ctx) setOptions(i int, getex bool) (o setOptions, ok bool) {
+// setOptions parses the options that start at argument i.
+func (c *Ctx) setOptions(i int, syntax setSyntax) (o setOptions, ok bool) {
+	getex := syntax == forGetex
 	for ; i < len(c.Args); i++ {
 		arg, more := c.Args[i], i+1 < len(c.Args)
 		m, timed := expiryWord(arg)
@@ -35,7 +47,7 @@ func (c *Ctx) setOptions(i int, getex bool) (o setOptions, ok bool) {
 			o.nx = true
 		case !getex && !o.nx && is(arg, "xx"):
 			o.xx = true
-		case !getex && is(arg, "get"):
+		case syntax == forSet && is(arg, "get"):
 			o.get = true
 		case !getex && o.until.arg == 0 && is(arg, "keepttl"):
 			o.keepTTL = true
@@ -45,6 +57,9 @@ func (c *Ctx) setOptions(i int, getex bool) (o setOptions, ok bool) {
 			i++
 			o.until = m
 			o.until.arg = i
+		case syntax == forSet && more && o.accepts(comparisonNamed(arg)):
+			i++
+			o.comparison, o.operand = comparisonNamed(arg), i
 		default:
 			c.Err(errSyntax)
 			return o, false
@@ -53,8 +68,22 @@ func (c *Ctx) setOptions(i int, getex bool) (o setOptions, ok bool) {
 	return o, true
 }
 
-// fits reports whether an expiry may follow the one that was read before: the same
-// word may come again, and the last one counts.
+// accepts reports whether the comparison next may follow the options parsed so far. It may repeat an
+// earlier comparison, but cannot follow a different condition.
+func (o *setOptions) accepts(next comparison) bool {
+	return next != noComparison && !o.nx && !o.xx && (o.comparison == noComparison || o.comparison == next)
+}
+
+// expiryToSet returns the expiry that o asks for, in the form that DB.Set takes.
+func (c *Ctx) expiryToSet(o *setOptions) (expire int64, ok bool) {
+	if o.keepTTL {
+		return store.KeepExpire, true
+	}
+	return c.moment(o.until)
+}
+
+// fits reports whether the expiry option next may follow m in one request. An option such as EX may be
+// repeated, and its last value counts, but different expiry options cannot be combined.
 func (m moment) fits(next moment) bool {
 	return m.arg == 0 || m.seconds == next.seconds && m.relative == next.relative
 }
@@ -73,8 +102,8 @@ func expiryWord(arg []byte) (m moment, ok bool) {
 	return m, false
 }
 
-// moment reads an expiry as Unix ms, 0 when there is none. It must lie after the
-// epoch, but may lie in the past.
+// moment parses the expiry argument that m describes and returns it as Unix time in ms, or 0 if the
+// request has none. The argument must be positive, but an absolute time may lie in the past.
 func (c *Ctx) moment(m moment) (ms int64, ok bool) {
 	if m.arg == 0 {
 		return 0, true
@@ -108,59 +137,57 @@ func set(c *Ctx) {
 		}
 		return
 	}
-	o, ok := c.setOptions(3, false)
+	o, ok := c.setOptions(3, forSet)
 	if !ok {
 		return
 	}
-	until, ok := c.moment(o.until)
+	expire, ok := c.expiryToSet(&o)
 	if !ok {
 		return
 	}
 	key, at := c.Args[1], len(c.Out)
 	if o.get {
-		if _, ok := c.replyString(key); !ok {
+		if _, ok := c.replyString(key, 0); !ok {
 			return
 		}
 	}
-	if (o.nx || o.xx) && c.DB.Has(key) == o.nx {
-		if !o.get {
-			c.Null()
-		}
-		return
+	passes, problem := c.maySet(key, &o)
+	switch {
+	case problem != "":
+		c.Out = c.Out[:at]
+		c.Err(problem)
+	case !passes && !o.get:
+		c.Null()
+	case passes && c.setString(key, c.Args[2], expire, "set", at):
+		c.finishSet(&o, expire)
 	}
-	expire := until
-	if o.keepTTL {
-		expire = store.KeepExpire
-	}
-	if !c.setString(key, c.Args[2], expire, "set", at) {
-		return
-	}
+}
+
+// finishSet completes a SET that has stored its value. Replicas get the request with an absolute
+// expiry, and without GET or a comparison.
+func (c *Ctx) finishSet(o *setOptions, expire int64) {
 	if !o.get {
 		c.OK()
 	}
-	c.propagateSet(o, until)
-}
-
-// propagateSet says what SET has done: the moment of expiry is absolute, and nothing is
-// asked for.
-func (c *Ctx) propagateSet(o setOptions, until int64) {
-	key, value := c.Args[1], c.Args[2]
-	switch {
-	case o.until.arg != 0:
-		c.Notify(Generic, "expire", key)
-		if o.get || o.until.seconds || o.until.relative {
-			c.propagateExpiring(key, value, until)
-		}
-	case o.get && o.keepTTL:
-		c.Propagate(wordSet, key, value, wordKeepTTL)
-	case o.get:
-		c.Propagate(wordSet, key, value)
+	if o.until.arg != 0 {
+		c.Notify(Generic, "expire", c.Args[1])
+	}
+	if o.get || o.comparison != noComparison || o.until.seconds || o.until.relative {
+		c.propagateString(c.Args[1], c.Args[2], expire)
 	}
 }
 
-func (c *Ctx) propagateExpiring(key, value []byte, until int64) {
-	var digits [types.MaxIntLen]byte
-	c.Propagate(wordSet, key, value, wordPXAT, types.AppendInt(digits[:0], until))
+// propagateString replicates a call of DB.Set as an unconditional SET.
+func (c *Ctx) propagateString(key, value []byte, expire int64) {
+	switch expire {
+	case store.NoExpire:
+		c.Propagate(wordSet, key, value)
+	case store.KeepExpire:
+		c.Propagate(wordSet, key, value, wordKeepTTL)
+	default:
+		var digits [types.MaxIntLen]byte
+		c.Propagate(wordSet, key, value, wordPXAT, types.AppendInt(digits[:0], expire))
+	}
 }
 
 func setnx(c *Ctx) {
@@ -184,17 +211,17 @@ func (c *Ctx) setExpiring(m moment) {
 	}
 	c.OK()
 	c.Notify(Generic, "expire", c.Args[1])
-	c.propagateExpiring(c.Args[1], c.Args[3], until)
+	c.propagateString(c.Args[1], c.Args[3], until)
 }
 
-// getex is GET that also changes the expiry; only that is propagated.
+// getex implements GETEX. Only the change of expiry is replicated.
 func getex(c *Ctx) {
-	o, ok := c.setOptions(2, true)
+	o, ok := c.setOptions(2, forGetex)
 	if !ok {
 		return
 	}
 	key, at := c.Args[1], len(c.Out)
-	if found, _ := c.replyString(key); !found {
+	if found, _ := c.replyString(key, 0); !found {
 		return
 	}
 	reply := c.Out

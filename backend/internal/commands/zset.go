@@ -43,7 +43,8 @@ var zsetRows = []Row{
 	{"zintercard", zintercard},
 }
 
-// zsetChanged finishes an edit with n changes.
+// zsetChanged finishes editing the sorted set z. If n, the number of changed members, is positive, it
+// counts the changes and sends the keyspace event.
 func (c *Ctx) zsetChanged(z *store.ZSetEdit, key []byte, event string, n int) {
 	gone := z.Done(n > 0)
 	if n > 0 {
@@ -80,7 +81,7 @@ func zcard(c *Ctx) {
 	}
 }
 
-// memberScore replies the score of a member, null if there is none.
+// memberScore replies with the score of a member, null if there is none.
 func (c *Ctx) memberScore(z *types.ZSet, found bool, member []byte) {
 	if found {
 		if score, ok := z.Score(member); ok {
@@ -109,7 +110,7 @@ func zmscore(c *Ctx) {
 	}
 }
 
-// rank is ZRANK and ZREVRANK.
+// rank implements ZRANK and ZREVRANK.
 func (c *Ctx) rank(reverse bool) {
 	withScore := len(c.Args) == 4
 	switch {
@@ -186,17 +187,21 @@ func zrandmember(c *Ctx) {
 
 func zscan(c *Ctx) {
 	z, found, err := c.DB.ZSet(c.Args[1])
-	s, ok := c.scanningValue(found, err)
+	s, ok := c.scanningValue(store.ZSet, found, err)
 	if !ok {
 		return
 	}
 	at, n := len(c.Out), 0
 	var text [types.MaxDoubleLen]byte
 	next := z.Scan(s.position, s.count, func(member []byte, score float64) {
-		if s.wants(member) {
-			c.Bulk(member)
+		if !s.wants(member) {
+			return
+		}
+		c.Bulk(member)
+		n++
+		if !s.namesOnly {
 			c.Bulk(types.AppendDouble(text[:0], score))
-			n += 2
+			n++
 		}
 	})
 	c.scannedAt(at, next, n)

@@ -6,14 +6,14 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// adding is how ZADD adds.
+// adding holds the options of ZADD.
 type adding struct {
 	nx, xx, gt, lt bool
-	changed        bool // CH: reply how many changed, not only how many are new
+	changed        bool // CH: count updated members as well as new ones
 	incr           bool
 }
 
-// option reads one word, false if it is no option.
+// option parses one option. It returns false if word is not an option.
 func (a *adding) option(word []byte) bool {
 	switch {
 	case is(word, "nx"):
@@ -34,7 +34,7 @@ func (a *adding) option(word []byte) bool {
 	return true
 }
 
-// conflict returns what is wrong with the options for n pairs, "" if nothing is.
+// conflict returns the error for an invalid combination of options and argument count, or "".
 func (a *adding) conflict(words int) string {
 	switch {
 	case words == 0 || words%2 != 0:
@@ -62,7 +62,7 @@ func zadd(c *Ctx) {
 	c.addPairs(a, c.Args[i:])
 }
 
-// zincrby takes an option of ZADD for one, as Redis does, and then misses the rest.
+// zincrby implements ZINCRBY. As in Redis, an increment that spells a ZADD option is a syntax error.
 func zincrby(c *Ctx) {
 	var a adding
 	if a.option(c.Args[2]) {
@@ -72,8 +72,8 @@ func zincrby(c *Ctx) {
 	c.addPairs(adding{incr: true}, c.Args[2:])
 }
 
-// addPairs adds score member… to the key's sorted set. Every score is read before
-// the first one is added.
+// addPairs adds score-member pairs to the key's sorted set. It validates all scores first, so that an
+// invalid score changes nothing.
 func (c *Ctx) addPairs(a adding, pairs [][]byte) {
 	for i := 0; i < len(pairs); i += 2 {
 		if _, ok := types.ParseFloat(pairs[i]); !ok {
@@ -113,8 +113,8 @@ func (a *adding) event() string {
 	return "zadd"
 }
 
-// tally counts what adding did. processed counts what no option held back, changed
-// or not; score is the last one set.
+// tally counts the results of a ZADD. processed counts the members that no option excluded, whether
+// changed or not; score is the last score set.
 type tally struct {
 	added, updated, processed int
 	score                     float64
@@ -122,7 +122,7 @@ type tally struct {
 }
 
 func (t *tally) add(z *types.ZSet, a adding, member []byte, score float64) {
-	if !a.nx && !a.xx && !a.gt && !a.lt && !a.incr { // the common case looks up once
+	if !a.nx && !a.xx && !a.gt && !a.lt && !a.incr { // the common case needs only one lookup
 		old, existed := z.Put(member, score)
 		t.count(existed, old, score)
 		return

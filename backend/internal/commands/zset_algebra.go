@@ -8,8 +8,8 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// zoperand is one input of an operation on sorted sets: a sorted set, a set, whose
-// members all have the score 1, or nothing.
+// zoperand is one input of ZUNION, ZINTER or ZDIFF: a sorted set, a plain set (whose members all count
+// as having score 1), or a missing key.
 type zoperand struct {
 	kind   store.Type // ZSet, Set or None
 	zset   types.ZSet
@@ -39,8 +39,8 @@ func (o *zoperand) score(member []byte) (score float64, ok bool) {
 	return 0, false
 }
 
-// each visits the members with their scores. An operand must not be asked for a score
-// while it is visited: looking up may move a table along under the visit.
+// each visits the members and their scores. The operand must not be queried during the iteration,
+// because a lookup may advance an incremental rehash.
 func (o *zoperand) each(visit func(member []byte, score float64) bool) {
 	switch o.kind {
 	case store.ZSet:
@@ -58,7 +58,7 @@ func weighted(score, weight float64) float64 {
 	return 0
 }
 
-// aggregate is how scores of one member in several inputs become one.
+// aggregate is the AGGREGATE mode, which combines a member's scores from several inputs.
 type aggregate uint8
 
 const (
@@ -67,8 +67,9 @@ const (
 	aggregateMax
 )
 
-// of joins two scores. The second may be NaN (an infinity with weight 0), which the
-// order of the comparisons leaves out, as in Redis; opposite infinities add up to 0.
+// of combines the scores x and y by SUM, MIN or MAX. y may be NaN (an infinite score with weight 0),
+// in which case MIN and MAX return x, as in Redis. A sum that is NaN, such as that of opposite
+// infinities, becomes 0.
 func (a aggregate) of(x, y float64) float64 {
 	switch {
 	case a == aggregateSum && !math.IsNaN(x+y):
@@ -81,7 +82,7 @@ func (a aggregate) of(x, y float64) float64 {
 	return x
 }
 
-// combination has the arguments of ZUNION, ZINTER and ZDIFF, with STORE or without.
+// combination holds the arguments of ZUNION, ZINTER and ZDIFF, with STORE or without.
 type combination struct {
 	ops       []zoperand
 	aggregate aggregate
@@ -89,7 +90,7 @@ type combination struct {
 	limit     int64
 }
 
-// combiner computes one of the three; visit returns false to stop.
+// combiner computes a union, intersection or difference.
 type combiner struct {
 	run      func(c *Ctx, q *combination) types.ZSet
 	weighing bool // takes WEIGHTS and AGGREGATE
@@ -101,7 +102,7 @@ var (
 	zsubtract  = combiner{differenceOf, false}
 )
 
-// combination reads numkeys key… and the options from argument i on.
+// combination parses numkeys key… and the options starting at argument i.
 func (c *Ctx) combination(i int, weighing, scores, limit bool) (q combination, ok bool) {
 	n, ok := c.integer(i)
 	switch {
@@ -144,7 +145,7 @@ func (c *Ctx) combination(i int, weighing, scores, limit bool) (q combination, o
 	return q, true
 }
 
-// zoperands opens the inputs, or replies that one is neither a sorted set nor a set.
+// zoperands opens the inputs, or replies with an error if one is neither a sorted set nor a set.
 func (c *Ctx) zoperands(keys [][]byte) (ops []zoperand, ok bool) {
 	ops = make([]zoperand, len(keys))
 	for i, key := range keys {
@@ -187,7 +188,7 @@ func (c *Ctx) aggregate(i int) (a aggregate, ok bool) {
 	return a, false
 }
 
-// combine replies the result of a combination.
+// combine replies with the result of ZUNION, ZINTER or ZDIFF.
 func (c *Ctx) combine(how combiner) {
 	q, ok := c.combination(1, how.weighing, true, false)
 	if !ok || !c.affordsCombination(&q) {
@@ -198,7 +199,8 @@ func (c *Ctx) combine(how combiner) {
 	result.Free()
 }
 
-// combineStore stores the result of a combination under the first key.
+// combineStore implements ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE. It stores the result in the key
+// named by argument 1.
 func (c *Ctx) combineStore(how combiner, event string) {
 	q, ok := c.combination(2, how.weighing, false, false)
 	if !ok || !c.affordsCombination(&q) {
@@ -208,8 +210,9 @@ func (c *Ctx) combineStore(how combiner, event string) {
 	c.storeZSet(&result, event)
 }
 
-// affordsCombination asks for a result that has all that its inputs have. What was a member
-// of a set takes more in a sorted set.
+// affordsCombination reports whether there is memory for a result that contains all members of all
+// inputs. It asks for three times the size of the inputs, because a member of a plain set takes more
+// memory in a sorted set.
 func (c *Ctx) affordsCombination(q *combination) bool {
 	const times = 3
 	if c.plenty(times) {
@@ -261,8 +264,8 @@ func intersectionOf(c *Ctx, q *combination) types.ZSet {
 	return result
 }
 
-// intersect visits the members that are in all inputs, the smallest being looked
-// through, with the scores they have together.
+// intersect visits the members that are in all inputs, with their aggregated scores. It iterates over
+// the smallest input.
 func (q *combination) intersect(visit func(member []byte, score float64) bool) {
 	sortBySize(q.ops)
 	first, others := &q.ops[0], q.ops[1:]

@@ -7,7 +7,7 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// popName returns the effect that a pop is propagated as, and in small letters its event.
+// popName returns the command that replicates a pop, and the name of its keyspace event.
 func popName(highest bool) (effect, event string) {
 	if highest {
 		return "ZPOPMAX", "zpopmax"
@@ -15,7 +15,8 @@ func popName(highest bool) (effect, event string) {
 	return "ZPOPMIN", "zpopmin"
 }
 
-// zpop is ZPOPMIN and ZPOPMAX. With a count, RESP3 gets pairs.
+// zpop implements ZPOPMIN and ZPOPMAX. If a count is given, the RESP3 reply is an array of [member,
+// score] pairs instead of a flat array.
 func (c *Ctx) zpop(highest bool) {
 	if len(c.Args) > 3 {
 		c.Err(errSyntax)
@@ -45,8 +46,8 @@ func (c *Ctx) zpop(highest bool) {
 	c.popScored(&z, c.Args[1], highest, n, pairs)
 }
 
-// popScored takes the n highest or lowest members and replies them with their scores,
-// each pair in an array of its own or not.
+// popScored removes the n highest or lowest members and replies with them and their scores. If pairs is
+// set, each member and score form a nested array.
 func (c *Ctx) popScored(z *store.ZSetEdit, key []byte, highest bool, n int, pairs bool) {
 	start, end := 0, n
 	if highest {
@@ -69,7 +70,7 @@ func (c *Ctx) popScored(z *store.ZSetEdit, key []byte, highest bool, n int, pair
 	c.zsetChanged(z, key, event, n)
 }
 
-// blockingZpop is BZPOPMIN and BZPOPMAX.
+// blockingZpop implements BZPOPMIN and BZPOPMAX.
 func (c *Ctx) blockingZpop(highest bool) {
 	last := len(c.Args) - 1
 	until, ok := c.timeout(last)
@@ -93,14 +94,14 @@ func (c *Ctx) blockingZpop(highest bool) {
 	c.Block(c.Args[1:last], until, NullArray)
 }
 
-// multiZpop has the arguments of ZMPOP and BZMPOP.
+// multiZpop holds the arguments of ZMPOP and BZMPOP.
 type multiZpop struct {
 	keys    [][]byte
 	highest bool
 	count   int64
 }
 
-// multiZpop reads numkeys key… MIN|MAX [COUNT count] from argument i on.
+// multiZpop parses numkeys key… MIN|MAX [COUNT count] starting at argument i.
 func (c *Ctx) multiZpop(i int) (m multiZpop, ok bool) {
 	if m.keys, i, ok = c.keysAndMore(i); !ok {
 		return m, false
@@ -131,9 +132,9 @@ func bzmpop(c *Ctx) {
 	}
 }
 
-// zpopFirst pops from the first of the keys that holds a sorted set, and replies the
-// key and the pairs; the effect is an ordinary pop of that key. It returns false, and
-// replied nothing, if there is none.
+// zpopFirst pops from the first key that holds a sorted set and replies with the key and the
+// member-score pairs. It is replicated as a plain pop. If no key exists, it returns false without
+// replying.
 func (c *Ctx) zpopFirst(m multiZpop) bool {
 	for _, key := range m.keys {
 		z, ok, err := c.DB.EditZSet(key)

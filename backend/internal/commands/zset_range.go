@@ -5,7 +5,7 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// rangeKind says what the two ends of a range are.
+// rangeKind selects a range by rank, by score or by lexicographical order.
 type rangeKind uint8
 
 const (
@@ -14,22 +14,22 @@ const (
 	byLex
 )
 
-// rangeQuery has the arguments of the commands of the ZRANGE family.
+// rangeQuery holds the arguments of the commands of the ZRANGE family.
 type rangeQuery struct {
 	by      rangeKind
 	reverse bool
-	free    bool // ZRANGE and ZRANGESTORE: kind and direction are options
+	free    bool // the command accepts the BYSCORE, BYLEX and REV options (ZRANGE and ZRANGESTORE)
 	scores  bool
 
-	first, last int64 // ranks
+	first, last int64 // inclusive bounds of a range by rank
 	score       types.ScoreRange
 	lex         types.LexRange
 
-	offset, limit int64 // of LIMIT; -1: no limit
+	offset, limit int64 // offset and count of the LIMIT option; a limit of -1 means no limit
 }
 
-// rangeQuery reads min max [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]
-// from argument i on into q, which holds what the command's name says already.
+// rangeQuery parses min max [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES] starting at
+// argument i into q, which already holds the options implied by the command name.
 func (c *Ctx) rangeQuery(q *rangeQuery, i int, storing bool) (ok bool) {
 	if !c.rangeOptions(q, i+2, storing) {
 		return false
@@ -77,7 +77,8 @@ func (c *Ctx) rangeOptions(q *rangeQuery, i int, storing bool) (ok bool) {
 	return true
 }
 
-// rangeEnds reads the two ends from the arguments at low and high.
+// rangeEnds parses the lower and upper bound of the range from the arguments with the indexes low and
+// high.
 func (c *Ctx) rangeEnds(q *rangeQuery, low, high int) (ok bool) {
 	switch q.by {
 	case byRank:
@@ -131,7 +132,7 @@ func parseLexBound(b []byte) (l types.LexBound, ok bool) {
 	return l, false
 }
 
-// span returns the ranks, from start to before end, that the query covers.
+// span returns the range of ranks [start, end) that the query covers.
 func (q *rangeQuery) span(z *types.ZSet) (start, end int) {
 	n := z.Len()
 	switch q.by {
@@ -141,7 +142,7 @@ func (q *rangeQuery) span(z *types.ZSet) (start, end int) {
 		start, end = z.LexSpan(q.lex)
 	default:
 		start, end = span(q.first, q.last, n)
-		if q.reverse { // these ranks count from the other end
+		if q.reverse { // the ranks of a reversed query count from the highest score
 			start, end = n-end, n-start
 		}
 		return start, end
@@ -149,7 +150,7 @@ func (q *rangeQuery) span(z *types.ZSet) (start, end int) {
 	return q.limited(start, end)
 }
 
-// limited applies LIMIT. A negative offset leaves nothing, a negative count all.
+// limited applies LIMIT. A negative offset selects nothing, and a negative count means no limit.
 func (q *rangeQuery) limited(start, end int) (int, int) {
 	found := int64(end - start)
 	if q.offset < 0 || q.offset >= found {
@@ -167,7 +168,7 @@ func (q *rangeQuery) limited(start, end int) (int, int) {
 	return start, start + int(left)
 }
 
-// rangeReply is the ZRANGE family but ZRANGESTORE.
+// rangeReply implements the ZRANGE family except ZRANGESTORE.
 func (c *Ctx) rangeReply(q rangeQuery) {
 	if !c.rangeQuery(&q, 2, false) {
 		return
@@ -183,7 +184,7 @@ func (c *Ctx) rangeReply(q rangeQuery) {
 	}
 }
 
-// members replies the members with ranks from start to before end.
+// members replies with the members with ranks in [start, end).
 func (c *Ctx) members(z *types.ZSet, start, end int, reverse, scores bool) {
 	c.drawHead(end-start, scores)
 	z.Each(start, end, reverse, func(member []byte, score float64) bool {
@@ -224,7 +225,7 @@ func zrangestore(c *Ctx) {
 	c.storeZSet(&result, "zrangestore")
 }
 
-// storeZSet puts a result under the first key and replies its size.
+// storeZSet stores result in the destination key, argument 1, and replies with the number of members.
 func (c *Ctx) storeZSet(result *types.ZSet, event string) {
 	n := result.Len()
 	if n == 0 {
@@ -240,7 +241,7 @@ func (c *Ctx) storeZSet(result *types.ZSet, event string) {
 	c.Int(int64(n))
 }
 
-// countRange is ZCOUNT and ZLEXCOUNT.
+// countRange implements ZCOUNT and ZLEXCOUNT.
 func (c *Ctx) countRange(by rangeKind) {
 	q := rangeQuery{by: by, limit: -1}
 	if !c.rangeEnds(&q, 2, 3) {
@@ -257,7 +258,7 @@ func (c *Ctx) countRange(by rangeKind) {
 	c.Int(int64(end - start))
 }
 
-// removeRange is the ZREMRANGEBY family.
+// removeRange implements the ZREMRANGEBY family.
 func (c *Ctx) removeRange(by rangeKind, event string) {
 	q := rangeQuery{by: by, limit: -1}
 	if !c.rangeEnds(&q, 2, 3) {

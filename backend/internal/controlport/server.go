@@ -12,30 +12,32 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/netio/admission"
 )
 
-// Config says how connections are served.
+// Config configures a Server.
 type Config struct {
-	TLS    func() *tls.Config       // nil result: plain TCP
-	Refuse func(peer net.Addr) bool // reports whether a connection is closed at once
-	Serve  func(conn net.Conn)      // serves a connection until it ends
+	TLS    func() *tls.Config              // returns the current TLS configuration, or nil for plain TCP
+	Refuse func(peer net.Addr) bool        // reports whether a new connection from peer must be rejected
+	Slots  *admission.Table                // bounds the number of connections
+	Serve  func(net.Conn, *admission.Slot) // serves a connection until it ends
 	Log    *slog.Logger
 }
 
 const (
-	keepAlive        = 15 * time.Second // between two keepalive probes
+	keepAlive        = 15 * time.Second // interval between TCP keepalive probes
 	handshakeTimeout = 5 * time.Second
-	maxConns         = 256
 )
 
-// Server is a control port.
+// Server accepts connections on a node's control port, a second port on which sentinels probe the node
+// and change its role.
 type Server struct {
 	cfg       Config
 	listeners []net.Listener
 	wg        sync.WaitGroup
 
 	mu    sync.Mutex
-	conns map[net.Conn]struct{} // nil after Close
+	conns map[net.Conn]struct{} // open connections; nil after Close
 }
 
 // Listen opens the port on all addresses. Start begins to accept connections.
@@ -45,7 +47,7 @@ func Listen(addrs []string, cfg Config) (*Server, error) {
 		l, err := netio.ListenTCP(addr, keepAlive)
 		if err != nil {
 			s.Close()
-			return nil, fmt.Errorf("cannot listen on the control port, which control-port chooses: %w", err)
+			return nil, fmt.Errorf("cannot listen on the control port (set by control-port): %w", err)
 		}
 		s.listeners = append(s.listeners, l)
 	}
@@ -60,7 +62,7 @@ func (s *Server) Start() {
 	}
 }
 
-// Port returns the number of the port, 0 if there is none.
+// Port returns the number of the port, or 0 if there is none.
 func (s *Server) Port() int {
 	if s == nil || len(s.listeners) == 0 {
 		return 0
@@ -90,24 +92,25 @@ func (s *Server) accept(l net.Listener) {
 			return
 		}
 		if err != nil {
-			time.Sleep(10 * time.Millisecond) // out of file descriptors: some may become free
+			time.Sleep(10 * time.Millisecond) // probably out of file descriptors; retry when some may have been freed
 			continue
 		}
 		s.mu.Lock()
-		if s.conns == nil || len(s.conns) >= maxConns || s.cfg.Refuse(conn.RemoteAddr()) {
+		if s.conns == nil || s.cfg.Refuse(conn.RemoteAddr()) {
 			conn.Close()
 		} else {
 			s.conns[conn] = struct{}{}
 			s.wg.Add(1)
-			go s.serve(conn)
+			go s.serve(conn, s.cfg.Slots.AdmitUnidentified(func() { conn.Close() }))
 		}
 		s.mu.Unlock()
 	}
 }
 
 // serve serves one connection until it ends.
-func (s *Server) serve(conn net.Conn) {
+func (s *Server) serve(conn net.Conn, slot *admission.Slot) {
 	defer s.wg.Done()
+	defer slot.Release()
 	defer func() {
 		conn.Close()
 		s.mu.Lock()
@@ -116,7 +119,7 @@ func (s *Server) serve(conn net.Conn) {
 	}()
 	cfg := s.cfg.TLS()
 	if cfg == nil {
-		s.cfg.Serve(conn)
+		s.cfg.Serve(conn, slot)
 		return
 	}
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
@@ -125,5 +128,5 @@ func (s *Server) serve(conn net.Conn) {
 		s.cfg.Log.Info("Error accepting a connection to the control port: "+err.Error(), "addr", conn.RemoteAddr().String())
 		return
 	}
-	s.cfg.Serve(encrypted)
+	s.cfg.Serve(encrypted, slot)
 }

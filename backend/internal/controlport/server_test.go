@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"testing"
+
+	"holdfast/backend/netio/admission"
 )
 
 func TestServer(t *testing.T) {
@@ -13,7 +15,8 @@ func TestServer(t *testing.T) {
 	s, err := Listen([]string{"127.0.0.1:0"}, Config{
 		TLS:    func() *tls.Config { return nil },
 		Refuse: func(net.Addr) bool { return refuses },
-		Serve:  func(conn net.Conn) { _, _ = io.Copy(conn, conn) },
+		Slots:  new(admission.Table),
+		Serve:  func(conn net.Conn, _ *admission.Slot) { _, _ = io.Copy(conn, conn) },
 		Log:    slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

@@ -7,13 +7,13 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// state is what files say about the data in them.
+// state describes the data in a snapshot or in the append-only files.
 type state struct {
-	id       string // replication ID; "": the position is unknown
+	id       string // replication ID; "" if the files record no replication position
 	at       protocol.Position
-	lineage  string    // the scan order, which data keeps through restarts and resyncs; "": unknown
-	created  int64     // when the snapshot or the base was taken, Unix seconds; 0: unknown
-	modified time.Time // of the last file
+	lineage  string    // identifies the data set: the secret that determines its SCAN order, which survives restarts and resyncs; "" if unknown
+	created  int64     // when the snapshot or the AOF's base file was created, in Unix seconds; 0 if unknown
+	modified time.Time // modification time of the last file
 }
 
 type snapshotState struct {
@@ -21,26 +21,30 @@ type snapshotState struct {
 	empty bool
 }
 
-// logState is the state at the end of the append-only files.
+// logState describes the data that loading all the append-only files would produce.
 type logState struct {
 	state
 	formerIDs    []string
 	baseModified time.Time
 }
 
-// supersedes reports whether the snapshot is provably later than the end of the log. promised is the
-// highest epoch that the node knows of its group. The first rule that applies decides:
+// supersedes reports whether the snapshot is provably newer than the end of the append-only files
+// (AOF). A position is an epoch, which rises with each new master, and a replication offset. The last
+// parameter is the highest epoch that the node has accepted from its sentinels. The first rule that
+// applies decides:
 //
-//  1. A log that was appended to or cut after the snapshot was written is not stale. An operator who
-//     cuts off a FLUSHALL must not get it back from the snapshot.
-//  2. A snapshot at the same or an earlier position is not later.
-//  3. One that is further in the same stream, or in a later epoch of the node's group, is later.
-//  4. Other data is no later state of this data: that of another lineage, that without a position where
-//     the log belongs to a group, and the empty snapshot of a server that never loaded anything.
-//  5. A snapshot that is further, and was taken after the log's base, is later. Only a full resync moves
-//     the position back, and that writes a new base.
-//  6. Otherwise the snapshot must have been taken after the last write to the log. The time of its file
-//     alone proves nothing, since copying an old backup renews it.
+//  1. The snapshot is not newer if the AOF was appended to or truncated after the snapshot was written.
+//     An operator who removes a FLUSHALL from the AOF must not get its effect back from the snapshot.
+//  2. A snapshot at the AOF's position, or at an earlier one, is not newer.
+//  3. A snapshot is newer if it has a later position under the same replication ID, or is from a later
+//     epoch of the node's group.
+//  4. A snapshot of unrelated data is not newer. It is unrelated if it has a different data set
+//     identifier (state.lineage), has no position although the AOF belongs to a group, or is the empty
+//     snapshot of a server that never loaded anything.
+//  5. A snapshot is newer if it has a later position and was taken after the AOF's base file. Only a
+//     full resync moves the position back, and that writes a new base file.
+//  6. Otherwise the snapshot is newer only if it was taken after the last write to the AOF. The file's
+//     modification time alone proves nothing, since copying an old backup updates it.
 func (s snapshotState) supersedes(log logState, promised uint64) bool {
 	positioned := s.id != "" && log.id != ""
 	switch {
@@ -58,8 +62,9 @@ func (s snapshotState) supersedes(log logState, promised uint64) bool {
 	return s.created >= log.modified.Unix() && s.modified.After(log.modified)
 }
 
-// isRedundant reports whether the log has made the snapshot obsolete in the ordinary way: the snapshot is
-// a state that the log passes through, or was there before the log's base.
+// isRedundant reports whether the append-only files make the snapshot obsolete: they continue the
+// snapshot's replication history at least as far, or the snapshot is empty or older than their base
+// file.
 func (s snapshotState) isRedundant(log logState) bool {
 	if s.id != "" && (s.id == log.id || slices.Contains(log.formerIDs, s.id)) {
 		return !log.at.Before(s.at)

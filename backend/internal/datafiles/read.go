@@ -30,8 +30,8 @@ func stateOf(info rdb.Info) state {
 		lineage: info.ScanOrder, created: info.Created}
 }
 
-// readLog finds the end of the append-only files without executing them. Of a base in RDB format it
-// reads only the header.
+// readLog finds the replication position at the end of the append-only files, without executing their
+// commands. If the base file is in RDB format, it reads only that file's header.
 func (f Files) readLog() (log logState, err error) {
 	for i, path := range f.Log.Paths() {
 		modified, err := f.read(path, func(r io.Reader) error { return aof.Read(r, &log) })
@@ -69,7 +69,7 @@ func (l *logState) Snapshot(r *bufio.Reader) error {
 	if err != nil {
 		return err
 	}
-	l.state = stateOf(info)
+	l.state = stateOf(info.AsLogBase())
 	return errSkipFile
 }
 

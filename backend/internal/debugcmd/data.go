@@ -1,5 +1,5 @@
-// Package debugcmd has the subcommands of DEBUG that need no more than the data: they show how it is
-// encoded, create keys for tests, and reply with values of every kind.
+// Package debugcmd implements the DEBUG subcommands that need only the store. They inspect encodings,
+// create keys for tests, and return values of every RESP type.
 package debugcmd
 
 import (
@@ -21,13 +21,13 @@ const (
 	errNotInt = "ERR value is not an integer or out of range"
 )
 
-// Digest replies a digest of all data.
+// Digest replies with a digest of all data.
 func Digest(x *commands.Ctx) {
 	sum := x.Store.Digest()
 	x.Simple(hex.EncodeToString(sum[:]))
 }
 
-// DigestValue replies digests of the values of keys.
+// DigestValue replies with digests of the values of keys.
 func DigestValue(x *commands.Ctx) {
 	x.Array(len(x.Args) - 2)
 	for _, key := range x.Args[2:] {
@@ -36,15 +36,15 @@ func DigestValue(x *commands.Ctx) {
 	}
 }
 
-// Object replies Redis's line about a value. The address is the number of the value's block, which
-// changes when the value moves. listMax is list-max-listpack-size.
+// Object implements DEBUG OBJECT. The address in the reply is the number of the memory block that
+// holds the value in the store, so it changes when the value moves. listMax is list-max-listpack-size.
 func Object(x *commands.Ctx, listMax int) {
 	o, ok := x.DB.Inspect(x.Args[2])
 	if !ok {
 		x.Err(errNoKey)
 		return
 	}
-	const foot = 11 // bytes of type, version and checksum
+	const foot = 11 // bytes of a DUMP payload besides the value: type, version and checksum
 	if !x.Affords(x.DB.PartUsage(x.Args[2], math.MaxInt)) {
 		return
 	}
@@ -58,7 +58,7 @@ func Object(x *commands.Ctx, listMax int) {
 	x.Simple(text)
 }
 
-// Populate carries out DEBUG POPULATE count [prefix] [size]: it creates many keys for tests.
+// Populate implements DEBUG POPULATE count [prefix] [size]: it creates many keys for tests.
 func Populate(x *commands.Ctx) {
 	if len(x.Args) > 5 {
 		x.Err("ERR unknown subcommand or wrong number of arguments for '" + string(x.Args[1]) + "'. Try DEBUG HELP.")
@@ -77,7 +77,7 @@ func Populate(x *commands.Ctx) {
 			return
 		}
 	}
-	const entry = 64 // bytes of a key beside its value, about
+	const entry = 64 // approximate overhead per key in bytes
 	if !x.Affords(int64(count) * int64(size+len(prefix)+entry)) {
 		return
 	}
@@ -109,7 +109,7 @@ func number(x *commands.Ctx, i int) (n int, ok bool) {
 	return int(v), true
 }
 
-// HashTables carries out DEBUG HTSTATS db [full].
+// HashTables implements DEBUG HTSTATS db [full].
 func HashTables(x *commands.Ctx) {
 	i, err := strconv.Atoi(string(x.Args[2]))
 	if err != nil {
@@ -125,7 +125,7 @@ func HashTables(x *commands.Ctx) {
 		fmt.Sprintf("[Expires HT]\nno table, but a list of %d elements\n", db.Expires()))
 }
 
-// HashTableOfKey carries out DEBUG HTSTATS-KEY key [full].
+// HashTableOfKey implements DEBUG HTSTATS-KEY key [full].
 func HashTableOfKey(x *commands.Ctx) {
 	v, ok := x.DB.Look(x.Args[2])
 	if !ok {
@@ -180,15 +180,15 @@ func tableText(tables []types.TableStats, full bool) string {
 	return b.String()
 }
 
-// Listpack returns the serialized form of a compact value for the log. ok is false if the command has
-// replied an error.
+// Listpack implements DEBUG LISTPACK. It returns the element count and the DUMP payload of a
+// listpack-encoded value, for the caller to log. ok is false if it has replied with an error.
 func Listpack(x *commands.Ctx) (elements int, dump []byte, ok bool) {
 	v, ok := x.DB.Look(x.Args[2])
 	if !ok {
 		x.Err(errNoKey)
 		return 0, nil, false
 	}
-	if v.Type == store.String || v.Root.Encoding != types.EncodingListpack {
+	if v.Type == store.String || v.Root.Encoding != types.EncodingListpack && v.Root.Encoding != types.EncodingListpackEx {
 		x.Err("ERR Not a listpack encoded object.")
 		return 0, nil, false
 	}
@@ -201,7 +201,7 @@ func Listpack(x *commands.Ctx) (elements int, dump []byte, ok bool) {
 	return v.Len(), dump, true
 }
 
-// StructSize replies how many bytes a key takes beside its name and value.
+// StructSize implements DEBUG STRUCTSIZE: the overhead of a key in bytes.
 func StructSize(x *commands.Ctx) {
 	sizes := store.Sizes()
 	x.BulkString(fmt.Sprintf("bits:%d entry:%d expire:%d root:%d bucket:%d ", strconv.IntSize,

@@ -9,37 +9,41 @@ import (
 	"holdfast/conf"
 )
 
-// StepSize is how many elements a step visits, which takes a fraction of a millisecond.
+// StepSize is the number of elements that one call of Scheduler.Step visits, which takes a fraction of
+// a millisecond.
 const StepSize = 2000
 
-// After a pass that has freed nothing, because a snapshot holds the blocks, the next one waits for
-// this time or for this much new fragmentation.
+// A compaction pass may free nothing because a running snapshot keeps the memory in place. The next
+// pass then waits until stallTime has passed or fragmentation has grown by stallBytes.
 const (
 	stallTime  = 10 * time.Second
 	stallBytes = 1 << 20
 )
 
-// Scheduler runs passes of compaction. The zero value is idle. The engine lock guards it.
+// Scheduler runs compaction passes, each of which goes once over the store to reduce memory
+// fragmentation. The zero value is idle. The engine lock guards it.
 type Scheduler struct {
 	pass      pass
-	requested bool          // the next pass is urgent
-	past      time.Duration // of all passes that have ended
+	requested bool          // Request was called: the next pass runs at maximum effort
+	past      time.Duration // total duration of completed passes
 
-	stalledAt   time.Time // end of the last pass, if it has freed nothing
-	stalledWith int64     // fragmented bytes at that time
+	stalledAt   time.Time // when the last compaction pass ended, if that pass freed no memory; otherwise zero
+	stalledWith int64     // fragmented memory in bytes at stalledAt
 }
 
 type pass struct {
-	began  time.Time // zero: none is running
+	began  time.Time // start of the compaction pass; zero if none is running
 	urgent bool
-	share  int // percent of the time
+	share  int // percentage of the node's time that the pass may use
 	freed  int64
 }
 
-// Request asks for a whole pass at the greatest effort, whatever activedefrag and the thresholds say.
+// Request schedules a full compaction pass at maximum effort, regardless of activedefrag and the
+// fragmentation thresholds.
 func (d *Scheduler) Request() { d.requested = true }
 
-// Hurry is Request for a caller that asks repeatedly: a pass that is running will do.
+// Hurry raises the running compaction pass to maximum effort, starting a pass if necessary. Unlike
+// Request it never queues a second pass, so it may be called repeatedly.
 func (d *Scheduler) Hurry(now time.Time) {
 	d.begin(now)
 	d.pass.urgent = true
@@ -50,8 +54,10 @@ func (d *Scheduler) Busy() bool { return d.requested || d.running() }
 
 func (d *Scheduler) running() bool { return !d.pass.began.IsZero() }
 
-// Plan begins or cancels a pass, and returns the percentage of the time that Step should get now.
-// The effort never falls during a pass, because most pages become empty only near its end.
+// Plan starts or cancels a compaction pass as the configuration and the fragmentation require. It
+// returns the percentage of its time that the node should now spend in Step. Falling fragmentation
+// does not lower the percentage during a pass, because most memory pages become empty only near the
+// end of the pass.
 func (d *Scheduler) Plan(s *store.Store, cfg *conf.NodeConfig, now time.Time) (share int) {
 	switch {
 	case d.requested || d.pass.urgent:
@@ -68,7 +74,7 @@ func (d *Scheduler) Plan(s *store.Store, cfg *conf.NodeConfig, now time.Time) (s
 	return d.pass.share
 }
 
-// effort returns the percentage of the time that so much fragmentation deserves.
+// effort returns the percentage of time to spend on compaction at the given fragmentation.
 func effort(cfg *conf.NodeConfig, fragmented, used int64) int {
 	percent, lower, upper := int(100*fragmented/max(used, 1)), cfg.DefragThresholdLower, cfg.DefragThresholdUpper
 	extra := max(cfg.DefragCycleMax-cfg.DefragCycleMin, 0)
@@ -81,7 +87,7 @@ func effort(cfg *conf.NodeConfig, fragmented, used int64) int {
 	return cfg.DefragCycleMin + extra*(percent-lower)/(upper-lower)
 }
 
-// Expected returns how many bytes a pass can be expected to free.
+// Expected returns how many bytes a compaction pass can be expected to free.
 func (d *Scheduler) Expected(s *store.Store, now time.Time) int64 {
 	bytes := s.FragmentedMemory()
 	if now.Sub(d.stalledAt) < stallTime && bytes < d.stalledWith+stallBytes {
@@ -119,10 +125,12 @@ func (d *Scheduler) end(now time.Time) {
 	d.pass = pass{}
 }
 
-// Share returns what Plan has returned for the running pass, 0 if there is none.
+// Share returns the percentage of time that the running compaction pass may use, or 0 if none is
+// running.
 func (d *Scheduler) Share() int { return d.pass.share }
 
-// Times returns how long all passes have lasted, and how long the running one has.
+// Times returns the total duration of all compaction passes, and the duration of the running pass so
+// far.
 func (d *Scheduler) Times(now time.Time) (total, current time.Duration) {
 	if d.running() {
 		current = now.Sub(d.pass.began)

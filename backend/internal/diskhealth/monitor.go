@@ -1,6 +1,6 @@
-// Package diskhealth knows whether a node can write to its disk. The leader of the sentinels
-// reads that in the answers to PROBE. It has a master whose disk fails hand over to a node that
-// has just proved a durable write.
+// Package diskhealth tracks whether a node can write to its disk. The sentinel leader reads the state
+// from PROBE replies. If a master's disk fails, the leader switches over to a node that has just
+// completed a durable write.
 package diskhealth
 
 import (
@@ -15,33 +15,32 @@ import (
 
 // Monitor holds what a node knows about its disk:
 //
-//  1. The writers of the snapshot file and of the append-only file call Set whenever it changes
-//     whether they can write.
-//  2. Each probe makes the node write a little to its directories now and then, durably, on a
-//     goroutine of its own (Begin and End). It does so more often while something is wrong, and
-//     when the leader asks for it.
-//  3. A write that does not return counts as a failure. Until it returns, no other check begins,
-//     and the node does not try to store a promise.
+//  1. The writers of the snapshot file and of the append-only file call Set when they fail or recover.
+//  2. While sentinels probe the node, it periodically makes a small synced test write to its
+//     directories, on a separate goroutine (Begin and End). It does so more often during a fault, and
+//     when the sentinel leader asks for it.
+//  3. A test write that hangs counts as a failure. Until it returns, no other check begins, and the node
+//     does not try to store a new epoch on disk.
 //
-// It is safe for concurrent use.
+// A Monitor is safe for concurrent use.
 type Monitor struct {
 	mu       sync.Mutex
-	faults   [users]string // why each user cannot write; "": it can
-	errors   [users]int64  // writes that have failed since the start
-	lastBad  time.Time     // time of the last fault; zero: there was none
-	began    time.Time     // time of the last check; zero: there was none
-	checking chan struct{} // closed when the check under way ends; nil: none is under way
-	proved   time.Time     // when the last successful check began; zero: none succeeded
-	logged   string        // the fault that the log shows
-	refused  time.Time     // when the log last showed that a promise could not be stored
+	faults   [users]string // current write error of each subsystem; "" if it can write
+	errors   [users]int64  // number of failed writes of each subsystem since the node started
+	lastBad  time.Time     // when the disk was last known to be failing; zero if it never was
+	began    time.Time     // start of the last test write; zero if there was none
+	checking chan struct{} // closed when the running test write ends; nil if none is running
+	proved   time.Time     // when the last successful test write began; zero if none has succeeded
+	logged   string        // the fault that was logged last
+	refused  time.Time     // when the node last logged that it could not store a new epoch (the number of a master's term) on disk
 }
 
-// User is a part of the node that writes to the disk.
+// User identifies a subsystem of the node that writes to the disk.
 type User int
 
-// The users.
+// The subsystems that write to the disk.
 const (
-	Check User = iota // the checks of this package
+	Check User = iota // this package's periodic test writes
 	Snapshot
 	Log // the append-only file
 	users
@@ -50,33 +49,33 @@ const (
 func (u User) String() string { return [...]string{"check", "snapshot", "append-only"}[u] }
 
 const (
-	checkSeldom = 5 * time.Second  // between two checks of a disk that works
-	checkOften  = time.Second      // of one that does not, or that the leader asks about
-	checkLimit  = 10 * time.Second // a write that takes longer counts as one that does not return
+	checkSeldom = 5 * time.Second  // interval between checks of a healthy disk
+	checkOften  = time.Second      // interval between checks if the disk is failing or the sentinel leader asks for a check
+	checkLimit  = 10 * time.Second // a test write that takes longer counts as hung
 
 	checkSize = 4 << 10
-	roomSize  = 1 << 20 // for a disk that was full: there a few bytes are free now and then
+	roomSize  = 1 << 20 // size in bytes of the test write after a failed one; large, because a small write may succeed by chance on a full disk
 )
 
 // Needs says what a node needs its disk for.
 type Needs struct {
 	Dir       string
-	Snapshots bool // writes stop when the snapshot file cannot be written
-	Log       bool // appendonly
+	Snapshots bool // the node refuses client writes while it cannot save its snapshot file
+	Log       bool // appendonly is enabled
 }
 
-// Report is the part of the answer to PROBE that is about the disk.
+// Report describes the health of the node's disk. It is part of the reply to a sentinel's PROBE.
 type Report struct {
-	Fault      string        // "": the node can write
+	Fault      string        // why the node cannot write to its disk; "" if it can
 	StopWrites bool          // a master refuses writes because of the fault, or will soon
-	Proved     time.Duration // since the last proven durable write began, or Never
-	Failed     time.Duration // since the last fault, or Never
+	Proved     time.Duration // time since the last successful test write began, or Never
+	Failed     time.Duration // time since the disk last had a fault, or Never
 }
 
-// Never stands for the time since something that has not happened.
+// Never is the elapsed time reported for an event that has not happened.
 const Never = -time.Millisecond
 
-// Set records why a user of the disk cannot write; nil if it can.
+// Set records the error that keeps the given subsystem from writing to the disk. A nil err clears it.
 func (m *Monitor) Set(by User, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +89,7 @@ func (m *Monitor) count(by User, err error) {
 	}
 }
 
-// Errors returns how many writes of each user have failed since the start.
+// Errors returns the number of failed disk writes since the node started, by subsystem name.
 func (m *Monitor) Errors() map[string]int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -115,20 +114,20 @@ func (m *Monitor) hangs(now time.Time) bool {
 	return m.checking != nil && now.Sub(m.began) > checkLimit
 }
 
-// Hangs reports whether the check under way takes so long that any other write would wait
-// without end.
+// Hangs reports whether the running test write to the disk has taken longer than checkLimit, in which
+// case other writes would probably hang too.
 func (m *Monitor) Hangs() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.hangs(time.Now())
 }
 
-// Report returns the state of the disk at a moment.
+// Report returns the health of the node's disk at time now.
 func (m *Monitor) Report(needs Needs, now time.Time) Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.hangs(now) {
-		m.set(Check, fmt.Errorf("a write to %s does not return", needs.Dir), now)
+		m.set(Check, fmt.Errorf("a write to %s is hanging", needs.Dir), now)
 	}
 	r := Report{Proved: Never, Failed: Never}
 	for _, u := range []struct {
@@ -151,8 +150,9 @@ func (m *Monitor) Report(needs Needs, now time.Time) Report {
 	return r
 }
 
-// Begin begins a check if one is due, and returns how many bytes it has to write, else 0. The
-// caller carries out the check and calls End.
+// Begin starts a disk check if one is due and returns the size in bytes of the test write, or 0 if no
+// check is due. The caller performs the write and then calls End. asked means that the sentinel leader
+// wants a check, which shortens the interval.
 func (m *Monitor) Begin(asked bool, now time.Time) (size int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -170,7 +170,7 @@ func (m *Monitor) Begin(asked bool, now time.Time) (size int) {
 	return checkSize
 }
 
-// End records the result of a check.
+// End records the result of the test write that Begin asked for.
 func (m *Monitor) End(err error, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -183,7 +183,8 @@ func (m *Monitor) End(err error, now time.Time) {
 	m.checking = nil
 }
 
-// IsNews reports whether the log has yet to show a fault, or its end.
+// IsNews reports whether fault differs from the one passed to the previous call, and so should be
+// logged. An empty fault means that the disk works.
 func (m *Monitor) IsNews(fault string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -192,8 +193,9 @@ func (m *Monitor) IsNews(fault string) bool {
 	return was != fault
 }
 
-// LogRefusal reports whether the log has to show that a promise could not be stored. It does once
-// a minute, since the group asks for the promise again and again.
+// LogRefusal reports whether to log that the node could not store a new epoch (the number of a
+// master's term) on its disk. It returns true at most once a minute, because the sentinels keep
+// resending the epoch.
 func (m *Monitor) LogRefusal(now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -204,7 +206,8 @@ func (m *Monitor) LogRefusal(now time.Time) bool {
 	return due
 }
 
-// Wait waits for the check under way, but not longer than limit: the disk may never answer.
+// Wait waits for the running test write to finish. It gives up after limit, because a failing disk may
+// never complete the write.
 func (m *Monitor) Wait(limit time.Duration) {
 	m.mu.Lock()
 	checking := m.checking
@@ -218,7 +221,7 @@ func (m *Monitor) Wait(limit time.Duration) {
 	}
 }
 
-// WriteDurably writes and syncs so many bytes in a directory. The file is gone when it returns.
+// WriteDurably writes and syncs size bytes in a directory. The file is gone when it returns.
 func WriteDurably(disk aof.Disk, dir string, size int) error {
 	f, err := disk.Scratch(dir)
 	if err == nil {
@@ -231,7 +234,7 @@ func WriteDurably(disk aof.Disk, dir string, size int) error {
 		return nil
 	}
 	if at, ok := errors.AsType[*fs.PathError](err); ok {
-		err = at.Err // leaves out the name of that file
+		err = at.Err // omit the temporary file's name
 	}
 	return fmt.Errorf("cannot write to %s: %w", dir, err)
 }

@@ -52,7 +52,7 @@ func TestMonitor(t *testing.T) {
 		t.Fatal("no check begins")
 	}
 	says(30, Report{Proved: 20 * time.Second, Failed: 20 * time.Second})
-	says(31, Report{Fault: "a write to data does not return", StopWrites: true, Proved: 21 * time.Second})
+	says(31, Report{Fault: "a write to data is hanging", StopWrites: true, Proved: 21 * time.Second})
 	check(40, true, 0, nil)
 	m.End(nil, at(50))
 	says(50, Report{Proved: 30 * time.Second, Failed: 0})

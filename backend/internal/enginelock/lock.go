@@ -1,5 +1,5 @@
 // Package enginelock has the lock that guards the data and most of a node's state. A slow script can
-// yield the lock half-way, so that the node serves other clients meanwhile.
+// yield the lock midway, so that the node serves other clients meanwhile.
 package enginelock
 
 import (
@@ -7,27 +7,28 @@ import (
 	"sync/atomic"
 )
 
-// Lock is the engine lock. A goroutine that takes it with Lock finds the data between two units. Only
-// a slow script yields it in the middle of a unit. Until that script ends, Lock waits, and only
-// LockDuringScript gets the lock.
+// Lock is the engine lock, the mutex that guards all of a node's data. A goroutine that calls the Lock
+// method never sees a partly executed command, transaction or script. Only a slow script releases the
+// mutex before it has finished. Until that script ends, the Lock method waits, and only
+// LockDuringScript acquires the mutex.
 //
-// The event loops continue the script. So code that runs on a loop must use LockDuringScript: with
-// Lock it would wait for itself.
+// A suspended script is resumed by an event loop. Code that runs on an event loop must therefore use
+// LockDuringScript: Lock would deadlock, waiting for a script that the blocked loop has to resume.
 type Lock struct {
 	mu      sync.Mutex
 	resumed sync.Cond // signals that yielded has become false; mu guards it, like the two fields below
-	waits   int       // goroutines that wait for it in Lock
-	yielded bool      // a script pauses half-way and does not hold the lock
+	waits   int       // number of goroutines waiting on resumed
+	yielded bool      // a script is suspended and has released the lock
 
-	request atomic.Uint64 // see SetRequest
-	script  atomic.Uint64 // see SetScript
-	work    atomic.Uint32 // a Work, and the bit seen
+	request atomic.Uint64 // number that identifies the proxy request that last took the lock; 0 for other work (see SetRequest)
+	script  atomic.Uint64 // number that identifies the proxy request whose script is suspended; 0 if there is none
+	work    atomic.Uint32 // what the lock is held for, as a Work value; Look also sets the flag bit named seen in it
 }
 
 // Init prepares the lock. The owner calls it once, before any other method.
 func (l *Lock) Init() { l.resumed.L = &l.mu }
 
-// Lock takes the lock. It waits while a script pauses half-way.
+// Lock takes the lock. It waits while a script is suspended.
 func (l *Lock) Lock() {
 	l.mu.Lock()
 	for l.yielded {
@@ -39,7 +40,7 @@ func (l *Lock) Lock() {
 	l.Begin(Upkeep)
 }
 
-// LockDuringScript takes the lock even then. Yielded says whether a script pauses half-way.
+// LockDuringScript takes the lock even while a script is suspended. Use Yielded to check for that.
 func (l *Lock) LockDuringScript() { l.mu.Lock() }
 
 // TryLock takes the lock if Lock would not wait.
@@ -65,25 +66,26 @@ func (l *Lock) Unlock() {
 	l.mu.Unlock()
 }
 
-// Yield marks the lock as yielded by a script that pauses half-way. The caller holds the lock, and
-// releases it next.
+// Yield records that a slow script is suspended midway, so that only LockDuringScript can acquire the
+// lock until Resume. The caller holds the lock, and releases it next.
 func (l *Lock) Yield() { l.yielded = true }
 
-// Resume ends that, because the script continues or was ended. The caller holds the lock.
+// Resume undoes Yield, because the script continues or was ended. The caller holds the lock.
 func (l *Lock) Resume() { l.yielded = false }
 
-// Yielded reports whether a script pauses half-way. The caller holds the lock.
+// Yielded reports whether a script is suspended. The caller holds the lock.
 func (l *Lock) Yielded() bool { return l.yielded }
 
-// SetRequest says which request of a proxy link holds the lock (longrequest.Links), 0 for anything
-// else. The value stays while the lock is free.
+// SetRequest records which request from a proxy holds the lock, as a token from longrequest.Links. 0
+// means any other work. Unlock does not clear the value.
 func (l *Lock) SetRequest(request uint64) { l.request.Store(request) }
 
-// SetScript says which request's script pauses half-way, 0 if there is none.
+// SetScript records which request from a proxy has a suspended script, by its identifying number from
+// longrequest.Links. 0 means none.
 func (l *Lock) SetScript(request uint64) { l.script.Store(request) }
 
-// Executing returns the request of a proxy link that is executing, 0 if there is none. Any goroutine
-// may call it, and it never waits.
+// Executing returns the number (from longrequest.Links) that identifies the proxy request that the
+// node is executing, or 0 if there is none. Any goroutine may call it, and it never waits.
 func (l *Lock) Executing() uint64 {
 	if r := l.script.Load(); r != 0 {
 		return r

@@ -6,16 +6,18 @@ type Work uint32
 // The kinds of work. Command is the zero value, so the request path never has to store it.
 const (
 	Command Work = iota // a client's command
-	Stream              // a batch of the master's stream
+	Stream              // applying a batch of commands replicated from the master
 	Upkeep              // anything else, such as saving and loading
 	None                // the lock is free
 )
 
-// seen is the bit of Lock.work that Look sets and the end of the work clears.
+// seen is a bit in Lock.work. Look sets it, and Begin and Unlock clear it, so Look can tell whether
+// the same piece of work still holds the lock.
 const seen = 1 << 31
 
-// Begin declares that the holder starts another piece of work. Between two looks it costs a command
-// one atomic load.
+// Begin records that the goroutine holding the lock starts a new piece of work, such as the next
+// command. It costs only an atomic load, unless the kind of work changes or Look has been called since
+// the last Begin.
 func (l *Lock) Begin(w Work) {
 	if l.work.Load() != uint32(w) {
 		l.work.Store(uint32(w))

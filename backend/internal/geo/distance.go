@@ -10,12 +10,12 @@ const degree = math.Pi / 180
 func radians(degrees float64) float64 { return degrees * degree }
 func degrees(radians float64) float64 { return radians / degree }
 
-// Distance returns the length of the great circle between two places in metres, by the haversine
+// Distance returns the length of the great circle between two points in metres, by the haversine
 // formula.
 func Distance(a, b Point) float64 { return haversine(a, b, sin, cos, asin) }
 
-// surelyFarther reports whether two places are certainly farther apart than so many metres. It uses
-// an estimate, and returns false in doubt. This decides most candidates of a search.
+// surelyFarther reports whether two points are certainly farther apart than the given distance. It uses
+// an estimate, and returns false in doubt. This rules out most candidates of a search.
 func surelyFarther(a, b Point, metres float64) bool {
 	return haversine(a, b, math.Sin, math.Cos, math.Asin) > metres*(1+1e-6)+1
 }
@@ -31,7 +31,7 @@ func haversine(a, b Point, sin, cos, asin func(float64) float64) float64 {
 	return 2 * earthRadius * asin(math.Sqrt(h))
 }
 
-// latDistance returns the distance between two parallels.
+// latDistance returns the north-south distance in metres between two latitudes.
 func latDistance(lat1, lat2 float64) float64 {
 	return earthRadius * math.Abs(radians(lat2)-float64(radians(lat1)))
 }

@@ -1,21 +1,18 @@
-// Package geo is the arithmetic of Redis's geographical index: places on earth as scores
-// of a sorted set, and back.
+// Package geo implements the arithmetic of Redis's geospatial index: it converts coordinates to sorted
+// set scores and back.
 //
-// A score is a geohash of 52 bits: longitude and latitude, each as 26 bits of its share
-// of the possible range, their bits alternating. Places in one cell of the grid that the
-// first bits span have scores in one range. So a search asks for the ranges of at most
-// nine cells around its centre (Shape.Cells) and then measures every place in them
+// A score is a 52-bit geohash: longitude and latitude are each scaled to 26 bits and interleaved.
+// Points in the same grid cell share a prefix, so their scores form one range. A search therefore scans
+// the ranges of at most nine cells around its centre (Shape.Cells) and then tests every point in them
 // (Shape.Contains).
 //
-// Everything is computed in the steps of Redis (geohash.c, geohash_helper.c), so that
-// replies are equal to the last digit. Two things guard that. Conversions like
-// float64(x*y)+z keep compilers from fusing operations, which would round once instead of
-// twice. And sine, cosine and arcsine are rounded correctly, which Go's often are not.
-// (glibc's nearly always are: a distance that is stored as a score has another last bit
-// than Redis's in half a percent of cases.)
+// Everything is computed in the same steps as in Redis (geohash.c, geohash_helper.c), so that replies
+// are equal to the last digit. Two things ensure this. Conversions like float64(x*y)+z keep compilers
+// from fusing operations, which would round once instead of twice. And sine, cosine and arcsine are
+// rounded correctly, which Go's often are not. (glibc's nearly always are: a distance that is stored as
+// a score differs from Redis's in the last bit in half a percent of cases.)
 //
-// # What it does not do
+// # Limitations
 //
-// The earth is a sphere here, which is wrong by up to half a percent, and cannot be
-// searched at the poles.
+// The earth is modelled as a sphere, which causes errors of up to 0.5%. The poles cannot be searched.
 package geo

@@ -1,6 +1,6 @@
 package geo
 
-// The range of places that have a hash, in degrees (EPSG:900913).
+// The range of coordinates that can be encoded, in degrees (EPSG:900913).
 const (
 	MinLon, MaxLon = -180.0, 180.0
 	MinLat, MaxLat = -85.05112878, 85.05112878
@@ -9,19 +9,19 @@ const (
 // steps is the number of bits that a score has for each coordinate.
 const steps = 26
 
-// Point is a place, in degrees.
+// Point is a geographic position in degrees.
 type Point struct{ Lon, Lat float64 }
 
-// Valid reports whether the place can be hashed.
+// Valid reports whether the point can be hashed.
 func (p Point) Valid() bool {
 	return p.Lon >= MinLon && p.Lon <= MaxLon && p.Lat >= MinLat && p.Lat <= MaxLat
 }
 
-// Encode returns the score of a valid place.
+// Encode returns the 52-bit geohash of a valid point, which serves as its sorted set score.
 func Encode(p Point) uint64 { return cellOf(p, steps).bits() }
 
 // Decode returns the middle of the cell that a score stands for. As in Redis, scores that are not
-// hashes decode to some valid place.
+// hashes decode to some valid point.
 func Decode(score float64) Point {
 	lat, lon := deinterleave(toUint64(score))
 	a := cell{lat, lon, steps}.area()
@@ -31,8 +31,8 @@ func Decode(score float64) Point {
 	}
 }
 
-// toUint64 converts a number as C compilers do on 64-bit machines where the language leaves the
-// result open.
+// toUint64 converts v like a C cast to uint64_t. For out-of-range values, where C leaves the result
+// undefined, it returns what compilers for 64-bit machines produce.
 func toUint64(v float64) uint64 {
 	const two63 = 1 << 63
 	switch {
@@ -65,7 +65,7 @@ func cellIn(p Point, step uint, minLat, maxLat float64) cell {
 
 func (c cell) bits() uint64 { return interleave(c.lat, c.lon) }
 
-// scores returns the range of the scores of all places in the cell. The end is excluded.
+// scores returns the range of the scores of all points in the cell. The end is excluded.
 func (c cell) scores() Range {
 	shift := 2 * (steps - c.step)
 	return Range{float64(c.bits() << shift), float64((c.bits() + 1) << shift)}
@@ -81,9 +81,9 @@ func (c cell) area() area {
 	return area{Point{lon(c.lon), lat(c.lat)}, Point{lon(c.lon + 1), lat(c.lat + 1)}}
 }
 
-// moved returns the neighbour that is so many columns and rows away, around the world. A place at
-// the very edge lies in a column or row that does not exist. Only a move along that axis brings it
-// back.
+// moved returns the cell that is lon columns and lat rows away from c, wrapping around the globe. A
+// point at the maximum longitude or latitude has an index one past the end of the grid; that index
+// wraps only if the cell moves along its axis.
 func (c cell) moved(lon, lat int) cell {
 	mask := uint32(1)<<c.step - 1
 	if lon != 0 {
@@ -100,7 +100,7 @@ func interleave(lat, lon uint32) uint64 { return spread(lat) | spread(lon)<<1 }
 
 func deinterleave(bits uint64) (lat, lon uint32) { return gather(bits), gather(bits >> 1) }
 
-// spread puts a zero before every bit.
+// spread moves bit i of v to bit 2i of the result. The odd bits of the result are zero.
 func spread(v uint32) uint64 {
 	x := uint64(v)
 	x = (x | x<<16) & 0x0000ffff0000ffff
@@ -110,7 +110,7 @@ func spread(v uint32) uint64 {
 	return (x | x<<1) & 0x5555555555555555
 }
 
-// gather returns every other bit.
+// gather is the inverse of spread: it packs the even-numbered bits of x into 32 bits.
 func gather(x uint64) uint32 {
 	x &= 0x5555555555555555
 	x = (x | x>>1) & 0x3333333333333333
@@ -120,9 +120,9 @@ func gather(x uint64) uint32 {
 	return uint32(x | x>>16)
 }
 
-// Text returns the standard geohash of a place in 11 characters. It hashes the latitudes from -90
-// to 90, so its bits differ from those of a score. The last character would need more than 52 bits
-// and is always 0.
+// Text returns the standard geohash of a point in 11 characters. It hashes the latitudes from -90 to
+// 90, so its bits differ from those of a score. The last character would need more than 52 bits and is
+// always 0.
 func Text(p Point) string {
 	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
 	bits := cellIn(p, steps, -90, 90).bits()

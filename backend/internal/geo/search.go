@@ -7,16 +7,15 @@ import "math"
 type Shape struct {
 	Center        Point
 	Box           bool
-	Radius        float64 // of a circle, in Unit
-	Width, Height float64 // of a box, in Unit
-	Unit          float64 // metres
+	Radius        float64 // circle radius, in multiples of Unit
+	Width, Height float64 // box size, in multiples of Unit
+	Unit          float64 // length of one unit in metres
 }
 
 // Range is a range of scores, Min included and Max not.
 type Range struct{ Min, Max float64 }
 
-// Contains reports whether a place lies in the shape, and how many metres it is away from the
-// centre.
+// Contains reports whether a point lies in the shape, and how many metres it is away from the centre.
 func (s *Shape) Contains(p Point) (metres float64, ok bool) {
 	if !s.Box {
 		radius := s.Radius * s.Unit
@@ -36,8 +35,9 @@ func (s *Shape) Contains(p Point) (metres float64, ok bool) {
 	return Distance(s.Center, p), true
 }
 
-// Cells returns the ranges of scores that may have places of the shape. The cell of the centre
-// comes first, then its neighbours in Redis's order, because that is the order of unsorted replies.
+// Cells returns the sorted set score ranges of the geohash grid cells that may contain points of the
+// shape. The cell of the shape's centre comes first, then its neighbours in Redis's order, because
+// that is the order of unsorted replies.
 func (s *Shape) Cells() []Range {
 	bounds := s.bounds()
 	step := s.step()
@@ -60,8 +60,8 @@ func (s *Shape) Cells() []Range {
 	return ranges
 }
 
-// bounds returns the rectangle around the shape. Meridians come closer towards the poles, so the
-// side nearer to the pole decides.
+// bounds returns the rectangle of longitudes and latitudes that encloses the shape. Its width in
+// degrees is computed at the edge nearer to the pole, where a given distance spans the most longitude.
 func (s *Shape) bounds() area {
 	height, width := s.Unit*s.Radius, s.Unit*s.Radius
 	if s.Box {
@@ -76,7 +76,7 @@ func (s *Shape) bounds() area {
 	return area{Point{s.Center.Lon - lon, s.Center.Lat - lat}, Point{s.Center.Lon + lon, s.Center.Lat + lat}}
 }
 
-// step returns how fine the grid may be so that nine cells will probably cover the shape.
+// step returns the finest grid precision at which nine cells will probably cover the shape.
 func (s *Shape) step() uint {
 	const half = 20037726.37 // half of the equator in metres, in the Mercator projection
 	reach := s.Radius
@@ -104,15 +104,15 @@ func (s *Shape) step() uint {
 
 // covers reports whether the cell and its neighbours reach the bounds on all sides.
 func covers(c cell, bounds area) bool {
-	short := c.moved(0, 1).area().max.Lat < bounds.max.Lat || // false for NaN, the bounds of infinity
+	short := c.moved(0, 1).area().max.Lat < bounds.max.Lat || // an infinite shape has NaN bounds; comparisons with NaN are false, so those bounds count as covered
 		c.moved(0, -1).area().min.Lat > bounds.min.Lat ||
 		c.moved(1, 0).area().max.Lon < bounds.max.Lon ||
 		c.moved(-1, 0).area().min.Lon > bounds.min.Lon
 	return !short
 }
 
-// needless reports whether the neighbour in this direction can be left out, because the cell of the
-// centre itself reaches beyond the bounds there.
+// needless reports whether the search can skip the neighbouring cell in the direction (lon, lat),
+// because the central cell, own, already extends past the search bounds on that side.
 func needless(own, bounds area, lon, lat int) bool {
 	return lat < 0 && own.min.Lat < bounds.min.Lat || lat > 0 && own.max.Lat > bounds.max.Lat ||
 		lon < 0 && own.min.Lon < bounds.min.Lon || lon > 0 && own.max.Lon > bounds.max.Lon

@@ -6,12 +6,12 @@ import (
 	"holdfast/backend/internal/twofold"
 )
 
-// Sine, cosine and arcsine of a double, rounded correctly but for one case in
-// billions: they are computed in twice the precision and then rounded. The C library
-// that Redis uses misses one in 500, and with it the last of 16 digits.
+// Sine, cosine and arcsine are computed with twice the precision of a float64 and then rounded. The
+// result is correctly rounded for all but one input in billions. Redis may differ in the 16th digit,
+// because its C library rounds incorrectly for about one input in 500.
 
-// inverse[n] is 1/n!, which the series of sine and cosine need up to where terms at a
-// quarter of pi vanish.
+// inverse[n] is 1/n!, for the Taylor series of sine and cosine. Further terms are negligible for angles
+// up to pi/4.
 var inverse = func() (f [28]twofold.Number) {
 	f[0] = twofold.Number{Hi: 1}
 	for n := 1; n < len(f); n++ {
@@ -20,7 +20,7 @@ var inverse = func() (f [28]twofold.Number) {
 	return f
 }()
 
-// series sums x^n/n! for every other n from first on, with alternating signs.
+// series evaluates the Taylor series of cos(x) if first is 0, or of sin(x) if first is 1.
 func series(x twofold.Number, first int) twofold.Number {
 	square := x.Mul(x).Neg()
 	last := len(inverse) - 2 + first
@@ -34,9 +34,8 @@ func series(x twofold.Number, first int) twofold.Number {
 	return sum
 }
 
-// reduced takes quarter turns off an angle of at most a half turn, which leaves at most
-// an eighth. Three doubles hold enough of pi for what is left to be precise even if it
-// is tiny.
+// reduced subtracts multiples of pi/2 from an angle within ±pi, leaving a remainder within ±pi/4. It
+// represents pi/2 as three doubles, so that even a tiny remainder is precise.
 func reduced(x float64) (rest twofold.Number, quarters int) {
 	const p1, p2, p3 = math.Pi / 2, 6.123233995736766e-17, -1.4973849048591833e-33
 	k := math.Round(x / p1)
@@ -45,7 +44,7 @@ func reduced(x float64) (rest twofold.Number, quarters int) {
 	return twofold.QuickSum(rest.Hi, rest.Lo), int(k)
 }
 
-// sinOf returns the sine of x + quarters quarter turns, for |x| up to a half turn.
+// sinOf returns sin(x + quarters*pi/2), for |x| <= pi.
 func sinOf(x float64, quarters int) twofold.Number {
 	rest, k := reduced(x)
 	switch (k + quarters) & 3 {

@@ -1,7 +1,7 @@
-// Package info prints what a node reports about itself: INFO, and the replies of MEMORY STATS,
-// LATENCY, SLOWLOG, FUNCTION LIST and ACL LOG, for example. The node hands it figures; the package
-// knows the sections, the names of the fields and their order, which are Redis's. Fields of our own
-// begin with holdfast_ or lost_ and follow Redis's.
+// Package info formats what a node reports about itself, such as INFO, MEMORY STATS, LATENCY, SLOWLOG
+// and FUNCTION LIST. The node supplies the values. The package defines the sections, field names and
+// field order, which match Redis. Holdfast's own fields start with holdfast_ or lost_ and come after
+// Redis's.
 package info
 
 import (
@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Source has the figures of a node. Text asks only for those of the sections that it prints.
+// Source supplies a node's statistics. Text calls only the methods for the sections that it prints.
 type Source interface {
 	Server() Server
 	Clients() Clients
@@ -19,18 +19,19 @@ type Source interface {
 	Replication() Replication
 	Commands() []Command
 	Errors() []Error
-	Latencies() []string // lines
+	Latencies() []string // formatted lines of the Latencystats section
 	Keyspace() []Database
 }
 
 // section is one section of INFO.
 type section struct {
 	name  string
-	extra bool // printed only if it, or all sections, are asked for
+	extra bool // not a default section: printed only if INFO names it or asks for all sections
 	print func(s Source, b *text)
 }
 
-// LatencyStats is the name of the section whose figures are costly to take.
+// LatencyStats is the name of the INFO section with command latency percentiles, which are expensive
+// to compute.
 const LatencyStats = "Latencystats"
 
 // debug is the name of the section that is printed only if it is asked for by name.
@@ -119,14 +120,15 @@ func (b *text) status(name string, failed bool) {
 	}
 }
 
-// zeros prints fields of Redis for things that do not exist here.
+// zeros prints the named fields with the value 0. It is for Redis fields that have no equivalent in
+// Holdfast.
 func (b *text) zeros(names ...string) {
 	for _, name := range names {
 		b.field(name, 0)
 	}
 }
 
-// Human prints a number of bytes as Redis does in the fields for people.
+// Human formats a byte count like Redis's *_human fields.
 func Human(bytes int64) string {
 	if bytes < 1024 {
 		return fmt.Sprintf("%dB", bytes)

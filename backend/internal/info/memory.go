@@ -8,33 +8,35 @@ import (
 
 	"holdfast/backend/internal/memory"
 	"holdfast/backend/internal/script"
+	"holdfast/backend/internal/store"
 )
 
-// Memory has the figures of the section Memory, and those of MEMORY STATS and MEMORY DOCTOR. All
+// Memory holds the values of the INFO section Memory, and those of MEMORY STATS and MEMORY DOCTOR. All
 // sizes are in bytes.
 type Memory struct {
-	Used      int64 // all that is allocated
+	Used      int64 // total allocated
 	Peak      int64 // highest Used so far
 	Dataset   int64 // part of Used: keys and values
-	Overhead  int64 // part of Used: everything else
+	Overhead  int64 // part of Used that is not keys and values
 	Startup   int64 // part of Overhead: allocated before there was any data
 	Uncounted int64 // part of Used that maxmemory does not count
 
-	Clients     int64 // part of Overhead
-	ReplBuffers int64 // part of Overhead: the replication stream that is kept
+	Clients     int64 // part of Overhead: memory of client connections
+	ReplBuffers int64 // part of Overhead: buffers that hold the replication stream
 	Backlog     int64 // part of ReplBuffers within repl-backlog-size
 	Replicas    int64 // part of ReplBuffers that is kept only for slow replicas
 
-	Active, Resident int64 // the arena's pages in use, and all its pages
+	Active, Resident int64 // memory of the store's allocator: pages in use, and all pages that it holds
 	RSS              int64 // resident set of the process
-	Left             int64 // what one request may take at most
+	Left             int64 // the most memory, in bytes, that one request may allocate now
 	Pending          int   // deleted values that are not freed yet
 	Keys             int
-	DefragShare      int // percent of the time that compaction gets now
+	DefragShare      int // percentage of the node's time that active defragmentation may use now
 
 	LazyFreed int64
 	AOFBuffer int64 // bytes that the append-only file has yet to write
 	Scripts   script.Stats
+	Tables    store.TableStats
 	Limits    memory.Limits
 	MaxMemory int64
 	Policy    string // maxmemory-policy
@@ -55,6 +57,7 @@ func (m *Memory) print(b *text) {
 	b.field("allocator_allocated", m.Dataset)
 	b.field("allocator_active", m.Active)
 	b.field("allocator_resident", m.Resident)
+	b.zeros("allocator_muzzy")
 	total := systemMemory()
 	b.field("total_system_memory", total)
 	b.field("total_system_memory_human", Human(total))
@@ -74,6 +77,7 @@ func (m *Memory) print(b *text) {
 	b.zeros("mem_cluster_links")
 	b.field("mem_aof_buffer", m.AOFBuffer)
 	b.field("mem_allocator", "holdfast-arena")
+	b.field("mem_overhead_db_hashtable_rehashing", m.Tables.RehashBytes)
 	b.field("active_defrag_running", m.DefragShare)
 	b.field("lazyfree_pending_objects", m.Pending)
 	b.field("lazyfreed_objects", m.LazyFreed)
@@ -101,7 +105,7 @@ func (m *Memory) printScripts(b *text) {
 	b.field("used_memory_scripts_human", Human(int64(code)))
 }
 
-// Ratio compares two sizes. It returns 1 if the second is 0.
+// Ratio returns a/b, or 1 if b is not positive.
 func Ratio(a, b int64) float64 {
 	if b <= 0 {
 		return 1
@@ -109,7 +113,8 @@ func Ratio(a, b int64) float64 {
 	return float64(a) / float64(b)
 }
 
-// ratio prints by how much one size exceeds another.
+// ratio prints two INFO fields that compare two sizes: their quotient as <name>_ratio, and their
+// difference as <name>_bytes.
 func (b *text) ratio(name string, size, of int64) {
 	b.field(name+"_ratio", fmt.Sprintf("%.2f", Ratio(size, of)))
 	b.field(name+"_bytes", size-of)
@@ -124,7 +129,7 @@ func percent(part, whole int64) string {
 func (m *Memory) Diagnose(clients int) string {
 	const little, much = 5 << 20, 10 << 20
 	if m.Used-m.Startup < little {
-		return "There is too little data (below 5 MiB) to say anything about its memory.\n"
+		return "There is too little data (below 5 MiB) for a memory diagnosis.\n"
 	}
 	var found []string
 	note := func(holds bool, text string) {
@@ -132,12 +137,12 @@ func (m *Memory) Diagnose(clients int) string {
 			found = append(found, text)
 		}
 	}
-	note(Ratio(m.Peak, m.Used) > 1.5, "The peak was more than 1.5 times of what is used now. Free pages go back to the system by themselves; MEMORY PURGE does it at once.")
+	note(Ratio(m.Peak, m.Used) > 1.5, "The peak was more than 1.5 times the current usage. Free pages are returned to the system gradually; MEMORY PURGE returns them immediately.")
 	note(Ratio(m.Active, m.Dataset) > 1.1 && m.Active-m.Dataset > much,
-		"More than a tenth of the data's pages is empty, because keys of many sizes were deleted. With activedefrag they are compacted in the background; MEMORY PURGE starts that in any case.")
+		"More than 10% of the data's pages is lost to fragmentation, because keys of many sizes were deleted. activedefrag compacts them in the background; MEMORY PURGE starts a compaction now.")
 	note(Ratio(m.Resident, m.Active) > 1.1 && m.Resident-m.Active > much, "More than a tenth of the data's memory is free and kept for new keys; MEMORY PURGE returns it.")
-	note(Ratio(m.RSS, m.Resident) > 1.1 && m.RSS-m.Resident > much, "The process takes much memory that is not data: look at the clients (CLIENT LIST: tot-mem) and the scripts.")
-	note(m.Replicas > much, "Replicas are far behind and make the node keep their part of the stream.")
+	note(Ratio(m.RSS, m.Resident) > 1.1 && m.RSS-m.Resident > much, "The process uses a lot of memory besides the data: check the clients (CLIENT LIST: tot-mem) and the scripts.")
+	note(m.Replicas > much, "Replicas are far behind, so the node has to retain more of the replication stream.")
 	note(m.Clients/int64(max(clients, 1)) > 200<<10, "Clients take more than 200 KiB each on average: CLIENT LIST shows which of them do not read their replies.")
 	if len(found) == 0 {
 		return "Nothing about the memory of this node needs attention.\n"
@@ -145,7 +150,7 @@ func (m *Memory) Diagnose(clients int) string {
 	return "- " + strings.Join(found, "\n- ") + "\n"
 }
 
-// systemMemory returns the machine's memory, 0 if it is not known.
+// systemMemory returns the machine's memory, or 0 if it is not known.
 func systemMemory() int64 {
 	var s unix.Sysinfo_t
 	if unix.Sysinfo(&s) != nil {

@@ -16,7 +16,7 @@ func (m *Memory) ReplyStats(x *commands.Ctx, databases []Database, overhead func
 		double(name+".ratio", Ratio(size, of))
 		integer(name+".bytes", size-of)
 	}
-	const fields = 27
+	const fields = 31
 	x.Map(fields + len(databases))
 	integer("peak.allocated", m.Peak)
 	integer("total.allocated", m.Used)
@@ -31,12 +31,14 @@ func (m *Memory) ReplyStats(x *commands.Ctx, databases []Database, overhead func
 	for _, db := range databases {
 		keys, expires := overhead(db.Index)
 		x.BulkString(fmt.Sprintf("db.%d", db.Index))
-		x.Map(3)
+		x.Map(2)
 		integer("overhead.hashtable.main", int64(keys))
 		integer("overhead.hashtable.expires", int64(expires))
-		integer("overhead.hashtable.slot-to-keys", 0)
 	}
+	integer("overhead.db.hashtable.lut", int64(m.Tables.Bytes))
+	integer("overhead.db.hashtable.rehashing", int64(m.Tables.RehashBytes))
 	integer("overhead.total", m.Overhead)
+	integer("db.dict.rehashing.count", int64(m.Tables.Rehashing))
 	integer("keys.count", int64(m.Keys))
 	integer("keys.bytes-per-key", m.Dataset/int64(max(m.Keys, 1)))
 	integer("dataset.bytes", m.Dataset)
@@ -45,6 +47,7 @@ func (m *Memory) ReplyStats(x *commands.Ctx, databases []Database, overhead func
 	integer("allocator.allocated", m.Dataset)
 	integer("allocator.active", m.Active)
 	integer("allocator.resident", m.Resident)
+	integer("allocator.muzzy", 0)
 	pair("allocator-fragmentation", m.Active, m.Dataset)
 	pair("allocator-rss", m.Resident, m.Active)
 	pair("rss-overhead", m.RSS, m.Resident)

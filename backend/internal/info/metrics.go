@@ -9,23 +9,23 @@ import (
 	"holdfast/backend/netio/admin"
 )
 
-// Measured has the figures of /metrics that INFO does not print.
+// Measured holds the statistics of /metrics that INFO does not print.
 type Measured struct {
 	Totals     Totals
-	Times      map[string]latency.Histogram // of the calls of each kind of command
-	Holders    int                          // replicas whose confirmations count
-	Lags       map[string]Lag               // of the replicas that stream, by address
+	Times      map[string]latency.Histogram // latency of each kind of command
+	Holders    int                          // number of replicas whose acknowledgements count toward write-acks
+	Lags       map[string]Lag               // lag of each online replica, by address
 	DiskFault  bool
-	DiskErrors map[string]int64 // by what the node wrote
+	DiskErrors map[string]int64 // failed writes, by subsystem
 }
 
 // Lag says how far a replica is behind its master.
 type Lag struct {
 	Bytes uint64
-	Age   time.Duration // how long ago the master had no more data than the replica has
+	Age   time.Duration // time since the master was at the replica's current offset
 }
 
-// shown are the figures that the gauges below are made of.
+// shown holds the values from which the gauges are computed.
 type shown struct {
 	Measured
 	Clients
@@ -42,41 +42,41 @@ var gauges = []struct {
 	desc  *prometheus.Desc
 	value func(f *shown) float64
 }{
-	{node("serving", "1 while the node is a master that takes writes."), func(f *shown) float64 { return flag(f.Serving) }},
-	{node("waiting", "1 while the node waits for something; holdfast_waits_for of INFO says for what."), func(f *shown) float64 { return flag(f.WaitsFor != "") }},
-	{node("loading", "1 while the node reads its files."), func(f *shown) float64 { return flag(f.Loading) }},
+	{node("serving", "1 if the node is a master that accepts writes."), func(f *shown) float64 { return flag(f.Serving) }},
+	{node("waiting", "1 if the node is waiting to join its group; the INFO field holdfast_waits_for gives the reason."), func(f *shown) float64 { return flag(f.WaitsFor != "") }},
+	{node("loading", "1 while the node is loading its data files."), func(f *shown) float64 { return flag(f.Loading) }},
 	{node("promised_epoch", "Newest epoch that the node has promised."), func(f *shown) float64 { return float64(f.PromisedEpoch) }},
 	{node("data_epoch", "Epoch of the newest data."), func(f *shown) float64 { return float64(f.History.DataEpoch()) }},
-	{node("holders", "Replicas whose confirmations count at this master."), func(f *shown) float64 { return float64(f.Holders) }},
-	{node("write_acks", "Replicas that must confirm a write of this master before it is answered."), func(f *shown) float64 { return float64(f.WriteAcks) }},
-	{node("held_clients", "Clients whose replies wait for confirmations."), func(f *shown) float64 { return float64(f.WaitingClients) }},
-	{node("replication_offset_bytes", "End of the replication stream."), func(f *shown) float64 { return float64(f.Offset) }},
-	{node("replicas", "Replicas that stream from this node."), func(f *shown) float64 { return float64(len(f.Lags)) }},
-	{node("clients", "Client connections open."), func(f *shown) float64 { return float64(f.Connected) }},
+	{node("holders", "Replicas whose acknowledgements count toward write-acks on this master."), func(f *shown) float64 { return float64(f.Holders) }},
+	{node("write_acks", "Replicas that must acknowledge a write before this master replies."), func(f *shown) float64 { return float64(f.WriteAcks) }},
+	{node("held_clients", "Clients whose replies are waiting for replica acknowledgements."), func(f *shown) float64 { return float64(f.WaitingClients) }},
+	{node("replication_offset_bytes", "Current replication offset."), func(f *shown) float64 { return float64(f.Offset) }},
+	{node("replicas", "Replicas that are online and replicating from this node."), func(f *shown) float64 { return float64(len(f.Lags)) }},
+	{node("clients", "Open client connections."), func(f *shown) float64 { return float64(f.Connected) }},
 	{node("blocked_clients", "Clients that wait in a blocking command or a pause."), func(f *shown) float64 { return float64(f.Blocked) }},
 	{node("keys", "Keys in all databases."), func(f *shown) float64 { return float64(f.Keys) }},
-	{node("memory_used_bytes", "Memory in use, of data and of everything else."), func(f *shown) float64 { return float64(f.Used) }},
-	{node("memory_data_bytes", "Memory of keys and values."), func(f *shown) float64 { return float64(f.Dataset) }},
+	{node("memory_used_bytes", "Total memory in use, including overhead."), func(f *shown) float64 { return float64(f.Used) }},
+	{node("memory_data_bytes", "Memory used by keys and values."), func(f *shown) float64 { return float64(f.Dataset) }},
 	{node("memory_limit_bytes", "Memory that the machine or its control groups allow the node."), func(f *shown) float64 { return float64(f.Limits.Most) }},
-	{node("memory_left_bytes", "Memory that the node may still take."), func(f *shown) float64 { return float64(f.Left) }},
-	{node("maxmemory_bytes", "The setting maxmemory; 0: no limit."), func(f *shown) float64 { return float64(f.MaxMemory) }},
-	{node("maxmemory_used_bytes", "Memory that maxmemory counts."), func(f *shown) float64 { return float64(f.Used - f.Uncounted) }},
+	{node("memory_left_bytes", "Memory that the node can still allocate."), func(f *shown) float64 { return float64(f.Left) }},
+	{node("maxmemory_bytes", "Value of maxmemory; 0 means no limit."), func(f *shown) float64 { return float64(f.MaxMemory) }},
+	{node("maxmemory_used_bytes", "Memory that counts toward maxmemory."), func(f *shown) float64 { return float64(f.Used - f.Uncounted) }},
 	{node("maxmemory_evicts", "1 if keys are evicted at maxmemory, 0 if writes are refused."), func(f *shown) float64 { return flag(f.Policy != "noeviction") }},
 	{node("disk_fault", "1 while the node cannot write to its disk."), func(f *shown) float64 { return flag(f.DiskFault) }},
-	{node("last_save_timestamp_seconds", "When the last snapshot file was completed, or the node started."), func(f *shown) float64 { return float64(f.Save.Last.Unix()) }},
+	{node("last_save_timestamp_seconds", "Time of the last successful snapshot, or of startup if there was none."), func(f *shown) float64 { return float64(f.Save.Last.Unix()) }},
 	{node("unsaved_changes", "Changes since the last snapshot file."), func(f *shown) float64 { return float64(f.Save.Changes) }},
 	{node("aof_size_bytes", "Size of the append-only file."), func(f *shown) float64 { return float64(f.AOF.Size) }},
 }
 
 var (
-	roleDesc       = node("role", "1 for the role that the node has.", "role")
+	roleDesc       = node("role", "1 for the node's current role.", "role")
 	lagBytesDesc   = node("replica_lag_bytes", "Bytes of the stream that a replica of this node has not acknowledged.", "replica")
-	lagSecondsDesc = node("replica_lag_seconds", "Age of the oldest change that a replica of this node has not acknowledged; exact to a second.", "replica")
-	durationDesc   = node("command_duration_seconds", "Time in which commands were executed, also those of scripts and of the master's stream.", "kind")
-	diskErrorsDesc = node("disk_errors_total", "Writes to the disk that failed, by what was written.", "use")
+	lagSecondsDesc = node("replica_lag_seconds", "Age of the oldest change that a replica of this node has not acknowledged, with a resolution of 1 second.", "replica")
+	durationDesc   = node("command_duration_seconds", "Command execution time, including commands from scripts and from replication.", "kind")
+	diskErrorsDesc = node("disk_errors_total", "Failed disk writes, by subsystem.", "use")
 )
 
-// Roles are those of a node.
+// Roles lists the roles that a node can have.
 var Roles = []string{"master", "replica", "none"}
 
 // WriteMetrics writes the metrics of a node.

@@ -7,51 +7,51 @@ import (
 	"holdfast/backend/internal/snapshot"
 )
 
-// Persistence has the figures of the section Persistence.
+// Persistence holds the values of the INFO section Persistence.
 type Persistence struct {
-	Loading   bool // the node starts and reads its files
-	Resyncing bool // a full resync is read while the node serves its old data
+	Loading   bool // the node is loading its files at startup
+	Resyncing bool // the node is loading a full resync while it still serves its old data
 	Load      Load
-	Snapshot  snapshot.Progress // of the snapshot under way, whatever it is for
+	Snapshot  snapshot.Progress // progress of the running snapshot, whatever its purpose
 	ToReplica bool              // a replica gets, or waits for, a snapshot
 	Save      Save
 	AOF       AOF
 }
 
-// Load is how far the node has read a file, or a full resync.
+// Load is the progress of loading a file or a full resync.
 type Load struct {
 	Began       time.Time
-	Total, Read int64 // bytes; a total of 0 is not known
+	Total, Read int64 // bytes to load and bytes loaded so far; Total is 0 if unknown
 }
 
-// Save has the figures of the snapshot file.
+// Save holds the statistics of the snapshot file.
 type Save struct {
-	Changes int64 // since the last successful save
+	Changes int64 // number of changes since the last successful save
 	Busy    bool
 	Failed  bool // the last save failed
 	Count   int64
 	Last    time.Time // end of the last successful save
-	Began   time.Time // begin of the last save
+	Began   time.Time // start of the last save
 	Took    time.Duration
-	Loaded  int // keys that the node has found in the file when it started
-	Expired int // keys in the file that had expired
+	Loaded  int // number of keys loaded from the snapshot file at startup
+	Expired int // number of keys in the snapshot file that had already expired at startup
 }
 
-// AOF has the figures of the append-only file.
+// AOF holds the statistics of the append-only file.
 type AOF struct {
 	Enabled, Failed bool
-	Lag             int64 // bytes that are not written yet
+	Lag             int64 // bytes of the replication stream not yet written to the append-only file
 	Size, BaseSize  int64
 	SyncPending     bool
 	Rewrite         Rewrite
 }
 
-// Rewrite has the figures of rewrites of the append-only file.
+// Rewrite holds the statistics of rewrites of the append-only file.
 type Rewrite struct {
 	Busy      bool
 	Scheduled bool
-	Failed    bool // the last one failed
-	Failures  int  // in a row
+	Failed    bool // the last rewrite failed
+	Failures  int  // consecutive failures
 	Count     int64
 	Began     time.Time
 	Took      time.Duration
@@ -138,7 +138,7 @@ func (l *Load) print(b *text) {
 	b.field("loading_eta_seconds", eta)
 }
 
-// shareRead returns the percentage of a total that has been read, 0 if the total is not known.
+// shareRead returns the percentage of a total that has been read, or 0 if the total is not known.
 func shareRead(read, total int64) string {
 	if total <= 0 {
 		return "0.00"

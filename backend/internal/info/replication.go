@@ -11,7 +11,7 @@ import (
 	"holdfast/conf"
 )
 
-// Replication has the figures of the section Replication.
+// Replication holds the values of the INFO section Replication.
 type Replication struct {
 	Priority int // replica-priority, or 0 while the node must not be promoted: Redis Sentinel reads it
 	Config   *conf.NodeConfig
@@ -21,7 +21,7 @@ type Replication struct {
 	Link     repl.LinkStatus
 
 	Replicas     []repl.ReplicaInfo
-	GoodReplicas int // heard recently enough for min-replicas-to-write; -1: writes need none
+	GoodReplicas int // number of replicas that count toward min-replicas-to-write; -1 if that setting is off
 
 	Failover string // state of a FAILOVER
 	History  *repl.History
@@ -30,31 +30,31 @@ type Replication struct {
 
 	Group                          string
 	PromisedEpoch                  uint64
-	WaitsFor                       string // what keeps the node from its group; "": nothing
+	FeatureLevel, UsableLevel      int    // what replicas must know, and what clients can use
+	WaitsFor                       string // why the node has not joined its group; "" if nothing blocks it
 	HoldersVersion, HoldersPending uint64
 	WriteAcks                      int
-	LeaseLeft                      int64 // ms; -1: the node needs no lease
+	LeaseLeft                      int64 // ms left of the master's time-limited permission to serve; -1 if it needs none
 
 	Discarded      Discarded
 	Waits          ackgate.Waits
-	WaitingClients int64 // clients with replies that wait for confirmations
+	WaitingClients int64 // number of clients whose replies are waiting for replica acknowledgements
 
-	Conditions string // complete lines: the problems and notices of the node
+	Conditions string // the node's health problems and notices, already formatted as INFO lines
 }
 
 // Backlog is the part of the replication stream that replicas can continue from.
 type Backlog struct {
 	Active     bool
 	Size       uint64
-	First, End uint64 // offsets
+	First, End uint64 // replication offsets at which the backlog starts and ends
 }
 
-// Discarded counts the writes that this node had, its new master had not, and which it therefore
-// gave up.
+// Discarded counts the writes that this node discarded because its new master did not have them.
 type Discarded struct {
 	Writes   int64
-	Answered int64  // those whose replies had left
-	File     string // the last file that they were kept in
+	Answered int64  // discarded writes whose replies had already been sent
+	File     string // most recent file in which discarded writes were saved
 }
 
 // print prints every field of Redis's section, for either role.
@@ -83,6 +83,8 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_role", r.Role)
 	b.flag("holdfast_serving", r.Serving)
 	b.field("holdfast_group", r.Group)
+	b.field("holdfast_feature_level", r.FeatureLevel)
+	b.field("holdfast_feature_level_usable", r.UsableLevel)
 	b.field("holdfast_promised_epoch", r.PromisedEpoch)
 	if r.WaitsFor != "" {
 		b.field("holdfast_waits_for", strings.Join(strings.Fields(r.WaitsFor), " "))
@@ -103,8 +105,9 @@ func (r *Replication) print(b *text) {
 	b.WriteString(r.Conditions)
 }
 
-// printLink prints what only a replica has. As in Redis, the fields of a full resync and of a
-// broken link are there only while there is one.
+// printLink prints a replica's fields about its connection to the master. As in Redis, the progress
+// fields appear only during a full resync, and master_link_down_since_seconds only while the
+// connection is down.
 func (r *Replication) printLink(b *text) {
 	link := &r.Link
 	host, port, _ := net.SplitHostPort(r.Master)
@@ -144,10 +147,10 @@ func (r *Replication) printReplicas(b *text) {
 	}
 	for i, s := range r.Replicas {
 		if s.State == repl.FeedSent {
-			continue // took a backup, and is no replica
+			continue // a backup client, not a replica
 		}
 		if s.State == repl.FeedSnapshot {
-			s.State = repl.FeedWait // Redis's name for a replica that is sent a snapshot while it is written
+			s.State = repl.FeedWait // report the state that Redis shows while it streams a snapshot to a replica
 		}
 		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d\r\n", i, s.IP, s.Port, s.State, s.Offset, int(s.Lag.Seconds()))
 	}

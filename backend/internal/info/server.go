@@ -14,17 +14,18 @@ import (
 	"holdfast/conf"
 )
 
-// Server has the figures of the section Server.
+// Server holds the values of the INFO section Server.
 type Server struct {
-	Config      *conf.NodeConfig
-	ConfigFile  string // as named at the start
-	RunID       string
-	Started     time.Time
-	Hz          int32
-	ShutdownAt  int64 // unix ms until which the shutdown waits for replicas; 0: it does not
-	ControlPort int
-	Admin       string // host:port of /metrics; "": none
-	Supervisor  string // see netio/systemd
+	Config       *conf.NodeConfig
+	ConfigFile   string // the path given at startup
+	RunID        string
+	RedisVersion string
+	Started      time.Time
+	Hz           int32
+	ShutdownAt   int64 // Unix time in ms until which a shutdown waits for replicas; 0 if no shutdown is waiting
+	ControlPort  int
+	Admin        string // host:port of /metrics; "": none
+	Supervisor   string // value of process_supervised; see netio/systemd
 }
 
 func (s *Server) print(b *text) {
@@ -33,7 +34,7 @@ func (s *Server) print(b *text) {
 	word := unix.ByteSliceToString
 	up := time.Since(s.Started)
 	exe, _ := os.Executable()
-	b.field("redis_version", conf.RedisVersion)
+	b.field("redis_version", s.RedisVersion)
 	b.field("holdfast_version", conf.Version)
 	b.field("redis_git_sha1", "00000000")
 	b.field("redis_git_dirty", 0)
@@ -95,11 +96,13 @@ func configFile(name string) string {
 	return ""
 }
 
-// Clients has the figures of the section Clients.
+// Clients holds the values of the INFO section Clients.
 type Clients struct {
 	Connected, Blocked, Max, Tracking int
-	BlockingKeys                      int // keys that clients wait for
-	BlockingKeysOnNoKey               int // those of them whose deletion also ends a wait
+	Subscribed, Watching              int
+	WatchedKeys                       int
+	BlockingKeys                      int // number of keys on which clients are blocked
+	BlockingKeysOnNoKey               int // number of BlockingKeys whose deletion also unblocks a client
 }
 
 func (c *Clients) print(b *text) {
@@ -109,7 +112,10 @@ func (c *Clients) print(b *text) {
 	b.zeros("client_recent_max_input_buffer", "client_recent_max_output_buffer")
 	b.field("blocked_clients", c.Blocked)
 	b.field("tracking_clients", c.Tracking)
+	b.field("pubsub_clients", c.Subscribed)
+	b.field("watching_clients", c.Watching)
 	b.zeros("clients_in_timeout_table")
+	b.field("total_watched_keys", c.WatchedKeys)
 	b.field("total_blocking_keys", c.BlockingKeys)
 	b.field("total_blocking_keys_on_nokey", c.BlockingKeysOnNoKey)
 }

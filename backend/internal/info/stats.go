@@ -12,48 +12,51 @@ import (
 	"holdfast/backend/internal/tracking"
 )
 
-// Counters count since the start or CONFIG RESETSTAT. The node changes them under its engine lock.
+// Counters holds totals since startup or CONFIG RESETSTAT. The node updates them under the engine lock.
 type Counters struct {
-	Connections int64 // accepted
+	Connections int64 // connections accepted
 	Rejected    int64 // connections refused at once
-	Forks       int64 // files written in the background, for which Redis forks
+	Forks       int64 // background saves and rewrites, reported as total_forks because Redis forks for them
 	Errors      int64 // error replies
 	NetIn       int64 // bytes of requests
 	NetOut      int64 // bytes of replies
 	Evicted     int64 // clients closed because all clients together took too much memory
+	QueryLimit  int64 // clients closed for exceeding client-query-buffer-limit
 	Commands    int64
-	Denied      [acl.DeniedChannel + 1]int64 // refused by ACL rules, by reason
+	Denied      [acl.DeniedChannel + 1]int64 // requests refused by ACL rules, indexed by reason
 }
 
-// Stats has the figures of the section Stats.
+// Stats holds the values of the INFO section Stats.
 type Stats struct {
 	Counters
-	Turns                      latency.Turns // of the event loops
+	Turns                      latency.Turns // event loop iterations
 	Rates                      Rates
 	Store                      store.Stats
 	Syncs                      repl.FeedStats
-	Channels, Patterns, Shards int     // of Pub/Sub, with subscribers
+	Channels, Patterns, Shards int     // numbers of Pub/Sub channels, patterns and shard channels with subscribers
 	ExpiredStale               float64 // running average of the share of keys that the expire cycle finds expired
 	ExpireCapReached           int64   // expire cycles that ended for lack of time
 	ExpireTime                 time.Duration
-	OverLimit, OverLimitNow    time.Duration // how long maxmemory was exceeded in all, and since the last time it was kept
-	Defrag, DefragNow          time.Duration // how long all passes of compaction have lasted, and the running one
-	MigrateSockets             int           // connections kept for MIGRATE
-	OwnKeys                    int           // volatile keys that the clients of a writable replica have written
+	OverLimit, OverLimitNow    time.Duration // time spent above maxmemory: in total, and in the current episode
+	Defrag, DefragNow          time.Duration // time spent on compaction: in total, and in the current pass
+	OutputLimit                int64         // clients closed for exceeding client-output-buffer-limit
+	EvictedScripts             int64
+	MigrateSockets             int // connections kept for MIGRATE
+	OwnKeys                    int // number of keys with an expiry that clients wrote directly to this writable replica
 	Tracking                   tracking.Stats
 }
 
-// Rates are per second.
+// Rates holds per-second rates.
 type Rates struct {
 	Commands, Turns int64
-	TurnUsec        int64   // average length of a turn
+	TurnUsec        int64   // average duration of an event loop iteration
 	In, Out         float64 // kilobytes of requests and replies
 }
 
-// RatesSince returns the rates from an earlier taking of the figures until now.
+// RatesSince returns the rates between an earlier sample, last, and s.
 func (s *Stats) RatesSince(last *Stats, elapsed time.Duration) Rates {
 	per := func(now, before int64) float64 { return max(0, float64(now-before)/elapsed.Seconds()) }
-	r := Rates{ // rounded, since one turn in 1.001 seconds is not none
+	r := Rates{ // round, so that one iteration in 1.001 s does not show as 0
 		Commands: int64(math.Round(per(s.Commands, last.Commands))), Turns: int64(math.Round(per(s.Turns.Count, last.Turns.Count))),
 		In: per(s.NetIn, last.NetIn) / 1024, Out: per(s.NetOut, last.NetOut) / 1024,
 	}
@@ -79,12 +82,15 @@ func (s *Stats) print(b *text) {
 	b.field("sync_full", s.Syncs.Full)
 	b.field("sync_partial_ok", s.Syncs.PartialOK)
 	b.field("sync_partial_err", s.Syncs.PartialErr)
+	b.field("expired_subkeys", s.Store.ExpiredFields)
+	b.field("expired_fields", s.Store.ExpiredFields) // Valkey's name
 	b.field("expired_keys", s.Store.Expired)
 	b.field("expired_stale_perc", fmt.Sprintf("%.2f", s.ExpiredStale*100))
 	b.field("expired_time_cap_reached_count", s.ExpireCapReached)
 	b.field("expire_cycle_cpu_milliseconds", s.ExpireTime.Milliseconds())
 	b.field("evicted_keys", s.Store.Evicted)
 	b.field("evicted_clients", s.Counters.Evicted)
+	b.field("evicted_scripts", s.EvictedScripts)
 	b.field("total_eviction_exceeded_time", s.OverLimit.Milliseconds())
 	b.field("current_eviction_exceeded_time", s.OverLimitNow.Milliseconds())
 	b.field("keyspace_hits", s.Store.Hits)
@@ -108,7 +114,10 @@ func (s *Stats) print(b *text) {
 	b.zeros("unexpected_error_replies")
 	b.field("total_error_replies", s.Counters.Errors)
 	b.zeros("dump_payload_sanitizations", "total_reads_processed", "total_writes_processed",
-		"io_threaded_reads_processed", "io_threaded_writes_processed", "reply_buffer_shrinks", "reply_buffer_expands")
+		"io_threaded_reads_processed", "io_threaded_writes_processed")
+	b.field("client_query_buffer_limit_disconnections", s.QueryLimit)
+	b.field("client_output_buffer_limit_disconnections", s.OutputLimit)
+	b.zeros("reply_buffer_shrinks", "reply_buffer_expands")
 	b.field("eventloop_cycles", s.Turns.Count)
 	b.field("eventloop_duration_sum", s.Turns.Total/1000)
 	b.field("eventloop_duration_cmd_sum", s.Turns.Commands/1000)
@@ -127,11 +136,11 @@ func (s *Stats) printDebug(b *text) {
 	b.field("eventloop_cmd_per_cycle_max", s.Turns.MostCommands)
 }
 
-// Command has the figures of one command.
+// Command holds the statistics of one command.
 type Command struct {
 	Name                    string
 	Calls, Rejected, Failed int64
-	Nanos                   int64 // of all calls
+	Nanos                   int64 // total duration of all calls
 }
 
 func printCommands(b *text, all []Command) {
@@ -160,14 +169,15 @@ func printLines(b *text, lines []string) {
 	}
 }
 
-// Database has the figures of one database that is not empty.
+// Database holds the statistics of one database that is not empty.
 type Database struct {
 	Index, Keys, Expires int
 	AvgTTL               int64
+	ExpiringHashes       int // hashes that have a field with an expiry
 }
 
 func printKeyspace(b *text, all []Database) {
 	for _, db := range all {
-		b.line("db%d:keys=%d,expires=%d,avg_ttl=%d", db.Index, db.Keys, db.Expires, db.AvgTTL)
+		b.line("db%d:keys=%d,expires=%d,avg_ttl=%d,subexpiry=%d", db.Index, db.Keys, db.Expires, db.AvgTTL, db.ExpiringHashes)
 	}
 }

@@ -1,11 +1,9 @@
-// Package latency keeps a node's figures about time: which commands were slow (Log), at
-// what moments something took long (Monitor), and how long calls take (Times). SLOWLOG,
-// LATENCY and the percentiles of INFO are made of them.
+// Package latency records a node's timing statistics: slow commands (Log), latency spikes (Monitor) and
+// call durations (Times). They back SLOWLOG, LATENCY and the percentiles in INFO.
 //
-// The package reads no clock and does not judge what is slow: its owner measures,
-// compares with its settings and hands over what is to be kept. Everything is bounded: a
-// Log by the length that its owner names, a Monitor by a number of samples for each kind
-// of event, Times by the buckets of a histogram.
+// The package does not read the clock or decide what is slow: the caller measures, applies its
+// thresholds and passes in what should be recorded. Memory is bounded: a Log by the length that the
+// caller sets, a Monitor by a fixed number of samples per event, and Times by its histogram buckets.
 //
-// Nothing here has a lock of its own.
+// None of the types is safe for concurrent use.
 package latency

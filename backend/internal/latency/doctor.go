@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// advice has advice about each kind of event.
+// advice holds the LATENCY DOCTOR recommendation for each kind of event.
 var advice = map[string]string{
-	"command":        "Look at SLOWLOG GET: commands on large values, or over all keys, hold everybody up. Let slowlog-log-slower-than not lie above latency-monitor-threshold.",
-	"fast-command":   "These commands do hardly anything, so the process itself was held up: look for other load on the machine, swapping, or too few cores.",
+	"command":        "Check SLOWLOG GET: commands on large values or on all keys block all clients. Keep slowlog-log-slower-than at or below latency-monitor-threshold.",
+	"fast-command":   "These commands do very little work, so the process itself was delayed: check for other load on the machine, swapping, or too few cores.",
 	"expire-cycle":   "Many keys expire at the same time: spread their times to live, or lower active-expire-effort.",
-	"eviction-cycle": "Much has to be evicted at once: leave more room below maxmemory, or lower it in small steps.",
-	"eviction-del":   "Large values are evicted: cut them into smaller ones.",
+	"eviction-cycle": "Many keys are evicted at once: leave more headroom below maxmemory, or lower it in small steps.",
+	"eviction-del":   "Large values are evicted: split them into smaller ones.",
 }
 
 // Doctor describes the events that were recorded until now (Unix time in seconds), with advice. It

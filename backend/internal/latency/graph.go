@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Size of a graph, characters.
+// Width and height of the LATENCY GRAPH output, in characters.
 const (
 	graphColumns = 80
 	graphRows    = 4
 )
 
-// Graph draws the newest samples as bars. Below each bar stands its age at now (Unix time in
+// Graph draws the newest samples as bars. Each bar is labelled with its age at now (Unix time in
 // seconds).
 func (s *Series) Graph(event string, now int64) string {
 	low, high := s.extremes()
@@ -42,7 +42,7 @@ func sign(v int64) int {
 	return 2
 }
 
-// columns writes the ages of the samples as columns.
+// columns returns the labels below the graph: each sample's age, written vertically under its bar.
 func columns(samples []Sample, now int64) string {
 	var ages []string
 	longest := 0
@@ -64,7 +64,7 @@ func columns(samples []Sample, now int64) string {
 	return b.String()
 }
 
-// age prints a time in its largest unit.
+// age formats a number of seconds in the largest unit that fits, such as "45s" or "3h".
 func age(seconds int64) string {
 	switch {
 	case seconds < 60:

@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// Histogram counts how many calls took up to 1, 2, 4, … µs. Unlike Times it is exact to a power of two only, has a fixed
-// size, and costs a few instructions a call, so that it can always be on. The zero value is empty.
+// Histogram counts calls by duration, in buckets of up to 1, 2, 4, … µs. It is less precise than the
+// type Times, but has a fixed size and costs only a few instructions per call, so it can always be
+// enabled. The zero value is empty.
 type Histogram struct {
-	counts [buckets]int64 // the last one has what took longer than the others
-	total  int64          // ns
+	counts [buckets]int64 // number of calls in each duration bucket; the last bucket has no upper bound
+	total  int64          // total duration of all calls in ns
 }
 
 const (
@@ -17,14 +18,14 @@ const (
 	firstBits = 10 // the first bucket ends at 2^10 ns
 )
 
-// Add counts a call that took so many ns.
+// Add counts a call that took ns nanoseconds.
 func (h *Histogram) Add(ns int64) {
 	h.counts[min(bits.Len64(uint64(ns)>>firstBits), buckets-1)]++
 	h.total += ns
 }
 
-// Seconds returns the number of calls, the sum of their times, and how many of them took at most each of the bounds, all
-// times in seconds.
+// Seconds returns the number of calls, their total duration, and a map from each bucket's upper bound
+// to the number of calls that took at most that long. All durations are in seconds.
 func (h *Histogram) Seconds() (calls uint64, total float64, within map[float64]uint64) {
 	within = make(map[float64]uint64, buckets-1)
 	for i, n := range h.counts {

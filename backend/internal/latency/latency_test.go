@@ -87,7 +87,7 @@ func TestDoctor(t *testing.T) {
 	}
 	m.Add("command", 10_000, 20*time.Millisecond)
 	m.Add("command", 12_000, 40*time.Millisecond)
-	want := "1. command: 2 latency spikes (average 30ms, mean deviation 10ms, period 2.00 sec). Worst all time event 40ms.\n   Look at SLOWLOG GET"
+	want := "1. command: 2 latency spikes (average 30ms, mean deviation 10ms, period 2.00 sec). Worst all time event 40ms.\n   Check SLOWLOG GET"
 	if got := m.Doctor(14); !strings.Contains(got, want) {
 		t.Errorf("got %q", got)
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Monitor records when each kind of event took long (latency.c). The kinds are names in the
+// Monitor records latency spikes for each kind of event (latency.c). The kinds are names in the
 // caller's code, so there are only a few. The zero value is empty.
 type Monitor struct {
 	events map[string]*Series
@@ -16,9 +16,9 @@ type Monitor struct {
 // samplesKept is how many samples of each kind the Monitor keeps (latency.h).
 const samplesKept = 160
 
-// Series has the samples of one kind of event. There is at least one.
+// Series holds the samples of one kind of event. There is at least one.
 type Series struct {
-	Samples []Sample // the newest last, at most one a second
+	Samples []Sample // latency spikes, oldest first; at most one per second
 	Worst   int64    // longest event so far, ms
 }
 
@@ -63,7 +63,7 @@ func (m *Monitor) Events() []string {
 	return out
 }
 
-// Series returns the samples of a kind of event, nil if there are none.
+// Series returns the samples of a kind of event, or nil if there are none.
 func (m *Monitor) Series(event string) *Series { return m.events[event] }
 
 // Forget removes the samples of a kind of event; the case of the name does not matter. It reports

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Log keeps the commands that took long (slowlog.c). The zero value is empty.
+// Log is the slow log (slowlog.c). The zero value is empty.
 type Log struct {
 	entries []Entry // the newest last
 	nextID  int64
@@ -16,12 +16,12 @@ type Entry struct {
 	ID   int64 // counts the entries from 0; Add sets it
 	At   int64 // Unix time in seconds
 	Took time.Duration
-	Args []string // shortened by Clip
+	Args []string // the command's arguments, shortened by Clip
 	Addr string   // address of the client, host:port
 	Name string   // name of the client (CLIENT SETNAME)
 }
 
-// Add adds an entry and removes the oldest ones until at most most are left.
+// Add appends e and then drops the oldest entries if the log exceeds the given maximum length.
 func (l *Log) Add(most int, e Entry) {
 	e.ID = l.nextID
 	l.nextID++
@@ -29,10 +29,10 @@ func (l *Log) Add(most int, e Entry) {
 	l.Trim(most)
 }
 
-// Trim removes the oldest entries until at most most are left.
+// Trim drops the oldest entries until the log is within the given maximum length.
 func (l *Log) Trim(most int) {
 	if over := len(l.entries) - most; over > 0 {
-		clear(l.entries[:over]) // the array keeps their place until append moves the others
+		clear(l.entries[:over]) // release the entries; their slots stay in the array until append reallocates
 		l.entries = l.entries[over:]
 	}
 }
@@ -40,21 +40,20 @@ func (l *Log) Trim(most int) {
 // Len returns the number of entries.
 func (l *Log) Len() int { return len(l.entries) }
 
-// Newest returns the entry that i entries are newer than, 0 ≤ i < Len. It is valid until the log
-// changes.
+// Newest returns the i-th newest entry, 0 ≤ i < Len. It is valid until the log changes.
 func (l *Log) Newest(i int) *Entry { return &l.entries[len(l.entries)-1-i] }
 
-// Clear removes all entries. The ids continue.
+// Clear removes all entries. IDs are not reset.
 func (l *Log) Clear() { l.entries = nil }
 
-// What is kept of a long request (slowlog.h).
+// Limits on the arguments that a slow log entry keeps (slowlog.h).
 const (
 	maxWords = 32
-	maxWord  = 128 // bytes
+	maxWord  = 128 // maximum bytes kept of each argument
 )
 
-// Clip copies the part of a request of n words that the log keeps, and says how much it leaves out.
-// word returns the i-th word without its secrets.
+// Clip copies a request of n arguments for the slow log. It truncates long arguments and long argument
+// lists, and adds a note of how much is omitted. word(i) returns argument i with secrets redacted.
 func Clip(n int, word func(i int) []byte) []string {
 	out := make([]string, 0, min(n, maxWords))
 	for i := range n {

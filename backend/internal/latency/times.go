@@ -12,11 +12,10 @@ import (
 // Times is a histogram of how long calls took, precise to two digits. The zero value is empty and
 // takes only a pointer.
 type Times struct {
-	counts *hdr.Histogram // in ns; nil before the first call
+	counts *hdr.Histogram // call durations in ns; nil before the first Add
 }
 
-// Bounds of what is told apart, ns, and its significant digits (server.h,
-// LATENCY_HISTOGRAM_*).
+// The histogram's range in ns and its precision in significant digits (server.h, LATENCY_HISTOGRAM_*).
 const (
 	shortest = 1
 	longest  = int64(time.Second)
@@ -28,7 +27,7 @@ func (t *Times) Add(took time.Duration) {
 	if t.counts == nil {
 		t.counts = hdr.New(shortest, longest, digits)
 	}
-	_ = t.counts.RecordValue(min(max(int64(took), shortest), longest)) // fails only outside of its range
+	_ = t.counts.RecordValue(min(max(int64(took), shortest), longest)) // cannot fail: the value is clamped to the histogram's range
 }
 
 // Len returns the number of counted calls.
@@ -39,8 +38,8 @@ func (t *Times) Len() int64 {
 	return t.counts.TotalCount()
 }
 
-// Percentiles prints within how many µs so many percent of the calls ended, as INFO does:
-// p50=0.512,p99.9=12.031. Before the first call the values are 0.
+// Percentiles formats the given latency percentiles in µs, as INFO does: p50=0.512,p99.9=12.031. Before
+// the first call the values are 0.
 func (t *Times) Percentiles(of ...float64) string {
 	var out []string
 	for _, p := range of {
@@ -56,13 +55,13 @@ func (t *Times) Percentiles(of ...float64) string {
 // Step says how many calls took at most Usec µs.
 type Step struct{ Usec, Calls int64 }
 
-// Steps returns the numbers of calls for 1, 2, 4, … µs. It leaves out a step that has no more calls
-// than the one before (latency.c, fillCommandCDF).
+// Steps returns the cumulative numbers of calls that took at most 1, 2, 4, … µs. It omits a step that
+// adds no calls to the previous one (latency.c, fillCommandCDF).
 func (t *Times) Steps() (steps []Step) {
 	if t.counts == nil {
 		return nil
 	}
-	const perPower = 128                                // a histogram of two digits has so many buckets between two powers of two
+	const perPower = 128                                // buckets per power of two at a precision of two digits
 	bound, sum, told := int64(1024), int64(0), int64(0) // bound in ns
 	tell := func() {
 		if sum > told {

@@ -1,17 +1,17 @@
 package latency
 
-// Turns has figures about the turns of the event loops, which are batches of clients here, and
-// about those of the timer. All times are in ns.
+// Turns holds statistics about event loop iterations ("turns"). Each batch of a client's requests and
+// each run of the node's periodic maintenance counts as one iteration. All times are in ns.
 type Turns struct {
 	Count        int64
-	Total        int64 // time in all turns
+	Total        int64 // total time of all iterations
 	Longest      int64
 	Commands     int64 // time spent in commands
-	Cron         int64 // time spent in turns of the timer
-	MostCommands int64 // in one turn
+	Cron         int64 // time spent in the node's periodic maintenance
+	MostCommands int64 // most commands in one iteration
 }
 
-// Add counts a turn that took ns and ran so many commands.
+// Add records an iteration with its duration in ns and its number of commands.
 func (t *Turns) Add(ns, commands int64) {
 	t.Count++
 	t.Total += ns
@@ -19,7 +19,8 @@ func (t *Turns) Add(ns, commands int64) {
 	t.MostCommands = max(t.MostCommands, commands)
 }
 
-// AddCron adds the time of a part of a turn of the timer.
+// AddCron records ns nanoseconds of the node's periodic maintenance. One maintenance run may be split
+// into several parts; only the first part counts as an event loop iteration.
 func (t *Turns) AddCron(ns int64, first bool) {
 	t.Add(ns, 0)
 	t.Cron += ns

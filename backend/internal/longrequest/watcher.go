@@ -1,18 +1,18 @@
-// Package longrequest finds the request of a proxy that has been executing for long.
+// Package longrequest detects a request from a proxy that has been executing for a long time.
 //
-// A request that hangs a node until somebody kills it, or takes all of its memory, must not be
-// sent to the next master. A dead process cannot say which request that was. So it says so while
-// the request still executes: each proxy keeps a connection to the control port (HOLDFAST WATCH),
-// whose goroutine looks at the executing request again and again. The rules:
+// A request that hangs a node or exhausts its memory must not be resent to the next master. A dead
+// process cannot report which request it was, so the node reports it while it is still executing: each
+// proxy keeps a connection to the control port (HOLDFAST WATCH), and one goroutine periodically samples
+// the executing request. The rules:
 //
-//  1. The goroutine waits neither for the engine lock nor for a loop, because the request keeps
-//     both busy. For the same reason it does not write to the link's own connection, where the
-//     loop may be in the middle of a reply.
-//  2. It counts its looks and not the time. A process that was frozen has not looked, so it
-//     accuses no request.
-//  3. Only an executing request counts. One that is queued, blocked, or waits for confirmations
-//     does not hold the engine lock.
-//  4. A script that lets others in half-way executes until its end.
+//  1. The sampling goroutine waits neither for the engine lock nor for an event loop, because the
+//     request keeps both busy. For the same reason it does not write to the connection on which the
+//     request arrived, where the event loop may be in the middle of a reply.
+//  2. A request's duration is measured in samples, not in time. A process that was paused has taken no
+//     samples, so the pause makes no request look long.
+//  3. Only an executing request counts. A request that is queued, blocked, or waiting for replica
+//     acknowledgements does not hold the engine lock.
+//  4. A script that yields to other clients counts as executing until it ends.
 package longrequest
 
 import (
@@ -21,19 +21,20 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// Watcher notices a request that executes for long. It belongs to one goroutine.
+// Watcher detects a long-running request by sampling. It is not safe for concurrent use.
 type Watcher struct {
-	request uint64 // found by the last look; 0: none
-	looks   int    // after the first look that found it
+	request uint64 // number (from Links) that identifies the request executing at the last sample; 0 if none was
+	looks   int    // number of consecutive samples after the first that found this request executing
 	link    string
 	seq     uint64
 }
 
-// longLooks is how many further looks must find a request until it counts as long.
+// longLooks is how many samples after the first must find the same request executing before it counts
+// as long-running.
 const longLooks = 4
 
-// Look takes the request that executes now, 0 for none. It reports whether the message to the
-// proxy has changed.
+// Look records one sample of what the node is executing: the request's identifying number from links,
+// or 0 for none. It reports whether the result of Message has changed.
 func (w *Watcher) Look(request uint64, links *Links) (changed bool) {
 	was := w.long()
 	if request != w.request {
@@ -45,11 +46,12 @@ func (w *Watcher) Look(request uint64, links *Links) (changed bool) {
 	return w.long() != was
 }
 
-// long reports whether the request has been executing for long. A request whose link was closed
-// before the first look belongs to nobody.
+// long reports whether the sampled request is long-running. A request whose proxy connection closed
+// before the first sample is ignored.
 func (w *Watcher) long() bool { return w.looks >= longLooks && w.link != "" }
 
-// Message returns the message to the proxy.
+// Message returns the report for the proxies: the connection ID and sequence number of the
+// long-running request, or the zero value if there is none.
 func (w *Watcher) Message() protocol.LongRequest {
 	if !w.long() {
 		return protocol.LongRequest{}
@@ -57,20 +59,22 @@ func (w *Watcher) Message() protocol.LongRequest {
 	return protocol.LongRequest{Link: w.link, Number: w.seq}
 }
 
-// Links gives proxy links numbers, so that a single word names a request of any link. The node
-// stores this word for every request that it executes. Links is safe for concurrent use.
+// Links numbers the connections from proxies, so that a single uint64, called a token, identifies both
+// a connection and a request on it. The node records the token of each proxy request that it executes.
+// Links is safe for concurrent use.
 type Links struct {
 	mu   sync.Mutex
 	last uint64
 	ids  map[uint64]string
 }
 
-// seqBits is how many bits of the word count the requests of the link. The others are the link's
-// number.
+// seqBits is the number of low bits that hold a request's sequence number in its token, the uint64
+// that identifies the request. The remaining bits identify the proxy connection.
 const seqBits = 40
 
-// Add returns the word of a link that has had no request yet. The word of each request is one
-// more than that of the request before.
+// Add registers the proxy connection with the given ID and returns its initial request token. The
+// caller increments the token for each request, so that it identifies both the connection and the
+// request.
 func (l *Links) Add(id string) (request uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,19 +86,22 @@ func (l *Links) Add(id string) (request uint64) {
 	return l.last << seqBits
 }
 
-// Remove forgets the link of a request.
+// Remove unregisters a proxy connection. The argument is the number that Add returned for the
+// connection, or the number of any later request on it.
 func (l *Links) Remove(request uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.ids, request>>seqBits)
 }
 
-// Find returns the link of a request, "" if it has ended, and the request's number on it.
+// Find decodes the number that identifies a request (see Add). It returns the ID of the request's
+// proxy connection ("" if that has closed) and the request's sequence number on the connection.
 func (l *Links) Find(request uint64) (id string, seq uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ids[request>>seqBits], Seq(request)
 }
 
-// Seq returns the number of a request on its link, from 1.
+// Seq returns a request's sequence number on its proxy connection, starting at 1. The argument holds
+// the sequence number in its low bits, and identifies the connection in its high bits.
 func Seq(request uint64) uint64 { return request & (1<<seqBits - 1) }

@@ -2,7 +2,7 @@ package lua
 
 import "math"
 
-// The checks of arguments raise Lua's errors.
+// The argument checks below raise Lua errors on failure.
 
 func (l *Thread) wrongType(i int, want string) {
 	got := "no value"
@@ -12,7 +12,7 @@ func (l *Thread) wrongType(i int, want string) {
 	l.ArgError(i, want+" expected, got "+got)
 }
 
-// CheckAny wants an argument, whatever it is.
+// CheckAny returns argument i, which must be present.
 func (l *Thread) CheckAny(i int) Value {
 	if i > l.NArgs() {
 		l.ArgError(i, "value expected")
@@ -20,7 +20,7 @@ func (l *Thread) CheckAny(i int) Value {
 	return l.Arg(i)
 }
 
-// CheckNumber wants a number, or a string that is a numeral.
+// CheckNumber returns argument i, which must be a number or a numeric string.
 func (l *Thread) CheckNumber(i int) float64 {
 	n, ok := l.Arg(i).ToNumber()
 	if !ok {
@@ -29,10 +29,10 @@ func (l *Thread) CheckNumber(i int) float64 {
 	return n
 }
 
-// CheckInt wants a number, of which it takes the whole part.
+// CheckInt returns argument i, which must be a number, truncated to an integer.
 func (l *Thread) CheckInt(i int) int { return toInt(l.CheckNumber(i)) }
 
-// OptInt is CheckInt, or a default for nil.
+// OptInt is like CheckInt but returns the given default if argument i is nil.
 func (l *Thread) OptInt(i, otherwise int) int {
 	if l.Arg(i).IsNil() {
 		return otherwise
@@ -40,10 +40,10 @@ func (l *Thread) OptInt(i, otherwise int) int {
 	return l.CheckInt(i)
 }
 
-// checkShort is CheckInt for what Lua keeps in an int of C: bits above the 32nd are lost.
+// checkShort is like CheckInt but truncates to 32 bits, for values that Lua keeps in a C int.
 func (l *Thread) checkShort(i int) int { return int(int32(l.CheckInt(i))) }
 
-// optShort is checkShort, or a default for nil.
+// optShort is like checkShort but returns the given default if argument i is nil.
 func (l *Thread) optShort(i, otherwise int) int {
 	if l.Arg(i).IsNil() {
 		return otherwise
@@ -51,7 +51,7 @@ func (l *Thread) optShort(i, otherwise int) int {
 	return l.checkShort(i)
 }
 
-// toInt converts as C's cast does on x86: what does not fit is the smallest integer.
+// toInt converts like a C cast on x86: an out-of-range value becomes the smallest integer.
 func toInt(n float64) int {
 	if n >= -(1<<63) && n < 1<<63 {
 		return int(n)
@@ -59,7 +59,7 @@ func toInt(n float64) int {
 	return math.MinInt64
 }
 
-// CheckString wants a string, or a number.
+// CheckString returns argument i, which must be a string or a number.
 func (l *Thread) CheckString(i int) string {
 	s, ok := l.Arg(i).ToText()
 	if !ok {
@@ -68,7 +68,7 @@ func (l *Thread) CheckString(i int) string {
 	return s
 }
 
-// OptString is CheckString, or a default for nil.
+// OptString is like CheckString but returns the given default if argument i is nil.
 func (l *Thread) OptString(i int, otherwise string) string {
 	if l.Arg(i).IsNil() {
 		return otherwise
@@ -76,7 +76,7 @@ func (l *Thread) OptString(i int, otherwise string) string {
 	return l.CheckString(i)
 }
 
-// CheckTable wants a table.
+// CheckTable returns argument i, which must be a table.
 func (l *Thread) CheckTable(i int) *Table {
 	t := l.Arg(i).AsTable()
 	if t == nil {
@@ -85,7 +85,7 @@ func (l *Thread) CheckTable(i int) *Table {
 	return t
 }
 
-// CheckFunction wants a function.
+// CheckFunction returns argument i, which must be a function.
 func (l *Thread) CheckFunction(i int) *Function {
 	f := l.Arg(i).AsFunction()
 	if f == nil {
@@ -102,7 +102,8 @@ func (l *Thread) writable(t *Table) *Table {
 	return t
 }
 
-// returns pushes results and returns their number.
+// returns pushes values onto the stack as the results of a Go function, and reports how many there
+// are.
 func (l *Thread) returns(values ...Value) int {
 	for _, v := range values {
 		l.Push(v)
@@ -110,7 +111,8 @@ func (l *Thread) returns(values ...Value) int {
 	return len(values)
 }
 
-// pushArgs pushes the arguments from one on.
+// pushArgs pushes the current call's arguments, starting at the given index, and returns how many it
+// pushed.
 func (l *Thread) pushArgs(from int) int {
 	n := l.NArgs()
 	for i := from; i <= n; i++ {
@@ -119,17 +121,17 @@ func (l *Thread) pushArgs(from int) int {
 	return max(n-from+1, 0)
 }
 
-// Register adds functions of Go to a table.
+// Register adds Go functions to a table.
 func (t *Table) Register(functions map[string]Native) {
 	for name, f := range functions {
 		t.SetString(name, Of(NewNative(name, f)))
 	}
 }
 
-// join appends a text, whose memory it counts.
+// join appends text to out and charges the memory to the script.
 func (l *Thread) join(out []byte, text string) []byte { return append(l.room(out, len(text)), text...) }
 
-// room returns out with room for so many more bytes, which it counts.
+// room grows out to fit the given number of extra bytes and charges the memory to the script.
 func (l *Thread) room(out []byte, bytes int) []byte {
 	if bytes <= cap(out)-len(out) {
 		return out

@@ -2,7 +2,7 @@ package lua
 
 import "unsafe"
 
-// concat joins the values from one place of the stack to another, from the right.
+// concat concatenates the values in l.stack[from:to+1], working from right to left.
 func (l *Thread) concat(from, to int) Value {
 	for from < to {
 		if !l.isText(to-1) || !l.makeText(to) {
@@ -26,7 +26,7 @@ func (l *Thread) concat(from, to int) Value {
 		for at := first; at <= to; at++ {
 			joined = append(joined, l.textAt(at)...)
 		}
-		l.stack[first] = Str(unsafe.String(unsafe.SliceData(joined), size)) // nobody else has the bytes
+		l.stack[first] = Str(unsafe.String(unsafe.SliceData(joined), size)) // safe: joined has no other reference
 		to = first
 	}
 	return l.stack[from]
@@ -39,8 +39,8 @@ func (l *Thread) isText(at int) bool {
 	return k == StringKind || k == Number
 }
 
-// makeText converts a number on the stack to a string. It reports false for what is
-// neither.
+// makeText converts a number on the stack to a string. It returns false if the value is neither a
+// number nor a string.
 func (l *Thread) makeText(at int) bool {
 	switch l.stack[at].ref.(type) {
 	case *String:

@@ -1,12 +1,12 @@
 package lua
 
-// constructor is a table that is being constructed.
+// constructor is the parser state of a table constructor.
 type constructor struct {
 	table    *expression
-	item     expression // the last one of the list, which is not in its register yet
+	item     expression // the last list item, not yet stored in a register
 	list     int
 	keys     int
-	inMemory int // items in registers
+	inMemory int // number of list items that wait in registers to be stored in the table
 }
 
 func (s *parser) constructor() expression {
@@ -54,7 +54,8 @@ func (s *parser) keyed(c *constructor) {
 	g.free = before
 }
 
-// flush puts the last item into its register, and assigns them when there are many.
+// flush emits code that loads the last parsed list item into a register. Once listChunk items are in
+// registers, it also emits the instruction that stores them in the table.
 func (s *parser) flush(c *constructor) {
 	if c.item.form == formVoid {
 		return
@@ -73,7 +74,7 @@ func (s *parser) flushLast(c *constructor) {
 	case c.item.many():
 		s.g.wants(&c.item, anyNumber)
 		s.setList(c, anyNumber)
-		c.list-- // how many there are is not known
+		c.list-- // the last item yields an unknown number of values
 	default:
 		if c.item.form != formVoid {
 			s.g.intoNext(&c.item)

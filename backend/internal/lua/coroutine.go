@@ -1,8 +1,7 @@
 package lua
 
-// A coroutine runs inside the call that resumes it. A yield can only leave Lua code: a
-// function of Go that stands between it and the resume, as pcall and metamethods do, could
-// not go on later.
+// A coroutine runs inside the call that resumes it. It can yield only across Lua frames: a Go function
+// in between, such as pcall or a metamethod call, could not be resumed.
 
 // NewThread makes a coroutine that will run a function.
 func (l *Thread) NewThread(f *Function) *Thread {
@@ -13,7 +12,7 @@ func (l *Thread) NewThread(f *Function) *Thread {
 	return t
 }
 
-// Status is what coroutine.status says, as seen by another thread.
+// Status returns what coroutine.status reports for l. The argument is the thread that asks.
 func (l *Thread) Status(by *Thread) string {
 	switch {
 	case l == by:
@@ -26,8 +25,8 @@ func (l *Thread) Status(by *Thread) string {
 	return "dead"
 }
 
-// Resume lets a coroutine go on with n arguments that l has pushed. Its results, or what it
-// yields, or the error, take their place.
+// Resume resumes coroutine t with the n arguments on top of l's stack. They are replaced by its
+// results, its yielded values or its error.
 func (l *Thread) Resume(t *Thread, n int) (results int, ok bool) {
 	args := l.top - n
 	results, err := t.resume(l, l.stack[args:l.top])
@@ -82,7 +81,7 @@ func (l *Thread) resume(by *Thread, args []Value) (results int, err *Error) {
 		from := l.top
 		l.top += copy(l.stack[from:], args)
 		wants := l.frame().wants
-		l.finish(from, len(args)) // of yield
+		l.finish(from, len(args)) // the arguments become the results of yield
 		if wants != anyNumber {
 			l.top = l.frame().end
 		}
@@ -95,8 +94,8 @@ func (l *Thread) resume(by *Thread, args []Value) (results int, err *Error) {
 	return l.top, nil
 }
 
-// Yield ends the call of the running function of Go, whose result it has to return, and
-// lets whoever resumed the coroutine go on with the last n values that were pushed.
+// Yield suspends the coroutine and passes the top n stack values to its resumer. The calling Go
+// function must return Yield's result.
 func (l *Thread) Yield(n int) int {
 	if l.nesting > l.ground || l == l.world.main {
 		l.Fail(Str(l.Where(0) + "attempt to yield across metamethod/C-call boundary"))

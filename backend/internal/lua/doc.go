@@ -1,33 +1,31 @@
-// Package lua is an interpreter of Lua 5.1 for scripts that strangers write. It runs them
-// within bounds that the host sets.
+// Package lua is a Lua 5.1 interpreter for untrusted scripts. It runs them within limits set by the
+// host.
 //
-// # The journey of a script
+// # Compilation and execution
 //
-// Compile has a lexer cut the text into tokens. A parser reads the tokens while a
-// generator writes the instructions of each function (opcode.go) into a Prototype. Load
-// makes a Function of the Prototype, and a Thread calls the Function: it executes the
-// instructions on the registers that the call has on the thread's stack. Functions of Go
-// take their arguments from the same stack and push their results there.
+// In Compile, a lexer splits the source into tokens. A parser reads them while a generator emits each
+// function's instructions (opcode.go) into a Prototype. Load turns the Prototype into a Function, which
+// a Thread executes using registers on its stack. Go functions take their arguments from the same stack
+// and push their results onto it.
 //
-// # Bounds
+// # Resource limits
 //
-// A World counts steps, which are calls and backward jumps, and the bytes that scripts
-// take. Now and then it reports them to the host (Watch, Take). The host may end the
-// script by End, which no pcall catches. So a function of Go that may take long has to
-// Spend steps, and one that makes something large has to Take its bytes first. Recursion
-// ends with the errors of Lua: at maxDepth where it goes through Go, else where the stack
-// is full.
+// A World counts steps (calls and backward jumps) and allocated bytes, and reports them to the host
+// periodically (Watch, Take). The host may terminate the script with End, which pcall cannot catch. A
+// Go function that may run long must therefore call Spend, and one that allocates much must call Take
+// first. Recursion fails with Lua's usual errors: at maxDepth if it passes through Go, otherwise when
+// the stack is full.
 //
-// # What is as in Lua 5.1, to the letter
+// # Compatibility with Lua 5.1
 //
-// The texts of errors; the instructions, because errors name variables by them; the sizes
-// of tables and the hashes of their keys, because the order of pairs and the result of #
-// for a list with holes follow from them; how numbers are written; the steps of
-// table.sort. Strings and numbers that only C's own library could give, such as
+// The following match the C implementation of Lua 5.1 exactly: error messages, compiled instructions,
+// table sizes, key hashes, number formatting and the steps of table.sort. Instructions matter because
+// error messages derive variable names from them. Table sizes and hashes determine the order of
+// pairs() and the result of # for a list with holes. Values that depend on the C library, such as
 // addresses, differ.
 //
-// # What is missing
+// # Unsupported features
 //
-// The libraries io, os, package and debug, bytecode, and finalizers. Tables with __mode
-// keep what they refer to.
+// There are no io, os, package or debug libraries, no bytecode loading and no finalizers. Weak tables
+// (__mode) hold strong references.
 package lua

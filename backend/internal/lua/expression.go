@@ -2,14 +2,15 @@ package lua
 
 import "math"
 
-// expression is what the parser has read of one, in the cheapest form so far.
+// expression describes a parsed expression whose code generation is deferred as long as possible.
 type expression struct {
 	form form
-	info int     // as the form says
-	key  int     // of formIndexed: register or constant
-	num  float64 // of formNumber
+	info int     // a register, or the index of a constant, upvalue or instruction, depending on form
+	key  int     // for formIndexed: the key's register or constant
+	num  float64 // for formNumber: the value
 
-	// Jumps out of the expression, from a condition that was decided early.
+	// onTrue and onFalse are the lists of jumps, with targets not yet set, that leave the expression
+	// early when it is known to be true or false (short-circuit evaluation).
 	onTrue, onFalse int
 }
 
@@ -17,20 +18,20 @@ type form uint8
 
 const (
 	formVoid    form = iota // no value
-	formNil                 // these need no instruction yet
+	formNil                 // the literals nil, true and false need no instruction yet
 	formTrue                //
 	formFalse               //
-	formConst               // info: index
+	formConst               // a constant; info is its index in the constant table
 	formNumber              //
-	formLocal               // info: register
-	formUpvalue             // info: index
-	formGlobal              // info: constant with the name
-	formIndexed             // info: register of the table
-	formJump                // info: the jump after a comparison
-	formOpen                // info: an instruction whose target register is open
-	formFixed               // info: register with the value
-	formCall                // info: instruction; of any number of values
-	formVararg              // info: instruction; of any number of values
+	formLocal               // a local variable; info is its register
+	formUpvalue             // an upvalue; info is its index
+	formGlobal              // a global variable; info is the index of the constant with its name
+	formIndexed             // table[key]; info is the table's register
+	formJump                // a comparison; info is the index of the jump that follows it
+	formOpen                // info is the index of an instruction whose target register is not set yet
+	formFixed               // a computed value; info is its register
+	formCall                // a call, which may yield multiple values; info is its instruction's index
+	formVararg              // "...", which may yield multiple values; info is its instruction's index
 )
 
 func expressionOf(f form, info int) expression {
@@ -41,10 +42,10 @@ func (e *expression) jumps() bool     { return e.onTrue != e.onFalse }
 func (e *expression) many() bool      { return e.form == formCall || e.form == formVararg }
 func (e *expression) isNumeral() bool { return e.form == formNumber && !e.jumps() }
 
-// become gives an expression another form; its jumps stay.
+// become sets e's form and info, and keeps its pending short-circuit jumps (onTrue and onFalse).
 func (e *expression) become(f form, info int) { e.form, e.info = f, info }
 
-// wants sets how many values a call or ... brings.
+// wants sets the number of values that a call or vararg expression yields.
 func (g *generator) wants(e *expression, n int) {
 	switch e.form {
 	case formCall:
@@ -56,7 +57,7 @@ func (g *generator) wants(e *expression, n int) {
 	}
 }
 
-// one takes the first value of a call or ….
+// one truncates a call or vararg expression to its first value.
 func (g *generator) one(e *expression) {
 	switch e.form {
 	case formCall:
@@ -67,7 +68,7 @@ func (g *generator) one(e *expression) {
 	}
 }
 
-// value makes a variable its value.
+// value emits the code that reads a variable, turning e into a value.
 func (g *generator) value(e *expression) {
 	switch e.form {
 	case formLocal:
@@ -85,7 +86,8 @@ func (g *generator) value(e *expression) {
 	}
 }
 
-// settle puts the value into a register, but for what jumps out of it.
+// settle emits code that loads the value of e into the given register. It leaves e's pending
+// short-circuit jumps unresolved.
 func (g *generator) settle(e *expression, register int) {
 	g.value(e)
 	switch e.form {
@@ -118,7 +120,8 @@ func (g *generator) settleAnywhere(e *expression) {
 	}
 }
 
-// into puts the value into a register, whichever way it is decided.
+// into emits code that loads the value of e into the given register, and sets the targets of e's
+// pending short-circuit jumps.
 func (g *generator) into(e *expression, register int) {
 	g.settle(e, register)
 	if e.form == formJump {
@@ -174,7 +177,8 @@ func (g *generator) intoAny(e *expression) int {
 	return e.info
 }
 
-// certain makes sure that the value does not depend on jumps.
+// certain emits the code that reduces e to a single value. If e has pending short-circuit jumps, it
+// resolves them by loading e into a register.
 func (g *generator) certain(e *expression) {
 	if e.jumps() {
 		g.intoAny(e)
@@ -183,7 +187,7 @@ func (g *generator) certain(e *expression) {
 	}
 }
 
-// operand makes the value a constant, where it is one that fits, or a register.
+// operand returns e as an instruction operand: a constant index if it fits, otherwise a register.
 func (g *generator) operand(e *expression) int {
 	g.certain(e)
 	switch e.form {
@@ -230,7 +234,7 @@ func (g *generator) assign(variable, value *expression) {
 	g.releaseOf(value)
 }
 
-// self makes e the method that key names, with e itself after it as the first argument.
+// self emits the lookup for a method call e:key(…), with e as the first argument.
 func (g *generator) self(e, key *expression) {
 	g.intoAny(e)
 	g.releaseOf(e)
@@ -246,7 +250,7 @@ func (g *generator) index(table, key *expression) {
 	table.form = formIndexed
 }
 
-// conditional emits a test and the jump that it decides about.
+// conditional emits a test and the jump that it controls.
 func (g *generator) conditional(op opcode, a, b, c int) int {
 	g.abc(op, a, b, c)
 	return g.jump()
@@ -257,7 +261,7 @@ func (g *generator) invert(e *expression) {
 	i.setA(i.a() ^ 1)
 }
 
-// jumpIf jumps if the value is what cond (0 or 1) says.
+// jumpIf emits a jump that is taken if the truth value of e equals cond (0 or 1).
 func (g *generator) jumpIf(e *expression, cond int) int {
 	if e.form == formOpen {
 		if i := g.code[e.info]; i.op() == opNot {
@@ -270,7 +274,8 @@ func (g *generator) jumpIf(e *expression, cond int) int {
 	return g.conditional(opTestSet, noRegister, e.info, cond)
 }
 
-// goOnIfTrue jumps out of the expression when it is false.
+// goOnIfTrue emits code that falls through if e is true and jumps if it is false. The jump is added to
+// e.onFalse.
 func (g *generator) goOnIfTrue(e *expression) {
 	g.value(e)
 	out := noJump
@@ -287,7 +292,8 @@ func (g *generator) goOnIfTrue(e *expression) {
 	e.onTrue = noJump
 }
 
-// goOnIfFalse jumps out of the expression when it is true.
+// goOnIfFalse emits code that falls through if e is false and jumps if it is true. The jump is added
+// to e.onTrue.
 func (g *generator) goOnIfFalse(e *expression) {
 	g.value(e)
 	out := noJump
@@ -322,7 +328,7 @@ func (g *generator) not(e *expression) {
 	g.keepNone(e.onTrue)
 }
 
-// prefix applies an operator that stands before its operand.
+// prefix emits the code for a unary operator.
 func (g *generator) prefix(op token, e *expression) {
 	zero := expressionOf(formNumber, 0)
 	switch op {
@@ -339,7 +345,7 @@ func (g *generator) prefix(op token, e *expression) {
 	}
 }
 
-// infix takes the left operand in, before the right one is read.
+// infix prepares the left operand of a binary operator before the right one is parsed.
 func (g *generator) infix(op token, e *expression) {
 	switch op {
 	case tokenAnd:
@@ -347,7 +353,7 @@ func (g *generator) infix(op token, e *expression) {
 	case tokenOr:
 		g.goOnIfFalse(e)
 	case tokenConcat:
-		g.intoNext(e) // its operands have to be neighbours
+		g.intoNext(e) // the operands must be in consecutive registers
 	case '+', '-', '*', '/', '%', '^':
 		if !e.isNumeral() {
 			g.operand(e)
@@ -359,7 +365,8 @@ func (g *generator) infix(op token, e *expression) {
 
 var arithmeticOps = map[token]opcode{'+': opAdd, '-': opSub, '*': opMul, '/': opDiv, '%': opMod, '^': opPow}
 
-// postfix applies an operator whose operands have been read.
+// postfix emits the code for a binary operator after both operands have been parsed. The result
+// replaces left.
 func (g *generator) postfix(op token, left, right *expression) {
 	switch op {
 	case tokenAnd:
@@ -374,7 +381,7 @@ func (g *generator) postfix(op token, left, right *expression) {
 		*left = *right
 	case tokenConcat:
 		g.certain(right)
-		if right.form == formOpen && g.code[right.info].op() == opConcat { // a .. (b .. c) is one step
+		if right.form == formOpen && g.code[right.info].op() == opConcat { // a .. (b .. c) is a single instruction
 			g.releaseOf(left)
 			g.code[right.info].setB(left.info)
 			left.become(formOpen, right.info)
@@ -408,7 +415,7 @@ func (g *generator) arithmetic(op opcode, left, right *expression) {
 		r = g.operand(right)
 	}
 	l := g.operand(left)
-	if l > r { // the last one that was reserved is given back first
+	if l > r { // release registers in reverse order of allocation
 		g.releaseOf(left)
 		g.releaseOf(right)
 	} else {
@@ -418,7 +425,7 @@ func (g *generator) arithmetic(op opcode, left, right *expression) {
 	left.become(formOpen, g.abc(op, 0, l, r))
 }
 
-// fold computes what is certain already.
+// fold evaluates an operation on numeric constants at compile time, if possible.
 func fold(op opcode, left, right *expression) bool {
 	if !left.isNumeral() || !right.isNumeral() || op == opLen || op == opConcat ||
 		(op == opDiv || op == opMod) && right.num == 0 {

@@ -38,16 +38,16 @@ func (l *Thread) fault(v Value) *Error {
 	return e
 }
 
-// fail raises an error of the machine, with the place in the script where it happened.
+// fail raises a runtime error, prefixed with the current source position.
 func (l *Thread) fail(text string) { l.Fail(Str(l.position(len(l.frames)-1) + text)) }
 
-// Errorf raises an error of a function of Go, with the place from which it was called.
+// Errorf raises an error from a Go function, prefixed with the caller's source position.
 func (l *Thread) Errorf(format string, args ...any) {
 	l.Fail(Str(l.Where(1) + fmt.Sprintf(format, args...)))
 }
 
-// Where is the place where the function at a level stands, as errors begin: 0 is the one
-// that runs, 1 its caller. It is empty where that is not known.
+// Where returns the source position of the function at a stack level, as an error message prefix. Level
+// 0 is the running function and 1 its caller. The result is empty if the position is unknown.
 func (l *Thread) Where(level int) string {
 	at, lost := l.level(level)
 	if lost {
@@ -56,7 +56,7 @@ func (l *Thread) Where(level int) string {
 	return l.position(at)
 }
 
-// level finds the frame of a level. A tail call is a level of which nothing is known.
+// level finds the frame at a stack level. lost is true if a tail call has replaced that frame.
 func (l *Thread) level(level int) (at int, lost bool) {
 	for at = len(l.frames) - 1; level > 0 && at > 0; at-- {
 		level -= 1 + l.frames[at].tail
@@ -75,23 +75,23 @@ func (l *Thread) position(at int) string {
 	return f.f.proto.source + ":" + strconv.Itoa(f.line()) + ": "
 }
 
-// line is where a call of Lua code stands.
+// line returns the current source line of a Lua frame.
 func (f *frame) line() int { return int(f.f.proto.lines[max(f.pc-1, 0)]) }
 
-// look tells the debugger when another line begins, or the same one again.
+// look calls the debugger's line hook when execution reaches a new line or jumps backward.
 func (l *Thread) look(f *frame, pc int) {
 	p, before := f.f.proto, f.pc
 	if pc == 0 || pc < before || p.lines[pc] != p.lines[before-1] {
 		f.pc = pc + 1
 		top := l.top
-		l.top = max(top, f.end) // what the debugger calls must not touch the registers
+		l.top = max(top, f.end) // keep the debugger's calls from overwriting the registers
 		l.world.Line(l, int(p.lines[pc]))
 		l.top = top
 	}
 }
 
-// typeError says that an operation does not go with a value, and names the value if it
-// is in a register that has a name.
+// typeError raises the error for an operation on a value of the wrong type. It includes the variable's
+// name if known.
 func (l *Thread) typeError(operation string, v Value, register int) {
 	if f := l.frame(); register >= 0 && !isConstant(register) && f.f != nil && f.f.proto != nil {
 		if kind, name := f.f.proto.nameOf(register, f.pc-1); kind != "" {
@@ -103,13 +103,13 @@ func (l *Thread) typeError(operation string, v Value, register int) {
 
 func (l *Thread) orderError(a, b Value) {
 	m, n := a.Kind().String(), b.Kind().String()
-	if m[2] == n[2] { // that is how Lua 5.1 compares them
+	if m[2] == n[2] { // like Lua 5.1, compare only the third letter of the type names
 		l.fail("attempt to compare two " + m + " values")
 	}
 	l.fail("attempt to compare " + m + " with " + n)
 }
 
-// nameOf tells what a register holds at an instruction, in words of the script.
+// nameOf returns the kind and source name of the variable that a register holds at instruction pc.
 func (p *Prototype) nameOf(register, pc int) (kind, name string) {
 	if name := p.localName(register, pc); name != "" {
 		return "local", name
@@ -134,7 +134,8 @@ func (p *Prototype) nameOf(register, pc int) (kind, name string) {
 	return "", ""
 }
 
-// keyName is the constant by which a table is indexed, "?" if a register has the key.
+// keyName returns the name of the table key in operand rk, for error messages. It returns "?" if the
+// key is in a register instead of a constant.
 func (p *Prototype) keyName(rk int) string {
 	if !isConstant(rk) {
 		return "?"
@@ -142,7 +143,8 @@ func (p *Prototype) keyName(rk int) string {
 	return p.constantName(rk &^ constantBit)
 }
 
-// constantName is a constant as far as C would show it, "?" if it is no string.
+// constantName returns a string constant up to its first NUL byte, as C would print it, or "?" for
+// other types.
 func (p *Prototype) constantName(at int) string {
 	if s, is := p.constants[at].AsString(); is {
 		s, _, _ = strings.Cut(s, "\x00")
@@ -151,8 +153,8 @@ func (p *Prototype) constantName(at int) string {
 	return "?"
 }
 
-// setter is the instruction that set a register last before another instruction, as far
-// as that can be told without running the code: forward jumps are taken.
+// setter returns the last instruction in p.code[:before] that writes to register. The analysis is
+// static and assumes that forward jumps are taken.
 func (p *Prototype) setter(register, before int) instruction {
 	last := len(p.code) - 1
 	for pc := 0; pc < before; pc++ {
@@ -193,7 +195,7 @@ func (p *Prototype) setter(register, before int) instruction {
 	return p.code[last]
 }
 
-// Called is how the running function of Go was called, "" where that is not known.
+// Called returns the kind and name by which the running Go function was called, or "" if unknown.
 func (l *Thread) Called() (kind, name string) { return l.calledAt(len(l.frames) - 1) }
 
 func (l *Thread) calledAt(at int) (kind, name string) {
@@ -211,14 +213,14 @@ func (l *Thread) calledAt(at int) (kind, name string) {
 	return "", ""
 }
 
-// Call describes a call under way.
+// Call describes an active function call.
 type Call struct {
-	Source string // name of the chunk; empty for a function of Go
-	Line   int    // where it stands
-	Name   string // of the function, by which it was called; "" for the main one, or if none is known
+	Source string // name of the chunk; empty for a Go function
+	Line   int    // current line
+	Name   string // the name by which the function was called; "" for the main chunk or if unknown
 }
 
-// CallAt describes the call at a level; 0 is the one that runs.
+// CallAt describes the call at a stack level. Level 0 is the running function and 1 its caller.
 func (l *Thread) CallAt(level int) (c Call, ok bool) {
 	at := len(l.frames) - 1 - level
 	if at <= 0 {
@@ -231,8 +233,8 @@ func (l *Thread) CallAt(level int) (c Call, ok bool) {
 	return c, true
 }
 
-// Local returns a local variable of the call at a level, from 0 on; without a name there
-// are no more.
+// Local returns the i-th (0-based) local variable of the call at a stack level. name is "" if there is
+// none.
 func (l *Thread) Local(level, i int) (name string, v Value) {
 	f := &l.frames[len(l.frames)-1-level]
 	if f.f.proto == nil {
@@ -244,7 +246,7 @@ func (l *Thread) Local(level, i int) (name string, v Value) {
 	return name, v
 }
 
-// ArgError raises the error that an argument is not what it should be.
+// ArgError raises a "bad argument" error for argument i.
 func (l *Thread) ArgError(i int, text string) {
 	kind, name := l.Called()
 	if kind == "method" {
@@ -258,8 +260,9 @@ func (l *Thread) ArgError(i int, text string) {
 	l.Errorf("bad argument #%d to '%s' (%s)", i, name, text)
 }
 
-// chunkName is how errors show a chunk: the name after @ or =, or the first line of the
-// script. room is that of C for it, bytes.
+// chunkName returns the name of a chunk (a compiled script) as error messages show it: the text after
+// a leading @ or =, or else the first line of the source. The result is shortened to fit room, the
+// size of the buffer in Lua's C implementation.
 func chunkName(name string, room int) string {
 	switch {
 	case strings.HasPrefix(name, "="):

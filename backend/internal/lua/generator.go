@@ -1,36 +1,35 @@
 package lua
 
-// generator writes the instructions of one function while it is parsed. What an
-// expression will need of them is often not known before more is read. So an expression
-// is kept in the cheapest form for as long as possible (expression.go), and jumps whose
-// target is still open are chained through their own targets: each names the one before
-// it, and the last one noJump.
+// generator emits the instructions of one function while it is parsed. The code for an expression often
+// depends on what follows, so it is deferred as long as possible (expression.go). Jumps with unknown
+// targets form linked lists through their target fields: each points to the previous jump, and the list
+// ends with noJump.
 type generator struct {
 	*Prototype
 	outer   *generator
 	parser  *parser
 	block   *block
 	free    int           // first register that is free
-	active  []int         // locals that are in scope, by register
-	numbers map[Value]int // constants, by value
+	active  []int         // for each register that holds a variable in scope, its index in locals
+	numbers map[Value]int // index in constants of each constant that is not a string
 	strings map[string]int
 	upvals  []upvalueFrom
 
-	toHere     int // jumps to the next instruction
-	lastTarget int // the last instruction that is jumped to: what stands before it is not certain
+	toHere     int // list of pending jumps whose target is the next instruction
+	lastTarget int // the latest jump target; instructions must not be merged across it
 }
 
-// upvalueFrom is where the outer function has the value.
+// upvalueFrom locates a captured variable in the enclosing function.
 type upvalueFrom struct {
-	local bool // in a register, else in an upvalue of its own
+	local bool // if true, index is a register of the enclosing function, otherwise one of its upvalues
 	index int
 }
 
 // block is a scope of local variables.
 type block struct {
 	outer    *block
-	breaks   int // jumps after a loop
-	active   int // locals outside
+	breaks   int // list of break jumps out of the loop
+	active   int // number of local variables that were in scope when the block began
 	captured bool
 	loop     bool
 }
@@ -62,7 +61,7 @@ func (g *generator) abc(op opcode, a, b, c int) int { return g.emit(makeABC(op, 
 func (g *generator) abx(op opcode, a, bx int) int   { return g.emit(makeABx(op, a, bx)) }
 func (g *generator) jumping(op opcode, a int) int   { return g.emit(makeABx(op, a, noJump+biasBx)) }
 
-// atLine gives the last instruction a line of its own.
+// atLine sets the source line of the last instruction.
 func (g *generator) atLine(line int) { g.lines[len(g.lines)-1] = int32(line) }
 
 // label marks the next instruction as one that is jumped to.
@@ -71,7 +70,9 @@ func (g *generator) label() int {
 	return g.lastTarget
 }
 
-// jump emits a jump with an open target. Those that should lead to it go on with it.
+// jump emits a jump whose target is not known yet, and returns a jump list that contains it. Jumps
+// that were to land on this instruction are added to the list, so they go straight to the final
+// target.
 func (g *generator) jump() int {
 	jumps := g.toHere
 	g.toHere = noJump
@@ -79,7 +80,8 @@ func (g *generator) jump() int {
 	return jumps
 }
 
-// next is the jump before one in its chain.
+// next returns the index of the jump instruction that follows the given one in its linked list of
+// unresolved jumps, or noJump at the end.
 func (g *generator) next(jump int) int {
 	if by := g.code[jump].sbx(); by != noJump {
 		return jump + 1 + by
@@ -95,7 +97,8 @@ func (g *generator) aim(jump, target int) {
 	g.code[jump].setSBx(by)
 }
 
-// chain puts jumps, which are few, before those of a chain, which may be many.
+// chain joins two linked lists of unresolved jump instructions and stores the result in *to. It puts
+// the second list in front, so that it need not traverse *to, which may be long.
 func (g *generator) chain(to *int, jumps int) {
 	if jumps == noJump {
 		return
@@ -110,8 +113,8 @@ func (g *generator) chain(to *int, jumps int) {
 	*to = jumps
 }
 
-// condition is the instruction that decides about a jump: the one before it, if that is a
-// test.
+// condition returns the test instruction that controls a jump, or the jump itself if it is
+// unconditional.
 func (g *generator) condition(jump int) *instruction {
 	if jump > 0 && g.code[jump-1].op().tests() {
 		return &g.code[jump-1]
@@ -119,7 +122,8 @@ func (g *generator) condition(jump int) *instruction {
 	return &g.code[jump]
 }
 
-// wantsValue reports whether some jump of a chain does not bring the value of its condition.
+// wantsValue reports whether any jump in the list only tests a condition, without copying the tested
+// value to a register as opTestSet does.
 func (g *generator) wantsValue(jumps int) bool {
 	for ; jumps != noJump; jumps = g.next(jumps) {
 		if g.condition(jumps).op() != opTestSet {
@@ -129,8 +133,9 @@ func (g *generator) wantsValue(jumps int) bool {
 	return false
 }
 
-// keepIn has a condition's value kept in a register, or in none. It reports false where
-// the condition has no value.
+// keepIn changes the opTestSet that controls a jump so that it copies the tested value to register. If
+// register is noRegister or already holds the value, the test copies nothing. keepIn returns false if
+// the jump is not controlled by an opTestSet.
 func (g *generator) keepIn(jump, register int) bool {
 	i := g.condition(jump)
 	if i.op() != opTestSet {
@@ -150,8 +155,9 @@ func (g *generator) keepNone(jumps int) {
 	}
 }
 
-// patch gives a chain of jumps its targets: one for those that bring a value, which goes
-// into a register, and one for the others.
+// patch sets the target of every jump in the list "jumps". If an opTestSet controls the jump, the
+// tested value is copied to the given register, and the target is the address "withValue". For all
+// other jumps, the target is the address "without".
 func (g *generator) patch(jumps, withValue, register, without int) {
 	for jumps != noJump {
 		next := g.next(jumps)
@@ -177,8 +183,8 @@ func (g *generator) patchHere(jumps int) {
 	g.chain(&g.toHere, jumps)
 }
 
-// setNil sets n registers from one on to nil. New registers are nil, and a neighbour may
-// do it in passing.
+// setNil sets n registers starting at from to nil. It emits nothing at the start of a function, where
+// registers are already nil, or if it can extend the previous instruction.
 func (g *generator) setNil(from, n int) {
 	if g.here() > g.lastTarget {
 		if g.here() == 0 {
@@ -209,7 +215,8 @@ func (g *generator) room(n int) {
 	}
 }
 
-// release gives the last register back, unless it is a constant or a local variable.
+// release frees the given register, which must be the most recently reserved one. It does nothing if
+// the operand is a constant or the register of a local variable.
 func (g *generator) release(register int) {
 	if !isConstant(register) && register >= len(g.active) {
 		g.free--
@@ -280,7 +287,8 @@ func (g *generator) capture(register int) {
 	}
 }
 
-// upvalue is the index of a variable of the outer function.
+// upvalue returns the index of the upvalue through which this function accesses a variable of the
+// enclosing function. It adds the upvalue on first use.
 func (g *generator) upvalue(name string, from upvalueFrom) int {
 	for i, u := range g.upvals {
 		if u == from {

@@ -5,33 +5,33 @@ import (
 	"strings"
 )
 
-// lexer cuts a script into tokens.
+// lexer splits a script into tokens.
 type lexer struct {
-	source string // name of the chunk, as errors show it
+	source string // name of the script, as shown in error messages
 	in     string
 	at     int
 	line   int
 
 	now      lexeme
-	ahead    lexeme // the one after now, if it was read ahead
+	ahead    lexeme // the lookahead token, if one was read
 	isAhead  bool
-	lastLine int    // where the reader stood when it went on to now
-	read     []byte // the token that was read last, as errors show it
+	lastLine int    // line of the last consumed token
+	read     []byte // text of the most recently read token, as shown in error messages
 }
 
-// lexeme is a token with what it holds.
+// lexeme is a token and its value.
 type lexeme struct {
 	kind token
 	num  float64
 	text string
 }
 
-// SyntaxError is why a script cannot be compiled, in Lua's words.
+// SyntaxError is a compilation error. Its text matches Lua 5.1.
 type SyntaxError struct{ Text string }
 
 func (e *SyntaxError) Error() string { return e.Text }
 
-const noByte = -1 // after the end
+const noByte = -1 // end of input
 
 func (l *lexer) peek() int {
 	if l.at < len(l.in) {
@@ -40,7 +40,7 @@ func (l *lexer) peek() int {
 	return noByte
 }
 
-// keep takes the next byte into the token.
+// keep consumes the next byte and appends it to the current token.
 func (l *lexer) keep() {
 	if l.at < len(l.in) {
 		l.read = append(l.read, l.in[l.at])
@@ -48,7 +48,7 @@ func (l *lexer) keep() {
 	}
 }
 
-// next goes on to the next token.
+// next advances to the next token.
 func (l *lexer) next() {
 	l.lastLine = l.line
 	if l.isAhead {
@@ -58,7 +58,7 @@ func (l *lexer) next() {
 	l.now = l.scan()
 }
 
-// look returns the token after the present one.
+// look returns the token after the current one.
 func (l *lexer) look() token {
 	if !l.isAhead {
 		l.ahead, l.isAhead = l.scan(), true
@@ -78,13 +78,13 @@ func (l *lexer) fail(text string, near token) {
 func (l *lexer) shown(t token) string {
 	switch t {
 	case tokenName, tokenString, tokenNumber:
-		text, _, _ := strings.Cut(string(l.read), "\x00") // as C shows it
+		text, _, _ := strings.Cut(string(l.read), "\x00") // C strings end at a NUL byte
 		return text
 	}
 	return t.String()
 }
 
-// newline takes a line's end: one or two bytes.
+// newline consumes a line ending of one or two bytes.
 func (l *lexer) newline() {
 	first := l.in[l.at]
 	l.at++
@@ -224,9 +224,8 @@ func (l *lexer) number() lexeme {
 	return lexeme{kind: tokenNumber, num: n}
 }
 
-// bracket reads a long bracket: [ and [, or ] and ], with any number of = between them,
-// which is its level. Without the second bracket it has read no further than to it, and
-// answers -1 - that number.
+// bracket reads a long bracket such as [==[ or ]==] and returns its level, the number of = signs. If
+// the second bracket is missing, it stops there and returns -1 - level.
 func (l *lexer) bracket(c int) int {
 	l.keep()
 	level := 0
@@ -240,7 +239,8 @@ func (l *lexer) bracket(c int) int {
 	return -level - 1
 }
 
-// long reads a long string or comment up to the bracket of its level.
+// long reads a long string or comment, such as [==[text]==], through its closing bracket. level is the
+// number of = signs in the brackets.
 func (l *lexer) long(level int, what string) lexeme {
 	l.keep()
 	if c := l.peek(); c == '\n' || c == '\r' {
@@ -313,7 +313,7 @@ func (l *lexer) escape() {
 			l.fail("escape sequence too large", tokenString)
 		}
 		l.read = append(l.read, byte(n))
-	default: // itself; at the end the string is unfinished
+	default: // any other escaped character stands for itself; the caller detects the end of input
 		l.keep()
 	}
 }

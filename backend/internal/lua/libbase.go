@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-const mostResults = 8000 // of one call
+const mostResults = 8000 // maximum number of results of one call
 
-// OpenBase adds the functions that scripts have without naming a library.
+// OpenBase adds the base library's global functions.
 func (w *World) OpenBase() {
 	g := w.Globals
 	g.Register(map[string]Native{
@@ -38,7 +38,7 @@ func (w *World) OpenBase() {
 
 func assert(l *Thread) int {
 	if !l.CheckAny(1).Truth() {
-		text, _, _ := strings.Cut(l.OptString(2, "assertion failed!"), "\x00") // where a string of C ends
+		text, _, _ := strings.Cut(l.OptString(2, "assertion failed!"), "\x00") // C strings end at a NUL byte
 		l.Errorf("%s", text)
 	}
 	return l.pushArgs(1)
@@ -66,8 +66,8 @@ func xpcall(l *Thread) int {
 	return l.try(0, func(e *Error) Value { return l.handled(handler, e) })
 }
 
-// handled is what a handler of Lua makes of an error. Its own errors go to it, too, as long
-// as there is room for another call.
+// handled passes an error to an xpcall handler and returns the result. Errors in the handler are passed
+// to it again, up to the nesting limit.
 func (l *Thread) handled(handler Value, e *Error) Value {
 	for nesting := l.nesting; nesting < maxDepth && handler.Kind() == FunctionKind; nesting++ {
 		l.Push(handler)
@@ -88,8 +88,8 @@ func (l *Thread) handled(handler Value, e *Error) Value {
 	return Str("error in error handling")
 }
 
-// try calls the function that was pushed before its n arguments, and returns what pcall
-// and xpcall do.
+// try calls the function that was pushed before its n arguments, and catches errors. Like pcall, it
+// pushes true and the results, or false and the error, and returns the number of values pushed.
 func (l *Thread) try(n int, handler Handler) int {
 	at := l.top - n - 1
 	results, err := l.TryWith(n, handler)
@@ -147,7 +147,7 @@ func toString(l *Thread) int {
 	return 1
 }
 
-// ToString is tostring, with the metamethod.
+// ToString converts v as Lua's tostring does, using the __tostring metamethod if v has one.
 func (l *Thread) ToString(v Value) Value {
 	if f := l.Metatable(v).method(eventToString); !f.IsNil() {
 		l.Push(f)
@@ -201,7 +201,7 @@ func parseBase(s string, base int) Value {
 
 func next(l *Thread) int {
 	t := l.CheckTable(1)
-	l.Spend((len(t.array) + len(t.nodes)) / bytesPerStep) // it may pass as many places that are empty
+	l.Spend((len(t.array) + len(t.nodes)) / bytesPerStep) // charge the script for the empty table slots that Lua's next function may have to skip
 	k, v, ok := t.Next(l.Arg(2))
 	switch {
 	case !ok:
@@ -251,8 +251,9 @@ func setMetatable(l *Thread) int {
 	return l.returns(Of(t))
 }
 
-// functionAt is the function that an argument of getfenv or setfenv names, or the one
-// that runs at a level; nil for the thread itself.
+// functionAt returns the function that argument i of getfenv or setfenv refers to. The argument is
+// either a function or a call stack level. For level 0, which means the thread itself, the result is
+// nil. The second parameter is the default level; if it is negative, the argument is required.
 func (l *Thread) functionAt(i, otherwise int) *Function {
 	if f := l.Arg(i).AsFunction(); f != nil {
 		return f
@@ -329,7 +330,7 @@ func load(l *Thread) int {
 			failed := l.fault(Str(l.Where(1) + "reader function must return a string"))
 			return l.returns(nilValue, l.handler.handle(failed))
 		}
-		l.take(2 * len(piece)) // the text grows into a place twice as large
+		l.take(2 * len(piece)) // account for twice the size, because the buffer doubles when it grows
 		text.WriteString(piece)
 	}
 }
@@ -343,7 +344,8 @@ func (l *Thread) compile(text, name string) int {
 	return l.returns(Of(l.Load(p)))
 }
 
-// newProxy makes a userdata: without a metatable, with a new one, or with that of another.
+// newProxy implements newproxy, which creates a userdata. The argument chooses the metatable: none for
+// nil or false, a new one for true, and for a userdata the metatable of that userdata.
 func newProxy(l *Thread) int {
 	l.take(tableSize)
 	u := new(Userdata)

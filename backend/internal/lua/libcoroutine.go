@@ -1,6 +1,6 @@
 package lua
 
-// OpenCoroutine adds the library coroutine.
+// OpenCoroutine adds the coroutine library.
 func (w *World) OpenCoroutine() {
 	t := NewTable(0, 8)
 	t.Register(map[string]Native{

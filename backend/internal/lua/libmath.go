@@ -2,8 +2,7 @@ package lua
 
 import "math"
 
-// OpenMath adds the library math. random has to give a number in [0, 1), seed begins its
-// series anew.
+// OpenMath adds the math library. random must return a number in [0, 1), and seed reseeds it.
 func (w *World) OpenMath(random func() float64, seed func(int)) {
 	t := NewTable(0, 32)
 	for name, f := range map[string]func(float64) float64{
@@ -18,7 +17,7 @@ func (w *World) OpenMath(random func() float64, seed func(int)) {
 		t.SetString(name, Of(NewNative(name, func(l *Thread) int {
 			x := l.CheckNumber(1)
 			y := asUndefined(f(x), x, x)
-			if positive && math.IsNaN(y) && !math.IsNaN(x) { // C gives these another sign
+			if positive && math.IsNaN(y) && !math.IsNaN(x) { // C's asin, acos and log10 return a positive NaN for invalid input
 				y = math.Abs(y)
 			}
 			return l.returns(Num(y))
@@ -26,7 +25,7 @@ func (w *World) OpenMath(random func() float64, seed func(int)) {
 	}
 	for name, f := range map[string]func(x, y float64) float64{"atan2": atan2, "fmod": remainder, "mod": remainder, "pow": Power} {
 		t.SetString(name, Of(NewNative(name, func(l *Thread) int {
-			y := l.CheckNumber(2) // before the first one, as in C
+			y := l.CheckNumber(2) // checked before argument 1, as in the C implementation
 			l.Push(Num(f(l.CheckNumber(1), y)))
 			return 1
 		})))
@@ -79,8 +78,9 @@ func (w *World) OpenMath(random func() float64, seed func(int)) {
 	w.Globals.SetString("math", Of(t))
 }
 
-// asUndefined is a result as C has it on most machines: where it is no number, it is the
-// first operand that is none either, or else -nan.
+// asUndefined returns result, which was computed from x and y, unchanged unless it is NaN. A NaN gets
+// the sign that C produces on most machines: that of the first NaN operand, or negative if neither
+// operand is NaN.
 func asUndefined(result, x, y float64) float64 {
 	switch {
 	case !math.IsNaN(result):

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// maxString bounds what one call of string.rep makes, bytes.
+// maxString is the maximum size in bytes of a string.rep result.
 const maxString = 512 << 20
 
-// OpenString adds the library string, and makes its functions the methods of strings.
+// OpenString adds the string library, and makes its functions the methods of strings.
 func (w *World) OpenString() {
 	t := NewTable(0, 24)
 	t.Register(map[string]Native{
@@ -26,7 +26,7 @@ func (w *World) OpenString() {
 	w.strings.SetString("__index", Of(t))
 }
 
-// place reads an index into n bytes: negative ones count from the end.
+// place resolves an index into a string of n bytes. Negative indexes count from the end.
 func place(i, n int) int {
 	if i < 0 {
 		i += n + 1
@@ -70,7 +70,7 @@ func stringChar(l *Thread) int {
 	return l.PushText(string(out))
 }
 
-// stringDump gives something away that cannot be loaded again.
+// stringDump implements string.dump. It returns a placeholder that cannot be loaded.
 func stringDump(l *Thread) int {
 	if l.CheckFunction(1).proto == nil {
 		l.Errorf("unable to dump given function")
@@ -97,7 +97,7 @@ func stringReverse(l *Thread) int {
 	return l.PushText(string(out))
 }
 
-// mapBytes changes the case of letters of one case.
+// mapBytes implements string.upper and string.lower.
 func mapBytes(l *Thread, from, to byte) int {
 	s := l.CheckString(1)
 	l.take(len(s))
@@ -110,8 +110,8 @@ func mapBytes(l *Thread, from, to byte) int {
 	return l.PushText(string(out))
 }
 
-// matching makes a matcher for a pattern, which ends at a zero byte, and the index after
-// its anchor.
+// matching returns a matcher for pattern, and the index in pattern at which matching starts: 1 if it
+// begins with the anchor ^, otherwise 0. As in C, the pattern ends at its first NUL byte.
 func matching(l *Thread, src, pattern string) (m matcher, p int) {
 	pattern, _, _ = strings.Cut(pattern, "\x00")
 	m = matcher{l: l, src: src, pat: pattern}
@@ -121,7 +121,7 @@ func matching(l *Thread, src, pattern string) (m matcher, p int) {
 	return m, 0
 }
 
-// faults raises a fault of a pattern as an error; it is deferred.
+// faults converts a patternFault panic to a Lua error. It must be deferred.
 func faults(l *Thread) {
 	switch p := recover().(type) {
 	case nil:
@@ -162,7 +162,8 @@ func stringFind(l *Thread, positions bool) int {
 	return l.returns(nilValue)
 }
 
-// push pushes all captures; if there is none and whole is set, the whole match.
+// push pushes the captures onto the Lua stack and returns their number. If the pattern has no captures
+// and whole is true, it pushes the entire match instead.
 func (m *matcher) push(l *Thread, s, end int, whole bool) int {
 	if m.level == 0 && whole {
 		l.Push(Str(m.src[s:end]))
@@ -174,8 +175,7 @@ func (m *matcher) push(l *Thread, s, end int, whole bool) int {
 	return m.level
 }
 
-// captured is a capture of a match. The first one stands for the whole match when there
-// is none.
+// captured returns capture i. If the pattern has no captures, capture 0 is the whole match.
 func (m *matcher) captured(i, s, end int) Value {
 	if i >= m.level {
 		if i > 0 {
@@ -203,7 +203,7 @@ func stringGmatch(l *Thread) int {
 			if end := m.at(s, 0); end >= 0 {
 				from := s
 				if s = end; end == from {
-					s++ // an empty match must not come again
+					s++ // advance, so that an empty match does not repeat
 				}
 				return m.push(l, from, end, true)
 			}
@@ -247,7 +247,7 @@ func stringGsub(l *Thread) int {
 	return 2
 }
 
-// replace appends what argument 3 of gsub makes of a match.
+// replace appends the replacement for a match, as defined by the third argument of gsub.
 func (m *matcher) replace(l *Thread, out []byte, s, end int) []byte {
 	by := l.Arg(3)
 	var v Value
@@ -255,7 +255,7 @@ func (m *matcher) replace(l *Thread, out []byte, s, end int) []byte {
 	case TableKind:
 		v = l.Index(by, m.captured(0, s, end))
 	case FunctionKind:
-		inner := *m // the function may match as well
+		inner := *m // the callback may run pattern matches too
 		l.Push(by)
 		l.Call(inner.push(l, s, end, true), 1)
 		v = l.Pop()
@@ -282,7 +282,7 @@ func (m *matcher) expand(l *Thread, out []byte, by string, s, end int) []byte {
 		i++
 		switch {
 		case i == len(by):
-			out = append(out, 0) // the byte after a string of C
+			out = append(out, 0) // a trailing % produces a NUL byte, because C Lua reads the string's terminator here
 		case by[i] == '0':
 			out = l.join(out, m.src[s:end])
 		case isDigit(int(by[i])):
@@ -295,10 +295,10 @@ func (m *matcher) expand(l *Thread, out []byte, by string, s, end int) []byte {
 	return out
 }
 
-// conversion is one of string.format: %-08.3f.
+// conversion is one parsed string.format specifier, such as %-08.3f.
 type conversion struct {
 	minus, plus, blank, sharp, zero bool
-	width, precision                int // precision -1: none
+	width, precision                int // precision is -1 if the specifier has none
 }
 
 func stringFormat(l *Thread) int {
@@ -386,8 +386,8 @@ func (c conversion) append(l *Thread, out []byte, verb byte, arg int) []byte {
 	return nil
 }
 
-// padUntilZero formats a zero byte, at which the text ends for C: what stands before it
-// is left.
+// padUntilZero appends the output of %c for a NUL byte. Lua 5.1 treats that output as a C string,
+// which ends at the NUL, so only the leading padding is appended.
 func (c conversion) padUntilZero(out []byte) []byte {
 	if c.minus || c.width < 2 {
 		return out

@@ -1,6 +1,6 @@
 package lua
 
-// OpenTable adds the library table.
+// OpenTable adds the table library.
 func (w *World) OpenTable() {
 	t := NewTable(0, 16)
 	t.Register(map[string]Native{
@@ -49,7 +49,7 @@ func tableInsert(l *Thread) int {
 		at, v = l.checkShort(2), l.Arg(3)
 		end = max(end, at)
 		for i := end; i > at; i-- {
-			l.Spend(1) // there may be many more than elements
+			l.Spend(1) // count each iteration as script work: with a negative position, the loop can run far longer than the table's size suggests
 			if v := t.GetInt(i - 1); !v.IsNil() || !t.GetInt(i).IsNil() {
 				l.writable(t).setInt(l, i, v)
 			}
@@ -110,12 +110,12 @@ func tableForEachI(l *Thread) int {
 	return 0
 }
 
-// sorter sorts a list by the steps of Lua 5.1, so that an order which is none has the same
-// outcome.
+// sorter sorts a list with the same steps as Lua 5.1, so that even an inconsistent comparison function
+// gives the same result.
 type sorter struct {
 	l     *Thread
 	t     *Table
-	order Value // a function; nil: <
+	order Value // comparison function; nil: the < operator
 }
 
 func tableSort(l *Thread) int {
@@ -136,7 +136,7 @@ func (s *sorter) less(a, b Value) bool {
 	return s.l.callMethod(s.order, a, b).Truth()
 }
 
-// swapIf puts two elements in order.
+// swapIf swaps the elements at indexes i and j if element j sorts before element i.
 func (s *sorter) swapIf(i, j int) {
 	a, b := s.t.GetInt(i), s.t.GetInt(j)
 	if s.less(b, a) {
@@ -164,7 +164,7 @@ func (s *sorter) sort(low, up int) {
 			return
 		}
 		i := s.partition(low, up, middle)
-		if i-low < up-i { // the smaller half first
+		if i-low < up-i { // recurse into the smaller half and loop on the larger, to bound the stack depth
 			s.sort(low, i-1)
 			low = i + 1
 		} else {
@@ -174,7 +174,7 @@ func (s *sorter) sort(low, up int) {
 	}
 }
 
-// partition puts what is less than the middle element before it, and returns its place.
+// partition moves the elements less than the pivot before it and returns the pivot's index.
 func (s *sorter) partition(low, up, middle int) int {
 	pivot := s.t.GetInt(middle)
 	s.t.SetInt(middle, s.t.GetInt(up-1))

@@ -1,6 +1,6 @@
 package lua
 
-// event is one of the things that a metatable can define.
+// event identifies a metamethod.
 type event uint8
 
 const (
@@ -31,7 +31,7 @@ var eventNames = func() (names [eventMetatable + 1]*String) {
 	return names
 }()
 
-// method returns what a metatable says of an event, nil where it says nothing.
+// method returns the metatable's metamethod for e, or nil.
 func (t *Table) method(e event) Value {
 	if t == nil || t.absent&(1<<e) != 0 {
 		return nilValue
@@ -43,7 +43,7 @@ func (t *Table) method(e event) Value {
 	return v
 }
 
-// Metatable returns the metatable of any value, nil without one.
+// Metatable returns the metatable of any value, or nil without one.
 func (l *Thread) Metatable(v Value) *Table {
 	switch o := v.ref.(type) {
 	case *Table:
@@ -64,7 +64,8 @@ func (l *Thread) Index(t, key Value) Value { return l.index(t, key, -1) }
 // SetIndex does t[key] = v, with metamethods.
 func (l *Thread) SetIndex(t, key, v Value) { l.assign(t, key, v, -1) }
 
-// index is t[key]. register is where t is, -1 if in none: errors name it by that.
+// index returns t[key]. register is the register that holds t, or -1; error messages use it to name the
+// variable.
 func (l *Thread) index(t, key Value, register int) Value {
 	for range mostIndirections {
 		var m Value
@@ -88,7 +89,8 @@ func (l *Thread) index(t, key Value, register int) Value {
 	return nilValue
 }
 
-// assign does t[key] = v, with metamethods. register is where t is, as for index.
+// assign performs t[key] = v, with metamethods. register is the register that holds t, or -1; error
+// messages use it to name the variable.
 func (l *Thread) assign(t, key, v Value, register int) {
 	for range mostIndirections {
 		var m Value
@@ -97,7 +99,7 @@ func (l *Thread) assign(t, key, v Value, register int) {
 				l.fail("Attempt to modify a readonly table")
 			}
 			p := table.place(key)
-			if p == nil { // the key is there from now on, whoever gets the value
+			if p == nil { // the key is inserted even if a metamethod receives the value
 				if key.ref == nil {
 					l.fail(errNilIndex.Error())
 				} else if key.num != key.num {
@@ -134,7 +136,7 @@ func (l *Thread) callMethod(m, a, b Value) Value {
 	return l.Pop()
 }
 
-// push4 pushes four values above the registers of the call under way.
+// push4 pushes four values above the registers of the call in progress.
 func (l *Thread) push4(a, b, c, d Value) {
 	if f := l.frame(); f.f != nil && f.f.proto != nil {
 		l.top = f.end
@@ -144,7 +146,7 @@ func (l *Thread) push4(a, b, c, d Value) {
 	l.top += 4
 }
 
-// binary returns what a metamethod of either operand makes of both.
+// binary calls the metamethod of either operand with both operands and returns its result.
 func (l *Thread) binary(e event, a, b Value) (v Value, found bool) {
 	m := l.Metatable(a).method(e)
 	if m.ref == nil {
@@ -158,7 +160,9 @@ func (l *Thread) binary(e event, a, b Value) (v Value, found bool) {
 
 var arithmeticEvents = map[opcode]event{opAdd: eventAdd, opSub: eventSub, opMul: eventMul, opDiv: eventDiv, opMod: eventMod, opPow: eventPow, opUnaryMinus: eventUnaryMinus}
 
-// arithmetic is that of operands which are not both numbers. rb and rc are their places.
+// arithmetic applies op to the operands b and c when they are not both numbers, by converting strings
+// or calling a metamethod. rb and rc are the operands' register or constant indexes, which error
+// messages use to name the variable.
 func (l *Thread) arithmetic(op opcode, b, c Value, rb, rc int) Value {
 	m, ok1 := b.ToNumber()
 	n, ok2 := c.ToNumber()
@@ -189,7 +193,8 @@ func (l *Thread) length(v Value, register int) Value {
 	return n
 }
 
-// concatOther joins two neighbours on the stack of which one is no text.
+// concatOther concatenates two adjacent stack values through __concat, when one is not a string or
+// number.
 func (l *Thread) concatOther(at int) Value {
 	a, b := l.stack[at], l.stack[at+1]
 	v, found := l.binary(eventConcat, a, b)
@@ -203,7 +208,7 @@ func (l *Thread) concatOther(at int) Value {
 	return v
 }
 
-// equal asks the metamethods of two values that are not the same.
+// equal compares two non-identical values through their __eq metamethod.
 func (l *Thread) equal(a, b Value) bool {
 	if a.Kind() != b.Kind() || a.Kind() != TableKind && a.Kind() != UserdataKind {
 		return false
@@ -249,7 +254,7 @@ func (l *Thread) lessEqual(a, b Value) bool {
 		return o.s <= b.ref.(*String).s
 	}
 	holds, found := l.ordered(eventLessEqual, a, b)
-	if !found { // a <= b is not b < a
+	if !found { // fall back to not (b < a)
 		holds, found = l.ordered(eventLess, b, a)
 		holds = !holds
 	}
@@ -259,7 +264,7 @@ func (l *Thread) lessEqual(a, b Value) bool {
 	return holds
 }
 
-// ordered asks the metamethod of both operands, which must have the same.
+// ordered calls a comparison metamethod, which must be the same for both operands.
 func (l *Thread) ordered(e event, a, b Value) (holds, found bool) {
 	m := l.Metatable(a).method(e)
 	if m.ref == nil || !m.Equal(l.Metatable(b).method(e)) {
@@ -268,8 +273,8 @@ func (l *Thread) ordered(e event, a, b Value) (holds, found bool) {
 	return l.callMethod(m, a, b).Truth(), true
 }
 
-// callable puts the metamethod of a value that is called in its place, and the value
-// before the arguments.
+// callable prepares a call of l.stack[at], which is not a function. It puts the value's __call
+// metamethod in that slot, makes the value the first argument, and returns the metamethod.
 func (l *Thread) callable(at int) *Function {
 	v := l.stack[at]
 	f, is := l.Metatable(v).method(eventCall).ref.(*Function)

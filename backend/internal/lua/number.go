@@ -12,10 +12,10 @@ func FormatNumber(n float64) string {
 	return string(AppendNumber(room[:0], n, 14))
 }
 
-// AppendNumber appends a number with so many digits, as %g of C does.
+// AppendNumber appends n with the given number of significant digits, like C's %g.
 func AppendNumber(b []byte, n float64, digits int) []byte {
 	if i := int64(n); float64(i) == n && digits >= 14 && -1e14 < n && n < 1e14 && (i != 0 || !math.Signbit(n)) {
-		return strconv.AppendInt(b, i, 10) // most are short integers
+		return strconv.AppendInt(b, i, 10) // fast path for small integers
 	}
 	switch {
 	case math.IsInf(n, 1):
@@ -39,7 +39,7 @@ func ParseNumber(s string) (float64, bool) {
 	if s == "" {
 		return 0, false
 	}
-	if c := s[len(s)-1]; c <= '9' && len(s) < 16 { // most are short integers
+	if c := s[len(s)-1]; c <= '9' && len(s) < 16 { // fast path for small integers
 		if n, ok := shortInteger(s); ok {
 			return n, true
 		}
@@ -108,7 +108,8 @@ func isDecimal(s string) bool {
 	return true
 }
 
-// isNaNPayload reports whether text is what strtod takes after nan: (letters, digits, _).
+// isNaNPayload reports whether text is a suffix that C's strtod accepts after "nan": letters, digits
+// and underscores in parentheses.
 func isNaNPayload(text string) bool {
 	if len(text) < 2 || text[0] != '(' || text[len(text)-1] != ')' {
 		return false

@@ -1,12 +1,12 @@
 package lua
 
-// instruction is one step of a function. It works on the registers of the function's
-// call. The layout of the 32 bits:
+// instruction is one virtual machine instruction. It works on the registers of the function's call. The
+// layout of the 32 bits:
 //
 //	B (9) | C (9) | A (8) | opcode (6)
 //	Bx (18)       | A (8) | opcode (6)
 //
-// B and C may name a constant instead of a register: then constantBit is set.
+// The operands B and C refer to a constant if their constantBit is set, and otherwise to a register.
 type instruction uint32
 
 type opcode uint8
@@ -24,7 +24,7 @@ const (
 	opSetGlobal                // G[K(Bx)] = R(A)
 	opSetUpvalue               // U(B) = R(A)
 	opSetTable                 // R(A)[RK(B)] = RK(C)
-	opNewTable                 // R(A) = {}, with room for a list of B and C keys (sizeOfCode)
+	opNewTable                 // R(A) = {}, with room for sizeOfCode(B) list elements and sizeOfCode(C) other keys
 	opSelf                     // R(A+1) = R(B); R(A) = R(B)[RK(C)]
 	opAdd                      // R(A) = RK(B) + RK(C)
 	opSub
@@ -40,30 +40,30 @@ const (
 	opEqual         // if (RK(B) == RK(C)) != A, pc++
 	opLess          // if (RK(B) < RK(C)) != A, pc++
 	opLessEqual     // if (RK(B) <= RK(C)) != A, pc++
-	opTest          // if R(A) is not C, pc++
-	opTestSet       // if R(B) is C, R(A) = R(B), else pc++
-	opCall          // R(A), … = R(A)(R(A+1), …, R(A+B-1)); C-1 results; 0: as many as there are
+	opTest          // if the truth value of R(A) != C, pc++
+	opTestSet       // if the truth value of R(B) == C, R(A) = R(B), else pc++
+	opCall          // R(A), …, R(A+C-2) = R(A)(R(A+1), …, R(A+B-1)); if B or C is 0, that count is variable
 	opTailCall      // return R(A)(R(A+1), …, R(A+B-1))
 	opReturn        // return R(A), …, R(A+B-2)
 	opForLoop       // R(A) += R(A+2); if it is not past R(A+1), pc += sBx and R(A+3) = R(A)
 	opForPrepare    // R(A) -= R(A+2); pc += sBx
 	opForGeneric    // R(A+3), … = R(A)(R(A+1), R(A+2)); C results; if R(A+3) is nil, pc++, else R(A+2) = R(A+3)
-	opSetList       // R(A)[(C-1)*listChunk+i] = R(A+i), 1 <= i <= B; C = 0: it is the next instruction
-	opCloseUpvalues // of R(A) and above
-	opClosure       // R(A) = closure(Bx), of the upvalues that the next instructions name
-	opVararg        // R(A), …, R(A+B-1) = …; B = 0: as many as there are
+	opSetList       // R(A)[(C-1)*listChunk+i] = R(A+i), 1 <= i <= B; if C is 0, the next code word holds its value
+	opCloseUpvalues // close the upvalues of R(A) and above
+	opClosure       // R(A) = closure of function Bx; one instruction follows to locate each upvalue
+	opVararg        // R(A), …, R(A+B-2) = the variadic arguments; if B is 0, all of them are copied
 )
 
-// Bounds of the fields.
+// Limits of the instruction fields.
 const (
 	maxA        = 1<<8 - 1
 	maxB        = 1<<9 - 1
 	maxBx       = 1<<18 - 1
-	biasBx      = maxBx / 2 // sBx is Bx less this
+	biasBx      = maxBx / 2 // offset that lets the unsigned operand Bx hold a signed jump distance: sBx = Bx - biasBx
 	constantBit = 1 << 8
-	maxRK       = constantBit - 1 // largest constant that fits
-	listChunk   = 50              // elements of a constructor that are assigned at once
-	anyNumber   = -1              // of results or arguments
+	maxRK       = constantBit - 1 // largest constant index that fits in operand B or C
+	listChunk   = 50              // number of list elements that one opSetList assigns in a table constructor
+	anyNumber   = -1              // a variable number of results or arguments
 )
 
 func makeABC(op opcode, a, b, c int) instruction {
@@ -88,8 +88,8 @@ func (i *instruction) setSBx(sbx int) { *i = *i&(1<<14-1) | instruction(sbx+bias
 
 func isConstant(rk int) bool { return rk&constantBit != 0 }
 
-// setsA reports whether an instruction assigns to R(A), as far as the names in errors go by
-// that (nameOf).
+// setsA reports whether an instruction assigns to R(A), for the purpose of naming variables in errors
+// (nameOf).
 func (op opcode) setsA() bool {
 	switch op {
 	case opSetGlobal, opSetUpvalue, opSetTable, opJump, opEqual, opLess, opLessEqual, opReturn, opForGeneric, opSetList, opCloseUpvalues:
@@ -107,7 +107,8 @@ func (op opcode) tests() bool {
 	return false
 }
 
-// sizeCode writes a size in 8 bits: mantissa (3) and exponent, rounded up.
+// sizeCode encodes a table size as an 8-bit floating-point number with a 3-bit mantissa, rounding up,
+// so that it fits in an instruction.
 func sizeCode(n int) int {
 	e := 0
 	for n >= 16 {

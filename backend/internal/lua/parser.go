@@ -2,24 +2,23 @@ package lua
 
 import "fmt"
 
-// parser reads a script and has a generator write each of its functions.
+// parser parses a script and emits bytecode as it goes, with one code generator for each Lua function.
 type parser struct {
 	lexer
 	g     *generator
-	depth int    // of nested statements and expressions
-	chunk string // its name
-	shown string // how errors of the running script show the chunk
-	used  int    // bytes since it asked for more
+	depth int    // nesting depth of statements and expressions
+	chunk string // name of the script, as passed to Compile
+	shown string // name of the script, as shown in runtime errors
+	used  int    // bytes that the compiler has allocated since it last checked the memory limit (see parser.uses)
 	more  func(bytes int) error
 }
 
 // maxDepth bounds the nesting of a script's syntax, and of calls between Go and Lua.
 const maxDepth = 200
 
-// Compile compiles a script. name is the chunk's name, as Lua has it: "@name" or "=name"
-// is shown as name, anything else is the script's own text. depth is that of the calls
-// between Go and Lua from which it is compiled. Before it takes much memory it asks take,
-// whose error ends it.
+// Compile compiles a script. name is the chunk name in Lua's convention: "@name" and "=name" are shown
+// as name, and anything else is treated as source text. depth is the caller's nesting depth of Go and
+// Lua calls. Compile calls take before large allocations and aborts if it returns an error.
 func Compile(text, name string, depth int, take func(bytes int) error) (p *Prototype, err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -32,7 +31,7 @@ func Compile(text, name string, depth int, take func(bytes int) error) (p *Proto
 	}()
 	s := &parser{depth: depth, more: take}
 	s.chunk, s.shown = name, chunkName(name, 60)
-	s.lexer = lexer{source: chunkName(name, 80), in: text, line: 1} // its errors have more room
+	s.lexer = lexer{source: chunkName(name, 80), in: text, line: 1} // syntax errors show a longer chunk name than runtime errors
 	s.begin(0)
 	s.g.vararg = true
 	s.next()
@@ -41,17 +40,18 @@ func Compile(text, name string, depth int, take func(bytes int) error) (p *Proto
 	return s.end(), nil
 }
 
-// stopped is what ends a compilation.
+// stopped is the panic value that aborts a compilation.
 type stopped struct{ error }
 
-// Bytes that the parts of a function take while it is compiled, about.
+// Approximate memory cost in bytes of a function's elements during compilation.
 const (
 	functionCost    = 1000
 	instructionCost = 32
 	constantCost    = 200
 )
 
-// uses counts memory that is about to be taken.
+// uses records that the compiler is about to allocate the given number of bytes. Every askEvery bytes
+// it reports the sum to s.more, and aborts the compilation if that returns an error.
 func (s *parser) uses(bytes int) {
 	if s.used += bytes; s.used < askEvery {
 		return
@@ -62,7 +62,7 @@ func (s *parser) uses(bytes int) {
 	s.used = 0
 }
 
-// begin begins a function.
+// begin starts compiling a function.
 func (s *parser) begin(line int) {
 	s.uses(functionCost)
 	s.g = &generator{
@@ -72,7 +72,7 @@ func (s *parser) begin(line int) {
 	}
 }
 
-// end ends it.
+// end finishes the current function and returns its prototype.
 func (s *parser) end() *Prototype {
 	g := s.g
 	g.endLocals(0)
@@ -110,7 +110,7 @@ func (s *parser) take(t token) {
 	s.next()
 }
 
-// close takes the token that ends what another one has begun on a line.
+// close consumes the closing token t that matches the token opened on the given line.
 func (s *parser) close(t, opened token, line int) {
 	switch {
 	case s.accept(t):
@@ -142,14 +142,16 @@ func (s *parser) text(text string) expression {
 	return expressionOf(formConst, s.g.constant(Str(text)))
 }
 
-// Local variables are declared first, and come into scope after the statement.
+// A local variable is added in two steps: declare records its name, and inScope makes it visible after
+// the declaring statement.
 
 func (s *parser) declare(name string, before int) {
 	s.limit(s.g, len(s.g.active)+before+1, maxLocals, "local variables")
 	s.g.locals = append(s.g.locals, localVariable{name: name})
 }
 
-// inScope brings n variables into scope, after which so many others were declared.
+// inScope brings n declared local variables into scope. The parameter behind is the number of
+// variables that were declared after them and stay out of scope for now.
 func (s *parser) inScope(n, behind int) {
 	g := s.g
 	for at := len(g.locals) - n - behind; n > 0; at, n = at+1, n-1 {
@@ -158,7 +160,9 @@ func (s *parser) inScope(n, behind int) {
 	}
 }
 
-// find looks a name up. outermost is the function that uses it.
+// find resolves a variable name to a local, an upvalue (a local of an enclosing function) or a global,
+// searching function g and then the functions that enclose it. The parameter "outermost" is true in
+// the first call, where g is the function that uses the name, and false in the recursive calls.
 func (s *parser) find(g *generator, name string, outermost bool) expression {
 	if g == nil {
 		return expressionOf(formGlobal, noRegister)
@@ -187,7 +191,7 @@ func (s *parser) variable() expression {
 	return v
 }
 
-// adjust makes the values of a list as many as there are variables.
+// adjust pads an expression list so that it yields a value for each variable.
 func (s *parser) adjust(variables, values int, last *expression) {
 	g, missing := s.g, variables-values
 	if last.many() {
@@ -210,7 +214,8 @@ func (s *parser) adjust(variables, values int, last *expression) {
 
 // Expressions.
 
-// list reads expressions; all but the last are in registers.
+// list parses a comma-separated list of expressions. It puts all but the last into consecutive
+// registers, and returns the number of expressions and the last one.
 func (s *parser) list() (n int, last expression) {
 	last = s.expression()
 	for n = 1; s.accept(','); n++ {
@@ -225,7 +230,7 @@ func (s *parser) expression() expression {
 	return e
 }
 
-// binding is how strongly an operator binds its left and its right operand.
+// binding holds each operator's left and right precedence.
 var binding = map[token][2]int{
 	'+': {6, 6}, '-': {6, 6}, '*': {7, 7}, '/': {7, 7}, '%': {7, 7}, '^': {10, 9}, tokenConcat: {5, 4},
 	tokenUnequal: {3, 3}, tokenEqual: {3, 3}, '<': {3, 3}, tokenLessEqual: {3, 3}, '>': {3, 3}, tokenGreaterEqual: {3, 3},
@@ -234,8 +239,8 @@ var binding = map[token][2]int{
 
 const unaryBinding = 8
 
-// operation reads operators as long as they bind stronger than those before it, and
-// returns the first one that does not.
+// operation parses a subexpression, consuming binary operators as long as their precedence exceeds the
+// parameter "stronger". It returns the expression and the token at which it stopped.
 func (s *parser) operation(stronger int) (e expression, next token) {
 	s.enter()
 	switch op := s.now.kind; op {
@@ -339,7 +344,7 @@ func (s *parser) key() expression {
 	return e
 }
 
-// call reads the arguments of a function that is in the last register.
+// call parses the arguments of a call to f and emits the call. f must be in the last register in use.
 func (s *parser) call(f *expression) {
 	g, line := s.g, s.line
 	args := expressionOf(formVoid, 0)
@@ -375,7 +380,7 @@ func (s *parser) call(f *expression) {
 	g.free = at + 1
 }
 
-// function reads a function from its parameters on.
+// function parses a function's parameter list and body.
 func (s *parser) function(method bool, line int) expression {
 	s.begin(line)
 	s.take('(')

@@ -2,41 +2,41 @@ package lua
 
 import "strings"
 
-// Bounds of one match.
+// Limits of one pattern match.
 const (
 	maxCaptures     = 32
-	maxPatternDepth = 20000 // it takes Go's stack
+	maxPatternDepth = 20000 // maximum recursion depth of the matcher, which bounds its use of the Go stack
 )
 
-// A capture's length while it has none.
+// Special values of a capture's length.
 const (
 	captureOpen     = -1
 	capturePosition = -2
 )
 
-// patternFault is a fault of the pattern itself.
+// patternFault is the panic value for a malformed pattern.
 type patternFault string
 
 // matcher matches Lua patterns.
 type matcher struct {
 	l        *Thread
 	src, pat string
-	level    int // captures begun
+	level    int // number of captures opened so far
 	captures [maxCaptures]capture
 	depth    int
-	looked   int // bytes that it has looked at and not counted
+	looked   int // bytes examined but not yet added to the script's step count
 }
 
 type capture struct{ from, size int }
 
-// at begins a match at s and returns its end, or -1. A fault of the pattern panics with
-// a patternFault.
+// at tries to match the pattern from index p against the subject from index s. It returns the end of
+// the match, or -1. It panics with a patternFault if the pattern is malformed.
 func (m *matcher) at(s, p int) int {
 	m.level, m.depth = 0, 0
 	return m.match(s, p)
 }
 
-// match matches the pattern from p on at s.
+// match matches the pattern from index p against the subject from index s.
 func (m *matcher) match(s, p int) int {
 	if m.depth++; m.depth > maxPatternDepth {
 		panic(patternFault("pattern too complex"))
@@ -47,7 +47,9 @@ func (m *matcher) match(s, p int) int {
 	return end
 }
 
-// look counts looks at bytes: backtracking can take for ever.
+// look counts examined bytes as work done by the script, and reports them to the interpreter in
+// batches. This lets the embedding program interrupt a match, since backtracking can take arbitrarily
+// long.
 func (m *matcher) look(bytes int) {
 	const counted = 1 << 14
 	if m.looked += bytes; m.looked >= counted {
@@ -56,8 +58,8 @@ func (m *matcher) look(bytes int) {
 	}
 }
 
-// items matches one item of the pattern after the other, until one can be matched in
-// several ways.
+// items matches consecutive pattern items in a loop, and recurses only for captures and quantifiers,
+// which may need backtracking. It returns the end of the match, or -1.
 func (m *matcher) items(s, p int) int {
 	for p < len(m.pat) {
 		switch c := m.pat[p]; {
@@ -122,7 +124,9 @@ func (m *matcher) items(s, p int) int {
 
 func (m *matcher) is(p int, c byte) bool { return p < len(m.pat) && m.pat[p] == c }
 
-// greedy takes as many bytes of a class as there are, then fewer.
+// greedy implements the quantifiers * and +. It repeats the character class m.pat[p:end] as often as
+// possible from m.src[s], then backtracks until the rest of the pattern matches. It returns the end of
+// the match, or -1.
 func (m *matcher) greedy(s, p, end int) int {
 	n := 0
 	for m.single(s+n, p, end) {
@@ -136,7 +140,8 @@ func (m *matcher) greedy(s, p, end int) int {
 	return -1
 }
 
-// lazy takes as few bytes of a class as it can.
+// lazy implements the quantifier "-". It repeats the character class m.pat[p:end] only as often as
+// needed for the rest of the pattern to match. It returns the end of the match, or -1.
 func (m *matcher) lazy(s, p, end int) int {
 	for {
 		if e := m.match(s, end+1); e >= 0 {
@@ -177,7 +182,7 @@ func (m *matcher) close(s, p int) int {
 	panic(patternFault("invalid pattern capture"))
 }
 
-// again matches what a capture has taken, which a position never is.
+// again matches a back-reference (%1 to %9). A position capture never matches.
 func (m *matcher) again(s int, digit byte) int {
 	i := int(digit) - '1'
 	if i < 0 || i >= m.level || m.captures[i].size == captureOpen {
@@ -194,7 +199,7 @@ func (m *matcher) again(s int, digit byte) int {
 	return s + c.size
 }
 
-// balanced is %b: from an opening byte to the closing one that belongs to it.
+// balanced implements %b, which matches a balanced pair of delimiters.
 func (m *matcher) balanced(s, p int) int {
 	if p+1 >= len(m.pat) {
 		panic(patternFault("unbalanced pattern"))
@@ -218,7 +223,7 @@ func (m *matcher) balanced(s, p int) int {
 	return -1
 }
 
-// frontier is %f: between a byte outside of the set and one in it.
+// frontier implements %f, which matches between a byte outside the set and one inside it.
 func (m *matcher) frontier(s, p int) (next int, ok bool) {
 	if !m.is(p, '[') {
 		panic(patternFault("missing '[' after '%f' in pattern"))

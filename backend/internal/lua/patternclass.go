@@ -1,8 +1,9 @@
 package lua
 
-// A single class of a pattern is a byte, a dot, %x or a set in brackets.
+// A character class is a pattern item that matches one byte: a literal byte, a dot, an escape such as
+// %d, or a set in brackets.
 
-// classEnd is the index after the single class at p.
+// classEnd returns the index just after the character class that starts at index p of the pattern.
 func (m *matcher) classEnd(p int) int {
 	c := m.pat[p]
 	p++
@@ -30,7 +31,7 @@ func (m *matcher) classEnd(p int) int {
 	return p
 }
 
-// single reports whether the byte at s is of the class from p to end.
+// single reports whether the byte m.src[s] matches the character class m.pat[p:end].
 func (m *matcher) single(s, p, end int) bool {
 	m.look(end - p)
 	if s >= len(m.src) {
@@ -48,7 +49,7 @@ func (m *matcher) single(s, p, end int) bool {
 	}
 }
 
-// inSet reports whether c is in the set whose brackets stand at p and end.
+// inSet reports whether c matches a set such as [a-z], whose brackets are m.pat[p] and m.pat[end].
 func (m *matcher) inSet(c byte, p, end int) bool {
 	in := true
 	p++
@@ -75,7 +76,8 @@ func (m *matcher) inSet(c byte, p, end int) bool {
 	return !in
 }
 
-// inClass reports whether c is of the class %x; a capital letter is its complement.
+// inClass reports whether c belongs to the class named by a letter, such as 'd' for %d. An uppercase
+// letter names the complement, and any byte that names no class matches only itself.
 func inClass(c, class byte) bool {
 	var in bool
 	switch class | 0x20 {

@@ -6,15 +6,14 @@ import (
 	"holdfast/backend/internal/twofold"
 )
 
-// Power, exponential and logarithm are C's functions. Go's own can miss the last bit where C's do
-// not, which shows in what scripts compare or divide by. So they are computed with twice the
-// precision.
+// Power, exponential and logarithm must match the C library. Go's versions can differ in the last bit,
+// which scripts can observe by comparing or dividing, so these are computed in double-double precision.
 
 // Power returns x to the power of y.
 func Power(x, y float64) float64 {
 	n := math.Abs(y)
 	if math.IsNaN(x) && math.Mod(n, 2) == 1 {
-		return math.Abs(x) // C takes the sign for that of a number
+		return math.Abs(x) // C's pow returns a positive NaN for an odd power of a NaN
 	}
 	p := asUndefined(math.Pow(x, y), x, y)
 	switch size := math.Abs(p); {

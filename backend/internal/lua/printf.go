@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// What C's printf makes of numbers.
+// Number formatting compatible with C's printf.
 
-// pad appends a text with its sign or prefix, as wide as asked for. Zeros stand between
-// the two, blanks before or after both.
+// pad appends prefix and text, padded to the field width. Zeros go between them; spaces go before or
+// after both.
 func (c conversion) pad(out []byte, prefix, text string, zeros bool) []byte {
 	missing := c.width - len(prefix) - len(text)
 	switch {
@@ -46,8 +46,7 @@ func (c conversion) integer(out []byte, n int) []byte {
 	return c.pad(out, c.sign(n < 0), c.digits(strconv.FormatUint(u, 10)), c.precision < 0)
 }
 
-// digits makes a number as long as the precision says; of 0 with precision 0 nothing is
-// left.
+// digits pads a number with zeros to the precision. Zero with precision 0 gives the empty string.
 func (c conversion) digits(s string) string {
 	if c.precision == 0 && s == "0" {
 		return ""
@@ -85,7 +84,7 @@ func (c conversion) unsigned(out []byte, n uint64, verb byte) []byte {
 	return c.pad(out, prefix, text, c.precision < 0)
 }
 
-// sharpG is %#g: zeros at the end stay.
+// sharpG implements %#g, which keeps trailing zeros.
 func sharpG(n float64, precision int) string {
 	text := strconv.FormatFloat(n, 'e', precision-1, 64)
 	_, after, _ := strings.Cut(text, "e")

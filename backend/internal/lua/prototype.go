@@ -5,27 +5,28 @@ type Prototype struct {
 	code       []instruction
 	constants  []Value
 	functions  []*Prototype
-	lines      []int32 // of each instruction
+	lines      []int32 // source line of each instruction
 	locals     []localVariable
-	upvalues   []string // names
-	chunk      string   // its name
-	source     string   // its name as errors show it
-	line, last int      // where it is defined; 0: the main function
+	upvalues   []string // names of the captured variables
+	chunk      string   // name of the script, as passed to Compile
+	source     string   // name of the script, as shown in error messages
+	line, last int      // first and last source line; 0 for the main chunk
 
 	parameters int
 	registers  int
-	vararg     bool // it takes any number of arguments
-	argTable   bool // and they come in a table, the local variable arg, as in Lua 5.0
-	hidden     bool // arg is among its local variables
+	vararg     bool // the function is variadic
+	argTable   bool // extra arguments are passed in the local table arg, as in Lua 5.0
+	hidden     bool // the implicit local variable "arg" is declared after the parameters
 }
 
-// localVariable is the name that a register has from one instruction on to another.
+// localVariable records a local variable's name and the range of instructions in which it is in scope.
 type localVariable struct {
 	name       string
 	start, end int
 }
 
-// localName is the name of a register at an instruction, "" if it has none.
+// localName returns the name of the local variable that occupies the register at instruction pc, or ""
+// if there is none.
 func (p *Prototype) localName(register, pc int) string {
 	for i := range p.locals {
 		v := &p.locals[i]

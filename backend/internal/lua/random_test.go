@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/lua/luatest"
+	"holdfast/backend/netio/testkit"
 )
 
 var (
@@ -14,6 +15,7 @@ var (
 
 // TestRandomPrograms runs random programs here and in Lua 5.1.
 func TestRandomPrograms(t *testing.T) {
+	testkit.Slow(t)
 	const batch = 500
 	for from := 0; from < *programs; from += batch {
 		var scripts []string

@@ -2,16 +2,15 @@ package lua
 
 import "slices"
 
-// Records makes tables of keys and values. Where a table has the same keys in the same
-// order as the one before, as those of a list often have, it copies their places. The
-// tables must not be used before the last one is made.
+// Records builds tables from key-value pairs. If a table has the same keys in the same order as the
+// previous one, as is common in a list of objects, it copies that table's layout. The tables must not
+// be used until the last one is built.
 type Records struct {
 	keys []Value
 	last *Table
 }
 
-// New makes a table of keys, which are strings, each with its value after it. It is as if
-// they were assigned one by one.
+// New builds a table from alternating string keys and values, as if they were assigned one by one.
 func (r *Records) New(pairs []Value) *Table {
 	t := new(Table)
 	if r.fits(pairs) {
@@ -29,7 +28,7 @@ func (r *Records) New(pairs []Value) *Table {
 	return t
 }
 
-// fits reports whether the keys are those of the last table.
+// fits reports whether pairs has the same keys, in the same order, as the previously built table.
 func (r *Records) fits(pairs []Value) bool {
 	if r.last == nil || len(pairs) != 2*len(r.keys) {
 		return false

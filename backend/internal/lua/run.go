@@ -2,8 +2,8 @@ package lua
 
 import "math"
 
-// begin begins a call of the value at a place of the stack, whose arguments reach to top.
-// It returns false if that is over already: a function of Go has run.
+// begin starts a call of the value l.stack[at], whose arguments follow it up to l.top. wants is the
+// number of results expected. It returns false if the callee was a Go function and has already run.
 func (l *Thread) begin(at, wants int) bool {
 	f, is := l.stack[at].ref.(*Function)
 	if !is {
@@ -37,8 +37,9 @@ func (l *Thread) begin(at, wants int) bool {
 	return true
 }
 
-// spread leaves the arguments of a function that takes any number of them where they are,
-// and moves its parameters after them. It returns the first register.
+// spread sets up the stack for a call of the variadic function p. It leaves the extra arguments in
+// place and moves the values of the named parameters above them. It returns the stack index of the
+// call's first register.
 func (l *Thread) spread(p *Prototype, at int) (base int) {
 	given := l.top - at - 1
 	l.grow(l.top + p.parameters + p.registers + spare)
@@ -64,19 +65,20 @@ func (l *Thread) spread(p *Prototype, at int) (base int) {
 	return base
 }
 
-// native runs a function of Go.
+// native calls f, a Lua function implemented in Go, which is at l.stack[at]. The last parameter is the
+// number of results that the caller expects.
 func (l *Thread) native(f *Function, at, wants int) {
 	l.frames = append(l.frames, frame{f: f, at: at, base: at + 1, end: l.top, wants: wants})
 	l.grow(l.top + spare)
 	l.world.left -= NativeSteps
 	n := f.call(l)
-	if n < 0 { // it yields: run sees that
+	if n < 0 { // the function yielded; Thread.run sees that the thread is suspended
 		return
 	}
 	l.finish(l.top-n, n)
 }
 
-// finish ends the call under way: its n results are at a place of the stack.
+// finish ends the current call and passes the n results that start at l.stack[from] to the caller.
 func (l *Thread) finish(from, n int) {
 	f := l.frame()
 	to, wants := f.at, f.wants
@@ -91,14 +93,15 @@ func (l *Thread) finish(from, n int) {
 	l.top = to + wants
 }
 
-// step counts a backward jump or a call.
+// step counts one backward jump or function call, and calls the host's Watch hook when the step budget
+// is used up.
 func (w *World) step(l *Thread) {
 	if w.left--; w.left <= 0 {
 		w.watch(l)
 	}
 }
 
-// watch tells the host that a script goes on.
+// watch resets the step counter and calls the host's Watch hook.
 func (w *World) watch(l *Thread) {
 	w.left = w.Steps
 	if w.Watch != nil {
@@ -106,7 +109,7 @@ func (w *World) watch(l *Thread) {
 	}
 }
 
-// run executes Lua code until the call that it was started for is over, or the thread
+// run executes Lua instructions until the Lua function that was called from Go returns, or the thread
 // yields.
 func (l *Thread) run() {
 	w := l.world
@@ -376,13 +379,14 @@ again:
 	}
 }
 
-// registers are those of the call under way. They move when the stack grows.
+// registers returns the current frame and its registers. They are invalidated when the stack grows.
 func (l *Thread) registers() (*frame, []Value) {
 	f := &l.frames[len(l.frames)-1]
 	return f, l.stack[f.base:f.end]
 }
 
-// branch takes the jump at pc, or passes it.
+// branch returns the index of the next instruction to run. It follows the jump instruction code[pc] if
+// jumps is true, and skips that instruction otherwise.
 func (l *Thread) branch(jumps bool, code []instruction, pc int) int {
 	if jumps {
 		by := code[pc].sbx()
@@ -401,7 +405,7 @@ func operandOf(r, constants []Value, rk int) Value {
 	return r[rk]
 }
 
-// replaceCaller has the call that has just begun take the place of the one before it.
+// replaceCaller replaces the caller's frame with the new one, for a tail call.
 func (l *Thread) replaceCaller() {
 	last := len(l.frames) - 1
 	f, caller := l.frames[last], &l.frames[last-1]
@@ -448,7 +452,7 @@ func calculate(op opcode, a, b float64) float64 {
 	case opDiv:
 		return a / b
 	case opMod:
-		return a - float64(math.Floor(a/b)*b) // the conversion keeps the two steps apart, as C does
+		return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add, to match C
 	case opPow:
 		return Power(a, b)
 	}

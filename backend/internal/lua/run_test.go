@@ -2,13 +2,12 @@ package lua
 
 import (
 	"math/rand/v2"
-	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
 	"holdfast/backend/internal/lua/luatest"
+	"holdfast/backend/netio/testkit"
 )
 
 // testWorld has what scripts of these tests use; print writes to out.
@@ -79,13 +78,7 @@ end`
 // realLua is what Lua 5.1 makes of scripts; it skips the test where there is none.
 func realLua(t testing.TB, scripts []string) []string {
 	t.Helper()
-	path, err := exec.LookPath("lua5.1")
-	if err != nil {
-		if slices.Contains(strings.Split(os.Getenv("HOLDFAST_REQUIRE"), ","), "lua") {
-			t.Fatal("lua5.1 is required and not on the PATH")
-		}
-		t.Skip("lua5.1 is not on the PATH: nothing to compare with")
-	}
+	path := testkit.RequireProgram(t, "lua5.1")
 	cmd := exec.Command(path, "-e", luaDriver)
 	cmd.Stdin = strings.NewReader(strings.Join(scripts, "\n--next--\n") + "\n--next--\n")
 	out, err := cmd.Output()

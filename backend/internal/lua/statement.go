@@ -1,6 +1,6 @@
 package lua
 
-// statements reads a block.
+// statements parses the statements of a Lua block, up to the token that ends the block.
 func (s *parser) statements() {
 	s.enter()
 	for last := false; !last && !s.blockEnds(); {
@@ -26,7 +26,7 @@ func (s *parser) scope() {
 	s.g.leave()
 }
 
-// statement reads one, and reports whether it must be the last of its block.
+// statement parses a statement and reports whether it must be the last of its block.
 func (s *parser) statement() (last bool) {
 	switch line := s.line; s.now.kind {
 	case tokenIf:
@@ -63,7 +63,7 @@ func (s *parser) statement() (last bool) {
 	return false
 }
 
-// condition reads one, and returns the jumps that are taken when it is false.
+// condition parses a condition and returns the jumps that are taken when it is false.
 func (s *parser) condition() int {
 	e := s.expression()
 	if e.form == formNil {
@@ -122,11 +122,11 @@ func (s *parser) repeatStatement(line int) {
 	s.next()
 	s.statements()
 	s.close(tokenUntil, tokenRepeat, line)
-	again := s.condition() // it may use the local variables of the block
+	again := s.condition() // the until condition may use the local variables of the loop body
 	if !g.block.captured {
 		g.leave()
 		g.patchTo(again, begin)
-	} else { // their closures are done with at each turn
+	} else { // a closure captures a local of the loop body, so each iteration must get its own copy
 		s.breakStatement()
 		g.patchHere(again)
 		g.leave()
@@ -240,7 +240,7 @@ func (s *parser) localFunction() {
 	s.inScope(1, 0)
 	f := s.function(false, s.line)
 	g.assign(&v, &f)
-	g.locals[g.active[len(g.active)-1]].start = g.here() // errors do not name it before
+	g.locals[g.active[len(g.active)-1]].start = g.here() // runtime errors name this variable only for instructions after its assignment
 }
 
 func (s *parser) localStatement() {
@@ -309,7 +309,7 @@ func (s *parser) expressionStatement() {
 	s.assignment(&target{expression: e}, 1)
 }
 
-// target is a variable that is assigned to, and those before it.
+// target is a linked list of the variables on the left side of an assignment.
 type target struct {
 	expression
 	before *target
@@ -344,8 +344,9 @@ func (s *parser) assignment(t *target, n int) {
 	g.assign(&t.expression, &last)
 }
 
-// keepOld copies a local variable that is assigned to while targets before it have it as
-// a table or a key.
+// keepOld handles a multiple assignment such as "a[i], i = 1, 2", in which an earlier target uses as
+// its table or key a local variable that is also assigned. It emits code to copy the variable from the
+// given register, and makes the earlier targets t use the copy.
 func (s *parser) keepOld(t *target, register int) {
 	g, used := s.g, false
 	for copied := g.free; t != nil; t = t.before {

@@ -9,16 +9,16 @@ import (
 
 // Table is a Lua table: an array for the keys 1 to len(array), and a hash for the others.
 //
-// What # answers for a list with holes depends on where its elements lie, and scripts
-// have come to rely on it. So the sizes of both parts follow the rules of Lua 5.1: the
-// hash is full when no free node is left below lastFree; then all keys are counted, and
-// the array gets the largest size of which more than half is in use.
+// The result of # for a list with holes depends on where its elements are stored, and scripts have come
+// to rely on it. So the sizes of both parts follow the rules of Lua 5.1: the hash is full when no free
+// node is left below lastFree; then all keys are counted, and the array gets the largest size of which
+// more than half is in use.
 type Table struct {
 	array    []Value
-	nodes    []node // a power of 2 of them, or none
-	lastFree int    // all nodes from here on are in use
+	nodes    []node // the hash part of the table; its length is 0 or a power of 2
+	lastFree int    // index at which the downward search for a free node resumes; nodes[lastFree:] are all in use
 	meta     *Table
-	absent   uint32 // metamethods that are known to be absent, by event; cleared by any new key
+	absent   uint32 // bit set of the metamethods known to be missing from this table; cleared by any new key
 
 	// ReadOnly makes assignments an error.
 	ReadOnly bool
@@ -27,16 +27,16 @@ type Table struct {
 // node is one key of the hash. Keys that collide are chained.
 type node struct {
 	key, value Value
-	next       int32 // index + 1; 0: the last one
+	next       int32 // 1 + the index of the next node in the chain, or 0 at the end of the chain
 }
 
-// Bounds of the parts.
+// Size limits of the array part.
 const (
 	maxArrayBits = 26
 	maxArray     = 1 << maxArrayBits
 )
 
-// NewTable makes a table with room for so many elements of a list, and other keys.
+// NewTable returns a table with preallocated array and hash parts of the given sizes.
 func NewTable(list, keys int) *Table {
 	t := new(Table)
 	if list > 0 {
@@ -46,14 +46,15 @@ func NewTable(list, keys int) *Table {
 	return t
 }
 
-// NewList makes a table of the n values that next returns. It is as large as if they had
-// been assigned one by one to an empty table, which is how Redis makes its lists.
+// NewList makes a table of the values returned by n calls of next. The table's array part gets the
+// size it would have if the values had been assigned one by one to an empty table, which is how Redis
+// makes its lists.
 func NewList(n int, next func() Value) *Table {
 	t := NewTable(grown(n), 0)
 	whole := true
 	for i := 1; i <= n; i++ {
 		v := next()
-		if v.IsNil() && whole { // from here on the sizes depend on where the holes are
+		if v.IsNil() && whole { // at the first nil, shrink the array to the size it would have if the earlier values had been assigned one by one
 			whole, t.array = false, t.array[:grown(i-1)]
 		}
 		t.SetInt(i, v)
@@ -61,7 +62,8 @@ func NewList(n int, next func() Value) *Table {
 	return t
 }
 
-// grown is the size of the array after n assignments to an empty table.
+// grown returns n rounded up to a power of 2, or 0 for 0. This is the size of a table's array part
+// after n elements have been appended to an empty table.
 func grown(n int) int {
 	if n == 0 {
 		return 0
@@ -69,10 +71,9 @@ func grown(n int) int {
 	return 1 << bits.Len(uint(n-1))
 }
 
-// SetList makes a table one of a list and of nothing else. It uses the memory that the table
-// has, if that is little.
+// SetList replaces the table's contents with a list. It reuses the existing array if that is small.
 func (t *Table) SetList(values []Value) {
-	const little = 64 // elements
+	const little = 64 // capacity, in elements, of the largest array that is reused
 	size := grown(len(values))
 	array := t.array[:cap(t.array)]
 	clear(array)
@@ -83,7 +84,7 @@ func (t *Table) SetList(values []Value) {
 	copy(t.array, values)
 }
 
-// Metatable returns the table's metatable, nil without one.
+// Metatable returns the table's metatable, or nil without one.
 func (t *Table) Metatable() *Table { return t.meta }
 
 // SetMetatable sets the metatable.
@@ -114,7 +115,7 @@ func (t *Table) Get(key Value) Value {
 	return nilValue
 }
 
-// GetInt returns the element of a list.
+// GetInt returns t[i], without metamethods.
 func (t *Table) GetInt(i int) Value {
 	if uint(i-1) < uint(len(t.array)) {
 		return t.array[i-1]
@@ -137,7 +138,7 @@ func (t *Table) getString(k *String) Value {
 	return nilValue
 }
 
-// findString is find for a string.
+// findString returns the hash node that holds the string key k, or nil if there is none.
 func (t *Table) findString(k *String) *node {
 	if len(t.nodes) == 0 {
 		return nil
@@ -153,7 +154,7 @@ func (t *Table) findString(k *String) *node {
 	return nil
 }
 
-// find returns the node of a key, nil if there is none.
+// find returns the node of a key, or nil if there is none.
 func (t *Table) find(key Value) *node {
 	if len(t.nodes) == 0 {
 		return nil
@@ -171,7 +172,7 @@ func (t *Table) find(key Value) *node {
 	return nil
 }
 
-// mainPosition is the node at which the chain of a key begins.
+// mainPosition returns the index in t.nodes that key hashes to, where its collision chain begins.
 func (t *Table) mainPosition(key Value) int {
 	size := uint32(len(t.nodes))
 	switch k := key.ref.(type) {
@@ -194,7 +195,8 @@ func hashNumber(n float64) uint32 {
 	return uint32(b) + uint32(b>>32)
 }
 
-// hashed is the string's hash: long strings are sampled at 32 places at most.
+// hashed returns the string's hash, computing it on first use. Only up to 32 bytes of a long string
+// are hashed.
 func (s *String) hashed() uint32 {
 	if s.hash == 0 {
 		h, step := uint32(len(s.s)), len(s.s)>>5+1
@@ -206,11 +208,11 @@ func (s *String) hashed() uint32 {
 	return s.hash
 }
 
-// Set assigns to a key, without metamethods. The error is that of a key which cannot be
-// one.
+// Set assigns to a key, without metamethods. It returns an error if the key is nil or NaN.
 func (t *Table) Set(key, value Value) error { return t.set(nil, key, value) }
 
-// set is Set on behalf of a script, whose memory it counts.
+// set is like Set, but counts any memory it allocates toward the script that runs in l, unless l is
+// nil.
 func (t *Table) set(l *Thread, key, value Value) error {
 	t.absent = 0
 	if p := t.place(key); p != nil {
@@ -227,7 +229,7 @@ func (t *Table) set(l *Thread, key, value Value) error {
 	return nil
 }
 
-// SetInt assigns to an element of a list.
+// SetInt sets t[i] to value, without metamethods.
 func (t *Table) SetInt(i int, value Value) { t.setInt(nil, i, value) }
 
 func (t *Table) setInt(l *Thread, i int, value Value) {
@@ -241,7 +243,7 @@ func (t *Table) setInt(l *Thread, i int, value Value) {
 // SetString assigns to a key that is a string.
 func (t *Table) SetString(key string, value Value) { t.Set(Str(key), value) }
 
-// place is where the value of a key is, nil where the table has no such key.
+// place returns a pointer to the value of key, or nil if the key is absent.
 func (t *Table) place(key Value) *Value {
 	if _, is := key.ref.(numberMark); is {
 		if i := int(key.num); float64(i) == key.num && uint(i-1) < uint(len(t.array)) {
@@ -257,9 +259,8 @@ func (t *Table) place(key Value) *Value {
 	return nil
 }
 
-// insert makes room for a key that the table does not have. If a key stands at its main
-// position that does not belong there, that one moves to a free node, so that no chain is
-// longer than the number of its own keys.
+// insert adds a new key and returns a pointer to its value. If the node that the key hashes to holds a
+// key of another collision chain, that other key moves to a free node, so that chains never merge.
 func (t *Table) insert(l *Thread, key Value) *Value {
 	if len(t.nodes) == 0 {
 		return t.rehash(l, key)
@@ -298,8 +299,8 @@ func (t *Table) freeNode() int {
 	return -1
 }
 
-// slices counts keys that could be elements of the array: slices[i] those in
-// (2^(i-1), 2^i].
+// sliceCounts counts the integer keys that could go in the array: element i counts those in (2^(i-1),
+// 2^i].
 type sliceCounts [maxArrayBits + 1]int
 
 func (c *sliceCounts) count(key Value) int {
@@ -311,8 +312,8 @@ func (c *sliceCounts) count(key Value) int {
 	return 1
 }
 
-// rehash gives both parts the sizes that all keys and a new one need, and makes room for
-// that.
+// rehash resizes the array and hash parts to fit all keys plus a new one, and returns the new key's
+// slot.
 func (t *Table) rehash(l *Thread, key Value) *Value {
 	var counts sliceCounts
 	all, candidates := 0, 0
@@ -339,8 +340,8 @@ func (t *Table) rehash(l *Thread, key Value) *Value {
 	return t.insert(l, key)
 }
 
-// arraySize is the largest power of 2 of which more than half would be in use, and how
-// many keys that takes.
+// arraySize chooses the size of the array part: the largest power of 2 for which more than half of the
+// slots would be used. It also returns the number of used slots.
 func (c *sliceCounts) arraySize(candidates int) (size, used int) {
 	sum := 0
 	for i, power := 0, 1; power/2 < candidates; i, power = i+1, 2*power {
@@ -382,8 +383,8 @@ func (t *Table) resize(list, keys int) {
 	}
 }
 
-// Len is a border of the table: an n of which t[n] is not nil and t[n+1] is; 0 when t[1]
-// is nil. Of several it finds the one that Lua 5.1 finds.
+// Len returns a border of the table: an n such that t[n] is not nil and t[n+1] is nil, or 0 if t[1] is
+// nil. If there are several, it returns the same one as Lua 5.1.
 func (t *Table) Len() int {
 	last := len(t.array)
 	if last > 0 && t.array[last-1].IsNil() {
@@ -403,12 +404,13 @@ func (t *Table) Len() int {
 	return t.borderBehind(last)
 }
 
-// borderBehind looks for a border in the hash.
+// borderBehind continues the search of Len in the hash part. It returns an n >= first such that t[n+1]
+// is nil and t[n] is not (or n is 0).
 func (t *Table) borderBehind(first int) int {
 	last := first + 1
 	for !t.GetInt(last).IsNil() {
 		first = last
-		if last *= 2; last > math.MaxInt32 { // a table made to mislead
+		if last *= 2; last > math.MaxInt32 { // pathological table: fall back to a linear search
 			for i := 1; ; i++ {
 				if t.GetInt(i).IsNil() {
 					return i - 1
@@ -426,8 +428,8 @@ func (t *Table) borderBehind(first int) int {
 	return first
 }
 
-// Next returns the key after another one, and its value; nil begins, and ends. It
-// reports false for a key that the table does not have.
+// Next returns the key that follows key, and its value. A nil key starts the iteration, and a nil
+// result ends it. ok is false if key is not in the table.
 func (t *Table) Next(key Value) (k, v Value, ok bool) {
 	at, ok := t.index(key)
 	if !ok {
@@ -463,7 +465,7 @@ func (t *Table) All() iter.Seq2[Value, Value] {
 	}
 }
 
-// index is the place after a key in the order of Next.
+// index returns the position after key in iteration order.
 func (t *Table) index(key Value) (int, bool) {
 	if key.IsNil() {
 		return 0, true

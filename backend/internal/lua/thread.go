@@ -2,70 +2,70 @@ package lua
 
 import "fmt"
 
-// World is what all threads of scripts share: the globals, and what the host watches them
-// by. Only one goroutine may use it at a time.
+// World is one Lua interpreter. It holds the state that its threads (the main thread and the
+// coroutines) share: the globals and the hooks of the host, the Go program that embeds it. Only one
+// goroutine may use a World at a time.
 type World struct {
 	Globals *Table
 	strings *Table // metatable of all strings, nil without one
 	main    *Thread
 
-	// Every Steps backward jumps and calls the machine calls Watch, which may end the
-	// script by an error. The panic of an *Error passes no pcall if it says Final.
+	// Steps is the number of steps (backward jumps and function calls) between two calls of the Watch
+	// hook. Watch may end the script by raising an error; pcall cannot catch an *Error with Final set.
 	Steps int
 	Watch func(*Thread)
-	left  int // steps until then; set before a script runs
+	left  int // steps (backward jumps and calls) left until the Watch hook is called; set before a script runs
 
-	// Take is asked each time that a script has taken so many more bytes, and before it takes
-	// many at once; it may end the script by an error. What the script has let go of since
-	// is not known here.
+	// Take is called periodically with the bytes that a script has allocated, and before a large
+	// allocation. It may end the script by raising an error. Freed memory is not tracked.
 	Take  func(l *Thread, bytes int)
-	taken int // since it was asked
+	taken int // bytes that the script has allocated since the Take hook was last called
 
-	// Line is called when another line begins, for a debugger; nil: nobody looks.
+	// Line is the debugger hook that is called at each new source line. It may be nil.
 	Line func(l *Thread, line int)
 }
 
-// Thread is one line of execution: the main one, or a coroutine.
+// Thread is a thread of execution: the main thread or a coroutine.
 type Thread struct {
 	world  *World
 	stack  []Value
 	frames []frame
-	top    int // end of the values that were passed last, where their number is open
+	top    int // end of the last variable-length list of arguments or results
 	open   []*upvalue
-	env    *Table // of the functions that are loaded
+	env    *Table // table of globals that newly loaded functions get
 
 	status  status
-	nesting int     // of calls between Go and Lua
-	ground  int     // nesting at which it may yield
-	yielded int     // values that its last yield passes on, which are on top of the stack
-	handler Handler // of the protected call under way
+	nesting int     // depth of nested calls between Go and Lua
+	ground  int     // value that the field "nesting" must have for the thread to yield, since it cannot yield across a call from Go
+	yielded int     // number of yielded values on top of the stack
+	handler Handler // error handler of the current protected call
 }
 
 type status uint8
 
 const (
 	ready     status = iota // not started, or finished
-	suspended               // by a yield
+	suspended               // the thread has yielded
 	running
-	normal // it has resumed another one
+	normal // the thread has resumed another coroutine and waits for it
 	dead
 )
 
-// frame is one call.
+// frame is the activation record of one function call.
 type frame struct {
 	f        *Function
-	at       int // where f is on the stack, and its results will be
-	base     int // first register
-	end      int // after the last register
-	pc       int // next instruction; saved before whatever may fail or look at it
-	wants    int // results; anyNumber: all
-	tail     int // calls that this one took the place of
+	at       int // stack index of f; the results are stored from this index on
+	base     int // stack index of the first register
+	end      int // stack index just after the last register
+	pc       int // next instruction; saved before any operation that may fail or read it
+	wants    int // number of expected results; anyNumber: all
+	tail     int // number of earlier calls whose frame this call has taken over through tail calls
 	boundary bool
 }
 
-// Function is a closure of Lua code, or a function of Go.
+// Function is a closure of Lua code, or a Go function.
 type Function struct {
-	proto    *Prototype // nil: one of Go
+	proto    *Prototype // nil for a Go function
 	upvalues []*upvalue
 	env      *Table
 
@@ -73,29 +73,29 @@ type Function struct {
 	call Native
 }
 
-// Native is a function of Go. Its arguments are Arg(1) to Arg(NArgs()); it pushes its
-// results and returns how many they are.
+// Native is a Go function. Its arguments are Arg(1) to Arg(NArgs()); it pushes its results and returns
+// their number.
 type Native func(l *Thread) int
 
-// NewNative makes a function of Go a value. name is for people who debug it.
+// NewNative wraps a Go function as a Lua function. name is used for debugging.
 func NewNative(name string, call Native) *Function { return &Function{name: name, call: call} }
 
-// upvalue is a variable that closures share: on the stack while its function runs, then
-// here.
+// upvalue is a local variable captured by closures. While the variable is in scope, the upvalue is
+// open and v points to its stack slot. Afterward the value moves to the field own, and v points there.
 type upvalue struct {
 	v     *Value
 	own   Value
-	index int // on the stack of its thread
+	index int // slot in its thread's stack
 }
 
 const (
 	firstStack = 64
-	spare      = 20 // values that a function of Go may push without asking
+	spare      = 20 // stack slots that a Go function may use without growing the stack
 	maxStack   = 1 << 20
 	maxFrames  = 16384
 )
 
-// NewWorld makes a world without any functions.
+// NewWorld returns an interpreter with empty globals and no libraries loaded.
 func NewWorld() *World {
 	w := &World{Globals: NewTable(0, 64), Steps: 1 << 16}
 	w.main = w.newThread()
@@ -103,33 +103,35 @@ func NewWorld() *World {
 	return w
 }
 
-// Begin has the steps of a script count from here on.
+// Begin resets the step and memory counters for a new script.
 func (w *World) Begin() { w.left, w.taken = w.Steps, 0 }
 
-// NativeSteps is how many steps a call of a function of Go counts.
+// NativeSteps is the cost of calling a Go function, in steps, the unit in which a script's work is
+// counted (see World.Steps).
 const NativeSteps = 4
 
-// StepsLeft returns how many steps the script makes until the next call of Watch. The host can tell
-// from it how much the script has done since an earlier look.
+// StepsLeft returns how many steps (backward jumps and function calls) remain until the Watch hook is
+// called. By comparing two results, the caller can measure the work done in between.
 func (w *World) StepsLeft() int { return w.left }
 
-// Main returns the thread that the host uses.
+// Main returns the main thread, on which the embedding Go program runs scripts.
 func (w *World) Main() *Thread { return w.main }
 
 func (w *World) newThread() *Thread {
 	return &Thread{world: w, env: w.Globals, stack: make([]Value, firstStack), frames: make([]frame, 1, 8)}
 }
 
-// World returns what the thread shares with others.
+// World returns the World that the thread belongs to.
 func (l *Thread) World() *World { return l.world }
 
 // Load makes a function of a compiled script.
 func (l *Thread) Load(p *Prototype) *Function { return &Function{proto: p, env: l.env} }
 
-// askEvery is how many bytes a script takes before Take is asked.
+// askEvery is how many bytes a script may allocate between two calls of the World.Take hook, which can
+// enforce a memory limit.
 const askEvery = 1 << 20
 
-// Bytes that values take, about.
+// Approximate sizes of values in bytes.
 const (
 	valueSize  = 24
 	nodeSize   = 2*valueSize + 8
@@ -137,8 +139,8 @@ const (
 	threadSize = firstStack*valueSize + 1000
 )
 
-// take counts bytes that are about to be taken. l is nil for the host, which may take what
-// it wants.
+// take counts memory that is about to be allocated toward the running script. l is nil when the
+// embedding Go program allocates for itself, which has no limit.
 func (l *Thread) take(bytes int) {
 	if l == nil {
 		return
@@ -150,7 +152,8 @@ func (l *Thread) take(bytes int) {
 	}
 }
 
-// ask asks for what was taken since the last time. To fill it takes time as well.
+// ask reports the given bytes, plus the allocations not reported yet, to the World.Take hook. It also
+// adds to the script's step count, since filling memory takes time.
 func (l *Thread) ask(bytes int) {
 	w := l.world
 	bytes += w.taken
@@ -161,20 +164,24 @@ func (l *Thread) ask(bytes int) {
 	l.Spend(bytes / bytesPerStep)
 }
 
-// Take counts bytes that the host takes for the script.
+// Take counts memory toward the running script. Go code calls it when it allocates on the script's
+// behalf.
 func (l *Thread) Take(bytes int) { l.take(bytes) }
 
-// bytesPerStep is how many bytes cost as much as a step to read or to write, about.
+// bytesPerStep is roughly the number of bytes that can be read or written in the time of one
+// interpreter step (a loop iteration or function call).
 const bytesPerStep = 1 << 10
 
-// Spend counts work of a function of Go that costs as much as so many steps.
+// Spend counts work done in a Go function as the given number of interpreter steps, and calls the
+// Watch hook if it is due.
 func (l *Thread) Spend(steps int) {
 	if l.world.left -= steps; l.world.left <= 0 {
 		l.world.watch(l)
 	}
 }
 
-// PushText pushes a string that a script has made.
+// PushText pushes s and counts its memory toward the running script. It returns 1, the number of
+// values pushed.
 func (l *Thread) PushText(s string) int {
 	l.take(len(s) + valueSize)
 	l.Push(Str(s))
@@ -183,20 +190,21 @@ func (l *Thread) PushText(s string) int {
 
 func (l *Thread) frame() *frame { return &l.frames[len(l.frames)-1] }
 
-// grow makes the stack reach to end.
+// grow ensures that the stack has at least end slots.
 func (l *Thread) grow(end int) {
 	if end > len(l.stack) {
 		l.enlarge(end)
 	}
 }
 
-// enlarge takes a larger stack. Variables of closures move with it.
+// enlarge reallocates the stack with at least "end" slots, and updates the pointers through which
+// closures refer to variables on the stack.
 func (l *Thread) enlarge(end int) {
 	if end > maxStack {
 		l.fail("stack overflow")
 	}
 	size := max(2*len(l.stack), end)
-	l.take(2 * size * valueSize) // the frames grow with it
+	l.take(2 * size * valueSize) // doubled to account for l.frames, which grows along with the stack
 	stack := make([]Value, size)
 	copy(stack, l.stack)
 	l.stack = stack
@@ -205,7 +213,8 @@ func (l *Thread) enlarge(end int) {
 	}
 }
 
-// find returns the upvalue of a place on the stack.
+// find returns the upvalue through which closures share the local variable at l.stack[index], creating
+// the upvalue if necessary.
 func (l *Thread) find(index int) *upvalue {
 	at := len(l.open)
 	for at > 0 && l.open[at-1].index >= index {
@@ -220,7 +229,8 @@ func (l *Thread) find(index int) *upvalue {
 	return u
 }
 
-// closeUpvalues gives closures the variables from a place of the stack on for their own.
+// closeUpvalues closes the upvalues that point into l.stack[from:]: each gets its own copy of the
+// variable, so that the stack slots can be reused.
 func (l *Thread) closeUpvalues(from int) {
 	for n := len(l.open); n > 0 && l.open[n-1].index >= from; n-- {
 		u := l.open[n-1]
@@ -231,12 +241,13 @@ func (l *Thread) closeUpvalues(from int) {
 	}
 }
 
-// What functions of Go use.
+// The following methods let a Go function that is called from Lua read its arguments and push its
+// results.
 
 // NArgs is how many arguments the running function has.
 func (l *Thread) NArgs() int { f := l.frame(); return f.end - f.base }
 
-// Arg returns an argument, from 1 on; nil where there is none.
+// Arg returns argument i (1-based), or nil if it is absent.
 func (l *Thread) Arg(i int) Value {
 	if f := l.frame(); i <= f.end-f.base {
 		return l.stack[f.base+i-1]
@@ -244,14 +255,14 @@ func (l *Thread) Arg(i int) Value {
 	return nilValue
 }
 
-// Push adds a value after those that were pushed before.
+// Push pushes a value onto the stack.
 func (l *Thread) Push(v Value) {
 	l.grow(l.top + 1)
 	l.stack[l.top] = v
 	l.top++
 }
 
-// Pop takes the last value that was pushed.
+// Pop removes and returns the top value of the stack.
 func (l *Thread) Pop() Value {
 	l.top--
 	v := l.stack[l.top]
@@ -259,10 +270,10 @@ func (l *Thread) Pop() Value {
 	return v
 }
 
-// Result returns one of the n results of the last call, from 1 on.
+// Result returns the i-th (1-based) of the last call's n results.
 func (l *Thread) Result(n, i int) Value { return l.stack[l.top-n+i-1] }
 
-// Reset lets go of all that the thread's calls have left. None may be under way.
+// Reset releases everything that earlier calls left on the stack. No call may be active.
 func (l *Thread) Reset() {
 	if len(l.stack) > 4*firstStack {
 		l.stack, l.frames = make([]Value, firstStack), make([]frame, 1, 8)
@@ -274,11 +285,12 @@ func (l *Thread) Reset() {
 	l.open, l.top, l.nesting, l.env = nil, 0, 0, l.world.Globals
 }
 
-// Running is the function of Go that runs, nil outside.
+// Running returns the running Go function, or nil outside a call.
 func (l *Thread) Running() *Function { return l.frame().f }
 
-// Call calls the function that was pushed before its n arguments. They make way for so
-// many results; anyNumber for all, whose number it returns.
+// Call calls the function that was pushed before its n arguments, and replaces the function and the
+// arguments with the requested number of results. Pass All to keep every result. It returns the number
+// of results.
 func (l *Thread) Call(n, results int) int {
 	at := l.top - n - 1
 	l.world.step(l)
@@ -302,15 +314,15 @@ func (l *Thread) Call(n, results int) int {
 	return results
 }
 
-// All is the number of results that asks Call for all.
+// All makes Call return all results.
 const All = anyNumber
 
 // Error is an error that a script raised, or ran into.
 type Error struct {
 	Value  Value
-	Final  bool   // no pcall catches it
-	Source string // the chunk where it was raised, or which called what raised it
-	Line   int    // 0: nothing is known of that
+	Final  bool   // if true, pcall cannot catch the error
+	Source string // name of the chunk that raised the error, or that called the Go function that raised it
+	Line   int    // source line; 0: unknown
 }
 
 func (e *Error) Error() string {
@@ -320,7 +332,7 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("(error object is a %s value)", e.Value.Kind())
 }
 
-// Handler makes the value of an error another one, before anybody catches it. nil: it stays.
+// Handler transforms an error value before it is caught. A nil Handler leaves it unchanged.
 type Handler func(*Error) Value
 
 func (h Handler) handle(e *Error) Value {
@@ -330,11 +342,12 @@ func (h Handler) handle(e *Error) Value {
 	return h(e)
 }
 
-// Try calls as Call does, all results wanted. After an error the stack is as it was before
+// Try is like Call with all results, but catches errors. After an error the stack is as it was before
 // the function was pushed.
 func (l *Thread) Try(n int) (results int, err *Error) { return l.TryWith(n, nil) }
 
-// TryWith is Try with a handler.
+// TryWith calls the function that was pushed before its n arguments and catches errors, like Try. If
+// handler is not nil, it transforms the value of a caught error.
 func (l *Thread) TryWith(n int, handler Handler) (results int, err *Error) {
 	at, frames, nesting, ground, outer := l.top-n-1, len(l.frames), l.nesting, l.ground, l.handler
 	l.handler = handler
@@ -351,7 +364,7 @@ func (l *Thread) TryWith(n int, handler Handler) (results int, err *Error) {
 	return l.Call(n, All), nil
 }
 
-// caught is the error of a panic. One that is none of Lua's goes on.
+// caught converts a recovered panic value to a Lua error. It panics again for any other value.
 func caught(v any) *Error {
 	if v == nil {
 		return nil

@@ -2,7 +2,7 @@ package lua
 
 import "fmt"
 
-// token is a kind of token: a byte that stands for itself, or one of these.
+// token is a token type: a literal byte or one of the constants below.
 type token int
 
 const (
@@ -36,7 +36,7 @@ const (
 	tokenNumber
 	tokenName
 	tokenString
-	tokenEnd0 // of the text
+	tokenEnd0 // end of input
 )
 
 var tokenNames = [...]string{

@@ -8,21 +8,21 @@ import (
 // Value is a Lua value. The zero Value is nil. Numbers and booleans need no memory of
 // their own.
 //
-// ref says what the Value is: nothing for nil, a mark for numbers and booleans, which are
-// in num, and the object itself for all others.
+// ref determines the type: it is nil for nil, a marker for numbers and booleans (whose value is in
+// num), and the object itself otherwise.
 type Value struct {
 	ref object
 	num float64
 }
 
-// object is what a Value refers to: a mark, *String, *Table, *Function, *Thread or
-// *Userdata.
+// object is what a Value refers to: a *String, *Table, *Function, *Thread or *Userdata, or one of the
+// empty type tags numberMark and booleanMark.
 type object interface{ kind() Kind }
 
-// Kind is a type of the language.
+// Kind is a Lua type.
 type Kind uint8
 
-// The kinds, in the order of Lua's own numbers.
+// The kinds, in the order of Lua's type codes.
 const (
 	Nil Kind = iota
 	Boolean
@@ -52,7 +52,7 @@ func (*Function) kind() Kind   { return FunctionKind }
 func (*Thread) kind() Kind     { return ThreadKind }
 func (*Userdata) kind() Kind   { return UserdataKind }
 
-// The values without an object.
+// The Lua values nil, true and false.
 var (
 	nilValue = Value{}
 	True     = Value{ref: booleanMark{}, num: 1}
@@ -62,19 +62,20 @@ var (
 // String is a Lua string: bytes of any kind. It must not be copied.
 type String struct {
 	s    string
-	hash uint32 // 0: not computed yet
+	hash uint32 // cached hash of s; 0 if not computed yet
 }
 
-// Userdata is a value that the host made.
+// Userdata is an opaque Lua value created by Go code.
 type Userdata struct {
-	Null bool // it stands for no value, and says so
+	Null bool // represents a null value, such as cjson.null
 	meta *Table
 }
 
-// Num returns a number.
+// Num returns n as a Lua number.
 func Num(n float64) Value { return Value{ref: numberMark{}, num: n} }
 
-// setNumber makes a value a number. Most that are computed take the place of one.
+// setNumber stores a number in v. It skips the pointer write in the common case that v already holds a
+// number.
 func (v *Value) setNumber(n float64) {
 	if _, is := v.ref.(numberMark); !is {
 		v.ref = numberMark{}
@@ -82,20 +83,21 @@ func (v *Value) setNumber(n float64) {
 	v.num = n
 }
 
-// Int returns a number.
+// Int returns n as a Lua number.
 func Int(n int) Value { return Num(float64(n)) }
 
-// Str returns a string.
+// Str returns s as a Lua string.
 func Str(s string) Value { return Value{ref: &String{s: s}} }
 
-// Name returns a string that serves as a key again and again, also in several worlds.
+// Name returns a Lua string whose hash is already computed, for repeated use as a table key. Several
+// interpreters (Worlds) may share it.
 func Name(s string) Value {
 	name := &String{s: s}
 	name.hashed()
 	return Of(name)
 }
 
-// Bool returns a boolean.
+// Bool returns b as a Lua boolean.
 func Bool(b bool) Value {
 	if b {
 		return True
@@ -103,7 +105,7 @@ func Bool(b bool) Value {
 	return False
 }
 
-// Of returns the value that is an object.
+// Of wraps an object in a Value.
 func Of[T *String | *Table | *Function | *Thread | *Userdata](o T) Value {
 	return Value{ref: any(o).(object)}
 }
@@ -127,13 +129,13 @@ func (v Value) Truth() bool {
 	return v.ref != nil
 }
 
-// AsNumber returns the number that the value is, without conversion.
+// AsNumber returns v's number, without converting other types.
 func (v Value) AsNumber() (float64, bool) {
 	_, is := v.ref.(numberMark)
 	return v.num, is
 }
 
-// AsString returns the string that the value is, without conversion.
+// AsString returns v's string, without converting other types.
 func (v Value) AsString() (string, bool) {
 	if s, is := v.ref.(*String); is {
 		return s.s, true
@@ -141,37 +143,37 @@ func (v Value) AsString() (string, bool) {
 	return "", false
 }
 
-// AsTable returns the table that the value is, nil for any other.
+// AsTable returns v's table, or nil if v is not a table.
 func (v Value) AsTable() *Table {
 	t, _ := v.ref.(*Table)
 	return t
 }
 
-// AsFunction returns the function that the value is, nil for any other.
+// AsFunction returns v's function, or nil if v is not a function.
 func (v Value) AsFunction() *Function {
 	f, _ := v.ref.(*Function)
 	return f
 }
 
-// AsUserdata returns the userdata that the value is, nil for any other.
+// AsUserdata returns v's userdata, or nil if v is not a userdata.
 func (v Value) AsUserdata() *Userdata {
 	u, _ := v.ref.(*Userdata)
 	return u
 }
 
-// ToNumber converts as arithmetic does: strings that are numerals are numbers.
+// ToNumber converts v by the rules of arithmetic, which accept numeric strings.
 func (v Value) ToNumber() (float64, bool) {
 	switch o := v.ref.(type) {
 	case numberMark:
 		return v.num, true
 	case *String:
-		text, _, _ := strings.Cut(o.s, "\x00") // where a string of C ends
+		text, _, _ := strings.Cut(o.s, "\x00") // C strings end at a NUL byte
 		return ParseNumber(text)
 	}
 	return 0, false
 }
 
-// ToText converts as concatenation does: numbers are strings.
+// ToText converts v by the rules of concatenation, which accept numbers.
 func (v Value) ToText() (string, bool) {
 	switch o := v.ref.(type) {
 	case *String:

@@ -1,7 +1,6 @@
-// Package manual answers COMMAND: it puts into RESP what package command knows of the
-// commands that a node runs, in the shapes that clients of Redis 7.2 expect.
+// Package manual implements COMMAND. It encodes the metadata from package command in the reply formats
+// that clients of Redis 7.2 expect.
 //
-// It decides nothing: its owner says which commands run, and what a name means on this
-// node (Manual). The facts about the arguments of commands are those of Redis 7.2; the
-// texts are Holdfast's own.
+// The caller defines which commands are available and how names resolve on this node (Manual). The
+// argument metadata matches Redis 7.2; the descriptions are Holdfast's own.
 package manual

@@ -19,7 +19,7 @@ func (m Manual) Docs(x *commands.Ctx) {
 	m.document(x, shown)
 }
 
-// document appends a map of full names and documentation.
+// document appends to the reply a map from the full name of each command to its documentation.
 func (m Manual) document(x *commands.Ctx, all []*command.Command) {
 	x.Map(len(all))
 	for _, c := range all {
@@ -97,7 +97,7 @@ func (f *fields) key(name string) {
 	f.n++
 }
 
-// text adds a string unless it is empty.
+// text adds the entry name: value to the reply's map, unless value is empty.
 func (f *fields) text(name, value string) {
 	if value != "" {
 		f.key(name)
@@ -105,7 +105,8 @@ func (f *fields) text(name, value string) {
 	}
 }
 
-// names adds a set of simple strings unless it is empty.
+// names adds an entry to the reply's map whose value is a RESP set of simple strings, unless values is
+// empty.
 func (f *fields) names(name string, values []string) {
 	if len(values) > 0 {
 		f.key(name)
@@ -113,5 +114,5 @@ func (f *fields) names(name string, values []string) {
 	}
 }
 
-// end writes the head of the map in front of it.
+// end inserts the map's header before its pairs.
 func (f *fields) end() { f.x.MapAt(f.at, f.n) }

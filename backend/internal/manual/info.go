@@ -5,11 +5,11 @@ import (
 	"holdfast/backend/internal/commands"
 )
 
-// Manual answers COMMAND for one node. Each method answers one subcommand; the request has passed
-// the gate.
+// Manual answers COMMAND for one node. Each method answers one subcommand; the dispatcher has already
+// validated the request.
 type Manual struct {
 	Runs func(*command.Command) bool             // reports whether this node runs the command or one of its subcommands
-	Find func(request [][]byte) *command.Command // finds the command of a request by the names that commands have on this node; nil: there is none
+	Find func(request [][]byte) *command.Command // resolves a request's command, honouring renamed commands; nil if unknown
 }
 
 // All answers COMMAND.
@@ -118,7 +118,8 @@ func describeSpec(x *commands.Ctx, k *command.KeySpec) {
 	}
 }
 
-// typed writes {type, spec}, where spec has pairs of a name and a number.
+// typed writes one part of a key specification as a map with two entries: "type" is kind, and "spec"
+// is a map of the given name-value pairs, which is empty if name is "".
 func typed(x *commands.Ctx, kind, name string, value int, more ...any) {
 	x.Map(2)
 	x.BulkString("type")

@@ -5,7 +5,7 @@ import (
 	"holdfast/backend/internal/commands"
 )
 
-// Keys answers COMMAND GETKEYS, and with flags COMMAND GETKEYSANDFLAGS.
+// Keys answers COMMAND GETKEYS or, if flags is true, COMMAND GETKEYSANDFLAGS.
 func (m Manual) Keys(x *commands.Ctx, flags bool) {
 	args := x.Args[2:]
 	c := m.Find(args)

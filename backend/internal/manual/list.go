@@ -36,7 +36,7 @@ func (m Manual) List(x *commands.Ctx) {
 	}
 }
 
-// filter returns the filter that FILTERBY names, nil if it is unknown.
+// filter returns the filter that FILTERBY names, or nil if it is unknown.
 func filter(kind, value string) func(*command.Command) bool {
 	switch strings.ToLower(kind) {
 	case "module": // a node has no modules

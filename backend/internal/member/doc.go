@@ -1,9 +1,8 @@
-// Package member keeps the files by which a node's data directory identifies its node,
-// and tells the directory itself from a copy of it.
+// Package member manages the files in a node's data directory that record the node's identity and group
+// membership, and detects whether the directory is a copy.
 //
-// Each such file holds a Mark: facts about the file itself which a copy cannot share. A
-// directory that was renamed, or mounted into another container, keeps them; one that was
-// copied, restored or unpacked does not. Nothing in the directory shows a copy below the
-// file system (a disk snapshot). There the master and the sentinels see that two
-// processes go by one name.
+// Each identity file holds a Mark: file metadata that a copy cannot share. The Mark stays valid if the
+// directory is renamed or mounted into another container, but not if it is copied, restored or
+// unpacked. A block-level copy (a disk snapshot) cannot be detected here. In that case the master and
+// the sentinels notice that two processes use the same ID.
 package member

@@ -3,7 +3,9 @@ package member
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -11,17 +13,19 @@ import (
 	"holdfast/conf"
 )
 
-// Mark distinguishes a file from every copy of it. The zero Mark belongs to a file that has
-// recorded none.
+// Mark is file system metadata that distinguishes a file from every copy of it. A file stores its own
+// Mark in its content, so a mismatch reveals a copy. The zero Mark means that the file has stored
+// none.
 type Mark struct {
 	Inode uint64 `json:"inode,omitempty"`
-	Born  string `json:"born,omitempty"` // "" if the file system has no birth times
-	// Volume is the id of the file system, if that id is permanent. A snapshot of btrfs or ZFS has
-	// files with the same inodes and birth times, but its id is another one.
+	Born  string `json:"born,omitempty"` // creation time of the file in RFC 3339 format; "" if the file system records none
+	// Volume is the ID of the file system, or "" if that ID may change between mounts. It reveals
+	// btrfs and ZFS snapshots, whose files keep their inodes and creation times but have a different
+	// file system ID.
 	Volume string `json:"volume,omitempty"`
 }
 
-// MarkOf returns the mark of an open file.
+// MarkOf returns the metadata that distinguishes an open file from its copies.
 func MarkOf(f *os.File) (Mark, error) {
 	var s unix.Statx_t
 	fd := int(f.Fd())
@@ -50,26 +54,31 @@ func volumeOf(fd int) string {
 	return ""
 }
 
-// Proves reports whether the mark can exclude that the file is a copy. Without a birth time it
-// cannot, because another file system may give the copy the same inode.
+// Proves reports whether m has enough metadata to tell the original file from a copy. That requires
+// the file's creation time, because another file system may give a copy the same inode number.
 func (m Mark) Proves() bool { return m.Born != "" }
 
-// Read reads a JSON file into v and returns the present mark of the file. The caller compares it
-// with the mark that v recorded when the file was written.
+// Read decodes a JSON file into v and returns the file's current Mark (inode, creation time and file
+// system ID). To detect a copied file, the caller compares the result with the Mark stored in the
+// JSON.
 func Read(file string, v any) (Mark, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return Mark{}, err
 	}
 	defer f.Close()
-	if err := json.NewDecoder(f).Decode(v); err != nil {
+	data, err := io.ReadAll(f)
+	if err == nil {
+		err = json.NewDecoder(strings.NewReader(conf.DecodeText(data))).Decode(v)
+	}
+	if err != nil {
 		return Mark{}, fmt.Errorf("reading %s: %w", file, err)
 	}
 	return MarkOf(f)
 }
 
-// Write replaces a file durably. content gets the mark of the new file and returns the value to
-// write as JSON.
+// Write replaces a file durably. It passes the new file's identifying metadata to the callback
+// "content", and writes the callback's result to the file as JSON.
 func Write(file string, content func(Mark) any) error {
 	return conf.ReplaceFile(file, 0o600, func(temp *os.File) error {
 		m, err := MarkOf(temp)

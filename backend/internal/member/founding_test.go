@@ -6,6 +6,16 @@ import (
 	"time"
 )
 
+func TestAProbeDoesNotTakeANodeThatIsStoringItsFirstPromise(t *testing.T) {
+	f, now := new(Founding), time.Now()
+	if err := f.Admit(Order{Founding: "first", Epoch: 1, Changes: true}, Promise{}, now); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Admit(Order{Founding: "second"}, Promise{}, now); err == nil || f.ID() != "first" {
+		t.Errorf("the node obeys %q: %v", f.ID(), err)
+	}
+}
+
 func TestWhichFoundingANodeObeys(t *testing.T) {
 	const quiet, talks = Silence, Silence - time.Millisecond
 	inGroup := Promise{Group: "g", Epoch: 7}

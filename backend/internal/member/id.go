@@ -9,15 +9,15 @@ import (
 	"path/filepath"
 )
 
-// IDFile is the name of the file in a node's dir that has the node's lasting id.
+// IDFile is the name of the file in a node's dir that holds its persistent ID.
 const IDFile = "node-id"
 
 const idBytes = 20
 
-// Reasons why a directory has no id that its node may go by.
+// Reasons why a directory has no usable node ID.
 var (
-	ErrNoID   = errors.New("there is no node-id yet")
-	ErrCopied = errors.New("node-id was copied here: the node that it names is another one")
+	ErrNoID   = errors.New("there is no node-id yet in the data directory")
+	ErrCopied = errors.New("the node-id file was copied from another node")
 )
 
 type idFile struct {
@@ -25,7 +25,7 @@ type idFile struct {
 	Mark
 }
 
-// ReadID returns the lasting id of the node that dir belongs to. The error is ErrNoID if there is
+// ReadID returns the persistent ID of the node that dir belongs to. The error is ErrNoID if there is
 // none yet, ErrCopied if the file was copied from another node, and any other error if it cannot be
 // read.
 func ReadID(dir string) (string, error) {
@@ -37,22 +37,22 @@ func ReadID(dir string) (string, error) {
 	case err != nil:
 		return "", err
 	case len(f.ID) != 2*idBytes:
-		return "", fmt.Errorf("%s has no id of %d hexadecimal digits", filepath.Join(dir, IDFile), 2*idBytes)
+		return "", fmt.Errorf("%s does not contain an ID of %d hexadecimal digits", filepath.Join(dir, IDFile), 2*idBytes)
 	case f.Mark != own:
 		return "", ErrCopied
 	}
 	return f.ID, nil
 }
 
-// NewID gives dir a new lasting id. If the id cannot be stored, NewID returns it with the error.
-// The node may use it nevertheless, but only until the process ends.
+// NewID gives dir a new persistent node ID. If the id cannot be stored, NewID returns it with the
+// error. The node may use it nevertheless, but only until the process ends.
 func NewID(dir string) (string, error) {
 	b := make([]byte, idBytes)
 	_, _ = rand.Read(b) // never fails (crypto/rand)
 	id := hex.EncodeToString(b)
 	err := Write(filepath.Join(dir, IDFile), func(m Mark) any { return idFile{id, m} })
 	if err != nil {
-		err = fmt.Errorf("cannot store this node's lasting id: %w", err)
+		err = fmt.Errorf("cannot write the node-id file: %w", err)
 	}
 	return id, err
 }

@@ -24,7 +24,7 @@ type Lock struct {
 // InUse is the error for a directory that another process has locked.
 type InUse struct {
 	Dir string
-	PID string // id of that process; "" if it is unknown, for example inside a container
+	PID string // ID of the process that holds the lock; "" if it is unknown, for example inside a container
 }
 
 func (e *InUse) Error() string {
@@ -32,16 +32,16 @@ func (e *InUse) Error() string {
 	if e.PID != "" {
 		by = "process " + e.PID
 	}
-	return fmt.Sprintf("%s is in use by %s, and two nodes must not write the same files: stop that process, or set dir to a directory that only this node has", e.Dir, by)
+	return fmt.Sprintf("%s is in use by %s, and two nodes must not write the same files: stop that process, or set dir to a directory that only this node uses", e.Dir, by)
 }
 
-// lockFile is locked instead of the directory itself on network file systems. There other machines
-// do not see the lock of a directory.
+// lockFile is the name of the file that is locked instead of the directory on a network file system,
+// where a lock on a directory is invisible to other machines.
 const lockFile = "node-lock"
 
-// LockDir locks a directory, either exclusively or shared with others. If another process has the
-// lock, LockDir tries again until patience is over, because a process that was just killed may keep
-// its lock for another moment. Then it returns an *InUse. Any other error means that the directory
+// LockDir takes an exclusive or shared lock on a directory. If another process has the lock, LockDir
+// keeps retrying, because a process that was just killed may hold its lock for another moment. When
+// the timeout "patience" expires, it returns an *InUse. Any other error means that the directory
 // cannot be locked.
 func LockDir(dir string, exclusive bool, patience time.Duration) (*Lock, error) {
 	at, err := os.Stat(dir)
@@ -107,7 +107,7 @@ func (l *Lock) Exclude() error {
 	return used
 }
 
-// IsOn reports whether the lock is on dir, whatever path dir names.
+// IsOn reports whether the lock is on dir, by file identity rather than by path.
 func (l *Lock) IsOn(dir string) bool {
 	at, err := os.Stat(dir)
 	return err == nil && os.SameFile(l.at, at)
@@ -130,7 +130,7 @@ func (l *Lock) holder() string {
 	own := fmt.Sprint(os.Getpid())
 	file := fmt.Sprintf("%02x:%02x:%d", unix.Major(s.Dev), unix.Minor(s.Dev), s.Ino)
 	for lines := bufio.NewScanner(f); lines.Scan(); {
-		w := strings.Fields(lines.Text()) // 1: FLOCK ADVISORY WRITE 1234 fe:00:42 0 EOF
+		w := strings.Fields(lines.Text()) // a line looks like "1: FLOCK ADVISORY WRITE 1234 fe:00:42 0 EOF", where 1234 is the PID
 		if len(w) > 5 && w[1] == "FLOCK" && w[5] == file && w[4] != own {
 			return w[4]
 		}

@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// Locks are the directories that no other node may use while this one runs. The rules:
+// Locks holds the locks that keep other nodes from using this node's directories while it runs. The
+// rules:
 //
-//  1. A node of a group has its dir alone, from before it reads a file there to the end of its
-//     process. Two processes with one identity would count as two holders of a write, and each
-//     would overwrite the files that the other needs at its next start.
-//  2. Nodes without a group may share a dir, as redis-servers may. But no two of them may share
+//  1. A node managed by sentinels has exclusive use of its data directory, from before it reads a file
+//     there until its process exits. Two processes with one identity would count as two copies of a
+//     write, and each would overwrite the files that the other needs at its next start.
+//  2. Standalone nodes may share a data directory, as Redis servers may. But no two of them may share
 //     the directory of their append-only files.
-//  3. Before a group adopts a node, the node has its dir alone.
+//  3. A standalone node must lock its data directory exclusively before sentinels begin to manage it.
 type Locks struct {
 	Log *slog.Logger
 
@@ -23,8 +24,9 @@ type Locks struct {
 	held []*Lock
 }
 
-// Lock locks dir, if it is not locked yet, and waits for at most patience. Where the file system
-// has no locks, it logs a warning and succeeds.
+// Lock locks dir, or upgrades an existing shared lock if exclusive is true. patience is how long it
+// waits for a new lock that another process holds. If the file system has no locks, it logs a warning
+// and succeeds.
 func (s *Locks) Lock(dir string, exclusive bool, patience time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,11 +43,11 @@ func (s *Locks) Lock(dir string, exclusive bool, patience time.Duration) error {
 	if err == nil || errors.As(err, &used) {
 		return err
 	}
-	s.Log.Warn("This directory cannot be locked: nothing keeps a second process out of it", "dir", dir, "err", err)
+	s.Log.Warn("Cannot lock the directory; a second process could use it at the same time", "dir", dir, "err", err)
 	return nil
 }
 
-// UnlockExcept unlocks all directories but these.
+// UnlockExcept unlocks all directories that are not listed in dirs.
 func (s *Locks) UnlockExcept(dirs ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,40 +5,57 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
+	"strings"
 
 	"holdfast/conf"
 )
 
-// Promise has what a node of a group must still know after a restart. The node never again obeys an
-// epoch below the promised one. That rule prevents that two masters of one group have their writes
-// confirmed. The file of a promise is dir/epoch.
+// Promise is the group membership that a node must remember across restarts, stored in dir/epoch. An
+// epoch numbers one master's term. The node promises never again to obey an epoch below Epoch, which
+// prevents two masters of one group from both having their writes confirmed by replicas.
 type Promise struct {
 	Group string `json:"group"`
 	Epoch uint64 `json:"promised_epoch"`
 
-	// Founding is the founding of sentinels that the node obeys. Released nodes do not read it.
+	// Founding is the random ID of the raft log of the sentinels that manage this node. Older releases
+	// ignore this field.
 	Founding string `json:"founding,omitempty"`
 
-	// Former are the ids that the group had before resets, separated by blanks. The node's files
-	// have the group's users and settings under them.
+	// Former lists the IDs that the group had before an operator reset it (ResetGroup), separated by
+	// spaces. They are kept because the node's files still store the group's users and settings under
+	// those IDs.
 	Former string `json:"former,omitempty"`
+
+	// Released means that the sentinels named by Founding have stopped monitoring the group (SENTINEL
+	// REMOVE). Older releases ignore this field.
+	Released bool `json:"released,omitempty"`
 }
 
-// PromiseFile is the name of the file in a node's dir.
+// Leave returns the membership of a released node that leaves its group. As in ResetGroup, the epoch
+// is kept. Founding is kept so that the node still refuses delayed commands from those sentinels.
+func (p Promise) Leave() Promise {
+	p.Group, p.Former = "", strings.Join(p.ids(), " ")
+	return p
+}
+
+// HasLeft reports whether the node has left its group and has not joined another.
+func (p Promise) HasLeft() bool { return p.Released && p.Group == "" }
+
+// PromiseFile is the name of the file in a node's data directory that stores its Promise.
 const PromiseFile = "epoch"
 
-// ReadPromise reads dir/epoch. found is false if there is no such file: the node belongs to no
-// group. A file that cannot be read is an error, because a guess could lead to two masters.
+// ReadPromise loads the Promise from PromiseFile in dir. If the file does not exist, the node has never
+// joined a group, and found is false. An unreadable file is an error: a node that forgot its promised
+// epoch could acknowledge the writes of a master that has been replaced.
 func ReadPromise(dir string) (p Promise, found bool, err error) {
 	name := filepath.Join(dir, PromiseFile)
-	b, err := os.ReadFile(name)
+	text, err := conf.ReadText(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, false, nil
 	}
 	if err == nil {
-		err = json.Unmarshal(b, &p)
+		err = json.Unmarshal([]byte(text), &p)
 	}
 	if err != nil {
 		return p, true, fmt.Errorf("cannot read the promised epoch from %s: %w", name, err)
@@ -46,7 +63,7 @@ func ReadPromise(dir string) (p Promise, found bool, err error) {
 	return p, true, nil
 }
 
-// Write stores the promise. File and directory are synced when it returns.
+// Write stores the node's group membership in dir/epoch, and syncs the file and the directory.
 func (p Promise) Write(dir string) error {
 	b, err := json.Marshal(p)
 	if err != nil {

@@ -8,25 +8,27 @@ import (
 	"strings"
 )
 
-// Proof proves that the data in a node's dir is complete, so that the node may keep its
-// incarnation when it starts again. An incarnation names the data that a node has confirmed: as
-// long as the node goes by that name, the group counts on it to hold every write that it has
-// confirmed. The file of a proof is dir/incarnation.
+// Proof records that the data in a node's directory is complete, so that the node may keep its
+// incarnation after a restart. An incarnation is an ID for the node's copy of the data: as long as it
+// stays the same, the group relies on the node to hold every write that it has acknowledged. The Proof
+// is stored in dir/incarnation.
 type Proof struct {
 	Incarnation string `json:"incarnation"`
-	By          string `json:"by"` // ByEnd or ByLog
+	By          string `json:"by"` // why the data is known to be complete: ByEnd or ByLog
 	ReplID      string `json:"replid"`
 	Epoch       uint64 `json:"data_epoch"`
 	Offset      uint64 `json:"offset"`
-	Runs        string `json:"runs,omitempty"` // run ids of the last processes under this incarnation (AddRun)
-	Mark               // only in the file
+	Runs        string `json:"runs,omitempty"` // comma-separated run IDs of the latest processes that ran with this copy of the data
+	Mark               // file system metadata of the file that stores this struct, used to detect a copied file; set by Write
 }
 
-// maxRuns bounds Proof.Runs. A master that restarts more often before the next choice no longer
-// counts as the old master.
+// maxRuns is the maximum number of run IDs (one per process start) that a node remembers for its data
+// in Proof.Runs. If a master restarts more often than this before the sentinels next choose a master,
+// they no longer recognize it as the old master.
 const maxRuns = 32
 
-// AddRun appends a run id to a list that is separated by commas, and drops the oldest of a full list.
+// AddRun appends runID to the comma-separated list of run IDs. If the list already has maxRuns
+// entries, the oldest is dropped.
 func AddRun(runs, runID string) string {
 	if strings.Count(runs, ",")+1 >= maxRuns {
 		_, runs, _ = strings.Cut(runs, ",")
@@ -34,22 +36,24 @@ func AddRun(runs, runID string) string {
 	return strings.TrimPrefix(runs+","+runID, ",")
 }
 
-// ProofFile is the name of the file in a node's dir.
+// ProofFile is the name of the file in a node's data directory that certifies that the data there
+// includes every write that the node has acknowledged (see Proof).
 const ProofFile = "incarnation"
 
-// The kinds of proof.
+// The values of Proof.By: the reasons why a node's files are known to hold all of its data.
 const (
-	ByEnd = "a clean end"        // the node has saved everything and ended
-	ByLog = "appendfsync always" // the node confirms nothing that is not on disk
+	ByEnd = "a clean end"        // the node has saved everything and shut down
+	ByLog = "appendfsync always" // the node acknowledges a write only after it is on disk
 )
 
-// incarnationLen is the length of an incarnation: 40 hex digits.
+// incarnationLen is the number of hex digits in an incarnation, the ID of a node's copy of the data.
 const incarnationLen = 40
 
-// ReadProof reads dir/incarnation. It refuses a proof that was written in another directory.
-// The Mark of the file shows that, as it does for the lasting id. Builds before that wrote
-// proofs without a mark. Such a proof counts only if there is no lasting id either, which shows
-// that the last build to run here was one of these.
+// ReadProof reads the file dir/incarnation, which certifies that the node's data on disk is complete.
+// It rejects a file that was copied from elsewhere, which it detects by comparing the metadata stored
+// in the file (Mark) with the file's actual metadata. Older releases stored no Mark. A file without a
+// Mark is accepted only if dir has no node-id file either, which shows that an older release was the
+// last to run here.
 func ReadProof(dir string) (*Proof, error) {
 	p := new(Proof)
 	own, err := Read(filepath.Join(dir, ProofFile), p)
@@ -59,20 +63,21 @@ func ReadProof(dir string) (*Proof, error) {
 	_, id := ReadID(dir)
 	switch {
 	case len(p.Incarnation) != incarnationLen:
-		return nil, errors.New("the file has no incarnation")
+		return nil, errors.New("the file named incarnation, which marks this node's data as complete, is probably corrupt: the ID in it has the wrong length")
 	case errors.Is(id, ErrCopied):
 		return nil, id
 	case p.Mark == Mark{} && errors.Is(id, ErrNoID):
 		return p, nil
 	case p.Mark != own:
-		return nil, errors.New("the file was copied here, or another build wrote it")
+		return nil, errors.New("the file was copied here, or another build wrote it, so it does not show that the data in this directory is complete")
 	case !own.Proves():
-		return nil, errors.New("this file system keeps no birth times, by which a copy could be told")
+		return nil, errors.New("the file system does not record file creation times, so a copied directory cannot be detected and this node's data is not assumed to be complete")
 	}
 	return p, nil
 }
 
-// Write stores the proof in dir, durably.
+// Write durably stores p in the file dir/incarnation, which tells the node at its next start that its
+// data on disk is complete.
 func (p *Proof) Write(dir string) error {
 	err := Write(filepath.Join(dir, ProofFile), func(m Mark) any {
 		marked := *p
@@ -80,24 +85,25 @@ func (p *Proof) Write(dir string) error {
 		return marked
 	})
 	if err != nil {
-		return fmt.Errorf("cannot store what proves this node's data: %w", err)
+		return fmt.Errorf("cannot write the incarnation file, which marks this node's data as complete: %w", err)
 	}
 	return nil
 }
 
-// RemoveProof removes dir/incarnation, durably.
+// RemoveProof durably removes the file dir/incarnation, so that the node's data on disk no longer
+// counts as complete at the next start.
 func RemoveProof(dir string) error {
 	err := os.Remove(filepath.Join(dir, ProofFile))
 	if err == nil {
 		err = SyncDir(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot take back what proves this node's data: %w", err)
+		return fmt.Errorf("cannot remove the incarnation file, which marks this node's data as complete: %w", err)
 	}
 	return nil
 }
 
-// SyncDir makes durable what was created, renamed or removed in a directory.
+// SyncDir makes file creations, renames and removals in dir durable.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

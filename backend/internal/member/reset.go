@@ -12,8 +12,10 @@ import (
 	"holdfast/conf"
 )
 
-// ResetGroup removes the group's id, its founding and its sentinels from the dir of a stopped node.
-// The promised epoch stays, since an epoch of the data must not be used again.
+// ResetGroup makes a stopped node forget its group. It clears the group's ID, the ID of the sentinels'
+// raft log and the sentinels' addresses in dir. It keeps p.Epoch, the highest epoch (number of a
+// master's term) that the node has accepted, so that no future master reuses an epoch number that
+// occurs in the data.
 func ResetGroup(dir string, p Promise) error {
 	name := filepath.Join(dir, PromiseFile)
 	old, err := os.Stat(name)
@@ -24,7 +26,7 @@ func ResetGroup(dir string, p Promise) error {
 		return err
 	}
 	next := Promise{Epoch: p.Epoch, Former: strings.Join(p.ids(), " ")}
-	owner := old.Sys().(*syscall.Stat_t).Uid // the operator may be root, and the node has to read the file
+	owner := old.Sys().(*syscall.Stat_t).Uid // keep the file's owner, so that the node can read it even if root runs the reset
 	return conf.ReplaceFile(name, old.Mode().Perm(), func(temp *os.File) error {
 		return errors.Join(json.NewEncoder(temp).Encode(next), temp.Chown(int(owner), -1))
 	})
@@ -33,8 +35,10 @@ func ResetGroup(dir string, p Promise) error {
 // ids returns all ids that the node's group has had, the newest first.
 func (p Promise) ids() []string { return strings.Fields(p.Group + " " + p.Former) }
 
-// HasHad reports whether id is that of the node's group, or was before a reset.
+// HasHad reports whether id is the current ID of the node's group, or a former ID that ResetGroup has
+// cleared.
 func (p Promise) HasHad(id string) bool { return slices.Contains(p.ids(), id) }
 
-// NewestID returns the id of the node's group or, just after a reset, the one before.
+// NewestID returns the current ID of the node's group. If ResetGroup has cleared that ID, it returns
+// the most recent former ID.
 func (p Promise) NewestID() string { return append(p.ids(), "")[0] }

@@ -4,29 +4,29 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"holdfast/conf"
 )
 
-// Sentinels says where the sentinels of a group are. They send the list to every node, and the
-// node keeps it in dir/sentinels: it has to find them again when they do not find the node.
+// Sentinels lists the addresses of a group's sentinels. They send the list to every node, and the node
+// keeps it in dir/sentinels, so that it can contact them if they cannot find it.
 type Sentinels struct {
 	Group string   `json:"group"` // the group's id
 	Name  string   `json:"name"`
 	Addrs []string `json:"sentinels"` // host:port
 }
 
-// SentinelsFile is the name of the file in a node's dir.
+// SentinelsFile is the name of the file in a node's data directory that stores the sentinels'
+// addresses.
 const SentinelsFile = "sentinels"
 
-// ReadSentinels reads dir/sentinels. Without such a file the list is empty; so it is on an error.
+// ReadSentinels reads dir/sentinels. The list is empty if the file is missing or cannot be read.
 func ReadSentinels(dir string) (*Sentinels, error) {
 	l := new(Sentinels)
-	b, err := os.ReadFile(filepath.Join(dir, SentinelsFile))
+	text, err := conf.ReadText(filepath.Join(dir, SentinelsFile))
 	if err == nil {
-		err = json.Unmarshal(b, l)
+		err = json.Unmarshal([]byte(text), l)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil

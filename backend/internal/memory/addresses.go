@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// A limit on the address space (ulimit -v or -d) is a limit on memory with one difference: neither
-// the data nor Go's heap ever returns addresses, so what one of them has used once is lost to the
-// other. Go's runtime ends the process when it gets none.
+// A limit on the address space (ulimit -v or -d) acts like a memory limit, with one difference:
+// neither the store nor Go's heap ever unmaps memory, so address space that one of them has used is
+// lost to the other. Go's runtime terminates the process when it cannot map more.
 
 const limitsFile = "proc/self/limits"
 
-// addressLimit is a limit on one field of /proc/self/statm.
+// addressLimit is a ulimit on the address space. field is the index of the column of /proc/self/statm
+// that shows the current usage.
 type addressLimit struct {
 	bytes int64
 	field int
@@ -20,7 +21,7 @@ type addressLimit struct {
 
 func findAddressLimits(kernel *kernelFiles) (limits []addressLimit) {
 	fields := map[string]int{"Max address space": 0, "Max data size": 5}
-	for line := range strings.Lines(kernel.readOnce(limitsFile)) { // name soft hard unit
+	for line := range strings.Lines(kernel.readOnce(limitsFile)) { // each line has a name, a soft limit, a hard limit and a unit
 		for name, field := range fields {
 			rest, ok := strings.CutPrefix(line, name)
 			if soft, _, _ := strings.Cut(strings.TrimSpace(rest), " "); ok && parse(soft) < math.MaxInt64 {
@@ -31,7 +32,7 @@ func findAddressLimits(kernel *kernelFiles) (limits []addressLimit) {
 	return limits
 }
 
-// freeAddresses returns how many more bytes the process may map. limited is false if any number.
+// freeAddresses returns how many more bytes the process may map. limited is false if there is no limit.
 func (s *System) freeAddresses() (free int64, limited bool) {
 	free = math.MaxInt64
 	for _, l := range s.addressLimits {
@@ -42,11 +43,12 @@ func (s *System) freeAddresses() (free int64, limited bool) {
 	return free, limited
 }
 
-// spareAddresses stay free for new threads, and because Go's heap grows by 64 MiB at a time.
+// spareAddresses is the address space reserved for new threads and for Go's heap, which grows by 64 MiB
+// at a time.
 const spareAddresses = 96 << 20
 
-// limitAddresses lowers l to what the address space allows. A third of it is left for addresses
-// that are mapped and hold nothing.
+// limitAddresses lowers the memory limits in l to two thirds of the usable address space, if ulimit
+// restricts it. The last third allows for address ranges that stay mapped but are unused.
 func (g *Guard) limitAddresses(l *Limits) {
 	free, limited := g.system.freeAddresses()
 	if !limited {
@@ -58,8 +60,9 @@ func (g *Guard) limitAddresses(l *Limits) {
 	}
 }
 
-// addressRoom returns how many more bytes both the data and Go's heap have addresses for. Objects
-// count twice, because a large one does not fit into the gaps that smaller ones have left.
+// addressRoom returns how many more bytes fit within the address space limit, whether the store or
+// Go's heap allocates them. It assumes that heap objects need twice their size in address space,
+// because a large object does not fit into the gaps that smaller ones have left.
 func (g *Guard) addressRoom(l *Limits, h *heap) int64 {
 	if l.addresses == 0 {
 		return math.MaxInt64

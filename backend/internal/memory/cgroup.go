@@ -11,16 +11,16 @@ import (
 type cgroup struct {
 	kernel *kernelFiles
 	dir    string
-	above  int64 // lowest limit of outer groups that the process cannot see
+	above  int64 // lowest memory limit, in bytes, of the parent cgroups that the process cannot see
 	files  *cgroupFiles
 }
 
-// cgroupFiles has the names of the files in which a version of control groups reports memory.
+// cgroupFiles holds the names of the files in which a version of control groups reports memory.
 type cgroupFiles struct {
-	limits []string // the lowest of them applies
+	limits []string // files that hold memory limits; the lowest limit applies
 	taken  string
 	cached []string // fields of memory.stat with cached files, which the kernel drops before it kills a process
-	above  string   // field of memory.stat
+	above  string   // field of memory.stat with the limit inherited from parent cgroups; "" if there is none
 }
 
 var (
@@ -44,7 +44,7 @@ func findGroups(kernel *kernelFiles) []cgroup {
 	var groups []cgroup
 	for ; ; below = filepath.Dir(below) {
 		g := cgroup{kernel: kernel, dir: strings.TrimPrefix(filepath.Join(mounted, below), "/"), above: math.MaxInt64, files: files}
-		if g.read(files.taken) != "" { // the root group of version 2 has no such file
+		if g.read(files.taken) != "" { // the root cgroup of version 2 has no memory usage file
 			groups = append(groups, g)
 		}
 		if below == "/" {
@@ -105,8 +105,9 @@ func (g *cgroup) limit() (bytes int64, file string) {
 // taken returns how many bytes the processes of the group use. Memory that the kernel can take back
 // at any time does not count.
 func (g *cgroup) taken() int64 {
-	// The usage is read before and after the size of the cache. If a large file is deleted or written
-	// between two reads, its cache would otherwise count as used.
+	// Read the memory usage both before and after memory.stat, which gives the size of the page cache,
+	// and use the lower value. Otherwise the cached pages of a large file that is written or deleted
+	// between the reads would count as used memory.
 	usage := func() int64 { return parse(strings.TrimSpace(g.read(g.files.taken))) }
 	before, stat := usage(), g.read("memory.stat")
 	bytes := min(before, usage())
@@ -121,5 +122,5 @@ func (g *cgroup) taken() int64 {
 	return max(bytes, 0)
 }
 
-// read returns the content of one of the group's files, "" if it does not exist.
+// read returns the content of one of the group's files, or "" if it does not exist.
 func (g *cgroup) read(name string) string { return g.kernel.read(filepath.Join(g.dir, name)) }

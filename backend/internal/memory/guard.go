@@ -5,39 +5,42 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"holdfast/backend/netio/bufpool"
 )
 
-// Guard knows how much more memory the process may take. It is safe for concurrent use.
+// Guard tracks how much more memory the process may allocate. It is safe for concurrent use.
 type Guard struct {
 	system  *System
 	outside func() int64 // bytes that the process occupies outside of Go's heap
 	limits  atomic.Pointer[Limits]
 
-	dropped atomic.Bool  // see Dropped
-	pace    atomic.Int64 // GOGC that the Guard has set, per cent; 0: none
+	dropped atomic.Bool  // a large object has become garbage since the last forced collection
+	pace    atomic.Int64 // the GOGC percentage that the Guard has set, or 0 if it has set none
 
 	mu        sync.Mutex    // guards the fields below; held while memory is returned to the system
-	collected time.Time     // time of the last collection on demand
-	allocated int64         // heap.allocated at that time
-	spent     time.Duration // time spent on collections on demand, less a fifth of the time since
+	collected time.Time     // time of the last forced garbage collection
+	allocated int64         // total bytes that the heap had ever allocated at the last forced collection
+	spent     time.Duration // recent time spent on forced collections, for rate limiting; reduced by 200 ms for each second that passes
 
-	leftover leftover // only Tidy uses it
+	leftover leftover // decides when Tidy forces a collection; used only by Tidy
 }
 
-// Limits are the figures that Refresh has found, in bytes.
+// Limits holds the memory limits that Refresh found, in bytes.
 type Limits struct {
-	Most   int64  // the most that the process may ever use
-	Source string // the file with that limit
-	Budget int64  // the part of Most that other processes under the same limit leave
+	Most   int64  // the memory limit of the process, in bytes
+	Source string // path of the kernel file that Most was taken from
+	Budget int64  // bytes available to this process: the limit (Most) minus what other processes under that limit use
 
-	addresses int64 // that the data and Go's heap may map together; 0: no limit
+	addresses int64 // address space available to the data and Go's heap together; 0: no limit
 }
 
-// Reserved returns how much the process never uses, because the kernel counts more than the process
-// knows of, such as page tables and the buffers of sockets.
+// Reserved returns the number of bytes of the budget that are set aside for kernel memory, such as
+// page tables and socket buffers. The kernel counts that memory toward the limit, but the process
+// cannot track it.
 func (l Limits) Reserved() int64 { return min(l.Budget/16, 256<<20) }
 
-// Everyday returns how much stays free when somebody asks for much. It is for ordinary commands,
+// Everyday returns the headroom that large allocations must leave free. It is for ordinary commands,
 // for replicas and snapshots, and for garbage that is not collected yet.
 func (l Limits) Everyday() int64 { return min(l.Budget/8, 512<<20) }
 
@@ -49,8 +52,8 @@ func NewGuard(system *System, outside func() int64) *Guard {
 	return g
 }
 
-// Refresh reads the limits and the use of other processes. The caller calls it every second,
-// because limits can change and other processes grow.
+// Refresh rereads the memory limits and how much memory other processes use. It should be called every
+// second, because both can change.
 func (g *Guard) Refresh() {
 	const unlimited = 1 << 60 // stands for an unknown limit; the sums below must not overflow
 	room := g.system.Room()
@@ -58,21 +61,22 @@ func (g *Guard) Refresh() {
 	l := &Limits{Most: room.Most, Source: room.Source, Budget: min(room.Most, own+min(max(room.Free, 0), unlimited))}
 	g.limitAddresses(l)
 	g.limits.Store(l)
+	bufpool.SetLimit(l.Everyday() / 4)
 	g.limitCollector()
 	g.paceCollector()
 }
 
-// Limits returns what Refresh found last.
+// Limits returns the memory limits as of the last call of Refresh.
 func (g *Guard) Limits() Limits { return *g.limits.Load() }
 
-// Resident returns how many bytes of memory the process occupies, 0 if that is not known.
+// Resident returns how many bytes of memory the process occupies, or 0 if that is not known.
 func (g *Guard) Resident() int64 {
 	all, _ := g.system.Resident()
 	return all
 }
 
-// Room returns how many more bytes large values and requests may take. It is negative once everyday
-// work uses the part that is left for it.
+// Room returns how many more bytes may be allocated for large values and requests. It is negative once
+// the process uses the headroom that is kept for ordinary commands (Limits.Everyday).
 func (g *Guard) Room() int64 {
 	l, h := g.limits.Load(), readHeap()
 	return min(l.Budget-l.Reserved()-g.outside()-h.used(), g.addressRoom(l, h)) - l.Everyday()
@@ -82,7 +86,7 @@ func (g *Guard) Room() int64 {
 // collects garbage.
 func (g *Guard) Fits(n int64) bool {
 	if n > g.Room() {
-		g.collect()
+		g.collect(true)
 		if n > g.Room() {
 			return false
 		}
@@ -91,38 +95,40 @@ func (g *Guard) Fits(n int64) bool {
 	return true
 }
 
-// Bears is Fits for work that must be done if possible at all: commands that a master has decided
-// on, and data that was there before. It may use most of what is left for everyday work.
+// Bears reports whether the process can allocate n more bytes for work that should not be refused:
+// replicated commands and loading existing data. Unlike Fits, it allows the use of three quarters of
+// the headroom that is kept for ordinary commands.
 func (g *Guard) Bears(n int64) bool {
 	return g.Fits(n - g.limits.Load().Everyday()*3/4)
 }
 
-// Shortage is the error of Demand.
+// Shortage is the out-of-memory error that Demand returns.
 type Shortage struct {
 	Limits
-	Need int64 // bytes
+	Need int64 // number of bytes requested
 }
 
 func (s *Shortage) Error() string {
 	const mb = 1 << 20
-	return fmt.Sprintf("this needs more memory than there is: the process may use %d MB (%s), of which others leave it %d MB; give it more",
+	return fmt.Sprintf("the operation needs more memory than there is: the limit is %d MB (%s), of which other processes leave %d MB; raise the limit",
 		s.Most/mb, s.Source, s.Budget/mb)
 }
 
-// Demand is Bears with an error as its result: a *Shortage if the process cannot take n more bytes.
+// Demand checks that n more bytes are available for essential work such as replication or loading,
+// which may use part of the memory reserve (see Bears). If they are not, it returns a *Shortage.
 func (g *Guard) Demand(n int64) error {
 	if g.Bears(n) {
 		return nil
 	}
-	g.Dropped() // a failure costs a link or a load, so it is worth a collection at any time
+	g.Dropped() // make sure that a garbage collection is tried before giving up, because an error aborts replication or loading
 	if g.Bears(n) {
 		return nil
 	}
 	return &Shortage{g.Limits(), n}
 }
 
-// MakeWay returns free pages of Go's heap to the system, as many as n more bytes need. The caller
-// calls it when memory outside of that heap grows.
+// MakeWay returns enough free heap pages to the operating system to make room for n more bytes. It is
+// called when memory outside Go's heap grows.
 func (g *Guard) MakeWay(n int64) {
 	l := g.limits.Load()
 	if over := g.outside() + readHeap().mapped + n - (l.Budget - l.Reserved()); over > 0 {

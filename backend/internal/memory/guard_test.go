@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 const mb = 1 << 20
@@ -98,14 +100,13 @@ func TestLeftoversAreGivenBack(t *testing.T) {
 	g.Tidy(200 * mb)
 	large := readHeap().mapped
 	held = nil
-	deadline := time.Now().Add(20 * time.Second)
-	for readHeap().mapped > small+2*little {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d MB stay, of %d; before there were %d", readHeap().mapped/mb, large/mb, small/mb)
-		}
+	testkit.Within(t, 20*time.Second, "the heap shrinks", func() error {
 		g.Tidy(0)
-		time.Sleep(20 * time.Millisecond)
-	}
+		if now := readHeap().mapped; now > small+2*little {
+			return fmt.Errorf("%d of %d MB remain; before there were %d", now/mb, large/mb, small/mb)
+		}
+		return nil
+	})
 }
 
 // A heap that holds what it holds is not collected again and again for nothing.

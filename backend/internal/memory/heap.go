@@ -7,17 +7,19 @@ import (
 	"runtime/metrics"
 	"sync/atomic"
 	"time"
+
+	"holdfast/backend/netio/bufpool"
 )
 
-// heap has what Go's runtime has taken from the system, in bytes.
+// heap holds the Go runtime's memory statistics, in bytes.
 type heap struct {
 	mapped int64 // all pages that may occupy memory
-	free   int64 // pages among them without objects
-	live   int64 // size of the objects that the last collection has left
+	free   int64 // the part of mapped that holds no objects
+	live   int64 // bytes of the objects that survived the last garbage collection
 	cycles int64 // collections so far
 
-	allocated int64 // since the process began
-	addresses int64 // all pages, including those that were returned
+	allocated int64 // total allocated since the process started
+	addresses int64 // address space in use, including pages returned to the operating system
 }
 
 // used returns the size of all objects, including those that nothing refers to any more.
@@ -40,11 +42,13 @@ func readHeap() *heap {
 // preset is the memory limit that the environment gives the collector (GOMEMLIMIT).
 var preset = debug.SetMemoryLimit(-1)
 
-// limitCollector lets Go's heap grow into the memory that the rest of the process leaves, and makes
-// the collector run before that is full.
+// limitCollector sets the Go runtime's memory limit, so that garbage is collected before the process
+// exceeds its memory budget. The limit is that budget minus the reserve and minus the memory used
+// outside the Go heap.
 func (g *Guard) limitCollector() {
 	l, h := g.limits.Load(), readHeap()
-	// With a lower limit the collector would run all the time and find nothing.
+	// Keep the limit well above the live heap. Otherwise the garbage collector would run constantly
+	// and free nothing.
 	least := h.live + h.live/4 + l.Everyday()/2
 	debug.SetMemoryLimit(min(max(l.Budget-l.Reserved()-g.outside(), least), preset))
 }
@@ -60,31 +64,36 @@ func (g *Guard) paceCollector() {
 	}
 }
 
-// Close restores the collector's original limit, because nobody updates the limit any more.
+// Close restores the Go runtime's original memory limit, which the Guard no longer keeps up to date,
+// and closes the kernel files.
 func (g *Guard) Close() {
 	debug.SetMemoryLimit(preset)
 	g.system.Close()
 }
 
-// Dropped notes that something large has just become garbage. The next caller that finds too little
-// room collects it.
+// Dropped notes that a large object has just become garbage. The next check that finds too little free
+// memory then forces a garbage collection, regardless of the rate limits.
 func (g *Guard) Dropped() { g.dropped.Store(true) }
 
-// Limits for collections on demand. Without them, a client that asks for too much again and again would
-// hold up all others.
+// Rate limits for forced garbage collections. Without them, a client that repeatedly requests too much
+// memory would stall all others.
 const (
-	collectAfter = 16 << 20        // bytes allocated since the last one
-	collectBurst = time.Second / 2 // time for them in a row; in the long run they may take a fifth of the time
-	collectEvery = time.Second     // after this time one is allowed however little was allocated
+	collectAfter = 16 << 20        // bytes that must be allocated after one forced garbage collection before the next is allowed
+	collectBurst = time.Second / 2 // time that forced collections may take in a burst; in the long run they are limited to 20% of the time
+	collectEvery = time.Second     // after this time a collection is allowed, however little was allocated
 )
 
-// collect collects garbage if there probably is some.
-func (g *Guard) collect() {
+// collect forces a garbage collection if there probably is garbage and the rate limits allow it. If
+// drain is true, it first empties the buffer pool.
+func (g *Guard) collect(drain bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	began, allocated := time.Now(), readHeap().allocated
 	rested := began.Sub(g.collected)
 	spent := max(g.spent-rested/5, 0)
+	if drain && bufpool.Drain() > 0 && spent <= collectBurst {
+		g.Dropped()
+	}
 	if !g.dropped.Swap(false) && rested < collectEvery && (allocated-g.allocated < collectAfter || spent > collectBurst) {
 		return
 	}
@@ -93,18 +102,21 @@ func (g *Guard) collect() {
 	g.spent = spent + g.collected.Sub(began)
 }
 
-// step is how many bytes are returned to the system at a time. Meanwhile no collection can begin,
-// and all goroutines would have to wait for it.
+// step is the maximum number of bytes of free heap that are returned to the operating system at a
+// time. It is small because no garbage collection can start while pages are being returned, and a
+// collection that is waiting to start stalls all goroutines.
 const step = 8 << 20
 
-// block is so large that the runtime takes it directly from pages.
+// block is the dummy object that giveBack allocates. It is large enough that the runtime takes it
+// directly from the page allocator.
 type block [64 << 10]byte
 
-// last keeps the compiler from removing the allocation.
+// last holds the dummy object of giveBack, so that the compiler cannot optimize the allocation away.
 var last atomic.Pointer[block]
 
-// giveBack returns free pages of Go's heap to the system. The runtime does that in an allocation
-// that meets the memory limit. The caller holds mu.
+// giveBack returns the given amount of free heap pages to the operating system. The runtime releases
+// pages when an allocation hits the memory limit, so giveBack temporarily lowers the limit and
+// allocates a dummy object. The caller holds mu.
 func (g *Guard) giveBack(bytes int64) {
 	defer g.limitCollector()
 	defer last.Store(nil)
@@ -113,7 +125,7 @@ func (g *Guard) giveBack(bytes int64) {
 		debug.SetMemoryLimit(before - min(bytes, step))
 		last.Store(new(block))
 		given := before - readHeap().mapped
-		if given <= 0 { // the runtime has used too much time for that already
+		if given <= 0 { // the runtime's scavenger has hit its CPU limit
 			return
 		}
 		bytes -= given

@@ -8,24 +8,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernelFiles reads small files that the kernel writes anew for every reader. It keeps them open,
-// because to open one costs more than to read it, and a node without work does little else.
+// kernelFiles reads small files that the kernel generates on each read. It keeps them open, because
+// opening costs more than reading and would dominate an idle node's CPU use.
 type kernelFiles struct {
-	root string // directory of all of them: "/", except in tests
+	root string // directory that file names are relative to: "/", except in tests
 
 	mu     sync.Mutex
 	opened map[string]*os.File
 	buf    []byte
 }
 
-// longestFile is more than any of these files has; memory.stat has about 2 kB.
+// longestFile is the size of the read buffer. It exceeds the size of any file that kernelFiles keeps
+// open; memory.stat has about 2 kB.
 const longestFile = 16 << 10
 
 func newKernelFiles(root string) *kernelFiles {
 	return &kernelFiles{root: root, opened: map[string]*os.File{}, buf: make([]byte, longestFile)}
 }
 
-// read returns the content of a file, "" if it does not exist.
+// read returns the content of a file, or "" if it does not exist.
 func (k *kernelFiles) read(name string) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -38,13 +39,13 @@ func (k *kernelFiles) read(name string) string {
 		k.opened[name] = f
 	}
 	n, err := unix.Pread(int(f.Fd()), k.buf, 0)
-	if err != nil { // such as of a group that the process has left, and that was removed
+	if err != nil { // for example, the process left the control group, which was then removed
 		return ""
 	}
 	return string(k.buf[:n])
 }
 
-// readOnce is read for a file of any length that nobody reads again.
+// readOnce reads a file of any length without keeping it open.
 func (k *kernelFiles) readOnce(name string) string {
 	text, _ := os.ReadFile(filepath.Join(k.root, name))
 	return string(text)

@@ -15,10 +15,11 @@ type Score struct {
 
 const scoreFile = "/proc/self/oom_score_adj"
 
-// Changed reports whether the process has a score of its own.
+// Changed reports whether Set has changed the process's oom_score_adj and Restore has not undone it.
 func (s *Score) Changed() bool { return s.changed }
 
-// Set sets the score: to value itself, or relative to the original score.
+// Set sets the process's oom_score_adj to value or, if relative is true, to its original score plus
+// value.
 func (s *Score) Set(value int, relative bool) error {
 	if !s.changed {
 		text, err := os.ReadFile(scoreFile)

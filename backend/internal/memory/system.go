@@ -9,12 +9,12 @@ import (
 
 // System reads from the kernel how much memory this process may use.
 type System struct {
-	// Mapped returns how many bytes of addresses the data has. It may be set before NewGuard.
+	// Mapped returns the address space mapped for the data, in bytes. It may be set before NewGuard.
 	Mapped func() int64
 
 	addressLimits []addressLimit
 	files         *kernelFiles
-	groups        []cgroup // the process's groups, the innermost first
+	groups        []cgroup // the process's control groups, the innermost first
 }
 
 // OpenSystem finds the control groups of this process. All files are below root: "/", except in
@@ -30,11 +30,11 @@ func (s *System) Close() { s.files.close() }
 // Room is how much memory the kernel gives this process, in bytes.
 type Room struct {
 	Most   int64  // the most that the process may ever use: the machine's memory or the limit of a control group
-	Source string // the file that says so
-	Free   int64  // how much more it can take before the kernel kills one of those that share a limit with it
+	Source string // the kernel file from which the limit in the Most field was read
+	Free   int64  // bytes still free under the memory limit; when none are left, the kernel kills one of the processes that share the limit
 }
 
-// Room reads how much there is now.
+// Room reads the current memory limit and free memory.
 func (s *System) Room() Room {
 	machine := s.files.read("proc/meminfo")
 	r := Room{Most: kilobytes(machine, "MemTotal:"), Source: "/proc/meminfo", Free: kilobytes(machine, "MemAvailable:")}
@@ -50,8 +50,8 @@ func (s *System) Room() Room {
 	return r
 }
 
-// Resident returns how many bytes of memory this process occupies, and how many of these are its
-// own: the kernel could read the others again from files. Both are 0 if that is not known.
+// Resident returns the resident memory of this process in bytes. own is the part that is not backed by
+// files, which the kernel cannot drop and read again. Both results are 0 if they are unknown.
 func (s *System) Resident() (all, own int64) {
 	fields := strings.Fields(s.files.read("proc/self/statm")) // size resident shared …, in pages
 	if len(fields) < 3 {

@@ -1,13 +1,10 @@
-// Package migrate carries requests to another server for MIGRATE, over connections that
-// it keeps for the next time.
+// Package migrate sends requests to another server for MIGRATE and caches the connections.
 //
-// A Batch goes out in one piece (Targets.Send) and comes back as an Answer, which says
-// which requests the server has acknowledged. The caller may delete the keys of those
-// alone. The server may have carried out a request without acknowledging it. The package
-// sends an unanswered request a second time only when no request of its batch was
-// answered, on a kept connection that turned out to be closed. So requests have to bear
-// being repeated.
+// Targets.Send pipelines a Batch and returns an Answer that lists the requests that the server
+// acknowledged. The caller may delete only those keys. The server may have executed a request without
+// acknowledging it. A batch is resent only if a cached connection turns out to be closed before any
+// reply arrives, so requests must be safe to repeat.
 //
-// The package knows nothing of keys, and waits for no server longer than the batch's
-// timeout at each step: connecting, writing, and every reply.
+// The package does not interpret the requests. The batch's timeout applies to each step separately:
+// connecting, writing, and reading each reply.
 package migrate

@@ -9,31 +9,31 @@ import (
 	"holdfast/backend/resp"
 )
 
-// The errors of a connection that fails, in Redis's words.
+// Connection errors. The texts match Redis.
 var (
 	ErrConnect = errors.New("IOERR error or timeout connecting to the client")
 	ErrWrite   = errors.New("IOERR error or timeout writing to target instance")
 	ErrRead    = errors.New("IOERR error or timeout reading from target instance")
 )
 
-// Batch has the requests for one server.
+// Batch holds the requests for one server.
 type Batch struct {
 	Addr     string        // host:port
-	Auth     []string      // AUTH with its arguments; nil: none
+	Auth     []string      // the AUTH command and its arguments, or nil to skip authentication
 	DB       string        // the database on the server, as SELECT takes it
-	Timeout  time.Duration // limit of every single wait, above 0
+	Timeout  time.Duration // timeout for connecting, for writing, and for reading each reply; must be positive
 	Requests [][]string
 }
 
 // Answer is the result of a batch.
 type Answer struct {
-	Acknowledged []int // indexes of the requests that the server has carried out
+	Acknowledged []int // indexes of the requests that the server has executed
 	Refused      error // first error reply of the server, also to AUTH or SELECT; nil: none
 }
 
-// Send sends a batch and reads all replies, until ctx ends. It returns one of the errors above if
-// the connection fails; Answer then has the replies that came before. If a kept connection turns
-// out to be closed and no reply has come on it, Send tries once more on a new one.
+// Send sends a batch and reads all replies, until ctx ends. If the connection fails, it returns
+// ErrConnect, ErrWrite or ErrRead, and the Answer covers the replies received until then. If a cached
+// connection turns out to be closed before any reply arrives, Send retries once on a new connection.
 func (t *Targets) Send(ctx context.Context, b *Batch) (Answer, error) {
 	for first := true; ; first = false {
 		var c *target
@@ -42,7 +42,7 @@ func (t *Targets) Send(ctx context.Context, b *Batch) (Answer, error) {
 			c, kept, err = t.get(ctx, b.Addr)
 			return err
 		}); {
-		case errors.Is(err, syscall.ECONNREFUSED): // Redis notices that only when it writes
+		case errors.Is(err, syscall.ECONNREFUSED): // Redis reports a refused connection as a write error
 			return Answer{}, ErrWrite
 		case err != nil:
 			return Answer{}, ErrConnect
@@ -64,9 +64,8 @@ func (t *Targets) Send(ctx context.Context, b *Batch) (Answer, error) {
 	}
 }
 
-// exchange sends all requests in one write and reads the replies. If the server refuses AUTH or
-// SELECT, its other replies count for nothing: it has carried out the requests as another user or
-// on another database.
+// exchange sends all requests in one write and reads the replies. If the server refuses AUTH or SELECT,
+// its other replies are ignored: it has executed the requests as another user or on another database.
 func (b *Batch) exchange(ctx context.Context, c *target) (a Answer, err error) {
 	before := 0
 	if b.Auth != nil {
@@ -101,12 +100,13 @@ func (b *Batch) exchange(ctx context.Context, c *target) (a Answer, err error) {
 		}
 	}
 	if c.db = b.DB; a.Refused != nil {
-		c.db = "" // it may have refused SELECT
+		c.db = "" // the selected database is unknown, since the server may have refused SELECT
 	}
 	return a, nil
 }
 
-// receive reads one reply. ok is false if it is an error. Answer keeps the first error.
+// receive reads one reply. ok is false for an error reply; the first such reply is stored in
+// a.Refused.
 func (b *Batch) receive(ctx context.Context, c *target, a *Answer) (ok bool, err error) {
 	err = b.within(ctx, func(ctx context.Context) error {
 		_, err := c.Receive(ctx)

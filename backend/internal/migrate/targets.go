@@ -2,16 +2,17 @@ package migrate
 
 import (
 	"context"
+	"net"
 	"sync"
 	"time"
 
 	"holdfast/backend/client"
 )
 
-// Idle is how long an unused connection is kept (cluster.c).
+// Idle is how long an unused connection stays cached, as in Redis's cluster.c.
 const Idle = 10 * time.Second
 
-// targetsKept is how many connections are kept at most (cluster.c).
+// targetsKept is the maximum number of cached connections, as in Redis's cluster.c.
 const targetsKept = 64
 
 // Targets keeps unused connections to the servers that keys were migrated to. The zero value is
@@ -27,7 +28,8 @@ type target struct {
 	used time.Time
 }
 
-// get returns a kept connection, or a new one.
+// get takes the connection to addr out of the cache, or dials a new one. kept is true if it came from
+// the cache.
 func (t *Targets) get(ctx context.Context, addr string) (c *target, kept bool, err error) {
 	t.mu.Lock()
 	c = t.idle[addr]
@@ -36,15 +38,17 @@ func (t *Targets) get(ctx context.Context, addr string) (c *target, kept bool, e
 	if c != nil {
 		return c, true, nil
 	}
-	conn, err := client.Dial(ctx, addr, client.Options{})
+	// Avoid client.Dial, which may use an outdated IP address for a host name: keys must never go to
+	// the wrong server.
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, false, err
 	}
-	return &target{Conn: conn}, false, nil
+	return &target{Conn: client.New(conn, client.Options{})}, false, nil
 }
 
-// put keeps a connection. It closes the one that is already kept for the address, or another one if
-// there are too many.
+// put caches a connection for reuse. It closes the connection already cached for addr, or an arbitrary
+// one if the cache is full.
 func (t *Targets) put(addr string, c *target) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -64,14 +68,14 @@ func (t *Targets) put(addr string, c *target) {
 	t.idle[addr] = c
 }
 
-// Len returns the number of kept connections.
+// Len returns the number of cached connections.
 func (t *Targets) Len() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.idle)
 }
 
-// Sweep closes the connections that were last used before since.
+// Sweep closes the cached connections that have not been used since the given time.
 func (t *Targets) Sweep(since time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package pubsub knows which clients listen to which channels and patterns. It finds the
-// receivers of a message and encodes it; sending is the caller's.
+// Package pubsub tracks which clients subscribe to which channels and patterns. It finds a message's
+// recipients and encodes the message; the caller sends it.
 package pubsub
 
 import (
@@ -10,7 +10,7 @@ import (
 // Kind is one of the three families of subscriptions.
 type Kind int
 
-// The kinds.
+// The kinds of subscription.
 const (
 	Channels Kind = iota // SUBSCRIBE
 	Patterns             // PSUBSCRIBE
@@ -18,14 +18,15 @@ const (
 	kinds
 )
 
-// words are the first words of the messages that clients get about a kind.
+// words holds the message type names for each kind of subscription.
 var words = [kinds]struct{ message, subscribe, unsubscribe string }{
 	Channels: {"message", "subscribe", "unsubscribe"},
 	Patterns: {"pmessage", "psubscribe", "punsubscribe"},
 	Shards:   {"smessage", "ssubscribe", "sunsubscribe"},
 }
 
-// Message returns the first word of a published message.
+// Message returns the type name with which a published message is delivered: "message", "pmessage" or
+// "smessage".
 func (k Kind) Message() string { return words[k].message }
 
 // Confirmation returns the first word of the reply to a command that begins or ends a
@@ -37,14 +38,14 @@ func (k Kind) Confirmation(subscribed bool) string {
 	return words[k].unsubscribe
 }
 
-// Subscriptions are the names that one client listens to. The zero value has none.
+// Subscriptions holds one client's channels and patterns. The zero value is empty.
 type Subscriptions struct{ names [kinds]map[string]struct{} }
 
-// Len returns how many names of a kind the client listens to.
+// Len returns the number of the client's subscriptions of kind k.
 func (s *Subscriptions) Len(k Kind) int { return len(s.names[k]) }
 
-// Count returns the number that Redis confirms a subscription with: channels and patterns
-// count together, shard channels by themselves.
+// Count returns the subscription count for the reply to a subscribe or unsubscribe command of kind k.
+// As in Redis, channels and patterns are counted together, and shard channels separately.
 func (s *Subscriptions) Count(k Kind) int {
 	if k == Shards {
 		return s.Len(Shards)
@@ -52,7 +53,7 @@ func (s *Subscriptions) Count(k Kind) int {
 	return s.Len(Channels) + s.Len(Patterns)
 }
 
-// Empty reports whether the client listens to nothing.
+// Empty reports whether the client has no subscriptions.
 func (s *Subscriptions) Empty() bool { return s.Len(Channels)+s.Len(Patterns)+s.Len(Shards) == 0 }
 
 // Each calls f with every subscription. f may end the one that it is called with.
@@ -64,8 +65,8 @@ func (s *Subscriptions) Each(f func(k Kind, name string)) {
 	}
 }
 
-// Hub knows the listeners of every name. C identifies a client. The engine lock guards all
-// methods.
+// Hub maps each channel and pattern to its subscribers. C identifies a client. The engine lock guards
+// all methods.
 type Hub[C comparable] struct {
 	listeners [kinds]map[string]map[C]struct{}
 }
@@ -79,8 +80,8 @@ func NewHub[C comparable]() *Hub[C] {
 	return h
 }
 
-// Subscribe has client c, whose subscriptions are s, listen to a name. It returns false if the
-// client does already.
+// Subscribe subscribes client c, whose subscriptions are s, to name. It returns false if c was already
+// subscribed.
 func (h *Hub[C]) Subscribe(c C, s *Subscriptions, k Kind, name string) (added bool) {
 	if _, known := s.names[k][name]; known {
 		return false
@@ -110,9 +111,9 @@ func (h *Hub[C]) Unsubscribe(c C, s *Subscriptions, k Kind, name string) (remove
 	return true
 }
 
-// Publish calls send for every client that a message on a channel reaches, as often as it
-// does, and returns how often. k is Patterns and pattern set for a client that listens to a
-// pattern. As in Redis, every message is compared with all patterns.
+// Publish calls send once for each subscription that matches channel, and returns the number of calls.
+// For a pattern subscription, k is Patterns and pattern is set. As in Redis, every message is matched
+// against all patterns.
 func (h *Hub[C]) Publish(channel []byte, shard bool, send func(c C, k Kind, pattern string)) (receivers int) {
 	k := Channels
 	if shard {
@@ -148,8 +149,8 @@ func AppendMessage(b []byte, proto int, k Kind, pattern string, channel, message
 	return resp.AppendBulk(resp.AppendBulk(b, channel), message)
 }
 
-// Names returns the names of a kind that somebody listens to and that match a pattern; nil
-// matches all.
+// Names returns the channels or patterns of kind k that have subscribers and match the glob pattern. A
+// nil pattern matches all.
 func (h *Hub[C]) Names(k Kind, pattern []byte) (names []string) {
 	for name := range h.listeners[k] {
 		if pattern == nil || command.Match(pattern, []byte(name), false) {
@@ -159,8 +160,8 @@ func (h *Hub[C]) Names(k Kind, pattern []byte) (names []string) {
 	return names
 }
 
-// Len returns how many names of a kind somebody listens to.
+// Len returns the number of channels or patterns of kind k that have subscribers.
 func (h *Hub[C]) Len(k Kind) int { return len(h.listeners[k]) }
 
-// Listeners returns how many clients listen to a name.
+// Listeners returns the number of subscribers of a channel or pattern.
 func (h *Hub[C]) Listeners(k Kind, name []byte) int { return len(h.listeners[k][string(name)]) }

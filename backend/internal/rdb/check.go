@@ -9,22 +9,22 @@ import (
 // Entry describes a key for Check.
 type Entry struct {
 	DB       int
-	Key      []byte // valid during the call only
+	Key      []byte // valid only until the visit callback returns
 	Type     store.Type
-	Elements int   // of a string: its bytes
-	Bytes    int64 // bytes in the file, with the key
-	End      int64 // offset after it
+	Elements int   // number of elements or, for a string, its length in bytes
+	Bytes    int64 // size of the key and its value in the file
+	End      int64 // file offset just after the value
 	Expires  bool
 }
 
-// checkedDatabases is how many databases a snapshot may have for Check. Hardly any node is
-// configured to have more.
+// checkedDatabases is the maximum number of databases that Check accepts in a snapshot. Hardly any
+// node is configured to have more.
 const checkedDatabases = 1 << 10
 
-// Check reads a snapshot and calls visit for every key. It keeps no data: only one value at a time
-// is in memory. If in is a *bufio.Reader with room for readAhead bytes, Check reads exactly to the
-// end of the snapshot. at is the offset of the end, or of the first fault. A damaged value, which a
-// node would keep unchanged, counts as a fault.
+// Check reads a snapshot and calls visit for every key. Only one value at a time is in memory. If the
+// reader is a *bufio.Reader with a buffer of at least readAhead bytes, Check consumes nothing past the
+// end of the snapshot. It returns the offset of that end, or of the first error. A value with a
+// corrupt listpack is an error here, although a node would load and preserve it.
 func Check(in io.Reader, visit func(Entry)) (info Info, at int64, err error) {
 	return eachKey(in, true, func(l *loader, v store.Value, began, expire int64) error {
 		e := Entry{DB: l.db.Index(), Key: l.name, Type: v.Type, Elements: v.Len(), Bytes: l.at - began, End: l.at, Expires: expire != store.NoExpire}
@@ -39,12 +39,13 @@ func Check(in io.Reader, visit func(Entry)) (info Info, at int64, err error) {
 // Dumped is a key with its value as DUMP returns it.
 type Dumped struct {
 	DB      int
-	Key     []byte // valid during the call only, and so is Payload
+	Key     []byte // Key and Payload are valid only until the visit callback returns
 	Payload []byte
-	Expire  int64 // unix ms; store.NoExpire: never
+	Expire  int64 // expiry time in Unix milliseconds, or store.NoExpire
 }
 
-// Dumps is Check for a reader that wants the values, damaged ones as they are. An error of visit ends it.
+// Dumps reads a snapshot and calls visit with each key and its value in DUMP format. Unlike Check, it
+// accepts values with a corrupt listpack. It stops if visit returns an error.
 func Dumps(in io.Reader, visit func(Dumped) error) (info Info, at int64, err error) {
 	var payload []byte
 	return eachKey(in, false, func(l *loader, v store.Value, _, expire int64) (err error) {
@@ -55,7 +56,7 @@ func Dumps(in io.Reader, visit func(Dumped) error) (info Info, at int64, err err
 	})
 }
 
-// eachKey reads a snapshot and calls visit with each key, which is gone after that.
+// eachKey reads a snapshot and calls visit with each key, which is discarded afterwards.
 func eachKey(in io.Reader, strict bool, visit func(l *loader, v store.Value, began, expire int64) error) (info Info, at int64, err error) {
 	scratch, err := store.New(checkedDatabases)
 	if err != nil {

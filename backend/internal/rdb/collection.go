@@ -8,9 +8,12 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// collection reads a value that is not a string and makes it in the store's space. The type is None
-// if the value has no elements.
+// collection reads a value that is not a string and builds it in the store's memory. The returned type
+// is store.None if the value has no elements.
 func (l *loader) collection(kind byte) (store.Type, types.Root, error) {
+	if l.fromValkey() && kind >= typeValkeyHashTTL {
+		return l.valkeyCollection(kind)
+	}
 	switch kind {
 	case typeList:
 		return l.list()
@@ -29,13 +32,23 @@ func (l *loader) collection(kind byte) (store.Type, types.Root, error) {
 	case typeZSetPack:
 		return l.packedZSet()
 	case typeHash:
-		return l.hash()
+		return l.hash(l.hashField)
 	case typeHashPack:
 		return l.packedHash()
-	case typeStream, typeStream2, typeStream3:
+	case typeHashTTL, typeHashPackTTL, typeHashTTLRC, typeHashPackTTLRC:
+		return l.expiringHash(kind)
+	case typeStream, typeStream2, typeStream3, typeStream4, typeStream5:
 		return l.stream(kind)
 	}
 	return l.oldCollection(kind)
+}
+
+// valkeyCollection reads a value of a type that Valkey does not share with Redis.
+func (l *loader) valkeyCollection(kind byte) (store.Type, types.Root, error) {
+	if kind == typeValkeyHashTTL {
+		return l.hash(l.valkeyField)
+	}
+	return store.None, types.Root{}, l.unsupportedType(kind)
 }
 
 func (l *loader) list() (store.Type, types.Root, error) {
@@ -73,14 +86,14 @@ func (l *loader) listNode(list *types.List) error {
 	case err != nil:
 		return err
 	case form == nodePlain && len(b) == 0:
-		return l.failf("an empty element in a node of its own")
+		return l.failf("a plain list node is empty")
 	case form == nodePlain:
 		list.Push(types.Tail, b)
 		return nil
 	case form == nodePacked:
 		return l.damage(b, list.LoadNode(b))
 	}
-	return l.failf("unknown form %d of a list's node", form)
+	return l.failf("unknown list node type %d", form)
 }
 
 func (l *loader) set() (store.Type, types.Root, error) {
@@ -185,32 +198,32 @@ func (l *loader) packedZSet() (store.Type, types.Root, error) {
 	return ended(store.ZSet, &z, nil)
 }
 
-func (l *loader) hash() (store.Type, types.Root, error) {
+// hash reads a count, and then calls readField that many times.
+func (l *loader) hash(readField func(*types.Hash) error) (store.Type, types.Root, error) {
 	n, err := l.count()
 	if err != nil {
 		return store.None, types.Root{}, err
 	}
 	h := l.into.Space().NewHash()
 	h.Expect(min(n, step))
-	var field []byte
 	for i := 0; i < n && err == nil; i++ {
-		var b []byte
-		if b, err = l.text(); err != nil {
-			break
-		}
-		field = append(field[:0], b...)
-		if err = l.fieldValue(&h, field); err == nil && h.Len() == i {
+		if err = readField(&h); err == nil && h.Len() == i {
 			err = l.failf("%v", errTwice)
 		}
 	}
 	return ended(store.Hash, &h, err)
 }
 
-// fieldValue reads the value of a field into the hash.
-func (l *loader) fieldValue(h *types.Hash, field []byte) error {
-	value, err := l.textAt(func(size int) []byte { return h.Reserve(field, size) })
+// hashField reads the name and the value of a field into the hash. It leaves the name in l.field.
+func (l *loader) hashField(h *types.Hash) error {
+	name, err := l.text()
+	if err != nil {
+		return err
+	}
+	l.field = append(l.field[:0], name...)
+	value, err := l.textAt(func(size int) []byte { return h.Reserve(l.field, size) })
 	if err == nil && len(value) <= step {
-		h.Set(field, value)
+		h.Set(l.field, value)
 	}
 	return err
 }
@@ -227,14 +240,15 @@ func (l *loader) packedHash() (store.Type, types.Root, error) {
 	return ended(store.Hash, &h, nil)
 }
 
-// built is common to all collections that this package makes.
+// built is the interface shared by all collections that the loader builds.
 type built interface {
 	Len() int
 	Root() types.Root
 	Free()
 }
 
-// ended returns a finished collection. If it is empty or reading has failed, ended frees it.
+// ended completes the loading of collection c and returns its type and the handle by which the store
+// refers to it. If c is empty or err is not nil, it frees c and returns store.None.
 func ended(t store.Type, c built, err error) (store.Type, types.Root, error) {
 	if err != nil || c.Len() == 0 {
 		c.Free()

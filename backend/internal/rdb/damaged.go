@@ -8,19 +8,21 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// A value that consists of listpacks may be damaged inside although everything around it is
-// correct, because it was already damaged in the memory of the server that wrote it. Redis keeps
-// such a value unless it sanitizes, and then crashes or reads nonsense when a command uses it. A
-// node keeps it too, but as the original bytes and under a type of its own. So a value that another
-// server has given away (MIGRATE) is not lost, and one value does not prevent the loading of a
-// whole snapshot. No command reads the value, and snapshots and dumps contain the same bytes again.
+// A valid snapshot or DUMP payload may contain a value with a corrupt listpack, if the value was
+// already corrupt in the memory of the server that wrote it. Unless sanitize-dump-payload is on, Redis
+// loads such a value, and then crashes or returns garbage when a command uses it. A Holdfast node
+// keeps the original bytes under a separate type, store.Damaged. That way a value received through
+// MIGRATE is not lost, and one value does not prevent a whole snapshot from loading. No command reads
+// the value, and snapshots and dumps write the same bytes out again.
 
-// maxDamaged is the largest damaged value that is kept, in bytes; larger ones are refused. While
-// the loader reads a value that may turn out to be damaged, it remembers so many of its bytes.
+// maxDamaged is the size in bytes of the largest corrupt value that the loader preserves as raw bytes;
+// a larger corrupt value is an error. Corruption shows only during decoding, so the loader records up
+// to this many raw bytes of each value that it might have to preserve.
 const maxDamaged = 64 << 20
 
-// mayBeDamaged reports whether a damaged value of this form is kept: the form has listpacks, and a
-// reader of the version that we write knows it.
+// mayBeDamaged reports whether a corrupt value of this RDB type is preserved instead of rejected. That
+// applies to the listpack-based types that exist in the RDB version that Holdfast writes, since the
+// bytes are written out again unchanged.
 func mayBeDamaged(kind byte) bool {
 	switch kind {
 	case typeHashPack, typeZSetPack, typeQuicklist2, typeStream, typeStream2:
@@ -29,10 +31,10 @@ func mayBeDamaged(kind byte) bool {
 	return false
 }
 
-// tape remembers the bytes of a value while it is read.
+// tape records the raw bytes of a value while it is read, in case it turns out to be damaged.
 type tape struct {
-	earlier [][]byte // kind and body, in parts of about step bytes: one buffer would be copied as it grows
-	last    []byte   // the part after those
+	earlier [][]byte // completed chunks of about 1 MiB each; a single buffer would be copied as it grows
+	last    []byte   // the chunk being filled
 	size    int
 	full    bool // the value is longer than maxDamaged or memory is short, so nothing is kept
 	take    func(bytes int64) error
@@ -58,7 +60,7 @@ func (t *tape) discard() { *t = tape{full: true, take: t.take} }
 
 func (t *tape) bytes() []byte { return slices.Concat(append(t.earlier, t.last)...) }
 
-// rewind empties the tape. It releases the memory of a large value.
+// rewind discards the recorded bytes. It keeps the last buffer for reuse, unless that is large.
 func (t *tape) rewind() {
 	if cap(t.last) > step {
 		t.last = nil
@@ -66,7 +68,8 @@ func (t *tape) rewind() {
 	*t = tape{last: t.last[:0], take: t.take}
 }
 
-// item reads a value.
+// item reads a value of the given RDB type. Unless the loader is strict, a value with a corrupt
+// listpack may be returned as raw bytes of type store.Damaged.
 func (l *loader) item(kind byte) (it item, err error) {
 	if kind == typeString {
 		it.kind = store.String
@@ -86,15 +89,16 @@ func (l *loader) item(kind byte) (it item, err error) {
 	if err == nil && l.damaged {
 		it.drop(l.into)
 		if l.cassette.full {
-			return item{}, l.failf("the value is damaged, and too large to be kept")
+			return item{}, l.failf("the value is damaged and too large to preserve")
 		}
 		it = item{kind: store.Damaged, root: l.into.Space().NewDamaged(l.cassette.bytes())}
 	}
 	return it, err
 }
 
-// damage decides about err, which was found in a listpack of a value. It returns nil if the value
-// can be kept unchanged.
+// damage handles the result err of validating a listpack. If the listpack is corrupt but the value's
+// raw bytes can be preserved, it marks the value as damaged and returns nil. Any other error fails the
+// load.
 func (l *loader) damage(listpack []byte, err error) error {
 	switch {
 	case err == nil:

@@ -1,27 +1,28 @@
 // Package rdb reads and writes Redis's snapshot format.
 //
-// # The journey of a snapshot
+// # Writing and loading
 //
-// A Writer appends to a buffer: Header once, then Entry for every key that a store walk
-// hands over, or Frozen for a large one.
-// It writes version 10, which Redis 7.0 and every Valkey load, with compact
-// encodings as the bytes they are in memory. The owner of the Writer takes the bytes away
-// piece by piece, so a snapshot occupies only the bytes that were not taken yet. Seal,
-// which needs no lock, compresses a piece and adds its checksum.
+// A Writer appends to a buffer. The caller calls Header once and then, while iterating over the store,
+// Entry for each key, or Frozen for a key with a large value. The Writer produces RDB version 10,
+// which Redis 7.0 and every Valkey load, with compact encodings copied verbatim from memory. Only while
+// a hash field has an expiry time does it produce version 12, that of Redis 7.4. The caller drains the
+// buffer piece by piece, so only the bytes not yet drained occupy memory. Seal, which needs no lock,
+// compresses a piece and adds it to the checksum.
 //
-// Load reads a stream, from a file or from a master, into an empty store. It checks
-// everything: it believes a length only as far as bytes come, and validates compact
-// encodings before it uses them. So a hostile or torn snapshot is an error and never a
-// crash. Encodings that Redis wrote before 7.0 (ziplists, zipmaps) become present ones on
-// the way.
+// Load reads a stream, from a file or from a master, into an empty store. It checks everything: it
+// trusts a declared length only as far as data arrives, and validates compact encodings before it uses
+// them. So a hostile or torn snapshot is an error and never a crash. Encodings that Redis wrote before
+// 7.0 (ziplists, zipmaps) are converted to current ones. Load knows the formats up to Redis 8.8 and
+// Valkey 9.1, and accepts a later version as long as it finds only types that it knows.
 //
-// DUMP and RESTORE carry one value in the same form, never compressed, with a footer of
-// their own.
+// DUMP and RESTORE payloads hold one value in the snapshot encoding, followed by a version and a
+// checksum. DUMP never compresses the value.
 //
-// # What it does not do
+// # Limitations
 //
-// The Writer does not store when the consumers of a stream were last active: version 10
-// has no place for that time. Load refuses files with modules or with hashes whose fields
-// expire, and the error names the reason. That the members of a compact encoding are
-// distinct and in order is taken on trust (package types says what a wrong order costs).
+// The Writer does not store when the consumers of a stream were last active, because RDB version 10
+// has no field for that time. Load refuses arrays and the values of modules (ErrUnsupported). It skips
+// the other data of modules and the producer IDs of streams, and says so in Info.Warnings. Load does not
+// verify that the members of a compact encoding are distinct and sorted; package types describes the
+// effects of a wrong order.
 package rdb

@@ -9,13 +9,13 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// Errors of RESTORE, in Redis's words.
+// Errors of RESTORE. The texts match Redis.
 var (
 	ErrDumpVersion = errors.New("ERR DUMP payload version or checksum are wrong")
 	ErrDumpData    = errors.New("ERR Bad data format")
 )
 
-// dumpFoot is the length of the end of a payload: two bytes of version and eight of checksum.
+// dumpFoot is the length of a payload's footer: two bytes of version and eight of checksum.
 const dumpFoot = 10
 
 // AppendDump appends the reply of DUMP for a value: its type and its encoding as in a snapshot, the
@@ -27,60 +27,69 @@ func AppendDump(out []byte, v store.Value) ([]byte, error) {
 	}
 	w := Writer{buf: append(out, kind)}
 	w.value(&v)
-	return seal(w.buf, len(out)), nil
+	return seal(w.buf, len(out), dumpVersion(kind)), nil
 }
 
-// Seal appends version and checksum to the body of a payload, for tests that make their own
-// payloads.
-func Seal(body []byte) []byte { return seal(body, 0) }
+// Seal appends version and checksum to the body of a payload.
+func Seal(body []byte) []byte { return seal(body, 0, writeVersion) }
 
-func seal(b []byte, from int) []byte {
-	b = binary.LittleEndian.AppendUint16(b, writeVersion)
+func seal(b []byte, from int, version uint16) []byte {
+	b = binary.LittleEndian.AppendUint16(b, version)
 	return binary.LittleEndian.AppendUint64(b, crc64(0, b[from:]))
 }
 
-// unseal checks the version of a payload, and with sum also the checksum. It returns the payload
-// without them.
+// unseal checks the footer of a DUMP payload: the version and, if sum is true, the checksum. It
+// returns the payload without the footer.
 func unseal(payload []byte, sum bool) ([]byte, error) {
 	body := len(payload) - dumpFoot
 	if body < 0 {
 		return nil, ErrDumpVersion
 	}
-	version := binary.LittleEndian.Uint16(payload[body:])
-	if version > readVersion || sum && binary.LittleEndian.Uint64(payload[body+2:]) != crc64(0, payload[:body+2]) {
+	if !knownVersion(payloadVersion(payload)) || sum && binary.LittleEndian.Uint64(payload[body+2:]) != crc64(0, payload[:body+2]) {
 		return nil, ErrDumpVersion
 	}
 	return payload[:body], nil
 }
 
-// Undumping says how to check a payload.
+func payloadVersion(payload []byte) int {
+	return int(binary.LittleEndian.Uint16(payload[len(payload)-dumpFoot:]))
+}
+
+// Undumping holds the validation options of Undump.
 type Undumping struct {
-	Unsummed bool // accept a wrong checksum, for tests
-	Deep     bool // check that members are distinct in every encoding, and accept nothing damaged
+	Unsummed bool   // accept a wrong checksum, for tests
+	Deep     bool   // also reject values with duplicate members or a corrupt listpack
+	Key      []byte // name of the key, for warnings
 	Watch    Watch
 }
 
-// Undump reads a DUMP payload into s. The value belongs to no key until Put. The error is
-// ErrDumpVersion, or it wraps ErrDumpData and says what is wrong. As in Redis, an empty collection,
-// which only old servers dump, is ErrDumpData too. The payload must not change before Put.
+// Undump decodes a DUMP payload into the memory of store s. The value belongs to no key until the
+// caller calls Put on the result, and the payload must not change before then. For an invalid payload
+// the error is ErrDumpVersion, or wraps ErrDumpData and says what is wrong. As in Redis, an empty
+// collection, which only old servers dump, is ErrDumpData too. For a type that Holdfast lacks, the
+// error wraps ErrUnsupported.
 func Undump(s *store.Store, payload []byte, how Undumping) (Undumped, error) {
 	body, err := unseal(payload, !how.Unsummed)
 	if err != nil || len(body) == 0 {
 		return Undumped{}, ErrDumpVersion
 	}
-	const ahead = 512 // the payload is in memory
-	l := loader{reader: newReader(bytes.NewReader(body[1:]), ahead), into: s, strict: how.Deep}
+	const ahead = 512 // a small buffer suffices, since the payload is in memory
+	l := loader{reader: newReader(bytes.NewReader(body[1:]), ahead), into: s, strict: how.Deep, name: how.Key}
 	l.watch, l.end = how.Watch, int64(len(body)-1)
-	it, err := l.item(body[0])
+	l.info.Version = payloadVersion(payload)
+	it, err := l.dumped(body[0])
 	if l.denied != nil {
 		it.drop(s)
 		return Undumped{}, l.denied
 	}
+	if errors.Is(err, ErrUnsupported) {
+		return Undumped{}, err
+	}
 	if err == nil && it.kind == store.None {
-		err = l.failf("an empty collection")
+		err = l.failf("the collection is empty")
 	}
 	if err == nil && l.at != int64(len(body)-1) {
-		err = l.failf("%d bytes behind the value", int64(len(body)-1)-l.at)
+		err = l.failf("%d unexpected bytes after the value", int64(len(body)-1)-l.at)
 	}
 	if err == nil && how.Deep && !it.distinct(s) {
 		err = l.failf("%v", errTwice)
@@ -89,19 +98,48 @@ func Undump(s *store.Store, payload []byte, how Undumping) (Undumped, error) {
 		it.drop(s)
 		return Undumped{}, fmt.Errorf("%w: %w", ErrDumpData, unsound(body[0], err))
 	}
-	return Undumped{it}, nil
+	return Undumped{it, l.info.Warnings}, nil
 }
 
-// Undumped is a value that belongs to no key yet. The caller calls either Put or Drop.
-type Undumped struct{ item item }
+// dumped reads the value of a payload, given its first byte. The metadata of modules may precede the type.
+func (l *loader) dumped(first byte) (item, error) {
+	if first != opKeyMeta || l.fromValkey() {
+		return l.item(first)
+	}
+	if err := l.skipKeyMeta(); err != nil {
+		return item{}, err
+	}
+	kind, err := l.byte()
+	if err != nil {
+		return item{}, err
+	}
+	return l.item(kind)
+}
 
-// Put stores the value at key and replaces any former value. expire is in Unix ms, or
-// store.NoExpire. The error is store.ErrNoSpace.
+// Undumped is a value decoded from a DUMP payload and not yet stored under a key. The caller must call
+// either Put or Drop.
+type Undumped struct {
+	item     item
+	Warnings []string // see Info.Warnings
+}
+
+// HasExpiringFields reports whether the value is a hash in which a field has an expiry time.
+func (u Undumped) HasExpiringFields(s *store.Store) bool {
+	if u.item.kind != store.Hash {
+		return false
+	}
+	h := s.Space().OpenHash(u.item.root)
+	return h.NextExpiry() != 0
+}
+
+// Put stores the value at key and replaces any former value. expire is in Unix ms, or store.NoExpire.
+// The only possible error is store.ErrNoSpace.
 func (u Undumped) Put(db *store.DB, key []byte, expire int64) error {
 	return u.item.put(db, key, expire)
 }
 
-// Damaged reports whether the value is damaged: it is kept unchanged and cannot be used.
+// Damaged reports whether the value has a corrupt listpack. Its raw bytes are then preserved, but
+// commands cannot read it.
 func (u Undumped) Damaged() bool { return u.item.kind == store.Damaged }
 
 // Drop frees the value.

@@ -5,31 +5,31 @@ import (
 	"errors"
 )
 
-// AppendFunctions appends the reply of FUNCTION DUMP: the code of libraries as in a snapshot, and
-// the end of a DUMP payload.
+// AppendFunctions appends the reply of FUNCTION DUMP: the source code of each library, encoded as in a
+// snapshot, followed by the RDB version and a checksum.
 func AppendFunctions(out []byte, codes []string) []byte {
 	w := Writer{buf: out}
 	for _, code := range codes {
 		w.function(code)
 	}
-	return seal(w.buf, len(out))
+	return seal(w.buf, len(out), writeVersion)
 }
 
-// Errors of FUNCTION RESTORE, in Redis's words.
+// Errors of FUNCTION RESTORE. The texts match Redis.
 var (
 	errOldFunction     = errors.New("ERR Pre-GA function format not supported")
 	errNoFunction      = errors.New("ERR given type is not a function")
 	errFunctionPayload = errors.New("ERR Failed loading library code")
 )
 
-// Functions returns the code of the libraries in a payload of FUNCTION DUMP.
-// The error is ErrDumpVersion, or says in Redis's words what is wrong.
+// Functions returns the code of the libraries in a payload of FUNCTION DUMP. The error is
+// ErrDumpVersion or another error with Redis's text.
 func Functions(payload []byte) ([][]byte, error) {
 	body, err := unseal(payload, true)
 	if err != nil {
 		return nil, err
 	}
-	const ahead = 512 // the payload is in memory
+	const ahead = 512 // a small buffer suffices, since the payload is in memory
 	var codes [][]byte
 	for r := newReader(bytes.NewReader(body), ahead); r.at < int64(len(body)); {
 		op, err := r.byte()

@@ -6,8 +6,8 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// ReadHeader reads what a snapshot says about itself, and whether anything follows that. It reads no
-// keys and verifies no checksum. Info.ScanOrder is set if the snapshot has one.
+// ReadHeader reads a snapshot's metadata and reports whether the snapshot is empty. It reads no keys
+// and verifies no checksum. Info.ScanOrder is set if the snapshot has one.
 func ReadHeader(in io.Reader) (info Info, empty bool, err error) {
 	scratch, err := store.New(1)
 	if err != nil {

@@ -9,15 +9,14 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
 )
 
 const (
-	readAhead    = 256 << 10 // bytes asked of a file or connection at once
-	believedKeys = 1 << 24   // room is made in advance for so many keys at most: 64 MiB
+	readAhead    = 256 << 10 // read buffer size in bytes
+	believedKeys = 1 << 24   // preallocate for at most this many keys (64 MiB)
 
-	// maxOffsetBits is the size of the largest offset of a history. Offsets of Redis are signed, so
-	// a history that began even higher would soon reach offsets that nobody can ask for.
+	// maxOffsetBits limits the replication offset in a snapshot. Redis's offsets are signed, so a
+	// stream that started higher could overflow them.
 	maxOffsetBits = 62
 )
 
@@ -28,14 +27,14 @@ func Load(in io.Reader, into *store.Store) (Info, error) {
 	return LoadUnder(in, into, Watch{})
 }
 
-// Watch has functions that the loader calls while it reads a snapshot. An error of one of them ends
+// Watch holds functions that the loader calls while it reads a snapshot. An error of one of them ends
 // the load. They may be nil.
 type Watch struct {
 	Each func() error            // called after every key
-	Take func(bytes int64) error // called every few MiB, before the loader takes that memory
+	Take func(bytes int64) error // called every few MiB with the bytes that the loader is about to allocate
 }
 
-// LoadUnder is Load with a Watch.
+// LoadUnder is like Load, but calls the hooks in watch while it reads.
 func LoadUnder(in io.Reader, into *store.Store, watch Watch) (Info, error) {
 	l := newLoader(in, into)
 	l.watch = watch
@@ -43,7 +42,7 @@ func LoadUnder(in io.Reader, into *store.Store, watch Watch) (Info, error) {
 	return l.info, err
 }
 
-// LoadWhole is LoadUnder for a source that ends with the snapshot: bytes after its end are an
+// LoadWhole is like LoadUnder for a source that ends with the snapshot: bytes after its end are an
 // error.
 func LoadWhole(in io.Reader, into *store.Store, watch Watch) (Info, error) {
 	l := newLoader(in, into)
@@ -59,7 +58,7 @@ func (l *loader) atEnd() error {
 	_, err := l.in.ReadByte()
 	switch err {
 	case nil:
-		return l.failf("the source goes on behind the end of the snapshot")
+		return l.failf("unexpected data after the end of the snapshot")
 	case io.EOF:
 		return nil
 	}
@@ -94,13 +93,14 @@ type loader struct {
 	info   Info
 	into   *store.Store
 	db     *store.DB
-	expire int64                     // of the next key
-	name   []byte                    // of the present one
-	stored func(began, expire int64) // called when a key was stored; its bytes begin at offset began
+	expire int64                     // expiry of the next key
+	name   []byte                    // name of the current key
+	field  []byte                    // name of the hash field that was read last
+	stored func(began, expire int64) // called after a key is stored, with its start offset in the file and its expiry
 
-	verifying bool // keys are not stored
-	strict    bool // damaged values are errors
-	damaged   bool // the present value is damaged
+	verifying bool // only validate the keys, without storing them
+	strict    bool // reject values with a corrupt listpack instead of preserving their raw bytes
+	damaged   bool // the current value is damaged
 	cassette  tape
 }
 
@@ -109,22 +109,23 @@ func (l *loader) header() error {
 	if err != nil {
 		return err
 	}
-	digits, found := strings.CutPrefix(string(magic), "REDIS")
-	if !found { // Valkey from version 9 on
-		digits, found = strings.CutPrefix(string(magic), "VALKEY")
+	digits, found := strings.CutPrefix(string(magic), redisMagic)
+	if !found {
+		digits, found = strings.CutPrefix(string(magic), valkeyMagic)
 	}
 	v, err := strconv.Atoi(digits)
 	if !found || err != nil {
 		return l.failf("not a snapshot: it begins with %q", magic)
 	}
 	if v < 1 {
-		return l.failf("there is no version %d", v)
+		return l.failf("invalid RDB version %d", v)
 	}
-	l.info.Version = v // a later one is read as far as it has only what is known here
+	l.info.Version = v // a newer version loads if it uses only known types
 	return nil
 }
 
-// checksum compares the checksum at the end of the snapshot. 0 means that the writer has made none.
+// checksum verifies the checksum stored at the end of the snapshot. A stored value of 0 is accepted:
+// it means that the snapshot was written without a checksum.
 func (l *loader) checksum() error {
 	if l.info.Version < 5 {
 		return nil
@@ -132,12 +133,12 @@ func (l *loader) checksum() error {
 	want := l.sum
 	got, err := l.uint64()
 	if err == nil && got != 0 && got != want {
-		err = l.failf("RDB CRC error: wrong checksum, %016x stands there, the bytes give %016x", got, want)
+		err = l.failf("RDB CRC error: wrong checksum: stored %016x, computed %016x", got, want)
 	}
 	return err
 }
 
-// part reads the part of the snapshot that op begins.
+// part reads the record that starts with opcode op.
 func (l *loader) part(op byte) error {
 	switch op {
 	case opAux:
@@ -168,11 +169,25 @@ func (l *loader) part(op byte) error {
 		l.info.Functions = append(l.info.Functions, string(code))
 		return err
 	case opFunction:
-		return l.unsupported("a function in the format of a release candidate of Redis 7.0")
+		return l.unsupported("a function in the format of a release candidate of Redis 7.0", "Delete the functions at the source, and try again")
 	case opModuleAux:
-		return l.unsupported("data of a module")
+		return l.skipModuleAux()
 	}
-	if l.verifying {
+	return l.keyOrNewer(op)
+}
+
+// keyOrNewer reads a key, or a record whose meaning depends on the version of the snapshot.
+func (l *loader) keyOrNewer(op byte) error {
+	const leastOpcode = 200 // type codes count up from 0, and opcodes down from 255
+	switch {
+	case op == opSlotImport && l.fromValkey():
+		return l.skipSlotImport()
+	case op == opKeyMeta:
+		return l.skipKeyMeta()
+	case op >= leastOpcode && !knownVersion(l.info.Version):
+		return l.unsupported(fmt.Sprintf("an unknown record (opcode %d) of RDB version %d", op, l.info.Version),
+			"Upgrade Holdfast, or copy the keys with ordinary commands")
+	case l.verifying:
 		return l.verifyKey(op)
 	}
 	return l.key(op)
@@ -213,6 +228,7 @@ func (l *loader) aux() error {
 	case "repl-stream-db":
 		l.info.StreamDB, err = strconv.Atoi(string(value))
 	case "holdfast-data-epoch":
+		l.info.OwnPosition = true
 		l.info.DataEpoch, err = strconv.ParseUint(string(value), 10, 64)
 	case "holdfast-told":
 		l.info.CommitInfo = string(value)
@@ -229,7 +245,7 @@ func (l *loader) aux() error {
 	return nil
 }
 
-// scanOrder gives the store the order of the one that was written, so that cursors stay valid.
+// scanOrder restores the scan order of the saved store, so that SCAN cursors stay valid.
 func (l *loader) scanOrder(secret string) error {
 	o, err := store.ParseScanOrder(secret)
 	if err == nil && l.into != nil {
@@ -244,25 +260,25 @@ func (l *loader) selectDB() error {
 		return err
 	}
 	if n >= uint64(l.into.Databases()) {
-		return l.failf("database %d does not exist here: set databases above it", n)
+		return fmt.Errorf(faultAt+": database %d does not exist here: %w", l.at, n, ErrFewDatabases)
 	}
 	l.db = l.into.DB(int(n))
 	return nil
 }
 
-// resizeDB makes room for the announced number of keys. It limits that room, since the number may
-// be forged.
+// resizeDB preallocates the database for the number of keys that the snapshot announces. The
+// preallocation is capped, because that number may be forged.
 func (l *loader) resizeDB() error {
 	keys, _, err := l.length()
 	if err == nil {
 		l.db.Expect(int(min(keys, believedKeys)))
-		_, _, err = l.length() // keys with an expiry
+		_, _, err = l.length() // skip the number of keys that have an expiry
 	}
 	return err
 }
 
-// key reads one key with its value. If a key comes twice, the snapshot is broken: nobody knows
-// which value is right.
+// key reads one key with its value. If a key comes twice, the snapshot is broken: there is no way to
+// tell which value is right.
 func (l *loader) key(kind byte) error {
 	began := l.at
 	b, err := l.text()
@@ -271,7 +287,7 @@ func (l *loader) key(kind byte) error {
 	}
 	l.name = append(l.name[:0], b...)
 	if l.db.Has(l.name) {
-		return l.failf("key %.64q comes twice", l.name)
+		return l.failf("duplicate key %.64q", l.name)
 	}
 	expire := l.expire
 	l.expire = store.NoExpire
@@ -281,10 +297,10 @@ func (l *loader) key(kind byte) error {
 		return l.denied
 	}
 	if err != nil {
-		if !errors.Is(err, io.ErrUnexpectedEOF) { // a short read is the fault of the source
+		if !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, ErrUnsupported) { // a truncated file or an unsupported type does not mean that the value is corrupt
 			err = unsound(kind, err)
 		}
-		return fmt.Errorf("key %.64q: %w", l.name, err)
+		return l.keyError(err)
 	}
 	switch it.kind {
 	case store.Damaged:
@@ -306,7 +322,8 @@ func (l *loader) behindKey() error {
 	return l.watch.Each()
 }
 
-// keyValue reads the value of the current key. It reads a long string directly into the key.
+// keyValue reads the value of the current key. A long string is read directly into the store's memory,
+// to avoid a copy.
 func (l *loader) keyValue(kind byte, expire int64) (it item, err error) {
 	if kind != typeString {
 		return l.item(kind)
@@ -317,33 +334,4 @@ func (l *loader) keyValue(kind byte, expire int64) (it item, err error) {
 		return l.db.Reserve(l.name, size, expire)
 	})
 	return it, err
-}
-
-// item is a value that was read and belongs to no key yet. It is the bytes of a string, which are
-// valid until the next read, or a collection. The type None stands for an empty collection, which
-// is dropped, as in Redis.
-type item struct {
-	kind  store.Type
-	bytes []byte
-	root  types.Root
-
-	placed bool // the string is in its key already
-}
-
-// put stores the item; err is store.ErrNoSpace.
-func (it item) put(db *store.DB, key []byte, expire int64) error {
-	switch {
-	case it.kind == store.None, it.placed:
-		return nil
-	case it.kind == store.String:
-		return db.Set(key, it.bytes, expire)
-	}
-	return db.Put(key, it.kind, it.root, expire)
-}
-
-// drop frees an item that is not stored.
-func (it item) drop(s *store.Store) {
-	if it.kind != store.None && it.kind != store.String {
-		s.Space().Free(it.root)
-	}
 }

@@ -6,15 +6,16 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// place returns the memory in the store that a long string of this size is read into, nil if there is
-// no space. The string is then in memory only once.
+// place is a function that allocates size bytes in the store, or returns nil if there is no space. The
+// loader reads a long string directly into that memory, so the string is never held twice.
 type place func(size int) []byte
 
-// mayHave reports whether the source can have n more bytes. A forged length in a client's payload must
-// reserve nothing.
+// mayHave reports whether n more bytes can follow in the input, as far as its size is known. The check
+// keeps a forged length in a RESTORE payload from allocating memory.
 func (r *reader) mayHave(n uint64) bool { return r.end == 0 || r.at+int64(n) <= r.end }
 
-// reserve asks the Watch for memory, and then the place.
+// reserve checks that size bytes of memory are available, and then allocates them with the given
+// function.
 func (r *reader) reserve(at place, size int) ([]byte, error) {
 	if err := r.ask(int64(size)); err != nil {
 		return nil, err
@@ -26,7 +27,7 @@ func (r *reader) reserve(at place, size int) ([]byte, error) {
 	return b, r.denied
 }
 
-// long reads a string of this size into its place.
+// long reads a string of size bytes directly into memory that the given function allocates.
 func (r *reader) long(at place, size int) ([]byte, error) {
 	b, err := r.reserve(at, size)
 	if err != nil {
@@ -40,7 +41,8 @@ func (r *reader) long(at place, size int) ([]byte, error) {
 	return b, nil
 }
 
-// longCompressed decompresses so many packed bytes into their place as they arrive.
+// longCompressed reads an LZF-compressed string and decompresses it incrementally into memory
+// allocated by at(size). packed is the compressed length and size the uncompressed length.
 func (r *reader) longCompressed(at place, packed, size int) ([]byte, error) {
 	b, err := r.reserve(at, size)
 	if err != nil {

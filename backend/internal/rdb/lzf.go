@@ -1,38 +1,44 @@
 package rdb
 
-import "slices"
+import (
+	"slices"
 
-// LZF is the compression that redis-server uses for long strings. A token is
-// either a run of literal bytes (below 32: one less than their number) or a copy
-// of what stands before: three bits of length, thirteen of distance, with one
-// more byte of length when the three are all set.
-const (
-	lzfLiterals = 32      // most bytes in one run
-	lzfLeast    = 3       // fewest bytes in one copy
-	lzfMost     = 264     // most bytes in one copy
-	lzfBack     = 1 << 13 // a copy may begin so many bytes earlier at most
+	"holdfast/backend/netio/bufpool"
 )
 
-// packHash is the number of bits of the hash of three bytes.
+// LZF is the compression that redis-server uses for long strings. Its output is a sequence of tokens.
+// A token whose first byte b is below 32 holds b+1 literal bytes. Any other token repeats earlier
+// output, and has 3 bits of length and 13 bits of distance. If all 3 length bits are set, an extra
+// byte adds to the length.
+const (
+	lzfLiterals = 32      // maximum length of a run of literal bytes
+	lzfLeast    = 3       // minimum length of a back-reference
+	lzfMost     = 264     // maximum length of a back-reference
+	lzfBack     = 1 << 13 // maximum distance of a back-reference
+)
+
+// packHash is the width in bits of the hash by which the compressor finds repeated three-byte
+// sequences.
 const packHash = 13
 
-// packer compresses strings one after the other.
+// packer compresses strings with LZF. It reuses its hash table and output buffer from one string to
+// the next.
 type packer struct {
-	// seen has, for each hash of three bytes, where such bytes stood last. The positions count from
-	// 1 on through all strings, so that seen need not be cleared between two strings.
+	// seen maps each hash of three bytes to the position of their last occurrence. Positions start at 1
+	// and continue across strings, so that seen need not be cleared in between.
 	seen  [1 << packHash]uint32
-	start uint32 // position at which the present string begins
-	out   []byte // the last result
+	start uint32 // position at which the current string begins
+	out   []byte // output of the last call of pack; reused by the next call
 }
 
 // pack compresses one string; the result is valid until the next call.
 func (p *packer) pack(in []byte) []byte {
-	p.begin()
-	out, literal := p.out[:0], 0 // from literal on nothing was written yet
+	p.begin(len(in))
+	out, literal := p.out[:0], 0 // in[literal:] has not been emitted yet
 	for i := 0; i+lzfLeast <= len(in); {
 		n, back := p.match(in, i)
 		if n < lzfLeast {
-			i += 1 + (i-literal)>>6 // the longer nothing repeats, the less it is looked for
+			i += 1 + (i-literal)>>6 // skip ahead faster in incompressible data
 			continue
 		}
 		out = appendLiterals(out, in[literal:i])
@@ -45,25 +51,31 @@ func (p *packer) pack(in []byte) []byte {
 	return p.out
 }
 
-// begin clears seen if the positions would overflow within the next string.
-func (p *packer) begin() {
+// begin prepares to compress a string of size bytes. It clears the hash table p.seen if the positions
+// could overflow, and allocates the output buffer.
+func (p *packer) begin(size int) {
+	const mostAhead = 4 << 20 // preallocation limit, since a long string may compress to a fraction of its size
+
 	if p.start > 1<<31 {
 		clear(p.seen[:])
 		p.start = 0
 	}
 	if cap(p.out) > step {
+		bufpool.Put(p.out)
 		p.out = nil
 	}
+	size = min(size, mostAhead)
+	p.out = bufpool.Grow(p.out[:0], size+size/lzfLiterals+1)
 }
 
-// match returns how many bytes at i also stood earlier, and how far back.
+// match returns the length and distance of an earlier occurrence of the bytes at i.
 func (p *packer) match(in []byte, i int) (n, back int) {
 	three := uint32(in[i])<<16 | uint32(in[i+1])<<8 | uint32(in[i+2])
 	slot := &p.seen[three*0x9e3779b1>>(32-packHash)]
 	last := *slot
 	*slot = p.start + uint32(i) + 1
 	if last <= p.start {
-		return 0, 0 // in an earlier string, or nowhere
+		return 0, 0 // these three bytes have not occurred in the current string
 	}
 	from := int(last-p.start) - 1
 	if back = i - from; back > lzfBack {
@@ -93,15 +105,16 @@ func appendCopy(out []byte, n, back int) []byte {
 	return append(out, byte(7<<5|back>>8), byte(n-7), byte(back))
 }
 
-// unpackLZF decompresses in, into dst if that is large enough. ok is false unless the result has
-// exactly size bytes.
+// unpackLZF decompresses LZF input, reusing dst if that is large enough. ok is false unless the result
+// has exactly size bytes.
 func unpackLZF(dst, in []byte, size int) (out []byte, ok bool) {
 	out, used := appendUnpacked(slices.Grow(dst[:0], size), in, size)
 	return out, used == len(in) && len(out) == size
 }
 
-// appendUnpacked decompresses in up to the first token that is incomplete, is invalid or would make
-// out longer than size. It returns how many bytes of in it has used.
+// appendUnpacked decompresses LZF input and appends the result to out. It stops before the first token
+// that is incomplete, is invalid or would make the output longer than size. It also returns the number
+// of input bytes consumed.
 func appendUnpacked(out, in []byte, size int) (_ []byte, used int) {
 	for i := 0; i < len(in); used = i {
 		token := int(in[i])

@@ -2,27 +2,19 @@ package rdb
 
 import (
 	"errors"
-	"fmt"
 
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/types"
 )
 
 var (
-	errTwice   = errors.New("the same element twice")
-	errOldPack = errors.New("an old compact encoding is corrupt")
-	errScore   = errors.New("a score that is not a number")
+	errTwice   = errors.New("duplicate element")
+	errOldPack = errors.New("corrupt ziplist or zipmap")
+	errScore   = errors.New("a score is not a number")
 )
 
-// unread has the names of the types that cannot be read.
-var unread = map[byte]string{
-	6: "a module's value", 7: "a module's value",
-	22: "a hash with expiring fields", 23: "a hash with expiring fields",
-	24: "a hash with expiring fields", 25: "a hash with expiring fields",
-}
-
-// oldCollection reads the encodings of Redis before 7.0 and converts them to present ones. It
-// refuses types that cannot be read, and names them.
+// oldCollection reads the encodings of Redis before 7.0 and converts them to current ones. It refuses
+// types that cannot be read, and names them.
 func (l *loader) oldCollection(kind byte) (store.Type, types.Root, error) {
 	switch kind {
 	case typeListZip:
@@ -40,25 +32,14 @@ func (l *loader) oldCollection(kind byte) (store.Type, types.Root, error) {
 	case typeZipmap:
 		return l.zipmapHash()
 	}
-	name := unread[kind]
-	if name == "" {
-		name = "a value of an unknown type"
-	}
-	return store.None, types.Root{}, l.unsupported(fmt.Sprintf("%s (type %d)", name, kind))
+	return store.None, types.Root{}, l.unsupportedType(kind)
 }
 
-// ErrUnsupported is the cause when a snapshot has something that this version does not have. The snapshot may be sound.
-var ErrUnsupported = errors.New("which cannot be loaded")
+// ErrFewDatabases is the cause when a snapshot has more databases than the store.
+var ErrFewDatabases = errors.New("increase the databases directive")
 
-func (l *loader) unsupported(what string) error {
-	writer := ""
-	if l.info.RedisVersion != "" {
-		writer = ", from a server of version " + l.info.RedisVersion
-	}
-	return fmt.Errorf(faultAt+": %s%s, %w", l.at, what, writer, ErrUnsupported)
-}
-
-// zipList reads a list of so many ziplists.
+// zipList reads a Redis list that is stored as a sequence of ziplists. The parameter is the number of
+// ziplists.
 func (l *loader) zipList(nodes int) (store.Type, types.Root, error) {
 	list := l.into.Space().NewList()
 	var err error
@@ -145,7 +126,7 @@ func (l *loader) eachZipPair(visit func(a, b []byte) error) error {
 	half := false
 	err := l.eachZip(func(element []byte) error {
 		if half = !half; half {
-			first = append(first[:0], element...) // copied, because the digits of an integer are overwritten
+			first = append(first[:0], element...) // copy it, because eachZip reuses the buffer in which it formats integers
 			return nil
 		}
 		return visit(first, element)

@@ -212,15 +212,12 @@ func TestWhatIsRefused(t *testing.T) {
 		want string
 	}{
 		{"no snapshot", []byte("hello, world"), "not a snapshot"},
-		{"version 0", file(0), "no version 0"},
-		{"module", file(10, entry(7, "k", value)), "a module's value"},
-		{"module's data", file(10, []byte{opModuleAux}), "a module"},
-		{"hash with expiring fields", file(12, entry(24, "k", value)), "expiring fields"},
+		{"version 0", file(0), "invalid RDB version 0"},
 		{"unknown type", file(10, entry(99, "k", value)), "unknown type (type 99)"},
 		{"database too high", file(10, []byte{opSelectDB, 16}), "database 16 does not exist"},
-		{"key twice", file(10, entry(typeString, "k", value), entry(typeString, "k", value)), "comes twice"},
-		{"field twice", file(10, entry(typeHash, "k", []byte{2}, value, value, value, value)), "twice"},
-		{"member twice", file(10, entry(typeSet, "k", []byte{2}, value, value)), "twice"},
+		{"key twice", file(10, entry(typeString, "k", value), entry(typeString, "k", value)), "duplicate key"},
+		{"field twice", file(10, entry(typeHash, "k", []byte{2}, value, value, value, value)), "duplicate element"},
+		{"member twice", file(10, entry(typeSet, "k", []byte{2}, value, value)), "duplicate element"},
 		{"listpack", file(10, entry(typeHashPack, "k", blob([]byte("\x07\x00\x00\x00\x01\x00\xff")))), "corrupt"},
 		{"intset out of order", file(10, entry(typeIntset, "k", blob([]byte("\x02\x00\x00\x00\x02\x00\x00\x00\x02\x00\x01\x00")))), "corrupt"},
 		{"ziplist with a wrong way back", file(10, entry(typeListZip, "k", blob(badPrevious))), "corrupt"},
@@ -228,19 +225,19 @@ func TestWhatIsRefused(t *testing.T) {
 		{"ziplist with a wrong size", file(10, entry(typeListZip, "k", blob(badSize))), "corrupt"},
 		{"ziplist whose element ends behind it", file(10, entry(typeListZip, "k", blob(beyond))), "corrupt"},
 		{"ziplist of half a pair", file(10, entry(typeHashZip, "k", blob(halfPair))), "corrupt"},
-		{"ziplist with a field twice", file(10, entry(typeHashZip, "k", blob(zip("a", 1, "a", 2)))), "twice"},
+		{"ziplist with a field twice", file(10, entry(typeHashZip, "k", blob(zip("a", 1, "a", 2)))), "duplicate element"},
 		{"ziplist with a bad score", file(10, entry(typeZSetZip, "k", blob(zip("a", "x")))), "not a number"},
 		{"zipmap that ends early", file(10, entry(typeZipmap, "k", blob([]byte("\x01\x05ab\xff")))), "corrupt"},
 		{"zipmap with a wrong count", file(10, entry(typeZipmap, "k", blob([]byte("\x02\x01a\x01\x00b\xff")))), "corrupt"},
 		{"score that is none", file(10, entry(typeZSet2, "k", []byte{1}, value, []byte{0, 0, 0, 0, 0, 0, 0xf8, 0x7f})), "not a number"},
-		{"string beyond the limit", file(10, entry(typeString, "k", []byte{len32, 0xff, 0xff, 0xff, 0xff})), "a string of"},
+		{"string beyond the limit", file(10, entry(typeString, "k", []byte{len32, 0xff, 0xff, 0xff, 0xff})), "invalid string length"},
 		{"string that does not come", file(10, entry(typeString, "k", []byte{len32, 0x1f, 0xff, 0xff, 0xff})), "unexpected EOF"},
 		{"string beyond what clients may send by default", file(10, entry(typeString, "k", []byte{len32, 0x7f, 0, 0, 0})), "unexpected EOF"},
 		{"set whose members do not come", fileHead(entry(typeSet, "k", []byte{len32, 0x7f, 0xff, 0xff, 0xff}, value)), "unexpected EOF"},
 		{"hash whose fields do not come", fileHead(entry(typeHash, "k", []byte{len32, 0x7f, 0xff, 0xff, 0xff}, value, value)), "unexpected EOF"},
 		{"wrong checksum", append(file(10)[:10], 1, 2, 3, 4, 5, 6, 7, 8), "wrong checksum"},
 		{"compressed bytes that are none", file(10, entry(typeString, "k", []byte{0xc3, 2, 5, 0xff, 0xff})), "corrupt"},
-		{"compressed bytes that promise too much", file(10, entry(typeString, "k", []byte{0xc3, 2, len32, 0x1f, 0, 0, 0, 1, 1})), "cannot hold"},
+		{"compressed bytes that promise too much", file(10, entry(typeString, "k", []byte{0xc3, 2, len32, 0x1f, 0, 0, 0, 1, 1})), "cannot expand"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -287,7 +284,7 @@ func FuzzLoad(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := store.New(16)
 		if err != nil {
-			t.Skip(err)
+			t.Fatal(err)
 		}
 		defer s.Close()
 		if _, err := Load(bytes.NewReader(b), s); err != nil {
@@ -296,7 +293,7 @@ func FuzzLoad(f *testing.F) {
 		// What was accepted can be walked, written and read again.
 		again, err := store.New(16)
 		if err != nil {
-			t.Skip(err)
+			t.Fatal(err)
 		}
 		defer again.Close()
 		written := snapshotOf(t, s)
@@ -318,7 +315,7 @@ func FuzzRestore(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		s, err := store.New(1)
 		if err != nil {
-			t.Skip(err)
+			t.Fatal(err)
 		}
 		defer s.Close()
 		payload := sealed(body)

@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// Piece is an encoded part of a snapshot, in which strings are not compressed yet: compressing
-// takes longer than encoding, and needs no lock.
+// Piece is an encoded part of a snapshot whose strings are not compressed yet. Compression is slower
+// than encoding and does not access the store, so Writer.Seal does it later, without the engine lock.
 type Piece struct {
 	Bytes []byte
 	texts []span
 }
 
-// span is the place of a string in a piece, after the length of the string.
+// span locates a string's bytes in a piece, excluding the length prefix.
 type span struct{ from, to uint32 }
 
-// packFrom is the length from which on strings are compressed (rdb.c, rdbSaveRawString).
+// packFrom is the minimum length of a string that is compressed (rdb.c, rdbSaveRawString).
 const packFrom = 21
 
 // Empty returns the piece without its content, for reuse.
@@ -24,7 +24,8 @@ func (p Piece) Empty() Piece { return Piece{p.Bytes[:0], p.texts[:0]} }
 // Clone returns a copy of the piece that has no more memory than it needs.
 func (p Piece) Clone() Piece { return Piece{slices.Clone(p.Bytes), slices.Clone(p.texts)} }
 
-// note records that the last size bytes of the buffer are a string.
+// note records the position of the string just appended to the buffer, which is size bytes long, so
+// that Writer.Seal can compress it later.
 func (w *Writer) note(size int) {
 	if to := len(w.buf); w.packer != nil && size >= packFrom && to <= math.MaxUint32 {
 		w.texts = append(w.texts, span{uint32(to - size), uint32(to)})
@@ -33,7 +34,7 @@ func (w *Writer) note(size int) {
 
 // pack compresses the strings of a piece in place and returns the result.
 func (w *Writer) pack(p Piece) []byte {
-	at, done := 0, 0 // end of the result, and of the bytes that it was made from
+	at, done := 0, 0 // write offset and read offset
 	for _, s := range p.texts {
 		text := p.Bytes[s.from:s.to]
 		packed := w.packer.pack(text)
@@ -42,8 +43,7 @@ func (w *Writer) pack(p Piece) []byte {
 		}
 		head := int(s.from) - lengthSize(len(text))
 		at += copy(p.Bytes[at:], p.Bytes[done:head])
-		// It is shorter than what it stands for, so that nothing is overwritten
-		// that was not read.
+		// The compressed form is shorter than the original, so it overwrites no unread bytes.
 		form := append(p.Bytes[:at], encoded|encLZF)
 		form = appendLength(form, uint64(len(packed)))
 		form = appendLength(form, uint64(len(text)))

@@ -252,7 +252,7 @@ func TestNothingStandsBehindAWholeSnapshot(t *testing.T) {
 	if err := load(whole); err != nil {
 		t.Fatal(err)
 	}
-	if err := load(append(bytes.Clone(whole), 0)); err == nil || !strings.Contains(err.Error(), "behind the end of the snapshot") {
+	if err := load(append(bytes.Clone(whole), 0)); err == nil || !strings.Contains(err.Error(), "after the end of the snapshot") {
 		t.Errorf("with a byte behind it: %v", err)
 	}
 }

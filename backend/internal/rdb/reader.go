@@ -14,37 +14,37 @@ import (
 // maxText is the longest string of a snapshot in bytes.
 const maxText = resp.MaxStored
 
-// step is how much memory is taken at a time for a string of which only the length is known. So a
-// forged length costs nothing.
+// step is the number of bytes by which a buffer grows at a time while a string is read. Memory is thus
+// allocated only as data arrives, and a forged length cannot exhaust it.
 const step = 1 << 20
 
-// faultAt begins the errors about the content of a snapshot, in Redis's words (rdb.c,
-// rdbReportError).
+// faultAt is the prefix of snapshot format errors, as in Redis (rdb.c, rdbReportError).
 const faultAt = "Internal error in RDB reading offset %d"
 
 // reader decodes a snapshot. All of its errors name the offset.
 type reader struct {
 	in  *bufio.Reader
 	at  int64
-	end int64 // size of the source; 0: unknown
+	end int64 // size of the input in bytes, or 0 if unknown
 	sum uint64
-	buf []byte // holds the last text
+	buf []byte // holds the string that was read last
 
-	plain []byte // holds the last text that was compressed
+	plain []byte // holds the string that was decompressed last
 
 	watch  Watch
-	untold int64 // bytes taken since the last call of watch
-	denied error // error that watch has returned
+	untold int64 // bytes allocated but not yet reported to watch.Take
+	denied error // the error from a refused memory request, or nil
 
-	tape *tape // remembers what is read; nil: nobody needs that
+	tape *tape // records the raw bytes of a value in case it proves corrupt; nil if not needed
 }
 
-// copiesOfText is how many copies of a string are in memory while it is loaded: one in a buffer,
-// one in the smaller buffer from which that was copied, and one in the store. A short string has
-// overhead instead.
+// copiesOfText is the estimated number of copies of a string in memory while it is loaded: one in the
+// read buffer, one in the smaller buffer that it has outgrown, and one in the store. For a short
+// string the same factor covers the per-element overhead.
 const copiesOfText = 3
 
-// take is called before a string of so many bytes is read. It calls watch every few MiB.
+// take accounts for the memory needed to read a string of the given size. Every few MiB it checks with
+// the Watch.Take hook that the memory is available.
 func (r *reader) take(bytes int64) error {
 	const often = 4 << 20
 	if r.untold += copiesOfText * bytes; r.untold < often {
@@ -54,7 +54,9 @@ func (r *reader) take(bytes int64) error {
 	return r.ask(bytes)
 }
 
-// ask asks the Watch for memory. The tape gives way if there is none: a sound value needs no tape.
+// ask calls the Watch.Take hook to check that the given amount of memory is available. If it is not,
+// ask frees r.tape, provided that it is large, and tries again. r.tape is a raw copy of the value
+// being read, and is needed only if that value turns out to be corrupt.
 func (r *reader) ask(bytes int64) error {
 	if r.watch.Take == nil {
 		return nil
@@ -114,7 +116,8 @@ func (r *reader) full(n int) ([]byte, error) {
 	return r.buf, nil
 }
 
-// passed adds bytes that were read to the checksum and to the tape.
+// passed adds bytes that were just read to the checksum and, if the value's raw bytes are being
+// recorded, to r.tape.
 func (r *reader) passed(b []byte) {
 	r.sum = crc64(r.sum, b)
 	if r.tape != nil {
@@ -130,7 +133,8 @@ func (r *reader) uint64() (uint64, error) {
 	return binary.LittleEndian.Uint64(b), nil
 }
 
-// length reads a length. special is true if a specially encoded text follows instead.
+// length reads an RDB length. If special is true, n is not a length but the encoding (integer or LZF)
+// of the string that follows.
 func (r *reader) length() (n uint64, special bool, err error) {
 	first, err := r.byte()
 	if err != nil {
@@ -163,7 +167,7 @@ func (r *reader) length() (n uint64, special bool, err error) {
 func (r *reader) count() (int, error) {
 	n, special, err := r.length()
 	if err == nil && (special || n > math.MaxInt32) {
-		err = r.failf("impossible number of elements")
+		err = r.failf("invalid number of elements")
 	}
 	return int(n), err
 }
@@ -171,7 +175,9 @@ func (r *reader) count() (int, error) {
 // text reads a string, valid until the next read.
 func (r *reader) text() ([]byte, error) { return r.textAt(nil) }
 
-// textAt is text, but reads a string that is longer than step into its place, unless that is nil.
+// textAt reads an RDB string. If the allocator "at" is not nil, a string of more than 1 MiB (the
+// constant step) is read directly into memory from that allocator. Any other result is valid only
+// until the next read.
 func (r *reader) textAt(at place) ([]byte, error) {
 	n, special, err := r.length()
 	switch {
@@ -182,7 +188,7 @@ func (r *reader) textAt(at place) ([]byte, error) {
 	case special:
 		return r.special(n)
 	case n > maxText:
-		return nil, r.failf("a string of %d bytes", n)
+		return nil, r.failf("invalid string length of %d bytes", n)
 	case n > step && at != nil && r.mayHave(n):
 		return r.long(at, int(n))
 	}
@@ -225,9 +231,9 @@ func (r *reader) compressed(at place) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case special || special2 || packed > maxText || size > maxText:
-		return nil, r.failf("impossible size of a compressed string")
-	case size > 264*packed: // an LZF token of 3 bytes stands for 264 at most
-		return nil, r.failf("a compressed string of %d bytes cannot hold %d", packed, size)
+		return nil, r.failf("invalid size of a compressed string")
+	case size > 264*packed: // a 3-byte LZF token expands to at most 264 bytes
+		return nil, r.failf("a compressed string of %d bytes cannot expand to %d bytes", packed, size)
 	case size > step && at != nil && r.mayHave(packed):
 		return r.longCompressed(at, int(packed), int(size))
 	}

@@ -16,6 +16,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 )
 
 // redisServer is a running redis-server to compare with.
@@ -28,13 +29,7 @@ type redisServer struct {
 // startRedis starts redis-server in dir, where it loads a dump.rdb it finds.
 func startRedis(t *testing.T, dir string, args ...string) *redisServer {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		if strings.Contains(os.Getenv("HOLDFAST_REQUIRE"), "redis") {
-			t.Fatal("HOLDFAST_REQUIRE asks for redis-server, and it is not installed")
-		}
-		t.Skip("redis-server is not installed")
-	}
+	path := testkit.RequireProgram(t, "redis-server")
 	addr := freeport.Addr(t)
 	_, port, _ := net.SplitHostPort(addr)
 	var log strings.Builder
@@ -53,18 +48,18 @@ func startRedis(t *testing.T, dir string, args ...string) *redisServer {
 		}
 	})
 	r := &redisServer{t: t, dir: dir}
-	for deadline := time.Now().Add(time.Minute); ; {
-		if r.conn, err = client.Dial(context.Background(), addr, client.Options{Timeout: 30 * time.Second}); err == nil {
-			if _, err = r.conn.Do(context.Background(), "PING"); err == nil {
-				break
-			}
+	testkit.Within(t, testkit.Timeout, "redis-server answers", func() (err error) {
+		if len(exited) > 0 {
+			t.Fatal("redis-server has exited")
+		}
+		if r.conn, err = client.Dial(context.Background(), addr, client.Options{Timeout: 30 * time.Second}); err != nil {
+			return err
+		}
+		if _, err = r.conn.Do(context.Background(), "PING"); err != nil {
 			r.conn.Close()
 		}
-		if len(exited) > 0 || time.Now().After(deadline) {
-			t.Fatalf("redis-server does not answer: %v", err)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		return err
+	})
 	t.Cleanup(func() { r.conn.Close() })
 	return r
 }

@@ -7,7 +7,8 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// distinct reports whether a value has no member or field twice. Hash tables are distinct anyway.
+// distinct reports whether the value is free of duplicate members or fields. It checks only listpacks,
+// since a hash table cannot hold duplicates.
 func (it item) distinct(s *store.Store) bool {
 	compact := it.root.Large == nil
 	seen := make(map[string]struct{})
@@ -32,12 +33,12 @@ func (it item) distinct(s *store.Store) bool {
 	return all
 }
 
-// unsound adds the form of the value to err, in Redis's words (rdb.c, rdbReportCorruptRDB).
+// unsound wraps err with the name of the value's encoding, as Redis does (rdb.c, rdbReportCorruptRDB).
 func unsound(kind byte, err error) error {
 	return fmt.Errorf("%s integrity check failed: %w", formName(kind), err)
 }
 
-// formName returns the name of a value's form for the log.
+// formName returns the name of an RDB type's encoding, for error messages.
 func formName(kind byte) string {
 	switch kind {
 	case typeZipmap:
@@ -56,9 +57,9 @@ func formName(kind byte) string {
 		return "Set listpack"
 	case typeZSetPack:
 		return "Zset listpack"
-	case typeHashPack:
+	case typeHashPack, typeHashPackTTL, typeHashPackTTLRC:
 		return "Hash listpack"
-	case typeStream, typeStream2, typeStream3:
+	case typeStream, typeStream2, typeStream3, typeStream4, typeStream5:
 		return "Stream listpack"
 	}
 	return "Value"

@@ -6,8 +6,8 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// stream writes the form of version 10. That form lacks the times at which consumers were last
-// active; readers take the times at which consumers were last seen.
+// stream writes a stream in the format of RDB version 10. That format lacks the active-time of
+// consumers, so loaders use the seen-time instead.
 func (w *Writer) stream(s *types.StreamImage) {
 	w.length(uint64(s.Nodes()))
 	s.EachNode(func(master types.StreamID, lp types.Listpack) {
@@ -31,7 +31,8 @@ func (w *Writer) streamID(id types.StreamID) {
 	w.length(id.Seq)
 }
 
-// group writes all pending entries of the group, and then for each consumer only the IDs.
+// group writes a consumer group: its pending entries in full, and then each consumer with only the IDs
+// of the pending entries that it owns.
 func (w *Writer) group(g *types.GroupImage) {
 	w.text(g.Name)
 	w.streamID(g.LastID)

@@ -15,6 +15,9 @@ func (l *loader) stream(kind byte) (store.Type, types.Root, error) {
 	if err == nil {
 		err = l.groups(&s, kind)
 	}
+	if err == nil && kind >= typeStream4 {
+		err = l.skipProducers()
+	}
 	if err != nil {
 		s.Free()
 		return store.None, types.Root{}, err
@@ -36,7 +39,7 @@ func (l *loader) streamNode(s *types.Stream) error {
 		return err
 	}
 	if len(raw) != types.StreamIDSize {
-		return l.failf("the ID of a stream's node has %d bytes", len(raw))
+		return l.failf("a stream node's ID has an invalid length of %d bytes", len(raw))
 	}
 	master := types.RawStreamID(raw)
 	defer l.into.Space().Unstage()
@@ -47,12 +50,15 @@ func (l *loader) streamNode(s *types.Stream) error {
 	return l.damage(listpack, s.LoadNode(master, listpack))
 }
 
-// streamInfo reads the counters of a stream. The oldest form lacks some, which are computed as
-// Redis does.
+// streamInfo reads a stream's length, boundary IDs and count of added entries. The oldest format
+// (typeStream) lacks some of these, which are then derived as in Redis.
 func (l *loader) streamInfo(s *types.Stream, kind byte) error {
 	length, err := l.number()
+	if kind == typeStream && s.Len() > 0 { // early versions of Redis 5 miscounted after trimming
+		length = uint64(s.Len())
+	}
 	if err == nil && length != uint64(s.Len()) && !l.damaged {
-		err = l.failf("a stream of %d entries has %d", length, s.Len())
+		err = l.failf("a stream declares %d entries but contains %d", length, s.Len())
 	}
 	if err != nil {
 		return err
@@ -106,7 +112,7 @@ func (l *loader) group(s *types.Stream, kind byte) error {
 	}
 	g, ok := s.AddGroup(name, last, read)
 	if !ok {
-		return l.failf("group %.64q comes twice", name)
+		return l.failf("duplicate consumer group %.64q", name)
 	}
 	if err := l.pending(g); err != nil {
 		return err
@@ -127,7 +133,7 @@ func (l *loader) pending(g types.Group) error {
 			return err
 		}
 		if count, err = l.number(); err == nil && !g.LoadPending(id, int64(delivered), count) {
-			err = l.failf("entry %v is pending twice", id)
+			err = l.failf("duplicate pending entry %v", id)
 		}
 	}
 	return err
@@ -144,8 +150,12 @@ func (l *loader) consumers(g types.Group, kind byte) error {
 			owned += c.Pending()
 		}
 	}
+	if err == nil && kind >= typeStream5 {
+		n, err = l.released(g)
+		owned += int(n)
+	}
 	if err == nil && owned != g.Pending() {
-		err = l.failf("%d entries are pending for nobody", g.Pending()-owned)
+		err = l.failf("%d pending entries have no consumer", g.Pending()-owned)
 	}
 	return err
 }
@@ -161,7 +171,7 @@ func (l *loader) consumer(g types.Group, kind byte) (c types.Consumer, err error
 	}
 	seen, err := l.uint64()
 	active := seen
-	if err == nil && kind == typeStream3 {
+	if err == nil && kind >= typeStream3 {
 		active, err = l.uint64()
 	}
 	c.SetSeen(int64(seen))
@@ -171,10 +181,18 @@ func (l *loader) consumer(g types.Group, kind byte) (c types.Consumer, err error
 
 func (l *loader) owned(g types.Group, c types.Consumer) error {
 	n, err := l.number()
+	if err != nil {
+		return err
+	}
+	return l.assign(g, c, n)
+}
+
+// assign reads the IDs of n pending entries and gives the entries to consumer c.
+func (l *loader) assign(g types.Group, c types.Consumer, n uint64) (err error) {
 	for ; n > 0 && err == nil; n-- {
 		var id types.StreamID
 		if id, err = l.rawID(); err == nil && !g.LoadOwner(id, c) {
-			err = l.failf("entry %v is pending for a consumer, and not in its group or for another too", id)
+			err = l.failf("a consumer's pending entry %v is missing from its group or belongs to another consumer", id)
 		}
 	}
 	return err
@@ -187,7 +205,7 @@ func (l *loader) streamID() (id types.StreamID, err error) {
 	return id, err
 }
 
-// rawID reads an ID without a length.
+// rawID reads a stream ID stored as fixed-size binary, without a length prefix.
 func (l *loader) rawID() (types.StreamID, error) {
 	b, err := l.full(types.StreamIDSize)
 	if err != nil {
@@ -196,11 +214,11 @@ func (l *loader) rawID() (types.StreamID, error) {
 	return types.RawStreamID(b), nil
 }
 
-// number reads a number in the form of a length.
+// number reads an integer that is stored in RDB length encoding.
 func (l *loader) number() (uint64, error) {
 	n, special, err := l.length()
 	if err == nil && special {
-		err = l.failf("a string stands where a number should")
+		err = l.failf("expected a number, found an encoded string")
 	}
 	return n, err
 }

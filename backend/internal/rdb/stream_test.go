@@ -177,7 +177,7 @@ func TestStreamsOfOtherVersions(t *testing.T) {
 		w.blob(lp)
 		return true
 	})
-	w.length(3)
+	w.length(7) // wrong, as early versions of Redis 5 wrote it: the entries count
 	w.streamID(types.StreamID{Ms: 3})
 	w.length(1)
 	w.text([]byte("g"))

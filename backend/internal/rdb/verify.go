@@ -2,13 +2,13 @@ package rdb
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 
 	"holdfast/backend/internal/store"
 )
 
-// HeadSize is how many bytes of a snapshot UsedMemory needs.
+// HeadSize is the number of bytes from the start of a snapshot that UsedMemory needs to find the
+// used-mem field.
 const HeadSize = 128
 
 // UsedMemory returns how much memory the data took on the server that wrote a snapshot, or 0 if head,
@@ -20,15 +20,15 @@ func UsedMemory(head []byte) int64 {
 			break
 		}
 	}
-	const most = 1 << 56 // callers compute with the result
+	const most = 1 << 56 // keeps the callers' arithmetic from overflowing
 	return min(max(l.info.UsedMemory, 0), most)
 }
 
 // Verify reads a snapshot without keeping its data, and checks its structure, types, databases and
 // checksum. scratch is an empty store that is configured like the one to load into.
 //
-// If watch denies the memory to examine a value, only the checksum covers the rest. Verify does not
-// detect duplicate keys or members, so a load can still fail.
+// If watch.Take refuses the memory needed to examine a value, the rest of the snapshot is verified
+// only by its checksum. Verify does not detect duplicate keys or members, so a load can still fail.
 func Verify(in io.Reader, scratch *store.Store, watch Watch) (Info, error) {
 	l := newLoader(in, scratch)
 	l.watch, l.verifying = watch, true
@@ -50,33 +50,35 @@ func (l *loader) verifyKey(kind byte) error {
 	}
 	l.name = append(l.name[:0], b...)
 	if err := l.verifyValue(kind); err != nil {
-		return fmt.Errorf("key %.64q: %w", l.name, err)
+		return l.keyError(err)
 	}
 	return nil
 }
 
-// verifyValue builds only those values whose structure cannot be checked element by element.
+// verifyValue reads and discards a value of the given RDB type. Simple types are checked element by
+// element; the others are built in memory and then freed.
 func (l *loader) verifyValue(kind byte) error {
-	text := func() error { _, err := l.text(); return err }
+	text := l.skipText
 	switch kind {
 	case typeString:
 		return text()
 	case typeList, typeSet:
-		return l.verifyElements(text)
+		return l.skipElements(text)
 	case typeHash:
-		return l.verifyElements(text, text)
+		return l.skipElements(text, text)
 	case typeZSet2:
-		return l.verifyElements(text, func() error { _, err := l.binaryScore(); return err })
+		return l.skipElements(text, func() error { _, err := l.binaryScore(); return err })
 	case typeQuicklist2:
-		return l.verifyElements(func() error { return l.skipLengths(1) }, text)
+		return l.skipElements(func() error { return l.skipLengths(1) }, text)
 	}
 	it, err := l.item(kind)
 	it.drop(l.into)
 	return err
 }
 
-// verifyElements reads a count and then that many elements, each of which consists of fields.
-func (l *loader) verifyElements(fields ...func() error) error {
+// skipElements reads a count and then that many elements. It reads each element by calling the given
+// functions in order.
+func (l *loader) skipElements(fields ...func() error) error {
 	n, err := l.count()
 	for i := 0; i < n*len(fields) && err == nil; i++ {
 		err = fields[i%len(fields)]()
@@ -84,19 +86,24 @@ func (l *loader) verifyElements(fields ...func() error) error {
 	return err
 }
 
-// skipToChecksum reads the rest of the source, whose last bytes are the checksum.
+// skipToChecksum reads the rest of the source, which ends with opEnd and the checksum. Without that marker,
+// a snapshot that is cut after eight zeros would pass as one that has no checksum.
 func (l *loader) skipToChecksum() error {
-	const checksumSize = 8
+	const endSize = 1 + 8
 	for {
 		ahead, err := l.in.Peek(readAhead)
 		if err != nil && err != io.EOF {
 			return l.cut(err)
 		}
-		if _, err := l.full(max(len(ahead)-checksumSize, 0)); err != nil {
+		if _, err := l.full(max(len(ahead)-endSize, 0)); err != nil {
 			return err
 		}
 		if err == io.EOF {
-			return l.checksum()
+			break
 		}
 	}
+	if op, err := l.byte(); err != nil || op != opEnd {
+		return l.cut(io.ErrUnexpectedEOF)
+	}
+	return l.checksum()
 }

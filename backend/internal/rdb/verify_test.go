@@ -39,6 +39,18 @@ func TestVerify(t *testing.T) {
 	}
 }
 
+func TestVerifyRefusesACutAfterZeros(t *testing.T) {
+	data, zeros := newStore(t), make([]byte, 8)
+	if err := data.DB(0).Set([]byte("large"), append([]byte(incompressible(5<<20)), zeros...), store.NoExpire); err != nil {
+		t.Fatal(err)
+	}
+	whole := snapshotOf(t, data)
+	cut := whole[:bytes.LastIndex(whole, zeros)+len(zeros)]
+	if _, err := Verify(bytes.NewReader(cut), newStore(t), Watch{Take: func(int64) error { return errors.New("no memory") }}); err == nil {
+		t.Errorf("%d of %d bytes were accepted", len(cut), len(whole))
+	}
+}
+
 func TestUsedMemory(t *testing.T) {
 	for head, want := range map[string]int64{
 		"REDIS0010\xfa\x05ctime\x011\xfa\x08used-mem\x041234\xfa\x07repl": 1234,

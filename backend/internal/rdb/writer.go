@@ -10,22 +10,22 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// Writer encodes a snapshot. Its owner takes the encoded pieces (Take).
+// Writer encodes a snapshot into a buffer, which the caller drains with Take.
 type Writer struct {
 	buf   []byte
 	texts []span // strings in buf that may be compressed
 	db    int    // selected database; -1: none yet
 	keys  []KeyCount
-	most  int    // a string that is longer is written in parts
-	full  func() // nil: never
+	most  int    // buffer limit in bytes (see Limit); longer strings are written in parts
+	full  func() // called when the buffer is full (see Limit); may be nil
 
-	// Only Seal uses these.
-	sum    uint64  // checksum of the sealed pieces
-	packer *packer // nil: nothing is compressed
+	// Only Seal, which compresses and checksums the output, uses the fields below.
+	sum    uint64  // checksum of all output that Seal has returned so far
+	packer *packer // compresses strings; nil if compression is off
 }
 
-// NewWriter returns an empty snapshot. With compress, long strings are compressed as in Redis
-// (rdbcompression).
+// NewWriter returns a Writer for a new snapshot. If compress is true, long strings are compressed as
+// in Redis (rdbcompression).
 func NewWriter(compress bool) *Writer {
 	w := &Writer{db: -1}
 	if compress {
@@ -34,9 +34,9 @@ func NewWriter(compress bool) *Writer {
 	return w
 }
 
-// Take returns what was encoded since the last Take. The Writer continues in spare, which may be
-// empty. The caller holds the lock under which Entry is called, because a command may add a
-// pre-image at any time.
+// Take returns what was encoded since the last Take. The Writer reuses the memory of spare, which may
+// be empty, as its next buffer. The caller holds the lock under which Entry is called, because a
+// command may call Entry at any time to save a key's old value before changing it.
 func (w *Writer) Take(spare Piece) Piece {
 	out := Piece{w.buf, w.texts}
 	spare = spare.Empty()
@@ -44,30 +44,34 @@ func (w *Writer) Take(spare Piece) Piece {
 	return out
 }
 
-// Limit makes the Writer call full within a value, whenever many bytes wait, and more than so many never do. full must
-// Take them. Limit is called after Header.
+// Limit bounds the Writer's buffer to about the given number of bytes. When the buffer exceeds that
+// size, or earlier, the Writer calls full(), which must empty the buffer with Take. This can happen in
+// the middle of a value. Call Limit after Header.
 func (w *Writer) Limit(bytes int, full func()) { w.most, w.full = bytes, full }
 
-// relief is the size from which full is called between two elements of a value. A buffer that grows to hold all of a
-// large collection is copied again and again.
+// relief is the buffer size in bytes above which the Writer has its buffer drained between two
+// elements of a value (see Limit). Otherwise the buffer would be copied repeatedly as it grows to hold
+// a large collection.
 const relief = 256 << 10
 
-// relieve calls full if necessary. It is called between the elements of a value.
+// relieve calls w.full to drain the buffer if the buffer exceeds its limit. It is called between the
+// elements of a value.
 func (w *Writer) relieve() {
 	if w.full != nil && len(w.buf) > min(w.most, relief) {
 		w.full()
 	}
 }
 
-// Pending returns how many bytes wait for Take.
+// Pending returns the number of encoded bytes in the buffer that Take has not removed yet.
 func (w *Writer) Pending() int { return len(w.buf) }
 
-// Header writes the beginning of the snapshot. The caller may encode entries before, but must not
-// Take them: a walk has to begin before its position in the stream is known.
+// Header writes the snapshot's header, in front of any entries already in the buffer. Entries may be
+// encoded first because the iteration over the store starts before the replication offset for the
+// header is known. The caller must not call Take before Header.
 func (w *Writer) Header(info Info) {
 	entries, texts := w.buf, w.texts
 	w.texts = nil
-	w.buf = fmt.Appendf(make([]byte, 0, 512+len(entries)), "REDIS%04d", writeVersion)
+	w.buf = fmt.Appendf(make([]byte, 0, 512+len(entries)), "%s%04d", redisMagic, snapshotVersion(info.Keys))
 	w.keys = info.Keys
 	w.aux("redis-ver", info.RedisVersion)
 	w.aux("redis-bits", "64")
@@ -118,10 +122,10 @@ func (w *Writer) function(code string) {
 	w.blob([]byte(code))
 }
 
-// Seal compresses the strings of a piece and adds the piece to the checksum. After the last piece
-// it appends the checksum. The caller calls it for every piece in the order of Take. Seal needs no
-// lock, which matters because it takes longer than encoding. The result uses the piece's memory if
-// it fits there.
+// Seal turns a piece returned by Take into final output: it compresses the strings and updates the
+// checksum. If last is true, it appends the end marker and the checksum. Pieces must be passed in the
+// order of Take. Seal needs no lock, which matters because it takes longer than encoding. The result
+// reuses the piece's memory if it fits.
 func (w *Writer) Seal(piece Piece, last bool) []byte {
 	out := w.pack(piece)
 	if last {
@@ -134,7 +138,7 @@ func (w *Writer) Seal(piece Piece, last bool) []byte {
 	return out
 }
 
-// Entry encodes one key; it is a store.Sink.
+// Entry encodes one key with its value and expiry time. The method can be used as a store.Sink.
 func (w *Writer) Entry(db int, key []byte, v store.Value, expire int64) error {
 	kind, err := kindOf(&v)
 	if err != nil {
@@ -145,7 +149,8 @@ func (w *Writer) Entry(db int, key []byte, v store.Value, expire int64) error {
 	return nil
 }
 
-// key writes everything that precedes a value.
+// key writes the part of a key's record that precedes the value: the database if it has changed, the
+// expiry time if any, the type and the key's name.
 func (w *Writer) key(db int, key []byte, kind byte, expire int64) {
 	if db != w.db {
 		w.selectDB(db)
@@ -172,8 +177,8 @@ func (w *Writer) selectDB(db int) {
 	}
 }
 
-// kindOf returns the type under which a value is written. Version 10 has only one form of lists,
-// and no packed form of sets, so small sets of texts are written as tables.
+// kindOf returns the RDB type code under which a value is written. RDB version 10 has only one list
+// type and no listpack type for sets, so every set other than an intset is written member by member.
 func kindOf(v *store.Value) (kind byte, err error) {
 	switch v.Type {
 	case store.String:
@@ -191,7 +196,10 @@ func kindOf(v *store.Value) (kind byte, err error) {
 		}
 		return typeZSet2, nil
 	case store.Hash:
-		if h := v.Hash(); h.Encoding() == types.EncodingListpack {
+		switch h := v.Hash(); {
+		case h.NextExpiry() != 0:
+			return typeHashTTL, nil
+		case h.Encoding() == types.EncodingListpack:
 			return typeHashPack, nil
 		}
 		return typeHash, nil
@@ -219,7 +227,7 @@ func (w *Writer) value(v *store.Value) {
 	case store.Stream:
 		s := v.Stream()
 		w.stream(s.Image())
-	case store.Damaged: // unchanged
+	case store.Damaged: // written back verbatim
 		w.buf = append(w.buf, v.Damaged()[1:]...)
 	}
 }
@@ -251,7 +259,8 @@ func (w *Writer) zset(z types.ZSet) {
 		return
 	}
 	w.length(uint64(z.Len()))
-	// From the greatest on, as Redis does: a skiplist then grows at its head.
+	// Write in descending order, as Redis does, so that a loader always inserts at the head of its
+	// skiplist.
 	z.Each(0, z.Len(), true, func(member []byte, score float64) bool { w.scored(member, score); return true })
 }
 
@@ -261,6 +270,11 @@ func (w *Writer) scored(member []byte, score float64) {
 }
 
 func (w *Writer) hash(h types.Hash) {
+	if earliest := h.NextExpiry(); earliest != 0 {
+		write := w.expiringHash(h.Len(), earliest)
+		h.EachWithExpiry(func(field, value []byte, at int64) bool { write(field, value, at); return true })
+		return
+	}
 	if h.Encoding() == types.EncodingListpack {
 		w.blob(h.Bytes())
 		return
@@ -289,10 +303,10 @@ func appendLength(b []byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, len64), n)
 }
 
-// blob writes bytes; Seal may compress them later.
+// blob writes a length-prefixed string, which Seal may compress later.
 func (w *Writer) blob(b []byte) {
 	w.length(uint64(len(b)))
-	if w.full != nil && len(b) > w.most { // writes it in parts, which cannot be compressed
+	if w.full != nil && len(b) > w.most { // too large to buffer: write the string in parts, uncompressed
 		for len(b) > 0 {
 			n := min(len(b), blobPart)
 			w.buf = append(w.buf, b[:n]...)
@@ -306,12 +320,13 @@ func (w *Writer) blob(b []byte) {
 	w.relieve()
 }
 
-// blobPart is the size of the parts of a string that is too large to be in memory twice.
+// blobPart is the number of bytes written at a time for a string that exceeds the Writer's buffer
+// limit.
 const blobPart = 256 << 10
 
 // text writes a string. If it is the text of a small integer, it writes the integer.
 func (w *Writer) text(b []byte) {
-	const longest = 11 // -2147483648
+	const longest = 11 // length of the longest int32, "-2147483648"
 	if len(b) <= longest {
 		if v, ok := types.ParseInt(b); ok && v >= math.MinInt32 && v <= math.MaxInt32 {
 			w.integer(int32(v))

@@ -5,24 +5,23 @@ import (
 	"strconv"
 )
 
-// The head of a ziplist: its size, the offset of its last element, the number
-// of elements (all little-endian), of which this package believes none before it
-// has seen them.
+// A ziplist header holds the total size, the offset of the last element and the element count, all
+// little-endian. The reader verifies each against the contents.
 const (
 	zipHead         = 10
 	zipEnd          = 0xff
 	zipLongPrevious = 0xfe
-	zipManyElements = 0xffff // as their number: unknown, count them
+	zipManyElements = 0xffff // a count of 0xffff means "unknown": count the entries
 )
 
-// How a ziplist's element that is no text begins.
+// Encoding bytes of integer elements in a ziplist.
 const (
 	zipInt16 = 0xc0
 	zipInt32 = 0xd0
 	zipInt64 = 0xe0
 	zipInt24 = 0xf0
 	zipInt8  = 0xfe
-	zipTiny  = 0xf1 // up to 0xfd: the integers 0 to 12
+	zipTiny  = 0xf1 // the bytes 0xf1 to 0xfd encode the integers 0 to 12
 )
 
 // ziplist reads the compact list that Redis wrote before 7.0 (ziplist.c). It does not trust the
@@ -34,7 +33,7 @@ type ziplist struct {
 	count    int
 }
 
-// openZiplist checks the head and the end of the list.
+// openZiplist checks the header and terminator of the list.
 func openZiplist(b []byte) (z ziplist, ok bool) {
 	if len(b) <= zipHead || uint64(binary.LittleEndian.Uint32(b)) != uint64(len(b)) || b[len(b)-1] != zipEnd {
 		return z, false
@@ -45,15 +44,16 @@ func openZiplist(b []byte) (z ziplist, ok bool) {
 // more reports whether there is another element.
 func (z *ziplist) more() bool { return z.at < len(z.b)-1 }
 
-// complete reports whether the list ends where its head says, and has as many elements.
+// complete reports whether the list's end and element count match its header.
 func (z *ziplist) complete() bool {
 	count := int(binary.LittleEndian.Uint16(z.b[8:]))
 	tail := int64(binary.LittleEndian.Uint32(z.b[4:]))
 	return z.at == len(z.b)-1 && tail == int64(z.at-z.previous) && (count == zipManyElements || count == z.count)
 }
 
-// next returns the next element. It lies in the list, or, if it is an integer, in scratch. ok is
-// false if it is malformed or reaches past the end.
+// next returns the next element. A string element points into the ziplist's bytes; an integer is
+// formatted as decimal text in the scratch buffer. ok is false if the element is malformed or extends
+// past the end of the ziplist.
 func (z *ziplist) next(scratch []byte) (element []byte, ok bool) {
 	body := z.b[z.at : len(z.b)-1]
 	n, ok := z.previousSize(body)
@@ -70,8 +70,8 @@ func (z *ziplist) next(scratch []byte) (element []byte, ok bool) {
 	return element, true
 }
 
-// previousSize reads the size of the previous element, which each element repeats. It returns how
-// many bytes that takes.
+// previousSize checks the field at the start of an element that holds the size of the previous
+// element. It returns the length of that field, 1 or 5 bytes.
 func (z *ziplist) previousSize(body []byte) (n int, ok bool) {
 	switch {
 	case len(body) == 0:

@@ -3,13 +3,13 @@ package rdb
 import "encoding/binary"
 
 const (
-	zipmapLong = 254 // as a length: four bytes of it follow; as the number of fields: count them
+	zipmapLong = 254 // in a length: a 4-byte length follows; in the field count: the count is unknown
 	zipmapEnd  = 255
 )
 
 // zipmap reads the hash encoding that Redis wrote before 2.6 (zipmap.c). One byte has the number of
-// fields. Then follow fields and values in turn, each with its length in front. Between the length
-// of a value and the value stands one byte with the number of unused bytes after the value.
+// fields. Then follow fields and values in turn, each with its length in front. Between the length of a
+// value and the value is one byte with the number of unused bytes after the value.
 type zipmap struct {
 	b     []byte
 	at    int
@@ -30,7 +30,7 @@ func (m *zipmap) complete() bool {
 	return m.b[0] == zipmapLong || int(m.b[0]) == m.count
 }
 
-// next returns the next field and its value, which lie in the map.
+// next returns the next field and its value, which alias the map.
 func (m *zipmap) next() (field, value []byte, ok bool) {
 	if field, ok = m.text(0); !ok {
 		return nil, nil, false
@@ -40,8 +40,8 @@ func (m *zipmap) next() (field, value []byte, ok bool) {
 	return field, value, ok
 }
 
-// text reads a length and returns the text. With freeBytes it also reads how many unused bytes
-// follow the text, and skips them.
+// text reads a length-prefixed string. freeBytes is 0 for a field name and 1 for a value, whose length
+// is followed by a one-byte count of the padding after the string. The padding is skipped.
 func (m *zipmap) text(freeBytes int) ([]byte, bool) {
 	body := m.b[m.at : len(m.b)-1]
 	if len(body) == 0 {

@@ -8,7 +8,7 @@ import (
 	"holdfast/conf"
 )
 
-// Word returns word i of a request as others may see it.
+// Word returns argument i of a request, or a placeholder if it is secret.
 func Word(c *command.Command, args [][]byte, i int) []byte {
 	if isSecret(c, args, i) {
 		return []byte("(redacted)")
@@ -37,8 +37,9 @@ func isSecret(c *command.Command, args [][]byte, i int) bool {
 	return false
 }
 
-// follows reports whether word i is one of the n words after an option. The option stands at index
-// from or later, and not among the names of KEYS.
+// follows reports whether args[i] is one of the n arguments after the keyword option. The search for
+// the keyword starts at args[from] and stops at MIGRATE's KEYS keyword, after which all arguments are
+// key names.
 func follows(args [][]byte, i, n int, option string, from int) bool {
 	for at := from; at < i; at++ {
 		word := string(args[at])

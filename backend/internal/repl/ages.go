@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// Ages knows since when a stream has had its newest offsets, so that a replica's lag can be told in seconds. The owner
-// notes the end of the stream at regular intervals, which are the precision. It is safe for concurrent use.
+// Ages records when a stream reached its recent offsets, so that a replica's lag can be expressed in
+// seconds. The owner samples the end of the stream at a regular interval, which sets the precision. It
+// is safe for concurrent use.
 type Ages struct {
 	mu    sync.Mutex
-	noted []mark // the oldest first; offsets and times grow
+	noted []mark // samples, in increasing order of both offset and time
 }
 
 type mark struct {
@@ -18,10 +19,10 @@ type mark struct {
 	at     time.Time
 }
 
-// marksKept bounds the marks. A lag that is longer than they reach back is reported as that long.
+// marksKept is the number of samples kept. A longer lag is reported as the age of the oldest sample.
 const marksKept = 600
 
-// Note notes that the stream ends at offset now.
+// Note records a sample: the stream had reached the given offset at the given time.
 func (a *Ages) Note(offset uint64, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -29,7 +30,7 @@ func (a *Ages) Note(offset uint64, now time.Time) {
 		switch last := a.noted[n-1].offset; {
 		case offset == last:
 			return
-		case offset < last: // the node has other data now
+		case offset < last: // the node's data was replaced
 			a.noted = a.noted[:0]
 		case n == marksKept:
 			a.noted = a.noted[:copy(a.noted, a.noted[1:])]
@@ -38,7 +39,8 @@ func (a *Ages) Note(offset uint64, now time.Time) {
 	a.noted = append(a.noted, mark{offset, now})
 }
 
-// Age returns how long ago the stream went beyond an offset, 0 if it has not.
+// Age returns how long ago the replication stream grew past the given offset, or 0 if it has not done
+// so yet.
 func (a *Ages) Age(offset uint64, now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()

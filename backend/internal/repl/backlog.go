@@ -6,65 +6,60 @@ import (
 	"time"
 )
 
-// Sizes of the backlog's chunks in bytes. Redis uses a sixteenth of the backlog, but at least 16 KiB
-// (feedReplicationBuffer): since whole chunks are trimmed, the window then stays close to its size.
+// Bounds on the size of the backlog's chunks, in bytes. As in Redis (feedReplicationBuffer), a chunk
+// is a sixteenth of the backlog, but at least 16 KiB. Only whole chunks are trimmed, so small chunks
+// keep the backlog close to its configured size.
 const (
 	minChunk = 16 << 10
 	maxChunk = 1 << 20
-)
-
-// How much of what was trimmed is kept to be used again: as a rule, and after Retain.
-const (
-	spareChunks   = 2
-	maxSpareBytes = 32 << 20
 )
 
 // Limits says how far a reader may fall behind before the backlog drops it (Redis's
 // client-output-buffer-limit of the class replica). 0 means no limit. A limit below the backlog's
 // size counts as that size, because those bytes are kept anyway.
 type Limits struct {
-	Hard    uint64        // bytes
-	Soft    uint64        // bytes, may be exceeded for SoftFor
-	SoftFor time.Duration // 0: the soft limit is off
+	Hard    uint64        // lag in bytes beyond which a reader is dropped at once
+	Soft    uint64        // lag in bytes that a reader may exceed for at most SoftFor
+	SoftFor time.Duration // how long the lag may exceed Soft; 0 disables the soft limit
 }
 
 // Backlog keeps the last part of the replication stream in a list of chunks, addressed by position.
 // One writer appends under the engine lock. Any number of Readers read the published part without a
 // lock.
 //
-// The window always holds the last size bytes. A chunk that a reader has not passed yet stays too,
-// with all later ones. So a slow replica costs memory up to Limits, but replicas share it, and none
-// has a copy of its own. Redis 7 does the same with its shared replication buffer. In a group
-// the backlog also keeps what other members need (retention).
+// The backlog always holds the last repl-backlog-size bytes. A chunk that a reader has not passed yet
+// stays too, with all later ones. So a slow replica costs memory up to Limits, but replicas share that
+// memory, as with the shared replication buffer of Redis 7. In a group, the backlog also keeps what
+// the other nodes would need for a partial resync (see retention).
 type Backlog struct {
-	// Only the writer uses these.
+	// Only the goroutine that appends, under the engine lock, uses the next three fields.
 	tail    *chunk
-	fill    int    // bytes of tail in use, published or not
-	written uint64 // position after them
+	fill    int    // number of bytes written to the last chunk, including those not yet visible to readers
+	written uint64 // stream offset just after the last appended byte
 
-	end     atomic.Uint64 // readers may read up to here
+	end     atomic.Uint64 // stream offset up to which readers may read
 	memory  atomic.Int64  // bytes of all chunks
 	waiting atomic.Int32  // readers asleep in Wait
 
 	mu      sync.Mutex // guards the fields below; the writer takes it once per chunk
 	first   *chunk
 	size    uint64
-	chunk   int      // size of the next new chunk
-	spare   []*chunk // trimmed chunks to use again
+	chunk   int // size of the next new chunk
+	spares  spares
 	limits  Limits
 	readers []*Reader
 
 	retention retention
 }
 
-// chunk holds a part of the stream. Published bytes in it never change. start and buf change only
-// while no reader can reach the chunk.
+// chunk holds a contiguous part of the replication stream. Bytes that are visible to readers never
+// change. The fields start and buf change only while no reader can reach the chunk.
 type chunk struct {
-	start        uint64 // position of buf[0]
+	start        uint64 // replication offset of buf[0]
 	buf          []byte
 	next         atomic.Pointer[chunk]
 	held         atomic.Int32 // readers whose position is in this chunk
-	firstUnitEnd unitEnd      // the first end of a unit in it; only the writer sets it
+	firstUnitEnd unitEnd      // the first point in the chunk at which a command or transaction ends; set only by the writer
 }
 
 // NewBacklog returns an empty backlog of size bytes at position pos.
@@ -75,7 +70,8 @@ func NewBacklog(size, pos uint64) *Backlog {
 	return b
 }
 
-// Reset drops everything, and every reader, and continues at position pos.
+// Reset empties the backlog, disconnects all of its readers, and restarts it at replication offset
+// pos.
 func (b *Backlog) Reset(pos uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -85,13 +81,13 @@ func (b *Backlog) Reset(pos uint64) {
 	b.first = b.newChunk(pos)
 	b.tail, b.fill, b.written = b.first, 0, pos
 	b.end.Store(pos)
-	b.retention.reported = pos
+	b.retention.reported, b.retention.floor = pos, 0
 	b.measure()
 }
 
-// Renamed drops the readers that serve replicas, because the stream has a new name. If such a
-// replica got one more byte, it would count the byte to the old name and need a full resync.
-// Unlimited readers stay.
+// Renamed is called when the replication ID has changed. It disconnects the readers that serve
+// replicas: a replica would attribute any further data to the old ID, and would later need a full
+// resync. Readers marked Unlimited, such as the AOF writer's, stay.
 func (b *Backlog) Renamed() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -105,20 +101,20 @@ func (b *Backlog) Renamed() {
 // Memory returns the bytes that the chunks take. It exceeds Size while readers are behind.
 func (b *Backlog) Memory() int64 { return b.memory.Load() }
 
-// measure updates memory after chunks were added or removed. The caller holds b.mu.
+// measure recomputes b.memory after chunks were added or removed. The caller holds b.mu.
 func (b *Backlog) measure() {
 	bytes := int64(b.tail.start) + int64(len(b.tail.buf)) - int64(b.first.start)
-	b.memory.Store(bytes + int64(len(b.spare)*b.chunk))
+	b.memory.Store(bytes + int64(len(b.spares.chunks)*b.chunk))
 }
 
-// Resize sets the size of the window in bytes. A smaller window releases chunks as the stream goes
-// on.
+// Resize sets the size of the backlog in bytes (repl-backlog-size). After a reduction, excess chunks
+// are released as more data is appended.
 func (b *Backlog) Resize(size uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.size = size
 	b.chunk = int(min(max(size/16, minChunk), maxChunk))
-	b.spare = nil
+	b.spares = spares{}
 	if b.tail != nil {
 		b.measure()
 	}
@@ -131,9 +127,9 @@ func (b *Backlog) SetLimits(l Limits) {
 	b.limits = l
 }
 
-// Shrink drops the readers that are more than most bytes behind and releases chunks that nobody
-// needs. Otherwise both happen only when the stream goes on. The writer calls Shrink when memory is
-// short, and the stream may stand still then.
+// Shrink drops the readers that lag by more than the given number of bytes, and releases chunks that
+// nobody needs. Normally both happen only as data is appended. The writer calls Shrink when memory is
+// short, since the stream may be idle then.
 func (b *Backlog) Shrink(most uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -143,10 +139,12 @@ func (b *Backlog) Shrink(most uint64) {
 		}
 	}
 	b.trim(b.written)
+	b.spares = spares{}
 	b.measure()
 }
 
-// Append adds p without publishing it. Only the writer calls it.
+// Append adds p to the backlog. Readers do not see it until Publish. Only the backlog's single writer
+// may call it.
 func (b *Backlog) Append(p []byte) {
 	for {
 		n := copy(b.tail.buf[b.fill:], p)
@@ -159,7 +157,7 @@ func (b *Backlog) Append(p []byte) {
 	}
 }
 
-// AppendString is Append for a string.
+// AppendString is like Append for a string.
 func (b *Backlog) AppendString(s string) {
 	for {
 		n := copy(b.tail.buf[b.fill:], s)
@@ -172,22 +170,8 @@ func (b *Backlog) AppendString(s string) {
 	}
 }
 
-// reserve returns the free rest of the tail chunk if that has at least n bytes, otherwise nil. The
-// writer encodes a command there in place, and then calls commit with the number of bytes it has
-// used.
-func (b *Backlog) reserve(n int) []byte {
-	if len(b.tail.buf)-b.fill < n {
-		return nil
-	}
-	return b.tail.buf[b.fill:b.fill:len(b.tail.buf)]
-}
-
-func (b *Backlog) commit(n int) {
-	b.fill += n
-	b.written += uint64(n)
-}
-
-// Written returns the position after everything appended. Only the writer calls it.
+// Written returns the replication offset after the last appended byte, which readers may not see yet.
+// Only the goroutine that appends may call it.
 func (b *Backlog) Written() uint64 { return b.written }
 
 // Publish lets readers see everything appended so far. It costs one atomic store. Sleeping readers
@@ -209,17 +193,18 @@ func (b *Backlog) Wake() {
 	}
 }
 
-// End returns the position up to which the stream is published.
+// End returns the replication offset up to which readers may read, as set by the last Publish.
 func (b *Backlog) End() uint64 { return b.end.Load() }
 
-// Window returns the positions between which a reader can start.
+// Window returns the range of replication offsets that the backlog holds, and so where a new reader
+// can start.
 func (b *Backlog) Window() (first, end uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.first.start, b.end.Load()
 }
 
-// Size returns the configured size of the window in bytes.
+// Size returns the configured size of the backlog in bytes (repl-backlog-size).
 func (b *Backlog) Size() uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -238,39 +223,33 @@ func (b *Backlog) grow() {
 	b.measure()
 }
 
-// trim releases the oldest chunks that no reader is in, as long as the window up to end stays full.
-// A reader gets into the first chunk only through Reader, which takes the same mutex, or from an
-// earlier chunk, and there is none. So held == 0 stays true.
-func (b *Backlog) trim(end uint64) { b.trimKeeping(end, spareChunks) }
-
-// trimKeeping is trim with the number of spare chunks to keep.
-func (b *Backlog) trimKeeping(end uint64, spares int) {
+// trim releases the oldest chunks that no reader is reading, but keeps b.size bytes before the oldest
+// offset that is still needed. The caller holds b.mu. Once the first chunk's reader count (held) is 0,
+// no reader can enter that chunk: a new reader needs b.mu, and existing readers only move forward.
+func (b *Backlog) trim(end uint64) {
 	needed := b.retention.oldest(b.first.start, end)
 	for b.first != b.tail && b.first.held.Load() == 0 {
 		next := b.first.next.Load()
 		if next.start+b.size > needed {
 			return
 		}
-		if len(b.spare) < spares && len(b.first.buf) == b.chunk {
-			b.first.next.Store(nil) // or it would keep all later chunks from the garbage collector
-			b.spare = append(b.spare, b.first)
+		if len(b.first.buf) == b.chunk {
+			b.spares.put(b.first)
 		}
 		b.first = next
 	}
 }
 
 func (b *Backlog) newChunk(start uint64) *chunk {
-	if n := len(b.spare); n > 0 {
-		c := b.spare[n-1]
-		b.spare[n-1], b.spare = nil, b.spare[:n-1]
+	if c := b.spares.take(); c != nil {
 		c.start, c.firstUnitEnd = start, unitEnd{}
 		return c
 	}
 	return &chunk{start: start, buf: make([]byte, b.chunk)}
 }
 
-// enforce drops the readers beyond the limits. It reads the clock only while a reader is beyond the
-// soft limit.
+// enforce disconnects the readers whose lag exceeds the hard limit, or has exceeded the soft limit for
+// too long. It reads the clock only while a reader is beyond the soft limit.
 func (b *Backlog) enforce() {
 	hard, soft := b.limits.Hard, b.limits.Soft
 	if hard > 0 {

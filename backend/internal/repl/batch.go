@@ -1,35 +1,40 @@
 package repl
 
-// Command is one command of a Batch. Args alias the batch.
+// Command is one command of a Batch. Args point into the batch's buffer.
 type Command struct {
 	DB   int
 	Args [][]byte
-	// End is the offset just after the command's unit. All commands of one MULTI…EXEC share it.
+	// End is the stream offset just after the command or, inside MULTI…EXEC, just after the
+	// transaction.
 	End uint64
-	// Mark is the payload of the mark before the unit, nil if there is none.
+	// Mark identifies the proxy request that caused this write, so that a new master can return the
+	// reply after a failover. It is the payload of a metadata record in the stream, or nil if the
+	// write has none.
 	Mark []byte
 }
 
-// Batch is a run of whole units of a replication stream. It is valid until Follower.Apply returns.
+// Batch is a sequence of complete units (commands or transactions) of a replication stream. It is valid
+// until Follower.Apply returns.
 type Batch struct {
 	Raw           []byte         // the bytes as received
 	From          uint64         // offset of the first byte
 	Commands      []Command      // to be executed; without SELECT, MULTI, EXEC and PING
-	Epochs        []EpochMark    // epoch records in the batch
-	CommitRecords []CommitRecord // records about confirmations in the batch
-	Setups        []SetupRecord  // records about the setup in the batch
+	Epochs        []EpochMark    // the epochs (terms of a master) that begin in the batch
+	CommitRecords []CommitRecord // metadata that says which replicas must acknowledge writes, or up to which offset they have done so
+	Setups        []SetupRecord  // changes to the group's scripts, users or settings
 	GetAck        bool           // the master asks for an acknowledgement
+	acked         uint64         // replication offset that all nodes of the group have acknowledged, as announced in this batch; 0 if not announced
 	db            int            // database that is selected after the batch
 }
 
-// SetupRecord is a record about the setup of the group.
+// SetupRecord is a stream record that changes the group's scripts, users or settings.
 type SetupRecord struct {
-	Before  int    // how many of the batch's commands precede it
-	End     uint64 // offset just after it
-	Content []byte // see AppendSetupPayload
+	Before  int    // number of commands in the batch that precede the record
+	End     uint64 // stream offset just after the record
+	Content []byte // the group's ID, a colon and the encoded changes
 }
 
-// EndsUnit reports whether command i is the last of its unit.
+// EndsUnit reports whether command i stands alone or is the last command of its transaction.
 func (b *Batch) EndsUnit(i int) bool {
 	return i == len(b.Commands)-1 || b.Commands[i+1].End != b.Commands[i].End
 }

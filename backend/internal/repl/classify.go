@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-// kind says what a command means for the splitter.
+// kind classifies a command in the replication stream: a command to execute, a control command such as
+// SELECT or MULTI, or a PING that carries Holdfast metadata.
 type kind int
 
 const (
@@ -18,6 +19,7 @@ const (
 	isMark
 	isEpoch
 	isCommitRecord
+	isAcked
 	isSetup
 	isGetAck
 )
@@ -27,7 +29,7 @@ func (s *splitter) classify(args [][]byte) (kind, error) {
 	case len(args) == 0:
 		return isPing, nil // a bare newline
 	case s.req.Inline():
-		return 0, errors.New("an inline command")
+		return 0, errors.New("unexpected inline command")
 	case is(args[0], "select") && len(args) == 2:
 		db, err := strconv.Atoi(string(args[1]))
 		if err != nil || db < 0 {
@@ -66,6 +68,9 @@ func pingKind(args [][]byte) kind {
 		}
 		if _, ok := ParseCommitRecord(args[1]); ok {
 			return isCommitRecord
+		}
+		if _, ok := parseAcked(args[1]); ok {
+			return isAcked
 		}
 		if _, ok := SetupContent(args[1]); ok {
 			return isSetup

@@ -7,54 +7,62 @@ import (
 	"strings"
 )
 
-// CommitRecord is one record of a stream about confirmations of that stream.
+// CommitRecord is a metadata record in the replication stream. It states either which replicas must
+// acknowledge writes, or up to which offset enough of them have done so.
 type CommitRecord struct {
-	From, End uint64 // offsets of the record
-	// Confirmed is the offset up to which the master has reported the stream as confirmed; 0 if the
-	// record says something else.
+	From, End uint64 // stream offsets of the start and the end of the record
+	// Confirmed is the offset up to which the master reports that enough replicas have acknowledged
+	// the stream. It is 0 in the other kinds of record.
 	Confirmed uint64
-	// Barrier is true at the beginning of an epoch. The master announces its holders later.
+	// Barrier is true for the record that begins a new master's term (epoch). No later write counts as
+	// confirmed by replicas until that master announces which replicas must acknowledge its writes.
 	Barrier bool
-	// Pairs are the pairs (H, N) that have to confirm the stream from here on; none if nothing has
-	// to be confirmed. They count if Confirmed and Barrier do not.
+	// Pairs lists the quorums (N out of a set of replicas) that must all acknowledge the stream from
+	// here on. It is empty if no acknowledgement is needed. The field applies only if Confirmed and
+	// Barrier are unset.
 	Pairs []Holders
 }
 
-// CommitInfo is what the stream itself says about its confirmation: who has to confirm it, and how
-// far it is confirmed. A node that follows a master knows from it what it may show to clients. It
-// depends only on the stream, like the data epoch, and travels in snapshots, except for the node's
-// own part. The rules:
+// CommitInfo is the confirmation state recorded in the replication stream: which quorums must
+// acknowledge writes, and up to which offset they have. A quorum (a "pair" in identifiers) is a set of
+// replicas and a number N; it has confirmed a write once N of those replicas have acknowledged it. A
+// replica uses CommitInfo to decide which writes it may show to clients. Except for the node's own
+// identity and role, the state depends only on the stream, and is saved in snapshots. The rules:
 //
-//  1. If the node is a member of a pair whose N is 1, that pair has confirmed everything that the
-//     node has: if the master fails, each member has a part in choosing the next one. Without a
-//     group the same is true for any replica.
-//  2. Only the master knows what the other pairs have confirmed, and writes it into the stream.
-//     Then N nodes know it, and it stays true whoever leads later.
-//  3. Clients may see what all pairs have confirmed. They may still see it after a record that
-//     announces other pairs: the master begins no change before that record is in the stream, and
-//     completes it only when the new pair has everything before the record.
-//  4. After an epoch record, only those offsets count as confirmed that did before, until the
-//     holders of the new master are agreed on.
-//  5. A node that leads, or has led and was not accepted by a master since, is nobody's replica. It
-//     is no member of a pair and counts for nothing.
+//  1. A quorum is a set of replicas, N of which must have a write to confirm it. If N is 1 and this
+//     node is a member, that quorum has confirmed every write that the node has. This is safe
+//     because every member is taken into account when the next master is chosen. Without
+//     sentinels, any replica counts as a member.
+//  2. Only the master knows which offset any other quorum has confirmed, and it announces that offset
+//     in the stream. N replicas then have those writes, so they stay confirmed under any later master.
+//  3. Clients may see the writes that all quorums have confirmed. Those writes stay visible after a
+//     record announces different quorums: the master begins a quorum change only when that record is in
+//     the stream, and completes it only when the new quorum has everything before the record.
+//  4. After the record that announces a new master, no further offset counts as confirmed until the
+//     sentinels have agreed on that master's quorum.
+//  5. A master is not a replica, and neither is a former master that no other master has accepted yet.
+//     Such a node does not count itself as a member of any quorum.
 //
-// The zero value belongs to a stream that nobody has to confirm. The engine lock guards all
-// methods.
+// The zero CommitInfo describes a replication stream whose writes need no acknowledgement. Callers of
+// its methods must hold the engine lock, which guards the node's data.
 type CommitInfo struct {
-	incarnation string // of this node
-	follows     bool   // rule 5
+	incarnation string // ID of this node's copy of the data; lists of acknowledging replicas refer to the node by this ID
+	follows     bool   // a master has accepted this node as its replica; only then does it count in a quorum
 	pairs       []Holders
 	barrier     bool
 	confirmed   uint64
-	visible     uint64 // rule 3
+	visible     uint64 // offset up to which clients could read when the write quorum last changed; that data stays readable
 
-	// Records that report confirmations need no confirmation of their own. When everything
-	// before a run of them is confirmed, up to content, so is the end of that run, last.
+	// The master writes reports into the replication stream that say how far the replicas have
+	// acknowledged it. The field content is the offset at which the latest unbroken series of reports
+	// starts, and the field last is the offset at which it ends. Reports need no acknowledgement
+	// themselves, so once the start of the series is confirmed, its end counts as confirmed too.
 	content, last uint64
 }
 
-// Readable returns the offset up to which a node may show its data. own is the offset up to which
-// the node's data counts as held by it: all of it, or what is on disk.
+// Readable returns the stream offset up to which a replica may show its data to clients. The parameter
+// "own" is the offset up to which this replica counts as having stored the stream: the offset that is
+// on its disk or, if holding the data in memory is enough, the constant Everything.
 func (t *CommitInfo) Readable(own uint64) uint64 {
 	allowed := uint64(Everything)
 	if t.barrier {
@@ -76,20 +84,29 @@ func (t *CommitInfo) confirmedBy(h *Holders, own uint64) uint64 {
 	return 0
 }
 
-// Needed reports whether anything has to be confirmed.
+// IsHolder reports whether this replica is a member of the quorum that the sentinels have committed, and
+// of the one that is about to replace it, if any.
+func (t *CommitInfo) IsHolder() bool {
+	excludes := func(h Holders) bool { return !h.has(t.incarnation) && !slices.Equal(h.Members, MasterDisk.Members) }
+	return t.follows && !t.barrier && len(t.pairs) > 0 && !slices.ContainsFunc(t.pairs, excludes)
+}
+
+// Needed reports whether writes in the stream currently require confirmation by replicas.
 func (t *CommitInfo) Needed() bool { return t.barrier || len(t.pairs) > 0 }
 
 // Confirmed returns the offset up to which a master has last reported the stream as confirmed.
 func (t *CommitInfo) Confirmed() uint64 { return t.confirmed }
 
-// Matches reports whether exactly these pairs have to confirm the stream.
+// Matches reports whether the write quorums last announced in the replication stream equal the given
+// quorums. A write quorum is a set of replicas, N of which must acknowledge each write.
 func (t *CommitInfo) Matches(pairs []Holders) bool {
 	return !t.barrier && slices.EqualFunc(t.pairs, pairs, func(a, b Holders) bool {
 		return a.N == b.N && slices.Equal(a.Members, b.Members)
 	})
 }
 
-// apply takes a record that the stream has got. own is as in Readable.
+// apply updates t for the record s, which was added to the replication stream. The parameter own is
+// the offset up to which this node has stored the stream (see Readable).
 func (t *CommitInfo) apply(s CommitRecord, own uint64) {
 	if s.Confirmed > 0 {
 		t.content, t.last = t.contentAt(s.From), s.End
@@ -102,8 +119,8 @@ func (t *CommitInfo) apply(s CommitRecord, own uint64) {
 	t.pairs, t.barrier = s.Pairs, s.Barrier
 }
 
-// contentAt returns where a stream that ends at end would end without its last records about
-// confirmations.
+// contentAt takes the end offset of the stream, and returns the offset before any trailing records
+// that only report a confirmed offset.
 func (t *CommitInfo) contentAt(end uint64) uint64 {
 	if end == t.last {
 		return t.content
@@ -111,7 +128,7 @@ func (t *CommitInfo) contentAt(end uint64) uint64 {
 	return end
 }
 
-// String returns the form in which the information travels in snapshots.
+// String encodes the state for a snapshot.
 func (t *CommitInfo) String() string {
 	b := strconv.AppendUint(nil, t.confirmed, 10)
 	if t.barrier {
@@ -120,18 +137,22 @@ func (t *CommitInfo) String() string {
 	return string(appendPairs(b, t.pairs))
 }
 
-// MasterDisk is announced after the group's pairs by a master whose disk counts after a crash. The next
-// choice may then do without a holder, so that holder must not show a write that the master has sent
-// but not synced. No replica is a member of this pair, so each waits for the master's report.
+// MasterDisk is an extra write quorum (a set of nodes that must acknowledge writes) that contains only
+// the master. A master announces it if a failover may rely on the master's disk, instead of a replica,
+// to recover acknowledged writes. Replicas must then hide a write from clients until the master has
+// synced it to disk. MasterDisk has this effect because no replica belongs to it, so every replica
+// waits for the master to report the write as confirmed.
 var MasterDisk = Holders{N: 1, Members: []string{"master"}}
 
-// GroupString is String with only the pairs that the group has agreed on.
+// GroupString encodes t like String, but includes only the acknowledgement requirements that the
+// sentinels have agreed on. It omits MasterDisk, the master's own requirement that writes be on its
+// disk.
 func (t *CommitInfo) GroupString() string {
 	return strings.TrimSuffix(t.String(), string(appendPairs(nil, []Holders{MasterDisk})))
 }
 
-// restore reads what String has written. After any other text nothing counts as confirmed; after an
-// empty one nothing has to be.
+// restore sets the state from text produced by String. If the text is empty, writes need no
+// confirmation. If it is malformed, writes count as unconfirmed until a later record says otherwise.
 func (t *CommitInfo) restore(text string) {
 	*t = CommitInfo{incarnation: t.incarnation, follows: t.follows}
 	if text == "" {
@@ -143,15 +164,17 @@ func (t *CommitInfo) restore(text string) {
 	t.confirmed, t.pairs, t.barrier = confirmed, pairs, err != nil || !ok
 }
 
-// anybody stands for the members of a pair if there is no group.
+// anybody is the wildcard in Holders.Members that matches any replica. It is used when no sentinels
+// manage the master.
 const anybody = "*"
 
-// has reports whether a node is a member of a pair.
+// has reports whether the node with this incarnation (the ID of its copy of the data) is a member of
+// the quorum.
 func (h *Holders) has(incarnation string) bool {
 	return slices.Contains(h.Members, incarnation) || len(h.Members) == 1 && h.Members[0] == anybody
 }
 
-// appendPairs appends :N:member,member… of each pair.
+// appendPairs encodes each quorum as ":<N>:<member>,<member>,…" and appends it to b.
 func appendPairs(b []byte, pairs []Holders) []byte {
 	for _, h := range pairs {
 		b = append(strconv.AppendInt(append(b, ':'), int64(h.N), 10), ':')

@@ -5,56 +5,64 @@ import (
 	"sync/atomic"
 )
 
-// Holders is the pair (H, N): the reply to a write may leave the master when N of Members have
-// confirmed the write. Members are incarnations. Version numbers the pairs that the group has
-// agreed on.
+// Holders is a write quorum: the master may reply to a write once N of the replicas in Members have
+// acknowledged it. The code also calls it the pair (H, N). A replica is listed by its incarnation, the
+// ID of its copy of the data. Version increases with each quorum that the sentinels agree on.
 type Holders struct {
 	Version uint64
 	N       int
 	Members []string
 }
 
-// Everything is the confirmed offset if no confirmation is needed.
+// Everything is an offset beyond any real one. It serves as the confirmed offset when writes need no
+// acknowledgement from replicas.
 const Everything = leased - 1
 
-// leased marks an offset up to which replies may leave only under a lease.
+// leased is a flag bit in Confirm.confirmed. It is set when a quorum requires no acknowledgements, so
+// the master may reply only while it holds a lease, a time-limited permission from the sentinels.
 const leased = 1 << 63
 
-// Confirm knows how far the stream is confirmed, and therefore which replies may leave. The rules:
+// Confirm tracks how far replicas have acknowledged a master's replication stream, and therefore which
+// replies may be sent to clients. A quorum (type Holders) is a set of replicas and the number N of
+// them that must acknowledge a write. The rules:
 //
-//  1. A pair has confirmed an offset when N of its members have acknowledged that offset or a later
-//     one. N = 0 confirms everything, and the caller needs a lease.
-//  2. An acknowledgement counts only if it came over a connection that has joined in the present
-//     term. Every Open, Standalone and Close ends the term, so what was sent to an earlier epoch
-//     counts for nothing.
-//  3. While one pair replaces another, only what both have confirmed is confirmed.
-//  4. The new pair is ready when it has confirmed the offset at which the change began. Only then
-//     does Commit replace the old one.
-//  5. After a promotion there is no old pair, and nothing is confirmed before the first Commit:
-//     that is the barrier.
-//  6. A newer version replaces a change in progress. Equal and older ones are ignored.
-//  7. Of several connections with one incarnation, only one counts at a time. Another one takes its
-//     place after it has ended, and then only with an offset that is no lower: a copy of a holder's
-//     disk must not pass for the holder.
+//  1. A quorum has confirmed an offset when N of its members have acknowledged that offset or a later
+//     one. N = 0 confirms everything, but the master then needs a lease, a time-limited permission from
+//     the sentinels to serve.
+//  2. An acknowledgement counts only if its connection was registered with Join after the latest call
+//     of Open, Standalone or Close. Each of these calls ends a term, so acknowledgements from an
+//     earlier period as master never count.
+//  3. While a new quorum is replacing the old one, an offset is confirmed only if both have confirmed
+//     it.
+//  4. The new quorum is ready when it has confirmed the offset at which the change began. Only then can
+//     Commit make it replace the old quorum.
+//  5. A newly promoted master has no old quorum, and nothing is confirmed before its first Commit. This
+//     wait is called the barrier.
+//  6. A proposed quorum with a higher Holders.Version replaces a change in progress. A proposal with an
+//     equal or lower version is ignored.
+//  7. If several connections claim the same incarnation (the ID of a replica's copy of the data), only
+//     one counts at a time. Another takes its place only after it has closed, and only by acknowledging
+//     at least the same offset. A process started from a copy of a replica's disk must not pass for
+//     that replica.
 //
-// Without a group any connected replica counts (Standalone).
+// If no sentinels manage the master, any connected replica counts (see Standalone).
 //
-// All methods are safe for concurrent use. The confirmed offset may fall as well as rise: with a
-// change of the pair or, without a group, when a replica leaves.
+// All methods are safe for concurrent use. The confirmed offset may fall as well as rise: when the
+// quorum changes or, in standalone mode, when a replica disconnects.
 type Confirm struct {
-	confirmed atomic.Uint64 // may have the mark leased
+	confirmed atomic.Uint64 // stream offset up to which writes may be answered; the top bit is set if that also needs a lease (time-limited permission) from the sentinels
 	reached   atomic.Uint64
 	announces atomic.Bool
-	changed   func() // called without the lock
+	changed   func() // notifies the owner of a change (see NewConfirm); called without mu held
 
 	mu    sync.Mutex
 	tally tally
-	term  uint64 // of reached
+	term  uint64 // copy of tally.term, a counter of resets; when the two differ, c.reached is outdated and restarts from 0
 }
 
-// NewConfirm returns a Confirm in the closed state: nothing is confirmed. changed is called after
-// an acknowledgement or a change of the pair has taken effect, by the goroutine that has brought
-// it. It must not block, and may be nil.
+// NewConfirm returns a Confirm that confirms nothing until Open or Standalone is called. The callback
+// runs after an acknowledgement or a quorum change has taken effect, on the goroutine that caused it.
+// It must not block, and may be nil.
 func NewConfirm(changed func()) *Confirm {
 	if changed == nil {
 		changed = func() {}
@@ -64,34 +72,41 @@ func NewConfirm(changed func()) *Confirm {
 	return c
 }
 
-// Confirmed returns the offset up to which replies may leave.
+// Confirmed returns the stream offset that enough replicas have acknowledged. The master may reply to
+// the writes up to that offset.
 func (c *Confirm) Confirmed() uint64 { return c.confirmed.Load() &^ leased }
 
-// Releasable returns Confirmed and NeedsLease of the same moment.
+// Releasable returns the stream offset up to which the master may reply to writes, and whether
+// replying also requires a lease, a time-limited permission from the sentinels. Both results come from
+// one atomic read.
 func (c *Confirm) Releasable() (pos uint64, needsLease bool) {
 	v := c.confirmed.Load()
 	return v &^ leased, v&leased != 0
 }
 
-// Reached returns the highest offset that was confirmed in the present term. Unlike Confirmed it
-// never falls within a term: the pair that has confirmed it counts until the next one has done so,
-// too (rules 3 and 4). It does not include what N = 0 confirms.
+// Reached returns the highest offset that replicas have confirmed since the last Open, Standalone or
+// Close. Unlike Confirmed, it does not fall when the quorum changes, because the old quorum stays in
+// force until the new one has caught up. It does not advance while no acknowledgements are required.
 func (c *Confirm) Reached() uint64 { return c.reached.Load() }
 
-// NeedsAnnouncement reports whether some connected replica cannot know by itself what is confirmed,
-// so that the master has to write it into the stream (CommitInfo).
+// NeedsAnnouncement reports whether the master must tell its replicas, in the replication stream, up
+// to which offset enough replicas have acknowledged its writes. This is necessary if any connected
+// replica cannot work out that offset from its own acknowledgements (see CommitInfo).
 func (c *Confirm) NeedsAnnouncement() bool { return c.announces.Load() }
 
-// Pairs returns the pairs that have to confirm the stream now. ok is false if there are none yet:
-// before the barrier opens, and on a node that is no master.
+// Pairs returns the write quorums in effect. Each is a set of replicas and the number of them that
+// must acknowledge a write. ok is false if the node is not a master, or was just promoted and Commit
+// has not yet put its first quorum into effect.
 func (c *Confirm) Pairs() (pairs []Holders, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.tally.pairs()
 }
 
-// Open begins the term of a group's master. Nothing is confirmed until members of h have confirmed
-// noted, the end of the epoch record, and Commit has said that the group agrees.
+// Open starts counting acknowledgements on a master that the sentinels have just promoted. h says
+// which replicas must acknowledge writes. The second argument is the stream offset just after the
+// record that announces the new master. Writes are confirmed only after enough replicas of h have
+// acknowledged that offset, and Commit has been called with h's version.
 func (c *Confirm) Open(h Holders, noted uint64) {
 	c.update(func(t *tally) bool {
 		t.reset()
@@ -100,7 +115,8 @@ func (c *Confirm) Open(h Holders, noted uint64) {
 	})
 }
 
-// Standalone begins a term without a group: any n connected replicas have to confirm.
+// Standalone starts counting acknowledgements for a master that no sentinels manage. A write is
+// confirmed once any n connected replicas have acknowledged it.
 func (c *Confirm) Standalone(n int) {
 	c.update(func(t *tally) bool {
 		t.reset()
@@ -110,7 +126,8 @@ func (c *Confirm) Standalone(n int) {
 	})
 }
 
-// SetCount changes n of a Standalone term without ending it. In any other term it does nothing.
+// SetCount changes how many replicas must acknowledge each write on a master that no sentinels manage.
+// It keeps the acknowledgements received so far. On any other node it does nothing.
 func (c *Confirm) SetCount(n int) {
 	c.update(func(t *tally) bool {
 		if t.any {
@@ -121,13 +138,16 @@ func (c *Confirm) SetCount(n int) {
 	})
 }
 
-// Close ends the term: the node is no master any more.
+// Close discards all acknowledgements and stops confirming writes. It is called when the node ceases
+// to be a master.
 func (c *Confirm) Close() {
 	c.update(func(t *tally) bool { t.reset(); return true })
 }
 
-// Change begins to replace the pair by h. noted is the present end of the stream. Change returns
-// false if the version is not newer than all known ones, or if no term is open.
+// Change begins to replace the current write quorum with h. The parameter "noted" is the current end
+// offset of the stream, which h must acknowledge before the change can complete. Change returns false
+// if the current or pending quorum has an equal or higher Version, or if the node is not a master
+// managed by sentinels.
 func (c *Confirm) Change(h Holders, noted uint64) (accepted bool) {
 	c.update(func(t *tally) bool {
 		accepted = t.propose(h, noted)
@@ -136,8 +156,9 @@ func (c *Confirm) Change(h Holders, noted uint64) (accepted bool) {
 	return accepted
 }
 
-// Commit takes the newest version that the group has agreed on. If it belongs to a change that is
-// ready, it completes the change and returns true.
+// Commit is called with the newest quorum version that the sentinels have agreed on. If that is the
+// pending quorum, and its replicas have caught up to the offset at which the change began, Commit
+// makes it the current quorum and returns true.
 func (c *Confirm) Commit(version uint64) (done bool) {
 	c.update(func(t *tally) bool {
 		done = t.commit(version)
@@ -146,8 +167,10 @@ func (c *Confirm) Commit(version uint64) (done bool) {
 	return done
 }
 
-// Version returns the versions of the current pair and of the pending one, 0 if there is none, and
-// whether the pending one is ready.
+// Version returns the version numbers of the current write quorum (the replicas that must acknowledge
+// writes) and of the pending quorum that is to replace it. A version is 0 if that quorum does not
+// exist. The last result is true once the pending quorum has acknowledged everything that was written
+// before the change began.
 func (c *Confirm) Version() (current, pending uint64, ready bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,12 +183,13 @@ func (c *Confirm) Version() (current, pending uint64, ready bool) {
 	return current, pending, ready
 }
 
-// NeedsLease reports whether the current or the pending pair has N = 0, so that the master may
-// serve only with a lease.
+// NeedsLease reports whether the current write quorum, or the quorum about to replace it, requires no
+// acknowledgements (N = 0). The master may then serve only while it holds a lease, a time-limited
+// permission from the sentinels.
 func (c *Confirm) NeedsLease() bool { return c.confirmed.Load()&leased != 0 }
 
-// N returns how many have to confirm: N of the current pair, or the count of a Standalone term; 0
-// if the node is no master.
+// N returns the number of replicas that must acknowledge a write, according to the current quorum or
+// the count given to Standalone. It returns 0 if the node is not a master.
 func (c *Confirm) N() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -204,8 +228,8 @@ func (c *Confirm) CountDurable(pos uint64) int {
 	return n
 }
 
-// update changes the tally. f returns true if something has changed that somebody may wait for
-// although the confirmed offset does not show it.
+// update calls f to change c.tally under the lock, and recomputes the confirmed offset. It then calls
+// c.changed if that offset has advanced or if f returned true.
 func (c *Confirm) update(f func(*tally) bool) {
 	c.mu.Lock()
 	tell := f(&c.tally)
@@ -224,7 +248,8 @@ func (c *Confirm) update(f func(*tally) bool) {
 	}
 }
 
-// reach records the confirmed offset for Reached.
+// reach raises c.reached, the highest offset that replicas have confirmed, to the given offset.
+// c.reached restarts from 0 whenever Open, Standalone or Close has reset the acknowledgements.
 func (c *Confirm) reach(now uint64) {
 	if c.term != c.tally.term {
 		c.term = c.tally.term
@@ -235,22 +260,23 @@ func (c *Confirm) reach(now uint64) {
 	}
 }
 
-// Holder is one connected replica in the table.
+// Holder tracks the acknowledgements of one connected replica.
 type Holder struct {
 	c           *Confirm
-	incarnation string // "" for a plain Redis
+	incarnation string // ID of the replica's copy of the data; "" for a plain Redis replica
 	term        uint64
 	acked       atomic.Uint64
-	onDisk      atomic.Uint64 // offset that it reports to be on its disk
-	heard       atomic.Bool   // it has acknowledged something
-	followed    atomic.Bool   // it has replicas of its own
+	onDisk      atomic.Uint64 // offset up to which the replica reports the stream to be on its disk
+	heard       atomic.Bool   // the replica has sent at least one acknowledgement
+	followed    atomic.Bool   // the replica has replicas of its own
 
-	// Run id and address of its process, set before the first acknowledgement.
+	// RunID and Addr identify the replica's process. They are set before the first acknowledgement.
 	RunID, Addr string
 }
 
-// Join adds a connected replica to the present term. incarnation is empty for a plain Redis. Leave
-// removes the replica.
+// Join registers a newly connected replica, so that its acknowledgements count until Leave is called
+// or the master's term ends. incarnation is the ID of the replica's copy of the data, and is empty for
+// a plain Redis.
 func (c *Confirm) Join(incarnation string) *Holder {
 	h := &Holder{c: c, incarnation: incarnation}
 	c.update(func(t *tally) bool {
@@ -274,19 +300,22 @@ func (h *Holder) Ack(pos uint64) {
 	h.c.update(func(t *tally) bool { return t.ack(h, pos) })
 }
 
-// Synced records that the replica has the stream up to pos on disk. Ack follows.
+// Synced records that the replica has the stream up to pos on disk. It notifies no waiters, so the
+// caller must call Ack afterward.
 func (h *Holder) Synced(pos uint64) { h.onDisk.Store(max(pos, h.onDisk.Load())) }
 
-// Counts reports whether the replica's acknowledgements count for its incarnation.
+// Counts reports whether acknowledgements on this connection count toward the quorum. If several
+// connections claim the same copy of the data (incarnation), only one of them counts.
 func (h *Holder) Counts() bool {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
 	return h.c.tally.counts(h)
 }
 
-// Held returns the offset that an incarnation has confirmed to this node as the master of the
-// present term, and the last connection over which it did. last is nil if there is none, or no
-// group.
+// Held returns the offset that a replica has acknowledged since this node became master, and the
+// connection on which it last acknowledged. The replica is identified by incarnation, the ID of its
+// copy of the data. The connection is nil if the replica has acknowledged nothing, or if no sentinels
+// manage this master.
 func (c *Confirm) Held(incarnation string) (pos uint64, last *Holder) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -300,8 +329,9 @@ func (c *Confirm) Held(incarnation string) (pos uint64, last *Holder) {
 // Acked returns the last acknowledged offset.
 func (h *Holder) Acked() uint64 { return h.acked.Load() }
 
-// Leave removes the replica. In a group, what its incarnation has confirmed in this term stays
-// confirmed, because the replica still has those bytes.
+// Leave removes a disconnected replica. If sentinels manage the master, the replica's earlier
+// acknowledgements keep counting until the master's term ends, because the replica still has the data
+// that it acknowledged.
 func (h *Holder) Leave() {
 	h.c.update(func(t *tally) bool { return t.leave(h) })
 }

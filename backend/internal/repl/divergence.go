@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// Fork returns the offset up to which two streams are the same. h is the history of the first one,
-// which ends at pos; theirs that of the second one, which lacks what follows in the first. known is
-// false if the two histories do not reach back to a common epoch. The rules:
+// Fork returns the offset at which two replication streams diverge. h describes this node's stream,
+// which ends at pos, and theirs describes the other node's. known is false if the two histories do not
+// reach back to a common epoch (one master's term). The rules:
 //
-//  1. An epoch has one master, so its part of the stream is the same everywhere, as far as it goes.
-//     The last epoch that both streams have decides.
-//  2. A part ends where the record of the next epoch begins. The last part ends at pos; where it
-//     ends in the other stream, nobody knows.
-//  3. Epoch 0 is no epoch of a group. Two streams share it only if they have the same id.
+//  1. An epoch has one master, so two streams can differ only in how much of that epoch they contain.
+//     The streams therefore diverge where their last common epoch ends in either of them.
+//  2. An epoch ends where the record that announces the next epoch begins. This node's last epoch ends
+//     at pos; the end of the other node's last epoch is unknown.
+//  3. Epoch 0 stands for data written outside any group. It is common to two streams only if they share
+//     a replication ID.
 func (h *History) Fork(pos uint64, theirs *History) (at uint64, known bool) {
 	for i := len(h.Epochs) - 1; i >= 0; i-- {
 		epoch := h.Epochs[i].Epoch
@@ -35,8 +36,8 @@ func (h *History) Fork(pos uint64, theirs *History) (at uint64, known bool) {
 	return 0, false
 }
 
-// Back returns the history as it was at an earlier offset, with the id that another node has for it
-// up to there. It returns nil if that is not remembered.
+// Back returns the history truncated to the earlier offset pos, with id as its replication ID. It
+// returns nil if pos lies before the oldest epoch that h remembers.
 func (h *History) Back(id string, pos uint64) *History {
 	later := slices.IndexFunc(h.Epochs, func(m EpochMark) bool { return m.Start > pos })
 	switch later {
@@ -48,7 +49,8 @@ func (h *History) Back(id string, pos uint64) *History {
 	return &History{ID: id, Epochs: slices.Clone(h.Epochs[:later])}
 }
 
-// partEnd returns the end of the part that belongs to epoch i; for the last one that is end.
+// partEnd returns the stream offset at which the epoch h.Epochs[i] ends. The last epoch is still open,
+// so for it the result is the second argument.
 func (h *History) partEnd(i int, end uint64) uint64 {
 	if i+1 < len(h.Epochs) {
 		return h.Epochs[i+1].begin()
@@ -56,8 +58,10 @@ func (h *History) partEnd(i int, end uint64) uint64 {
 	return end
 }
 
-// begin returns the offset at which the record of an epoch begins. It does not work for the first
-// epoch. Run ids all have the same length, and therefore so have the records.
+// begin returns the stream offset at which the announcement of this epoch (one master's term) starts.
+// The announcement is a PING command that ends at m.Start. Its length can be computed, because the run
+// ID in it has a fixed size. The result is invalid for the first epoch of a History, which may have no
+// announcement.
 func (m EpochMark) begin() uint64 {
 	payload := len(epochPrefix) + digits(m.Epoch) + len(":") + IDLen
 	return m.Start - uint64(len("*2\r\n$4\r\nPING\r\n")+len("$\r\n")+digits(uint64(payload))+payload+len("\r\n"))
@@ -65,12 +69,12 @@ func (m EpochMark) begin() uint64 {
 
 func digits(n uint64) int { return len(strconv.AppendUint(nil, n, 10)) }
 
-// String returns the form in which a master tells its replicas of its history:
+// String encodes the history as a master sends it to its replicas:
 //
 //	<id>/<second id>/<second offset>/<epoch>@<start>,…
 //
-// with the epochs rising and all of them that are remembered, so that no line
-// of it is longer than a replica reads.
+// The text lists all remembered epochs in ascending order. There are at most maxEpochs, so it fits
+// within the line length that a replica accepts.
 func (h *History) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s/%s/%d/", h.ID, h.SecondID(), h.Second)
@@ -85,7 +89,7 @@ func (h *History) String() string {
 
 // ParseHistory reads what String wrote.
 func ParseHistory(text string) (*History, error) {
-	wrong := fmt.Errorf("%q is no replication history", text[:min(len(text), 128)])
+	wrong := fmt.Errorf("invalid replication history %q", text[:min(len(text), 128)])
 	parts := strings.Split(text, "/")
 	if len(parts) != 4 || len(parts[0]) != IDLen || len(parts[1]) != IDLen {
 		return nil, wrong

@@ -3,49 +3,83 @@ package repl
 import (
 	"strconv"
 
+	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 )
 
-// selectDB writes a SELECT, unless the stream has db selected already.
-func (s *Stream) selectDB(db int) {
-	if db == s.db {
-		return
-	}
-	var text [48]byte
-	s.log.Append(appendSelect(text[:0], db))
-	s.db = db
+const (
+	largeArg = 2 << 10  // size in bytes from which referencing an argument is cheaper than copying it
+	keepUnit = 64 << 10 // a buffer larger than this is returned to the pool instead of being reused
+)
+
+// openUnit collects commands that replicas must apply atomically (a unit). They cannot go directly
+// into the backlog: whether they need MULTI and EXEC is known only after the last one, and metadata
+// records may be appended to the backlog meanwhile.
+type openUnit struct {
+	text  []byte // the encoded commands, except for large arguments, which the loans field references to avoid a copy
+	loans []loan
+	count int // number of commands
 }
 
-// append encodes args, directly into the tail chunk if they fit there.
-func (s *Stream) append(args [][]byte) {
-	size := 16
-	for _, a := range args {
-		size += len(a) + 16
+// loan is an argument that is referenced instead of copied, and its offset in openUnit.text.
+type loan struct {
+	at  int
+	arg []byte
+}
+
+// add encodes a command. If borrow is true, large arguments are referenced instead of copied, and must
+// not change until moveTo is called.
+func (u *openUnit) add(args [][]byte, borrow bool) {
+	u.count++
+	for _, arg := range args {
+		if len(arg) >= largeArg {
+			u.addLarge(args, borrow)
+			return
+		}
 	}
-	if free := s.log.reserve(size); free != nil {
-		s.log.commit(len(resp.AppendRequest(free, args)))
-		return
-	}
-	s.unit = resp.AppendArray(s.unit[:0], len(args))
-	for _, a := range args {
-		if len(a) > minChunk {
-			s.appendLarge(a)
+	u.text = resp.AppendRequest(u.text, args)
+}
+
+func (u *openUnit) addLarge(args [][]byte, borrow bool) {
+	const framing = 16 // maximum RESP framing of an argument, in bytes
+	u.text = resp.AppendArray(u.text, len(args))
+	for _, arg := range args {
+		if !borrow || len(arg) < largeArg {
+			u.text = resp.AppendBulk(bufpool.Grow(u.text, len(arg)+framing), arg)
 			continue
 		}
-		s.unit = resp.AppendBulk(s.unit, a)
+		u.text = append(strconv.AppendInt(append(u.text, '$'), int64(len(arg)), 10), "\r\n"...)
+		u.loans = append(u.loans, loan{len(u.text), arg})
+		u.text = append(u.text, "\r\n"...)
 	}
-	s.log.Append(s.unit)
-	s.unit = s.unit[:0]
 }
 
-// appendLarge writes the contents of s.unit and then the argument a, without copying a first.
-func (s *Stream) appendLarge(a []byte) {
-	s.unit = append(s.unit, '$')
-	s.unit = strconv.AppendInt(s.unit, int64(len(a)), 10)
-	s.unit = append(s.unit, '\r', '\n')
-	s.log.Append(s.unit)
-	s.log.Append(a)
-	s.unit = append(s.unit[:0], '\r', '\n')
+// moveTo appends the collected commands to the backlog, inside MULTI…EXEC if there are several, and
+// resets u.
+func (u *openUnit) moveTo(log *Backlog) {
+	if u.count > 1 {
+		log.AppendString("*1\r\n$5\r\nMULTI\r\n")
+	}
+	from := 0
+	for _, l := range u.loans {
+		log.Append(u.text[from:l.at])
+		log.Append(l.arg)
+		from = l.at
+	}
+	log.Append(u.text[from:])
+	if u.count > 1 {
+		log.AppendString("*1\r\n$4\r\nEXEC\r\n")
+	}
+	if cap(u.text) > keepUnit {
+		bufpool.Put(u.text)
+		u.text, u.loans = nil, nil
+	}
+	u.reset()
+}
+
+func (u *openUnit) reset() {
+	clear(u.loans)
+	u.text, u.loans, u.count = u.text[:0], u.loans[:0], 0
 }
 
 func appendSelect(b []byte, db int) []byte {

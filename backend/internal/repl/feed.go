@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"holdfast/backend/command"
-	"holdfast/backend/resp"
+	"holdfast/backend/internal/sock"
 )
 
 const keepalivePeriod = time.Second
@@ -20,34 +19,42 @@ const keepalivePeriod = time.Second
 var (
 	errReplicaClosed = errors.New("the replica closed the connection")
 	errKilled        = errors.New("CLIENT KILL")
-	errNoReplica     = errors.New("it sends commands as a client does")
+	errNoReplica     = errors.New("the replica sent a client command on its replication connection")
 )
 
-// feed serves one replica. Its own goroutine (run) writes to the connection, except while a
-// transfer has taken the feed. A second goroutine (listen) reads acknowledgements. To end a feed,
-// call end: it closes the connection, and then both goroutines return.
+// feed is the master's side of the connection to one replica. The goroutine in feed.run writes to the
+// connection, except during a snapshot transfer. The goroutine in feed.listen reads acknowledgements.
+// While they are idle, an event loop may write and read in their place (Feeds.Flush, listener).
+// Calling f.end closes the connection and ends both goroutines.
 type feed struct {
 	m      *Feeds
 	conn   net.Conn
+	direct *sock.Conn // the same connection, for non-blocking I/O from an event loop; nil with TLS
 	hello  Hello
-	member bool // this node belongs to a group, and the replica can be a member of it
+	member bool // the replica may be managed by this node's sentinels: it is a Holdfast node, and this node belongs to a group
 	holder *Holder
 	ctx    context.Context
 	end    context.CancelCauseFunc
 
-	reader atomic.Pointer[Reader] // set by resume, or by a transfer that has taken the feed
-	sent   chan error             // the transfer returns the feed, with the error that ended its part
-	acked  chan struct{}          // closed by listen at the first acknowledgement
+	reader atomic.Pointer[Reader] // the replica's position in the backlog; set when a partial or full resync starts
+	sent   chan error             // receives the result when the snapshot transfer is done with the connection
+	acked  chan struct{}          // closed when the replica's first REPLCONF ACK arrives
 	state  atomic.Pointer[FeedState]
-	heard  atomic.Int64 // unix nanoseconds of the last bytes from the replica
+	heard  atomic.Int64 // when data last arrived from the replica, in Unix nanoseconds
+
+	sending sync.Mutex // held while backlog data is sent to the replica; feed.run releases it only to wait for new data
 
 	mu    sync.Mutex // held while a keepalive is written
-	taken bool       // a transfer writes to the connection
-	ended bool       // no transfer may take the connection any more
+	taken bool       // a snapshot transfer is writing to the connection
+	ended bool       // no snapshot transfer may start to use the connection any more
 }
 
 func newFeed(m *Feeds, conn net.Conn, hello Hello) *feed {
 	f := &feed{m: m, conn: conn, hello: hello, sent: make(chan error, 1), acked: make(chan struct{})}
+	if f.direct = sock.Take(conn); f.direct != nil {
+		f.conn = f.direct
+	}
+	f.sending.Lock()
 	f.ctx, f.end = context.WithCancelCause(m.ctx)
 	f.member = hello.Native && m.cfg.Names().NodeID != ""
 	f.setState(FeedWait)
@@ -79,7 +86,7 @@ func (f *feed) info(end uint64) ReplicaInfo {
 	}
 }
 
-// timedOut logs that repl-timeout is over, in Redis's words, because monitoring looks for them.
+// timedOut logs that repl-timeout has expired. It uses Redis's message, which monitoring tools match.
 func (f *feed) timedOut() {
 	phase := "full"
 	if *f.state.Load() == FeedOnline {
@@ -119,6 +126,9 @@ func (f *feed) serve(q Request) error {
 	if err := f.admit(q); err != nil {
 		return err
 	}
+	if err := f.admitOlder(&q); err != nil {
+		return err
+	}
 	ok, why := f.resume(q)
 	if ok {
 		f.m.partialOK.Add(1)
@@ -138,8 +148,13 @@ func (f *feed) serve(q Request) error {
 	return f.stream()
 }
 
-// resync sends a snapshot, and then the part of the stream that was kept on disk meanwhile.
+// resync performs a full resync: it sends a snapshot, and then the writes that were buffered on disk
+// while the snapshot was sent.
 func (f *feed) resync() error {
+	if err := f.awaitResyncTurn(); err != nil {
+		return err
+	}
+	defer f.m.resyncs.leave(f)
 	spilled := f.startSpill()
 	defer spilled.close()
 	if err := f.fullResync(); err != nil {
@@ -152,8 +167,8 @@ func (f *feed) resync() error {
 		return context.Cause(f.ctx)
 	}
 	if f.hello.EOF {
-		// The replica looks for the end mark at the end of what it has read. So nothing may follow
-		// the mark before the replica has acknowledged it.
+		// The replica detects the end of the snapshot only if the EOF marker is the last thing that it
+		// has read. So send nothing more until the replica acknowledges.
 		select {
 		case <-f.acked:
 		case <-f.ctx.Done():
@@ -165,7 +180,8 @@ func (f *feed) resync() error {
 	return spilled.drain(f.write)
 }
 
-// resume lets the replica continue from its position. If that is not possible, it returns why.
+// resume attempts a partial resync from the offset in q. If that is not possible, it returns the
+// reason.
 func (f *feed) resume(q Request) (ok bool, why string) {
 	s := f.m.cfg.Stream
 	for f.ctx.Err() == nil {
@@ -181,7 +197,8 @@ func (f *feed) resume(q Request) (ok bool, why string) {
 				f.name(), end-q.Pos, q.Pos+1))
 			return f.continueReply(h.ID) == nil, "it disconnected"
 		}
-		// Between the two looks the history changed, or the window moved on. Look again.
+		// Since h.Match accepted the request, the replication history has changed or the backlog has
+		// dropped the requested offset. Check again.
 		if r != nil {
 			r.Close()
 		}
@@ -197,87 +214,19 @@ func (f *feed) continueReply(id string) error {
 	return f.write([]byte(reply + "\r\n"))
 }
 
-// stream sends the stream from the reader's position on until the connection ends.
-func (f *feed) stream() error {
-	f.setState(FeedOnline)
-	var renewed time.Time
-	r := f.reader.Load()
-	for {
-		p := r.Next()
-		if len(p) == 0 {
-			if err := r.Wait(f.ctx); err != nil {
-				return err
-			}
-			continue
-		}
-		if now := time.Now(); now.Sub(renewed) > keepalivePeriod {
-			renewed = now
-			_ = f.conn.SetWriteDeadline(now.Add(f.m.cfg.Timeout() + keepalivePeriod))
-		}
-		n, err := f.conn.Write(p)
-		r.Advance(n)
-		if err != nil {
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				f.timedOut()
-			}
-			return err
-		}
-	}
-}
-
 // write sends p. It fails when that takes longer than repl-timeout.
 func (f *feed) write(p []byte) error {
+	if err := f.ctx.Err(); err != nil {
+		return err
+	}
 	_ = f.conn.SetWriteDeadline(time.Now().Add(f.m.cfg.Timeout()))
 	_, err := f.conn.Write(p)
 	return err
 }
 
-// listen reads acknowledgements until the connection ends, and returns the reason. A replica that
-// is loading sends newlines to keep the connection alive.
-func (f *feed) listen(unread []byte) error {
-	var req resp.Requests
-	buf := append(make([]byte, 0, 1<<10), unread...)
-	for {
-		args, n, err := req.Next(buf)
-		if err != nil {
-			return err
-		}
-		if n > 0 {
-			if err := f.handle(args); err != nil {
-				return err
-			}
-			buf = buf[:copy(buf, buf[n:])]
-			continue
-		}
-		if len(buf) == cap(buf) {
-			if len(buf) > resp.MaxInline {
-				return errors.New("the replica sent an oversized request")
-			}
-			buf = append(buf, make([]byte, len(buf))...)[:len(buf)]
-		}
-		if !f.hello.Old { // a replica that sent SYNC never acknowledges
-			_ = f.conn.SetReadDeadline(time.Now().Add(f.m.cfg.Timeout()))
-		}
-		queued := *f.state.Load() == FeedWait
-		n, err = f.conn.Read(buf[len(buf):cap(buf)])
-		switch {
-		case n > 0:
-		case f.member && queued && *f.state.Load() != FeedOnline && errors.Is(err, os.ErrDeadlineExceeded):
-			continue // a replica is silent until its snapshot begins, which may wait for another one
-		case errors.Is(err, os.ErrDeadlineExceeded):
-			f.timedOut()
-			return errors.New("timeout: the replica does not acknowledge")
-		case err != nil:
-			return fmt.Errorf("%w: %w", errReplicaClosed, err)
-		}
-		buf = buf[:len(buf)+n]
-		f.heard.Store(time.Now().UnixNano())
-	}
-}
-
-// handle carries out one request of the replica. Only ACK and READS matter here; other REPLCONF
-// requests have no effect. A connection that sends any other command is not a replica: it would take the
-// stream for the replies. It is closed.
+// handle executes one request from the replica. Only REPLCONF ACK and REPLCONF READS have an effect;
+// other REPLCONF requests are ignored. Any other command closes the connection, because its sender is
+// an ordinary client that would mistake the replication stream for replies.
 func (f *feed) handle(args [][]byte) error {
 	switch {
 	case len(args) == 0:
@@ -299,10 +248,10 @@ func (f *feed) handle(args [][]byte) error {
 	}
 	pos, err := strconv.ParseUint(string(args[2]), 10, 64)
 	if err != nil {
-		return fmt.Errorf("REPLCONF ACK %q", args[2])
+		return fmt.Errorf("REPLCONF ACK %q from the replica is not a valid replication offset", args[2])
 	}
 	if end := f.m.cfg.Stream.Published(); pos > end {
-		return fmt.Errorf("REPLCONF ACK %d is past the end of the stream, %d", pos, end)
+		return fmt.Errorf("REPLCONF ACK %d is past the end of the stream, %d: the replica acknowledged data that this node has not sent", pos, end)
 	}
 	followed := false
 	for i := 3; i+1 < len(args); i += 2 {

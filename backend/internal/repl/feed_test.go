@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // rawReplica speaks to a node as a replica, line by line.
@@ -180,7 +182,7 @@ func TestFullResyncWithEndMark(t *testing.T) {
 		t.Errorf("the stream is %q", got)
 	}
 	r.say(fmt.Sprint("REPLCONF ACK ", pos))
-	until(t, "it is confirmed", func() bool { return n.confirm.Confirmed() == pos })
+	testkit.Eventually(t, "it is confirmed", func() bool { return n.confirm.Confirmed() == pos })
 }
 
 func TestOldSync(t *testing.T) {
@@ -242,10 +244,10 @@ func TestTimeoutChangedReachesAWriteUnderWay(t *testing.T) {
 	r.wantLine("+OK")
 	r.say("PSYNC ? -1")
 	r.line() // and reads no further
-	until(t, "it is sent a snapshot", func() bool { return n.feeds.Replicas()[0].State == FeedSnapshot })
+	testkit.Eventually(t, "it is sent a snapshot", func() bool { return n.feeds.Replicas()[0].State == FeedSnapshot })
 	limit.Store(int64(time.Millisecond))
 	n.feeds.TimeoutChanged(time.Millisecond)
-	until(t, "it was given up", func() bool { return len(n.feeds.Replicas()) == 0 })
+	testkit.Eventually(t, "it was given up", func() bool { return len(n.feeds.Replicas()) == 0 })
 	if !log.has("Disconnecting timedout replica (full sync): ") {
 		t.Error("the log does not tell why")
 	}
@@ -306,7 +308,7 @@ func TestRenamedHistoryIsContinued(t *testing.T) {
 		old := strings.Fields(r.line())[1]
 		r.wantLine("$11")
 		r.bytes(11)
-		until(t, "it is online", func() bool { return n.feeds.Replicas()[0].State == FeedOnline })
+		testkit.Eventually(t, "it is online", func() bool { return n.feeds.Replicas()[0].State == FeedOnline })
 		pos := n.offset()
 		n.mu.Lock()
 		rename(n.stream)
@@ -370,7 +372,7 @@ func TestEachGetsThePartItAsksFor(t *testing.T) {
 	same(t, n, whole)
 	n.write("set b 1")
 	same(t, n, whole)
-	until(t, "the one that takes no stream waits", func() bool {
+	testkit.Eventually(t, "the one that takes no stream waits", func() bool {
 		for _, r := range n.feeds.Replicas() {
 			if r.State == FeedSent {
 				return true
@@ -379,7 +381,7 @@ func TestEachGetsThePartItAsksFor(t *testing.T) {
 		return false
 	})
 	functions.Close()
-	until(t, "it is gone", func() bool { return len(n.feeds.Replicas()) == 1 })
+	testkit.Eventually(t, "it is gone", func() bool { return len(n.feeds.Replicas()) == 1 })
 }
 
 // TestWritesDuringAWalkFollowTheSnapshot: the cut is where the stream begins.
@@ -388,7 +390,7 @@ func TestWritesDuringAWalkFollowTheSnapshot(t *testing.T) {
 	n.slow = make(chan struct{})
 	n.write("set a 1")
 	r.follow(n.addr())
-	until(t, "the walk began", func() bool { return n.count(&n.snapshots) == 1 })
+	testkit.Eventually(t, "the walk began", func() bool { return n.count(&n.snapshots) == 1 })
 	for i := range 100 {
 		n.write(fmt.Sprint("set during ", i))
 	}
@@ -405,7 +407,7 @@ func TestAReplicaThatLeavesDuringAWalkEndsIt(t *testing.T) {
 	r.say("PSYNC ? -1")
 	r.line()
 	r.Close()
-	until(t, "the replica is gone", func() bool { return len(n.feeds.Replicas()) == 0 })
+	testkit.Eventually(t, "the replica is gone", func() bool { return len(n.feeds.Replicas()) == 0 })
 	again := newNode(t)
 	n.huge = 0
 	again.follow(n.addr())
@@ -422,7 +424,7 @@ func TestOneReplicaOfAWalkMayFail(t *testing.T) {
 	bad.say("REPLCONF capa eof")
 	bad.wantLine("+OK")
 	bad.say("PSYNC ? -1")
-	until(t, "both wait", func() bool { return n.count(&n.snapshots) == 1 && len(n.feeds.Replicas()) == 2 })
+	testkit.Eventually(t, "both wait", func() bool { return n.count(&n.snapshots) == 1 && len(n.feeds.Replicas()) == 2 })
 	bad.Close()
 	close(n.slow)
 	same(t, n, good)
@@ -437,7 +439,7 @@ func TestASlowReplicaIsDropped(t *testing.T) {
 	r := dial(t, n)
 	r.say("PSYNC ? -1")
 	r.line()
-	until(t, "it is online", func() bool { return n.feeds.Replicas()[0].State == FeedOnline })
+	testkit.Eventually(t, "it is online", func() bool { return n.feeds.Replicas()[0].State == FeedOnline })
 	value := "set k " + strings.Repeat("x", 100_000)
 	for i := 0; len(n.feeds.Replicas()) > 0; i++ {
 		if i > 1000 {
@@ -447,7 +449,7 @@ func TestASlowReplicaIsDropped(t *testing.T) {
 	}
 	first, end := n.stream.Backlog().Window()
 	n.write(value, value)
-	until(t, "the backlog is small again", func() bool {
+	testkit.Eventually(t, "the backlog is small again", func() bool {
 		n.write(value)
 		first, end = n.stream.Backlog().Window()
 		return end-first < 2<<20
@@ -459,8 +461,8 @@ func TestASilentReplicaIsDropped(t *testing.T) {
 	n.feeds.cfg.Timeout = func() time.Duration { return 50 * time.Millisecond }
 	r := dial(t, n)
 	r.say("PSYNC ? -1")
-	until(t, "it came", func() bool { return n.count(&n.snapshots) == 1 })
-	until(t, "it is gone", func() bool { return len(n.feeds.Replicas()) == 0 })
+	testkit.Eventually(t, "it came", func() bool { return n.count(&n.snapshots) == 1 })
+	testkit.Eventually(t, "it is gone", func() bool { return len(n.feeds.Replicas()) == 0 })
 }
 
 // What is streamed would be taken for the answer.
@@ -474,7 +476,7 @@ func TestAReplicaThatSendsCommandsIsDropped(t *testing.T) {
 		r.line()
 		r.say("REPLCONF listening-port 7") // which a replica may say
 		r.say(c.line)
-		until(t, "it is gone after "+c.line, func() bool { return len(n.feeds.Replicas()) == 0 })
+		testkit.Eventually(t, "it is gone after "+c.line, func() bool { return len(n.feeds.Replicas()) == 0 })
 		if !log.has("Replica generated a reply to command '" + c.name + "', disconnecting it: ") {
 			t.Errorf("the log does not tell of %q", c.line)
 		}
@@ -488,7 +490,7 @@ func TestALyingReplicaIsDropped(t *testing.T) {
 		r.say("PSYNC ? -1")
 		r.line()
 		r.say(ack)
-		until(t, "it is gone after "+ack, func() bool { return len(n.feeds.Replicas()) == 0 })
+		testkit.Eventually(t, "it is gone after "+ack, func() bool { return len(n.feeds.Replicas()) == 0 })
 		if c := n.confirm.Confirmed(); c != 0 {
 			t.Errorf("%s confirmed %d", ack, c)
 		}

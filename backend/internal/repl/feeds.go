@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 	"log/slog"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,45 +19,47 @@ const DefaultTimeout = 60 * time.Second
 
 // Source takes snapshots of the node's data for full resyncs.
 type Source interface {
-	// Snapshot takes the engine lock and calls begin once, which cuts the stream there and returns
-	// the position. Then it writes the part of the data of that moment to w as an RDB file, with
-	// the cut in its AUX fields. A write to w blocks for as long as the slowest receiver does. An
-	// error of w, and the end of ctx, end the snapshot.
+	// Snapshot writes the selected part of the data to w as an RDB file. It first takes the engine
+	// lock and calls begin once to get the current replication position. The file holds the data as of
+	// that moment, and has the position in its AUX fields. A write to w blocks for as long as the
+	// slowest replica does. Snapshot stops if w fails or ctx is canceled.
 	Snapshot(ctx context.Context, part Part, begin func() Cut, w io.Writer) error
 }
 
 // Part is the part of the data that a snapshot contains (REPLCONF rdb-filter-only).
 type Part int
 
-// The parts.
+// The kinds of content that a replica can request in a snapshot.
 const (
 	Whole     Part = iota
 	Functions      // only the function libraries
 	Nothing        // an RDB file without content
 )
 
-// FeedsConfig has what Feeds needs from its node.
+// FeedsConfig configures Feeds.
 type FeedsConfig struct {
 	Stream  *Stream
 	Confirm *Confirm
 	Source  Source
-	Names   func() Names // names of this node; nil: none
+	Names   func() Names // returns this node's identity in its group; may be nil
 	// Timeout returns repl-timeout. It is called often.
 	Timeout func() time.Duration
 	// SyncDelay returns how long a full resync waits for more replicas to share its snapshot
-	// (repl-diskless-sync-delay), and how many replicas end the wait early; 0: no number does.
+	// (repl-diskless-sync-delay). The second result is the number of waiting replicas at which the
+	// resync starts early; 0 means that it always waits the full time.
 	SyncDelay func() (limit time.Duration, enough int)
-	// Reads is called with the words of REPLCONF READS, which are valid until it returns. nil: they
-	// are ignored.
+	// Reads is called with the arguments of REPLCONF READS, by which a replica reports the keys that
+	// were read on it. The arguments are valid only during the call. If Reads is nil, the reports are
+	// ignored.
 	Reads func(words [][]byte)
-	Dir   string       // for temporary files: some replicas need the length of a snapshot first; "": os.TempDir
+	Dir   string       // directory for the temporary files of full resyncs; "" means os.TempDir
 	Log   *slog.Logger // nil: slog.Default()
 }
 
-// FeedState is the state of a replica in the words of INFO.
+// FeedState is the state of a replica as INFO reports it.
 type FeedState string
 
-// The states of a feed.
+// The states of a connected replica.
 const (
 	FeedWait     FeedState = "wait_bgsave" // the replica waits for a snapshot to begin
 	FeedSnapshot FeedState = "send_bulk"
@@ -63,20 +67,23 @@ const (
 	FeedOnline   FeedState = "online"
 )
 
-// ReplicaInfo has what INFO, ROLE and PROBE print about a replica.
+// ReplicaInfo holds what INFO, ROLE and PROBE print about a replica.
 type ReplicaInfo struct {
 	IP          string
 	Port        int
 	State       FeedState
-	Offset      uint64        // acknowledged
-	Lag         time.Duration // since its last message
+	Offset      uint64        // last acknowledged offset
+	Lag         time.Duration // time since the replica's last message
 	Native      bool
 	RunID       string
-	Incarnation string // the incarnation that its acknowledgements count for; "": they count for none
-	Client      any    // Hello.Client
-	Behind      uint64 // bytes of the stream that it has yet to read
-	End         func() // disconnects it
+	Incarnation string // ID of the replica's copy of the data; "" if its acknowledgements do not count
+	Client      any    // the opaque value that the node stored in Hello.Client
+	Behind      uint64 // bytes of the stream not yet sent to the replica
+	End         func() // disconnects the replica
 }
+
+// Addr returns the replica's address as host:port.
+func (r ReplicaInfo) Addr() string { return net.JoinHostPort(r.IP, strconv.Itoa(r.Port)) }
 
 // Feeds is the master side of replication: it serves the replicas of this node.
 type Feeds struct {
@@ -84,14 +91,19 @@ type Feeds struct {
 	ctx          context.Context
 	cancel       context.CancelFunc
 	group        sync.WaitGroup
-	snapshotTurn chan struct{} // capacity 1: the transfer that writes a snapshot holds it
+	snapshotTurn chan struct{} // semaphore of capacity 1, so that only one full resync writes a snapshot at a time
 
-	full, partialOK, partialErr atomic.Int64 // counts of replies to PSYNC
+	resyncs resyncLimit
+
+	flushExpected atomic.Bool // a timer is running that sends pending data to the replicas if Flush is called late (see ExpectFlush)
+
+	full, partialOK, partialErr atomic.Int64 // numbers of full resyncs, accepted partial resyncs and refused partial resyncs
 
 	mu      sync.Mutex
 	closed  bool
-	feeds   []*feed
-	pending []*transfer // transfers that have not begun, at most one per Part; new requests join them
+	older   olderReplicas
+	feeds   []*feed     // one per replica; elements are never overwritten, so a copy of the slice can be read without mu
+	pending []*transfer // snapshot transfers that have not begun, at most one per Part; new replicas share them
 }
 
 // NewFeeds returns the Feeds of a node. The caller closes it.
@@ -110,6 +122,7 @@ func NewFeeds(cfg FeedsConfig) *Feeds {
 	}
 	m := &Feeds{cfg: cfg, snapshotTurn: make(chan struct{}, 1)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
+	cfg.Stream.ackedByAll = m.ackedByAll
 	return m
 }
 
@@ -120,11 +133,11 @@ func (m *Feeds) Serve(conn net.Conn, unread []byte, hello Hello, q Request) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		conn.Close()
+		f.conn.Close()
 		return
 	}
-	// The feed is listed before it looks at the history. If the history changes after that look,
-	// the DropAll that follows the change finds the feed in the list.
+	// Register the replica before its goroutine reads the replication history. If the history changes
+	// afterward, the DropAll that follows the change then disconnects this replica too.
 	f.holder = m.cfg.Confirm.Join(hello.Incarnation)
 	f.holder.RunID, f.holder.Addr = hello.RunID, f.name()
 	m.feeds = append(m.feeds, f)
@@ -132,16 +145,16 @@ func (m *Feeds) Serve(conn net.Conn, unread []byte, hello Hello, q Request) {
 }
 
 func (m *Feeds) remove(f *feed) {
-	f.holder.Leave() // while namesake still finds it
+	f.holder.Leave() // stop counting the replica's acknowledgements before removing it from m.feeds, where a reconnect looks for a connection that still counts
 	m.mu.Lock()
 	if i := slices.Index(m.feeds, f); i >= 0 {
-		m.feeds = slices.Delete(m.feeds, i, i+1)
+		m.feeds = slices.Delete(slices.Clone(m.feeds), i, i+1)
 	}
 	m.mu.Unlock()
 }
 
-// DropAll disconnects every replica after a change of the history or the role. The replicas
-// reconnect and learn the new one. The log gives why as the reason.
+// DropAll disconnects every replica after this node's replication history or role has changed, so that
+// the replicas reconnect and learn of the change. The argument is logged as the reason.
 func (m *Feeds) DropAll(why string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -150,8 +163,8 @@ func (m *Feeds) DropAll(why string) {
 	}
 }
 
-// TimeoutChanged gives the reads and writes under way the new repl-timeout, from now on. Without it
-// they would keep the old one.
+// TimeoutChanged applies a new repl-timeout to reads and writes in progress, which would otherwise keep
+// their old deadline.
 func (m *Feeds) TimeoutChanged(limit time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -170,7 +183,7 @@ func (m *Feeds) DropUser(user string) {
 	defer m.mu.Unlock()
 	for _, f := range m.feeds {
 		if f.hello.User == user {
-			f.end(errors.New("its user was deleted"))
+			f.end(errors.New("the replica's ACL user was deleted"))
 		}
 	}
 }
@@ -186,6 +199,25 @@ func (m *Feeds) Replicas() []ReplicaInfo {
 	return list
 }
 
+// all returns the connections of all current replicas. The caller may read the slice without the lock.
+func (m *Feeds) all() []*feed {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.feeds
+}
+
+// Acknowledged yields the run ID and the acknowledged offset of each online replica that is a Holdfast
+// node.
+func (m *Feeds) Acknowledged() iter.Seq2[string, uint64] {
+	return func(yield func(string, uint64) bool) {
+		for _, f := range m.all() {
+			if f.hello.RunID != "" && *f.state.Load() == FeedOnline && !yield(f.hello.RunID, f.holder.Acked()) {
+				return
+			}
+		}
+	}
+}
+
 // Any reports whether there are replicas.
 func (m *Feeds) Any() bool {
 	m.mu.Lock()
@@ -193,12 +225,21 @@ func (m *Feeds) Any() bool {
 	return len(m.feeds) > 0
 }
 
-// KnowSetup reports whether no replica is of a release that does not know records about the setup.
-// A plain Redis does not count: it skips them, and is never the group's master.
+// KnowSetup reports whether all Holdfast replicas understand the stream records that replicate
+// scripts, users and settings. A plain Redis replica is ignored: it skips those records and never
+// becomes the group's master.
 func (m *Feeds) KnowSetup() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return !slices.ContainsFunc(m.feeds, func(f *feed) bool { return f.hello.Native && f.hello.Setup == "" })
+}
+
+// KnowSaves reports whether all Holdfast replicas support group-wide ACL SAVE and CONFIG REWRITE
+// (protocol.CapSaves).
+func (m *Feeds) KnowSaves() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !slices.ContainsFunc(m.feeds, func(f *feed) bool { return f.hello.Native && !f.hello.KnowsSaves })
 }
 
 // Behind returns how many bytes of the stream the slowest replica has yet to read.
@@ -216,12 +257,12 @@ func (m *Feeds) Behind() (most uint64) {
 // sync_partial_err. Full counts every replica, also those that share a snapshot.
 type FeedStats struct{ Full, PartialOK, PartialErr int64 }
 
-// Stats returns the counts since the start, or since ResetStats.
+// Stats returns the numbers of full and partial resyncs since startup or the last ResetStats.
 func (m *Feeds) Stats() FeedStats {
 	return FeedStats{m.full.Load(), m.partialOK.Load(), m.partialErr.Load()}
 }
 
-// ResetStats sets the counts to 0.
+// ResetStats sets the counters of full and partial resyncs to 0.
 func (m *Feeds) ResetStats() {
 	m.full.Store(0)
 	m.partialOK.Store(0)

@@ -8,28 +8,27 @@ import (
 	"time"
 )
 
-// ResumePoint is where a node's data stands in a replication history, and from where it wants to
-// continue.
+// ResumePoint is the replication position of a node's data, from which it asks to continue.
 type ResumePoint struct {
 	ID     string
 	Offset uint64
-	DB     int // database that is selected there
+	DB     int // database that the stream has selected at Offset
 	Epoch  uint64
-	Unfit  bool // the data is not that of this point, so only a full resync helps
+	Unfit  bool // the node's data does not correspond to ID and Offset, so a full resync is required
 }
 
 // Master describes the node at the other end of a Link.
 type Master struct {
 	Addr   string
-	Native bool   // it has answered REPLCONF holdfast, which a plain Redis does not
-	RunID  string // of a native master
-	Epoch  uint64 // data epoch of a native master when the link was made
-	// History is the history of a native master when the link was made; nil if the master did not
-	// send it.
+	Native bool   // the master is a Holdfast node: it accepted REPLCONF holdfast, which Redis does not
+	RunID  string // set only for a Holdfast (native) master
+	Epoch  uint64 // epoch (number of a master's term) of a Holdfast master's data at the time of the handshake
+	// History holds the replication IDs and epochs that a Holdfast master sent in the handshake, or
+	// nil if it sent none.
 	History *History
 
-	KnowsProgress bool   // it has protocol.CapProgress
-	Group         string // id of the group of such a master; "": it has none
+	KnowsProgress bool   // the master supports progress reports and group membership checks (protocol.CapProgress)
+	Group         string // ID of the master's group; "" if it has no group, or does not report it (KnowsProgress is false)
 }
 
 // Sync describes the snapshot of a full resync.
@@ -40,103 +39,113 @@ type Sync struct {
 	Size   int64 // bytes; −1 if the master does not say
 }
 
-// Follower is the data that a Link keeps equal to its master's. The Link calls it from one
-// goroutine.
+// Follower is the replica's data set, which a Link keeps in sync with the master. The Link calls it
+// from one goroutine.
 type Follower interface {
-	// ResumePoint returns the point from which to continue. It is called before each handshake.
+	// ResumePoint returns the replication ID and offset to request in PSYNC. It is called before each
+	// handshake with the master.
 	ResumePoint() ResumePoint
-	// Rewind is called before PSYNC if the master is native. It may discard the end of the data
-	// that the master does not have, so that the master can continue from ResumePoint. It returns
-	// soon when ctx ends. An error ends the connection.
+	// Rewind is called before PSYNC if the master is a Holdfast node. It may roll back the latest
+	// writes if the master does not have them, so that a partial resync becomes possible. It must
+	// return promptly when ctx ends. An error ends the connection.
 	Rewind(ctx context.Context, m Master) error
-	// Continue is called when the master continues its stream from ResumePoint, under the given id
-	// (Stream.Continue). An error ends the connection.
+	// Continue is called when the master accepts a partial resync. id is the master's replication ID,
+	// to be passed to Stream.Continue. An error ends the connection.
 	Continue(m Master, id string) error
 	// Load reads a snapshot from rdb while the old data stays in use. It must read exactly to the
-	// snapshot's end, and return soon when rdb fails or ctx ends. An error before the first read
-	// refuses the resync. After an error that is not the connection's, the link backs off.
+	// snapshot's end, and return promptly when a read fails or ctx ends. To refuse the resync, it
+	// returns an error without reading. After any error other than a connection failure, the Link
+	// waits longer before it reconnects.
 	Load(ctx context.Context, sync Sync, rdb io.Reader) (Loaded, error)
-	// Apply executes b under the engine lock and relays it into the Stream. It returns when b may
-	// be acknowledged. An error ends the connection, and nothing of b is acknowledged. If a part of
-	// b was applied, ResumePoint has to be Unfit from then on.
+	// Apply executes b under the engine lock and appends it to this node's own Stream. It returns when
+	// b may be acknowledged. An error ends the connection, and nothing of b is acknowledged. If only
+	// part of b was applied, ResumePoint must set Unfit from then on, to force a full resync.
 	Apply(b *Batch) error
 	// Durable returns the offset up to which the data is on disk. ok is false if the node writes
-	// nothing to disk. With must, only durable data may be acknowledged (write-acks-durable).
+	// nothing to disk. The last result is true if only data on disk may be acknowledged
+	// (write-acks-durable).
 	Durable() (pos uint64, ok, must bool)
 	// Followed reports whether this node has replicas of its own.
 	Followed() bool
 }
 
-// Loaded is a snapshot that was received and is not in use yet. The link calls Adopt, unless it was
-// stopped, and then either Finish or Discard.
+// Loaded is a snapshot that a replica has received but not installed yet. Unless the Link has been
+// stopped, it calls Adopt to install the snapshot. It then calls Finish if the snapshot was installed,
+// and Discard otherwise.
 type Loaded struct {
-	// Adopt gives up the old data. Stop waits for it, so it has to be quick.
+	// Adopt replaces the node's old data with the snapshot. Link.Stop waits for it, so it has to be
+	// quick.
 	Adopt func() error
-	// Finish does the slow rest after a successful Adopt. Stop neither interrupts it nor waits for it,
-	// so a change of master does not waste the snapshot. It may be nil.
+	// Finish does the slow work that remains after Adopt has installed the snapshot. Link.Stop neither
+	// interrupts Finish nor waits for it, so the snapshot is not wasted if the node switches to
+	// another master. Finish may be nil.
 	Finish func() error
 	// Discard frees a snapshot that was not adopted.
 	Discard func()
-	// Incomplete means that Load did not read the whole snapshot. Adopt only makes room for the next
-	// one, and Finish returns an error.
+	// Incomplete means that Load did not read the whole snapshot. In that case Adopt only drops the
+	// old data, to make room for the next full resync, and Finish returns an error.
 	Incomplete bool
 }
 
 // LinkConfig says which master to follow, and how.
 type LinkConfig struct {
 	Addr  string // host:port of the master
-	Group string // id of the group that a native master must belong to; "": any
-	// Login returns as whom to log in. It is called at each attempt, so that CONFIG SET takes
-	// effect. Without a password the link sends no AUTH; without a user it means the default one.
-	// nil: no AUTH.
+	Group string // ID of the group that a Holdfast master must belong to; "" accepts any
+	// Login returns the credentials for the master. It is called on each connection attempt, so that
+	// CONFIG SET takes effect. An empty user means the default user. If the password is empty or Login
+	// is nil, no AUTH is sent.
 	Login    func() (user, password string)
 	Follower Follower
-	// After is the Done of the Follower's previous link, which may still be loading a snapshot. The
-	// link connects only when it is closed. nil: there was none.
+	// After is the Done channel of this node's previous Link, which may still be loading a snapshot.
+	// The new Link connects only after the channel is closed. It is nil if there was no previous Link.
 	After <-chan struct{}
 
-	// Announce returns where clients find the follower. It is called at each attempt. Without an ip
-	// that is the address from which the follower connects. nil: nowhere.
+	// Announce returns the address at which clients reach this replica, which is sent to the master on
+	// each connection attempt. If ip is empty, the master uses the source address of the connection.
+	// If Announce is nil, no address is announced.
 	Announce func() (ip string, port int)
-	// Told to the master.
+	// RunID is this process's run ID, which is sent to the master.
 	RunID string
-	// Names returns the follower's names. It is called at each attempt.
+	// Names returns this replica's identity in its group. It is called on each connection attempt.
 	Names func() Names
-	// Renew takes a new incarnation, and with all a new lasting id, too, because the master refuses
-	// the present ones. why is the master's reason. nil: the follower keeps its names.
+	// Renew is called when the master rejects this replica's identity, with the master's reason. It
+	// generates a new incarnation (the ID of the replica's copy of the data) and, if all is true, a
+	// new node ID too. If Renew is nil, the replica keeps its identity.
 	Renew func(all bool, why string)
 
-	// Setup returns whether the follower has the whole setup of its group. It is called at each
-	// attempt. nil: it takes no records about the setup.
+	// Setup reports whether this replica has all the scripts, users and settings that its group
+	// shares. It is called on each connection attempt. It is nil if the replica does not support their
+	// replication.
 	Setup func() Setup
 
-	// Reads returns what to tell a native master about keys that were read here, as the words of
-	// REPLCONF READS; nil: nothing. It is called once a second, and again while it returns words.
-	// A nil function says nothing.
+	// Reads returns the arguments for REPLCONF READS, which tells a Holdfast master which keys were
+	// read on this replica, or nil if there is nothing to report. Once a second it is called
+	// repeatedly until it returns nil. The function itself may be nil.
 	Reads func() [][]byte
 
-	// Timeout returns repl-timeout: after so much silence the link gives up the master. It is
+	// Timeout returns repl-timeout: the link disconnects if the master is silent for that long. It is
 	// called often, so that CONFIG SET takes effect.
 	Timeout func() time.Duration
-	// RetryMin and RetryMax bound the pause between two attempts, which doubles each time. 0: 100
-	// ms and 1 s.
+	// RetryMin and RetryMax bound the pause between two connection attempts, which doubles each time.
+	// RetryMin defaults to 100 ms, and RetryMax is raised to at least RetryMin.
 	RetryMin, RetryMax time.Duration
 	// Dial opens the connection, with TLS if that is wanted. nil: plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// TakeOver is set if the node at Addr, a replica of this one, is to become its master (PSYNC …
-	// FAILOVER). It is called with the answer to the first such request. After that the link is
-	// like any other.
+	// TakeOver is set during the FAILOVER command, when the node at Addr is a replica of this node and
+	// is to become its master. The first PSYNC then carries the FAILOVER option, and TakeOver is
+	// called with whether it was accepted. After that the Link behaves like any other.
 	TakeOver func(accepted bool)
-	// MaxUnit bounds the size of one unit of the stream in bytes. All changes of a script are one
-	// unit, so the bound only keeps a peer that sends no stream from filling the memory. 0: 16 GiB.
+	// MaxUnit is the maximum size in bytes of one command or transaction in the stream; 0 means 16
+	// GiB. It must be generous, because all writes of a script form one transaction. It only keeps a
+	// peer that sends garbage from filling the memory.
 	MaxUnit int
-	// Memory is called before the link takes much memory. An error ends the connection.
-	// nil: there is always enough.
+	// Memory is called before the Link makes a large allocation. If it returns an error, the
+	// connection ends. If Memory is nil, allocations are not checked.
 	Memory func(bytes int64) error
 	Log    *slog.Logger // nil: slog.Default()
 }
 
-// LinkState is the state of a Link, in ROLE's words.
+// LinkState is the state of a Link as ROLE reports it.
 type LinkState string
 
 // The states of a link.
@@ -148,22 +157,22 @@ const (
 	LinkConnected  LinkState = "connected"
 )
 
-// LinkStatus has the figures of INFO and ROLE about a Link.
+// LinkStatus describes a replica's connection to its master, for INFO and ROLE.
 type LinkStatus struct {
 	State     LinkState
 	Master    Master
-	LastIO    time.Time // on the present connection; zero if there is none
-	Since     time.Time // begin of the present connection; zero if there is none
-	LocalAddr string    // local address of the present connection
-	DownSince time.Time // zero while connected
+	LastIO    time.Time // last I/O on the current connection; zero if there is none
+	Since     time.Time // start of the current connection; zero if there is none
+	LocalAddr string    // local address of the current connection
+	DownSince time.Time // since when the connection to the master has been down; zero while connected
 	SyncTotal int64     // size of the snapshot that is being received, bytes; −1: unknown
-	SyncRead  int64     // bytes received
+	SyncRead  int64     // bytes of the snapshot received so far
 	SyncIO    time.Time // time of the last received byte
-	Offset    uint64    // slave_read_repl_offset
-	LastError string    // reason why the last attempt ended
-	Refusal   string    // why the Follower could not use what the master sent; "" once it can again
-	Stranger  bool      // the last attempt led to a master of another group
-	Stalled   bool      // what it refused was a part of the stream
+	Offset    uint64    // stream offset read so far (slave_read_repl_offset in INFO)
+	LastError string    // why the last connection to the master, or the last attempt to connect, ended
+	Refusal   string    // why this replica could not load the master's snapshot or apply its commands; "" after recovery
+	Stranger  bool      // the last connection attempt reached a master that belongs to another group
+	Stalled   bool      // replication is stuck on commands that this replica could not apply, rather than on a snapshot
 }
 
 func (c *LinkConfig) fill() {

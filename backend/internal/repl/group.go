@@ -5,15 +5,15 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// checkGroup returns a *protocol.StrangerError if a native master is not of the follower's group. It
-// comes before anything that compares histories: epochs of different groups say nothing about
-// each other, and the follower would give up its data for the higher one.
+// checkGroup returns a *protocol.StrangerError if a Holdfast master belongs to a different group than
+// this replica. It must run before the replication histories are compared: the epoch numbers of
+// different groups are unrelated, and the replica would discard its data in favor of a higher epoch.
 func (u *upstream) checkGroup() error {
 	want, got := u.l.cfg.Group, u.master.Group
 	if want == "" {
 		return nil
 	}
-	if !u.master.KnowsProgress { // an earlier release names its group only with its sentinels, if at all
+	if !u.master.KnowsProgress { // an older master reveals its group ID only in REPLCONF SENTINELS, if at all
 		c := client.New(u.conn, client.Options{Timeout: u.l.cfg.Timeout()})
 		v, _ := c.Do(u.l.ctx, "REPLCONF", "SENTINELS")
 		if len(v.Elems) == 0 {

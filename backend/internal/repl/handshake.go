@@ -12,8 +12,13 @@ import (
 	"holdfast/backend/resp"
 )
 
-// handshake introduces the replica as Redis does. It sends all requests in one write. If the master
-// does not know one of them, it replies an error, which is ignored, except for AUTH.
+// valkeyVersion is the version that a replica reports to a master other than Holdfast. Valkey chooses the
+// format of the snapshot by it, and cannot send expiring hash fields to a replica that reports less.
+const valkeyVersion = "9.0.0"
+
+// handshake sends the requests that precede PSYNC (PING, AUTH and REPLCONF) in one write, and checks
+// the replies. Errors in reply to REPLCONF are ignored, since the master may not know an option, but a
+// failed AUTH ends the handshake.
 func (u *upstream) handshake() error {
 	c := &u.l.cfg
 	u.from = c.Follower.ResumePoint()
@@ -32,8 +37,11 @@ func (u *upstream) handshake() error {
 	steps = append(steps,
 		step{"REPLCONF capa", ignore, []string{"REPLCONF", "capa", "eof", "capa", "psync2"}},
 		u.introduction())
-	if err := u.exchange(steps); err != nil || !u.master.Native {
+	if err := u.exchange(steps); err != nil {
 		return err
+	}
+	if !u.master.Native {
+		return u.exchange([]step{{"REPLCONF version", ignore, []string{"REPLCONF", "version", valkeyVersion}}})
 	}
 	if err := u.checkGroup(); err != nil {
 		return err
@@ -45,18 +53,20 @@ func (u *upstream) introduction() step {
 	c := &u.l.cfg
 	names := c.Names()
 	args := []string{"REPLCONF", "holdfast", "1", "run-id", c.RunID, "incarnation", names.Incarnation,
-		"data-epoch", strconv.FormatUint(u.from.Epoch, 10), "node-id", names.NodeID, "capa", protocol.CapProgress}
+		"data-epoch", strconv.FormatUint(u.from.Epoch, 10), "node-id", names.NodeID, "capa", protocol.CapProgress, "capa", protocol.CapAcked,
+		"capa", protocol.CapFieldExpiry}
 	if c.Renew != nil {
 		args = append(args, "renews", "1")
 	}
 	if c.Setup != nil {
-		args = append(args, "setup", string(c.Setup()))
+		args = append(args, "setup", string(c.Setup()), "capa", protocol.CapSaves)
 	}
 	return step{"REPLCONF holdfast", u.introduced, args}
 }
 
-// rewind lets the follower discard the writes that the master's history does not have. If its
-// data then belongs to another epoch, the replica introduces itself again.
+// rewind lets the replica discard the writes that the master does not have. If that rolls its data
+// back to an earlier master's term (epoch), rewind repeats the handshake command "REPLCONF holdfast"
+// to report that epoch.
 func (u *upstream) rewind() error {
 	if u.from.Unfit {
 		return nil
@@ -78,7 +88,7 @@ func (c *LinkConfig) login() (user, password string) {
 	return c.Login()
 }
 
-// step is a request of the handshake with the function that takes its reply.
+// step is a request of the handshake with the function that checks its reply.
 type step struct {
 	name string
 	take func(reply string) error
@@ -114,8 +124,9 @@ func mustAccept(reply string) error {
 	return nil
 }
 
-// acceptOrOpen also takes the reply of a master whose default user needs no password yet. So a
-// password can be given to the replicas before their master asks for it.
+// acceptOrOpen checks the reply to AUTH. Besides success, it accepts the error from a master whose
+// default user has no password yet, so that replicas can be given a password before their master
+// requires it.
 func acceptOrOpen(reply string) error {
 	if strings.HasPrefix(reply, "-ERR AUTH <password> called without any password configured") {
 		return nil
@@ -123,8 +134,9 @@ func acceptOrOpen(reply string) error {
 	return mustAccept(reply)
 }
 
-// unexpected turns a reply into an error. The text is that of an error reply, or else the beginning
-// of whatever came, since the other side may be no Redis at all.
+// unexpected converts an unexpected handshake reply into an error. For a RESP error it uses the
+// error's text. Otherwise it quotes only the start of the reply, because the peer may not be a Redis
+// server at all.
 func unexpected(reply string) error {
 	text, isError := strings.CutPrefix(reply, "-")
 	if isError && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl) {
@@ -133,8 +145,9 @@ func unexpected(reply string) error {
 	return fmt.Errorf("unexpected reply %.100q", reply)
 }
 
-// pingReply accepts the errors of a master that wants AUTH first, and of one whose disk fails. The replicas need
-// that one's data all the more: one of them is to take over.
+// pingReply checks the reply to the handshake's PING. Besides success, it accepts the errors from a
+// master that requires AUTH first, and MISCONF from a master whose disk is failing. Replication from a
+// failing master matters most, because a replica must take over from it.
 func pingReply(reply string) error {
 	for _, ok := range []string{"+", "-NOAUTH", "-NOPERM", "-ERR operation not permitted", "-MISCONF"} {
 		if strings.HasPrefix(reply, ok) {
@@ -144,8 +157,8 @@ func pingReply(reply string) error {
 	return unexpected(reply)
 }
 
-// introduced reads +HOLDFAST 1 run-id … data-epoch … history …. Any other reply means that the
-// master is a plain Redis.
+// introduced parses the master's reply to REPLCONF holdfast, "+HOLDFAST 1 run-id … data-epoch …
+// history …", into u.master. Any other reply means that the master is a plain Redis.
 func (u *upstream) introduced(reply string) error {
 	words := strings.Fields(reply)
 	if len(words) < 2 || words[0] != "+HOLDFAST" {
@@ -219,8 +232,9 @@ func (u *upstream) psync() (full bool, err error) {
 	return false, fmt.Errorf("PSYNC: %w", unexpected(reply))
 }
 
-// wanted returns the arguments of PSYNC. A native master gets the offset even with the request for a full
-// resync: without it, it would conclude that the replica has lost what it had acknowledged.
+// wanted returns the arguments of PSYNC. A Holdfast master is sent the real offset even in a request
+// for a full resync; otherwise that master would conclude that the replica has lost writes it had
+// acknowledged.
 func (u *upstream) wanted() (id, offset string) {
 	offset = strconv.FormatUint(u.from.Offset+1, 10)
 	switch {
@@ -232,10 +246,11 @@ func (u *upstream) wanted() (id, offset string) {
 	return "?", "-1"
 }
 
-// resume continues the stream at the position of the data.
+// resume handles the master's +CONTINUE reply: it prepares to read the stream from the replica's
+// current offset, under the replication ID id.
 func (u *upstream) resume(id string) error {
 	if u.from.Unfit {
-		return &refusal{error: errors.New("the master answers the request for a full resync with CONTINUE")}
+		return &refusal{error: errors.New("the master replied CONTINUE to a request for a full resync; this replica cannot resume from its own data and needs a snapshot")}
 	}
 	u.start(u.from.Offset, u.from.DB)
 	return u.l.enter(func() error {

@@ -8,45 +8,53 @@ import (
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/conf"
 )
 
-// Hello has what a replica said in REPLCONF before PSYNC. The zero value stands for a replica that
-// said nothing.
+// Hello holds the REPLCONF options that a replica sent before PSYNC. The zero value means that it sent
+// none.
 type Hello struct {
-	Port    int    // listening-port
-	IP      string // ip-address: the address to show for it; "": that of its connection
-	EOF     bool   // capa eof: it accepts a snapshot of unknown length
-	PSYNC   bool   // capa psync2: +CONTINUE may carry a new id
-	Old     bool   // it sent SYNC: it gets no reply to PSYNC, and never acknowledges
-	RDBOnly bool   // rdb-only: it wants the snapshot without the stream
-	Part    Part   // rdb-filter-only: the part of the data that it wants
-	User    string // the user it logged in as; the node sets it
+	Port    int    // the port on which the replica accepts clients (REPLCONF listening-port)
+	IP      string // ip-address: the address to show for the replica; if "", that of its connection
+	EOF     bool   // capa eof: the replica accepts a snapshot of unknown length
+	PSYNC   bool   // the replica sent "capa psync2", so the +CONTINUE reply may carry a new replication ID
+	Old     bool   // the replica sent SYNC instead of PSYNC, so it expects no +FULLRESYNC and never acknowledges
+	RDBOnly bool   // rdb-only: the replica wants the snapshot without the stream
+	Part    Part   // rdb-filter-only: the part of the data that the replica wants
+	User    string // the ACL user that the replica authenticated as; set by the caller
 
-	MastersGroup string // id of this node's group, for the reply; the node sets it
-	Client       any    // the node sets it and finds it again in ReplicaInfo
+	MastersGroup string    // ID of this node's group, to be sent to the replica; set by the caller
+	Client       any       // opaque value set by the caller and returned in ReplicaInfo.Client
+	Loop         EventLoop // the loop that accepted the connection; may be nil
 
 	Native bool
 	RunID  string
 	Names
-	Renews bool // it accepts new names when the master refuses these
+	Renews bool // the replica can generate a new ID for itself if the master rejects its ID as conflicting, as after a data directory was copied
 	Setup  Setup
 	Epoch  uint64
 
-	KnowsProgress bool // it has protocol.CapProgress
+	KnowsProgress bool // the replica advertised the capability protocol.CapProgress
+	KnowsSaves    bool // the replica supports group-wide ACL SAVE and CONFIG REWRITE (protocol.CapSaves)
+	KnowsAcked    bool // the replica understands the record that announces the offset all nodes have acknowledged (protocol.CapAcked)
+
+	KnowsFieldExpiry bool // the replica can store expiring hash fields (protocol.CapFieldExpiry)
 }
 
-// Setup says what a native replica does with records about the setup of its group.
+// Setup says whether a Holdfast replica has the scripts, users and settings that the nodes of its
+// group share.
 type Setup string
 
-// The words of a replica about the setup. One that says nothing is of an earlier release.
+// The values by which a replica reports whether it has the group's scripts, users and settings. A
+// replica of an older release reports neither.
 const (
-	LacksSetup Setup = "lacks" // it takes them, and has yet to get the whole setup
-	HasSetup   Setup = "has"   // it takes them, and has everything up to its offset
+	LacksSetup Setup = "lacks" // the replica still needs a full copy of the scripts, users and settings
+	HasSetup   Setup = "has"   // the replica has the scripts, users and settings as of its offset
 )
 
-// Replconf carries out a REPLCONF of a connection that is not a replica yet, and appends the reply
-// to out. args is the whole command. runID and own are the run id and the history of this node,
-// which a native replica gets in the reply.
+// Replconf executes a REPLCONF command on a connection that has not sent PSYNC yet, and appends the
+// reply to out. args is the whole command. The last two parameters are this node's run ID and
+// replication history, which a Holdfast replica gets in the reply.
 func (h *Hello) Replconf(out []byte, args [][]byte, runID string, own *History) []byte {
 	if len(args) > 1 && is(args[1], "holdfast") {
 		return h.native(out, args[2:], runID, own)
@@ -67,12 +75,15 @@ func (h *Hello) Replconf(out []byte, args [][]byte, runID string, own *History) 
 			if len(value) > 255 {
 				return resp.AppendError(out, "ERR REPLCONF ip-address provided by replica instance is too long: "+strconv.Itoa(len(value))+" bytes")
 			}
+			if value != "" && !conf.IsHost(value) {
+				return resp.AppendError(out, "ERR REPLCONF ip-address provided by replica instance is not an IP address or a host name")
+			}
 			h.IP = value
 		case is(name, "capa"):
 			h.EOF = h.EOF || value == "eof"
 			h.PSYNC = h.PSYNC || value == "psync2"
 		case is(name, "ack"), is(name, "getack"):
-			return out // without effect before PSYNC, and these never have a reply
+			return out // ACK and GETACK have no effect before PSYNC, and never get a reply
 		case is(name, "rdb-only"):
 			switch once, err := strconv.Atoi(value); {
 			case err != nil:
@@ -97,10 +108,10 @@ func (h *Hello) Replconf(out []byte, args [][]byte, runID string, own *History) 
 	return resp.AppendSimple(out, "OK")
 }
 
-// native carries out REPLCONF holdfast 1 run-id … incarnation … data-epoch … node-id … renews 1
-// setup …. It skips names that it does not know, since later versions may add some. The reply has
-// this node's history (History.String), so that the replica knows which of its writes the history
-// does not have.
+// native implements "REPLCONF holdfast 1 <option> <value> …", by which a Holdfast replica introduces
+// itself. Unknown options are skipped, since later versions may add some. The reply contains this
+// node's replication history (History.String), from which the replica can tell which of its writes
+// this node lacks.
 func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []byte {
 	if len(args)%2 == 0 || string(args[0]) != "1" {
 		return resp.AppendError(out, "ERR unsupported holdfast version")
@@ -120,6 +131,9 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.Renews = value == "1"
 		case is(name, "capa"):
 			next.KnowsProgress = next.KnowsProgress || value == protocol.CapProgress
+			next.KnowsSaves = next.KnowsSaves || value == protocol.CapSaves
+			next.KnowsAcked = next.KnowsAcked || value == protocol.CapAcked
+			next.KnowsFieldExpiry = next.KnowsFieldExpiry || value == protocol.CapFieldExpiry
 		case is(name, "setup"):
 			next.Setup = Setup(value)
 		case is(name, "data-epoch"):
@@ -141,14 +155,14 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 	return resp.AppendSimple(out, reply)
 }
 
-// Request makes the Request for PSYNC id offset. ok is false if offset is not a number.
+// Request builds a Request from the two arguments of PSYNC. ok is false if offset is not a number.
 func (h *Hello) Request(id, offset []byte) (q Request, ok bool) {
 	q = Request{ID: string(id), Native: h.Native, Epoch: h.Epoch}
 	at, err := strconv.ParseInt(string(offset), 10, 64)
 	if err != nil {
 		return q, false
 	}
-	if at < 1 { // PSYNC ? -1 asks for a full resync; no history has a byte 0
+	if at < 1 { // PSYNC offsets start at 1; a lower one, as in PSYNC ? -1, asks for a full resync
 		q.ID = "?"
 		return q, true
 	}

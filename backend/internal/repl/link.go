@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/sock"
 	"holdfast/backend/protocol"
 )
 
@@ -14,7 +15,7 @@ import (
 // newline while it loads a snapshot.
 const ackPeriod = time.Second
 
-var errStopped = errors.New("the link was stopped")
+var errStopped = errors.New("the link was stopped: this node no longer replicates from that master")
 
 // Link follows one master until Stop: it connects, resyncs, applies the stream and acknowledges.
 // When the connection breaks, it connects again.
@@ -24,13 +25,13 @@ type Link struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the goroutine has ended
 
-	// gate is a mutex that can be awaited with a deadline. The link holds it while it adopts,
-	// applies or acknowledges anything. After ctx has ended, the link does none of these, even if
-	// it gets the gate.
+	// applyLock is a mutex that can be awaited with a deadline. The Link holds it while it installs a
+	// snapshot, applies commands or sends an acknowledgement. After ctx has ended, the Link does none
+	// of these, even if it acquires the lock.
 	applyLock chan struct{}
-	ackNow    chan struct{} // capacity 1: AckNow was called
+	ackNow    chan struct{} // signals that an acknowledgement should be sent at once (see AckNow); capacity 1
 
-	retries retries     // belongs to the link's goroutine
+	retries retries     // reconnection backoff; used only by the Link's goroutine
 	stalled atomic.Bool // status.Stalled, for readers that take no lock
 
 	mu     sync.Mutex
@@ -55,10 +56,11 @@ func StartLink(cfg LinkConfig) *Link {
 	return l
 }
 
-// Stop ends the link. Once it has returned nil, the link applies and acknowledges nothing any more.
-// Stop waits for an Apply or Adopt under way, so the caller must not hold the engine lock. If ctx
-// ends first, Stop returns its error: that Apply or Adopt still runs, but nothing follows it. Call
-// Stop again to wait on.
+// Stop ends replication from the master. Once it has returned nil, the replica applies and
+// acknowledges nothing more. If commands are being applied or a snapshot is being installed, Stop
+// waits for that operation, so the caller must not hold the engine lock. If ctx ends first, Stop
+// returns ctx's error; the operation continues, but no other follows it. Call Stop again to keep
+// waiting.
 func (l *Link) Stop(ctx context.Context) error {
 	l.cancel() // closes the connection, so that no write of an acknowledgement blocks
 	select {
@@ -67,8 +69,8 @@ func (l *Link) Stop(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	// From here on nothing is applied or acknowledged. A full resync may need long to free or load
-	// its data; a failover must not wait for that.
+	// The replica now applies and acknowledges nothing more. Do not wait for a full resync in progress
+	// to exit: freeing or loading its data may take long and would delay a failover.
 	if l.Status().State == LinkSync {
 		return nil
 	}
@@ -82,7 +84,7 @@ func (l *Link) Stop(ctx context.Context) error {
 // Done returns a channel that is closed when, after Stop, the goroutine of the link has ended.
 func (l *Link) Done() <-chan struct{} { return l.done }
 
-// enter calls f with the gate held, unless the link was stopped.
+// enter calls f with applyLock held, unless the link was stopped.
 func (l *Link) enter(f func() error) error {
 	l.applyLock <- struct{}{}
 	defer func() { <-l.applyLock }()
@@ -92,8 +94,8 @@ func (l *Link) enter(f func() error) error {
 	return f()
 }
 
-// AckNow makes the link acknowledge at once, because more of the stream has become durable. It does
-// not block.
+// AckNow asks for a REPLCONF ACK to be sent to the master at once. It is called when this replica has
+// synced more data to disk, and does not block.
 func (l *Link) AckNow() {
 	select {
 	case l.ackNow <- struct{}{}:
@@ -128,14 +130,15 @@ func (l *Link) set(f func(*LinkStatus)) {
 	l.stalled.Store(l.status.Stalled)
 }
 
-// Stalled is Status().Stalled without a lock.
+// Stalled reports whether replication is stuck on stream data that this replica could not apply. It
+// takes no lock.
 func (l *Link) Stalled() bool { return l.stalled.Load() }
 
-// run connects again and again until the link is stopped.
+// run connects repeatedly until the link is stopped.
 func (l *Link) run() {
 	defer close(l.done)
 	if l.cfg.After != nil {
-		<-l.cfg.After // even after Stop, so that Done covers all earlier links
+		<-l.cfg.After // wait for the previous replication link to end, even if this one was stopped, so that Done implies that all earlier links have ended
 	}
 	for l.ctx.Err() == nil {
 		l.cfg.Log.Info("Connecting to MASTER " + l.cfg.Addr)
@@ -181,6 +184,9 @@ func (l *Link) attempt() error {
 	if err != nil {
 		return err
 	}
+	if direct := sock.Take(conn); direct != nil {
+		conn = direct
+	}
 	defer conn.Close()
 	stop := context.AfterFunc(l.ctx, func() { conn.Close() })
 	defer stop()
@@ -203,7 +209,7 @@ func (l *Link) attempt() error {
 	l.set(func(s *LinkStatus) {
 		s.State, s.Master, s.DownSince = LinkConnected, u.master, time.Time{}
 		s.Since, s.LocalAddr = time.Now(), conn.LocalAddr().String()
-		if !s.Stalled { // a stalled link has yet to get past the unit
+		if !s.Stalled { // if replication is stuck on data that this replica could not apply, reconnecting does not clear the error
 			s.Refusal = ""
 		}
 	})
@@ -212,7 +218,7 @@ func (l *Link) attempt() error {
 	acks.Go(func() { l.acknowledge(ctx, u) })
 	err = u.follow()
 	cancel()
-	conn.Close() // ends the write of an acknowledgement that is under way
+	conn.Close() // ends the write of an acknowledgement that is in progress
 	acks.Wait()
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -19,12 +20,12 @@ func TestReplicaGetsSnapshotAndStream(t *testing.T) {
 	master, replica := newNode(t), newNode(t)
 	master.write("set before 1")
 	l := replica.follow(master.addr())
-	until(t, "the link is up", func() bool { return l.Status().State == LinkConnected })
+	testkit.Eventually(t, "the link is up", func() bool { return l.Status().State == LinkConnected })
 	for i := range 1000 {
 		master.write(fmt.Sprint("set k ", i))
 	}
 	same(t, master, replica)
-	until(t, "all is confirmed", func() bool { return master.confirm.Confirmed() == master.offset() })
+	testkit.Eventually(t, "all is confirmed", func() bool { return master.confirm.Confirmed() == master.offset() })
 	r := master.feeds.Replicas()
 	if len(r) != 1 || r[0].State != FeedOnline || r[0].Incarnation != replica.runID || !r[0].Native || r[0].Port == 0 || r[0].IP != "127.0.0.1" {
 		t.Errorf("replicas %+v", r)
@@ -138,7 +139,7 @@ func TestNothingFollowsStop(t *testing.T) {
 			}
 		})
 		before := replica.offset()
-		until(t, "the replica moves", func() bool { return replica.offset() > before })
+		testkit.Eventually(t, "the replica moves", func() bool { return replica.offset() > before })
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		if err := l.Stop(ctx); err != nil {
 			t.Fatal(err)
@@ -146,7 +147,7 @@ func TestNothingFollowsStop(t *testing.T) {
 		cancel()
 		sealed, batches := replica.offset(), replica.count(&replica.applied)
 		pos := master.write("set behind the seal")
-		until(t, "the master has lost the replica", func() bool { return len(master.feeds.Replicas()) == 0 })
+		testkit.Eventually(t, "the master has lost the replica", func() bool { return len(master.feeds.Replicas()) == 0 })
 		close(quit)
 		writer.Wait()
 		if replica.offset() != sealed || replica.count(&replica.applied) != batches {
@@ -161,10 +162,10 @@ func TestNothingFollowsStop(t *testing.T) {
 func TestStopWaitsForTheBatchUnderWayAndIsBounded(t *testing.T) {
 	master, replica := newNode(t), newNode(t)
 	l := replica.follow(master.addr())
-	until(t, "the link is up", func() bool { return l.Status().State == LinkConnected })
+	testkit.Eventually(t, "the link is up", func() bool { return l.Status().State == LinkConnected })
 	replica.mu.Lock() // a long script on the replica
 	master.write("set a 1")
-	until(t, "the batch waits for the engine", func() bool { return len(l.applyLock) == 1 })
+	testkit.Eventually(t, "the batch waits for the engine", func() bool { return len(l.applyLock) == 1 })
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
 	defer cancel()
 	if err := l.Stop(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -180,7 +181,7 @@ func TestStopAbortsALoad(t *testing.T) {
 	defer close(master.slow)
 	replica.write("set own 1")
 	l := replica.follow(master.addr())
-	until(t, "the master prepares a snapshot", func() bool { return master.count(&master.snapshots) == 1 })
+	testkit.Eventually(t, "the master prepares a snapshot", func() bool { return master.count(&master.snapshots) == 1 })
 	stop(t, l)
 	if got := replica.lines(); len(got) != 1 || got[0] != "set own 1" {
 		t.Errorf("the replica's data became %q", got)
@@ -306,7 +307,7 @@ func TestSnapshotForms(t *testing.T) {
 					in.next(conn) // until it leaves
 				})
 				l := replica.follow(addr)
-				until(t, "the stream is applied", func() bool {
+				testkit.Eventually(t, "the stream is applied", func() bool {
 					d := replica.lines()
 					return len(d) == 20002 && d[20001] == "set after 1"
 				})
@@ -373,7 +374,7 @@ func TestHalfAUnitIsNeverApplied(t *testing.T) {
 		}
 	})
 	replica.follow(addr)
-	until(t, "it went on", func() bool { return len(replica.lines()) >= 2 })
+	testkit.Eventually(t, "it went on", func() bool { return len(replica.lines()) >= 2 })
 	if got := strings.Join(replica.lines(), ", "); got != "set whole 1, set next 1" {
 		t.Errorf("applied %s", got)
 	}
@@ -402,8 +403,8 @@ func TestAMasterThatTalksNonsense(t *testing.T) {
 		full + "$EOF:abc\r\n":                            `snapshot header: unexpected reply "$EOF:abc"`,
 		full + "-ERR no\r\n":                             "snapshot header: ERR no",
 		full + "$10\r\n0 0\n":                            "full resynchronization: unexpected EOF",
-		good + "hello\r\n":                               "stream at offset 700: an inline command",
-		good + "+CONTINUE " + id + "\r\n":                "stream at offset 700: an inline command",
+		good + "hello\r\n":                               "stream at offset 700: unexpected inline command",
+		good + "+CONTINUE " + id + "\r\n":                "stream at offset 700: unexpected inline command",
 		good + "*1\r\n$4\r\nEXEC\r\n":                    "stream at offset 700: EXEC without MULTI",
 		good + "*1\r\n$99999999999\r\n":                  "stream at offset 700: Protocol error: invalid bulk length",
 	} {
@@ -422,7 +423,7 @@ func TestAMasterThatTalksNonsense(t *testing.T) {
 			}
 		})
 		l := replica.follow(addr)
-		until(t, fmt.Sprintf("%.60q ends with %s", reply, want), func() bool { return strings.Contains(l.Status().LastError, want) })
+		testkit.Eventually(t, fmt.Sprintf("%.60q ends with %s", reply, want), func() bool { return strings.Contains(l.Status().LastError, want) })
 		stop(t, l)
 		if p := replica.ResumePoint(); p != own && !strings.HasPrefix(reply, good) {
 			t.Errorf("%.60q changed the position from %+v to %+v", reply, own, p)
@@ -442,6 +443,7 @@ func TestLongValuesAreFollowed(t *testing.T) {
 }
 
 func TestAFollowerMayRefuseAFullResync(t *testing.T) {
+	testkit.Slow(t)
 	master, replica := newNode(t), newNode(t)
 	master.mu.Lock()
 	master.stream.Activate()
@@ -457,8 +459,8 @@ func TestAFollowerMayRefuseAFullResync(t *testing.T) {
 	}
 	replica.mu.Unlock()
 	l := replica.follow(master.addr())
-	until(t, "it was asked twice", func() bool { return replica.count(&replica.loads) >= 2 })
-	until(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, "master of epoch 2") })
+	testkit.Eventually(t, "it was asked twice", func() bool { return replica.count(&replica.loads) >= 2 })
+	testkit.Eventually(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, "master of epoch 2") })
 	if got := replica.lines(); len(got) != 1 {
 		t.Errorf("the replica's data became %q", got)
 	}
@@ -482,7 +484,7 @@ func TestAuthentication(t *testing.T) {
 	if args := <-got; strings.Join(args, " ") != "AUTH u p" {
 		t.Errorf("authenticated by %q", args)
 	}
-	until(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, "WRONGPASS") })
+	testkit.Eventually(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, "WRONGPASS") })
 }
 
 func TestASilentMasterIsGivenUp(t *testing.T) {
@@ -497,7 +499,7 @@ func TestASilentMasterIsGivenUp(t *testing.T) {
 	for range 3 {
 		<-dials
 	}
-	until(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, os.ErrDeadlineExceeded.Error()) })
+	testkit.Eventually(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, os.ErrDeadlineExceeded.Error()) })
 }
 
 func TestNoMasterAtAll(t *testing.T) {
@@ -509,7 +511,7 @@ func TestNoMasterAtAll(t *testing.T) {
 	ln.Close()
 	replica := newNode(t)
 	l := replica.follow(addr)
-	until(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, "refused") })
+	testkit.Eventually(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, "refused") })
 	if s := l.Status(); s.DownSince.IsZero() || s.State == LinkConnected {
 		t.Errorf("status %+v", s)
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // leading makes a node the master of a group's first epoch, in which member has to
@@ -33,7 +35,7 @@ func (n *testNode) refused(t *testing.T, master *testNode, was Names, why string
 	same(t, master, n)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	copied := strings.Contains(why, "names")
+	copied := strings.Contains(why, "identity")
 	if len(n.refusals) != 1 || !strings.Contains(n.refusals[0], why) || n.names.Incarnation == was.Incarnation || (n.names.NodeID == was.NodeID) == copied {
 		t.Errorf("refused as %v, and now called %v instead of %v; want new names once, since %s", n.refusals, n.names, was, why)
 	}
@@ -42,14 +44,15 @@ func (n *testNode) refused(t *testing.T, master *testNode, was Names, why string
 // A copy of a replica's disk comes by its names while the replica lives: only the first
 // one counts, until the copy has taken names of its own.
 func TestACopyTakesNamesOfItsOwn(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	first, copied := newNode(t), newNode(t)
 	copied.names = first.names
 	master := leading(t, first.names.Incarnation)
 	first.follow(master.addr())
-	until(t, "the holder has confirmed", func() bool { return master.held(first.runID) == master.offset() })
+	testkit.Eventually(t, "the holder has confirmed", func() bool { return master.held(first.runID) == master.offset() })
 	copied.follow(master.addr())
-	copied.refused(t, master, first.called(), "another replica that lives has these names")
+	copied.refused(t, master, first.called(), "another running replica has the same identity")
 	if len(first.refusals) > 0 || master.held(first.runID) == 0 {
 		t.Error("the original lost its names")
 	}
@@ -93,7 +96,7 @@ func TestACopyOfTheMaster(t *testing.T) {
 	replica.names.NodeID = master.names.NodeID
 	was := replica.names
 	replica.follow(master.addr())
-	replica.refused(t, master, was, "these names are the master's")
+	replica.refused(t, master, was, "the same identity as the master")
 }
 
 // A disk that was put back to an older state does not have what its incarnation has
@@ -104,12 +107,12 @@ func TestARestoredReplicaIsNoHolder(t *testing.T) {
 	master := leading(t, replica.runID)
 	l := replica.follow(master.addr())
 	end := master.write("set a 1")
-	until(t, "the holder has confirmed", func() bool { return master.held(replica.runID) == end })
+	testkit.Eventually(t, "the holder has confirmed", func() bool { return master.held(replica.runID) == end })
 	stop(t, l)
-	until(t, "it has left", func() bool { return !master.feeds.Any() })
+	testkit.Eventually(t, "it has left", func() bool { return !master.feeds.Any() })
 	restored.names = replica.names
 	restored.follow(master.addr())
-	restored.refused(t, master, replica.names, "has confirmed more")
+	restored.refused(t, master, replica.names, "lacks writes")
 }
 
 // Another process that comes by a holder's incarnation counts for it where the holder was.
@@ -119,9 +122,9 @@ func TestAHolderStaysAtItsAddress(t *testing.T) {
 	replica := newNode(t)
 	master := leading(t, replica.runID)
 	l := replica.follow(master.addr())
-	until(t, "the holder has confirmed", func() bool { return master.held(replica.runID) == master.offset() })
+	testkit.Eventually(t, "the holder has confirmed", func() bool { return master.held(replica.runID) == master.offset() })
 	stop(t, l)
-	until(t, "it has left", func() bool { return !master.feeds.Any() })
+	testkit.Eventually(t, "it has left", func() bool { return !master.feeds.Any() })
 	names := replica.names.Incarnation + " renews 1"
 	if got := introduce(t, master, "another", 1, names).line(); !strings.HasPrefix(got, refusedIncarnation) {
 		t.Errorf("from elsewhere it is answered %q", got)
@@ -150,15 +153,16 @@ func released(t *testing.T, master *testNode, runID string, port int, names Name
 // A released replica cannot take new names. It is served, and does not count while the
 // first one is there.
 func TestACopyThatKeepsItsNamesDoesNotCount(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	first := newNode(t)
 	master := leading(t, first.runID)
 	l := first.follow(master.addr())
 	end := master.offset()
-	until(t, "the holder has confirmed", func() bool { return master.held(first.runID) == end })
+	testkit.Eventually(t, "the holder has confirmed", func() bool { return master.held(first.runID) == end })
 	old := released(t, master, "other", 1, first.names)
 	old.say(fmt.Sprint("REPLCONF ACK ", end))
-	until(t, "both are listed", func() bool { return len(master.feeds.Replicas()) == 2 })
+	testkit.Eventually(t, "both are listed", func() bool { return len(master.feeds.Replicas()) == 2 })
 	for _, r := range master.feeds.Replicas() {
 		if want := map[string]string{first.runID: first.runID, "other": ""}[r.RunID]; r.Incarnation != want {
 			t.Errorf("%s counts for %q, want %q", r.RunID, r.Incarnation, want)
@@ -166,7 +170,7 @@ func TestACopyThatKeepsItsNamesDoesNotCount(t *testing.T) {
 	}
 	stop(t, l)
 	old.say(fmt.Sprint("REPLCONF ACK ", end))
-	until(t, "the one that is left counts", func() bool {
+	testkit.Eventually(t, "the one that is left counts", func() bool {
 		r := master.feeds.Replicas()
 		return len(r) == 1 && r[0].Incarnation == first.runID
 	})
@@ -175,10 +179,11 @@ func TestACopyThatKeepsItsNamesDoesNotCount(t *testing.T) {
 // A connection whose process is gone does not keep the next process from its names: not
 // at all when that is the same one, and for a moment when it is another.
 func TestDeadConnectionsGiveWay(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for why, before := range map[string]func(*testNode) string{
-		"its process has connected again": func(n *testNode) string { return n.runID },
-		"it is silent":                    func(*testNode) string { return "another" },
+		"the replica has reconnected": func(n *testNode) string { return n.runID },
+		"stopped responding":          func(*testNode) string { return "another" },
 	} {
 		replica := newNode(t)
 		master := leading(t, replica.runID)
@@ -190,7 +195,7 @@ func TestDeadConnectionsGiveWay(t *testing.T) {
 		if len(replica.refusals) > 0 {
 			t.Errorf("the names were refused: %v", replica.refusals)
 		}
-		until(t, "the log says "+why, func() bool { return strings.Contains(said.String(), why) })
+		testkit.Eventually(t, "the log says "+why, func() bool { return strings.Contains(said.String(), why) })
 	}
 }
 

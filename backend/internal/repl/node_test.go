@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -322,26 +323,13 @@ func stop(t *testing.T, l *Link) {
 	}
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("never happened: %s", what)
-		}
-		time.Sleep(time.Millisecond)
-	}
-}
-
 // same waits until b has what a has.
 func same(t *testing.T, a, b *testNode) {
 	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for a.offset() != b.offset() || !slices.Equal(a.lines(), b.lines()) {
-		if time.Now().After(deadline) {
-			t.Fatalf("offsets %d and %d, %d and %d commands", a.offset(), b.offset(), len(a.lines()), len(b.lines()))
+	testkit.Within(t, testkit.Timeout, "both nodes have the same data", func() error {
+		if a.offset() != b.offset() || !slices.Equal(a.lines(), b.lines()) {
+			return fmt.Errorf("offsets %d and %d, %d and %d commands", a.offset(), b.offset(), len(a.lines()), len(b.lines()))
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return nil
+	})
 }

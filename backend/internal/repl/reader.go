@@ -10,30 +10,30 @@ import (
 
 var (
 	errOutputLimit     = errors.New("client-output-buffer-limit of replicas exceeded")
-	errHistoryReplaced = errors.New("the replication history was replaced")
-	errHistoryRenamed  = errors.New("the replication id changed")
+	errHistoryReplaced = errors.New("the replication history was replaced on this node, so the old replication stream cannot be read any further")
+	errHistoryRenamed  = errors.New("the replication id changed on this node, so its replicas must reconnect")
 	errReaderClosed    = errors.New("reader closed")
 )
 
-// Reader reads a Backlog from a position on. One goroutine uses it.
+// Reader reads a Backlog starting at a position. One goroutine uses it.
 type Reader struct {
 	b    *Backlog
 	at   *chunk
-	pos  atomic.Uint64 // only its goroutine writes it; the writer of the backlog reads it for the lag
-	wake chan struct{} // capacity 1
-	idle atomic.Bool   // asleep in Wait, counted in b.waiting
+	pos  atomic.Uint64 // offset of the next byte to read; the backlog's writer loads it to compute the lag
+	wake chan struct{} // wakes the reader from Wait; capacity 1
+	idle atomic.Bool   // true while the reader sleeps in Wait; b.waiting counts these readers
 
-	unlimited bool      // exempt from Limits
-	member    bool      // exempt from Limits within the bound of the retention
-	softSince time.Time // since when it is beyond the soft limit; b.mu guards it
+	unlimited bool      // the reader is never dropped for lagging (see Limits)
+	member    bool      // true if the reader sends to a node of the same group; it may then lag by retention.bound bytes without being dropped
+	softSince time.Time // when the lag began to exceed the soft limit; guarded by b.mu
 	onDrop    func(why error)
 	gone      chan struct{}
-	why       error // set before gone is closed
+	why       error // why the reader was dropped; set before the gone channel is closed
 }
 
-// Reader returns a reader at pos, or nil if pos is outside the window. The caller closes it. When
-// the backlog drops the reader, the reader's goroutine may be blocked in a write. onDrop must end
-// that write, and must not block. It may be nil.
+// Reader returns a reader that starts at offset pos, or nil if the backlog does not hold that offset.
+// The caller closes it. onDrop, which may be nil, is called when the backlog drops the reader. It must
+// interrupt any write that the reader's goroutine is blocked in, and must not block itself.
 func (b *Backlog) Reader(pos uint64, onDrop func(why error)) *Reader {
 	return b.newReader(pos, false, onDrop)
 }
@@ -58,8 +58,8 @@ func (b *Backlog) newReader(pos uint64, member bool, onDrop func(why error)) *Re
 	return r
 }
 
-// Next returns the published bytes at the reader's position that lie in one chunk, or nothing if
-// there are none yet. They stay valid until Advance has passed them.
+// Next returns the next unread bytes of the backlog, up to the end of the current memory chunk. It
+// returns nothing if there are none yet. The bytes stay valid until Advance has moved past them.
 func (r *Reader) Next() []byte {
 	end, pos := r.b.end.Load(), r.pos.Load()
 	if pos >= end || r.dropped() {
@@ -67,7 +67,7 @@ func (r *Reader) Next() []byte {
 	}
 	for pos >= r.at.start+uint64(len(r.at.buf)) {
 		next := r.at.next.Load()
-		next.held.Add(1) // before the old one is released, otherwise trim may take both
+		next.held.Add(1) // pin the next chunk before releasing the current one, or trim could free both
 		r.at.held.Add(-1)
 		r.at = next
 	}
@@ -76,9 +76,9 @@ func (r *Reader) Next() []byte {
 	return r.at.buf[from:to]
 }
 
-// Peek appends the bytes from the reader's position to upTo, which must be published, to pieces.
-// It returns how many bytes they are, 0 if the reader was dropped. They stay valid until Advance
-// has passed them.
+// Peek appends to "pieces" the slices of the backlog between the reader's position and offset upTo,
+// which must not exceed r.Published(). It also returns their total size in bytes, or 0 if the reader
+// was dropped. The slices stay valid until Advance has moved past them.
 func (r *Reader) Peek(pieces [][]byte, upTo uint64) ([][]byte, int) {
 	first := r.Next()
 	if first == nil {
@@ -93,18 +93,18 @@ func (r *Reader) Peek(pieces [][]byte, upTo uint64) ([][]byte, int) {
 	return pieces, int(upTo - pos)
 }
 
-// Published returns the position up to which there are bytes to read. For a reader that was dropped
-// that is its own position.
+// Published returns the replication offset up to which the backlog has bytes to read. If the backlog
+// has dropped r, it returns r's current offset, so that nothing is left to read.
 func (r *Reader) Published() uint64 {
-	end := r.b.end.Load() // read before dropped is checked: after a Reset, end belongs to another history
+	end := r.b.end.Load() // load this before checking dropped: after a Reset, b.end is an offset in a different stream
 	if r.dropped() {
 		return r.pos.Load()
 	}
 	return end
 }
 
-// Unlimited exempts the reader from Limits. The caller must make sure that the reader does not fall
-// behind without bound.
+// Unlimited exempts the reader from the lag limits at which the backlog drops readers. The caller must
+// make sure that the reader does not fall behind without bound.
 func (r *Reader) Unlimited() *Reader {
 	r.b.mu.Lock()
 	defer r.b.mu.Unlock()
@@ -112,8 +112,8 @@ func (r *Reader) Unlimited() *Reader {
 	return r
 }
 
-// Interrupt makes a Wait that is under way, or else the next one, return even if there is nothing
-// to read.
+// Interrupt makes a Wait that is in progress, or else the next one, return even if there is nothing to
+// read.
 func (r *Reader) Interrupt() {
 	select {
 	case r.wake <- struct{}{}:
@@ -127,8 +127,8 @@ func (r *Reader) Advance(n int) { r.pos.Store(r.pos.Load() + uint64(n)) }
 // Pos returns the position of the reader.
 func (r *Reader) Pos() uint64 { return r.pos.Load() }
 
-// Wait sleeps until there are bytes to read. It returns the reason if the reader was dropped, or
-// else the error of ctx.
+// Wait sleeps until there are bytes to read, the backlog drops the reader, or ctx is done. It returns
+// the reason for the drop if there was one, and ctx.Err() otherwise.
 func (r *Reader) Wait(ctx context.Context) error {
 	r.idle.Store(true)
 	r.b.waiting.Add(1)
@@ -150,7 +150,7 @@ func (r *Reader) Wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Err returns why the reader was dropped, nil if it was not.
+// Err returns why the reader was dropped, or nil if it was not.
 func (r *Reader) Err() error {
 	if r.dropped() {
 		return r.why
@@ -171,7 +171,7 @@ func (r *Reader) Close() {
 	r.onDrop = func(error) {}
 	r.drop(errReaderClosed)
 	r.b.trim(r.b.end.Load())
-	r.b.spare = nil // after a slow reader the spare chunks are not needed any more
+	r.b.spares = spares{} // free the chunks that may have piled up behind this reader instead of keeping them for reuse
 	r.b.measure()
 }
 

@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// receive carries out a full resync: the Follower reads the snapshot and then adopts it.
+// receive performs the replica's side of a full resync: it loads the master's snapshot, replaces the
+// node's data with it, and acknowledges.
 func (u *upstream) receive() error {
 	head, err := u.line()
 	if err != nil {
@@ -45,7 +46,8 @@ func (u *upstream) receive() error {
 	})
 }
 
-// load takes the Follower through the steps of Loaded.
+// load makes the replica read the master's snapshot and replace its data with it. After an error the
+// snapshot is discarded. Meanwhile load sends keepalives to the master.
 func (u *upstream) load(s *snapshot) error {
 	ctx, cancel := context.WithCancel(u.l.ctx)
 	var newlines sync.WaitGroup
@@ -71,24 +73,24 @@ func (u *upstream) load(s *snapshot) error {
 	return err
 }
 
-// keepAlive sends the master a newline once a second until ctx ends, so that it does not take the
-// loading replica for dead. It ignores errors: the next read reports a broken connection.
+// keepAlive sends the master a newline once a second until ctx ends, so that it does not time out the
+// loading replica. It ignores errors: the next read reports a broken connection.
 func (u *upstream) keepAlive(ctx context.Context) {
 	for ; ctx.Err() == nil; wait(ctx, ackPeriod) {
 		_ = u.write([]byte("\n"))
 	}
 }
 
-// snapshot is the io.Reader from which a Follower loads. It returns io.EOF at the end of the
-// snapshot: after the announced number of bytes, or before the end mark.
+// snapshot is an io.Reader for the RDB data that a master sends in a full resync. It returns io.EOF
+// after the announced number of bytes, or on reaching the master's EOF marker.
 type snapshot struct {
 	u      *upstream
-	left   int64  // bytes to come; −1: the snapshot ends at mark
-	mark   []byte // 40 bytes
-	buf    []byte // received bytes; the last 40 may be the mark, if there is one
+	left   int64  // bytes still to be received, or -1 if an EOF marker ends the snapshot
+	mark   []byte // the 40-byte EOF marker, or nil if the length is known
+	buf    []byte // received bytes; the last 40 may be the EOF marker
 	off    int    // bytes of buf that Read has returned
 	heard  time.Time
-	broken error // of the connection
+	broken error // connection error
 	ended  bool
 }
 
@@ -115,8 +117,8 @@ func (s *snapshot) begin(head string) error {
 	return nil
 }
 
-// take moves received bytes into the snapshot. Bytes after its end stay in the splitter, since they
-// belong to the stream.
+// take moves the received bytes p from the connection's read buffer to s.buf. Bytes past the end of
+// the snapshot stay in the read buffer, since they belong to the replication stream.
 func (s *snapshot) take(p []byte) {
 	n := len(p)
 	if s.mark == nil {
@@ -129,7 +131,8 @@ func (s *snapshot) take(p []byte) {
 	if s.mark == nil {
 		s.ended = s.left == 0
 	} else {
-		// A master sends nothing after the mark until the replica has acknowledged it.
+		// Checking the suffix is enough: a master sends nothing after the EOF marker until the replica
+		// has acknowledged.
 		s.ended = bytes.HasSuffix(s.buf, s.mark)
 	}
 	s.u.l.set(func(st *LinkStatus) { st.SyncRead += int64(n); st.SyncIO = time.Now() })
@@ -181,11 +184,11 @@ func (s *snapshot) fill() error {
 	return nil
 }
 
-// finish makes sure that the Follower has read the whole snapshot.
+// finish returns an error unless the master's snapshot has been read to its end.
 func (s *snapshot) finish() error {
 	if n, err := s.Read(make([]byte, 1)); n > 0 || err != io.EOF {
 		if err == nil {
-			err = errors.New("the snapshot goes on behind its end")
+			err = errors.New("unexpected data after the end of the snapshot")
 		}
 		return err
 	}

@@ -5,27 +5,32 @@ import (
 	"strconv"
 )
 
-// Records are facts about the stream that travel in the stream itself as PING <payload>. Every
-// Redis and Valkey ignores such a PING, in replication and in the AOF, so all replicas of a mixed
-// chain see the same bytes.
+// A record is Holdfast metadata that travels in the replication stream as PING <payload>. Every Redis
+// and Valkey ignores such a PING, in replication and in the AOF, so a chain of replicas can mix
+// Holdfast and Redis and all see the same bytes. The records are:
 //
-//	PING hf:epoch:<epoch>:<run id>   from here on the data belongs to epoch
-//	PING hf:holders[:<N>:<member,…>]… from here on these pairs (H, N) confirm writes; the members are
-//	                                 incarnations, * stands for any replica; without pairs nobody has to
-//	PING hf:confirmed:<offset>       the pairs have confirmed the stream up to offset
+//	PING hf:epoch:<epoch>:<run id>   a new master's term (epoch) begins here
+//	PING hf:holders[:<N>:<member,…>]… from here on, N replicas of each list must acknowledge writes;
+//	                                 a member is the ID of a replica's data, or * for any replica
+//	PING hf:confirmed:<offset>       enough replicas have acknowledged the stream up to offset
+//	PING hf:acked:<offset>           all members of the group have the stream up to offset
 //	PING hf:setup:<group>:<changes>  clients have changed scripts, users or settings (package setup)
-//	PING hf:mark:<…>                 belongs to the unit that it stands in or before; this package
-//	                                 does not look inside
-//	PING                             nothing: a keepalive, or the proof for a read
+//	PING hf:mark:<…>                 ties the enclosing transaction, or else the next command or
+//	                                 transaction, to a proxy's request; opaque to this package
+//	PING                             a keepalive, or acknowledged before a strongly consistent read
+//
+// An hf:holders record without any list means that writes need no acknowledgement.
 const (
 	epochPrefix     = "hf:epoch:"
 	holdersPrefix   = "hf:holders"
 	confirmedPrefix = "hf:confirmed:"
+	ackedPrefix     = "hf:acked:"
 	setupPrefix     = "hf:setup:"
 	markPrefix      = "hf:mark:"
 )
 
-// AppendEpochPayload appends the payload of an epoch record to b.
+// AppendEpochPayload appends to b the payload of the record with which the master runID begins its
+// epoch (its term as master).
 func AppendEpochPayload(b []byte, epoch uint64, runID string) []byte {
 	b = append(b, epochPrefix...)
 	b = strconv.AppendUint(b, epoch, 10)
@@ -48,8 +53,8 @@ func ParseEpochPayload(payload []byte) (epoch uint64, runID []byte, ok bool) {
 	return epoch, runID, err == nil
 }
 
-// ParseCommitRecord reads the payload of a record about confirmation. ok is false for any other
-// payload. The caller fills in the positions.
+// ParseCommitRecord parses the payload of an hf:epoch, hf:holders or hf:confirmed record. ok is false
+// for any other payload. The caller fills in From and End.
 func ParseCommitRecord(payload []byte) (s CommitRecord, ok bool) {
 	if _, _, ok := ParseEpochPayload(payload); ok {
 		return CommitRecord{Barrier: true}, true
@@ -66,6 +71,16 @@ func ParseCommitRecord(payload []byte) (s CommitRecord, ok bool) {
 	return s, ok
 }
 
+// parseAcked parses the payload of an hf:acked record, which holds the offset that all nodes of the
+// group have acknowledged. ok is false for any other payload.
+func parseAcked(payload []byte) (pos uint64, ok bool) {
+	digits, ok := bytes.CutPrefix(payload, []byte(ackedPrefix))
+	if !ok {
+		return 0, false
+	}
+	return parseUint(digits)
+}
+
 // parseUint is strconv.ParseUint for bytes, without allocations.
 func parseUint(digits []byte) (n uint64, ok bool) {
 	for _, c := range digits {
@@ -77,25 +92,28 @@ func parseUint(digits []byte) (n uint64, ok bool) {
 	return n, len(digits) > 0
 }
 
-// AppendSetupPayload appends the payload of a record about the setup of a group. content is the
-// group's id, a colon and the changes.
+// AppendSetupPayload appends the payload of a record that replicates changes to scripts, users or
+// settings. content is the group's ID, a colon and the encoded changes.
 func AppendSetupPayload(b []byte, content string) []byte {
 	return append(append(b, setupPrefix...), content...)
 }
 
-// SetupContent returns the content of a record about the setup. ok is false for any other payload.
+// SetupContent returns the content of an hf:setup record, which replicates changes to scripts, users
+// or settings. ok is false for any other payload.
 func SetupContent(payload []byte) (content []byte, ok bool) {
 	return bytes.CutPrefix(payload, []byte(setupPrefix))
 }
 
-// IsMark reports whether payload is a mark. A mark takes effect together with its unit: the
-// MULTI…EXEC around it, or the next unit.
+// IsMark reports whether payload is a mark: a record that ties a write to a proxy's request. A mark
+// takes effect together with the MULTI…EXEC around it, or else with the next command or transaction.
 func IsMark(payload []byte) bool { return bytes.HasPrefix(payload, []byte(markPrefix)) }
 
-// AppendMarkPayload appends the prefix of a mark's payload to b. The caller appends the content.
+// AppendMarkPayload appends "hf:mark:" to b. This prefix begins the metadata in the replication stream
+// that says which proxy request caused a write. The caller appends the rest.
 func AppendMarkPayload(b []byte) []byte { return append(b, markPrefix...) }
 
-// MarkContent returns the content of a mark, nil for any other payload.
+// MarkContent returns what follows the "hf:mark:" prefix of payload, or nil if payload lacks that
+// prefix.
 func MarkContent(payload []byte) []byte {
 	content, ok := bytes.CutPrefix(payload, []byte(markPrefix))
 	if !ok {

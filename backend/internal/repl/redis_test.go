@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 )
 
 // emptyRDB is a snapshot without keys; its checksum 0 says that there is none.
@@ -21,32 +21,7 @@ const emptyRDB = "REDIS0010\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 
 // redisServer starts redis-server and returns its address.
 func redisServer(t *testing.T, args ...string) string {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		if strings.Contains(os.Getenv("HOLDFAST_REQUIRE"), "redis") {
-			t.Fatal("HOLDFAST_REQUIRE asks for redis-server, and it is not installed")
-		}
-		t.Skip("redis-server is not installed")
-	}
-	addr := freeport.Addr(t)
-	_, port, _ := net.SplitHostPort(addr)
-	cmd := exec.Command(path, append([]string{"--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(),
-		"--save", "", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1"}, args...)...)
-	if os.Getenv("REPL_LOG") != "" {
-		cmd.Stdout = os.Stdout
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
-	until(t, "redis-server answers", func() bool {
-		conn, err := net.Dial("tcp", addr)
-		if err == nil {
-			conn.Close()
-		}
-		return err == nil
-	})
-	return addr
+	return redistest.Start(t, append([]string{"--repl-ping-replica-period", "1"}, args...)...).Addr
 }
 
 // redis sends one request and returns the reply: a line, or a bulk string.
@@ -80,12 +55,7 @@ func redis(t *testing.T, addr, line string) string {
 // info returns one field of INFO replication.
 func info(t *testing.T, addr, field string) string {
 	t.Helper()
-	for _, l := range strings.Split(redis(t, addr, "INFO replication"), "\r\n") {
-		if v, ok := strings.CutPrefix(l, field+":"); ok {
-			return v
-		}
-	}
-	return ""
+	return resp.ParseInfo(redis(t, addr, "INFO replication"))[field]
 }
 
 // redisMaster is a Follower of a real Redis: it ignores the snapshot's
@@ -114,13 +84,14 @@ func (n *testNode) followRedis(addr string) *Link {
 }
 
 func TestRedisIsOurMaster(t *testing.T) {
+	testkit.Slow(t)
 	for _, diskless := range []string{"yes", "no"} {
 		t.Run("diskless "+diskless, func(t *testing.T) {
 			addr := redisServer(t, "--repl-diskless-sync", diskless)
 			redis(t, addr, "SET before "+strings.Repeat("x", 300_000))
 			n := newNode(t)
 			l := n.followRedis(addr)
-			until(t, "the link is up", func() bool { return l.Status().State == LinkConnected })
+			testkit.Eventually(t, "the link is up", func() bool { return l.Status().State == LinkConnected })
 			if m := l.Status().Master; m.Native {
 				t.Errorf("redis-server passes for a native node: %+v", m)
 			}
@@ -129,7 +100,7 @@ func TestRedisIsOurMaster(t *testing.T) {
 			}
 			redis(t, addr, "EVAL return{redis.call('set','x',1),redis.call('set','y',2)} 0")
 			atRedis := func() bool { return fmt.Sprint(n.offset()) == info(t, addr, "master_repl_offset") }
-			until(t, "we have all", atRedis)
+			testkit.Eventually(t, "we have all", atRedis)
 			d := n.lines()
 			if len(d) != 102 || d[100] != "set x 1" || d[101] != "set y 2" {
 				t.Errorf("%d commands, the last %q", len(d), d[max(0, len(d)-3):])
@@ -143,7 +114,7 @@ func TestRedisIsOurMaster(t *testing.T) {
 
 			redis(t, addr, "CLIENT KILL TYPE slave")
 			redis(t, addr, "SET after 1")
-			until(t, "we have all again", func() bool { d := n.lines(); return d[len(d)-1] == "SET after 1" && atRedis() })
+			testkit.Eventually(t, "we have all again", func() bool { d := n.lines(); return d[len(d)-1] == "SET after 1" && atRedis() })
 			if p := n.ResumePoint(); p.ID != info(t, addr, "master_replid") {
 				t.Errorf("our id is %s, its id %s", p.ID, info(t, addr, "master_replid"))
 			}
@@ -167,6 +138,7 @@ func (a asRedis) Snapshot(_ context.Context, _ Part, begin func() Cut, w io.Writ
 }
 
 func TestRedisIsOurReplica(t *testing.T) {
+	testkit.Slow(t)
 	for _, load := range []string{"disabled", "swapdb"} {
 		t.Run("diskless load "+load, func(t *testing.T) {
 			n := newNode(t)
@@ -174,7 +146,7 @@ func TestRedisIsOurReplica(t *testing.T) {
 			addr := redisServer(t, "--repl-diskless-load", load)
 			_, port, _ := net.SplitHostPort(n.addr())
 			redis(t, addr, "REPLICAOF 127.0.0.1 "+port)
-			until(t, "it is online", func() bool {
+			testkit.Eventually(t, "it is online", func() bool {
 				r := n.feeds.Replicas()
 				return len(r) == 1 && r[0].State == FeedOnline
 			})
@@ -198,7 +170,7 @@ func TestRedisIsOurReplica(t *testing.T) {
 			n.stream.Publish()
 			n.mu.Unlock()
 			n.stream.Wake()
-			until(t, "it has confirmed all", func() bool { return n.confirm.Confirmed() == n.offset() })
+			testkit.Eventually(t, "it has confirmed all", func() bool { return n.confirm.Confirmed() == n.offset() })
 			for request, want := range map[string]string{
 				"DBSIZE":   ":1001",
 				"GET k999": strings.Repeat("v", 1000),
@@ -214,11 +186,11 @@ func TestRedisIsOurReplica(t *testing.T) {
 
 			n.promote(2) // a new id; it continues by the former one
 			n.write("SET after 1")
-			until(t, "it has the last write", func() bool { return redis(t, addr, "GET after") == "1" })
+			testkit.Eventually(t, "it has the last write", func() bool { return redis(t, addr, "GET after") == "1" })
 			if k := n.count(&n.snapshots); k != 1 {
 				t.Errorf("%d snapshots, want 1", k)
 			}
-			until(t, "it knows the new id", func() bool { return info(t, addr, "master_replid") == n.stream.History().ID })
+			testkit.Eventually(t, "it knows the new id", func() bool { return info(t, addr, "master_replid") == n.stream.History().ID })
 			if id := info(t, addr, "master_replid2"); id != n.stream.History().ID2 {
 				t.Errorf("its former id is %s, ours %s", id, n.stream.History().ID2)
 			}
@@ -234,9 +206,9 @@ func TestRedisInTheMiddle(t *testing.T) {
 	middle := redisServer(t)
 	_, port, _ := net.SplitHostPort(top.addr())
 	redis(t, middle, "REPLICAOF 127.0.0.1 "+port)
-	until(t, "Redis follows", func() bool { return info(t, middle, "master_link_status") == "up" })
+	testkit.Eventually(t, "Redis follows", func() bool { return info(t, middle, "master_link_status") == "up" })
 	l := bottom.followRedis(middle)
-	until(t, "we follow Redis", func() bool { return l.Status().State == LinkConnected })
+	testkit.Eventually(t, "we follow Redis", func() bool { return l.Status().State == LinkConnected })
 	for i := range 100 {
 		top.write(fmt.Sprint("SET k ", i))
 	}

@@ -1,38 +1,35 @@
 package repl
 
-import (
-	"time"
+import "holdfast/backend/protocol"
 
-	"holdfast/backend/protocol"
-)
-
-// spareFor is how long after a report the chunks that it released are kept for the writer.
-const spareFor = time.Second
-
-// retention is what a Backlog keeps beyond its size for the members of a group:
+// retention decides how much of the stream a Backlog keeps beyond its configured size, so that the
+// other nodes (members) of its group can avoid a full resync:
 //
-//  1. It keeps the stream from the position of each member on, as the sentinels last reported it,
-//     and everything since that report, which the next one may ask for.
-//  2. It keeps the backlog's size before those positions too. After a crash, a member's files may
-//     end a little before what it reported.
-//  3. It keeps nothing for a member that is more than bound behind, or whose position has left the
-//     window. That member needs a full resync anyway.
+//  1. The backlog keeps the stream from each member's offset on, as the sentinels last reported it. It
+//     also keeps everything written since that report, which the next report may ask for.
+//  2. It also keeps repl-backlog-size bytes before those offsets, because after a crash a member's
+//     files may end a little before the offset that it reported.
+//  3. It keeps nothing for a member that lags by more than retention.bound bytes, or whose offset is no
+//     longer in the backlog. That member needs a full resync anyway.
+//  4. A reported offset below retention.floor is raised to that value, because the master has announced
+//     that all members have passed it (see announceAcked).
 //
-// The Backlog's mutex guards it.
+// The mutex of the Backlog guards all fields of retention.
 type retention struct {
-	bound      uint64                 // bytes; 0: nothing is retained
-	members    map[string]memberPlace // by address; nil: there was no report yet
-	reported   uint64                 // end of the stream at the last report
-	reportedAt time.Time
+	bound    uint64                 // the backlog keeps data for a node that lags by at most this many bytes; 0 disables retention
+	members  map[string]memberPlace // offset that each node of the group needs, by address; nil before the sentinels' first report
+	reported uint64                 // end offset of the stream at the sentinels' last report
+	floor    uint64
 }
 
-// memberPlace is the position from which a member will ask for the stream.
+// memberPlace holds the offset from which another node of the group would resume replication.
 type memberPlace struct {
 	from      uint64
 	resyncing bool
 }
 
-// update takes a report. first and end are the window.
+// update applies the sentinels' report of the offset that each node of the group needs. first and end
+// are the offsets that the backlog spans.
 func (r *retention) update(needs []protocol.Need, first, end uint64) {
 	members := make(map[string]memberPlace, len(needs))
 	for _, need := range needs {
@@ -48,43 +45,42 @@ func (r *retention) update(needs []protocol.Need, first, end uint64) {
 	r.members, r.reported = members, end
 }
 
-// oldest returns the first position of the window that is still needed; end if none is.
+// oldest returns the lowest offset in the range [first, end] that a node of the group may still need.
+// If nothing is needed, it returns the end of the range.
 func (r *retention) oldest(first, end uint64) uint64 {
 	oldest, reach := end, max(first, end-min(end, r.bound))
 	for _, place := range r.members {
-		if place.from >= reach {
-			oldest = min(oldest, place.from)
+		if from := max(place.from, r.floor); from >= reach {
+			oldest = min(oldest, from)
 		}
 	}
-	if len(r.members) > 0 && r.reported >= reach {
-		oldest = min(oldest, r.reported)
+	if from := max(r.reported, r.floor); len(r.members) > 0 && from >= reach {
+		oldest = min(oldest, from)
 	}
 	return oldest
 }
 
-// Retain makes the backlog keep what the members of its group need, and releases the rest. Any
-// goroutine may call it.
+// Retain tells the backlog from which offset each node of the group would resume replication. The
+// backlog keeps the data that those nodes need, and releases the rest. Any goroutine may call Retain.
 func (b *Backlog) Retain(needs []protocol.Need) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.retention.update(needs, b.first.start, b.End())
-	b.retention.reportedAt = time.Now()
-	// A report releases many chunks at once. The writer uses them again until the next one, so
-	// that the stream makes no garbage.
-	b.trimKeeping(b.End(), maxSpareBytes/b.chunk)
+	b.trim(b.End())
 	b.measure()
 }
 
-// BoundRetention sets how many bytes the backlog may keep for members that are behind, and releases
-// what it does not need now. It reports whether there was any. Any goroutine may call it.
+// BoundRetention sets how many bytes the backlog may keep for lagging nodes of the group, and frees
+// the chunks that are no longer needed. It reports whether any memory was freed. Any goroutine may
+// call it.
 func (b *Backlog) BoundRetention(bound uint64) (released bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := b.Memory()
 	b.retention.bound = bound
 	b.trim(b.End())
-	if len(b.spare) > spareChunks && (uint64(before) > bound || time.Since(b.retention.reportedAt) > spareFor) {
-		b.spare = nil
+	if len(b.spares.chunks) > fewSpares && uint64(before) > bound {
+		b.spares = spares{}
 	}
 	b.measure()
 	return b.Memory() < before

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
 
@@ -86,10 +85,10 @@ func TestWritesDuringFullResyncGoToDisk(t *testing.T) {
 	m.slow = make(chan struct{})
 	m.stream.Backlog().SetLimits(Limits{Hard: 2 * spillAbove})
 	r.follow(m.addr())
-	until(t, "the snapshot begins", func() bool { return m.count(&m.snapshots) == 1 })
+	testkit.Eventually(t, "the snapshot begins", func() bool { return m.count(&m.snapshots) == 1 })
 	for i := range 20 {
 		m.write(fmt.Sprint("SET k ", i, strings.Repeat("x", 1<<20)))
-		until(t, "the stream leaves the memory", func() bool { return m.feeds.Behind() <= spillAbove })
+		testkit.Eventually(t, "the stream leaves the memory", func() bool { return m.feeds.Behind() <= spillAbove })
 		if i == 15 {
 			close(m.slow)
 		}
@@ -102,19 +101,17 @@ func TestWritesDuringFullResyncGoToDisk(t *testing.T) {
 
 // The node sets the bound many times a second. That must not turn a steady stream into garbage.
 func TestRetainedChunksAreUsedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b, burst := NewBacklog(minChunk, 0), make([]byte, 50*minChunk)
-		for range 3 {
-			b.Append(burst)
-			b.Publish()
-			b.Retain([]protocol.Need{{Member: "a", Offset: int64(b.End())}})
-			if b.BoundRetention(1 << 30) {
-				t.Fatal("the spare chunks of a busy stream were released")
-			}
+	b, burst := NewBacklog(minChunk, 0), make([]byte, 50*minChunk)
+	for range 3 {
+		b.Append(burst)
+		b.Publish()
+		b.Retain([]protocol.Need{{Member: "a", Offset: int64(b.End())}})
+		if b.BoundRetention(1 << 30) {
+			t.Fatal("the spare chunks of a busy stream were released")
 		}
-		time.Sleep(2 * spareFor)
-		if b.BoundRetention(1 << 30); b.Memory() > 5*minChunk {
-			t.Errorf("an idle stream keeps %d bytes", b.Memory())
-		}
-	})
+	}
+	b.Decay()
+	if b.Decay(); b.Memory() > 5*minChunk {
+		t.Errorf("an idle stream keeps %d bytes", b.Memory())
+	}
 }

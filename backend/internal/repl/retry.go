@@ -5,18 +5,20 @@ import (
 	"time"
 )
 
-// ErrAskAgain is wrapped by an error of a Follower that expects the next attempt to succeed. The
-// link then connects again without the backoff of a refusal.
-var ErrAskAgain = errors.New("asking the master again")
+// ErrAskAgain is wrapped in a Follower's error if the next sync attempt is expected to succeed. The
+// Link then reconnects without the longer backoff that normally follows rejected data.
+var ErrAskAgain = errors.New("retrying the sync with the master")
 
-// refusal is an error of this node, not of the connection: it could not use what the master sent. The
-// next attempt will probably end the same way, and may cost the master a snapshot.
+// refusal is the error for data that arrived from the master but that this replica could not use, as
+// opposed to a connection error. The next attempt will probably fail the same way, and may cost the
+// master a snapshot.
 type refusal struct {
 	error
-	stream bool // a part of the stream was refused, not a snapshot
+	stream bool // the replica rejected commands in the replication stream, rather than a snapshot
 }
 
-// refusalIn returns the refusal that err is, or nil.
+// refusalIn returns the refusal (the replica's rejection of the master's data) that err wraps. It
+// returns nil if there is none, or if err also wraps ErrAskAgain.
 func refusalIn(err error) (refused *refusal) {
 	if errors.As(err, &refused) && !errors.Is(err, ErrAskAgain) {
 		return refused
@@ -26,12 +28,14 @@ func refusalIn(err error) (refused *refusal) {
 
 func (r *refusal) Unwrap() error { return r.error }
 
-// The pause after a refusal doubles from refusalFirst to refusalMost.
+// After the replica has rejected the master's data, the pause before it reconnects starts at
+// refusalFirst and doubles up to refusalMost.
 const (
 	refusalFirst = time.Second
 	refusalMost  = 32 * time.Second
-	// refusalsExpire is how long a link has to stream before earlier refusals are forgotten. A
-	// successful resync is not enough: the master may send the same unknown command again.
+	// refusalsExpire is how long replication must run without errors before the backoff for rejected
+	// data is reset. A successful resync is not enough: the master may send the same unknown command
+	// again.
 	refusalsExpire = time.Minute
 )
 
@@ -39,15 +43,15 @@ const (
 type outcome struct {
 	err      error
 	took     time.Duration
-	streamed time.Duration // the part of took after the resync
+	streamed time.Duration // how long the connection lasted after the resync had completed
 }
 
-// retries decides when and how a link connects again.
+// retries decides when a replica reconnects to its master, and whether it asks for a full resync.
 type retries struct {
-	least, most time.Duration // bounds of lostPause
+	least, most time.Duration // minimum and maximum pause before reconnecting after a lost connection
 
 	lostPause    time.Duration // the last pause after a lost connection
-	refusalPause time.Duration // the last pause after a refusal
+	refusalPause time.Duration // the last pause after the replica rejected the master's data
 	full         bool          // the next attempt asks for a full resync
 }
 
@@ -57,7 +61,7 @@ func (r *retries) after(o outcome) time.Duration {
 		r.refusalPause = 0
 	}
 	if refused := refusalIn(o.err); refused != nil {
-		// Only a snapshot leads past a part of the stream that is refused again and again.
+		// If the same stream data is rejected repeatedly, only a full resync can get past it.
 		r.full = refused.stream && r.refusalPause > 0
 		r.refusalPause = min(max(2*r.refusalPause, refusalFirst), refusalMost)
 		return r.refusalPause

@@ -12,25 +12,26 @@ import (
 )
 
 const (
-	spillAbove = 4 << 20               // bytes that may wait in memory
-	spillPace  = 20 * time.Millisecond // between two checks for more
+	spillAbove = 4 << 20               // bytes of unsent stream that may stay in memory before they are moved to disk
+	spillPace  = 20 * time.Millisecond // interval between checks for more data
 )
 
-// spill holds on disk the stream that a member of the group will need after its full resync. In
-// memory, the writes of a long resync would exceed the limits at every attempt, and the member would
-// never get back in.
+// spill buffers in a file the writes that arrive during the full resync of one of the group's
+// replicas. In memory, the writes of a long resync would exceed the output buffer limits on every
+// attempt, and the replica would never catch up.
 //
-// The file has no name, and takes at most a third of the free space. What does not fit stays in the
-// backlog, within its limits.
+// The file is unlinked as soon as it is created, and takes at most a third of the free disk space.
+// Writes that do not fit stay in the backlog, subject to its limits.
 type spill struct {
 	dir  string
-	file *os.File     // set before size rises above 0
-	size atomic.Int64 // the feed's reader continues after these bytes
-	stop func()       // ends the goroutine, and returns the reader to the feed
+	file *os.File     // the temporary file; set before size rises above 0
+	size atomic.Int64 // bytes in the file; the replica's backlog reader is positioned just after them
+	stop func()       // stops the goroutine that fills the file, so that the caller may use the backlog reader again
 }
 
-// startSpill begins to move the stream from the feed's reader to a file, if the feed serves a member.
-// The caller closes the spill.
+// startSpill starts a goroutine that moves the writes waiting for this replica from the in-memory
+// backlog to a temporary file. It does so only if the replica may belong to this node's
+// sentinel-managed group (f.member). The caller closes the result.
 func (f *feed) startSpill() *spill {
 	ctx, cancel := context.WithCancel(f.ctx)
 	done := make(chan struct{})
@@ -39,7 +40,7 @@ func (f *feed) startSpill() *spill {
 		defer close(done)
 		for ; f.member && ctx.Err() == nil; wait(ctx, spillPace) {
 			if err := s.take(ctx, f.reader.Load()); err != nil {
-				f.m.cfg.Log.Warn("Cannot keep the writes of a full resync on disk; they are kept in memory as far as they fit",
+				f.m.cfg.Log.Warn("Cannot buffer writes on disk during a full resync; buffering them in memory, up to the limit on replica output buffers",
 					"replica", f.name(), "dir", s.dir, "error", err)
 				return
 			}
@@ -79,14 +80,15 @@ func (s *spill) prepare() (err error) {
 	case err != nil:
 		return err
 	case fs.Type == unix.TMPFS_MAGIC:
-		return errors.New("files on tmpfs take memory too")
+		return errors.New("the directory is on tmpfs, which uses memory rather than a disk")
 	case uint64(s.size.Load()) >= fs.Bavail*uint64(fs.Bsize)/2:
-		return errors.New("they take a third of the free space")
+		return errors.New("the buffered writes have reached a third of the free disk space")
 	}
 	return nil
 }
 
-// drain sends the file, which grows meanwhile. Afterwards the feed's reader is at the next byte to send.
+// drain passes the contents of the file to send, including what is appended meanwhile. Afterward the
+// replica's backlog reader is at the next byte to send.
 func (s *spill) drain(send func([]byte) error) error {
 	buf := make([]byte, 64<<10)
 	for sent := int64(0); ; {
@@ -97,7 +99,7 @@ func (s *spill) drain(send func([]byte) error) error {
 		}
 		n, err := s.file.ReadAt(buf[:min(int64(len(buf)), s.size.Load()-sent)], sent)
 		if err != nil {
-			return fmt.Errorf("cannot read the writes that were kept during the full resync: %w", err)
+			return fmt.Errorf("cannot read the writes that were buffered during the full resync: %w", err)
 		}
 		if err := send(buf[:n]); err != nil {
 			return err

@@ -5,83 +5,113 @@ import (
 	"fmt"
 	"slices"
 
+	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 )
 
 // Sizes of the splitter's buffers.
 const (
-	readChunk   = 32 << 10 // a read gets at least so much free space
+	readChunk   = 32 << 10 // minimum free space for a read
 	firstBuffer = 64 << 10
-	keepBuffer  = 256 << 10
+	keepBuffer  = 256 << 10 // buffer size for a busy stream; a much larger buffer is returned to the pool after use
 	maxSpans    = 64 << 10
-	largeBuffer = 1 << 20 // a larger buffer needs the consent of demand, and grows in smaller steps
+	largeBuffer = 1 << 20 // a buffer above this size needs a free-memory check (splitter.demand), and grows in smaller steps
 
-	// copiesOfUnit is how many copies of a unit are in memory while it is applied: one in the
-	// buffer, one in the data and one in the backlog.
+	// copiesOfUnit is how many copies of a command or transaction are in memory while a replica
+	// applies it: one in the read buffer, one in the store and one in the backlog.
 	copiesOfUnit = 3
 )
 
-// splitter cuts a stream into batches of whole units. Its buffer begins at position base of the
-// stream. The splitter remembers the commands of a unit that is not complete yet, so that it parses
-// a large unit only once, however many reads bring it.
+// splitter parses a stream into batches of complete units (commands or transactions). Its buffer begins
+// at position base of the stream. The splitter remembers the commands of a unit that is not complete
+// yet, so that it parses a large unit only once, however many reads bring it.
 type splitter struct {
-	maxUnit int // most bytes of one unit
+	maxUnit int // maximum size in bytes of one command or transaction
 	demand  func(bytes int64) error
 	base    uint64
 	buf     []byte
 	req     resp.Requests
 	parsed  int // bytes of buf that are parsed
-	whole   int // bytes of buf that form complete units
-	db      int // selected database after parsed
-	wholeDB int // selected database after whole
+	whole   int // bytes of buf that form complete commands and transactions
+	db      int // database selected at the end of buf[:parsed]
+	wholeDB int // database selected at the end of buf[:whole]
 	multi   bool
 	cmds    []raw // commands among the parsed bytes
-	ready   int   // how many of cmds belong to complete units
+	ready   int   // number of cmds that can be applied, as they are not part of an unfinished transaction
 	spans   []span
-	mark    span // mark of the unit that is not complete yet; empty: none
+	mark    span // location in buf of the metadata that names the proxy request behind the write being parsed, if any (see Command.Mark)
 	epochs  []EpochMark
 	commits []CommitRecord
 	setups  []SetupRecord
 	getack  bool
+	acked   uint64
+	busy    bool // a read has filled buf completely, so makeRoom grows buf toward keepBuffer
 	batch   Batch
-	args    [][]byte // the memory behind the Args of the batch
+	args    [][]byte // backing array for the Args of the batch's commands
 }
 
 type span struct{ from, to int }
 
-// raw is a Command whose bytes may still move, because buf can grow.
+// raw is a parsed command. It holds offsets instead of slices, because splitter.buf may be
+// reallocated.
 type raw struct {
 	db   int
-	args span // its part of spans
-	end  int  // where its unit ends in buf
+	args span // range of splitter.spans that locates the arguments
+	end  int  // offset in buf at which the command or its transaction ends
 	mark span
 }
 
-// makeRoom makes room in buf for a read of at least readChunk bytes.
+// makeRoom grows s.buf if necessary, so that it has room for at least readChunk more bytes, and for
+// the rest of a command argument that has only partly arrived.
 func (s *splitter) makeRoom() error {
-	if cap(s.buf)-len(s.buf) >= readChunk {
+	missing, free := s.missing(), cap(s.buf)-len(s.buf)
+	if free >= max(missing, readChunk) && (!s.busy || cap(s.buf) >= keepBuffer) {
 		return nil
 	}
-	size := max(firstBuffer, 2*cap(s.buf))
-	if size > largeBuffer { // room for the argument that is arriving, or for a quarter more
-		size = len(s.buf) + max(s.req.Missing(len(s.buf)-s.parsed)+readChunk, len(s.buf)/4)
-		if s.demand != nil {
-			if err := s.demand(copiesOfUnit * int64(size)); err != nil {
-				return fmt.Errorf("a unit of the master's stream at offset %d: %w", s.base+uint64(s.whole), err)
-			}
+	size := max(firstBuffer, min(2*cap(s.buf), largeBuffer), len(s.buf)+max(missing+readChunk, len(s.buf)/4))
+	if size > largeBuffer && s.demand != nil {
+		if err := s.demand(copiesOfUnit * int64(size)); err != nil {
+			return fmt.Errorf("this replica lacks memory and cannot buffer the master's stream at offset %d: %w", s.base+uint64(s.whole), err)
 		}
 	}
-	s.buf = append(make([]byte, 0, size), s.buf...)
+	s.replaceBuffer(size, s.buf)
 	return nil
 }
 
-// space returns the free part of buf for a read. After the read, filled takes the number of bytes.
-func (s *splitter) space() []byte { return s.buf[len(s.buf):cap(s.buf)] }
+// replaceBuffer switches to a new buffer of at least size bytes, copies the given bytes to its start,
+// and returns the old buffer to the pool.
+func (s *splitter) replaceBuffer(size int, keep []byte) {
+	old := s.buf
+	s.buf = append(bufpool.Get(size), keep...)
+	clear(s.args[:cap(s.args)]) // these would keep the old buffer reachable
+	clear(s.batch.Commands[:cap(s.batch.Commands)])
+	s.batch.Raw = nil
+	bufpool.Put(old)
+}
 
-func (s *splitter) filled(n int) { s.buf = s.buf[:len(s.buf)+n] }
+// missing returns how many more bytes are needed to complete a command argument that has only partly
+// arrived.
+func (s *splitter) missing() int { return s.req.Missing(len(s.buf) - s.parsed) }
 
-// next parses what was read and returns the complete units in it, nil if there are none. The caller
-// calls done before the next call of next.
+// space returns the part of s.buf to read into; the caller then passes the number of bytes read to
+// s.filled. While a large argument is arriving, the slice ends shortly after that argument. This
+// limits the leftover bytes that s.done must move to the front of the buffer after the command is
+// applied.
+func (s *splitter) space() []byte {
+	size := keepBuffer
+	if missing := s.missing(); missing >= readChunk {
+		size = missing + readChunk
+	}
+	return s.buf[len(s.buf):min(len(s.buf)+size, cap(s.buf))]
+}
+
+func (s *splitter) filled(n int) {
+	s.buf = s.buf[:len(s.buf)+n]
+	s.busy = len(s.buf) == cap(s.buf)
+}
+
+// next parses the buffered input and returns the complete commands and transactions in it, or nil if
+// there are none. After applying a batch, the caller must call s.done before calling next again.
 func (s *splitter) next() (*Batch, error) {
 	for s.parsed < len(s.buf) {
 		args, n, err := s.req.Next(s.buf[s.parsed:])
@@ -98,7 +128,7 @@ func (s *splitter) next() (*Batch, error) {
 		}
 	}
 	if len(s.buf)-s.whole > s.maxUnit {
-		return nil, fmt.Errorf("the master's stream at offset %d: a unit exceeds %d bytes", s.base+uint64(s.whole), s.maxUnit)
+		return nil, fmt.Errorf("the master's stream at offset %d: a command or transaction exceeds %d bytes", s.base+uint64(s.whole), s.maxUnit)
 	}
 	if s.whole == 0 {
 		return nil, nil
@@ -106,7 +136,7 @@ func (s *splitter) next() (*Batch, error) {
 	return s.deliver(), nil
 }
 
-// command takes the command args, which lies in buf between at and parsed.
+// command processes the command args, which occupies s.buf[at:s.parsed].
 func (s *splitter) command(args [][]byte, at int) error {
 	kind, err := s.classify(args)
 	if err != nil {
@@ -131,6 +161,8 @@ func (s *splitter) command(args [][]byte, at int) error {
 		s.addCommitRecord(args[1], at)
 	case isCommitRecord:
 		s.addCommitRecord(args[1], at)
+	case isAcked:
+		s.acked, _ = parseAcked(args[1])
 	case isSetup:
 		s.addSetup(args[1])
 	case isGetAck:
@@ -144,14 +176,16 @@ func (s *splitter) command(args [][]byte, at int) error {
 	return nil
 }
 
-// addCommitRecord takes a record about confirmation, which lies in buf between at and parsed.
+// addCommitRecord parses the record in s.buf[at:s.parsed] and adds it to the next batch. A
+// CommitRecord says which replicas must acknowledge writes, or up to which offset they have done so.
 func (s *splitter) addCommitRecord(payload []byte, at int) {
 	says, _ := ParseCommitRecord(payload)
 	says.From, says.End = s.base+uint64(at), s.base+uint64(s.parsed)
 	s.commits = append(s.commits, says)
 }
 
-// addSetup takes a record about the setup. It stands between two units, never in one.
+// addSetup adds a record of changed scripts, users or settings to the next batch. Such a record is
+// ignored inside MULTI…EXEC.
 func (s *splitter) addSetup(payload []byte) {
 	if content, _ := SetupContent(payload); !s.multi {
 		s.setups = append(s.setups, SetupRecord{Before: len(s.cmds), End: s.base + uint64(s.parsed), Content: bytes.Clone(content)})
@@ -178,12 +212,13 @@ func (s *splitter) endUnit() {
 	s.ready, s.whole, s.wholeDB, s.mark = len(s.cmds), s.parsed, s.db, span{}
 }
 
-// deliver makes a Batch of the complete units.
+// deliver builds a Batch from the complete commands and transactions in the buffer.
 func (s *splitter) deliver() *Batch {
 	b := &s.batch
-	// A unit may have millions of commands: to make room for them step by step took more time than to apply them.
+	// Preallocate: a transaction may have millions of commands, and growing the slices incrementally
+	// takes longer than applying them.
 	*b = Batch{Raw: s.buf[:s.whole], From: s.base, Commands: slices.Grow(b.Commands[:0], s.ready),
-		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, db: s.wholeDB}
+		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, acked: s.acked, db: s.wholeDB}
 	s.args = slices.Grow(s.args[:0], len(s.spans))
 	for _, c := range s.cmds[:s.ready] {
 		from := len(s.args)
@@ -199,12 +234,12 @@ func (s *splitter) deliver() *Batch {
 	return b
 }
 
-// done drops the delivered units and moves the rest of buf to the front.
+// done discards the bytes of the last batch and moves the rest of buf to the front.
 func (s *splitter) done() {
 	cut := s.whole
 	rest := s.buf[cut:]
-	if cap(s.buf) > keepBuffer && len(rest) < keepBuffer/2 {
-		s.buf = append(make([]byte, 0, keepBuffer), rest...)
+	if cap(s.buf) >= 2*keepBuffer && len(rest) < keepBuffer/2 {
+		s.replaceBuffer(keepBuffer, rest)
 	} else {
 		s.buf = s.buf[:copy(s.buf, rest)]
 	}
@@ -214,7 +249,8 @@ func (s *splitter) done() {
 	s.forget(cut)
 }
 
-// forget drops the commands of the delivered units, which took cut bytes, and moves the others.
+// forget discards the parsed commands of the last batch, and adjusts the offsets of the remaining
+// ones. cut is the number of bytes that were removed from the front of buf.
 func (s *splitter) forget(cut int) {
 	used := len(s.spans)
 	if s.ready < len(s.cmds) {
@@ -234,7 +270,7 @@ func (s *splitter) forget(cut int) {
 		s.mark = span{s.mark.from - cut, s.mark.to - cut}
 	}
 	s.ready, s.epochs, s.commits, s.getack = 0, s.epochs[:0], s.commits[:0], false
-	s.setups = nil
+	s.setups, s.acked = nil, 0
 	if len(s.spans) == 0 && cap(s.spans) > maxSpans {
 		s.spans, s.cmds, s.args, s.batch.Commands = nil, nil, nil, nil
 	}

@@ -6,8 +6,9 @@ import (
 	"os"
 )
 
-// openSpool creates the temporary file for receivers that need the length of the snapshot first, if
-// there are any. It removes the name at once, so that the file disappears however the process ends.
+// openSpool creates a temporary file for the snapshot if any replica must be told the snapshot's
+// length in advance, because it lacks "capa eof". The file is unlinked at once, so that it disappears
+// however the process ends.
 func (t *transfer) openSpool() error {
 	for _, f := range t.feeds {
 		if f.hello.EOF {

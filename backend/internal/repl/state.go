@@ -14,11 +14,12 @@ const IDLen = 40
 // NoID is how Redis prints a second replication id that does not exist.
 const NoID = "0000000000000000000000000000000000000000"
 
-// maxPosition is the highest position at which a snapshot may stand. Offsets of Redis are signed,
-// so a history that began even higher would soon reach offsets that nobody can ask for.
+// maxPosition is the highest replication offset accepted for a snapshot. Redis's offsets are signed, so
+// a stream that started higher could overflow them.
 const maxPosition = 1 << 62
 
-// maxEpochs is how many past epochs a History remembers. No backlog reaches back further.
+// maxEpochs is the maximum number of epochs (terms of successive masters) that a History remembers. A
+// backlog is not expected to reach back further.
 const maxEpochs = 64
 
 // NewID returns a random replication id.
@@ -28,40 +29,43 @@ func NewID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// History names the stream that a node's data results from, up to the node's position. It is
-// immutable: a change makes a new History.
+// History holds the replication IDs and epochs of the stream that produced a node's data, up to the
+// node's position. It is immutable: a change makes a new History.
 type History struct {
 	ID     string
-	ID2    string      // the former name of the stream; "": none
-	Second uint64      // up to this position ID2 and ID name the same stream
-	Epochs []EpochMark // rising in both fields, never empty; the last one is the data epoch
+	ID2    string      // the previous replication ID; "": none
+	Second uint64      // replication offset up to which the histories under the previous ID (ID2) and the current ID are identical
+	Epochs []EpochMark // where each master's term (epoch) starts, oldest first; never empty, and the node's data belongs to the last
 
-	aliases []alias // more former names, for a member that has missed several changes of the master
+	aliases []alias // replication IDs older than ID2, for a replica that has missed several failovers
 }
 
-// alias is an id that names the same stream as History.ID up to a position.
+// alias is a former replication ID, with the offset up to which its stream is identical to the current
+// one.
 type alias struct {
 	id    string
 	until uint64
 }
 
-// EpochMark says from which position on the stream belongs to an epoch: the end of the epoch
-// record.
+// EpochMark is the stream offset at which an epoch (one master's term) starts: just after the record
+// that announces it.
 type EpochMark struct {
 	Epoch uint64
 	Start uint64
 }
 
-// NewHistory returns a History named id for data that stands at position pos and belongs to epoch.
-// Nothing is known about its earlier epochs.
+// NewHistory returns a History with the replication ID id, for data that is at offset pos in the given
+// epoch. It knows nothing about earlier epochs.
 func NewHistory(id string, epoch, pos uint64) *History {
 	return &History{ID: id, Epochs: []EpochMark{{Epoch: epoch, Start: pos}}}
 }
 
-// DataEpoch returns the epoch of the last epoch record.
+// DataEpoch returns the epoch (master's term) that the node's data belongs to: the last one that began
+// in its stream.
 func (h *History) DataEpoch() uint64 { return h.Epochs[len(h.Epochs)-1].Epoch }
 
-// EpochAt returns the data epoch at pos, or false if the History does not reach back so far.
+// EpochAt returns the epoch that stream offset pos belongs to, or false if the History does not reach
+// back so far.
 func (h *History) EpochAt(pos uint64) (uint64, bool) {
 	for i := len(h.Epochs) - 1; i >= 0; i-- {
 		if h.Epochs[i].Start <= pos {
@@ -88,27 +92,29 @@ func (h *History) SecondID() string {
 	return h.ID2
 }
 
-// shift returns the history with the new name id from pos on. Replicas that know the old name may
-// continue from any position up to pos (replication.c, shiftReplicationId).
+// shift returns a History whose replication ID changes to id at offset pos. Replicas that know the old
+// ID may resume from any offset up to pos (shiftReplicationId in Redis's replication.c).
 func (h *History) shift(id string, pos uint64) *History {
 	aliases := h.formerIDs()
 	for i := range aliases {
-		aliases[i].until = min(aliases[i].until, pos) // what follows pos may differ from what was expected
+		aliases[i].until = min(aliases[i].until, pos) // after pos, this stream may diverge from the one that the old ID stood for
 	}
 	return &History{ID: id, ID2: h.ID, Second: pos, Epochs: h.Epochs, aliases: aliases}
 }
 
-// formerIDs returns a copy of the last aliases, and ID2.
+// formerIDs returns the previous replication IDs in a new slice, oldest first. It contains at most
+// maxEpochs IDs from h.aliases, followed by h.ID2, the most recently replaced ID.
 func (h *History) formerIDs() []alias {
 	return append(slices.Clone(h.aliases[max(0, len(h.aliases)-maxEpochs):]), alias{h.ID2, h.Second})
 }
 
-// wasNamed reports whether id has named this stream up to pos.
+// wasNamed reports whether id is a former replication ID of this stream that is valid at least up to
+// offset pos.
 func (h *History) wasNamed(id string, pos uint64) bool {
 	return slices.ContainsFunc(h.formerIDs(), func(a alias) bool { return strings.EqualFold(a.id, id) && pos <= a.until })
 }
 
-// enter returns the history after an epoch record that ends at pos.
+// enter returns a copy of the History in which a new epoch starts at offset pos.
 func (h *History) enter(epoch, pos uint64) *History {
 	epochs := h.Epochs
 	if len(epochs) >= maxEpochs {
@@ -120,24 +126,24 @@ func (h *History) enter(epoch, pos uint64) *History {
 	return &next
 }
 
-// Request has what a replica asks for in PSYNC, and what it said about itself before.
+// Request holds a replica's PSYNC arguments and the relevant REPLCONF options.
 type Request struct {
-	ID     string // "?" or "": it wants a full resync
-	Pos    uint64 // the replica has the stream up to this position, which is the offset of PSYNC − 1
-	Native bool   // it sent REPLCONF holdfast, so Epoch is set
-	Epoch  uint64 // the epoch of its data
+	ID     string // replication ID; "?" or "" requests a full resync
+	Pos    uint64 // replication offset up to which the replica has the stream: PSYNC's offset argument minus 1
+	Native bool   // the replica is a Holdfast node (it sent REPLCONF holdfast), so Epoch is set
+	Epoch  uint64 // the epoch (number of a master's term) that the replica's data belongs to
 }
 
-// Match decides whether the replica may continue from q.Pos. first and end are the window of the
-// backlog. If the replica may not, why has the reason for the log.
+// Match decides whether a replica may do a partial resync from q.Pos. first and end are the offsets
+// that the backlog spans. If the replica may not, the second result is the reason, for the log.
 //
-//  1. The replica's history must be ours up to q.Pos. Either it has our ID, or it has our former ID
-//     and nothing after the point where we gave up that name. For a member of a group, every
-//     former ID counts, not only the last one.
+//  1. The replica's stream must equal this node's up to q.Pos. The replica must have either this node's
+//     replication ID, or its previous ID and no data after the offset at which the ID changed. For a
+//     replica that belongs to a group, every former ID counts, not only the last one.
 //  2. The backlog must still have the bytes after q.Pos, and q.Pos must not lie after its end.
-//  3. The data epoch of a native replica must be the one that our history has at q.Pos. The ids
-//     alone do not show that: a master that came back with its old id may have written on after the
-//     point where its successor took over.
+//  3. A Holdfast replica's data must belong to the epoch (master's term) that this node's history has
+//     at q.Pos. Matching IDs do not prove that: a master that restarted with its old ID may have kept
+//     writing past the offset at which its successor took over.
 func (h *History) Match(q Request, first, end uint64) (ok bool, why string) {
 	switch {
 	case q.ID == "" || q.ID == "?":

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // TestConfirmedWritesSurviveFailovers plays failover after failover on four
@@ -77,7 +79,7 @@ func (c *cluster) write(n int, cuts bool) {
 		}
 	}
 	// Half of them are waited for; the failover meets the others on their way.
-	until(c.t, "half of the writes are confirmed", func() bool { return c.master.confirm.Confirmed() >= open[n/2].pos })
+	testkit.Eventually(c.t, "half of the writes are confirmed", func() bool { return c.master.confirm.Confirmed() >= open[n/2].pos })
 	confirmed := c.master.confirm.Confirmed()
 	for _, s := range open {
 		if s.pos <= confirmed {
@@ -120,7 +122,7 @@ func (c *cluster) best(old *testNode) *testNode {
 			best = n
 		}
 	}
-	until(c.t, "the old master is alone", func() bool { return len(old.feeds.Replicas()) == 0 })
+	testkit.Eventually(c.t, "the old master is alone", func() bool { return len(old.feeds.Replicas()) == 0 })
 	return best
 }
 
@@ -146,7 +148,7 @@ func (c *cluster) failover(n *testNode) {
 			c.follow(o)
 		}
 	}
-	until(c.t, "the barrier opens", func() bool { return n.confirm.Commit(h.Version) })
+	testkit.Eventually(c.t, "the barrier opens", func() bool { return n.confirm.Commit(h.Version) })
 }
 
 func (c *cluster) follow(n *testNode) {

@@ -9,15 +9,15 @@ import (
 	"holdfast/backend/resp"
 )
 
-// DefaultBacklog is the default of repl-backlog-size, bytes.
+// DefaultBacklog is the default of repl-backlog-size, in bytes.
 const DefaultBacklog = 1 << 20
 
-// noDB makes the next command select its database.
+// noDB as the selected database forces a SELECT before the next command in the stream.
 const noDB = -1
 
-// Stream is a node's replication history and its recent bytes. A master appends units of its own. A
-// replica passes on its master's bytes verbatim, so an offset means the same all along a chain of
-// replicas.
+// Stream is a node's replication stream: its IDs, its epochs and its recent bytes. A master appends
+// the commands that it executes. A replica passes on its master's bytes verbatim, so an offset means
+// the same all along a chain of replicas.
 //
 // The methods that change the stream, and ResumePoint, are called under the engine lock. History,
 // Published and Wake may be called anywhere. The append methods allocate nothing but new chunks of
@@ -26,50 +26,59 @@ type Stream struct {
 	log     *Backlog
 	hist    atomic.Pointer[History]
 	active  atomic.Bool
-	relays  bool   // the node follows a master, and must not add a SELECT of its own
-	db      int    // database selected at the end of the stream; noDB: unknown
-	unit    []byte // commands of the open unit
-	count   int    // their number
+	relays  bool // the node follows a master, and must not add a SELECT of its own
+	db      int  // database selected at the end of the stream; noDB: unknown
+	unit    openUnit
 	commits CommitInfo
-	held    func() uint64 // offset up to which the data of a replica counts as held by it
+	held    func() uint64 // returns the offset up to which this node, as a replica, has stored the stream and may acknowledge it
 	moved   func(replaced bool)
+
+	ackedByAll   func(members map[string]memberPlace) uint64 // returns the offset that all other nodes of the group have acknowledged; set by NewFeeds
+	ackedChecked uint64                                      // stream offset at which announceAcked last checked how much all nodes have acknowledged
 }
 
 // NewStream returns an inactive stream. It records nothing and its offset does not move, so it
 // costs a node without replicas nothing. size is repl-backlog-size in bytes.
 func NewStream(size uint64) *Stream {
 	s := &Stream{log: NewBacklog(size, 0), db: noDB, moved: func(bool) {}, held: func() uint64 { return Everything }}
+	s.ackedByAll = func(map[string]memberPlace) uint64 { return 0 }
 	s.log.markUnitEnd(noDB)
 	s.hist.Store(NewHistory(NewID(), 0, 0))
 	return s
 }
 
-// OnMoved sets the function that is called, under the engine lock, when the history was replaced,
-// or has got another id at the present offset.
+// OnMoved sets a function that is called, under the engine lock, when the replication ID changes. Its
+// argument is true if the whole stream was replaced (Reset), and false if the stream continues under
+// the new ID.
 func (s *Stream) OnMoved(f func(replaced bool)) { s.moved = f }
 
-// SetHolder sets the incarnation under which the node may be a holder, and the function that
-// returns up to which offset its data counts as held. That is called under the engine lock.
+// SetHolder provides what this node needs to count itself among the replicas that have acknowledged a
+// write. The first argument is the ID of the node's copy of the data, by which write quorums list
+// their members. The callback "own" returns the offset up to which the node has stored the stream, and
+// is called under the engine lock.
 func (s *Stream) SetHolder(incarnation string, own func() uint64) {
 	s.commits.incarnation, s.held = incarnation, own
 }
 
-// CommitInfo returns what the stream says about its own confirmation.
+// CommitInfo returns what the stream says about acknowledgements: which replicas must acknowledge
+// writes, and up to which offset they have.
 func (s *Stream) CommitInfo() *CommitInfo { return &s.commits }
 
-// Readable returns the offset up to which a node that does not lead may show its data.
+// Readable returns the replication offset up to which a node that is not a master may show writes to
+// clients. Later writes are not yet known to be acknowledged by enough replicas.
 func (s *Stream) Readable() uint64 { return s.commits.Readable(s.held()) }
 
-// RestoreCommitInfo takes the text that a snapshot has for CommitInfo. Call it after Reset. joined
-// is true if the snapshot came from a master, which makes the node a replica.
+// RestoreCommitInfo restores which replicas must acknowledge writes, and how far they have, from the
+// text saved in a snapshot (see CommitInfo.String). Call it after Reset. The second argument is true
+// if this node received the snapshot from a master, as its replica.
 func (s *Stream) RestoreCommitInfo(told string, joined bool) {
 	s.commits.restore(told)
 	s.commits.follows = joined
 }
 
-// Activate makes the stream record from now on. If it did not record yet, it gets a new id, because
-// nobody can continue from what was not recorded (Redis does the same when it creates the backlog,
-// in syncCommand).
+// Activate makes the stream record writes from now on. A stream that was inactive gets a new
+// replication ID, because no replica can resume across writes that were not recorded. Redis does the
+// same when it creates the backlog, in syncCommand.
 func (s *Stream) Activate() {
 	if s.active.Load() {
 		return
@@ -86,11 +95,11 @@ func (s *Stream) Deactivate() {
 	s.hist.Store(NewHistory(NewID(), s.hist.Load().DataEpoch(), pos))
 }
 
-// Active reports whether the stream records.
+// Active reports whether writes are being recorded in the stream.
 func (s *Stream) Active() bool { return s.active.Load() }
 
-// Reset replaces the history after a full resync, or after loading from disk. The stream continues
-// at pos with db selected, and records. All readers are dropped.
+// Reset replaces the history after a full resync, or after loading from disk. The stream becomes
+// active and continues at offset pos with database db selected. All readers are dropped.
 func (s *Stream) Reset(h *History, pos uint64, db int) {
 	s.hist.Store(h)
 	s.log.Reset(pos)
@@ -101,8 +110,8 @@ func (s *Stream) Reset(h *History, pos uint64, db int) {
 	s.moved(true)
 }
 
-// Lead makes the node a master. The stream gets a new id; replicas that know the old one may
-// continue up to here. The next command selects its database again.
+// Lead switches the stream to the master role. It gets a new replication ID; replicas that know the
+// old ID may resume from any offset up to the current one. The next command is preceded by a SELECT.
 func (s *Stream) Lead() {
 	s.Activate()
 	s.rename(NewID())
@@ -111,22 +120,24 @@ func (s *Stream) Lead() {
 	s.moved(false)
 }
 
-// rename gives the stream another id from here on. Replicas have to reconnect, and may continue,
-// since they get nothing more under the old id.
+// rename changes the replication ID at the current offset and disconnects the replicas. They can
+// reconnect with a partial resync, since they have received nothing beyond this offset under the old
+// ID.
 func (s *Stream) rename(id string) {
 	s.hist.Store(s.hist.Load().shift(id, s.log.Written()))
 	s.log.Renamed()
 }
 
-// Follow makes the node a replica: from now on only Relay adds to the stream.
+// Follow switches the stream to the replica role. From now on it receives only the master's bytes,
+// through the Relay method.
 func (s *Stream) Follow() {
 	s.Activate()
 	s.relays = true
 	s.db = max(s.db, 0)
 }
 
-// Continue takes the id with which a master has answered +CONTINUE. If the stream had another one,
-// Continue returns true, and the node's own replicas must be disconnected to learn it.
+// Continue adopts the replication ID from a master's +CONTINUE reply. It returns true if the ID has
+// changed; this node's own replicas must then be disconnected so that they learn the new ID.
 func (s *Stream) Continue(id string) bool {
 	h := s.hist.Load()
 	s.commits.follows = true
@@ -138,9 +149,10 @@ func (s *Stream) Continue(id string) bool {
 	return true
 }
 
-// LearnFormerID notes how far the master's former id reaches. A replica that was behind at Continue
-// has given up that id earlier than its master did, and as the next master it would refuse the members
-// in between. master may be nil.
+// LearnFormerID records the offset at which the master switched from its previous replication ID to
+// the current ID. The argument may be nil. A lagging replica makes that switch at a lower offset than
+// its master. Without the master's offset, this replica would, once promoted, refuse a partial resync
+// to nodes that are between the two offsets.
 func (s *Stream) LearnFormerID(master *History) {
 	if h := *s.hist.Load(); master != nil && master.ID == h.ID && !h.wasNamed(master.ID2, master.Second) {
 		h.aliases = append(slices.Clone(h.aliases), alias{master.ID2, master.Second})
@@ -148,55 +160,62 @@ func (s *Stream) LearnFormerID(master *History) {
 	}
 }
 
-// Append adds a unit of one command on database db.
+// Append adds a single command on database db to the stream.
 func (s *Stream) Append(db int, args [][]byte) {
-	if !s.active.Load() {
-		return
-	}
-	s.selectDB(db)
-	s.append(args)
+	s.Begin()
+	s.AddBorrowed(db, args)
+	s.End()
 }
 
-// Begin opens a unit. End appends it, unless nothing was added. Several commands get MULTI and EXEC
-// around them, as in Redis (propagatePendingCommands).
-func (s *Stream) Begin() { s.unit, s.count = s.unit[:0], 0 }
+// Begin starts a unit: a sequence of commands that replicas apply atomically. End appends the unit to
+// the stream, unless it is empty. Several commands get MULTI and EXEC around them, as in Redis
+// (propagatePendingCommands).
+func (s *Stream) Begin() { s.unit.reset() }
 
-// Add adds a command to the open unit.
-func (s *Stream) Add(db int, args [][]byte) {
+// Add adds a command to the atomic sequence that Begin has started.
+func (s *Stream) Add(db int, args [][]byte) { s.add(db, args, false) }
+
+// AddBorrowed is like Add, but references large arguments instead of copying them. The caller must not
+// modify args until it has called End.
+func (s *Stream) AddBorrowed(db int, args [][]byte) { s.add(db, args, true) }
+
+func (s *Stream) add(db int, args [][]byte, borrow bool) {
 	if !s.active.Load() {
 		return
 	}
 	if db != s.db {
-		s.unit = appendSelect(s.unit, db)
+		s.unit.text = appendSelect(s.unit.text, db)
 		s.db = db
 	}
-	s.unit = resp.AppendRequest(s.unit, args)
-	s.count++
+	s.unit.add(args, borrow)
 }
 
-// Grown returns how many bytes it takes to add n more to the open unit: its buffer may have to move
-// to a larger place, and the backlog gets a copy in the end.
+// Grown estimates the memory, in bytes, needed to add n more bytes to the commands collected since
+// Begin. It counts their final copy in the backlog, and a larger buffer if they outgrow the current
+// one.
 func (s *Stream) Grown(n int) int64 {
 	if !s.active.Load() || s.relays {
 		return 0
 	}
-	size := int64(len(s.unit) + n)
-	if size <= int64(cap(s.unit)) {
+	size := int64(len(s.unit.text) + n)
+	if size <= int64(cap(s.unit.text)) {
 		return size
 	}
 	return size + size + size/4
 }
 
-// Mark adds a mark to the open unit if that has any command. The mark is the payload of a PING.
+// Mark adds a PING with the given payload to the commands collected since Begin. The payload
+// identifies the proxy request that caused these commands. If no command was collected, Mark does
+// nothing.
 func (s *Stream) Mark(payload []byte) {
-	if s.count > 0 {
-		s.unit = append(s.unit, "*2\r\n$4\r\nPING\r\n"...)
-		s.unit = resp.AppendBulk(s.unit, payload)
-		s.count++
+	if u := &s.unit; u.count > 0 {
+		u.text = resp.AppendBulk(append(u.text, "*2\r\n$4\r\nPING\r\n"...), payload)
+		u.count++
 	}
 }
 
-// EpochAt returns the data epoch at an offset of b, which was not relayed yet.
+// EpochAt returns the epoch (master's term) that stream offset pos belongs to. pos must lie in b, a
+// batch of commands from the master that has not been appended to this stream yet.
 func (s *Stream) EpochAt(b *Batch, pos uint64) uint64 {
 	epoch := s.hist.Load().DataEpoch()
 	for _, m := range b.Epochs {
@@ -207,41 +226,34 @@ func (s *Stream) EpochAt(b *Batch, pos uint64) uint64 {
 	return epoch
 }
 
-// End appends the unit.
+// End appends the commands collected since Begin to the stream.
 func (s *Stream) End() {
-	if s.count > 1 {
-		s.log.AppendString("*1\r\n$5\r\nMULTI\r\n")
+	if s.unit.count == 0 { // nothing to append; write no field, because INFO may call End while a goroutine that loads data reads the stream without the lock
+		return
 	}
-	if len(s.unit) > 0 { // INFO during a load must not write the offset, which the loader reads without the lock
-		s.log.Append(s.unit)
+	if s.log.Written()-s.ackedChecked >= ackedStep {
+		s.announceAcked()
 	}
-	if s.count > 1 {
-		s.log.AppendString("*1\r\n$4\r\nEXEC\r\n")
-	}
-	s.count = 0
-	if cap(s.unit) > maxChunk {
-		s.unit = nil
-	}
-	s.unit = s.unit[:0]
+	s.unit.moveTo(s.log)
 }
 
-// Ping appends a unit without effect: a keepalive (repl-ping-replica-period), or the record that a
-// strong read waits for.
+// Ping appends a PING to the stream. It serves as a keepalive (repl-ping-replica-period), or as
+// something for the replicas to acknowledge before the master answers a strongly consistent read.
 func (s *Stream) Ping() {
 	if s.active.Load() {
 		s.log.AppendString("*1\r\n$4\r\nPING\r\n")
 	}
 }
 
-// GetAck asks every replica to acknowledge at once. Native replicas do so anyway.
+// GetAck asks every replica to acknowledge at once. Holdfast replicas do so without being asked.
 func (s *Stream) GetAck() {
 	if s.active.Load() {
 		s.log.AppendString("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n")
 	}
 }
 
-// BeginEpoch appends the record that begins epoch under the master runID. It returns the offset
-// just after the record.
+// BeginEpoch appends the record that announces a new master's term, with its epoch number and the
+// master's run ID. It returns the stream offset just after the record.
 func (s *Stream) BeginEpoch(epoch uint64, runID string) uint64 {
 	s.appendRecord(AppendEpochPayload(nil, epoch, runID))
 	s.hist.Store(s.hist.Load().enter(epoch, s.log.Written()))
@@ -249,7 +261,7 @@ func (s *Stream) BeginEpoch(epoch uint64, runID string) uint64 {
 	return s.log.Written()
 }
 
-// AnnounceHolders appends the record that these pairs have to confirm the stream from here on,
+// AnnounceHolders appends a record saying that the given quorums must acknowledge writes from here on,
 // unless the stream says so already.
 func (s *Stream) AnnounceHolders(pairs []Holders) (appended bool) {
 	if !s.active.Load() || s.commits.Matches(pairs) {
@@ -260,8 +272,9 @@ func (s *Stream) AnnounceHolders(pairs []Holders) (appended bool) {
 	return true
 }
 
-// AnnounceConfirmed appends the record that the stream is confirmed up to pos. It leaves the record
-// out if only such records were confirmed since the last one: otherwise each would lead to another.
+// AnnounceConfirmed tells the replicas, with an hf:confirmed record in the stream, that enough
+// replicas have acknowledged offset pos. It appends nothing if only earlier hf:confirmed records were
+// newly acknowledged, because each record would otherwise cause another without end.
 func (s *Stream) AnnounceConfirmed(pos uint64) (appended bool) {
 	from := s.log.Written()
 	if !s.active.Load() || min(pos, s.commits.contentAt(from)) <= s.commits.confirmed {
@@ -273,8 +286,8 @@ func (s *Stream) AnnounceConfirmed(pos uint64) (appended bool) {
 	return true
 }
 
-// AnnounceSetup appends the record that clients have changed the setup of the group. content is as
-// in AppendSetupPayload.
+// AnnounceSetup appends a record that replicates changes to the group's scripts, users or settings.
+// content is the group's ID, a colon and the encoded changes.
 func (s *Stream) AnnounceSetup(content string) (appended bool) {
 	if !s.active.Load() {
 		return false
@@ -283,7 +296,8 @@ func (s *Stream) AnnounceSetup(content string) (appended bool) {
 	return true
 }
 
-// appendRecord appends a record as the payload of a PING.
+// appendRecord appends Holdfast metadata to the replication stream as "PING <payload>", which plain
+// Redis replicas ignore.
 func (s *Stream) appendRecord(payload []byte) {
 	var bulk [80]byte
 	s.log.AppendString("*2\r\n$4\r\nPING\r\n")
@@ -292,6 +306,9 @@ func (s *Stream) appendRecord(payload []byte) {
 
 // Relay appends a batch from the master after it was applied.
 func (s *Stream) Relay(b *Batch) {
+	if b.acked > 0 {
+		s.log.allAcked(b.acked)
+	}
 	s.log.Append(b.Raw)
 	s.db = b.db
 	for _, m := range b.Epochs {
@@ -302,8 +319,9 @@ func (s *Stream) Relay(b *Batch) {
 	}
 }
 
-// Replay appends a unit that was read from a file. db is selected after it. records are the
-// payloads of the PINGs in the unit.
+// Replay appends raw, a command or transaction read from the append-only file, to the stream. db is
+// the database that is selected afterward. Holdfast stores its metadata as arguments of PING commands;
+// the remaining parameters are the arguments of any such PINGs in raw.
 func (s *Stream) Replay(raw []byte, db int, records ...[]byte) {
 	from := s.log.Written()
 	s.log.Append(raw)
@@ -330,10 +348,10 @@ func (s *Stream) Publish() {
 // Wake makes the replicas' goroutines send what was published.
 func (s *Stream) Wake() { s.log.Wake() }
 
-// Offset returns the offset just after the last unit: master_repl_offset.
+// Offset returns the offset of the end of the stream, which Redis calls master_repl_offset.
 func (s *Stream) Offset() uint64 { return s.log.Written() }
 
-// Position returns the end of the stream as a position in the group's history.
+// Position returns the epoch and the offset of the end of the stream.
 func (s *Stream) Position() protocol.Position {
 	return protocol.Position{Epoch: s.History().DataEpoch(), Offset: s.Offset()}
 }
@@ -341,13 +359,14 @@ func (s *Stream) Position() protocol.Position {
 // Published returns the offset up to which replicas may see the stream.
 func (s *Stream) Published() uint64 { return s.log.End() }
 
-// History returns the current history.
+// History returns the stream's replication IDs and the offsets at which each master's term began.
 func (s *Stream) History() *History { return s.hist.Load() }
 
 // Backlog returns the backlog, for INFO and CONFIG SET.
 func (s *Stream) Backlog() *Backlog { return s.log }
 
-// ResumePoint returns the point from which a Link asks its master to continue.
+// ResumePoint returns the replication ID and offset from which this node asks its master to continue
+// (PSYNC).
 func (s *Stream) ResumePoint() ResumePoint {
 	h := s.hist.Load()
 	return ResumePoint{ID: h.ID, Offset: s.log.Written(), Epoch: h.DataEpoch(), DB: max(s.db, 0)}
@@ -358,18 +377,19 @@ type Cut struct {
 	ID         string
 	Offset     uint64
 	DB         int    // repl-stream-db: database that is selected at the beginning of the receiver's stream
-	Epoch      uint64 // the data epoch
-	CommitInfo string // CommitInfo as text
+	Epoch      uint64 // the epoch (master's term) that Offset belongs to
+	CommitInfo string // which replicas must acknowledge writes and how far they have, encoded by CommitInfo.String
 }
 
-// Here returns the end of the stream.
+// Here returns the replication ID, offset and related state at the current end of the stream.
 func (s *Stream) Here() Cut {
 	p := s.ResumePoint()
 	return Cut{ID: p.ID, Offset: p.Offset, DB: p.DB, Epoch: p.Epoch, CommitInfo: s.commits.String()}
 }
 
-// Cut publishes the stream and returns its end. A master selects the database again after it,
-// because the receiver of the snapshot does not know the earlier SELECT.
+// Cut returns the current end of the stream as the position of a new snapshot, and makes everything
+// before it visible to readers. On a master the next command is preceded by a SELECT, because the
+// receiver of the snapshot has not seen the earlier one.
 func (s *Stream) Cut() Cut {
 	s.Activate()
 	s.Publish()

@@ -2,23 +2,26 @@ package repl
 
 import "io"
 
-// unitEnd is the end of a unit, with the database that is selected there.
+// unitEnd is a stream offset at which a command or transaction ends, with the database that is
+// selected there.
 type unitEnd struct {
 	known bool
 	at    uint64
-	db    int // negative: unknown, the next command selects one
+	db    int // index of the selected database; negative if unknown, in which case a SELECT precedes the next command
 }
 
-// markUnitEnd notes that a unit ends where the written bytes end. Each chunk remembers its first such end,
-// so that the backlog can be cut into units without its beginning. Only the writer calls mark.
+// markUnitEnd records that a command or transaction ends at the current write offset. Each chunk
+// remembers its first such boundary, so that parsing can start there after earlier chunks were
+// trimmed. Only the writer calls it.
 func (b *Backlog) markUnitEnd(db int) {
 	if u := &b.tail.firstUnitEnd; !u.known {
 		*u = unitEnd{true, b.written, db}
 	}
 }
 
-// lastUnitEnd returns the last known end of a unit at or before from. If there is none, it returns the
-// first one after from. The writer must not write meanwhile.
+// lastUnitEnd returns the last recorded command or transaction boundary at or before the given offset.
+// If there is none, it returns the first one after that offset. Nothing may be appended during the
+// call.
 func (b *Backlog) lastUnitEnd(from uint64) (last unitEnd) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -37,18 +40,18 @@ func (b *Backlog) lastUnitEnd(from uint64) (last unitEnd) {
 	return last
 }
 
-// Tail reads the last part of a stream, as far as the backlog has it. It consists of whole units,
-// and ends where the stream ended when Tail was made.
+// Tail reads the last part of a stream, as far as the backlog has it. It yields whole commands and
+// transactions, and ends where the stream ended when the Tail was created.
 type Tail struct {
-	From uint64 // position of its first byte
-	DB   int    // the database selected there; negative: unknown, the first command selects one
+	From uint64 // replication offset of the first byte that the Tail returns
+	DB   int    // database selected at From; negative if unknown, in which case a SELECT precedes the first command
 	end  uint64
 	r    *Reader
 }
 
-// Tail returns the stream from a known end of a unit on: the last one at or before from, or the
-// first one after from if the backlog does not reach back so far. It returns nil if the backlog
-// knows none. The caller holds the engine lock, and closes the Tail.
+// Tail returns a reader that starts at the last recorded command or transaction boundary at or before
+// the given offset, or at the first one after it if the backlog does not reach back so far. It returns
+// nil if the backlog has recorded no boundary. The caller holds the engine lock, and closes the Tail.
 func (s *Stream) Tail(from uint64) *Tail {
 	s.Publish()
 	e := s.log.lastUnitEnd(from)
@@ -69,7 +72,7 @@ func (t *Tail) Read(p []byte) (int, error) {
 	}
 	next := t.r.Next()
 	if len(next) == 0 {
-		return 0, io.ErrUnexpectedEOF // the history was replaced
+		return 0, io.ErrUnexpectedEOF // the reader was dropped because the stream was reset
 	}
 	n := copy(p, next[:min(uint64(len(next)), t.end-t.r.Pos())])
 	t.r.Advance(n)

@@ -2,24 +2,26 @@ package repl
 
 import "slices"
 
-// tally has the rules of Confirm, without locks, callbacks or clocks.
+// tally computes how far the replication stream is confirmed, that is, acknowledged by enough
+// replicas. It is the logic of the Confirm type, without locks, callbacks or clocks.
 type tally struct {
 	term    uint64
-	any     bool // there is no group: any n of live have to confirm
+	any     bool // no sentinel manages the node: any n of the connected replicas must acknowledge
 	n       int
-	current *Holders // nil in a group whose barrier is closed
+	current *Holders // the replicas that must acknowledge; nil after a promotion, until the first Commit
 	pending *change
-	best    map[string]confirmed // by incarnation, since the term began
-	live    []*Holder            // connected replicas, also those that joined in an earlier term
-	blind   int                  // replicas in live that need announcements of what is confirmed
+	best    map[string]confirmed // highest acknowledgement since reset, by incarnation (ID of a replica's data)
+	live    []*Holder            // connected replicas, including those that connected before the last reset
+	blind   int                  // number of connected replicas that the master must tell which offset is confirmed, because they cannot infer it
 	scratch []uint64
 }
 
-// confirmed has the acknowledgements of an incarnation.
+// confirmed holds the highest stream offset that one replica has acknowledged with its current copy of
+// the data.
 type confirmed struct {
 	pos  uint64
-	by   *Holder // the connection that counts for it; nil: it has ended
-	last *Holder // the connection that has counted last
+	by   *Holder // the connection whose acknowledgements advance pos; nil after it has closed
+	last *Holder // the connection that most recently set pos, even if it has closed
 }
 
 type change struct {
@@ -32,7 +34,9 @@ func (t *tally) reset() {
 	t.recount()
 }
 
-// pairs returns the pairs that have to confirm the stream. ok is false while the barrier is closed.
+// pairs returns the quorums in force. Each quorum is a set of replicas and the number of them that
+// must acknowledge a write. ok is false if the node was promoted and has not committed its first
+// quorum yet.
 func (t *tally) pairs() (pairs []Holders, ok bool) {
 	switch {
 	case t.any && t.n == 0:
@@ -47,8 +51,10 @@ func (t *tally) pairs() (pairs []Holders, ok bool) {
 	return []Holders{*t.current, t.pending.Holders}, true
 }
 
-// recount counts the replicas that cannot know by themselves what is confirmed. A plain Redis does
-// not need to know and does not say whether it has replicas, but those may need to.
+// recount updates t.blind, the number of replicas that the master must tell which offset is confirmed
+// (acknowledged by enough replicas). A replica need not be told if its own acknowledgement is enough
+// to confirm a write, unless it reports having replicas of its own. Plain Redis has no use for the
+// offset but follows the same rule, because it may have unreported replicas that need the offset.
 func (t *tally) recount() {
 	t.blind = 0
 	pairs, _ := t.pairs()
@@ -65,7 +71,7 @@ func (t *tally) recount() {
 
 func (t *tally) propose(h Holders, noted uint64) bool {
 	switch {
-	case t.current == nil && t.pending == nil: // closed or standalone
+	case t.current == nil && t.pending == nil: // no replica set is in force or proposed, as on a standalone node
 		return false
 	case t.current != nil && h.Version <= t.current.Version:
 		return false
@@ -101,7 +107,9 @@ func (t *tally) ack(h *Holder, pos uint64) bool {
 	return advanced
 }
 
-// counts reports whether no other connection acknowledges for the replica's incarnation (rule 7).
+// counts reports whether acknowledgements on connection h count. The replica must have reported an
+// incarnation (the ID of its copy of the data), and no other connection may be acknowledging under the
+// same incarnation.
 func (t *tally) counts(h *Holder) bool {
 	by := t.best[h.incarnation].by
 	return h.incarnation != "" && (by == nil || by == h)
@@ -111,7 +119,7 @@ func (t *tally) leave(h *Holder) bool {
 	if b := t.best[h.incarnation]; b.by == h {
 		t.best[h.incarnation] = confirmed{pos: b.pos, last: h}
 	}
-	h.term = 0 // acknowledgements that are still read from its connection do not count
+	h.term = 0 // ignore acknowledgements that are still read from the departed replica
 	if i := slices.Index(t.live, h); i >= 0 {
 		t.live = slices.Delete(t.live, i, i+1)
 		t.recount()
@@ -119,7 +127,8 @@ func (t *tally) leave(h *Holder) bool {
 	return false
 }
 
-// allowed returns the offset that all pairs have confirmed.
+// allowed returns the stream offset that enough replicas have acknowledged. While the replica set is
+// changing, both the current and the pending set must have reached the offset.
 func (t *tally) allowed() uint64 {
 	switch {
 	case t.any:
@@ -132,7 +141,8 @@ func (t *tally) allowed() uint64 {
 	return min(t.confirmedBy(t.current), t.confirmedBy(&t.pending.Holders))
 }
 
-// leased reports whether the current or the pending pair has N = 0.
+// leased reports whether the current or the pending replica set requires no acknowledgements. The
+// master then needs a lease, a time-limited permission to serve.
 func (t *tally) leased() bool {
 	return t.current != nil && t.current.N == 0 || t.pending != nil && t.pending.N == 0
 }
@@ -157,7 +167,8 @@ func (t *tally) confirmedByAny() uint64 {
 	return nth(t.scratch, t.n)
 }
 
-// nth returns the n-th largest offset: n of them have reached it.
+// nth returns the n-th largest offset in pos, which is the highest offset that n replicas have
+// reached.
 func nth(pos []uint64, n int) uint64 {
 	switch {
 	case n <= 0:

@@ -11,21 +11,21 @@ import (
 
 var errNoReceiver = errors.New("no replica is left to receive the snapshot")
 
-// transfer sends one snapshot to all the replicas that asked before it began. The Source writes the
-// snapshot to it.
+// transfer sends one snapshot to all replicas that requested a full resync before the snapshot began.
+// It is the io.Writer to which Source.Snapshot writes.
 type transfer struct {
 	m     *Feeds
 	part  Part
-	feeds []*feed // the receivers; m.mu guards them until the transfer begins
+	feeds []*feed // connections of the receiving replicas; guarded by m.mu until the transfer begins
 	cut   Cut
-	mark  string   // the end mark, for receivers with capa eof
-	spool *os.File // temporary file for the other receivers; nil if there are none
-	began bool     // the headers are sent
+	mark  string   // random string that ends the snapshot, for replicas that sent "capa eof"
+	spool *os.File // temporary copy of the snapshot for replicas without "capa eof", or nil
+	began bool     // the lines that precede the snapshot (+FULLRESYNC, $EOF) have been sent
 	alive time.Time
 }
 
-// fullResync joins a transfer. It keeps the connection alive until the transfer begins, and returns
-// when the replica has the whole snapshot.
+// fullResync adds the replica to the next snapshot transfer. It keeps the connection alive until the
+// transfer begins, and returns when the whole snapshot has been sent.
 func (f *feed) fullResync() error {
 	f.m.join(f)
 	tick := time.NewTicker(keepalivePeriod)
@@ -45,7 +45,8 @@ func (f *feed) fullResync() error {
 	}
 }
 
-// keepalive sends a newline, unless a transfer has taken the feed.
+// keepalive sends a newline to a replica that is waiting for a snapshot. It does nothing once the
+// snapshot transfer has taken over the connection.
 func (f *feed) keepalive() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,7 +59,8 @@ func (f *feed) keepalive() {
 	}
 }
 
-// take gives the connection to a transfer. It returns false if the feed has ended.
+// take reserves the replica's connection for a snapshot transfer. It returns false if the replica is
+// no longer waiting for the snapshot.
 func (f *feed) take() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -66,7 +68,8 @@ func (f *feed) take() bool {
 	return f.taken
 }
 
-// retire ends the wait for a transfer. It returns false if a transfer has taken the feed.
+// retire marks the replica as no longer waiting for a snapshot. It returns false if that is too late,
+// because a transfer has already taken over the connection.
 func (f *feed) retire() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -74,8 +77,8 @@ func (f *feed) retire() bool {
 	return f.ended
 }
 
-// join adds f to the transfer of the same Part that has not begun yet. If there is none, it starts
-// one.
+// join adds replica f to a pending snapshot transfer that covers the part of the data that f
+// requested. If no such transfer is pending, join starts one.
 func (m *Feeds) join(f *feed) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -89,7 +92,8 @@ func (m *Feeds) join(f *feed) {
 	m.pending[i].feeds = append(m.pending[i].feeds, f)
 }
 
-// run waits for more replicas and for its turn. Then it sends the snapshot.
+// run waits for more replicas to join and for any other snapshot transfer to finish. Then it sends the
+// snapshot.
 func (t *transfer) run() {
 	t.gather()
 	t.m.snapshotTurn <- struct{}{}
@@ -110,7 +114,8 @@ func (t *transfer) run() {
 	}
 }
 
-// gather waits for more replicas to share the snapshot, as the present settings demand.
+// gather waits for more replicas to share the snapshot, until the configured delay has passed or the
+// configured number of replicas has joined.
 func (t *transfer) gather() {
 	const look = 20 * time.Millisecond
 	for began := time.Now(); t.m.ctx.Err() == nil; wait(t.m.ctx, look) {
@@ -124,7 +129,8 @@ func (t *transfer) gather() {
 	}
 }
 
-// claim takes the feeds that have not ended.
+// claim takes over the connections of the replicas that are still waiting for the snapshot, and
+// removes the other replicas from t.feeds.
 func (t *transfer) claim() {
 	var live []*feed
 	for _, f := range t.feeds {
@@ -153,8 +159,8 @@ func (t *transfer) send() error {
 	return nil
 }
 
-// begin cuts the stream and lets each receiver read on from the cut. The Source calls it with the
-// engine lock held.
+// begin records the position in the replication stream at which the snapshot is taken, and gives each
+// replica a stream reader that starts there. Source.Snapshot calls begin with the engine lock held.
 func (t *transfer) begin() Cut {
 	t.cut = t.m.cfg.Stream.Cut()
 	for _, f := range t.feeds {
@@ -209,7 +215,8 @@ func (t *transfer) header(f *feed) error {
 	return f.write([]byte(h))
 }
 
-// each calls do for every receiver. A receiver for which it fails leaves the transfer.
+// each calls do for every replica that is receiving the snapshot. If do fails, that replica is removed
+// from the transfer.
 func (t *transfer) each(do func(*feed) error) {
 	live := t.feeds[:0]
 	for _, f := range t.feeds {

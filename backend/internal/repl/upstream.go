@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strconv"
 	"strings"
 	"time"
 
+	"holdfast/backend/internal/sock"
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/resp"
 )
@@ -17,21 +19,27 @@ import (
 // maxLine is the longest line that a master may send before the stream begins.
 const maxLine = 4 << 10
 
+// plainAckPeriod replaces ackPeriod while data arrives from a plain Redis master. Its FAILOVER command
+// pauses writes until the next acknowledgement, and does not ask for one.
+const plainAckPeriod = 50 * time.Millisecond
+
 // upstream is one connection to a master. One goroutine reads from it.
 type upstream struct {
 	l      *Link
 	conn   net.Conn
+	in     io.Reader // reads from conn
 	master Master
 	from   ResumePoint // the position that PSYNC asks for
-	sync   Sync        // set when the master wants a full resync
-	cut    splitter    // its buffer is also used before the stream begins
-	// applied is the position that ack acknowledges. The gate of the link guards it, and out.
+	sync   Sync        // describes the full resync, if the master has asked for one
+	cut    splitter    // splits the stream into commands and transactions; also buffers the handshake
+	// applied is the stream offset up to which this replica has executed the master's commands.
+	// Link.applyLock guards the fields applied and out.
 	applied uint64
 	out     []byte
 }
 
 func newUpstream(l *Link, conn net.Conn) *upstream {
-	u := &upstream{l: l, conn: conn, master: Master{Addr: l.cfg.Addr}}
+	u := &upstream{l: l, conn: conn, in: conn, master: Master{Addr: l.cfg.Addr}}
 	u.cut.maxUnit, u.cut.demand = l.cfg.MaxUnit, l.cfg.Memory
 	u.cut.req.BulkLimit = resp.MaxStored // the master has checked the size of its clients' arguments
 	return u
@@ -76,7 +84,7 @@ func (u *upstream) fill(d time.Duration) error {
 
 func (u *upstream) read(p []byte, d time.Duration) (int, error) {
 	_ = u.conn.SetReadDeadline(time.Now().Add(d))
-	n, err := u.conn.Read(p)
+	n, err := u.in.Read(p)
 	if n > 0 {
 		u.l.set(func(s *LinkStatus) { s.LastIO = time.Now() })
 		return n, nil
@@ -92,14 +100,22 @@ func (u *upstream) write(p []byte) error {
 
 // follow applies the stream until the connection ends.
 func (u *upstream) follow() error {
+	if direct, ok := u.conn.(*sock.Conn); ok {
+		u.in = direct.BurstReader()
+	}
 	heard := time.Now()
-	ticked := heard // the last periodic acknowledgement; apply and AckNow send more
+	ticked := heard    // time of the last periodic acknowledgement (apply and AckNow send extra ones)
+	acked := u.applied // the offset in that acknowledgement
 	for {
 		if err := u.apply(); err != nil {
 			return err
 		}
+		period := ackPeriod
+		if !u.master.Native && u.applied != acked {
+			period = plainAckPeriod
+		}
 		// The deadline of the read also serves as the timer of the periodic acknowledgement.
-		err := u.fill(max(pace.Until(ackPeriod), time.Millisecond))
+		err := u.fill(max(pace.Until(period), time.Millisecond))
 		switch {
 		case err == nil:
 			heard = time.Now()
@@ -108,8 +124,8 @@ func (u *upstream) follow() error {
 		case time.Since(heard) > u.l.cfg.Timeout():
 			return errors.New("timeout: no data nor PING received")
 		}
-		if pace.Passed(ticked, ackPeriod) {
-			ticked = time.Now()
+		if pace.Passed(ticked, period) {
+			ticked, acked = time.Now(), u.applied
 			if err := u.l.enter(u.ack); err != nil {
 				return err
 			}
@@ -120,7 +136,8 @@ func (u *upstream) follow() error {
 	}
 }
 
-// tellReads tells a native master which keys were read here. One of an older release skips that.
+// tellReads reports to a Holdfast master which keys clients have read on this replica, for the
+// master's eviction policy. A master of an older release ignores the message.
 func (u *upstream) tellReads() error {
 	if !u.master.Native || u.l.cfg.Reads == nil {
 		return nil
@@ -141,9 +158,9 @@ func (u *upstream) tellReads() error {
 	}
 }
 
-// apply passes the complete units that were read to the Follower. It acknowledges them to a native
-// master at once, because clients there may wait for that. A plain Redis asks when it wants to
-// know.
+// apply passes the complete commands and transactions read so far to the Follower for execution. It
+// acknowledges them immediately to a Holdfast master, whose clients may be waiting for the
+// acknowledgement. A plain Redis master asks with REPLCONF GETACK when it needs one.
 func (u *upstream) apply() error {
 	b, err := u.cut.next()
 	if err != nil {
@@ -166,8 +183,9 @@ func (u *upstream) apply() error {
 	})
 }
 
-// ack sends the applied position and, if known, the durable one. A native master also learns
-// whether other replicas follow this node. The caller holds the gate.
+// ack sends REPLCONF ACK with the stream offset that this replica has applied and, if known, the
+// offset that it has synced to disk. A Holdfast master is also told whether this node has replicas of
+// its own. The caller holds Link.applyLock.
 func (u *upstream) ack() error {
 	applied := u.applied
 	durable, ok, must := u.l.cfg.Follower.Durable()

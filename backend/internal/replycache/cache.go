@@ -3,8 +3,8 @@
 // connection breaks, the proxy asks which of its unanswered requests were executed (HOLDFAST
 // LINKPOS) and takes their replies from here, instead of executing them a second time.
 //
-// The package keeps no copy on disk of its own: the replies travel in the replication
-// stream, as marks, and in snapshots, as the text of Cache.String.
+// The package writes no files. The replies are carried by marks (metadata records) in the replication
+// stream, and by the text of Cache.String in snapshots.
 package replycache
 
 import (
@@ -16,77 +16,82 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// Cache holds the replies of all links. A node fills it from its own requests, from its
-// master's stream and from its append-only file, and comes to the same content each way:
+// Cache holds the recent write replies of all links (request streams from proxies). A node fills the
+// cache from the requests that it executes, from its master's stream or from its append-only file,
+// with the same result. In the rules below, a unit is one command or transaction in the replication
+// stream, and a mark is a metadata record in a unit:
 //
-//  1. The number of a request and its reply stand in a mark inside the unit of the stream
-//     that holds the request's changes. So they take effect together with the changes: on
-//     the master, on a replica, and when the append-only file is read.
-//  2. A unit without a mark belongs to the request that follows the request of the unit
-//     before, if that one came from a link. The master leaves the mark out when the unit is
-//     a single command whose reply every node computes alike. A pipeline of writes on one
-//     link therefore costs no marks.
+//  1. A request's number and reply are stored in a mark inside the unit that holds the request's
+//     changes. They therefore enter the cache atomically with the changes: on the master, on a replica,
+//     and when the append-only file is read.
+//  2. If a unit has no mark and the previous unit came from request n of a link, the unit belongs to
+//     request n+1 of that link. The master omits the mark only when the unit is a single command for
+//     which every node computes the same reply. A pipeline of writes on one link therefore needs no
+//     further marks.
 //  3. The cache keeps the newest replies of each link, at most MaxReplies.
-//  4. When there are too many links, the cache evicts those with the oldest marks. All nodes
-//     follow the same rule. The cache remembers the position of the newest evicted mark: a
-//     link that had changed nothing at a later position, and is not in the cache, has
-//     changed nothing since.
-//  5. The cache belongs to the data. Data that arrives without a cache makes it blind:
-//     nothing is known about the requests executed before.
+//  4. When there are too many links, every node evicts the links whose last write is oldest. The cache
+//     remembers the stream position of the newest evicted write. A link that is not in the cache has
+//     written nothing after that position. So if it is known to have written nothing earlier either,
+//     none of its writes were executed.
+//  5. The cache is saved and loaded together with the data. After loading data that has no cache, the
+//     node knows nothing about the requests executed before (Cache.blind).
 //
-// The engine lock guards all methods.
+// Callers of all methods must hold the engine lock, the mutex that guards the node's data.
 type Cache struct {
-	links map[string]*list.Element // of *link
-	order *list.List               // oldest mark first; a pointer, because its elements point back to it
-	bytes int                      // of all replies
-	blind bool                     // rule 5
+	links map[string]*list.Element // the elements of c.order, by the ID of the proxy's request stream; each holds a *link
+	order *list.List               // all *link entries, least recently written first; a pointer because a list.List must not be copied
+	bytes int                      // total size of all replies
+	blind bool                     // the data was loaded without a reply cache, so earlier requests are unknown
 
-	evicted bool // a link was evicted since AckEviction
-	// If incomplete, marks of units that ended at or before missing may have been evicted.
+	evicted bool // a link's replies were evicted since the last call of AckEviction
+	// If incomplete is true, the cache may lack the replies to older writes. c.missing is then the
+	// position in the replication stream up to which replies may be absent.
 	incomplete bool
 	missing    protocol.Position
 
 	last    lastUnit
-	payload []byte // buffer of the last mark
+	payload []byte // reused buffer for the result of Mark
 }
 
-// lastUnit names the request that the last unit of the stream belongs to.
+// lastUnit identifies the request that produced the last unit (command or transaction) of the
+// replication stream.
 type lastUnit struct {
-	link    string // empty: the request came from no link
+	link    string // ID of the proxy's request stream (HOLDFAST LINK); empty if the client is not a proxy
 	seq     uint64
-	unknown bool // the unit before cannot be attributed, so the next one needs a mark
+	unknown bool // true if it is unknown which request made the last write; the next write must then name its request in the stream
 }
 
 // Request identifies a request and carries its reply.
 type Request struct {
-	Link  string // empty: the request came from no link
-	Seq   uint64 // number on the link, from 1
+	Link  string // ID of the proxy's request stream (HOLDFAST LINK); empty if the client is not a proxy
+	Seq   uint64 // sequence number of the request on that link, starting at 1
 	Reply []byte
 }
 
-// link holds the replies of one link.
+// link holds the cached replies for one stream of requests from a proxy.
 type link struct {
 	id      string
-	end     protocol.Position // end of its last unit
+	end     protocol.Position // position in the replication stream after the link's last write
 	missing uint64            // replies of requests up to this number may be missing
 	replies replyLog
 }
 
-// MaxReplies is how many replies the cache keeps per link. A proxy must not have more
-// unanswered requests on one link.
+// MaxReplies is how many replies the cache keeps per link (a stream of requests from a proxy). The
+// cache assumes that a proxy never has more unanswered requests than this on one link.
 const MaxReplies = 4096
 
-// Further bounds of a cache.
+// Size limits of a Cache. A link is one stream of requests from a proxy.
 const (
 	maxLinks     = 4096
-	maxBytes     = 16 << 20 // of all replies
-	maxLinkBytes = 1 << 20  // of the replies of one link
-	maxReply     = 64 << 10 // a larger reply is kept as an empty one
+	maxBytes     = 16 << 20 // maximum bytes of all cached replies together
+	maxLinkBytes = 1 << 20  // maximum bytes of cached replies per link
+	maxReply     = 64 << 10 // maximum bytes of one reply; a larger reply is cached as empty
 )
 
-// Mark returns the payload of the mark that the unit of request r needs, or nil if it needs
-// none. asReceived says that the unit consists of the request exactly as the client sent it.
-// The payload is valid until the next call.
+// Mark returns the payload of the mark for r: the record in the replication stream that tells replicas
+// which proxy request caused a write. It returns nil if replicas can infer this from the previous
+// write. asReceived is true if the request is replicated exactly as the client sent it. The payload is
+// valid until the next call.
 func (c *Cache) Mark(r *Request, asReceived bool) []byte {
 	switch {
 	case r.Link == "" && c.last.link == "" && !c.last.unknown:
@@ -118,9 +123,10 @@ func sameEverywhere(reply []byte) bool {
 	return len(reply) > 1 && (reply[0] == '+' || reply[0] == ':' || reply[0] == '$' && reply[1] != '-')
 }
 
-// Add records that request r wrote the unit that ends at end.
+// Add records r as the latest write, and caches its reply if it came from a proxy. end is the position
+// in the replication stream after the write.
 func (c *Cache) Add(r *Request, end protocol.Position) {
-	if c.last.link != r.Link { // saves a pipeline the write barrier
+	if c.last.link != r.Link { // skip a redundant assignment, which would cost a GC write barrier per pipelined request
 		c.last.link = r.Link
 	}
 	c.last.seq, c.last.unknown = r.Seq, false
@@ -129,13 +135,14 @@ func (c *Cache) Add(r *Request, end protocol.Position) {
 	}
 }
 
-// Replay records a unit that this node executed from its master's stream or from a file.
-// mark is the unit's mark, nil if it has none, and reply the reply to its last command.
+// Replay updates the cache after this node has executed a command or transaction from its master's
+// stream or from a file. mark is the accompanying record that names the proxy request, or nil if there
+// is none. reply is the reply to the last command executed.
 func (c *Cache) Replay(mark, reply []byte, end protocol.Position) {
 	r := Request{Reply: reply}
 	switch {
 	case mark != nil:
-		if !r.parse(repl.MarkContent(mark)) { // written by a later version
+		if !r.parse(repl.MarkContent(mark)) { // unknown format, written by a later release
 			c.last = lastUnit{unknown: true}
 			return
 		}
@@ -147,7 +154,8 @@ func (c *Cache) Replay(mark, reply []byte, end protocol.Position) {
 	c.Add(&r, end)
 }
 
-// parse reads the content of a mark: nothing, link:seq, or link:seq:reply.
+// parse fills r from the content of a mark, the stream record that names a proxy request. The content
+// is empty, "link:seq" or "link:seq:reply".
 func (r *Request) parse(content []byte) bool {
 	if len(content) == 0 {
 		return true
@@ -161,7 +169,8 @@ func (r *Request) parse(content []byte) bool {
 	return ok && r.Seq > 0
 }
 
-// put copies a reply into the cache and evicts old links if there is no room.
+// put copies r's reply into the cache. While the cache exceeds its limits, it evicts all replies of
+// the proxy link that has gone longest without a write.
 func (c *Cache) put(r *Request, end protocol.Position) {
 	if c.links == nil {
 		c.links, c.order = make(map[string]*list.Element), list.New()
@@ -180,9 +189,10 @@ func (c *Cache) put(r *Request, end protocol.Position) {
 	}
 }
 
-// newest returns the link of r as the one with the newest mark. It adds the link if needed.
+// newest returns the cache entry of the proxy link that sent r, creating the entry if needed, and
+// marks it most recently used.
 func (c *Cache) newest(r *Request) *link {
-	if e := c.order.Back(); e != nil && e.Value.(*link).id == r.Link { // the usual case in a pipeline
+	if e := c.order.Back(); e != nil && e.Value.(*link).id == r.Link { // fast path: r came from the same sender as the previous write, as in a pipeline
 		return e.Value.(*link)
 	}
 	if e := c.links[r.Link]; e != nil {
@@ -197,7 +207,8 @@ func (c *Cache) newest(r *Request) *link {
 	return l
 }
 
-// put adds a reply and drops the oldest ones beyond the bounds of a link.
+// put adds r's reply, and drops the link's oldest replies while they exceed MaxReplies or
+// maxLinkBytes.
 func (l *link) put(r *Request, end protocol.Position) {
 	l.end = end
 	if len(r.Reply) > maxReply {
@@ -216,7 +227,7 @@ func (c *Cache) remove(e *list.Element) *link {
 	return l
 }
 
-// miss records that marks of units up to end may be missing.
+// miss records that the cache may lack the replies to writes up to the stream position end.
 func (c *Cache) miss(end protocol.Position) {
 	c.incomplete = true
 	if c.missing.Before(end) {
@@ -224,26 +235,29 @@ func (c *Cache) miss(end protocol.Position) {
 	}
 }
 
-// Evicted reports whether the cache has evicted a link since AckEviction.
+// Evicted reports whether the cache has dropped all replies of some proxy's request stream to make
+// room, since the last call of AckEviction.
 func (c *Cache) Evicted() bool { return c.evicted }
 
-// AckEviction resets Evicted. It returns the position up to which marks may be missing.
+// AckEviction resets the flag that Evicted reports. It returns the stream position up to which the
+// cache may lack replies.
 func (c *Cache) AckEviction() protocol.Position {
 	c.evicted = false
 	return c.missing
 }
 
-// Reply is the reply to a request of a link. It is empty if it was too large to be kept.
+// Reply is the cached reply to a proxy's request number Seq. Text is empty if the reply was too large
+// to keep.
 type Reply struct {
 	Seq  uint64
 	Text []byte
 }
 
-// After returns what the cache knows about the requests of a link after the request with
-// number seq: the replies to those that changed something, in order, and the number up to
-// which replies may be missing. The caller knows that the link had changed nothing at the
-// position since. known is false if later changes of the link may have been evicted. The
-// replies are valid until the cache changes.
+// After returns, in order, the cached replies to the writes numbered above seq in the proxy's request
+// stream with the given id. They are valid until the cache changes. The second result is the highest
+// request number whose reply may have been dropped. The third result is false if the cache has no
+// entry for id and may have lost one. To decide that, After uses the last parameter: a replication
+// position before which the request stream is known to have written nothing.
 func (c *Cache) After(id string, seq uint64, since protocol.Position) (replies []Reply, missing uint64, known bool) {
 	e := c.links[id]
 	if e == nil {
@@ -258,11 +272,13 @@ func (c *Cache) After(id string, seq uint64, since protocol.Position) (replies [
 	return replies, l.missing, true
 }
 
-// Forget empties the cache, for data that arrives without one.
+// Forget empties the cache and records that earlier requests are unknown. It is used when a loaded
+// snapshot contains no reply cache.
 func (c *Cache) Forget() { *c = Cache{blind: true} }
 
-// ExpectMarks prepares a replica whose master has sent no cache with its data. The next unit
-// of the stream may belong to a link all the same.
+// ExpectMarks is called after a snapshot from the master was loaded. If the snapshot had no reply
+// cache, ExpectMarks records that the sender of the last write is unknown. This matters because the
+// replication stream may omit a write's sender when it is the same as for the previous write.
 func (c *Cache) ExpectMarks() {
 	if c.blind {
 		c.last.unknown = true

@@ -5,12 +5,11 @@ import (
 	"encoding/binary"
 )
 
-// replyLog holds the replies of one link in a single buffer, in the order of their requests.
-// Each entry consists of the request's number and the reply's length, both as uvarints, and
-// the reply.
+// replyLog holds the replies to one stream of proxy requests in a single buffer, in request order.
+// Each entry consists of the request's number and the reply's length, both as uvarints, and the reply.
 type replyLog struct {
 	buf   []byte
-	start int // entries before it were dropped
+	start int // offset in buf of the first entry that has not been dropped
 	n     int
 }
 
@@ -66,8 +65,8 @@ func (r *replyLog) each(visit func(seq uint64, reply []byte)) {
 	}
 }
 
-// restore replaces the log by a copy of the live bytes of another one. It reports whether
-// they are well-formed.
+// restore replaces r's entries with a copy of log, which is a result of replyLog.live. It reports
+// whether the entries are well-formed.
 func (r *replyLog) restore(log []byte) bool {
 	*r = replyLog{buf: bytes.Clone(log)}
 	for rest := r.buf; len(rest) > 0; r.n++ {

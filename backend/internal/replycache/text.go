@@ -8,9 +8,10 @@ import (
 	"holdfast/backend/resp"
 )
 
-// String returns the form in which a cache travels in snapshots (AUX field holdfast-kept).
-// It is a sequence of RESP requests. The first holds the position up to which marks may be
-// missing and the request of the last unit; one for each link follows, oldest mark first.
+// String serializes the cached replies for a snapshot (AUX field holdfast-kept), as a sequence of RESP
+// arrays. The first array holds the replication position up to which replies may be missing from the
+// cache, and the ID of the last write request. Each further array holds the replies for one link (a
+// proxy's stream of requests). The link that wrote least recently comes first.
 func (c *Cache) String() string {
 	if c.blind {
 		return ""
@@ -30,8 +31,8 @@ func (c *Cache) String() string {
 	return string(b)
 }
 
-// Restore replaces the cache by the one that String has written. Any other text makes the
-// cache blind.
+// Restore replaces the cache with the one serialized in text, a result of Cache.String. Invalid text
+// empties the cache, as Forget does.
 func (c *Cache) Restore(text string) {
 	c.Forget()
 	in := []byte(text)
@@ -41,7 +42,7 @@ func (c *Cache) Restore(text string) {
 		return
 	}
 	next := Cache{
-		incomplete: head[0][0] == '1', missing: protocol.Position{Epoch: parseUint(head[1]), Offset: parseUint(head[2])},
+		incomplete: string(head[0]) == "1", missing: protocol.Position{Epoch: parseUint(head[1]), Offset: parseUint(head[2])},
 		last:  lastUnit{link: string(head[3]), seq: parseUint(head[4])},
 		links: make(map[string]*list.Element), order: list.New(),
 	}
@@ -62,7 +63,7 @@ func (c *Cache) Restore(text string) {
 
 func decimal(n uint64) string { return strconv.FormatUint(n, 10) }
 
-// parseUint returns 0 for what is not a number.
+// parseUint parses a decimal number. It returns 0 if b is not one.
 func parseUint(b []byte) uint64 {
 	n, _ := strconv.ParseUint(string(b), 10, 64)
 	return n

@@ -10,7 +10,8 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// The errors of redis.call itself (script.c, script_lua.c).
+// Errors that redis.call reports without running the command. The texts are from Redis's script.c and
+// script_lua.c.
 const (
 	errNoArgs     = "Please specify at least one argument for this redis lib call"
 	errArgType    = "Lua redis lib command arguments must be strings or integers"
@@ -22,7 +23,7 @@ const (
 // ReadOnlyText is the error of a write command in a read-only script.
 const ReadOnlyText = "ERR Write commands are not allowed from read-only scripts."
 
-// openRedis makes the table redis.
+// openRedis creates the global redis table.
 func (w *world) openRedis(e *Engine) {
 	t := w.library("redis", map[string]lua.Native{
 		"call":          func(l *lua.Thread) int { return w.call(l, true) },
@@ -35,6 +36,7 @@ func (w *world) openRedis(e *Engine) {
 		"set_repl":      w.setRepl,
 		"acl_check_cmd": w.aclCheck,
 	})
+	w.Globals.SetString("server", lua.Of(t)) // Valkey's name for the same table
 	if w.kind == Script {
 		w.library("redis", map[string]lua.Native{
 			"replicate_commands": func(l *lua.Thread) int { l.Push(lua.True); return 1 },
@@ -51,7 +53,7 @@ func (w *world) openRedis(e *Engine) {
 	setConstants(t, e.version)
 }
 
-// setConstants sets the constants that both scripts and libraries under construction have.
+// setConstants sets the constants available both to scripts and while a library loads.
 func setConstants(redis *lua.Table, version string) {
 	for name, v := range map[string]int{
 		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3,
@@ -62,13 +64,13 @@ func setConstants(redis *lua.Table, version string) {
 	redis.SetString("REDIS_VERSION", lua.Str(version))
 }
 
-// Where the effects of a script go (redis.set_repl).
+// Flags of redis.set_repl, which select whether a script's writes go to the AOF and to the replicas.
 const (
 	replAOF      = 1
 	replReplicas = 2
 )
 
-// versionNumber is 0x00MMmmpp.
+// versionNumber encodes a version string as 0x00MMmmpp.
 func versionNumber(version string) int {
 	n := 0
 	for part := range strings.SplitSeq(version, ".") {
@@ -81,7 +83,7 @@ func versionNumber(version string) int {
 	return n
 }
 
-// call is redis.call and redis.pcall. If the command fails, redis.call raises the error, and
+// call implements redis.call and redis.pcall. If the command fails, redis.call raises the error, and
 // redis.pcall returns it.
 func (w *world) call(l *lua.Thread, raises bool) int {
 	v, failed := w.run.call(l)
@@ -126,15 +128,17 @@ func (r *run) command(l *lua.Thread) (v lua.Value, failed bool) {
 	return v, len(reply) > 0 && reply[0] == '-'
 }
 
-// isAtOnce reports whether the script has done next to nothing since its last command: the call of
-// this one and a few jumps. Large values count as steps too.
+// isAtOnce reports whether the script has done almost no work since its previous Redis command. Work
+// is measured in interpreter steps, and handling large values also costs steps. The threshold is the
+// cost of one redis.call plus a few jumps.
 func (r *run) isAtOnce() bool {
 	const few = lua.NativeSteps + 4
 	steps := r.leftAt - r.world.StepsLeft()
 	return steps >= 0 && steps <= few
 }
 
-// failed returns the error of a command that was not run, and shows it in the debugger.
+// failed shows err, the reason why a Redis command was rejected, to the debugging client if that
+// client is single-stepping. It returns err unchanged.
 func (r *run) failed(err lua.Value) lua.Value {
 	if r.debug.shows() {
 		text, _ := field(err.AsTable(), "err")
@@ -143,11 +147,11 @@ func (r *run) failed(err lua.Value) lua.Value {
 	return err
 }
 
-// refuse returns an error if the command must not run now: no script may use it, or this one may
-// not, or no client may. Otherwise it returns "".
+// refuse returns an error text if the script must not run cmd now: the command is invalid, is
+// forbidden in scripts, or is rejected by the node. Otherwise it returns "".
 func (r *run) refuse(cmd *command.Command) string {
 	switch {
-	case cmd == nil && len(r.world.args) == 1 && command.Lookup(r.world.args[0]) != nil: // a container command without a subcommand
+	case cmd == nil && len(r.world.args) == 1 && command.Lookup(r.world.args[0]) != nil: // a command such as CONFIG, without its subcommand
 		return "ERR " + errArity
 	case cmd == nil:
 		return "ERR " + errUnknown
@@ -159,13 +163,14 @@ func (r *run) refuse(cmd *command.Command) string {
 	return r.host.Refuses(cmd, r.world.args, r.readOnly)
 }
 
-// arguments copies the arguments of redis.call, which are strings and numbers, into w.args.
+// arguments copies the arguments of redis.call, which must be strings or numbers, into w.args. It
+// returns an error text, or "" on success.
 func (w *world) arguments(l *lua.Thread) string {
 	n := l.NArgs()
 	if n == 0 {
 		return errNoArgs
 	}
-	// The arguments are cut out only at the end, because the buffer may move while it grows.
+	// The arguments are sliced only at the end, because the buffer may move while it grows.
 	w.bytes, w.args, w.ends = w.bytes[:0], w.args[:0], w.ends[:0]
 	for i := 1; i <= n; i++ {
 		v := l.Arg(i)
@@ -175,7 +180,7 @@ func (w *world) arguments(l *lua.Thread) string {
 			}
 			w.bytes = append(w.bytes, text...)
 		} else if number, is := v.AsNumber(); is {
-			w.bytes = types.AppendDouble(w.bytes, number+0) // -0 is 0
+			w.bytes = types.AppendDouble(w.bytes, number+0) // adding 0 turns -0 into 0
 		} else {
 			return errArgType
 		}
@@ -189,7 +194,8 @@ func (w *world) arguments(l *lua.Thread) string {
 	return ""
 }
 
-// errorReply is redis.error_reply. A text without a blank gets the code ERR.
+// errorReply implements redis.error_reply. A message that contains no space is prefixed with the error
+// code ERR.
 func errorReply(l *lua.Thread) int {
 	s, ok := l.Arg(1).AsString()
 	if l.NArgs() != 1 || !ok {
@@ -282,8 +288,7 @@ func (w *world) aclCheck(l *lua.Thread) int {
 	return 1
 }
 
-// raise raises an error like those of the table redis: a table with the text, without the place of
-// the error in front.
+// raise raises an error the way the redis.* functions do: as an error table, without a source position.
 func raise(l *lua.Thread, text string) int {
 	l.Fail(errorTable("ERR " + text))
 	return 0

@@ -7,7 +7,7 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// openBit adds the library bit of LuaJIT, with operations on 32-bit integers.
+// openBit adds LuaJIT's "bit" library, which operates on 32-bit integers.
 func (w *world) openBit() {
 	w.library("bit", map[string]lua.Native{
 		"tobit":   func(l *lua.Thread) int { return pushBits(l, bitArg(l, 1)) },
@@ -35,7 +35,7 @@ func bitArg(l *lua.Thread, n int) uint32 {
 	return uint32(int64(v))
 }
 
-// pushBits returns the result as a signed number, as the original library does.
+// pushBits pushes v onto the Lua stack as a signed 32-bit number, as LuaJIT's bit library does.
 func pushBits(l *lua.Thread, v uint32) int {
 	l.Push(lua.Int(int(int32(v))))
 	return 1
@@ -55,7 +55,7 @@ func shift(f func(v uint32, n int) uint32) lua.Native {
 	return func(l *lua.Thread) int { return pushBits(l, f(bitArg(l, 1), int(bitArg(l, 2)&31))) }
 }
 
-// bitHex is bit.tohex. It returns the last n digits, in capitals if n is negative.
+// bitHex implements bit.tohex. It returns the last n digits, in capitals if n is negative.
 func bitHex(l *lua.Thread) int {
 	v, n := bitArg(l, 1), 8
 	if l.NArgs() >= 2 {

@@ -10,9 +10,9 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// maxEvaluated is how many scripts are kept that came only with EVAL, as in Redis 7.4. Clients that
-// paste values into their scripts would otherwise fill the memory. Scripts of SCRIPT LOAD stay
-// until SCRIPT FLUSH.
+// maxEvaluated is the maximum number of cached scripts that were sent only with EVAL, as in Redis 7.4.
+// Clients that embed values in their scripts would otherwise fill the memory. Scripts loaded with
+// SCRIPT LOAD stay until SCRIPT FLUSH.
 const maxEvaluated = 500
 
 const shaLen = 2 * sha1.Size
@@ -23,18 +23,18 @@ type compiled struct {
 	text   string
 	proto  *lua.Prototype
 	flags  Flags
-	recent *list.Element // its place in cache.recent; nil: it came with SCRIPT LOAD
-	told   int           // value of cache.told when Learned was called last for it
+	recent *list.Element // the script's element in cache.recent; nil if it was loaded with SCRIPT LOAD
+	told   int           // value of the counter cache.told when this script was last replicated
 }
 
-// cache has the compiled scripts by their SHA1.
+// cache holds the compiled scripts by their SHA1.
 type cache struct {
 	engine *Engine
 	bySHA  map[string]*compiled
 	recent *list.List // scripts that came with EVAL, the most recently used first
-	last   *compiled  // the script found last, since it is often looked up again at once
+	last   *compiled  // the script found last, since it is often looked up again immediately
 	bytes  int
-	told   int // counts calls of Learned for scripts that came with EVAL
+	told   int // counts how often scripts cached by EVAL were sent to the replicas
 }
 
 func (c *cache) init() {
@@ -69,9 +69,9 @@ func (c *cache) get(sha []byte) *compiled {
 	return s
 }
 
-// tell calls Learned for a script. Replicas forget scripts in the order in which they hear of them,
-// not in that of their use. So tell is called again for a script that is still in use, before they
-// forget it.
+// tell replicates script s by calling Engine.Learned. Replicas evict scripts in the order received,
+// not in order of use, so a script that is still in use is replicated again before the replicas would
+// evict it.
 func (c *cache) tell(s *compiled) {
 	if s.recent != nil {
 		c.told++
@@ -82,8 +82,8 @@ func (c *cache) tell(s *compiled) {
 	}
 }
 
-// evaluated returns the script with the given text. It compiles a new one. The string is an error
-// reply.
+// evaluated returns the script for an EVAL of text, compiling and caching it if necessary. The second
+// result is an error reply, or "" on success.
 func (c *cache) evaluated(text []byte) (*compiled, string) {
 	s, isNew, fail := c.add(text)
 	if isNew {
@@ -92,7 +92,8 @@ func (c *cache) evaluated(text []byte) (*compiled, string) {
 	return s, fail
 }
 
-// loaded is evaluated for SCRIPT LOAD: the script stays in the cache.
+// loaded returns the script for a SCRIPT LOAD of text, compiling it if necessary, and exempts it from
+// eviction. The second result is an error reply, or "" on success.
 func (c *cache) loaded(text []byte) (*compiled, string) {
 	s, _, fail := c.add(text)
 	if s != nil && s.recent != nil {
@@ -103,7 +104,8 @@ func (c *cache) loaded(text []byte) (*compiled, string) {
 	return s, fail
 }
 
-// add returns the script with the given text, and whether it was not in the cache.
+// add returns the script with the given text, compiling and caching it if it is new. fail is an error
+// reply, or "" on success.
 func (c *cache) add(text []byte) (s *compiled, isNew bool, fail string) {
 	digits := shaOf(text)
 	if s := c.get(digits[:]); s != nil {
@@ -119,12 +121,14 @@ func (c *cache) add(text []byte) (s *compiled, isNew bool, fail string) {
 		oldest := c.recent.Remove(c.recent.Back()).(*compiled)
 		delete(c.bySHA, oldest.sha)
 		c.bytes -= len(oldest.text)
+		c.engine.Evicted++
 	}
 	return s, true, ""
 }
 
-// each calls visit for every script: first for those that came with SCRIPT LOAD, and then for the
-// others, the least recently used first.
+// each calls visit for every cached script. Scripts from SCRIPT LOAD come first, with the argument
+// stays set to true because they are never evicted. Scripts from EVAL follow, the least recently used
+// first.
 func (c *cache) each(visit func(text string, stays bool)) {
 	for _, sha := range slices.Sorted(maps.Keys(c.bySHA)) {
 		if s := c.bySHA[sha]; s.recent == nil {
@@ -136,7 +140,8 @@ func (c *cache) each(visit func(text string, stays bool)) {
 	}
 }
 
-// peek finds the script of a request, which names it by its text or its SHA1.
+// peek returns the cached script that req names by text or by SHA1, or nil. It never compiles a
+// script.
 func (c *cache) peek(req Request) *compiled {
 	if req.BySHA {
 		return c.get(req.Args[1])

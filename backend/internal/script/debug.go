@@ -30,24 +30,24 @@ type Console interface {
 //     for Patience at most. If its effects are discarded anyway, it ends at once.
 type Debugger struct {
 	Console  Console
-	Patience time.Duration // longest time between two stops
+	Patience time.Duration // how long the script may run before the debugger stops it
 	Discards bool          // the effects of the script will be discarded
 
 	source [][]byte
 	breaks []int
 	line   int  // the next line to run
-	steps  bool // the client steps: stop at the next line, and show commands
+	steps  bool // single-step mode: stop at the next line, and show Redis commands
 	called bool // redis.breakpoint() was called
 	gone   bool // the client has disconnected
 	end    error
 
 	run    *run
 	lines  [][]byte // lines of the next reply
-	most   int      // show so many bytes of a value; 0: all
+	most   int      // maximum number of bytes shown of a value; 0 means no limit
 	hinted bool
 	in     []byte // input that is not parsed yet
 
-	began time.Time // time of the last stop
+	began time.Time // when the script started, or last resumed after a stop
 }
 
 // Errors that end a script under the debugger.
@@ -60,11 +60,11 @@ var (
 )
 
 const (
-	firstMost      = 256     // bytes of a value shown
-	leastMost      = 60      // what maxlen can be set to
-	mostBreaks     = 64      // breakpoints
-	mostInput      = 1 << 20 // bytes of one command
-	mostLines      = 1 << 14 // lines that wait to be sent: redis.debug in a loop
+	firstMost      = 256     // default of the debugger's maxlen setting: how many bytes of a value are shown
+	leastMost      = 60      // smallest nonzero value of the debugger's maxlen setting, in bytes
+	mostBreaks     = 64      // maximum number of breakpoints
+	mostInput      = 1 << 20 // maximum size of one debugger command, in bytes
+	mostLines      = 1 << 14 // maximum buffered output lines, in case redis.debug runs in a loop
 	endOfSession   = "<endsession>"
 	outOfRangeLine = "<out of range source code line>"
 )
@@ -98,8 +98,8 @@ func (d *Debugger) reached(l *lua.Thread, line int) {
 	}
 }
 
-// watch is called now and then while the script runs. It stops a script that has run for Patience,
-// or ends it if the client has disconnected.
+// watch is called periodically while the script runs. Once the script has run for d.Patience without a
+// stop, watch pauses it, or aborts it if the client has disconnected.
 func (d *Debugger) watch(l *lua.Thread) {
 	if time.Since(d.began) <= d.Patience {
 		return
@@ -110,7 +110,7 @@ func (d *Debugger) watch(l *lua.Thread) {
 	d.stop(l, "timeout reached, infinite loop?")
 }
 
-// fail ends the script.
+// fail aborts the script that is being debugged with the given error.
 func (d *Debugger) fail(l *lua.Thread, why error) {
 	d.end = why
 	d.run.finish(l, "ERR "+why.Error())
@@ -130,7 +130,8 @@ func (d *Debugger) stop(l *lua.Thread, why string) {
 	}
 }
 
-// Leave notes that the client has disconnected. The goroutine of the script calls it.
+// Leave records that the debugging client has disconnected. It must be called on the goroutine that
+// runs the script.
 func (d *Debugger) Leave() {
 	d.gone, d.breaks, d.steps = true, nil, false
 	if d.Discards {
@@ -138,7 +139,8 @@ func (d *Debugger) Leave() {
 	}
 }
 
-// shows reports whether the client sees the commands of the script now.
+// shows reports whether the script's Redis commands and their replies are shown to the debugging
+// client, which is the case while the client single-steps.
 func (d *Debugger) shows() bool { return d != nil && d.steps && !d.gone }
 
 // say adds a line to the reply.
@@ -148,7 +150,8 @@ func (d *Debugger) say(line string) {
 	}
 }
 
-// sayValue adds a line that may be long. When it shortens one for the first time, it adds a hint.
+// sayValue adds a line to the reply, truncated to d.most bytes. After the first truncation it adds a
+// hint on how to disable the limit.
 func (d *Debugger) sayValue(line []byte) {
 	if d.most == 0 || len(line) <= d.most {
 		d.say(string(line))
@@ -199,7 +202,7 @@ func (d *Debugger) flush() {
 	}
 }
 
-// breakpoint is redis.breakpoint. Under the debugger, the script stops at the next line.
+// breakpoint implements redis.breakpoint. Under the debugger, the script stops at the next line.
 func (w *world) breakpoint(l *lua.Thread) int {
 	d := w.run.debug
 	if d != nil {
@@ -209,7 +212,8 @@ func (w *world) breakpoint(l *lua.Thread) int {
 	return 1
 }
 
-// debug is redis.debug. Under the debugger, the client sees the values.
+// debug implements redis.debug, which shows its arguments to the debugging client. Without a debugger
+// it does nothing.
 func (w *world) debug(l *lua.Thread) int {
 	d := w.run.debug
 	if d == nil {

@@ -10,13 +10,14 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// asked answers the commands of the client at one stop of the script.
+// asked handles debugger commands while the script is stopped.
 type asked struct {
 	*Debugger
 	lua *lua.Thread
 }
 
-// answer runs commands until one continues the script.
+// answer reads and runs the client's debugger commands until a command resumes or aborts the script,
+// or the client disconnects.
 func (a *asked) answer() {
 	for a.end == nil {
 		words := a.next()
@@ -27,7 +28,7 @@ func (a *asked) answer() {
 	}
 }
 
-// next returns the next command, nil if the client has disconnected.
+// next returns the next command, or nil if the client has disconnected.
 func (a *asked) next() []string {
 	for {
 		words, size, err := parseWords(a.in)
@@ -51,14 +52,14 @@ func (a *asked) next() []string {
 	}
 }
 
-// Limits of a command.
+// Limits on the number and the size of the words in a debugger command.
 const (
 	mostWords = 1024
 	mostWord  = 1024 // bytes
 )
 
-// parseWords parses a command. size is 0 if the command is not complete. As in Redis, an empty word
-// does not count.
+// parseWords parses one debugger command, a RESP array of bulk strings. size is the number of bytes
+// consumed, or 0 if the command is incomplete. As in Redis, an empty word is not accepted.
 func parseWords(in []byte) (words []string, size int, err error) {
 	count, at, err := parseLength(in, 0, '*', mostWords)
 	for ; err == nil && at > 0 && count > 0; count-- {
@@ -75,8 +76,8 @@ func parseWords(in []byte) (words []string, size int, err error) {
 	return words, at, err
 }
 
-// parseLength parses a line that begins with kind and has a length. next is 0 if the line is not
-// complete.
+// parseLength parses a RESP header such as "*3" or "$5" at in[at:], whose type byte must be kind. next
+// is the offset after the header, or 0 if the header is incomplete.
 func parseLength(in []byte, at int, kind byte, most int) (n, next int, err error) {
 	if at >= len(in) {
 		return 0, 0, nil
@@ -100,7 +101,8 @@ func parseLength(in []byte, at int, kind byte, most int) (n, next int, err error
 
 const unknownText = "<error> Unknown Redis Lua debugger command or wrong number of arguments."
 
-// command runs one command and reports whether the script continues.
+// command runs one debugger command. It returns true if the command ends the pause, by resuming or
+// aborting the script.
 func (a *asked) command(words []string) (goesOn bool) {
 	args := words[1:]
 	switch strings.ToLower(words[0]) {
@@ -146,7 +148,7 @@ func (a *asked) command(words []string) (goesOn bool) {
 	return false
 }
 
-// list shows the lines around one, by default five on each side.
+// list shows the lines around a given line, by default five on each side.
 func (a *asked) list(args []string) {
 	around, context := a.line, 5
 	if len(args) > 0 {
@@ -166,7 +168,8 @@ func (a *asked) listAround(around, context int) {
 	}
 }
 
-// leadingInt is C's atoi, limited to the range of line numbers and lengths.
+// leadingInt parses the integer at the start of s, like C's atoi. It reads at most 10 characters,
+// which is enough for line numbers and lengths.
 func leadingInt(s string) int {
 	end := 0
 	for end < len(s) && end < 10 && (s[end] >= '0' && s[end] <= '9' || end == 0 && s[end] == '-') {
@@ -253,11 +256,11 @@ var debuggerHelp = []string{
 	"[b]reak <line>       Set a breakpoint on that line.",
 	"[b]reak -<line>      Remove the breakpoint from that line.",
 	"[b]reak 0            Remove all breakpoints.",
-	"[t]race              Show which calls led here.",
+	"[t]race              Show the call stack.",
 	"[e]val <code>        Run Lua code; it does not see the local variables.",
-	"[r]edis <cmd>        Run a command of the server.",
-	"[m]axlen [len]       Cut values that are shown at [len] bytes; 0: never.",
-	"[a]bort              End the script. In sync mode what it has changed stays.",
+	"[r]edis <cmd>        Run a server command.",
+	"[m]axlen [len]       Truncate displayed values to [len] bytes; 0: no limit.",
+	"[a]bort              Abort the script. In sync mode its changes are kept.",
 	"",
 	"In the script:",
 	"redis.debug()        Shows its arguments here.",

@@ -4,7 +4,8 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// locals calls visit for each local variable of a call until visit returns false.
+// locals calls visit for each local variable of the Lua function at the given level of the call stack,
+// until visit returns false. ok is false if the stack has no such level.
 func (a *asked) locals(level int, visit func(name string, v lua.Value) (more bool)) (ok bool) {
 	if _, ok := a.lua.CallAt(level); !ok {
 		return false
@@ -17,7 +18,8 @@ func (a *asked) locals(level int, visit func(name string, v lua.Value) (more boo
 	}
 }
 
-// print shows the variable of that name in the innermost scope.
+// print shows the value of the named variable. It searches the local variables of each active call,
+// innermost first, and then the globals KEYS and ARGV.
 func (a *asked) print(name string) {
 	found := false
 	look := func(local string, v lua.Value) (more bool) {
@@ -100,14 +102,15 @@ func (a *asked) eval(code string) {
 	a.sayValue(appendValue([]byte("<retval> "), v))
 }
 
-// redis runs a command as if the script did.
+// redis implements the debugger's "redis" command: it runs the Redis command in args as if the script
+// had called it.
 func (a *asked) redis(args []string) {
 	r, w := a.run, a.run.world
 	w.args = w.args[:0]
 	for _, word := range args {
 		w.args = append(w.args, []byte(word))
 	}
-	a.steps = true // shows it
+	a.steps = true // turn on step mode, in which the debugger prints each Redis command and its reply
 	r.command(a.lua)
 	a.steps = false
 }

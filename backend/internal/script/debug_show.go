@@ -10,7 +10,7 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// Bounds of what is shown of a value.
+// Limits on how much of a value the debugger prints.
 const (
 	shownDepth = 10
 	shownBytes = 1 << 20
@@ -87,7 +87,8 @@ func appendReply(dst, reply []byte) []byte {
 	return dst
 }
 
-// appendOneReply prints the first reply in in and returns the rest of in.
+// appendOneReply appends a readable form of the first RESP reply in the input to dst. It also returns
+// the remaining input.
 func appendOneReply(dst, in []byte) (out, rest []byte) {
 	line, rest, ok := bytes.Cut(in, []byte("\r\n"))
 	if !ok || len(line) == 0 {
@@ -155,7 +156,8 @@ func (d *Debugger) sayCommand(args [][]byte) {
 	d.say(string(line))
 }
 
-// sayReply shows a reply of the node. It shows an error twice, as Redis does.
+// sayReply shows the reply to a Redis command to the debugging client. As in Redis, an error appears
+// on both an <error> line and a <reply> line.
 func (d *Debugger) sayReply(reply []byte) {
 	if len(reply) > 0 && reply[0] == '-' {
 		d.say("<error> " + strings.TrimRight(string(reply), "\r\n"))
@@ -163,7 +165,7 @@ func (d *Debugger) sayReply(reply []byte) {
 	d.sayValue(appendReply([]byte("<reply> "), reply))
 }
 
-// sayRefusal shows why a command was not run.
+// sayRefusal tells the client of the Lua debugger why a script's command was not run.
 func (d *Debugger) sayRefusal(text string) {
 	if plain, ok := strings.CutPrefix(text, "ERR "); ok {
 		d.say("<error> " + plain)

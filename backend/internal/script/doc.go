@@ -1,40 +1,38 @@
 // Package script runs Lua scripts as Redis's EVAL family does.
 //
-// # The journey of a script
+// # Execution
 //
-// The gate hands the request to Engine.Eval together with a Host, which is the gate
-// again, seen from inside: every redis.call goes back through the gate as one command of
-// the script's unit. So a script changes and replicates nothing by itself. Eval finds the
-// compiled script in the cache by its SHA1 or compiles it, gives the one Lua state fresh
-// KEYS and ARGV, runs the script, and converts its result into a reply.
+// The node's dispatcher passes the request to Engine.Eval together with a Host. Every redis.call goes
+// back to the dispatcher through that Host, as part of the script's atomic unit, so the package itself
+// changes and replicates nothing. Eval looks up the compiled script by its SHA1 or compiles it, sets
+// KEYS and ARGV in the shared Lua state, runs the script, and converts its result to a reply.
 //
 // # Functions
 //
-// LoadLibrary runs a library's code once, in a world where nothing exists but
-// redis.register_function and the log. Call runs the registered functions. They have a
-// Lua state of their own, in which libraries keep their local variables.
+// LoadLibrary runs a library's code once, in an environment that offers only redis.register_function
+// and logging. Call runs the registered functions. They have a Lua state of their own, in which
+// libraries keep their local variables.
 //
-// # One world for all scripts
+// # Shared Lua state
 //
-// A world is Lua with the libraries of Redis. It is expensive to make, so there is one
-// for scripts and one for functions. All its tables are read-only, so nothing of a script
-// outlives the script. A world in which Go code panicked is thrown away.
+// A world is a Lua state with Redis's libraries. It is expensive to create, so there is one for scripts
+// and one for functions. All its tables are read-only, so a script leaves no state behind. A world in
+// which Go code panicked is discarded.
 //
-// # Bounds
+// # Resource limits
 //
-// Every few milliseconds the package reports to the Host how long the script has run, and
-// looks for a kill (watch.go). Before a script takes much memory, it asks Engine.Memory.
-// A script that is ended there cannot catch that by pcall. Package lua bounds the depth
-// of calls, the size of the stack and the nesting of the syntax, with the errors of Lua
-// 5.1.
+// Every few milliseconds the package reports to the Host how long the script has run, and checks
+// whether the script was killed (watch.go). Large allocations must first be approved by Engine.Memory.
+// If either check aborts the script, pcall cannot catch the error. Package lua limits the depth of
+// calls, the size of the stack and the nesting of the syntax, with the errors of Lua 5.1.
 //
 // # The debugger
 //
-// A Request with a Debugger runs under the eyes of a Console (debug.go), which hears of
-// each line that begins. Scripts that nobody debugs do not pay for it.
+// A Request with a Debugger runs under the control of a Console (debug.go) and can stop at each line.
+// Other scripts have no debugging overhead.
 //
-// # What it does not guarantee
+// # Limitations
 //
-// The language is that of package lua: bytecode is not loaded, and memory is estimated,
-// not counted. Settings of cjson end with the script that made them.
+// Scripts run on the interpreter in package lua, which does not load bytecode and only estimates
+// memory use. Changes to cjson's settings last only until the script that made them ends.
 package script

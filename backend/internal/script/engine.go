@@ -8,32 +8,35 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Host is the node as a running script sees it. The goroutine that has called Eval calls all
-// methods.
+// Host is the interface through which a running script accesses the node. All methods are called on the
+// goroutine that called Eval.
 type Host interface {
-	// Find returns the command of a request, nil if there is none.
+	// Find returns the command of a request, or nil if there is none.
 	Find(args [][]byte) *command.Command
-	// Refuses returns an error if the node does not run a command for the script now, otherwise "".
-	// The Host checks users, roles, the disk and memory. The engine has checked that the number of
-	// arguments is right and that scripts may use the command. If readOnly is true, a command that
-	// such scripts may not use is refused with ReadOnlyText.
+	// Refuses returns an error text if the script may not run command c now, and otherwise "". It
+	// checks ACL permissions and the node's role, disk and memory. The Engine has already checked the
+	// number of arguments and that scripts may use the command. If readOnly is true, a command that
+	// read-only scripts may not use is refused with ReadOnlyText.
 	Refuses(c *command.Command, args [][]byte, readOnly bool) string
-	// Refused reports a command that was not run, because the Host has refused it or the script has
-	// made a mistake. c is nil if there is no such command.
+	// Refused tells the node that the script's call of command c was rejected with the given error
+	// text, either by Refuses or because the call was invalid. c is nil for an unknown command.
 	Refused(c *command.Command, text string)
-	// Call runs one command, which was not refused, as part of the script's unit. It returns the
-	// whole reply in the given protocol (2 or 3). The reply is valid until the next call. If atOnce
-	// is true, the script has done next to nothing since the last Call, so the end of that is good
-	// enough as the beginning of this one.
+	// Call runs one Redis command for the script, atomically with the script's other commands.
+	// Host.Refuses must have accepted the command. Call returns the whole reply in RESP version proto
+	// (2 or 3); the reply is valid until the next call. atOnce is true if the script has done almost
+	// no work since its previous command. The host can then use that command's end time as this
+	// command's start time.
 	Call(args [][]byte, proto int, atOnce bool) []byte
 	// Allowed reports whether the caller's user may run the command.
 	Allowed(args [][]byte) bool
 	// SetRepl sets whether the following effects of the script go to the AOF and to the replicas.
 	SetRepl(aof, replicas bool)
-	// Log writes a line of the script to the log, at Redis's level 0 (debug) to 3 (warning).
+	// Log writes a message from redis.log to the node's log, at Redis's level 0 (debug) to 3
+	// (warning).
 	Log(level int, text string)
-	// Interrupt is called every few milliseconds of a long script, with the time that it has run.
-	// Beyond its limit the Host serves other clients meanwhile.
+	// Interrupt is called every few milliseconds during a long script, with the script's running time
+	// so far. Once that time exceeds busy-reply-threshold, the Host uses the call to answer other
+	// clients.
 	Interrupt(ran time.Duration)
 }
 
@@ -44,28 +47,32 @@ type Request struct {
 	ReadOnly   bool      // the command is one of the _RO commands
 	FromMaster bool      // the request comes from the master, so the script must not be killed
 	Proto      int       // protocol of the caller, 2 or 3
-	Debug      *Debugger // nil: the script runs without a debugger
+	Debug      *Debugger // the debugger that controls the script, or nil
 }
 
-// Engine runs scripts and functions. It has the cache of scripts, the libraries, and a Lua state
-// for each of the two. The caller holds the engine lock, except for Kill, Wrote and Running.
+// Engine runs scripts and functions. It holds the script cache, the function libraries, one Lua state
+// for scripts and another for functions. The caller must hold the node's engine lock for all methods
+// except Kill, Wrote and Running.
 type Engine struct {
 	cache   cache
-	scripts *world // nil until a script runs
+	scripts *world // Lua state for scripts; nil until a script runs
 	library *world // state for functions; nil until a library is loaded
 	libs    libraries
 	version string
 	random  random
 	status  status
 
-	// AllowAll lets scripts call all commands, for tests of conversions (DEBUG
-	// SET-DISABLE-DENY-SCRIPTS).
+	// Evicted counts the scripts that were dropped from the full cache. The node may reset it.
+	Evicted int64
+	// AllowAll lets scripts call commands that are normally forbidden to them. Tests of the conversion
+	// between RESP and Lua values set it with DEBUG SET-DISABLE-DENY-SCRIPTS.
 	AllowAll bool
-	// Learned is called with the text of a script that is new in the cache, or new there for SCRIPT
-	// LOAD, after which it stays. It is also called from time to time for a script in use. nil:
-	// nobody wants to know.
+	// Learned, if not nil, is called with the text of a script that the node should replicate: when
+	// the script enters the cache, when SCRIPT LOAD exempts it from eviction, and periodically while
+	// it is in use. The argument "stays" is true if the script is exempt from eviction.
 	Learned func(text string, stays bool)
-	// Memory limits the memory of scripts. It is set before anything runs.
+	// Memory approves or denies the large allocations of scripts. It must be set before the first
+	// script runs.
 	Memory Memory
 }
 
@@ -78,7 +85,7 @@ func New(version string) *Engine {
 	return e
 }
 
-// The errors of EVAL and EVALSHA themselves (eval.c).
+// Errors that EVAL and EVALSHA return before the script runs. The texts are from Redis's eval.c.
 const (
 	errNoScript    = "NOSCRIPT No matching script. Please use EVAL."
 	errNotInt      = "ERR value is not an integer or out of range"
@@ -87,7 +94,7 @@ const (
 	errWriteInRO   = "ERR Can not execute a script with write flag using *_ro command."
 	firstKey       = 3 // index of the first key among the arguments
 	fewestEvalArgs = 3
-	shaLength      = 40 // a text of any other length names no script
+	shaLength      = 40 // length of a SHA1 in hexadecimal
 )
 
 // Eval runs a script and appends its reply to out.
@@ -133,7 +140,7 @@ func (e *Engine) eval(h Host, req Request, out []byte) []byte {
 	return out
 }
 
-// find returns the script of a request. It compiles a new one.
+// find returns the script of a request, compiling it if necessary.
 func (e *Engine) find(req Request) (*compiled, string) {
 	if req.BySHA {
 		if s := e.cache.get(req.Args[1]); s != nil {
@@ -161,8 +168,8 @@ func splitKeys(args [][]byte) (keys, argv [][]byte, fail string) {
 	return rest[:n], rest[n:], ""
 }
 
-// Flags returns what the script of a request declares about itself. The node checks that before it
-// runs the script. ok is false if there is no such script, or if it does not compile.
+// Flags returns the flags that a request's script declares. The node checks them before it runs the
+// script. ok is false if there is no such script, or if it does not compile.
 func (e *Engine) Flags(req Request) (f Flags, ok bool) {
 	if len(req.Args) < fewestEvalArgs {
 		return f, false

@@ -125,8 +125,8 @@ func (p *parser) verbatim(size []byte) lua.Value {
 	return single(lua.Str("verbatim_string"), lua.Of(t))
 }
 
-// failure returns the error table for an error reply. A text without a blank has no code, so it
-// gets one (script_lua.c, luaPushErrorBuff).
+// failure returns the Lua error table for an error reply. A message without a space has no error code,
+// so it is prefixed with ERR, as in Redis (script_lua.c, luaPushErrorBuff).
 func (p *parser) failure(text []byte) lua.Value {
 	if bytes.IndexByte(text, ' ') < 0 {
 		return commandError("ERR " + string(text))

@@ -9,11 +9,11 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// EngineName is the name of the only engine for libraries.
+// EngineName is the name of the only scripting engine that function libraries may declare.
 const EngineName = "LUA"
 
-// loadLimit is how long the code of a library may run (LOAD_TIMEOUT_MS). It only has to register
-// functions.
+// loadLimit is how long a library's top-level code may run during FUNCTION LOAD (LOAD_TIMEOUT_MS in
+// Redis). The limit is short because that code only has to register functions.
 const loadLimit = 500 * time.Millisecond
 
 // Library describes a loaded library.
@@ -25,7 +25,7 @@ type Library struct {
 // FunctionInfo describes one function of a library.
 type FunctionInfo struct {
 	Name        string
-	Description *string // nil: none was given
+	Description *string // the description passed to redis.register_function, or nil
 	Flags       Flags
 }
 
@@ -34,13 +34,13 @@ type Policy uint8
 
 // The policies of FUNCTION RESTORE.
 const (
-	Append  Policy = iota // they stay; a library of the same name is an error
+	Append  Policy = iota // keep existing libraries; a duplicate name is an error
 	Replace               // a restored library replaces one of the same name
 	Flush                 // all existing libraries are deleted
 )
 
-// LoadLibrary carries out FUNCTION LOAD. It returns the name of the library, or an error reply. The
-// code of a library from the master has no time limit.
+// LoadLibrary implements FUNCTION LOAD. It returns the name of the library, or an error reply. The code
+// of a library from the master has no time limit.
 func (e *Engine) LoadLibrary(h Host, code []byte, replace, fromMaster bool) (name, fail string) {
 	limit := loadLimit
 	if fromMaster {
@@ -49,17 +49,17 @@ func (e *Engine) LoadLibrary(h Host, code []byte, replace, fromMaster bool) (nam
 	if name, _, fail := header(code); fail == "" && !replace && e.libs.byName[name] != nil {
 		return "", "ERR Library '" + name + "' already exists"
 	}
-	lib, fail := e.build(h, code, limit)
-	if fail == "" {
-		fail = e.libs.add(lib, replace)
-	}
+	lib, fail := e.buildAllowed(h, code, limit)
 	if fail != "" {
+		return "", fail
+	}
+	if fail := e.libs.add(lib, replace); fail != "" {
 		return "", "ERR " + fail
 	}
 	return lib.name, ""
 }
 
-// DeleteLibrary carries out FUNCTION DELETE. It returns false if there is no such library.
+// DeleteLibrary implements FUNCTION DELETE. It returns false if there is no such library.
 func (e *Engine) DeleteLibrary(name []byte) bool {
 	lib := e.libs.byName[string(name)]
 	if lib != nil {
@@ -68,19 +68,20 @@ func (e *Engine) DeleteLibrary(name []byte) bool {
 	return lib != nil
 }
 
-// FlushFunctions carries out FUNCTION FLUSH.
+// FlushFunctions implements FUNCTION FLUSH.
 func (e *Engine) FlushFunctions() { e.dropFunctions() }
 
-// Restore carries out FUNCTION RESTORE with the code of libraries. Snapshots are loaded the same
-// way. It returns an error reply, "" on success. After an error the functions are as before.
+// Restore loads the function libraries whose source code is in codes, for FUNCTION RESTORE or from a
+// snapshot. It returns an error reply, or "" on success. After an error the existing functions are
+// unchanged.
 func (e *Engine) Restore(h Host, codes [][]byte, policy Policy) (fail string) {
 	fresh := newLibraries()
 	for _, code := range codes {
-		lib, fail := e.build(h, code, 0)
-		if fail == "" {
-			fail = fresh.add(lib, false)
-		}
+		lib, fail := e.buildAllowed(h, code, 0)
 		if fail != "" {
+			return fail
+		}
+		if fail := fresh.add(lib, false); fail != "" {
 			return "ERR " + fail
 		}
 	}
@@ -130,8 +131,7 @@ func (e *Engine) Codes() []string {
 	return out
 }
 
-// FunctionFlags returns what a function declares about itself. ok is false if there is no such
-// function.
+// FunctionFlags returns the flags that a function declares. ok is false if there is no such function.
 func (e *Engine) FunctionFlags(name []byte) (f Flags, ok bool) {
 	if f := e.libs.function(name); f != nil {
 		return f.flags, true
@@ -139,7 +139,7 @@ func (e *Engine) FunctionFlags(name []byte) (f Flags, ok bool) {
 	return f, false
 }
 
-// Call carries out FCALL or FCALL_RO and appends the reply to out.
+// Call implements FCALL or FCALL_RO and appends the reply to out.
 func (e *Engine) Call(h Host, req Request, out []byte) []byte {
 	f := e.libs.function(req.Args[1])
 	if f == nil {

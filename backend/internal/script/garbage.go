@@ -6,17 +6,17 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// collectGarbage returns plausible results and does nothing: a collection on the order of a script
-// would hold up every client.
+// collectGarbage implements Lua's collectgarbage. It returns plausible results but collects nothing,
+// because a collection triggered by a script would stall every client.
 func collectGarbage(l *lua.Thread) int {
 	option := l.OptString(1, "collect")
 	switch option {
 	case "count":
 		l.Push(heapKB())
 	case "step":
-		l.Push(lua.False) // says that no cycle has ended
+		l.Push(lua.False) // false tells the script that the step did not finish a collection cycle
 	case "setpause", "setstepmul":
-		l.Push(lua.Int(200)) // the default setting
+		l.Push(lua.Int(200)) // report Lua's default as the previous value of the setting
 	case "collect", "stop", "restart":
 		l.Push(lua.Int(0))
 	default:

@@ -8,7 +8,7 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// jsonConfig has the settings of cjson that a script can change. Each script begins with the
+// jsonConfig holds the settings of cjson that a script can change. Each script begins with the
 // defaults.
 type jsonConfig struct {
 	sparseConvert bool
@@ -16,10 +16,10 @@ type jsonConfig struct {
 	sparseSafe    int
 	encodeDepth   int
 	decodeDepth   int
-	encodeInvalid int // numbers that JSON does not have: one of the constants below
+	encodeInvalid int // how to encode NaN and infinity: one of the constants below
 	decodeInvalid bool
 	keepBuffer    bool
-	precision     int // digits of a number
+	precision     int // significant digits with which numbers are encoded
 }
 
 const (
@@ -28,7 +28,8 @@ const (
 	invalidNull
 )
 
-// maxJSONDepth bounds the depth a script can ask for: Go's stack grows with it.
+// maxJSONDepth caps the JSON nesting depth that a script can configure, because each level of nesting
+// grows the Go stack.
 const maxJSONDepth = 4000
 
 var defaultJSON = jsonConfig{sparseRatio: 2, sparseSafe: 10, encodeDepth: 1000, decodeDepth: 1000,
@@ -50,7 +51,7 @@ func (w *world) jsonLibrary(c *jsonConfig) *lua.Table {
 			return push(l, lua.Of(w.jsonLibrary(&own)))
 		},
 		"encode_sparse_array": func(l *lua.Thread) int {
-			// All are read before the first result is pushed.
+			// Read all arguments before pushing the first result.
 			results := []lua.Value{
 				boolOption(l, 1, &c.sparseConvert),
 				intOption(l, 2, &c.sparseRatio, 0, math.MaxInt32),
@@ -78,7 +79,8 @@ func push(l *lua.Thread, values ...lua.Value) int {
 	return len(values)
 }
 
-// intOption sets an option from an argument that is not nil, and returns it.
+// intOption sets *to from Lua argument number arg, unless that argument is nil. It returns the
+// resulting value of *to.
 func intOption(l *lua.Thread, arg int, to *int, least, most int) lua.Value {
 	if !l.Arg(arg).IsNil() {
 		v := l.CheckInt(arg)
@@ -90,7 +92,8 @@ func intOption(l *lua.Thread, arg int, to *int, least, most int) lua.Value {
 	return lua.Int(*to)
 }
 
-// choice reads one of some words.
+// choice looks up Lua argument number arg in the list of allowed words and returns its index. Any
+// other string raises an error.
 func choice(l *lua.Thread, arg int, words ...string) int {
 	text := l.CheckString(arg)
 	at := slices.Index(words, text)

@@ -4,7 +4,7 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// jsonDecoder is cjson.decode.
+// jsonDecoder implements cjson.decode.
 type jsonDecoder struct {
 	l     *lua.Thread
 	c     *jsonConfig
@@ -12,10 +12,10 @@ type jsonDecoder struct {
 	lex   jsonLexer
 	depth int
 
-	values  []lua.Value // of the objects and lists that are being read, with the keys
+	values  []lua.Value // stack of the keys and values of unfinished objects and arrays
 	records lua.Records
 
-	names    []lua.Value // keys that were read
+	names    []lua.Value // object keys decoded so far, cached for reuse
 	nextName int
 }
 
@@ -72,13 +72,13 @@ func (d *jsonDecoder) descend() {
 	}
 }
 
-// Bytes that tables take, about.
+// Approximate memory cost of tables, in bytes.
 const (
 	tableCost = 100
 	valueCost = 40
 )
 
-// keep keeps a value for the object or the list that it belongs to.
+// keep pushes v onto d.values, where it stays until the enclosing JSON object or array is complete.
 func (d *jsonDecoder) keep(v lua.Value) {
 	if len(d.values) == cap(d.values) {
 		d.l.Take(2 * valueCost * len(d.values))
@@ -86,7 +86,8 @@ func (d *jsonDecoder) keep(v lua.Value) {
 	d.values = append(d.values, v)
 }
 
-// built returns a table that was made of the values from one on, which need not be kept longer.
+// built finishes the decoded table t and returns it as a Lua value. It counts the table's size toward
+// the script's memory use, and pops the table's elements (d.values[from:]).
 func (d *jsonDecoder) built(t *lua.Table, from int) lua.Value {
 	d.l.Take(tableCost + valueCost*(len(d.values)-from))
 	d.values = d.values[:from]
@@ -97,7 +98,7 @@ func (d *jsonDecoder) built(t *lua.Table, from int) lua.Value {
 func (d *jsonDecoder) object() lua.Value {
 	d.descend()
 	from := len(d.values)
-	for t := d.lex.next(); t.kind != '}' || len(d.values) > from; t = d.lex.next() { // a comma wants another key
+	for t := d.lex.next(); t.kind != '}' || len(d.values) > from; t = d.lex.next() { // a comma must be followed by a key
 		if t.kind != jsonString {
 			d.fail("object key string", t)
 		}
@@ -115,8 +116,9 @@ func (d *jsonDecoder) object() lua.Value {
 	return d.built(d.records.New(d.values[from:]), from)
 }
 
-// name returns the string of a key. Objects of a list mostly have the same keys in the same
-// order, so it is likely to be the one after the key before.
+// name returns the Lua string for a JSON object key, reusing a string from d.names if possible.
+// Objects in an array usually have the same keys in the same order, so only the entry after the one
+// used last is compared.
 func (d *jsonDecoder) name(text string) lua.Value {
 	const most = 64
 	if d.nextName == len(d.names) {
@@ -139,7 +141,7 @@ func (d *jsonDecoder) name(text string) lua.Value {
 func (d *jsonDecoder) array() lua.Value {
 	d.descend()
 	from := len(d.values)
-	for t := d.lex.next(); t.kind != ']' || len(d.values) > from; t = d.lex.next() { // a comma wants another value
+	for t := d.lex.next(); t.kind != ']' || len(d.values) > from; t = d.lex.next() { // a comma must be followed by a value
 		d.keep(d.value(t))
 		if t = d.lex.next(); t.kind == ']' {
 			break

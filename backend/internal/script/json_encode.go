@@ -7,7 +7,7 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// jsonEncoder is cjson.encode.
+// jsonEncoder implements cjson.encode.
 type jsonEncoder struct {
 	l    *lua.Thread
 	c    *jsonConfig
@@ -78,8 +78,8 @@ func (e *jsonEncoder) table(t *lua.Table, depth int) {
 	e.object(t, depth)
 }
 
-// arrayLength returns the length of a table that is an array, 0 for any other
-// and for an empty one.
+// arrayLength returns the length of t as a JSON array, or 0 if t is empty or must be encoded as an
+// object.
 func (e *jsonEncoder) arrayLength(t *lua.Table) int {
 	most, items := 0.0, 0
 	for key := range t.All() {
@@ -135,7 +135,7 @@ func (e *jsonEncoder) object(t *lua.Table, depth int) {
 	e.out = append(e.out, '}')
 }
 
-// string writes a string, in which some characters are escaped.
+// string appends s as a quoted and escaped JSON string.
 func (e *jsonEncoder) string(s string) {
 	if len(s) > cap(e.out)-len(e.out) {
 		e.l.Take(len(e.out) + len(s))
@@ -151,8 +151,8 @@ func (e *jsonEncoder) string(s string) {
 	e.out = append(append(e.out, s[from:]...), '"')
 }
 
-// jsonEscapes are those of control characters, quotes, both slashes and DEL; everything
-// else passes as it is, UTF-8 or not.
+// jsonEscapes holds the escapes for control characters, quotes, both slashes and DEL. All other bytes
+// are copied unchanged, even invalid UTF-8.
 var jsonEscapes = func() (all [256]string) {
 	for c := range 256 {
 		if c < ' ' || c == 0x7f {

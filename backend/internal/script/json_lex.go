@@ -7,7 +7,8 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// jsonKind is the kind of a token: a punctuation character, or one of these.
+// jsonKind is the kind of a JSON token: the punctuation character itself, or one of the constants
+// below.
 type jsonKind byte
 
 const (
@@ -20,7 +21,7 @@ const (
 	jsonNil    jsonKind = 'n'
 )
 
-// name returns how error texts call a token.
+// name returns the token's name in error messages.
 func (k jsonKind) name() string {
 	switch k {
 	case '{':
@@ -49,7 +50,7 @@ func (k jsonKind) name() string {
 
 type jsonToken struct {
 	kind   jsonKind
-	at     int // its first byte
+	at     int // offset of the token's first byte
 	text   string
 	number float64
 }
@@ -57,7 +58,7 @@ type jsonToken struct {
 type jsonLexer struct {
 	in    string
 	pos   int
-	loose bool // accept numbers that JSON does not have
+	loose bool // accept numbers that are not valid JSON
 }
 
 func (x *jsonLexer) next() jsonToken {
@@ -106,8 +107,8 @@ func (x *jsonLexer) word(w string) bool {
 	return true
 }
 
-// irregular tells a number that C would read and JSON does not have: a plus,
-// hexadecimal digits, leading zeros, inf, nan.
+// irregular reports whether the next number is valid in C but not in JSON: a plus, hexadecimal digits,
+// leading zeros, inf, nan.
 func (x *jsonLexer) irregular() bool {
 	s := strings.ToLower(x.in[x.pos:min(len(x.in), x.pos+8)])
 	if s[0] == '+' {
@@ -120,7 +121,7 @@ func (x *jsonLexer) irregular() bool {
 	return strings.HasPrefix(s, "inf") || strings.HasPrefix(s, "nan")
 }
 
-// number takes the longest prefix that C's strtod would.
+// number parses a number into t, consuming as much input as C's strtod would.
 func (x *jsonLexer) number(t *jsonToken) {
 	n := numberLength(x.in[x.pos:])
 	v, ok := lua.ParseNumber(x.in[x.pos : x.pos+n])
@@ -132,13 +133,13 @@ func (x *jsonLexer) number(t *jsonToken) {
 	x.pos += n
 }
 
-// string reads a string whose quote stands at pos.
+// string reads a string whose opening quote is at pos.
 func (x *jsonLexer) string(t *jsonToken) {
 	i := x.pos + 1
 	for i < len(x.in) && x.in[i] != '"' && x.in[i] != '\\' {
 		i++
 	}
-	if i < len(x.in) && x.in[i] == '"' { // most have no escapes
+	if i < len(x.in) && x.in[i] == '"' { // fast path for a string without escapes
 		t.kind, t.text = jsonString, x.in[x.pos+1:i]
 		x.pos = i + 1
 		return
@@ -181,8 +182,8 @@ func (x *jsonLexer) string(t *jsonToken) {
 	t.fail("unexpected end of string")
 }
 
-// unicodeEscape reads \uXXXX, or two of them that are a surrogate pair; 0 bytes
-// when it is malformed.
+// unicodeEscape decodes the \uXXXX escape or surrogate pair at the start of s. n is the number of
+// bytes consumed, or 0 if the escape is malformed.
 func unicodeEscape(s string) (r rune, n int) {
 	hi, ok := hex4(s)
 	if !ok {
@@ -216,7 +217,8 @@ func hex4(s string) (rune, bool) {
 	return v, true
 }
 
-// numberLength returns how far C's strtod would read.
+// numberLength returns the length in bytes of the number at the start of s, as C's strtod would parse
+// it.
 func numberLength(s string) int {
 	i := 0
 	if i < len(s) && (s[i] == '-' || s[i] == '+') {

@@ -9,7 +9,8 @@ import (
 // Kind distinguishes scripts from functions.
 type Kind uint8
 
-// The kinds of what can run. AnyKind is for Kill.
+// The kinds of Lua code that can run. AnyKind is a wildcard that makes Engine.Kill match both scripts
+// and functions.
 const (
 	Script Kind = iota
 	Function
@@ -22,7 +23,7 @@ func (k Kind) Busy() string {
 	return "BUSY Redis is busy running a script. You can only call " + k.KillCommand() + " or SHUTDOWN NOSAVE."
 }
 
-// KillCommand returns the command that ends a script of that kind.
+// KillCommand returns the command that terminates Lua code of kind k: SCRIPT KILL or FUNCTION KILL.
 func (k Kind) KillCommand() string {
 	if k == Function {
 		return "FUNCTION KILL"
@@ -32,7 +33,7 @@ func (k Kind) KillCommand() string {
 
 // Running describes the running script or function.
 type Running struct {
-	Name    string // the script's SHA1, the function's name
+	Name    string // the script's SHA1 or the function's name
 	Kind    Kind
 	Command [][]byte // the whole request; valid while the script runs
 	Started time.Time
@@ -63,8 +64,9 @@ func (s *status) end() {
 	s.mu.Unlock()
 }
 
-// mayWrite reports whether the script may run a write command. After a kill it may not, because a
-// kill promises that the script has written nothing.
+// mayWrite reports whether the script may run a write command and, if so, records that it has written.
+// A killed script may not write, because a successful SCRIPT KILL guarantees that the script has
+// written nothing.
 func (s *status) mayWrite() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,8 +94,8 @@ func (e *Engine) Running() (Running, bool) {
 	return e.status.what, e.status.running
 }
 
-// Kill makes the running script of that kind end, as SCRIPT KILL and FUNCTION KILL do. It returns
-// an error reply, "" on success. It is safe for concurrent use.
+// Kill terminates the running script if it is of kind k, for SCRIPT KILL and FUNCTION KILL. It returns
+// an error reply, or "" on success. It is safe for concurrent use.
 func (e *Engine) Kill(k Kind) string {
 	s := &e.status
 	s.mu.Lock()

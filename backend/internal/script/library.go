@@ -12,22 +12,23 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// library has the functions of one FUNCTION LOAD.
+// library holds the functions of one FUNCTION LOAD.
 type library struct {
 	name, code string
 	functions  []*function // in the order of their registration
+	newer      bool        // its top-level code reads the global "server", so earlier releases cannot load it
 }
 
 // function is a function that FCALL can call.
 type function struct {
 	name        string
-	description *string // nil: none was given
+	description *string // the description passed to redis.register_function, or nil
 	flags       Flags
 	body        *lua.Function
 }
 
-// libraries has all loaded libraries. The names of functions are case-insensitive, those of
-// libraries are not (functions.c).
+// libraries holds all loaded libraries. The names of functions are case-insensitive, those of libraries
+// are not (functions.c).
 type libraries struct {
 	byName    map[string]*library
 	functions map[string]*function
@@ -55,13 +56,13 @@ func (s *libraries) unlink(lib *library) {
 	}
 }
 
-// clone returns a copy. Changes that may fail half-way are made on the copy.
+// clone returns a copy. Changes that may fail midway are made on the copy.
 func (s *libraries) clone() libraries {
 	return libraries{maps.Clone(s.byName), maps.Clone(s.functions)}
 }
 
-// add adds a library. With replace it may replace one of the same name. It returns an error text,
-// "" on success. After an error nothing has changed.
+// add adds lib. If replace is true, lib may replace a library of the same name. add returns an error
+// text, or "" on success. After an error nothing has changed.
 func (s *libraries) add(lib *library, replace bool) string {
 	old := s.byName[lib.name]
 	if old != nil && !replace {
@@ -98,8 +99,8 @@ func (s *libraries) sorted() []*library {
 	return all
 }
 
-// metadata reads the first line of a library, "#!lua name=NAME". fail is an error text without its
-// code (functions.c, functionExtractLibMetaData).
+// metadata parses the first line of a library, "#!lua name=NAME", like functionExtractLibMetaData in
+// Redis's functions.c. fail is an error message without the ERR prefix, or "" on success.
 func metadata(code []byte) (engine, name string, length int, fail string) {
 	if !bytes.HasPrefix(code, []byte("#!")) {
 		return "", "", 0, "Missing library metadata"
@@ -156,8 +157,8 @@ func header(code []byte) (name string, length int, fail string) {
 }
 
 // build runs the code of a library and returns the library with the functions that the code has
-// registered. The library is not in use yet. limit is how long the code may run; 0: without a
-// limit. fail is an error text without its code.
+// registered. It does not make them available to FCALL. limit is how long the code may run, or 0 for
+// no limit. fail is an error message without the ERR prefix, or "" on success.
 func (e *Engine) build(h Host, code []byte, limit time.Duration) (lib *library, fail string) {
 	name, length, fail := header(code)
 	if fail != "" {
@@ -183,8 +184,8 @@ func (e *Engine) build(h Host, code []byte, limit time.Duration) (lib *library, 
 	return lib, fail
 }
 
-// rebuild makes a new state for functions after Go code has panicked in the old one. The local
-// variables of libraries are lost. A library whose code fails now is gone.
+// rebuild reloads all libraries into a new Lua state, after Go code has panicked in the old state. The
+// libraries' local variables are lost, and a library that fails to load is dropped.
 func (e *Engine) rebuild(h Host) {
 	old := e.libs.sorted()
 	e.dropFunctions()

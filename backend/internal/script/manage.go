@@ -7,13 +7,13 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Stats has the figures of INFO about scripts and functions.
+// Stats holds the script and function statistics for INFO.
 type Stats struct {
-	Scripts       int // in the cache
-	Bytes         int // of their texts
+	Scripts       int // number of cached scripts
+	Bytes         int // total size of the cached scripts' source code
 	Libraries     int
 	Functions     int
-	FunctionBytes int // of the libraries' texts
+	FunctionBytes int // total size of the libraries' source
 }
 
 // Stats returns the size of the cache and of the libraries.
@@ -28,7 +28,7 @@ func (e *Engine) Stats() Stats {
 	return s
 }
 
-// Load carries out SCRIPT LOAD.
+// Load implements SCRIPT LOAD.
 func (e *Engine) Load(text, out []byte) []byte {
 	s, fail := e.cache.loaded(text)
 	if fail != "" {
@@ -37,8 +37,9 @@ func (e *Engine) Load(text, out []byte) []byte {
 	return resp.AppendBulkString(out, s.sha)
 }
 
-// Learn adds a script of another node to the cache. With stays it counts as one of SCRIPT LOAD. The
-// result is an error reply, "" without an error.
+// Learn adds a script that was replicated from another node to the cache. If the parameter stays is
+// true, the script is never evicted, as after SCRIPT LOAD. Learn returns an error reply, or "" on
+// success.
 func (e *Engine) Learn(text string, stays bool) (fail string) {
 	add := e.cache.evaluated
 	if stays {
@@ -48,8 +49,9 @@ func (e *Engine) Learn(text string, stays bool) (fail string) {
 	return fail
 }
 
-// Scripts calls visit for every script in the cache, in an order in which another node can Learn
-// them.
+// Scripts calls visit for every cached script; the argument "stays" is true for a script that is never
+// evicted. Another node that passes the scripts to Learn in this order will evict them in the same
+// order as this node.
 func (e *Engine) Scripts(visit func(text string, stays bool)) { e.cache.each(visit) }
 
 // Forget empties the cache.
@@ -58,7 +60,7 @@ func (e *Engine) Forget() {
 	e.scripts = nil
 }
 
-// Exists carries out SCRIPT EXISTS with the given SHA1s.
+// Exists implements SCRIPT EXISTS with the given SHA1s.
 func (e *Engine) Exists(shas [][]byte, out []byte) []byte {
 	out = resp.AppendArray(out, len(shas))
 	for _, sha := range shas {
@@ -71,7 +73,16 @@ func (e *Engine) Exists(shas [][]byte, out []byte) []byte {
 	return out
 }
 
-// Flush carries out SCRIPT FLUSH. Both modes do the same, because dropping the cache takes no time.
+// show implements SCRIPT SHOW.
+func (e *Engine) show(sha, out []byte) []byte {
+	if s := e.cache.get(sha); s != nil {
+		return resp.AppendBulkString(out, s.text)
+	}
+	return resp.AppendError(out, errNoScript)
+}
+
+// Flush implements SCRIPT FLUSH. SYNC and ASYNC behave identically, because dropping the cache is
+// instantaneous.
 func (e *Engine) Flush(mode [][]byte, out []byte) []byte {
 	if len(mode) > 1 || len(mode) == 1 && !bytes.EqualFold(mode[0], []byte("sync")) && !bytes.EqualFold(mode[0], []byte("async")) {
 		return resp.AppendError(out, "ERR SCRIPT FLUSH only support SYNC|ASYNC option")
@@ -80,8 +91,8 @@ func (e *Engine) Flush(mode [][]byte, out []byte) []byte {
 	return append(out, "+OK\r\n"...)
 }
 
-// Command carries out SCRIPT EXISTS, FLUSH, LOAD or HELP. args is the whole request, whose number
-// of arguments is right.
+// Command implements SCRIPT EXISTS, FLUSH, LOAD, SHOW or HELP. args is the whole request. The caller has
+// checked the number of arguments.
 func (e *Engine) Command(args [][]byte, out []byte) []byte {
 	switch strings.ToLower(string(args[1])) {
 	case "exists":
@@ -90,6 +101,8 @@ func (e *Engine) Command(args [][]byte, out []byte) []byte {
 		return e.Flush(args[2:], out)
 	case "load":
 		return e.Load(args[2], out)
+	case "show":
+		return e.show(args[2], out)
 	case "help":
 		return appendHelp(out)
 	}
@@ -99,13 +112,15 @@ func (e *Engine) Command(args [][]byte, out []byte) []byte {
 var help = []string{
 	"SCRIPT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
 	"EXISTS <sha1> [<sha1> ...]",
-	"    Tell which of the scripts are in the cache.",
+	"    Report which of the scripts are in the cache.",
 	"FLUSH [ASYNC|SYNC]",
 	"    Empty the script cache.",
 	"KILL",
-	"    End the script under way, if it has not written anything.",
+	"    Kill the running script, if it has not written anything.",
 	"LOAD <script>",
 	"    Put a script into the cache without running it.",
+	"SHOW <sha1>",
+	"    Return the source of a script in the cache.",
 	"HELP",
 	"    Print this help.",
 }

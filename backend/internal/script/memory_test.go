@@ -3,6 +3,8 @@ package script
 import (
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // ration returns a Memory that gives so many bytes in all.
@@ -20,6 +22,7 @@ func ration(bytes int64) (m Memory, left *int64) {
 // Whatever a script fills, it is ended before much more than it may have was taken, also if
 // it catches errors, and the next one is served.
 func TestScriptsAreEndedForTheirMemory(t *testing.T) {
+	testkit.Slow(t)
 	const mb = 1 << 20
 	for name, source := range map[string]string{
 		"rep":          `return string.rep('x', 1e8)`,

@@ -7,8 +7,8 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// maxPackDepth is the depth at which nested tables become nil, so that a table that contains itself
-// ends (LUACMSGPACK_MAX_NESTING).
+// maxPackDepth is the depth at which nested tables become nil, so that packing a cyclic table
+// terminates (LUACMSGPACK_MAX_NESTING).
 const maxPackDepth = 16
 
 func (w *world) openMsgpack() {
@@ -128,8 +128,9 @@ func appendPackedTable(out []byte, t *lua.Table, depth int) []byte {
 	return out
 }
 
-// appendPackedCount opens an aggregate: small has the count in its low bits, wide is
-// followed by 16 of them, wide+1 by 32.
+// appendPackedCount appends the header of an array or map with n elements. The parameters small and
+// wide are MessagePack type bytes: the first holds n in its low bits, and the second precedes a 16-bit
+// n. The type byte wide+1 precedes a 32-bit n.
 func appendPackedCount(out []byte, n int, small, wide byte) []byte {
 	switch {
 	case n < 16:

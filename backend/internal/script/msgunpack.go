@@ -14,7 +14,7 @@ type unpacker struct {
 	depth int
 }
 
-// msgUnpack unpacks up to limit values from offset on, or all values if both are 0. With a limit,
+// msgUnpack unpacks up to limit values starting at offset, or all values if both are 0. With a limit,
 // the first result is the offset at which to continue, -1 at the end.
 func msgUnpack(l *lua.Thread, limit, offset int) int {
 	in := l.CheckString(1)
@@ -49,7 +49,7 @@ func msgUnpack(l *lua.Thread, limit, offset int) int {
 	return len(values) + 1
 }
 
-// mostValues is the largest number of results of one call.
+// mostValues is the maximum number of values that cmsgpack.unpack or struct.unpack returns.
 const mostValues = 8000
 
 func (u *unpacker) text(n int) lua.Value {
@@ -128,8 +128,8 @@ func (u *unpacker) table(n int, pairs bool) lua.Value {
 		u.l.Errorf("Bad data format in input.")
 	}
 	defer func() { u.depth-- }()
-	there := min(n, len(u.in)) // the count may be forged
-	u.l.Take((there + 2) * 64) // bytes, about
+	there := min(n, len(u.in)) // n comes from untrusted input, and each element takes at least one byte
+	u.l.Take((there + 2) * 64) // account for the table's approximate size in bytes
 	if pairs {
 		t := new(lua.Table)
 		for range n {

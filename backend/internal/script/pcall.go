@@ -2,15 +2,16 @@ package script
 
 import "holdfast/backend/internal/lua"
 
-// pcall is Redis's pcall. If the error is a table with a text, it returns the text; otherwise it
-// returns the table and its other fields.
+// pcall replaces Lua's pcall, as in Redis. If the called function raises a table whose "err" field is
+// a string or a number, pcall returns false and that field. For any other table it returns false, the
+// table and its "err" field.
 func pcall(l *lua.Thread) int {
 	n := l.NArgs()
 	l.Push(lua.True)
 	for i := range n {
 		l.Push(l.Arg(i + 1))
 	}
-	if n == 0 { // what Redis calls then is its own true
+	if n == 0 { // without arguments, Redis's pcall tries to call the value true; fail in the same way
 		l.Push(lua.True)
 		n = 1
 	}
@@ -33,6 +34,6 @@ func pcall(l *lua.Thread) int {
 		return 2
 	}
 	l.Push(err.Value)
-	l.Push(text) // whatever it is
+	l.Push(text) // the table's "err" field, whatever its type
 	return 3
 }

@@ -6,12 +6,12 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-// mostHandled limits how often errors within the handling of errors are handled.
+// mostHandled limits the nesting of errors raised while handling an error.
 const mostHandled = 20
 
-// raised turns an error of a script into a table that says where the error was raised, as Redis
-// does. If the script has raised a table of its own, the metamethods of that table may raise
-// errors, which replace it.
+// raised converts a script's error to a table with the source and line where it was raised, as Redis
+// does. If the script raised its own table, setting these fields may run metamethods. An error in a
+// metamethod replaces the original error.
 func (r *run) raised(e *lua.Error) lua.Value {
 	l := r.world.Main()
 	for range mostHandled {
@@ -35,7 +35,7 @@ func (r *run) raised(e *lua.Error) lua.Value {
 	return lua.Str("error in error handling")
 }
 
-// inLua runs a function that may raise errors.
+// inLua runs f as a protected Lua call, so that a Lua error is returned instead of raised.
 func (r *run) inLua(f func() lua.Value) (lua.Value, *lua.Error) {
 	l := r.world.Main()
 	l.Push(lua.Of(lua.NewNative("", func(l *lua.Thread) int {
@@ -48,7 +48,8 @@ func (r *run) inLua(f func() lua.Value) (lua.Value, *lua.Error) {
 	return l.Pop(), nil
 }
 
-// field returns a text or number of an error table. ok is false if the table has no such field.
+// field returns the named field of error table t as text. ok is false unless the field is a string or
+// a number.
 func (r *run) field(t lua.Value, name string) (text string, ok bool) {
 	v, err := r.inLua(func() lua.Value { return r.world.Main().Index(t, lua.Str(name)) })
 	if err != nil {
@@ -57,7 +58,7 @@ func (r *run) field(t lua.Value, name string) (text string, ok bool) {
 	return v.ToText()
 }
 
-// text returns the error reply for an error, without the place of the error.
+// text returns the error reply for an error, without its source position.
 func (r *run) text(err error) string {
 	failed, ok := err.(*lua.Error)
 	switch {

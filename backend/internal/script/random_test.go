@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/lua/luatest"
+	"holdfast/backend/netio/testkit"
 )
 
 var (
@@ -37,6 +38,7 @@ const crash = "-ERR script raised a table without an err field"
 
 // TestRandomPrograms sends random programs by EVAL to a redis-server, and runs them here.
 func TestRandomPrograms(t *testing.T) {
+	testkit.Slow(t)
 	conn := startRedis(t)
 	const batch = 500
 	for from := 0; from < *programs; from += batch {

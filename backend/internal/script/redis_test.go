@@ -2,16 +2,13 @@ package script
 
 import (
 	"net"
-	"os"
-	"os/exec"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/redistest"
 	"holdfast/backend/resp"
 )
 
@@ -50,32 +47,12 @@ func (h *storeHost) Call(args [][]byte, proto int, _ bool) []byte {
 
 // startRedis starts a redis-server to compare with, or skips where there is none.
 func startRedis(t *testing.T) net.Conn {
-	path, err := exec.LookPath("redis-server")
+	conn, err := net.Dial("tcp", redistest.Start(t).Addr)
 	if err != nil {
-		if strings.Contains(os.Getenv("HOLDFAST_REQUIRE"), "redis") {
-			t.Fatal("redis-server is required and not on the PATH")
-		}
-		t.Skip("redis-server is not on the PATH: nothing to compare with")
-	}
-	port := strconv.Itoa(freeport.Port(t))
-	cmd := exec.Command(path, "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir())
-	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
-		if err == nil {
-			t.Cleanup(func() { conn.Close() })
-			return conn
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("redis-server does not listen: %v", err)
-		}
-	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
 }
 
 func ask(t *testing.T, conn net.Conn, words ...string) string {
@@ -123,7 +100,7 @@ return {collectgarbage('stop'), collectgarbage('step'), 1}
 local f, e = load(function() return nosuch end) return tostring(f)
 return collectgarbage('bogus')
 goto done ::done:: return 1
-return os.clock()
+return io.read()
 return string.format('%5.2f|%d|%s|%q|%x|%g|%c|%i|%%', 1/3, 3.7, 'a', 'a\n"\0b\r', 255, 1/3, 65, 7)
 return string.format('%-5d|%05d|%+d|% d|%5s|%-5s|%.2s|%e|%G|%o|%X', 42, 42, 42, 42, 'ab', 'ab', 'abc', 12345.678, 1e-10, 8, 255)
 return string.format('%g %g %g %g %g %.3g %10.4f', 100000, 1e6, 1e-5, 0.1, 123456789, 2/3, 3.14159)

@@ -8,9 +8,10 @@ import (
 
 const errLoadTime = "FUNCTION LOAD timeout"
 
-// openLibrary puts an empty table in front of the globals. Functions keep that table as their
-// environment. While the code of a library runs, the table leads to other globals, which have only
-// a small table redis. missing is the metatable that reports names that do not exist.
+// openLibrary prepares the globals for function libraries. Their environment is an empty table that
+// forwards lookups through __index: normally to the real globals, but while a library loads, to
+// restricted globals with only a minimal redis table. The parameter missing is the metatable that
+// raises an error for undefined names.
 func (w *world) openLibrary(e *Engine, missing *lua.Table) {
 	redis := lua.NewTable(0, 8)
 	redis.Register(map[string]lua.Native{"register_function": w.register, "log": w.log})
@@ -18,7 +19,8 @@ func (w *world) openLibrary(e *Engine, missing *lua.Table) {
 	redis.SetMetatable(missing)
 	w.loading = lua.NewTable(0, 1)
 	w.loading.SetString("redis", lua.Of(redis))
-	w.loading.SetMetatable(missing)
+	w.loading.SetMetatable(lua.NewTable(0, 1))
+	w.loading.Metatable().Register(map[string]lua.Native{"__index": w.serverWhileLoading})
 	protect(w.loading, map[*lua.Table]bool{})
 
 	w.real, w.behind = w.Globals, lua.NewTable(0, 1)
@@ -39,7 +41,7 @@ func (w *world) load(r *run, proto *lua.Prototype) error {
 	return err
 }
 
-// register is redis.register_function.
+// register implements redis.register_function.
 func (w *world) register(l *lua.Thread) int {
 	lib := w.run.loads
 	if lib == nil {
@@ -69,7 +71,8 @@ func (lib *library) has(name string) bool {
 	return false
 }
 
-// described reads the arguments of redis.register_function in either form.
+// described parses the arguments of redis.register_function: either a name and a callback, or one
+// table of named arguments.
 func described(l *lua.Thread) (f *function, fail string) {
 	switch l.NArgs() {
 	case 1:
@@ -92,7 +95,8 @@ func described(l *lua.Thread) (f *function, fail string) {
 	return nil, "wrong number of arguments to redis.register_function"
 }
 
-// named reads named arguments from a table.
+// named parses the table form of redis.register_function's arguments. It returns the function, and an
+// error text that is empty on success.
 func named(t *lua.Table) (*function, string) {
 	f, fail, hasName := new(function), "", false
 	for key, v, _ := t.Next(lua.Value{}); !key.IsNil() && fail == ""; key, v, _ = t.Next(key) {

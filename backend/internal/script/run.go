@@ -14,20 +14,20 @@ type run struct {
 	engine   *Engine
 	world    *world
 	host     Host
-	name     string        // the script's SHA1, the function's name
+	name     string        // the script's SHA1 or the function's name
 	proto    int           // protocol of the replies that the script gets (redis.setresp)
 	readOnly bool          // the script must not write
 	loads    *library      // the library that is being loaded; register_function adds to it
-	limit    time.Duration // how long a load may take; 0: no limit
+	limit    time.Duration // time limit for loading a function library; 0 means no limit
 	started  time.Time
-	over     string    // error reply of a script that was ended from outside; "": it was not
-	broken   bool      // Go code has panicked, so the world must not be used again
+	over     string    // error reply if the script was terminated; "" otherwise
+	broken   bool      // Go code has panicked, so the Lua state must not be used again
 	wrote    bool      // the script has run a write command
-	leftAt   int       // the steps that were left when the last command had ended
-	debug    *Debugger // nil: no debugger
+	leftAt   int       // the interpreter's step countdown (StepsLeft) when the previous Redis command ended
+	debug    *Debugger // the debugger that controls the script, or nil
 }
 
-// do runs main and appends the reply.
+// do calls the Lua function main with params, and appends its result or error to out as a RESP reply.
 func (r *run) do(main *lua.Function, params []lua.Value, req Request, out []byte) []byte {
 	r.engine.status.begin(r, req)
 	defer r.engine.status.end()
@@ -42,7 +42,8 @@ func (r *run) do(main *lua.Function, params []lua.Value, req Request, out []byte
 	return w.out
 }
 
-// protected runs a function. A panic in Go code ends the world, but not the node.
+// protected calls the Lua function main with params and returns its first result. A Go panic does not
+// crash the node: it is returned as an error, and marks the Lua state as unusable.
 func (r *run) protected(main *lua.Function, params []lua.Value) (value lua.Value, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -141,7 +141,7 @@ func TestReplies(t *testing.T) {
 		"return table.concat({'a','b'},0.1+0.2)":                                   "$5\r\na0.3b\r\n",
 		"return {tonumber('ffffffffffffffffff',16)==2^64,tonumber('-1',8)==2^64,tonumber('ff',16)}": "*3\r\n:1\r\n:1\r\n:255\r\n",
 		"return {collectgarbage('step'),collectgarbage('setpause',1),collectgarbage()}":             "*3\r\n$-1\r\n:200\r\n:0\r\n",
-		"return rawget(_G,'os')":   "$-1\r\n",
+		"return os.execute":        "$-1\r\n",
 		"return unpack({1,2},1,2)": ":1\r\n",
 		"return cjson.null":        "$-1\r\n",
 	} {
@@ -347,7 +347,7 @@ func TestScriptsLeaveNothingBehind(t *testing.T) {
 		table.sort(names)
 		return table.concat(names, ' ') .. #KEYS .. #ARGV .. tostring(KEYS.x) .. cjson.encode(1/3) .. string.format('%d', 7)`
 	want := "ARGV KEYS _G _VERSION assert bit cjson cmsgpack collectgarbage coroutine error gcinfo getfenv getmetatable ipairs load " +
-		"loadstring math newproxy next pairs pcall rawequal rawget rawset redis select setfenv setmetatable string struct table " +
+		"loadstring math newproxy next os pairs pcall rawequal rawget rawset redis select server setfenv setmetatable string struct table " +
 		"tonumber tostring type unpack xpcall00nil0.333333333333337"
 	got := eval(e, h, 2, probe, "0")
 	if _, body, _ := strings.Cut(got, "\r\n"); strings.TrimSpace(body) != want {

@@ -9,7 +9,7 @@ import (
 // Flags are what a script declares in its first line, "#!lua flags=…" (eval.c,
 // evalExtractShebangFlags).
 type Flags struct {
-	// Compat is true if the script has no such line. Then the script may do whatever its caller
+	// Compat is true if the script has no "#!lua" line. Then the script may do whatever its caller
 	// may, and each command is checked when the script runs it.
 	Compat       bool
 	NoWrites     bool
@@ -22,8 +22,9 @@ type Flags struct {
 // MayWrite reports whether write commands are allowed.
 func (f Flags) MayWrite() bool { return !f.NoWrites }
 
-// parseShebang reads the declaration. It returns the length without the line feed, which stays in
-// the code so that line numbers are right. fail is an error text without its code.
+// parseShebang parses a script's "#!lua flags=…" line. The returned length of the line excludes the
+// line feed, which stays in the code so that line numbers are correct. fail is an error message
+// without the ERR prefix, or "" on success.
 func parseShebang(text []byte) (f Flags, length int, fail string) {
 	if !bytes.HasPrefix(text, []byte("#!")) {
 		return Flags{Compat: true}, 0, ""

@@ -13,7 +13,7 @@ func (w *world) openStruct() {
 	w.library("struct", map[string]lua.Native{"pack": structPack, "unpack": structUnpack, "size": structSize})
 }
 
-// layout walks over a format string.
+// layout iterates over a struct format string.
 type layout struct {
 	l      *lua.Thread
 	format string
@@ -22,17 +22,17 @@ type layout struct {
 		binary.AppendByteOrder
 	}
 	align int
-	pos   int // in the data
+	pos   int // offset in the data
 }
 
-const maxIntSize = 32 // bytes of "i" and "I"
+const maxIntSize = 32 // maximum size in bytes of "i" and "I"
 
 func newLayout(l *lua.Thread) *layout {
 	return &layout{l: l, format: l.CheckString(1), order: binary.LittleEndian, align: 1}
 }
 
-// next takes the next option with its size, after moving pos to where it is aligned.
-// Options that only set something are carried out here.
+// next returns the next data option of the format string and its size in bytes, and aligns f.pos for
+// it. Options that set the byte order or the alignment are applied here and not returned.
 func (f *layout) next() (opt byte, size int, ok bool) {
 	for f.format != "" {
 		opt = f.format[0]
@@ -192,7 +192,7 @@ func structUnpack(l *lua.Thread) int {
 			size = end + 1
 			l.Push(lua.Str(data[f.pos : f.pos+end]))
 		case 'c':
-			if size == 0 { // the number read before is the size
+			if size == 0 { // "c0" takes its length from the previously unpacked number
 				if n == 0 {
 					l.Errorf("format 'c0' needs a previous size")
 				}

@@ -9,28 +9,28 @@ import (
 	"holdfast/backend/resp"
 )
 
-// maxReplyDepth is the depth of a nested table at which Redis's Lua stack ends. It also ends a
-// table that contains itself.
+// maxReplyDepth is the table nesting depth at which Redis's Lua stack overflows. It also stops the
+// conversion of a cyclic table.
 const maxReplyDepth = 7995
 
 // writer converts the result of a script to a reply (script_lua.c, luaReplyToRedisReply).
 type writer struct {
 	out    []byte
-	proto  int // protocol of the client
+	proto  int // RESP version of the client, 2 or 3
 	script int // protocol that the script has chosen (redis.setresp)
 	memory Memory
 	over   bool // there is not enough memory, so out is incomplete
 }
 
-// room makes room for so many more bytes and reports whether there was enough memory.
+// room makes room for the given number of extra bytes and reports whether there was enough memory.
 func (w *writer) room(bytes int) bool {
 	const unasked = 1 << 20
-	size := len(w.out) + bytes + 32 // for what stands around them
+	size := len(w.out) + bytes + 32 // 32 bytes for RESP framing
 	if w.over || size <= cap(w.out) || size < unasked {
 		return !w.over
 	}
 	size += size / 4
-	if w.over = w.memory != nil && !w.memory(2*int64(size)); !w.over { // the connection may keep a copy
+	if w.over = w.memory != nil && !w.memory(2*int64(size)); !w.over { // twice the size, as the connection may copy the reply
 		w.out = append(make([]byte, 0, size), w.out...)
 	}
 	return !w.over
@@ -79,8 +79,8 @@ func (w *writer) bool(v bool) {
 	}
 }
 
-// table writes a table. It first looks, in Redis's order, for the fields that make the table
-// something other than an array.
+// table writes t as a reply. It first checks, in the same order as Redis, for fields such as "err",
+// "ok" or "map" that select a reply type. Without such a field, t is written as an array.
 func (w *writer) table(t *lua.Table, depth int) {
 	if s, ok := field(t, "err"); ok {
 		w.out = resp.AppendError(w.out, asC(s))
@@ -166,7 +166,7 @@ func (w *writer) array(t *lua.Table, depth int) {
 	}
 }
 
-// asC returns the text up to its first zero byte, since errors and statuses end there in C.
+// asC truncates s at its first zero byte, because Redis treats error and status texts as C strings.
 func asC(s string) string {
 	s, _, _ = strings.Cut(s, "\x00")
 	return s

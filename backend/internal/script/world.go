@@ -12,26 +12,28 @@ const (
 	errNoGlobal = "Script attempted to access nonexistent global variable '%s'"
 )
 
-// world is the environment of scripts, or of functions: Lua with the libraries that Redis has. All
-// its tables are read-only, so nothing of a script survives its end.
+// world is a Lua state with Redis's Lua libraries, used either for EVAL scripts or for functions. All
+// its tables are read-only, so a script leaves no state behind.
 type world struct {
 	*lua.World
 	kind  Kind
-	title string // name of the code in error texts
-	run   *run   // the present run
+	title string // how error messages refer to the Lua code that runs in this state
+	run   *run   // the script execution in progress, or nil
 	json  jsonConfig
 	null  lua.Value // cjson.null
 
-	// Only for functions (openLibrary):
-	real, loading *lua.Table // the globals, and those for the code of a library
-	behind        *lua.Table // metatable of the table in front of them
+	// These fields are used only in the Lua state that runs Redis functions (FCALL), not for EVAL.
+	// openLibrary sets them.
+	real, loading *lua.Table // the normal globals, and the restricted ones used while a library loads
+	behind        *lua.Table // metatable of the Lua globals; its __index field selects the visible set of globals, w.real or w.loading
 
-	// Only for scripts. The tables are emptied after each run and used again:
+	// keys and argv are the KEYS and ARGV tables of EVAL scripts. They are emptied after each script
+	// and reused.
 	keys, argv *lua.Table
 
-	// Memory that is used again:
+	// Reused buffers:
 	args     [][]byte // arguments of redis.call
-	ends     []int    // where each argument ends in bytes
+	ends     []int    // end offset of each argument in the buffer w.bytes
 	bytes    []byte
 	jsonText []byte // output of cjson.encode
 }
@@ -47,6 +49,7 @@ func newWorld(e *Engine, kind Kind) *world {
 	w.Globals.Register(map[string]lua.Native{"pcall": pcall, "collectgarbage": collectGarbage, "gcinfo": func(l *lua.Thread) int { l.Push(heapKB()); return 1 }})
 	w.openRedis(e)
 	w.openBit()
+	w.openOS()
 	w.openJSON()
 	w.openMsgpack()
 	w.openStruct()
@@ -60,7 +63,7 @@ func newWorld(e *Engine, kind Kind) *world {
 	protect(w.Globals, map[*lua.Table]bool{})
 	protect(w.real, map[*lua.Table]bool{})
 	protect(w.Main().Metatable(lua.Str("")), map[*lua.Table]bool{})
-	if kind == Script { // these may be changed
+	if kind == Script { // scripts may modify KEYS and ARGV
 		w.keys, w.argv = new(lua.Table), new(lua.Table)
 		w.Globals.SetString("KEYS", lua.Of(w.keys))
 		w.Globals.SetString("ARGV", lua.Of(w.argv))
@@ -86,7 +89,8 @@ func protect(t *lua.Table, done map[*lua.Table]bool) {
 	}
 }
 
-// library adds functions to a library. It creates the library if necessary.
+// library adds functions to the global Lua table with the given name, such as "redis" or "bit". It
+// creates the table if necessary, and returns it.
 func (w *world) library(name string, functions map[string]lua.Native) *lua.Table {
 	t := w.Globals.GetString(name).AsTable()
 	if t == nil {
@@ -97,7 +101,7 @@ func (w *world) library(name string, functions map[string]lua.Native) *lua.Table
 	return t
 }
 
-// enter prepares the world for a run.
+// enter prepares the Lua state for script execution r.
 func (w *world) enter(r *run) {
 	w.run, w.json, r.started = r, defaultJSON, time.Now()
 	w.Begin()
@@ -106,7 +110,7 @@ func (w *world) enter(r *run) {
 	}
 }
 
-// leave removes everything that belongs to the run.
+// leave resets the Lua state after a script has run, and drops oversized buffers.
 func (w *world) leave() {
 	w.run, w.Line = nil, nil
 	w.Main().Reset()
@@ -119,10 +123,10 @@ func (w *world) leave() {
 	}
 }
 
-// mostKept is the largest buffer in bytes that a world keeps for the next run.
+// mostKept is the maximum total size, in bytes, of the buffers kept for the next script.
 const mostKept = 64 << 10
 
-// Names that are used at each run or call.
+// Field names of status and error tables, created once because they are used so often.
 var (
 	okField  = lua.Name("ok")
 	errField = lua.Name("err")
@@ -141,8 +145,9 @@ func words(t *lua.Table, all [][]byte) *lua.Table {
 
 func errorTable(text string) lua.Value { return single(errField, lua.Str(text)) }
 
-// commandError returns the error table for a failed command. Redis marks it as counted already,
-// which scripts see when they encode it.
+// commandError returns the error table for a failed command. As in Redis, the table has a field that
+// marks the error as already counted in the statistics. Scripts see that field when they serialize the
+// table.
 func commandError(text string) lua.Value {
 	v := errorTable(text)
 	v.AsTable().SetString("ignore_error_stats_update", lua.True)

@@ -1,6 +1,6 @@
-// Package setup describes what the clients of a group rely on besides the data: scripts, users and
-// settings. It has the form in which changes travel between nodes, and remembers the users and
-// settings that the group has set. It knows no node: package backend carries changes out.
+// Package setup represents the state, other than the data, that a master replicates to all nodes of
+// its group: scripts, users and settings. It encodes changes to that state, and records which users
+// and settings have a group-wide value. The caller applies the changes to the node.
 package setup
 
 import (
@@ -13,17 +13,25 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Kind says what a Change changes.
+// Kind is the type of a Change, such as a changed setting, a changed user or a cached script.
 type Kind string
 
-// The kinds. The first two have a name and a text, Loaded and Evaluated have a text only.
+// The kinds of change. Setting and User changes have a Name and a Text; Loaded and Evaluated changes
+// have only a Text.
 const (
 	Setting   Kind = "setting"   // a directive and its value, as CONFIG GET shows it
 	User      Kind = "user"      // a user and its rules, as ACL LIST shows them; without rules the user is deleted
-	Loaded    Kind = "loaded"    // a script of SCRIPT LOAD
-	Evaluated Kind = "evaluated" // a script of EVAL
+	Loaded    Kind = "loaded"    // a script cached by SCRIPT LOAD
+	Evaluated Kind = "evaluated" // a script cached by EVAL
 	Flush     Kind = "flush"     // SCRIPT FLUSH
-	Whole     Kind = "whole"     // what follows is the whole setup: everything else that the group has set is void
+	Whole     Kind = "whole"     // the changes that follow replace all replicated scripts, users and settings
+)
+
+// Kinds of change that make each node save its ACL or configuration file. The change's Name is a
+// serial number that increases with each save.
+const (
+	SavedUsers  Kind = "saved-users"  // ACL SAVE or ACL LOAD; Text holds the content of the ACL file
+	SavedConfig Kind = "saved-config" // CONFIG REWRITE
 )
 
 // Key names a user or a setting.
@@ -32,7 +40,7 @@ type Key struct {
 	Name string
 }
 
-// Change is one change of the setup.
+// Change is one replicated change to the scripts, users or settings.
 type Change struct {
 	Key
 	Text string
@@ -49,7 +57,7 @@ func Parse(b []byte) (all []Change, err error) {
 	for len(b) > 0 {
 		words, size, err := parser.Next(b)
 		if err != nil || size == 0 || len(words) < 3 {
-			return nil, fmt.Errorf("a change of scripts, users or settings cannot be read: its last %d bytes are damaged", len(b)) // they may hold secrets
+			return nil, fmt.Errorf("cannot parse a replicated change of scripts, users or settings: its last %d bytes are damaged", len(b)) // omit the bytes, which may contain secrets
 		}
 		all = append(all, Change{Key{Kind(words[0]), string(words[1])}, string(words[2])})
 		b = b[size:]
@@ -57,18 +65,19 @@ func Parse(b []byte) (all []Change, err error) {
 	return all, nil
 }
 
-// State has the users and settings that a group has set.
+// State holds the users and settings whose values are replicated to all nodes of a group.
 type State map[Key]*value
 
 type value struct {
-	text string // the group's
-	own  string // what the node had before, and has again if the group's is void
-	void bool   // between Void and Voided
+	text string // the replicated value, which all nodes of the group use
+	own  string // the node's local value, restored if the group's value is removed
+	void bool   // marked for removal by State.Void; State.Put clears the mark
 }
 
-// Put takes a value of the group. own is what the node had until now. Put returns false if the
-// group has that value already. Of a deleted user nothing is left, unless the node has a user of
-// that name by itself: some applications make a user for every task.
+// Put records the replicated value of a user or setting, and reports whether it changed. The argument
+// "own" is the node's local value, which is saved so that it can be restored later. When c deletes a
+// user that has no local definition, Put removes the map entry. Otherwise applications that create a
+// user for every task would grow the map without limit.
 func (s State) Put(c Change, own string) (changed bool) {
 	v := s[c.Key]
 	if v == nil {
@@ -83,14 +92,26 @@ func (s State) Put(c Change, own string) (changed bool) {
 	return changed
 }
 
-// Void makes all values void that are not Put again before Voided is called.
+// SetOwn updates the node's local value of user or setting k, after it has changed in the node's
+// files. It returns false if k has no replicated value.
+func (s State) SetOwn(k Key, own string) bool {
+	v := s[k]
+	if v != nil {
+		v.own = own
+	}
+	return v != nil
+}
+
+// Void marks all replicated users and settings for removal. Put clears an entry's mark, and Voided
+// later removes the entries that are still marked.
 func (s State) Void() {
 	for _, v := range s {
 		v.void = true
 	}
 }
 
-// Voided removes the void values. It returns what the node had in their place.
+// Voided removes the replicated users and settings that Void has marked. For each, it returns the
+// value from the node's own configuration, for the caller to restore.
 func (s State) Voided() (own []Change) {
 	for c := range s.All() {
 		if v := s[c.Key]; v.void {

@@ -9,22 +9,23 @@ import (
 	"holdfast/backend/resp"
 )
 
-// CommandWriter encodes a snapshot as the commands that create the data: the base of an
-// append-only file with aof-use-rdb-preamble no. The base's position in the replication history
-// stands at its end, after the commands, which are no part of that history.
+// CommandWriter encodes a snapshot as the commands that recreate the data. This is the format of the
+// AOF base file with aof-use-rdb-preamble no. The snapshot's replication position is written after the
+// commands, because they are not part of the replication stream.
 type CommandWriter struct {
 	*aof.Writer
 	timestamp bool
 	place     aof.Place
 }
 
-// NewCommandWriter returns an encoder. With timestamp the base begins with the present time
-// (aof-timestamp-enabled).
+// NewCommandWriter returns a CommandWriter. If timestamp is true, the output begins with the current
+// time (aof-timestamp-enabled).
 func NewCommandWriter(timestamp bool) *CommandWriter {
 	return &CommandWriter{Writer: aof.NewWriter(), timestamp: timestamp}
 }
 
-// Header writes the time, if wanted, and the functions.
+// Header writes the timestamp, if enabled, the function libraries, and the replicated scripts, users
+// and settings.
 func (w *CommandWriter) Header(info rdb.Info) {
 	w.place = aof.Place{ID: info.StreamID, Offset: info.StreamOffset, Epoch: info.DataEpoch}
 	var head []byte
@@ -45,7 +46,8 @@ func (w *CommandWriter) Take(spare rdb.Piece) rdb.Piece {
 	return rdb.Piece{Bytes: w.Writer.Take(spare.Bytes)}
 }
 
-// Seal appends the position to the last piece.
+// Seal returns the bytes to write for a chunk of the snapshot. After the last chunk it appends the
+// snapshot's replication position.
 func (w *CommandWriter) Seal(piece rdb.Piece, last bool) []byte {
 	if last && len(w.place.ID) == repl.IDLen {
 		return aof.AppendPlace(piece.Bytes, w.place)

@@ -1,35 +1,39 @@
 package snapshot
 
-import "holdfast/backend/internal/rdb"
+import (
+	"holdfast/backend/internal/rdb"
+	"holdfast/backend/netio/bufpool"
+)
 
-// pieceSize is the size of the pieces in which a snapshot is written, bytes. maxSpares of them are
-// kept for reuse.
+// A snapshot is written in chunks of about pieceSize bytes. Up to maxSpares chunk buffers are kept for
+// reuse.
 const (
 	pieceSize = 256 << 10
 	maxSpares = 8
 )
 
-// output has the encoded parts of a snapshot that wait for the receiver: in memory as far as there
-// is room, the rest in the spill file. Each key is encoded once, so that file is never larger than
-// the uncompressed snapshot. The engine lock guards the output.
+// output queues the encoded parts of a snapshot until they are written to the file or the replica.
+// Parts beyond a memory limit go to a temporary spill file. Each key is encoded once, so the spill
+// file is never larger than the uncompressed snapshot. The engine lock guards the output.
 type output struct {
 	enc   Encoder
-	dir   string // of the spill file
-	room  int    // bytes that the parts may occupy in memory
+	dir   string // directory of the spill file
+	room  int    // maximum bytes of encoded snapshot data to queue in memory
 	spill spill
 
-	ready    []part      // parts that can be written
-	deferred []part      // parts that follow the large key that is being encoded
-	memory   int         // bytes that these, and those that are being written, occupy in memory
+	ready    []part      // encoded pieces of the snapshot that are ready to be written
+	deferred []part      // other keys' output, held back so that it does not land inside a partly encoded large key
+	memory   int         // bytes of memory used by queued parts and by parts that are being written
 	taken    int64       // bytes taken from enc so far
-	spare    []rdb.Piece // written pieces, for reuse
-	failed   error       // the spill file cannot be written
+	spare    []rdb.Piece // empty buffers, kept for reuse
+	failed   error       // error from writing the spill file, or nil
 }
 
 // encoded returns how many bytes were encoded so far.
 func (o *output) encoded() int64 { return o.taken + int64(o.enc.Pending()) }
 
-// flush moves what the encoder has to the end of a queue.
+// flush moves the encoder's buffered bytes to the end of queue. If they would exceed the memory limit,
+// they are stored in the spill file.
 func (o *output) flush(queue *[]part) {
 	if o.enc.Pending() == 0 {
 		return
@@ -44,7 +48,7 @@ func (o *output) flush(queue *[]part) {
 	case o.memory+len(piece.Bytes) > o.room:
 		next, o.failed = o.spill.put(o.dir, piece)
 		o.recycle(piece)
-	case len(*queue) > 0 && len(piece.Bytes) < pieceSize/2: // it may wait for long, among many
+	case len(*queue) > 0 && len(piece.Bytes) < pieceSize/2: // a small piece may be queued for long, so do not let it hold a large buffer
 		next.Piece = piece.Clone()
 		o.recycle(piece)
 	}
@@ -52,10 +56,12 @@ func (o *output) flush(queue *[]part) {
 	*queue = append(*queue, next)
 }
 
-// resume makes the deferred parts ready, because the large key before them is complete.
+// resume is called when a large key, which is encoded in several steps, is complete. Other keys'
+// output was held back meanwhile to keep the large key's bytes contiguous; resume queues that output
+// for writing.
 func (o *output) resume() { o.ready, o.deferred = append(o.ready, o.deferred...), nil }
 
-// swap takes back the parts that were written and returns those that are ready.
+// swap recycles the buffers of the parts that were written, and returns the next parts to write.
 func (o *output) swap(written []part) []part {
 	for _, p := range written {
 		o.memory -= cap(p.Bytes)
@@ -70,7 +76,7 @@ func (o *output) swap(written []part) []part {
 func (o *output) empty() (p rdb.Piece) {
 	last := len(o.spare) - 1
 	if last < 0 {
-		return rdb.Piece{Bytes: make([]byte, 0, pieceSize+pieceSize/8)}
+		return rdb.Piece{Bytes: bufpool.Get(pieceSize + pieceSize/8)}
 	}
 	p, o.spare = o.spare[last], o.spare[:last]
 	return p
@@ -79,5 +85,7 @@ func (o *output) empty() (p rdb.Piece) {
 func (o *output) recycle(p rdb.Piece) {
 	if len(o.spare) < maxSpares && cap(p.Bytes) >= pieceSize && cap(p.Bytes) <= 2*pieceSize {
 		o.spare = append(o.spare, p.Empty())
+		return
 	}
+	bufpool.Put(p.Bytes)
 }

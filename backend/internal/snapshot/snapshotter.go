@@ -1,12 +1,11 @@
-// Package snapshot writes all data of a node as it is at one moment, while commands go on
-// changing it: the snapshot file, the base of the append-only file, and what a replica gets
-// in a full resync.
+// Package snapshot writes a point-in-time copy of a node's data while commands continue to change it:
+// the snapshot file, the base of the append-only file, and what a replica gets in a full resync.
 //
-// Redis forks for that. Here one goroutine walks through the store. It holds the engine lock
-// for a fraction of a millisecond at a time; a key that a command is about to change is
-// encoded before the change (store.Walk). A large key is frozen instead (types.Frozen) and
-// encoded in slices (slicer), while commands change copies of the blocks that they touch. What
-// the receiver has not read yet waits in memory, and beyond a limit on disk (output).
+// Redis forks to take a snapshot. Here one goroutine iterates over the store instead, holding the
+// engine lock for a fraction of a millisecond at a time. A key that a command is about to change is
+// encoded before the change (store.Walk). A large key becomes copy-on-write instead (types.Frozen),
+// and is encoded incrementally (see slicer). Encoded data that the receiver has not read yet waits in
+// memory, and beyond a limit on disk (see output).
 package snapshot
 
 import (
@@ -21,22 +20,23 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// Engine is what a snapshot needs from its node. The caller of Store, CommandTime and Room
-// holds the lock.
+// Engine is the interface through which a snapshot accesses its node. The Engine must be locked during
+// calls of Store, CommandTime and Room.
 type Engine interface {
 	sync.Locker
-	// Store returns the data, or an error if it must not be saved any more.
+	// Store returns the node's store, or an error if the node no longer allows snapshots of it.
 	Store() (*store.Store, error)
-	// CommandTime returns for how many ns commands have held the engine since the start.
+	// CommandTime returns the total time in ns for which commands have held the engine lock.
 	CommandTime() int64
 	// Room returns how many bytes of a snapshot may wait in memory.
 	Room() int
-	// Dir returns the directory for what does not fit into memory.
+	// Dir returns the directory for the temporary file that buffers snapshot data beyond the memory
+	// limit.
 	Dir() string
 	// KeyDelay returns the pause after each key (rdb-key-save-delay), for tests.
 	KeyDelay() time.Duration
-	// Pressure returns how full the buffer is that keeps the replication stream for replicas
-	// waiting for a snapshot: 0 to 1, where 1 means that they are about to be dropped.
+	// Pressure returns the fill level, from 0 to 1, of the buffer that holds the replication stream
+	// for replicas that wait for a snapshot. At 1 those replicas are about to be disconnected.
 	Pressure() float64
 }
 
@@ -45,24 +45,27 @@ type Encoder interface {
 	// Header is called once, before any entry.
 	Header(rdb.Info)
 	Entry(db int, key []byte, v store.Value, expire int64) error
-	// Frozen encodes a large key. Entry and Take may be called while it pauses (see slicer).
+	// Frozen encodes a large key from a read-only view of its value at the time of the snapshot. It
+	// runs in a coroutine so that it can pause partway (see slicer). The methods Entry and Take may be
+	// called during such a pause.
 	Frozen(store.FrozenKey)
-	// Limit makes both call full within a large value whenever more than so many bytes wait.
+	// Limit registers a callback that Entry and Frozen call, even in the middle of a large value,
+	// whenever the buffered output exceeds the given number of bytes.
 	Limit(bytes int, full func())
-	// Take returns what was encoded since the last call and continues in spare.
+	// Take returns the output encoded since the last call. The encoder uses spare as its new buffer.
 	Take(spare rdb.Piece) rdb.Piece
 	// Pending returns how many bytes Take would return.
 	Pending() int
-	// Seal makes a piece ready to be written. It is called without the engine lock, for each
-	// piece in its turn.
+	// Seal converts a piece returned by Take to the final bytes to write. It is called for each piece
+	// in output order, without the engine lock.
 	Seal(piece rdb.Piece, last bool) []byte
 }
 
 // Snapshotter takes the snapshots of a node, one at a time.
 type Snapshotter struct {
 	engine   Engine
-	turn     chan struct{} // holds an element while a snapshot is taken
-	replicas atomic.Int32  // snapshots for replicas that are being taken or wait for their turn
+	turn     chan struct{} // semaphore that the running snapshot holds
+	replicas atomic.Int32  // number of running or queued snapshots for replicas
 	progress progress
 }
 
@@ -75,16 +78,17 @@ func (s *Snapshotter) Busy() bool { return len(s.turn) > 0 }
 // ForReplicas reports whether a replica waits for a snapshot.
 func (s *Snapshotter) ForReplicas() bool { return s.replicas.Load() > 0 }
 
-// TakeForReplica is Take for a full resync. Commands then get less of the engine's time,
-// because the data has one copy less until the replica has its snapshot.
+// TakeForReplica is like Take, but for a replica's full resync. It leaves less time to client commands
+// in order to finish sooner, because the data has one copy fewer until the replica is in sync.
 func (s *Snapshotter) TakeForReplica(ctx context.Context, enc Encoder, cut func() rdb.Info, w io.Writer) error {
 	s.replicas.Add(1)
 	defer s.replicas.Add(-1)
 	return s.Take(ctx, enc, cut, w)
 }
 
-// Take writes the data to w as it is when Take calls cut, under the engine lock. Take waits
-// until the snapshots that were asked for before are done.
+// Take writes a snapshot to w, after waiting for earlier snapshots to finish. It calls cut() once,
+// with the engine lock held, to get the snapshot's header. The snapshot contains the data as it was
+// during that call.
 func (s *Snapshotter) Take(ctx context.Context, enc Encoder, cut func() rdb.Info, w io.Writer) error {
 	select {
 	case s.turn <- struct{}{}:
@@ -101,7 +105,7 @@ func (s *Snapshotter) Take(ctx context.Context, enc Encoder, cut func() rdb.Info
 	for done := false; !done; {
 		var err error
 		done, err = k.step()
-		runtime.Gosched() // lets the loop that waits for the engine run without waking another thread
+		runtime.Gosched() // lets an event loop that waits for the engine lock run without waking another thread
 		if err == nil {
 			err = k.write(ctx, w, done)
 		}

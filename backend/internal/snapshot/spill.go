@@ -7,22 +7,24 @@ import (
 	"holdfast/backend/internal/rdb"
 )
 
-// spill is a file for parts of a snapshot that may not wait in memory, because commands add them
-// faster than the receiver reads. The file has no name, so it vanishes with the process.
+// spill is a temporary file for encoded snapshot data that exceeds the memory limit. That happens when
+// writes force keys to be encoded faster than the receiver reads them. The file is unlinked, so it
+// vanishes with the process.
 type spill struct {
 	file *os.File // nil until it is needed
 	size int64
-	read []byte // the last result of get
+	read []byte // reused buffer into which spill.get reads from the file
 }
 
-// part is a part of a snapshot that waits to be written: a piece in memory, or size bytes of the
-// spill file.
+// part is a chunk of a snapshot that waits to be written. It is either in memory (Piece) or, if size
+// is not 0, a byte range of the temporary spill file.
 type part struct {
 	rdb.Piece
 	from, size int64
 }
 
-// put moves a piece to the file. Its strings are not compressed any more.
+// put appends p to the spill file and returns its location there. The strings of a spilled piece
+// remain uncompressed in the snapshot.
 func (s *spill) put(dir string, p rdb.Piece) (part, error) {
 	if s.file == nil {
 		file, err := os.CreateTemp(dir, "temp-spill-*.rdb")
@@ -40,7 +42,8 @@ func (s *spill) put(dir string, p rdb.Piece) (part, error) {
 	return spilled, err
 }
 
-// get returns the piece of a part, valid until the next call. It needs no lock.
+// get returns the data of p, reading it from the spill file if it is not in memory. The result is
+// valid until the next call. get needs no lock.
 func (s *spill) get(p part) (rdb.Piece, error) {
 	if p.size == 0 {
 		return p.Piece, nil

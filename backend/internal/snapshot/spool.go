@@ -13,10 +13,10 @@ import (
 )
 
 // ErrNoRoom is wrapped by every error of creating, writing or syncing a Spool.
-var ErrNoRoom = errors.New("no room on disk for the snapshot")
+var ErrNoRoom = errors.New("not enough disk space for the snapshot")
 
-// spoolReserve is how many bytes a Spool leaves free. A node with a full disk could not store the
-// promise that a failover needs.
+// spoolReserve is how many bytes of disk space a Spool leaves free. During a failover, the node must
+// record on disk that it no longer follows the old master. A full disk would prevent that.
 const spoolReserve = 1 << 20
 
 // Spool keeps a master's snapshot on disk until the replica has memory to load it. Its file has no
@@ -27,11 +27,12 @@ type Spool struct {
 	file   aof.File
 	out    SyncedWriter
 	in     io.ReadCloser
-	err    error // of the first write that failed
+	err    error // error of the first failed write
 }
 
-// NewSpool creates a spool in dir. A nil disk is the machine's own. memory bounds the size of the
-// spool if dir is itself in memory (tmpfs). The caller closes the spool.
+// NewSpool creates a Spool, a temporary file for a master's snapshot, in dir. If disk is nil, the real
+// file system is used. If dir is on tmpfs, the file may grow to at most "memory" bytes. The caller
+// must close the Spool.
 func NewSpool(disk aof.Disk, dir string, memory int64) (*Spool, error) {
 	if disk == nil {
 		disk = aof.OS
@@ -62,9 +63,9 @@ func (s *Spool) Write(p []byte) (int, error) {
 func (s *Spool) checkRoom(more int64) error {
 	var fs unix.Statfs_t
 	switch {
-	case unix.Statfs(s.dir, &fs) != nil: // the write will tell
+	case unix.Statfs(s.dir, &fs) != nil: // free space is unknown; the write will report any error
 	case fs.Type == unix.TMPFS_MAGIC && s.Size()+more > s.memory:
-		return errors.New("its file system is in memory")
+		return errors.New("the directory is on tmpfs, and not enough memory is free: free some memory, or set dir to a directory on disk")
 	case fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < uint64(more+spoolReserve):
 		return unix.ENOSPC
 	}
@@ -79,7 +80,7 @@ func (s *Spool) fail(err error) error {
 	return s.err
 }
 
-// Err returns why the spool is incomplete, nil if every write has succeeded.
+// Err returns why the spool is incomplete, or nil if every write has succeeded.
 func (s *Spool) Err() error { return s.err }
 
 // Sync makes sure that the disk has everything that was written.

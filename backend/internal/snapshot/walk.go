@@ -12,22 +12,24 @@ import (
 )
 
 const (
-	// holdTime is how long one step holds the engine. The step reads the clock after
-	// every stepSize bytes.
+	// holdTime is how long one step of a snapshot holds the engine lock. The step checks the elapsed
+	// time after every stepSize bytes.
 	holdTime = 250 * time.Microsecond
 	stepSize = 8 << 10
-	// restFactor says for how many times holdTime the engine is left to commands that can use
-	// it. A snapshot so gets at least a 25th of the time, which bounds how long it takes; it
-	// gets a ninth while a replica waits for it.
+	// restFactor is the longest pause between two steps of a snapshot, as a multiple of holdTime. A
+	// snapshot thus runs at least 1/25 of the time, which bounds its duration. While a replica waits
+	// for a snapshot, restFactorReplica applies instead, and the snapshot runs at least 1/9 of the
+	// time.
 	restFactor        = 24
 	restFactorReplica = 8
-	// busyLoop is the share of the time for which commands hold the engine when their loop has
-	// no time left: the loop spends the rest on the network.
+	// busyLoop is the fraction of time for which a saturated event loop holds the engine lock to run
+	// commands. The loop spends the rest on network I/O.
 	busyLoop = 0.3
-	// maxWhole is the length of the longest string that is encoded in one step, bytes. Only such
-	// a string can be compressed.
+	// maxWhole is the length in bytes of the longest string that is encoded in one step. A longer
+	// string is encoded in parts, and is therefore written uncompressed.
 	maxWhole = 4 << 20
-	// tidyStep is how many elements of an abandoned walk are cleaned up at a time.
+	// tidyStep is how many elements are cleaned up at a time, after an aborted snapshot or after
+	// encoding a large key.
 	tidyStep = 1000
 )
 
@@ -38,22 +40,22 @@ type walk struct {
 	data   *store.Store
 	walk   *store.Walk
 	paused time.Time     // end of the last step
-	held   time.Duration // how long the last step held the engine
-	busy   float64       // share of the time before it for which commands held the engine
-	spent  int64         // CommandTime at the end of the last step
-	parts  []part        // parts that are being written
+	held   time.Duration // how long the last step held the engine lock
+	busy   float64       // fraction of the pause before the last step during which commands held the lock
+	spent  int64         // total ns for which commands had held the engine lock, as of the last step
+	parts  []part        // encoded pieces of the snapshot that the last step made ready for writing
 	midKey bool          // the last step ended within a large key
 
-	// The engine lock guards the rest.
+	// The engine lock guards the fields below.
 	enc    Encoder
 	out    output
 	large  slicer
-	inStep bool // the walk itself encodes, not a command that is about to change a key
+	inStep bool // walk.step is running; otherwise keys are encoded only because a command is changing them
 	base   bool // the snapshot becomes the base of an append-only file
 }
 
-// begin starts the walk. An abandoned walk may have to be cleaned up before. On an error no
-// walk is left behind: nobody would end it, and no other could begin.
+// begin starts the iteration over the store, after cleaning up any aborted earlier iteration. If begin
+// fails, it must not leave an iteration active, because that would block all later snapshots.
 func (k *walk) begin(ctx context.Context, cut func() rdb.Info) error {
 	for {
 		if err := ctx.Err(); err != nil {
@@ -89,7 +91,8 @@ func (k *walk) start(cut func() rdb.Info) error {
 	return nil
 }
 
-// step continues the walk for holdTime and leaves in parts what was encoded since the last step.
+// step encodes keys for about holdTime under the engine lock. It sets k.parts to the output that has
+// become ready since the previous step.
 func (k *walk) step() (done bool, err error) {
 	k.engine.Lock()
 	defer k.engine.Unlock()
@@ -98,7 +101,7 @@ func (k *walk) step() (done bool, err error) {
 		return false, err
 	}
 	if data != k.data {
-		return false, errors.New("the data was replaced while a snapshot was taken")
+		return false, errors.New("the data was replaced while a snapshot was taken, so the snapshot was abandoned")
 	}
 	began, spent := time.Now(), k.engine.CommandTime()
 	k.busy = float64(spent-k.spent) / float64(max(began.Sub(k.paused), 1))
@@ -121,8 +124,8 @@ func (k *walk) step() (done bool, err error) {
 	return done, cmp.Or(err, k.out.failed)
 }
 
-// entry encodes one small key. The store calls it from step, and before a command changes a key that
-// the walk has not reached.
+// entry encodes one small key. The store calls entry during a step, and also before a command changes
+// a key that is not in the snapshot yet.
 func (k *walk) entry(db int, key []byte, v store.Value, expire int64) error {
 	before := k.out.encoded()
 	err := k.enc.Entry(db, key, v, expire)
@@ -139,7 +142,7 @@ func (k *walk) entry(db int, key []byte, v store.Value, expire int64) error {
 	return k.out.failed
 }
 
-// write sends parts to the receiver, and with done the end of the snapshot.
+// write writes k.parts to w. If done is true, it also writes the end of the snapshot.
 func (k *walk) write(ctx context.Context, w io.Writer, done bool) error {
 	send := func(piece rdb.Piece, last bool) error {
 		if err := ctx.Err(); err != nil {
@@ -163,7 +166,8 @@ func (k *walk) write(ctx context.Context, w io.Writer, done bool) error {
 	return nil
 }
 
-// rest leaves the engine to commands. The time that it took to write counts as rest.
+// rest sleeps between two steps of the snapshot, so that client commands can run. The time spent
+// writing out the last step's data counts toward the sleep.
 func (k *walk) rest(ctx context.Context) error {
 	if k.engine.KeyDelay() > 0 && !k.midKey {
 		return k.delay(ctx)
@@ -175,10 +179,11 @@ func (k *walk) rest(ctx context.Context) error {
 	return sleep(ctx, left)
 }
 
-// pause returns how long the engine is left to commands after a step that held it for so long.
-// The pause grows with the square of the commands' use of the engine, because a loop with time to
-// spare catches up without one. It is shorter while a replica waits, and 0 once the buffer that
-// keeps the stream for that replica is half full.
+// pause returns how long a snapshot sleeps after a step that held the engine lock for the given
+// duration. busy is the fraction of time for which commands hold that lock. The pause grows with the
+// square of busy, because a lightly loaded event loop catches up without a pause. The pause is shorter
+// while a replica waits for a snapshot, and 0 once that replica's replication buffer is half full
+// (pressure ≥ 0.5).
 func pause(held time.Duration, busy float64, forReplicas bool, pressure float64) time.Duration {
 	factor, load, ease := float64(restFactor), min(busy/busyLoop, 1), max(1-2*pressure, 0)
 	if forReplicas {
@@ -187,8 +192,8 @@ func pause(held time.Duration, busy float64, forReplicas bool, pressure float64)
 	return time.Duration(factor * load * load * ease * float64(held))
 }
 
-// delay waits for KeyDelay. It reads the setting again and again, so that the wait ends when
-// somebody lowers it.
+// delay sleeps for rdb-key-save-delay. It rereads the setting every 10 ms, so that lowering the
+// setting shortens a sleep in progress.
 func (k *walk) delay(ctx context.Context) error {
 	const poll = 10 * time.Millisecond
 	for began := time.Now(); ; {
@@ -202,7 +207,8 @@ func (k *walk) delay(ctx context.Context) error {
 	}
 }
 
-// abort ends the walk; the store cleans up after it.
+// abort cancels the snapshot's iteration over the store. Store.Tidy cleans up the iteration's state
+// later.
 func (k *walk) abort(err error) {
 	k.engine.Lock()
 	defer k.engine.Unlock()

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 var benchKeys = flag.Int("bench-keys", 1_000_000, "keys in the store that the benchmarks read and write")
@@ -111,9 +113,7 @@ func resident(t testing.TB) int {
 	}
 	debug.FreeOSMemory()
 	status, err := os.ReadFile("/proc/self/status")
-	if err != nil {
-		t.Skip("no /proc to read the resident size from:", err)
-	}
+	testkit.Require(t, "proc", err)
 	_, rest, _ := strings.Cut(string(status), "VmRSS:")
 	kib, err := strconv.Atoi(strings.Fields(rest)[0])
 	if err != nil {

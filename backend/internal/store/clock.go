@@ -6,21 +6,22 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// The access clock of an entry has 24 bits, as in Redis's evict.c. With LRU they are the second of
-// the last access. With LFU they are the minute of the last decay and a logarithmic counter.
+// Each key has a 24-bit access clock for eviction, as in Redis's evict.c. With LRU it holds the time
+// of the last access, in seconds. With LFU it holds a logarithmic access counter and the time of the
+// counter's last decay, in minutes.
 const (
 	lfuInit = 5 // a new key's counter, so that it is not evicted at once
 	lfuMax  = 255
 )
 
-// LFU reports whether access clocks count the frequency of accesses, because an LFU policy is set.
-// Otherwise they keep the time of the last access.
+// LFU reports whether an LFU eviction policy is set. If so, the store tracks how often each key is
+// accessed; otherwise it tracks when each key was last accessed.
 func (s *Store) LFU() bool { return s.evict.Order == LFU }
 
 func (s *Store) seconds() uint32 { return uint32(s.now/1000) & metaClock }
 func (s *Store) minutes() uint32 { return uint32(s.now/60_000) & 0xffff }
 
-// newClock returns the access clock of a new key.
+// newClock returns the initial LRU time, or the initial LFU counter and decay time, for a new key.
 func (s *Store) newClock() uint32 {
 	if s.LFU() {
 		return s.minutes()<<8 | lfuInit
@@ -31,7 +32,7 @@ func (s *Store) newClock() uint32 {
 // SetTouch sets whether lookups count as accesses (CLIENT NO-TOUCH). By default they do.
 func (s *Store) SetTouch(on bool) { s.untouched = !on }
 
-// access updates an entry's clock after an access.
+// access records an access to entry e for eviction, by updating its LRU time or LFU counter.
 func (db *DB) access(e types.Ref) {
 	if db.s.untouched {
 		return
@@ -54,8 +55,8 @@ func (db *DB) access(e types.Ref) {
 	}
 }
 
-// AccessedElsewhere counts an access to key at a replica, whose counter is given as Hooks.Accessed
-// has it. It changes no data.
+// AccessedElsewhere records, for eviction, that key was read on a replica. counter is the key's LFU
+// counter on that replica, or 0 without an LFU policy. The key's value is not changed.
 func (db *DB) AccessedElsewhere(key []byte, counter uint8) {
 	e := db.ks.dict.Peek(key)
 	if e == 0 {
@@ -67,7 +68,8 @@ func (db *DB) AccessedElsewhere(key []byte, counter uint8) {
 	}
 }
 
-// decayed returns the counter, less one for each DecayTime without an access.
+// decayed returns the LFU counter in meta, decremented once for every lfu-decay-time minutes since the
+// last access.
 func (s *Store) decayed(meta uint32) uint8 {
 	if s.evict.DecayTime == 0 {
 		return uint8(meta)
@@ -88,8 +90,8 @@ func lfuCount(n uint8, logFactor int) uint8 {
 	return n
 }
 
-// Idle returns how many seconds ago key was last accessed, for OBJECT IDLETIME. The result has no
-// meaning while clocks count frequency.
+// Idle returns how many seconds ago key was last accessed, for OBJECT IDLETIME. The result is
+// meaningless under an LFU eviction policy.
 func (db *DB) Idle(key []byte) (seconds int64, ok bool) {
 	e := db.find(key)
 	if e == 0 {
@@ -98,8 +100,8 @@ func (db *DB) Idle(key []byte) (seconds int64, ok bool) {
 	return int64(db.s.idle(db.ks.dict.Meta(e))), true
 }
 
-// Frequency returns key's logarithmic access counter, for OBJECT FREQ. The result has no meaning
-// while clocks keep the time.
+// Frequency returns key's logarithmic access counter, for OBJECT FREQ. The result is meaningful only
+// under an LFU eviction policy.
 func (db *DB) Frequency(key []byte) (n int, ok bool) {
 	e := db.find(key)
 	if e == 0 {
@@ -108,10 +110,10 @@ func (db *DB) Frequency(key []byte) (n int, ok bool) {
 	return int(db.s.decayed(db.ks.dict.Meta(e))), true
 }
 
-// idle returns the seconds since the last access, from a clock in LRU form.
+// idle returns the seconds since a key's last access. meta must hold an LRU time, not an LFU counter.
 func (s *Store) idle(meta uint32) uint32 { return (s.seconds() - meta) & metaClock }
 
-// SetIdle sets the last access of key to so many seconds ago (RESTORE IDLETIME).
+// SetIdle sets the last access of key to the given number of seconds ago (RESTORE IDLETIME).
 func (db *DB) SetIdle(key []byte, seconds int64) {
 	if e := db.find(key); e != 0 {
 		db.ks.setMeta(e, metaClock, (db.s.seconds()-uint32(seconds))&metaClock)

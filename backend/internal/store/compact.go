@@ -9,17 +9,18 @@ import (
 
 // CompactStats counts the work of Compact.
 type CompactStats struct {
-	Moved, Kept         int64 // blocks: active_defrag_hits and active_defrag_misses
-	KeysMoved, KeysKept int64 // keys with and without a block that moved
+	Moved, Kept         int64 // allocations moved (active_defrag_hits) and not moved (active_defrag_misses)
+	KeysMoved, KeysKept int64 // keys of which at least one allocation was moved, and all other keys visited
 }
 
-// compaction is one pass of a types.Compactor over all databases. Between steps it keeps only
-// numbers and names, so commands may change anything meanwhile. It leaves out deleted values and
-// flushed databases, which Tidy frees.
+// compaction holds the progress of one defragmentation pass over all databases. Between steps it keeps
+// only indexes and key names, no pointers, so commands may change any data meanwhile. The pass skips
+// deleted values and flushed databases, which Tidy frees.
 type compaction struct {
 	db           int
 	buckets, ttl types.Countdown
-	unfinished   []compactedKey // collections that need more than one step; those of a few buckets
+	hashes       types.CompactCursor
+	unfinished   []compactedKey // partly compacted collections, from the few hash buckets visited last
 }
 
 type compactedKey struct {
@@ -33,15 +34,18 @@ func (s *Store) FragmentedMemory() int64 {
 	return s.heap.arena.Fragmented() + s.heap.large.fragmented()
 }
 
-// SpareMemory returns how many bytes of free pages are kept for reuse.
+// SpareMemory returns the bytes of free pages that the allocator keeps for reuse instead of returning
+// them to the operating system.
 func (s *Store) SpareMemory() int64 { return s.heap.arena.Spare() }
 
-// Trim returns about so many bytes of SpareMemory to the system, and reports how many they were.
+// Trim returns about the given amount of SpareMemory to the operating system, and reports the bytes
+// released.
 func (s *Store) Trim(bytes int64) int64 { return int64(s.heap.arena.Trim(int(bytes))) }
 
-// Compact moves keys and values out of sparse pages, for about n elements. It reports whether it has
-// finished a pass over all data; the next call then begins another one. It may run during a Walk,
-// but only between commands: it invalidates all views and byte slices.
+// Compact defragments memory by moving keys and values out of sparsely used pages. One call processes
+// about n elements. It reports whether it has finished a pass over all data; the next call then begins
+// a new pass. Compact may run during a snapshot, but only between commands, because it invalidates all
+// collection views and byte slices that the store has returned.
 func (s *Store) Compact(n int) (done bool) {
 	c, p := types.NewCompactor(s.heap.arena, n), &s.heap.compaction
 	for p.db < len(s.dbs) && p.step(c, s.dbs[p.db]) {
@@ -55,10 +59,14 @@ func (s *Store) Compact(n int) (done bool) {
 	return done
 }
 
-// step continues with a database and reports whether that is finished.
+// step continues compacting db and reports whether the database is finished.
 func (p *compaction) step(c *types.Compactor, db *DB) (done bool) {
 	ks := db.ks
-	entry := func(e types.Ref, moved bool) {
+	entry := func(from, e types.Ref) {
+		moved := from != e
+		if moved {
+			ks.hashes.Move(ks.nextFieldExpiry(e), from, e)
+		}
 		if moved && ks.dict.Meta(e)&metaTTL != 0 {
 			_, slot := ks.trailer(e)
 			ks.ttl.set(slot, e)
@@ -73,10 +81,11 @@ func (p *compaction) step(c *types.Compactor, db *DB) (done bool) {
 		return 1
 	}
 	return p.resume(c, db) && c.Dict(ks.dict, &p.buckets, entry) && len(p.unfinished) == 0 &&
-		c.Each(&p.ttl, len(ks.ttl.pieces), piece)
+		c.Each(&p.ttl, len(ks.ttl.pieces), piece) && c.ExpiryIndex(ks.hashes, &p.hashes)
 }
 
-// resume continues with the unfinished collections and reports whether none is left.
+// resume continues compacting the collections that earlier steps left unfinished, and reports whether
+// all are finished.
 func (p *compaction) resume(c *types.Compactor, db *DB) (done bool) {
 	for ; len(p.unfinished) > 0; p.unfinished = p.unfinished[1:] {
 		k := &p.unfinished[0]
@@ -87,11 +96,11 @@ func (p *compaction) resume(c *types.Compactor, db *DB) (done bool) {
 	return true
 }
 
-// step continues with the value of entry e and reports whether that is finished.
+// step continues compacting the value of entry e and reports whether the value is finished.
 func (k *compactedKey) step(c *types.Compactor, db *DB, e types.Ref) (done bool) {
 	ks, stats := db.ks, &db.s.Stats.Compact
 	if ks.typeOf(e) != String {
-		if db.s.walk == nil { // a snapshot may refer to the object
+		if db.s.walk == nil { // do not move the collection's Go object while a snapshot may point to it
 			ks.relocate(e)
 		}
 		root, before := ks.root(e), c.Moved
@@ -109,7 +118,9 @@ func (k *compactedKey) step(c *types.Compactor, db *DB, e types.Ref) (done bool)
 	return true
 }
 
-// relocate moves the Go object of the entry's collection, if it has one, out of a sparse page.
+// relocate defragments heap.large, the table that holds the Go objects of large collections. If the
+// object of entry e is in a partly used page of that table, relocate moves it to the page that is
+// being filled.
 func (ks *keyspace) relocate(e types.Ref) {
 	t, b := &ks.h.large, ks.dict.Value(e)
 	if i := binary.LittleEndian.Uint32(b); ks.dict.Meta(e)&metaLarge != 0 && t.sparse(i) {

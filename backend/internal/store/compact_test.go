@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/types"
+	"holdfast/backend/netio/testkit"
 )
 
 var compactSeeds = flag.Uint64("compact.seeds", 2, "random histories in the tests of compaction")
@@ -170,6 +171,7 @@ func compactWhole(s *Store) (steps int) {
 
 // Two stores get the same changes. One is compacted and walked in between.
 func TestCompactionChangesNothing(t *testing.T) {
+	testkit.Slow(t)
 	for seed := range *compactSeeds {
 		s, twin := newTestStore(t), newTestStore(t)
 		both := []*churn{{Rand: rand.New(rand.NewPCG(seed, 1)), s: s}, {Rand: rand.New(rand.NewPCG(seed, 1)), s: twin}}

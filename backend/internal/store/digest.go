@@ -13,10 +13,10 @@ import (
 // DigestSize is the length of a digest in bytes.
 const DigestSize = sha1.Size
 
-// Digest returns the digest of all data that DEBUG DIGEST replies. Equal data has equal digests,
-// here and in Redis, whatever the encodings and the order of the writes (debug.c). Parts without an
-// order are combined by xor, parts with an order by hashing one after the other. The time grows
-// with the data. Expired keys count until they are deleted.
+// Digest returns a hash of all data, for DEBUG DIGEST. Equal data has equal digests, here and in Redis
+// (debug.c), regardless of encodings and of the order of writes. Unordered elements are combined by
+// XOR, and ordered elements are hashed in sequence. The running time grows with the size of the data.
+// Expired keys are included until they are deleted.
 func (s *Store) Digest() [DigestSize]byte {
 	var d digester
 	d.sha = sha1.New()
@@ -51,7 +51,7 @@ type digester struct {
 	text [64]byte
 }
 
-// xor adds data to a sum that does not depend on the order.
+// xor XORs the SHA1 of data into sum, so the order of the calls does not affect the result.
 func (d *digester) xor(sum *[DigestSize]byte, data []byte) {
 	d.sha.Reset()
 	d.sha.Write(data)
@@ -60,7 +60,7 @@ func (d *digester) xor(sum *[DigestSize]byte, data []byte) {
 	}
 }
 
-// mix adds data to a sum that depends on the order.
+// mix hashes data into sum, so that the order of the calls affects the result.
 func (d *digester) mix(sum *[DigestSize]byte, data []byte) {
 	d.xor(sum, data)
 	d.sha.Reset()
@@ -72,15 +72,19 @@ func (d *digester) number(sum *[DigestSize]byte, n uint32) {
 	d.mix(sum, binary.BigEndian.AppendUint32(d.text[:0], n))
 }
 
-// pair adds two strings that belong together. The order of the pairs does not matter.
-func (d *digester) pair(sum *[DigestSize]byte, a, b []byte) {
+// pair adds a pair of strings, such as a hash field and its value, to sum. The order of the pairs does
+// not affect the result. expires is true for a hash field that has an expiry.
+func (d *digester) pair(sum *[DigestSize]byte, a, b []byte, expires bool) {
 	var one [DigestSize]byte
 	d.mix(&one, a)
 	d.mix(&one, b)
+	if expires {
+		d.xor(&one, []byte("!!hexpire!!"))
+	}
 	d.xor(sum, one[:])
 }
 
-// stream adds the entries of a stream. As in Redis, the state of its groups does not count.
+// stream adds the entries of a stream to sum. As in Redis, consumer groups are ignored.
 func (d *digester) stream(sum *[DigestSize]byte, s *types.Stream) {
 	for e := s.Entries(types.StreamID{}, types.MaxStreamID, false); e.Next(); {
 		id := e.ID.Append(d.text[:0])
@@ -94,8 +98,8 @@ func (d *digester) stream(sum *[DigestSize]byte, s *types.Stream) {
 	}
 }
 
-// redisType returns Redis's number of a type. The numbers have the same order, but Redis has one
-// for modules before streams.
+// redisType returns the number that Redis uses for type t. Redis lists the types in the same order as
+// this package, except that its module type comes before streams.
 func redisType(t Type) uint32 {
 	if t == Stream {
 		return 6
@@ -123,12 +127,12 @@ func (d *digester) value(sum *[DigestSize]byte, v Value, expires bool) {
 	case ZSet:
 		z := v.ZSet()
 		z.Each(0, z.Len(), false, func(m []byte, score float64) bool {
-			d.pair(sum, m, types.AppendDouble(d.text[32:32], score))
+			d.pair(sum, m, types.AppendDouble(d.text[32:32], score), false)
 			return true
 		})
 	case Hash:
 		h := v.Hash()
-		h.Each(func(f, v []byte) bool { d.pair(sum, f, v); return true })
+		h.EachWithExpiry(func(f, v []byte, at int64) bool { d.pair(sum, f, v, at != 0); return true })
 	case Stream:
 		s := v.Stream()
 		d.stream(sum, &s)

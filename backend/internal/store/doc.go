@@ -1,19 +1,19 @@
-// Package store keeps the keys of a node: databases, expiry, access clocks and
-// the snapshot walk. It knows no client, no wire format and no clock.
+// Package store holds the keys of a node: databases, expiry, LRU and LFU data, and iteration for
+// snapshots. It is independent of clients and the wire format, and never reads the system clock.
 //
-// # How it is kept
+// # Data layout
 //
-// A database is one types.Dict. An entry is one block: header, key, and the
-// value's bytes if it is a string, or five bytes that name a collection
-// elsewhere in the arena. A key with an expiry has twelve bytes more and a slot
-// in an index of such keys. The collector sees a handful of objects, and one
-// more for each collection that is too large for a compact encoding.
+// A database is one hash table (types.Dict) in the arena, the store's memory outside the Go heap. Each
+// entry is one allocation with a header, the key, and either a string value or a five-byte reference
+// to a collection. A key with an expiry takes twelve more bytes and a slot in the expiry index. The
+// garbage collector sees a handful of objects, and one more for each collection that is too large for
+// a compact encoding.
 //
-// # For authors of commands
+// # Writing commands
 //
-// Everything happens under the engine's lock, at the moment the gate has set
-// with SetNow; a key whose time has come by then is gone, and no handler
-// looks at expiries to find that out.
+// All calls are made under the engine lock. The command dispatcher sets the store's current time with
+// SetNow. A key that has expired by that time is treated as missing, so handlers never check expiry
+// themselves.
 //
 // Reading:
 //
@@ -21,16 +21,16 @@
 //	h, ok, err := db.Hash(key)      // a view; also List, SetOf, ZSet, Stream
 //	v, ok := db.Value(key)          // of any type
 //
-// Writing a string, which reports the change itself:
+// Writing a string (the store reports the change to its Hooks):
 //
 //	err := db.Set(key, value, store.NoExpire) // or KeepExpire, or Unix ms
 //	b, err := db.Grow(key, n, span)           // n bytes at least, to write into span
 //	s, ok, err := db.EditString(key)          // for a string with an inner form: HyperLogLog
 //
-// Writing a collection: open it, change it through the methods of the view,
-// and call Done, always, with whether it changed. Done keeps the new root,
-// deletes what has become empty (gone: notify "del"), and reports the change.
-// Only a stream stays when it is empty.
+// To write a collection, open it, change it through the returned view, and always call Done, passing
+// whether anything changed. Done stores the collection under its key and reports the change to the
+// Hooks. If the collection became empty, Done deletes the key and returns true, and the caller sends
+// the "del" keyspace notification. Only a stream is kept when empty.
 //
 //	h, err := db.MakeHash(key)      // as it is, or new
 //	if err != nil { … }
@@ -42,35 +42,35 @@
 //	n := h.Delete(field)
 //	gone := h.Done(n)
 //
-// A key must not be looked up, by any method, between Make or Edit and Done;
-// other keys may. Two edits at once must be of two keys: LMOVE and SMOVE of a
-// key onto itself use one.
+// Between a Make or Edit call and its Done, the edited key must not be looked up by any method; other
+// keys may be. A key must not have two edits open at once, so LMOVE and SMOVE use a single edit if the
+// source is also the destination.
 //
-// A collection built from nothing and stored under a key (SINTERSTORE) is made
-// in Space and Put:
+// The view of a hash hides its expired fields. A command that writes to fields must first pass their
+// names to DB.ExpireFields, which deletes the expired ones on the master and thereby on its replicas.
+//
+// A new collection that is then stored under a key (SINTERSTORE) is built in Space and passed to Put:
 //
 //	s := c.Store.Space().NewSet(first, n)
 //	…
 //	err := db.Put(dst, store.Set, s.Root(), store.NoExpire)
 //
-// Byte slices from the store, and those that views return, lie in the arena.
-// They are valid until the store is next changed, which a mere lookup of a key
-// whose time has come can do: append them to the reply, or copy them, before
-// the next call for another key. They must not be passed back as a value to
-// Set, Append or SetRange; Copy and Rename do what needs that. No slice or view
-// outlives its command, because Compact moves keys and values between commands.
+// Byte slices from the store, and those that views return, point into the arena. They are valid until
+// the store is next changed, which even a lookup of an expired key can do: append them to the reply, or
+// copy them, before the next call for another key. They must not be passed back as a value to Set,
+// Append or SetRange; Copy and Rename cover those cases. No slice or view outlives its command, because
+// Compact moves keys and values between commands. Only GetPinned returns bytes that stay valid, until
+// their pin is released.
 //
 // # Snapshots
 //
-// StartWalk and Step pass the store, as it was at one moment, to a sink while
-// commands go on (see Walk). BGSAVE, the rewrite of the AOF and a full
-// resync are such sinks. They have large values frozen instead (see Freezer),
-// and read those in slices.
+// StartWalk and Walk.Step pass every key, as it was at one moment, to a callback while commands
+// continue. BGSAVE, AOF rewrites and full resyncs work this way. They read large values incrementally
+// instead, from copy-on-write views (see Freezer).
 //
-// # What it does not do
+// # Limitations
 //
-// It does not decide when to evict, does not count clients' memory, and does
-// not order concurrent callers: the gate does. When the arena's addresses
-// (64 GiB) or the machine's memory are used up, strings answer ErrNoSpace and
-// collections panic with types.ErrNoSpace.
+// The store does not decide when to evict, count clients' memory, or serialize concurrent callers; the
+// command dispatcher does. When the store's address range (64 GiB) or the machine's memory is used up,
+// string writes return ErrNoSpace and collection writes panic with types.ErrNoSpace.
 package store

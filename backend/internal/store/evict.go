@@ -7,18 +7,18 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// Order says by what Evict chooses a key.
+// Order is the criterion by which Evict chooses a key.
 type Order uint8
 
 // The orders of maxmemory-policy.
 const (
-	LRU    Order = iota // the key whose last access is the longest ago
+	LRU    Order = iota // the least recently used key
 	LFU                 // the key with the fewest accesses
 	TTL                 // the key that expires next
 	Random              // any key
 )
 
-// Eviction has the settings of Evict, in Redis's terms.
+// Eviction holds the settings of Evict, in Redis's terms.
 type Eviction struct {
 	Order     Order
 	Volatile  bool // Evict deletes only keys that have an expiry
@@ -32,11 +32,11 @@ func DefaultEviction() Eviction {
 	return Eviction{Order: LRU, Samples: 5, LogFactor: 10, DecayTime: 1}
 }
 
-// SetEviction changes how Evict chooses, and with it what access clocks keep. The clocks of
-// existing keys keep their old bits, which accesses soon replace.
+// SetEviction sets the eviction policy, which also decides whether keys record an LRU time or an LFU
+// counter. The values recorded for existing keys are not converted; later accesses replace them.
 func (s *Store) SetEviction(e Eviction) {
 	if e.Order != s.evict.Order || e.Volatile != s.evict.Volatile {
-		s.pool.forget() // scores of the old kind cannot be compared with new ones
+		s.pool.forget() // candidates scored under the old policy cannot be compared with new ones
 	}
 	s.evict = e
 }
@@ -56,8 +56,9 @@ func (s *Store) Evict() (ok bool) {
 	return true
 }
 
-// victim chooses as Redis does (evict.c): it samples a few keys of every database and keeps the
-// best candidates of all samples so far in the pool. The best one that still exists is the victim.
+// victim chooses the key to evict, as Redis does (evict.c). It samples a few keys of every database,
+// keeps the best candidates of all samples so far in a pool, and returns the best candidate that still
+// exists.
 func (s *Store) victim() (*DB, types.Ref) {
 	if s.evict.Order == Random {
 		return s.anyVictim()
@@ -117,7 +118,7 @@ func (db *DB) mayEvict(e types.Ref) bool {
 	return !db.s.evict.Volatile || db.ks.dict.Meta(e)&metaTTL != 0
 }
 
-// sample offers n keys to the pool, or all if there are fewer.
+// sample offers up to n random keys to the pool of eviction candidates.
 func (db *DB) sample(n int) {
 	n = min(n, db.evictable())
 	if !db.s.evict.Volatile {
@@ -148,7 +149,7 @@ func (db *DB) score(e types.Ref) uint64 {
 // evictionPool keeps the best candidates for eviction that were sampled, the best one last.
 type evictionPool struct {
 	best []candidate
-	turn int // the database of the last random victim
+	turn int // round-robin counter that selects the database for random eviction
 }
 
 type candidate struct {
@@ -159,7 +160,8 @@ type candidate struct {
 
 const poolSize = 16
 
-// offer adds a key if there is room, or if it is better than the worst candidate.
+// offer adds a key to the eviction candidates if the pool has room, or if the key's score is higher
+// than the lowest score in the pool.
 func (p *evictionPool) offer(db int, key []byte, score uint64) {
 	at, _ := slices.BinarySearchFunc(p.best, score, func(c candidate, score uint64) int {
 		if c.score < score {
@@ -172,7 +174,7 @@ func (p *evictionPool) offer(db int, key []byte, score uint64) {
 	}
 	spare := candidate{}
 	switch {
-	case len(p.best) == poolSize: // replaces the worst candidate and uses its memory
+	case len(p.best) == poolSize: // the pool is full: drop the worst candidate and reuse its key buffer
 		spare = p.best[0]
 		copy(p.best, p.best[1:at])
 		at--

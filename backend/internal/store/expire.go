@@ -7,7 +7,8 @@ func (db *DB) ExpireOf(key []byte) (ms int64, ok bool) {
 	return db.expireAt(db.peek(key))
 }
 
-// OldExpire is ExpireOf for a command that is about to change the expiry; see Old.
+// OldExpire is like ExpireOf, but does not count as a keyspace hit or miss. It is for commands that
+// are about to change the expiry.
 func (db *DB) OldExpire(key []byte) (ms int64, ok bool) {
 	return db.expireAt(db.find(key))
 }
@@ -19,8 +20,9 @@ func (db *DB) expireAt(e types.Ref) (ms int64, ok bool) {
 	return db.ks.expireOf(e), true
 }
 
-// SetExpire sets key's expiry in Unix ms; NoExpire removes it. It reports whether there is such a
-// key. If the time has passed, the caller deletes the key instead, as Redis does.
+// SetExpire sets key's expiry in Unix ms; NoExpire removes the expiry. It reports whether the key
+// exists. For a time in the past, the caller should delete the key instead of calling SetExpire, as
+// Redis does.
 func (db *DB) SetExpire(key []byte, ms int64) (ok bool, err error) {
 	e := db.write(key)
 	if e == 0 {

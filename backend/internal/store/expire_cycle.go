@@ -1,25 +1,33 @@
 package store
 
+import "math"
+
 // ExpireCycle is one round of the search for expired keys in all databases. Like Redis's
-// activeExpireCycle it looks at a few keys at a time, and stays with a database as long as more of
-// them than acceptable have expired. The round can be cut into steps; commands may run between
-// them.
+// activeExpireCycle, it checks a small sample of keys at a time, and stays with a database while more
+// than Acceptable percent of a sample have expired. The round can be split into steps, between which
+// commands may run.
 type ExpireCycle struct {
-	Sample     int // number of keys it looks at before it decides again whether to stay
-	Acceptable int // percentage of them that may have expired
+	Sample     int // number of keys to check per sample
+	Acceptable int // move to the next database if at most this percentage of a sample has expired
 
 	Looked  int // keys looked at so far
-	Expired int // how many of them had expired and were deleted
+	Expired int // expired keys deleted so far
 
 	done int // databases that are finished
 }
 
-// ActiveExpire continues the round and looks at about max keys. more is false when the round is
-// over. On a replica it deletes nothing, since the master does that.
+// ActiveExpire continues expiry cycle c: it checks about max keys and deletes the expired ones, and it
+// deletes up to max expired hash fields. It returns false when the cycle is complete. On a replica it
+// deletes nothing, because the master expires keys and fields.
 func (s *Store) ActiveExpire(c *ExpireCycle, max int) (more bool) {
 	if s.expiry != ExpiryDelete {
 		return false
 	}
+	more = s.activeExpireKeys(c, max)
+	return s.activeExpireFields(max) || more
+}
+
+func (s *Store) activeExpireKeys(c *ExpireCycle, max int) (more bool) {
 	for c.done < len(s.dbs) {
 		db := s.dbs[s.sweep%len(s.dbs)]
 		n := min(c.Sample, db.ks.ttl.n)
@@ -37,8 +45,8 @@ func (s *Store) ActiveExpire(c *ExpireCycle, max int) (more bool) {
 	return false
 }
 
-// ExpireAll deletes every expired key and returns how many there were. On a replica it does
-// nothing, since the master does that.
+// ExpireAll deletes every expired key and hash field, and returns the number of expired keys. On a
+// replica it does nothing, since the master does that.
 func (s *Store) ExpireAll() (gone int) {
 	if s.expiry != ExpiryDelete {
 		return 0
@@ -46,10 +54,12 @@ func (s *Store) ExpireAll() (gone int) {
 	for _, db := range s.dbs {
 		gone += db.expireSample(db.ks.ttl.n)
 	}
+	s.activeExpireFields(math.MaxInt)
 	return gone
 }
 
-// expireSample looks at the next n slots of the index.
+// expireSample checks the next n keys in the expiry index, deletes those that have expired, and
+// returns how many it deleted.
 func (db *DB) expireSample(n int) (gone int) {
 	x := &db.ks.ttl
 	var left, alive int64
@@ -62,7 +72,7 @@ func (db *DB) expireSample(n int) (gone int) {
 		}
 		e := *x.at(uint32(x.next))
 		if db.past(e) {
-			db.expireNow(e) // the slot now has another entry
+			db.expireNow(e) // moves another entry into this slot, so x.next must not advance
 			gone++
 			continue
 		}
@@ -76,7 +86,8 @@ func (db *DB) expireSample(n int) (gone int) {
 	return gone
 }
 
-// averageTTL updates the running average. A new sample counts for a fiftieth, as in Redis.
+// averageTTL adds a sample, in ms, to the running average of the keys' time to live. The sample has a
+// weight of 1/50, as in Redis.
 func (ks *keyspace) averageTTL(ms int64) {
 	if ks.avgTTL == 0 {
 		ks.avgTTL = ms

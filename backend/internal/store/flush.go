@@ -6,7 +6,7 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// Flush empties the database. If there is much to free, Tidy does that later.
+// Flush empties the database. The memory of a large database is freed later, by Store.Tidy.
 func (db *DB) Flush() {
 	if db.Len() > 0 {
 		db.s.flush(db)
@@ -14,8 +14,8 @@ func (db *DB) Flush() {
 	db.s.flushed(db.index)
 }
 
-// FlushAll empties all databases. Their memory goes back to the system in one piece, if it is much
-// then in Tidy.
+// FlushAll empties all databases. Their memory goes back to the system in one piece; Tidy does that
+// later if the amount is large.
 func (s *Store) FlushAll() {
 	s.flush(s.dbs...)
 	s.flushed(-1)
@@ -27,8 +27,9 @@ func (s *Store) flushed(db int) {
 	}
 }
 
-// flush gives the databases new keyspaces. If they were the only ones with data, they also get a
-// new heap, and the old heap is freed in one piece.
+// flush replaces the contents of dbs with empty keyspaces. If no other database has keys, the store
+// also switches to a new heap (its memory region), so that the old heap can be freed as a whole
+// instead of key by key.
 func (s *Store) flush(dbs ...*DB) {
 	emptied, keys := 0, 0
 	for _, db := range s.dbs {
@@ -45,7 +46,7 @@ func (s *Store) flush(dbs ...*DB) {
 	}
 	old := s.heap
 	if emptied == keys {
-		// If there are no addresses for a second heap, the databases keep the old one.
+		// If address space for a new heap cannot be reserved, the store keeps using the old heap.
 		if h, err := newHeap(old.space.Limits, s.order.key); err == nil {
 			s.heap, old.keys = h, keys
 			h.arena.SetTableLimit(old.arena.TableLimit())
@@ -63,11 +64,14 @@ func (s *Store) flush(dbs ...*DB) {
 	s.Reclaim(flushNow)
 }
 
-// flushNow is how many elements are freed at once, without Tidy; of a whole heap it is 8 MiB. So
-// little data is freed before FLUSHALL replies.
+// flushNow is the number of elements that FLUSHDB or FLUSHALL frees before it replies, so that a small
+// data set is freed at once. Store.Tidy frees the rest later. A flush that empties the whole store
+// frees memory in bulk instead, up to 8 MiB (flushNow * retiredBytes) before it replies.
 const flushNow = 4096
 
-// maxRetired is how many old heaps may wait for Tidy. Each of them occupies 64 GiB of addresses.
+// maxRetired limits how many old heaps (memory regions of the store that a flush has replaced) may
+// wait for Store.Tidy to free them. Each reserves 64 GiB of address space. Above the limit, the next
+// flush frees them all, unless a snapshot is running.
 const maxRetired = 16
 
 // SwapDB exchanges the content of two databases.
@@ -82,9 +86,9 @@ func (s *Store) SwapDB(a, b int) {
 	}
 }
 
-// Tidy does work that commands have put off, for about n elements: it frees deleted values and
-// flushed databases, and finishes aborted walks. more is true if work is left. The engine calls it
-// from its timer, and may also call it right after a FLUSHALL.
+// Tidy does deferred cleanup, about n elements per call: it frees deleted values and flushed
+// databases, and cleans up after aborted snapshots. It returns true if work is left. The node calls
+// Tidy from a timer, and may also call it right after a FLUSHALL.
 func (s *Store) Tidy(n int) (more bool) {
 	if s.walk != nil && s.walk.aborted() {
 		s.walk.Step(n * sweepCost)
@@ -102,7 +106,8 @@ func (s *Store) Rehash(n int) (more bool) {
 	return more
 }
 
-// Reclaim frees memory as Tidy does, and does nothing else.
+// Reclaim frees about n elements of deleted values and flushed databases, and reports whether more are
+// left. Unlike Tidy, it does not clean up after aborted snapshots.
 func (s *Store) Reclaim(n int) (more bool) {
 	if s.walk == nil {
 		s.closeStep(n * retiredBytes)
@@ -112,12 +117,12 @@ func (s *Store) Reclaim(n int) (more bool) {
 	return s.heap.arena.FreeStep(n*retiredBytes) || len(s.heap.garbage) > 0 || len(s.heap.detached)+len(s.retired) > 0 && s.walk == nil
 }
 
-// retiredBytes is how many bytes of an old heap are released in the time that freeing one element
-// takes, which is about 0.1 µs.
+// retiredBytes converts a work budget from elements to bytes. Releasing this many bytes of a flushed
+// heap takes as long as freeing one element, about 0.1 µs.
 const retiredBytes = 2 << 10
 
-// Purge returns memory that is kept for reuse to the system, for MEMORY PURGE. It returns how many
-// bytes that were.
+// Purge returns memory that is kept for reuse to the system, for MEMORY PURGE. It returns the number of
+// bytes released.
 func (s *Store) Purge() int { return s.heap.arena.Trim(math.MaxInt) }
 
 func (s *Store) closeStep(bytes int) {
@@ -164,8 +169,8 @@ func (h *heap) clearDetached(n int) (freed int64) {
 	return freed
 }
 
-// clearStep frees a part of a keyspace that no database has any more. It frees the values of all
-// entries first, and then the entries.
+// clearStep frees about *n elements of a flushed keyspace, and reports whether the keyspace is now
+// completely freed. It frees the values of all entries first, and then the entries.
 func (ks *keyspace) clearStep(n *int) (done bool) {
 	for !ks.emptied {
 		ks.cursor = ks.dict.Scan(ks.cursor, func(e types.Ref) {

@@ -6,24 +6,25 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// A value is large if it has more bytes or more elements than these. Smaller values take a fraction
-// of a millisecond to encode.
+// A snapshot encodes a value incrementally if it exceeds largeBytes or largeElements. Smaller values
+// take only a fraction of a millisecond to encode.
 const (
 	largeBytes    = 128 << 10
 	largeElements = 1024
 )
 
 const (
-	// assistFactor is how many bytes of frozen values a command reads for each byte by which the
-	// arena has grown, while too much is retained. So all are read before the arena has grown by a
-	// small fraction of their size.
+	// assistFactor makes commands help a snapshot that keeps too much old data in memory. For each
+	// byte by which a command grows the store, the command must encode this many bytes of the
+	// snapshot's large values. Those values are thus all encoded before the store has grown by more
+	// than a small fraction of their size.
 	assistFactor = 16
-	// minAssist and maxAssist bound how many bytes are read at a time.
+	// minAssist and maxAssist bound how many bytes of a snapshot a command encodes at a time.
 	minAssist = 32 << 10
 	maxAssist = 16 << 20
 )
 
-// FrozenKey is a key with a large value, as it was when a walk began.
+// FrozenKey is a key with a large value, as it was when a snapshot began.
 type FrozenKey struct {
 	DB     int
 	Key    []byte
@@ -31,27 +32,31 @@ type FrozenKey struct {
 	Expire int64 // Unix ms, or NoExpire
 }
 
-// FrozenReader reads the keys of a Freezer.
+// FrozenReader is the snapshot encoder that consumes the large keys queued in a Freezer.
 type FrozenReader interface {
-	// Pace is the types.Pace of all frozen values.
+	// Pace is called while a queued value is being read, with the number of bytes read since the last
+	// call. The reader may pause in it to let commands run.
 	Pace(bytes int)
-	// Assist reads about so many bytes now, within a command, in order to free memory.
+	// Assist reads about the given number of bytes of the queued values immediately, during a command,
+	// to free memory that only the snapshot still needs.
 	Assist(bytes int)
 }
 
-// Freezer is the queue of the large values that a walk has visited and its reader has not read yet.
-// The walk freezes them instead of passing them to its sink, so that they can be read in slices.
+// Freezer is the queue of large values that a snapshot has reached but not encoded yet. Each value is
+// "frozen" when it is queued: the snapshot takes a copy-on-write view of it. The view can then be
+// encoded piece by piece while commands change the key.
 type Freezer struct {
 	s         *Store
 	reader    FrozenReader
 	keys      []FrozenKey
-	room      int64 // bytes that may be retained before commands assist the reader
-	allocated int64 // size of the arena from which on growth counts
+	room      int64 // bytes of old data that the snapshot may keep in memory; above this, commands must help to encode the snapshot
+	allocated int64 // bytes allocated in the store when Freezer.assist last ran to the end; growth is measured from here
 }
 
-// FreezeLarge makes the walk freeze large values. It then waits in Step until reader has emptied
-// the Freezer. When the frozen values retain more than room bytes, commands that take more memory
-// assist the reader.
+// FreezeLarge makes the snapshot iteration w queue copy-on-write views of large values in the returned
+// Freezer, instead of passing the values to its Sink callback. w.Step visits no further keys until
+// reader has emptied the queue. While the views keep more than "room" bytes of old data in memory,
+// commands that allocate memory call reader.Assist to help with the encoding.
 func (w *Walk) FreezeLarge(reader FrozenReader, room int) *Freezer {
 	w.freezer = Freezer{s: w.s, reader: reader, room: int64(room)}
 	return &w.freezer
@@ -63,8 +68,8 @@ func (f *Freezer) Len() int { return len(f.keys) }
 // First returns the first key of the queue.
 func (f *Freezer) First() FrozenKey { return f.keys[0] }
 
-// ReleaseFirst releases about n blocks of the first key. When none is left, it removes the key from
-// the queue and returns true.
+// ReleaseFirst releases about n of the allocations that the first queued value still holds. Once all
+// are released, it removes the key from the queue and returns true.
 func (f *Freezer) ReleaseFirst(n int) (done bool) {
 	if !f.keys[0].Value.ReleaseStep(n) {
 		return false
@@ -74,7 +79,7 @@ func (f *Freezer) ReleaseFirst(n int) (done bool) {
 	return true
 }
 
-// add freezes the entry e, which has the large value v.
+// add queues a copy-on-write view of v, the large value of entry e.
 func (f *Freezer) add(ks *keyspace, e types.Ref, v *Value) {
 	k := FrozenKey{DB: ks.walkDB, Key: bytes.Clone(ks.dict.Key(e)), Expire: ks.expireOf(e)}
 	if v.Type == String {
@@ -86,16 +91,18 @@ func (f *Freezer) add(ks *keyspace, e types.Ref, v *Value) {
 	ks.h.arena.BeforeCopy(f.s.assist)
 }
 
-// assist is called before a change. It bounds the memory that frozen values retain, however slow
-// the receiver of the snapshot is and however long a script or a transaction holds the engine.
+// assist is called before data is changed. If a snapshot keeps too much old data alive, assist makes
+// the current command encode some of it. This bounds that memory even if the snapshot's receiver is
+// slow, or a script or transaction holds the engine lock for a long time.
 func (s *Store) assist() {
 	if s.walk != nil && s.walk.freezer.Len() > 0 && !s.walk.aborted() {
 		s.walk.freezer.assist(s.heap.arena)
 	}
 }
 
-// ReleaseRetained makes a snapshot read a part of its frozen values now, if they retain memory, and
-// reports whether they did. Deleting a frozen value frees nothing before it is read.
+// ReleaseRetained advances the running snapshot by about 1 MiB if the snapshot is keeping old data of
+// large values in memory, and reports whether that was the case. Deleting such a value frees no memory
+// until the snapshot has read it.
 func (s *Store) ReleaseRetained() bool {
 	if s.heap.arena.Retained() == 0 || s.walk == nil || s.walk.freezer.Len() == 0 {
 		return false
@@ -120,8 +127,9 @@ func (f *Freezer) assist(a *types.Arena) {
 	f.allocated = a.Allocated()
 }
 
-// large reports whether the value is worth freezing. A compact encoding never is: it is one block,
-// which each change of the value may move as well.
+// large reports whether a snapshot should encode v incrementally, from a copy-on-write view. That
+// never pays off for a listpack or intset, which is a single allocation that any write may have to
+// copy anyway.
 func (v *Value) large() bool {
 	if v.Type == String {
 		return len(v.Bytes) > largeBytes
@@ -149,12 +157,20 @@ func (v *Value) freeze(pace types.Pace) types.Frozen {
 	return z.Freeze(pace)
 }
 
-// rewrite is resize for a string of which the caller keeps only the first keep bytes, and may change
-// those too. If the string is frozen, the key continues in a new entry.
+// rewrite resizes the string in entry e to n bytes so that the caller can overwrite it. Only the bytes
+// [0:keep] are preserved. If a snapshot or an unsent reply still refers to the string, the key moves
+// to a new entry. rewrite returns the key's entry, or 0 if the store is out of memory.
 func (ks *keyspace) rewrite(e types.Ref, n, keep int) types.Ref {
-	if !ks.h.arena.Shared(e) {
-		return ks.resize(e, n, n)
+	if ks.h.arena.Shared(e) || ks.h.arena.Pinned(e) {
+		return ks.reinsert(e, n, keep)
 	}
+	return ks.resizeKeeping(e, n, n, keep)
+}
+
+// reinsert moves the key of e to a new entry with a string of n bytes, and copies the bytes [0:keep]
+// of the old string. The old string is not modified, because a snapshot or an unsent reply may still
+// refer to it.
+func (ks *keyspace) reinsert(e types.Ref, n, keep int) types.Ref {
 	fresh := ks.insert(ks.dict.Key(e), n, ks.dict.Meta(e), ks.expireOf(e))
 	if fresh != 0 {
 		copy(ks.payload(fresh)[:keep], ks.payload(e))

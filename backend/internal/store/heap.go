@@ -2,9 +2,9 @@ package store
 
 import "holdfast/backend/internal/types"
 
-// heap is the memory of a set of databases. It has an arena for all bytes, and a table for the Go
-// objects of large collections; entries refer to them by index. FLUSHALL begins a new heap, and the
-// old one is released in one piece.
+// heap is the memory of a set of databases. It has an arena (memory outside the Go heap) for keys and
+// values, and a table for the Go objects of large collections, which entries refer to by index.
+// FLUSHALL starts a new heap and releases the old heap as a whole.
 type heap struct {
 	arena *types.Arena
 	space *types.Space
@@ -12,7 +12,7 @@ type heap struct {
 
 	compaction compaction
 
-	garbage  []types.Large // values of deleted keys, which Tidy frees in steps
+	garbage  []types.Large // values of deleted keys, which Store.Tidy frees later, a few elements at a time
 	detached []*keyspace   // content of flushed databases, which Tidy frees in steps
 	keys     int           // how many keys an old heap had when FLUSHALL replaced it
 }
@@ -35,7 +35,7 @@ func (h *heap) close() {
 // discard frees a value that no key holds any more. Tidy frees large ones later, since deleting a
 // key with a million elements must not hold up other commands.
 func (h *heap) discard(r types.Root) {
-	const now = 64 // values with fewer elements are freed at once
+	const now = 64 // values with up to this many elements are freed immediately
 	if pieces := h.space.Pieces(r); pieces != nil && pieces.Len() > now {
 		h.garbage = append(h.garbage, pieces)
 		return

@@ -2,8 +2,8 @@ package store
 
 import "holdfast/backend/internal/types"
 
-// Delete deletes key and reports whether it existed. Tidy frees a large value later, so DEL costs
-// no more than UNLINK.
+// Delete deletes key and reports whether it existed. A large value is freed later, by Store.Tidy, so
+// DEL costs no more than UNLINK.
 func (db *DB) Delete(key []byte) bool {
 	e := db.find(key)
 	if e != 0 {
@@ -15,8 +15,8 @@ func (db *DB) Delete(key []byte) bool {
 // Touch counts an access to key, for TOUCH. It reports whether the key exists.
 func (db *DB) Touch(key []byte) bool { return db.read(key) != 0 }
 
-// Rename moves the value of from, with its expiry, to the key to, and replaces any former value
-// there. err is ErrNoKey or ErrNoSpace.
+// Rename moves a value and its expiry from one key to another, replacing any value at the destination.
+// The possible errors are ErrNoKey and ErrNoSpace.
 func (db *DB) Rename(from, to []byte) error {
 	if string(from) == string(to) {
 		if db.write(from) == 0 {
@@ -27,7 +27,8 @@ func (db *DB) Rename(from, to []byte) error {
 	return db.Move(from, db, to)
 }
 
-// Move is Rename into a database of the same store. Either the keys or the databases must differ.
+// Move is like Rename, but the destination may be another database of the same store. Either the keys
+// or the databases must differ.
 func (db *DB) Move(from []byte, dst *DB, to []byte) error {
 	if db.find(from) == 0 {
 		return ErrNoKey
@@ -42,15 +43,18 @@ func (db *DB) Move(from []byte, dst *DB, to []byte) error {
 	}
 	copy(dst.ks.payload(moved), db.ks.payload(e))
 	dst.ks.dict.Moved(e, moved)
+	at := db.ks.nextFieldExpiry(e)
+	db.ks.hashes.Remove(at, e)
+	dst.ks.hashes.Add(at, moved)
 	db.changed(from)
 	db.ks.removeEntry(e) // frees only the entry: its collection belongs to the new entry now
 	dst.changed(to)
 	return nil
 }
 
-// Copy copies the value of from, with its expiry, to the key to, and replaces any former value
-// there. It does not count as an access, because the caller has called Exists before. err is
-// ErrNoKey or ErrNoSpace.
+// Copy copies a key's value and expiry to a key in dst, replacing any value there. It does not count
+// as an access to the source key, because the caller's earlier call of Exists did. The possible errors
+// are ErrNoKey and ErrNoSpace.
 func (db *DB) Copy(from []byte, dst *DB, to []byte) error {
 	e := db.find(from)
 	if e == 0 {
@@ -64,7 +68,8 @@ func (db *DB) Copy(from []byte, dst *DB, to []byte) error {
 	return dst.Put(to, v.Type, v.clone(), expire)
 }
 
-// copyString is Set for a value that lies in the store.
+// copyString stores a copy of value under the key "to". Unlike DB.Set, it accepts a value that points
+// into the store's own memory.
 func (db *DB) copyString(value, to []byte, expire int64, raw uint32) error {
 	db.Delete(to)
 	e := db.insert(to, len(value), db.newMeta(String)|raw, expire)
@@ -76,9 +81,9 @@ func (db *DB) copyString(value, to []byte, expire int64, raw uint32) error {
 	return nil
 }
 
-// RandomKey returns a random key, nil if there is none, for RANDOMKEY.
+// RandomKey returns a random key, or nil if there is none, for RANDOMKEY.
 func (db *DB) RandomKey() []byte {
-	const tries = 100 // gives up after so many expired keys, which a replica may not delete
+	const tries = 100 // maximum number of expired keys to skip, since a replica may not delete them
 	for range tries {
 		e := db.ks.dict.Random()
 		if e == 0 {
@@ -91,9 +96,9 @@ func (db *DB) RandomKey() []byte {
 	return nil
 }
 
-// Scan visits about count keys from cursor on and returns the next cursor, 0 at the end. It gives
-// the guarantees of SCAN. visit must not change the store, and the key is valid only during the
-// call. On a master Scan deletes expired keys.
+// Scan visits about count keys starting at cursor and returns the next cursor, 0 at the end. It gives
+// the guarantees of SCAN. visit must not change the store, and the key is valid only during the call.
+// On a master Scan deletes expired keys.
 func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, t Type)) uint64 {
 	seen := 0
 	var past []types.Ref
@@ -105,7 +110,8 @@ func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, t Type)) uin
 			past = append(past, e)
 		}
 	}
-	// Redis has the same bound. A table that was emptied has far more buckets than keys.
+	// Visit at most 10 buckets per requested key, as Redis does. After many deletions a table has far
+	// more buckets than keys.
 	for range count * 10 {
 		cursor = db.ks.dict.Scan(cursor, each)
 		for _, e := range past {
@@ -130,8 +136,8 @@ func (db *DB) alive(e types.Ref) bool {
 	return db.ks.dict.Meta(e)&metaTTL == 0 || !db.past(e)
 }
 
-// PartUsage estimates how many bytes n elements of the value at key take, or all of it if it has
-// fewer.
+// PartUsage estimates the memory, in bytes, that n elements of the value at key take. If the value has
+// fewer elements, it returns the size of the whole value.
 func (db *DB) PartUsage(key []byte, n int) int64 {
 	e := db.find(key)
 	if e == 0 {
@@ -146,8 +152,8 @@ func (db *DB) PartUsage(key []byte, n int) int64 {
 	return int64(float64(all) * float64(n) / float64(size))
 }
 
-// MemoryUsage returns how many bytes key and its value take, for MEMORY USAGE. Of a large
-// collection it measures only samples elements; 0 means all.
+// MemoryUsage returns how many bytes key and its value take, for MEMORY USAGE. The parameter samples
+// is how many elements of a large collection are measured; 0 means all.
 func (db *DB) MemoryUsage(key []byte, samples int) (bytes int, ok bool) {
 	e := db.find(key)
 	if e == 0 {

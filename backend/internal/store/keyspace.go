@@ -6,38 +6,41 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// An entry's meta word: 24 bits of access clock, then what the value is.
+// Layout of the 32-bit metadata of a key's entry (Dict.Meta): 24 bits of LRU or LFU data, then the
+// value's type and flags.
 const (
 	metaClock     = 1<<24 - 1
 	metaTypeShift = 24
 	metaType      = 7 << metaTypeShift
-	metaPhase     = 1 << 27 // compared with Store.phase: see Walk
-	metaTTL       = 1 << 28 // a trailer with the expiry follows the payload
-	metaLarge     = 1 << 29 // the root is an index into heap.large
+	metaPhase     = 1 << 27 // this bit differs from Store.phase while the running snapshot has yet to visit the entry
+	metaTTL       = 1 << 28 // the key has an expiry, which is stored after the value
+	metaLarge     = 1 << 29 // the value is a large collection, stored as an index into heap.large
 	metaRaw       = 1 << 30 // a string that was changed in place
 )
 
 const (
-	rootSize    = 4 + 1 // Ref or index, encoding
-	trailerSize = 8 + 4 // expiry in Unix ms, slot in the ttl index
+	rootSize    = 4 + 1 // bytes of a reference to a collection: 4 for its address or table index, 1 for its encoding
+	trailerSize = 8 + 4 // bytes after the value of a key with a TTL: expiry in Unix ms, slot in ttlIndex
 )
 
-// keyspace is the content of one database. The value of an entry begins with the payload: the bytes
-// of a string, or the root of a collection. Then follows the trailer, if the entry has one.
+// keyspace holds the keys of one database. The value of each dict entry begins with the payload: the
+// bytes of a string, or a reference to a collection (its root). If the key has an expiry, a trailer
+// with the expiry follows.
 type keyspace struct {
 	h      *heap
 	dict   *types.Dict
 	ttl    ttlIndex
-	avgTTL int64 // ms
-	walkDB int   // number of the database in the present walk
+	hashes *types.ExpiryIndex // the hashes that have a field with an expiry, by the earliest such time
+	avgTTL int64              // running average of the keys' time to live, in ms
+	walkDB int                // index that this database had when the running snapshot began
 
-	cursor  uint64 // position of clearStep
-	emptied bool   // clearStep has freed all values
-	keys    int    // number of keys when clearStep began
+	cursor  uint64 // scan cursor with which clearStep frees the keyspace after a flush
+	emptied bool   // clearStep, which frees a flushed database in steps, has freed all values
+	keys    int    // number of keys when clearStep began to free the flushed database
 }
 
 func newKeyspace(h *heap) *keyspace {
-	return &keyspace{h: h, dict: types.NewDict(h.arena), ttl: ttlIndex{arena: h.arena}}
+	return &keyspace{h: h, dict: types.NewDict(h.arena), ttl: ttlIndex{arena: h.arena}, hashes: types.NewExpiryIndex(h.arena)}
 }
 
 func typeOf(meta uint32) Type { return Type(meta & metaType >> metaTypeShift) }
@@ -56,9 +59,9 @@ func (ks *keyspace) payload(e types.Ref) []byte {
 	return v
 }
 
-// insert adds a key that the database does not have, and reports it to the hooks. On a writable
-// replica the key may hide an expired entry. That one is deleted first; otherwise the table would
-// have both.
+// insert adds a key that a lookup did not find, and calls Hooks.Added. On a writable replica the key
+// may still have an expired entry, which lookups hide. insert deletes that entry first; otherwise the
+// table would contain the key twice.
 func (db *DB) insert(key []byte, n int, meta uint32, expire int64) types.Ref {
 	if db.s.expiry == ExpiryHide {
 		if hidden := db.ks.dict.Find(key); hidden != 0 {
@@ -72,8 +75,8 @@ func (db *DB) insert(key []byte, n int, meta uint32, expire int64) types.Ref {
 	return db.ks.insert(key, n, meta, expire)
 }
 
-// insert adds a new key with room for n bytes of payload, and with an expiry unless that is 0. It
-// returns 0 if there is no space.
+// insert adds a new key with room for a value of n bytes. expire is in Unix ms, or 0 for no expiry. It
+// returns the new entry, or 0 if there is no space.
 func (ks *keyspace) insert(key []byte, n int, meta uint32, expire int64) types.Ref {
 	if expire == 0 {
 		e := ks.dict.Insert(key, n)
@@ -96,14 +99,20 @@ func (ks *keyspace) insert(key []byte, n int, meta uint32, expire int64) types.R
 	return e
 }
 
-// resize changes the length of the payload to n bytes, in a block that has room for room bytes. It
-// returns the new place of the entry, 0 if there is no space.
+// resize changes the length of the value in entry e to n bytes. The parameter room is the capacity to
+// reserve for the value. resize returns the entry, which may have moved, or 0 if there is no space.
 func (ks *keyspace) resize(e types.Ref, n, room int) types.Ref {
+	return ks.resizeKeeping(e, n, room, n)
+}
+
+// resizeKeeping changes the length of the value in entry e to n bytes, like resize, but preserves only
+// the bytes [0:keep] of the value.
+func (ks *keyspace) resizeKeeping(e types.Ref, n, room, keep int) types.Ref {
 	if ks.dict.Meta(e)&metaTTL == 0 {
-		return ks.dict.ResizeRoom(e, n, room)
+		return ks.dict.ResizeRoom(e, n, room, keep)
 	}
 	expire, slot := ks.trailer(e)
-	e = ks.dict.ResizeRoom(e, n+trailerSize, room+trailerSize)
+	e = ks.dict.ResizeRoom(e, n+trailerSize, room+trailerSize, keep)
 	if e != 0 {
 		ks.setTrailer(e, expire, slot)
 		ks.ttl.set(slot, e)
@@ -123,7 +132,7 @@ func (ks *keyspace) value(e types.Ref) Value {
 	return v
 }
 
-// root returns the root of the entry's collection.
+// root returns the encoding and the location of the collection in entry e.
 func (ks *keyspace) root(e types.Ref) types.Root {
 	b := ks.dict.Value(e)
 	at := binary.LittleEndian.Uint32(b)
@@ -136,8 +145,8 @@ func (ks *keyspace) root(e types.Ref) types.Root {
 	return r
 }
 
-// setRoot stores r as the root of the entry's collection. The former root must be freed, or be an
-// earlier state of r.
+// setRoot makes entry e refer to collection r. It does not free the collection that e referred to
+// before. The caller must free that collection, unless r is the same collection after a modification.
 func (ks *keyspace) setRoot(e types.Ref, r types.Root) {
 	b := ks.dict.Value(e)
 	at := binary.LittleEndian.Uint32(b)
@@ -159,7 +168,8 @@ func (ks *keyspace) setRoot(e types.Ref, r types.Root) {
 	b[4] = byte(r.Encoding)
 }
 
-// forgetRoot releases the index of a large collection that the entry no longer holds.
+// forgetRoot frees entry e's slot in heap.large, the table of large collections. It does nothing if e
+// holds no large collection.
 func (ks *keyspace) forgetRoot(e types.Ref) {
 	if ks.dict.Meta(e)&metaLarge != 0 {
 		ks.h.large.drop(binary.LittleEndian.Uint32(ks.dict.Value(e)))

@@ -2,14 +2,14 @@ package store
 
 import "holdfast/backend/internal/types"
 
-// largeTable has the Go objects of large collections; entries refer to them by index. Like the
-// arena it consists of pages, and compaction empties those with holes into the one that is filled
-// next. So the table shrinks with the number of collections.
+// largeTable holds the Go objects of large collections. Entries are outside the Go heap, so they refer
+// to these objects by index. The table is divided into pages. Compaction moves objects from partly
+// used pages to the page that is being filled, so the table shrinks with the number of collections.
 type largeTable struct {
-	pages []*largePage // nil: an empty page
+	pages []*largePage // a page that has become empty is replaced with nil
 	open  []uint32     // pages with a free slot; the last one is filled next
-	used  int          // objects
-	slots int          // in all pages that are not nil
+	used  int          // number of objects
+	slots int          // number of slots in all allocated pages
 }
 
 type largePage struct {
@@ -19,7 +19,7 @@ type largePage struct {
 
 const (
 	largeSlots = 256
-	largeCost  = 128 // about the size of an object and its slot, bytes
+	largeCost  = 128 // about the size of an object and its slot, in bytes
 )
 
 func (t *largeTable) at(i uint32) *types.Large { return &t.pages[i/largeSlots].objects[i%largeSlots] }
@@ -54,7 +54,7 @@ func newLargePage() *largePage {
 
 func (t *largeTable) filling() uint32 { return t.open[len(t.open)-1] }
 
-// drop frees an index.
+// drop removes the object at index i and makes its slot available for reuse.
 func (t *largeTable) drop(i uint32) {
 	page := i / largeSlots
 	p := t.pages[page]
@@ -69,16 +69,17 @@ func (t *largeTable) drop(i uint32) {
 	}
 }
 
-// sparse reports whether compaction should give the object at an index a new one.
+// sparse reports whether compaction should move the object at index i: its page has free slots and is
+// not the page that is being filled.
 func (t *largeTable) sparse(i uint32) bool {
 	page := i / largeSlots
 	return len(t.pages[page].free) > 0 && page != t.filling()
 }
 
-// allocated estimates the size of the objects in bytes.
+// allocated estimates the total size in bytes of the Go objects in the table.
 func (t *largeTable) allocated() int64 { return int64(t.used) * largeCost }
 
-// active estimates the bytes that the objects occupy together with the holes between them.
+// active estimates the bytes taken by all slots in the table's allocated pages, whether used or free.
 func (t *largeTable) active() int64 { return int64(t.slots) * largeCost }
 
 // fragmented estimates how many bytes compaction would free.

@@ -2,8 +2,8 @@ package store
 
 import "holdfast/backend/internal/types"
 
-// find returns the live entry of key. All lookups go through it. It returns 0 if there is none, or
-// if the entry has expired. On a master it then deletes the entry.
+// find returns the entry of key, or 0 if the key does not exist or has expired. On a master it deletes
+// an expired key. All lookups go through find.
 func (db *DB) find(key []byte) types.Ref {
 	e := db.ks.dict.Find(key)
 	if e != 0 && db.ks.dict.Meta(e)&metaTTL != 0 && db.due(e) {
@@ -12,7 +12,8 @@ func (db *DB) find(key []byte) types.Ref {
 	return e
 }
 
-// due reports whether an entry with an expiry counts as expired (see Expiry). On a master it deletes the entry.
+// due reports whether entry e, which must have an expiry, has expired. On a master it also deletes an
+// expired entry.
 func (db *DB) due(e types.Ref) bool {
 	if !db.past(e) {
 		return false
@@ -23,7 +24,8 @@ func (db *DB) due(e types.Ref) bool {
 	return true
 }
 
-// past reports whether an entry with an expiry counts as expired (see Expiry).
+// past reports whether entry e, which must have an expiry, has expired. With ExpiryIgnore it always
+// returns false.
 func (db *DB) past(e types.Ref) bool {
 	expire, _ := db.ks.trailer(e)
 	return db.s.now > expire && db.s.expiry != ExpiryIgnore
@@ -37,8 +39,8 @@ func (db *DB) expireNow(e types.Ref) {
 	db.remove(e)
 }
 
-// read finds key for a command that reads its value. It counts a hit or a miss and updates the
-// access clock.
+// read looks up key for a command that reads its value. It counts a keyspace hit or miss and updates
+// the key's LRU or LFU data.
 func (db *DB) read(key []byte) types.Ref {
 	e := db.peek(key)
 	if e != 0 {
@@ -47,7 +49,8 @@ func (db *DB) read(key []byte) types.Ref {
 	return e
 }
 
-// peek is read for commands that do not count as an access, such as TYPE, TTL and OBJECT.
+// peek looks up key and counts a keyspace hit or miss, but does not update the key's LRU or LFU data.
+// It is for commands such as TYPE, TTL and OBJECT.
 func (db *DB) peek(key []byte) types.Ref {
 	e := db.find(key)
 	if e != 0 {
@@ -61,8 +64,8 @@ func (db *DB) peek(key []byte) types.Ref {
 	return 0
 }
 
-// write finds key for a command that may change it. A snapshot under way gets the value before the
-// change.
+// write looks up key for a command that may change it. If a snapshot in progress has not saved the key
+// yet, write first passes it the current value.
 func (db *DB) write(key []byte) types.Ref {
 	e := db.find(key)
 	if e != 0 {
@@ -72,7 +75,8 @@ func (db *DB) write(key []byte) types.Ref {
 	return e
 }
 
-// preserve passes an entry to the walk under way before the entry changes. Every change calls it.
+// preserve passes entry e to the running snapshot, if that has not visited e yet. It must be called
+// before every change to an entry.
 func (db *DB) preserve(e types.Ref) {
 	if (db.ks.dict.Meta(e)^db.s.phase)&metaPhase != 0 {
 		db.s.walk.visit(db.ks, e)
@@ -88,17 +92,18 @@ func (db *DB) remove(e types.Ref) {
 	db.ks.removeEntry(e)
 }
 
-// discardValue frees the entry's collection. A string needs nothing, since it lies in the entry.
+// discardValue frees the entry's collection. A string needs nothing, since it is stored in the entry.
 func (ks *keyspace) discardValue(e types.Ref) {
 	meta := ks.dict.Meta(e)
 	if typeOf(meta) == String {
 		return
 	}
+	ks.hashes.Remove(ks.nextFieldExpiry(e), e)
 	ks.h.discard(ks.root(e))
 	ks.forgetRoot(e)
 }
 
-// removeEntry removes the entry from the index and the table and frees its block.
+// removeEntry removes entry e from the expiry index and the hash table, and frees the entry's memory.
 func (ks *keyspace) removeEntry(e types.Ref) {
 	if ks.dict.Meta(e)&metaTTL != 0 {
 		ks.leaveIndex(e)
@@ -106,18 +111,18 @@ func (ks *keyspace) removeEntry(e types.Ref) {
 	ks.dict.Remove(e)
 }
 
-// worthPrefetching is the size of a table from which on prefetching helps. The processor's caches
-// hold smaller tables anyway.
+// worthPrefetching is the smallest table size at which prefetching helps. The processor's caches hold
+// smaller tables anyway.
 const worthPrefetching = 1 << 14
 
-// Prefetch announces the keys that the next commands name. Their entries then come into the
-// processor's caches together instead of one after the other. Nothing depends on it. It reports
-// whether that could be of use.
+// Prefetch loads the entries of keys, which upcoming commands will use, into the CPU cache in
+// parallel. It returns false and does nothing if there are too few keys or the database is too small
+// to benefit.
 func (db *DB) Prefetch(keys [][]byte) bool {
 	return expecting(db.ks.dict, keys)
 }
 
-// PrefetchMembers is Prefetch for fields of the hash at key, or for members of the set there.
+// PrefetchMembers is like Prefetch for fields of the hash at key, or for members of the set there.
 func (db *DB) PrefetchMembers(key []byte, members [][]byte) bool {
 	e := db.ks.dict.Peek(key)
 	if e == 0 || typeOf(db.ks.dict.Meta(e)) == String {
@@ -147,7 +152,7 @@ func (db *DB) Value(key []byte) (v Value, ok bool) {
 	return db.ks.value(e), true
 }
 
-// Look is Value for commands that only inspect: it counts neither an access nor a hit or miss.
+// Look is like Value for commands that only inspect: it counts neither an access nor a hit or miss.
 func (db *DB) Look(key []byte) (v Value, ok bool) {
 	e := db.find(key)
 	if e == 0 {
@@ -156,14 +161,16 @@ func (db *DB) Look(key []byte) (v Value, ok bool) {
 	return db.ks.value(e), true
 }
 
-// Inspection has what DEBUG OBJECT prints about a key.
+// Inspection holds what DEBUG OBJECT prints about a key.
 type Inspection struct {
 	Value    Value
 	Encoding types.Encoding
-	Block    types.Ref // place of the entry in the arena
+	Block    types.Ref // address of the key's entry in the store's memory
 	Expire   int64     // Unix ms, or NoExpire
-	Clock    uint32    // bits of the access clock
-	Idle     uint32    // seconds since the last access, if the clock keeps the time
+	Clock    uint32    // raw 24 bits of LRU or LFU data
+	Idle     uint32    // seconds since the last access; meaningless under an LFU policy
+
+	ExpiringFields bool // the value is a hash in which a field has an expiry
 }
 
 // Inspect returns details about a key. It counts neither an access nor a hit or miss.
@@ -175,17 +182,18 @@ func (db *DB) Inspect(key []byte) (o Inspection, ok bool) {
 	meta := db.ks.dict.Meta(e)
 	o = Inspection{Value: db.ks.value(e), Block: e, Expire: db.ks.expireOf(e), Clock: meta & metaClock, Idle: db.s.idle(meta)}
 	o.Encoding, _ = db.Encoding(key)
+	o.ExpiringFields = db.ks.nextFieldExpiry(e) != 0
 	return o, true
 }
 
 // EntrySizes are the bytes that a key takes besides its name and value.
 type EntrySizes struct {
-	Entry, Bucket int // of every key: its header, and its place in the table
-	Expire        int // of a key with an expiry, at most
-	Root          int // of a key with a collection
+	Entry, Bucket int // for every key: its header and its hash table slot
+	Expire        int // maximum additional bytes for a key with an expiry
+	Root          int // additional bytes for a key that holds a collection
 }
 
-// Sizes returns the EntrySizes.
+// Sizes returns the memory overhead of a key, in bytes.
 func Sizes() EntrySizes {
 	return EntrySizes{Entry: types.EntryHeader, Bucket: 4, Expire: trailerSize + 4, Root: rootSize}
 }
@@ -203,8 +211,8 @@ func (db *DB) Holds(key []byte, t Type) bool {
 	return e != 0 && db.ks.typeOf(e) == t
 }
 
-// Check reports whether key holds a value of this type, for a command that is about to change it;
-// see Old.
+// Check reports whether key exists, and returns ErrWrongType if its type is not t. It is for commands
+// that are about to change the key, so it counts no access, hit or miss.
 func (db *DB) Check(key []byte, t Type) (ok bool, err error) {
 	e := db.find(key)
 	if e != 0 && db.ks.typeOf(e) != t {
@@ -213,7 +221,7 @@ func (db *DB) Check(key []byte, t Type) (ok bool, err error) {
 	return e != 0, nil
 }
 
-// Type returns the type of key's value, None if there is no such key.
+// Type returns the type of key's value, or None if there is no such key.
 func (db *DB) Type(key []byte) Type {
 	e := db.peek(key)
 	if e == 0 {

@@ -8,17 +8,18 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// ScanOrder decides in which order SCAN and its kin pass through keys and members. Stores with the same
-// ScanOrder understand each other's cursors, on any machine and with tables of any size.
-// It is a secret, since it also decides which keys share a bucket. Snapshots carry it, and nothing
-// else shows it.
+// ScanOrder holds the hash seed that determines the order in which SCAN and related commands visit
+// keys and members. Stores with the same ScanOrder accept each other's cursors, on any machine and
+// with tables of any size. The seed is secret, because it also determines which keys share a bucket.
+// It is exposed only in snapshots.
 //
-// A cursor consists of the tag of the ScanOrder that it belongs to, and the position in a table:
+// A cursor consists of a position in a hash table and a tag that identifies the ScanOrder:
 //
 //	bits  0 to 31  position
 //	bits 32 to 52  tag, never 0
 //
-// Some clients read cursors as doubles, which are exact up to 2^53. 0 begins and ends an iteration.
+// A cursor has only 53 bits because some clients parse it as a double. Cursor 0 begins and ends an
+// iteration.
 type ScanOrder struct {
 	key types.HashKey
 	tag uint32
@@ -38,23 +39,24 @@ func ParseScanOrder(secret string) (ScanOrder, error) {
 	return scanOrderOf(k), err
 }
 
-// scanOrderOf computes the tag from a digest, which tells nothing about the key.
+// scanOrderOf returns the ScanOrder for hash seed k. The tag, which clients see in cursors, is derived
+// with SHA-256 so that it does not reveal the seed.
 func scanOrderOf(k types.HashKey) ScanOrder {
 	digest := sha256.Sum256([]byte("holdfast-scan-order " + k.Secret()))
 	return ScanOrder{k, 1 + binary.LittleEndian.Uint32(digest[:])%(1<<tagBits-1)}
 }
 
-// Secret returns the ScanOrder as text, for a snapshot.
+// Secret returns the secret hash seed as text, to be saved in a snapshot.
 func (o ScanOrder) Secret() string { return o.key.Secret() }
 
-// Name returns the tag as text. It is no secret.
+// Name returns a public identifier of the ScanOrder: the tag that its cursors contain, in decimal.
 func (o ScanOrder) Name() string { return strconv.FormatUint(uint64(o.tag), 10) }
 
-// ScanOrder returns the order of the store's tables.
+// ScanOrder returns the store's hash seed, which determines the order in which SCAN visits keys.
 func (s *Store) ScanOrder() ScanOrder { return s.order }
 
-// SetScanOrder gives the store another ScanOrder. It does nothing if there are keys, which would not be
-// found any more.
+// SetScanOrder replaces the store's hash seed. It does nothing unless the store is empty, because
+// existing keys could not be found with another seed.
 func (s *Store) SetScanOrder(o ScanOrder) {
 	if s.Len() == 0 {
 		s.order = o
@@ -62,7 +64,7 @@ func (s *Store) SetScanOrder(o ScanOrder) {
 	}
 }
 
-// Cursor returns the cursor that stands for a position in a table of this store.
+// Cursor returns the cursor that encodes a position in a table of this store.
 func (s *Store) Cursor(position uint64) uint64 {
 	if position == 0 {
 		return 0
@@ -70,8 +72,9 @@ func (s *Store) Cursor(position uint64) uint64 {
 	return uint64(s.order.tag)<<positionBits | position
 }
 
-// Position returns the position that a cursor stands for. A cursor of another ScanOrder says nothing
-// about this store, so the iteration begins anew: clients see members twice, and miss none.
+// Position returns the hash table position that a SCAN cursor encodes. For a cursor from a store with
+// another hash seed it returns 0, which restarts the iteration: the client may see elements twice, but
+// misses none.
 func (s *Store) Position(cursor uint64) uint64 {
 	if cursor>>positionBits != uint64(s.order.tag) {
 		return 0

@@ -6,49 +6,54 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// Errors of the store, in Redis's words.
+// Errors of the store, formatted as Redis error replies.
 var (
 	ErrWrongType = errors.New("WRONGTYPE Operation against a key holding the wrong kind of value")
-	ErrDamaged   = errors.New("ERR The value of this key came damaged and cannot be used. It can be dumped, copied, renamed, overwritten and deleted")
+	ErrDamaged   = errors.New("ERR The value of this key is damaged and cannot be used. It can be dumped, copied, renamed, overwritten and deleted")
 	ErrNoSpace   = errors.New("OOM command not allowed when used memory > 'maxmemory'.")
 	ErrNoKey     = errors.New("ERR no such key")
-	ErrWalking   = errors.New("store: a snapshot walk is under way")
+	ErrWalking   = errors.New("store: a snapshot is already in progress")
 )
 
 // Expiry says what a lookup does with an expired key.
 type Expiry uint8
 
 const (
-	// ExpiryDelete deletes the key and reports it: for a master.
+	// ExpiryDelete deletes an expired key and calls Hooks.Expired. Masters use this mode.
 	ExpiryDelete Expiry = iota
-	// ExpiryHide treats the key as absent and leaves it until the master sends a DEL: for a
-	// replica.
+	// ExpiryHide treats an expired key as absent, but keeps it until the master sends a DEL. Replicas
+	// use this mode.
 	ExpiryHide
-	// ExpiryIgnore treats the key as alive: for commands of a master's stream or of the AOF, since
-	// the key was alive when the master ran them.
+	// ExpiryIgnore treats an expired key as not expired. This mode is used to replay commands from the
+	// replication stream or the AOF, because the key still existed when the master ran them.
 	ExpiryIgnore
 )
 
-// Hooks report changes of the data to the node. The store calls them while the bytes of the key are
-// valid. A hook copies what it keeps, and does not call the store. The store skips hooks that are
-// nil.
+// Hooks are callbacks through which the store reports events to the node. The key argument is valid
+// only during the call, so a hook must copy it to keep it. A hook must not call the store. Any hook
+// may be nil.
 type Hooks struct {
 	// Changed reports that the key was written or deleted, also by expiry. WATCH, blocked clients
 	// and tracking need it.
 	Changed func(db int, key []byte)
-	// Added reports that the key did not exist and is about to. It is nil while nobody needs it.
+	// Added reports that a new key is about to be created. It is nil when not needed.
 	Added func(db int, key []byte)
 	// Missed reports that a command wanted to read the key but it does not exist. It is nil while
 	// nobody needs it.
 	Missed func(db int, key []byte)
-	// Accessed reports that a client has read the key at a replica, once for each change of the key's
-	// access clock: with LRU at most once a second. counter is that of LFU, 0 with another policy.
+	// Accessed reports that a client has read the key on a replica. It is called only when the key's
+	// LRU time or LFU data changes, so with LRU at most once a second per key. counter is the key's
+	// LFU counter, or 0 under other policies.
 	Accessed func(db int, key []byte, counter uint8)
-	// Expired reports that the key has expired and is deleted. The node adds a DEL to the stream at
-	// this point.
+	// Expired reports that the key has expired and is being deleted. The node uses this hook to add a
+	// DEL to the replication stream.
 	Expired func(db int, key []byte)
-	// Evicted reports that the key is deleted to free memory. The node adds a DEL to the stream at
-	// this point.
+	// FieldsExpired reports that these fields of the hash at key have expired and were deleted. If last
+	// is true, the hash is empty and the key is deleted too. The node uses this hook to add an HDEL to
+	// the replication stream.
+	FieldsExpired func(db int, key []byte, fields [][]byte, last bool)
+	// Evicted reports that the key is being deleted to free memory. The node uses this hook to add a
+	// DEL to the replication stream.
 	Evicted func(db int, key []byte)
 	// Flushed reports that the database was flushed, or all databases if db is negative. They may
 	// have been empty.
@@ -57,18 +62,20 @@ type Hooks struct {
 	Swapped func(db int)
 }
 
-// Stats counts since New or ResetStats.
+// Stats holds counters since New or ResetStats.
 type Stats struct {
-	Hits    int64 // keyspace_hits
-	Misses  int64 // keyspace_misses
-	Expired int64 // expired_keys
-	Evicted int64 // evicted_keys
+	Hits    int64 // number of lookups that found their key (keyspace_hits in INFO)
+	Misses  int64 // number of lookups that found no key (keyspace_misses in INFO)
+	Expired int64 // number of keys deleted because they expired (expired_keys in INFO)
+	Evicted int64 // number of keys evicted (evicted_keys in INFO)
 
-	LazyFreed int64 // lazyfreed_objects
+	ExpiredFields int64 // number of hash fields deleted because they expired (expired_subkeys in INFO)
+
+	LazyFreed int64 // number of values freed in the background (lazyfreed_objects in INFO)
 	Compact   CompactStats
 }
 
-// Store has the databases of a node. They share one arena.
+// Store holds the databases of a node. They all allocate from one types.Arena, outside the Go heap.
 type Store struct {
 	Hooks Hooks
 	Stats Stats
@@ -81,10 +88,13 @@ type Store struct {
 	expiry    Expiry
 	evict     Eviction
 	pool      evictionPool
-	phase     uint32 // metaPhase or 0: the bit of entries that the walk need not visit
+	phase     uint32 // a bit that flips when a snapshot starts; a key whose own bit (metaPhase) differs has not been saved in that snapshot yet
 	walk      *Walk
-	retired   []*heap // heaps that FLUSHALL has replaced; Tidy closes them
+	retired   []*heap // memory regions that held the data before a flush; Tidy frees them
 	sweep     int     // database with which the active expire cycle continues
+
+	fieldSweep int // database in which expired hash fields were last looked for
+	expired    expiredFields
 }
 
 // DB is one database of a store. The object stays the same as long as the store exists; FLUSHDB and
@@ -95,8 +105,8 @@ type DB struct {
 	ks    *keyspace
 }
 
-// New returns an empty store with n databases and a ScanOrder of its own. It fails if the system
-// refuses to reserve addresses.
+// New returns an empty store with n databases and a random hash seed (ScanOrder). It fails if the
+// operating system refuses to reserve address space.
 func New(n int) (*Store, error) {
 	order := NewScanOrder()
 	h, err := newHeap(types.DefaultLimits(), order.key)
@@ -133,19 +143,19 @@ func (s *Store) Databases() int { return len(s.dbs) }
 // DB returns database i, 0 <= i < Databases().
 func (s *Store) DB(i int) *DB { return s.dbs[i] }
 
-// Space returns the place where the caller makes collections for Put. FLUSHALL replaces it, so do
-// not keep it across commands.
+// Space returns the allocator in which callers build collections to pass to DB.Put. FLUSHALL replaces
+// the Space, so do not keep it across commands.
 func (s *Store) Space() *types.Space { return s.heap.space }
 
 // SetLimits changes the sizes up to which collections have compact encodings.
 func (s *Store) SetLimits(l types.Limits) { s.heap.space.Limits = l }
 
-// SetTableLimit sets the UsedMemory in bytes above which hash tables do not grow if they work
-// without that; 0: no limit.
+// SetTableLimit sets a memory limit, in bytes of UsedMemory, above which a hash table grows only if
+// its load factor is excessive. 0 means no limit.
 func (s *Store) SetTableLimit(bytes int64) { s.heap.arena.SetTableLimit(bytes) }
 
-// SetNow sets the time in Unix ms that decides whether keys have expired. The node calls it once
-// per unit, so that a transaction sees one moment.
+// SetNow sets the time, in Unix ms, against which expiries are checked. The node calls it once per
+// command or transaction, so that no key expires in the middle of a transaction.
 func (s *Store) SetNow(ms int64) { s.now = ms }
 
 // Now returns the time that SetNow has set.
@@ -154,8 +164,9 @@ func (s *Store) Now() int64 { return s.now }
 // SetExpiry sets what lookups do with expired keys.
 func (s *Store) SetExpiry(e Expiry) { s.expiry = e }
 
-// Follows reports whether only a master's stream may change the data, so that a lookup by a client
-// must not.
+// Follows reports whether the store is serving the clients of a replica. Lookups must then leave the
+// data unchanged, and so must not delete expired keys. Only commands from the master may change a
+// replica's data.
 func (s *Store) Follows() bool { return s.expiry == ExpiryHide }
 
 // ResetStats sets the counters to 0, for CONFIG RESETSTAT.
@@ -167,8 +178,8 @@ func (s *Store) UsedMemory() int64 {
 	return s.heap.arena.Allocated() - s.heap.arena.Retained() + s.heap.large.allocated()
 }
 
-// PendingMemory returns how many bytes Tidy still has to release after FLUSHALL, and how many only a
-// snapshot still needs. UsedMemory does not count them.
+// PendingMemory returns the bytes that are waiting to be freed: data discarded by FLUSHALL, and old
+// data that only a snapshot still needs. UsedMemory does not include them.
 func (s *Store) PendingMemory() (bytes int64) {
 	bytes = s.heap.arena.Retained()
 	for _, h := range s.retired {
@@ -192,25 +203,26 @@ func (s *Store) PendingObjects() int {
 // ActiveMemory returns the size of the pages that have keys and values, in bytes.
 func (s *Store) ActiveMemory() int64 { return s.heap.arena.Active() + s.heap.large.active() }
 
-// MemoryClasses calls visit for every block size in use, for MEMORY MALLOC-STATS. It passes the
-// number of slabs of that size, of blocks in them, and of used blocks.
+// MemoryClasses calls visit for each allocation size class in use, for MEMORY MALLOC-STATS. It passes
+// the block size, the number of slabs (groups of equal blocks), and the numbers of all blocks and of
+// used blocks in those slabs.
 func (s *Store) MemoryClasses(visit func(size, slabs, blocks, used int)) { s.heap.arena.Classes(visit) }
 
 // ResidentMemory estimates how much of the machine's memory the store occupies, including free
 // pages that are kept for reuse.
 func (s *Store) ResidentMemory() int64 { return s.heap.arena.Resident() + s.heap.large.active() }
 
-// Expect prepares the database for n keys. A loader that knows their number calls it. It does
-// nothing if there are keys already.
+// Expect sizes the hash table for n keys before they are loaded. It does nothing if the database
+// already has keys.
 func (db *DB) Expect(n int) { db.ks.dict.Expand(n) }
 
 // Tables returns the state of the table of keys, for DEBUG HTSTATS.
 func (db *DB) Tables() []types.TableStats { return db.ks.dict.Tables() }
 
-// Overhead returns how many bytes the table of keys and the index of expiries take, without the
+// Overhead returns how many bytes the table of keys and the indexes of expiries take, without the
 // entries.
 func (db *DB) Overhead() (keys, expires int) {
-	return db.ks.dict.Overhead(), len(db.ks.ttl.pieces) * ttlPiece * 4
+	return db.ks.dict.Overhead(), len(db.ks.ttl.pieces)*ttlPiece*4 + db.ks.hashes.Overhead()
 }
 
 // Index returns the database's number.
@@ -226,7 +238,8 @@ func (db *DB) Expires() int { return db.ks.ttl.n }
 // AvgTTL returns the running average time to live, in ms, for INFO keyspace.
 func (db *DB) AvgTTL() int64 { return db.ks.avgTTL }
 
-// changed reports a change of a key to the hooks. The key's bytes are valid at this moment.
+// changed calls Hooks.Changed for key. If key points into the store, its entry must not have been
+// freed yet.
 func (db *DB) changed(key []byte) {
 	if f := db.s.Hooks.Changed; f != nil {
 		f(db.index, key)

@@ -14,7 +14,7 @@ func (db *DB) Get(key []byte) (value []byte, ok bool, err error) {
 	return db.stringOf(db.read(key))
 }
 
-// Old is Get for a command that is about to change the string, like Redis's lookupKeyWrite. It
+// Old is like Get for a command that is about to change the string, like Redis's lookupKeyWrite. It
 // counts neither a hit nor a miss, and the change itself counts as the access.
 func (db *DB) Old(key []byte) (value []byte, ok bool, err error) {
 	return db.stringOf(db.find(key))
@@ -30,8 +30,8 @@ func (db *DB) stringOf(e types.Ref) (value []byte, ok bool, err error) {
 	return db.ks.payload(e), true, nil
 }
 
-// Set stores a string at key and replaces any former value. expire is NoExpire, KeepExpire or a
-// time in Unix ms. value must not lie in the store. If err is ErrNoSpace, nothing has changed.
+// Set stores a string at key and replaces any former value. expire is NoExpire, KeepExpire or a time in
+// Unix ms. value must not point into the store. If err is ErrNoSpace, nothing has changed.
 func (db *DB) Set(key, value []byte, expire int64) error {
 	e := db.write(key)
 	if e == 0 {
@@ -67,8 +67,8 @@ func (db *DB) add(key, value []byte, expire int64) error {
 	return nil
 }
 
-// Reserve adds a key that does not exist, with a string of n bytes that a loader then writes. It
-// returns nil if there is no space.
+// Reserve creates key, which must not exist, with an uninitialized string of n bytes, and returns the
+// string for the caller to fill. It returns nil if there is no space.
 func (db *DB) Reserve(key []byte, n int, expire int64) []byte {
 	e := db.insert(key, n, db.newMeta(String), max(expire, 0))
 	if e == 0 {
@@ -78,8 +78,8 @@ func (db *DB) Reserve(key []byte, n int, expire int64) []byte {
 	return db.ks.payload(e)
 }
 
-// newMeta returns the meta word of a new entry. It marks the entry as visited, since a snapshot
-// under way does not contain new keys.
+// newMeta returns the metadata bits for a new entry of type t. They mark the entry as already visited
+// by a running snapshot, which must not include keys created after it began.
 func (db *DB) newMeta(t Type) uint32 {
 	return db.s.newClock() | uint32(t)<<metaTypeShift | db.s.phase
 }
@@ -89,11 +89,12 @@ func (db *DB) newMeta(t Type) uint32 {
 func (db *DB) toString(e types.Ref, n int) types.Ref {
 	ks := db.ks
 	root := ks.root(e)
-	size := max(n, rootSize) // keep the root until its collection is freed
+	size := max(n, rootSize) // do not shrink the entry yet: its first rootSize bytes refer to the collection, which is freed below
 	moved := ks.resize(e, size, size)
 	if moved == 0 {
 		return 0
 	}
+	ks.hashes.Remove(ks.nextFieldExpiry(moved), e)
 	ks.h.discard(root)
 	ks.forgetRoot(moved)
 	ks.setMeta(moved, metaType, uint32(String)<<metaTypeShift)
@@ -103,14 +104,19 @@ func (db *DB) toString(e types.Ref, n int) types.Ref {
 // Span is a part of a string: the bytes from one offset up to another.
 type Span struct{ From, To int }
 
-// Grow makes the string at key at least n bytes long by adding zeroes. It creates the key if
-// necessary. It returns the string itself. Until the next call the caller may change the added
-// bytes and those in writes; a snapshot may still need the others. A string that grows gets room to
-// grow further.
+// Grow pads the string at key with zeroes to at least n bytes, creating the key if necessary, and
+// reserves capacity for further growth. It returns the stored bytes, not a copy. Until its next call
+// to the store, the caller may modify the added bytes and the given Spans. It must not modify other
+// bytes, which a snapshot may still need.
 func (db *DB) Grow(key []byte, n int, writes ...Span) ([]byte, error) {
 	e := db.write(key)
 	if e != 0 && db.ks.typeOf(e) != String {
 		return nil, db.ks.mismatch(e)
+	}
+	if e != 0 {
+		if e = db.ks.unpinned(e); e == 0 {
+			return nil, ErrNoSpace
+		}
 	}
 	for _, w := range writes {
 		if !db.ks.h.arena.BeforeWrite(e, w.From, w.To) {
@@ -135,8 +141,8 @@ func (db *DB) Grow(key []byte, n int, writes ...Span) ([]byte, error) {
 	return value, nil
 }
 
-// roomFor returns the size of the block for a string that has grown to n bytes: twice as much, but
-// at most 1 MiB more, as Redis's sds does.
+// roomFor returns the capacity to allocate for a string that has grown to n bytes: 2n, but at most n
+// plus 1 MiB, as in Redis's sds.
 func roomFor(n int) int { return n + min(n, 1<<20) }
 
 // Append adds value to the end of the string at key and returns the new length. It creates the key

@@ -2,8 +2,8 @@ package store
 
 import "holdfast/backend/internal/types"
 
-// StringEdit is a string that the caller may change, for values with an inner structure; see
-// HashEdit. The caller calls Done even after an error of Resize.
+// StringEdit is a string that is open for modification in place, such as a HyperLogLog. The caller
+// must call Done before it looks up or edits the same key again, even if Resize fails.
 type StringEdit struct {
 	Bytes []byte // the string itself; nil if the key is new
 	db    *DB
@@ -11,8 +11,9 @@ type StringEdit struct {
 	e     types.Ref
 }
 
-// editable is how many of the first Bytes the caller may change without calling Resize before; a
-// snapshot may still need the others. A dense HyperLogLog is shorter.
+// editable is how many bytes at the start of StringEdit.Bytes the caller may change without first
+// calling Resize. If a snapshot is running, EditString copies only these bytes for it, and the
+// snapshot may still read the rest from the original string. 16 KiB is enough for a dense HyperLogLog.
 const editable = 16 << 10
 
 // EditString returns the string at key for changes. ok is false if there is no such key; then
@@ -25,7 +26,8 @@ func (db *DB) EditString(key []byte) (s StringEdit, ok bool, err error) {
 		return s, false, nil
 	case db.ks.typeOf(e) != String:
 		return s, false, db.ks.mismatch(e)
-	case !db.ks.h.arena.BeforeWrite(e, 0, editable):
+	}
+	if e = db.ks.unpinned(e); e == 0 || !db.ks.h.arena.BeforeWrite(e, 0, editable) {
 		return s, false, ErrNoSpace
 	}
 	s.e, s.Bytes = e, db.ks.payload(e)
@@ -48,8 +50,9 @@ func (s *StringEdit) Resize(n int) error {
 	return nil
 }
 
-// Replace stores value as the whole string, in place of Resize and Done. The key keeps its expiry.
-// value must not lie in the store. If err is ErrNoSpace, nothing has changed.
+// Replace overwrites the whole string with value and ends the edit, so the caller needs neither Resize
+// nor Done. The key keeps its expiry. value must not point into the store. After ErrNoSpace, nothing
+// has changed.
 func (s *StringEdit) Replace(value []byte) error {
 	if s.e == 0 {
 		return s.db.add(s.key, value, NoExpire)
@@ -64,7 +67,7 @@ func (s *StringEdit) Replace(value []byte) error {
 	return nil
 }
 
-// Done reports the change to the hooks, if there was one.
+// Done ends the edit. If changed is true and the key exists, it calls Hooks.Changed.
 func (s *StringEdit) Done(changed bool) {
 	if changed && s.e != 0 {
 		s.db.ks.setMeta(s.e, 0, metaRaw)

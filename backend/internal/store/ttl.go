@@ -8,10 +8,10 @@ import (
 	"holdfast/backend/internal/types"
 )
 
-// ttlIndex lists the entries that have an expiry, in no order. So the active expire cycle finds
-// them among millions of entries without one. The trailer of each entry has its slot. When a slot
-// becomes free, the last entry moves there. The list lies in the arena in pieces, so that it can
-// grow without copying.
+// ttlIndex is an unordered array of the entries that have an expiry, so that active expiry can find
+// them among millions of other entries. Each such entry stores its array index (slot) after its value.
+// When a slot is freed, the last entry moves into it. The array is allocated in fixed-size pieces, so
+// that it grows without copying.
 type ttlIndex struct {
 	arena  *types.Arena
 	pieces []types.Ref
@@ -19,7 +19,7 @@ type ttlIndex struct {
 	next   int // slot with which the expire cycle continues
 }
 
-const ttlPiece = 2048 // slots in a piece
+const ttlPiece = 2048 // number of slots in each allocation of a ttlIndex
 
 func (x *ttlIndex) at(slot uint32) *types.Ref {
 	b := x.arena.Bytes(x.pieces[slot/ttlPiece], ttlPiece*4)
@@ -28,7 +28,7 @@ func (x *ttlIndex) at(slot uint32) *types.Ref {
 
 func (x *ttlIndex) set(slot uint32, e types.Ref) { *x.at(slot) = e }
 
-// add returns a slot for e. ok is false if there is no space.
+// add appends entry e to the index and returns its position (slot). ok is false if there is no memory.
 func (x *ttlIndex) add(e types.Ref) (slot uint32, ok bool) {
 	if x.n == len(x.pieces)*ttlPiece {
 		p := x.arena.Alloc(ttlPiece * 4)
@@ -43,13 +43,14 @@ func (x *ttlIndex) add(e types.Ref) (slot uint32, ok bool) {
 	return slot, true
 }
 
-// remove frees a slot. It returns the entry that has moved there, if any.
+// remove frees a slot by moving the last entry of the index into it. It returns the moved entry, or 0
+// if the freed slot was the last.
 func (x *ttlIndex) remove(slot uint32) types.Ref {
 	x.n--
 	last := uint32(x.n)
 	e := *x.at(last)
 	x.set(slot, e)
-	if pieces := x.n/ttlPiece + 2; pieces < len(x.pieces) { // keep one piece in reserve
+	if pieces := x.n/ttlPiece + 2; pieces < len(x.pieces) { // free an unused chunk of the array, but keep one spare chunk
 		x.arena.Free(x.pieces[pieces])
 		x.pieces = x.pieces[:pieces]
 	}
@@ -69,7 +70,8 @@ func (x *ttlIndex) clear() {
 	x.pieces, x.n, x.next = nil, 0, 0
 }
 
-// trailer reads the expiry and the slot of an entry that has them.
+// trailer returns the two fields stored after the value of an entry with a TTL: its expiry in Unix ms,
+// and its slot in the expiry index.
 func (ks *keyspace) trailer(e types.Ref) (expire int64, slot uint32) {
 	v := ks.dict.Value(e)
 	t := v[len(v)-trailerSize:]
@@ -83,7 +85,7 @@ func (ks *keyspace) setTrailer(e types.Ref, expire int64, slot uint32) {
 	binary.LittleEndian.PutUint32(t[8:], slot)
 }
 
-// expireOf returns the entry's expiry in Unix ms, 0 when it has none.
+// expireOf returns the entry's expiry in Unix ms, or 0 if it has none.
 func (ks *keyspace) expireOf(e types.Ref) int64 {
 	if ks.dict.Meta(e)&metaTTL == 0 {
 		return 0
@@ -92,15 +94,15 @@ func (ks *keyspace) expireOf(e types.Ref) int64 {
 	return expire
 }
 
-// setExpire sets the entry's expiry; 0 removes it. It returns the new place of the entry. If there
-// is no space, it returns 0 and changes nothing.
+// setExpire sets the expiry of e in Unix ms; 0 removes the expiry. It returns the entry, which may
+// have moved. If there is no space, it returns 0 and changes nothing.
 func (ks *keyspace) setExpire(e types.Ref, expire int64) types.Ref {
 	had := ks.dict.Meta(e)&metaTTL != 0
 	switch {
 	case expire == 0 && had:
 		ks.leaveIndex(e)
 		ks.setMeta(e, metaTTL, 0)
-		return ks.dict.Resize(e, len(ks.dict.Value(e))-trailerSize)
+		return ks.resizeBy(e, -trailerSize)
 	case expire == 0:
 	case had:
 		_, slot := ks.trailer(e)
@@ -110,7 +112,7 @@ func (ks *keyspace) setExpire(e types.Ref, expire int64) types.Ref {
 		if !ok {
 			return 0
 		}
-		moved := ks.dict.Resize(e, len(ks.dict.Value(e))+trailerSize)
+		moved := ks.resizeBy(e, trailerSize)
 		if moved == 0 {
 			ks.ttl.remove(slot)
 			return 0
@@ -123,7 +125,17 @@ func (ks *keyspace) setExpire(e types.Ref, expire int64) types.Ref {
 	return e
 }
 
-// leaveIndex frees the entry's slot. From then on the trailer of the entry is invalid.
+// resizeBy adds n bytes to the end of entry e, or removes them if n is negative. It returns the entry,
+// which may have moved, or 0 if there is no space.
+func (ks *keyspace) resizeBy(e types.Ref, n int) types.Ref {
+	moved := ks.dict.Resize(e, len(ks.dict.Value(e))+n)
+	if moved != 0 && moved != e {
+		ks.hashes.Move(ks.nextFieldExpiry(moved), e, moved)
+	}
+	return moved
+}
+
+// leaveIndex removes e from the expiry index. The slot number stored in e is invalid afterwards.
 func (ks *keyspace) leaveIndex(e types.Ref) {
 	_, slot := ks.trailer(e)
 	if filler := ks.ttl.remove(slot); filler != 0 {

@@ -5,7 +5,7 @@ import "holdfast/backend/internal/types"
 // Type is the type of a value.
 type Type uint8
 
-// The types. None is that of a key that does not exist.
+// The value types. None means that the key does not exist.
 const (
 	None Type = iota
 	String
@@ -19,15 +19,15 @@ const (
 
 var typeNames = [...]string{"none", "string", "list", "set", "zset", "hash", "stream", "damaged"}
 
-// String returns the name that TYPE replies.
+// String returns the name that TYPE returns.
 func (t Type) String() string { return typeNames[t] }
 
-// Value is the value of a key: bytes, or the root of a collection. It is valid until the next
-// change of the key.
+// Value is the value of a key: the bytes of a string, or a reference to a collection. It is valid
+// until the next change of the key.
 type Value struct {
 	Type  Type
-	Bytes []byte     // of a string
-	Root  types.Root // of a collection
+	Bytes []byte     // the content, if the value is a string
+	Root  types.Root // the encoding and location, if the value is a collection
 	space *types.Space
 }
 
@@ -46,11 +46,11 @@ func (v *Value) ZSet() types.ZSet { return v.space.OpenZSet(v.Root) }
 // Stream returns the value, which must be a stream, for reading.
 func (v *Value) Stream() types.Stream { return v.space.OpenStream(v.Root) }
 
-// Damaged returns the bytes of a damaged value as package rdb has read them.
+// Damaged returns the original RDB bytes of a value that could not be parsed.
 func (v *Value) Damaged() []byte { return v.space.Damaged(v.Root) }
 
-// stringEncoding returns the encoding that Redis would use for the bytes. raw is true if they were
-// changed in place: Redis does not go back to a smaller encoding then.
+// stringEncoding returns the encoding that Redis would use for the string b. raw is true if the string
+// was modified in place, after which Redis always uses the raw encoding.
 func stringEncoding(b []byte, raw bool) types.Encoding {
 	const embstrMax = 44
 	if raw {
@@ -93,7 +93,7 @@ func (v *Value) clone() types.Root {
 	return c.Root()
 }
 
-// memory returns how many bytes a collection takes outside its entry.
+// memory returns the size of a collection in bytes, not counting its key's entry in the keyspace.
 func (v *Value) memory(samples int) int {
 	switch v.Type {
 	case Hash:
@@ -148,4 +148,15 @@ func (v *Value) unitCost() int {
 		return 1
 	}
 	return sweepCost
+}
+
+// LastStreamID returns the last ID of the stream at key, or 0-0 if there is no such stream. It does
+// not update the key's access time or the hit and miss counters, and does not delete an expired key.
+func (db *DB) LastStreamID(key []byte) types.StreamID {
+	e := db.ks.dict.Find(key)
+	if e == 0 || db.ks.typeOf(e) != Stream || db.ks.dict.Meta(e)&metaTTL != 0 && db.past(e) {
+		return types.StreamID{}
+	}
+	s := db.ks.h.space.OpenStream(db.ks.root(e))
+	return s.Info().Last
 }

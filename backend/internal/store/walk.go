@@ -2,43 +2,44 @@ package store
 
 import "holdfast/backend/internal/types"
 
-// Sink receives one key of a snapshot. Its arguments are valid only during the call, and it must
-// not use the store. An error aborts the walk.
+// Sink is the callback that receives each key of a snapshot. Its arguments are valid only during the
+// call, and it must not use the store. Returning an error aborts the snapshot.
 type Sink func(db int, key []byte, v Value, expire int64) error
 
-// Walk passes the whole store, as it was when StartWalk was called, to a sink, while commands
-// change it. Each entry goes to the sink once: when the walk reaches it, or before its first
-// change, whichever comes first.
+// Walk is an iteration over the whole store as it was when StartWalk was called, while commands
+// continue to change it. Each entry is passed to the Sink once: when the iteration reaches it, or just
+// before its first change, whichever comes first.
 //
-// One bit of each entry says whether the walk still has to visit it. The store compares the bit
-// with its phase, which StartWalk flips: then all existing entries count as unvisited, and new
-// entries get the new phase and count as visited. So a walk has to reach every entry before the
-// next walk can start, even if nobody wants its result any more.
+// Each entry has a phase bit, and counts as visited if that bit equals Store.phase. StartWalk flips
+// Store.phase, which makes all existing entries unvisited; new entries are created as visited. Even an
+// aborted Walk must therefore update the bit of every entry before the next Walk can start.
 //
 // The walk follows the cursor of Dict.Scan, which stays valid while a table is rehashed. If
 // FLUSHALL or SWAPDB takes a table from its database, the walk still visits it, under the number
 // that the database had at the beginning.
 type Walk struct {
 	s      *Store
-	sink   Sink // nil after Abort
+	sink   Sink // callback that receives each key; nil after Abort
 	err    error
-	left   []*keyspace // keyspaces still to be walked; the first one has begun
+	left   []*keyspace // databases not finished yet; cursor is the position in the first of them
 	cursor uint64
 	cost   int // bytes visited in this step
 	warm   int // number of buckets after cursor that are prefetched
 
-	freezer Freezer // has no reader unless FreezeLarge was called
+	freezer Freezer // queue of large values; unused unless FreezeLarge was called
 
-	// space is that of the values that the sink gets. The sink runs within commands, which may hold an
-	// integer element in the scratch memory of the store's own Space (LMOVE).
+	// space has its own scratch buffer, in which the snapshot formats integer elements as text. The
+	// store's scratch buffer cannot be used: a key may be saved in the middle of a command such as
+	// LMOVE, which still has an element in that buffer.
 	space types.Space
 }
 
-// sweepCost is the least cost of an entry in a step.
+// sweepCost is the minimum number of bytes that visiting an entry counts toward the budget of
+// Walk.Step.
 const sweepCost = 64
 
-// StartWalk begins a walk. err is ErrWalking if another one is not finished, or if Tidy has not
-// finished an aborted one.
+// StartWalk begins a point-in-time iteration that passes every key to sink. It returns ErrWalking if
+// another iteration is running, or was aborted and has not been cleaned up by Tidy yet.
 func (s *Store) StartWalk(sink Sink) (*Walk, error) {
 	if s.walk != nil {
 		return nil, ErrWalking
@@ -57,11 +58,13 @@ func (s *Store) StartWalk(sink Sink) (*Walk, error) {
 	return w, nil
 }
 
-// Walking reports whether StartWalk would return ErrWalking.
+// Walking reports whether a snapshot iteration is running, or was aborted and is not cleaned up yet.
+// StartWalk fails in both cases.
 func (s *Store) Walking() bool { return s.walk != nil }
 
-// Step continues the walk for about n bytes of data and reports whether the walk is over. err is
-// the error of the sink, or nil. A step never divides a single value; see FreezeLarge.
+// Step visits about n bytes of data and reports whether the iteration is over. err is the error that
+// aborted the iteration, or nil. A value is always passed to the sink whole, however large, unless
+// FreezeLarge was called.
 func (w *Walk) Step(n int) (done bool, err error) {
 	w.cost = 0
 	for w.aborted() && w.freezer.Len() > 0 && w.cost < n {
@@ -92,13 +95,14 @@ func (w *Walk) Step(n int) (done bool, err error) {
 	return true, w.err
 }
 
-// Abort stops calling the sink. Tidy then finishes the walk for the store. Step returns err from
-// now on.
+// Abort cancels the iteration: the sink is no longer called, and Step returns err. Store.Tidy later
+// marks the remaining entries as visited, so that another Walk can start.
 func (w *Walk) Abort(err error) { w.sink, w.err = nil, err }
 
 func (w *Walk) aborted() bool { return w.sink == nil }
 
-// visit passes an unvisited entry to the sink, or freezes it.
+// visit marks entry e as visited by the snapshot and passes it to the w.sink callback. If FreezeLarge
+// was called, a large value is instead queued as a copy-on-write view, to be encoded incrementally.
 func (w *Walk) visit(ks *keyspace, e types.Ref) {
 	ks.dict.SetMeta(e, ks.dict.Meta(e)^metaPhase)
 	w.cost += sweepCost

@@ -7,21 +7,21 @@ import (
 
 // Mode holds the options of CLIENT TRACKING ON.
 type Mode struct {
-	Redirect int64 // id of the client that is told instead; 0: none
+	Redirect int64 // ID of the client that receives the invalidations instead; 0: none
 	BCast    bool
 	OptIn    bool
 	OptOut   bool
 	NoLoop   bool
-	Pushes   bool // the client is a proxy's link, which gets the messages in RESP2 too
+	Pushes   bool // the client is a proxy, which receives invalidation messages even in RESP2
 }
 
-// Remembers reports whether the node has to remember the keys that the client's command reads.
+// Remembers reports whether the node must record the keys that the client's current command reads, in
+// order to send invalidations for them later.
 func (c *Client) Remembers() bool {
 	return !c.BCast && (!c.OptIn || c.Caching) && (!c.OptOut || !c.Caching)
 }
 
-// Prefixes returns the client's prefixes in order. A client that does not track, which is
-// nil, has none.
+// Prefixes returns the client's prefixes in order. A nil (non-tracking) client has none.
 func (c *Client) Prefixes() []string {
 	if c == nil {
 		return nil
@@ -99,8 +99,8 @@ func (c *Client) Conflict(next Mode, prefixes []string) string {
 	return overlap(prefixes, c.Prefixes())
 }
 
-// overlap returns an error text if a new prefix begins another one, or the other way round:
-// the client would be told twice.
+// overlap returns an error text if a new prefix overlaps another one, which would notify the client
+// twice.
 func overlap(prefixes, present []string) string {
 	const only = "'. Prefixes for a single client must not overlap."
 	for i, p := range prefixes {

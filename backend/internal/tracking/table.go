@@ -1,23 +1,23 @@
-// Package tracking remembers which clients may have which keys in their own caches, so that
-// the node can tell them when a key changes (CLIENT TRACKING; Redis has it in tracking.c). It
-// decides who has to be told; sending is the caller's.
+// Package tracking implements the bookkeeping of client-side caching (CLIENT TRACKING; tracking.c in
+// Redis). It records which clients may have cached which keys and determines whom to notify when a key
+// changes. The caller sends the invalidations.
 package tracking
 
 import "slices"
 
-// Table holds what the node remembers for all tracking clients. Keys have no database here,
-// because clients are told names only. The engine lock guards all methods.
+// Table holds what the node remembers for all tracking clients. Keys have no database here, because
+// invalidation messages carry only key names. The engine lock guards all methods.
 type Table struct {
 	clients  int
 	readers  map[string][]int64 // by key: ascending ids of the clients that may have it cached
-	items    int                // ids in readers
+	items    int                // total number of IDs in readers
 	prefixes map[string]*prefix
 }
 
 // prefix is one prefix of BCAST mode.
 type prefix struct {
 	clients map[*Client]struct{}
-	changed map[string]int64 // keys since the last broadcast, with the id of the client that changed them; 0: the node itself
+	changed map[string]int64 // keys changed since the last broadcast, with the writing client's ID (0 for the node)
 }
 
 // NewTable returns an empty table.
@@ -30,7 +30,7 @@ type Client struct {
 	Mode
 	ID      int64
 	Caching bool // CLIENT CACHING was called for the next command
-	Broken  bool // the client of Redirect was gone when it was to be told
+	Broken  bool // an invalidation could not be sent, because the client named by CLIENT TRACKING REDIRECT had disconnected
 
 	prefixes map[string]struct{}
 }
@@ -41,8 +41,8 @@ func (t *Table) Join(id int64) *Client {
 	return &Client{ID: id}
 }
 
-// AddPrefix has a client hear of changes of the keys that begin with p. It returns false if
-// the client does already.
+// AddPrefix subscribes a client to changes of keys that start with p. It returns false if the client
+// was already subscribed.
 func (t *Table) AddPrefix(c *Client, p string) (added bool) {
 	if _, known := c.prefixes[p]; known {
 		return false
@@ -58,8 +58,8 @@ func (t *Table) AddPrefix(c *Client, p string) (added bool) {
 	return true
 }
 
-// Leave removes a client. It leaves the client's id in the table of readers until their keys
-// change; the caller finds then that the client does not track.
+// Leave removes a client. The client's ID stays recorded for each key that it has read until that key
+// changes, so callers of Changed must skip IDs of clients that no longer track.
 func (t *Table) Leave(c *Client) {
 	for name := range c.prefixes {
 		p := t.prefixes[name]
@@ -93,9 +93,9 @@ func (t *Table) forget(key string) []int64 {
 	return ids
 }
 
-// Changed notes that a key has changed and returns the clients that had read it. author is
-// the client that changed it, 0 for the node itself. A client that reads an expired key
-// changes it, too, but has to hear of that in BCAST mode even with NOLOOP.
+// Changed records that a key has changed and returns the clients that had read it. author is the ID of
+// the client that changed the key, or 0 for the node itself. An expiry is attributed to the node even
+// if a client's read triggered it, so that this client is notified in BCAST mode despite NOLOOP.
 func (t *Table) Changed(key []byte, author int64, expired bool) (readers []int64) {
 	if expired {
 		author = 0
@@ -114,9 +114,9 @@ func (t *Table) Changed(key []byte, author int64, expired bool) (readers []int64
 // maxEvictions bounds how many keys one call of Limit removes.
 const maxEvictions = 1000
 
-// Limit removes random keys from a table with more than limit keys, at most maxEvictions of
-// them. It calls evicted with each key and the clients that have to forget it. A limit of 0
-// means none.
+// Limit removes random keys until the table has at most limit keys, but no more than maxEvictions per
+// call. It calls evicted with each removed key and the clients that must invalidate it. A limit of 0
+// means unlimited.
 func (t *Table) Limit(limit int, evicted func(key []byte, readers []int64)) {
 	left := maxEvictions
 	for key := range t.readers { // in random order
@@ -128,7 +128,7 @@ func (t *Table) Limit(limit int, evicted func(key []byte, readers []int64)) {
 	}
 }
 
-// Clear forgets all reads.
+// Clear forgets which clients have read which keys.
 func (t *Table) Clear() {
 	clear(t.readers)
 	t.items = 0

@@ -2,7 +2,7 @@ package twofold
 
 import "math"
 
-// The logarithm of 2 in 159 bits.
+// The sum of these three doubles is ln 2, with 159 bits of precision.
 const ln2, ln2Low, ln2Least = math.Ln2, 2.3190468138462996e-17, 5.707708438416212e-34
 
 // timesLn2 returns k · ln 2.
@@ -11,7 +11,8 @@ func timesLn2(k float64) Number {
 	return n.Add(Number{Hi: k * ln2Least})
 }
 
-// Exp returns e to the power of x. The result has to be a normal double.
+// Exp returns e to the power of x. The caller must ensure that the result neither overflows nor is
+// subnormal.
 func Exp(x Number) float64 {
 	const halvings = 8
 	k := math.Round(x.Hi / ln2)
@@ -36,7 +37,7 @@ func Log(x float64) Number {
 	}
 	t := Number{Hi: fraction - 1}.Div(Sum(fraction, 1))
 	square := t.Mul(t)
-	sum := Number{} // the series of the inverse hyperbolic tangent of t, which is at most 0.172
+	sum := Number{} // accumulates the Taylor series of atanh(t); |t| is at most 0.172
 	for n := 41; n >= 1; n -= 2 {
 		sum = sum.Mul(square).Add(Number{Hi: 1}.Over(float64(n)))
 	}

@@ -1,12 +1,12 @@
-// Package twofold computes with twice the precision of a double, for functions whose last digit has
-// to be right.
+// Package twofold implements double-double arithmetic, for functions whose results must be correctly
+// rounded.
 package twofold
 
 import "math"
 
-// Number is the unevaluated sum of two doubles, the second at most half a unit in the last place of
-// the first: 106 bits. (T. J. Dekker, "A floating-point technique for extending the available
-// precision", 1971.) Hi alone is the sum rounded to a double.
+// Number represents the value Hi + Lo with 106 bits of precision. Hi is the value rounded to a double,
+// and Lo is the remainder, at most half a unit in the last place of Hi. See T. J. Dekker, "A
+// floating-point technique for extending the available precision", 1971.
 type Number struct{ Hi, Lo float64 }
 
 // Sum returns a + b.

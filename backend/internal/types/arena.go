@@ -8,8 +8,9 @@ import (
 	"unsafe"
 )
 
-// Ref names a block of an Arena by its distance from the arena's start, in units of 16 bytes. Four
-// bytes reach 64 GiB, and the garbage collector need not scan them. The zero Ref is no block.
+// Ref identifies an allocation (a block) in an Arena by its offset from the arena's start, in units of
+// 16 bytes. Its four bytes address 64 GiB, and the garbage collector need not scan it. The zero Ref is
+// like a nil pointer.
 type Ref uint32
 
 // ErrNoSpace means that the address range of an arena, or the memory of the machine, is full.
@@ -21,9 +22,9 @@ const (
 	unit      = 1 << unitShift
 )
 
-// A page of an arena has 8 KiB, or the size of the kernel's pages if they are larger, as on many
-// arm64 machines. The kernel releases whole pages only: releasing a part of one would erase the
-// blocks in the rest of it.
+// pageSize is 8 KiB, or the kernel's page size if that is larger, as on many arm64 machines. It must
+// not be smaller than a kernel page: the kernel releases only whole pages, so releasing a smaller page
+// would erase the data next to it.
 var (
 	pageShift = pageShiftFor(os.Getpagesize())
 	pageSize  = 1 << pageShift
@@ -31,46 +32,48 @@ var (
 
 func pageShiftFor(kernelPage int) uint { return uint(bits.Len(uint(max(kernelPage, 8<<10))) - 1) }
 
-// Arena allocates blocks of memory that the garbage collector neither scans nor counts. It has one
-// range of addresses and makes it usable from its start on as it fills. So a Ref is an offset. A
+// Arena allocates blocks of memory that the garbage collector neither scans nor counts. It owns one
+// contiguous address range and commits it from the start as it fills, so a Ref is simply an offset. A
 // block moves only when its owner asks for that, with Realloc or a Compactor.
 //
-// Blocks of up to two pages come from slabs of equal blocks (arena_class.go). Larger ones are runs
-// of pages (arena_runs.go). A slab of small blocks that becomes empty returns its pages, so memory
-// can be reused for blocks of other sizes.
+// Blocks of up to two pages come from slabs, which are groups of pages divided into blocks of one size
+// (arena_class.go). A larger block is a run of consecutive pages (arena_runs.go). The pages of a slab
+// that becomes empty are freed, so they can be reused for blocks of other sizes.
 //
 // An Arena is not safe for concurrent use: its owner's lock guards it.
 type Arena struct {
 	base    unsafe.Pointer // start of mem; every Ref counts from here
-	hashKey HashKey        // of all tables in the arena
+	hashKey HashKey        // hash seed of all hash tables in the arena
 
-	mem      []byte // the whole range
-	spans    []span // one per page, outside the heap as well
-	meta     []byte // what spans lies in
-	onDemand bool   // mem is not reserved: only the pages below ready are mapped
+	mem      []byte // the arena's whole address range
+	spans    []span // metadata of each page, also stored outside the Go heap
+	meta     []byte // the mapped memory in which the spans slice is stored
+	onDemand bool   // mem is not reserved in advance: only the first a.ready pages are mapped
 
-	top   uint32 // pages below it were allocated at least once
-	ready uint32 // pages below it are readable and writable
-	limit uint32 // pages in the range
+	top   uint32 // number of pages, from the start, that have ever been allocated
+	ready uint32 // number of pages, from the start, that are readable and writable
+	limit uint32 // total number of pages in mem
 
-	partial [numClasses]uint32 // first slab with a free block, by class
-	holes   [numClasses]int    // free blocks in those slabs, by class
-	dirty   runBins            // free runs that still occupy memory
-	clean   runBins            // free runs without memory of the system
+	partial [numClasses]uint32 // per size class, the head of the list of slabs that have a free block
+	holes   [numClasses]int    // per size class, the number of free blocks in all slabs
+	dirty   runBins            // free page ranges that may still occupy physical memory
+	clean   runBins            // free page ranges whose memory was returned to the system
 
-	doomed []Ref // large blocks that are freed page by page, from the end
+	doomed []Ref // very large blocks queued by Free; FreeStep releases their pages gradually, last page first
 
-	shared sharing // blocks that a snapshot still has to read
+	shared sharing   // tracks the allocations that a running snapshot has not read yet
+	pins   *pinTable // allocations that must stay unchanged because a connection is still sending them
+	churn  churn
 
-	tableLimit int64 // tables do not grow while more bytes are allocated; 0: no limit
+	tableLimit int64 // allocated bytes above which hash tables avoid growing; 0 means no limit
 	allocated  int64 // capacity of all allocated blocks in bytes
 	dirtyPages int   // free pages that may occupy memory
-	cleanPages int   // all other free pages
-	counted    int64 // bytes of this arena in occupied
+	cleanPages int   // free pages that occupy no physical memory
+	counted    int64 // this arena's contribution, in bytes, to the process-wide total that Occupied returns
 }
 
-// occupied is how many bytes all arenas of the process occupy. Each arena may be wrong by
-// countStep.
+// occupied is the resident memory of all arenas of the process, in bytes. Each arena updates it only
+// after changing by countStep bytes, so it is approximate.
 var occupied atomic.Int64
 
 const countStep = 256 << 10
@@ -79,7 +82,9 @@ const countStep = 256 << 10
 // safe for concurrent use.
 func Occupied() int64 { return occupied.Load() }
 
-// count updates occupied. It is called after every change of the number of pages.
+// count updates this arena's share of the process-wide memory total that Occupied returns. It does so
+// only if the arena's resident memory has changed by at least countStep bytes since the last update.
+// It is called whenever the number of resident pages changes.
 func (a *Arena) count() {
 	if now := max(a.Resident(), 0); now-a.counted >= countStep || a.counted-now >= countStep {
 		occupied.Add(now - a.counted)
@@ -87,17 +92,18 @@ func (a *Arena) count() {
 	}
 }
 
-// span describes the run of pages that starts at its page. Inside a slab every
-// page's head names the first one; of other runs only the first and last do.
+// span is the metadata of one page. The span of the first page in a run (a range of consecutive pages)
+// describes the whole run. The head field is valid for every page of a slab, but only for the first
+// and last page of other runs.
 type span struct {
-	head  uint32 // first page of the run
-	pages uint32 // length of the run, kept at its head
-	next  uint32 // neighbours in a list of slabs or of free runs
+	head  uint32 // number of the first page in the range of consecutive pages that this page belongs to
+	pages uint32 // length of the page range, in pages; set only in the metadata of the range's first page
+	next  uint32 // next and prev link the page range into a list, by the first page numbers of its neighbours
 	prev  uint32
-	free  Ref    // slab: first block that was freed
-	dirty uint32 // free run: how many of its pages may occupy memory
-	used  uint16 // slab: number of allocated blocks
-	fresh uint16 // slab: blocks from here on were never allocated
+	free  Ref    // for a slab (pages split into equal blocks), the head of its list of freed blocks
+	dirty uint32 // for a free page range, how many of its pages may still occupy physical memory
+	used  uint16 // for a slab, the number of blocks in use
+	fresh uint16 // for a slab (pages split into equal blocks), the index of the first block that was never allocated
 	class uint8
 	kind  spanKind
 }
@@ -110,21 +116,22 @@ const (
 	spanLarge
 )
 
-// NewArena returns an arena of up to 64 GiB, which occupies no memory yet. Every Dict in it uses
-// the key k. It fails if the system has no addresses for it.
+// NewArena returns an arena of up to 64 GiB, which occupies no physical memory yet. k is the hash seed
+// of every Dict in the arena. NewArena fails if it cannot obtain address space.
 func NewArena(k HashKey) (*Arena, error) {
-	a := &Arena{hashKey: k}
+	a := &Arena{hashKey: k, pins: &pinTable{pins: map[Ref]*Pin{}}}
 	if err := a.reserve(); err != nil {
 		return nil, err
 	}
-	// Page 0 is never used, so that no block has Ref 0.
+	// Page 0 is never used, so that no allocation has address 0, which serves as the nil Ref.
 	a.spans[0] = span{pages: 1, kind: spanLarge}
 	a.top = 1
 	return a, nil
 }
 
-// Close returns all memory to the system. Every Ref and every byte slice into the arena is invalid
-// from then on: using one kills the process.
+// Close returns all memory to the system. Afterwards, using any address (Ref) or byte slice from the
+// arena crashes the process. Only allocations that are pinned because a connection is still sending
+// them stay readable (see Pin).
 func (a *Arena) Close() {
 	if a.base != nil {
 		a.unreserve()
@@ -133,12 +140,12 @@ func (a *Arena) Close() {
 	}
 }
 
-// CloseStep is Close in steps. It returns up to max bytes of memory to the system, which takes the
-// system some 7 ms for 100 MiB, and reports whether the arena is closed. After the first call the
-// arena must not be used any more.
+// CloseStep closes the arena gradually, because the kernel needs about 7 ms to reclaim 100 MiB. Each
+// call returns about max bytes to the system, and reports whether the arena is now fully closed. After
+// the first call, only CloseStep or Close may be called.
 func (a *Arena) CloseStep(max int) (closed bool) {
 	n := uint32(min(max>>pageShift+1, int(a.top)))
-	a.release(a.top-n, n)
+	a.releaseUnpinned(a.top-n, a.top)
 	a.allocated = min(a.allocated, int64(a.top-n)<<pageShift)
 	if a.top -= n; a.top > 0 {
 		a.count()
@@ -148,7 +155,7 @@ func (a *Arena) CloseStep(max int) (closed bool) {
 	return true
 }
 
-// Alloc returns a block of at least n bytes, 0 if there is no space left. The content of the block
+// Alloc returns a block of at least n bytes, or 0 if there is no space left. The content of the block
 // is arbitrary.
 func (a *Arena) Alloc(n int) Ref {
 	if n <= maxSmall {
@@ -157,7 +164,7 @@ func (a *Arena) Alloc(n int) Ref {
 	return a.allocLarge(n, false)
 }
 
-// AllocZero is Alloc for a block of zeroes. For a large block that is much cheaper than clearing
+// AllocZero is like Alloc for a block of zeroes. For a large block that is much cheaper than clearing
 // it: AllocZero prefers pages that the system clears when they are first used.
 func (a *Arena) AllocZero(n int) Ref {
 	if n > maxSmall {
@@ -170,8 +177,8 @@ func (a *Arena) AllocZero(n int) Ref {
 	return r
 }
 
-// Free frees a block. A very large one counts as allocated until FreeStep has freed it. Free does
-// nothing for 0.
+// Free frees block r, and does nothing if r is 0. A very large block is only queued, and counts as
+// allocated until FreeStep has released it.
 func (a *Arena) Free(r Ref) {
 	if r == 0 {
 		return
@@ -185,6 +192,10 @@ func (a *Arena) Free(r Ref) {
 		a.freeSmall(p, r)
 		return
 	}
+	if a.pins.deferFree(r) {
+		a.allocated -= int64(a.Cap(r))
+		return
+	}
 	if a.spans[p].pages > pagesFor(freeAtOnce) {
 		a.doomed = append(a.doomed, r)
 		return
@@ -193,12 +204,12 @@ func (a *Arena) Free(r Ref) {
 	a.freeRun(p, a.spans[p].pages, a.spans[p].pages)
 }
 
-// freeAtOnce is the longest block, in bytes, that Free frees at once. The system needs some 70 µs
-// to take back a megabyte.
+// freeAtOnce is the size in bytes of the largest block that Free releases immediately. Larger blocks
+// are released in steps, because the kernel needs about 70 µs to reclaim a megabyte.
 const freeAtOnce = 8 << 20
 
-// FreeStep frees about max bytes of the blocks that Free has left for later, and reports whether
-// there are more. Until then they count as allocated.
+// FreeStep releases about max bytes of the blocks that Free has queued, and reports whether any
+// remain. Very large blocks count as allocated until FreeStep has released them.
 func (a *Arena) FreeStep(max int) (more bool) {
 	for left := uint32(max>>pageShift + 1); len(a.doomed) > 0 && left > 0; {
 		last := len(a.doomed) - 1
@@ -214,7 +225,7 @@ func (a *Arena) FreeStep(max int) (more bool) {
 		a.freeRun(p, have, have)
 		left -= min(have, left)
 	}
-	return len(a.doomed) > 0
+	return a.freeUnpinned(max) || len(a.doomed) > 0
 }
 
 // Bytes returns the first n bytes of block r. Their capacity ends there, so that an append never
@@ -232,9 +243,9 @@ func (a *Arena) Cap(r Ref) int {
 	return int(s.pages) << pageShift
 }
 
-// Realloc changes block r so that it holds n bytes, and keeps its first used bytes. The block stays
-// in place if n bytes fit and it wastes less than half. Otherwise it moves, and r becomes invalid.
-// If there is no space, Realloc returns 0 and r stays valid.
+// Realloc resizes allocation r to hold n bytes, preserves its bytes [0:used], and returns its address.
+// The allocation stays in place if n bytes fit and fill at least half of it. Otherwise it may move,
+// which invalidates r. If the arena is out of memory, Realloc returns 0 and r stays valid.
 func (a *Arena) Realloc(r Ref, used, n int) Ref {
 	if r == 0 {
 		return a.Alloc(n)
@@ -243,7 +254,7 @@ func (a *Arena) Realloc(r Ref, used, n int) Ref {
 	if n <= c && (n >= c/2 || c == unit) {
 		return r
 	}
-	if c > maxSmall && n > maxSmall && a.resizeLarge(uint32(pageOf(r)), pagesFor(n)) {
+	if c > maxSmall && n > maxSmall && !a.Pinned(r) && a.resizeLarge(uint32(pageOf(r)), pagesFor(n)) {
 		return r
 	}
 	moved := a.Alloc(n)
@@ -259,26 +270,29 @@ func (a *Arena) Realloc(r Ref, used, n int) Ref {
 	return moved
 }
 
-// SetHashKey replaces the key of all tables in the arena, which must have no entries.
+// SetHashKey replaces the hash seed of all hash tables in the arena. The tables must be empty.
 func (a *Arena) SetHashKey(k HashKey) { a.hashKey = k }
 
-// SetTableLimit sets the number of allocated bytes above which the tables of dictionaries do not
-// grow, unless they are too full; 0: no limit.
+// SetTableLimit sets a soft limit on the arena's allocated bytes. A hash table whose growth would
+// exceed the limit grows only once its load factor is above 1.618. 0 means no limit.
 func (a *Arena) SetTableLimit(bytes int64) { a.tableLimit = bytes }
 
-// TableLimit returns the value of SetTableLimit.
+// TableLimit returns the number of allocated bytes above which the arena's hash tables avoid growing.
+// 0 means no limit.
 func (a *Arena) TableLimit() int64 { return a.tableLimit }
 
-// Allocated returns the capacity of all allocated blocks in bytes. INFO prints about that as
-// used_memory_dataset.
+// Allocated returns the total capacity of all allocated blocks in bytes. This is approximately
+// used_memory_dataset in INFO.
 func (a *Arena) Allocated() int64 { return a.allocated }
 
-// Active returns the size of all pages that have blocks, in bytes.
+// Active returns the total size, in bytes, of the pages that are in use for allocations, including the
+// unused space within those pages.
 func (a *Arena) Active() int64 {
 	return (int64(a.top) - int64(a.dirtyPages) - int64(a.cleanPages)) << pageShift
 }
 
-// Fragmented returns how many bytes of pages a Compactor would free by filling the holes in slabs.
+// Fragmented returns how many bytes of pages defragmentation would free by packing the small
+// allocations of each size together.
 func (a *Arena) Fragmented() int64 {
 	pages := 0
 	for c, cl := range classes {
@@ -290,8 +304,8 @@ func (a *Arena) Fragmented() int64 {
 // Spare returns the size of the free pages that are kept for reuse, which Trim would release.
 func (a *Arena) Spare() int64 { return int64(a.dirtyPages) << pageShift }
 
-// Classes calls visit for every size of small blocks, with the number of its slabs, of the blocks
-// in them, and of the allocated ones.
+// Classes calls visit for each size class of small blocks that is in use. It passes the block size,
+// the number of slabs, and the numbers of all blocks and of allocated blocks in those slabs.
 func (a *Arena) Classes(visit func(size, slabs, blocks, used int)) {
 	var slabs, used [numClasses]int
 	for p := uint32(1); p < a.top; p += a.spans[p].pages {

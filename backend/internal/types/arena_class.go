@@ -2,14 +2,16 @@ package types
 
 import "math/bits"
 
-// Block sizes follow jemalloc: steps of 16 up to 128 bytes, then four steps to
-// each doubling, so that rounding up wastes a fifth at most.
-const numClasses = 8 + 4*10 // up to 128 KiB
+// numClasses is the number of size classes. As in jemalloc, sizes grow in steps of 16 bytes up to 128
+// bytes, and then in four steps per doubling, so that rounding up wastes at most a fifth of a block.
+const numClasses = 8 + 4*10 // the largest class is 128 KiB
 
-// maxSmall is the size of the largest block that comes from a slab.
+// maxSmall is the size in bytes of the largest allocation that comes from a slab, a group of pages
+// divided into equal blocks. A larger allocation gets whole pages of its own.
 var maxSmall = min(2*pageSize, classSize(numClasses-1))
 
-// class describes the slabs of one block size.
+// class describes one size class. Its blocks are allocated from slabs, which are groups of pages
+// divided into blocks of equal size.
 type class struct {
 	size  uint32 // bytes in a block
 	pages uint32 // pages in a slab
@@ -18,7 +20,8 @@ type class struct {
 
 var classes = makeClasses()
 
-// makeClasses gives each size the shortest slab that wastes at most a 64th.
+// makeClasses builds the table of size classes. Each class uses the smallest slab (group of pages) of
+// which at most 1/64 is left over after dividing it into blocks.
 func makeClasses() []class {
 	cs := make([]class, classOf(maxSmall)+1)
 	for c := range cs {
@@ -45,7 +48,7 @@ func classOf(n int) int {
 	if n <= 128 {
 		return max(n-1, 0) / unit
 	}
-	shift := bits.Len(uint(n-1)) - 3 // a step is a quarter of the power below n
+	shift := bits.Len(uint(n-1)) - 3 // classes are 1<<shift bytes apart: a quarter of the power of two below n
 	return 8 + (shift-5)*4 + (n-1)>>shift - 4
 }
 
@@ -90,7 +93,7 @@ func (a *Arena) freeSmall(p uint32, r Ref) {
 	s.free = r
 }
 
-// newSlab makes a run of pages the class's slab; 0 when there is no space.
+// newSlab allocates a slab for size class c. It returns 0 if there is no space.
 func (a *Arena) newSlab(c int) uint32 {
 	n := classes[c].pages
 	p, _ := a.allocRun(n, false)

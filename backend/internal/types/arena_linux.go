@@ -9,15 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An arena normally reserves its whole range, which costs nothing. Under a limit on the address
-// space (ulimit -v or -d) a reservation would take the addresses that Go's heap and the arena of the
-// next full resync need. There the arena chooses a range far from all other mappings, and maps it
-// as it fills.
+// An arena normally reserves its whole address range in advance, which costs no memory. Under a limit
+// on the address space (ulimit -v or -d), that would leave too little for Go's heap and for the second
+// arena that a full resync needs. In that case the arena picks an unreserved range far from all other
+// mappings, and maps pages as it needs them.
 
 const (
-	maxReserve = 64 << 30 // what a Ref can reach
+	maxReserve = 64 << 30 // maximum size of an arena in bytes: the most that a Ref (an address within the arena) can reach
 	minReserve = 64 << 20
-	maxRanges  = 64 // places that an arena without a reservation tries
+	maxRanges  = 64 // bounds the candidate address ranges that Arena.place tries
 
 	readWrite = unix.PROT_READ | unix.PROT_WRITE
 	anonymous = unix.MAP_ANON | unix.MAP_PRIVATE | unix.MAP_NORESERVE
@@ -25,11 +25,11 @@ const (
 
 var mapped atomic.Int64
 
-// Mapped returns how many bytes of addresses all arenas of the process have made usable. It is safe
-// for concurrent use.
+// Mapped returns how many bytes all arenas of the process have mapped as readable and writable. It is
+// safe for concurrent use.
 func Mapped() int64 { return mapped.Load() }
 
-// reserve finds addresses for the arena and its span table.
+// reserve obtains address space for the arena and for its per-page metadata.
 func (a *Arena) reserve() (err error) {
 	if limit := addressLimit(); limit == unix.RLIM_INFINITY || !a.place(int(min(limit, maxReserve))) {
 		err = a.reserveRange()
@@ -39,7 +39,7 @@ func (a *Arena) reserve() (err error) {
 	}
 	if err != nil {
 		a.unreserve()
-		return fmt.Errorf("types: no addresses for the data, raise ulimit -v: %w", err)
+		return fmt.Errorf("types: cannot reserve address space for the data, raise ulimit -v: %w", err)
 	}
 	return nil
 }
@@ -59,7 +59,9 @@ func addressLimit() uint64 {
 // reserveRange reserves the largest range that the system grants.
 func (a *Arena) reserveRange() (err error) {
 	for size := maxReserve; size >= minReserve; size /= 2 {
-		if a.mem, err = unix.Mmap(-1, 0, size, unix.PROT_NONE, anonymous); err == nil {
+		var start unsafe.Pointer
+		if start, err = unix.MmapPtr(-1, 0, nil, uintptr(size), unix.PROT_NONE, anonymous); err == nil {
+			a.mem = unsafe.Slice((*byte)(start), size)
 			avoidHugePages(a.mem)
 			break
 		}
@@ -67,13 +69,14 @@ func (a *Arena) reserveRange() (err error) {
 	return err
 }
 
-// landmark is an address among the mappings that the kernel places. It keeps those together.
+// landmark returns the address of a one-page mapping, which shows where the kernel places mappings by
+// default.
 var landmark = sync.OnceValues(func() (unsafe.Pointer, error) {
 	return unix.MmapPtr(-1, 0, nil, uintptr(pageSize), unix.PROT_NONE, anonymous)
 })
 
-// place chooses a range of size bytes without reserving it. It maps the first page, which keeps
-// other arenas away.
+// place chooses an address range of size bytes for the arena without reserving it, and reports whether
+// it found one. It maps only the first page, so that no other arena chooses the same range.
 func (a *Arena) place(size int) bool {
 	near, err := landmark()
 	a.onDemand = true
@@ -99,19 +102,21 @@ func (a *Arena) mapSpans() (err error) {
 	return nil
 }
 
-// avoidHugePages keeps the kernel from filling in pages that were released: the resident size must
-// follow the data.
+// avoidHugePages disables transparent huge pages for b. The kernel could otherwise repopulate released
+// pages, and the resident size would not shrink with the data.
 func avoidHugePages(b []byte) { _ = unix.Madvise(b, unix.MADV_NOHUGEPAGE) }
 
 func (a *Arena) unreserve() {
 	if a.onDemand {
-		_ = unix.MunmapPtr(unsafe.Pointer(unsafe.SliceData(a.mem)), uintptr(a.ready)<<pageShift)
+		unmap(a.pageBytes(0, a.ready))
 	} else {
-		_ = unix.Munmap(a.mem)
+		a.unmapUnpinned(pagesFor(len(a.mem)))
 	}
 	_ = unix.Munmap(a.meta)
 	mapped.Add(-int64(a.ready) << pageShift)
 }
+
+func unmap(b []byte) { _ = unix.MunmapPtr(unsafe.Pointer(unsafe.SliceData(b)), uintptr(len(b))) }
 
 // commit makes pages [from, to) usable.
 func (a *Arena) commit(from, to uint32) (err error) {
@@ -142,7 +147,8 @@ func mapAt(b []byte) error {
 	return nil
 }
 
-// release gives the memory of a run back; it reads as zeroes afterwards.
+// release returns the memory of n pages, starting at page p, to the system. The pages read as zeroes
+// afterwards.
 func (a *Arena) release(p, n uint32) {
 	b := a.pageBytes(p, n)
 	if unix.Madvise(b, unix.MADV_DONTNEED) != nil {

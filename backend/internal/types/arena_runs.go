@@ -2,21 +2,23 @@ package types
 
 import "math/bits"
 
-// Free runs of pages are listed by length, in two groups: dirty runs may still occupy memory, clean
-// ones do not, because the system has taken their memory back. Dirty ones are used first, so that
-// the process does not grow. Neighbouring free runs are merged at once.
+// A run is a range of consecutive pages. Free runs are kept in lists by length, in two groups: dirty
+// runs may still occupy physical memory, while clean runs have been returned to the system. Dirty runs
+// are reused first, so that the process does not grow. Adjacent free runs are merged immediately.
 
 const (
 	numBins = 16 + 8*20
-	// So many bytes of free memory, or a sixteenth of the used memory, are kept for the next
-	// blocks. If there are more, the longest runs are returned to the system.
+	// keepDirty is how many bytes of free memory an arena keeps for future allocations, unless a
+	// sixteenth of the used memory is more. Beyond that, the longest free page ranges are returned to
+	// the system.
 	keepDirty = 16 << 20
-	// So many bytes more are returned then, so that not every freed slab costs a system call.
+	// trimAhead is how many extra bytes are released whenever free memory exceeds its limit, so that
+	// the next frees do not each cost a system call.
 	trimAhead = 512 << 10
 )
 
-// runBins has lists of free runs: one list for each length below 16 pages, then eight for each
-// doubling. A bit map shows which lists are not empty.
+// runBins holds lists (bins) of free page ranges by length: one list for each length below 16 pages,
+// then eight lists for each doubling of the length. runBins.full is a bitmap of the non-empty lists.
 type runBins struct {
 	head [numBins]uint32
 	full [(numBins + 63) / 64]uint64
@@ -30,7 +32,7 @@ func binOf(pages uint32) int {
 	return 16 + (lg-4)*8 + int(pages>>(lg-3)&7)
 }
 
-// firstFull returns the first non-empty bin from b on, -1 when there is none.
+// firstFull returns the first non-empty bin from b on, or -1 if there is none.
 func (rb *runBins) firstFull(b int) int {
 	for w := b / 64; w < len(rb.full); w++ {
 		m := rb.full[w]
@@ -44,7 +46,7 @@ func (rb *runBins) firstFull(b int) int {
 	return -1
 }
 
-// longest returns a run of the last non-empty bin, 0 when all are empty.
+// longest returns the first page of one of the longest free page ranges, or 0 if there are none.
 func (rb *runBins) longest() uint32 {
 	for w := len(rb.full) - 1; w >= 0; w-- {
 		if m := rb.full[w]; m != 0 {
@@ -54,8 +56,10 @@ func (rb *runBins) longest() uint32 {
 	return 0
 }
 
-// find returns a free run of at least n pages, 0 if there is none. In the first list that may have
-// one the lengths differ, and find tries only a few. Every run in the later lists fits.
+// find returns the first page of a free range of at least n pages in rb, or 0 if it finds none. rb
+// groups the ranges into lists by approximate length. The list that covers length n may also hold
+// shorter ranges, so find tries at most 8 of its ranges. Then it takes a range from a list of longer
+// ranges, all of which fit.
 func (a *Arena) find(rb *runBins, n uint32) uint32 {
 	b := binOf(n)
 	p := rb.head[b]
@@ -71,8 +75,8 @@ func (a *Arena) find(rb *runBins, n uint32) uint32 {
 	return rb.head[b]
 }
 
-// allocRun takes n pages from the free runs, or from the unused range. It returns how many of them
-// may have old content. Page 0 means that there is no space.
+// allocRun allocates n consecutive pages, from the free lists or else at the end of the arena. It
+// returns the first page, or 0 if there is no space, and how many of the pages may contain old data.
 func (a *Arena) allocRun(n uint32, preferClean bool) (page, dirty uint32) {
 	first, second := &a.dirty, &a.clean
 	if preferClean {
@@ -83,21 +87,22 @@ func (a *Arena) allocRun(n uint32, preferClean bool) (page, dirty uint32) {
 		p = a.find(second, n)
 	}
 	if p == 0 {
-		if p = a.freeTail(); a.top-p < n { // find may have passed over this run
+		if p = a.freeTail(); a.top-p < n { // a.find may have overlooked the free pages at the end of the arena, so grow only if there are fewer than n of them
 			return a.grow(p, n)
 		}
 	}
 	a.unlinkRun(p)
 	s := a.spans[p]
 	if rest := s.pages - n; rest > 0 {
-		// Which part of the run is dirty is not known; each may be.
+		// A free range records how many of its pages still occupy physical memory (dirty), but not
+		// which. After splitting the range, assume that either part may contain them.
 		a.linkRun(p+n, rest, min(rest, s.dirty))
 	}
 	a.count()
 	return p, min(n, s.dirty)
 }
 
-// freeTail returns the page from which on all pages are free.
+// freeTail returns the first page of the free space at the end of the arena.
 func (a *Arena) freeTail() uint32 {
 	if h := a.spans[a.top-1].head; a.spans[h].kind == spanFree {
 		return h
@@ -105,7 +110,9 @@ func (a *Arena) freeTail() uint32 {
 	return a.top
 }
 
-// grow takes n pages from p on, which is the freeTail, and so extends the used range.
+// grow allocates n pages starting at p, the first page of the free space at the end of the arena, by
+// extending the used part of the arena. It returns p, or 0 if there is no space, and how many of the
+// pages may contain old data.
 func (a *Arena) grow(p, n uint32) (page, dirty uint32) {
 	if n > a.limit-p || !a.makeReady(p+n) {
 		return 0, 0
@@ -139,6 +146,10 @@ func (a *Arena) allocLarge(n int, zero bool) Ref {
 	if n > len(a.mem) {
 		return 0
 	}
+	if !zero {
+		a.FreeStep(n) // finish deferred frees first, because reusing their pages is cheaper than using new pages
+		a.churn.allocated(n)
+	}
 	pages := pagesFor(n)
 	p, dirty := a.allocRun(pages, zero)
 	if p == 0 {
@@ -157,8 +168,8 @@ func (a *Arena) setLarge(p, pages uint32) {
 	a.spans[p+pages-1].head = p
 }
 
-// resizeLarge changes the length of a large block in place. The block gives up its tail, or takes
-// pages after it, from a free run or the unused range.
+// resizeLarge resizes the large block at page p in place, and reports whether that was possible.
+// Shrinking frees the block's last pages. Growing requires that the pages after the block are free.
 func (a *Arena) resizeLarge(p, pages uint32) bool {
 	have := a.spans[p].pages
 	behind := p + have
@@ -190,8 +201,8 @@ func (a *Arena) resizeLarge(p, pages uint32) bool {
 	return true
 }
 
-// freeRun frees a run and merges it with its free neighbours. It returns memory to the system if
-// much is unused.
+// freeRun frees n pages starting at p, and merges them with adjacent free pages. If the arena then
+// holds too much free memory, it returns some to the system.
 func (a *Arena) freeRun(p, n, dirty uint32) {
 	if q := p + n; q < a.top && a.spans[q].kind == spanFree {
 		n += a.spans[q].pages
@@ -205,15 +216,21 @@ func (a *Arena) freeRun(p, n, dirty uint32) {
 		p = h
 	}
 	a.linkRun(p, n, dirty)
-	if over := a.Spare() - max(keepDirty, a.allocated/16); over > 0 {
-		a.Trim(int(over) + trimAhead)
+	if over := a.Spare() - max(keepDirty+int64(a.churn.allowance), a.allocated/16); over > 0 {
+		a.churn.returned += a.trim(int(over) + trimAhead)
 	}
 	a.count()
 }
 
-// Trim returns free memory to the system, the longest runs first, until it has
-// returned max bytes or nothing is left. It reports the bytes returned.
+// Trim returns free memory to the operating system, starting with the longest ranges of free pages,
+// until it has released max bytes or nothing is left. It reports the number of bytes released.
 func (a *Arena) Trim(max int) int {
+	returned := a.trim(max)
+	a.churn.decay(returned)
+	return returned
+}
+
+func (a *Arena) trim(max int) int {
 	before := a.dirtyPages
 	for a.dirtyPages > 0 && (before-a.dirtyPages)<<pageShift < max {
 		a.releaseLongest()

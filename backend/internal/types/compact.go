@@ -2,37 +2,42 @@ package types
 
 import "slices"
 
-// Compactor moves blocks out of slabs with holes, so that those slabs become empty and return their
-// pages. The arena does not know who refers to a block, so the owner of each block offers it.
+// Compactor defragments an arena. It moves blocks out of partly used slabs (groups of pages with
+// blocks of one size), so that those slabs become empty and can be freed. The arena does not know what
+// refers to a block, so each data structure passes its own references to Move.
 //
-// One rule decides: a block in a slab with holes moves to the slab that the arena fills next. That
-// needs no new page. After every block was offered once, each size has one slab with holes at most.
-// Blocks that are runs of pages never move, because they share no page. Blocks that a snapshot
-// shares wait for a later pass.
+// A slab is a group of pages divided into equal blocks. A block in a partly used slab moves to the
+// slab that serves the next allocation of that size, so no new page is needed. After a full pass, each
+// block size has at most one partly used slab. Large blocks never move, because they have their pages
+// to themselves. Blocks that a snapshot still has to read wait for a later pass.
 //
-// A Compactor does one step of that work. Contents, the order of elements and the cursors of Scan
-// stay the same. Refs, views and byte slices from before the step are invalid.
+// One Compactor does a limited amount of defragmentation work. It does not change stored values, the
+// order of elements or Scan cursors. It does move memory, so block addresses (Refs), collection views
+// and byte slices obtained earlier become invalid.
 type Compactor struct {
-	Moved, Kept int64 // blocks that were offered
+	Moved, Kept int64 // numbers of blocks moved and left in place
 
 	a    *Arena
-	work int // what is left of the step, in elements
+	work int // remaining work budget; visiting one element costs 1
 }
 
-// copyCost is how many bytes are copied in the time that visiting an element takes.
+// copyCost converts bytes to the Compactor's work budget: copying this many bytes takes about as long
+// as visiting one element.
 const copyCost = 512
 
-// minStep is enough work to get past the blocks that every step offers again on its way to where
-// the last one has stopped.
+// minStep is the smallest work budget of a Compactor, in visited elements. A smaller budget could be
+// used up just to get back to where the previous Compactor stopped.
 const minStep = 32
 
-// NewCompactor begins a step that takes about as long as visiting n elements.
+// NewCompactor returns a Compactor that defragments the arena for about as long as it takes to visit n
+// elements.
 func NewCompactor(a *Arena, n int) *Compactor { return &Compactor{a: a, work: max(n, minStep)} }
 
-// Spent reports whether the step has done its share of work.
+// Spent reports whether the Compactor has used up its work budget.
 func (c *Compactor) Spent() bool { return c.work <= 0 }
 
-// Move offers block *r, which may be 0. If the block moves, Move updates *r and returns true.
+// Move moves the allocation at address *r if that reduces fragmentation. It then stores the new
+// address in *r and returns true. If *r is 0, nothing moves.
 func (c *Compactor) Move(r *Ref) bool {
 	if !c.selects(*r) {
 		return false
@@ -41,7 +46,9 @@ func (c *Compactor) Move(r *Ref) bool {
 	return true
 }
 
-// selects reports whether a block should move.
+// selects reports whether defragmentation should move allocation r. That is the case if r is in a
+// partly used slab (pages divided into equal blocks) other than the slab being filled, and no snapshot
+// still has to read r.
 func (c *Compactor) selects(r Ref) bool {
 	if c.work--; r == 0 {
 		return false
@@ -56,7 +63,7 @@ func (c *Compactor) selects(r Ref) bool {
 
 func (c *Compactor) move(r *Ref) {
 	size := c.a.Cap(*r)
-	to := c.a.Alloc(size) // cannot fail: the first slab of this size has a hole
+	to := c.a.Alloc(size) // cannot fail: r is only moved if a free block of this size exists (see Compactor.selects)
 	copy(c.a.Bytes(to, size), c.a.Bytes(*r, size))
 	c.a.Free(*r)
 	*r = to
@@ -64,16 +71,18 @@ func (c *Compactor) move(r *Ref) {
 	c.work -= 1 + size/copyCost
 }
 
-// Countdown is a position in a sequence that may change between steps. It runs from the end to the
-// beginning, so it finishes however fast the sequence grows. The zero value is at the end.
+// Countdown is the position at which compaction resumes in a sequence that may change between steps.
+// It moves from the last item to the first, so it finishes however fast the sequence grows. The zero
+// value starts at the last item.
 type Countdown struct {
 	left  int
 	begun bool
 }
 
-// Each continues at a position in a sequence that now has n items, and reports whether it has
-// reached the beginning. visit gets the last item that is left, and returns how many items it has
-// finished from there on. It may return 0 only if the step is spent.
+// Each resumes a backward iteration over a sequence that now has n items, until the work budget is
+// used up. It reports whether all items are finished. visit receives the index of the last unfinished
+// item, and returns how many items it has finished, counting down from that index. visit may return 0
+// only if the budget is used up.
 func (c *Compactor) Each(at *Countdown, n int, visit func(i int) int) (done bool) {
 	if !at.begun || at.left > n {
 		*at = Countdown{left: n, begun: true}
@@ -84,19 +93,21 @@ func (c *Compactor) Each(at *Countdown, n int, visit func(i int) int) (done bool
 	return at.left == 0
 }
 
-// CompactCursor is where the compaction of a collection continues. It has no Refs, so it is safe
-// after any change, even for another collection; at worst some blocks wait for the next pass.
+// CompactCursor is the position at which the compaction of a collection resumes. It holds no
+// references to memory, so it is safe to use even if the collection was changed or replaced; at worst
+// some blocks are skipped until the next pass.
 type CompactCursor struct {
-	items  Countdown // buckets, ranks, nodes of a list, or groups of a stream
+	items  Countdown // position among hash buckets, sorted set ranks, list nodes or consumer groups
 	nodes  idCountdown
 	inside groupCursor
 }
 
-// Collection offers the blocks of a collection, updates *r, and reports whether it has finished.
+// Collection compacts the blocks of a collection, updates *r, and reports whether it has finished.
 func (c *Compactor) Collection(sp *Space, r *Root, at *CompactCursor) (done bool) {
 	switch l := r.Large.(type) {
 	case *Dict:
-		return c.Dict(l, &at.items, func(Ref, bool) {})
+		moved := func(from, to Ref) { l.expiries.Move(l.fieldExpiry(to), from, to) }
+		return c.Dict(l, &at.items, moved) && (l.expiries == nil || c.ExpiryIndex(l.expiries, at))
 	case *ZIndex:
 		return c.table(&l.dict) && c.Each(&at.items, l.Len(), func(rank int) int {
 			return c.zpath(&l.tree, &l.tree.root, l.tree.height, rank)
@@ -108,9 +119,10 @@ func (c *Compactor) Collection(sp *Space, r *Root, at *CompactCursor) (done bool
 	return r.Encoding != EncodingStream || c.stream(sp.OpenStream(*r), at)
 }
 
-// Dict offers the table and the entries of a dictionary, and reports whether it has finished. It
-// calls visit with the current place of each entry. visit must not add or remove entries.
-func (c *Compactor) Dict(d *Dict, at *Countdown, visit func(e Ref, moved bool)) (done bool) {
+// Dict defragments the bucket array and the entries of d until the work budget is used up, and reports
+// whether it has finished. It calls visit with each entry's previous and current address, which differ
+// if it has just moved. visit must not add or remove entries.
+func (c *Compactor) Dict(d *Dict, at *Countdown, visit func(from, to Ref)) (done bool) {
 	t := &d.tables[0]
 	return c.table(d) && c.Each(at, len(t.buckets), func(last int) int {
 		var chains [warmBuckets]Ref
@@ -118,8 +130,9 @@ func (c *Compactor) Dict(d *Dict, at *Countdown, visit func(e Ref, moved bool)) 
 		d.touch(chains[:copy(chains[:], buckets)])
 		for i := range buckets {
 			for link := &buckets[i]; *link != 0; link = &d.at(*link).next {
-				moved := c.Move(link)
-				visit(*link, moved)
+				from := *link
+				c.Move(link)
+				visit(from, *link)
 			}
 		}
 		c.work-- // empty buckets take time, too
@@ -127,8 +140,9 @@ func (c *Compactor) Dict(d *Dict, at *Countdown, visit func(e Ref, moved bool)) 
 	})
 }
 
-// table finishes a rehash and then offers the table. A collection that nobody uses after it has
-// shrunk would otherwise keep its old table.
+// table completes any rehash of d, compacts the bucket array, and reports whether it has finished.
+// Without the rehash, a collection that is not accessed after shrinking would keep its old, larger
+// array.
 func (c *Compactor) table(d *Dict) (done bool) {
 	for d.moved >= 0 && d.paused == 0 {
 		if c.Spent() {
@@ -143,8 +157,9 @@ func (c *Compactor) table(d *Dict) (done bool) {
 	return true
 }
 
-// zpath offers the nodes from *r down to the leaf with a rank, and that leaf's members up to the
-// rank. It returns the number of those members.
+// zpath compacts one path of a sorted set's B+ tree, from node *r down to the leaf that contains the
+// given rank. It also compacts that leaf's members up to and including the rank, and returns their
+// number.
 func (c *Compactor) zpath(t *ztree, r *Ref, level, rank int) (members int) {
 	if level == 0 {
 		c.zleaf(t, r, rank+1)
@@ -179,7 +194,7 @@ func (c *Compactor) zleaf(t *ztree, r *Ref, members int) {
 }
 
 func (c *Compactor) quicklist(q *Quicklist, at *Countdown) (done bool) {
-	if cap(q.array) > 4*q.Nodes()+16 { // the list was much longer
+	if cap(q.array) > 4*q.Nodes()+16 { // the list has shrunk a lot, so reallocate its node array
 		q.array, q.head = slices.Clone(q.nodes()), 0
 	}
 	return c.Each(at, q.Nodes(), func(i int) int {
@@ -188,8 +203,9 @@ func (c *Compactor) quicklist(q *Quicklist, at *Countdown) (done bool) {
 	})
 }
 
-// Relocate returns a new Go object that replaces l. The garbage collector moves nothing, so the few
-// objects that are left of many would otherwise keep all their pages.
+// Relocate returns a shallow copy of l, which replaces l. Go's garbage collector does not move
+// objects, so after many collections are deleted, a few scattered survivors would otherwise keep many
+// heap pages in use.
 func Relocate(l Large) Large {
 	switch l := l.(type) {
 	case *Dict:

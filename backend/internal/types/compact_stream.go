@@ -2,9 +2,10 @@ package types
 
 import "unsafe"
 
-// idCountdown is a Countdown for an idTree.
+// idCountdown is the position at which compaction resumes in a tree of stream IDs. It moves from the
+// highest ID to the lowest.
 type idCountdown struct {
-	next        StreamID // the greatest ID that is left
+	next        StreamID // the highest ID that has not been compacted yet
 	begun, done bool
 }
 
@@ -12,7 +13,7 @@ type idCountdown struct {
 type groupCursor struct {
 	pending   idCountdown
 	consumers Countdown
-	owned     idCountdown // pending entries of the current consumer
+	owned     idCountdown // position in the pending entries of the current consumer
 }
 
 func (c *Compactor) stream(s Stream, at *CompactCursor) (done bool) {
@@ -46,13 +47,16 @@ func (c *Compactor) group(g Group, at *groupCursor) (done bool) {
 	})
 }
 
-// maxOwned is how many pending entries a consumer may have and still move. They all refer to it,
-// and must be updated in one step. With more entries, the slab that it keeps is small beside them.
+// maxOwned limits which stream consumers defragmentation moves: a consumer with more pending entries
+// than this stays in place. Each pending entry holds its consumer's address, so a move must update all
+// of them in one step. The memory wasted by not moving the consumer is small compared with that many
+// entries.
 const maxOwned = 2048
 
 func (c *Compactor) consumer(g Group, i int) {
 	r := &g.consumers().refs()[i]
-	// A snapshot may share the pending entries, which then must not change.
+	// Defragmenting a stream consumer changes its address, which is stored in its pending entries.
+	// They must not be modified while a snapshot may still have to read them.
 	if c.a.Sharing() || g.consumer(i).Pending() > maxOwned || !c.Move(r) {
 		return
 	}
@@ -63,7 +67,8 @@ func (c *Compactor) consumer(g Group, i int) {
 	})
 }
 
-// ids offers the nodes of a tree, leaf by leaf, and passes the values to visit unless that is nil.
+// ids defragments the B+ tree t leaf by leaf until the work budget is used up, and reports whether it
+// has finished. If visit is not nil, it is called with each value in the tree.
 func (c *Compactor) ids(t ids, at *idCountdown, visit func(value unsafe.Pointer)) (done bool) {
 	if !at.begun {
 		at.next, at.begun = MaxStreamID, true
@@ -82,7 +87,7 @@ func (c *Compactor) ids(t ids, at *idCountdown, visit func(value unsafe.Pointer)
 	return true
 }
 
-// idPath offers the nodes from the root down to the leaf that an ID belongs to, and returns it.
+// idPath compacts the tree nodes from the root down to the leaf that covers id, and returns that leaf.
 func (c *Compactor) idPath(t ids, id StreamID) *idNode {
 	r := &t.root
 	for range t.height {

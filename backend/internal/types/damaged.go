@@ -6,20 +6,21 @@ import (
 	"fmt"
 )
 
-// ErrCorrupt is wrapped by what the Load functions say of bytes that have not the form
-// they should have. Other errors of theirs are about what such bytes mean.
+// ErrCorrupt is wrapped by the errors that the Load functions return for malformed bytes. Their other
+// errors concern well-formed but invalid content.
 var ErrCorrupt = errors.New("corrupt")
 
 func corrupt(what string, b []byte) error {
 	return fmt.Errorf("types: %s of %d bytes is %w", what, len(b), ErrCorrupt)
 }
 
-// A damaged value is one that came from outside and cannot be taken apart: its bytes
-// are kept as they came, after their length, in one block.
+// A damaged value is external data that cannot be parsed. Its original bytes are stored in one block,
+// prefixed with their length.
 
-const damagedHead = 8 // bytes of the length
+const damagedHead = 8 // size of the length prefix
 
-// NewDamaged keeps b.
+// NewDamaged stores b, the bytes of a value that could not be parsed, unchanged. The Damaged method
+// returns them.
 func (sp *Space) NewDamaged(b []byte) Root {
 	r := sp.alloc(damagedHead + len(b))
 	block := sp.block(r)
@@ -28,15 +29,16 @@ func (sp *Space) NewDamaged(b []byte) Root {
 	return Root{Encoding: EncodingDamaged, Ref: r}
 }
 
-// Damaged returns the bytes that NewDamaged was given, valid until the next change.
+// Damaged returns the original bytes of the unparsable value r, as stored by NewDamaged. The slice is
+// valid until the store next changes.
 func (sp *Space) Damaged(r Root) []byte {
 	block := sp.block(r.Ref)
 	return block[damagedHead:][:binary.LittleEndian.Uint64(block)]
 }
 
-// FramedListpack reports whether bytes are a listpack as far as its frame tells: the
-// size in the header, elements according to it, the terminator. It is what Redis
-// checks where it does not sanitize (listpack.c, lpValidateIntegrity).
+// FramedListpack reports whether b has a valid listpack frame: a matching size, a non-zero element
+// count and the terminator. This is all that Redis checks without sanitizing (listpack.c,
+// lpValidateIntegrity).
 func FramedListpack(b []byte) bool {
 	return len(b) > lpEmptySize && uint64(len(b)) == uint64(binary.LittleEndian.Uint32(b)) && b[len(b)-1] == lpEnd &&
 		binary.LittleEndian.Uint16(b[4:]) != 0

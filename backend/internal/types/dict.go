@@ -5,36 +5,37 @@ import (
 	"unsafe"
 )
 
-// Dict is a chained hash table of byte strings that lies in an Arena as a
-// whole: the collector sees one small struct, however many entries there are.
-// It is the keyspace, and every hash, set and sorted set too big for a compact
-// encoding. Like Redis's dict it grows and shrinks by moving one bucket with
-// each operation, so no single command pays for it.
+// Dict is a chained hash table of byte strings stored entirely in an Arena, so the garbage collector
+// sees one small struct, however many entries there are. It holds the keys of a database, or a hash,
+// set or sorted set that is too big for a compact encoding. Like Redis's dict it rehashes
+// incrementally, one bucket per operation, so no single command pays for a resize.
 //
-// An entry is a block: a header of 16 bytes, the key, the value. Its Ref stays
-// the same until the entry is deleted or its value outgrows the block; only
-// SetValue, Resize and Put change a value's length.
+// Each entry is one allocation, with a 16-byte header, the key and the value. The entry's Ref (its
+// address in the arena) stays the same until the entry is deleted or its value outgrows the
+// allocation. Only SetValue, Resize and Put change a value's length.
 //
 // Byte slices from a Dict are valid until its next change.
 type Dict struct {
 	a      *Arena
-	tables [2]table // the second is empty unless a rehash is under way
-	moved  int      // buckets below it have left tables[0]; -1: no rehash
-	paused int      // Pause calls without their Resume
-	warmth byte     // of what Warm has read: without a use for it nothing would be read
+	tables [2]table // the second is empty unless a rehash is in progress
+	moved  int      // number of buckets of tables[0] already rehashed; -1 if no rehash is in progress
+	paused int      // number of Pause calls not yet matched by Resume; rehashing stops while it is above 0
+	warmth byte     // sum of the bytes read for prefetching; storing it keeps the compiler from removing the reads
 
-	generation uint32      // how often the Dict was frozen; the meta word of new entries
-	frozen     *frozenDict // nil unless a snapshot reads the entries
+	generation uint32      // incremented for each snapshot of this Dict; new entries record it, so the snapshot skips them
+	frozen     *frozenDict // the point-in-time view that a snapshot is reading, or nil
+
+	expiries *ExpiryIndex // the hash fields that have an expiry; nil until a field gets one
 }
 
-// table lies in the arena; its slice header points outside the heap.
+// table is a bucket array in the arena. Its slice points outside the Go heap.
 type table struct {
 	ref     Ref
-	buckets []Ref // a power of two, or none
+	buckets []Ref // length is 0 or a power of two
 	used    int
 }
 
-// entry is the header of an entry's block.
+// entry is the header of a Dict entry. The key and the value follow it in the same allocation.
 type entry struct {
 	next Ref
 	meta uint32
@@ -42,7 +43,7 @@ type entry struct {
 	vlen uint32
 }
 
-// EntryHeader is the bytes of an entry beside its key and value.
+// EntryHeader is the per-entry overhead in bytes.
 const EntryHeader = int(unsafe.Sizeof(entry{}))
 
 const (
@@ -56,7 +57,7 @@ func NewDict(a *Arena) *Dict { return &Dict{a: a, moved: -1} }
 // Len returns the number of entries.
 func (d *Dict) Len() int { return d.tables[0].used + d.tables[1].used }
 
-// Arena returns where the entries lie.
+// Arena returns the arena that holds the entries.
 func (d *Dict) Arena() *Arena { return d.a }
 
 // Key returns the entry's key.
@@ -71,11 +72,12 @@ func (d *Dict) Value(e Ref) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(h), entryHeader+int(h.klen))), h.vlen)
 }
 
-// Meta is 32 bits that belong to the dictionary's owner; a new entry has 0. In the Dict of a
-// collection they belong to frozenDict.
+// Meta returns the 32 bits of metadata that the Dict's user can store in entry e; they are initially
+// 0. In the Dict of a hash, set or sorted set, the bits are reserved for snapshots (see frozenDict)
+// and for metaExpires.
 func (d *Dict) Meta(e Ref) uint32 { return d.at(e).meta }
 
-// SetMeta replaces the owner's 32 bits.
+// SetMeta sets the 32 bits of metadata in entry e; see Meta.
 func (d *Dict) SetMeta(e Ref, m uint32) { d.at(e).meta = m }
 
 // Size returns the bytes the entry's block takes from the arena.
@@ -86,14 +88,13 @@ func (d *Dict) Overhead() int {
 	return int(unsafe.Sizeof(*d)) + (len(d.tables[0].buckets)+len(d.tables[1].buckets))*4
 }
 
-// Find returns the entry of key, 0 when there is none.
+// Find returns the entry of key, or 0 if there is none.
 func (d *Dict) Find(key []byte) Ref {
 	d.step()
 	return d.find(d.hash(key), key)
 }
 
-// Peek is Find without moving a rehash along, for readers that must leave the
-// tables as they are.
+// Peek is like Find but does not advance a rehash, for readers that must not modify the tables.
 func (d *Dict) Peek(key []byte) Ref { return d.find(d.hash(key), key) }
 
 // Insert adds an entry with room for vlen bytes of value, which the caller
@@ -115,15 +116,15 @@ func (d *Dict) FindOrInsert(key []byte, vlen int) (e Ref, added bool) {
 	return e, e != 0
 }
 
-// Put sets key to value. The Ref is 0, and nothing changed, when there is no
-// space.
+// Put sets key to value. It returns the key's entry and whether the key is new. If the arena is out of
+// memory, it returns entry 0 and changes nothing.
 func (d *Dict) Put(key, value []byte) (e Ref, added bool) {
 	e, added = d.FindOrInsert(key, len(value))
 	switch {
 	case e == 0:
 	case added:
 		copy(d.Value(e), value)
-	case d.immutable(e):
+	case d.immutable(e), d.a.Pinned(e):
 		e = d.replace(e, value)
 	default:
 		e = d.SetValue(e, value)
@@ -131,7 +132,8 @@ func (d *Dict) Put(key, value []byte) (e Ref, added bool) {
 	return e, added
 }
 
-// replace is SetValue that leaves the block of the entry unchanged.
+// replace is like SetValue, but stores the value in a new entry and removes e. It does not overwrite
+// the old value, which a snapshot or an unsent reply may still need.
 func (d *Dict) replace(e Ref, value []byte) Ref {
 	fresh := d.Insert(d.Key(e), len(value))
 	if fresh != 0 {
@@ -141,26 +143,25 @@ func (d *Dict) replace(e Ref, value []byte) Ref {
 	return fresh
 }
 
-// SetValue replaces the entry's value and returns where the entry is now: 0,
-// and nothing changed, when there is no space. The value may not alias the old
-// one unless it is not longer.
+// SetValue replaces the entry's value and returns the entry's new Ref. If there is no space, it returns
+// 0 and changes nothing. value may alias the old value only if it is not longer.
 func (d *Dict) SetValue(e Ref, value []byte) Ref {
-	if e = d.Resize(e, len(value)); e != 0 {
+	if e = d.ResizeRoom(e, len(value), len(value), 0); e != 0 {
 		copy(d.Value(e), value)
 	}
 	return e
 }
 
-// Resize gives the entry's value n bytes, keeps what fits of the old ones, and
-// returns where the entry is now: 0, and nothing changed, when there is no
-// space. Bytes it adds are arbitrary.
+// Resize sets the length of the entry's value to n, keeping the bytes that fit, and returns the entry's
+// new Ref. Added bytes are uninitialized. If there is no space, it returns 0 and changes nothing.
 func (d *Dict) Resize(e Ref, n int) Ref {
-	return d.ResizeRoom(e, n, n)
+	return d.ResizeRoom(e, n, n, n)
 }
 
-// ResizeRoom is Resize into a block with room for a value of room >= n bytes,
-// so that a value which grows step by step is not copied at each.
-func (d *Dict) ResizeRoom(e Ref, n, room int) Ref {
+// ResizeRoom is like Resize, but preserves only the bytes [0:keep] of the value. If it reallocates the
+// entry, it reserves "room" bytes (at least n) for the value, so that a growing value is not copied on
+// every write.
+func (d *Dict) ResizeRoom(e Ref, n, room, keep int) Ref {
 	if e == 0 {
 		return 0
 	}
@@ -174,7 +175,7 @@ func (d *Dict) ResizeRoom(e Ref, n, room int) Ref {
 	}
 	if c := d.a.Cap(e); head+n > c || c > 2*(head+room) {
 		link := d.linkTo(e)
-		to := d.a.Realloc(e, head+min(n, int(h.vlen)), head+room)
+		to := d.a.Realloc(e, head+min(keep, int(h.vlen)), head+room)
 		if to == 0 {
 			return 0
 		}
@@ -204,8 +205,7 @@ func (d *Dict) Remove(e Ref) {
 	d.free(e)
 }
 
-// Unlink takes an entry out of the table and leaves its block to the caller,
-// who may Relink it under a new key's owner or free it in the arena.
+// Unlink removes entry e from the table without freeing it. The caller must free the entry's memory.
 func (d *Dict) Unlink(e Ref) {
 	link, t := d.locate(e)
 	*link = d.at(e).next
@@ -217,7 +217,7 @@ func (d *Dict) hash(key []byte) uint64 { return d.a.hashKey.hash(key) }
 
 func (d *Dict) at(e Ref) *entry { return (*entry)(d.a.ptr(e)) }
 
-// find looks in the table a key can be in: buckets already moved are empty.
+// find searches both tables for key. Buckets that a rehash has moved are empty.
 func (d *Dict) find(h uint64, key []byte) Ref {
 	for t := range d.tables {
 		b := d.tables[t].buckets
@@ -255,7 +255,7 @@ func (d *Dict) insert(h uint64, key []byte, vlen int) Ref {
 	return e
 }
 
-// linkTo returns the place that names e: its bucket, or the entry before it.
+// linkTo returns the pointer to e: its bucket, or the next field of the previous entry.
 func (d *Dict) linkTo(e Ref) *Ref {
 	link, _ := d.locate(e)
 	return link
@@ -274,5 +274,5 @@ func (d *Dict) locate(e Ref) (link *Ref, t int) {
 			}
 		}
 	}
-	panic("types: Dict was given an entry that is not its own")
+	panic("types: entry does not belong to this Dict")
 }

@@ -1,14 +1,13 @@
 package types
 
-// Growing and shrinking: a second table is filled bucket by bucket, a few with
-// every operation, as in Redis's dict.c. Until it is complete an entry may be
-// in either; new ones go to the second.
+// A Dict grows and shrinks by incremental rehashing, as in Redis's dict.c: each operation moves a few
+// buckets to a second table. Until the rehash is complete, an entry may be in either table, and new
+// entries go to the second.
 
-// stepsAhead is of how many buckets a step fetches the entries together, for itself
-// and the steps after it.
+// stepsAhead is the number of buckets that a rehash step prefetches for itself and the following steps.
 const stepsAhead = 8
 
-// step moves one bucket of a rehash under way.
+// step moves one bucket of a rehash in progress.
 func (d *Dict) step() {
 	if d.moved >= 0 && d.paused == 0 {
 		if d.moved%stepsAhead == 0 {
@@ -18,8 +17,8 @@ func (d *Dict) step() {
 	}
 }
 
-// Rehash moves up to n buckets of a rehash under way and reports whether there
-// is more to do: for the engine's timer, so that an idle server finishes too.
+// Rehash moves up to n buckets of a rehash in progress and reports whether more remain. The node calls
+// it from a timer, so that a rehash also finishes on an idle server.
 func (d *Dict) Rehash(n int) bool {
 	for ; n > 0 && d.moved >= 0 && d.paused == 0; n -= warmBuckets {
 		d.warmMoving(warmBuckets)
@@ -28,8 +27,8 @@ func (d *Dict) Rehash(n int) bool {
 	return d.moved >= 0
 }
 
-// warmMoving is Warm for the entries of the next n buckets to be moved: in a large
-// table fetching them is nearly all that moving costs.
+// warmMoving prefetches the entries of the next n buckets to rehash. In a large table, cache misses
+// dominate the cost of moving them.
 func (d *Dict) warmMoving(n int) {
 	var chains [warmBuckets]Ref
 	n = copy(chains[:n], d.tables[0].buckets[d.moved:])
@@ -54,8 +53,8 @@ func (d *Dict) Expand(n int) {
 	}
 }
 
-// makeRoom sees to it that there is a table, and starts to grow it when it has
-// as many entries as buckets. Only a table that cannot be had at all fails.
+// makeRoom ensures that a table exists, and starts growing it at a load factor of 1. It fails only if
+// the first table cannot be allocated.
 func (d *Dict) makeRoom() bool {
 	t := &d.tables[0]
 	if len(t.buckets) == 0 {
@@ -71,8 +70,9 @@ func (d *Dict) makeRoom() bool {
 	return true
 }
 
-// mayGrow holds to the arena's table limit, but lets no chains grow long for
-// it: Redis's load of 1.618 (dict.c, _dictExpandIfNeeded).
+// mayGrow reports whether the table may grow to the given number of buckets. Growth must not exceed
+// the memory limit of Arena.SetTableLimit unless the load factor is above 1.618, as in Redis (dict.c,
+// _dictExpandIfNeeded).
 func (d *Dict) mayGrow(buckets int) bool {
 	limit, t := d.a.tableLimit, &d.tables[0]
 	return limit == 0 || d.a.allocated+int64(buckets)*4 <= limit || t.used*1000 > len(t.buckets)*1618
@@ -97,8 +97,8 @@ func (d *Dict) startRehash(buckets int) {
 	}
 }
 
-// rehash moves n buckets, and passes ten times as many empty ones at most, so
-// that a sparse table does not make one operation long.
+// rehash moves up to n buckets to the new table. It visits at most 10*n empty buckets, so that one
+// call stays short even in a sparse table.
 func (d *Dict) rehash(n int) {
 	from, to := &d.tables[0], &d.tables[1]
 	for empty := n * 10; n > 0 && d.moved < len(from.buckets); d.moved++ {
@@ -125,7 +125,7 @@ func (d *Dict) rehash(n int) {
 		d.freeTable(from)
 		*from, *to = *to, table{}
 		d.moved = -1
-		d.shrink() // entries may have gone meanwhile
+		d.shrink() // entries may have been deleted during the rehash
 	}
 }
 

@@ -6,14 +6,13 @@ import (
 	"unsafe"
 )
 
-// Scan calls visit for the entries of some buckets and returns the cursor to
-// go on with, 0 at the end; 0 also begins. It gives SCAN's guarantee: what is
-// there from the beginning to the end is visited at least once, and the table
-// may change between calls. The cursor counts with its bits reversed (Pieter
-// Noordhuis's dictScan), so that the buckets a bucket splits into, or merges
-// from, lie side by side in the order of the walk.
+// Scan calls visit for the entries of some buckets and returns the next cursor. Cursor 0 starts and
+// ends a scan. It gives SCAN's guarantee: an entry that exists throughout the scan is visited at least
+// once, and the table may change between calls. The cursor counts with its bits reversed (Pieter
+// Noordhuis's dictScan), so that the buckets a bucket splits into, or merges from, are adjacent in the
+// order of the walk.
 //
-// visit may change values in place and metas, and nothing else.
+// visit may overwrite a value in place and call SetMeta, but must not otherwise change the Dict.
 func (d *Dict) Scan(cursor uint64, visit func(e Ref)) uint64 {
 	if d.Len() == 0 {
 		return 0
@@ -30,7 +29,8 @@ func (d *Dict) Scan(cursor uint64, visit func(e Ref)) uint64 {
 	for fixed := uint64(len(small) - 1); ; {
 		d.visitBucket(large, cursor, visit)
 		cursor = nextCursor(cursor, len(large))
-		// Done when the bits that only the larger table has are back at 0.
+		// Stop when the cursor bits that only the larger table uses have wrapped to 0: all its buckets
+		// that correspond to the smaller table's bucket have then been visited.
 		if cursor&(uint64(len(large)-1)^fixed) == 0 {
 			return cursor
 		}
@@ -45,15 +45,14 @@ func (d *Dict) visitBucket(buckets []Ref, cursor uint64, visit func(e Ref)) {
 	}
 }
 
-// warmBuckets is how many buckets one Warm is about: more misses than a core can
-// have under way, and what they bring still fits the first-level cache.
+// warmBuckets is the number of buckets that one Warm prefetches: enough to saturate a core's
+// outstanding cache misses, while the data still fits in the L1 cache.
 const warmBuckets = 64
 
-// Warm brings the next entries of a Scan at cursor into the processor's caches
-// and returns of how many buckets they are. A table that is larger than the
-// caches costs a scan a few misses for each entry, one after the other; asked
-// for together they overlap, which makes a scan several times as fast. It changes
-// nothing, and does nothing during a rehash.
+// Warm prefetches the entries that a Scan at cursor visits next and returns the number of buckets
+// covered. Scanning a table larger than the CPU caches costs several sequential misses per entry;
+// prefetching overlaps them, which is several times faster. Warm changes nothing, and does nothing
+// during a rehash.
 func (d *Dict) Warm(cursor uint64) (buckets int) {
 	b := d.tables[0].buckets
 	if len(b) == 0 || d.moved >= 0 {
@@ -68,53 +67,59 @@ func (d *Dict) Warm(cursor uint64) (buckets int) {
 	return warmBuckets
 }
 
-// WarmKeys is Warm for the entries of keys that are to be looked up next, of the
-// first warmBuckets of them, and returns how many that were. During a rehash they
-// may be in either table.
+// WarmKeys prefetches the entries of up to warmBuckets keys that are about to be looked up, and returns
+// how many keys it covered. During a rehash it covers both tables.
 func (d *Dict) WarmKeys(keys [][]byte) int {
 	keys = keys[:min(len(keys), warmBuckets)]
-	var chains [len(d.tables)][warmBuckets]Ref
+	var hashes [warmBuckets]uint32
 	for i, key := range keys {
-		h := d.hash(key)
-		for t := range d.tables {
-			if b := d.tables[t].buckets; len(b) > 0 {
-				chains[t][i] = b[h&uint64(len(b)-1)]
-			}
-		}
+		hashes[i] = uint32(d.hash(key))
 	}
 	for t := range d.tables {
-		if len(d.tables[t].buckets) > 0 {
-			d.touch(chains[t][:len(keys)])
+		if b := d.tables[t].buckets; len(b) > 0 {
+			var chains [warmBuckets]Ref
+			for i := range keys { // a loop this short lets all its cache misses overlap
+				chains[i] = b[hashes[i]&uint32(len(b)-1)]
+			}
+			d.touch(chains[:len(keys)])
 		}
 	}
 	return len(keys)
 }
 
-// touch reads the first and the last byte of each entry of some chains. No read
-// waits for one of another chain.
+// touch loads the entries of the given bucket chains into the CPU cache, by reading the header and the
+// last byte of each. The chains advance together, so their cache misses overlap. No branch depends on
+// a loaded value, because a misprediction would cancel the loads that follow it.
 func (d *Dict) touch(chains []Ref) {
-	for left := true; left; {
-		left = false
+	var sum byte
+	for chains = withoutZeros(chains); len(chains) > 0; chains = withoutZeros(chains) {
 		for i, e := range chains {
-			if e == 0 {
-				continue
-			}
 			h := d.at(e)
-			d.warmth += *(*byte)(unsafe.Add(unsafe.Pointer(h), entryHeader+int(h.klen)+int(h.vlen)-1))
+			sum += *(*byte)(unsafe.Add(unsafe.Pointer(h), entryHeader+int(h.klen)+int(h.vlen)-1))
 			chains[i] = h.next
-			left = left || h.next != 0
 		}
 	}
+	d.warmth += sum
 }
 
-// nextCursor adds one to the cursor's low bits taken in reverse.
+// withoutZeros removes the zeros from refs, in place and without branching on them.
+func withoutZeros(refs []Ref) []Ref {
+	n := 0
+	for _, r := range refs {
+		refs[n] = r
+		n += int(-uint64(r) >> 63)
+	}
+	return refs[:n]
+}
+
+// nextCursor increments the cursor's low bits in reverse bit order.
 func nextCursor(cursor uint64, buckets int) uint64 {
 	cursor |= ^uint64(buckets - 1)
 	return bits.Reverse64(bits.Reverse64(cursor) + 1)
 }
 
-// Each calls visit for every entry until it returns false. visit may change
-// values in place and metas, and nothing else.
+// Each calls visit for every entry until visit returns false. visit may overwrite a value in place and
+// call SetMeta, but must not otherwise change the Dict.
 func (d *Dict) Each(visit func(e Ref) bool) {
 	for t := range d.tables {
 		for _, e := range d.tables[t].buckets {
@@ -129,17 +134,17 @@ func (d *Dict) Each(visit func(e Ref) bool) {
 	}
 }
 
-// Random draws among the entries of neighbouring buckets.
+// Parameters of Dict.Random, which picks an entry from a window of adjacent buckets.
 const (
-	drawWidth    = 64 // buckets at most
-	drawExpected = 12 // entries in them, on average
-	drawLots     = 32 // entries in them at most, but for three stretches in ten million
+	drawWidth    = 64 // maximum number of adjacent buckets (the window) that Random examines in one attempt
+	drawExpected = 12 // average number of entries that the window is sized to contain
+	drawLots     = 32 // Random picks among at most this many entries of a window of buckets; only 3 in 10 million windows hold more
 )
 
-// Random returns an entry, each equally likely, 0 when there is none. It looks
-// at neighbouring buckets from a random place on, so many of them that the load
-// does not matter, draws one of drawLots lots, and begins anew when there are not
-// so many entries: without that, those with few neighbours would be favoured.
+// Random returns a uniformly random entry, or 0 if the Dict is empty. It uses rejection sampling: it
+// picks a random window of buckets, sized for the load factor, and a random index below drawLots, and
+// retries if the window has no entry with that index. Without the retry, entries with few neighbours
+// would be favoured.
 func (d *Dict) Random() Ref {
 	n := d.Len()
 	if n == 0 {
@@ -151,17 +156,17 @@ func (d *Dict) Random() Ref {
 	width := min(max(slots*drawExpected/n, 1), slots, drawWidth)
 	for {
 		r := rand.Uint64()
-		from, _ := bits.Mul64(r, uint64(slots)) // by the high bits; the low ones are the lot
+		from, _ := bits.Mul64(r, uint64(slots)) // uses the high bits of r; the low bits select the entry
 		if e := d.draw(small, large, int(from), width, int(r%drawLots)); e != 0 {
 			return e
 		}
 	}
 }
 
-// draw numbers the entries of the width buckets from from on, which go around the
-// end, and returns the one with the number lot, 0 when there is none. The first
-// of each chain have the lowest numbers: mostly nothing has to be fetched but the
-// buckets, else what is fetched does not depend on what was fetched before it.
+// draw returns the entry with index lot among the entries in the buckets [from, from+width), or 0 if
+// there are too few entries. The arrays small and large are treated as one circular array of buckets.
+// The first entries of all buckets are counted before the rest of their collision chains. So usually
+// only the bucket arrays are read, and any further memory reads are independent of each other.
 func (d *Dict) draw(small, large []Ref, from, width, lot int) Ref {
 	var chains [drawWidth]Ref
 	n := 0
@@ -193,7 +198,7 @@ func (d *Dict) draw(small, large []Ref, from, width, lot int) Ref {
 	return 0
 }
 
-// bucketOf returns the i-th bucket of two tables taken as one.
+// bucketOf returns bucket i of the concatenation of the two bucket arrays.
 func bucketOf(small, large []Ref, i int) Ref {
 	if i < len(small) {
 		return small[i]
@@ -201,10 +206,9 @@ func bucketOf(small, large []Ref, i int) Ref {
 	return large[i-len(small)]
 }
 
-// Sample calls visit for about n entries from a random place of the table on,
-// fewer where it is sparse. They are neighbours and not drawn each for itself:
-// good enough to learn what entries are like, and much cheaper (Redis's
-// dictGetSomeKeys). An entry may come twice. visit must not make changes.
+// Sample calls visit for about n adjacent entries from a random position, or fewer if the table is
+// sparse. They are not independent draws, but are good enough for statistics and much cheaper (Redis's
+// dictGetSomeKeys). An entry may be visited twice. visit must not make changes.
 func (d *Dict) Sample(n int, visit func(e Ref)) {
 	n = min(n, d.Len())
 	if n == 0 {
@@ -228,13 +232,13 @@ func (d *Dict) Sample(n int, visit func(e Ref)) {
 
 // TableStats describes one of a dictionary's tables.
 type TableStats struct {
-	Size   int   // buckets
-	Used   int   // entries
-	Chains []int // how many buckets hold so many entries, by that number
+	Size   int   // number of buckets
+	Used   int   // number of entries
+	Chains []int // Chains[n] is the number of buckets with n entries
 }
 
-// Tables describes the table, and during a rehash also the one it moves to. It
-// takes time with the number of entries.
+// Tables returns statistics for the hash table, and during a rehash also for the new table. Its cost
+// is linear in the number of entries.
 func (d *Dict) Tables() []TableStats {
 	all := []TableStats{d.describe(0)}
 	if d.moved >= 0 {
@@ -265,14 +269,16 @@ func (d *Dict) Clear() {
 	}
 }
 
-// ClearStep frees the entries of up to n buckets and reports whether all is
-// free. Between its first call and the last the dictionary may only be
-// cleared further; it is then empty and as good as new.
+// ClearStep frees the entries of up to n buckets and reports whether it has finished. Between its first
+// call and the last the dictionary may only be cleared further; it is then empty and ready for reuse.
 func (d *Dict) ClearStep(n int) bool {
 	d.Pause()
 	defer d.Resume()
 	if d.frozen != nil {
 		d.frozen.cleared = true
+	}
+	if d.expiries != nil && !d.expiries.clearStep(&n) {
+		return false
 	}
 	for t := range d.tables {
 		tb := &d.tables[t]

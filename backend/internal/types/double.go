@@ -5,9 +5,9 @@ import (
 	"strconv"
 )
 
-// AppendDouble appends v as Redis 7.2 replies it (d2string): inf, -inf, nan, -0,
-// whole numbers up to half of int64's range as integers, anything else as the
-// shortest digits that read back as v, in fpconv's layout.
+// AppendDouble appends v as Redis 7.2 formats it (d2string): inf, -inf, nan, -0, whole numbers up to
+// half of int64's range as integers, anything else as the shortest digits that read back as v, in
+// fpconv's layout.
 func AppendDouble(dst []byte, v float64) []byte {
 	switch {
 	case math.IsNaN(v):
@@ -35,8 +35,9 @@ func DoubleToInt(v float64) (int64, bool) {
 	return n, float64(n) == v
 }
 
-// appendShortest lays the shortest digits of a finite non-zero v out as fpconv's
-// emit_digits does: where the exponent form begins is visible to clients.
+// appendShortest appends the shortest digits that round-trip to v, which must be finite and not zero.
+// It switches to exponent notation exactly when Redis does (emit_digits in the fpconv library),
+// because clients can see the difference.
 func appendShortest(dst []byte, v float64) []byte {
 	var buf [32]byte
 	text := strconv.AppendFloat(buf[:0], math.Abs(v), 'e', -1, 64)

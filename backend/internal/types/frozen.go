@@ -1,26 +1,29 @@
 package types
 
-// Frozen is a large value as it was at one moment: a *FrozenString, *FrozenList, *FrozenSet,
-// *FrozenHash, *FrozenZSet or *StreamImage. A snapshot reads it once, while commands change or free
-// the live value. The two share all blocks that have not changed (see sharing), so a Frozen
-// occupies only what has changed before it was read. A value has one Frozen at a time.
+// Frozen is a copy-on-write, point-in-time view of a key's large value: a *FrozenString, *FrozenList,
+// *FrozenSet, *FrozenHash, *FrozenZSet or *StreamImage. A snapshot reads the view once, while commands
+// may change or delete the key. The view shares all unchanged memory with the key's current value, so
+// it costs extra memory only for parts that change before they are read. A value has at most one
+// Frozen at a time.
 //
-// The reader may let commands run within any callback. Unless a method says otherwise, the
-// arguments of a callback stay valid until it returns.
+// The snapshot may pause and let commands run inside any callback that it passes to a Frozen. Unless a
+// method says otherwise, the arguments of a callback still stay valid until it returns.
 type Frozen interface {
-	// ReleaseStep gives up about n of the blocks that were not read, and reports whether none is
-	// left. The owner calls it until then, also after reading everything.
+	// ReleaseStep releases about n of the allocations that the view still holds, and reports whether
+	// all are released. It must be called until it returns true, even after the whole view was read.
 	ReleaseStep(n int) (done bool)
 }
 
-// Pace is called while a Frozen is read, with the number of bytes read since the last call.
+// Pace is a callback that lets a snapshot pause while it reads a large value (a Frozen). It receives
+// the number of bytes read since the last call.
 type Pace func(bytes int)
 
-// blockList has the blocks that a Frozen shares, in the order in which they are read.
+// blockList lists the allocations of a list or stream that a snapshot has to read, in reading order.
+// The allocations are not copied unless a command modifies them before they are read.
 type blockList struct {
 	a    *Arena
-	refs []Ref // 0: was read
-	pace Pace  // nil: the blocks are not shared, because they are read before anything changes
+	refs []Ref // the blocks; an element is set to 0 once it has been read
+	pace Pace  // called after each block is read, to let commands run; if nil, no commands run during the read, so copy-on-write is not needed
 }
 
 func (l *blockList) add(r Ref) {
@@ -30,7 +33,8 @@ func (l *blockList) add(r Ref) {
 	l.refs = append(l.refs, r)
 }
 
-// read visits the blocks from one index up to another, and gives each up after its visit.
+// read calls visit for the blocks l.refs[from:to], and releases the snapshot's claim on each block
+// after its visit.
 func (l *blockList) read(from, to int, visit func(i int, block []byte)) {
 	for i := from; i < to; i++ {
 		r := l.refs[i]

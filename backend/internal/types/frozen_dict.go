@@ -1,33 +1,37 @@
 package types
 
-// frozenDict has the entries that the Dict of a collection had at one moment, in no order. Freezing
-// takes constant time: it advances Dict.generation, and an entry is unread while its meta word has
-// another generation. The reader scans the live table for unread entries. The Dict does not change
-// such an entry but replaces it, and passes those that it removes to the frozenDict.
+// frozenDict is a point-in-time view of a collection's Dict, which a snapshot reads in arbitrary
+// order. Creating the view copies nothing. It only increments Dict.generation, and every entry whose
+// meta field holds an older generation then counts as unread. The snapshot scans the Dict for unread
+// entries while commands continue to change it. To preserve those entries, the Dict replaces them
+// instead of modifying them, and hands them to the frozenDict instead of freeing them.
 type frozenDict struct {
 	d     *Dict
 	pace  Pace
 	count int
 
-	cursor  uint64 // of Dict.Scan
+	cursor  uint64 // cursor for Dict.Scan
 	warm    int    // number of buckets after cursor that are prefetched
-	found   []Ref  // entries that are read next; they are shared or retained
-	removed Ref    // chain of the unread entries that have left the table; they are retained
-	cleared bool   // the Dict is being freed, so it cannot be scanned any more
+	found   []Ref  // entries to read next, protected from being changed or freed
+	removed Ref    // linked list of entries that were removed from the Dict before being read
+	cleared bool   // the Dict is being freed, so the snapshot can no longer scan it
 }
 
-// bucketCost is how many bytes take as long to read as looking at one bucket.
+// bucketCost is the number of bytes that scanning one bucket counts toward a snapshot's work budget.
 const bucketCost = 8
 
 func (d *Dict) freeze(pace Pace) *frozenDict {
-	d.generation++
+	d.generation += generationStep
 	d.frozen = &frozenDict{d: d, pace: pace, count: d.Len()}
 	return d.frozen
 }
 
-func (d *Dict) unread(e Ref) bool { return d.frozen != nil && d.at(e).meta != d.generation }
+func (d *Dict) unread(e Ref) bool {
+	return d.frozen != nil && d.at(e).meta&^metaExpires != d.generation
+}
 
-// immutable reports whether a snapshot still needs entry e as it is.
+// immutable reports whether the Dict entry e must not be modified, because a running snapshot still
+// has to read it.
 func (d *Dict) immutable(e Ref) bool { return d.frozen != nil && (d.unread(e) || d.a.Shared(e)) }
 
 // free frees an entry that has left the table, unless a snapshot still needs it.
@@ -57,8 +61,9 @@ func (f *frozenDict) each(visit func(e Ref)) {
 	}
 }
 
-// ready reports whether found has an entry. Removed entries come before those in the table, because
-// reading them frees memory.
+// ready reports whether the snapshot has an entry to read in f.found. If f.found is empty, ready first
+// moves an entry there from f.removed, the deleted entries that were kept for the snapshot. These are
+// read before the table is scanned further, because they can be freed afterward.
 func (f *frozenDict) ready() bool {
 	if e := f.removed; e != 0 && len(f.found) == 0 {
 		f.found, f.removed = append(f.found, e), f.d.at(e).next
@@ -66,14 +71,15 @@ func (f *frozenDict) ready() bool {
 	return len(f.found) > 0
 }
 
-// drop gives up the last entry of found.
+// drop removes the last entry from f.found because the snapshot no longer needs it. The entry is freed
+// if it has been deleted from the Dict.
 func (f *frozenDict) drop() {
 	last := len(f.found) - 1
 	f.d.a.disown(f.found[last])
 	f.found = f.found[:last]
 }
 
-// search takes the unread entries of the next bucket.
+// search scans the next bucket for entries that the snapshot has not read, and adds them to f.found.
 func (f *frozenDict) search() {
 	d := f.d
 	if f.cleared {
@@ -85,7 +91,7 @@ func (f *frozenDict) search() {
 	}
 	f.cursor = d.Scan(f.cursor, func(e Ref) {
 		if d.unread(e) {
-			d.SetMeta(e, d.generation)
+			d.SetMeta(e, d.generation|d.Meta(e)&metaExpires)
 			d.a.share(e)
 			f.found = append(f.found, e)
 		}
@@ -101,21 +107,36 @@ func (f *frozenDict) ReleaseStep(n int) (done bool) {
 	return !f.ready()
 }
 
-// FrozenHash is the Frozen of a large hash.
-type FrozenHash struct{ *frozenDict }
+// FrozenHash is a point-in-time view (Frozen) of a large hash.
+type FrozenHash struct {
+	*frozenDict
+	nextExpiry int64
+}
 
-// Freeze returns the hash as it is now. The hash must be a Dict.
-func (h *Hash) Freeze(pace Pace) *FrozenHash { return &FrozenHash{h.dict().freeze(pace)} }
+// Freeze returns a point-in-time view of the hash for a snapshot. The hash must have the hashtable
+// encoding.
+func (h *Hash) Freeze(pace Pace) *FrozenHash {
+	return &FrozenHash{h.dict().freeze(pace), h.NextExpiry()}
+}
+
+// NextExpiry returns the earliest expiry of any field, or 0 if no field has one.
+func (f *FrozenHash) NextExpiry() int64 { return f.nextExpiry }
+
+// EachWithExpiry visits the fields with their expiries; 0 means none.
+func (f *FrozenHash) EachWithExpiry(visit func(field, value []byte, at int64)) {
+	f.each(func(e Ref) { visit(f.d.Key(e), f.d.fieldValue(e), f.d.fieldExpiry(e)) })
+}
 
 // Each visits the fields.
 func (f *FrozenHash) Each(visit func(field, value []byte)) {
-	f.each(func(e Ref) { visit(f.d.Key(e), f.d.Value(e)) })
+	f.each(func(e Ref) { visit(f.d.Key(e), f.d.fieldValue(e)) })
 }
 
-// FrozenSet is the Frozen of a large set.
+// FrozenSet is a point-in-time view (Frozen) of a large set.
 type FrozenSet struct{ *frozenDict }
 
-// Freeze returns the set as it is now. The set must be a Dict.
+// Freeze returns a point-in-time view of the set for a snapshot. The set must have the hashtable
+// encoding.
 func (s *Set) Freeze(pace Pace) *FrozenSet { return &FrozenSet{s.dict().freeze(pace)} }
 
 // Each visits the members.
@@ -123,18 +144,19 @@ func (f *FrozenSet) Each(visit func(member []byte)) {
 	f.each(func(e Ref) { visit(f.d.Key(e)) })
 }
 
-// FrozenZSet is the Frozen of a large sorted set.
+// FrozenZSet is a point-in-time view (Frozen) of a large sorted set.
 type FrozenZSet struct {
 	*frozenDict
 	index *ZIndex
 }
 
-// Freeze returns the sorted set as it is now. The sorted set must be a ZIndex.
+// Freeze returns a point-in-time view of the sorted set for a snapshot. The sorted set must have the
+// large encoding (ZIndex), not a listpack.
 func (z *ZSet) Freeze(pace Pace) *FrozenZSet {
 	return &FrozenZSet{z.index().dict.freeze(pace), z.index()}
 }
 
-// Each visits the members, in no order.
+// Each visits the members, in arbitrary order.
 func (f *FrozenZSet) Each(visit func(member []byte, score float64)) {
 	f.each(func(e Ref) { visit(f.d.Key(e), f.index.score(e)) })
 }

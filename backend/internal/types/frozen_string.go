@@ -1,20 +1,22 @@
 package types
 
-// FrozenString is the Frozen of a long string, which lies at the beginning of the value of a Dict's
-// entry. The string is one block, so it is not copied as a whole like other shared blocks. Whoever
-// writes into it calls Arena.BeforeWrite, which copies only the chunks concerned. Nobody shortens it.
+// FrozenString is a point-in-time view of a long string, for a snapshot. The string is at the start of
+// a Dict entry's value. To avoid copying the whole string on a write, the writer first calls
+// Arena.BeforeWrite, which saves only the affected 4 KiB chunks. The string in the entry must not be
+// shortened while the view exists.
 type FrozenString struct {
 	a      *Arena
-	entry  Ref         // 0 after ReleaseStep
-	bytes  []byte      // the string in entry
-	next   int         // the chunks before this one were read
-	copies map[int]Ref // former content of the chunks that were written to
+	entry  Ref         // the Dict entry that holds the string; 0 after ReleaseStep
+	bytes  []byte      // the string's bytes within the Dict entry, which commands may overwrite
+	next   int         // index of the next chunk to read
+	copies map[int]Ref // by chunk index, the saved content of chunks that were overwritten
 }
 
-// stringChunk is the unit in which a FrozenString is copied and read, bytes.
+// stringChunk is the unit in which a FrozenString is copied and read, in bytes.
 const stringChunk = 4 << 10
 
-// FreezeString returns the first n bytes of the value of entry e as they are now.
+// FreezeString returns a point-in-time view, for a snapshot, of the first n bytes of the value of
+// entry e.
 func (d *Dict) FreezeString(e Ref, n int) *FrozenString {
 	f := &FrozenString{a: d.a, copies: map[int]Ref{}}
 	f.attach(e, d.Value(e)[:n])
@@ -36,8 +38,9 @@ func (f *FrozenString) detach() {
 	f.entry = 0
 }
 
-// Moved says that the value of an entry was copied to the entry to, which takes its place. A
-// FrozenString then continues there, so that the string does not stay in memory twice.
+// Moved records that an entry's value was copied to a new entry that replaces the old one. A snapshot
+// that is reading the string then switches to the new entry, so that the string is not kept in memory
+// twice.
 func (d *Dict) Moved(from, to Ref) {
 	if f := d.a.shared.strings[from]; f != nil && from != to {
 		f.detach()
@@ -45,8 +48,9 @@ func (d *Dict) Moved(from, to Ref) {
 	}
 }
 
-// BeforeWrite prepares for a change of the string in entry e, from one offset up to another. It
-// returns false if there is no space.
+// BeforeWrite must be called before bytes [from, to) of the string in entry e are modified. If a
+// snapshot still has to read those bytes, it saves a copy of them. It returns false if there is no
+// space for the copy.
 func (a *Arena) BeforeWrite(e Ref, from, to int) bool {
 	for i := from / stringChunk; i*stringChunk < to && a.mustCopy(e); i++ {
 		if !a.shared.strings[e].copyChunk(i) {
@@ -92,7 +96,8 @@ func (f *FrozenString) dropCopy(i int) {
 	delete(f.copies, i)
 }
 
-// ReleaseStep implements Frozen.
+// ReleaseStep implements Frozen. It frees the memory of this snapshot view in steps, and reports
+// whether it has finished.
 func (f *FrozenString) ReleaseStep(n int) (done bool) {
 	if f.entry != 0 {
 		f.detach()

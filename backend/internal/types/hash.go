@@ -5,33 +5,34 @@ import (
 	"math/rand/v2"
 )
 
-// Hash is a view of a hash: fields and values alternating in a listpack up to
-// hash-max-listpack-entries fields of at most hash-max-listpack-value bytes, a Dict
-// beyond.
+// Hash is a handle for reading and changing a Redis hash. The hash is stored as a listpack of
+// alternating fields and values while it is within hash-max-listpack-entries and
+// hash-max-listpack-value. A larger hash is stored as a Dict.
 type Hash struct {
 	sp   *Space
 	root Root
+	now  int64 // fields that expired before this time are hidden; see HideExpired
 }
 
 // NewHash makes an empty hash.
 func (sp *Space) NewHash() Hash {
-	return Hash{sp, Root{Encoding: EncodingListpack, Ref: sp.newListpack(0)}}
+	return Hash{sp: sp, root: Root{Encoding: EncodingListpack, Ref: sp.newListpack(0)}}
 }
 
-// OpenHash views the hash that the keyspace keeps as r.
-func (sp *Space) OpenHash(r Root) Hash { return Hash{sp, r} }
+// OpenHash returns a handle for the stored hash that r refers to.
+func (sp *Space) OpenHash(r Root) Hash { return Hash{sp: sp, root: r} }
 
-// LoadHash makes a hash from a listpack that came from outside, after checking it.
+// LoadHash makes a hash from an untrusted listpack, after checking it.
 func (sp *Space) LoadHash(listpack []byte) (Hash, error) {
 	if !ValidListpack(listpack, 2) {
 		return Hash{}, corrupt("a hash's listpack", listpack)
 	}
-	h := Hash{sp, Root{Encoding: EncodingListpack, Ref: sp.store(listpack)}}
+	h := Hash{sp: sp, root: Root{Encoding: EncodingListpack, Ref: sp.store(listpack)}}
 	if lp := h.lp(); lp.Len()/2 > sp.Limits.HashMaxListpackEntries || longest(lp) > sp.Limits.HashMaxListpackValue {
 		n := h.Len()
 		if h.convert(); h.Len() != n {
 			h.Free()
-			return Hash{}, errors.New("types: a hash's listpack with dup elements")
+			return Hash{}, errors.New("types: a hash's listpack with dup elements: the value is corrupt, because a field occurs twice")
 		}
 	}
 	return h, nil
@@ -48,18 +49,18 @@ func longest(lp Listpack) int {
 	return size
 }
 
-// Root returns the form in which the keyspace stores the value.
+// Root returns the hash's encoding and location, which the keyspace stores under the key.
 func (h *Hash) Root() Root { return h.root }
 
-// Encoding returns listpack or hashtable.
+// Encoding returns listpack, listpackex or hashtable.
 func (h *Hash) Encoding() Encoding { return h.root.Encoding }
 
-// Free frees the hash. The view is invalid afterwards.
+// Free frees the hash's memory. h must not be used afterwards.
 func (h *Hash) Free() { h.sp.Free(h.root) }
 
-// Bytes returns the listpack of a compact hash, nil for a large one.
+// Bytes returns the listpack of a hash with EncodingListpack, and otherwise nil.
 func (h *Hash) Bytes() []byte {
-	if h.large() {
+	if h.root.Encoding != EncodingListpack {
 		return nil
 	}
 	return h.lp()
@@ -69,10 +70,13 @@ func (h *Hash) large() bool  { return h.root.Large != nil }
 func (h *Hash) dict() *Dict  { return h.root.Large.(*Dict) }
 func (h *Hash) lp() Listpack { return h.sp.listpack(h.root.Ref) }
 
-// Len returns the number of fields.
+// Len returns the number of stored fields, including those that have expired.
 func (h *Hash) Len() int {
 	if h.large() {
 		return h.root.Large.Len()
+	}
+	if h.timed() {
+		return h.lp().Len() / 3
 	}
 	return h.lp().Len() / 2
 }
@@ -80,32 +84,47 @@ func (h *Hash) Len() int {
 // Get returns the value of field.
 func (h *Hash) Get(field []byte) (value []byte, ok bool) {
 	if h.large() {
-		d := h.dict()
-		e := d.Find(field)
+		e := h.findEntry(field)
 		if e == 0 {
 			return nil, false
 		}
-		return d.Value(e), true
+		return h.dict().fieldValue(e), true
 	}
 	lp := h.lp()
-	p := lp.Find(lp.First(), field, 1)
-	if p < 0 {
+	p := h.position(lp, field)
+	if p < 0 || h.timed() && h.expired(h.decode(lp, p).at) {
 		return nil, false
 	}
 	return h.sp.text(1, lp, lp.Next(p)), true
 }
 
-// Has reports whether field exists.
-func (h *Hash) Has(field []byte) bool {
-	if h.large() {
-		return h.dict().Find(field) != 0
+// GetPinned is like Get, but may also pin a long value of up to limit bytes, so that the value can be
+// sent without copying. If pin is not nil, value stays valid and unchanged until the caller releases
+// the pin.
+func (h *Hash) GetPinned(field []byte, limit int) (value []byte, pin *Pin, ok bool) {
+	if !h.large() {
+		value, ok = h.Get(field)
+		return value, nil, ok
 	}
-	lp := h.lp()
-	return lp.Find(lp.First(), field, 1) >= 0
+	d, e := h.dict(), h.findEntry(field)
+	if e == 0 {
+		return nil, nil, false
+	}
+	value = d.fieldValue(e)
+	return value, d.a.PinLong(e, len(value), limit), true
 }
 
-// Set sets field to value and reports whether the field is new.
+// Has reports whether field exists.
+func (h *Hash) Has(field []byte) bool {
+	_, ok := h.Expiry(field)
+	return ok
+}
+
+// Set sets field to value, removes its expiry, and reports whether the field is new.
 func (h *Hash) Set(field, value []byte) (added bool) {
+	if h.timed() {
+		return h.SetWithExpiry(field, value, 0)
+	}
 	limits := &h.sp.Limits
 	if !h.large() && max(len(field), len(value)) > limits.HashMaxListpackValue {
 		h.convert()
@@ -133,8 +152,8 @@ func (h *Hash) Set(field, value []byte) (added bool) {
 	return true
 }
 
-// Expect says that about n fields will be set, so that a large hash is made as such
-// and in its final size.
+// Expect prepares for about n fields, so that a large hash is created directly as a Dict of its final
+// size.
 func (h *Hash) Expect(n int) {
 	if !h.large() && n > h.sp.Limits.HashMaxListpackEntries {
 		h.convert()
@@ -146,20 +165,26 @@ func (h *Hash) Expect(n int) {
 // left.
 func (h *Hash) Delete(field []byte) bool {
 	if h.large() {
-		return h.dict().Delete(field)
+		e := h.findEntry(field)
+		if e != 0 {
+			h.dict().removeField(e)
+		}
+		return e != 0
 	}
-	lp := h.lp()
-	p := lp.Find(lp.First(), field, 1)
-	if p < 0 {
+	f, ok := h.findPacked(field)
+	if !ok || h.expired(f.at) {
 		return false
 	}
-	span := lp.spanAt(p)
-	h.sp.splice(&h.root.Ref, p, span+lp.spanAt(p+span), &element{}, -2)
+	h.removePacked(f)
 	return true
 }
 
 // Each calls visit for each field until it returns false. visit must not make changes.
 func (h *Hash) Each(visit func(field, value []byte) bool) {
+	if h.timed() {
+		h.EachWithExpiry(func(field, value []byte, _ int64) bool { return visit(field, value) })
+		return
+	}
 	if h.large() {
 		d := h.dict()
 		d.Each(func(e Ref) bool { return visit(d.Key(e), d.Value(e)) })
@@ -175,12 +200,16 @@ func (h *Hash) Each(visit func(field, value []byte) bool) {
 	}
 }
 
-// Scan visits about count fields from cursor on, with SCAN's guarantees, and returns
-// the next cursor. A compact hash is visited as a whole.
+// Scan visits about count fields starting at cursor, with SCAN's guarantees, and returns the next
+// cursor. A compact hash is visited as a whole.
 func (h *Hash) Scan(cursor uint64, count int, visit func(field, value []byte)) uint64 {
 	if h.large() {
 		d := h.dict()
-		return scanDict(d, cursor, count, func(e Ref) { visit(d.Key(e), d.Value(e)) })
+		return scanDict(d, cursor, count, func(e Ref) {
+			if !h.expired(d.fieldExpiry(e)) {
+				visit(d.Key(e), d.fieldValue(e))
+			}
+		})
 	}
 	h.Each(func(field, value []byte) bool {
 		visit(field, value)
@@ -189,8 +218,9 @@ func (h *Hash) Scan(cursor uint64, count int, visit func(field, value []byte)) u
 	return 0
 }
 
-// scanDict scans buckets until count entries were visited, or ten times as many
-// buckets: a table that was emptied has far more buckets than entries.
+// scanDict scans d until it has visited count entries or 10*count buckets, and returns the next
+// cursor. The bucket limit matters after many deletions, when a table has far more buckets than
+// entries.
 func scanDict(d *Dict, cursor uint64, count int, visit func(e Ref)) uint64 {
 	visited := 0
 	for buckets := 0; buckets < 10*count; buckets++ {
@@ -205,36 +235,32 @@ func scanDict(d *Dict, cursor uint64, count int, visit func(e Ref)) uint64 {
 	return cursor
 }
 
-// Random returns some field with its value. The hash must not be empty.
+// Random returns a random field with its value. LiveLen must not be 0.
 func (h *Hash) Random() (field, value []byte) {
 	if h.large() {
 		d := h.dict()
-		e := d.Random()
-		return d.Key(e), d.Value(e)
+		e := h.randomEntry()
+		return d.Key(e), d.fieldValue(e)
 	}
-	return h.At(rand.IntN(h.Len()))
+	return h.At(h.Len() - 1 - rand.IntN(h.LiveLen())) // the expired fields come first
 }
 
 // At returns the i-th field of a compact hash with its value.
 func (h *Hash) At(i int) (field, value []byte) {
 	lp := h.lp()
-	p := lp.Seek(2 * i)
+	p := lp.Seek(h.width() * i)
 	return h.sp.text(0, lp, p), h.sp.text(1, lp, lp.Next(p))
 }
 
-// convert makes the hash a large one. It visits the listpack without the space's
-// scratch, in which an argument of the change under way may lie.
+// convert converts the hash from a listpack to a Dict. It formats integers in local buffers, because
+// an argument of the current operation may point into the shared buffer Space.digits.
 func (h *Hash) convert() {
 	d := NewDict(h.sp.Arena)
 	lp := h.lp()
-	d.Expand(lp.Len()/2 + 1)
+	d.Expand(h.Len() + 1)
 	var field, value [MaxIntLen]byte
-	for p := lp.First(); p >= 0; {
-		q := lp.Next(p)
-		if e, _ := d.Put(lp.At(p).Bytes(&field), lp.At(q).Bytes(&value)); e == 0 {
-			panic(ErrNoSpace)
-		}
-		p = lp.Next(q)
+	for f := range h.packedFields {
+		d.putField(lp.At(f.name).Bytes(&field), lp.At(f.value).Bytes(&value), f.at)
 	}
 	h.sp.Arena.Free(h.root.Ref)
 	h.root = Root{Encoding: EncodingHashtable, Large: d}
@@ -243,9 +269,9 @@ func (h *Hash) convert() {
 // Clone returns a copy of the hash with its own memory.
 func (h *Hash) Clone() Hash {
 	if !h.large() {
-		return Hash{h.sp, Root{Encoding: EncodingListpack, Ref: h.sp.store(h.lp())}}
+		return Hash{sp: h.sp, root: Root{Encoding: h.root.Encoding, Ref: h.sp.store(h.lp())}}
 	}
-	return Hash{h.sp, Root{Encoding: EncodingHashtable, Large: cloneDict(h.dict())}}
+	return Hash{sp: h.sp, root: Root{Encoding: EncodingHashtable, Large: cloneDict(h.dict())}}
 }
 
 func cloneDict(from *Dict) *Dict {
@@ -256,14 +282,16 @@ func cloneDict(from *Dict) *Dict {
 		if copied == 0 {
 			panic(ErrNoSpace)
 		}
-		copy(d.Value(copied), from.Value(e))
+		at := from.fieldExpiry(e)
+		d.writeField(copied, from.fieldValue(e), at)
+		d.expiries.Add(at, copied)
 		return true
 	})
 	return d
 }
 
-// MemoryUsage returns the bytes the hash occupies, estimated from samples entries of
-// a large one (0 counts all).
+// MemoryUsage returns the size of the hash in bytes. For a large hash it extrapolates from the given
+// number of sampled fields; 0 measures all fields.
 func (h *Hash) MemoryUsage(samples int) int {
 	if h.large() {
 		return dictMemory(h.dict(), samples)
@@ -280,6 +308,9 @@ func dictMemory(d *Dict, samples int) int {
 	})
 	if seen > 0 {
 		bytes = int(float64(bytes) / float64(seen) * float64(d.Len()))
+	}
+	if d.expiries != nil {
+		bytes += d.expiries.Overhead()
 	}
 	return d.Overhead() + bytes
 }

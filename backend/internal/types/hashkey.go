@@ -8,9 +8,9 @@ import (
 	"math/bits"
 )
 
-// HashKey is the secret that decides where a Dict keeps its entries. Nobody who does not know it can
-// choose keys that make long chains. Tables with the same HashKey have the same order on every
-// machine, so a position of Dict.Scan means the same in all of them.
+// HashKey is the secret seed of a Dict's hash function. An attacker who does not know the seed cannot
+// choose keys that collide. Tables with the same seed have the same order on every machine, so a
+// cursor of Dict.Scan is valid in all of them.
 type HashKey [4]uint64
 
 // NewHashKey returns a random key.
@@ -23,11 +23,11 @@ func NewHashKey() (k HashKey) {
 	return k
 }
 
-// ParseHashKey reads the form that Secret returns.
+// ParseHashKey parses a hash seed from the hexadecimal text that HashKey.Secret returns.
 func ParseHashKey(text string) (k HashKey, err error) {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != 8*len(k) {
-		return k, fmt.Errorf("a hash key is %d hex digits", 16*len(k)) // without the text, which is a secret
+		return k, fmt.Errorf("invalid hash table seed (SCAN order): a hash key must be %d hex digits", 16*len(k)) // omit the text, which is secret
 	}
 	for i := range k {
 		k[i] = binary.LittleEndian.Uint64(b[8*i:])
@@ -35,7 +35,7 @@ func ParseHashKey(text string) (k HashKey, err error) {
 	return k, nil
 }
 
-// Secret returns the key in the form that snapshots have.
+// Secret returns the seed as hexadecimal text, as it is stored in snapshots.
 func (k HashKey) Secret() string {
 	b := make([]byte, 0, 8*len(k))
 	for _, word := range k {
@@ -47,14 +47,15 @@ func (k HashKey) Secret() string {
 // String hides the key from logs.
 func (HashKey) String() string { return "secret" }
 
-// hash mixes b with the key. Most keys are short, so those go first.
+// hash returns the hash of b, seeded with k. It is optimized for inputs of up to 16 bytes, because
+// most keys are short.
 func (k *HashKey) hash(b []byte) uint64 {
 	n := len(b)
 	var x, y uint64
 	switch {
 	case n > 16:
 		return k.hashLong(b)
-	case n >= 8: // the two words may overlap
+	case n >= 8: // x and y overlap if n is less than 16
 		x, y = binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[n-8:])
 	case n >= 4:
 		x, y = uint64(binary.LittleEndian.Uint32(b)), uint64(binary.LittleEndian.Uint32(b[n-4:]))
@@ -64,7 +65,8 @@ func (k *HashKey) hash(b []byte) uint64 {
 	return k.finish(x, y^k[1], n)
 }
 
-// hashLong mixes 16 bytes at a time. The last 16 may overlap those before them.
+// hashLong hashes an input of more than 16 bytes, in chunks of 16 bytes. The last chunk may overlap
+// the previous chunk.
 func (k *HashKey) hashLong(b []byte) uint64 {
 	n, last, h := len(b), b[len(b)-16:], k[1]
 	for ; len(b) > 16; b = b[16:] {

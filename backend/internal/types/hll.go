@@ -6,25 +6,23 @@ import (
 	"math/bits"
 )
 
-// HLL is a HyperLogLog in the bytes of Redis's string (hyperloglog.c): "HYLL",
-// the encoding, three bytes that are not used, the cached cardinality in eight,
-// and 16,384 registers. A register holds the longest run of zeroes, plus one,
-// that any element showed which hashes to it.
+// HLL is a HyperLogLog in Redis's string format (hyperloglog.c): "HYLL", one encoding byte, three
+// unused bytes, an 8-byte cached cardinality, and 16,384 registers. A register holds the longest run
+// of trailing zero bits, plus one, in the hashes of the elements that map to it.
 //
-// There are two encodings. The dense one has six bits for every register. The
-// sparse one has opcodes for runs of equal registers; it is what a new HLL has,
-// and gives way to the dense one when it grows past a limit or a register past
-// 32. It never comes back.
+// There are two encodings. The dense one has six bits for every register. The sparse one has opcodes
+// for runs of equal registers; a new HLL starts sparse and is converted to dense when it grows past a
+// limit or a register past 32. It is never converted back.
 //
-// A dense HLL is changed where it lies; a sparse one as append does.
+// A dense HLL is modified in place. A sparse one may be reallocated, as with append.
 type HLL []byte
 
-// HLLRegisters is how many there are.
+// HLLRegisters is the number of registers in an HLL.
 const HLLRegisters = 1 << hllIndexBits
 
 const (
 	hllIndexBits    = 14
-	hllHashBits     = 64 - hllIndexBits // of which the zeroes are counted
+	hllHashBits     = 64 - hllIndexBits // hash bits in which zeroes are counted
 	hllRegisterBits = 6
 	hllRegisterMax  = 1<<hllRegisterBits - 1
 	hllMagic        = "HYLL"
@@ -32,7 +30,7 @@ const (
 	hllCacheAt      = 8
 	hllHeader       = 16
 	hllDenseSize    = hllHeader + HLLRegisters*hllRegisterBits/8
-	hllStale        = 1 << 63 // the cached cardinality does not count
+	hllStale        = 1 << 63 // flag: the cached cardinality is invalid
 )
 
 const (
@@ -40,7 +38,8 @@ const (
 	hllSparse
 )
 
-// ErrCorruptHLL says that the opcodes of a sparse HLL do not cover the registers.
+// ErrCorruptHLL means that the run lengths in a sparse HyperLogLog do not add up to the number of
+// registers.
 var ErrCorruptHLL = errors.New("INVALIDOBJ Corrupted HLL object detected")
 
 // InitHLL makes an empty, sparse HLL in buf's memory.
@@ -51,8 +50,8 @@ func InitHLL(buf []byte) HLL {
 	return appendZeroes(h, HLLRegisters)
 }
 
-// ValidHLL reports whether a string is a HyperLogLog by its head and, when it is
-// dense, its length. A sparse one may still turn out to be corrupt.
+// ValidHLL reports whether a string is a HyperLogLog according to its header and, when it is dense, its
+// length. A sparse one may still turn out to be corrupt.
 func ValidHLL(b []byte) bool {
 	if len(b) < hllHeader || string(b[:len(hllMagic)]) != hllMagic {
 		return false
@@ -66,7 +65,7 @@ func ValidHLL(b []byte) bool {
 	return false
 }
 
-// Sparse returns which of the two encodings it has.
+// Sparse reports whether h uses the sparse encoding.
 func (h HLL) Sparse() bool { return h[hllEncodingAt] == hllSparse }
 
 // Cached returns the cardinality that was last counted, unless an element was
@@ -76,21 +75,21 @@ func (h HLL) Cached() (n uint64, ok bool) {
 	return n, n&hllStale == 0
 }
 
-// SetCached keeps a cardinality.
+// SetCached stores the cached cardinality.
 func (h HLL) SetCached(n uint64) { binary.LittleEndian.PutUint64(h[hllCacheAt:], n) }
 
-// Outdate lets the cached cardinality count no more.
+// Outdate invalidates the cached cardinality.
 func (h HLL) Outdate() { h[hllCacheAt+7] |= hllStale >> 56 }
 
-// Add adds an element and reports whether that raised a register. sparseMax is
-// the size in bytes up to which the HLL may stay sparse. After an error it is
-// of no more use.
+// Add adds an element and reports whether that raised a register. sparseMax is the size in bytes up to
+// which the HLL may stay sparse. After an error the HLL must not be used.
 func (h HLL) Add(element []byte, sparseMax int) (HLL, bool, error) {
 	index, count := hllPlace(element)
 	return h.Raise(index, count, sparseMax)
 }
 
-// Raise is Add for a register, 0 to HLLRegisters-1, and a count, 1 to 51.
+// Raise sets the register with the given index (0 to HLLRegisters-1) to count (1 to 51), if count
+// exceeds its current value. sparseMax and the results are as for Add.
 func (h HLL) Raise(index int, count byte, sparseMax int) (HLL, bool, error) {
 	if h.Sparse() {
 		return h.raiseSparse(index, count, sparseMax)
@@ -102,11 +101,11 @@ func (h HLL) Raise(index int, count byte, sparseMax int) (HLL, bool, error) {
 	return h, raised, nil
 }
 
-// hllPlace returns the register that an element belongs to, and what it counts there.
+// hllPlace returns an element's register index and its value for that register.
 func hllPlace(element []byte) (index int, count byte) {
 	const seed = 0xadc83b19
 	hash := murmur64A(element, seed)
-	rest := hash>>hllIndexBits | 1<<hllHashBits // so that it has a one
+	rest := hash>>hllIndexBits | 1<<hllHashBits // the added top bit caps the number of trailing zeroes
 	return int(hash & (HLLRegisters - 1)), byte(bits.TrailingZeros64(rest) + 1)
 }
 

@@ -18,7 +18,8 @@ func (h HLL) Count() (uint64, error) {
 	return estimate(&histogram), nil
 }
 
-// CountRegisters estimates like Count, for registers that were merged.
+// CountRegisters estimates the number of distinct elements from the registers r, into which HLL.Merge
+// has combined one or more HyperLogLogs.
 func CountRegisters(r *[HLLRegisters]byte) uint64 {
 	var histogram [64]int
 	for _, v := range r {
@@ -27,12 +28,11 @@ func CountRegisters(r *[HLLRegisters]byte) uint64 {
 	return estimate(&histogram)
 }
 
-// estimate turns how many registers have each value into a cardinality, by the
-// improved raw estimator of Otmar Ertl, "New cardinality estimation algorithms
-// for HyperLogLog sketches" (arXiv:1702.01284). Its steps, and their order, are
-// Redis's: the cardinality is part of the stored bytes. The conversions keep
-// compilers from fusing a multiplication with an addition, which rounds once
-// instead of twice.
+// estimate turns a histogram of register values into a cardinality, by the improved raw estimator of
+// Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches" (arXiv:1702.01284). It
+// performs the same operations in the same order as Redis, because the result is cached in the stored
+// string and must be identical. The explicit float64 conversions prevent fused multiply-add
+// instructions, which round differently.
 func estimate(histogram *[64]int) uint64 {
 	const m = float64(HLLRegisters)
 	const alpha = 0.721347520444481703680 // 0.5 / ln 2

@@ -1,7 +1,6 @@
 package types
 
-// A dense HLL has its registers after one another, each beginning with its
-// lowest bit in the lowest bit that is free.
+// A dense HLL packs its 6-bit registers consecutively, least significant bit first.
 
 // register returns register i of a dense HLL.
 func (h HLL) register(i int) byte {
@@ -22,8 +21,8 @@ func (h HLL) setRegister(i int, v byte) {
 	}
 }
 
-// eachGroup visits the registers of a dense HLL, four at a time, which are three
-// bytes.
+// eachGroup calls visit for each group of four registers (three bytes) of a dense HLL, with the index
+// of the group's first register and the four values.
 func (h HLL) eachGroup(visit func(first int, a, b, c, d byte)) {
 	at := 0
 	for r := h[hllHeader:]; len(r) >= 3; r = r[3:] {
@@ -32,8 +31,7 @@ func (h HLL) eachGroup(visit func(first int, a, b, c, d byte)) {
 	}
 }
 
-// Dense returns the HLL in the dense encoding, with its cached cardinality: a
-// new one if it was sparse.
+// Dense returns h if it is already dense, and otherwise a dense copy with the same cached cardinality.
 func (h HLL) Dense() (HLL, error) {
 	if !h.Sparse() {
 		return h, nil
@@ -55,7 +53,7 @@ func (h HLL) Registers() (r [HLLRegisters]byte, err error) {
 	return r, err
 }
 
-// Merge raises every register of into to what it is in h.
+// Merge sets each into[i] to the maximum of its current value and register i of h.
 func (h HLL) Merge(into *[HLLRegisters]byte) error {
 	if h.Sparse() {
 		return h.eachRun(func(first, n int, value byte) {

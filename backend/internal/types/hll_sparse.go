@@ -13,18 +13,19 @@ import (
 const (
 	hllLongZeroes  = 0x40
 	hllValue       = 0x80
-	hllZeroesMax   = 64 // of the short form
+	hllZeroesMax   = 64 // longest run of the one-byte zero opcode
 	hllValueMax    = 32
 	hllValueRunMax = 4
 )
 
-// hllRun is an opcode: size bytes for n registers of this value.
+// hllRun is a decoded opcode of a sparse HLL: n consecutive registers have the same value. size is the
+// opcode's length in bytes.
 type hllRun struct {
 	size, n int
 	value   byte
 }
 
-// run decodes the opcode at p; its size is 0 when there is none, or half of one.
+// run decodes the opcode at p; its size is 0 if it is missing or truncated.
 func (h HLL) run(p int) hllRun {
 	switch {
 	case p >= len(h):
@@ -39,7 +40,8 @@ func (h HLL) run(p int) hllRun {
 	return hllRun{2, int(h[p]&63)<<8 + int(h[p+1]) + 1, 0}
 }
 
-// eachRun visits the runs of a sparse HLL, which must cover the registers.
+// eachRun calls visit for each run of equal registers in a sparse HLL. It returns ErrCorruptHLL unless
+// the runs add up to exactly HLLRegisters.
 func (h HLL) eachRun(visit func(first, n int, value byte)) error {
 	first := 0
 	for p := hllHeader; p < len(h); {
@@ -57,7 +59,7 @@ func (h HLL) eachRun(visit func(first, n int, value byte)) error {
 	return nil
 }
 
-// AppendOpcodes appends the runs of a sparse HLL in the words of PFDEBUG DECODE.
+// AppendOpcodes appends the runs of a sparse HLL in the format of PFDEBUG DECODE.
 func (h HLL) AppendOpcodes(b []byte) []byte {
 	from := len(b)
 	for p := hllHeader; p < len(h); {
@@ -100,9 +102,8 @@ func appendValues(b []byte, value byte, n int) []byte {
 	return append(b, hllValue|(value-1)<<2|byte(n-1))
 }
 
-// raiseSparse is Raise for a sparse HLL. Which opcodes result is Redis's choice,
-// whose bytes they must be: a run is split around the register, and what can be
-// joined with its neighbours is joined.
+// raiseSparse implements Raise for a sparse HLL. The result must match Redis byte for byte: the run is
+// split around the register, and adjacent runs are merged where possible.
 func (h HLL) raiseSparse(index int, count byte, sparseMax int) (HLL, bool, error) {
 	p, before, first, ok := h.findRun(index)
 	if !ok {
@@ -127,8 +128,8 @@ func (h HLL) raiseSparse(index int, count byte, sparseMax int) (HLL, bool, error
 	return h, true, nil
 }
 
-// findRun finds the opcode of a register: where it stands, where the one before it
-// does, or itself if there is none, and the first register it stands for.
+// findRun finds the opcode that covers a register. It returns its offset, the previous opcode's offset
+// (its own if it is the first), and the first register that it covers.
 func (h HLL) findRun(index int) (p, before, first int, ok bool) {
 	p, before = hllHeader, hllHeader
 	for {
@@ -157,8 +158,8 @@ func (r hllRun) split(b []byte, i int, count byte) []byte {
 	return appendZeroes(b, r.n-i-1)
 }
 
-// join makes one of neighbouring opcodes for the same value, looking at five steps
-// from p on: a change does not reach further.
+// join merges adjacent opcodes that have the same value. It examines five opcodes starting at offset
+// p, which covers all that updating one register can affect.
 func (h HLL) join(p int) HLL {
 	for steps := 5; steps > 0 && p < len(h); steps-- {
 		a, b := h.run(p), h.run(p+1)

@@ -2,24 +2,24 @@ package types
 
 import "unsafe"
 
-// idTree is an ordered index from StreamIDs to values of a few bytes: the listpacks
-// of a stream, the pending entries of a group and those of a consumer. It is a B+ tree
-// in the arena: items lie in leaves, linked to their neighbours, and an inner node
-// knows the least ID below each of its children.
+// idTree is an ordered index from StreamIDs to values of a few bytes: the listpacks of a stream, the
+// pending entries of a group and those of a consumer. It is a B+ tree in the arena: items are stored in
+// leaves, linked to their neighbours, and an inner node stores the smallest ID below each of its
+// children.
 //
-// Redis has a radix tree here, which takes about 40 bytes an item with IDs that follow
-// each other. The tree takes the item itself, when IDs come in order, as they do.
+// Redis uses a radix tree, which takes about 40 bytes per item for consecutive IDs. This tree needs
+// little more than the item itself when IDs arrive in order, as they normally do.
 //
-// A tree lies inside the block of its owner, who remembers the size of its values: an
-// idTree is used through the view that bind makes.
+// An idTree is embedded in a stream, consumer group or consumer, and does not record the size of its
+// values. To use the tree, call bind with that size.
 type idTree struct {
 	root   Ref
-	height uint32 // levels of inner nodes
-	n      uint64 // items
+	height uint32 // number of levels of inner nodes above the leaves
+	n      uint64 // number of items in the tree
 }
 
-// A node is a block of up to idNodeSize bytes. A leaf grows to that step by step, so
-// that a small tree is small.
+// A tree node takes at most idNodeSize bytes. A leaf starts smaller and grows as needed, so that a
+// tree with few items uses little memory.
 const (
 	idNodeSize   = 1024
 	idNodeHeader = int(unsafe.Sizeof(idNode{}))
@@ -27,23 +27,24 @@ const (
 	idInnerCap   = (idNodeSize - idNodeHeader) / idInnerItem
 )
 
-// idNode is the head of a node. Its items follow: an ID, then the value, in an inner
-// node the child.
+// idNode is the header of a tree node. Its items follow: each is an ID and then a value (in a leaf) or
+// a child (in an inner node).
 type idNode struct {
 	n          uint32
-	room       uint32 // items that fit into the block
-	next, prev Ref    // of leaves
+	room       uint32 // capacity of the node, in items
+	next, prev Ref    // neighbouring leaves; unused in inner nodes
 }
 
-// ids is an idTree to work with. It is valid as long as the block that the tree lies
-// in.
+// ids is a handle for operations on an idTree, a B+ tree of stream IDs. It is valid until the
+// allocation that embeds the tree is freed or moved.
 type ids struct {
 	a *Arena
 	*idTree
-	item int // bytes of an item in a leaf
+	item int // size in bytes of one leaf item: a stream ID and its value
 }
 
-// bind views a tree whose values have this size, a multiple of 8.
+// bind returns a handle for operations on t. The argument "value" is the size of each value in the
+// tree, in bytes, and must be a multiple of 8.
 func (t *idTree) bind(a *Arena, value int) ids {
 	return ids{a, t, StreamIDSize + value}
 }
@@ -52,7 +53,7 @@ func (t ids) node(r Ref) *idNode { return (*idNode)(t.a.ptr(r)) }
 
 func (t ids) leafCap() int { return (idNodeSize - idNodeHeader) / t.item }
 
-// at returns where item i of a node lies, whose items have this size.
+// at returns the address of item i, given the item size.
 func (n *idNode) at(i, item int) unsafe.Pointer {
 	return unsafe.Add(unsafe.Pointer(n), idNodeHeader+i*item)
 }
@@ -63,12 +64,13 @@ func (n *idNode) child(i int) *Ref {
 	return (*Ref)(unsafe.Add(n.at(i, idInnerItem), StreamIDSize))
 }
 
-// items returns the bytes of the items from one index up to another.
+// items returns the bytes of the node's items with indexes in [from, to). The last argument is the
+// size of one item in bytes.
 func (n *idNode) items(from, to, item int) []byte {
 	return unsafe.Slice((*byte)(n.at(from, item)), (to-from)*item)
 }
 
-// newNode returns an empty node with room for some items.
+// newNode allocates an empty tree node that can hold at least "room" items of "item" bytes each.
 func (t ids) newNode(room, item int) Ref {
 	r := t.a.Alloc(idNodeHeader + room*item)
 	if r == 0 {
@@ -82,11 +84,12 @@ func (t ids) roomOf(r Ref, item int) int {
 	return (min(t.a.Cap(r), idNodeSize) - idNodeHeader) / item
 }
 
-// before returns how many items of a node have a lower ID.
+// before returns the number of items in node n whose ID is lower than id. The last argument is the
+// size of one item in bytes.
 func (n *idNode) before(id StreamID, item int) int {
 	low, high := 0, int(n.n)
 	if high > 0 && n.id(high-1, item).Less(id) {
-		return high // where nearly all that is new belongs
+		return high // fast path: new IDs almost always go at the end
 	}
 	for low < high {
 		if mid := (low + high) / 2; n.id(mid, item).Less(id) {
@@ -107,11 +110,10 @@ func (n *idNode) childFor(id StreamID) int {
 	return max(i-1, 0)
 }
 
-// idCursor stands on an item of a tree, or past its end. Any change of the tree makes
-// it invalid.
+// idCursor points to an item of a tree, or past its end. Any change of the tree makes it invalid.
 type idCursor struct {
 	t    ids
-	leaf *idNode // nil: past the end
+	leaf *idNode // the leaf that holds the current item; nil if the cursor is past the last item
 	i    int
 }
 
@@ -169,7 +171,7 @@ func (c *idCursor) next() {
 	c.settle()
 }
 
-// settle moves a cursor that stands after its leaf's last item to the next leaf.
+// settle moves a cursor that is past its leaf's last item to the next leaf.
 func (c *idCursor) settle() {
 	if c.i < int(c.leaf.n) {
 		return
@@ -192,8 +194,7 @@ func (c *idCursor) prev() {
 	}
 }
 
-// find returns the value of id, nil if it is not there. It is valid until the tree is
-// changed.
+// find returns the value of id, or nil if it is not there. It is valid until the tree is changed.
 func (t ids) find(id StreamID) unsafe.Pointer {
 	c := t.seek(id)
 	if !c.ok() || c.id() != id {

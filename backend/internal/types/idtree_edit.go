@@ -2,7 +2,7 @@ package types
 
 import "unsafe"
 
-// put returns the place of id's value, which is to be written if the ID is new.
+// put returns a pointer to id's value, inserting the ID if needed. The caller initializes a new value.
 func (t ids) put(id StreamID) (value unsafe.Pointer, added bool) {
 	if t.root == 0 {
 		t.root = t.newNode(1, t.item)
@@ -24,7 +24,7 @@ func (t ids) put(id StreamID) (value unsafe.Pointer, added bool) {
 	return p.value, p.added
 }
 
-// idPut is one insertion on its way down the tree and up again.
+// idPut holds the state of one recursive insertion.
 type idPut struct {
 	ids
 	id    StreamID
@@ -32,8 +32,8 @@ type idPut struct {
 	added bool
 }
 
-// below inserts below node r. It returns where the node is now, and its new right
-// neighbour if it had to split.
+// below inserts p.id into the subtree rooted at r. It returns that root node, which may have moved,
+// and its new right sibling if the node was split.
 func (p *idPut) below(r Ref, level int) (moved, right Ref) {
 	if level == 0 {
 		return p.leaf(r)
@@ -47,7 +47,7 @@ func (p *idPut) below(r Ref, level int) (moved, right Ref) {
 	}
 	if int(n.n) == idInnerCap {
 		at := idInnerCap / 2
-		if i == idInnerCap-1 { // IDs that come in order fill their nodes
+		if i == idInnerCap-1 { // split at the end, so that ascending IDs leave full nodes
 			at = i
 		}
 		right = p.newNode(idInnerCap, idInnerItem)
@@ -86,7 +86,8 @@ func (p *idPut) leaf(r Ref) (moved, right Ref) {
 	return r, right
 }
 
-// grow gives a leaf that is full twice the room, up to a whole node.
+// grow doubles the capacity of leaf r, up to the maximum node size. It returns the leaf, which may
+// have moved.
 func (t ids) grow(r Ref) Ref {
 	n := t.node(r)
 	room := min(2*int(n.room), t.leafCap())
@@ -100,15 +101,16 @@ func (t ids) grow(r Ref) Ref {
 	return moved
 }
 
-// unshare prepares node *r for a change of its items. Only leaves are ever shared, and a StreamImage
-// does not read their links.
+// unshare replaces node *r with a copy if a snapshot still has to read it, so that its items can be
+// changed. Snapshots read only leaves and ignore their next and prev links, so the neighbours can be
+// relinked in place.
 func (t ids) unshare(r *Ref) {
 	if t.a.unshare(r) {
 		t.relink(t.node(*r), *r)
 	}
 }
 
-// relink tells a leaf's neighbours where it is.
+// relink updates the links of a leaf's neighbours after it has moved.
 func (t ids) relink(n *idNode, r Ref) {
 	if n.prev != 0 {
 		t.node(n.prev).next = r
@@ -118,8 +120,8 @@ func (t ids) relink(n *idNode, r Ref) {
 	}
 }
 
-// split gives a full leaf, which is about to get an item at index i, an empty right
-// neighbour if it is the last and i its end, else one with half of its items.
+// split splits a full leaf before an insertion at index i. The new right neighbour starts empty when
+// appending to the last leaf; otherwise it gets half of the items.
 func (t ids) split(r Ref, i int) (right Ref) {
 	n, at := t.node(r), t.leafCap()/2
 	if n.next == 0 && i == int(n.n) {
@@ -135,7 +137,7 @@ func (t ids) split(r Ref, i int) (right Ref) {
 	return right
 }
 
-// note writes what an inner node knows of its child i.
+// note sets child i of inner node n, and records the child's smallest ID in n.
 func (t ids) note(n *idNode, i int, child Ref, level int) {
 	item := idInnerItem
 	if level == 0 {
@@ -145,21 +147,23 @@ func (t ids) note(n *idNode, i int, child Ref, level int) {
 	*n.child(i) = child
 }
 
-// open makes place for an item at i.
+// open makes room at index i by shifting the later items right. The parameter item is the size of one
+// item.
 func (n *idNode) open(i, item int) {
 	end := int(n.n)
 	copy(n.items(i+1, end+1, item), n.items(i, end, item))
 	n.n++
 }
 
-// close removes item i.
+// close removes the item at index i by shifting the later items left. The parameter item is the size
+// of one item.
 func (n *idNode) close(i, item int) {
 	end := int(n.n)
 	copy(n.items(i, end-1, item), n.items(i+1, end, item))
 	n.n--
 }
 
-// moveTo appends the items from index at on to another node.
+// moveTo removes the items with indexes [at, n.n) from n and appends them to the other node.
 func (n *idNode) moveTo(to *idNode, at, item int) {
 	moved := int(n.n) - at
 	copy(to.items(int(to.n), int(to.n)+moved, item), n.items(at, int(n.n), item))

@@ -17,8 +17,7 @@ func (t ids) remove(id StreamID) bool {
 	return true
 }
 
-// lower takes levels away that the root has only one child for, and the root itself
-// when it has none left.
+// lower removes root levels that have a single child, and frees the root if it is empty.
 func (t ids) lower(left int) {
 	for left == 1 && t.height > 0 {
 		r := t.root
@@ -33,7 +32,7 @@ func (t ids) lower(left int) {
 	}
 }
 
-// removeBelow removes below node r and returns how many items or children the node
+// removeBelow removes id from the subtree rooted at r, and returns how many items or children node r
 // has left.
 func (t ids) removeBelow(r Ref, level int, id StreamID) (left int, removed bool) {
 	n := t.node(r)
@@ -66,8 +65,8 @@ func (t ids) removeBelow(r Ref, level int, id StreamID) (left int, removed bool)
 	return int(n.n), removed
 }
 
-// merge moves what child i+1 has to child i if they fill a node to three quarters at
-// most, so that what is left of a tree does not lie in nodes of few items.
+// merge merges child i+1 into child i if the result is at most three quarters full, so that deletions
+// do not leave many sparse nodes.
 func (t ids) merge(n *idNode, i, level int) bool {
 	item, full := idInnerItem, idInnerCap
 	if level == 0 {
@@ -105,8 +104,8 @@ func (t ids) unlink(r Ref, level int) {
 	t.a.Free(r)
 }
 
-// dropLast frees the last leaf, and tells free of the values in it first. It reports
-// how many those were, 0 when the tree is empty.
+// dropLast calls free for each value in the last leaf and then frees the leaf. It returns the number of
+// values, or 0 if the tree is empty.
 func (t ids) dropLast(free func(value unsafe.Pointer)) int {
 	if t.root == 0 {
 		return 0

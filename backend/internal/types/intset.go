@@ -9,7 +9,7 @@ import (
 // intset.c: width (uint32: 2, 4 or 8), count (uint32), then the integers ascending,
 // all little endian. The width is that of the widest integer ever added.
 //
-// Edits return the slice as append does. What comes from outside goes through
+// Like append, methods that modify an Intset return the updated slice. External input must pass
 // ValidIntset first.
 type Intset []byte
 
@@ -20,7 +20,8 @@ func InitIntset(buf []byte) Intset {
 	return append(buf[:0], 2, 0, 0, 0, 0, 0, 0, 0)
 }
 
-// intsetIn returns the intset at the start of a block that may be longer.
+// intsetIn returns the intset stored at the start of the given bytes, without any unused bytes after
+// it.
 func intsetIn(block []byte) Intset {
 	s := Intset(block)
 	return s[:intsetHeaderSize+s.Len()*s.width()]
@@ -68,7 +69,7 @@ func intWidth(n int64) int {
 	return 2
 }
 
-// Find returns the index of n, or the index at which it would stand.
+// Find returns the index of n, or the index at which it would be inserted.
 func (s Intset) Find(n int64) (index int, found bool) {
 	width := s.width()
 	low, high := 0, s.Len()
@@ -112,8 +113,8 @@ func (s Intset) Add(n int64) (Intset, bool) {
 	return s, true
 }
 
-// widen spreads count integers to a greater width, the last first so that none is
-// overwritten before it is read.
+// widen re-encodes the set's integers in place with more bytes per integer. The first two parameters
+// are the old and new width. It works backwards, so that no integer is overwritten before it is read.
 func (s Intset) widen(from, to, count int) {
 	binary.LittleEndian.PutUint32(s, uint32(to))
 	for i := count - 1; i >= 0; i-- {
@@ -121,7 +122,8 @@ func (s Intset) widen(from, to, count int) {
 	}
 }
 
-// Remove removes n and reports whether it was there. The width stays.
+// Remove removes n and reports whether it was present. The remaining integers are never converted to a
+// smaller width.
 func (s Intset) Remove(n int64) (Intset, bool) {
 	index, found := s.Find(n)
 	if !found {
@@ -134,8 +136,8 @@ func (s Intset) Remove(n int64) (Intset, bool) {
 	return s[:len(s)-width], true
 }
 
-// ValidIntset checks bytes that came from outside: a known width, a size that
-// agrees with the count, not empty, strictly ascending.
+// ValidIntset checks external input: a known width, a size that agrees with the count, not empty,
+// strictly ascending.
 func ValidIntset(b []byte) bool {
 	if len(b) < intsetHeaderSize {
 		return false

@@ -4,12 +4,11 @@ import (
 	"unsafe"
 )
 
-// List is a view of a list: one listpack while it fits into list-max-listpack-size,
-// a Quicklist beyond. Following Redis 7.2 it turns back into a listpack when it has
-// shrunk to half of that.
+// List is a handle for reading and changing a Redis list. The list is stored as one listpack while it
+// fits within list-max-listpack-size, and otherwise as a Quicklist. As in Redis 7.2, it is converted
+// back to a listpack when it shrinks to half of that limit.
 //
-// Indexes count from 0 at the head and must be in range: commands resolve negative
-// ones.
+// Indexes count from 0 at the head and must be in range. The caller must convert negative indexes.
 type List struct {
 	sp   *Space
 	root Root
@@ -29,11 +28,11 @@ func (sp *Space) NewList() List {
 	return List{sp, Root{Encoding: EncodingListpack, Ref: sp.newListpack(0)}}
 }
 
-// OpenList views the list that the keyspace keeps as r.
+// OpenList returns a handle for the stored list that r refers to.
 func (sp *Space) OpenList(r Root) List { return List{sp, r} }
 
-// LoadNode appends a node that came from outside, after checking it. When all are
-// loaded, Settle chooses the encoding.
+// LoadNode validates a listpack from an untrusted source and appends it to the list as a quicklist
+// node. After the last node, the caller calls Settle to choose the list's encoding.
 func (l *List) LoadNode(listpack []byte) error {
 	if !ValidListpack(listpack, 1) {
 		return corrupt("a list's node", listpack)
@@ -49,20 +48,20 @@ func (l *List) LoadNode(listpack []byte) error {
 	return nil
 }
 
-// Settle makes a list that was just built a listpack if it fits into one.
+// Settle converts a newly built list to a listpack if it fits in one.
 func (l *List) Settle() { l.shrink(1) }
 
-// Root returns the form in which the keyspace stores the value.
+// Root returns the list's encoding and location, which the keyspace stores under the key.
 func (l *List) Root() Root { return l.root }
 
 // Encoding returns listpack or quicklist.
 func (l *List) Encoding() Encoding { return l.root.Encoding }
 
-// Free frees the list. The view is invalid afterwards.
+// Free frees the list's memory. l must not be used afterwards.
 func (l *List) Free() { l.sp.Free(l.root) }
 
-// EachNode calls visit for each node's listpack, of which a compact list has one,
-// until it returns false.
+// EachNode calls visit for each listpack of the list until visit returns false. A small list consists
+// of a single listpack.
 func (l *List) EachNode(visit func(listpack []byte) bool) {
 	if !l.large() {
 		visit(l.lp())
@@ -137,7 +136,7 @@ func (l *List) Set(index int, value []byte) {
 	p := lp.Seek(at)
 	inPlace := l.sp.nodeHolds(len(lp)-lp.spanAt(p)+e.size(), int(n.count))
 	if n.count == 1 {
-		inPlace = !l.sp.Arena.Shared(n.ref) // the old element, of any size, would be copied first
+		inPlace = !l.sp.Arena.Shared(n.ref) // if a running snapshot shares the node, replace the node: editing it would first copy the old, possibly large, element
 	}
 	if inPlace {
 		l.sp.spliceNode(n, p, lp.spanAt(p), &e, 0)
@@ -161,7 +160,7 @@ func (l *List) At(index int) []byte {
 	return l.sp.text(0, lp, lp.Seek(at))
 }
 
-// RemoveRange removes n elements from an index on. The caller removes a list that has no elements
+// RemoveRange removes n elements starting at an index. The caller removes a list that has no elements
 // left.
 func (l *List) RemoveRange(index, n int) {
 	if l.large() {
@@ -181,7 +180,7 @@ func (l *List) RemoveRange(index, n int) {
 	l.sp.splice(&l.root.Ref, p, end-p, &element{}, -n)
 }
 
-// grow makes the list a large one if it would not fit into a node with the values.
+// grow converts the list to a Quicklist if the values would not fit in its listpack.
 func (l *List) grow(values [][]byte) {
 	if l.large() {
 		return
@@ -208,8 +207,8 @@ func (l *List) toQuick() {
 	l.root = Root{Encoding: EncodingQuicklist, Large: q}
 }
 
-// shrink makes a large list compact if it has one node, of at most the limit divided
-// by part.
+// shrink converts a Quicklist back to a listpack if it has a single node that is small enough. The
+// argument divides the node size limit: with 2, the node may be at most half full.
 func (l *List) shrink(part int) {
 	if !l.large() {
 		return
@@ -239,8 +238,8 @@ func (l *List) Clone() List {
 	return List{l.sp, Root{Encoding: EncodingQuicklist, Large: q}}
 }
 
-// MemoryUsage returns the bytes the list occupies, estimated from samples nodes of a
-// large one (0 counts all).
+// MemoryUsage returns the size of the list in bytes. For a quicklist it extrapolates from the given
+// number of sampled nodes; 0 measures all nodes.
 func (l *List) MemoryUsage(samples int) int {
 	if !l.large() {
 		return l.sp.Arena.Cap(l.root.Ref)

@@ -1,11 +1,11 @@
 package types
 
-// listCursor stands on an element of a list.
+// listCursor points to an element of a list.
 type listCursor struct {
 	lp   Listpack
 	p    int
-	q    *Quicklist // nil: the list is compact
-	node int        // of q
+	q    *Quicklist // nil if the list is a single listpack
+	node int        // index of the current node in q
 }
 
 // seek returns a cursor on the element with this index.
@@ -22,7 +22,8 @@ func (l *List) seek(index int) listCursor {
 	return c
 }
 
-// step moves to the next element towards an end, false past the last.
+// step moves the cursor one element toward the given end of the list. It returns false if there is no
+// further element.
 func (c *listCursor) step(side Side) bool {
 	if side == Tail {
 		c.p = c.lp.Next(c.p)
@@ -51,8 +52,8 @@ func (c *listCursor) stepNode(side Side) bool {
 	return true
 }
 
-// Each calls visit for n elements from an index on towards an end, until it returns
-// false. visit must not make changes.
+// Each calls visit for n elements, starting at index and moving in the given direction, until it
+// returns false. visit must not make changes.
 func (l *List) Each(index, n int, towards Side, visit func(value []byte) bool) {
 	if n <= 0 {
 		return
@@ -65,8 +66,8 @@ func (l *List) Each(index, n int, towards Side, visit func(value []byte) bool) {
 	}
 }
 
-// Match calls visit with the indexes of the elements equal to value among n elements
-// from an index on towards an end, until it returns false. visit must not make changes.
+// Match examines n elements, starting at index and moving in the given direction. It calls visit with
+// the index of each element equal to value, until visit returns false. visit must not make changes.
 func (l *List) Match(value []byte, index, n int, towards Side, visit func(index int) bool) {
 	if n <= 0 {
 		return
@@ -88,8 +89,8 @@ func (l *List) Match(value []byte, index, n int, towards Side, visit func(index 
 	}
 }
 
-// RemoveMatches removes up to n elements equal to value (all if n is 0), from the
-// head on, or from the tail on if backwards, and returns how many there were.
+// RemoveMatches removes up to n elements equal to value (all if n is 0), starting at the head, or
+// starting at the tail if backwards, and returns how many there were.
 func (l *List) RemoveMatches(value []byte, n int, backwards bool) int {
 	if n == 0 {
 		n = l.Len()
@@ -105,7 +106,7 @@ func (l *List) RemoveMatches(value []byte, n int, backwards bool) int {
 		}
 		node := &q.nodes()[i]
 		if lp := q.lp(i); l.sp.Arena.Shared(node.ref) && lp.Find(lp.First(), s.value, 0) < 0 {
-			continue // closeGap would copy the node
+			continue // no match, so avoid copying a node that a snapshot still needs
 		}
 		l.sp.closeGap(node)
 		here := l.sp.removeMatches(&node.ref, &s, n-removed, backwards)

@@ -5,17 +5,16 @@ import (
 	"encoding/binary"
 )
 
-// Listpack is a list of short strings and integers in one block, in the byte format
-// of Redis's listpack.c, so that RDB payloads, DUMP and full resyncs carry it as it
-// is. Layout: total bytes (uint32), element count (uint16, 65535 = count by walking),
-// the elements, 0xFF. An element is its encoding, its data, and its own length
-// written backwards so that the list can be walked from the end.
+// Listpack is a list of short strings and integers in the byte format of Redis's listpack.c, so RDB
+// files, DUMP and full resyncs need no conversion. The layout is: total bytes (uint32), element count
+// (uint16; 65535 means unknown), the elements, and 0xFF. Each element consists of its encoding, its
+// data, and its own length written backwards, so that the list can be traversed from the end.
 //
-// Positions are byte offsets of elements, -1 for none; any edit invalidates them.
-// Edits append to the slice they are given and return it, as append does: a caller
-// that keeps it in a fixed block makes room first (see elementSize).
+// A position is the byte offset of an element, or -1 for none; any edit invalidates positions. Like
+// append, an edit returns the updated slice and reallocates it if it is too small. A caller that keeps
+// the listpack in an arena must therefore make room first (see element.size).
 //
-// Reading trusts the bytes. What comes from outside goes through ValidListpack first.
+// Reads do not validate. External input must pass ValidListpack first.
 type Listpack []byte
 
 const (
@@ -24,7 +23,7 @@ const (
 	lpEnd          = 0xFF
 	lpCountUnknown = 0xFFFF
 
-	// MaxListpackSize is the size Redis lets no listpack exceed, in bytes.
+	// MaxListpackSize is Redis's maximum size of a listpack in bytes.
 	MaxListpackSize = 1 << 30
 )
 
@@ -43,7 +42,7 @@ func listpackIn(block []byte) Listpack {
 	return block[:binary.LittleEndian.Uint32(block)]
 }
 
-// Len returns the number of elements: O(1) up to 65534 of them, a walk above.
+// Len returns the number of elements: O(1) up to 65534 of them, O(n) above.
 func (lp Listpack) Len() int {
 	n := int(binary.LittleEndian.Uint16(lp[4:]))
 	if n != lpCountUnknown {
@@ -56,10 +55,10 @@ func (lp Listpack) Len() int {
 	return n
 }
 
-// First returns the position of the first element, -1 if there is none.
+// First returns the position of the first element, or -1 if there is none.
 func (lp Listpack) First() int { return lp.orNone(lpHeaderSize) }
 
-// Last returns the position of the last element, -1 if there is none.
+// Last returns the position of the last element, or -1 if there is none.
 func (lp Listpack) Last() int { return lp.Prev(lp.End()) }
 
 // End returns the position past the last element, where Insert appends.
@@ -108,9 +107,9 @@ func (lp Listpack) Seek(index int) int {
 	return p
 }
 
-// Find returns the position of the first element equal to value at or after p, of
-// which every (skip+1)th is compared, or -1. With skip 1 it finds a field among
-// field-value pairs. p may be -1.
+// Find returns the position of the first element at or after p that equals value, or -1. After each
+// comparison it passes over "skip" elements, so skip = 1 compares only the fields of field-value
+// pairs. If p is -1, Find returns -1.
 func (lp Listpack) Find(p int, value []byte, skip int) int {
 	if p < 0 {
 		return -1
@@ -128,8 +127,7 @@ func (lp Listpack) Find(p int, value []byte, skip int) int {
 	return -1
 }
 
-// sought is a value to compare many elements with: whether it is an integer, and
-// which, is found out once.
+// sought is a search value. It is parsed as an integer once, rather than for each comparison.
 type sought struct {
 	value   []byte
 	num     int64
@@ -141,14 +139,14 @@ func soughtValue(value []byte) sought {
 	return sought{value, num, numeric}
 }
 
-// matches reports whether the element at p is the value sought. What could be an
-// integer is always stored as one.
+// matches reports whether the element at position p equals the search value s. A listpack stores every
+// value as an integer if it can, so a numeric s never matches a string element.
 func (lp Listpack) matches(p int, s *sought) bool {
 	if s.numeric {
 		n, ok := lp.intAt(p)
 		return ok && n == s.num
 	}
-	if c := lp[p]; c&0xC0 == 0x80 { // a short string, as nearly all are
+	if c := lp[p]; c&0xC0 == 0x80 { // fast path for a short string
 		return int(c&0x3F) == len(s.value) && string(lp[p+1:p+1+len(s.value)]) == string(s.value)
 	}
 	str, ok := lp.stringAt(p)
@@ -171,7 +169,7 @@ func (lp Listpack) At(p int) Element {
 	return Element{Str: str}
 }
 
-// Append appends the element as the string the client gave.
+// Append appends the element's string form to dst.
 func (e Element) Append(dst []byte) []byte {
 	if e.Str == nil {
 		return AppendInt(dst, e.Int)

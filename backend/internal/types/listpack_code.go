@@ -18,9 +18,9 @@ const (
 	lpInt64 = 0xF4
 )
 
-// element is an element about to be written: head is the encoding with an integer's
-// data or a string's length, str is the string's data. The zero element is none. It
-// is passed by value, so that what str points to can stay on the caller's stack.
+// element is a listpack element that is about to be written. head holds the encoding together with the
+// integer or the string's length, and str holds the string's data. The zero value means no element.
+// The encode functions return it by value, so that the bytes of str can stay on the caller's stack.
 type element struct {
 	head    [9]byte
 	headLen uint8
@@ -29,7 +29,8 @@ type element struct {
 
 func (e *element) dataSize() int { return int(e.headLen) + len(e.str) }
 
-// size returns the bytes the element takes in a listpack, backward length included.
+// size returns how many bytes the element takes in a listpack, including the trailing length field
+// that allows backward traversal.
 func (e *element) size() int {
 	n := e.dataSize()
 	if n == 0 {
@@ -88,11 +89,11 @@ func encodeInt(n int64) (e element) {
 	default:
 		e.head[0], e.headLen = lpInt64, 9
 	}
-	binary.LittleEndian.PutUint64(e.head[1:], uint64(n)) // bytes past headLen are not written
+	binary.LittleEndian.PutUint64(e.head[1:], uint64(n)) // only the first headLen bytes go into the listpack
 	return e
 }
 
-// intAt returns the integer at p, false if the element is a string.
+// intAt returns the integer at p, or false if the element is a string.
 func (lp Listpack) intAt(p int) (int64, bool) {
 	c := lp[p]
 	switch {
@@ -124,8 +125,8 @@ func (lp Listpack) stringAt(p int) ([]byte, bool) {
 	return lp[p+head : p+head+size : p+head+size], true
 }
 
-// stringHead returns the sizes of the encoding and of the data of the string at p,
-// 0 for both if the element is an integer.
+// stringHead returns the sizes of the encoding and of the data of the string at p, or 0 for both if the
+// element is an integer.
 func (lp Listpack) stringHead(p int) (head, size int) {
 	switch c := lp[p]; {
 	case c&0xC0 == 0x80:
@@ -138,7 +139,7 @@ func (lp Listpack) stringHead(p int) (head, size int) {
 	return 0, 0
 }
 
-// dataSizeAt returns the size of the element at p without its backward length.
+// dataSizeAt returns the size in bytes of the element at p, excluding its trailing length field.
 func (lp Listpack) dataSizeAt(p int) int {
 	c := lp[p]
 	switch {
@@ -161,8 +162,8 @@ func (lp Listpack) dataSizeAt(p int) int {
 	return head + size
 }
 
-// spanAt returns the size of the whole element at p. Short strings, which nearly all
-// elements are, are worth a short way: every walk is made of this.
+// spanAt returns the size of the whole element at p. Every traversal calls it, so it has a fast path
+// for short strings, the most common elements.
 func (lp Listpack) spanAt(p int) int {
 	if c := lp[p]; c>>6 == 2 {
 		return int(c) - (0x80 - 2)
@@ -175,9 +176,9 @@ func (lp Listpack) longSpanAt(p int) int {
 	return n + lpBacklenSize(n)
 }
 
-// lpBacklenSize returns how many bytes the backward length of a size-byte element
-// takes. The bounds are one short of what 7-bit groups hold: Redis's are, and the
-// format is what Redis writes.
+// lpBacklenSize returns the size in bytes of the length field that follows an element of the given
+// size. To match Redis's format, the limits above 127 are one less than the field's 7-bit groups could
+// represent.
 func lpBacklenSize(size int) int {
 	switch {
 	case size <= 127:
@@ -192,8 +193,9 @@ func lpBacklenSize(size int) int {
 	return 5
 }
 
-// lpPutBacklen writes size in 7-bit groups, the highest first; all but the first
-// carry the bit that tells a reader coming from the right to go on.
+// lpPutBacklen writes the length field that follows an element, in 7-bit groups with the most
+// significant first. Every byte but the first has its high bit set, which tells a backward reader that
+// more bytes precede it.
 func lpPutBacklen(dst []byte, size int) {
 	n := lpBacklenSize(size)
 	for i := n - 1; i > 0; i-- {
@@ -203,8 +205,8 @@ func lpPutBacklen(dst []byte, size int) {
 	dst[0] = byte(size)
 }
 
-// lpDecodeBacklen reads the backward length that ends at the end of b, -1 if it is
-// longer than five bytes or than b.
+// lpDecodeBacklen decodes the element length field at the end of b, reading backwards. It returns -1
+// if the field would be longer than five bytes or than b.
 func lpDecodeBacklen(b []byte) int {
 	size := 0
 	for shift := 0; shift <= 28 && len(b) > 0; shift += 7 {

@@ -29,8 +29,8 @@ func (lp Listpack) Replace(p int, value []byte) Listpack {
 	return lp.splice(p, lp.spanAt(p), &e, 0)
 }
 
-// Delete removes up to n elements from position p on. The element that followed
-// them, if any, then stands at p.
+// Delete removes up to n elements starting at position p. The element that followed them, if any, is
+// then at p.
 func (lp Listpack) Delete(p, n int) Listpack {
 	end, removed := p, 0
 	for removed < n && lp[end] != lpEnd {
@@ -43,7 +43,7 @@ func (lp Listpack) Delete(p, n int) Listpack {
 	return lp.splice(p, end-p, &element{}, -removed)
 }
 
-// DeleteIndex removes up to n elements from an index on (negative from the end).
+// DeleteIndex removes up to n elements starting at an index (negative from the end).
 func (lp Listpack) DeleteIndex(index, n int) Listpack {
 	p := lp.Seek(index)
 	if p < 0 {
@@ -52,8 +52,8 @@ func (lp Listpack) DeleteIndex(index, n int) Listpack {
 	return lp.Delete(p, n)
 }
 
-// splice replaces the old bytes from p on by e and accounts for it in the header.
-// Every edit is this one.
+// splice replaces lp[p:p+old] with element e, and adds countDelta to the element count. All edits go
+// through splice.
 func (lp Listpack) splice(p, old int, e *element, countDelta int) Listpack {
 	size := e.size()
 	count := binary.LittleEndian.Uint16(lp[4:])
@@ -70,8 +70,8 @@ func (lp Listpack) splice(p, old int, e *element, countDelta int) Listpack {
 	return lp
 }
 
-// setHeader stores the size and the count. Once the count has reached 65535 it is
-// unknown, and stays so until a rewrite counts again.
+// setHeader stores len(lp) and count+delta in the header. A count of 65535 means unknown and is left
+// unchanged, even when elements are removed.
 func (lp Listpack) setHeader(count uint16, delta int) {
 	binary.LittleEndian.PutUint32(lp, uint32(len(lp)))
 	if count == lpCountUnknown {

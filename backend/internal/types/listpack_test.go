@@ -149,14 +149,50 @@ func TestListpackCountsPast65534(t *testing.T) {
 	}
 }
 
-// TestListpackValidate damages every byte in turn: whatever is still accepted must be
-// walkable both ways without leaving the slice.
 func TestListpackValidate(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		hex   string // total size, count, elements, terminator
+		tuple int
+		want  bool
+	}{
+		{"empty", "07000000 0000 ff", 1, true},
+		{"integer and string", "0c000000 0200 0501 816102 ff", 2, true},
+		{"every encoding", boundariesDump, 1, true},
+		{"unknown count", "09000000 ffff 0501 ff", 1, true},
+		{"no bytes", "", 1, false},
+		{"header only", "06000000 ffff", 1, false},
+		{"size too small", "08000000 0100 0501 ff", 1, false},
+		{"size too large", "0a000000 0100 0501 ff", 1, false},
+		{"count too small", "09000000 0000 0501 ff", 1, false},
+		{"count too large", "09000000 0200 0501 ff", 1, false},
+		{"incomplete pair", "09000000 0100 0501 ff", 2, false},
+		{"no terminator", "09000000 0100 0501 00", 1, false},
+		{"early terminator", "0a000000 0100 0501 ff ff", 1, false},
+		{"wrong backward length", "09000000 0100 0502 ff", 1, false},
+		{"unknown encoding", "09000000 0100 f501 ff", 1, false},
+		{"string past the end", "0a000000 0100 856102 ff", 1, false},
+		{"truncated 12-bit length", "08000000 0100 e0 ff", 1, false},
+		{"truncated 32-bit length", "09000000 0100 f001 ff", 1, false},
+	} {
+		b, err := hex.DecodeString(strings.ReplaceAll(c.hex, " ", ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := ValidListpack(b, c.tuple); got != c.want {
+			t.Errorf("%s: valid is %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+// A randomly damaged listpack is either rejected or safe to iterate.
+func TestListpackValidateRandomDamage(t *testing.T) {
 	lp := NewListpack(0)
 	for _, v := range boundaries {
 		lp = lp.Append([]byte(v))
 	}
 	r := rand.New(rand.NewPCG(3, 4))
+	valid := map[bool]int{}
 	for range 50000 {
 		bad := slices.Clone(lp)
 		for range 1 + r.IntN(3) {
@@ -165,21 +201,32 @@ func TestListpackValidate(t *testing.T) {
 		if r.IntN(4) == 0 {
 			bad = bad[:r.IntN(len(bad))]
 		}
-		walkIfValid(bad)
+		valid[walkIfValid(t, bad)]++
+	}
+	if valid[true] == 0 || valid[false] == 0 {
+		t.Errorf("%d accepted and %d rejected, want some of each", valid[true], valid[false])
 	}
 }
 
-func walkIfValid(b []byte) {
+// walkIfValid reports whether b is valid, and if so checks that it has the same elements in
+// both directions.
+func walkIfValid(t *testing.T, b []byte) bool {
 	if !ValidListpack(b, 1) {
-		return
+		return false
 	}
 	lp := Listpack(b[:len(b):len(b)])
+	var forward, backward [][]byte
 	for p := lp.First(); p >= 0; p = lp.Next(p) {
-		lp.At(p).Append(nil)
+		forward = append(forward, lp.At(p).Append(nil))
 	}
 	for p := lp.Last(); p >= 0; p = lp.Prev(p) {
-		lp.At(p).Append(nil)
+		backward = append(backward, lp.At(p).Append(nil))
 	}
+	slices.Reverse(backward)
+	if len(forward) != lp.Len() || !slices.EqualFunc(forward, backward, bytes.Equal) {
+		t.Fatalf("%x: Len %d, forward %q, backward %q", b, lp.Len(), forward, backward)
+	}
+	return true
 }
 
 func FuzzListpackValid(f *testing.F) {
@@ -189,7 +236,7 @@ func FuzzListpackValid(f *testing.F) {
 	}
 	f.Add([]byte(lp))
 	f.Add([]byte(NewListpack(0)))
-	f.Fuzz(func(t *testing.T, b []byte) { walkIfValid(b) })
+	f.Fuzz(func(t *testing.T, b []byte) { walkIfValid(t, b) })
 }
 
 func TestListpackAllocates(t *testing.T) {

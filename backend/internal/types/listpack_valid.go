@@ -2,11 +2,10 @@ package types
 
 import "encoding/binary"
 
-// ValidListpack checks bytes that came from outside (RDB, RESTORE, a full resync)
-// down to every element, so that no later walk can leave the slice: the header's
-// size, the terminator, each element within bounds with a backward length that
-// agrees, and the count. tuple is what the count must be a multiple of: 2 for
-// field-value pairs, else 1.
+// ValidListpack reports whether b, which comes from an RDB file, RESTORE or a full resync, is a
+// listpack that can be traversed without reading out of bounds. It checks the total size, the
+// terminator, the bounds and trailing length of each element, and the element count. The count must be
+// a multiple of tuple: 2 for field-value pairs, otherwise 1.
 func ValidListpack(b []byte, tuple int) bool {
 	if len(b) < lpEmptySize || uint64(len(b)) != uint64(binary.LittleEndian.Uint32(b)) || b[len(b)-1] != lpEnd {
 		return false
@@ -26,8 +25,8 @@ func ValidListpack(b []byte, tuple int) bool {
 	return p == lp.End() && (header == lpCountUnknown || header == count) && count%tuple == 0
 }
 
-// validSpan returns the size of the element at p, 0 if it is malformed or would
-// reach the terminator. Nothing past the slice is read to find out.
+// validSpan returns the size of the element at p, or 0 if it is malformed or would reach the
+// terminator. Nothing past the slice is read to find out.
 func (lp Listpack) validSpan(p int) int {
 	body := len(lp) - 1 - p // bytes up to the terminator
 	c := lp[p]

@@ -6,21 +6,21 @@ import (
 	"strconv"
 )
 
-// LongDouble is C's 80-bit long double, in which Redis computes INCRBYFLOAT and
-// HINCRBYFLOAT. A plain float64 would show other digits: 3.0 + 1.000000000000000005
-// must print as Redis prints it, or a replica that is a Redis disagrees in text.
+// LongDouble is C's 80-bit long double, in which Redis computes INCRBYFLOAT and HINCRBYFLOAT. A plain
+// float64 would show other digits: 3.0 + 1.000000000000000005 must print as Redis prints it, or a Redis
+// replica would hold different text.
 type LongDouble struct{ f big.Float }
 
 const (
-	longDoubleBits     = 64     // of mantissa
+	longDoubleBits     = 64     // mantissa bits
 	longDoubleMaxExp   = 16384  // values at or past 2^16384 are infinite
 	longDoubleMinExp   = -16444 // values below 2^-16445 are zero
 	longDoubleMaxText  = 5 * 1024
-	longDoubleMaxExp10 = 11000 // no text of at most longDoubleMaxText digits is in range past it
+	longDoubleMaxExp10 = 11000 // with a larger decimal exponent, every number of at most longDoubleMaxText digits is out of range
 )
 
-// ParseLongDouble reads s as Redis's string2ld does: what C's strtold takes whole,
-// shorter than 5120 bytes, no blanks, no NaN, in range.
+// ParseLongDouble reads s as Redis's string2ld does: text that C's strtold consumes entirely, shorter
+// than 5120 bytes, no blanks, no NaN, in range.
 func ParseLongDouble(s []byte) (x LongDouble, ok bool) {
 	if len(s) == 0 || len(s) >= longDoubleMaxText {
 		return x, false
@@ -52,7 +52,7 @@ func (x *LongDouble) parseBody(body []byte, hex bool) bool {
 		base, mark = 16, 'p'
 	}
 	if c := body[0]; c == '+' || c == '-' || !hex && hasExponent(body) {
-		return false // big.Float takes a binary exponent in decimal numbers too
+		return false // reject a second sign, and a "p" exponent in a decimal number, which big.Float would accept
 	}
 	for i, c := range body {
 		if c|0x20 != mark {
@@ -90,6 +90,22 @@ func (x *LongDouble) inRange(zero bool) bool {
 // Finite reports whether x is not an infinity.
 func (x LongDouble) Finite() bool { return !x.f.IsInf() }
 
+// MaxLongDouble returns the largest finite long double.
+func MaxLongDouble() (x LongDouble) {
+	x.f.SetUint64(1<<longDoubleBits - 1)
+	x.f.SetMantExp(&x.f, longDoubleMaxExp-longDoubleBits)
+	return x
+}
+
+// Compare returns -1, 0 or +1 if x is less than, equal to or greater than y.
+func (x LongDouble) Compare(y LongDouble) int { return x.f.Cmp(&y.f) }
+
+// Neg returns -x.
+func (x LongDouble) Neg() (negated LongDouble) {
+	negated.f.Neg(&x.f)
+	return negated
+}
+
 // Add returns x + y rounded to a long double, and whether the sum is finite.
 func (x LongDouble) Add(y LongDouble) (sum LongDouble, finite bool) {
 	if x.f.IsInf() || y.f.IsInf() {
@@ -99,8 +115,8 @@ func (x LongDouble) Add(y LongDouble) (sum LongDouble, finite bool) {
 	return sum, sum.f.MantExp(nil) <= longDoubleMaxExp
 }
 
-// Append appends x as Redis does for people (ld2string's human mode): fixed point,
-// 17 digits after it, without the zeros at the end, never "-0".
+// Append appends x in Redis's human-readable format (ld2string's human mode): fixed point, 17 digits
+// after it, without the zeros at the end, never "-0".
 func (x LongDouble) Append(dst []byte) []byte {
 	start := len(dst)
 	dst = x.f.Append(dst, 'f', 17)

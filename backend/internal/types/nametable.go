@@ -6,21 +6,22 @@ import (
 	"unsafe"
 )
 
-// nameTable is a sorted array of the blocks of things that have names: the groups of
-// a stream, the consumers of a group. There are few of them, and they are found often:
-// an array of references is the smallest thing that does that.
+// nameTable is a sorted array of references to named objects: the groups of a stream or the consumers
+// of a group. They are few and looked up often, and a sorted array is the most compact structure for
+// that.
 //
-// Each block begins with the length of the name (uint32), which stands at its end.
+// Each object is one allocation that starts with the name's length (uint32) and ends with the name.
 type nameTable struct {
-	list Ref // of n Refs
+	list Ref // arena address of an array that holds the addresses of the n objects, sorted by name
 	n    uint32
 }
 
-// names is a nameTable to work with, valid as long as the block that it lies in.
+// names is a handle for operations on a nameTable. It is valid until the stream or consumer group that
+// embeds the table is freed or moved.
 type names struct {
 	a *Arena
 	*nameTable
-	head int // bytes of a block before the name
+	head int // size in bytes of each object's header, which precedes its name
 }
 
 func (t names) refs() []Ref { return unsafe.Slice((*Ref)(t.a.ptr(t.list)), t.n) }
@@ -30,7 +31,8 @@ func (t names) name(r Ref) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(p, t.head)), *(*uint32)(p))
 }
 
-// find returns the index of the block of this name, or the one at which it would be.
+// find returns the index of the object with the given name, or the index at which it would be
+// inserted.
 func (t names) find(name []byte) (i int, ok bool) {
 	if t.n == 0 {
 		return 0, false
@@ -40,8 +42,8 @@ func (t names) find(name []byte) (i int, ok bool) {
 	return i, i < len(refs) && bytes.Equal(t.name(refs[i]), name)
 }
 
-// add makes a block for a name, which belongs at index i. Its head is zero but for the
-// length of the name.
+// add allocates an object with the given name, inserts it into the table at index i, and returns its
+// address. The object's header is zero except for the name's length.
 func (t names) add(i int, name []byte) Ref {
 	r := t.a.AllocZero(t.head + len(name))
 	n := int(t.n)
@@ -59,7 +61,7 @@ func (t names) add(i int, name []byte) Ref {
 	return r
 }
 
-// remove frees the block at index i.
+// remove frees the object at index i and removes it from the table.
 func (t names) remove(i int) {
 	refs := t.refs()
 	t.a.Free(refs[i])
@@ -70,7 +72,7 @@ func (t names) remove(i int) {
 	}
 }
 
-// memory returns the bytes of the array and of the blocks.
+// memory returns the size in bytes of the table and of the objects in it.
 func (t names) memory() int {
 	if t.n == 0 {
 		return 0

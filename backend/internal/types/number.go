@@ -43,7 +43,8 @@ func ParseInt(s []byte) (int64, bool) {
 	return 0, false
 }
 
-// parseDigits reads at most 20 decimal digits, false on another byte or past 2^64.
+// parseDigits parses an unsigned decimal number. It returns false for a byte that is not a digit, or
+// if the number overflows uint64.
 func parseDigits(digits []byte) (uint64, bool) {
 	var v uint64
 	for _, c := range digits {
@@ -65,17 +66,16 @@ func AppendInt(dst []byte, n int64) []byte {
 	return strconv.AppendInt(dst, n, 10)
 }
 
-// ParseFloat reads a double as Redis's string2d does: what C's strtod takes whole,
-// hexadecimal and inf included, but no blanks, no NaN, nothing that overflows, and
-// nothing but zero that rounds to zero.
+// ParseFloat parses a double like Redis's string2d. It accepts text that C's strtod consumes entirely,
+// including hexadecimal and inf, but rejects whitespace, NaN, overflow and underflow to zero.
 func ParseFloat(s []byte) (float64, bool) {
 	v, status := strtod(s)
 	return v, status == floatExact
 }
 
-// ParseFloatRange reads a bound of a score range. Redis calls strtod directly
-// there, which differs from ParseFloat in four ways: a zero byte ends the number, blanks
-// may lead, the empty string is 0, and an overflow is an infinity rather than an error.
+// ParseFloatRange reads a bound of a score range. Redis calls strtod directly there, which differs from
+// ParseFloat in four ways: a zero byte ends the number, leading whitespace is allowed, the empty string
+// is 0, and an overflow is an infinity rather than an error.
 func ParseFloatRange(s []byte) (float64, bool) {
 	s, _, _ = bytes.Cut(s, []byte{0})
 	if len(s) == 0 {
@@ -92,11 +92,12 @@ type floatStatus uint8
 
 const (
 	floatInvalid    floatStatus = iota
-	floatExact                  // in range
+	floatExact                  // the number is valid and within the range of a float64
 	floatOutOfRange             // overflowed to an infinity or underflowed to zero
 )
 
-// strtod is C's strtod over the whole of s, NaN and blanks refused.
+// strtod parses s like C's strtod, but requires that all of s is consumed, and rejects NaN and
+// whitespace.
 func strtod(s []byte) (float64, floatStatus) {
 	if n, ok := ParseInt(s); ok {
 		return float64(n), floatExact
@@ -105,9 +106,9 @@ func strtod(s []byte) (float64, floatStatus) {
 	if body == nil {
 		return 0, floatInvalid
 	}
-	text := unsafe.String(&s[0], len(s)) // not kept by ParseFloat except in its error, dropped here
+	text := unsafe.String(&s[0], len(s)) // safe: strconv.ParseFloat does not keep text, and its error is dropped
 	if hex && !hasExponent(body) {
-		text = string(s) + "p0" // C does not ask for the exponent, Go does
+		text = string(s) + "p0" // Go requires an exponent in hexadecimal floats; C does not
 	}
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil {
@@ -155,7 +156,7 @@ func hasExponent(body []byte) bool {
 	return false
 }
 
-// isZero tells a zero written as such from a number that underflowed.
+// isZero distinguishes a literal zero from a number that underflowed.
 func isZero(body []byte, hex bool) bool {
 	for _, c := range body {
 		if c|0x20 == 'p' || !hex && c|0x20 == 'e' {

@@ -2,12 +2,13 @@ package types
 
 import "encoding/binary"
 
-// nodeListpack returns the listpack of a node, with the capacity of what is after
-// it in the block.
+// nodeListpack returns the listpack of quicklist node n. The slice's capacity extends to the end of
+// the node's allocation.
 func (sp *Space) nodeListpack(n *qnode) Listpack { return listpackIn(sp.block(n.ref)[n.gap:]) }
 
-// spliceNode is splice for a node of a list. At the head it moves the header
-// instead of all elements.
+// spliceNode replaces bytes [p, p+old) of a quicklist node's listpack with element e. delta is the
+// change in the element count. For an edit of the first element, it moves the listpack's header
+// instead of all following elements.
 func (sp *Space) spliceNode(n *qnode, p, old int, e *element, delta int) {
 	sp.Arena.unshare(&n.ref)
 	block, lp := sp.block(n.ref), sp.nodeListpack(n)
@@ -16,7 +17,7 @@ func (sp *Space) spliceNode(n *qnode, p, old int, e *element, delta int) {
 	}
 	grows := e.size() - old
 	size := len(lp) + grows
-	keeps := size >= len(block)/2 || grows > 0 // the block, rather than give memory back
+	keeps := size >= len(block)/2 || grows > 0 // false if the allocation should shrink, as less than half stays in use
 	switch {
 	case p == lpHeaderSize && keeps:
 		sp.spliceHead(n, old, e, delta)
@@ -28,7 +29,8 @@ func (sp *Space) spliceNode(n *qnode, p, old int, e *element, delta int) {
 	}
 }
 
-// spliceHead replaces the old bytes after the header by e, towards the gap.
+// spliceHead replaces the start of a node's elements with e; old is the number of bytes replaced. Only
+// the listpack's header moves, which grows or shrinks the unused gap before the listpack.
 func (sp *Space) spliceHead(n *qnode, old int, e *element, delta int) {
 	grows := e.size() - old
 	if grows > int(n.gap) {
@@ -44,8 +46,9 @@ func (sp *Space) spliceHead(n *qnode, old int, e *element, delta int) {
 	lp.setHeader(count, delta)
 }
 
-// widenGap makes the gap of a node at least need bytes long. It takes half of what
-// the block has left, so that the elements move seldom, whichever end grows.
+// widenGap enlarges the unused gap before a node's listpack to at least the given number of bytes. The
+// gap gets at least half of the node's free space, so that the elements rarely move, whichever end
+// grows.
 func (sp *Space) widenGap(n *qnode, need int) {
 	lp := sp.nodeListpack(n)
 	if room := len(sp.block(n.ref)) - len(lp); room < need {
@@ -58,8 +61,9 @@ func (sp *Space) widenGap(n *qnode, need int) {
 	n.gap = uint32(gap)
 }
 
-// closeGap moves the listpack of a node to the beginning of its block, where all
-// other edits want it. Afterwards the block is not shared.
+// closeGap moves a node's listpack to the start of its allocation, where the general listpack edits
+// expect it. If a snapshot still needs the node, closeGap copies it first, so the node may be modified
+// afterwards.
 func (sp *Space) closeGap(n *qnode) {
 	sp.Arena.unshare(&n.ref)
 	if n.gap > 0 {

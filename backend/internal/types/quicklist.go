@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// Quicklist is a large list: listpacks of up to list-max-listpack-size in the arena,
-// and an array that names them in order. The array is what Redis links its nodes
-// with; it holds no pointers, and at 8 KiB a node a gigabyte of list takes 2 MiB of it.
+// Quicklist is a large list: an ordered array of references to listpacks of up to
+// list-max-listpack-size in the arena. The array replaces Redis's linked list. It holds no pointers,
+// and with 8 KiB nodes it takes 2 MiB per gigabyte of list.
 type Quicklist struct {
 	sp    *Space
-	array []qnode // nodes are array[head:], so that both ends grow cheaply
+	array []qnode // the list's nodes are array[head:]; the free slots before head make prepending cheap
 	head  int
 	count int
 }
 
-// qnode is a listpack with its element count. The block may have a gap in front of
-// it, in bytes, so that a list grows and shrinks at its head without moving what
-// follows (qnode.go).
+// qnode is one node of a Quicklist: a listpack and its element count. gap is the number of unused
+// bytes before the listpack in its allocation. The gap lets a list grow and shrink at its head without
+// moving the other elements (see qnode.go).
 type qnode struct {
 	ref        Ref
 	count, gap uint32
@@ -41,7 +41,8 @@ func (q *Quicklist) nodes() []qnode { return q.array[q.head:] }
 
 func (q *Quicklist) lp(node int) Listpack { return q.sp.nodeListpack(&q.nodes()[node]) }
 
-// ClearStep frees nodes of about n elements and reports whether all is free.
+// ClearStep frees nodes from the end of the list until about n elements are gone. It reports whether
+// the list is now empty.
 func (q *Quicklist) ClearStep(n int) bool {
 	for len(q.array) > q.head && n > 0 {
 		last := len(q.array) - 1
@@ -68,21 +69,23 @@ func (q *Quicklist) insertNode(i int, n qnode) {
 	q.array[q.head] = n
 }
 
-// removeNodes forgets n nodes from index i on, whose blocks the caller freed.
+// removeNodes removes n nodes, starting at index i, from the node array. The caller has already freed
+// their listpacks.
 func (q *Quicklist) removeNodes(i, n int) {
 	if i > 0 {
 		q.array = slices.Delete(q.array, q.head+i, q.head+i+n)
 		return
 	}
 	q.head += n
-	if q.head > len(q.array)/2 && q.head > 64 { // a queue moves through the array for ever
+	if q.head > len(q.array)/2 && q.head > 64 { // reclaim the front, or a list used as a queue would grow the array forever
 		q.array = q.array[:copy(q.array, q.array[q.head:])]
 		q.head = 0
 	}
 }
 
-// locate returns the node of the element with this index and the index in the node,
-// from the nearer end. For the index past the last it returns the last node's end.
+// locate converts a list index to the index of a node and the index within that node. It searches from
+// the nearer end of the list. If index equals the list's length, it returns the position after the
+// last node's last element.
 func (q *Quicklist) locate(index int) (node, at int) {
 	nodes := q.nodes()
 	if index < q.count/2 {
@@ -99,13 +102,13 @@ func (q *Quicklist) locate(index int) (node, at int) {
 	return node, index - start
 }
 
-// takes reports whether an element of size bytes fits into the node, estimated high.
+// takes reports whether an element of size bytes fits into the node, using a conservative estimate.
 func (q *Quicklist) takes(node, size int) bool {
-	const overhead = 8 // of an element, at most; Redis's estimate, so that nodes are cut alike
+	const overhead = 8 // Redis's estimate of an element's overhead, so that nodes split at the same points
 	return q.sp.nodeHolds(len(q.lp(node))+size+overhead, int(q.nodes()[node].count)+1)
 }
 
-// put inserts an element before index at of the node.
+// put inserts element e into the given node, at index "at" within that node.
 func (q *Quicklist) put(node, at int, e *element) {
 	n := &q.nodes()[node]
 	lp := q.sp.nodeListpack(n)
@@ -124,8 +127,8 @@ func (q *Quicklist) putNode(i int, e *element) {
 	q.put(i, 0, e)
 }
 
-// insert inserts value before the element with this index, at the end if it is the
-// length.
+// insert inserts value before the element with the given index. If index equals the list's length, it
+// appends value.
 func (q *Quicklist) insert(index int, value []byte) {
 	e := encodeString(value)
 	if len(q.nodes()) == 0 {
@@ -145,7 +148,7 @@ func (q *Quicklist) insert(index int, value []byte) {
 	if at > 0 {
 		node++
 	}
-	// The place is now between two nodes, in front of this one.
+	// The new element now belongs between two nodes: those with the indexes node-1 and node.
 	switch last := len(q.nodes()); {
 	case node > 0 && q.takes(node-1, len(value)):
 		q.put(node-1, int(q.nodes()[node-1].count), &e)
@@ -161,7 +164,8 @@ func (q *Quicklist) insert(index int, value []byte) {
 	}
 }
 
-// split makes two nodes of one, the second beginning with the element at index at.
+// split divides the given node in two. The elements [0:at] stay, and the rest move to a new node after
+// it.
 func (q *Quicklist) split(node, at int) {
 	n := q.nodes()[node]
 	q.sp.closeGap(&n)
@@ -174,8 +178,8 @@ func (q *Quicklist) split(node, at int) {
 	q.nodes()[node] = qnode{ref: n.ref, count: uint32(at)}
 }
 
-// merge joins the node with the next one if one listpack holds both. Without it a
-// list that is inserted into in the middle would go to pieces.
+// merge joins the given node with the next node if their elements fit in one listpack. Without
+// merging, insertions in the middle would split the list into many small nodes.
 func (q *Quicklist) merge(node int) {
 	nodes := q.nodes()
 	if node < 0 || node+1 >= len(nodes) {
@@ -193,7 +197,7 @@ func (q *Quicklist) merge(node int) {
 	q.removeNodes(node+1, 1)
 }
 
-// removeRange removes n elements from an index on; they must exist.
+// removeRange removes n elements starting at an index; they must exist.
 func (q *Quicklist) removeRange(index, n int) {
 	if n == 0 {
 		return
@@ -218,7 +222,7 @@ func (q *Quicklist) removeRange(index, n int) {
 	}
 }
 
-// cut removes n elements from index at of a node, which keeps some.
+// cut removes the elements [at, at+n) from the given node, which must not become empty.
 func (q *Quicklist) cut(node, at, n int) {
 	qn := &q.nodes()[node]
 	lp := q.sp.nodeListpack(qn)
@@ -231,8 +235,8 @@ func (q *Quicklist) cut(node, at, n int) {
 	qn.count -= uint32(n)
 }
 
-// nodeHolds reports whether a listpack of this size may be a node: a directive
-// above 0 counts elements (and 8 KiB still bound it), one below 0 bytes.
+// nodeHolds reports whether a listpack of this size and count fits in one node. A positive
+// list-max-listpack-size limits the count (and the size to 8 KiB); a negative one limits the size.
 func (sp *Space) nodeHolds(size, count int) bool {
 	maxSize, maxCount := sp.nodeLimit()
 	return size <= maxSize && count <= maxCount

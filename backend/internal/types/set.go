@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 )
 
-// Set is a view of a set: an Intset while all members are integers and at most
-// set-max-intset-entries, a listpack up to set-max-listpack-entries members of at
-// most set-max-listpack-value bytes, a Dict beyond. It follows Redis 7.2's t_set.c
-// in when it changes from which to which.
+// Set is a handle for reading and changing a Redis set. A set of up to set-max-intset-entries integers
+// is stored as an Intset. Other sets within set-max-listpack-entries and set-max-listpack-value are
+// stored as a listpack, and larger sets as a Dict. Conversions between encodings follow Redis 7.2's
+// t_set.c.
 type Set struct {
 	sp   *Space
 	root Root
@@ -31,11 +31,11 @@ func (sp *Space) NewSet(first []byte, n int) Set {
 	return Set{sp, Root{Encoding: EncodingHashtable, Large: d}}
 }
 
-// OpenSet views the set that the keyspace keeps as r.
+// OpenSet returns a handle for the stored set that r refers to.
 func (sp *Space) OpenSet(r Root) Set { return Set{sp, r} }
 
-// LoadSet makes a set from a listpack or an intset (enc says which) that came from
-// outside, after checking it.
+// LoadSet makes a set from a listpack or an intset (enc says which) from an untrusted source, after
+// checking it.
 func (sp *Space) LoadSet(enc Encoding, b []byte) (Set, error) {
 	valid := enc == EncodingIntset && ValidIntset(b) || enc == EncodingListpack && ValidListpack(b, 1)
 	if !valid {
@@ -54,16 +54,16 @@ func (sp *Space) LoadSet(enc Encoding, b []byte) (Set, error) {
 	return s, nil
 }
 
-// Root returns the form in which the keyspace stores the value.
+// Root returns the set's encoding and location, which the keyspace stores under the key.
 func (s *Set) Root() Root { return s.root }
 
 // Encoding returns intset, listpack or hashtable.
 func (s *Set) Encoding() Encoding { return s.root.Encoding }
 
-// Free frees the set. The view is invalid afterwards.
+// Free frees the set's memory. s must not be used afterwards.
 func (s *Set) Free() { s.sp.Free(s.root) }
 
-// Bytes returns the intset or listpack of a compact set, nil for a large one.
+// Bytes returns the intset or listpack of a compact set, or nil for a large one.
 func (s *Set) Bytes() []byte {
 	switch s.root.Encoding {
 	case EncodingIntset:
@@ -105,8 +105,8 @@ func (s *Set) Has(member []byte) bool {
 	return s.dict().Find(member) != 0
 }
 
-// Expect says that n members will be added: more than a compact encoding holds make
-// the set large at once.
+// Expect prepares for adding n members. If they exceed the compact encoding's limit, it converts the
+// set immediately.
 func (s *Set) Expect(n int) {
 	limits := &s.sp.Limits
 	if s.root.Encoding == EncodingListpack && n > limits.SetMaxListpackEntries ||
@@ -182,7 +182,7 @@ func (s *Set) Remove(member []byte) bool {
 	return s.dict().Delete(member)
 }
 
-// Random returns some member. The set must not be empty.
+// Random returns a random member. The set must not be empty.
 func (s *Set) Random() []byte {
 	if s.root.Large == nil {
 		return s.At(rand.IntN(s.Len()))
@@ -191,8 +191,8 @@ func (s *Set) Random() []byte {
 	return d.Key(d.Random())
 }
 
-// Pop shows some member to use, which must not change the set, and removes it.
-// The set must not be empty.
+// Pop passes a random member to the callback and then removes that member. The callback must not
+// change the set, and the set must not be empty.
 func (s *Set) Pop(use func(member []byte)) {
 	if s.root.Large == nil {
 		m := s.Random()
@@ -240,8 +240,8 @@ func (s *Set) each(digits *[MaxIntLen]byte, visit func(member []byte) bool) {
 	}
 }
 
-// Scan visits about count members from cursor on, with SCAN's guarantees, and returns
-// the next cursor. A compact set is visited as a whole.
+// Scan visits about count members starting at cursor, with SCAN's guarantees, and returns the next
+// cursor. A compact set is visited as a whole.
 func (s *Set) Scan(cursor uint64, count int, visit func(member []byte)) uint64 {
 	if s.root.Large == nil {
 		s.Each(func(member []byte) bool {
@@ -262,8 +262,8 @@ func (s *Set) Clone() Set {
 	return Set{s.sp, Root{Encoding: EncodingHashtable, Large: cloneDict(s.dict())}}
 }
 
-// MemoryUsage returns the bytes the set occupies, estimated from samples members of
-// a large one (0 counts all).
+// MemoryUsage returns the size of the set in bytes. For a large set it extrapolates from the given
+// number of sampled members; 0 measures all members.
 func (s *Set) MemoryUsage(samples int) int {
 	if s.root.Large == nil {
 		return s.sp.Arena.Cap(s.root.Ref)

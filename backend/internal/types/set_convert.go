@@ -1,7 +1,7 @@
 package types
 
-// outgrowInts makes an intset ready for a member of size bytes that is no integer:
-// a listpack if that holds it and the longest integer, else a Dict.
+// outgrowInts converts an intset so that it can hold a non-integer member of size bytes: to a listpack
+// if everything fits, otherwise to a Dict.
 func (s *Set) outgrowInts(size int) {
 	is, limits := s.ints(), &s.sp.Limits
 	n := is.Len()
@@ -21,8 +21,8 @@ func (s *Set) outgrowInts(size int) {
 	s.root = Root{Encoding: EncodingListpack, Ref: r}
 }
 
-// toDict makes the set a large one with room for n members. It does without the
-// space's scratch, in which an argument of the change under way may lie.
+// toDict converts the set to a Dict with room for n members. It formats integers in a local buffer,
+// because an argument of the current operation may point into the shared buffer Space.digits.
 func (s *Set) toDict(n int) {
 	d := NewDict(s.sp.Arena)
 	d.Expand(n)
@@ -37,8 +37,8 @@ func (s *Set) toDict(n int) {
 	s.root = Root{Encoding: EncodingHashtable, Large: d}
 }
 
-// Compact makes a set whose members are all integers an intset, if it is not one and
-// they are few enough: what an intersection leaves, for example.
+// Compact converts a small enough set of integers to an intset, for example the result of an
+// intersection.
 func (s *Set) Compact() {
 	if s.root.Encoding == EncodingIntset || s.Len() > s.sp.Limits.SetMaxIntsetEntries {
 		return

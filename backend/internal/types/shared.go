@@ -1,21 +1,25 @@
 package types
 
-// sharing records the blocks that have two owners: a live value, and a Frozen of that value.
+// sharing implements copy-on-write for snapshots. A block (an allocation in the arena) is called
+// shared while it is part of a key's current value and a snapshot still has to read it. It is called
+// retained once only the snapshot needs it.
 //
-//  1. Nobody changes the bytes that the Frozen reads in a shared block. The live value continues
-//     in a copy (unshare).
-//  2. Free of a shared block ends only the ownership of the live value. The block is then retained.
-//  3. The Frozen calls disown for each block that it has read, which frees a retained one.
+//  1. While a key and a snapshot share an allocation, the bytes that the snapshot reads must not
+//     change. A command that modifies the value first gives the key a copy (Arena.unshare).
+//  2. Arena.Free does not free a shared allocation. It only records that the key no longer uses the
+//     allocation, which is retained for the snapshot.
+//  3. The snapshot calls Arena.disown for each allocation that it has read. This frees the allocation
+//     if the key no longer uses it.
 type sharing struct {
-	n        int         // number of shared blocks
-	bits     []*refsPage // one bit for each Ref; nil where no block is shared
-	retained int64       // capacity of the blocks that only a Frozen owns, bytes
+	n        int         // number of blocks that a key still uses and a snapshot still has to read
+	bits     []*refsPage // one bit per Ref, set if both a key and a snapshot use that allocation; pages are allocated on demand
+	retained int64       // total bytes of the blocks that only a snapshot still needs
 
-	strings    map[Ref]*FrozenString // by the entry that they lie in
-	beforeCopy func()                // see BeforeCopy; may be nil
+	strings    map[Ref]*FrozenString // long strings that a snapshot is reading, by their Dict entry
+	beforeCopy func()                // called before a block is copied on write; may be nil
 }
 
-// refsPage has the bits for 1 MiB of the arena.
+// refsPage is one page of the bitmap of blocks shared with a snapshot. It covers 1 MiB of the arena.
 type refsPage [refsPerPage / 64]uint64
 
 const refsPerPage = 1 << 16
@@ -26,13 +30,15 @@ func (a *Arena) Shared(r Ref) bool {
 	return page < len(bits) && bits[page] != nil && bits[page][r%refsPerPage/64]&(1<<(r%64)) != 0
 }
 
-// Sharing reports whether any block is shared.
+// Sharing reports whether a snapshot still has to read any allocation that is part of a key's current
+// value.
 func (a *Arena) Sharing() bool { return a.shared.n > 0 }
 
 // Retained returns how many of the allocated bytes only a snapshot still needs.
 func (a *Arena) Retained() int64 { return a.shared.retained }
 
-// share makes a Frozen the second owner of block r.
+// share records that a snapshot has to read block r, which must not be changed or reused until the
+// snapshot calls disown.
 func (a *Arena) share(r Ref) {
 	s, page := &a.shared, int(r/refsPerPage)
 	if page >= len(s.bits) {
@@ -45,22 +51,24 @@ func (a *Arena) share(r Ref) {
 	s.n++
 }
 
-// forget records that the shared block r has one owner again.
+// forget clears the bit that marks allocation r as used by both a key and a snapshot.
 func (s *sharing) forget(r Ref) {
 	s.bits[r/refsPerPage][r%refsPerPage/64] &^= 1 << (r % 64)
 	s.n--
 }
 
-// leave leaves the shared block r to its Frozen.
+// leave records that allocation r, which a snapshot still has to read, is no longer part of any key's
+// value. r stays allocated until the snapshot has read it.
 func (a *Arena) leave(r Ref) {
 	a.shared.forget(r)
 	a.retain(r)
 }
 
-// retain records that only a Frozen owns block r.
+// retain counts block r as memory that only a snapshot still needs.
 func (a *Arena) retain(r Ref) { a.shared.retained += int64(a.Cap(r)) }
 
-// disown ends a Frozen's ownership of a shared or retained block.
+// disown records that the snapshot no longer needs allocation r. It frees r unless r is still part of
+// a key's value.
 func (a *Arena) disown(r Ref) {
 	if a.Shared(r) {
 		a.shared.forget(r)
@@ -70,11 +78,13 @@ func (a *Arena) disown(r Ref) {
 	a.Free(r)
 }
 
-// BeforeCopy sets a function that is called before a change copies shared bytes. It may read from
-// any Frozen in order to free memory: a single command can change every block of a value.
+// BeforeCopy registers f to be called before each copy-on-write of data that a snapshot still needs. f
+// may advance the snapshot to free memory. This matters because a single command can otherwise force a
+// copy of an entire large value.
 func (a *Arena) BeforeCopy(f func()) { a.shared.beforeCopy = f }
 
-// mustCopy reports whether block r is shared, even after the function of BeforeCopy.
+// mustCopy reports whether block r must be copied before a write, because a snapshot still needs it.
+// It first runs the BeforeCopy callback, which may let the snapshot finish with the block.
 func (a *Arena) mustCopy(r Ref) bool {
 	if !a.Shared(r) {
 		return false
@@ -85,8 +95,8 @@ func (a *Arena) mustCopy(r Ref) bool {
 	return a.Shared(r)
 }
 
-// unshare replaces block *r by a copy if it is shared, so that the caller may change it. It reports
-// whether it has done so.
+// unshare replaces block *r with a copy if a snapshot still has to read the block, so that the caller
+// may modify *r. It reports whether it made a copy.
 func (a *Arena) unshare(r *Ref) bool {
 	if !a.mustCopy(*r) {
 		return false

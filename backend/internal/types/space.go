@@ -2,20 +2,20 @@ package types
 
 import "unsafe"
 
-// Limits are the sizes up to which collections have compact encodings; they are directives of the
-// same names. A collection that has become too large keeps its new encoding when it shrinks, except
-// for lists, as in Redis.
+// Limits are the sizes up to which collections use compact encodings. Each field holds the
+// configuration directive of the same name. As in Redis, a collection that has exceeded a limit keeps
+// its large encoding when it shrinks, unless it is a list.
 type Limits struct {
 	HashMaxListpackEntries int
-	HashMaxListpackValue   int // bytes, of fields and of values
+	HashMaxListpackValue   int // maximum length of a field or a value, in bytes
 	SetMaxIntsetEntries    int
 	SetMaxListpackEntries  int
-	SetMaxListpackValue    int // bytes
+	SetMaxListpackValue    int // maximum length of a member, in bytes
 	ZSetMaxListpackEntries int
-	ZSetMaxListpackValue   int // bytes
-	ListMaxListpackSize    int // elements in a node; -1 to -5: 4, 8, 16, 32, 64 KiB
-	StreamNodeMaxBytes     int // 0: no limit
-	StreamNodeMaxEntries   int // 0: no limit
+	ZSetMaxListpackValue   int // maximum length of a member, in bytes
+	ListMaxListpackSize    int // maximum elements per node; -1 to -5 mean 4, 8, 16, 32 or 64 KiB per node
+	StreamNodeMaxBytes     int // maximum bytes in one listpack of a stream; 0 means no limit
+	StreamNodeMaxEntries   int // maximum entries in one listpack of a stream; 0 means no limit
 }
 
 // DefaultLimits returns Redis 7.2's defaults.
@@ -34,17 +34,18 @@ func DefaultLimits() Limits {
 	}
 }
 
-// Space is shared by the collections of one store.
+// Space holds the arena, limits and scratch buffers shared by the collections of one store.
 //
-// A compact collection is one block of the arena. A large one is a Go object whose elements lie in
-// the arena. A stream consists of many blocks that can be reached from its head. In each case the
-// keyspace stores a Root, and Hash, Set, ZSet, List and Stream are views of a Root. The caller
-// opens a view and uses it. If the collection may have changed, it stores the new Root, because the
-// block may have moved and the encoding may have changed.
+// A compact collection is one block of the arena. A large collection is a Go object whose elements are
+// in the arena. A stream consists of a header block and the blocks reachable from it. In each case the
+// keyspace stores a Root, the collection's encoding and location. Callers open a Root as a view (Hash,
+// Set, ZSet, List or Stream) to access the collection. After a change they must store the view's new
+// Root, because the location and the encoding may have changed.
 //
-// Everything runs under the owner's lock. A byte slice that a view returns or passes on is valid
-// until the next call that reads an element or changes anything. Such a slice may be an argument of
-// a change, even of the same collection, unless the method says otherwise.
+// The caller must hold the lock that guards the store. A byte slice that a collection method returns,
+// or passes to a callback, is valid until the next call that reads an element or changes anything. It
+// may still be passed to a method that changes a collection, even the same collection, unless that
+// method says otherwise.
 //
 // If the arena is out of space, a change panics with ErrNoSpace. Normally maxmemory refuses
 // commands before that; if it does not, the process ends, as Redis does.
@@ -52,10 +53,10 @@ type Space struct {
 	Arena  *Arena
 	Limits Limits
 
-	digits [2][MaxIntLen]byte // integers that are read as strings
+	digits [2][MaxIntLen]byte // scratch for formatting integer elements
 	moving []byte             // copy of an element that moves within a collection
-	packed packed             // an entry of a stream, encoded for its node
-	staged Ref                // see Stage
+	packed packed             // reused buffer in which a new stream entry is encoded
+	staged Ref                // block that Stage has allocated for a listpack being loaded, or 0
 }
 
 // NewSpace returns a space with Redis's default limits.
@@ -77,23 +78,25 @@ const (
 	EncodingSkiplist
 	EncodingQuicklist
 	EncodingStream
-	EncodingDamaged // the value is damaged and cannot be read
+	EncodingDamaged    // the value is damaged and cannot be read
+	EncodingListpackEx // a compact hash whose fields may have expiries
 )
 
-var encodingNames = [...]string{"raw", "int", "embstr", "listpack", "intset", "hashtable", "skiplist", "quicklist", "stream", "damaged"}
+var encodingNames = [...]string{"raw", "int", "embstr", "listpack", "intset", "hashtable", "skiplist", "quicklist", "stream", "damaged", "listpackex"}
 
-// String returns the name that OBJECT ENCODING replies.
+// String returns the name that OBJECT ENCODING returns.
 func (e Encoding) String() string { return encodingNames[e] }
 
-// Root is a collection in the form in which the keyspace stores it.
+// Root identifies a collection by its encoding and location. The keyspace stores it as the key's
+// value.
 type Root struct {
 	Encoding Encoding
-	Ref      Ref   // the block of a compact collection, the head of a stream
-	Large    Large // a large one; nil for all others
+	Ref      Ref   // location of a listpack or intset, or of a stream's header
+	Large    Large // the Go object that holds a large collection; nil for other encodings
 }
 
-// Large is the Go object of a large collection: *Dict, *ZIndex or *Quicklist. For a stream, Pieces
-// makes one.
+// Large is the Go object of a large collection: a *Dict, *ZIndex or *Quicklist. A stream has no Go
+// object, so Space.Pieces wraps it in an adapter.
 type Large interface {
 	// Len returns the number of elements.
 	Len() int
@@ -102,7 +105,8 @@ type Large interface {
 	ClearStep(n int) bool
 }
 
-// Pieces returns an object that frees a collection in steps, nil if the collection is one block.
+// Pieces returns an object whose ClearStep method frees collection r incrementally. It returns nil if
+// the collection is a single allocation, such as a listpack or an intset.
 func (sp *Space) Pieces(r Root) Large {
 	if r.Encoding == EncodingStream {
 		return streamRemains{sp.OpenStream(r)}
@@ -110,8 +114,8 @@ func (sp *Space) Pieces(r Root) Large {
 	return r.Large
 }
 
-// Free frees the whole collection, which takes time for every element. A collection with Pieces can
-// be freed in steps instead.
+// Free frees a whole collection at once, in time proportional to its size. To free a large collection
+// in steps, use Pieces instead.
 func (sp *Space) Free(r Root) {
 	pieces := sp.Pieces(r)
 	if pieces == nil {
@@ -122,10 +126,11 @@ func (sp *Space) Free(r Root) {
 	}
 }
 
-// block returns the whole memory of a block.
+// block returns all bytes of the arena allocation r, including its unused capacity.
 func (sp *Space) block(r Ref) []byte { return sp.Arena.Bytes(r, sp.Arena.Cap(r)) }
 
-// listpack returns the listpack in a block, with the block's capacity.
+// listpack returns the listpack stored in the arena allocation r. The slice has the capacity of the
+// whole allocation.
 func (sp *Space) listpack(r Ref) Listpack { return listpackIn(sp.block(r)) }
 
 // alloc is Arena.Alloc, but panics if there is no space.
@@ -137,7 +142,8 @@ func (sp *Space) alloc(n int) Ref {
 	return r
 }
 
-// store puts b into a new block, unless it is the block of Stage.
+// store copies b into a new allocation in the arena and returns its address. If b is the buffer that
+// Space.Stage returned, it is already in the arena, so store takes it over without copying.
 func (sp *Space) store(b []byte) Ref {
 	if r := sp.staged; r != 0 && within(b, sp.block(r)) {
 		sp.staged = 0
@@ -148,15 +154,16 @@ func (sp *Space) store(b []byte) Ref {
 	return r
 }
 
-// newListpack puts an empty listpack into a new block with room for n bytes.
+// newListpack allocates at least n bytes in the arena, writes an empty listpack there, and returns its
+// address.
 func (sp *Space) newListpack(n int) Ref {
 	r := sp.alloc(max(n, lpEmptySize))
 	InitListpack(sp.block(r))
 	return r
 }
 
-// resize moves block *r, whose first used bytes count, to a block for n bytes, if it is too small
-// or much too large.
+// resize reallocates *r for n bytes if it is too small or much too large, preserving its bytes
+// [0:used]. It returns the allocation's whole memory.
 func (sp *Space) resize(r *Ref, used, n int) []byte {
 	moved := sp.Arena.Realloc(*r, used, n)
 	if moved == 0 {
@@ -166,9 +173,9 @@ func (sp *Space) resize(r *Ref, used, n int) []byte {
 	return sp.block(moved)
 }
 
-// splice replaces old bytes at p of the listpack in block *r by e, and adapts the size of the
-// block. delta is the change of the number of elements. All changes of compact collections, except
-// for intsets, use it.
+// splice replaces bytes [p, p+old) of the listpack in block *r with element e, and resizes the block
+// as needed. delta is the change in the element count. All changes to compact collections, except
+// intsets, go through splice.
 func (sp *Space) splice(r *Ref, p, old int, e *element, delta int) Listpack {
 	lp := sp.listpack(*r)
 	size := e.size()
@@ -185,13 +192,13 @@ func (sp *Space) splice(r *Ref, p, old int, e *element, delta int) Listpack {
 	return lp
 }
 
-// detach returns b, or a copy of it if b lies in a container that is about to change. The copy is
-// valid until the next one.
+// detach returns a copy of b if b points into container, which the caller is about to change.
+// Otherwise it returns b. The copy is valid until detach makes another copy.
 func (sp *Space) detach(b, container []byte) []byte {
 	if !within(b, container) {
 		return b
 	}
-	const keep = 64 << 10 // release the memory of a long element
+	const keep = 64 << 10 // a larger scratch buffer, left by a long element, is not reused
 	if cap(sp.moving) > keep {
 		sp.moving = nil
 	}
@@ -199,20 +206,20 @@ func (sp *Space) detach(b, container []byte) []byte {
 	return sp.moving
 }
 
-// within reports whether b lies in the memory of a container.
+// within reports whether the slice b points into the memory of the slice container.
 func within(b, container []byte) bool {
 	p := uintptr(unsafe.Pointer(unsafe.SliceData(b)))
 	c := uintptr(unsafe.Pointer(unsafe.SliceData(container)))
 	return len(b) > 0 && p >= c && p < c+uintptr(cap(container))
 }
 
-// number returns n as a string in scratch slot 0 or 1.
+// number formats n in the scratch buffer sp.digits[slot] and returns the text.
 func (sp *Space) number(slot int, n int64) []byte {
 	return AppendInt(sp.digits[slot][:0], n)
 }
 
-// text returns the element of a listpack at p as a string; an integer goes through
-// scratch slot 0 or 1.
+// text returns the listpack element at position p as a string. An integer is formatted in the scratch
+// buffer sp.digits[slot].
 func (sp *Space) text(slot int, lp Listpack, p int) []byte {
 	return lp.At(p).Bytes(&sp.digits[slot])
 }

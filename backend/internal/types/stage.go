@@ -1,7 +1,9 @@
 package types
 
-// Stage returns a block of n bytes into which a loader reads a long node, nil if there is no space.
-// LoadNode takes over that block instead of copying it. The loader calls Unstage in any case.
+// Stage allocates a buffer of n bytes in the arena, into which the caller can read a large listpack
+// while loading RDB data. It returns nil if there is no space. If the caller passes the buffer to
+// LoadNode, the collection takes it over without copying. The caller must always call Unstage
+// afterwards.
 func (sp *Space) Stage(n int) []byte {
 	if sp.staged = sp.Arena.Alloc(n); sp.staged == 0 {
 		return nil
@@ -9,14 +11,14 @@ func (sp *Space) Stage(n int) []byte {
 	return sp.Arena.Bytes(sp.staged, n)
 }
 
-// Unstage frees the block of Stage, unless it was taken over.
+// Unstage frees the buffer that Stage returned, unless LoadNode has adopted it.
 func (sp *Space) Unstage() {
 	sp.Arena.Free(sp.staged)
 	sp.staged = 0
 }
 
-// Reserve gives a field a long value of n bytes, which a loader then writes. It returns nil if there
-// is no space.
+// Reserve sets field to an uninitialized value of n bytes and returns the value, so that a long value
+// can be loaded directly into it. It returns nil if there is no space.
 func (h *Hash) Reserve(field []byte, n int) []byte {
 	if !h.large() {
 		h.convert()

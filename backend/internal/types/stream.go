@@ -2,25 +2,25 @@ package types
 
 import "unsafe"
 
-// Stream is a view of a stream. Its head in the arena has an index of nodes, by the ID at which
-// each begins, and the consumer groups. A node is a listpack of entries in Redis's format (see
-// stream_node.go).
+// Stream is a handle for reading and changing a Redis stream. The entries are stored in nodes, which
+// are listpacks in Redis's format (see stream_node.go). The stream's header holds the consumer groups
+// and an index of the nodes by their first ID.
 //
 // An empty stream still has its last ID and its groups, so the caller does not remove it.
 //
-// The Root of a stream never changes.
+// Unlike other collections, a stream keeps its Root (its encoding and location) when it is modified.
 type Stream struct {
 	sp  *Space
-	ref Ref // of a streamHead
+	ref Ref // refers to a streamHead
 }
 
 type streamHead struct {
-	nodes idTree // listpacks by master ID
+	nodes idTree // the listpacks of entries, indexed by the ID at which each begins
 	StreamInfo
 	groups nameTable
 }
 
-// StreamInfo has the counters of a stream.
+// StreamInfo holds the counters of a stream.
 type StreamInfo struct {
 	Length     uint64   // entries
 	Added      uint64   // number of entries that were ever added
@@ -36,21 +36,22 @@ func (sp *Space) NewStream() Stream {
 	return s
 }
 
-// OpenStream views the stream that the keyspace keeps as r.
+// OpenStream returns a handle for the stored stream that r refers to.
 func (sp *Space) OpenStream(r Root) Stream { return Stream{sp, r.Ref} }
 
-// Root returns the form in which the keyspace stores the value.
+// Root returns the stream's encoding and location, which the keyspace stores under the key.
 func (s *Stream) Root() Root { return Root{Encoding: EncodingStream, Ref: s.ref} }
 
-// Encoding returns stream.
+// Encoding always returns EncodingStream.
 func (s *Stream) Encoding() Encoding { return EncodingStream }
 
-// Free frees the stream. The view is invalid afterwards.
+// Free frees the stream's memory. s must not be used afterwards.
 func (s *Stream) Free() { s.sp.Free(s.Root()) }
 
 func (s *Stream) head() *streamHead { return (*streamHead)(s.sp.Arena.ptr(s.ref)) }
 
-// nodes returns the index of nodes: the value of each is the Ref of a listpack.
+// nodes returns the tree that maps the first ID of each of the stream's listpacks to that listpack's
+// location.
 func (s *Stream) nodes() ids { return s.head().nodes.bind(s.sp.Arena, 8) }
 
 func nodeRef(value unsafe.Pointer) *Ref { return (*Ref)(value) }
@@ -67,7 +68,8 @@ func (s *Stream) SetInfo(info StreamInfo) {
 	s.head().StreamInfo = info
 }
 
-// Nodes returns the number of nodes, and that of the blocks by which they are found.
+// Nodes returns the number of listpacks in the stream, and the number of B+ tree nodes that index
+// them.
 func (s *Stream) Nodes() (nodes, index int) {
 	index, _ = s.nodes().memory()
 	return int(s.head().nodes.n), index
@@ -99,8 +101,8 @@ func (s *Stream) Clone() Stream {
 	return to
 }
 
-// MemoryUsage returns the bytes the stream occupies, estimated from samples of its
-// nodes (0 counts all).
+// MemoryUsage returns the size of the stream in bytes. It extrapolates from the given number of
+// sampled listpacks; 0 measures all of them.
 func (s *Stream) MemoryUsage(samples int) int {
 	n := int(s.head().nodes.n)
 	if samples <= 0 || samples > n {
@@ -120,10 +122,10 @@ func (s *Stream) MemoryUsage(samples int) int {
 	return bytes
 }
 
-// streamRemains is a stream that is freed bit by bit.
+// streamRemains frees a stream incrementally.
 type streamRemains struct{ Stream }
 
-// Len is about how many pieces of memory the stream has.
+// Len returns the approximate number of items left to free.
 func (s streamRemains) Len() int {
 	n := int(s.head().nodes.n)
 	s.EachGroup(func(g Group) bool {
@@ -133,7 +135,7 @@ func (s streamRemains) Len() int {
 	return n
 }
 
-// ClearStep frees about n nodes and pending entries and reports whether all is free.
+// ClearStep frees about n nodes and pending entries and reports whether it has finished.
 func (s streamRemains) ClearStep(n int) bool {
 	for ; n > 0; n-- {
 		h := s.head()

@@ -2,16 +2,15 @@ package types
 
 import "errors"
 
-// Errors of a new entry, in Redis's words.
+// Errors from adding an entry. The texts match Redis.
 var (
 	ErrStreamOrder = errors.New("ERR The ID specified in XADD is equal or smaller than the target stream top item")
 	ErrStreamFull  = errors.New("ERR The stream has exhausted the last possible ID, unable to add more items")
 	ErrStreamSize  = errors.New("ERR Elements are too large to be stored")
 )
 
-// Append adds an entry of fields and values, which alternate in pairs. The ID must be
-// greater than the last one. The error is ErrStreamOrder or ErrStreamSize, and then
-// nothing changed.
+// Append adds an entry; pairs holds its alternating fields and values. id must be greater than the
+// stream's last ID. On an error, ErrStreamOrder or ErrStreamSize, the stream is unchanged.
 func (s *Stream) Append(id StreamID, pairs [][]byte) error {
 	size := 0
 	for _, b := range pairs {
@@ -38,7 +37,7 @@ func (s *Stream) Append(id StreamID, pairs [][]byte) error {
 	return nil
 }
 
-// takes reports whether a node takes another entry of this size.
+// takes reports whether the stream node stored in lp has room for another entry of size bytes.
 func (s *Stream) takes(lp Listpack, size int) bool {
 	limits := &s.sp.Limits
 	most := limits.StreamNodeMaxBytes
@@ -52,7 +51,7 @@ func (s *Stream) takes(lp Listpack, size int) bool {
 	return limits.StreamNodeMaxEntries <= 0 || n.live+n.deleted < int64(limits.StreamNodeMaxEntries)
 }
 
-// begin makes a node of one entry.
+// begin adds a new node (a listpack of entries) to the stream, with the given entry as its first.
 func (s *Stream) begin(id StreamID, pairs [][]byte) {
 	p := &s.sp.packed
 	p.reset()
@@ -70,7 +69,8 @@ func (s *Stream) begin(id StreamID, pairs [][]byte) {
 	*nodeRef(value) = ref
 }
 
-// extend adds an entry to the node in block *r.
+// extend appends an entry to the stream node whose listpack *r refers to. master is the ID relative to
+// which that node stores its entries' IDs.
 func (s *Stream) extend(master StreamID, r *Ref, id StreamID, pairs [][]byte) {
 	n := openStreamNode(master, s.sp.listpack(*r))
 	flags := int64(0)
@@ -84,7 +84,8 @@ func (s *Stream) extend(master StreamID, r *Ref, id StreamID, pairs [][]byte) {
 	s.sp.graft(r, p.bytes, p.n)
 }
 
-// hasFields reports whether the fields of the pairs are those of the node.
+// hasFields reports whether the field names in pairs equal the names in the node's header, in the same
+// order. If so, the entry can omit them.
 func (n *streamNode) hasFields(pairs [][]byte) bool {
 	if len(pairs)/2 != n.fields {
 		return false
@@ -99,7 +100,7 @@ func (n *streamNode) hasFields(pairs [][]byte) bool {
 	return true
 }
 
-// entry packs an entry whose ID lies this far after that of its node.
+// entry encodes a stream entry into p. delta is the entry's ID minus the ID at which its node begins.
 func (p *packed) entry(flags int64, delta StreamID, pairs [][]byte) {
 	begin := p.n
 	p.int(flags)
@@ -117,8 +118,9 @@ func (p *packed) entry(flags int64, delta StreamID, pairs [][]byte) {
 	p.int(int64(p.n - begin))
 }
 
-// setInt replaces the element at p of the listpack in block *r by an integer. Every change of a
-// node begins with it.
+// setInt replaces the element at position p of the listpack in block *r with the integer n. It first
+// copies the block if a snapshot still needs it, so every change to a stream node must start with
+// setInt.
 func (sp *Space) setInt(r *Ref, p int, n int64) Listpack {
 	sp.Arena.unshare(r)
 	lp := sp.listpack(*r)
@@ -149,11 +151,12 @@ func (s *Stream) Delete(id StreamID) bool {
 	return true
 }
 
-// recount notes in the node in block *r that n entries more were deleted.
+// recount updates a stream node's counts of live and deleted entries after n entries were deleted. *r
+// refers to the node's listpack.
 func (s *Stream) recount(r *Ref, n int64) {
 	node := openStreamNode(StreamID{}, s.sp.listpack(*r))
 	s.sp.setInt(r, node.counts, node.live-n)
-	node = openStreamNode(StreamID{}, s.sp.listpack(*r)) // what follows may have moved
+	node = openStreamNode(StreamID{}, s.sp.listpack(*r)) // decode again: resizing the first counter shifts the second
 	s.sp.setInt(r, node.marked, node.deleted+n)
 }
 
@@ -168,8 +171,8 @@ type StreamTrim struct {
 	ByID   bool
 	MaxLen uint64
 	MinID  StreamID
-	Whole  bool  // remove whole nodes only
-	Limit  int64 // no more entries than this; 0: no limit
+	Whole  bool  // remove only whole listpacks of entries (approximate trimming, "~")
+	Limit  int64 // maximum number of entries to remove; 0 means no limit
 }
 
 // Trim removes entries from the head and returns how many.
@@ -201,7 +204,7 @@ func (s *Stream) Trim(t StreamTrim) (removed int64) {
 	return removed
 }
 
-// covers reports whether the whole node is to go.
+// covers reports whether trim t removes all entries of stream node n.
 func (t *StreamTrim) covers(h *streamHead, n *streamNode) bool {
 	if !t.ByID {
 		return h.Length-uint64(n.live) >= t.MaxLen
@@ -218,13 +221,13 @@ func (s *Stream) trimNode(t StreamTrim, n *streamNode, r *Ref) (removed int64) {
 	h := s.head()
 	for p := n.first(); p != n.lp.End(); {
 		e := n.entry(p)
-		if t.ByID && !e.id.Less(t.MinID) || !t.ByID && h.Length <= t.MaxLen {
+		if t.endsAt(h, e.id) {
 			break
 		}
 		if p = n.next(&e); e.flags&entryDeleted == 0 {
 			before := len(n.lp)
 			n.lp = s.sp.setInt(r, e.at, e.flags|entryDeleted)
-			p += len(n.lp) - before // not 0 only if Redis would have written it shorter
+			p += len(n.lp) - before // adjust p, because rewriting the flags shrinks the listpack if they were stored in more bytes than needed
 			h.Length--
 			removed++
 		}
@@ -235,7 +238,8 @@ func (s *Stream) trimNode(t StreamTrim, n *streamNode, r *Ref) (removed int64) {
 	return removed
 }
 
-// LoadNode adds a node that came from outside, after checking it.
+// LoadNode validates a listpack of stream entries from an untrusted source and adds it to the stream.
+// master is the ID relative to which the listpack stores its entries' IDs.
 func (s *Stream) LoadNode(master StreamID, listpack []byte) error {
 	if !validStreamNode(listpack) {
 		return corrupt("a stream's node", listpack)
@@ -244,7 +248,7 @@ func (s *Stream) LoadNode(master StreamID, listpack []byte) error {
 	value, added := s.nodes().put(master)
 	if !added {
 		s.sp.Arena.Free(ref)
-		return errors.New("types: two nodes of a stream begin at the same entry")
+		return errors.New("types: two stream nodes start with the same ID, so the stream being loaded is corrupt")
 	}
 	*nodeRef(value) = ref
 	n := openStreamNode(master, listpack)

@@ -7,15 +7,15 @@ import "unsafe"
 // is valid until the group is removed.
 type Group struct {
 	sp  *Space
-	ref Ref // of a groupHead
+	ref Ref // address of the group's groupHead struct in the arena
 }
 
 type groupHead struct {
-	name      uint32 // length; the name follows the head
+	name      uint32 // length of the name, whose bytes follow this struct
 	_         uint32
 	last      StreamID
 	read      int64
-	pending   idTree // delivery by ID
+	pending   idTree // maps each pending ID to its consumer, delivery time and delivery count
 	consumers nameTable
 }
 
@@ -23,14 +23,14 @@ type groupHead struct {
 // removed.
 type Consumer struct {
 	sp  *Space
-	ref Ref // of a consumerHead
+	ref Ref // address of the consumer's consumerHead struct in the arena
 }
 
 type consumerHead struct {
-	name         uint32 // length; the name follows the head
+	name         uint32 // length of the name, whose bytes follow this struct
 	_            uint32
 	seen, active int64
-	pending      idTree // IDs alone: the group knows the rest
+	pending      idTree // the consumer's pending IDs; their delivery times and counts are in the group
 }
 
 const (
@@ -38,7 +38,7 @@ const (
 	consumerHeadSize = int(unsafe.Sizeof(consumerHead{}))
 )
 
-// EntriesUnknown is how many entries a group has read when nobody knows.
+// EntriesUnknown is the entries-read value of a group whose count is unknown.
 const EntriesUnknown = -1
 
 func (s *Stream) groups() names { return names{s.sp.Arena, &s.head().groups, groupHeadSize} }
@@ -55,8 +55,8 @@ func (s *Stream) Group(name []byte) (g Group, ok bool) {
 	return Group{s.sp, s.groups().refs()[i]}, true
 }
 
-// AddGroup makes a group that has read up to an entry, which was the read-th of the
-// stream, or EntriesUnknown. ok is false, and nothing changed, if the name is taken.
+// AddGroup creates a consumer group with the given last-delivered ID and entries-read counter, which
+// may be EntriesUnknown. If the name is taken, it returns false and changes nothing.
 func (s *Stream) AddGroup(name []byte, last StreamID, read int64) (g Group, ok bool) {
 	i, taken := s.groups().find(name)
 	if taken {
@@ -67,7 +67,7 @@ func (s *Stream) AddGroup(name []byte, last StreamID, read int64) (g Group, ok b
 	return g, true
 }
 
-// RemoveGroup removes a group of the stream. It takes time with what is pending.
+// RemoveGroup removes a group of the stream. Its cost is linear in the number of pending entries.
 func (s *Stream) RemoveGroup(g Group) {
 	i, _ := s.groups().find(g.Name())
 	for before := s.Groups(); s.Groups() == before; {
@@ -75,8 +75,8 @@ func (s *Stream) RemoveGroup(g Group) {
 	}
 }
 
-// dropFromGroup frees a part of the group at an index, in the end the group. It
-// returns about how much that was.
+// dropFromGroup does one step of freeing consumer group i; the last step removes the group itself. It
+// returns the approximate number of items freed.
 func (s *Stream) dropFromGroup(i int) int {
 	g := Group{s.sp, s.groups().refs()[i]}
 	nothing := func(unsafe.Pointer) {}
@@ -95,8 +95,8 @@ func (s *Stream) dropFromGroup(i int) int {
 	return 1
 }
 
-// EachGroup calls visit for each group, in the order of their names, until it returns
-// false. visit adds and removes none.
+// EachGroup calls visit for each group, in the order of their names, until it returns false. visit must
+// not add or remove groups.
 func (s *Stream) EachGroup(visit func(g Group) bool) {
 	if s.Groups() == 0 {
 		return
@@ -117,14 +117,14 @@ func (g Group) consumer(i int) Consumer { return Consumer{g.sp, g.consumers().re
 // Name returns the group's name.
 func (g Group) Name() []byte { return names{a: g.sp.Arena, head: groupHeadSize}.name(g.ref) }
 
-// LastID is that of the last entry which was delivered for the first time.
+// LastID returns the group's last-delivered ID.
 func (g Group) LastID() StreamID { return g.head().last }
 
-// SetLastID sets the last entry that was delivered.
+// SetLastID sets the group's last-delivered ID.
 func (g Group) SetLastID(id StreamID) { g.head().last = id }
 
-// EntriesRead returns the number of the last entry that was delivered, counted from the
-// first there ever was in the stream, or EntriesUnknown.
+// EntriesRead returns the position of the last-delivered entry among all entries ever added to the
+// stream, or EntriesUnknown.
 func (g Group) EntriesRead() int64 { return g.head().read }
 
 // SetEntriesRead sets what EntriesRead returns.
@@ -142,8 +142,8 @@ func (g Group) Consumer(name []byte) (c Consumer, ok bool) {
 	return g.consumer(i), true
 }
 
-// AddConsumer makes a consumer that was seen now, in Unix ms, and never active. ok is
-// false, and nothing changed, if the name is taken.
+// AddConsumer creates a consumer whose seen time is now (Unix ms) and that has never been active. If
+// the name is taken, it returns false and changes nothing.
 func (g Group) AddConsumer(name []byte, now int64) (c Consumer, ok bool) {
 	i, taken := g.consumers().find(name)
 	if taken {
@@ -154,7 +154,7 @@ func (g Group) AddConsumer(name []byte, now int64) (c Consumer, ok bool) {
 	return c, true
 }
 
-// RemoveConsumer removes a consumer with all that is pending for it.
+// RemoveConsumer removes a consumer and its pending entries.
 func (g Group) RemoveConsumer(c Consumer) {
 	for at := c.pending().seek(StreamID{}); at.ok(); at.next() {
 		g.pending().remove(at.id())
@@ -166,8 +166,8 @@ func (g Group) RemoveConsumer(c Consumer) {
 	g.consumers().remove(i)
 }
 
-// EachConsumer calls visit for each consumer, in the order of their names, until it
-// returns false. visit adds and removes none.
+// EachConsumer calls visit for each consumer, in the order of their names, until it returns false.
+// visit must not add or remove consumers.
 func (g Group) EachConsumer(visit func(c Consumer) bool) {
 	if g.Consumers() == 0 {
 		return

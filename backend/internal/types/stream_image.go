@@ -5,15 +5,16 @@ import (
 	"unsafe"
 )
 
-// StreamImage is a stream in the form in which encoders read it. It has copies of the counters,
-// groups and consumers, and refers to the nodes and to the leaves with the pending entries. The
-// reader visits each part once at most, and calls either EachNode or EachEntry.
+// StreamImage is a read-only view of a stream, for serializing it. It holds copies of the counters,
+// groups and consumers, but only references to the listpacks of entries and to the tree leaves of
+// pending entries. Each part may be read at most once, so a caller uses either EachNode or EachEntry,
+// not both.
 type StreamImage struct {
 	StreamInfo
 	Groups []GroupImage
 
-	blockList            // the nodes, then the leaves
-	masters   []StreamID // the ID at which each node begins
+	blockList            // the stream's listpacks, followed by the tree leaves of pending entries
+	masters   []StreamID // for each listpack of the stream, the entry ID at which it begins
 }
 
 // GroupImage is a consumer group in a StreamImage.
@@ -28,23 +29,25 @@ type GroupImage struct {
 // ConsumerImage is a consumer in a StreamImage.
 type ConsumerImage struct {
 	Name []byte
-	Seen int64 // Unix ms
+	Seen int64 // time of the consumer's last attempted read or claim, in Unix milliseconds
 	pendingImage
-	ref Ref // by which the group's pending entries name the consumer; the block may be gone
+	ref Ref // the consumer's address, only for matching its pending entries; the memory there may be freed
 }
 
-// pendingImage has the leaves of an index of pending entries.
+// pendingImage refers to the B+ tree leaves that hold the pending entries of one group or consumer.
 type pendingImage struct {
 	Pending  int // number of entries
 	blocks   *blockList
-	from, to int // indexes in blocks
-	item     int // bytes
+	from, to int // the leaves are blocks.refs[from:to]
+	item     int // size of an item in bytes
 }
 
-// Image returns an image that is valid until the next change. It is not released.
+// Image returns a view for serializing the stream immediately. The view is not copy-on-write, unlike
+// the result of Freeze, so it is valid only until the stream changes and need not be released.
 func (s *Stream) Image() *StreamImage { return s.Freeze(nil) }
 
-// Freeze returns the stream as it is now, as a Frozen.
+// Freeze returns a point-in-time view of the stream, which a snapshot can read while the stream
+// changes.
 func (s *Stream) Freeze(pace Pace) *StreamImage {
 	nodes := s.head().nodes.n
 	m := &StreamImage{StreamInfo: s.Info(), masters: make([]StreamID, 0, nodes)}
@@ -77,7 +80,8 @@ func (m *StreamImage) pending(t ids) pendingImage {
 	return pendingImage{int(t.n), &m.blockList, from, len(m.refs), t.item}
 }
 
-// addLeaves reads only inner nodes. Following the chain of leaves would miss the cache at each.
+// addLeaves adds all leaves of the subtree rooted at r to m. It finds them through the inner nodes,
+// because following the links between leaves would cost a cache miss per leaf.
 func (m *StreamImage) addLeaves(t ids, r Ref, level uint32) {
 	if level == 0 {
 		m.add(r)
@@ -89,17 +93,19 @@ func (m *StreamImage) addLeaves(t ids, r Ref, level uint32) {
 	}
 }
 
-// Nodes returns the number of nodes.
+// Nodes returns the number of listpacks that hold the stream's entries.
 func (m *StreamImage) Nodes() int { return len(m.masters) }
 
-// EachNode calls visit with the ID at which each node begins, and its listpack.
+// EachNode calls visit for each listpack of the stream, with the entry ID at which that listpack
+// begins.
 func (m *StreamImage) EachNode(visit func(master StreamID, lp Listpack)) {
 	m.read(0, m.Nodes(), func(i int, block []byte) { visit(m.masters[i], listpackIn(block)) })
 }
 
-// EachEntry visits the entries in order. visit does not call Next.
+// EachEntry calls visit for each entry in order, with an iterator positioned on that entry. visit must
+// not call the iterator's Next.
 func (m *StreamImage) EachEntry(visit func(entry *StreamEntries)) {
-	it := StreamEntries{s: Stream{sp: new(Space)}} // commands use the digits of the real Space meanwhile
+	it := StreamEntries{s: Stream{sp: new(Space)}} // use separate scratch buffers, because commands that run during visit may overwrite the store's buffers
 	m.EachNode(func(master StreamID, lp Listpack) {
 		it.node = openStreamNode(master, lp)
 		for p := it.node.first(); p != lp.End(); p = it.node.next(&it.entry) {

@@ -1,11 +1,10 @@
 package types
 
-// How far after its stream a group is can be told from counters as long as nothing
-// was deleted from the middle of the stream; the rules are those of Redis's
-// streamEstimateDistanceFromFirstEverEntry and its callers.
+// A group's lag can be computed from counters as long as nothing was deleted from the middle of the
+// stream. The rules follow Redis's streamEstimateDistanceFromFirstEverEntry and its callers.
 
-// Number returns how many entries there ever were up to an ID, EntriesUnknown where
-// that cannot be told.
+// Number returns the number of entries ever added up to id, or EntriesUnknown if that cannot be
+// determined.
 func (i *StreamInfo) Number(id StreamID) int64 {
 	added := int64(i.Added)
 	switch cmp := id.Compare(i.Last); {
@@ -25,14 +24,13 @@ func (i *StreamInfo) Number(id StreamID) int64 {
 	return EntriesUnknown
 }
 
-// gapFrom reports whether an entry may have been deleted at or after an ID, with
-// others after it left.
+// gapFrom reports whether XDEL may have removed an entry at or after id. Deletions before the stream's
+// current first entry are ignored.
 func (i *StreamInfo) gapFrom(id StreamID) bool {
 	return i.Length > 0 && !i.MaxDeleted.IsZero() && !i.MaxDeleted.Less(i.First) && !i.MaxDeleted.Less(id)
 }
 
-// Lag returns how many entries the group has yet to read; ok is false where that
-// cannot be told.
+// Lag returns how many entries the group has yet to read; ok is false if that cannot be determined.
 func (s *Stream) Lag(g Group) (n int64, ok bool) {
 	info := s.Info()
 	read := g.EntriesRead()
@@ -45,7 +43,7 @@ func (s *Stream) Lag(g Group) (n int64, ok bool) {
 	return int64(info.Added) - read, read != EntriesUnknown
 }
 
-// Advance notes that the group has been given an entry after its last one.
+// Advance records that a new entry was delivered to the group.
 func (s *Stream) Advance(g Group, id StreamID) {
 	h := g.head()
 	if info := &s.head().StreamInfo; h.read != EntriesUnknown && !info.gapFrom(id) {

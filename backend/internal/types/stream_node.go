@@ -1,7 +1,7 @@
 package types
 
-// A node of a stream is a listpack in the bytes of Redis's t_stream.c, so that files
-// and full resyncs carry it as it is. It begins with
+// A node of a stream is a listpack in the format of Redis's t_stream.c, so that files and full resyncs
+// carry it as it is. It begins with
 //
 //	entries that live, entries that were deleted, n, n fields, 0
 //
@@ -11,26 +11,26 @@ package types
 //	flags, ms, seq, n, n times field and value, m
 //	flags, ms, seq, values, m        if the fields are those of the node
 //
-// ms and seq are what is to be added to the ID under which the node is known. m is the
-// number of elements of the entry before it, which leads back to its beginning when the
-// node is read from its end; at the 0 it ends.
+// ms and seq are relative to the node's master ID, the ID of its first entry. m is the number of
+// elements that precede it in the entry, which lets a reverse iteration find the entry's start. The 0
+// that ends the node's header stops a reverse iteration.
 const (
 	entryDeleted = 1 << 0
-	entrySame    = 1 << 1 // the node's fields are the entry's
+	entrySame    = 1 << 1 // the entry has the same fields as the node's header
 )
 
-// maxEntrySize bounds fields and values of an entry together, bytes: they become a
-// listpack.
+// maxEntrySize is the maximum total size in bytes of an entry's fields and values, which must fit in
+// one listpack.
 const maxEntrySize = MaxListpackSize
 
-// packed is elements of a listpack, put together before they are added to it.
+// packed is a buffer of encoded elements that are then appended to a listpack together.
 type packed struct {
 	bytes []byte
-	n     int // elements
+	n     int // number of elements in the buffer
 }
 
 func (p *packed) reset() {
-	const keep = 64 << 10 // one long entry must not occupy its memory for ever
+	const keep = 64 << 10 // do not keep a large buffer after one long entry
 	if cap(p.bytes) > keep {
 		p.bytes = nil
 	}
@@ -58,7 +58,7 @@ func (p *packed) text(b []byte) {
 	p.add(&e)
 }
 
-// integer returns the integer at p, which must be one.
+// integer returns the element at position p, which must be an integer.
 func (lp Listpack) integer(p int) int64 {
 	n, _ := lp.intAt(p)
 	return n
@@ -72,14 +72,14 @@ func (lp Listpack) skip(p, n int) int {
 	return p
 }
 
-// streamNode is the head of a node.
+// streamNode is the decoded header of a stream node.
 type streamNode struct {
 	lp             Listpack
 	master         StreamID
 	live, deleted  int64
-	fields         int // of the node
-	fieldsAt       int // position of the first
-	counts, marked int // positions of live and deleted
+	fields         int // number of fields in the header
+	fieldsAt       int // position of the first field
+	counts, marked int // listpack positions of the counters of live entries and of deleted entries
 }
 
 func openStreamNode(master StreamID, lp Listpack) streamNode {
@@ -96,13 +96,13 @@ func openStreamNode(master StreamID, lp Listpack) streamNode {
 // first returns the position of the first entry.
 func (n *streamNode) first() int { return n.lp.skip(n.fieldsAt, n.fields+1) }
 
-// nodeEntry is an entry of a node, its position that of its flags.
+// nodeEntry is a decoded entry of a node. at is the position of its flags.
 type nodeEntry struct {
 	at     int
 	flags  int64
 	id     StreamID
 	fields int
-	body   int // position of the first field, or value
+	body   int // position of the first field, or of the first value if the fields are omitted
 }
 
 // entry reads the entry at p.
@@ -121,7 +121,8 @@ func (n *streamNode) entry(p int) nodeEntry {
 	return e
 }
 
-// next returns the position after an entry: of the next one, or the node's end.
+// next returns the listpack position just after entry e: the start of the next entry, or the end of
+// the node.
 func (n *streamNode) next(e *nodeEntry) int {
 	elements := e.fields
 	if e.flags&entrySame == 0 {
@@ -130,10 +131,10 @@ func (n *streamNode) next(e *nodeEntry) int {
 	return n.lp.skip(e.body, elements+1)
 }
 
-// last returns the position of the last entry, -1 if there is none.
+// last returns the position of the last entry, or -1 if there is none.
 func (n *streamNode) last() int { return n.back(n.lp.End()) }
 
-// back returns the position of the entry that ends before p, -1 if there is none.
+// back returns the position of the entry that ends before p, or -1 if there is none.
 func (n *streamNode) back(p int) int {
 	p = n.lp.Prev(p)
 	elements := n.lp.integer(p)
@@ -146,8 +147,8 @@ func (n *streamNode) back(p int) int {
 	return p
 }
 
-// validStreamNode checks bytes that came from outside: that they are a listpack and
-// its elements what they must be, so that no walk can leave it.
+// validStreamNode checks that external input is a listpack with the structure of a stream node, so that
+// no iteration can run out of bounds.
 func validStreamNode(b []byte) bool {
 	if !ValidListpack(b, 1) {
 		return false
@@ -179,8 +180,8 @@ func validStreamNode(b []byte) bool {
 	return r.ok && deleted == 0 && r.p == r.lp.End()
 }
 
-// nodeReader reads the elements of a valid listpack one after the other, until one is
-// not what it must be.
+// nodeReader reads the elements of a valid listpack one after the other, until one is missing or has
+// the wrong type.
 type nodeReader struct {
 	lp Listpack
 	p  int
@@ -207,7 +208,7 @@ func (r *nodeReader) count() int64 {
 	return n
 }
 
-// pass passes n elements.
+// pass skips n elements.
 func (r *nodeReader) pass(n int64) {
 	for ; r.ok && n > 0; n-- {
 		if r.ok = r.p < r.lp.End(); r.ok {

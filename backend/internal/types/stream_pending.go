@@ -5,15 +5,15 @@ package types
 type Pending struct {
 	ID        StreamID
 	Consumer  Consumer
-	Delivered int64  // the last time, Unix ms
-	Count     uint64 // deliveries
+	Delivered int64  // time of the last delivery, Unix ms
+	Count     uint64 // number of times the entry has been delivered
 }
 
-// delivery has the data that a group keeps about a pending entry.
+// delivery holds the data that a group keeps about a pending entry.
 type delivery struct {
 	delivered int64
 	count     uint64
-	consumer  Ref // 0 while a file is being read
+	consumer  Ref // arena address of the owning consumer; 0 during RDB loading until LoadOwner sets it
 	_         uint32
 }
 
@@ -38,7 +38,7 @@ func (g Group) FindPending(id StreamID) (p Pending, ok bool) {
 	return p, ok && p.ID == id
 }
 
-// NextPending returns the first pending entry that does not lie before an ID.
+// NextPending returns the first pending entry with ID >= from. ok is false if there is none.
 func (g Group) NextPending(from StreamID) (p Pending, ok bool) {
 	c := g.pending().seek(from)
 	if !c.ok() {
@@ -56,24 +56,24 @@ func (g Group) LastPending() (p Pending, ok bool) {
 	return g.pendingAt(&c), true
 }
 
-// EachPending calls visit for the pending entries from an ID on until it returns
-// false. visit must not make changes.
+// EachPending calls visit for each pending entry with ID >= from, until visit returns false. visit
+// must not modify the stream.
 func (g Group) EachPending(from StreamID, visit func(p Pending) bool) {
 	for c := g.pending().seek(from); c.ok() && visit(g.pendingAt(&c)); {
 		c.next()
 	}
 }
 
-// EachPending calls visit for the IDs of the consumer's pending entries from one on
-// until it returns false. visit must not make changes.
+// EachPending calls visit with each of the consumer's pending IDs >= from, until visit returns false.
+// visit must not modify the stream.
 func (c Consumer) EachPending(from StreamID, visit func(id StreamID) bool) {
 	for at := c.pending().seek(from); at.ok() && visit(at.id()); {
 		at.next()
 	}
 }
 
-// Deliver makes an entry pending for a consumer of the group. If it was pending for another one, it
-// moves.
+// Deliver records the entry p.ID as pending for p.Consumer. If the entry was pending for another
+// consumer, it is removed from that consumer's list.
 func (g Group) Deliver(p Pending) {
 	value, added := g.pending().put(p.ID)
 	d := (*delivery)(value)
@@ -91,7 +91,7 @@ func (g Group) Deliver(p Pending) {
 	p.Consumer.pending().put(p.ID)
 }
 
-// Acknowledge ends the waiting for an entry and reports whether it was pending.
+// Acknowledge removes an entry from the pending list and reports whether it was there.
 func (g Group) Acknowledge(id StreamID) bool {
 	p, ok := g.FindPending(id)
 	if !ok {
@@ -102,8 +102,8 @@ func (g Group) Acknowledge(id StreamID) bool {
 	return true
 }
 
-// LoadPending adds a pending entry that belongs to no consumer yet, as files have
-// them. It returns false if there is one of this ID.
+// LoadPending adds a pending entry without a consumer, as RDB files list them. It returns false if the
+// ID is already pending.
 func (g Group) LoadPending(id StreamID, delivered int64, count uint64) bool {
 	value, added := g.pending().put(id)
 	if added {
@@ -112,8 +112,8 @@ func (g Group) LoadPending(id StreamID, delivered int64, count uint64) bool {
 	return added
 }
 
-// LoadOwner gives a pending entry that was loaded to a consumer. It returns false if
-// there is no such entry, or it has a consumer.
+// LoadOwner assigns a loaded pending entry to a consumer. It returns false if the entry is missing or
+// already assigned.
 func (g Group) LoadOwner(id StreamID, c Consumer) bool {
 	value := g.pending().find(id)
 	if value == nil || (*delivery)(value).consumer != 0 {

@@ -1,27 +1,27 @@
 package types
 
-// StreamEntries walks through entries of a stream, in the order of their IDs or
-// against it. Between two calls of Next the stream must not change.
+// StreamEntries iterates over a stream's entries in ascending or descending ID order. The stream must
+// not change between calls of Next.
 type StreamEntries struct {
 	ID     StreamID
-	Fields int // pairs of field and value
+	Fields int // number of field-value pairs in the current entry
 
 	s          Stream
 	from, to   StreamID
 	reverse    bool
-	tombstones bool // entries that were deleted count too
+	tombstones bool // also visit deleted entries
 
-	index idCursor // the node
+	index idCursor // position of the current node
 	node  streamNode
 	began bool
 	entry nodeEntry
-	on    bool // entry is one of node
+	on    bool // whether the entry field holds a valid entry of the current node
 
-	field, value int // positions of the next pair
+	field, value int // listpack offsets of the field and the value that Pair returns next
 }
 
-// Entries returns a walk through the entries from one ID up to another, both
-// included; in reverse it begins at the end.
+// Entries returns an iterator over the entries with IDs in [from, to], in descending order if reverse
+// is set.
 func (s *Stream) Entries(from, to StreamID, reverse bool) StreamEntries {
 	return StreamEntries{s: *s, from: from, to: to, reverse: reverse}
 }
@@ -61,7 +61,7 @@ func (it *StreamEntries) Pair() (field, value []byte) {
 	return field, value
 }
 
-// step moves to the next entry, whatever it is.
+// step moves to the next entry, even if it is deleted or out of range.
 func (it *StreamEntries) step() bool {
 	p := -1
 	switch {
@@ -82,8 +82,8 @@ func (it *StreamEntries) step() bool {
 	return true
 }
 
-// nextNode moves to the next node that has entries, and returns the position of the
-// first to be visited, -1 when there is none.
+// nextNode moves to the next stream node that has entries. It returns the listpack offset of the first
+// entry to visit in that node, or -1 if no node is left.
 func (it *StreamEntries) nextNode() int {
 	for it.moveNode() {
 		it.node = openStreamNode(it.index.id(), it.s.sp.listpack(*nodeRef(it.index.value())))
@@ -98,8 +98,8 @@ func (it *StreamEntries) nextNode() int {
 	return -1
 }
 
-// moveNode moves to the next node, at first to the one in which the walk begins: the
-// last that begins at its ID or before.
+// moveNode moves the iterator to the stream's next node (a listpack of entries). The first call seeks
+// to the last node that starts at or before the ID at which the iteration begins.
 func (it *StreamEntries) moveNode() bool {
 	switch {
 	case it.began && it.reverse:
@@ -123,19 +123,19 @@ func (s *Stream) Has(id StreamID) bool {
 	return it.Next()
 }
 
-// Edge returns the ID of the first entry, or of the last one; 0-0 and false if there is
-// none.
+// Edge returns the ID of the stream's first entry, or of its last entry if last is true. It returns
+// 0-0 and false if the stream has no entries.
 func (s *Stream) Edge(last bool) (id StreamID, ok bool) {
 	it := s.Entries(StreamID{}, MaxStreamID, last)
 	if !it.Next() {
-		return StreamID{}, false // a node may hold nothing but what was deleted
+		return StreamID{}, false // a node may contain only deleted entries
 	}
 	return it.ID, true
 }
 
-// FirstKept returns the first ID that a node still holds, be it of an entry or of one
-// that was deleted; the greatest ID if no node is left. What is trimmed up to it is
-// trimmed alike wherever the nodes are the same.
+// FirstKept returns the first ID that the stream still stores, even if its entry is marked as deleted,
+// or MaxStreamID if nothing is stored. Trimming to this ID has the same effect on any copy of the
+// stream that has the same listpacks.
 func (s *Stream) FirstKept() StreamID {
 	it := s.Entries(StreamID{}, MaxStreamID, false)
 	it.tombstones = true

@@ -22,11 +22,11 @@ func newZIndex(a *Arena, n int) *ZIndex {
 // Len returns the number of members.
 func (x *ZIndex) Len() int { return x.dict.Len() }
 
-// Tables describes the table of members; see Dict.Tables.
+// Tables returns statistics about the hash table that holds the members; see Dict.Tables.
 func (x *ZIndex) Tables() []TableStats { return x.dict.Tables() }
 
-// ClearStep frees about n members and reports whether all is free; first the
-// nodes of the tree, of which there are far fewer.
+// ClearStep frees about n tree nodes or members, and reports whether the whole index has been freed.
+// It starts with the tree nodes, which are far fewer than the members.
 func (x *ZIndex) ClearStep(n int) bool {
 	return x.tree.freeStep(&n) && x.dict.ClearStep(n)
 }
@@ -68,11 +68,11 @@ func (x *ZIndex) put(member []byte, score float64) (old float64, existed bool) {
 
 // remove removes the member of entry e.
 func (x *ZIndex) remove(e Ref) {
-	x.tree.remove(x.dict.Key(e), x.score(e)) // compares with the key, so it goes first
+	x.tree.remove(x.dict.Key(e), x.score(e)) // must come first, because it reads the entry's key
 	x.dict.Remove(e)
 }
 
-// removeSpan removes the members with ranks from start to before end.
+// removeSpan removes the members with ranks in [start, end).
 func (x *ZIndex) removeSpan(start, end int) {
 	for range end - start {
 		l, i := x.tree.seek(start)
@@ -80,7 +80,7 @@ func (x *ZIndex) removeSpan(start, end int) {
 	}
 }
 
-// memory returns the bytes the index occupies, estimated from samples members.
+// memory estimates the size of the index in bytes. samples is the number of members to examine.
 func (x *ZIndex) memory(samples int) int {
 	nodes := x.tree.nodes(x.tree.root, x.tree.height)
 	return dictMemory(&x.dict, samples) + nodes*classSize(classOf(znodeSize))

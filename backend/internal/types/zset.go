@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 )
 
-// ZSet is a view of a sorted set: members and scores alternating in a listpack, in
-// order, up to zset-max-listpack-entries members of at most zset-max-listpack-value
-// bytes, a ZIndex beyond (which OBJECT ENCODING calls a skiplist, since that is what
-// clients know).
+// ZSet gives access to a stored sorted set. A small set is a sorted listpack of alternating members
+// and scores. A set with more than zset-max-listpack-entries members, or with a member longer than
+// zset-max-listpack-value bytes, is a ZIndex. OBJECT ENCODING reports a ZIndex as "skiplist", the name
+// that clients expect.
 //
-// Members are ordered by score and, where scores are equal, by their bytes. Ranks
-// count from 0. NaN is no score: keeping it out is up to the caller.
+// Members are ordered by score and, where scores are equal, by their bytes. Ranks count from 0. The
+// caller must not pass NaN as a score.
 type ZSet struct {
 	sp   *Space
 	root Root
@@ -26,11 +26,10 @@ func (sp *Space) NewZSet(n, size int) ZSet {
 	return ZSet{sp, Root{Encoding: EncodingSkiplist, Large: newZIndex(sp.Arena, n)}}
 }
 
-// OpenZSet views the sorted set that the keyspace keeps as r.
+// OpenZSet returns a view of the existing sorted set that the keyspace stores as r.
 func (sp *Space) OpenZSet(r Root) ZSet { return ZSet{sp, r} }
 
-// LoadZSet makes a sorted set from a listpack that came from outside, after checking
-// it. The order is taken as it is.
+// LoadZSet makes a sorted set from an untrusted listpack, after checking it. The order is not verified.
 func (sp *Space) LoadZSet(listpack []byte) (ZSet, error) {
 	if !validZSet(listpack) {
 		return ZSet{}, corrupt("a sorted set's listpack", listpack)
@@ -72,7 +71,7 @@ func (z *ZSet) Encoding() Encoding { return z.root.Encoding }
 // Free frees the sorted set. The view is invalid afterwards.
 func (z *ZSet) Free() { z.sp.Free(z.root) }
 
-// Bytes returns the listpack of a compact sorted set, nil for a large one.
+// Bytes returns the listpack of a compact sorted set, or nil for a large one.
 func (z *ZSet) Bytes() []byte {
 	if z.large() {
 		return nil
@@ -92,8 +91,8 @@ func (z *ZSet) Len() int {
 	return z.lp().Len() / 2
 }
 
-// Expect says that n members will be added: more than a listpack holds make the
-// sorted set large at once.
+// Expect prepares for adding n members. If they exceed the listpack limit, it converts the sorted set
+// immediately.
 func (z *ZSet) Expect(n int) {
 	if !z.large() && n > z.sp.Limits.ZSetMaxListpackEntries {
 		z.convert(n)
@@ -118,7 +117,7 @@ func (z *ZSet) Score(member []byte) (score float64, ok bool) {
 	return lp.scoreAt(lp.Next(p)), true
 }
 
-// Put gives member this score, adding it if need be, and returns the score it had.
+// Put gives member this score, adding it if necessary, and returns the score it had.
 func (z *ZSet) Put(member []byte, score float64) (old float64, existed bool) {
 	if z.large() {
 		return z.index().put(member, score)
@@ -164,7 +163,7 @@ func (z *ZSet) Remove(member []byte) (score float64, ok bool) {
 	return score, true
 }
 
-// RemoveSpan removes the members with ranks from start to before end.
+// RemoveSpan removes the members with ranks in [start, end).
 func (z *ZSet) RemoveSpan(start, end int) {
 	switch {
 	case start >= end:
@@ -175,7 +174,7 @@ func (z *ZSet) RemoveSpan(start, end int) {
 	}
 }
 
-// Random returns some member with its score. The sorted set must not be empty.
+// Random returns a random member with its score. The sorted set must not be empty.
 func (z *ZSet) Random() (member []byte, score float64) {
 	if !z.large() {
 		return z.At(rand.IntN(z.Len()))
@@ -185,8 +184,8 @@ func (z *ZSet) Random() (member []byte, score float64) {
 	return x.dict.Key(e), x.score(e)
 }
 
-// Scan visits about count members from cursor on, with SCAN's guarantees, and returns
-// the next cursor. A compact sorted set is visited as a whole.
+// Scan visits about count members starting at cursor, with SCAN's guarantees, and returns the next
+// cursor. A compact sorted set is visited as a whole.
 func (z *ZSet) Scan(cursor uint64, count int, visit func(member []byte, score float64)) uint64 {
 	if z.large() {
 		x := z.index()
@@ -199,8 +198,8 @@ func (z *ZSet) Scan(cursor uint64, count int, visit func(member []byte, score fl
 	return 0
 }
 
-// convert makes the sorted set a large one with room for n members. It does without
-// the space's scratch, in which an argument of the change under way may lie.
+// convert converts the sorted set to a ZIndex with room for n members. It avoids the Space's scratch
+// buffer, which may hold an argument of the current operation.
 func (z *ZSet) convert(n int) {
 	x := newZIndex(z.sp.Arena, n)
 	lp := z.lp()
@@ -227,8 +226,8 @@ func (z *ZSet) Clone() ZSet {
 	return ZSet{z.sp, Root{Encoding: EncodingSkiplist, Large: x}}
 }
 
-// MemoryUsage returns the bytes the sorted set occupies, estimated from samples
-// members of a large one (0 counts all).
+// MemoryUsage returns the size of the sorted set in bytes. For a large set the result is an estimate,
+// and samples is the number of members to examine (0 means all).
 func (z *ZSet) MemoryUsage(samples int) int {
 	if z.large() {
 		return z.index().memory(samples)

@@ -3,7 +3,7 @@ package types
 // A compact sorted set is a listpack of members, each followed by its score: as an
 // integer where that is exact, else as the text AppendDouble gives it.
 
-// scoreAt returns the score at p.
+// scoreAt decodes the score stored at byte offset p of the listpack.
 func (lp Listpack) scoreAt(p int) float64 {
 	if n, ok := lp.intAt(p); ok {
 		return float64(n)
@@ -13,7 +13,7 @@ func (lp Listpack) scoreAt(p int) float64 {
 	return score
 }
 
-// pairRank returns how many pairs stand before member, and its score.
+// pairRank returns the rank and score of member.
 func (lp Listpack) pairRank(member []byte) (rank int, score float64, ok bool) {
 	sought := soughtValue(member)
 	for p := lpHeaderSize; lp[p] != lpEnd; rank++ {
@@ -26,7 +26,8 @@ func (lp Listpack) pairRank(member []byte) (rank int, score float64, ok bool) {
 	return 0, 0, false
 }
 
-// encodeScore encodes a score, with buf for its text.
+// encodeScore encodes a score as a listpack element. A score that is not an exact integer is formatted
+// as text in buf.
 func encodeScore(score float64, buf *[MaxDoubleLen]byte) element {
 	if n, ok := DoubleToInt(score); ok {
 		return encodeInt(n)
@@ -34,7 +35,7 @@ func encodeScore(score float64, buf *[MaxDoubleLen]byte) element {
 	return encodeString(AppendDouble(buf[:0], score))
 }
 
-// insertPair inserts a member that is not there where its score puts it.
+// insertPair inserts a new member at its sorted position.
 func (z *ZSet) insertPair(member []byte, score float64) {
 	b := zbound{score: score, member: member, byScore: true, byMember: true}
 	_, p := z.passed(&b)
@@ -55,8 +56,9 @@ func (z *ZSet) deletePairs(p, n int) {
 	z.sp.splice(&z.root.Ref, p, end-p, &element{}, -2*n)
 }
 
-// passed returns how many members the bound lies after in a compact sorted set, and
-// the position of the next one, End if there is none.
+// passed returns the number of members that sort before b in a listpack-encoded sorted set, and the
+// byte offset of the first member after b. If no member follows, the offset is the end of the
+// listpack.
 func (z *ZSet) passed(b *zbound) (rank, p int) {
 	lp := z.lp()
 	var digits [MaxIntLen]byte

@@ -13,10 +13,10 @@ type LexRange struct{ Min, Max LexBound }
 type LexBound struct {
 	Value    []byte
 	Open     bool // the value itself is not in the range
-	Infinite int  // -1: before all members, 1: after all; the rest does not count
+	Infinite int  // -1: before all members; 1: after all; if set, the other fields are ignored
 }
 
-// rank returns how many members the bound lies after.
+// rank returns how many members precede the bound.
 func (z *ZSet) rank(b *zbound) int {
 	if z.large() {
 		return z.index().tree.rank(b)
@@ -27,7 +27,7 @@ func (z *ZSet) rank(b *zbound) int {
 
 // Rank returns the rank of member, lowest score first, and its score.
 func (z *ZSet) Rank(member []byte) (rank int, score float64, ok bool) {
-	if !z.large() { // no score has to be read to find a member among few
+	if !z.large() { // a listpack can be searched without parsing scores
 		return z.lp().pairRank(member)
 	}
 	if score, ok = z.Score(member); !ok {
@@ -37,8 +37,8 @@ func (z *ZSet) Rank(member []byte) (rank int, score float64, ok bool) {
 	return z.rank(&b), score, true
 }
 
-// ScoreSpan returns the ranks that a range of scores covers: from start to before
-// end, which are equal if it is empty.
+// ScoreSpan returns the ranks [start, end) that a range of scores covers. start equals end if the range
+// is empty.
 func (z *ZSet) ScoreSpan(r ScoreRange) (start, end int) {
 	low := zbound{score: r.Min, byScore: true, after: r.MinOpen}
 	high := zbound{score: r.Max, byScore: true, after: !r.MaxOpen}
@@ -46,8 +46,8 @@ func (z *ZSet) ScoreSpan(r ScoreRange) (start, end int) {
 	return start, max(start, z.rank(&high))
 }
 
-// LexSpan returns the ranks that a range of members covers: from start to before end,
-// which are equal if it is empty.
+// LexSpan returns the ranks [start, end) that a range of members covers. start equals end if the range
+// is empty.
 func (z *ZSet) LexSpan(r LexRange) (start, end int) {
 	start = z.lexRank(r.Min, r.Min.Open)
 	return start, max(start, z.lexRank(r.Max, !r.Max.Open))
@@ -75,8 +75,8 @@ func (z *ZSet) At(rank int) (member []byte, score float64) {
 	return z.sp.text(0, lp, p), lp.scoreAt(lp.Next(p))
 }
 
-// Each calls visit for the members with ranks from start to before end, the last
-// first if reverse, until it returns false. visit must not make changes.
+// Each calls visit for the members with ranks in [start, end), until visit returns false. The order is
+// descending if reverse is true. visit must not modify the sorted set.
 func (z *ZSet) Each(start, end int, reverse bool, visit func(member []byte, score float64) bool) {
 	first, n := start, end-start
 	if reverse {

@@ -5,17 +5,17 @@ import (
 	"unsafe"
 )
 
-// ztree keeps the members of a large sorted set in the order (score, member) and
-// counts them, so that ranks are as cheap as searches. It is a B+ tree in the arena:
-// members lie in leaves of up to zleafCap, linked to their neighbours, and each inner
-// node knows the least member below each child and how many there are.
+// ztree keeps the members of a large sorted set in the order (score, member) and counts them, so that
+// ranks are as cheap as searches. It is a B+ tree in the arena: members are stored in leaves of up to
+// zleafCap, linked to their neighbours, and each inner node stores the smallest member below each child
+// and how many there are.
 //
-// Redis has a skip list here. The tree asks the same questions with a fifth of the
-// cache misses, for 18 bytes a member where the list takes 56 on average.
+// Redis uses a skip list. The tree supports the same queries with a fifth of the cache misses, and
+// takes 18 bytes per member instead of an average of 56.
 //
-// A member is named by its entry in the sorted set's Dict, which outlives it here.
-// Nodes are merged when little is left in two neighbours, and never rebalanced
-// otherwise: that bounds the waste without moving members back and forth.
+// The tree refers to each member by its entry in the sorted set's Dict, so an entry must not be freed
+// while it is in the tree. Two neighbouring nodes are merged when they hold few items. There is no
+// other rebalancing. This limits wasted space without moving members back and forth.
 type ztree struct {
 	a      *Arena
 	dict   *Dict
@@ -23,7 +23,8 @@ type ztree struct {
 	height int // levels of inner nodes
 }
 
-// Both kinds of node fill a 768-byte block.
+// The capacities of leaves (in members) and of inner nodes (in children) are chosen so that either
+// kind of node fills a 768-byte allocation.
 const (
 	zleafCap  = 62
 	zinnerCap = 38
@@ -40,8 +41,8 @@ type zleaf struct {
 type zinner struct {
 	n     uint32
 	_     uint32
-	score [zinnerCap]float64 // of the least member below the child
-	entry [zinnerCap]Ref     // that member
+	score [zinnerCap]float64 // score of the smallest member below each child
+	entry [zinnerCap]Ref     // Dict entry of the smallest member below each child
 	child [zinnerCap]Ref
 	count [zinnerCap]uint32 // members below the child
 }
@@ -51,7 +52,7 @@ const znodeSize = int(max(unsafe.Sizeof(zleaf{}), unsafe.Sizeof(zinner{})))
 func (t *ztree) leaf(r Ref) *zleaf   { return (*zleaf)(t.a.ptr(r)) }
 func (t *ztree) inner(r Ref) *zinner { return (*zinner)(t.a.ptr(r)) }
 
-// newNode returns an empty node of either kind.
+// newNode allocates an empty tree node, usable as a leaf or as an inner node.
 func (t *ztree) newNode() Ref {
 	r := t.a.Alloc(znodeSize)
 	if r == 0 {
@@ -61,9 +62,9 @@ func (t *ztree) newNode() Ref {
 	return r
 }
 
-// zbound is a place between members. It lies after all members with a lower score and,
-// with byMember, after those with the same score and a lower name. With after it also
-// lies after equal members.
+// zbound is a search position between two members of a sorted set. Members are compared with it by
+// score if byScore is set, and then by name if byMember is set. Members that compare equal precede the
+// position if the after field is true, and follow it otherwise.
 type zbound struct {
 	score    float64
 	member   []byte
@@ -72,7 +73,7 @@ type zbound struct {
 	after    bool
 }
 
-// behind reports whether the bound lies after a member.
+// behind reports whether the search position b lies after the given member in the sorted set's order.
 func (b *zbound) behind(score float64, member []byte) bool {
 	if b.byScore && score != b.score {
 		return score < b.score
@@ -85,14 +86,14 @@ func (b *zbound) behind(score float64, member []byte) bool {
 	return b.after
 }
 
-// passed returns how many of some ascending members the bound lies after.
+// passed returns how many of the given members, which are sorted, come before the search position b.
 func (t *ztree) passed(b *zbound, scores []float64, entries []Ref) int {
 	low, high := 0, len(scores)
 	for low < high {
 		mid := int(uint(low+high) >> 1)
 		var member []byte
 		if b.byMember && (!b.byScore || scores[mid] == b.score) {
-			member = t.dict.Key(entries[mid]) // a cache miss, so only where it decides
+			member = t.dict.Key(entries[mid]) // costs a cache miss, so read it only when needed
 		}
 		if b.behind(scores[mid], member) {
 			low = mid + 1
@@ -107,12 +108,12 @@ func (t *ztree) passedInLeaf(b *zbound, l *zleaf) int {
 	return t.passed(b, l.score[:l.n], l.entry[:l.n])
 }
 
-// childFor returns the index of the child in which the bound lies.
+// childFor returns the index of the inner node's child that contains the search position b.
 func (t *ztree) childFor(b *zbound, in *zinner) int {
 	return max(t.passed(b, in.score[:in.n], in.entry[:in.n])-1, 0)
 }
 
-// rank returns how many members the bound lies after.
+// rank returns how many members come before the search position b.
 func (t *ztree) rank(b *zbound) int {
 	if t.root == 0 {
 		return 0
@@ -143,8 +144,8 @@ func (t *ztree) seek(rank int) (*zleaf, int) {
 	return t.leaf(r), rank
 }
 
-// each visits n members from rank start on, in falling order if reverse, until visit
-// returns false.
+// each visits n members starting at rank start, in descending order if reverse, until visit returns
+// false.
 func (t *ztree) each(start, n int, reverse bool, visit func(member []byte, score float64) bool) {
 	if n <= 0 {
 		return
@@ -167,8 +168,8 @@ func (t *ztree) each(start, n int, reverse bool, visit func(member []byte, score
 	}
 }
 
-// rescore gives a member another score where it stands, if its neighbours in the
-// leaf show that it stays between them.
+// rescore changes a member's score in place and returns true if the member's neighbours in the leaf
+// show that its rank stays the same. Otherwise it changes nothing and returns false.
 func (t *ztree) rescore(member []byte, old, score float64) bool {
 	b := zbound{score: old, member: member, byScore: true, byMember: true, after: true}
 	r := t.root
@@ -185,8 +186,9 @@ func (t *ztree) rescore(member []byte, old, score float64) bool {
 	return true
 }
 
-// freeStep frees about n nodes, the last ones first, and reports whether all are
-// free. After the first call nothing else may be called.
+// freeStep frees up to *n nodes, rightmost first, and subtracts their number from *n. It reports
+// whether the whole tree has been freed. After the first call, freeStep is the only method that may be
+// called.
 func (t *ztree) freeStep(n *int) (done bool) {
 	if t.root != 0 && !t.freeNode(t.root, t.height, n) {
 		return false
@@ -211,7 +213,8 @@ func (t *ztree) freeNode(r Ref, level int, n *int) (done bool) {
 	return true
 }
 
-// nodes returns the number of nodes.
+// nodes returns the number of nodes in the subtree rooted at r. level is the height of r above the
+// leaves.
 func (t *ztree) nodes(r Ref, level int) int {
 	switch {
 	case r == 0:

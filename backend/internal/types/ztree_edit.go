@@ -53,7 +53,7 @@ func (t *ztree) insertLeaf(r Ref, b *zbound, entry Ref) (right Ref) {
 	if l.n == zleafCap {
 		right = t.newNode()
 		n := t.leaf(right)
-		// Members that come in order fill their leaves: the last one splits at its end.
+		// Split the last leaf at its end, so that ascending insertions leave full leaves.
 		at := zleafCap / 2
 		if i == zleafCap && l.next == 0 {
 			at = zleafCap
@@ -77,7 +77,7 @@ func (t *ztree) insertLeaf(r Ref, b *zbound, entry Ref) (right Ref) {
 	return right
 }
 
-// remove removes a member that is there.
+// remove removes a member, which must be in the tree with the given score.
 func (t *ztree) remove(member []byte, score float64) {
 	b := zbound{score: score, member: member, byScore: true, byMember: true, after: true}
 	left := t.removeBelow(t.root, t.height, &b)
@@ -96,8 +96,8 @@ func (t *ztree) remove(member []byte, score float64) {
 	}
 }
 
-// removeBelow removes below node r and returns how many members or children the node
-// has left.
+// removeBelow removes the member just before position b from the subtree rooted at r. It returns the
+// number of members (for a leaf) or children that r has left.
 func (t *ztree) removeBelow(r Ref, level int, b *zbound) (left int) {
 	if level == 0 {
 		l := t.leaf(r)
@@ -127,8 +127,9 @@ func (t *ztree) removeBelow(r Ref, level int, b *zbound) (left int) {
 	return int(in.n)
 }
 
-// merge moves what child i+1 has to child i if they fill a node to three quarters at
-// most. One of them has n left, which tells most cases without looking at the other.
+// merge merges child i+1 into child i if the result is at most three quarters full, and reports
+// whether it did. n is the item count of the child that has just shrunk; checking n first rules out
+// most merges without reading the other child.
 func (t *ztree) merge(in *zinner, i, level, n int) bool {
 	if n > zinnerCap/2 && level > 0 || n > zleafCap/2 {
 		return false
@@ -169,7 +170,7 @@ func (t *ztree) unlink(r Ref, level int) {
 	t.a.Free(r)
 }
 
-// least returns the least member below a node.
+// least returns the score and the entry of the smallest member in the subtree rooted at r.
 func (t *ztree) least(r Ref, level int) (float64, Ref) {
 	if level == 0 {
 		l := t.leaf(r)
@@ -179,7 +180,8 @@ func (t *ztree) least(r Ref, level int) (float64, Ref) {
 	return in.score[0], in.entry[0]
 }
 
-// note writes what in knows of its child i.
+// note stores child at index i of the inner node, together with the child's smallest member and member
+// count.
 func (t *ztree) note(in *zinner, i int, child Ref, level int) {
 	in.child[i] = child
 	in.score[i], in.entry[i] = t.least(child, level)
@@ -194,7 +196,7 @@ func (t *ztree) note(in *zinner, i int, child Ref, level int) {
 	}
 }
 
-// open makes place for a child at i.
+// open makes room for a child at i.
 func (in *zinner) open(i int) {
 	in.shift(i, i+1)
 	in.n++
@@ -206,7 +208,7 @@ func (in *zinner) close(i int) {
 	in.n--
 }
 
-// shift moves the children from an index on to another index.
+// shift moves the children starting at an index to another index.
 func (in *zinner) shift(from, to int) {
 	end := int(in.n) + to - from
 	copy(in.score[to:end], in.score[from:in.n])
@@ -215,7 +217,7 @@ func (in *zinner) shift(from, to int) {
 	copy(in.count[to:end], in.count[from:in.n])
 }
 
-// moveTo appends the children from index at on to another node.
+// moveTo moves the children at index at and above to the end of another node.
 func (in *zinner) moveTo(to *zinner, at int) {
 	copy(to.score[to.n:], in.score[at:in.n])
 	copy(to.entry[to.n:], in.entry[at:in.n])
@@ -225,9 +227,9 @@ func (in *zinner) moveTo(to *zinner, at int) {
 	in.n = uint32(at)
 }
 
-// splitAt returns where to split a full node of which child i is about to get a right
-// neighbour: in the middle, or before its last child if that is i, as it is when
-// members come in order.
+// splitAt returns the index at which to split a full inner node before a new child is inserted after
+// child i. Normally that is the middle. If i is the last child, as happens with ascending insertions,
+// the split is at i, which leaves the left node nearly full.
 func (in *zinner) splitAt(i int) int {
 	if i == zinnerCap-1 {
 		return i

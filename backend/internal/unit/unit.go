@@ -1,5 +1,6 @@
-// Package unit groups the changes of a node into units and appends them to the replication stream.
-// A unit takes effect as a whole, at this node and at its replicas.
+// Package unit groups a node's changes into units and appends them to the replication stream. A unit
+// holds the changes of one command, transaction or script, and is applied atomically on the node and on
+// its replicas.
 package unit
 
 import (
@@ -8,12 +9,11 @@ import (
 	"holdfast/backend/internal/replycache"
 )
 
-// Writer collects the changes that have to take effect together: those of one request, one
-// transaction or one script. It appends them to the replication stream as a whole. The owner of the
-// stream uses it under the engine lock.
+// Writer collects the changes of one request, transaction or script into a unit, which replicas apply
+// atomically, and appends the unit to the replication stream. Callers must hold the engine lock.
 type Writer struct {
-	Leads bool               // the node appends its own changes to the stream; a replica's come from its master
-	Keys  ackgate.KeyOffsets // where the last change of each key is in the stream
+	Leads bool               // whether the node writes its own changes to the stream; a replica copies its master's stream instead
+	Keys  ackgate.KeyOffsets // for each key, the replication offset of its last change
 
 	stream  *repl.Stream
 	replies *replycache.Cache
@@ -21,19 +21,20 @@ type Writer struct {
 	from    uint64
 	dirty   bool // something was appended since the last Publish
 
-	// The open unit:
+	// The remaining fields describe the unit (atomic group of commands) that is being collected.
 	count  int                // number of commands
 	asCame bool               // the last command is a client's request as the client sent it
-	author replycache.Request // the request that the unit belongs to
+	author replycache.Request // the client request that caused the collected commands
 }
 
-// Init sets the stream to which units are appended, and the cache that gets the replies to their
-// requests.
+// Init sets the replication stream that the Writer appends to, and the cache in which it stores the
+// reply to each replicated request.
 func (u *Writer) Init(stream *repl.Stream, replies *replycache.Cache) {
 	u.stream, u.replies = stream, replies
 }
 
-// Begin opens a unit. If one is open already, the changes belong to it.
+// Begin starts a unit, a group of commands that replicas apply atomically. Calls may be nested: if a
+// unit is already open, the following changes are added to that unit.
 func (u *Writer) Begin() {
 	if u.depth++; u.depth == 1 {
 		u.from = u.stream.Offset()
@@ -46,36 +47,54 @@ func (u *Writer) open() {
 	u.stream.Begin()
 }
 
-// Add adds a command.
-func (u *Writer) Add(db int, args [][]byte) {
-	if u.Leads {
-		u.count++
-		u.asCame = false
+// Add adds a command for database db to the atomic group of commands that Begin started.
+func (u *Writer) Add(db int, args [][]byte) { u.AddEffect(db, args, false) }
+
+// AddEffect adds a command that is replicated instead of the client's original request. If borrow is
+// true, args is not copied, and must stay unchanged until the current atomic group of commands is
+// appended to the replication stream.
+func (u *Writer) AddEffect(db int, args [][]byte, borrow bool) {
+	if !u.Leads {
+		return
+	}
+	u.count++
+	u.asCame = false
+	if borrow {
+		u.stream.AddBorrowed(db, args)
+	} else {
 		u.stream.Add(db, args)
 	}
 }
 
-// AddRequest adds a client's request as the client sent it.
-func (u *Writer) AddRequest(db int, args [][]byte) {
-	u.Add(db, args)
+// AddRequest adds a client's unmodified request to the atomic group of commands being collected for
+// replication. If borrow is true, args is not copied, and must stay unchanged until that group ends.
+func (u *Writer) AddRequest(db int, args [][]byte, borrow bool) {
+	u.AddEffect(db, args, borrow)
 	u.asCame = true
 }
 
-// Sign says to which request the open unit belongs. simple is false for EXEC and scripts: the
-// single command that they may have added is not the request itself.
+// Empty reports whether no command has been added to the open unit (the atomic group of commands being
+// collected).
+func (u *Writer) Empty() bool { return u.count == 0 }
+
+// Sign records which client request caused the commands being collected for replication. The parameter
+// simple must be false for EXEC and scripts: even if they add only one command, that command is not
+// the request that the client sent.
 func (u *Writer) Sign(a replycache.Request, simple bool) {
 	u.author = a
 	u.asCame = u.asCame && simple
 }
 
-// AddAlone adds a command as a unit of its own, or to the open one.
+// AddAlone replicates a single command. Between Begin and End, the command joins the atomic group
+// being collected. Otherwise it is appended to the replication stream by itself.
 func (u *Writer) AddAlone(db int, args [][]byte) {
 	u.Begin()
 	u.Add(db, args)
 	u.End()
 }
 
-// Cut ends the outermost unit here and begins another one.
+// Cut appends the commands collected so far to the replication stream as one atomic group, and starts
+// a new group. It does nothing inside a nested Begin.
 func (u *Writer) Cut() {
 	if u.depth == 1 {
 		u.close()
@@ -83,8 +102,9 @@ func (u *Writer) Cut() {
 	}
 }
 
-// End closes the unit. It returns the unit's end in the stream, 0 if the unit is empty or belongs
-// to an outer one.
+// End finishes the atomic group of commands that the matching Begin started, and returns the
+// replication offset after that group. It returns 0 if the group is empty or the call is nested in
+// another Begin.
 func (u *Writer) End() uint64 {
 	if u.depth--; u.depth > 0 {
 		return 0
@@ -96,14 +116,15 @@ func (u *Writer) End() uint64 {
 		u.Keys.EndUnit(end)
 		return end
 	}
-	if u.Keys.Touched() { // changes that are not replicated
+	if u.Keys.Touched() { // keys were changed although nothing was appended to the stream
 		u.Keys.EndUnit(end)
 	}
 	return 0
 }
 
-// close appends the unit to the stream, with a mark that names its request if one is needed. If the
-// stream records nothing, the reply is still added to the reply cache.
+// close appends the collected commands to the replication stream. If needed, it also appends a record
+// that identifies the proxy request that caused them, so that a new master can still answer that
+// request after a failover. The reply is added to the reply cache even if the stream stores nothing.
 func (u *Writer) close() {
 	if u.count == 0 {
 		u.stream.End()
@@ -116,7 +137,9 @@ func (u *Writer) close() {
 	u.replies.Add(&u.author, u.stream.Position())
 }
 
-// Record appends a record to the stream. The record is no part of the open unit.
+// Record calls the given function, which writes a Holdfast metadata record to the replication stream
+// and reports whether it wrote anything. The record is not part of the atomic group of commands being
+// collected.
 func (u *Writer) Record(append func() bool) {
 	before := u.stream.Offset()
 	if !append() {
@@ -128,16 +151,17 @@ func (u *Writer) Record(append func() bool) {
 	}
 }
 
-// EndWithout gives a change outside any open unit its offset, for example the deletion of an
-// expired key that nobody asked for.
+// EndWithout records the current replication offset as the last change of the keys that were modified
+// outside Begin and End, for example by the background deletion of expired keys.
 func (u *Writer) EndWithout() {
 	if u.depth == 0 {
 		u.Keys.EndUnit(u.stream.Offset())
 	}
 }
 
-// Publish shows the appended units to the replicas. It is called before the engine lock is
-// released. It returns true if the caller has to wake the replicas afterwards.
+// Publish makes everything appended to the replication stream available for sending to the replicas.
+// It is called before the engine lock is released. It returns true if the caller has to wake the
+// replicas afterwards.
 func (u *Writer) Publish() bool {
 	if !u.dirty {
 		return false
@@ -147,5 +171,6 @@ func (u *Writer) Publish() bool {
 	return true
 }
 
-// MarkDirty notes that the caller has appended something to the stream itself.
+// MarkDirty tells the Writer that the caller has appended directly to the stream, so that the next
+// Publish makes those bytes visible to the replicas.
 func (u *Writer) MarkDirty() { u.dirty = true }

@@ -9,37 +9,40 @@ import (
 )
 
 const (
-	// longestLook bounds the time that one look accounts for. A process that was frozen once is neither
-	// stuck nor throttled when it continues.
+	// longestLook caps the time that one sample can add to the measurements, so that a process that
+	// was suspended once is not reported as stuck or throttled when it resumes.
 	longestLook = time.Second
-	// lateAfter is the delay from which a look shows that the process was stopped.
+	// lateAfter is the sampling delay beyond which the process is considered to have been stalled.
 	lateAfter = 25 * time.Millisecond
-	// smoothing is the time constant of the average of the time for which it was.
+	// smoothing is the time constant of the moving average of stalled time.
 	smoothing = 2 * time.Second
-	// busyFor is how long the engine counts as busy after two looks in a row have found it held.
+	// busyFor is how long the node is reported as busy after two consecutive samples have found the
+	// engine lock held.
 	busyFor = 2 * time.Second
 )
 
-// look is one observation of the node.
+// look is one sample of the node's state.
 type look struct {
-	gap  time.Duration // since the previous look
-	late time.Duration // since this look was due
-	cpu  time.Duration // processor time that the process has used in the gap
+	gap  time.Duration // time since the previous sample
+	late time.Duration // time since this sample was due
+	cpu  time.Duration // CPU time that the process has used since the previous sample
 	work enginelock.Work
-	same bool // the previous look saw the same piece of work
+	same bool // the same operation has held the engine lock since the previous sample
 }
 
-// starved reports whether the look was late because the system did not run the process. A process that
-// has used a third of a core was late because of its own load, which would follow it to the next master.
+// starved reports whether the sample was late because the operating system did not run the process. If
+// the process used at least a third of a core, the delay is attributed to its own load instead: a
+// failover would only move that load to the next master.
 func (l look) starved() bool { return l.late > lateAfter && l.cpu < l.gap/3 }
 
-// gauge turns looks into vitals. It reads no clock.
+// gauge computes the node's vitals (whether it is busy, stuck or denied the CPU) from periodic
+// samples. It does not read the clock.
 type gauge struct {
-	occupied bool          // the last look found the engine held
-	applying bool          // for the master's stream
-	held     time.Duration // by one command or batch
+	occupied bool          // the last sample found the engine lock held
+	applying bool          // the lock was held to apply the master's stream
+	held     time.Duration // how long one command or batch has held the lock
 	busyLeft time.Duration
-	starved  float64 // share of the time
+	starved  float64 // fraction of the time in which the process was not scheduled
 }
 
 func (g *gauge) add(l look) {
@@ -56,19 +59,21 @@ func (g *gauge) add(l look) {
 	g.occupied, g.applying = l.work != enginelock.None, l.work == enginelock.Stream
 
 	if l.starved() {
-		g.average(1, min(l.gap, l.late+lookEvery)) // an idle node slept for the rest of the gap
+		g.average(1, min(l.gap, l.late+lookEvery)) // count only the sample's delay plus one sampling interval as time without CPU, because an idle node samples less often on purpose
 	} else {
 		g.average(0, l.gap)
 	}
 }
 
-// average adds a span in which the process was starved for that share of the time.
+// average updates the moving average g.starved with a period of length span. share is the fraction of
+// the period, from 0 to 1, in which the process was denied the CPU.
 func (g *gauge) average(share float64, span time.Duration) {
 	weight := 1 - math.Exp(-min(span, longestLook).Seconds()/smoothing.Seconds())
 	g.starved += weight * (share - g.starved)
 }
 
-// vitals returns the current values. limit is busy-command-limit.
+// vitals returns the current measurements. The node is reported as stuck if one operation has held the
+// engine lock for longer than limit (busy-command-limit); 0 disables that check.
 func (g *gauge) vitals(limit time.Duration) protocol.Vitals {
 	stuck := limit > 0 && g.held > limit
 	return protocol.Vitals{

@@ -1,11 +1,14 @@
-// Package vitals measures whether a node makes progress. The control port answers probes whatever the
-// engine does, so an answer alone does not show that clients are served.
+// Package vitals measures whether a node makes progress. A node answers the sentinels' probes on a
+// separate port even while command execution is stuck, so an answer alone does not show that clients
+// are served.
 //
-// One goroutine looks at the engine lock at regular intervals. If it finds the same command again and
-// again, that command holds the engine. If its own timer fires late although the process has used
-// little processor time, the system does not run the process: it is throttled, or its machine swaps.
+// One goroutine regularly samples the engine lock, which is held while a command runs. If several
+// samples find the same command, that command is blocking all others. If the goroutine's timer fires
+// late although the process has used little CPU time, the system is not running the process: it is
+// throttled, or its machine is swapping.
 //
-// The package decides nothing. The sentinels compare the vitals of all nodes.
+// The package only measures. The sentinels compare the measurements of all nodes and decide what to
+// do.
 package vitals
 
 import (
@@ -19,23 +22,26 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// The time between two looks.
+// Sampling intervals.
 const (
 	lookEvery     = 50 * time.Millisecond
 	lookEveryIdle = time.Second
-	lookAgain     = 20 * time.Millisecond // after a late look, to see how long the process may run
+	lookAgain     = 20 * time.Millisecond // sampling interval after the timer fired late; short, in order to measure how long the system lets the process run
 )
 
-// Monitor measures the vitals of one node. The zero value is ready to use, and is safe for concurrent use.
+// Monitor measures whether a node is making progress, or is held up by a long command or a lack of CPU
+// time. The zero value is ready to use, and is safe for concurrent use.
 type Monitor struct {
 	mu    sync.Mutex
 	gauge gauge
 }
 
-// Source is what a Monitor observes. Its functions must not wait for the engine.
+// Source gives a Monitor access to the node that it observes. Its functions must not wait for the
+// engine lock, which is held while a command runs.
 type Source struct {
 	Engine *enginelock.Lock
-	// Exempt reports whether the engine does work that busy-command-limit does not apply to.
+	// Exempt reports whether the node's current work may exceed busy-command-limit without the node
+	// being reported as stuck.
 	Exempt func() bool
 	// Idle returns nil if the node has work, and otherwise a channel that is closed when it gets some.
 	Idle func() <-chan struct{}
@@ -68,7 +74,7 @@ func (m *Monitor) Run(ctx context.Context, s Source) {
 	}
 }
 
-// pause returns the time until the look after l.
+// pause returns how long the Monitor sleeps before it samples the node again. l is the latest sample.
 func pause(l look, idle bool) time.Duration {
 	switch {
 	case l.starved():
@@ -85,7 +91,8 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// Read returns the current vitals. limit is busy-command-limit.
+// Read returns the node's current measurements. limit is how long a command may run before the node is
+// reported as stuck (busy-command-limit).
 func (m *Monitor) Read(limit time.Duration) protocol.Vitals {
 	m.mu.Lock()
 	defer m.mu.Unlock()

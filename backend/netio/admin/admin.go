@@ -1,9 +1,10 @@
-// Package admin is the HTTP server of a part for monitoring: /metrics, /healthz, and the pages that the part adds.
+// Package admin is a component's HTTP server for monitoring. It serves /metrics, the probes /healthz,
+// /readyz and /livez, and any pages that the component adds.
 //
-// Start listens at the part's admin address and serves until Close. A request never waits for the part's own work: the
-// part hands over functions that read figures which it keeps anyway.
+// Start listens on the admin address and serves until Close. Requests never wait for the component's main
+// work, because the handlers only read statistics that it already maintains.
 //
-// There is neither TLS nor a password. The address decides who can connect.
+// The server has no TLS or authentication. Restrict access through the listen address.
 package admin
 
 import (
@@ -22,25 +23,26 @@ import (
 	"holdfast/backend/netio"
 )
 
-// Options are what a part serves.
+// Options configures the admin server.
 type Options struct {
-	Addr    string                      // host:port; empty: Start serves nothing
+	Addr    string                      // listen address (host:port); if empty, Start starts no server
 	Part    string                      // node, sentinel or proxy
-	Metrics prometheus.Collector        // the part's own; those of the process are added
-	Health  func() error                // why the part does not do its work; nil if it does
+	Metrics prometheus.Collector        // the component's metrics; process metrics are added
+	Health  func() error                // returns nil if the component is healthy
+	Ready   func() error                // returns nil if a rolling update may go on to the next process; default: Health
 	Pages   map[string]http.HandlerFunc // further pages, by pattern
 	Log     *slog.Logger
 }
 
-// Server is a running HTTP server. Nil is one that serves nothing.
+// Server is a running HTTP server. A nil *Server serves nothing.
 type Server struct {
 	http  *http.Server
 	addr  string
-	ended chan struct{} // closed when nothing is served any more
+	ended chan struct{} // closed when the server has stopped
 }
 
-// A client that is slower than this is cut off.
-const patience = 10 * time.Second
+// clientTimeout is the timeout for slow HTTP clients.
+const clientTimeout = 10 * time.Second
 
 // Start listens, and serves until Close. It returns nil if there is no address.
 func Start(o Options) (*Server, error) {
@@ -49,21 +51,21 @@ func Start(o Options) (*Server, error) {
 	}
 	ln, err := net.Listen("tcp", o.Addr)
 	if err != nil {
-		return nil, fmt.Errorf("cannot serve admin: %w", netio.Advised(err))
+		return nil, fmt.Errorf("cannot start the admin server: %w", netio.Advised(err))
 	}
 	return Serve(ln, o), nil
 }
 
-// Serve is Start for a part that has its listener already.
+// Serve is like Start, but uses an existing listener.
 func Serve(ln net.Listener, o Options) *Server {
 	s := &Server{
-		http: &http.Server{Handler: handler(&o), ReadHeaderTimeout: patience, ReadTimeout: patience, WriteTimeout: patience, IdleTimeout: time.Minute},
+		http: &http.Server{Handler: handler(&o), ReadHeaderTimeout: clientTimeout, ReadTimeout: clientTimeout, WriteTimeout: clientTimeout, IdleTimeout: time.Minute},
 		addr: ln.Addr().String(), ended: make(chan struct{}),
 	}
 	go func() {
 		defer close(s.ended)
 		if err := s.http.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			o.Log.Error("admin server ended", "err", err)
+			o.Log.Error("admin server stopped: /metrics and /healthz are unavailable until this process is restarted", "err", err)
 		}
 	}()
 	return s
@@ -74,20 +76,31 @@ func handler(o *Options) http.Handler {
 	registry.MustRegister(o.Metrics, buildInfo(o.Part), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) {
-		if err := o.Health(); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		fmt.Fprintln(w, "ok")
-	})
+	if o.Ready == nil {
+		o.Ready = o.Health
+	}
+	mux.Handle("/healthz", probe(o.Health))
+	mux.Handle("/readyz", probe(o.Ready))
+	// A failed liveness probe causes a restart, which does not help a process that loads or waits for others.
+	mux.Handle("/livez", probe(func() error { return nil }))
 	for pattern, page := range o.Pages {
 		mux.HandleFunc(pattern, page)
 	}
 	return mux
 }
 
-// Addr is the address at which the server listens.
+// probe answers 200 if check returns nil, and otherwise 503 with the reason.
+func probe(check func() error) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if err := check(); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ok")
+	}
+}
+
+// Addr returns the address at which the server listens.
 func (s *Server) Addr() string {
 	if s == nil {
 		return ""
@@ -95,7 +108,7 @@ func (s *Server) Addr() string {
 	return s.addr
 }
 
-// Close ends the server. Requests under way get a second to end.
+// Close stops the server. Requests in progress get one second to finish.
 func (s *Server) Close() {
 	if s == nil {
 		return

@@ -53,7 +53,7 @@ func TestServer(t *testing.T) {
 	if _, err := Start(o); err == nil {
 		t.Error("two servers at one address")
 	}
-	s.Close() // again, as a part that could not start does
+	s.Close() // a second Close, as after a failed start
 }
 
 func TestNoAddress(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"holdfast/conf"
 )
 
-// Collect makes a collector of a function that writes metrics. Which ones it writes may change, with the groups that a
-// sentinel watches for example.
+// Collect adapts a function to prometheus.Collector. The set of metrics may vary between scrapes, for example
+// with the groups that a sentinel monitors.
 type Collect func(m Metrics)
 
 // Describe implements prometheus.Collector. It names no metrics, because they may change.
@@ -36,7 +36,7 @@ func (m Metrics) Gauge(d *prometheus.Desc, v float64, labels ...string) {
 	m <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 }
 
-// Flag writes 1 or 0.
+// Flag reports a boolean as a gauge: 1 for true and 0 for false.
 func (m Metrics) Flag(d *prometheus.Desc, v bool, labels ...string) {
 	if v {
 		m.Gauge(d, 1, labels...)
@@ -45,7 +45,7 @@ func (m Metrics) Flag(d *prometheus.Desc, v bool, labels ...string) {
 	}
 }
 
-var buildDesc = Desc("holdfast_build_info", "Always 1. The labels say what runs.", "part", "version", "go_version")
+var buildDesc = Desc("holdfast_build_info", "Always 1. The labels identify the component and its build.", "part", "version", "go_version")
 
 func buildInfo(part string) Collect {
 	return func(m Metrics) { m.Gauge(buildDesc, 1, part, conf.Version, runtime.Version()) }

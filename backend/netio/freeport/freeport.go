@@ -1,12 +1,9 @@
-// Package freeport finds ports for tests whose servers are told where to listen.
+// Package freeport finds free ports for test servers.
 //
-// A port that the kernel chose for a listener which is closed again is in the
-// range that outgoing connections are given theirs from: until the server binds
-// it, any connection on the machine may take it, or another test that asks in
-// the same moment. The ports from here lie below that range, each process hands
-// out those of a block that it has for itself, and comes back to one only when
-// it has been through all of them. A node listens ten thousand above its port,
-// too, where it is told nothing else: those ports are as much the block's.
+// An ephemeral port is not safe for a test server: any outgoing connection or other test can take it
+// before the server binds it. This package uses ports below the ephemeral range. Each process reserves
+// a block of consecutive ports and hands them out round-robin. Reserving port p also reserves p+10000,
+// a node's default control port.
 package freeport
 
 import (
@@ -18,36 +15,35 @@ import (
 	"testing"
 )
 
-// The ports that blocks are cut from; the first of a block is listened on by the
-// process that has it, until it ends. The highest control port lies below 32768,
-// where Linux's ip_local_port_range begins.
+// The port range that is divided into blocks. A process reserves a block by listening on its first port until
+// it exits. All control ports are below 32768, where Linux's ip_local_port_range begins.
 const (
 	first     = 10000
 	end       = 20000
 	blockSize = 500
-	control   = 10000 // from a node's port to its control port
+	control   = 10000 // offset from a node's port to its control port
 )
 
 var block struct {
 	sync.Mutex
-	claim net.Listener // of its first port; nil without a block
+	claim net.Listener // reserves a range of ports for this process by listening on the first of them; nil until a range is reserved
 	base  int
-	next  int // offset of the port to try
+	next  int // offset within the reserved block at which the next search for a free port starts
 }
 
-// Port is a port of 127.0.0.1 on which nothing listens, nor on its control port.
+// Port returns a free port on 127.0.0.1 whose control port is also free.
 func Port(t testing.TB) int {
 	t.Helper()
 	return Range(t, 1)
 }
 
-// Addr is Port with its host.
+// Addr is like Port, but returns host:port.
 func Addr(t testing.TB) string {
 	t.Helper()
 	return addr(Port(t))
 }
 
-// Range is the first of n consecutive ports like Port's.
+// Range returns the first of n consecutive free ports.
 func Range(t testing.TB, n int) int {
 	t.Helper()
 	block.Lock()
@@ -66,7 +62,7 @@ func Range(t testing.TB, n int) int {
 		}
 		block.next++
 	}
-	t.Fatalf("there are no %d free ports from %d on", n, block.base)
+	t.Fatalf("no %d consecutive free ports in the block at %d", n, block.base)
 	return 0
 }
 
@@ -79,7 +75,8 @@ func allFree(from, n int) bool {
 	return true
 }
 
-// claim takes a block that no other process has.
+// claim reserves a block of ports for this process by listening on the block's first port. It returns
+// false if all blocks are taken.
 func claim() bool {
 	const blocks = (end - first) / blockSize
 	for _, i := range rand.Perm(blocks) {
@@ -91,9 +88,9 @@ func claim() bool {
 	return false
 }
 
-// free binds the port without listening on it. A process that is started in that moment holds a
-// copy of the socket until its program runs: a copy that listened would accept, then reset, the
-// first connection to the server that gets the port.
+// free reports whether a port is free by binding a socket to it. It deliberately does not listen: a
+// child process forked at that moment holds a copy of the socket until exec, and a listening copy
+// would accept and then reset the first connection meant for the test server.
 func free(port int) bool {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -106,7 +103,7 @@ func free(port int) bool {
 		syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}) == nil
 }
 
-// listen is nil where the port is taken.
+// listen returns a listener, or nil if the port is in use.
 func listen(port int) net.Listener {
 	ln, err := net.Listen("tcp", addr(port))
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A port comes back only after many others, and never while it is listened on.
+// A port is reused only after many others, and never while it has a listener.
 func TestPortsDiffer(t *testing.T) {
 	taken := Port(t)
 	ln, err := net.Listen("tcp", addr(taken))
@@ -29,7 +29,7 @@ func TestPortsDiffer(t *testing.T) {
 	}
 }
 
-// A range is one, control ports included.
+// All ports of a range are free, including their control ports.
 func TestRangesAreFree(t *testing.T) {
 	taken := Port(t) + control + 3
 	ln, err := net.Listen("tcp", addr(taken))

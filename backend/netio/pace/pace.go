@@ -1,7 +1,6 @@
-// Package pace lets everything that happens regularly happen at the same moments: at whole
-// multiples of its period. A process that has nothing else to do then wakes a few times a
-// second and not a hundred times, and so do the processes of a group on one machine, which
-// ask each other. Waking costs an idle process more than what it wakes for.
+// Package pace aligns periodic work to whole multiples of its period. An idle process then wakes a few times
+// a second instead of a hundred, and processes that poll each other on one machine wake together. In an idle
+// process, the wake-ups cost more than the work.
 package pace
 
 import "time"
@@ -12,8 +11,8 @@ func Until(period time.Duration) time.Duration {
 	return now.Truncate(period).Add(period).Sub(now)
 }
 
-// Passed reports whether a multiple of period has passed since at. It measures the time since then and
-// does not compare the times of day: a clock that was set back would stop whoever asks.
+// Passed reports whether the clock has crossed a multiple of period since the given time. It uses
+// elapsed time, so setting the wall clock back does not stall the caller.
 func Passed(at time.Time, period time.Duration) bool {
 	return time.Since(at) >= period-Until(period)
 }
@@ -29,7 +28,7 @@ func NewTimer(period time.Duration) *Timer {
 	return &Timer{Timer: time.NewTimer(Until(period)), period: period}
 }
 
-// Next has the timer fire the next time.
+// Next rearms the timer.
 func (t *Timer) Next() {
 	wait := Until(t.period) - t.period + t.phase
 	if wait <= 0 {
@@ -41,8 +40,8 @@ func (t *Timer) Next() {
 // SetPeriod changes the period, from now on.
 func (t *Timer) SetPeriod(period time.Duration) { t.Set(period, 0) }
 
-// Set changes the period, and has the timer fire by phase, which is less than that, after each multiple.
-// Hundreds of timers take different phases: the machine could not do the work of all at the same moment.
+// Set changes the period and rearms the timer to fire at each multiple of period plus the offset
+// phase, which must be less than period. Different offsets spread out the work of many timers.
 func (t *Timer) Set(period, phase time.Duration) {
 	t.period, t.phase = period, phase
 	t.Next()

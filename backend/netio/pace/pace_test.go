@@ -25,7 +25,7 @@ func TestTimersFireTogether(t *testing.T) {
 	}
 }
 
-// A timer with a phase fires by that after the multiples of its period.
+// A timer fires phase after each multiple of its period.
 func TestPhase(t *testing.T) {
 	const period, phase = 40 * time.Millisecond, 10 * time.Millisecond
 	timer := NewTimer(period)

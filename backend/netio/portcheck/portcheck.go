@@ -1,7 +1,8 @@
 // Package portcheck finds out whether the data port of a master answers, and if it does not, which other
 // nodes do. Proxies and sentinels use it only when they have seen the master make no progress.
 //
-// A check shows that a new connection reaches a node's engine. It says nothing about older connections.
+// A successful check shows that the node can execute commands from a new connection. It says nothing
+// about existing connections.
 package portcheck
 
 import (
@@ -11,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"holdfast/backend/netio/resolver"
 )
 
 // Timeout is how long a check takes if the master does not answer.
@@ -20,25 +23,27 @@ const Timeout = time.Second
 // a second, so with a single attempt one lost packet would look like an outage.
 const attemptEvery = Timeout / 4
 
-// question is a malformed request. A node answers it under the engine lock like any other. Unlike PING
-// it needs no login, does not wait for the end of CLIENT PAUSE, and is not counted as a command.
+// question is the deliberately malformed request that a check sends. A node produces the error reply
+// under the engine lock, so a reply shows that commands can run. Unlike PING, this request needs no
+// login, is not delayed by CLIENT PAUSE, and is not counted as a command.
 const question = "*?\r\n"
 
 // Result is the outcome of a check.
 type Result struct {
-	Answers  bool     // the master answers; the other fields are not set then
-	Connects bool     // it accepts connections
-	Reached  []string // the other nodes that answer
+	Answers  bool     // whether the master replied; if it did, the other fields are left unset
+	Connects bool     // the master accepts TCP connections, although it does not answer
+	Reached  []string // addresses of the other nodes that answered
 }
 
-// Check checks the master. secure is nil for plain TCP.
+// Check tests whether the master's data port answers within Timeout and, if it does not, which of the
+// other nodes answer. secure is the TLS configuration, or nil for plain TCP.
 func Check(ctx context.Context, master string, others []string, secure *tls.Config) Result {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	var wg sync.WaitGroup
 	reached := make([]bool, len(others))
 	for i, addr := range others {
 		wg.Go(func() {
-			if pause(ctx) { // most checks have ended by then
+			if pause(ctx) { // wait before trying other nodes: the master usually answers first, which ends the check
 				_, reached[i] = try(ctx, addr, secure)
 			}
 		})
@@ -58,7 +63,7 @@ func Check(ctx context.Context, master string, others []string, secure *tls.Conf
 	return r
 }
 
-// try opens connections to a node until it answers on one of them, or ctx ends.
+// try opens connections to a node until it answers on one of them, or ctx is done.
 func try(ctx context.Context, addr string, secure *tls.Config) (connects, answers bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -66,7 +71,7 @@ func try(ctx context.Context, addr string, secure *tls.Config) (connects, answer
 	var connected, answered atomic.Bool
 	for again := true; again; again = pause(ctx) {
 		wg.Go(func() {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+			conn, err := resolver.Default.Dial(ctx, new(net.Dialer), addr)
 			if err != nil {
 				return
 			}
@@ -83,7 +88,7 @@ func try(ctx context.Context, addr string, secure *tls.Config) (connects, answer
 	return connected.Load(), answered.Load()
 }
 
-// ask reports whether the peer answers the question.
+// ask sends the test request on conn and reports whether any reply arrives.
 func ask(conn net.Conn, secure *tls.Config) bool {
 	if secure != nil {
 		conn = tls.Client(conn, secure)
@@ -95,7 +100,7 @@ func ask(conn net.Conn, secure *tls.Config) bool {
 	return n > 0
 }
 
-// pause waits for the next attempt. It returns false if ctx ends first.
+// pause waits for the next attempt. It returns false if ctx is done first.
 func pause(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():

@@ -4,9 +4,11 @@ import (
 	"net"
 	"reflect"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
-// listen opens a port that ignores so many connections, and answers on the others.
+// listen opens a port that ignores the given number of connections and answers on later ones.
 func listen(t *testing.T, ignored int) net.Listener {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -29,6 +31,7 @@ func listen(t *testing.T, ignored int) net.Listener {
 }
 
 func TestCheck(t *testing.T) {
+	testkit.Slow(t)
 	good, mute := listen(t, 0).Addr().String(), listen(t, 1000).Addr().String()
 	lossy, closed := listen(t, 1), listen(t, 0)
 	closed.Close()

@@ -1,7 +1,6 @@
-// Package process knows that another process of the same machine is gone, which is
-// more than that it does not answer. The name of a process says which one it is: of
-// which run of the kernel, in which space of process ids, under which id. "" is none
-// of which that can be known.
+// Package process detects that another process on the same machine has exited, which is stronger evidence
+// than a timeout. A process name consists of the kernel's boot ID, the PID namespace and the PID. The empty
+// name means that the process cannot be identified.
 package process
 
 import (
@@ -14,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Name names this process.
+// Name returns an identifier of this process in the form "boot ID/PID namespace/PID", or "" if /proc
+// cannot be read.
 func Name() string {
 	here := place()
 	if here == "" {
@@ -23,7 +23,7 @@ func Name() string {
 	return fmt.Sprintf("%s/%d", here, os.Getpid())
 }
 
-// place names the kernel's run and the space of process ids of this process.
+// place returns the boot ID and the PID namespace of this process.
 func place() string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -36,8 +36,8 @@ func place() string {
 	return strings.TrimSpace(string(boot)) + "/" + space
 }
 
-// Gone reports whether the named process is known not to exist any more. One
-// of another machine, or whose id another process has by now, is not known to be.
+// Gone reports whether the named process is known to have exited. It returns false if the process is on
+// another machine or its PID was reused.
 func Gone(name string) bool {
 	i := strings.LastIndexByte(name, '/')
 	pid, err := strconv.Atoi(name[i+1:])

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Texts about users that differ between Redis 7.2 and 7.0.
+// Patterns for the ACL messages whose wording differs between Redis 7.0 and 7.2.
 var (
 	whoHasNot  = regexp.MustCompile(`(?i)(User \S+|this user) has no permissions to run`)
 	noAccess   = regexp.MustCompile(`(?i)(this user has )?no permissions to access (one of the (keys|channels) used as arguments|a (key|channel))`)
@@ -15,8 +15,8 @@ var (
 	sanitize   = strings.NewReplacer(" sanitize-payload", "", "sanitize-payload | ", "", " | sanitize-payload", "")
 )
 
-// WithoutACLTexts removes from a printed reply what Redis 7.0 says otherwise about users than 7.2, for tests that compare
-// with the older one.
+// WithoutACLTexts normalizes the ACL messages that differ between Redis 7.0 and 7.2 in a printed reply, for
+// tests that compare with 7.0.
 func WithoutACLTexts(reply string) string {
 	reply = whoHasNot.ReplaceAllString(reply, "nobody may run")
 	reply = noAccess.ReplaceAllString(reply, "no access")

@@ -4,15 +4,14 @@ package redistest
 import (
 	"bufio"
 	"net"
-	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 )
 
 // Server is a redis-server that ends with its test.
@@ -23,25 +22,18 @@ type Server struct {
 
 	path string
 	args []string
-	cmd  *exec.Cmd // nil while it does not run
+	cmd  *exec.Cmd // the redis-server process; nil while it is not running
 }
 
-// startLimit is generous: the machine may be busy with other tests.
+// startLimit is how long redis-server may take to start. It is generous because the machine may be
+// busy with other tests.
 const startLimit = time.Minute
 
-// Path returns where redis-server is. Without one it skips the test, or fails it where
-// HOLDFAST_REQUIRE names redis.
+// Path returns the path of redis-server. If the program is not installed, Path skips the test, or
+// fails it if the environment variable HOLDFAST_REQUIRE lists "redis".
 func Path(t testing.TB) string {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err == nil {
-		return path
-	}
-	if slices.Contains(strings.Split(os.Getenv("HOLDFAST_REQUIRE"), ","), "redis") {
-		t.Fatal("HOLDFAST_REQUIRE asks for redis-server, and this machine has none")
-	}
-	t.Skip("skipped, because this machine has no redis-server")
-	return ""
+	return testkit.RequireProgram(t, "redis-server")
 }
 
 // Start starts a redis-server on a free port of this machine, in a folder of its own and
@@ -49,7 +41,24 @@ func Path(t testing.TB) string {
 // args may be a configuration file.
 func Start(t testing.TB, args ...string) *Server {
 	t.Helper()
-	s := &Server{Addr: freeport.Addr(t), path: Path(t)}
+	return StartAt(t, freeport.Addr(t), args...)
+}
+
+// StartAt is like Start, but the server listens on addr.
+func StartAt(t testing.TB, addr string, args ...string) *Server {
+	t.Helper()
+	return start(t, Path(t), addr, args)
+}
+
+// StartProgram is like Start, but runs the given Redis or Valkey server.
+func StartProgram(t testing.TB, path string, args ...string) *Server {
+	t.Helper()
+	return start(t, path, freeport.Addr(t), args)
+}
+
+func start(t testing.TB, path, addr string, args []string) *Server {
+	t.Helper()
+	s := &Server{Addr: addr, path: path}
 	s.Host, s.Port, _ = net.SplitHostPort(s.Addr)
 	if len(args) > 0 && !strings.HasPrefix(args[0], "--") {
 		s.args, args = args[:1:1], args[1:]
@@ -61,14 +70,14 @@ func Start(t testing.TB, args ...string) *Server {
 	return s
 }
 
-// Restart starts the server again, with the same arguments, and waits until it answers. One
-// that runs is killed first.
+// Restart kills the server if it is running, starts it again with the same arguments, and waits until
+// it answers.
 func (s *Server) Restart(t testing.TB) {
 	t.Helper()
 	s.Kill()
 	s.cmd = exec.Command(s.path, s.args...)
 	s.cmd.Stdout, s.cmd.Stderr = t.Output(), t.Output()
-	s.cmd.WaitDelay = time.Second // a child that saves may keep the output open
+	s.cmd.WaitDelay = time.Second // a forked BGSAVE child may keep the output pipe open
 	if err := s.cmd.Start(); err != nil {
 		s.cmd = nil
 		t.Fatal(err)
@@ -80,8 +89,8 @@ func (s *Server) Restart(t testing.TB) {
 	}
 }
 
-// answers reports whether the server answers a PING, and has loaded its data. An error counts:
-// the server may want a password.
+// answers reports whether the server replies to PING with anything but -LOADING. Other error replies
+// count as success, because the server may require a password.
 func (s *Server) answers() bool {
 	conn, err := net.Dial("tcp", s.Addr)
 	if err != nil {
@@ -108,7 +117,7 @@ func (s *Server) Kill() {
 // Freeze stops the process, which keeps its connections, until Thaw.
 func (s *Server) Freeze(t testing.TB) { s.signal(t, syscall.SIGSTOP) }
 
-// Thaw has a frozen process go on.
+// Thaw resumes a process that Freeze has suspended.
 func (s *Server) Thaw(t testing.TB) { s.signal(t, syscall.SIGCONT) }
 
 func (s *Server) signal(t testing.TB, sig syscall.Signal) {

@@ -1,4 +1,4 @@
-// Package selfsigned makes certificates for tests of TLS.
+// Package selfsigned creates certificates for TLS tests.
 package selfsigned
 
 import (
@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// File is a file with a certificate for name, which is its own authority, and its
-// private key: the value of tls-cert-file, tls-key-file and tls-ca-cert-file.
+// File writes a self-signed certificate for name and its private key to one file. The returned path is valid
+// for tls-cert-file, tls-key-file and tls-ca-cert-file.
 func File(t testing.TB, name string) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -1,29 +1,29 @@
-// Package systemd tells systemd when this process serves and when it stops, so that a unit
-// with Type=notify counts as started only then. Each message is one datagram to the socket
-// that the environment variable NOTIFY_SOCKET names (man page sd_notify).
+// Package systemd notifies systemd when this process is ready and when it is stopping, for units with
+// Type=notify. See sd_notify(3).
 package systemd
 
 import (
 	"fmt"
-	"net"
 	"os"
+
+	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// What a process says of itself.
+// States for Notify.
 const (
-	Ready    = "READY=1"
-	Stopping = "STOPPING=1"
+	Ready    = daemon.SdNotifyReady
+	Stopping = daemon.SdNotifyStopping
 )
 
-// Waits reports whether systemd waits for messages of this process.
-func Waits() bool { return socket() != "" }
+// Waits reports whether systemd expects notifications from this process.
+func Waits() bool { return os.Getenv("NOTIFY_SOCKET") != "" }
 
-// Supervises reports whether this process is to send them, by the directive supervised.
+// Supervises reports whether this process should notify systemd, given the value of the supervised directive.
 func Supervises(supervised string) bool {
 	return Waits() && (supervised == "systemd" || supervised == "auto")
 }
 
-// Supervisor is what INFO calls who hears those messages: systemd, or no.
+// Supervisor returns the supervisor's name for INFO: "systemd" or "no".
 func Supervisor(supervised string) string {
 	if Supervises(supervised) {
 		return "systemd"
@@ -31,17 +31,14 @@ func Supervisor(supervised string) string {
 	return "no"
 }
 
-// Notify sends one message. A name that begins with @ is abstract: no file has it.
+// Notify sends a state to the socket that NOTIFY_SOCKET names. It fails if that variable is not set.
 func Notify(state string) error {
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket(), Net: "unixgram"})
+	sent, err := daemon.SdNotify(false, state)
 	if err != nil {
 		return fmt.Errorf("cannot send %s to systemd: %w", state, err)
 	}
-	defer conn.Close()
-	if _, err := conn.Write([]byte(state)); err != nil {
-		return fmt.Errorf("cannot send %s to systemd: %w", state, err)
+	if !sent {
+		return fmt.Errorf("cannot send %s to systemd: NOTIFY_SOCKET is not set", state)
 	}
 	return nil
 }
-
-func socket() string { return os.Getenv("NOTIFY_SOCKET") }

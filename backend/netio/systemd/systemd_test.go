@@ -35,10 +35,12 @@ func TestNotify(t *testing.T) {
 	}
 }
 
-func TestNotifyNobody(t *testing.T) {
-	t.Setenv("NOTIFY_SOCKET", filepath.Join(t.TempDir(), "nobody"))
-	if err := Notify(Ready); err == nil {
-		t.Error("a message to nobody was sent")
+func TestNotifyWithoutListener(t *testing.T) {
+	for _, socket := range []string{filepath.Join(t.TempDir(), "missing"), ""} {
+		t.Setenv("NOTIFY_SOCKET", socket)
+		if err := Notify(Ready); err == nil {
+			t.Errorf("Notify succeeded with NOTIFY_SOCKET=%q", socket)
+		}
 	}
 }
 

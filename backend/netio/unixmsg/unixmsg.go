@@ -1,8 +1,8 @@
-// Package unixmsg sends messages with open files between two processes of one machine, over
-// a unix socket (SCM_RIGHTS, man page unix(7)).
+// Package unixmsg sends messages with open files between local processes over a Unix socket (SCM_RIGHTS, see unix(7)).
 //
-// A message is a length of four bytes, with which the files travel, and a value as JSON. So
-// either side may be of another release, as long as it knows the fields that it needs.
+// A message is a four-byte length followed by a JSON value. File descriptors are sent as control data
+// together with the length. Processes of different releases can communicate as long as each finds the
+// JSON fields that it needs.
 package unixmsg
 
 import (
@@ -18,19 +18,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conn is one end. One goroutine may send while another receives.
+// Conn is one end of a socket pair. One goroutine may send while another receives.
 type Conn struct{ c *net.UnixConn }
 
 const (
-	// MaxSize is the size of the largest message, bytes.
+	// MaxSize is the size of the largest message, in bytes.
 	MaxSize = 256 << 20
 	// MaxFiles is how many files a message may have.
 	MaxFiles = 250 // SCM_MAX_FD is 253
-	// sendLimit is how long the other side may leave a message unread.
+	// sendLimit is the timeout for Send, which blocks while the peer does not read.
 	sendLimit = 30 * time.Second
 )
 
-// ErrTooLarge says that a message was not sent because of its size.
+// ErrTooLarge means that a message was not sent because of its size.
 var ErrTooLarge = errors.New("the message is too large")
 
 // Pair makes two connected sockets, to be passed on or given to New.
@@ -63,7 +63,7 @@ func New(socket *os.File) (*Conn, error) {
 	u, ok := c.(*net.UnixConn)
 	if !ok {
 		c.Close()
-		return nil, fmt.Errorf("%s is no unix socket", socket.Name())
+		return nil, fmt.Errorf("%s is not a Unix socket", socket.Name())
 	}
 	return &Conn{u}, nil
 }
@@ -91,8 +91,8 @@ func (c *Conn) Send(message any, fds ...int) error {
 	return err
 }
 
-// Receive waits for a message. The files belong to the caller. An error that is io.EOF says that the other side
-// has closed its end, or has died.
+// Receive waits for a message. The caller owns the returned files. io.EOF means that the peer has closed its
+// end or exited.
 func (c *Conn) Receive(message any) (files []*os.File, err error) {
 	var head [4]byte
 	rights := make([]byte, unix.CmsgSpace(4*MaxFiles))
@@ -148,18 +148,17 @@ func filesIn(control []byte) (files []*os.File, err error) {
 	return files, nil
 }
 
-// CloseAll closes files that nobody wants.
+// CloseAll closes all the given files.
 func CloseAll(files []*os.File) {
 	for _, f := range files {
 		f.Close()
 	}
 }
 
-// SetReceiveLimit has Receive fail at that time; zero: never.
+// SetReceiveLimit sets the deadline for Receive. The zero time means no deadline.
 func (c *Conn) SetReceiveLimit(t time.Time) error { return c.c.SetReadDeadline(t) }
 
-// StopReceiving has the other side's Send fail from now on. Receive still returns what was sent before,
-// and then io.EOF.
+// StopReceiving makes the peer's Send fail from now on. Receive still returns what was sent before, and then io.EOF.
 func (c *Conn) StopReceiving() error { return c.c.CloseRead() }
 
 // Close closes this end.

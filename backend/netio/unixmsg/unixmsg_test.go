@@ -20,7 +20,7 @@ func pair(t *testing.T) (a, b *Conn) {
 	return a, b
 }
 
-// Messages arrive whole and in order, each with its own files, though many wait to be read.
+// Queued messages arrive complete and in order, each with its own files.
 func TestFilesTravelWithTheirMessage(t *testing.T) {
 	a, b := pair(t)
 	sent := make(chan error, 1)

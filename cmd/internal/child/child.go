@@ -1,9 +1,7 @@
-// Package child starts processes that end with this one, and accounts for what
-// they cost.
+// Package child starts processes that exit with this one, and measures their CPU and memory use.
 //
-// A child gets SIGKILL from the kernel when this process dies in any way, kill
-// -9 included; a child of StartService gets SIGTERM. What a child itself started
-// is not covered.
+// The kernel sends a child SIGKILL when this process dies for any reason, including kill -9; a child of
+// StartService gets SIGTERM. Grandchildren are not covered.
 package child
 
 import (
@@ -25,7 +23,7 @@ import (
 type Process struct {
 	PID  int
 	done chan struct{}
-	err  error // of the exit; valid once done is closed
+	err  error // exit error; valid once done is closed
 }
 
 // Start starts cmd so that it ends with this process. The child gets a process group of its
@@ -35,8 +33,9 @@ func Start(cmd *exec.Cmd) (*Process, error) { return start(cmd, syscall.SIGKILL,
 
 // StartService is Start for a child that has to stop cleanly: it gets SIGTERM when this process dies.
 //
-// Its threads may wake up to slack late from a sleep. The kernel then wakes them less often, above all
-// the monitor thread of Go's runtime, which sleeps for 20 µs at a time.
+// slack sets the child's timer slack: how late its threads may wake from a sleep. A larger value lets
+// the kernel wake them less often, above all the Go runtime's monitor thread, which sleeps for 20 µs
+// at a time.
 func StartService(cmd *exec.Cmd, slack time.Duration) (*Process, error) {
 	cmd.Env = append(cmd.Environ(), serviceMark+"=1")
 	return start(cmd, syscall.SIGTERM, slack)
@@ -45,8 +44,9 @@ func StartService(cmd *exec.Cmd, slack time.Duration) (*Process, error) {
 // serviceMark is set in the environment of a child of StartService.
 const serviceMark = "HOLDFAST_CHILD"
 
-// IsService reports whether StartService started this process. It must then not take a second SIGTERM
-// as an order to exit at once: the kernel may repeat the signal for each thread of the dying parent.
+// IsService reports whether StartService started this process. Such a process must not treat a second
+// SIGTERM as a request to exit immediately, because the kernel may send the signal once for each
+// thread of the dying parent.
 func IsService() bool { return os.Getenv(serviceMark) != "" }
 
 func start(cmd *exec.Cmd, onParentDeath syscall.Signal, slack time.Duration) (*Process, error) {
@@ -56,7 +56,7 @@ func start(cmd *exec.Cmd, onParentDeath syscall.Signal, slack time.Duration) (*P
 	cmd.SysProcAttr.Pdeathsig = onParentDeath
 	cmd.SysProcAttr.Setpgid = true
 	err := onSpawner(func() error {
-		// The child inherits it; 0 is the system's own. It is only a hint, so a refusal does not matter.
+		// The child inherits the timer slack; 0 selects the default. It is only a hint, so errors are ignored.
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0)
 		return cmd.Start()
 	})
@@ -71,9 +71,9 @@ func start(cmd *exec.Cmd, onParentDeath syscall.Signal, slack time.Duration) (*P
 	return p, nil
 }
 
-// onSpawner runs f on a thread that lives as long as the process. The kernel
-// sends the parent-death signal when the *thread* that started a child ends,
-// and the runtime may end any thread but one that is locked for good.
+// onSpawner runs f on a thread that lives as long as the process. The kernel sends the parent-death signal
+// when the *thread* that started a child ends, and the runtime may end any thread but one that is locked
+// permanently.
 func onSpawner(f func() error) error {
 	spawner.once.Do(func() {
 		spawner.work = make(chan func())
@@ -97,7 +97,7 @@ var spawner struct {
 // Done is closed when the child has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Err is how the child ended, nil for exit status 0; call it after Done.
+// Err returns how the child ended, nil for exit status 0; call it after Done.
 func (p *Process) Err() error { return p.err }
 
 // Running reports whether the child has not ended yet.
@@ -121,8 +121,8 @@ func (p *Process) Signal(sig syscall.Signal) error {
 	return nil
 }
 
-// Stop asks the child to end with SIGTERM, kills it after patience or when ctx ends, and
-// returns when it has ended. It wakes a stopped process first, so that it can react.
+// Stop sends SIGTERM to the child and waits for it to exit. It sends SIGKILL if the timeout (patience)
+// expires or ctx is done first. It begins with SIGCONT, so that a suspended child can handle SIGTERM.
 func (p *Process) Stop(ctx context.Context, patience time.Duration) {
 	p.Signal(syscall.SIGCONT)
 	p.Signal(syscall.SIGTERM)
@@ -136,7 +136,7 @@ func (p *Process) Stop(ctx context.Context, patience time.Duration) {
 	<-p.done
 }
 
-// Resident is how much of the machine's memory a process uses, in bytes.
+// Resident returns how much of the machine's memory a process uses, in bytes.
 func Resident(pid int) (int64, error) {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {
@@ -149,10 +149,8 @@ func Resident(pid int) (int64, error) {
 	return resident * int64(os.Getpagesize()), nil
 }
 
-// CPU is the processor time that a process with this id has used so far, all
-// its threads together, those that ended included, user and system. It is the
-// kernel's clock of the process (clock_getcpuclockid(3)), which counts
-// nanoseconds where /proc/PID/stat counts ticks.
+// CPU returns the user and system CPU time of a process, including its exited threads. It reads the process's
+// CPU clock (clock_getcpuclockid(3)), which has nanosecond resolution, unlike /proc/PID/stat.
 func CPU(pid int) (time.Duration, error) {
 	const scheduled = 2 // CPUCLOCK_SCHED
 	var ts unix.Timespec

@@ -12,11 +12,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
-// The test binary plays the parts: with childRole set it is a parent that
-// starts a sleeper, prints its id and waits to be killed, or a process that
-// burns processor time.
+// The test binary doubles as the helper processes: with childRole set it is a parent that starts a sleeper,
+// prints its id and waits to be killed, or a process that burns CPU time.
 const childRole = "HOLDFAST_CHILD_TEST"
 
 func TestMain(m *testing.M) {
@@ -66,12 +67,12 @@ func TestChildrenDieWithAKilledParent(t *testing.T) {
 	parent.Process.Kill()
 	io.Copy(io.Discard, out)
 	parent.Wait()
-	for deadline := time.Now().Add(time.Minute); alive(pid); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
+	defer func() {
+		if t.Failed() {
 			syscall.Kill(pid, syscall.SIGKILL)
-			t.Fatal("the grandchild outlived its killed parent")
 		}
-	}
+	}()
+	testkit.Eventually(t, "the grandchild exits with its killed parent", func() bool { return !alive(pid) })
 }
 
 // alive reports whether pid runs; a zombie, which its next parent has to collect,
@@ -109,16 +110,11 @@ func TestCPUCountsWhatAProcessUses(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Stop(context.Background(), 0)
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+	testkit.Eventually(t, "the busy process has used 50 ms of CPU", func() bool {
 		used, err := CPU(p.PID)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if used > 50*time.Millisecond {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("a process that does nothing but burn used %v", used)
-		}
-	}
+		return used > 50*time.Millisecond
+	})
 }

@@ -1,9 +1,8 @@
-// Package cli is the command line client: one command, a prompt, or one of the
-// tools that look at a whole server.
+// Package cli is the command-line client. It runs single commands, an interactive prompt, and tools such as
+// key scans and backups.
 //
-// It speaks to any RESP server, and prints as redis-cli does: for people on a
-// terminal, bare values otherwise. It has no cluster mode and no LRU test;
-// redis-cli works with Holdfast, too.
+// It works with any RESP server and prints like redis-cli: formatted on a terminal, raw otherwise. It has no
+// cluster mode or LRU test. redis-cli also works with Holdfast.
 package cli
 
 import (
@@ -21,25 +20,25 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Options say where to connect, as whom, and how to print.
+// Options holds the connection, authentication and output settings.
 type Options struct {
-	Addr     string // host:port, or a path
+	Addr     string // host:port, or the path of a Unix socket
 	User     string
 	Password string
 	DB       int
 	RESP3    bool
-	TLS      *tls.Config // nil: plain
+	TLS      *tls.Config // TLS configuration; nil disables TLS
 	Output   Output
-	// Between and Behind separate the elements of a bare reply and the replies.
+	// In raw output, Between separates the elements of a reply and Behind follows each reply.
 	Between, Behind string
-	Repeat          int           // times a command is sent; 0: once; negative: for ever
-	Interval        time.Duration // between two of these
+	Repeat          int           // times a command is sent; 0: once; negative: forever
+	Interval        time.Duration // delay between repetitions
 }
 
 // Output is how replies are printed.
 type Output int
 
-// The outputs.
+// Output formats.
 const (
 	ForPeople Output = iota
 	Bare
@@ -48,20 +47,19 @@ const (
 	QuotedJSON // JSON whose strings are all printable
 )
 
-// ErrReply says that the server's reply was an error, which was printed.
+// ErrReply means that the server's reply was an error, which was printed.
 var ErrReply = errors.New("the reply is an error")
 
-// Client is one user's connection.
+// Client is the command-line client. It holds one connection to a server and prints the replies.
 type Client struct {
 	opts  Options
 	out   io.Writer
 	errs  io.Writer
-	conn  *client.Conn // nil while it is down
+	conn  *client.Conn // connection to the server; nil while disconnected
 	multi bool         // between MULTI and EXEC
 }
 
-// New makes a client that prints replies to out, and what is not a command's
-// reply, warnings and errors, to errs. It connects with the first command.
+// New returns a client that prints replies to out, and warnings and errors to errs. It connects on the first command.
 func New(o Options, out, errs io.Writer) *Client {
 	if o.Between == "" {
 		o.Between = "\n"
@@ -81,8 +79,8 @@ func (c *Client) Close() {
 	c.multi = false
 }
 
-// Do sends one command as often as the options say and prints its replies. The
-// error is ErrReply when the last one was one; the connection's ends it at once.
+// Do sends a command Options.Repeat times and prints the replies. It returns ErrReply if the last reply was
+// an error, and stops immediately on a connection error.
 func (c *Client) Do(ctx context.Context, args ...string) error {
 	for i := 0; ; {
 		err := c.once(ctx, args...)
@@ -96,15 +94,14 @@ func (c *Client) Do(ctx context.Context, args ...string) error {
 	}
 }
 
-// once sends one command and prints its reply; for SUBSCRIBE and its like, and
-// for MONITOR, every reply that follows, until ctx ends. The error is ErrReply,
-// or the connection's.
+// once sends one command and prints its reply. For subscriptions and MONITOR it prints all further replies
+// until ctx is done. It returns ErrReply or a connection error.
 func (c *Client) once(ctx context.Context, args ...string) error {
 	if err := c.connect(ctx); err != nil {
 		return err
 	}
 	conn := c.conn
-	stop := context.AfterFunc(ctx, func() { conn.Close() }) // nothing else ends a wait
+	stop := context.AfterFunc(ctx, func() { conn.Close() }) // only Close interrupts a blocked read
 	defer stop()
 	if c.opts.RESP3 && unsubscribes(args[0]) {
 		return c.unsubscribe(ctx, args)
@@ -126,8 +123,7 @@ func (c *Client) once(ctx context.Context, args ...string) error {
 	}
 }
 
-// lost closes a connection that brought no reply. That is no error where the
-// user ended the wait.
+// lost closes a connection that failed before the reply arrived. It returns nil if the user cancelled the wait.
 func (c *Client) lost(ctx context.Context, err error) error {
 	multi := c.multi
 	c.Close()
@@ -139,13 +135,13 @@ func (c *Client) lost(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return nil
 	case multi:
-		return fmt.Errorf("%w; the transaction is gone with its connection", err)
+		return fmt.Errorf("%w; the transaction was lost with the connection, so further commands are no longer inside MULTI", err)
 	}
 	return err
 }
 
-// unsubscribe is for RESP3, where pushes say what was done. A PING after it is
-// answered when all of them have come.
+// unsubscribe runs an unsubscribe command in RESP3, where the confirmations are pushes. The reply to a
+// trailing PING marks their end.
 func (c *Client) unsubscribe(ctx context.Context, args []string) error {
 	c.conn.Tell(args...)
 	v, err := c.conn.Do(ctx, "PING")
@@ -155,14 +151,14 @@ func (c *Client) unsubscribe(ctx context.Context, args []string) error {
 		}
 		return nil
 	}
-	c.print(args, v) // it was refused, and so told by a reply
+	c.print(args, v) // a rejected command gets an ordinary error reply
 	if v, err := c.conn.Receive(ctx); v.Kind == 0 {
 		return c.lost(ctx, err)
 	}
 	return ErrReply
 }
 
-// remember notes what a reconnection has to repeat, and what the prompt shows.
+// remember records the connection state that a reconnect must restore and the prompt shows.
 func (c *Client) remember(args []string) {
 	switch strings.ToLower(args[0]) {
 	case "select":
@@ -187,7 +183,8 @@ func (c *Client) remember(args []string) {
 	}
 }
 
-// replies is how many replies a command gets; 0: they follow without end.
+// replies returns the number of replies to expect for a command, or 0 if the command streams replies
+// indefinitely, as SUBSCRIBE does.
 func replies(args []string) int {
 	switch strings.ToLower(args[0]) {
 	case "subscribe", "psubscribe", "ssubscribe", "monitor", "psync", "sync":
@@ -217,8 +214,7 @@ func (c *Client) connect(ctx context.Context) error {
 	return err
 }
 
-// print writes the reply of a command. What is text for people is written as it
-// is, whatever the output.
+// print writes the reply to a command. Human-readable text, such as INFO, is written verbatim in every output format.
 func (c *Client) print(command []string, v resp.Value) {
 	if readable(command) && v.Err() == nil && !v.Null && !isAggregate(v.Kind) {
 		_, _ = io.WriteString(c.out, v.Text)
@@ -238,8 +234,8 @@ func (c *Client) print(command []string, v resp.Value) {
 	_, _ = io.WriteString(c.out, text)
 }
 
-// readable reports whether a command's reply is lines of text. The list is
-// redis-cli's (cliSendCommand).
+// readable reports whether a command's reply is human-readable text to be printed verbatim. It
+// recognizes the same commands as redis-cli (cliSendCommand).
 func readable(command []string) bool {
 	if len(command) == 0 {
 		return false

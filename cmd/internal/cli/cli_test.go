@@ -15,6 +15,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -82,7 +83,7 @@ func node(t *testing.T) (addr string) {
 	return addr
 }
 
-// with makes a client of a node and what it prints.
+// with returns a client and the buffer that receives its output.
 func with(t *testing.T, o Options) (*Client, *bytes.Buffer) {
 	t.Helper()
 	var out bytes.Buffer
@@ -111,8 +112,7 @@ func TestScript(t *testing.T) {
 	}
 }
 
-// A command whose connection broke may have been carried out or not; what the
-// script does after it must not be done.
+// After a connection failure the last command's outcome is unknown, so the script must stop.
 func TestScriptEndsWithItsConnection(t *testing.T) {
 	addr := node(t)
 	c, out := with(t, Options{Addr: addr})
@@ -139,8 +139,7 @@ func TestUnsubscribe(t *testing.T) {
 	}
 }
 
-// What people read is printed as it is, and a command is repeated though its reply
-// is an error.
+// Human-readable text is printed verbatim, and a command is repeated even if it fails.
 func TestTextAndRepeat(t *testing.T) {
 	c, out := with(t, Options{Addr: node(t), Repeat: 2})
 	for command, want := range map[string]string{"client list": "id=", "memory doctor": "", "info server": "# Server\r\n"} {
@@ -156,7 +155,7 @@ func TestTextAndRepeat(t *testing.T) {
 	}
 }
 
-// A password that nobody asks for is told of, and a wrong one is refused.
+// An unnecessary password causes a warning, and a wrong one an error.
 func TestLogin(t *testing.T) {
 	addr := node(t)
 	c, out := with(t, Options{Addr: addr, Output: Bare, Password: "x"})
@@ -246,6 +245,7 @@ func TestBigKeys(t *testing.T) {
 }
 
 func TestStatAndLatency(t *testing.T) {
+	testkit.Slow(t)
 	c, out := with(t, Options{Addr: node(t), Output: CSV})
 	ctx, cancel := context.WithCancel(t.Context())
 	c.statLine("used_memory:2048\r\ndb0:keys=3,expires=0\r\ndb1:keys=4,expires=0\r\ntotal_commands_processed:30\r\nrdb_bgsave_in_progress:1\r\n", 10, false)
@@ -272,14 +272,18 @@ func TestHelp(t *testing.T) {
 	}
 	h := c.loadHelp(t.Context())
 	hints := hinter{help: h}
+	const (
+		condition = "[NX|XX|IFEQ ifeq-value|IFNE ifne-value|IFDEQ ifdeq-digest|IFDNE ifdne-digest]"
+		expiry    = "[EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]"
+	)
 	for line, want := range map[string]string{
 		"get":          " key",
 		"get ":         "key",
 		"get k":        "",
 		"GET k ":       "",
 		"config get ":  "parameter [parameter ...]",
-		"set k v ":     "[NX|XX] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]",
-		"set k v get ": "[NX|XX] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]",
+		"set k v ":     condition + " [GET] " + expiry,
+		"set k v get ": condition + " " + expiry,
 		"nosuch ":      "",
 	} {
 		if got := hints.hint(line); got != want {

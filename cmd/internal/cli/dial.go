@@ -14,19 +14,19 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/resp"
+	"holdfast/conf"
 )
 
-// patience bounds the wait for a reply; a blocking command may take it.
-const patience = 24 * time.Hour
+// replyTimeout is the timeout for a reply. It is long because commands may block.
+const replyTimeout = 24 * time.Hour
 
-// connectTime bounds a connection's beginning: connect, handshake and login.
+// connectTime is the timeout for connect, handshake and login together.
 const connectTime = 30 * time.Second
 
-// maxReply is the largest reply that is taken, bytes.
+// maxReply is the maximum size of a reply in bytes.
 const maxReply = 1 << 30
 
-// dial opens a connection as the options say: logged in, with the protocol and
-// the database chosen. raw is what conn stands on.
+// dial connects, authenticates, and selects the protocol and database. raw is the connection underlying conn.
 func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Value)) (conn *client.Conn, raw net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -46,7 +46,7 @@ func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Val
 		}
 		raw = hidden
 	}
-	conn = client.New(raw, client.Options{Timeout: patience, MaxReply: maxReply, OnPush: onPush})
+	conn = client.New(raw, client.Options{Timeout: replyTimeout, MaxReply: maxReply, OnPush: onPush})
 	if err := o.introduce(ctx, conn, errs); err != nil {
 		conn.Close()
 		return nil, nil, err
@@ -54,8 +54,7 @@ func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Val
 	return conn, raw, nil
 }
 
-// unreachable is redis-cli's text, which scripts look for, with the system's words
-// for the cause as C's strerror has them.
+// unreachable returns redis-cli's connection error, which scripts match, with the cause worded as by C's strerror.
 func (o *Options) unreachable(err error) error {
 	reason := err.Error()
 	if number := syscall.Errno(0); errors.As(err, &number) {
@@ -67,11 +66,11 @@ func (o *Options) unreachable(err error) error {
 		reason = "Connection timed out"
 	}
 	//lint:ignore ST1005 see above
-	return fmt.Errorf("Could not connect to Redis at %s: %s", o.Addr, reason)
+	return fmt.Errorf("Could not connect to Redis at %s: %s", conf.HideURLPasswords(o.Addr), reason)
 }
 
-// introduce says who we are and how to speak. A password that the server does not
-// ask for, as REDISCLI_AUTH may hold one, is no reason not to talk to it.
+// introduce performs the connection handshake. If the server requires no password, a password (for example
+// from REDISCLI_AUTH) causes only a warning.
 func (o *Options) introduce(ctx context.Context, c *client.Conn, errs io.Writer) error {
 	var steps [][]string
 	switch {

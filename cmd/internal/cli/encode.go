@@ -32,8 +32,8 @@ func asCSV(v resp.Value) string {
 	return quote(v.Text)
 }
 
-// asJSON writes a reply as one line of JSON. quoted makes every byte that is not
-// printable an escape; otherwise strings keep their bytes.
+// asJSON formats a reply as one line of JSON. If quoted is true, every unprintable byte in a string is
+// escaped; otherwise only the characters that JSON requires are.
 func asJSON(v resp.Value, quoted bool) string {
 	switch {
 	case v.Null:
@@ -58,8 +58,8 @@ func asJSON(v resp.Value, quoted bool) string {
 	return jsonString(v.Text, quoted)
 }
 
-// jsonPairs writes a map's members; a name that is no string is its JSON in
-// quotes.
+// jsonPairs formats the entries of a RESP3 map as comma-separated JSON object members. A key that is
+// not a string is encoded as JSON and then quoted, because JSON keys must be strings.
 func jsonPairs(v resp.Value, quoted bool) string {
 	var all []string
 	for i := 0; i+1 < len(v.Elems); i += 2 {
@@ -73,7 +73,7 @@ func jsonPairs(v resp.Value, quoted bool) string {
 }
 
 func jsonString(s string, quoted bool) string {
-	if quoted { // as the reply is printed for people, its backslashes escaped once more
+	if quoted { // escape s as redis-cli does for a terminal, then double the backslashes for JSON
 		inner := quote(s)
 		inner = strings.ReplaceAll(inner[1:len(inner)-1], `\`, `\\`)
 		return `"` + strings.ReplaceAll(inner, `\\"`, `\"`) + `"`

@@ -8,16 +8,16 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Format writes a reply as redis-cli does for a terminal: types are told,
-// strings are quoted, elements are numbered and nested ones indented.
+// Format writes a reply as redis-cli does for a terminal: types are labelled, strings are quoted, elements
+// are numbered and nested ones indented.
 func Format(v resp.Value) string {
 	var b strings.Builder
 	format(&b, v, "")
 	return b.String()
 }
 
-// format writes v. Its first line follows an indent that is already written, and is as wide as
-// indent.
+// format writes v to b, and prefixes every line but the first with indent. The caller has already
+// written a prefix of the same width on the first line.
 func format(b *strings.Builder, v resp.Value, indent string) {
 	switch {
 	case v.Null:
@@ -107,7 +107,7 @@ func formatElements(b *strings.Builder, v resp.Value, indent string) {
 		if step == 2 {
 			key := strings.TrimRight(Format(v.Elems[2*i]), "\n")
 			b.WriteString(key + " => ")
-			if e := v.Elems[2*i+1]; isAggregate(e.Kind) && len(e.Elems) > 0 { // in line with its other lines
+			if e := v.Elems[2*i+1]; isAggregate(e.Kind) && len(e.Elems) > 0 { // align a nested aggregate with its following lines
 				b.WriteString("\n" + indent + strings.Repeat(" ", len(head)))
 			}
 		}
@@ -115,7 +115,7 @@ func formatElements(b *strings.Builder, v resp.Value, indent string) {
 	}
 }
 
-// Raw writes a reply as redis-cli does for a pipe: bare values, one a line.
+// Raw writes a reply as redis-cli does for a pipe: bare values, one per line.
 func Raw(v resp.Value) string { return RawBetween(v, "\n") + "\n" }
 
 // RawBetween writes the bare values of a reply with a separator between them.

@@ -13,25 +13,24 @@ import (
 // help is what a server says about its commands (COMMAND DOCS).
 type help struct {
 	commands map[string]*doc // by name, lower case; subcommands as "config get"
-	names    []string        // sorted
+	names    []string        // the keys of commands, sorted
 }
 
-// doc is one command's.
+// doc is the documentation of one command.
 type doc struct {
 	name, summary, since, group string
 	args                        []arg
 }
 
-// arg is one argument of a command, or several as one.
+// arg is one argument of a command, or a group of arguments.
 type arg struct {
-	text     string // as the syntax shows it, without the brackets
-	token    string // the word it begins with, lower case; "": none
+	text     string // the argument's syntax for display, without the [ ] that mark it as optional
+	token    string // the keyword that introduces the argument, in lower case, such as "match"; empty if none
 	optional bool
 	multiple bool
 }
 
-// loadHelp asks the server. One that has no COMMAND DOCS leaves a prompt without
-// completion.
+// loadHelp fetches COMMAND DOCS. If the server lacks that command, the prompt has no completion.
 func (c *Client) loadHelp(ctx context.Context) *help {
 	h := &help{commands: make(map[string]*doc)}
 	if c.conn == nil {
@@ -110,7 +109,8 @@ func (a *arg) shown() string {
 	return a.text
 }
 
-// find is the command that words begin with, and how many of them name it.
+// find returns the documentation of the command that words begins with, or nil. length is the number
+// of words in the command's name: 1, or 2 for a subcommand.
 func (h *help) find(words []string) (d *doc, length int) {
 	for length = min(2, len(words)); length > 0; length-- {
 		if d = h.commands[strings.ToLower(strings.Join(words[:length], " "))]; d != nil {
@@ -120,7 +120,8 @@ func (h *help) find(words []string) (d *doc, length int) {
 	return nil, 0
 }
 
-// rest is the syntax of what may still follow the words after the name.
+// rest returns the syntax of the command's remaining arguments. typed holds the arguments that the
+// user has entered so far, without the command name.
 func (d *doc) rest(typed []string) string {
 	given := make(map[string]bool)
 	for _, word := range typed {
@@ -160,7 +161,7 @@ func (h *help) Do(line []rune, pos int) (rest [][]rune, length int) {
 	return rest, len([]rune(typed))
 }
 
-// show prints what is known about a command, or how to ask.
+// show prints the documentation of a command, or the usage of help itself.
 func (h *help) show(w io.Writer, words []string) {
 	if len(words) == 0 {
 		fmt.Fprintln(w, "help COMMAND explains a command; Tab completes its name. The prompt also knows connect HOST PORT, clear, and quit.")

@@ -8,16 +8,15 @@ import (
 	"golang.org/x/term"
 )
 
-// hinter shows after the line which arguments may follow.
+// hinter shows the remaining arguments of a command after the input line.
 //
-// readline paints a character that is typed at the end by itself, without the
-// line before it, and calls listen afterwards; only what listen asks to be
-// painted anew is the whole line and gets its hint.
+// When a character is typed at the end of the line, readline paints only that character and then calls
+// listen. listen requests a repaint of the whole line, which adds the hint.
 type hinter struct {
 	help  *help
-	width int // of the prompt, columns
+	width int // prompt width in columns
 	whole bool
-	typed bool // there is something in the line
+	typed bool // the input line is not empty
 }
 
 // listen implements readline.Listener.
@@ -26,7 +25,7 @@ func (h *hinter) listen(line []rune, pos int, key rune) ([]rune, int, bool) {
 	return line, pos, h.whole
 }
 
-// paint implements readline.Painter. What a former hint left is wiped away.
+// paint implements readline.Painter. It erases the previous hint.
 func (h *hinter) paint(line []rune, pos int) []rune {
 	out := append([]rune(nil), line...)
 	if pos < len(line) {
@@ -43,14 +42,14 @@ func (h *hinter) paint(line []rune, pos int) []rune {
 		return out
 	}
 	runes := []rune(hint)
-	runes = runes[:max(0, min(len(runes), room-h.width-len(line)-1))] // it must not wrap: the cursor could not go back
+	runes = runes[:max(0, min(len(runes), room-h.width-len(line)-1))] // truncate the hint: if it wrapped, the cursor could not move back to the input
 	if len(runes) > 0 {
 		out = append(out, []rune(fmt.Sprintf("\x1b[90m%s\x1b[0m\x1b[%dD", string(runes), len(runes)))...)
 	}
 	return out
 }
 
-// hint is what may follow a line, with the blank in front that it lacks.
+// hint returns the hint for a line, with a leading space if needed.
 func (h *hinter) hint(line string) string {
 	typed := strings.Fields(line)
 	d, length := h.help.find(typed)

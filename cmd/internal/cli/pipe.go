@@ -14,10 +14,9 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Pipe sends the requests that in holds, in either form of the protocol, as fast
-// as the server takes them, and counts its replies. It knows that the last one
-// came by an ECHO of its own after them. silence is how long it waits for that
-// without hearing anything; 0: for ever.
+// Pipe streams RESP or inline requests from a reader to the server and counts the replies. It sends a
+// final ECHO to recognize the last reply. Once everything is sent, Pipe gives up if nothing arrives
+// for the duration silence; 0 means no limit.
 func (c *Client) Pipe(ctx context.Context, in io.Reader, silence time.Duration) error {
 	conn, raw, err := c.opts.dial(ctx, c.errs, nil)
 	if err != nil {
@@ -28,9 +27,9 @@ func (c *Client) Pipe(ctx context.Context, in io.Reader, silence time.Duration) 
 	defer stop()
 	mark := rand.Text()
 	sent := make(chan error, 1)
-	go func() { // ends with its input, or with the connection
+	go func() { // the goroutine exits at the end of the input, or when a write fails
 		w := bufio.NewWriterSize(raw, 64<<10)
-		_, err := io.Copy(w, in)
+		_, err := io.Copy(w, decoded(in))
 		if err == nil {
 			_, err = w.Write(resp.AppendCommand([]byte("\r\n"), "ECHO", mark))
 		}
@@ -47,17 +46,17 @@ func (c *Client) Pipe(ctx context.Context, in io.Reader, silence time.Duration) 
 	return nil
 }
 
-// pipeTick is how often the end of the sending is looked for while nothing
-// comes.
+// pipeTick is how often the reader checks, while no reply arrives, whether sending has finished.
 const pipeTick = 100 * time.Millisecond
 
-// pipeCount is what came back.
+// pipeCount counts the replies and errors received in --pipe mode.
 type pipeCount struct {
 	out, errs       io.Writer
 	errors, replies int
 }
 
-// read counts replies until the one that is mark.
+// read counts the replies on conn until it receives the reply to the final ECHO, whose text equals
+// mark.
 func (p *pipeCount) read(conn net.Conn, mark string, silence time.Duration, sent chan error) error {
 	var replies resp.Replies
 	buf, heard := make([]byte, 0, 64<<10), time.Now()
@@ -82,13 +81,13 @@ func (p *pipeCount) read(conn net.Conn, mark string, silence time.Duration, sent
 		case err == nil:
 			heard = time.Now()
 		case !quiet:
-			return fmt.Errorf("no reply to all that was sent: %w (%d errors, %d replies)", err, p.errors, p.replies)
+			return fmt.Errorf("connection failed before all replies arrived: %w (%d errors, %d replies)", err, p.errors, p.replies)
 		case sent == nil && silence > 0 && time.Since(heard) > silence:
 			return fmt.Errorf("no replies for %v: exiting (%d errors, %d replies)", silence, p.errors, p.replies)
 		}
 		took, done, err := p.take(&replies, buf, mark)
 		if done && sent != nil {
-			transferred() // the reply was faster than the word of it
+			transferred() // the last reply arrived before the sender reported completion
 		}
 		if err != nil || done {
 			return err
@@ -97,7 +96,8 @@ func (p *pipeCount) read(conn net.Conn, mark string, silence time.Duration, sent
 	}
 }
 
-// take counts the whole replies in buf, up to the one that is mark.
+// take counts the complete replies in buf and returns the number of bytes consumed. It stops with done
+// set when it finds the reply to the final ECHO, whose text equals mark.
 func (p *pipeCount) take(replies *resp.Replies, buf []byte, mark string) (took int, done bool, err error) {
 	for {
 		size, err := replies.Next(buf[took:])

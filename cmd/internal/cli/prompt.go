@@ -20,12 +20,11 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Script reads commands from in, one a line, until it ends or says exit. The
-// error is ErrReply when the last reply was one. Where the connection breaks it
-// ends: what the command in flight did is not known, and those after it may
-// depend on it.
+// Script runs commands from in, one per line, until EOF or exit. It returns ErrReply if the last reply was an
+// error. It stops on a connection failure, because the last command's outcome is unknown and later commands
+// may depend on it.
 func (c *Client) Script(ctx context.Context, in io.Reader) error {
-	lines := bufio.NewScanner(in)
+	lines := bufio.NewScanner(decoded(in))
 	lines.Buffer(nil, 64<<20)
 	var last error
 	for ctx.Err() == nil && lines.Scan() {
@@ -40,10 +39,10 @@ func (c *Client) Script(ctx context.Context, in io.Reader) error {
 	return errors.Join(last, lines.Err())
 }
 
-// Prompt asks a person for commands, with history, completion and hints, until
-// there are no more.
+// Prompt runs the interactive prompt, with history, completion and hints, until the input ends.
 func (c *Client) Prompt(ctx context.Context) error {
-	// Ctrl-C ends a command or drops a line, not the prompt.
+	// Ignore the cancellation of ctx by Ctrl-C, which should interrupt a command or discard the input
+	// line, but not exit the prompt.
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	if err := c.connect(ctx); err != nil {
@@ -51,6 +50,7 @@ func (c *Client) Prompt(ctx context.Context) error {
 	}
 	help := c.loadHelp(ctx)
 	hints := &hinter{help: help}
+	defer syscall.Umask(syscall.Umask(0o077)) // keep the history file private: a mistyped command may contain a password
 	rl, err := readline.NewFromConfig(&readline.Config{
 		Prompt: c.prompt(), HistoryFile: historyFile(), HistoryLimit: 1000, DisableAutoSaveHistory: true,
 		AutoComplete: help, Painter: hints.paint, Listener: hints.listen,
@@ -80,10 +80,10 @@ func (c *Client) Prompt(ctx context.Context) error {
 	return nil
 }
 
-// slow is how long a command takes before the prompt says how long it took.
+// slow is the duration from which the prompt prints a command's elapsed time after its reply.
 const slow = 500 * time.Millisecond
 
-// answer carries out one line of a person, who may end its command by Ctrl-C.
+// answer runs one line from the prompt. Ctrl-C interrupts the command.
 func (c *Client) answer(ctx context.Context, help *help, line string) (done bool) {
 	args, ok := words([]byte(line))
 	if ok && len(args) > 0 {
@@ -110,7 +110,7 @@ func (c *Client) answer(ctx context.Context, help *help, line string) (done bool
 	began := time.Now()
 	done, err := c.line(one, line)
 	switch took := time.Since(began); {
-	case one.Err() != nil: // which ended the connection, too
+	case one.Err() != nil: // Ctrl-C interrupted the command and closed the connection, so reconnect
 		_ = c.connect(ctx)
 	case err != nil && !errors.Is(err, ErrReply):
 		fmt.Fprintln(c.out, err)
@@ -120,7 +120,7 @@ func (c *Client) answer(ctx context.Context, help *help, line string) (done bool
 	return done
 }
 
-// line carries out one line: a command, or how often and a command.
+// line runs one input line: a command with an optional repeat count.
 func (c *Client) line(ctx context.Context, line string) (done bool, err error) {
 	args, ok := words([]byte(line))
 	switch {
@@ -144,7 +144,7 @@ func (c *Client) line(ctx context.Context, line string) (done bool, err error) {
 	return false, err
 }
 
-// prompt shows where commands go.
+// prompt returns the prompt text, which names the current server.
 func (c *Client) prompt() string {
 	if c.conn == nil || c.conn.Broken() != nil {
 		return "not connected> "
@@ -159,7 +159,7 @@ func (c *Client) prompt() string {
 	return text + "> "
 }
 
-// historyFile is where lines are kept between two sessions; empty: nowhere.
+// historyFile returns the path of the history file, or "" if history is not saved.
 func historyFile() string {
 	if file, set := os.LookupEnv("HOLDFASTCLI_HISTFILE"); set {
 		return file
@@ -171,9 +171,14 @@ func historyFile() string {
 	return filepath.Join(home, ".holdfastcli_history")
 }
 
-// sensitive reports whether a line holds a password, which must not be kept.
+// sensitive reports whether an input line may contain a password, and so must not be saved in the
+// history.
 func sensitive(line string) bool {
-	args, _ := words([]byte(strings.ToLower(line)))
+	line = strings.TrimLeft(strings.ToLower(line), "0123456789 \t") // strip a leading repeat count, as in "3 ping"
+	args, balanced := words([]byte(line))
+	if !balanced {
+		args = strings.Fields(line)
+	}
 	if len(args) == 0 {
 		return false
 	}
@@ -193,7 +198,7 @@ func sensitive(line string) bool {
 	case "acl":
 		return has("setuser", "deluser")
 	case "config":
-		return has("masterauth", "masteruser", "requirepass", "tls-key-file-pass", "tls-client-key-file-pass")
+		return has("password", "masterauth", "masteruser", "requirepass", "tls-key-file-pass", "tls-client-key-file-pass")
 	case "hello", "migrate":
 		return has("auth", "auth2")
 	case "sentinel":

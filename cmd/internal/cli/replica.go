@@ -19,15 +19,14 @@ import (
 )
 
 const (
-	// masterSilence is how long a master may say nothing, not even the newlines
-	// that it says while it prepares a snapshot.
+	// masterSilence is the read timeout for a master, which sends keepalive newlines while it prepares a snapshot.
 	masterSilence = 60 * time.Second
-	markLen       = 40 // bytes of the end mark of a snapshot whose length nobody knew
+	markLen       = 40 // size of the marker that ends a snapshot of unknown length
 )
 
-// Backup fetches a snapshot of the server's data as a replica would, with
-// functionsOnly only its functions, and puts it into the file name, whole or not
-// at all; "-" is c's output. Where the server is a proxy, one of its nodes is asked.
+// Backup fetches a snapshot as a replica would and writes it atomically to the named file, or to c's output
+// for "-". With functionsOnly, the snapshot contains only functions. If the server is a proxy, Backup fetches
+// from one of its nodes.
 func (c *Client) Backup(ctx context.Context, name string, functionsOnly bool) error {
 	wants := []string{"REPLCONF capa eof", "REPLCONF rdb-only 1"}
 	if functionsOnly {
@@ -45,25 +44,33 @@ func (c *Client) Backup(ctx context.Context, name string, functionsOnly bool) er
 	stop := context.AfterFunc(ctx, func() { m.Close() })
 	defer stop()
 	if functionsOnly && m.refused != "" {
-		return fmt.Errorf("%s does not know how to send functions alone: %s", c.opts.Addr, m.refused)
+		return fmt.Errorf("%s does not support function-only snapshots: %s", c.opts.Addr, m.refused)
 	}
 	if name == "-" {
 		return m.snapshot(c.out)
 	}
-	size, err := writeWhole(name, m.snapshot)
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // a pipe or a device must not be replaced
+		f, err := os.OpenFile(name, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(m.snapshot(f), f.Close())
+	}
+	size, err := writeAtomic(name, m.snapshot)
 	if err == nil {
 		fmt.Fprintf(c.out, "Transfer finished with success after %d bytes\n", size)
 	}
 	return err
 }
 
-// syncBehindProxy is sync at a replica of the group that the server is a proxy of: at the one that has
-// confirmed most, and so every write that was answered.
+// syncBehindProxy requests a snapshot when the server is a proxy, which cannot provide one. It
+// connects directly to the replica with the highest acknowledged offset, because that replica has
+// every acknowledged write.
 func (c *Client) syncBehindProxy(ctx context.Context, wants []string) (*master, error) {
 	if err := c.connect(ctx); err != nil {
 		return nil, err
 	}
-	v, err := c.conn.Do(ctx, "ROLE") // master, its offset, and for each replica host, port and offset
+	v, err := c.conn.Do(ctx, "ROLE") // the reply is ["master", offset, [[host, port, offset], …]]
 	if err != nil {
 		return nil, err
 	}
@@ -78,16 +85,15 @@ func (c *Client) syncBehindProxy(ctx context.Context, wants []string) (*master, 
 		}
 	}
 	if most < 0 {
-		return nil, fmt.Errorf("%s is a proxy, and its master has no replica that could be asked: name a node, which listens at another port (6379)", c.opts.Addr)
+		return nil, fmt.Errorf("%s is a proxy, and its master has no replica available: connect to a node directly (default port 6379)", c.opts.Addr)
 	}
-	fmt.Fprintf(c.errs, "%s is a proxy; the snapshot is of its replica %s\n", c.opts.Addr, o.Addr)
+	fmt.Fprintf(c.errs, "%s is a proxy; fetching the snapshot from its replica %s\n", c.opts.Addr, o.Addr)
 	return o.sync(ctx, wants)
 }
 
-// Replica prints the commands that the server sends to its replicas until ctx
-// ends.
+// Replica prints the commands that the server sends to its replicas until ctx is done.
 func (c *Client) Replica(ctx context.Context) error {
-	// The snapshot is of no use here; only who knows the end mark is sent a part.
+	// The snapshot is not needed, so request an empty one. Filtering requires the eof capability.
 	m, err := c.opts.sync(ctx, []string{"REPLCONF capa eof", "REPLCONF rdb-filter-only "})
 	if err != nil {
 		return err
@@ -98,37 +104,38 @@ func (c *Client) Replica(ctx context.Context) error {
 	if err := m.snapshot(io.Discard); err != nil {
 		return err
 	}
-	if _, err := m.Write(resp.AppendCommand(nil, "REPLCONF", "ACK", "0")); err != nil { // the stream follows
+	if _, err := m.Write(resp.AppendCommand(nil, "REPLCONF", "ACK", "0")); err != nil { // the master starts the command stream after this ACK
 		return err
 	}
 	if c.opts.Output != JSON && c.opts.Output != QuotedJSON {
-		c.opts.Output = CSV // a command to a line
+		c.opts.Output = CSV // one command per line
 	}
-	stream := client.New(m, client.Options{Timeout: patience, MaxReply: maxReply})
+	stream := client.New(m, client.Options{Timeout: replyTimeout, MaxReply: maxReply})
 	for {
 		v, err := stream.Receive(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("%s ended the stream: %w", c.opts.Addr, err)
+			return fmt.Errorf("%s ended the stream of replicated commands: %w", c.opts.Addr, err)
 		}
 		c.print(nil, v)
 	}
 }
 
-// master is a connection that said SYNC.
+// master is a connection on which SYNC was sent.
 type master struct {
 	net.Conn
 	in      *bufio.Reader
-	refused string // the error to the last of what was asked for before
+	refused string // error reply to the last request before SYNC
 }
 
 // Read implements io.Reader.
 func (m *master) Read(p []byte) (int, error) { return m.in.Read(p) }
 
-// sync asks for a snapshot and what follows it, after requests that an older
-// server may refuse.
+// sync connects to the server and sends SYNC, which requests a snapshot and the replication stream.
+// The wants argument lists REPLCONF commands to send first; sync continues even if an older server
+// rejects them.
 func (o *Options) sync(ctx context.Context, wants []string) (*master, error) {
 	conn, raw, err := o.dial(ctx, io.Discard, nil)
 	if err != nil {
@@ -153,14 +160,14 @@ func (o *Options) sync(ctx context.Context, wants []string) (*master, error) {
 	return m, nil
 }
 
-// snapshot copies the snapshot to w, to its end.
+// snapshot reads the whole RDB snapshot from the master and writes it to w.
 func (m *master) snapshot(w io.Writer) error {
 	head := ""
-	for head == "" { // newlines say that it is being prepared
+	for head == "" { // skip the keepalive newlines that the master sends while it prepares the snapshot
 		_ = m.SetReadDeadline(time.Now().Add(masterSilence))
 		line, err := m.in.ReadString('\n')
 		if err != nil {
-			return fmt.Errorf("no snapshot came: %w", err)
+			return fmt.Errorf("no snapshot received: %w", err)
 		}
 		head = strings.TrimSpace(line)
 	}
@@ -171,16 +178,17 @@ func (m *master) snapshot(w io.Writer) error {
 	case err == nil && head[0] == '$' && size >= 0:
 		left = size
 	default:
-		return fmt.Errorf("no snapshot came: %s", strings.TrimPrefix(head, "-"))
+		return fmt.Errorf("no snapshot received: %s", strings.TrimPrefix(head, "-"))
 	}
 	if err := m.copy(w, left, []byte(mark)); err != nil {
-		return fmt.Errorf("the snapshot is not whole: %w", err)
+		return fmt.Errorf("the snapshot is incomplete: %w", err)
 	}
 	return nil
 }
 
-// copy copies as many bytes as are left, or up to the mark, after which a master
-// sends nothing of its own accord.
+// copy writes the snapshot's body to w. The parameter left is its size in bytes, or -1 if it ends with
+// the marker mark instead. Nothing follows the marker, because the master then waits for an
+// acknowledgement.
 func (m *master) copy(w io.Writer, left int64, mark []byte) error {
 	buf := make([]byte, 0, 64<<10)
 	for left != 0 {
@@ -200,7 +208,7 @@ func (m *master) copy(w io.Writer, left int64, mark []byte) error {
 			}
 			return err
 		}
-		whole := max(len(buf)-len(mark), 0) // after it the mark may have begun
+		whole := max(len(buf)-len(mark), 0) // the remaining bytes may be the start of the marker
 		if _, err := w.Write(buf[:whole]); err != nil {
 			return err
 		}
@@ -212,14 +220,17 @@ func (m *master) copy(w io.Writer, left int64, mark []byte) error {
 	return nil
 }
 
-// writeWhole gives a file what fill writes, durably, under another name first, so
-// that an older file of that name is lost only to a whole one.
-func writeWhole(name string, fill func(io.Writer) error) (size int64, err error) {
+// writeAtomic writes the output of fill to a temporary file, syncs it and renames it, so that only a complete
+// file replaces an existing one.
+func writeAtomic(name string, fill func(io.Writer) error) (size int64, err error) {
+	if target, err := filepath.EvalSymlinks(name); err == nil {
+		name = target
+	}
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
 	if err != nil {
 		return 0, err
 	}
-	defer os.Remove(f.Name()) // in vain after the rename
+	defer os.Remove(f.Name()) // no effect after the rename
 	err = fill(f)
 	if err == nil {
 		size, err = f.Seek(0, io.SeekCurrent)

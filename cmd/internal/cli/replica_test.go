@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestBackup: the file is whole, loads, and has what was asked for.
+// A backup is complete, loads, and contains the requested data.
 func TestBackup(t *testing.T) {
 	addr := node(t)
 	c, out := with(t, Options{Addr: addr})
@@ -44,7 +44,7 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// TestBackupKeepsTheOldFile: what was not taken whole replaces nothing.
+// An incomplete backup does not replace the existing file.
 func TestBackupKeepsTheOldFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "backup.rdb")
 	if err := os.WriteFile(name, []byte("old"), 0o600); err != nil {
@@ -96,7 +96,7 @@ func TestReplica(t *testing.T) {
 	}
 }
 
-// lines is a writer that hands on what is written to it.
+// lines is a writer that sends its input to a channel.
 type lines chan string
 
 func (l lines) Write(p []byte) (int, error) {

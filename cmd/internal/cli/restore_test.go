@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A server is put back to a snapshot: all databases, types and expiries, and the functions. Keys are
-// deleted only by order, and nothing is changed by a file that is damaged or has what no node knows.
+// Restore covers all databases, types, expiries and functions. It deletes keys only with replace, and a
+// damaged or unsupported file changes nothing.
 func TestRestore(t *testing.T) {
 	c, out := with(t, Options{Addr: node(t)})
 	do := func(words string) string {

@@ -3,24 +3,24 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"holdfast/backend/resp"
+	"holdfast/conf"
 )
 
 // ScanOptions choose keys. The zero value is every key.
 type ScanOptions struct {
 	Pattern string
 	Type    string
-	Count   int // asked for at once; 0: the server's default
-	// Samples are what MEMORY USAGE looks at in a nested value; 0: all.
+	Count   int // SCAN's COUNT; 0: the server's default
+	// Samples is the number of nested values that MEMORY USAGE samples; 0 means all.
 	Samples int
 }
 
-// each calls f for every page of keys.
+// each iterates over the keyspace with SCAN, and calls f with the keys of each reply.
 func (c *Client) each(ctx context.Context, o ScanOptions, f func(keys []string) error) error {
 	if err := c.connect(ctx); err != nil {
 		return err
@@ -41,7 +41,7 @@ func (c *Client) each(ctx context.Context, o ScanOptions, f func(keys []string) 
 			return err
 		}
 		if len(v.Elems) != 2 {
-			return fmt.Errorf("SCAN answered %s", strings.TrimSpace(Format(v)))
+			return fmt.Errorf("cannot list the keys: SCAN answered %s", strings.TrimSpace(Format(v)))
 		}
 		if err := f(v.Elems[1].Strings()); err != nil {
 			return err
@@ -52,7 +52,7 @@ func (c *Client) each(ctx context.Context, o ScanOptions, f func(keys []string) 
 	}
 }
 
-// Scan prints the keys, one a line.
+// Scan prints the keys, one per line.
 func (c *Client) Scan(ctx context.Context, o ScanOptions) error {
 	return c.each(ctx, o, func(keys []string) error {
 		for _, key := range keys {
@@ -62,7 +62,8 @@ func (c *Client) Scan(ctx context.Context, o ScanOptions) error {
 	})
 }
 
-// kinds are the types of values, and how to ask for their size.
+// kinds maps each Redis data type to the command that returns a value's size, and the unit of that
+// size.
 var kinds = map[string]struct{ command, unit string }{
 	"string": {"STRLEN", "bytes"}, "list": {"LLEN", "items"}, "set": {"SCARD", "members"},
 	"hash": {"HLEN", "fields"}, "zset": {"ZCARD", "members"}, "stream": {"XLEN", "entries"},
@@ -89,7 +90,8 @@ func (c *Client) BigKeys(ctx context.Context, o ScanOptions, memory bool) error 
 	return err
 }
 
-// weigh asks for the types and sizes of a page of keys, in two pipelines.
+// weigh fetches the type and size of each key, in two pipelined batches, and adds them to the per-type
+// totals in found.
 func (c *Client) weigh(ctx context.Context, found map[string]*tally, keys []string, memory bool, samples int) error {
 	for _, key := range keys {
 		c.conn.Send("TYPE", key)
@@ -109,7 +111,7 @@ func (c *Client) weigh(ctx context.Context, found map[string]*tally, keys []stri
 			c.conn.Send("MEMORY", "USAGE", key, "SAMPLES", strconv.Itoa(samples))
 		case known:
 			c.conn.Send(kind.command, key)
-		default: // gone, or a type of a module
+		default: // a deleted key, or a module type
 			c.conn.Send("EXISTS", key)
 		}
 	}
@@ -168,9 +170,9 @@ func (c *Client) summarize(found map[string]*tally, memory bool) {
 	}
 }
 
-// Eval runs the script of a file. Of args those before a comma are its keys.
+// Eval runs the script in a file. The arguments before a comma are its keys.
 func (c *Client) Eval(ctx context.Context, file string, args []string) error {
-	script, err := os.ReadFile(file)
+	script, err := conf.ReadText(file)
 	if err != nil {
 		return err
 	}
@@ -178,6 +180,6 @@ func (c *Client) Eval(ctx context.Context, file string, args []string) error {
 	if comma := slices.Index(args, ","); comma >= 0 {
 		keys, rest = args[:comma], args[comma+1:]
 	}
-	request := append([]string{"EVAL", string(script), strconv.Itoa(len(keys))}, keys...)
+	request := append([]string{"EVAL", script, strconv.Itoa(len(keys))}, keys...)
 	return c.Do(ctx, append(request, rest...)...)
 }

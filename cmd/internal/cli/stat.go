@@ -10,7 +10,7 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Stat prints a line about the server's load at every interval until ctx ends.
+// Stat prints a line about the server's load at every interval until ctx is done.
 func (c *Client) Stat(ctx context.Context, interval time.Duration) error {
 	before := int64(0)
 	for line := 0; ; line++ {
@@ -38,19 +38,8 @@ func (c *Client) Stat(ctx context.Context, interval time.Duration) error {
 }
 
 func (c *Client) statLine(info string, before int64, first bool) (requests int64) {
-	f := infoFields(info)
-	number := func(name string) int64 {
-		n, _ := strconv.ParseInt(f[name], 10, 64)
-		return n
-	}
-	keys := int64(0)
-	for name, value := range f {
-		if strings.HasPrefix(name, "db") && strings.HasPrefix(value, "keys=") {
-			n, _ := strconv.ParseInt(strings.TrimPrefix(strings.Split(value, ",")[0], "keys="), 10, 64)
-			keys += n
-		}
-	}
-	requests = number("total_commands_processed")
+	f := resp.ParseInfo(info)
+	requests = f.Int("total_commands_processed")
 	delta := requests - before
 	if first {
 		delta = 0
@@ -62,20 +51,9 @@ func (c *Client) statLine(info string, before int64, first bool) (requests int64
 	case f["aof_rewrite_in_progress"] == "1":
 		child = "AOF"
 	}
-	fmt.Fprintf(c.out, "%-11d%-9s%-8d%-8d%-20s%-12d%s\n", keys, human(number("used_memory")), number("connected_clients"),
-		number("blocked_clients"), fmt.Sprintf("%d (+%d)", requests, delta), number("total_connections_received"), child)
+	fmt.Fprintf(c.out, "%-11d%-9s%-8d%-8d%-20s%-12d%s\n", f.KeyCount(), human(f.Int("used_memory")), f.Int("connected_clients"),
+		f.Int("blocked_clients"), fmt.Sprintf("%d (+%d)", requests, delta), f.Int("total_connections_received"), child)
 	return requests
-}
-
-// infoFields are the fields of INFO by name.
-func infoFields(text string) map[string]string {
-	f := make(map[string]string)
-	for line := range strings.SplitSeq(text, "\n") {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			f[name] = value
-		}
-	}
-	return f
 }
 
 // human prints bytes as redis-cli does.
@@ -90,9 +68,9 @@ func human(bytes int64) string {
 	return fmt.Sprintf("%.2f%s", v, units[0])
 }
 
-// Latency measures how long PING takes, 100 times a second, until ctx ends. Every
-// window, 0 being the whole time, begins a new line. On output for programs one
-// second is measured, and min, max, avg in ms and the number of samples printed.
+// Latency measures PING latency 100 times a second until ctx is done, starting a new line after each window
+// (never, if window is 0). For machine-readable output it measures for one second and prints min, max and avg
+// in ms and the sample count.
 func (c *Client) Latency(ctx context.Context, window time.Duration) error {
 	if err := c.connect(ctx); err != nil {
 		return err
@@ -125,7 +103,7 @@ func (c *Client) Latency(ctx context.Context, window time.Duration) error {
 	return nil
 }
 
-// samples are durations, summed up.
+// samples accumulates latency measurements.
 type samples struct {
 	min, max, sum time.Duration
 	count         int

@@ -1,12 +1,9 @@
-// Package drill breaks parts of a running group under load and reports what its clients
-// saw.
+// Package drill injects faults into a running group under load and reports what the clients observed.
 //
-// One run: wait until the group is whole, start a verified load through the proxies,
-// strike, wait until the group serves again and is whole again, stop the load, read
-// everything back. Each wait is for a condition that the parts themselves report, and has
-// a deadline.
+// One run waits until the group is healthy, starts a verified load through the proxies, injects the fault,
+// waits for service and then for full recovery, stops the load, and reads all data back. Every wait is for a
+// condition that the components report, and has a deadline.
 //
-// The pause in the report is the longest time in which no writer at all got a successful
-// reply: what users of the service saw. Reads go on at the replicas meanwhile and are
-// counted apart.
+// The reported pause is the longest time in which no writer got a successful reply. Replicas continue to
+// serve reads, which are counted separately.
 package drill

@@ -11,30 +11,31 @@ import (
 	"holdfast/cmd/internal/view"
 )
 
-// Options of a series of runs.
+// Options configures a drill: a series of runs, each of which injects one fault into a group under
+// load.
 type Options struct {
-	Dir      string      // of the running group
-	Access   view.Access // to its parts
-	Fault    string      // one of Faults
-	Writers  int         // connections
+	Dir      string      // directory of the running group
+	Access   view.Access // credentials and TLS settings for connecting to the group's nodes, sentinels and proxies
+	Fault    string      // name of the fault to inject; see Faults
+	Writers  int         // number of client connections that generate load
 	Reads    float64
 	Pipeline int
 	Runs     int
-	Duration time.Duration // of load before the strike, and again once the group is whole
-	Deadline time.Duration // for the group to be whole, before and after; 0: 60 s
+	Duration time.Duration // how long to generate load before the fault, and again after recovery
+	Deadline time.Duration // maximum wait for a healthy group, before and after the fault; 0: 60 s
 
-	Waits func(missing error) // told, once a run, what a group lacks that is not whole before the strike; nil: nobody is
+	Waits func(missing error) // if not nil, called at most once per run when the group is unhealthy before the fault
 }
 
-// Outcome is what one run showed. Durations are in milliseconds.
+// Outcome holds the results of one drill run, which injects one fault. Durations are in milliseconds.
 type Outcome struct {
 	Run       int              `json:"run"`
 	Target    string           `json:"target"`
-	Pause     float64          `json:"pause_ms"`      // without a successful write of anyone
-	ReadPause float64          `json:"read_pause_ms"` // … read
+	Pause     float64          `json:"pause_ms"`      // longest time without a successful write
+	ReadPause float64          `json:"read_pause_ms"` // longest time without a successful read
 	Slowest   float64          `json:"slowest_write_ms"`
-	Serving   float64          `json:"serving_ms"` // from the strike until the group said that it serves
-	Whole     float64          `json:"whole_ms"`   // … that every part is back
+	Serving   float64          `json:"serving_ms"` // from the fault until the group served again
+	Whole     float64          `json:"whole_ms"`   // from the fault until all components had recovered
 	Writes    int64            `json:"writes"`
 	Reads     int64            `json:"reads"`
 	Errors    map[string]int64 `json:"errors"`
@@ -51,23 +52,24 @@ type Outcome struct {
 	Examples       []string `json:"examples,omitempty"`
 }
 
-// Clean reports whether every promise was kept in the run.
+// Clean reports whether the run had no lost, duplicated or reordered writes, no refused writes that
+// took effect, and no stale reads.
 func (o *Outcome) Clean() bool {
 	return o.Lost+o.Doubled+o.RefusedApplied+o.Reordered+o.Stale == 0
 }
 
-// ErrDirty says that a promise was broken in some run; the report has said how.
-var ErrDirty = errors.New("writes were lost, doubled or misplaced")
+// ErrDirty means that a run found a consistency violation, such as a lost write (see Outcome.Clean).
+var ErrDirty = errors.New("writes were lost, duplicated or reordered")
 
-// Run makes the runs, tells report of each one, and returns them all. The error
-// is ErrDirty, or why the series ended early.
+// Run injects the fault o.Runs times, calls report after each run, and returns all outcomes. The error
+// is ErrDirty if a run found a consistency violation, or else the reason for stopping early.
 func Run(ctx context.Context, o Options, report func(*Outcome)) ([]*Outcome, error) {
 	fault, err := Find(o.Fault)
 	if err != nil {
 		return nil, err
 	}
 	if o.Writers < 1 || o.Runs < 1 || o.Reads < 0 || o.Reads > 1 {
-		return nil, fmt.Errorf("drill: %d writers, %d runs and a share of reads of %v make no load", o.Writers, o.Runs, o.Reads)
+		return nil, fmt.Errorf("drill: invalid load: %d writers, %d runs, read share %v; writers and runs must be at least 1, and the read share between 0 and 1", o.Writers, o.Runs, o.Reads)
 	}
 	if o.Deadline == 0 {
 		o.Deadline = time.Minute
@@ -94,7 +96,7 @@ func Run(ctx context.Context, o Options, report func(*Outcome)) ([]*Outcome, err
 	return all, nil
 }
 
-// run is one run.
+// run holds the state of one drill run.
 type run struct {
 	Options
 	group *group
@@ -104,7 +106,7 @@ type run struct {
 
 func (d *run) run(ctx context.Context, number int) (*Outcome, error) {
 	if err := d.await(ctx, d.wholeOrTell()); err != nil {
-		return nil, fmt.Errorf("before the strike, %w; a drill needs every part: see `holdfast status`", err)
+		return nil, fmt.Errorf("before the fault, %w; a drill needs every component: see `holdfast status`", err)
 	}
 	if err := d.startLoad(ctx, number); err != nil {
 		return nil, err
@@ -124,11 +126,12 @@ func (d *run) run(ctx context.Context, number int) (*Outcome, error) {
 	return out, d.audit(ctx, out)
 }
 
-// tellAfter is how long a drill waits for a whole group in silence: parts that were just
-// started are there sooner.
+// tellAfter is how long a drill waits for a healthy group before it tells the user what is missing. A
+// normal startup takes less time, and so causes no message.
 const tellAfter = 2 * time.Second
 
-// wholeOrTell is whole, and tells the user what it waits for where that takes time.
+// wholeOrTell returns a function that checks whether the group is healthy. If the group is still
+// unhealthy after tellAfter, the function passes the reason to d.Waits, once.
 func (d *run) wholeOrTell() func(context.Context) error {
 	began, told := time.Now(), d.Waits == nil
 	return func(ctx context.Context) error {
@@ -153,13 +156,12 @@ func (d *run) startLoad(ctx context.Context, number int) error {
 	return err
 }
 
-// strikeAndHeal breaks the part and waits until the group serves again, then
-// until it is whole.
+// strikeAndHeal injects the fault, waits until the group serves again, and then until it is healthy.
 func (d *run) strikeAndHeal(ctx context.Context, out *Outcome) error {
 	var s *strike
 	var struck time.Time
-	// A strike that fails has done nothing: it is tried again, because there may
-	// be no leader to kill at the moment, or a switchover be refused.
+	// A failed injection has no effect and is retried: there may be no leader to kill yet, or a switchover
+	// may be refused.
 	if err := d.await(ctx, func(ctx context.Context) (err error) {
 		struck = time.Now()
 		s, err = d.fault.strike(ctx, d.group)
@@ -189,25 +191,24 @@ func (d *run) awaitWrites(ctx context.Context) error {
 	before := d.load.Written()
 	return d.await(ctx, func(context.Context) error {
 		if d.load.Written() == before {
-			return errors.New("no write succeeds")
+			return errors.New("no write succeeds for the drill's test clients")
 		}
 		return nil
 	})
 }
 
-// await polls a condition until it holds. The error says what was still amiss
-// at the deadline.
-func (d *run) await(ctx context.Context, amiss func(context.Context) error) error {
+// await polls a condition until it holds. At the deadline it returns the condition's last error.
+func (d *run) await(ctx context.Context, check func(context.Context) error) error {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, d.Deadline)
 	defer cancel()
 	for {
-		err := amiss(ctx)
+		err := check(ctx)
 		if err == nil {
 			return nil
 		}
 		if pause(ctx, 50*time.Millisecond) != nil {
-			return fmt.Errorf("the group is not well after %v: %w", time.Since(began).Round(time.Second), err)
+			return fmt.Errorf("the group is not healthy after %v: %w", time.Since(began).Round(time.Second), err)
 		}
 	}
 }
@@ -226,11 +227,11 @@ func (d *run) audit(ctx context.Context, out *Outcome) error {
 	defer cancel()
 	a, err := d.load.Audit(ctx)
 	if err != nil {
-		return fmt.Errorf("reading everything back: %w", err)
+		return fmt.Errorf("reading everything back to check for lost writes: %w", err)
 	}
 	out.found(a)
 	if !a.Clean() {
-		return nil // the keys stay, as evidence
+		return nil // the audit found violations, so keep the drill's keys for inspection
 	}
 	if err := d.load.Clean(ctx); err != nil {
 		return fmt.Errorf("deleting the drill's keys: %w", err)

@@ -22,22 +22,22 @@ type Fault struct {
 	strike func(ctx context.Context, g *group) (*strike, error)
 }
 
-// strike is a fault that was done.
+// strike is an injected fault.
 type strike struct {
-	target  string                      // host:port of what was hit
-	serving func(context.Context) error // what is still amiss before the group has got over it
-	undo    func()                      // lets a frozen part go on; may be called twice
+	target  string                      // host:port of the affected component
+	serving func(context.Context) error // returns nil once the group serves again
+	undo    func()                      // resumes a process that the fault suspended with SIGSTOP; safe to call twice
 }
 
-// Faults are all there are.
+// Faults lists all available faults.
 var Faults = []*Fault{
 	{"kill-master", "kill -9 the master", killMaster},
-	{"freeze-master", "stop the master's process (SIGSTOP) and let it go on once another one serves", freezeMaster},
+	{"freeze-master", "pause the master (SIGSTOP) and resume it once a new master serves", freezeMaster},
 	{"switchover", "ask for a planned change of master (SENTINEL FAILOVER)", switchover},
-	{"kill-sentinel", "kill -9 the sentinel that leads", killSentinel},
+	{"kill-sentinel", "kill -9 the sentinel leader", killSentinel},
 }
 
-// Find returns the fault of that name; the error names those there are.
+// Find returns the fault of that name; the error lists the valid names.
 func Find(name string) (*Fault, error) {
 	var names []string
 	for _, f := range Faults {
@@ -46,7 +46,7 @@ func Find(name string) (*Fault, error) {
 		}
 		names = append(names, f.Name)
 	}
-	return nil, fmt.Errorf("no drill is called %q; there are %s", name, strings.Join(names, ", "))
+	return nil, fmt.Errorf("unknown drill %q; choose one of %s", name, strings.Join(names, ", "))
 }
 
 func killMaster(ctx context.Context, g *group) (*strike, error) {
@@ -71,12 +71,13 @@ func signalMaster(ctx context.Context, g *group, sig syscall.Signal, undo func(p
 		return nil, err
 	}
 	if err := syscall.Kill(master.PID, sig); err != nil {
-		return nil, fmt.Errorf("process %d: %w", master.PID, err)
+		return nil, fmt.Errorf("cannot signal the master, process %d: %w", master.PID, err)
 	}
 	return &strike{target: master.Addr, serving: g.servesPast(topo.Epoch), undo: sync.OnceFunc(func() { undo(master.PID) })}, nil
 }
 
-// servesPast holds once a master serves in a later epoch.
+// servesPast returns a check that succeeds once a master is serving in an epoch above the given one,
+// that is, once a failover or switchover has completed.
 func (g *group) servesPast(epoch uint64) func(context.Context) error {
 	return func(ctx context.Context) error {
 		topo, err := g.topology(ctx)
@@ -84,16 +85,16 @@ func (g *group) servesPast(epoch uint64) func(context.Context) error {
 		case err != nil:
 			return err
 		case topo.Phase != topology.Stable:
-			return fmt.Errorf("the group is in phase %s: %s", topo.Phase, topo.Reason)
+			return fmt.Errorf("no master accepts writes yet: the group is in phase %s: %s", topo.Phase, topo.Reason)
 		case topo.Epoch <= epoch:
-			return fmt.Errorf("the group is still in epoch %d", topo.Epoch)
+			return fmt.Errorf("no new master has taken over: the group is still in epoch %d", topo.Epoch)
 		}
 		return nil
 	}
 }
 
-// switchover asks any sentinel that will take the request. One refuses for
-// some seconds after the last failover; the request is repeated until then.
+// switchover sends SENTINEL FAILOVER to each sentinel in turn until one accepts. Sentinels refuse it
+// for a few seconds after a failover, so it retries for up to switchoverWait.
 func switchover(ctx context.Context, g *group) (*strike, error) {
 	topo, err := g.topology(ctx)
 	if err != nil {
@@ -120,8 +121,9 @@ func switchover(ctx context.Context, g *group) (*strike, error) {
 	}
 }
 
-// switchoverWait is how long the sentinels may refuse a switchover. On a busy machine
-// the leader misses a replica for a moment, or is about to count it in.
+// switchoverWait is how long a drill keeps retrying a SENTINEL FAILOVER that is refused. On a busy
+// machine the sentinel leader may briefly lose contact with a replica, or may still be adding it to
+// the group.
 const switchoverWait = 10 * time.Second
 
 func failover(ctx context.Context, sentinel string) error {
@@ -150,12 +152,12 @@ func killSentinel(ctx context.Context, g *group) (*strike, error) {
 		return nil, err
 	}
 	if err := syscall.Kill(process.PID, syscall.SIGKILL); err != nil {
-		return nil, fmt.Errorf("process %d: %w", process.PID, err)
+		return nil, fmt.Errorf("cannot kill the sentinel leader, process %d: %w", process.PID, err)
 	}
 	return &strike{target: leader.Addr, undo: func() {}, serving: func(ctx context.Context) error {
 		next, err := g.leader(ctx)
 		if err == nil && next.Term <= leader.Term {
-			err = errors.New("no sentinel leads in a later term")
+			err = errors.New("no sentinel leader was elected in a later term than that of the killed leader")
 		}
 		return err
 	}}, nil

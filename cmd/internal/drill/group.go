@@ -10,8 +10,8 @@ import (
 	"holdfast/election/topology"
 )
 
-// group is the running group, as up.json and its parts show it. Nothing is
-// remembered between questions: parts are started again under new ids.
+// group gives access to the group that `holdfast up` runs in dir, by reading its state file up.json
+// and querying its components. It caches nothing, because restarted components have new IDs.
 type group struct{ dir string }
 
 func (g *group) state() (*up.State, error) { return up.ReadState(g.dir) }
@@ -40,7 +40,7 @@ func (g *group) topology(ctx context.Context) (*topology.Topology, error) {
 	return view.AskTopology(ctx, addrs(s.Sentinels), up.Group)
 }
 
-// leader is the sentinel that leads the raft group, and its term.
+// leader returns the status of the sentinel that is currently the raft leader.
 func (g *group) leader(ctx context.Context) (*view.Sentinel, error) {
 	s, err := g.state()
 	if err != nil {
@@ -51,7 +51,7 @@ func (g *group) leader(ctx context.Context) (*view.Sentinel, error) {
 			return &one, nil
 		}
 	}
-	return nil, errors.New("no sentinel leads")
+	return nil, errors.New("the sentinels have no leader: check that a majority of them is running")
 }
 
 // find returns the process that serves clients at addr.
@@ -64,7 +64,7 @@ func find(parts []up.Process, addr string) (up.Process, error) {
 	return up.Process{}, fmt.Errorf("no process of the group runs at %s", addr)
 }
 
-// whole tells what is missing from a whole group.
+// whole returns nil if the group is healthy, and otherwise an error that says what is missing.
 func (g *group) whole(ctx context.Context) error {
 	s, err := g.state()
 	if err != nil {
@@ -73,5 +73,6 @@ func (g *group) whole(ctx context.Context) error {
 	return view.Whole(ctx, up.Group, addrs(s.Nodes), addrs(s.Sentinels), addrs(s.Proxies))
 }
 
-// Whole tells what is missing from a whole group in dir, as view.Whole does.
+// Whole returns nil if the group that `holdfast up` runs in dir is healthy, and otherwise an error
+// that says what is missing.
 func Whole(ctx context.Context, dir string) error { return (&group{dir: dir}).whole(ctx) }

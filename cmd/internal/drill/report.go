@@ -16,7 +16,7 @@ func PrintHead(w io.Writer) {
 		"unknown", "errors (most of one connection)")
 }
 
-// PrintRow prints one run, and what was amiss in it.
+// PrintRow prints one run and its violations.
 func PrintRow(w io.Writer, o *Outcome) {
 	fmt.Fprintf(w, rowFormat, o.Run, o.Target, fmt.Sprintf("%.0f", o.Pause), fmt.Sprintf("%.0f", o.Slowest),
 		fmt.Sprintf("%.1f", o.Whole/1000), o.Writes, o.Reads, o.Lost, o.Doubled, o.Unknown, errorsOf(o.Errors, o.Worst))
@@ -40,7 +40,7 @@ func errorsOf(kinds map[string]int64, worst int64) string {
 	return fmt.Sprintf("%s (%d)", strings.Join(all, ", "), worst)
 }
 
-// PrintSummary prints what all runs come to.
+// PrintSummary prints the totals of all runs.
 func PrintSummary(w io.Writer, all []*Outcome) {
 	if len(all) == 0 {
 		return

@@ -13,9 +13,9 @@ import (
 // auditChunk is how many list elements one LRANGE reads back.
 const auditChunk = 5000
 
-// Audit reads everything back and compares it with the ledgers. It asks again
-// until ctx ends while the service is not answering. Call it after Stop, and
-// when nothing sent can still be under way.
+// Audit reads back the lists and counters that the load wrote, and compares them with each client's
+// record of its writes. It retries failed reads until ctx is done. Call it after Stop, once no request
+// can still be in flight.
 func (v *Verified) Audit(ctx context.Context) (*Audit, error) {
 	a := new(Audit)
 	r := &reader{opts: &v.opts}
@@ -35,7 +35,7 @@ func (v *Verified) Audit(ctx context.Context) (*Audit, error) {
 	return a, nil
 }
 
-// Clean deletes the keys of the load.
+// Clean deletes the keys that the load generator has written.
 func (v *Verified) Clean(ctx context.Context) error {
 	r := &reader{opts: &v.opts}
 	defer r.close()
@@ -48,7 +48,7 @@ func (v *Verified) Clean(ctx context.Context) error {
 	return err
 }
 
-// reader is a patient client.
+// reader is a client that retries failed requests.
 type reader struct {
 	opts *VerifiedOptions
 	conn *client.Conn
@@ -61,7 +61,7 @@ func (r *reader) close() {
 	}
 }
 
-// do asks until an answer that is no error comes, or ctx ends.
+// do retries a request until it succeeds or ctx is done.
 func (r *reader) do(ctx context.Context, args ...string) (resp.Value, error) {
 	var last error
 	for ctx.Err() == nil {
@@ -89,8 +89,8 @@ func (r *reader) try(ctx context.Context, args []string) (resp.Value, error) {
 			return resp.Value{}, err
 		}
 		r.conn = conn
-		// The write puts the new session after every write before it, so that
-		// no replica may answer with less.
+		// Write first. The proxy sends a client's reads only to replicas that have the client's last
+		// write, and therefore all earlier writes, so the audit cannot read stale data.
 		if v, err := conn.Do(ctx, "SET", r.opts.Prefix+":audit", "1"); err != nil {
 			return v, err
 		}

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// closed runs one goroutine per connection until each has nothing left to send.
+// closed runs a closed-loop load, in which each connection waits for its replies before it sends more.
+// It uses one goroutine per connection, and returns when all have finished.
 func (r *run) closed(ctx context.Context, conns []*Conn) *Result {
 	tallies := make([]*tally, len(conns))
 	var wg sync.WaitGroup
@@ -29,12 +30,13 @@ func (r *run) closed(ctx context.Context, conns []*Conn) *Result {
 type closedLoop struct {
 	*run
 	*tally
-	settled  *tally // takes the place of tally when the load has settled; nil: it has
+	settled  *tally // statistics for the time after the warm-up; moved to tally, and set to nil, when the warm-up ends
 	addr     string
 	template *template
 }
 
-// loop serves one connection after the other until the budget or ctx ends.
+// loop sends requests, reconnecting as needed, until the run has no requests left to send or ctx is
+// done.
 func (w *closedLoop) loop(ctx context.Context, conn *Conn) {
 	for conn != nil {
 		release := conn.closeAt(ctx)
@@ -48,8 +50,8 @@ func (w *closedLoop) loop(ctx context.Context, conn *Conn) {
 	}
 }
 
-// serve sends batches until there is nothing to send any more (nil) or the
-// connection fails.
+// serve sends batches of requests on conn. It returns nil when nothing is left to send, or an error if
+// the connection fails.
 func (w *closedLoop) serve(ctx context.Context, conn *Conn) error {
 	for ctx.Err() == nil {
 		if w.settled != nil && time.Since(w.pauses.start) >= w.Settle {
@@ -105,7 +107,7 @@ func (t *tally) reply(reply []byte, took time.Duration) bool {
 	return true
 }
 
-// lostKind names the error that ended a connection.
+// lostKind classifies the error that ended a connection as KindTimeout or KindLost.
 func lostKind(err error) string {
 	type timeout interface {
 		error

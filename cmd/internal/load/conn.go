@@ -10,7 +10,7 @@ import (
 	"holdfast/backend/resp"
 )
 
-// readChunk is the least room kept for a read, bytes.
+// readChunk is the minimum buffer space for a read, in bytes.
 const readChunk = 16 << 10
 
 // Conn is one RESP2 connection, for one goroutine that writes and one that
@@ -19,11 +19,10 @@ type Conn struct {
 	net.Conn
 	replies resp.Replies
 	buf     []byte
-	next    int // start of the bytes in buf that were not handed out yet
+	next    int // offset in buf of the first byte that Reply has not returned yet
 }
 
-// Login is a user with its password. Without a password nobody logs in, and without a name it is the
-// default user's.
+// Login holds credentials. An empty Password skips AUTH, and an empty User means the default user.
 type Login struct{ User, Password string }
 
 // Dial connects to host:port within ctx's deadline, and logs in.
@@ -42,7 +41,7 @@ func Dial(ctx context.Context, addr string, as Login) (*Conn, error) {
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		c.SetDeadline(deadline)
-		defer c.SetDeadline(time.Time{}) // it is the handshake's, not the connection's
+		defer c.SetDeadline(time.Time{}) // the deadline applies only to the handshake
 	}
 	if v, err := c.Do(words...); err != nil || v.Err() != nil {
 		c.Close()
@@ -76,8 +75,8 @@ func (c *Conn) Reply() ([]byte, error) {
 // Buffered reports whether bytes of a further reply have been read already.
 func (c *Conn) Buffered() bool { return c.next < len(c.buf) }
 
-// fill reads once. The bytes of an unfinished reply are moved to the front,
-// which keeps the buffer as large as the largest reply plus one read.
+// fill reads from the connection into c.buf once. It first moves any incomplete reply to the front, so
+// the buffer needs room only for the largest reply plus one read.
 func (c *Conn) fill() error {
 	if c.next > 0 {
 		c.buf = c.buf[:copy(c.buf, c.buf[c.next:])]
@@ -97,8 +96,8 @@ func (c *Conn) fill() error {
 	return err
 }
 
-// Do sends one command and reads one reply. An error reply is the value's; the
-// error is the connection's.
+// Do sends one command and reads one reply. An error reply is returned as the value; the error reports only
+// connection failures.
 func (c *Conn) Do(args ...string) (resp.Value, error) {
 	if _, err := c.Write(resp.AppendCommand(nil, args...)); err != nil {
 		return resp.Value{}, err

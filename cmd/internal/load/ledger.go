@@ -8,12 +8,12 @@ import (
 // Outcome is what a client knows about one of its writes.
 type Outcome byte
 
-// The outcomes. What a ledger demands at the end: an acknowledged write is
-// there once, a refused one is not there, an unknown one at most once.
+// Write outcomes. The audit requires an acknowledged write to be applied exactly once, a refused one never,
+// and an unknown one at most once.
 const (
-	Unknown      Outcome = iota // no reply, or one that says nobody knows
-	Acknowledged                // the server said that it took effect
-	Refused                     // the server said that it did not
+	Unknown      Outcome = iota // no reply, or a reply that leaves the outcome open
+	Acknowledged                // the server replied that the write took effect
+	Refused                     // the server replied that the write was not executed
 )
 
 // outcomeOf judges the reply to a write. After Holdfast's -UNKNOWN and -NOACKS the outcome is
@@ -32,19 +32,19 @@ func outcomeOf(reply []byte) Outcome {
 	return Refused
 }
 
-// ledger is what one client remembers of its writes: elements pushed to a list
-// of its own, increments of a counter of its own, and versions set in a string
-// of its own.
+// ledger records the outcomes of one client's writes, for the final audit. Each client writes to three
+// private keys: it pushes numbered elements to a list, increments a counter, and stores version
+// numbers in a string.
 type ledger struct {
 	client   int
-	elements []Outcome // by element number, in the order of sending
+	elements []Outcome // outcome of each list push, indexed by element number (the order of sending)
 	counter  struct{ acknowledged, unknown, last int64 }
 	version  struct{ sent, acknowledged, seen int64 }
-	stale    int64 // reads that missed an own acknowledged write or went back in time
-	backward int64 // increments whose reply was not above an earlier one
+	stale    int64 // number of reads that returned an older version than the client had already written or read
+	backward int64 // number of INCR replies that were not greater than an earlier reply
 }
 
-// incremented notes the outcome of an INCR and, when acknowledged, its reply.
+// incremented records the outcome of an INCR and, when acknowledged, its reply.
 func (l *ledger) incremented(o Outcome, value int64) {
 	switch o {
 	case Unknown:
@@ -58,7 +58,8 @@ func (l *ledger) incremented(o Outcome, value int64) {
 	}
 }
 
-// versionSet notes the outcome of a SET of version n.
+// versionSet records the outcome of a SET that stored the number n in the client's version key. Once
+// that SET is acknowledged, a read of a lower number counts as stale.
 func (l *ledger) versionSet(o Outcome, n int64) {
 	if o == Acknowledged {
 		l.version.acknowledged = n
@@ -66,7 +67,8 @@ func (l *ledger) versionSet(o Outcome, n int64) {
 	}
 }
 
-// versionRead notes what a GET of the client's own version showed.
+// versionRead records that a GET of the client's version key returned n. The read counts as stale if
+// the client has already written or read a higher version.
 func (l *ledger) versionRead(n int64) {
 	if n < l.version.seen {
 		l.stale++
@@ -75,23 +77,24 @@ func (l *ledger) versionRead(n int64) {
 	l.version.seen = n
 }
 
-// Audit is the result of reading everything back.
+// Audit holds the counts that result from comparing the server's data with the clients' records of
+// their writes.
 type Audit struct {
-	Acknowledged   int64 // writes with a unique effect that were acknowledged
-	Lost           int64 // … and are not there
-	Doubled        int64 // took effect more than once
-	Unknown        int64 // whose outcome the client was not told
-	UnknownApplied int64 // … and are there
-	RefusedApplied int64 // were refused and are there all the same
-	Reordered      int64 // stand before one the same client sent earlier
-	Stale          int64 // reads that missed the client's own writes, or went back
+	Acknowledged   int64 // acknowledged list pushes and increments
+	Lost           int64 // writes that were acknowledged but are missing from the data
+	Doubled        int64 // writes that took effect more than once
+	Unknown        int64 // writes with an unknown outcome
+	UnknownApplied int64 // writes with an unknown outcome that did take effect
+	RefusedApplied int64 // writes that the server refused but that took effect anyway
+	Reordered      int64 // writes that took effect in a different order than their client sent them
+	Stale          int64 // reads that returned an older value than the client had already written or read
 	Examples       []string
 }
 
-// maxExamples bounds the findings that are spelled out.
+// maxExamples limits the number of violations described in Audit.Examples.
 const maxExamples = 10
 
-// Clean reports whether every promise was kept.
+// Clean reports whether the audit found no violation.
 func (a *Audit) Clean() bool {
 	return a.Lost+a.Doubled+a.RefusedApplied+a.Reordered+a.Stale == 0
 }
@@ -105,7 +108,8 @@ func (a *Audit) String() string {
 	return s
 }
 
-// count adds one finding to *n and keeps an example of it.
+// count increments the violation counter *n, and adds the formatted description to a.Examples unless
+// that is full.
 func (a *Audit) count(n *int64, format string, args ...any) {
 	*n++
 	if len(a.Examples) < maxExamples {
@@ -113,15 +117,15 @@ func (a *Audit) count(n *int64, format string, args ...any) {
 	}
 }
 
-// judge compares a client's ledger with the list and the counter that were read
-// back and adds what it finds.
+// judge compares l, a client's record of its writes, with the list and counter read back from the
+// server, and adds the results to the audit.
 func (a *Audit) judge(l *ledger, list []int, counter int64) {
 	a.judgeList(l, list)
 	a.judgeCounter(l, counter)
 	a.Stale += l.stale
 	if l.backward > 0 {
 		a.Doubled += l.backward
-		a.count(new(int64), "client %d: %d increments answered a value that was answered before", l.client, l.backward)
+		a.count(new(int64), "client %d: %d increments returned a previously returned value", l.client, l.backward)
 	}
 }
 
@@ -146,13 +150,13 @@ func (a *Audit) judgeList(l *ledger, list []int) {
 
 func (a *Audit) judgeElement(client, e int, o Outcome, times int) {
 	if times > 1 {
-		a.count(&a.Doubled, "client %d: element %d is there %d times", client, e, times)
+		a.count(&a.Doubled, "client %d: element %d occurs %d times", client, e, times)
 	}
 	switch {
 	case o == Acknowledged:
 		a.Acknowledged++
 		if times == 0 {
-			a.count(&a.Lost, "client %d: element %d was acknowledged and is not there", client, e)
+			a.count(&a.Lost, "client %d: element %d was acknowledged but is missing", client, e)
 		}
 	case o == Unknown:
 		a.Unknown++
@@ -160,7 +164,7 @@ func (a *Audit) judgeElement(client, e int, o Outcome, times int) {
 			a.UnknownApplied++
 		}
 	case times > 0:
-		a.count(&a.RefusedApplied, "client %d: element %d was refused and is there", client, e)
+		a.count(&a.RefusedApplied, "client %d: element %d was refused but is present", client, e)
 	}
 }
 

@@ -23,8 +23,8 @@ const (
 	openBacklog = 1 << 16
 )
 
-// KindOverrun counts requests of an open loop that were due while openBacklog
-// earlier ones were still waiting to be sent.
+// KindOverrun is the error kind for a request of a fixed-rate load that was dropped because its
+// connection's queue of unsent requests was full (openBacklog).
 const KindOverrun = "never sent"
 
 func (r *run) open(ctx context.Context, conns []*Conn) *Result {
@@ -52,8 +52,8 @@ func (r *run) open(ctx context.Context, conns []*Conn) *Result {
 	return r.result(tallies)
 }
 
-// pace passes each request that is due to one of the connections, in turn. It keeps a thread of
-// its own and sleeps in the kernel: the runtime's timers are coarser than the time between
+// pace assigns each request, when it is due, to the connections in round-robin order. It locks an OS
+// thread and sleeps with nanosleep, because Go's timers are coarser than the interval between
 // requests.
 func (r *run) pace(ctx context.Context, lanes []*lane) {
 	runtime.LockOSThread()
@@ -75,15 +75,14 @@ func (r *run) pace(ctx context.Context, lanes []*lane) {
 	}
 }
 
-// sleepUntil sleeps at most a tenth of a second, so that the caller can look
-// whether it is to stop.
+// sleepUntil sleeps at most a tenth of a second, so that the caller can check for cancellation.
 func sleepUntil(t time.Time) {
 	d := min(time.Until(t), 100*time.Millisecond)
 	if d <= 0 {
 		return
 	}
 	ts := unix.NsecToTimespec(int64(d))
-	unix.Nanosleep(&ts, nil) // cut short by a signal, the pacer just looks again
+	unix.Nanosleep(&ts, nil) // if a signal interrupts it, the pacer checks the time again
 }
 
 // awaitReplies waits until every request that was due is answered, but no longer than the
@@ -97,7 +96,7 @@ func (r *run) awaitReplies(ctx context.Context, lanes []*lane) {
 	}
 }
 
-// lane is one connection of an open loop, with the requests that are due on it.
+// lane holds one connection of a fixed-rate (open-loop) load, with its unsent and unanswered requests.
 type lane struct {
 	*run
 	addr     string
@@ -105,9 +104,9 @@ type lane struct {
 
 	mu     sync.Mutex
 	*tally             // guarded by mu
-	conn   *Conn       // nil while it is down
-	due    []time.Time // of the requests not sent yet
-	flying []time.Time // of the requests sent and not answered, in order
+	conn   *Conn       // connection to the server; nil while disconnected
+	due    []time.Time // for each unsent request, the time at which it was scheduled to be sent
+	flying []time.Time // for each sent but unanswered request, in order, the time at which it was scheduled to be sent
 }
 
 // add queues a request.
@@ -121,9 +120,9 @@ func (l *lane) add(due time.Time) {
 	l.due = append(l.due, due)
 }
 
-// flush sends the requests that are due and may be sent, and returns how many are not answered
-// yet. The window keeps a batch well below the size of a socket's buffer, so that one slow
-// connection does not hold up the pacer.
+// flush sends the queued requests, keeping at most openWindow in flight, and returns the number of
+// requests that are unsent or unanswered. The limit keeps a batch well below the size of the socket
+// buffer, so that one slow connection cannot block the goroutine that sends for all connections.
 func (l *lane) flush() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -134,14 +133,14 @@ func (l *lane) flush() int {
 		l.sent += int64(n)
 		l.conn.SetWriteDeadline(time.Now().Add(l.Timeout))
 		if _, err := l.conn.Write(bytes); err != nil {
-			l.conn.Close() // the reader sees it, counts what was under way and dials
+			l.conn.Close() // the reading goroutine then counts the unanswered requests as errors and reconnects
 			l.conn = nil
 		}
 	}
 	return len(l.due) + len(l.flying)
 }
 
-// read takes replies, on one connection after the other, until ctx ends.
+// read reads replies, reconnecting as needed, until ctx is done.
 func (l *lane) read(ctx context.Context, conn *Conn) {
 	for conn != nil {
 		release := conn.closeAt(ctx)
@@ -171,7 +170,7 @@ func (l *lane) answered(reply []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.flying) == 0 {
-		return // a push frame, or a server that answers unasked: not ours to judge
+		return // ignore push frames and unsolicited replies
 	}
 	due := l.flying[0]
 	l.flying = l.flying[:copy(l.flying, l.flying[1:])]
@@ -180,7 +179,7 @@ func (l *lane) answered(reply []byte) {
 	}
 }
 
-// down counts the requests that were in flight when the connection ended.
+// down marks the connection as lost and counts its requests in flight as errors, unless ctx is done.
 func (l *lane) down(ctx context.Context, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,14 +12,14 @@ type Op struct {
 }
 
 const (
-	keyMark  = "__rand_int__" // as redis-benchmark spells it
+	keyMark  = "__rand_int__" // the placeholder that redis-benchmark uses for a random number
 	dataMark = "__data__"
 	keyWidth = len(keyMark)
 )
 
 // Ops are redis-benchmark's default tests, in its order, under its names.
 var Ops = []Op{
-	{"ping_inline", []string{"PING"}}, // sent as a multibulk: an inline one is the test of a parser, not of a server
+	{"ping_inline", []string{"PING"}}, // sent as a RESP array anyway: the inline format would only measure the parser
 	{"ping_mbulk", []string{"PING"}},
 	{"set", []string{"SET", "key:" + keyMark, dataMark}},
 	{"get", []string{"GET", "key:" + keyMark}},
@@ -48,13 +48,13 @@ func msetArgs() []string {
 	return args
 }
 
-// Custom is an Op of any command line, whose __rand_int__ and __data__ are
-// replaced.
+// Custom returns an Op for an arbitrary command. In its arguments, __rand_int__ is replaced by a
+// random number and __data__ by the payload.
 func Custom(args []string) Op {
 	return Op{Name: strings.ToLower(args[0]), args: args}
 }
 
-// FindOps returns the named ops; "ping" and "lrange" stand for all of theirs.
+// FindOps returns the named ops; "ping" and "lrange" select all their variants.
 func FindOps(names []string) ([]Op, error) {
 	var found []Op
 	for _, name := range names {
@@ -65,7 +65,7 @@ func FindOps(names []string) ([]Op, error) {
 			}
 		}
 		if len(found) == n {
-			return nil, fmt.Errorf("no test is called %q; known are %s", name, strings.Join(opNames(), ", "))
+			return nil, fmt.Errorf("unknown test %q; choose from %s", name, strings.Join(opNames(), ", "))
 		}
 	}
 	return found, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Latencies are kept from 1 µs to 2 minutes with three digits; what is beyond
-// counts as 2 minutes.
+// The histograms record latencies from 1 µs to 2 minutes with three significant digits. A longer
+// latency is recorded as 2 minutes.
 const (
 	maxLatency = 2 * time.Minute
 	digits     = 3
@@ -23,18 +23,18 @@ func record(h *hdrhistogram.Histogram, d time.Duration) {
 	h.RecordValue(min(max(d.Microseconds(), 1), maxLatency.Microseconds()))
 }
 
-// Result is what became of one load.
+// Result is the outcome of one load run.
 type Result struct {
 	Elapsed   time.Duration
 	Sent      int64
-	Succeeded int64                   // replies that were no error
-	Errors    map[string]int64        // by kind; see Kind
+	Succeeded int64                   // replies that were not errors
+	Errors    map[string]int64        // number of failures of each kind; see Kind
 	Pause     time.Duration           // the longest time without any successful reply: what users of the service saw
-	Latency   *hdrhistogram.Histogram // of the successful requests
+	Latency   *hdrhistogram.Histogram // latencies of the successful requests
 	Slowest   time.Duration           // the longest wait for a reply of any kind
 }
 
-// Rate is the successful requests per second.
+// Rate returns the successful requests per second.
 func (r *Result) Rate() float64 {
 	if r.Elapsed <= 0 {
 		return 0
@@ -48,7 +48,7 @@ func (r *Result) Percentile(p float64) time.Duration {
 	return time.Duration(r.Latency.ValueAtPercentile(p)) * time.Microsecond
 }
 
-// Failed is the number of requests that brought an error or no reply.
+// Failed returns the number of requests that brought an error or no reply.
 func (r *Result) Failed() int64 {
 	var n int64
 	for _, v := range r.Errors {
@@ -57,7 +57,7 @@ func (r *Result) Failed() int64 {
 	return n
 }
 
-// merge adds what one connection saw.
+// merge adds the counts and latencies of one connection to r.
 func (r *Result) merge(c *tally) {
 	r.Sent += c.sent
 	r.Succeeded += c.succeeded
@@ -80,15 +80,15 @@ func newTally() *tally {
 	return &tally{errors: make(map[string]int64), latency: newHistogram()}
 }
 
-// Kinds of errors that are no reply of a server.
+// Kinds of errors other than error replies.
 const (
 	KindDial    = "cannot connect"
 	KindLost    = "connection lost"
 	KindTimeout = "no reply in time"
 )
 
-// Kind sorts an error reply by its code: the first word of its text, and for
-// Holdfast's two-word codes both.
+// Kind returns the error code of an error reply, which is the first word of its text. For Holdfast's
+// code "UNKNOWN outcome", it returns both words.
 func Kind(reply []byte) string {
 	text := strings.TrimRight(string(reply), "\r\n")
 	text = strings.TrimPrefix(text, "-")
@@ -99,17 +99,16 @@ func Kind(reply []byte) string {
 	return word
 }
 
-// pauses finds the longest time between two successes of many connections.
+// pauses measures the longest interval in which no connection received a successful reply.
 type pauses struct {
 	start   time.Time
-	last    atomic.Int64 // ns since start
+	last    atomic.Int64 // time of the latest successful reply, in nanoseconds since start
 	longest atomic.Int64
 }
 
 func newPauses() *pauses { return &pauses{start: time.Now()} }
 
-// success notes a success at now. Connections race; a success that is older
-// than the newest one noted ends no pause.
+// success records a success at now. Calls may arrive out of order; one older than the latest is ignored.
 func (p *pauses) success(now time.Time) {
 	at := int64(now.Sub(p.start))
 	for {
@@ -124,8 +123,8 @@ func (p *pauses) success(now time.Time) {
 	}
 }
 
-// finish counts the time from the last success to the end, too: a service that
-// never came back is one long pause.
+// finish returns the longest pause. The time from the last successful reply until now also counts as a
+// pause, in case the service never recovered.
 func (p *pauses) finish(now time.Time) time.Duration {
 	p.noteGap(int64(now.Sub(p.start)) - p.last.Load())
 	return time.Duration(p.longest.Load())

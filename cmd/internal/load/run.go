@@ -8,21 +8,22 @@ import (
 	"time"
 )
 
-// Options describe a load of canned commands.
+// Options configures a load test that sends predefined commands.
 type Options struct {
 	Login
-	Addrs    []string      // host:port; connections take them in turn
+	Addrs    []string      // host:port of the servers, assigned to the connections round-robin
 	Conns    int           // connections; at least 1
-	Pipeline int           // closed loop: requests sent before their replies are awaited; at least 1
-	Requests int64         // sent at most; 0: no bound
-	Duration time.Duration // sends nothing after it; 0: no bound
-	Settle   time.Duration // closed loop: at the beginning, before anything is counted; comes on top of Duration
-	Rate     float64       // open loop: requests per second over all connections; 0: closed loop
-	Ops      []Op          // taken in turn
+	Pipeline int           // requests that a connection sends before it waits for replies, if Rate is 0; at least 1
+	Requests int64         // maximum number of requests to send; 0: no limit
+	Duration time.Duration // stop sending after this time; 0: no limit
+	Settle   time.Duration // unmeasured warm-up before Duration starts; requires a Rate of 0
+	Rate     float64       // total requests per second, regardless of replies; 0: send when the replies arrive
+	Ops      []Op          // commands to send, in round-robin order
 	DataSize int           // bytes of a payload
-	Keyspace int64         // random keys are below it; at least 1
+	Keyspace int64         // number of distinct random keys; at least 1
+	Skew     float64       // exponent of a Zipf distribution of the keys, above 1; 0: uniform
 	Seed     uint64
-	Timeout  time.Duration // without a reply for so long, a connection is given up; 0: 60 s
+	Timeout  time.Duration // reply timeout, after which the connection is closed; 0: 60 s
 }
 
 func (o *Options) validate() error {
@@ -32,11 +33,13 @@ func (o *Options) validate() error {
 	case len(o.Ops) == 0:
 		return errors.New("load: no command to send")
 	case o.Conns < 1 || o.Pipeline < 1:
-		return fmt.Errorf("load: %d connections at depth %d; both must be at least 1", o.Conns, o.Pipeline)
+		return fmt.Errorf("load: %d connections at depth %d; both must be at least 1 (the depth is the number of pipelined requests)", o.Conns, o.Pipeline)
 	case o.DataSize < 0 || o.Rate < 0 || o.Requests < 0 || o.Settle < 0:
 		return errors.New("load: a size, rate, time or count is negative")
+	case o.Skew != 0 && o.Skew <= 1:
+		return fmt.Errorf("load: skew %v is neither 0 nor above 1; use 0 for uniformly chosen keys, or a Zipf exponent above 1", o.Skew)
 	case o.Settle > 0 && o.Rate > 0:
-		return errors.New("load: only a closed loop settles; one at a rate counts from its first request on")
+		return errors.New("load: a warm-up time cannot be combined with a fixed rate")
 	}
 	if o.Timeout == 0 {
 		o.Timeout = time.Minute
@@ -44,11 +47,9 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// Run makes the load until Requests have been sent or Duration is over, waits
-// for the replies and returns what became of them. When ctx ends it breaks off
-// and what was under way is not counted. The error is about the options or
-// about an address that took no connection at the start: later failures are
-// counted.
+// Run generates load until Requests have been sent or Duration has elapsed, waits for the replies and returns
+// the result. If ctx is cancelled, requests in flight are not counted. Run fails only on invalid options or
+// if an initial connection fails; later failures are counted in the result.
 func Run(ctx context.Context, o Options) (*Result, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -90,11 +91,10 @@ func dialWithin(ctx context.Context, addr string, as Login) (*Conn, error) {
 	return Dial(ctx, addr, as)
 }
 
-// redialPause is waited between attempts to connect again.
+// redialPause is the delay between reconnection attempts.
 const redialPause = 10 * time.Millisecond
 
-// redial connects until it succeeds or ctx ends, which it tells by nil; every
-// failure is counted.
+// redial retries until it connects, calling failed for each failure. It returns nil when ctx is done.
 func redial(ctx context.Context, addr string, as Login, failed func()) *Conn {
 	for ctx.Err() == nil {
 		c, err := dialWithin(ctx, addr, as)
@@ -112,21 +112,20 @@ func redial(ctx context.Context, addr string, as Login, failed func()) *Conn {
 	return nil
 }
 
-// closeAt closes c when ctx ends, so that nothing waits on it any longer. The
-// returned function takes that back.
+// closeAt closes c when ctx is done, so that nothing waits on it any longer. The returned function cancels this.
 func (c *Conn) closeAt(ctx context.Context) func() bool {
 	return context.AfterFunc(ctx, func() { c.Close() })
 }
 
-// run is one load under way.
+// run holds the state of one running load test.
 type run struct {
 	Options
-	left   atomic.Int64 // of Requests
+	left   atomic.Int64 // remaining request budget
 	pauses *pauses
 }
 
-// claim takes up to n requests off the budget; 0 means that there is nothing
-// to send any more.
+// claim reserves up to n of the requests that remain to be sent, and returns how many it reserved. It
+// returns 0 once the run has reached its limit of time or requests.
 func (r *run) claim(n int) int {
 	if r.Duration > 0 && time.Since(r.pauses.start) >= r.Settle+r.Duration {
 		return 0

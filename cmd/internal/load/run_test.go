@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -108,6 +109,7 @@ func TestWhatIsSentWhileALoadSettlesIsNotCounted(t *testing.T) {
 
 // A stall of the server must be charged with every request that was due in it.
 func TestOpenLoopChargesAStallWithAllRequestsItDelayed(t *testing.T) {
+	testkit.Slow(t)
 	const stall = time.Second
 	_, addr := startServer(t, func(s *server, args []string) []byte {
 		if s.commands == 100 {

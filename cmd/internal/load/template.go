@@ -9,28 +9,25 @@ import (
 	"holdfast/backend/resp"
 )
 
-// template is a row of commands, encoded once and sent round and round. Only
-// the digits of its keys are written anew, which keeps the generator's share of
-// the processor small. One connection owns it.
+// template is a sequence of commands that is encoded once and sent repeatedly. Only the digits of its keys
+// are rewritten, which keeps the generator's CPU use low. One connection owns it.
 type template struct {
 	bytes    []byte
 	commands []span
-	next     int // the command that is sent next
-	rnd      *rand.Rand
-	keyspace int64
+	next     int // index in commands of the command to send next
+	key      func() uint64
 }
 
 // span is one command of a template.
 type span struct {
 	start, end int
-	keys       []int // where the digits of its random keys begin
+	keys       []int // offsets in template.bytes of the command's random key numbers
 }
 
-// newTemplate encodes the ops in turn, depth times round, so that depth
-// commands in a row are one slice of bytes wherever they begin, but for the
-// end of the row.
+// newTemplate encodes the list o.Ops o.Pipeline times in a row. A whole pipeline of commands is then
+// one contiguous byte slice, unless it crosses the end of the template.
 func newTemplate(o *Options, seed uint64) *template {
-	t := &template{rnd: rand.New(rand.NewPCG(o.Seed, seed)), keyspace: max(o.Keyspace, 1)}
+	t := &template{key: keySource(o, seed)}
 	data := strings.Repeat("x", o.DataSize)
 	for i := range len(o.Ops) * o.Pipeline {
 		args := slices.Clone(o.Ops[i%len(o.Ops)].args)
@@ -40,6 +37,15 @@ func newTemplate(o *Options, seed uint64) *template {
 		t.append(args)
 	}
 	return t
+}
+
+// keySource returns a function that draws the number of a key.
+func keySource(o *Options, seed uint64) func() uint64 {
+	rnd, keys := rand.New(rand.NewPCG(o.Seed, seed)), uint64(max(o.Keyspace, 1))
+	if o.Skew > 0 {
+		return rand.NewZipf(rnd, o.Skew, 1, keys-1).Uint64
+	}
+	return func() uint64 { return rnd.Uint64N(keys) }
 }
 
 func (t *template) append(args []string) {
@@ -57,8 +63,8 @@ func (t *template) append(args []string) {
 	t.commands = append(t.commands, s)
 }
 
-// take returns the bytes of the next n commands or, at the end of the row, of
-// fewer, and how many they are. The bytes are valid until the next call.
+// take returns the bytes and the number of the next n commands, or of fewer at the end of the sequence. The
+// bytes are valid until the next call.
 func (t *template) take(n int) ([]byte, int) {
 	n = min(n, len(t.commands)-t.next)
 	batch := t.commands[t.next : t.next+n]
@@ -72,7 +78,7 @@ func (t *template) take(n int) ([]byte, int) {
 }
 
 func (t *template) writeKey(at int) {
-	n := t.rnd.Int64N(t.keyspace)
+	n := t.key()
 	for i := at + keyWidth - 1; i >= at; i-- {
 		t.bytes[i] = byte('0' + n%10)
 		n /= 10

@@ -15,18 +15,20 @@ import (
 	"holdfast/backend/resp"
 )
 
-// VerifiedOptions describe a load whose every write is accounted for.
+// VerifiedOptions configure a verified load: generated traffic in which the outcome of every write is
+// recorded, so that Audit can check the data afterward.
 type VerifiedOptions struct {
 	Login
-	Addrs    []string // host:port; clients take them in turn
+	Addrs    []string // host:port of the servers, assigned to the clients round-robin
 	Clients  int
-	Pipeline int           // requests sent before their replies are awaited; 0: 1
+	Pipeline int           // requests that a client sends before it waits for replies; 0 means 1
+	Interval time.Duration // pause of a client after each batch of requests; 0: none
 	Reads    float64       // share of the requests that are reads, 0 … 1
-	Prefix   string        // of the keys; they are deleted by Clean
-	Timeout  time.Duration // without a reply for so long, a connection is given up; 0: 60 s
+	Prefix   string        // prefix of the keys, which Clean deletes
+	Timeout  time.Duration // reply timeout, after which the connection is closed; 0: 60 s
 }
 
-// Verified is such a load under way. Start it, Stop it, then Audit.
+// Verified is a running load that records the outcome of every write. Call StartVerified, Stop and then Audit.
 type Verified struct {
 	opts        VerifiedOptions
 	clients     []*worker
@@ -41,18 +43,18 @@ type Verified struct {
 // VerifiedResult is what the clients saw.
 type VerifiedResult struct {
 	Elapsed       time.Duration
-	Writes, Reads int64                   // that succeeded
-	Errors        map[string]int64        // by kind
+	Writes, Reads int64                   // successful requests
+	Errors        map[string]int64        // number of failures of each kind; see Kind
 	WorstClient   int64                   // the most errors that one client saw
 	WritePause    time.Duration           // the longest time without a successful write of any client
-	ReadPause     time.Duration           // … read; 0 without reads
-	Slowest       time.Duration           // the longest that a client waited for the reply to a write, an error's included
-	WriteLatency  *hdrhistogram.Histogram // of those that succeeded
+	ReadPause     time.Duration           // the longest time without a successful read; 0 if no reads were sent
+	Slowest       time.Duration           // longest wait for the reply to a write, including error replies
+	WriteLatency  *hdrhistogram.Histogram // latencies of the successful writes
 	ReadLatency   *hdrhistogram.Histogram
 }
 
-// StartVerified connects all clients and lets them run until Stop or the end
-// of ctx. The error is that of an address which took no connection.
+// StartVerified connects all clients and lets them run until Stop or the end of ctx. It fails if an initial
+// connection fails.
 func StartVerified(ctx context.Context, o VerifiedOptions) (*Verified, error) {
 	if len(o.Addrs) == 0 || o.Clients < 1 {
 		return nil, errors.New("load: a verified load needs an address and a client")
@@ -75,7 +77,7 @@ func StartVerified(ctx context.Context, o VerifiedOptions) (*Verified, error) {
 	return v, nil
 }
 
-// Written is the number of writes acknowledged so far.
+// Written returns the number of writes acknowledged so far.
 func (v *Verified) Written() int64 { return v.written.Load() }
 
 // Stop lets every client finish what it has sent and returns what they saw.
@@ -115,24 +117,25 @@ func (r *VerifiedResult) add(c *worker) {
 	r.WorstClient = max(r.WorstClient, failed)
 }
 
-// What a client sends.
+// verb is the kind of request that a client sends.
 type verb byte
 
 const (
 	push      verb = iota // RPUSH of a unique element
 	increment             // INCR
-	set                   // SET of the next version
-	get                   // GET of the version: must show the newest acknowledged one
+	set                   // SET of the client's own key to an increasing number
+	get                   // GET of the key that the client writes with SET; it must see the latest acknowledged SET
 	verbs
 )
 
-// request is one request under way.
+// request is one request in progress.
 type request struct {
 	verb   verb
-	number int64 // the element or version sent
+	number int64 // the value sent with RPUSH or SET
 }
 
-// worker is one connection's goroutine and its ledger.
+// worker is one client of a verified load. It runs on its own goroutine and records the outcome of
+// each write in its ledger.
 type worker struct {
 	*Verified
 	ledger
@@ -155,7 +158,7 @@ func newWorker(v *Verified, i int) *worker {
 	return c
 }
 
-// loop serves one connection after the other until the load is stopped.
+// loop sends requests, reconnecting as needed, until the load is stopped.
 func (c *worker) loop(ctx context.Context, conn *Conn) {
 	for conn != nil {
 		release := conn.closeAt(ctx)
@@ -170,7 +173,7 @@ func (c *worker) loop(ctx context.Context, conn *Conn) {
 }
 
 func (c *worker) serve(conn *Conn) error {
-	for c.running.Err() == nil {
+	for ; c.running.Err() == nil; time.Sleep(c.opts.Interval) {
 		if err := c.exchange(conn); err != nil {
 			return err
 		}
@@ -178,9 +181,9 @@ func (c *worker) serve(conn *Conn) error {
 	return nil
 }
 
-// exchange sends one batch and judges its replies. When the connection fails,
-// every request without a reply has an unknown outcome, also those that may
-// never have left: the client cannot tell.
+// exchange sends one batch of requests and records their outcomes. If the connection fails, every
+// unanswered request has an unknown outcome, because the client cannot tell which of them reached the
+// server.
 func (c *worker) exchange(conn *Conn) error {
 	c.compose()
 	start := time.Now()
@@ -254,7 +257,7 @@ func (c *worker) unanswered(rest []request, err error) {
 	}
 }
 
-// note enters the outcome of a write in the ledger.
+// note records the outcome of write r, so that Audit can later check the stored data against it.
 func (c *worker) note(r request, o Outcome, reply []byte) {
 	switch r.verb {
 	case push:

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -72,9 +73,7 @@ func verify(t *testing.T, fault func(*server, []string) []byte) (*VerifiedResult
 	if err != nil {
 		t.Fatal(err)
 	}
-	for v.Written() < 500 {
-		time.Sleep(time.Millisecond)
-	}
+	testkit.Eventually(t, "500 writes are acknowledged", func() bool { return v.Written() >= 500 })
 	res := v.Stop()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

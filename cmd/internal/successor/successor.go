@@ -1,276 +1,139 @@
-// Package successor has a running part replaced by a new process of this program, with the
-// program and the file as they are then. SIGHUP asks for it.
+// Package successor reloads a server by replacing its process. The new process uses the executable and
+// the configuration file that are on disk at the time of the reload.
 //
-// The process that was started first stays until the end, since systemd, a container, a shell or
-// `holdfast up` may wait for its end. It serves until the first replacement.
-// From then on it is the parent: it starts the next process when it is asked to, and passes
-// signals on. Its children end with it.
+// The first process stays until the end, because systemd, a container, a shell or `holdfast up` waits
+// for it. It serves until the first reload. From then on it is only the parent: it starts successors,
+// reports the outcome of reloads, and forwards signals. Its children exit with it.
+//
+// If the parent process runs an earlier release, it cannot report the outcome of a reload. Its child
+// therefore takes on the parent's duties too. That child exits when the original parent replaces it.
 package successor
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"os/signal"
 	"runtime/debug"
-	"strings"
+	"sync"
 	"syscall"
 
 	"holdfast/backend/netio/unixmsg"
-	"holdfast/cmd/internal/child"
 )
 
-// Server is a part that another process can take over from.
+// Server is a component that another process can take over from.
 type Server interface {
 	Run(ctx context.Context) error
-	// HandOver passes everything on to the process at the other end. After that Run returns. After an error
-	// the server goes on.
+	// HandOver passes the server's listeners and clients to the new process at the other end of next,
+	// after which Run returns. If HandOver fails, the server continues to serve.
 	HandOver(next *unixmsg.Conn) error
+	// AwaitRelays returns when this process no longer relays any connection for a process that has
+	// replaced it.
+	AwaitRelays()
 }
 
-// mark is set in the environment of a process that takes over. It has two sockets: the one by which it takes
-// over, and one to its parent.
-const mark = "HOLDFAST_SUCCESSOR"
+const (
+	// mark is the name of an environment variable that is set in a process started by a reload.
+	mark = "HOLDFAST_SUCCESSOR"
+	// takesReports is the value of HOLDFAST_SUCCESSOR if the parent understands all fields of the
+	// message type. A parent of an earlier release treats every message as a request for a reload.
+	takesReports = "2"
+)
 
+// The file descriptors of the sockets that a new process inherits: one to the process that it
+// replaces, and one to its parent.
 const (
 	handoverFile = 3 + iota
 	parentFile
 )
 
+// message is sent between the parent process, which coordinates reloads, and a child process, which
+// serves clients.
+type message struct {
+	Replace  bool   // from the parent: hand the clients over through the attached socket; from the child: a request for a reload
+	Next     int    // the id of the new process that the handover goes to
+	Rejected string // why the child could not hand its clients to the new process; the child continues to serve
+	Retired  bool   // the child has passed its clients to the new process, and only relays connections for it
+	Fatal    string // the error because of which the child process is exiting
+}
+
 // Started reports whether this process was started to take over from another one.
 func Started() bool { return os.Getenv(mark) != "" }
 
-// Previous returns the socket by which this process takes over.
+// Previous returns the connection to the old process that this process takes over from.
 func Previous() (*unixmsg.Conn, error) {
 	return unixmsg.New(os.NewFile(handoverFile, "handover"))
 }
 
-// Run runs s, or what has taken over from it, until ctx ends or the part cannot go on.
+// Fail tells the parent, if there is one, why this process is about to exit.
+func Fail(err error) { tellParent(message{Fatal: err.Error()}) }
+
+// Run runs s, and the processes that replace it in reloads, until ctx is done or the process that is
+// serving fails.
 func Run(ctx context.Context, s Server, log *slog.Logger) error {
+	if os.Getenv(mark) == takesReports {
+		return runChild(ctx, s, log)
+	}
+	return runParent(ctx, s, log)
+}
+
+// runChild runs s in a process that was started by a reload. It forwards SIGHUP to the parent process
+// as a reload request, and hands over the clients when the parent says so. Its goroutines run until
+// the process exits.
+func runChild(ctx context.Context, s Server, log *slog.Logger) error {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
-	defer signal.Stop(hangups)
-	if Started() {
-		return runChild(ctx, s, hangups, log)
-	}
-	p := &parent{log: log, requests: make(chan struct{}, 1)}
-	p.serving = p.self(ctx, s)
-	return p.run(ctx, hangups)
-}
-
-// order is what a parent and its child tell each other. A parent sends the socket for the handover with it; a
-// child asks for a replacement.
-type order struct{ Replace bool }
-
-// runChild runs s in a process that has a parent.
-func runChild(ctx context.Context, s Server, hangups <-chan os.Signal, log *slog.Logger) error {
-	toParent, err := unixmsg.New(os.NewFile(parentFile, "parent"))
-	if err != nil {
+	go func() {
+		for range hangups {
+			tellParent(message{Replace: true})
+		}
+	}()
+	go takeOrders(func(socket *os.File, next int) { handOver(s, socket, next, tellParent, log) })
+	if err := s.Run(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
-	defer toParent.Close()
-	go func() { // ends with the process
-		for {
-			files, err := toParent.Receive(new(order))
-			if err != nil {
-				return
-			}
-			for _, f := range files {
-				handOver(s, f, log)
-			}
-		}
-	}()
-	go func() { // likewise
-		for range hangups {
-			_ = toParent.Send(order{Replace: true})
-		}
-	}()
-	return s.Run(ctx)
+	tellParent(message{Retired: true})
+	debug.FreeOSMemory()
+	s.AwaitRelays()
+	return nil
 }
 
-func handOver(s Server, socket *os.File, log *slog.Logger) {
-	next, err := unixmsg.New(socket)
+func handOver(s Server, socket *os.File, next int, report func(message), log *slog.Logger) {
+	conn, err := unixmsg.New(socket)
 	if err == nil {
-		err = s.HandOver(next)
+		err = s.HandOver(conn)
 	}
 	if err != nil {
-		log.Warn("This process goes on, since it could not be replaced: " + err.Error())
+		log.Warn("The reload failed. This process could not be replaced and continues to serve: " + err.Error())
+		report(message{Next: next, Rejected: err.Error()})
 	}
 }
 
-// parent runs the part that serves, and at times the next one beside it.
-type parent struct {
-	log      *slog.Logger
-	serving  *running
-	next     *running      // nil while nothing is being replaced
-	requests chan struct{} // of children that are to be replaced
-	again    bool          // the next process is to be replaced as well: it may have an older file
-}
+var (
+	toParent = sync.OnceValues(func() (*unixmsg.Conn, error) { return unixmsg.New(os.NewFile(parentFile, "parent")) })
+	sending  sync.Mutex // serializes sends on toParent
+)
 
-// running is the part in this process, or a child.
-type running struct {
-	done     chan struct{}
-	err      error // of its end; valid once done is closed
-	handOver func(to *os.File)
-	stop     func()
-}
-
-// self is the part in this process.
-func (p *parent) self(ctx context.Context, s Server) *running {
-	r := &running{done: make(chan struct{}), handOver: func(to *os.File) { go handOver(s, to, p.log) }, stop: func() {}} // ctx stops it
-	go func() {
-		defer close(r.done)
-		r.err = s.Run(ctx)
-	}()
-	return r
-}
-
-func (p *parent) run(ctx context.Context, hangups <-chan os.Signal) error {
-	stop := ctx.Done()
-	for {
-		var nextDone chan struct{}
-		if p.next != nil {
-			nextDone = p.next.done
-		}
-		select {
-		case <-hangups:
-			p.replace(ctx)
-		case <-p.requests:
-			p.replace(ctx)
-		case <-stop:
-			stop = nil
-			p.serving.stop()
-			if p.next != nil {
-				p.next.stop()
-			}
-		case <-nextDone:
-			p.log.Warn("The next process has ended before it took over: " + endText(p.next.err))
-			p.next = nil
-			p.replaceAgain(ctx)
-		case <-p.serving.done:
-			if p.next == nil {
-				return endOf(p.serving.err)
-			}
-			p.serving, p.next = p.next, nil
-			debug.FreeOSMemory()
-			p.replaceAgain(ctx)
-		}
-	}
-}
-
-// replace starts the next process, and has the one that serves hand over to it.
-func (p *parent) replace(ctx context.Context) {
-	if ctx.Err() != nil {
+func tellParent(m message) {
+	if os.Getenv(mark) != takesReports {
 		return
 	}
-	if p.next != nil {
-		p.again = true
-		p.log.Info("A replacement is under way, and another one follows it")
-		return
-	}
-	next, socket, err := p.start()
-	if err != nil {
-		p.log.Warn("Cannot start the next process: " + err.Error())
-		return
-	}
-	p.next = next
-	p.serving.handOver(socket)
-}
-
-// replaceAgain does what was asked for during the last replacement.
-func (p *parent) replaceAgain(ctx context.Context) {
-	if p.again {
-		p.again = false
-		p.replace(ctx)
+	sending.Lock()
+	defer sending.Unlock()
+	if conn, err := toParent(); err == nil {
+		_ = conn.Send(m) // fails only if the parent no longer listens
 	}
 }
 
-// start starts the next process. The process that serves gets the socket, and hands over through it.
-func (p *parent) start() (r *running, socket *os.File, err error) {
-	program, err := os.Executable()
-	if err != nil {
-		return nil, nil, err
-	}
-	ours, theirs, err := unixmsg.Pair()
-	if err != nil {
-		return nil, nil, err
-	}
-	defer theirs.Close()
-	toChild, toParent, err := unixmsg.Pair()
-	if err != nil {
-		return nil, nil, errors.Join(err, ours.Close())
-	}
-	defer toParent.Close()
-	cmd := exec.Command(program, os.Args[1:]...)
-	cmd.Env = append(withoutSupervisor(os.Environ()), mark+"=1")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.ExtraFiles = []*os.File{theirs, toParent}
-	process, err := child.Start(cmd)
-	if err != nil {
-		return nil, nil, errors.Join(err, ours.Close(), toChild.Close())
-	}
-	control, err := unixmsg.New(toChild)
-	if err != nil {
-		return nil, nil, errors.Join(err, process.Signal(syscall.SIGKILL), ours.Close())
-	}
-	p.log.Info("Started the process that takes over", "pid", process.PID)
-	return p.follow(process, control), ours, nil
-}
-
-// follow waits for a child's end, and for what it asks for.
-func (p *parent) follow(process *child.Process, control *unixmsg.Conn) *running {
-	r := &running{done: make(chan struct{}), stop: func() { _ = process.Signal(syscall.SIGTERM) }}
-	r.handOver = func(to *os.File) {
-		defer to.Close()
-		if err := control.Send(order{Replace: true}, int(to.Fd())); err != nil {
-			p.log.Warn("Cannot ask the process that serves to hand over: " + err.Error())
+// takeOrders calls obey each time the parent process orders this process to hand over its clients. The
+// arguments of obey are a socket connected to the new process, and that process's id.
+func takeOrders(obey func(socket *os.File, next int)) {
+	for conn, err := toParent(); err == nil; {
+		var m message
+		var sockets []*os.File
+		sockets, err = conn.Receive(&m)
+		for _, socket := range sockets {
+			obey(socket, m.Next)
 		}
 	}
-	go func() {
-		for {
-			if _, err := control.Receive(new(order)); err != nil {
-				return
-			}
-			select {
-			case p.requests <- struct{}{}:
-			default: // there is one already
-			}
-		}
-	}()
-	go func() {
-		<-process.Done()
-		control.Close()
-		r.err = process.Err()
-		close(r.done)
-	}()
-	return r
-}
-
-// endOf is the error of the part: how its last process has ended, if that was a child.
-func endOf(err error) error {
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
-		return fmt.Errorf("the process that served has ended: %s", exit)
-	}
-	return err
-}
-
-func endText(err error) string {
-	if err == nil {
-		return "exit status 0"
-	}
-	return err.Error()
-}
-
-// withoutSupervisor removes NOTIFY_SOCKET. Only the first process reports to systemd.
-func withoutSupervisor(env []string) (rest []string) {
-	for _, v := range env {
-		if !strings.HasPrefix(v, "NOTIFY_SOCKET=") {
-			rest = append(rest, v)
-		}
-	}
-	return rest
 }

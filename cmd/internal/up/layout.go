@@ -11,30 +11,41 @@ import (
 	"holdfast/conf"
 )
 
-// layoutFile remembers what the data of a directory was made for. The
-// sentinels' raft knows its members and its nodes by address, so a group that
-// comes back elsewhere would wait for itself for ever.
+// layoutFile names the file that records how many nodes and sentinels created a directory's data, and
+// on which ports. The raft state identifies them by address, so a group restarted on other ports would
+// never become ready.
 const layoutFile = "layout"
 
-// layout is the part of the options that the data is tied to.
+// layout returns the options that the stored data depends on.
 func (o *Options) layout() string {
 	return fmt.Sprintf("--nodes %d --sentinels %d --node-port %d --sentinel-port %d --raft-port %d\n",
 		o.Nodes, o.Sentinels, o.NodePort, o.SentinelPort, o.RaftPort)
 }
 
-// checkLayout refuses a directory whose data belongs to another layout, and
-// remembers the layout of a new one.
+// checkLayout returns an error if the data in o.Dir was created with other numbers or ports of nodes
+// and sentinels. In a new directory, it records the current values.
 func (o *Options) checkLayout() error {
 	file := filepath.Join(o.Dir, layoutFile)
-	had, err := os.ReadFile(file)
+	had, err := conf.ReadText(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return conf.WriteAtomic(file, []byte(o.layout()), 0o644)
 	case err != nil:
 		return err
-	case string(had) != o.layout():
-		return fmt.Errorf("the data in %s belongs to a group started with %s; start it so again, or give another --dir",
-			o.Dir, strings.TrimSpace(string(had)))
+	case strings.TrimSpace(had) != strings.TrimSpace(o.layout()):
+		return fmt.Errorf("the data in %s belongs to a group started with %s; use the same options or another --dir",
+			o.Dir, strings.TrimSpace(had))
+	}
+	return nil
+}
+
+// MachineFile is the name of the file that marks a directory of `holdfast serve`.
+const MachineFile = "serve.json"
+
+// checkOwner returns an error if dir belongs to `holdfast serve`.
+func checkOwner(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, MachineFile)); err == nil {
+		return fmt.Errorf("the data in %s belongs to holdfast serve, not to holdfast up; use another --dir", dir)
 	}
 	return nil
 }

@@ -16,25 +16,25 @@ type Options struct {
 	Nodes        int
 	Sentinels    int
 	Proxies      int
-	ProxyPort    int // ports are consecutive from these
+	ProxyPort    int // port of the first proxy; this and the ports below increase by 1 per component
 	NodePort     int
 	SentinelPort int
 	RaftPort     int
 	AdminPort    int
-	PortOffset   int           // was added to all these ports
-	RestartAfter time.Duration // 0: a part that died stays dead
+	PortOffset   int           // offset that Parse has already added to the ports above
+	RestartAfter time.Duration // delay before a component that exited is restarted; 0: never restart
 
-	Extra []Setting // directives for the parts, in the order given
+	Extra []Setting // directives for the components, in the order given
 }
 
-// Setting is a directive for some of the parts.
+// Setting is a directive for some of the components.
 type Setting struct {
-	Part  conf.Part // the parts that it was meant for, or all
+	Part  conf.Part // the components that the setting applies to
 	Key   string
 	Value string
 }
 
-// Defaults are the options of a bare `holdfast up`.
+// Defaults returns the options of a bare `holdfast up`.
 func Defaults() Options {
 	return Options{
 		Dir: "data", Nodes: 3, Sentinels: 3, Proxies: 1,
@@ -43,7 +43,7 @@ func Defaults() Options {
 	}
 }
 
-// own are the keys of up itself, and where each is stored.
+// own maps the flags that `holdfast up` handles itself to the fields of o that store them.
 func (o *Options) own() map[string]any {
 	return map[string]any{
 		"dir": &o.Dir, "nodes": &o.Nodes, "sentinels": &o.Sentinels, "proxies": &o.Proxies,
@@ -52,7 +52,7 @@ func (o *Options) own() map[string]any {
 	}
 }
 
-// Flags lists the flags of up itself.
+// Flags lists the flags that `holdfast up` handles itself instead of passing them to the components.
 func Flags() []string {
 	var all []string
 	for key := range new(Options).own() {
@@ -61,14 +61,15 @@ func Flags() []string {
 	return all
 }
 
-// Parse reads --key value pairs, or --key=value. Keys that are not up's own go to every part
-// that knows them; node.KEY, sentinel.KEY and proxy.KEY go to that part alone. An unknown key
-// is an error, and so is one that up must set by itself.
+// Parse reads arguments of the form --key value or --key=value. A key that is not a flag of `holdfast
+// up` is passed to every component that knows it; node.KEY, sentinel.KEY and proxy.KEY go only to that
+// kind of component. Unknown keys are errors, as are directives that `holdfast up` must set itself.
 func Parse(args []string) (Options, error) {
 	o := Defaults()
+	o.Extra = secretsInEnvironment()
 	own := o.own()
 	for len(args) > 0 {
-		key, value, rest, err := pair(args)
+		key, value, rest, err := NextFlag(args)
 		if err != nil {
 			return o, err
 		}
@@ -88,7 +89,8 @@ func Parse(args []string) (Options, error) {
 	return o, o.validate()
 }
 
-func pair(args []string) (key, value string, rest []string, err error) {
+// NextFlag splits the first flag, --key value or --key=value, from args, which must not be empty.
+func NextFlag(args []string) (key, value string, rest []string, err error) {
 	key, ok := strings.CutPrefix(args[0], "--")
 	if !ok || key == "" {
 		return "", "", nil, fmt.Errorf("%q is not a flag; write --key value", args[0])
@@ -122,8 +124,8 @@ func store(target any, value string) (err error) {
 	return nil
 }
 
-// reserved are the directives that up sets by itself, with the flag of up that decides their
-// values.
+// reserved lists the directives that the user cannot pass because `holdfast up` sets them. Each maps
+// to the flag to use instead, or to "" if there is none.
 var reserved = map[string]string{
 	"port": "--node-port, --sentinel-port or --proxy-port", "bind": "", "dir": "--dir", "admin": "--admin-port",
 	"logfile": "", "daemonize": "", "pidfile": "", "managed": "", "replicaof": "", "slaveof": "",
@@ -141,18 +143,18 @@ func (o *Options) addSetting(key, value string) error {
 	}
 	if instead, ok := reserved[s.Key]; ok {
 		if instead == "" {
-			return fmt.Errorf("up sets %s by itself", s.Key)
+			return fmt.Errorf("holdfast up sets %s by itself; remove this flag", s.Key)
 		}
-		return fmt.Errorf("up sets %s by itself; use %s", s.Key, instead)
+		return fmt.Errorf("holdfast up sets %s by itself; use %s", s.Key, instead)
 	}
 	if s.knownTo() == 0 {
-		return fmt.Errorf("no part knows this key%s", near(s))
+		return fmt.Errorf("no component knows this key%s", near(s))
 	}
 	o.Extra = append(o.Extra, s)
 	return nil
 }
 
-// knownTo are the parts that s is for and that know it.
+// knownTo returns the kinds of component, among those in s.Part, that support the directive s.Key.
 func (s Setting) knownTo() conf.Part {
 	var known conf.Part
 	for _, part := range []conf.Part{conf.Node, conf.Sentinel, conf.Proxy} {
@@ -163,8 +165,8 @@ func (s Setting) knownTo() conf.Part {
 	return known
 }
 
-// flag is the flag for s on the command line of a part; "" if the part does not know it. A
-// directive of a monitored group is set for the one group there is.
+// flag returns the command-line flag that passes s to a component, or "" if the component does not
+// know the directive. A sentinel's per-group directive is set for Group, the only monitored group.
 func (s Setting) flag(part conf.Part) string {
 	switch {
 	case conf.Lookup(part, s.Key) != nil && !strings.HasPrefix(s.Key, "monitor."):
@@ -175,25 +177,28 @@ func (s Setting) flag(part conf.Part) string {
 	return ""
 }
 
-// requirepass is the password that the parts of a kind were given; empty: none.
-func (o *Options) requirepass(part conf.Part) (password string) {
+// value returns the last value that the user gave for directive key to the given kind of component, or
+// "".
+func (o *Options) value(part conf.Part, key string) (value string) {
 	for _, s := range o.Extra {
-		if s.Key == "requirepass" && s.Part&part != 0 {
-			password = s.Value
+		if s.Key == key && s.Part&part != 0 {
+			value = s.Value
 		}
 	}
-	return password
+	return value
 }
 
-// choosesPersistence reports whether the user has said which files the nodes write. Directives such as
-// appendfsync only tune a file, and would be pointless if they turned it off.
+// choosesPersistence reports whether the user has set appendonly or save for the nodes, which replaces
+// the default of "appendonly yes". Directives such as appendfsync do not count: they only tune the
+// file and must not turn it off.
 func (o *Options) choosesPersistence() bool {
 	return slices.ContainsFunc(o.Extra, func(s Setting) bool {
 		return s.Part&conf.Node != 0 && (s.Key == "appendonly" || s.Key == "save")
 	})
 }
 
-// near suggests the key that may have been meant.
+// near returns a "did you mean" suffix for the error about the unknown key s.Key, or "" if no
+// directive has a similar name.
 func near(s Setting) string {
 	for _, part := range []conf.Part{conf.Node, conf.Sentinel, conf.Proxy} {
 		for _, prefix := range []string{"", "monitor."} {
@@ -211,7 +216,7 @@ func (o *Options) validate() error {
 		return fmt.Errorf("a group needs at least one node, one sentinel and one proxy (%d, %d and %d were asked for)",
 			o.Nodes, o.Sentinels, o.Proxies)
 	case o.Nodes+o.Sentinels+o.Proxies > 64:
-		return fmt.Errorf("%d parts are more than one machine should hold; at most 64", o.Nodes+o.Sentinels+o.Proxies)
+		return fmt.Errorf("%d components are too many for one machine; at most 64", o.Nodes+o.Sentinels+o.Proxies)
 	case o.RestartAfter < 0:
 		return fmt.Errorf("--restart-after %v is negative", o.RestartAfter)
 	}

@@ -47,8 +47,8 @@ func TestParseRefuses(t *testing.T) {
 		"--restart-after soon":       "not a duration",
 		"--nodes 0":                  "at least one node",
 		"--down-after-millisecond 9": "did you mean down-after-milliseconds?",
-		"--nonesuch 1":               "no part knows this key",
-		"--proxy.maxmemory 1gb":      "no part knows this key",
+		"--nonesuch 1":               "no component knows this key",
+		"--proxy.maxmemory 1gb":      "no component knows this key",
 		"--port 7000":                "use --node-port, --sentinel-port or --proxy-port",
 		"--node.managed no":          "up sets managed by itself",
 		"--raft.members s1=h:1":      "use --raft-port",
@@ -59,7 +59,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// Every part must accept the command line that is planned for it.
+// Every component must accept the command line that is planned for it.
 func TestPlanIsWhatThePartsAccept(t *testing.T) {
 	for _, args := range []string{
 		"",
@@ -120,7 +120,7 @@ func TestPlanGivesSettingsToThoseWhoKnowThem(t *testing.T) {
 			"--masterauth a":                    conf.Node,
 			"--monitor.mymaster.auth-pass a":    conf.Sentinel,
 			"--sentinel-pass b":                 conf.Sentinel | conf.Proxy,
-			"--auth-pass a --sentinel-pass b":   conf.Proxy, // what was said besides stands above it:
+			"--auth-pass a --sentinel-pass b":   conf.Proxy, // explicit flags take precedence
 			"--auth-pass c":                     conf.Proxy,
 		} {
 			if got, want := strings.Contains(line, text), kinds&p.Kind != 0; got != want {

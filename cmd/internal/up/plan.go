@@ -10,17 +10,17 @@ import (
 	"holdfast/conf"
 )
 
-// Group is the name of the one group that up monitors.
+// Group is the name under which the sentinels of `holdfast up` monitor their only group.
 const Group = "mymaster"
 
 // Part is one process of the group, as planned.
 type Part struct {
 	Kind  conf.Part
-	Name  string // n1, s1, p1 …: its folder below Dir and its mark in the output
+	Name  string // n1, s1, p1 …; names the process's directory and prefixes its output lines
 	Addr  string // host:port clients talk to
 	Dir   string
-	Args  []string // of the holdfast program
-	Ports []Port   // all that it listens at
+	Args  []string // arguments of the holdfast program
+	Ports []Port   // all ports that it listens on
 }
 
 // Plan lays out the group: nodes, then sentinels, then proxies, which is the
@@ -71,11 +71,10 @@ func (p *planner) proxy(i int) Part {
 	port, admin := p.ProxyPort+i, p.AdminPort+i
 	return p.part(conf.Proxy, "p", i, port, []Port{{Number: port, Flag: "--proxy-port"}, {Number: admin, Flag: "--admin-port"}},
 		"--sentinels", addresses(p.SentinelPort, p.Sentinels), "--group", Group, "--admin", local(admin),
-		"--drain-timeout", "1s") // a user who presses Ctrl-C waits for it
+		"--drain-timeout", "1s") // short, because the user waits for it after Ctrl-C
 }
 
-// part adds what all parts have, and the user's settings last: they override
-// the plan's.
+// part builds a component from the common arguments and then the user's settings, which override them.
 func (p *planner) part(kind conf.Part, letter string, i, port int, ports []Port, args ...string) Part {
 	name := fmt.Sprintf("%s%d", letter, i+1)
 	dir := filepath.Join(p.Dir, name)
@@ -89,8 +88,8 @@ func (p *planner) part(kind conf.Part, letter string, i, port int, ports []Port,
 	return Part{Kind: kind, Name: name, Addr: local(port), Dir: dir, Args: all, Ports: ports}
 }
 
-// passwords are those that a part needs for the others, where requirepass has been
-// set for them.
+// passwords returns the flags that a component needs to authenticate to the nodes and sentinels, if
+// requirepass is set for them.
 func (p *planner) passwords(kind conf.Part) (args []string) {
 	add := func(password string, flags ...string) {
 		for _, flag := range flags {
@@ -99,13 +98,13 @@ func (p *planner) passwords(kind conf.Part) (args []string) {
 			}
 		}
 	}
-	nodes, sentinels := p.requirepass(conf.Node), p.requirepass(conf.Sentinel)
+	nodes, sentinels := p.value(conf.Node, "requirepass"), p.value(conf.Sentinel, "requirepass")
 	switch kind {
 	case conf.Node:
 		add(nodes, "--masterauth")
 	case conf.Sentinel:
 		add(nodes, "--monitor."+Group+".auth-pass")
-		add(sentinels, "--sentinel-pass")
+		add(sentinels, "--sentinel-pass", "--password") // --password protects the raft port
 	case conf.Proxy:
 		add(nodes, "--auth-pass")
 		add(sentinels, "--sentinel-pass")

@@ -15,22 +15,22 @@ import (
 	"holdfast/conf"
 )
 
-// Port is a port that a part needs, and the flag of up that changes it.
+// Port is a port that a component needs, and the flag of `holdfast up` that changes it.
 type Port struct {
 	Number  int
 	Flag    string
-	Movable bool // the part may use another port: whoever needs to know is told
+	Movable bool // the component may use another port, which it announces to its peers
 }
 
 // controlOffset is the distance from a node's port to its control port.
 const controlOffset = 10000
 
-// connectionWait is how long up waits for a port that a connection uses. Linux normally gives
-// connections ports from 32768 on. While a connection has such a port, and for a minute after,
-// nobody can listen on it.
+// connectionWait is how long `holdfast up` waits for a port that happens to be the source port of some
+// outgoing TCP connection. Linux normally assigns source ports from 32768 upward. No process can
+// listen on such a port while the connection exists, or for a minute afterward.
 const connectionWait = 75 * time.Second
 
-// checkPorts finds port numbers that do not exist, and ranges that overlap.
+// checkPorts returns an error if a planned port is outside 1 to 65535 or is assigned twice.
 func checkPorts(parts []Part) error {
 	owner := make(map[int]string)
 	for _, part := range parts {
@@ -47,8 +47,9 @@ func checkPorts(parts []Part) error {
 	return nil
 }
 
-// awaitFree waits until the parts' ports are free. It waits for wait if a process listens on
-// one, and for connectionWait if only a connection uses it.
+// awaitFree waits until the components' ports are free. The wait argument is the time limit if another
+// process listens on a port. If only an outgoing connection uses the port, the limit is at least
+// connectionWait.
 func awaitFree(ctx context.Context, parts []Part, wait time.Duration, out io.Writer) error {
 	told := false
 	for began := time.Now(); ; {
@@ -64,7 +65,7 @@ func awaitFree(ctx context.Context, parts []Part, wait time.Duration, out io.Wri
 			return t
 		}
 		if t.usedByConnection && !told {
-			fmt.Fprintf(out, "waiting for port %d: a connection on this machine uses it for now; the system gives connections no ports below 32768\n", t.Number)
+			fmt.Fprintf(out, "waiting for port %d: an outgoing connection on this machine is using it; ports below 32768 avoid this\n", t.Number)
 			told = true
 		}
 		select {
@@ -75,7 +76,7 @@ func awaitFree(ctx context.Context, parts []Part, wait time.Duration, out io.Wri
 	}
 }
 
-// takenPort is a port that a part cannot use.
+// takenPort is a port that a component cannot use.
 type takenPort struct {
 	Port
 	part             Part
@@ -92,8 +93,8 @@ func (t *takenPort) Error() string {
 		t.Number, t.part.Kind, t.part.Name, trouble, t.err, t.Flag)
 }
 
-// firstTaken finds a port that a part cannot use; nil if there is none. Movable ports do not
-// count.
+// firstTaken returns the first planned port that is already in use, or nil. It skips the ports for
+// which a component can choose another number (Port.Movable).
 func firstTaken(parts []Part) *takenPort {
 	for _, part := range parts {
 		for _, port := range part.Ports {
@@ -142,9 +143,8 @@ func controlPort(p *Part) (flag []string) {
 	return []string{"--control-port", strconv.Itoa(ln.Addr().(*net.TCPAddr).Port)}
 }
 
-// lostPort reports whether a part ended because another process took its port after it was found
-// free.
+// lostPort reports whether a component ended because another process took its port after it was found free.
 func (r *running) lostPort() bool {
-	words := r.lastWords()
+	words := r.logTail()
 	return strings.Contains(words[strings.LastIndexByte(words, '\n')+1:], syscall.EADDRINUSE.Error())
 }

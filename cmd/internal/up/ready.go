@@ -7,17 +7,18 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
-// probeKey is written, read and deleted to find out whether the endpoint serves.
+// probeKey is the key that is written, read and deleted to check that a proxy serves requests.
 const probeKey = "holdfast:up:probe"
 
-// awaitReady waits until every proxy serves a write and a read. It fails when a part ends
-// before that, as after a wrong setting.
+// awaitReady waits until every proxy serves a write and a read. It fails if a component exits first,
+// for example because of an invalid setting.
 func (s *Supervisor) awaitReady(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(view.WithPassword(ctx, s.opts.requirepass(conf.Node)))
+	ctx, cancel := context.WithCancel(view.WithPassword(ctx, s.opts.clientPassword()))
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer cancel()
@@ -47,8 +48,9 @@ func (s *Supervisor) awaitReady(ctx context.Context) error {
 	return nil
 }
 
-// awaitIdle returns when no node has been loading data for limit, or when ctx ends. Gigabytes take
-// longer than any limit that suits a group which cannot start.
+// awaitIdle returns when no node has been loading data for the duration limit, or when ctx is done. It
+// serves as the startup timeout. Loading restarts the timeout, because gigabytes of data take longer
+// than any reasonable fixed limit.
 func (s *Supervisor) awaitIdle(ctx context.Context, limit time.Duration) {
 	notify := sync.OnceFunc(func() { fmt.Fprintln(s.out, "waiting for the nodes to load their data") })
 	for active := time.Now(); time.Since(active) < limit; {
@@ -77,16 +79,16 @@ func isLoading(ctx context.Context, addr string) bool {
 	return err == nil && (info["loading"] == "1" || info["master_sync_in_progress"] == "1")
 }
 
-// checkEnded returns an error when a part has ended. But if another process had taken the
-// part's port, and no longer uses it, the part is started again.
+// checkEnded returns an error if a component's process has exited. As an exception, it restarts a
+// component that failed because its port was in use, if that port is free again.
 func (s *Supervisor) checkEnded(ctx context.Context) error {
 	for _, r := range s.parts {
-		p := r.current()
+		p := r.Current()
 		if p == nil || p.Running() {
 			continue
 		}
-		problem := fmt.Errorf("%s ended before the group was ready (%s); its last words, from %s:\n%s",
-			r.Name, howEnded(p), r.logFile(), r.lastWords())
+		problem := fmt.Errorf("%s ended before the group was ready (%s); the last lines of %s:\n%s",
+			r.Name, supervise.HowEnded(p), r.logFile(), r.logTail())
 		if !r.lostPort() || awaitFree(ctx, []Part{r.Part}, 0, s.out) != nil {
 			return problem
 		}
@@ -97,8 +99,8 @@ func (s *Supervisor) checkEnded(ctx context.Context) error {
 	return nil
 }
 
-// serves writes, reads and deletes a key. The proxy may hold the write until there is a master,
-// so one attempt may take as long as hold-timeout.
+// serves checks that the proxy at addr works by writing, reading and deleting a key. The proxy may
+// delay the write until there is a master, so one call may take as long as hold-timeout.
 func serves(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWait)
 	defer cancel()
@@ -113,7 +115,7 @@ func serves(ctx context.Context, addr string) error {
 			return err
 		}
 		if command[0] == "GET" && v.Text != addr {
-			return fmt.Errorf("%s did not read back what was written", addr)
+			return fmt.Errorf("the proxy at %s did not read back what was written to a test key", addr)
 		}
 	}
 	return nil

@@ -3,7 +3,6 @@ package up
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,31 +13,31 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
 const (
-	readyWait  = time.Minute      // for the endpoint to serve, not counting the time in which nodes load data
-	stopWait   = 10 * time.Second // for a sentinel or a proxy to exit
-	saveWait   = 30 * time.Minute // for a node to save its data and exit
-	signalWait = time.Second      // for an up that has just got a signal to begin to stop
-	diesWait   = 5 * time.Second  // for the kernel to free the ports of the previous group
+	readyWait = time.Minute      // time limit for the proxies to serve, not counting the time in which nodes load data
+	stopWait  = 10 * time.Second // time limit for a sentinel or a proxy to exit
+	diesWait  = 5 * time.Second  // time limit for the kernel to free the ports of the previous group
 )
 
 // Supervisor runs one group.
 type Supervisor struct {
 	opts    Options
 	program string    // path of the holdfast program
-	out     io.Writer // what the user sees
+	out     io.Writer // receives the messages for the user
 	parts   []*running
 
-	componentsLock *os.File // set before the first component starts
+	componentsLock *os.File // the lock file that every component inherits; set before the first one starts
 
 	mu    sync.Mutex // guards the fields below and up.json
 	ready bool       // up.json exists and is kept current
 }
 
-// New plans a group that runs the given program. It writes to out for the user.
+// New returns a supervisor for the group that o describes, without starting it. The program argument
+// is the path of the holdfast executable. Messages for the user are written to out.
 func New(o Options, program string, out io.Writer) (*Supervisor, error) {
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
@@ -56,15 +55,15 @@ func New(o Options, program string, out io.Writer) (*Supervisor, error) {
 	return s, nil
 }
 
-// Run starts the group, and returns when ctx has ended and every part has. After an error,
-// which says why the group could not start, no part runs.
+// Run starts the group, and returns when ctx is done and every component has exited. If the group
+// cannot start, Run stops all components and returns the reason.
 func (s *Supervisor) Run(ctx context.Context) error {
-	dirLock, err := s.lockDir(ctx)
+	dirLock, err := supervise.LockDir(ctx, s.opts.Dir)
 	if err != nil {
 		return err
 	}
 	defer s.stop()
-	defer dirLock.Close() // before stop, so that the next up waits for the components and does not give up
+	defer dirLock.Close() // unlock before the deferred s.stop runs, so that a new `holdfast up` waits for the components to exit instead of failing
 	defer s.withdraw()
 	if err := s.prepare(ctx); err != nil {
 		return err
@@ -74,7 +73,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	}
 	if err := s.awaitReady(ctx); err != nil {
 		if ctx.Err() != nil {
-			return nil // told to stop before it was ready
+			return nil // a stop was requested before the group was ready, which is not an error
 		}
 		return err
 	}
@@ -91,21 +90,12 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	return nil
 }
 
-// lockDir creates the directory and makes sure that no other group runs in it.
-func (s *Supervisor) lockDir(ctx context.Context) (*os.File, error) {
-	if _, err := conf.PrepareDir(s.opts.Dir); err != nil {
-		return nil, err
-	}
-	f, err := lock(ctx, filepath.Join(s.opts.Dir, supervisorLock), signalWait)
-	if errors.Is(err, errLocked) {
-		return nil, fmt.Errorf("another group runs in %s; stop it or choose another --dir", s.opts.Dir)
-	}
-	return f, err
-}
-
 // prepare removes the state file of a group that was killed, and waits until the components of the
 // previous group have exited and the ports are free.
 func (s *Supervisor) prepare(ctx context.Context) (err error) {
+	if err := checkOwner(s.opts.Dir); err != nil {
+		return err
+	}
 	var portWait time.Duration
 	if wasKilled(s.opts.Dir) {
 		portWait = diesWait
@@ -113,14 +103,12 @@ func (s *Supervisor) prepare(ctx context.Context) (err error) {
 	if err := removeState(s.opts.Dir); err != nil {
 		return err
 	}
-	name := filepath.Join(s.opts.Dir, componentsLock)
-	if s.componentsLock, err = lock(ctx, name, 0); errors.Is(err, errLocked) {
-		fmt.Fprintf(s.out, "waiting for the previous group in %s to save its data and exit\n", s.opts.Dir)
-		s.componentsLock, err = lock(ctx, name, saveWait)
-		portWait = diesWait
+	var waited bool
+	if s.componentsLock, waited, err = supervise.LockComponents(ctx, s.opts.Dir, s.out); err != nil {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("%w; the logs below %s show whether the previous group still runs", err, s.opts.Dir)
+	if waited {
+		portWait = diesWait
 	}
 	if err := awaitFree(ctx, s.plan(), portWait, s.out); err != nil {
 		return err
@@ -154,7 +142,7 @@ func counted(n int, one, many string) string {
 	return strconv.Itoa(n) + " " + many
 }
 
-// announce writes up.json and prints what to do next.
+// announce writes the state file up.json and prints instructions for using the running group.
 func (s *Supervisor) announce() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -163,7 +151,7 @@ func (s *Supervisor) announce() error {
 		return err
 	}
 	state := filepath.Join(s.opts.Dir, StateFile)
-	var all bytes.Buffer // in one piece: who has read that it is ready finds the rest, too
+	var all bytes.Buffer // print everything in one write, so that a program that waits for the "ready" line also gets the other lines
 	fmt.Fprintf(&all, "ready: one Redis endpoint at %s (%s)\n\n", local(s.opts.ProxyPort), state)
 	call, dir := called(s.program), ""
 	if s.opts.Dir != absolute(Defaults().Dir) {
@@ -171,16 +159,16 @@ func (s *Supervisor) announce() error {
 	}
 	t := tabwriter.NewWriter(&all, 0, 0, 3, ' ', 0)
 	fmt.Fprintf(t, "  redis-cli -p %d set abc hahahahah\twrite through the proxy\n", s.opts.ProxyPort)
-	fmt.Fprintf(t, "  %s status%s\twho is who\n", call, dir)
+	fmt.Fprintf(t, "  %s status%s\tshow roles and health\n", call, dir)
 	fmt.Fprintf(t, "  %s drill kill-master%s\tkill -9 the master under load\n", call, dir)
-	fmt.Fprintf(t, "  curl http://%s/metrics\tfigures of the proxy\n", local(s.opts.AdminPort))
+	fmt.Fprintf(t, "  http://%s/\tstatus page; metrics are at /metrics\n", local(s.opts.AdminPort))
 	t.Flush()
 	fmt.Fprintln(&all, "\nCtrl-C stops everything.")
 	_, err := s.out.Write(all.Bytes())
 	return err
 }
 
-// called is how the user calls the program, as far as its path shows.
+// called returns the command by which the user invokes the program, as inferred from its path.
 func called(program string) string {
 	if StartedByGoRun(program) {
 		return "go run ./cmd/holdfast"
@@ -188,7 +176,7 @@ func called(program string) string {
 	return filepath.Base(program)
 }
 
-// StartedByGoRun recognizes the place where `go run` puts a program.
+// StartedByGoRun reports whether the path program is in a build directory of `go run`.
 func StartedByGoRun(program string) bool { return strings.Contains(program, "/go-build") }
 
 func absolute(dir string) string {
@@ -198,7 +186,7 @@ func absolute(dir string) string {
 	return dir
 }
 
-// changed updates up.json after a part was started again.
+// changed updates up.json after a component has exited or was restarted.
 func (s *Supervisor) changed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -220,8 +208,8 @@ func (s *Supervisor) withdraw() {
 	}
 }
 
-// stop ends the proxies first, so that no more requests come, then the sentinels, so that
-// nobody takes a stopping master for a failed one, and then the nodes.
+// stop stops the proxies first, so that no more requests arrive, then the sentinels, so that they start no
+// failover, and then the nodes.
 func (s *Supervisor) stop() {
 	defer s.componentsLock.Close()
 	for _, kind := range []conf.Part{conf.Proxy, conf.Sentinel, conf.Node} {

@@ -17,11 +17,12 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
-// The test binary plays every part: called with a part's command line it
-// answers SET, GET and DEL at --port, or fails when its settings say so.
+// The test binary plays every component: called with a component's command line it answers SET, GET and DEL
+// at --port, or fails when its settings say so.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && partNames[os.Args[1]] != 0 {
 		playPart(os.Args[1:])
@@ -55,7 +56,7 @@ func playPart(args []string) {
 		fmt.Println(err)
 		os.Exit(1)
 	}
-	fmt.Println("1:M now # Warning: here I am at", value("port")) // words of its own: the same ones are shown once
+	fmt.Println("1:M now # Warning: here I am at", value("port")) // unique text, because duplicate warnings are shown once
 	for {
 		c, err := ln.Accept()
 		if err != nil {
@@ -105,15 +106,6 @@ func (o *output) String() string {
 	return o.b.String()
 }
 
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
-
 // options of a group of 2 nodes, 1 sentinel and 1 proxy on free ports.
 func testOptions(t *testing.T, extra string) Options {
 	t.Helper()
@@ -145,7 +137,7 @@ func startGroup(t *testing.T, o Options) (s *Supervisor, out *output, stop func(
 		}
 	})
 	t.Cleanup(stop)
-	await(t, "it is ready", func() bool { return strings.Contains(out.String(), "ready:") || len(done) > 0 })
+	testkit.Eventually(t, "it is ready", func() bool { return strings.Contains(out.String(), "ready:") || len(done) > 0 })
 	return s, out, stop
 }
 
@@ -183,11 +175,11 @@ func TestADeadPartIsStartedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	syscall.Kill(before.Nodes[0].PID, syscall.SIGKILL)
-	await(t, "up.json has the new process", func() bool {
+	testkit.Eventually(t, "up.json has the new process", func() bool {
 		now, err := ReadState(o.Dir)
 		return err == nil && now.Nodes[0].PID != 0 && now.Nodes[0].PID != before.Nodes[0].PID
 	})
-	await(t, "its warning is shown", func() bool {
+	testkit.Eventually(t, "its warning is shown", func() bool {
 		return strings.Contains(out.String(), fmt.Sprint("n1: Warning: here I am at ", o.NodePort))
 	})
 	if !strings.Contains(out.String(), "n1: ended (signal: killed); starting it again in 100ms") {
@@ -203,16 +195,16 @@ func TestADeadPartStaysDeadWithoutRestartAfter(t *testing.T) {
 		t.Fatal(err)
 	}
 	syscall.Kill(before.Nodes[1].PID, syscall.SIGKILL)
-	await(t, "up.json shows it", func() bool {
+	testkit.Eventually(t, "up.json shows it", func() bool {
 		now, err := ReadState(o.Dir)
 		return err == nil && now.Nodes[1].PID == 0
 	})
-	await(t, "it is told", func() bool {
+	testkit.Eventually(t, "it is told", func() bool {
 		return strings.Contains(out.String(), "n2: ended (signal: killed); it is not started again")
 	})
 }
 
-// The parts of a group that was killed may still hold its ports for a moment.
+// The components of a group that was killed may still hold its ports for a moment.
 func TestAGroupWaitsForAKilledOne(t *testing.T) {
 	o := testOptions(t, "")
 	os.WriteFile(filepath.Join(o.Dir, StateFile), []byte("stale"), 0o600)
@@ -227,8 +219,7 @@ func TestAGroupWaitsForAKilledOne(t *testing.T) {
 	}
 }
 
-// Ports that connections of anybody have for the moment do not keep a group from
-// starting, nor does one that was taken after it was found free.
+// A group starts even if an outgoing connection temporarily uses one of its ports, or a port is taken after the check.
 func TestAGroupGetsOverPassingPorts(t *testing.T) {
 	somewhere, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -271,11 +262,11 @@ func TestAGroupGetsOverPassingPorts(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
-	await(t, "it tells what it waits for", func() bool {
+	testkit.Eventually(t, "it tells what it waits for", func() bool {
 		return strings.Contains(out.String(), fmt.Sprintf("waiting for port %d: ", o.ProxyPort))
 	})
 	passing()
-	await(t, "it is ready", func() bool { return strings.Contains(out.String(), "ready:") || len(done) > 0 })
+	testkit.Eventually(t, "it is ready", func() bool { return strings.Contains(out.String(), "ready:") || len(done) > 0 })
 	cancel()
 	if err := <-done; err != nil {
 		t.Error(err)
@@ -316,7 +307,7 @@ func TestFailuresToStart(t *testing.T) {
 			}
 		}
 		for _, r := range s.parts {
-			if r.pid() != 0 {
+			if r.PID() != 0 {
 				t.Errorf("%s: %s is left", tc.name, r.Name)
 			}
 		}
@@ -324,6 +315,7 @@ func TestFailuresToStart(t *testing.T) {
 }
 
 func TestOneGroupPerDirectory(t *testing.T) {
+	testkit.Slow(t)
 	o := testOptions(t, "")
 	startGroup(t, o)
 	second := testOptions(t, "")

@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,33 +15,34 @@ import (
 // StateFile is the name of the file below Dir that describes a running group.
 const StateFile = "up.json"
 
-// State is the running group. A part whose PID is 0 does not run at the moment.
+// State lists the processes that `holdfast up` has started. A PID of 0 means that the component is not
+// running at the moment.
 type State struct {
 	Proxies   []Process `json:"proxies"`
 	Nodes     []Process `json:"nodes"`
 	Sentinels []Process `json:"sentinels"`
 }
 
-// Process is one running part.
+// Process is one running component.
 type Process struct {
 	Addr string `json:"addr"`
 	PID  int    `json:"pid"`
-	Dir  string `json:"dir,omitempty"` // of nodes and sentinels
+	Dir  string `json:"dir,omitempty"` // the component's directory; set only for nodes and sentinels
 }
 
 // ReadState reads the state of the group that runs in dir.
 func ReadState(dir string) (*State, error) {
 	file := filepath.Join(dir, StateFile)
-	b, err := os.ReadFile(file)
+	text, err := conf.ReadText(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("no group runs in %s (there is no %s); start one with `holdfast up --dir %s`", dir, file, dir)
+		return nil, cmp.Or(checkOwner(dir), fmt.Errorf("no group runs in %s (there is no %s); start one with `holdfast up --dir %s`", dir, file, dir))
 	}
 	if err != nil {
 		return nil, err
 	}
 	s := new(State)
-	if err := json.Unmarshal(b, s); err != nil {
-		return nil, fmt.Errorf("%s is not as `holdfast up` writes it: %w; stop that group and start it again", file, err)
+	if err := json.Unmarshal([]byte(text), s); err != nil {
+		return nil, fmt.Errorf("%s is not a valid state file of `holdfast up`: %w; stop that group and start it again", file, err)
 	}
 	return s, nil
 }
@@ -55,7 +57,8 @@ func writeState(dir string, s *State) error {
 	return conf.WriteAtomic(filepath.Join(dir, StateFile), append(b, '\n'), 0o644)
 }
 
-// wasKilled reports whether the last group in dir did not end by itself.
+// wasKilled reports whether the previous `holdfast up` in dir was killed, which leaves its state file
+// behind.
 func wasKilled(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, StateFile))
 	return err == nil
@@ -69,11 +72,11 @@ func removeState(dir string) error {
 	return err
 }
 
-// snapshot is the state of the parts as they run now.
+// snapshot returns the state of the components as they run now.
 func snapshot(parts []*running) *State {
 	s := &State{Proxies: []Process{}, Nodes: []Process{}, Sentinels: []Process{}}
 	for _, r := range parts {
-		p := Process{Addr: r.Addr, PID: r.pid(), Dir: r.Dir}
+		p := Process{Addr: r.Addr, PID: r.PID(), Dir: r.Dir}
 		switch r.Kind {
 		case conf.Node:
 			s.Nodes = append(s.Nodes, p)

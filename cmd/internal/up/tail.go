@@ -13,7 +13,7 @@ import (
 	"holdfast/backend/netio/pace"
 )
 
-// lines makes writers of whole lines take turns.
+// lines serializes concurrent writers of complete lines.
 type lines struct {
 	mu  sync.Mutex
 	out io.Writer
@@ -28,11 +28,11 @@ func (l *lines) Write(b []byte) (int, error) {
 
 const (
 	tailEvery  = time.Second
-	tailChunk  = 64 << 10        // bytes of one log looked at in one turn
-	sameWithin = 5 * time.Second // the same words from several parts are shown once
+	tailChunk  = 64 << 10        // bytes read from one log per poll
+	sameWithin = 5 * time.Second // identical warnings within this time are shown once
 )
 
-// newTailer begins at the ends of the parts' logs.
+// newTailer returns a tailer that starts reading at the current end of each component's log.
 func (s *Supervisor) newTailer() *tailer {
 	t := &tailer{shown: make(map[string]time.Time), at: make(map[string]int64)}
 	for _, r := range s.parts {
@@ -43,8 +43,8 @@ func (s *Supervisor) newTailer() *tailer {
 	return t
 }
 
-// tail shows the warnings that parts write to their logs, until ctx ends. The
-// sentinels each report the same events; who said it first is shown.
+// tail shows the warnings in the components' logs until ctx is done. If several sentinels report the same
+// event, only the first report is shown.
 func (s *Supervisor) tail(ctx context.Context, t *tailer) {
 	for {
 		for _, r := range s.parts {
@@ -60,19 +60,20 @@ func (s *Supervisor) tail(ctx context.Context, t *tailer) {
 	}
 }
 
-// tailer remembers what was read and what was shown.
+// tailer follows the components' log files. It tracks how far each file has been read and which
+// warnings were recently printed.
 type tailer struct {
-	at    map[string]int64     // by part: where its log was read up to
-	shown map[string]time.Time // by words
+	at    map[string]int64     // read offset in each component's log
+	shown map[string]time.Time // when each message was last shown
 }
 
-// news reads the whole lines that were added to a log and returns the warnings
-// among them that were not just shown.
+// news reads the complete lines added to a log since the previous call and returns the warnings among
+// them. It omits a warning that was already shown in the last sameWithin.
 func (t *tailer) news(part, file string, now time.Time) []string {
 	added := readFrom(file, t.at[part])
 	end := bytes.LastIndexByte(added, '\n') + 1
 	if end == 0 && len(added) == tailChunk {
-		end = tailChunk // one monstrous line: give it up rather than wait for ever
+		end = tailChunk // skip an oversized line instead of waiting for its end
 	}
 	t.at[part] += int64(end)
 	var news []string
@@ -105,8 +106,8 @@ func readFrom(file string, at int64) []byte {
 	return b[:n]
 }
 
-// warning returns the words of a log line of level warning, or of a line that
-// is in no log format, such as a panic's.
+// warning returns the message of a log line at level warning, or the whole line if it starts a Go
+// panic or fatal error. For any other line, ok is false.
 func warning(line string) (words string, ok bool) {
 	head, words, found := strings.Cut(line, " # ")
 	if found && strings.Contains(head, ":") {

@@ -9,27 +9,40 @@ import (
 	"strings"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio"
 	"holdfast/backend/resp"
+	"holdfast/conf"
 )
 
-// Access says how the parts of a group are asked.
+// Access holds the credentials and TLS configuration for querying a group.
 type Access struct {
-	Nodes     Login       // also of proxies
-	Sentinels Login       // may differ
+	Nodes     Login       // for nodes and proxies
+	Sentinels Login       // for sentinels
 	TLS       *tls.Config // nil: without TLS
 }
 
-// Login is a user with its password; without a name it is the default user.
+// Login is a user name and password. An empty User means the default user.
 type Login struct{ User, Password string }
+
+// ProxyAccess returns the credentials and TLS configuration with which a proxy connects to its group.
+func ProxyAccess(cfg *conf.ProxyConfig) (a Access, err error) {
+	a.Nodes.User, a.Nodes.Password = cfg.Login(cfg.AuthUser, cfg.AuthPass)
+	a.Sentinels.User, a.Sentinels.Password = cfg.Login(cfg.SentinelUser, cfg.SentinelPass)
+	if cfg.TLS.Outgoing {
+		a.TLS, err = netio.ClientTLS(&cfg.TLS)
+	}
+	return a, err
+}
 
 type accessKey struct{}
 
-// WithAccess has every question that is asked under ctx use that access.
+// WithAccess returns a context that makes this package's queries use the credentials and TLS
+// configuration in a.
 func WithAccess(ctx context.Context, a Access) context.Context {
 	return context.WithValue(ctx, accessKey{}, a)
 }
 
-// WithPassword has every question that is asked under ctx log in with that password first.
+// WithPassword returns a context whose queries authenticate with password.
 func WithPassword(ctx context.Context, password string) context.Context {
 	return WithAccess(ctx, Access{Nodes: Login{Password: password}, Sentinels: Login{Password: password}})
 }
@@ -51,8 +64,8 @@ func DialSentinel(ctx context.Context, addr string) (*client.Conn, error) {
 	return a.dial(ctx, addr, a.Sentinels)
 }
 
-// dial logs in only where there is a password. The questions are asked even if the part wants none: a
-// group's nodes may want one, and its sentinels not.
+// dial connects, and authenticates if there is a password. It tolerates a component that requires none,
+// because a group's nodes may have a password while its sentinels do not.
 func (a *Access) dial(ctx context.Context, addr string, as Login) (*client.Conn, error) {
 	c, err := client.Dial(ctx, addr, client.Options{TLS: a.TLS})
 	if err != nil || as.Password == "" {
@@ -70,17 +83,20 @@ func (a *Access) dial(ctx context.Context, addr string, as Login) (*client.Conn,
 	return c, nil
 }
 
-// ask runs questions on a connection to a node or a proxy, all within Patience.
+// ask connects to the node or proxy at addr and calls the questions function with the connection.
+// Connecting and the queries together time out after the constant Patience.
 func ask(ctx context.Context, addr string, questions func(context.Context, *client.Conn) error) error {
 	return askThrough(ctx, Dial, addr, questions, &Refused{Login: accessOf(ctx).Nodes})
 }
 
-// askSentinel is ask for a sentinel.
+// askSentinel is like the function ask, but connects to a sentinel and uses the sentinels'
+// credentials.
 func askSentinel(ctx context.Context, addr string, questions func(context.Context, *client.Conn) error) error {
 	return askThrough(ctx, DialSentinel, addr, questions, &Refused{Login: accessOf(ctx).Sentinels, Sentinels: true})
 }
 
-// askThrough returns refused, with the reply and the address, if the part does not let the user in or ask this.
+// askThrough connects to addr and calls the questions function. If authentication or authorization
+// fails, it stores the address and the error reply in *refused and returns that error.
 func askThrough(ctx context.Context, dial func(context.Context, string) (*client.Conn, error), addr string,
 	questions func(context.Context, *client.Conn) error, refused *Refused) error {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
@@ -98,15 +114,16 @@ func askThrough(ctx context.Context, dial func(context.Context, string) (*client
 	return err
 }
 
-// Refused is the error of parts that do not let a user in, or do not let it ask what it asks.
+// Refused is the error for components that reject a user's login or query.
 type Refused struct {
 	Login
-	Sentinels bool // else nodes or proxies
+	Sentinels bool // the components are sentinels, not nodes or proxies
 	Addrs     []string
 	Reply     resp.Error
 }
 
-// Error says who is refused where, and which flags name another user. All commands that ask a group have them.
+// Error names the user, the components that rejected it, and the flags that select another user. All
+// subcommands that query a group have these flags.
 func (r *Refused) Error() string {
 	who, verb := "the default user", "refuse"
 	if r.User != "" {
@@ -122,10 +139,11 @@ func (r *Refused) Error() string {
 	return fmt.Sprintf("%s %s %s (%s): %s", strings.Join(r.Addrs, ", "), verb, who, r.Reply, helps)
 }
 
-// Unwrap returns the reply.
+// Unwrap returns the error reply with which the components rejected the user.
 func (r *Refused) Unwrap() error { return r.Reply }
 
-// Summarize returns the texts of errors. Parts that refuse the same user for the same reason share one.
+// Summarize returns the messages of the errors. Refused errors for the same user and reason are merged
+// into one message that lists all their addresses.
 func Summarize(all []error) (texts []string) {
 	var refused []*Refused
 	for _, err := range all {

@@ -8,14 +8,14 @@ import (
 	"holdfast/backend/client"
 )
 
-// Failover is one that a sentinel remembers.
+// Failover is an entry in a sentinel's failover history.
 type Failover struct {
 	Began  time.Time `json:"began"`
 	Ended  time.Time `json:"ended"`
 	From   string    `json:"from"`
 	To     string    `json:"to"`
 	Reason string    `json:"reason"`
-	Loss   string    `json:"loss"` // why answered writes may be lost; "": none can be
+	Loss   string    `json:"loss"` // why acknowledged writes may have been lost; "" if no loss is possible
 }
 
 // LastFailover asks the sentinels for a group's last failover, and returns the newest that any of them

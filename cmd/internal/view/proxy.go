@@ -12,41 +12,44 @@ import (
 	"holdfast/backend/resp"
 )
 
-// InspectProxy is AskProxy that also finds out whether the proxy serves: it sends a request through it to
-// the master, and reads the conditions that the proxy reports.
+// InspectProxy is like AskProxy, but also checks that the proxy can serve: it sends a request through
+// the proxy to the master, and reads the problems and notices that the proxy reports.
 func InspectProxy(ctx context.Context, addr string) Proxy {
 	var pinged, reported Proxy
 	var asked sync.WaitGroup
 	asked.Go(func() { pinged = AskProxy(ctx, addr) })
-	asked.Go(func() { reported = askConditions(ctx, addr) })
+	asked.Go(func() { reported = DescribeProxy(ctx, addr) })
 	served := reachesMaster(ctx, addr)
 	asked.Wait()
-	if served && reported.Conditions.Err() != nil { // an idle proxy may have learned only now that it does
-		reported = askConditions(ctx, addr)
+	if served && reported.Conditions.Err() != nil { // the reported problem may be outdated: the test request above may be how an idle proxy learned that the master is back
+		reported = DescribeProxy(ctx, addr)
 	}
 	p := pinged
-	if p.Err != nil && reported.Err == nil { // it passes PING on to a master that is busy
+	if p.Err != nil && reported.Err == nil { // the proxy is up, but forwarded the PING to a busy master
 		p = reported
 	}
-	p.Conditions = reported.Conditions
+	p.Conditions, p.BackEnd, p.Shards = reported.Conditions, reported.BackEnd, reported.Shards
 	if p.Err == nil && !served && p.Conditions.Err() == nil {
 		p.Conditions.Problemf("no-master", "the master did not answer a request through this proxy within %v: check the master, and the network between the two", Patience)
 	}
 	return p
 }
 
-func askConditions(ctx context.Context, addr string) Proxy {
+// DescribeProxy returns what the proxy at addr reports in INFO proxy, which it answers without a master.
+func DescribeProxy(ctx context.Context, addr string) Proxy {
 	p := Proxy{Addr: addr}
 	p.Err = ask(ctx, addr, func(ctx context.Context, c *client.Conn) error {
 		start := time.Now()
 		info, err := InfoOf(ctx, c, "INFO", protocol.ProxySection)
 		p.Took, p.Conditions = time.Since(start), protocol.ParseConditions(info)
+		p.BackEnd, p.Shards = info["backend"], parseShards(info)
 		return err
 	})
 	return p
 }
 
-// reachesMaster reports whether the master answers through a proxy, even if it refuses the user.
+// reachesMaster reports whether the master answers a request sent through the proxy at addr. An
+// authentication or permission error counts as an answer.
 func reachesMaster(ctx context.Context, addr string) bool {
 	err := ask(ctx, addr, func(ctx context.Context, c *client.Conn) error {
 		_, err := c.Do(ctx, "ROLE")

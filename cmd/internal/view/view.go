@@ -1,8 +1,7 @@
-// Package view asks the parts of a running group who they are: what `status`
-// prints and what a drill waits for.
+// Package view queries the state of a running group's components, for `holdfast status` and for drills.
 //
-// Every question has a deadline, and a part that does not answer is an answer.
-// What it returns was true when it was asked; nothing here is agreed upon.
+// Every query has a deadline, and a failure to reply is reported in the result. Results are each component's
+// own view at one moment, not a consensus.
 package view
 
 import (
@@ -17,66 +16,71 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/election/topology"
 )
 
-// Patience limits how long the questions to one part may take.
+// Patience is the timeout for all queries to one component.
 const Patience = 2 * time.Second
 
 // Node is what a node reports about itself.
 type Node struct {
 	Addr     string
-	Err      error  // why it did not answer; nothing below is known then
-	Role     string // master or slave, in Redis's word
+	Err      error  // why the query failed; if set, the fields below are unknown
+	Role     string // "master" or "slave", as in INFO
 	Master   string // host:port that a replica follows
-	LinkUp   bool   // a replica's link to it
-	Offset   int64  // of the replication stream
-	Epoch    int64  // data epoch; 0 of a plain Redis
-	Replicas int    // connected to it
-	Keys     int64  // over all databases
+	LinkUp   bool   // the replica is connected to its master
+	Offset   int64  // replication offset
+	Epoch    int64  // epoch of the node's data, a number that rises with each new master; 0 for plain Redis
+	Replicas int    // number of connected replicas
+	Keys     int64  // number of keys in all databases
 	Version  string
-	WaitsFor string // what keeps it from its place in a group; "": nothing
+	WaitsFor string // why the node cannot take its role in a group yet; "" if it can
 
-	DiskTrouble string // what it could not write to its disk; "": nothing
+	DiskTrouble string // describes the node's failure to write a snapshot or its append-only file, or is ""
 
 	Conditions protocol.Conditions
-	Unlinked   time.Duration // for how long a replica has had no link to its master; 0 while it loads
+	Unlinked   time.Duration // how long a replica has been disconnected from its master; 0 while it syncs or loads
 }
 
 // Sentinel is what a sentinel reports about itself.
 type Sentinel struct {
 	Addr   string
 	Err    error
-	ID     string // among the members of the raft group
-	Leader string // the member that leads, as far as this one knows
+	ID     string // raft member ID
+	Leader string // ID of the raft leader, as far as this sentinel knows
 	Term   int64
+	Groups []string // names of the monitored groups
 
 	Version string
 
-	Trouble string   // why the sentinels can replace no master, and what to do; "" where they can
-	Outside []string // nodes that it does not let into a group, and why, for humans
-	Members []Member // of the raft group; a released sentinel does not tell them
+	Trouble string   // why failover is impossible, and what to do; "" if it is possible
+	Outside []string // one line for each node that the sentinel refused to let join, with the reason
+	Members []Member // raft members; sentinels of earlier releases do not report them
 
 	Conditions protocol.Conditions
 }
 
-// Member is one of the raft group's sentinels, as another one sees it.
+// Member is a sentinel in the raft group, as reported by the sentinel that was queried.
 type Member struct {
-	ID, Addr string // host:port of its raft port
+	ID, Addr string // the member's raft ID, and the host:port of its raft port
 	Role     string // leader, follower or joining
-	Heard    bool   // by raft, a moment ago
+	Heard    bool   // raft has heard from this member recently
 }
 
 // Proxy is what a proxy reports about itself.
 type Proxy struct {
 	Addr string
 	Err  error
-	Took time.Duration // by a PING
+	Took time.Duration // PING round-trip time
 
-	Conditions protocol.Conditions // see InspectProxy
+	// AskProxy leaves these fields empty.
+	Conditions protocol.Conditions // the proxy's problems and notices
+	BackEnd    string              // such as "cluster"; earlier releases do not report it
+	Shards     []Shard
 }
 
-// AskNode asks the node at addr.
+// AskNode queries the state of the node at addr.
 func AskNode(ctx context.Context, addr string) Node {
 	n := Node{Addr: addr}
 	n.Err = ask(ctx, addr, func(ctx context.Context, c *client.Conn) error {
@@ -85,7 +89,7 @@ func AskNode(ctx context.Context, addr string) Node {
 			return err
 		}
 		n.fromInfo(info)
-		v, _ := c.Do(ctx, protocol.EpochArgs()...) // an error of a plain Redis
+		v, _ := c.Do(ctx, protocol.EpochArgs()...) // plain Redis returns an error
 		if at, ok := protocol.ParseEpochReply(v); ok {
 			n.Epoch, n.Offset = int64(at.Epoch), int64(at.Offset)
 		}
@@ -94,7 +98,7 @@ func AskNode(ctx context.Context, addr string) Node {
 	return n
 }
 
-func (n *Node) fromInfo(info map[string]string) {
+func (n *Node) fromInfo(info resp.Info) {
 	n.Role = info["role"]
 	n.LinkUp = info["master_link_status"] == "up"
 	n.Replicas, _ = strconv.Atoi(info["connected_slaves"])
@@ -118,16 +122,10 @@ func (n *Node) fromInfo(info map[string]string) {
 		offset = info["slave_repl_offset"]
 	}
 	n.Offset, _ = strconv.ParseInt(offset, 10, 64)
-	for name, value := range info {
-		if strings.HasPrefix(name, "db") {
-			keys, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
-			count, _ := strconv.ParseInt(keys, 10, 64)
-			n.Keys += count
-		}
-	}
+	n.Keys = info.KeyCount()
 }
 
-// AskSentinel asks the sentinel at addr.
+// AskSentinel queries the state of the sentinel at addr.
 func AskSentinel(ctx context.Context, addr string) Sentinel {
 	s := Sentinel{Addr: addr}
 	s.Err = askSentinel(ctx, addr, func(ctx context.Context, c *client.Conn) error {
@@ -139,14 +137,15 @@ func AskSentinel(ctx context.Context, addr string) Sentinel {
 		s.ID, s.Leader = info["holdfast_raft_id"], info["holdfast_raft_leader"]
 		s.Term, _ = strconv.ParseInt(info["holdfast_raft_term"], 10, 64)
 		trouble, tells := info["holdfast_trouble"]
-		if !tells && s.Leader == "" { // a released sentinel
+		if !tells && s.Leader == "" { // sentinels of earlier releases do not report holdfast_trouble
 			trouble = "no sentinel leads, so a master that fails is not replaced: start the sentinels that are down"
 		}
 		s.Trouble, s.Conditions = trouble, protocol.ParseConditions(info)
+		s.Groups = groupNames(info)
 		for i := 0; info[outside(i)] != ""; i++ {
 			s.Outside = append(s.Outside, info[outside(i)])
 		}
-		v, _ := c.Do(ctx, "SENTINEL", "RAFT", "LIST") // an error of a released sentinel has no elements
+		v, _ := c.Do(ctx, "SENTINEL", "RAFT", "LIST") // earlier releases return an error, which has no elements
 		for _, e := range v.Elems {
 			m := e.Pairs()
 			s.Members = append(s.Members, Member{m["id"].Text, m["address"].Text, m["role"].Text, m["heard"].Text == "yes"})
@@ -156,9 +155,21 @@ func AskSentinel(ctx context.Context, addr string) Sentinel {
 	return s
 }
 
+// groupNames reads the lines "master0:name=mymaster,status=ok,…" of a sentinel's INFO.
+func groupNames(info resp.Info) (names []string) {
+	for {
+		fields, ok := strings.CutPrefix(info["master"+strconv.Itoa(len(names))], "name=")
+		if !ok {
+			return names
+		}
+		name, _, _ := strings.Cut(fields, ",")
+		names = append(names, name)
+	}
+}
+
 func outside(i int) string { return "holdfast_outside" + strconv.Itoa(i) }
 
-// AskProxy asks the proxy at addr.
+// AskProxy sends PING to the proxy at addr and measures the round-trip time.
 func AskProxy(ctx context.Context, addr string) Proxy {
 	p := Proxy{Addr: addr}
 	p.Err = ask(ctx, addr, func(ctx context.Context, c *client.Conn) error {
@@ -170,24 +181,26 @@ func AskProxy(ctx context.Context, addr string) Proxy {
 	return p
 }
 
-// AskTopology asks every sentinel for the topology of a group, and returns the newest one of the group
-// that most of them report. The error says why none answered.
+// AskTopology asks every sentinel for the topology of a group, and returns the newest. If the
+// sentinels report different groups under that name, it uses the group that most of them report. It
+// fails if no sentinel returns a topology.
 func AskTopology(ctx context.Context, sentinels []string, group string) (*topology.Topology, error) {
 	t, _, err := CompareTopologies(ctx, sentinels, group)
 	return t, err
 }
 
-// CompareTopologies is AskTopology that also returns the sentinels which report another group of that name.
+// CompareTopologies is like AskTopology, but also returns an error for each sentinel that monitors a
+// different group under the same name.
 func CompareTopologies(ctx context.Context, sentinels []string, group string) (_ *topology.Topology, strangers []*protocol.StrangerError, _ error) {
 	if len(sentinels) == 0 {
-		return nil, nil, errors.New("there is no sentinel to ask")
+		return nil, nil, errors.New("there is no sentinel to ask: no sentinel address is known")
 	}
 	told := All(sentinels, func(addr string) (answer struct {
 		topology *topology.Topology
 		err      error
 	}) {
 		answer.err = askSentinel(ctx, addr, func(ctx context.Context, c *client.Conn) error {
-			if _, err := c.Do(ctx, protocol.DeclareArgs()...); c.Broken() != nil { // a user may be allowed only WATCH
+			if _, err := c.Do(ctx, protocol.DeclareArgs()...); c.Broken() != nil { // stop only if the connection broke: the ACL user may be denied this command but allowed the next
 				return err
 			}
 			v, err := c.Do(ctx, protocol.WatchGroupArgs(group)...)
@@ -219,7 +232,7 @@ func CompareTopologies(ctx context.Context, sentinels []string, group string) (_
 	return newest, strangers, nil
 }
 
-// All asks many at once and returns the answers in the order of addrs.
+// All queries all addresses concurrently and returns the results in the order of addrs.
 func All[T any](addrs []string, ask func(addr string) T) []T {
 	answers := make([]T, len(addrs))
 	var wg sync.WaitGroup
@@ -231,16 +244,10 @@ func All[T any](addrs []string, ask func(addr string) T) []T {
 }
 
 // InfoOf reads the fields of an INFO reply.
-func InfoOf(ctx context.Context, c *client.Conn, command ...string) (map[string]string, error) {
+func InfoOf(ctx context.Context, c *client.Conn, command ...string) (resp.Info, error) {
 	v, err := c.Do(ctx, command...)
 	if err != nil {
 		return nil, err
 	}
-	fields := make(map[string]string)
-	for line := range strings.Lines(v.Text) {
-		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
-			fields[name] = value
-		}
-	}
-	return fields, nil
+	return resp.ParseInfo(v.Text), nil
 }

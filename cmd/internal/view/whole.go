@@ -8,16 +8,17 @@ import (
 	"holdfast/election/topology"
 )
 
-// Whole tells what is missing from a whole group, nil when nothing is: every part answers, one master
-// serves, as many nodes as should be confirm its writes, every other node follows it, and the sentinels
-// have a leader. Without nodes, those that the sentinels know are looked at.
+// Whole returns nil if the group is healthy, and otherwise an error that says what is missing. In a healthy
+// group every component replies, one master serves, enough replicas acknowledge its writes, all other nodes
+// replicate from it, and the sentinels have a leader. If nodes is empty, Whole checks the nodes that the
+// sentinels know.
 func Whole(ctx context.Context, group string, nodes, sentinels, proxies []string) error {
 	topo, err := AskTopology(ctx, sentinels, group)
 	switch {
 	case err != nil:
 		return err
 	case topo.Phase != topology.Stable:
-		return fmt.Errorf("the group is in phase %s: %s", topo.Phase, topo.Reason)
+		return fmt.Errorf("not stable yet: the group is in phase %s: %s", topo.Phase, topo.Reason)
 	case topo.Degraded:
 		return fmt.Errorf("writes are confirmed by fewer nodes than they should be: %s", topo.Reason)
 	}
@@ -39,7 +40,7 @@ func Whole(ctx context.Context, group string, nodes, sentinels, proxies []string
 	return errors.Join(missing...)
 }
 
-// Members are the addresses of all nodes of a group, the master's first.
+// Members returns the addresses of all nodes of a group, the master's first.
 func Members(t *topology.Topology) []string {
 	var all []string
 	if t.Master.Addr != "" {
@@ -51,7 +52,7 @@ func Members(t *topology.Topology) []string {
 	return all
 }
 
-// inPlace tells why n does not stand where the group wants it.
+// inPlace returns an error if n does not have the role and master that the group assigned to it.
 func (n *Node) inPlace(master string) error {
 	switch {
 	case n.Err != nil:
@@ -63,18 +64,19 @@ func (n *Node) inPlace(master string) error {
 	case n.Role != "slave" || n.Master != master:
 		return fmt.Errorf("node %s is a %s of %q instead of a replica of %s", n.Addr, n.Role, n.Master, master)
 	case !n.LinkUp:
-		return fmt.Errorf("node %s has no link to its master %s", n.Addr, master)
+		return fmt.Errorf("node %s has no link to its master %s: replication is disconnected or still starting", n.Addr, master)
 	}
 	return nil
 }
 
-// follows tells why s would have no part in a failover.
+// follows returns an error if sentinel s did not answer or knows no raft leader. In both cases it
+// cannot take part in a failover.
 func (s *Sentinel) follows() error {
 	switch {
 	case s.Err != nil:
 		return fmt.Errorf("sentinel %s: %w", s.Addr, s.Err)
 	case s.Leader == "":
-		return fmt.Errorf("sentinel %s knows no leader", s.Addr)
+		return fmt.Errorf("sentinel %s knows no leader: check that it can reach a majority of the sentinels", s.Addr)
 	}
 	return nil
 }

@@ -5,17 +5,19 @@ import (
 	"time"
 )
 
-// ballot suspends a candidate's election timeout while live members are writing their votes. A fixed
-// timeout either ends every election on slow disks, or delays the second attempt on fast ones.
+// ballot tracks a raft candidate's outstanding vote requests, and suspends its election timeout while
+// reachable members are writing their votes to disk. No fixed timeout would do: a short one aborts
+// every election on slow disks, and a long one delays the retry of a failed election on fast disks.
 type ballot struct {
-	suspend func(bool) // suspends the timeout, or starts it again
+	suspend func(bool) // suspends the election timeout (true) or restarts it (false)
 
 	mu      sync.Mutex
 	term    uint64
-	waiting int // requests for votes in that term
+	waiting int // outstanding vote requests in this term
 }
 
-// await keeps the ballot of a term open until done is called.
+// await registers an outstanding vote request of the given term. The election timeout stays suspended
+// until the caller calls done.
 func (b *ballot) await(term uint64) (done func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -34,7 +36,8 @@ func (b *ballot) await(term uint64) (done func()) {
 	}
 }
 
-// decided ends the ballot of a term that has a leader, whichever votes are still missing.
+// decided records that the given term has a leader. It restores the election timeout even if vote
+// requests are still outstanding.
 func (b *ballot) decided(term uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,8 +60,9 @@ func (b *ballot) isOpen() bool {
 	return b.waiting > 0
 }
 
-// suspendElectionTimeout is called by the ballot. A candidate applies a new election timeout only when
-// the heartbeat timeout has fallen, so that is raised by a nanosecond first.
+// suspendElectionTimeout extends raft's election timeout by rpcTimeout, or restores it. A raft
+// candidate picks up a new election timeout only when the heartbeat timeout decreases, so the function
+// first raises the heartbeat timeout by a nanosecond and then lowers it again.
 func (n *Node) suspendElectionTimeout(suspend bool) {
 	if !n.opened.Load() {
 		return
@@ -70,7 +74,7 @@ func (n *Node) suspendElectionTimeout(suspend bool) {
 			c.ElectionTimeout += rpcTimeout
 		}
 		if err := n.raft.ReloadConfig(c); err != nil {
-			n.log.Warn("Cannot change raft's election timeout", "error", err.Error())
+			n.log.Warn("Cannot change raft's election timeout; electing a leader among the sentinels may take longer", "error", err.Error())
 		}
 	}
 }

@@ -3,19 +3,22 @@ package consensus
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"hash/crc32"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 )
 
-// boltFile is raft.db. It has the format of package raft-boltdb, with which earlier releases read and
-// write it. That package takes one transaction, and so two fsyncs, for each value; a vote has three.
+// boltFile reads and writes raft.db. It keeps the file format of package raft-boltdb, which earlier
+// releases use. That package is too slow: it takes one transaction, and so two fsyncs, for each value,
+// and casting a vote stores three values.
 type boltFile struct{ *bbolt.DB }
 
 var (
-	logBucket   = []byte("logs") // entries in MessagePack, by big-endian index
+	logBucket   = []byte("logs") // entries (see decodeEntry), by big-endian index
 	valueBucket = []byte("conf")
 
 	msgpack = newMsgpack()
@@ -40,6 +43,9 @@ func bigEndian(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 func (f boltFile) read() (values map[string][]byte, entries []*raft.Log, err error) {
 	values = map[string][]byte{}
 	err = f.each(valueBucket, func(key, value []byte) error {
+		if k := string(key); (k == termKey || k == voteTermKey) && len(value) != 8 {
+			return fmt.Errorf("%s is not a number: the stored raft term must be 8 bytes long", key)
+		}
 		values[string(key)] = bytes.Clone(value)
 		return nil
 	})
@@ -47,8 +53,8 @@ func (f boltFile) read() (values map[string][]byte, entries []*raft.Log, err err
 		return nil, nil, err
 	}
 	err = f.each(logBucket, func(key, value []byte) error {
-		e := new(raft.Log)
-		if err := codec.NewDecoderBytes(bytes.Clone(value), msgpack).Decode(e); err != nil {
+		e, err := decodeEntry(key, bytes.Clone(value))
+		if err != nil {
 			return fmt.Errorf("entry %#x: %w", key, err)
 		}
 		entries = append(entries, e)
@@ -56,6 +62,30 @@ func (f boltFile) read() (values map[string][]byte, entries []*raft.Log, err err
 	})
 	return values, entries, err
 }
+
+// decodeEntry decodes and verifies an entry: MessagePack, followed by a checksum. Earlier releases write no checksum, and
+// ignore one.
+func decodeEntry(key, value []byte) (*raft.Log, error) {
+	e, decoder := new(raft.Log), codec.NewDecoderBytes(value, msgpack)
+	if err := decoder.Decode(e); err != nil {
+		return nil, err
+	}
+	switch end := decoder.NumBytesRead(); {
+	case end < len(value) && !bytes.Equal(value[end:], checksum(value[:end])):
+		return nil, errors.New("wrong checksum")
+	case !bytes.Equal(key, bigEndian(e.Index)):
+		return nil, errors.New("wrong index")
+	}
+	switch e.Type { // raft panics at a type or a configuration that it cannot decode
+	case raft.LogCommand, raft.LogNoop, raft.LogBarrier:
+		return e, nil
+	case raft.LogConfiguration:
+		return e, codec.NewDecoderBytes(e.Data, msgpack).Decode(new(raft.Configuration))
+	}
+	return nil, fmt.Errorf("unknown type %d of raft log entry", e.Type)
+}
+
+func checksum(b []byte) []byte { return binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(b)) }
 
 func (f boltFile) each(bucket []byte, visit func(key, value []byte) error) error {
 	return f.View(func(tx *bbolt.Tx) error {
@@ -66,7 +96,8 @@ func (f boltFile) each(bucket []byte, visit func(key, value []byte) error) error
 	})
 }
 
-// write implements disk.
+// write stores the values and applies the log changes in one transaction. It implements the disk
+// interface.
 func (f boltFile) write(values map[string][]byte, changes []logChange) error {
 	return f.Update(func(tx *bbolt.Tx) error {
 		if err := putValues(tx, values); err != nil {
@@ -104,5 +135,5 @@ func (c logChange) applyTo(log *bbolt.Bucket) (err error) {
 	if err := codec.NewEncoderBytes(&encoded, msgpack).Encode(c.entry); err != nil {
 		return err
 	}
-	return log.Put(bigEndian(c.entry.Index), encoded)
+	return log.Put(bigEndian(c.entry.Index), append(encoded, checksum(encoded)...))
 }

@@ -10,12 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A group changes its members one at a time, each change as an entry of the log that a majority
-// has before the next one begins. Any two lists in a row then have a member in common in each
-// of their majorities, so no two leaders are elected in one term, and none that lacks a
+// Members change one at a time, and each change is committed before the next begins. The majorities of two
+// consecutive configurations therefore overlap, so a term has at most one leader and that leader has every
 // committed entry.
 
-// Members returns the members in force, in the order in which they were added.
+// Members returns the current voters, in the order in which they were added.
 func (n *Node) Members() []Member { return n.listed(raft.Voter) }
 
 // Joining returns the members that are being added: they copy the log, and have no vote yet.
@@ -25,32 +24,32 @@ func (n *Node) listed(which raft.ServerSuffrage) []Member {
 	return membersOf(n.raft.GetConfiguration().Configuration(), which)
 }
 
-// Add has a new member copy the log. It has no vote until Promote: while it copies, the others
-// decide without it.
+// Add adds a non-voting member, which starts copying the log. Promote gives it a vote.
 func (n *Node) Add(m Member) error {
 	return n.change(n.raft.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.Addr), 0, changeQueue))
 }
 
-// Promote gives a member that was added its vote.
+// Promote turns a non-voting member, added earlier with Add, into a voter.
 func (n *Node) Promote(m Member) error {
 	return n.change(n.raft.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Addr), 0, changeQueue))
 }
 
-// Remove removes a member, which cannot be this one: it could not see to it that the others
-// have a leader.
+// Remove removes another member. The leader cannot remove itself, because it could not ensure that the
+// others have a leader afterwards.
 func (n *Node) Remove(id string) error {
 	if id == n.cfg.ID {
-		return errors.New("raft: a leader does not remove itself")
+		return errors.New("raft: the leader cannot remove itself from the sentinels; another sentinel must become the leader first")
 	}
 	return n.change(n.raft.RemoveServer(raft.ServerID(id), 0, changeQueue))
 }
 
-// change waits until a change is committed.
+// change waits, with a timeout, until the membership change f is committed.
 func (n *Node) change(f raft.IndexFuture) error {
 	return leaderError(within(max(n.gate.limit, rpcTimeout), func() error { return n.awaitCommit(f) }))
 }
 
-// removedKey is set in the store of a member that was removed. Raft stores nothing under it.
+// removedKey is the key in raft.db that marks this sentinel as removed from the cluster. The raft
+// library does not use this key.
 var removedKey = []byte("HoldfastRemoved")
 
 func (s *store) removed() bool {
@@ -58,8 +57,8 @@ func (s *store) removed() bool {
 	return err == nil && len(v) > 0
 }
 
-// NoteRemoved has this member end for good: the others have removed it. It returns the error
-// with which it refuses to start from now on.
+// NoteRemoved permanently records that this member was removed from the cluster. It returns the error that
+// every later start will fail with.
 func (n *Node) NoteRemoved() error {
 	err := n.removedError()
 	if failed := n.store.Set(removedKey, []byte("1")); failed != nil {
@@ -69,15 +68,16 @@ func (n *Node) NoteRemoved() error {
 }
 
 func (n *Node) removedError() error {
-	return fmt.Errorf("this sentinel, %s, was removed from its group, which goes on without it: "+
+	return fmt.Errorf("this sentinel, %s, was removed from its group: "+
 		"to add it again, remove raft.db and snapshots from %s and start it with --join and the address of another sentinel", n.cfg.ID, n.cfg.Dir)
 }
 
-// addressKey holds the address at which this store's member was added to the group.
+// addressKey is the key in raft.db for the address with which this sentinel joined the raft cluster.
 var addressKey = []byte("HoldfastAddress")
 
-// rememberAddress finds out under which address this member belongs to the group. If the log gives
-// its id to another one, a new sentinel has replaced it.
+// rememberAddress sets n.addr to the address with which this member joined, and stores it at the first
+// start. inForce is the member list in the raft log. If that list gives this member's ID a different
+// address, a new sentinel has replaced this one, and an error is returned.
 func (n *Node) rememberAddress(inForce []Member) error {
 	now := n.cfg.ownAddr()
 	for _, m := range inForce {
@@ -92,25 +92,29 @@ func (n *Node) rememberAddress(inForce []Member) error {
 		return nil
 	}
 	n.addr = now
+	if n.cfg.Discovery != nil && len(inForce) == 0 {
+		return nil // the address may still change, as when an operator corrects bind
+	}
 	return n.store.Set(addressKey, []byte(now))
 }
 
-// Self is this member, with the address at which it belongs to the group.
+// Self returns this member's ID and the address with which it joined the raft cluster.
 func (n *Node) Self() Member { return Member{ID: n.cfg.ID, Addr: n.addr} }
 
-// Replaced reports whether the log gives this member's id to a sentinel at another address. A
-// member that was frozen while it was removed may get such a log late. It must not ask for votes
-// then: two processes would vote under one id.
+// Replaced reports whether the raft log assigns this member's ID to a sentinel at another address.
+// This can happen if the member was removed and replaced while its process was paused. It must not ask
+// for votes then, because two processes would vote under one ID.
 func (n *Node) Replaced() bool {
 	return slices.ContainsFunc(append(n.Members(), n.Joining()...), func(m Member) bool { return m.ID == n.cfg.ID && m.Addr != n.addr })
 }
 
-// mayAskForVotes is asked by the gate.
+// mayAskForVotes reports whether this member may start an election. The transport checks it before
+// each vote request.
 func (n *Node) mayAskForVotes() bool { return n.opened.Load() && !n.Replaced() }
 
-// Heard returns when raft last heard a member; the zero time if it did not. A leader hears all
-// others, any other member only the leader and, while there is none, those that it asks for
-// their votes.
+// Heard returns the time of the last raft contact with a member, or the zero time. The leader is in contact
+// with all members. A follower has contact only with the leader, and a candidate with the members that it
+// asks for votes.
 func (n *Node) Heard(id string) time.Time {
 	if id != n.cfg.ID && id == n.Leader() {
 		return n.raft.LastContact()
@@ -131,6 +135,9 @@ func (n *Node) greeting() Greeting {
 		return Greeting{}
 	}
 	g := Greeting{ID: n.cfg.ID, Addr: n.addr}
-	g.Entries, _ = n.store.LastIndex() // without an answer it is refused where it matters
+	g.Entries, _ = n.store.LastIndex() // errors are ignored: a broken store fails later, where it matters
+	if n.cfg.Discovery != nil {
+		g.Discovery = n.cfg.Discovery()
+	}
 	return g
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // join starts a member without a group, and adds it to the trio.
@@ -17,7 +19,7 @@ func (c *trio) join(m Member) *Node {
 		c.t.Fatalf("%s greets with %+v, %v", m.ID, g, err)
 	}
 	c.must("add "+m.ID, func(leader *Node) error { return leader.Add(m) })
-	eventually(c.t, m.ID+" has the log", func() bool { return slices.Contains(c.nodes[m.ID].Joining(), m) })
+	testkit.Eventually(c.t, m.ID+" has the log", func() bool { return slices.Contains(c.nodes[m.ID].Joining(), m) })
 	c.must("promote "+m.ID, func(leader *Node) error { return leader.Promote(m) })
 	return c.nodes[m.ID]
 }
@@ -25,17 +27,18 @@ func (c *trio) join(m Member) *Node {
 // must has the leader do something, whoever leads.
 func (c *trio) must(what string, f func(leader *Node) error) {
 	c.t.Helper()
-	eventually(c.t, what, func() bool { return f(c.leader()) == nil })
+	testkit.Eventually(c.t, what, func() bool { return f(c.leader()) == nil })
 }
 
 func (c *trio) has(id, entry string) {
 	c.t.Helper()
-	eventually(c.t, id+" has "+entry, func() bool { got, _ := c.lists[id].get(); return slices.Contains(got, entry) })
+	testkit.Eventually(c.t, id+" has "+entry, func() bool { got, _ := c.lists[id].get(); return slices.Contains(got, entry) })
 }
 
-// All members are replaced one by one, under old and new ids. What was committed before is
+// All members are replaced one by one, under old and new IDs. What was committed before is
 // at the last ones, which start again with a file that names none of them.
 func TestMembersAreReplaced(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newTrio(t)
 	c.must("commit", func(leader *Node) error { return propose(leader, "entry") })
@@ -60,7 +63,7 @@ func TestMembersAreReplaced(t *testing.T) {
 	}
 	for _, id := range now {
 		if id != c.leader().ID() {
-			eventually(t, "the leader hears "+id, func() bool { return time.Since(c.leader().Heard(id)) < raftTimeout })
+			testkit.Eventually(t, "the leader hears "+id, func() bool { return time.Since(c.leader().Heard(id)) < raftTimeout })
 		}
 	}
 }
@@ -68,6 +71,7 @@ func TestMembersAreReplaced(t *testing.T) {
 // A member that was down while it was removed does not disturb the others when it returns. Once
 // it knows, it says so and does not start again.
 func TestRemovedMember(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newTrio(t)
 	leader := c.leader()
@@ -81,7 +85,7 @@ func TestRemovedMember(t *testing.T) {
 	}
 	term := leader.Term()
 	c.start(gone)
-	eventually(t, "it has asked for a vote in vain", func() bool { return !c.nodes[gone].Heard(leader.ID()).IsZero() })
+	testkit.Eventually(t, "it has asked for a vote in vain", func() bool { return !c.nodes[gone].Heard(leader.ID()).IsZero() })
 	if leader.Term() != term || !leader.IsLeader() {
 		t.Errorf("term %d, it was %d", leader.Term(), term)
 	}
@@ -97,7 +101,7 @@ func TestRemovedMember(t *testing.T) {
 	}
 }
 
-// A member whose id the log gives to another address asks nobody for a vote, and does not start
+// A member whose ID the log gives to another address asks nobody for a vote, and does not start
 // again.
 func TestReplacedMember(t *testing.T) {
 	t.Parallel()

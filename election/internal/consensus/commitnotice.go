@@ -6,15 +6,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitNotices tells followers at once that their entries are committed, so that they log the events
-// and inform their proxies. Raft itself tells them with the next entry, or after CommitTimeout. A notice
-// is an AppendEntries without entries, which every release understands and which costs no write.
+// commitNotices tells followers immediately that their entries are committed, so that they log the events
+// and inform their proxies. Raft itself tells them with the next entry, or after CommitTimeout. A notice is
+// an AppendEntries without entries, which every release understands and which costs no write.
 type commitNotices struct {
 	transport raft.Transport
 	wg        *sync.WaitGroup
 
 	mu          sync.Mutex
-	index, term uint64 // of the newest entry that this member has committed as leader
+	index, term uint64 // the latest entry that this member committed as leader
 	followers   map[raft.ServerID]*commitNotice
 }
 
@@ -44,8 +44,10 @@ func (c *commitNotices) committed(e *raft.Log) {
 	}
 }
 
-// send sends the notices that are due. What a follower accepted in another term may not be what was
-// committed. CommitTimeout makes up for a notice that is lost.
+// send sends the new commit index to each follower that has stored committed entries without knowing
+// that they are committed. It skips a follower that stored its entries in another term, because they
+// may differ from the committed ones. If a notice is lost, raft informs the follower after
+// CommitTimeout.
 func (c *commitNotices) send() {
 	for id, n := range c.followers {
 		if upTo := min(c.index, n.PrevLogEntry); n.Term == c.term && upTo > n.LeaderCommitIndex {
@@ -56,7 +58,8 @@ func (c *commitNotices) send() {
 	}
 }
 
-// stop keeps further notices from being sent. Raft has stopped, so no follower is added.
+// stop forgets all followers, so that no more commit indexes are sent to them. Raft has already
+// stopped, so no follower can be added again.
 func (c *commitNotices) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,38 +11,47 @@ import (
 	"time"
 )
 
-// Member is one sentinel: a stable id and the host:port of its raft listener.
+// Member is one sentinel: a stable ID and the host:port of its raft listener.
 type Member struct{ ID, Addr string }
 
 // Config is the configuration of one member.
 type Config struct {
-	ID      string        // this member
-	Addr    string        // host:port at which the others reach it; "": as Members say
-	Listen  string        // host:port to bind; "": the member's own address
-	Members []Member      // that found the group: identical on each of them. Later the log has the list
-	Join    bool          // found no group, but wait until a leader adds this member to its own
-	Single  bool          // allow a group of one, which cannot survive and cannot disagree
-	Dir     string        // of the log and the snapshots; exists
-	Timeout time.Duration // of heartbeats and elections; 0: DefaultTimeout
-	TLS     *TLS          // between the raft ports; nil: none
+	ID      string        // this member's ID
+	Addr    string        // advertised host:port; defaults to the address in Members
+	Listen  string        // host:port to bind; defaults to the member's own address
+	Members []Member      // initial member list, identical on all members; once a raft log exists, its list is used instead
+	Join    bool          // do not bootstrap; wait for a leader to add this member
+	Single  bool          // allow a single-member cluster, which tolerates no failure
+	Dir     string        // existing directory for the log and the snapshots
+	Timeout time.Duration // heartbeat and election timeout; 0 means DefaultTimeout
+	TLS     *TLS          // secures the raft port; nil disables TLS
 
-	// Foundings returns the random ids in the Machine's state by which this log differs from any other
-	// (see Identity). It is called after each change of the state. nil: there are none.
+	// Passwords returns the current passwords for raft connections. If the field is nil, no password
+	// is used.
+	Passwords func() Passwords
+
+	// Foundings returns the random IDs, stored in the Machine's state, that distinguish this raft log
+	// from every other (see Identity). It is called after each change of the state. The field may be
+	// nil if the state has no such IDs.
 	Foundings func() []string
 
-	Logger  *slog.Logger // nil: slog.Default
+	// Discovery returns the value of Greeting.Discovery. It is nil unless the sentinel finds its cluster
+	// without a member list.
+	Discovery func() json.RawMessage
+
+	Logger  *slog.Logger // nil means slog.Default
 	Network *Network     // tests only: members in one process, no sockets
 	NoSync  bool         // tests only: the log is not forced to disk
 
-	wrapDisk func(disk) disk // tests only: stands between raft and raft.db; nil: nothing does
+	wrapDisk func(disk) disk // tests only: intercepts writes to raft.db
 }
 
-// DefaultTimeout is the silence of a leader after which another is elected.
-// With a factor of two for the vote, a group is without a leader for about half
-// a second. Below 200 ms the pauses of a busy machine look like deaths.
+// DefaultTimeout is how long the leader may be silent before an election starts. Including the vote, the
+// cluster is then leaderless for about half a second. Below 200 ms, pauses on a busy machine trigger false
+// elections.
 const DefaultTimeout = 250 * time.Millisecond
 
-// Validate says what is wrong with a configuration, for the operator who wrote it.
+// Validate checks the configuration. Its errors are written for operators.
 func (c *Config) Validate() error {
 	if c.ID == "" {
 		return errors.New("raft: no id: set raft.id to this sentinel's name among raft.members")
@@ -59,29 +69,28 @@ func (c *Config) Validate() error {
 		ids[m.ID], addrs[m.Addr] = true, true
 	}
 	if _, err := os.Stat(c.storePath()); c.Join || err == nil {
-		return nil // openStore finds out whether the file names a group
+		return nil // the member list is checked later, and only if this sentinel has no raft log yet
 	}
-	return c.mayFound()
+	return c.checkBootstrap()
 }
 
-// mayFound says what is wrong with the list of members when this member is to found a group
-// with it.
-func (c *Config) mayFound() error {
+// checkBootstrap checks that the member list is valid for bootstrapping a cluster.
+func (c *Config) checkBootstrap() error {
 	switch {
 	case len(c.Members) == 0:
 		return errors.New("raft: no members: set raft.members to every sentinel, the same list on each of them, or join a running group with --join")
 	case len(c.Members) == 1 && !c.Single:
-		return errors.New("raft: a group of one member would split from every other one: list all sentinels in raft.members, or set raft.single = yes")
+		return errors.New("raft: a group of one member risks a split brain: list all sentinels in raft.members, or set raft.single = yes")
 	case !slices.ContainsFunc(c.Members, func(m Member) bool { return m.ID == c.ID }):
 		return fmt.Errorf("raft: raft.members does not name this sentinel, %s: start it with --join and the address of a running sentinel "+
-			"to add it to their group, or add %s=host:port to the list on every member to found one", c.ID, c.ID)
+			"to add it to their group, or add %s=host:port to the list on every member to bootstrap a new one", c.ID, c.ID)
 	}
 	return nil
 }
 
 func (c *Config) storePath() string { return filepath.Join(c.Dir, "raft.db") }
 
-// ownAddr is the address at which the others reach this member.
+// ownAddr returns the address at which the others reach this member.
 func (c *Config) ownAddr() string {
 	for _, m := range c.Members {
 		if m.ID == c.ID && c.Addr == "" {

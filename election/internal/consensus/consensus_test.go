@@ -13,9 +13,14 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"holdfast/backend/netio/testkit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testkit.SetParallelism(6)
+	goleak.VerifyTestMain(m)
+}
 
 // list is a Machine that collects entries.
 type list struct {
@@ -130,7 +135,7 @@ func (c *trio) stop(id string) {
 func (c *trio) leader() *Node {
 	c.t.Helper()
 	var leader *Node
-	eventually(c.t, "a leader", func() bool {
+	testkit.Eventually(c.t, "a leader", func() bool {
 		for _, n := range c.nodes {
 			if n.IsLeader() && n.Verify() == nil {
 				leader = n
@@ -142,16 +147,6 @@ func (c *trio) leader() *Node {
 	return leader
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
-		if ok() {
-			return
-		}
-	}
-	t.Fatalf("never came: %s", what)
-}
-
 func propose(n *Node, entry string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -159,6 +154,7 @@ func propose(n *Node, entry string) error {
 }
 
 func TestEntriesAreAppliedEverywhereInOrder(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newTrio(t)
 	leader := c.leader()
@@ -173,7 +169,7 @@ func TestEntriesAreAppliedEverywhereInOrder(t *testing.T) {
 		t.Fatalf("a refused entry returned %v", err)
 	}
 	for id, n := range c.nodes {
-		eventually(t, id+" has all entries", func() bool { got, _ := c.lists[id].get(); return slices.Equal(got, want) })
+		testkit.Eventually(t, id+" has all entries", func() bool { got, _ := c.lists[id].get(); return slices.Equal(got, want) })
 		if n != leader {
 			if err := propose(n, "x"); !errors.Is(err, ErrNotLeader) {
 				t.Fatalf("a follower took a proposal: %v", err)
@@ -186,6 +182,7 @@ func TestEntriesAreAppliedEverywhereInOrder(t *testing.T) {
 }
 
 func TestLeaderDiesAndReturns(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newTrio(t)
 	old := c.leader()
@@ -199,7 +196,7 @@ func TestLeaderDiesAndReturns(t *testing.T) {
 	}
 	c.start(old.ID())
 	l := c.lists[old.ID()]
-	eventually(t, "the old leader catches up", func() bool {
+	testkit.Eventually(t, "the old leader catches up", func() bool {
 		got, _ := l.get()
 		return slices.Equal(got, []string{"one", "two"})
 	})
@@ -209,6 +206,7 @@ func TestLeaderDiesAndReturns(t *testing.T) {
 }
 
 func TestCutLeaderCannotCommit(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := newTrio(t)
 	old := c.leader()
@@ -220,7 +218,7 @@ func TestCutLeaderCannotCommit(t *testing.T) {
 	if err := propose(old, "lost"); err == nil {
 		t.Fatal("a leader without a majority committed an entry")
 	}
-	eventually(t, "the cut leader steps down", func() bool { return !old.IsLeader() })
+	testkit.Eventually(t, "the cut leader steps down", func() bool { return !old.IsLeader() })
 	next := c.leader()
 	if err := propose(next, "kept"); err != nil {
 		t.Fatal(err)
@@ -228,7 +226,7 @@ func TestCutLeaderCannotCommit(t *testing.T) {
 	for _, m := range c.members {
 		c.network.Heal(old.ID()+":1", m.Addr)
 	}
-	eventually(t, "the old leader forgets what it could not commit", func() bool {
+	testkit.Eventually(t, "the old leader forgets what it could not commit", func() bool {
 		got, _ := c.lists[old.ID()].get()
 		return slices.Equal(got, []string{"kept"})
 	})
@@ -255,11 +253,11 @@ func TestAnotherListOfMembers(t *testing.T) {
 	}
 	for _, members := range [][]Member{c.members[1:2], c.members[1:], append(slices.Clone(c.members), Member{"s4", "s4:1"}),
 		{c.members[0], c.members[1], {"s4", "s3:1"}}, {c.members[0], c.members[1], {"s3", "elsewhere:1"}}} {
-		if said, err := open("s2", members...); err != nil || !strings.Contains(said, "the members are s1=s1:1 s2=s2:1 s3=s3:1, and these count") {
+		if said, err := open("s2", members...); err != nil || !strings.Contains(said, "the members are s1=s1:1 s2=s2:1 s3=s3:1. The directive is ignored") {
 			t.Errorf("%v: %v; it said %q", members, err, said)
 		}
 	}
-	const refused = "founded with the members s1=s1:1 s2=s2:1 s3=s3:1, "
+	const refused = "bootstrapped with the members s1=s1:1 s2=s2:1 s3=s3:1, "
 	if _, err := open("s2", c.members[1], Member{"s4", "s4:1"}, Member{"s5", "s5:1"}); err == nil || !strings.Contains(err.Error(), refused) {
 		t.Errorf("a list that makes two groups: %v", err)
 	}
@@ -275,7 +273,7 @@ func TestStepDown(t *testing.T) {
 	if err := old.StepDown(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "another leader", func() bool { return c.leader().ID() != old.ID() })
+	testkit.Eventually(t, "another leader", func() bool { return c.leader().ID() != old.ID() })
 }
 
 func TestValidate(t *testing.T) {
@@ -302,6 +300,7 @@ func TestValidate(t *testing.T) {
 
 // Real sockets, and a port that is taken.
 func TestOverTCP(t *testing.T) {
+	testkit.Slow(t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -317,7 +316,7 @@ func TestOverTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	eventually(t, "the only member leads", n.IsLeader)
+	testkit.Eventually(t, "the only member leads", n.IsLeader)
 	if err := propose(n, "x"); err != nil {
 		t.Fatal(err)
 	}

@@ -1,19 +1,17 @@
-// Package consensus keeps the sentinels' log: it is the only package that knows the raft
+// Package consensus maintains the sentinels' replicated log. It is the only package that imports the raft
 // library.
 //
-// A Node is one member. Members are listed by configuration, identically on every member.
-// They do not discover each other, because two lists that differ at the first start are
-// two groups. Propose appends an entry, waits until a majority has it on disk and this
-// member has applied it, and returns the result of applying it.
+// A Node is one member. All members are configured with the same initial list. There is no discovery,
+// because different lists at the first start would create separate clusters. Propose appends an entry,
+// waits until a majority has it on disk and this member has applied it, and returns the result.
 //
-// Raft never waits for the disk; its messages do (durable.go). So the members write at the
-// same time, and heartbeats and elections keep their pace on slow disks.
+// The raft library's writes return before they are on disk. Instead, the transport delays each message
+// until the writes that it depends on are durable (durable.go). Members therefore write in parallel,
+// and slow disks do not delay heartbeats and elections.
 //
-// A member whose disk stalls while it leads would keep the others waiting: its heartbeats
-// go on though nothing commits. A watchdog therefore silences it until the
-// disk answers again (gate.go), and the others elect.
+// A leader with a stalled disk would keep sending heartbeats while nothing commits. A watchdog suppresses
+// its heartbeats until the disk recovers (gate.go), so that the others elect a new leader.
 //
-// The package knows nothing of groups and nodes. It does not promise that a leader is
-// still the leader when Propose is called, only that an entry is applied in the same
-// order everywhere.
+// The package knows nothing about groups and nodes. It guarantees that entries are applied in the same
+// order everywhere, but not that a member is still the leader when it calls Propose.
 package consensus

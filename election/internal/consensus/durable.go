@@ -9,20 +9,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// durableTransport makes messages wait for the disk, so that raft itself does not have to
-// (writeBehind). All members then write at the same time, and an election or a commit takes one
-// transaction in place of six or two in a row. No vote and no entry counts before it is on disk:
+// durableTransport is a raft transport that delays messages until the local writes they depend on are
+// on disk. This lets raft's store (writeBehind) return from writes immediately, so that all members
+// write at the same time. An election then takes the time of one disk transaction instead of six, and
+// a commit one instead of two. These rules ensure that no vote and no entry counts before it is on
+// disk:
 //
-//  1. A member replies to a request for its vote, to entries and to a snapshot only when all its writes
-//     are on disk (reply).
+//  1. A member replies to a request for its vote, to entries and to a snapshot only when all its writes are
+//     on disk (reply).
 //  2. A candidate learns of another member's vote only when its own term and vote are on disk
 //     (RequestVote). It cannot win without such a vote.
 //  3. A leader learns that a follower has entries only when they are on its own disk (AppendEntries). It
 //     cannot commit without such a follower.
-//  4. A leader that is a majority by itself waits for the disk at each entry, and so does every leader
-//     at a change of the members, which may make it one (writeBehind.StoreLogs).
-//  5. Raft also takes a reply to entries as proof that this member still leads. If that was asked while
-//     the reply waited for a disk, a new heartbeat provides the proof.
+//  4. A leader that is the only voter waits for its disk at each entry. Every leader also waits at a
+//     membership change, which may leave it as the only voter (writeBehind.StoreLogs).
+//  5. Raft also counts a follower's reply to entries as confirmation that this member is still the
+//     leader. If a leadership check began while the reply was waiting for a disk, the reply is too old
+//     for that, so a new heartbeat is sent and its reply is used.
 type durableTransport struct {
 	*gate
 	ctx      context.Context
@@ -36,7 +39,7 @@ type durableTransport struct {
 // maxEntries bounds the entries in one message.
 const maxEntries = 64
 
-var errWriting = errors.New("raft: an election or a write to this member's disk is under way")
+var errWriting = errors.New("raft: an election or a local disk write is in progress")
 
 func (t *durableTransport) Consumer() <-chan raft.RPC { return t.requests }
 
@@ -69,7 +72,8 @@ func (t *durableTransport) deliver(rpc raft.RPC) {
 	}
 }
 
-// promises reports whether the reply to a request says that something is stored.
+// promises reports whether replying to this raft request tells the sender that a vote, log entries or
+// a snapshot are on this member's disk.
 func promises(request any) bool {
 	switch r := request.(type) {
 	case *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
@@ -80,7 +84,8 @@ func promises(request any) bool {
 	return true
 }
 
-// reply passes raft's reply on once the writes before it are on disk. to has room for it.
+// reply waits for raft's response on the first channel, and passes it to the second channel once all
+// earlier writes are on the local disk. The second channel must be buffered.
 func (t *durableTransport) reply(from <-chan raft.RPCResponse, to chan<- raft.RPCResponse) {
 	select {
 	case r := <-from:
@@ -92,9 +97,10 @@ func (t *durableTransport) reply(from <-chan raft.RPCResponse, to chan<- raft.RP
 	}
 }
 
-// busy reports whether an election may be waiting for this member's disk, or this member for votes. It
-// then neither begins nor supports another election, which would cancel that one. The other disks may
-// need a little longer than its own.
+// busy reports whether an election may be in progress: this member has unfinished disk writes, has
+// just stored a vote, or is waiting for votes. A busy member neither starts nor supports a new
+// election, which would cancel the current one. It stays busy briefly after storing its vote, because
+// the other members' disks may be a little slower.
 func (t *durableTransport) busy() bool {
 	d := t.store.writer.state()
 	return d.Pending || d.voted && time.Since(d.Ended) < min(d.Took/4, 2*t.timeout) || t.ballot.isOpen()
@@ -111,7 +117,7 @@ func (t *durableTransport) RequestVote(id raft.ServerID, addr raft.ServerAddress
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(t.ctx, rpcTimeout)
 	defer cancel()
-	if req.LeadershipTransfer || began.Sub(t.heard(string(id))) < t.timeout { // a dead member is not waited for
+	if req.LeadershipTransfer || began.Sub(t.heard(string(id))) < t.timeout { // suspend the election timeout only for a member that seems alive
 		defer t.ballot.await(req.Term)()
 	}
 	if err := t.store.awaitVote(ctx, req.Term); err != nil {
@@ -145,12 +151,13 @@ func (t *durableTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 	if err != nil || asked == t.questionsSoFar() {
 		return err
 	}
-	return t.heartbeat(id, addr, &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}, resp) // rule 5
+	return t.heartbeat(id, addr, &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}, resp) // this member began to verify its leadership meanwhile, which needs a fresh reply from the follower
 }
 
-// gatherInto waits while the store gathers entries, and adds them to a request. Raft reads from the
-// request how far the follower has come. Only this leader makes entries of its term, so they continue
-// the request even if it has been deposed meanwhile.
+// gatherInto waits briefly for more log entries and appends them to req, so that they reach the
+// follower in one batch. Raft reads req afterward, and so counts them as sent. Only entries of req's
+// term are added. This leader created all of those, so they validly continue the log even if it has
+// lost leadership meanwhile.
 func (t *durableTransport) gatherInto(req *raft.AppendEntriesRequest) {
 	time.Sleep(min(t.store.writer.untilDue(), time.Duration(t.store.gather.Load())))
 	for len(req.Entries) < maxEntries {
@@ -162,7 +169,8 @@ func (t *durableTransport) gatherInto(req *raft.AppendEntriesRequest) {
 	}
 }
 
-// AppendEntriesPipeline makes raft use AppendEntries: a pipeline would bypass rule 3.
+// AppendEntriesPipeline refuses pipelining, so that raft uses AppendEntries. With a pipeline, the
+// leader could count a follower's acknowledgement before the entries are on the leader's own disk.
 func (t *durableTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }

@@ -16,6 +16,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 )
 
 // faultyDisk calls a function before each write, which may wait or make the write fail.
@@ -67,7 +68,7 @@ func faultyTrio(t *testing.T, prepare func(id string, d *faultyDisk)) (*trio, ma
 // commit has whoever leads commit an entry, and returns that member.
 func (c *trio) commit(entry string) (leader *Node) {
 	c.t.Helper()
-	eventually(c.t, entry+" is committed", func() bool {
+	testkit.Eventually(c.t, entry+" is committed", func() bool {
 		leader = c.leader()
 		return propose(leader, entry) == nil
 	})
@@ -76,6 +77,7 @@ func (c *trio) commit(entry string) (leader *Node) {
 
 // Each write takes longer than the longest election timeout.
 func TestSlowDisksElectAndCommit(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for name, slow := range map[string][]string{"all": {"s1", "s2", "s3"}, "two": {"s1", "s3"}} {
 		t.Run(name, func(t *testing.T) {
@@ -93,7 +95,7 @@ func TestSlowDisksElectAndCommit(t *testing.T) {
 				t.Error("the leader has not noticed that its commits are slow")
 			}
 			for id := range c.nodes {
-				eventually(t, id+" has both entries", func() bool {
+				testkit.Eventually(t, id+" has both entries", func() bool {
 					got, _ := c.lists[id].get()
 					return slices.Equal(slices.Compact(got), []string{"one", "two"})
 				})
@@ -143,7 +145,7 @@ func TestNothingCountsBeforeItIsOnDisk(t *testing.T) {
 					return nil
 				})
 			}
-			eventually(t, "a vote is cast", func() bool {
+			testkit.Eventually(t, "a vote is cast", func() bool {
 				for _, n := range c.nodes {
 					if term.Load() == 0 {
 						_ = n.StepDown() // in case the election was over too soon
@@ -179,11 +181,11 @@ func TestStalledDisk(t *testing.T) {
 			if err := old.Barrier(t.Context()); err == nil {
 				t.Error("a barrier passed without the leader's disk")
 			}
-			eventually(t, "another leader", func() bool { return c.leader() != old })
+			testkit.Eventually(t, "another leader", func() bool { return c.leader() != old })
 			c.commit("two")
 			d.before.Store(nil)
 			resume()
-			eventually(t, "its file has every entry", func() bool {
+			testkit.Eventually(t, "its file has every entry", func() bool {
 				_, entries, _ := old.store.file.read()
 				return uint64(len(entries)) == c.leader().raft.LastIndex() && !old.gate.closed()
 			})
@@ -191,8 +193,9 @@ func TestStalledDisk(t *testing.T) {
 	}
 }
 
-// A member whose disk stalls at the first entry of its term does not keep the lead.
+// A member whose disk stalls at the first entry of its term does not keep leadership.
 func TestStalledDiskAtElection(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c, disks := faultyTrio(t, nil)
 	var stalled atomic.Pointer[Node]
@@ -204,7 +207,7 @@ func TestStalledDiskAtElection(t *testing.T) {
 			return nil
 		})
 	}
-	eventually(t, "a new leader stalls", func() bool {
+	testkit.Eventually(t, "a new leader stalls", func() bool {
 		if leader := c.leader(); stalled.Load() == nil && !leader.Disk().Pending {
 			_ = leader.StepDown()
 		}
@@ -228,7 +231,7 @@ func TestSingleMemberWaitsForItsDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	eventually(t, "it commits", func() bool { return propose(n, "entry") == nil })
+	testkit.Eventually(t, "it commits", func() bool { return propose(n, "entry") == nil })
 	if _, entries, err := n.store.file.read(); err != nil || string(entries[len(entries)-1].Data) != "entry" {
 		t.Errorf("the file lacks the entry (%v)", err)
 	}

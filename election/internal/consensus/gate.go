@@ -12,48 +12,51 @@ import (
 	"holdfast/backend/netio/pace"
 )
 
-// gate lets no heartbeat out while this member's disk is of no use to the group: a write has failed or
-// outlasted rpcTimeout, or a majority without this member has had entries for longer than limit that its
-// own disk still lacks. The followers then elect a leader that can write. The gate opens by itself when
-// the disk has answered, and stays open where all disks are equally slow.
+// gate is a raft transport that suppresses the leader's heartbeats while the leader's disk is failing,
+// so that the followers elect a leader that can write. The disk counts as failing if a write has
+// failed or taken longer than rpcTimeout. It also counts as failing if it still lacks entries
+// gate.limit after a majority of the members stored them. Heartbeats resume when the disk recovers.
+// They are not suppressed if all members' disks are equally slow.
 //
-// It also has the heartbeats leave together, a few times in each timeout. raft alone sends about
-// 30 a second to every other member, which costs an idle group more than all else.
+// The gate also sends the heartbeats to all members together, in a few batches per election timeout.
+// Raft alone sends about 30 per second to each member, which would dominate the CPU use of an idle
+// group.
 //
-// After each reply raft waits for a random time before it begins the next heartbeat, and the process
-// would wake for that too. Only a question whether this member still leads has it begin at once. So
-// the gate puts one whenever heartbeats leave, and the next ones wait here.
+// After each reply raft sleeps for a random time before the next heartbeat, which would cause another
+// wakeup. Only a leadership check (raft.VerifyLeader) skips that sleep. The gate therefore starts a
+// check with each batch, and holds the resulting heartbeats until the next batch is due.
 type gate struct {
 	raft.Transport
 	limit   time.Duration
-	timeout time.Duration // after which the others elect
+	timeout time.Duration // the followers' election timeout
 	log     *slog.Logger
 
 	mayAskForVotes func() bool
-	diskFails      func(outrunBy int) bool // given the followers that are over the limit
-	verifyLeader   func()                  // puts the question, and does not wait for the answer
+	diskFails      func(outrunBy int) bool // reports whether the local disk is failing; outrunBy counts the followers whose replies have waited for that disk longer than limit
+	verifyLeader   func()                  // starts a leadership check without waiting for it
 
 	wasClosed atomic.Bool
 
 	mu        sync.Mutex
-	waiting   map[*time.Timer]struct{} // replies of followers that wait for this member's disk
-	stalled   int                      // of them, those over the limit
-	sentAt    time.Time                // when heartbeats last left at their pace
-	asked     uint64                   // how many questions there were whether this member still leads
-	questions int                      // those that heartbeats still have to answer
-	hurried   chan struct{}            // closed when there is another question
-	replied   map[string]time.Time     // when another member last replied to this one, by its id
+	waiting   map[*time.Timer]struct{} // one timer for each follower's reply that is waiting for the local disk
+	stalled   int                      // number of replies that have waited for the local disk longer than limit
+	sentAt    time.Time                // time of the last regular batch of heartbeats
+	asked     uint64                   // number of leadership checks started
+	questions int                      // number of leadership checks in progress
+	hurried   chan struct{}            // closed when a leadership check starts
+	replied   map[string]time.Time     // when another member last replied to this one, by its ID
 }
 
-var errReplaced = errors.New("raft: another sentinel has this one's id")
+var errReplaced = errors.New("raft: this sentinel was replaced by another with the same ID")
 
-var errStalled = errors.New("raft: this member's disk does not answer")
+var errStalled = errors.New("raft: the local disk is not responding")
 
 func newGate(t raft.Transport, timeout time.Duration, log *slog.Logger) *gate {
 	return &gate{Transport: t, limit: 8 * timeout, timeout: timeout, log: log, waiting: map[*time.Timer]struct{}{}, hurried: make(chan struct{}), replied: map[string]time.Time{}}
 }
 
-// hurry has heartbeats leave at once until done is called.
+// hurry records that this leader is checking whether a majority still follows it. Until the caller
+// calls done, heartbeats are sent immediately instead of in periodic batches.
 func (g *gate) hurry() (done func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -68,7 +71,7 @@ func (g *gate) hurry() (done func()) {
 	}
 }
 
-// awaitHeartbeat waits until the next heartbeats are to leave.
+// awaitHeartbeat waits until the next batch of heartbeats is due.
 func (g *gate) awaitHeartbeat() {
 	g.mu.Lock()
 	now, hurried := g.questions > 0, g.hurried
@@ -85,20 +88,22 @@ func (g *gate) awaitHeartbeat() {
 	}
 }
 
-// heartbeats is how many leave in each timeout. Every third one leaves at a multiple of the timeout,
-// when a sentinel wakes for its probes anyway.
+// heartbeats is the number of heartbeats per election timeout. Every third heartbeat falls on a
+// multiple of the timeout. It costs no extra wakeup, because the sentinel probes the nodes at that
+// moment.
 const heartbeats = 3
 
 func (g *gate) untilHeartbeat() time.Duration {
 	between := g.timeout / heartbeats
 	wait := pace.Until(g.timeout) % between
-	if wait < between/16 { // they leave now
+	if wait < between/16 { // the next batch is too close; wait for the one after it
 		wait += between
 	}
 	return wait
 }
 
-// beginNext has raft begin the next heartbeats, once for all those that leave now.
+// beginNext starts a leadership check, which makes raft produce its next heartbeats without sleeping
+// first. It is called for each follower, but starts only one check per batch of heartbeats.
 func (g *gate) beginNext() {
 	now := time.Now()
 	g.mu.Lock()
@@ -112,12 +117,14 @@ func (g *gate) beginNext() {
 	}
 }
 
-// isHeartbeat recognizes the messages by which a leader only says that it lives.
+// isHeartbeat reports whether the request is only a heartbeat.
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return len(req.Entries) == 0 && req.PrevLogEntry == 0
 }
 
-// watch begins to time a wait for this member's disk. done ends that.
+// watch starts timing how long the leader's disk takes to store entries that a follower has already
+// stored. The caller calls done when the wait ends. A wait that exceeds g.limit is counted in
+// g.stalled.
 func (g *gate) watch() (done func()) {
 	over := false
 	var t *time.Timer
@@ -150,12 +157,12 @@ func (g *gate) closed() bool {
 	g.mu.Unlock()
 	fails := g.diskFails(outrunBy)
 	if !g.wasClosed.Swap(fails) && fails {
-		g.log.Warn("The disk of this sentinel does not answer, so it leaves the lead to another one")
+		g.log.Warn("The local disk is not responding: giving up leadership of the sentinels, so that one with a working disk can be elected")
 	}
 	return fails
 }
 
-// close ends every watch.
+// close stops the timers that watch started.
 func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -172,15 +179,16 @@ func (g *gate) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raf
 	return g.heartbeat(id, addr, req, resp)
 }
 
-// heartbeat returns the reply to a heartbeat that left after the last question.
+// heartbeat sends a heartbeat and stores the reply in resp. It repeats the heartbeat if a leadership
+// check began meanwhile, so that the reply is never older than the check.
 func (g *gate) heartbeat(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	for {
 		asked := g.questionsSoFar()
 		if err := g.append(id, addr, req, resp); err != nil || asked == g.questionsSoFar() {
 			return err
 		}
-		// Raft would take this reply for an answer to a question that was put while it was on its way.
-		// It may be old, and the others may have elected another leader since.
+		// A leadership check began while this heartbeat was in flight, and raft would count the reply toward it.
+		// The reply may predate the election of another leader, so send a new heartbeat.
 	}
 }
 
@@ -197,7 +205,7 @@ func (g *gate) questionsSoFar() uint64 {
 	return g.asked
 }
 
-// note notes that a member has replied, unless err says that it has not.
+// note records contact with a member if err is nil, and returns err.
 func (g *gate) note(id raft.ServerID, err error) error {
 	if err == nil {
 		g.mu.Lock()
@@ -207,15 +215,15 @@ func (g *gate) note(id raft.ServerID, err error) error {
 	return err
 }
 
-// heard returns when a member last replied; the zero time if it never did.
+// heard returns when a member last replied, or the zero time if it never did.
 func (g *gate) heard(id string) time.Time {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.replied[id]
 }
 
-// RequestPreVote belongs to an optional interface of raft's transports. Without it raft does
-// without pre-votes, and a member that was cut off unseats the leader when it returns.
+// RequestPreVote implements the optional interface raft.WithPreVote. Without this method raft would
+// skip pre-votes, and a member that returns from a network partition would depose the leader.
 func (g *gate) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if !g.mayAskForVotes() {
 		return errReplaced

@@ -3,35 +3,40 @@ package consensus
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"time"
 )
 
-// Greeting is what a sentinel answers at its raft port to those who do not know it yet.
+// Greeting is how a sentinel identifies itself on its raft port.
 type Greeting struct {
 	ID      string `json:"id"`
-	Addr    string `json:"addr"`    // at which it wants to be a member
-	Entries uint64 `json:"entries"` // in its log
+	Addr    string `json:"addr"`    // advertised raft address
+	Entries uint64 `json:"entries"` // index of the last entry in the sentinel's raft log
 
 	Identifies bool `json:"identifies,omitempty"` // the connection stays open for an exchange of identities
+
+	Discovery json.RawMessage `json:"discovery,omitempty"` // the discovery.Status of a sentinel without a member list
 }
 
-// New reports whether the sentinel has no group yet. One that was started with a list of
-// members has that list as its only entry.
+// New reports whether the sentinel has not taken part in a raft cluster yet. Its log is then empty, or
+// holds only the member list with which it was started.
 func (g Greeting) New() bool { return g.Entries <= 1 }
 
-// greetingRequest begins with a byte that no request of raft begins with.
+// greetingRequest asks the sentinel at a raft port for its Greeting. No raft request begins with the
+// same byte, so the listener can tell the two apart.
 const greetingRequest = "HOLDFAST RAFT 1\n"
 
-// greetingLimit bounds the bytes of an answer, and greetingWait the time for it.
+// greetingLimit is the maximum size of a Greeting in bytes, and greetingWait is the timeout for
+// receiving one.
 const (
 	greetingLimit = 4 << 10
 	greetingWait  = 2 * time.Second
 )
 
-// greet asks the sentinel at addr for its greeting.
+// greet asks the sentinel at the raft address addr to identify itself, and returns its reply.
 func (n *Node) greet(ctx context.Context, addr string) (g Greeting, err error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingWait)
 	defer cancel()
@@ -42,7 +47,7 @@ func (n *Node) greet(ctx context.Context, addr string) (g Greeting, err error) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if g, err = askGreeting(conn); err != nil || g.ID == "" {
-		return g, fmt.Errorf("no sentinel of this release answers there (%v)", err)
+		return g, fmt.Errorf("no compatible sentinel responds at that address (%v)", err)
 	}
 	return g, nil
 }
@@ -56,7 +61,7 @@ func askGreeting(conn net.Conn) (g Greeting, err error) {
 
 func answerGreeting(conn net.Conn, g Greeting) error {
 	if line, err := bufio.NewReader(io.LimitReader(conn, greetingLimit)).ReadString('\n'); err != nil || line != greetingRequest {
-		return fmt.Errorf("%q is not a request for a greeting", line)
+		return fmt.Errorf("%q is not a raft greeting request: only Holdfast sentinels should connect to the raft port", line)
 	}
 	return writeLine(conn, g)
 }

@@ -10,21 +10,23 @@ import (
 	"syscall"
 )
 
-// A connection between two members begins with a greeting. If that has Identifies set, the member
-// that connected sends its Identity, the other replies with its own, and raft gets the connection if
-// they match. An earlier release closes the connection instead, and gets a second one without a
-// handshake.
+// A connection between two members begins with a Greeting from the listener. If the Greeting has
+// Identifies set, the caller sends its Identity, the listener replies with its own, and raft gets the
+// connection if the two match. A listener of an earlier release closes the connection instead; the
+// caller then connects again and skips the handshake.
 
-// identityLimit bounds the bytes of an Identity: enough for 20,000 groups.
+// identityLimit is the maximum size of a JSON-encoded Identity in bytes. It is enough for a sentinel
+// that monitors 20,000 groups.
 const identityLimit = 1 << 20
 
 var (
-	errEarlierRelease = errors.New("the sentinel runs a release without identities")
-	errStarting       = errors.New("the sentinel is starting")
-	errOtherFounding  = errors.New("the sentinel has the log of another founding")
+	errEarlierRelease = errors.New("the sentinel runs an earlier release without the identity handshake")
+	errStarting       = errors.New("the sentinel is starting and is not ready for raft connections yet")
+	errOtherFounding  = errors.New("the sentinel has a raft log from a different bootstrap, so it belongs to another cluster of sentinels")
 )
 
-// dialMember returns a connection for raft.
+// dialMember connects to the member at addr, checks that it belongs to the same raft cluster, and
+// returns the connection for raft to use.
 func (n *Node) dialMember(ctx context.Context, addr string) (net.Conn, error) {
 	if !n.opened.Load() {
 		return nil, errStarting
@@ -54,7 +56,7 @@ func (n *Node) dialMember(ctx context.Context, addr string) (net.Conn, error) {
 func askIdentity(conn net.Conn, own Identity) (peer Identity, err error) {
 	g, err := askGreeting(conn)
 	switch {
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // the first release has no greeting
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // Holdfast's first release closes the connection instead of sending a Greeting
 		return peer, errEarlierRelease
 	case err != nil:
 		return peer, err
@@ -69,8 +71,9 @@ func askIdentity(conn net.Conn, own Identity) (peer Identity, err error) {
 	return peer, err
 }
 
-// acceptMember answers on a connection whose first byte announced a greeting, and returns it for
-// raft. It returns an error, too, if the other end wanted only the greeting.
+// acceptMember performs the listener's side of the handshake: it sends a Greeting, exchanges
+// identities, and returns the connection for raft to use. It also returns an error if the caller
+// wanted only the Greeting and then disconnected.
 func (n *Node) acceptMember(conn net.Conn) (net.Conn, error) {
 	g := n.greeting()
 	g.Identifies = true
@@ -94,12 +97,14 @@ func (n *Node) admitted(conn net.Conn, peer Identity) net.Conn {
 	return &admittedConn{Conn: conn, own: n.foundings, peer: peer.Foundings}
 }
 
-// admittedConn compares the foundings as soon as this member knows one. A member that was empty at
-// the handshake may bootstrap another log with other empty members.
+// admittedConn is a raft connection that has passed the handshake. Its Read fails if the two members
+// turn out to have unrelated raft logs, that is, logs that share none of their random IDs (foundings).
+// The handshake cannot always check this: an empty log has no IDs yet, and its member may later
+// bootstrap a separate cluster with other new members.
 type admittedConn struct {
 	net.Conn
 	own  *foundings
-	peer []string // nil once they are compared
+	peer []string // the IDs of the peer's raft log; nil once they have been compared
 }
 
 func (c *admittedConn) Read(b []byte) (int, error) {
@@ -115,7 +120,8 @@ func (c *admittedConn) Read(b []byte) (int, error) {
 
 func writeLine(conn net.Conn, v any) error { return json.NewEncoder(conn).Encode(v) }
 
-// readLine reads one line of JSON. The two ends take turns, so it cannot read past the line.
+// readLine decodes one line of JSON into v. The peer sends nothing more until it gets a reply, so the
+// buffered reader cannot consume bytes past the line.
 func readLine(conn net.Conn, limit int64, v any) error {
 	line, err := bufio.NewReader(io.LimitReader(conn, limit)).ReadBytes('\n')
 	if err != nil {

@@ -13,16 +13,16 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// Identity tells which log a sentinel has. Raft compares only terms and indexes, so it would follow
-// the leader of any log that reaches its port, and mix the entries of both. Two sentinels therefore
-// compare their identities on each connection:
+// Identity identifies a sentinel's raft log. Raft compares only terms and indexes, so it would follow the
+// leader of any cluster that reaches its port and mix the two logs. Sentinels therefore compare identities
+// on each connection:
 //
-//  1. If both know foundings, they must have one in common. A founding is the random id of the entry
-//     that created a group, so no other log has it.
-//  2. A sentinel that knows none has an empty log. Its list of members must share a member with the
-//     other's. It does not count itself, since the other group may have had its address before,
-//     unless it was told to join and may know nobody else.
-//  3. If neither knows a founding, there is nothing to tell them apart by.
+//  1. If both sentinels have Foundings, they must have one in common. A founding is the random ID of
+//     the log entry that created a group, so it is unique to one log.
+//  2. A sentinel without Foundings has an empty log. Its member list must have a member in common with
+//     the peer's list. The sentinel itself does not count, because another cluster may once have used
+//     its address. The exception is a joining sentinel, which may know no other member.
+//  3. If neither knows a founding, they cannot be distinguished and are accepted.
 type Identity struct {
 	Self      Member   `json:"self"`
 	Members   []Member `json:"members"`
@@ -30,7 +30,8 @@ type Identity struct {
 	Foundings []string `json:"foundings,omitempty"`
 }
 
-// matches applies the rules above. Both ends of a connection get the same result.
+// matches reports whether two sentinels belong to the same raft cluster, by the rules listed at
+// Identity. Both ends of a connection get the same result.
 func (a Identity) matches(b Identity) bool {
 	switch {
 	case len(a.Foundings) > 0 && len(b.Foundings) > 0:
@@ -61,48 +62,53 @@ func (n *Node) Identity() Identity {
 	return Identity{Self: n.Self(), Members: append(n.Members(), n.Joining()...), Joins: n.cfg.Join, Foundings: n.foundings.list()}
 }
 
-// Admit returns an error if the sentinel at addr has another log, and logs it once.
+// Admit returns an error if the sentinel at addr belongs to a different raft cluster. It logs the
+// error unless it has already done so.
 func (n *Node) Admit(addr string, peer Identity) (err error) {
 	own := n.Identity()
 	switch {
 	case own.matches(peer):
 	case slices.Contains(own.Members, peer.Self) && slices.Contains(peer.Members, own.Self):
-		err = fmt.Errorf("sentinel %s at %s has the raft log of another founding than %s and is refused: "+
+		err = fmt.Errorf("sentinel %s at %s has a raft log from a different bootstrap than %s and is refused: "+
 			"stop the one with the outdated log, remove raft.db and snapshots from its dir, and start it again", peer.Self.ID, addr, own.Self.ID)
 	default:
 		err = fmt.Errorf("the sentinel at %s belongs to another group (members %s) and is refused: "+
-			"if this lasts, correct the addresses or DNS records of the sentinels", addr, formatMembers(peer.Members))
+			"if this persists, correct the addresses or DNS records of the sentinels", addr, formatMembers(peer.Members))
 	}
 	if n.strangers.Note(addr, err, time.Now()) {
-		n.log.Warn("Refused a sentinel", "error", err.Error())
+		n.log.Warn("Refused a sentinel that belongs to a different raft cluster", "error", err.Error())
 	}
 	return err
 }
 
-// ReportStrangers names the sentinels that Admit has recently refused.
+// ReportStrangers adds to cs the sentinels that were recently refused because they belong to a
+// different raft cluster.
 func (n *Node) ReportStrangers(cs *protocol.Conditions) { n.strangers.Report(cs, time.Now()) }
 
-// foundings is a Machine that records the foundings that its state has had. It stores them in
-// raft.db, because a restarted member applies nothing until it has accepted a leader. Those of
-// removed groups stay: a member that was down meanwhile may know no others.
+// foundings wraps a Machine and records the random IDs by which sentinels recognize that they share a
+// raft log. Creating a monitored group adds one ID. The IDs are also stored in raft.db, because a
+// restarted sentinel needs them to accept a leader before it can apply any entries. The IDs of removed
+// groups are kept, because a sentinel that was down for a while may know no others.
 type foundings struct {
 	Machine
-	current func() []string // see Config.Foundings
+	current func() []string // returns the log IDs in the current state (Config.Foundings)
 	store   raft.StableStore
 	log     *slog.Logger
-	known   atomic.Pointer[[]string] // the oldest first
-	isKnown map[string]bool          // only the goroutine that applies entries uses it
+	known   atomic.Pointer[[]string] // all recorded log IDs, oldest first
+	isKnown map[string]bool          // the recorded IDs as a set; used only by the goroutine that applies entries
 }
 
-// foundingsKey is not used by raft, or by earlier releases.
+// foundingsKey is the key in raft.db for the IDs that identify this raft log. Neither raft nor earlier
+// releases use it.
 var foundingsKey = []byte("HoldfastFoundings")
 
-// maxFormer is how many foundings of removed groups are kept.
+// maxFormer limits how many IDs of removed groups a sentinel remembers. Each monitored group adds one
+// random ID, by which sentinels recognize that they share a raft log.
 const maxFormer = 1024
 
 func loadFoundings(m Machine, store raft.StableStore, cfg *Config) *foundings {
 	f := &foundings{Machine: m, current: cfg.Foundings, store: store, log: cfg.Logger}
-	stored, _ := store.Get(foundingsKey) // without the key they are learned from the log
+	stored, _ := store.Get(foundingsKey) // if the key is missing, the IDs that identify this raft log are collected again as its entries are applied
 	f.set(strings.Fields(string(stored)))
 	return f
 }
@@ -138,6 +144,6 @@ func (f *foundings) learn() {
 	former := slices.DeleteFunc(slices.Clone(f.list()), func(id string) bool { return slices.Contains(current, id) })
 	f.set(append(former[max(0, len(former)-maxFormer):], current...))
 	if err := f.store.Set(foundingsKey, []byte(strings.Join(f.list(), " "))); err != nil {
-		f.log.Warn("Cannot store the founding in raft.db; the next start learns it from the log again", "error", err.Error())
+		f.log.Warn("Cannot store the log generation in raft.db (the IDs that identify this raft log); it will be recovered from the log at the next start", "error", err.Error())
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
 
@@ -58,6 +59,7 @@ func openOverTCP(c *trio, id string) {
 // Two logs have a member s3 at the same address. It belongs to the one whose entries it has, also
 // just after a restart, and also if it has missed the end of the only founding that it knows.
 func TestRaftRefusesAnotherFounding(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	ours, theirs, base := emptyTrio(t), emptyTrio(t), freeport.Range(t, 6)
 	for i := range 3 {
@@ -80,7 +82,7 @@ func TestRaftRefusesAnotherFounding(t *testing.T) {
 	openOverTCP(theirs, "s2")
 	commit(theirs, "foreign")
 	openOverTCP(ours, "s3")
-	eventually(t, "s3 names the stranger", func() bool {
+	testkit.Eventually(t, "s3 names the stranger", func() bool {
 		var cs protocol.Conditions
 		ours.nodes["s3"].ReportStrangers(&cs)
 		return strings.Contains(cs.InfoLines(), "belongs to another group")

@@ -12,9 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// hclogger writes raft's log lines to slog, one level lower than raft thinks of
-// them: an election is daily business of a sentinel, and what it means for the
-// nodes is logged by us.
+// hclogger passes the raft library's log messages to slog at a lower severity. Elections are routine
+// for a sentinel, which logs their consequences itself.
 type hclogger struct {
 	log  *slog.Logger
 	name string
@@ -44,11 +43,11 @@ func (l hclogger) Log(level hclog.Level, msg string, args ...any) {
 	l.log.Log(context.Background(), to, text)
 }
 
-// lastLogged knows when a message about a sentinel was last logged. raft would repeat what it says of one that is down
-// several times a second.
+// lastLogged rate-limits log messages. Raft would otherwise report an unreachable member several times per
+// second.
 type lastLogged struct {
 	mu sync.Mutex
-	at map[string]time.Time // as many as there are messages and sentinels
+	at map[string]time.Time // when each message was last logged, by its text and the peer it concerns
 }
 
 func newLastLogged() *lastLogged { return &lastLogged{at: map[string]time.Time{}} }

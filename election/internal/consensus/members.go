@@ -12,7 +12,7 @@ import (
 // loadMembers makes sure that the store has a list of members, unless this member waits to be
 // added to a group, and compares the list with the configured one.
 func (n *Node) loadMembers(c *raft.Config) error {
-	founded, err := n.store.founded()
+	founded, err := n.store.bootstrapped()
 	if err != nil {
 		return fmt.Errorf("raft: cannot read the log in %s: %w", n.cfg.Dir, err)
 	}
@@ -20,15 +20,12 @@ func (n *Node) loadMembers(c *raft.Config) error {
 		if n.cfg.Join {
 			return n.rememberAddress(nil)
 		}
-		if err := n.cfg.mayFound(); err != nil {
+		if err := n.cfg.checkBootstrap(); err != nil {
 			return err
 		}
-		if err := n.store.found(c, configurationOf(n.cfg.Members)); err != nil {
+		if err := n.store.bootstrap(c, configurationOf(n.cfg.Members)); err != nil {
 			return fmt.Errorf("raft: cannot write the list of members to %s: %w", n.cfg.Dir, err)
 		}
-	}
-	if err := n.store.complete(n.cfg.Dir); err != nil {
-		return fmt.Errorf("raft: %w", err)
 	}
 	if n.store.removed() {
 		return fmt.Errorf("raft: %w", n.removedError())
@@ -63,9 +60,9 @@ func membersOf(c raft.Configuration, which raft.ServerSuffrage) (members []Membe
 	return members
 }
 
-// founded reports whether the store holds anything of a group. A first start that was cut
-// short may have left a term alone.
-func (s *store) founded() (bool, error) {
+// bootstrapped reports whether the store was bootstrapped. An interrupted first start may have stored only a
+// term.
+func (s *store) bootstrapped() (bool, error) {
 	last, err := s.LastIndex()
 	if err != nil || last > 0 {
 		return true, err
@@ -74,27 +71,24 @@ func (s *store) founded() (bool, error) {
 	return len(taken) > 0, err
 }
 
-// found writes the list of members into a store that has none, so that raft knows them before
-// it answers anybody.
-func (s *store) found(c *raft.Config, members raft.Configuration) error {
+// bootstrap bootstraps the store with the member list, so that raft knows it before serving requests.
+func (s *store) bootstrap(c *raft.Config, members raft.Configuration) error {
 	err := raft.BootstrapCluster(c, s, s, s.snapshots, nil, members)
 	if !errors.Is(err, raft.ErrCantBootstrap) {
 		return err
 	}
-	// There is a term already. The same entry as BootstrapCluster writes, and as every other
-	// member has.
+	// The store already has a term, so write the entry that BootstrapCluster would have written.
 	return s.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)})
 }
 
-// members reads the list of members in force.
+// members reads the list of members in effect.
 func (s *store) members(c raft.Config) (raft.Configuration, error) {
-	c.NoSnapshotRestoreOnStart = true // only the list is wanted
+	c.NoSnapshotRestoreOnStart = true // skip restoring the state, because only the member list is needed
 	_, nobody := raft.NewInmemTransport("")
 	return raft.GetConfiguration(&c, &fsm{}, s, s, s.snapshots, nobody)
 }
 
-// changed reports whether the list of members is another one than that of the founding, which
-// is the first entry of every log.
+// changed reports whether the member list has changed since bootstrap, which is the first log entry.
 func (s *store) changed() (bool, error) {
 	from := uint64(2)
 	taken, err := s.snapshots.List()
@@ -117,10 +111,11 @@ func (s *store) changed() (bool, error) {
 	return false, err
 }
 
-// compare holds the configured list against the one in force, which counts. Files may be out
-// of date, so a difference is only logged, with one exception: most members in the file are
-// unknown to a list that never changed. They would found a group of their own, and this member
-// would go on beside it. That happens when a sentinel that began alone is given company.
+// compare checks the configured raft members against inForce, the members in the raft log. The log
+// takes precedence, and a difference is normally only logged, because configuration files can be
+// outdated. compare returns an error if the log still has its initial list, and that list lacks this
+// member or most of the configured members. The missing members would then start a second cluster.
+// This happens when an operator adds members to the file of a sentinel that started alone.
 func (n *Node) compare(inForce []Member, changed bool) error {
 	unknown := 0
 	for _, m := range n.cfg.Members {
@@ -131,17 +126,17 @@ func (n *Node) compare(inForce []Member, changed bool) error {
 	named := slices.ContainsFunc(inForce, func(m Member) bool { return m.ID == n.cfg.ID })
 	switch {
 	case !changed && len(inForce) > 0 && (!named || unknown > len(n.cfg.Members)/2):
-		return fmt.Errorf("raft: the group in %s was founded with the members %s, and raft.members names others: "+
-			"put back that list, and start each new sentinel with --join; or found the group anew: stop all its sentinels and remove raft.db and snapshots from the dir of each",
+		return fmt.Errorf("raft: the group in %s was bootstrapped with the members %s, and raft.members names others: "+
+			"restore that list, and start each new sentinel with --join; or bootstrap the group again: stop all its sentinels and remove raft.db and snapshots from the dir of each",
 			n.cfg.Dir, formatMembers(inForce))
 	case named && len(n.cfg.Members) > 0 && !sameMembers(n.cfg.Members, inForce):
-		n.log.Warn(fmt.Sprintf("raft.members says %s, but the members are %s, and these count: SENTINEL RAFT ADD and REMOVE change them",
+		n.log.Warn(fmt.Sprintf("raft.members says %s, but the members are %s. The directive is ignored: use SENTINEL RAFT ADD and REMOVE to change the members",
 			formatMembers(n.cfg.Members), formatMembers(inForce)))
 	}
 	return nil
 }
 
-// formatMembers writes members as raft.members has them, sorted by their ids.
+// formatMembers writes members as raft.members has them, sorted by their IDs.
 func formatMembers(members []Member) string {
 	var all []string
 	for _, m := range members {

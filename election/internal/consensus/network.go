@@ -16,7 +16,7 @@ type Network struct {
 	cut     map[[2]raft.ServerAddress]bool
 }
 
-// NewNetwork makes a network without members.
+// NewNetwork returns a network without members.
 func NewNetwork() *Network {
 	return &Network{members: map[raft.ServerAddress]*raft.InmemTransport{}, greets: map[raft.ServerAddress]func() Greeting{}, cut: map[[2]raft.ServerAddress]bool{}}
 }
@@ -39,7 +39,7 @@ func (w *Network) greet(addr string) (Greeting, error) {
 			return g, nil
 		}
 	}
-	return Greeting{}, errors.New("nobody is there")
+	return Greeting{}, errors.New("no member at that address in the in-memory raft network")
 }
 
 // Cut drops everything between two members.

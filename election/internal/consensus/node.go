@@ -18,8 +18,8 @@ import (
 // Machine applies the log's entries. Its methods are called from one goroutine, except that a
 // snapshot may be written while entries are applied.
 type Machine interface {
-	// Apply applies a committed entry; its result is what Propose returns.
-	// replay says that the entry was in this member's log when it started.
+	// Apply applies a committed entry; its result is what Propose returns. replay reports that the entry was
+	// in this member's log when it started.
 	Apply(entry []byte, replay bool) error
 	// Snapshot returns the state as bytes.
 	Snapshot() ([]byte, error)
@@ -27,8 +27,8 @@ type Machine interface {
 	Restore(snapshot []byte) error
 }
 
-// ErrNotLeader is what Propose, Barrier and Verify return at a member that does
-// not lead, or no longer does; the entry may yet be committed.
+// ErrNotLeader is returned by Propose, Barrier and Verify if this member is not, or is no longer, the
+// leader. A proposed entry may still be committed.
 var ErrNotLeader = errors.New("raft: this sentinel is not the leader")
 
 // Node is one running member. Its methods are safe for concurrent use.
@@ -43,24 +43,24 @@ type Node struct {
 	stop      context.CancelFunc
 	wg        sync.WaitGroup // goroutines that end with ctx
 	log       *slog.Logger
-	unsecured *lastLogged // raft ports that were connected to without TLS
+	unsecured *lastLogged // rate-limits warnings about connections without TLS or a password
 	foundings *foundings
 	strangers protocol.Strangers
-	addr      string      // at which this member belongs to the group, whatever its file says
-	opened    atomic.Bool // everything above is set; the port answers greetings before
+	addr      string      // the address with which this member joined, regardless of its configuration
+	opened    atomic.Bool // true once the fields above are initialized; connections to the raft port may arrive earlier
 }
 
 const (
 	trailingLogs = 256             // entries kept after a snapshot
-	snapshotEach = 1024            // entries
-	openTimeout  = time.Second     // for the lock on the log's file
-	applyQueue   = time.Second     // for a place in raft's own queue
-	changeQueue  = 4 * time.Second // the same for a change of the members: the one before has to be committed first
-	closeTimeout = 5 * time.Second // of a shutdown
+	snapshotEach = 1024            // entries between two snapshots
+	openTimeout  = time.Second     // timeout for locking raft.db
+	applyQueue   = time.Second     // timeout for enqueueing an entry in raft
+	changeQueue  = 4 * time.Second // timeout for enqueueing a membership change, which waits for the previous change
+	closeTimeout = 5 * time.Second // timeout for shutting raft down
 )
 
-// Open starts a member: it opens its port, reads its log, and joins the others. The port
-// accepts connections at once, but raft answers none before the list of members is in the log.
+// Open starts a member: it opens its port, reads its log, and joins the others. The port accepts
+// connections immediately, but raft answers none before the list of members is in the log.
 func Open(cfg Config, m Machine) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -116,13 +116,15 @@ func (n *Node) open(m Machine) error {
 	return nil
 }
 
-// mayCommitAlone reports whether entries could count without a reply from another member.
+// mayCommitAlone reports whether the entries could be committed without a reply from another member.
 func (n *Node) mayCommitAlone(entries []*raft.Log) bool {
 	changesMembers := func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }
 	return !n.opened.Load() || n.IsLeader() && (len(n.Members()) < 2 || slices.ContainsFunc(entries, changesMembers))
 }
 
-// diskFails is asked by the gate.
+// diskFails reports whether this sentinel should give up the leadership because its own disk is
+// failing or slow. outrunBy counts the followers that are far ahead of this disk: each stored an entry
+// more than n.gate.limit ago that this sentinel has still not stored.
 func (n *Node) diskFails(outrunBy int) bool {
 	d := n.Disk()
 	return d.Err != nil || d.Running > max(rpcTimeout, n.gate.limit) || outrunBy > 0 && outrunBy > len(n.Members())/2
@@ -140,24 +142,26 @@ func (n *Node) raftConfig() *raft.Config {
 	c.LocalID = raft.ServerID(n.cfg.ID)
 	c.HeartbeatTimeout = n.cfg.Timeout
 	c.ElectionTimeout = n.cfg.Timeout
-	// The lease only ends the term of a leader that hears nobody; nothing is
-	// read under it. A shorter one ends it for every pause of a busy machine.
+	// LeaderLeaseTimeout is how long a leader may lack contact with a majority before it steps down.
+	// No reads rely on it for consistency. A shorter timeout would expire during ordinary pauses on a
+	// busy machine.
 	c.LeaderLeaseTimeout = n.cfg.Timeout
-	// For the rare case that a commit notice is lost. Shorter costs CPU when nothing happens.
+	// After CommitTimeout without new entries, raft resends the commit index to the followers. That is
+	// only a fallback, because commitNotices already tells them about each commit. A shorter timeout
+	// would cost CPU time on an idle sentinel.
 	c.CommitTimeout = time.Second
 	c.MaxAppendEntries = maxEntries
 	c.SnapshotThreshold = snapshotEach
 	c.TrailingLogs = trailingLogs
 	c.SnapshotInterval = time.Minute
 	c.NoLegacyTelemetry = true
-	c.ShutdownOnRemove = false // it ends when it has said why (NoteRemoved)
+	c.ShutdownOnRemove = false // if removed from the cluster, the sentinel shuts itself down and says why (see NoteRemoved)
 	c.Logger = newLogger(n.log)
 	return c
 }
 
-// Propose appends an entry and returns once it was applied here, with Apply's
-// error. ErrNotLeader and a context's error leave it open whether the entry is
-// committed after all.
+// Propose appends an entry to the log, waits until this member has applied it, and returns the error
+// from Machine.Apply. After ErrNotLeader or a context error, the entry may or may not be committed.
 func (n *Node) Propose(ctx context.Context, entry []byte) error {
 	f := n.raft.Apply(entry, applyQueue)
 	settled := make(chan error, 1)
@@ -171,12 +175,13 @@ func (n *Node) Propose(ctx context.Context, entry []byte) error {
 			return refused
 		}
 		return nil
-	case <-ctx.Done(): // raft may never answer an entry that met a change of leader
-		return fmt.Errorf("raft: the entry was not committed in time: %w", ctx.Err())
+	case <-ctx.Done(): // raft may never resolve an entry proposed during a leader change
+		return fmt.Errorf("raft: the entry was not committed in time (the change may still take effect; check that a majority of the sentinels is reachable): %w", ctx.Err())
 	}
 }
 
-// awaitCommit waits until an entry is applied here, and then tells the followers.
+// awaitCommit waits until this member has applied the entry of f, and then tells the followers that
+// the entry is committed.
 func (n *Node) awaitCommit(f raft.Future) error {
 	began := time.Now()
 	if err := f.Error(); err != nil {
@@ -190,9 +195,9 @@ func (n *Node) awaitCommit(f raft.Future) error {
 	return nil
 }
 
-// Barrier returns when every entry committed before it has been applied here, and an
-// error when this member lost the lead before that, or ctx ended. A disk that stalls
-// is waited for: the gate then has the others elect.
+// Barrier waits until all previously committed entries are applied locally. It fails if leadership is
+// lost or ctx ends. If the local disk stalls, this member stops sending heartbeats, and Barrier waits
+// until it has lost the leadership.
 func (n *Node) Barrier(ctx context.Context) error {
 	passed := make(chan error, 1)
 	go func() {
@@ -206,24 +211,26 @@ func (n *Node) Barrier(ctx context.Context) error {
 	case err := <-passed:
 		return leaderError(err)
 	case <-ctx.Done():
-		return fmt.Errorf("raft: the log was not applied in time: %w", ctx.Err())
+		return fmt.Errorf("raft: the log was not applied in time on this sentinel (check its disk and its connections to the other sentinels): %w", ctx.Err())
 	}
 }
 
-// Verify returns nil if a majority still takes this member for the leader.
+// Verify returns nil if a majority still recognizes this member as the leader.
 func (n *Node) Verify() error {
 	defer n.gate.hurry()()
 	return leaderError(n.answer(n.raft.VerifyLeader()))
 }
 
-// verifyLeader is called by the gate. Raft may not take the question while its disk stalls.
+// verifyLeader asks raft to confirm this member's leadership, and ignores the result. It uses a
+// goroutine, because the call may block while the local disk is stalled.
 func (n *Node) verifyLeader() {
 	if n.opened.Load() {
 		go n.raft.VerifyLeader()
 	}
 }
 
-// answer waits for raft's answer, but not for ever: raft gives none while its disk stalls.
+// answer waits for a raft future with a timeout, because raft does not resolve it while the disk is
+// stalled.
 func (n *Node) answer(f raft.Future) error { return within(n.gate.limit, f.Error) }
 
 func within(limit time.Duration, wait func() error) error {
@@ -252,19 +259,19 @@ func leaderError(err error) error {
 // be. Changes in quick succession may be dropped; IsLeader is always right.
 func (n *Node) Leadership() <-chan bool { return n.raft.LeaderCh() }
 
-// IsLeader reports whether this member takes itself for the leader.
+// IsLeader reports whether this member believes that it is the leader.
 func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
 
-// Leader returns the id of the member that is taken for the leader; "" if there is none.
+// Leader returns the ID of the known leader, or "".
 func (n *Node) Leader() string {
 	_, id := n.raft.LeaderWithID()
 	return string(id)
 }
 
-// Term is the present raft term.
+// Term returns the current raft term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
-// ID is this member's id.
+// ID returns this member's ID.
 func (n *Node) ID() string { return n.cfg.ID }
 
 // StepDown hands the leadership to another member. It does nothing on a follower.
@@ -275,21 +282,21 @@ func (n *Node) StepDown() error {
 	return n.answer(n.raft.LeadershipTransfer())
 }
 
-// Transfer hands the leadership to the member with that id. It returns when that member leads,
-// or an error if that takes longer than an election.
+// Transfer hands the leadership to the member with that ID. It returns when that member leads, or an error
+// if that takes longer than an election.
 func (n *Node) Transfer(id string) error {
 	for _, m := range n.Members() {
 		if m.ID == id {
 			return leaderError(n.answer(n.raft.LeadershipTransferToServer(raft.ServerID(m.ID), raft.ServerAddress(m.Addr))))
 		}
 	}
-	return fmt.Errorf("raft: %q is no member", id)
+	return fmt.Errorf("raft: %q is not a member of the sentinels' cluster, so it cannot become the leader: see SENTINEL RAFT LIST", id)
 }
 
 // Close stops the member, and returns when its goroutines have ended and its files are closed.
 func (n *Node) Close() error {
 	f := n.raft.Shutdown()
-	n.stop() // raft waits for its requests, and those may wait for a disk
+	n.stop() // cancel requests that are waiting for a disk, because Shutdown waits for them
 	stopped := make(chan error, 1)
 	go func() {
 		err := f.Error()

@@ -8,28 +8,31 @@ import (
 	"time"
 )
 
-// port is the listener of raft. It looks at the first byte of each connection: raft gets those
-// that are its own, and those that begin with a greeting once their handshake has succeeded.
+// port is the listener on the raft port. It inspects the first byte of each connection. A connection
+// that starts with a raft request is passed to the raft library directly. A connection that first asks
+// this sentinel to identify itself (see Greeting) is passed on after that handshake succeeds.
 type port struct {
 	net.Listener
 	handshake func(net.Conn) (net.Conn, error)
-	tls       *TLS // nil: none
+	passwords func() Passwords
+	tls       *TLS // TLS settings; nil if TLS is disabled
 	log       *slog.Logger
 	refusals  *lastLogged
 
-	accepted chan net.Conn // for raft
+	accepted chan net.Conn // connections that Accept returns to raft
 	closing  chan struct{}
 	wg       sync.WaitGroup
 
 	mu   sync.Mutex
-	open map[net.Conn]struct{} // accepted connections, those of raft too; nil after Close
+	open map[net.Conn]struct{} // all accepted connections, including those passed to raft; nil after Close
 }
 
-// firstByteWait is how long a connection may stay silent. Raft connects when it has a request.
+// firstByteWait is how long a new connection may stay silent. Raft connects only when it has a request
+// to send, so its first byte arrives promptly.
 const firstByteWait = 10 * time.Second
 
 func (n *Node) newPort(ln net.Listener) *port {
-	p := &port{Listener: ln, handshake: n.acceptMember, tls: n.cfg.TLS, log: n.log, refusals: newLastLogged(), accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
+	p := &port{Listener: ln, handshake: n.acceptMember, tls: n.cfg.TLS, passwords: n.cfg.passwords, log: n.log, refusals: newLastLogged(), accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
 	p.wg.Add(1)
 	go func() { defer p.wg.Done(); p.serve() }()
 	return p
@@ -42,7 +45,7 @@ func (p *port) serve() {
 			select {
 			case <-p.closing:
 				return
-			case <-time.After(acceptPause): // out of descriptors: others may free some
+			case <-time.After(acceptPause): // probably out of file descriptors; wait for some to be freed
 				continue
 			}
 		}
@@ -73,7 +76,7 @@ func (p *port) sort(conn net.Conn) {
 	}
 	conn.SetDeadline(time.Time{})
 	select {
-	case p.accepted <- &ofRaft{Conn: ready, closed: func() { p.forget(conn) }}:
+	case p.accepted <- &raftConn{Conn: ready, closed: func() { p.forget(conn) }}:
 	case <-p.closing:
 	}
 }
@@ -85,19 +88,20 @@ func (p *port) forget(conn net.Conn) {
 	delete(p.open, conn)
 }
 
-// ofRaft is a connection that raft serves until the port is closed. Raft would leave it open.
-type ofRaft struct {
+// raftConn is a connection served by raft. The port closes it at shutdown, which raft would not do.
+type raftConn struct {
 	net.Conn
 	closed func()
 }
 
-func (c *ofRaft) Close() error {
+func (c *raftConn) Close() error {
 	defer c.closed()
 	return c.Conn.Close()
 }
 
-// identify waits for the first byte of a connection and, if that begins TLS, for the first one
-// after the handshake. greets says that a greeting is asked for.
+// identify performs the TLS and password handshakes, if the caller starts them, and then peeks at the
+// next byte. The result greets is true if the caller asks for a Greeting instead of sending a raft
+// request.
 func (p *port) identify(conn net.Conn) (ready net.Conn, greets bool, err error) {
 	in, first, err := peek(conn)
 	if err != nil {
@@ -111,7 +115,14 @@ func (p *port) identify(conn net.Conn) (ready net.Conn, greets bool, err error) 
 	if in, first, err = peek(secured); err != nil {
 		return nil, false, err
 	}
-	return &peeked{Conn: secured, in: in}, first == greetingRequest[0], nil
+	if ready, err = authenticate(&peeked{Conn: secured, in: in}, first, p.passwords); err != nil {
+		p.refused(conn, err)
+		return nil, false, err
+	}
+	if in, first, err = peek(ready); err != nil {
+		return nil, false, err
+	}
+	return &peeked{Conn: ready, in: in}, first == greetingRequest[0], nil
 }
 
 func peek(conn net.Conn) (in *bufio.Reader, first byte, err error) {
@@ -131,7 +142,7 @@ func (p *port) refused(conn net.Conn, why error) {
 	}
 }
 
-// Accept returns the next connection of raft.
+// Accept returns the next incoming connection for the raft library to serve.
 func (p *port) Accept() (net.Conn, error) {
 	select {
 	case conn := <-p.accepted:
@@ -159,7 +170,8 @@ func (p *port) Close() error {
 	return err
 }
 
-// peeked is a connection of which some bytes have been read already.
+// peeked is a connection whose first bytes have been read into a buffer for inspection. Read still
+// returns those bytes.
 type peeked struct {
 	net.Conn
 	in *bufio.Reader

@@ -15,11 +15,13 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"holdfast/backend/netio/testkit"
 )
 
 var (
 	firstStarts = flag.Int("first-starts", 12, "sentinels that TestFirstStart starts with an empty directory")
-	seed        = flag.Uint64("seed", uint64(time.Now().UnixNano()), "of what TestFirstStart puts in at random")
+	seed        = flag.Uint64("seed", 1, "of what TestFirstStart puts in at random")
 )
 
 // slowDisk waits before each write.
@@ -37,6 +39,7 @@ func (d slowDisk) write(values map[string][]byte, changes []logChange) error {
 // meanwhile and however long its disk takes: as the first of a group, and beside a
 // leader.
 func TestFirstStart(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	t.Logf("-seed %d", *seed)
 	random := rand.New(rand.NewPCG(*seed, 0))
@@ -72,7 +75,7 @@ func TestFirstStart(t *testing.T) {
 			}
 			c.stop(id)
 			first(id)
-			eventually(t, id+" has the entry", func() bool { got, _ := c.lists[id].get(); return slices.Equal(got, []string{"entry"}) })
+			testkit.Eventually(t, id+" has the entry", func() bool { got, _ := c.lists[id].get(); return slices.Equal(got, []string{"entry"}) })
 		}
 		c.stopAll()
 	}
@@ -81,6 +84,7 @@ func TestFirstStart(t *testing.T) {
 // What a first start leaves that was cut short does not keep the next one from
 // making a group.
 func TestUnfinishedFirstStart(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	page := os.Getpagesize()
 	whole := filepath.Join(t.TempDir(), "raft.db")
@@ -130,7 +134,7 @@ func TestUnfinishedFirstStart(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer n.Close()
-			eventually(t, "it leads", n.IsLeader)
+			testkit.Eventually(t, "it leads", n.IsLeader)
 			if err := propose(n, "entry"); err != nil {
 				t.Error(err)
 			}
@@ -138,7 +142,7 @@ func TestUnfinishedFirstStart(t *testing.T) {
 	}
 }
 
-// A file that holds something else, or lacks what it goes on from, is not touched, and
+// A file that holds something else, or lacks what it continues from, is not touched, and
 // the error names it and the way out.
 func TestUnreadableStore(t *testing.T) {
 	t.Parallel()

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"slices"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 	bolterr "go.etcd.io/bbolt/errors"
-	"golang.org/x/sys/unix"
 )
 
 // store is everything that a member keeps in its directory.
@@ -21,14 +19,12 @@ type store struct {
 	snapshots raft.SnapshotStore
 }
 
-// initialSize of raft.db, which is sparse. It costs a third fsync each time the file grows.
+// initialSize is the initial size of raft.db in bytes; the file is sparse. A generous size avoids
+// growing the file, which adds a third fsync to a transaction's usual two.
 const initialSize = 1 << 20
 
-// learnAnew is the way out for a sentinel that lost a part of its files.
-const learnAnew = "restore the dir whole, or remove raft.db and the folder snapshots from it " +
-	"while the other sentinels run: this one then learns everything from them"
-
-// openStore opens a directory, and creates what is missing there. The caller runs the store's writer.
+// openStore opens raft.db and the snapshots in cfg.Dir, creating them if necessary. The caller must
+// start a goroutine that calls the store's writer.run.
 func openStore(ctx context.Context, cfg *Config, mayCommitAlone func([]*raft.Log) bool) (*store, error) {
 	db, err := openFile(cfg)
 	if err != nil {
@@ -50,11 +46,19 @@ func openStore(ctx context.Context, cfg *Config, mayCommitAlone func([]*raft.Log
 func (s *store) load(cfg *Config) error {
 	values, entries, err := s.file.read()
 	if err != nil {
-		return fmt.Errorf("raft: %s is damaged (%w): %s", cfg.storePath(), err, learnAnew)
+		return damageError(cfg.storePath(), err)
 	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, 2, newLogger(cfg.Logger))
 	if err != nil {
 		return fmt.Errorf("raft: snapshots in %s: %w", cfg.Dir, err)
+	}
+	if err := checkContinuity(cfg.Dir, snapshots, entries); err != nil {
+		return damageError("the log in "+cfg.Dir, err)
+	}
+	// The raft library makes its snapshots world-readable, but they contain the passwords given to
+	// SENTINEL SET.
+	if err := os.Chmod(filepath.Join(cfg.Dir, "snapshots"), 0o700); err != nil {
+		cfg.Logger.Warn("Cannot make the snapshots private: other local users may be able to read the passwords in the raft snapshots directory", "error", err.Error())
 	}
 	s.values, s.snapshots = values, syncedSnapshots{snapshots, s.writeBehind}
 	return s.LogStore.StoreLogs(entries)
@@ -62,58 +66,18 @@ func (s *store) load(cfg *Config) error {
 
 func openFile(cfg *Config) (*bbolt.DB, error) {
 	path := cfg.storePath()
-	if err := discardUnfinished(path); err != nil {
-		return nil, fmt.Errorf("raft: cannot read %s: %w", path, err)
+	if err := inspectFile(path, cfg.Logger); err != nil {
+		return nil, err
 	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: openTimeout, NoSync: cfg.NoSync, InitialMmapSize: initialSize})
 	if errors.Is(err, bolterr.ErrTimeout) {
 		return nil, fmt.Errorf("raft: another sentinel uses %s: give each sentinel a dir of its own", path)
 	}
 	if errors.Is(err, bolterr.ErrInvalid) || errors.Is(err, bolterr.ErrChecksum) || errors.Is(err, bolterr.ErrVersionMismatch) {
-		return nil, fmt.Errorf("raft: %s is damaged (%w): %s", path, err, learnAnew)
+		return nil, damageError(path, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raft: cannot open %s: %w", path, err)
 	}
 	return db, nil
-}
-
-// discardUnfinished empties a raft.db whose making was cut short, by a full disk or a
-// power cut. Nothing was ever stored in such a file: bbolt has its first pages on disk
-// before it takes anything. As it is, bbolt would refuse it for good, or crash.
-func discardUnfinished(path string) error {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
-		return nil // somebody uses it; bbolt waits for them, or says so
-	}
-	pages := make([]byte, 4*os.Getpagesize()) // that bbolt makes a file with
-	_, err = io.ReadFull(f, pages)
-	cut := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	if err != nil && !cut {
-		return err
-	}
-	if written := slices.ContainsFunc(pages, func(b byte) bool { return b != 0 }); written && !cut {
-		return nil
-	}
-	return f.Truncate(0)
-}
-
-// complete returns an error when the log continues a snapshot that is missing.
-func (s *store) complete(dir string) error {
-	first, err := s.FirstIndex()
-	if err != nil || first <= 1 {
-		return err
-	}
-	taken, err := s.snapshots.List()
-	if err != nil || len(taken) > 0 && taken[0].Index+1 >= first {
-		return err
-	}
-	return fmt.Errorf("raft.db in %s continues a snapshot that is missing from the folder snapshots there: %s", dir, learnAnew)
 }

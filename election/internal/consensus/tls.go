@@ -9,24 +9,28 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"holdfast/backend/netio/resolver"
 )
 
 // TLS is how members authenticate each other at their raft ports.
 type TLS struct {
-	Inward, Outward *tls.Config // both check the other side's certificate
-	// Optional has the member accept both, and connect without TLS to one that does not take it.
-	// So a group goes from plain connections to TLS member by member.
+	Inward, Outward *tls.Config // server and client configurations; both check the peer's certificate
+	// Optional accepts both TLS and plain connections, and falls back to plain TCP when dialing. This allows a
+	// rolling migration to TLS.
 	Optional bool
 }
 
 // tlsRecord is the first byte of a handshake of TLS. No request of raft begins with it.
 const tlsRecord = 22
 
-// tlsAccepted is what the accepting side sends when it has checked the certificate of the other.
-// In TLS 1.3 the connecting side could not tell otherwise: its handshake ends before.
+// tlsAccepted is the byte that the listener sends once it has verified the caller's certificate. In
+// TLS 1.3 the caller's handshake completes before that verification, so the caller could not otherwise
+// tell whether it was accepted.
 const tlsAccepted = '+'
 
-// accept does the handshake of an accepted connection.
+// accept performs the server side of the TLS handshake, and then tells the peer that its certificate
+// was accepted.
 func (t *TLS) accept(conn net.Conn) (net.Conn, error) {
 	secured := tls.Server(conn, t.Inward)
 	ctx, cancel := context.WithTimeout(context.Background(), firstByteWait)
@@ -53,15 +57,15 @@ func (t *TLS) connect(ctx context.Context, conn net.Conn) (net.Conn, error) {
 		return nil, err
 	}
 	if answer[0] != tlsAccepted {
-		return nil, errors.New("it speaks another protocol")
+		return nil, errors.New("unexpected reply after the TLS handshake: check that the address is the raft port of a sentinel")
 	}
 	return secured, nil
 }
 
-// dial connects to the raft port of another member.
-func (n *Node) dial(ctx context.Context, addr string) (net.Conn, error) {
+// connect connects to the raft port of another member, with TLS if that is configured.
+func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{Control: limitSilence}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	conn, err := resolver.Default.Dial(ctx, &d, addr)
 	if err != nil || n.cfg.TLS == nil {
 		return conn, err
 	}
@@ -74,22 +78,22 @@ func (n *Node) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, fmt.Errorf("TLS with %s: %w", addr, err)
 	}
 	if !n.unsecured.repeats(addr) {
-		n.log.Warn("Connecting to another sentinel's raft port without TLS, since that one does not take it", "raft", addr, "error", err.Error())
+		n.log.Warn("Connecting to another sentinel's raft port without TLS, because it does not accept TLS", "raft", addr, "error", err.Error())
 	}
-	return d.DialContext(ctx, "tcp", addr)
+	return resolver.Default.Dial(ctx, &d, addr)
 }
 
-// secure returns a connection that began with in as raft may use it: by TLS, if the other side
-// uses that. An error says that it may not be used.
+// secure performs the TLS handshake if the peer started one; in holds the bytes read so far. It returns an
+// error if raft.tls forbids this kind of connection.
 func (t *TLS) secure(conn net.Conn, in *bufio.Reader, first byte) (net.Conn, error) {
 	plain := &peeked{Conn: conn, in: in}
 	switch {
 	case t == nil && first == tlsRecord:
-		return nil, errors.New("it uses TLS, which raft.tls does not allow")
+		return nil, errors.New("the connecting sentinel is refused because it uses TLS, which raft.tls does not allow: give all sentinels the same raft.tls setting")
 	case t == nil, t.Optional && first != tlsRecord:
 		return plain, nil
 	case first != tlsRecord:
-		return nil, errors.New("it does not use TLS, which raft.tls asks for")
+		return nil, errors.New("the connecting sentinel is refused because it does not use TLS, which raft.tls requires: give all sentinels the same raft.tls setting")
 	}
 	return t.accept(plain)
 }

@@ -11,6 +11,7 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/selfsigned"
+	"holdfast/backend/netio/testkit"
 )
 
 // mutualTLS trusts the certificate of that file, and shows it.
@@ -36,6 +37,7 @@ func mutualTLS(t *testing.T, file string, optional bool) *TLS {
 // A group goes from plain connections to TLS, one member after the other, and commits at every
 // step. In the end nobody talks to it without the right certificate.
 func TestTurnTLSOn(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := emptyTrio(t)
 	base := freeport.Range(t, 3)
@@ -68,7 +70,7 @@ func TestTurnTLSOn(t *testing.T) {
 		}
 	}
 	s1, s2 := c.nodes["s1"], c.members[1].Addr
-	eventually(t, "s2 greets who has the certificate", func() bool { g, err := s1.Greet(t.Context(), s2); return err == nil && g.ID == "s2" })
+	testkit.Eventually(t, "s2 greets who has the certificate", func() bool { g, err := s1.Greet(t.Context(), s2); return err == nil && g.ID == "s2" })
 	for name, other := range map[string]*TLS{"without TLS": nil, "with another certificate": mutualTLS(t, selfsigned.File(t, "strangers"), false)} {
 		stranger := &Node{cfg: Config{TLS: other}, log: slog.New(slog.DiscardHandler), unsecured: newLastLogged()}
 		if g, err := stranger.greet(t.Context(), s2); err == nil {

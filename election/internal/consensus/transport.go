@@ -14,16 +14,18 @@ import (
 
 const (
 	poolPerMember = 3 // idle connections kept to each member
-	// rpcTimeout bounds a request. Its reply may wait for two transactions on a slow disk.
+	// rpcTimeout is the timeout for a raft request to another sentinel. It is long because that
+	// sentinel may have to finish two writes to a slow disk before it replies.
 	rpcTimeout = 8 * time.Second
-	// networkTimeout bounds a dial, and the time for which a member's host may acknowledge no packet.
+	// networkTimeout limits the duration of a dial, and how long sent TCP packets may remain
+	// unacknowledged before the connection fails.
 	networkTimeout = 2 * time.Second
 )
 
 func (n *Node) listen() (raft.Transport, error) {
 	own := n.cfg.ownAddr()
 	if own == "" {
-		return nil, errors.New("raft: no address: set raft.advertise to that at which the other sentinels reach this one")
+		return nil, errors.New("raft: no address: set raft.advertise to the address at which the other sentinels reach this one")
 	}
 	if n.cfg.Network != nil {
 		return n.cfg.Network.join(raft.ServerAddress(own), n.greeting), nil
@@ -44,13 +46,13 @@ func (n *Node) listen() (raft.Transport, error) {
 	}), nil
 }
 
-// stream is a TCP stream layer that keeps addresses as they are configured. That of raft
-// resolves them once, at the start, which fails for host names that are not known yet or
-// change.
+// stream is a TCP stream layer that keeps addresses as they are configured. Raft's own TCP layer
+// resolves them once, at startup, which fails for host names that do not resolve yet or whose address
+// changes.
 type stream struct {
 	*port
 	own  advertised
-	ctx  context.Context // its end closes the connections
+	ctx  context.Context // canceling it closes the connections
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 }
 
@@ -66,7 +68,8 @@ func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 	return outgoing{conn, context.AfterFunc(s.ctx, func() { conn.Close() })}, nil
 }
 
-// outgoing is a connection that ends with the member, so that no request delays its shutdown.
+// outgoing is a dialed connection that is closed when this member stops, so that no pending request
+// delays the shutdown.
 type outgoing struct {
 	net.Conn
 	forget func() bool

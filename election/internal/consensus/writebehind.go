@@ -12,38 +12,42 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// writeBehind is raft's log, term and vote. It keeps them in memory, and returns from most writes
-// before they are on disk. That is safe only together with durableTransport, which has the rules.
+// writeBehind stores raft's log, term and vote. It keeps them in memory, and returns from most writes
+// before they are on disk. This is safe only because durableTransport delays raft's messages until the
+// writes they depend on are durable.
 type writeBehind struct {
-	raft.LogStore  // in memory; snapshots keep it short
+	raft.LogStore  // the log in memory; snapshots keep it short
 	writer         *writer
 	ctx            context.Context // ends when the member stops
 	mayCommitAlone func([]*raft.Log) bool
-	gather         atomic.Int64 // for how long an entry waits for more, as a time.Duration
+	gather         atomic.Int64 // how long an entry waits to be batched with others, as a time.Duration
 
 	mu       sync.Mutex // gives writes the same order in memory and on disk
 	values   map[string][]byte
-	voteTerm uint64        // of the last vote since the start
-	voted    chan struct{} // closed at the next vote
+	voteTerm uint64        // term of the last vote since startup
+	voted    chan struct{} // closed when this raft member next casts a vote
 }
 
-// The keys under which raft stores its term and its vote, in this order.
+// These are the keys under which raft stores its term and its vote. Raft writes them in the order
+// listed.
 const (
 	termKey      = "CurrentTerm"
 	voteTermKey  = "LastVoteTerm"
 	candidateKey = "LastVoteCand"
 )
 
-// unhurried is how long a write that nobody waits for may wait for others.
-const unhurried = 50 * time.Millisecond
+// lazyWriteDelay is how long a write may be delayed for batching if nothing is waiting for it.
+const lazyWriteDelay = 50 * time.Millisecond
 
 // errNotFound has the text by which raft recognizes a missing key.
 var errNotFound = errors.New("not found")
 
 func (s *writeBehind) StoreLog(e *raft.Log) error { return s.StoreLogs([]*raft.Log{e}) }
 
-// StoreLogs accepts a follower's entries even while the disk fails: raft does not recover from an error
-// that follows a truncation. They do not pile up, since the leader gets no acknowledgement.
+// StoreLogs appends entries to the raft log. It waits for the disk only if this member could commit
+// the entries alone. On a follower it returns nil even while the disk is failing, because the raft
+// library cannot recover if StoreLogs fails after a log truncation. Unwritten entries do not pile up,
+// since the leader gets no acknowledgement for them.
 func (s *writeBehind) StoreLogs(entries []*raft.Log) error {
 	if !s.mayCommitAlone(entries) {
 		return s.append(entries)
@@ -52,7 +56,8 @@ func (s *writeBehind) StoreLogs(entries []*raft.Log) error {
 		return err
 	}
 	if err := errors.Join(s.append(entries), s.sync()); err != nil {
-		// Raft forgets these entries, so the next write must not store them.
+		// Raft discards the entries when StoreLogs fails. Delete them here too, or the retry of the
+		// failed disk write would store them.
 		return errors.Join(err, s.DeleteRange(entries[0].Index, entries[len(entries)-1].Index))
 	}
 	return nil
@@ -72,11 +77,12 @@ func (s *writeBehind) append(entries []*raft.Log) error {
 func (s *writeBehind) DeleteRange(first, last uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.writer.add(unhurried, nil, logChange{first: first, last: last})
+	s.writer.add(lazyWriteDelay, nil, logChange{first: first, last: last})
 	return s.LogStore.DeleteRange(first, last)
 }
 
-// Set waits for the disk, except for raft's term and vote.
+// Set stores a value and waits until it is on disk. It does not wait for raft's term and vote, because
+// durableTransport delays the messages that depend on them.
 func (s *writeBehind) Set(key, value []byte) error {
 	s.set(string(key), bytes.Clone(value))
 	switch string(key) {
@@ -91,7 +97,7 @@ func (s *writeBehind) set(key string, value []byte) {
 	defer s.mu.Unlock()
 	if !bytes.Equal(s.values[key], value) {
 		s.values[key] = value
-		s.writer.add(unhurried, map[string][]byte{key: value})
+		s.writer.add(lazyWriteDelay, map[string][]byte{key: value})
 	}
 	if key == candidateKey {
 		s.voteTerm = binary.BigEndian.Uint64(s.values[voteTermKey])
@@ -122,8 +128,8 @@ func (s *writeBehind) GetUint64(key []byte) (uint64, error) {
 // sync waits until all writes so far are on disk.
 func (s *writeBehind) sync() error { return s.writer.flush().wait(s.ctx) }
 
-// awaitVote waits until raft has cast its vote in a term. A candidate asks some members before it votes
-// for itself.
+// awaitVote waits until this member has cast its own vote in the given term. A raft candidate may send
+// vote requests to other members before it has voted for itself.
 func (s *writeBehind) awaitVote(ctx context.Context, term uint64) error {
 	for {
 		s.mu.Lock()
@@ -140,14 +146,15 @@ func (s *writeBehind) awaitVote(ctx context.Context, term uint64) error {
 	}
 }
 
-// Limits of gathering entries.
+// Limits for batching entries.
 const (
-	slowRound = 100 * time.Millisecond // after a faster round nothing waits
+	slowRound = 100 * time.Millisecond // entries are batched only after an election or commit slower than this
 	maxGather = 100 * time.Millisecond
 )
 
-// noteRound takes the time in which a majority stored a vote or an entry. While that is slow, an entry
-// waits for a small part of it: the next entry would otherwise wait for a whole round.
+// noteRound records how long a majority took to store a vote or an entry. If that was slow, later
+// entries are delayed by a fraction of the time, so that entries proposed close together are committed
+// together.
 func (s *writeBehind) noteRound(took time.Duration) {
 	if took < slowRound {
 		took = 0
@@ -155,7 +162,8 @@ func (s *writeBehind) noteRound(took time.Duration) {
 	s.gather.Store(int64(min(took/16, maxGather)))
 }
 
-// syncedSnapshots keeps a snapshot from reaching the disk before the term and the log that it follows.
+// syncedSnapshots is a snapshot store that flushes pending writes of the term and the log before it
+// creates a snapshot, so that a snapshot on disk is never ahead of them.
 type syncedSnapshots struct {
 	raft.SnapshotStore
 	log *writeBehind

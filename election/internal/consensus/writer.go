@@ -17,12 +17,13 @@ type disk interface {
 type batch struct {
 	values  map[string][]byte
 	changes []logChange
-	due     time.Time     // when the writer stops collecting
+	due     time.Time     // when the batch should be written to disk
 	done    chan struct{} // closed when the transaction has ended
 	err     error
 }
 
-// wait returns nil once this batch and all before it are on disk. A nil batch is on disk.
+// wait blocks until the batch has been written or ctx ends. It returns nil if this batch and all
+// earlier batches are on disk. A nil batch means that nothing is left to write.
 func (b *batch) wait(ctx context.Context) error {
 	if b == nil {
 		return nil
@@ -37,13 +38,13 @@ func (b *batch) wait(ctx context.Context) error {
 
 // DiskState describes the writes to raft.db.
 type DiskState struct {
-	Took    time.Duration // by the last write, which has two fsyncs
-	Ended   time.Time     // of the last write
-	Err     error         // of the last write
+	Took    time.Duration // duration of the last write, which includes two fsyncs
+	Ended   time.Time     // when the last write ended
+	Err     error         // result of the last write
 	Pending bool          // something is not on disk yet
 	Running time.Duration // for how long the current write has run
 
-	voted bool // the last write stored a vote
+	voted bool // the last write to raft.db included this sentinel's vote in a raft election
 }
 
 // writer writes batches to disk, in order, on a goroutine of its own.
@@ -53,8 +54,8 @@ type writer struct {
 	next *time.Timer // fires when the open batch is due
 
 	mu      sync.Mutex
-	open    *batch // collects writes; nil if there are none
-	running *batch // is being written; nil if none is
+	open    *batch // the batch that collects new writes; nil if there are none
+	running *batch // the batch that is being written to disk, or nil
 	began   time.Time
 	last    DiskState
 }
@@ -68,7 +69,8 @@ func newWriter(d disk, log *slog.Logger) *writer {
 	return w
 }
 
-// add adds to the open batch, which is then due after the given time at the latest.
+// add adds values and log changes to the batch that is collecting writes, and schedules that batch to
+// be written after at most the given delay.
 func (w *writer) add(within time.Duration, values map[string][]byte, changes ...logChange) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,7 +79,8 @@ func (w *writer) add(within time.Duration, values map[string][]byte, changes ...
 	b.changes = append(b.changes, changes...)
 }
 
-// schedule opens a batch, or brings the open one forward. The caller holds mu.
+// schedule returns the batch that is collecting writes, creating it if necessary, and makes it due
+// after at most the given delay. The caller holds mu.
 func (w *writer) schedule(within time.Duration) *batch {
 	due := time.Now().Add(within)
 	if w.open == nil {
@@ -90,7 +93,8 @@ func (w *writer) schedule(within time.Duration) *batch {
 	return w.open
 }
 
-// flush stops collecting, and returns the batch with the newest write.
+// flush makes all collected writes due immediately. It returns the batch with the newest write, for
+// the caller to wait on, or nil if everything is on disk.
 func (w *writer) flush() *batch {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -100,7 +104,7 @@ func (w *writer) flush() *batch {
 	return w.schedule(0)
 }
 
-// untilDue returns for how long the open batch still collects writes.
+// untilDue returns the time left until the batch that is collecting writes must be written to disk.
 func (w *writer) untilDue() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -121,7 +125,8 @@ func (w *writer) state() DiskState {
 	return s
 }
 
-// run writes batches until ctx ends, and then what is left.
+// run writes each batch to disk when it is due. When ctx ends, it writes the remaining batch and
+// returns.
 func (w *writer) run(ctx context.Context) {
 	for stopping := false; !stopping; {
 		select {
@@ -142,8 +147,9 @@ func (w *writer) begin() *batch {
 	return w.running
 }
 
-// end publishes the outcome of a batch. One that failed becomes the beginning of the next one, so that
-// the file never has a write without all earlier ones.
+// end records the result of writing b and wakes those waiting for it. If the write failed, b's
+// contents are put at the front of the next batch, so that the file never contains a write without all
+// earlier writes.
 func (w *writer) end(b *batch, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

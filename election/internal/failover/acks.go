@@ -8,29 +8,35 @@ import (
 )
 
 const (
-	// overdueAfter is the wait for an acknowledgement from which the leader looks for the reason.
+	// overdueAfter is how long the master must have waited for a replica's acknowledgement before the
+	// leading sentinel considers the acknowledgement overdue.
 	overdueAfter = 500 * time.Millisecond
-	// longestProbeGap bounds what one probe adds to a wait. A master that was frozen has not read its
-	// replicas' acknowledgements, which is not their fault.
+	// longestProbeGap caps the time that one interval between probes of the master can add to a
+	// replica's measured acknowledgement delay. After a longer interval, the master may have been
+	// paused and unable to read acknowledgements. The replicas must not be blamed for that.
 	longestProbeGap = 500 * time.Millisecond
 )
 
-// ackWait is how long the master has waited for one replica.
+// ackWait tracks how long the master has been waiting for an acknowledgement from one replica.
 type ackWait struct {
 	runID  string
 	acked  int64
-	owes   bool // at the last probe, an acknowledgement was due
-	silent bool // the master did not even get the periodic ones
+	owes   bool // the master was waiting for an acknowledgement at the last probe
+	silent bool // the replica has not even sent the acknowledgement that is due every second
 	waited time.Duration
 }
 
-// noteAcks updates the waits from the master's newest answer to PROBE. The rules:
+// noteAcks updates, from the master's newest PROBE reply, how long the master has been waiting for
+// each replica's acknowledgement:
 //
-//  1. A replica owes an acknowledgement while it is behind the master, or its periodic one is late.
-//  2. The wait ends when the acknowledged offset rises, however far behind it still is.
-//  3. It does not grow while the master's engine is held, or while the replica receives or applies one
-//     large unit: a slow command must not cost the group its copies.
-//  4. After down-after and one ackPace the replica is not up any more (acksStopped), and so leaves H.
+//  1. A replica owes an acknowledgement while it is behind the master, or while the
+//     acknowledgement that it sends every second (ackPace) is late.
+//  2. The wait ends when the acknowledged offset rises, however far behind the replica still is.
+//  3. The waiting time does not grow while a command blocks the master, or while the replica receives
+//     or applies one large command or transaction. A slow command must not cause healthy replicas to be
+//     dropped.
+//  4. After a wait of down-after plus ackPace, the replica is no longer considered up (acksStopped),
+//     and stops counting toward write-acks.
 func (s *step) noteAcks() {
 	m, w := s.a.node(s.g.Master.Addr), &s.a.progress
 	gap := min(m.probedAt.Sub(w.probedAt), longestProbeGap)
@@ -45,40 +51,46 @@ func (s *step) noteAcks() {
 		}
 		w.acks[addr] = w.acks[addr].next(feed, m.probe.Offset, gap, s.a.node(addr).worksOnUnit(feed.Acked, s.now))
 		if s.overdue(addr) && !s.acksStopped(addr) {
-			s.wake(askSlowly) // probes that differ only in offsets cause no turn
+			s.wake(askSlowly) // schedule another check, because a probe reply in which only offsets changed does not wake the sentinel's loop
 		}
 	}
 }
 
-// next returns the wait after a probe in which the master's stream ends at end.
+// next returns w updated with a new probe of the master. r is the master's report on the replica, end
+// is the master's replication offset, and gap is the time since the previous probe. working is true if
+// the replica is busy with a large command.
 func (w ackWait) next(r protocol.Replica, end int64, gap time.Duration, working bool) ackWait {
 	lag := time.Duration(r.Lag) * time.Millisecond
 	next := ackWait{runID: r.RunID, acked: r.Acked, silent: lag > ackPace+ackPace/4}
 	next.owes = r.Acked < end || next.silent
 	switch {
-	case w.runID != r.RunID && next.silent: // a new leader must not take it for a replica that has returned
+	case w.runID != r.RunID && next.silent: // first measurement: start from the reported lag, so that a silent replica does not seem to have recovered
 		next.waited = lag
 	case w.runID == r.RunID && w.owes && next.owes && r.Acked <= w.acked:
 		next.acked, next.waited = w.acked, w.waited+gap
 		if working {
-			// A replica still says so for a second after its last bytes, so that much counts.
+			// The replica reports that it is busy for one second after it last received bytes, even if
+			// the transfer has stalled. So the waiting time still grows while the replica is busy, but
+			// only to just under a second.
 			next.waited = min(next.waited, max(w.waited, ackPace-askSlowly))
 		}
 	}
 	return next
 }
 
-// worksOnUnit reports whether the replica is busy with the unit that follows what it has acknowledged.
+// worksOnUnit reports whether the replica is busy receiving or applying the command or transaction
+// that follows the offset acked.
 func (n *node) worksOnUnit(acked int64, now time.Time) bool {
 	return n.answers(now) && n.probe.Vitals.Working && n.probe.Offset <= acked
 }
 
-// answers reports whether the node's last answer to PROBE still counts.
+// answers reports whether the node's last PROBE reply is recent enough to use.
 func (n *node) answers(now time.Time) bool {
 	return n.probe != nil && !n.down && n.refused == 0 && now.Sub(n.probedAt) <= freshFor
 }
 
-// ackWaitFor returns the wait for the current process at addr.
+// ackWaitFor returns how long the master has been waiting for an acknowledgement from the replica at
+// addr. It ignores measurements from an earlier epoch or an earlier process at that address.
 func (s *step) ackWaitFor(addr string) ackWait {
 	if w := s.a.progress.acks[addr]; s.a.progress.epoch == s.g.Epoch && w.runID == s.runID(addr) {
 		return w
@@ -92,7 +104,8 @@ func (s *step) acksStopped(addr string) bool {
 	return s.ackWaitFor(addr).waited >= s.g.Settings.DownAfter+ackPace
 }
 
-// acksStoppedOf is acksStopped for a replica as its master lists it, perhaps under another address.
+// acksStoppedOf reports whether r, an entry in the master's list of replicas, has stopped
+// acknowledging. It matches by run ID, because the master may know the replica under another address.
 func (s *step) acksStoppedOf(r protocol.Replica) bool {
 	return slices.ContainsFunc(s.g.Others(), func(addr string) bool { return s.runID(addr) == r.RunID && s.acksStopped(addr) })
 }
@@ -103,7 +116,7 @@ func (s *step) acknowledges(addr string) bool {
 	return p != nil && s.online(p) && !s.overdue(addr)
 }
 
-// reportAcks names the replicas that answer the sentinels, and that the master does not hear.
+// reportAcks reports the replicas that respond to the sentinels but send no acknowledgements to the master.
 func (s *step) reportAcks(cs *protocol.Conditions) {
 	for _, addr := range s.g.Others() {
 		n := s.a.node(addr)
@@ -112,7 +125,7 @@ func (s *step) reportAcks(cs *protocol.Conditions) {
 		}
 		advice := "check the network between them in both directions, and the replica's disk"
 		if n.probe.Vitals.Blocked() {
-			advice = "one command holds the replica's engine"
+			advice = "a long-running command is blocking the replica"
 		}
 		cs.Problemf("acks-stopped", "the master %s gets no acknowledgements from the replica %s: %s", s.g.Master.Addr, addr, advice)
 	}

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"hash/crc32"
 	"time"
 
 	"holdfast/backend/protocol"
@@ -10,33 +11,40 @@ import (
 // Action is one thing to do: a Commit, a Call, an Ask, a Recheck, a Verify or a CheckPort.
 type Action interface{ action() }
 
-// Commit proposes a command to raft. At most one is under way per group.
+// Commit proposes a command to raft. At most one is in progress per group.
 type Commit struct{ Command group.Command }
 
-// Call sends a request to a node. The outcome comes back through Answered.
+// Call is an Action that sends a request to a node. The caller of Step passes the outcome to
+// Answers.Answered.
 type Call struct {
 	Addr string
 	protocol.Request
 }
 
-// version tells requests of one command and epoch apart: by the holders that they name, and a
-// second SEAL, which asks for another incarnation, from the first.
+// version returns a number that tells apart requests with the same command and epoch (one master's
+// tenure). Normally this is the revision number of the set of replicas that acknowledge writes. It is
+// 1 if c.Rename is set, which tells the node to take a new ID for its data. For FEATURES it is a
+// checksum of the content.
 func (c *Call) version() uint64 {
+	if c.Command == protocol.Features {
+		return uint64(c.Features.Level)<<32 | uint64(crc32.ChecksumIEEE([]byte(c.Features.Obstacle)))
+	}
 	if c.Rename {
 		return 1
 	}
 	return c.HoldersVersion
 }
 
-// Ask has a node probed now and not at its next turn.
+// Ask is an Action that probes the node at Addr immediately, instead of at the next probe interval.
 type Ask struct{ Addr string }
 
-// Recheck asks every sentinel whether the process RunID, the master at Addr, is
-// still down for it; the answers come back through Rechecked.
+// Recheck asks every sentinel whether it still considers the master down. Addr and RunID identify the
+// master's process. The caller passes the replies to Answers.Rechecked.
 type Recheck struct{ Addr, RunID string }
 
-// Verify asks raft whether this sentinel still leads, from now on; the answer
-// comes back through Verified.
+// Verify is an Action that asks raft to confirm, with a new check, that this sentinel is still the
+// leader. Only then is Lease (a time-limited permission to serve) granted to the master. The caller
+// passes the result to Answers.Verified.
 type Verify struct{ Lease Lease }
 
 func (Commit) action()  {}
@@ -48,30 +56,31 @@ func (Verify) action()  {}
 // Plan is what Step decided.
 type Plan struct {
 	Actions []Action
-	Wake    time.Duration // call Step again after this time, even if nothing is heard; 0: at the next tick
+	Wake    time.Duration // call Step again after this time, even if nothing is heard; 0 means at the next tick
 }
 
-// step is one turn: its inputs and the plan it makes.
+// step holds the inputs and the resulting plan of one call of Step.
 type step struct {
 	g    *group.Group
 	a    *Answers
 	now  time.Time
 	plan Plan
 
-	remark string // what an operator should know of a group that has a master and waits for nothing
+	remark string // notice for the operator about a group that is serving normally
 }
 
-// Pace of repetitions.
+// Polling and retry intervals.
 const (
-	askPace     = 2 * time.Millisecond   // between two probes that Step waits for
-	askSlowly   = 50 * time.Millisecond  // when the wait has lasted
-	askFast     = 500 * time.Millisecond // how long the fast pace is kept up
-	retryFirst  = 20 * time.Millisecond  // after a first failure; doubles
+	askPace     = 2 * time.Millisecond   // interval between probes of a node whose reply Step is waiting for
+	askSlowly   = 50 * time.Millisecond  // interval between probes of an awaited node once the current failover phase has lasted longer than askFast
+	askFast     = 500 * time.Millisecond // how long nodes are probed at the short interval askPace after the group enters a new phase
+	retryFirst  = 20 * time.Millisecond  // base delay before a failed request is retried; doubles with each failure
 	retryMost   = 500 * time.Millisecond
-	repeatAfter = time.Second // a request that was answered OK and whose effect does not show
+	repeatAfter = time.Second // delay before repeating a successful request that had no visible effect
 )
 
-// commit proposes c unless a proposal is under way.
+// commit adds an action that proposes c to the raft log, unless an earlier proposal for the group is
+// still in progress.
 func (s *step) commit(c group.Command) {
 	if !s.a.Committing {
 		s.a.Committing = true
@@ -79,12 +88,13 @@ func (s *step) commit(c group.Command) {
 	}
 }
 
-// call sends r, in the group's present epoch, unless the same request is under way, was just
-// answered, or just failed.
+// call adds an action to the plan that sends the request r to the node at addr, in the group's current
+// epoch. It adds nothing if an identical request is in progress, was just answered, or has just
+// failed.
 func (s *step) call(addr string, r protocol.Request) {
 	n := s.a.node(addr)
 	if n.hello == nil {
-		return // its connection will wake us
+		return // Step runs again when the node connects
 	}
 	r.Group, r.Epoch = s.g.ID, s.g.Epoch
 	r.Founding, r.Force = s.g.Founding, s.g.Attempt.Cause == group.ForForce
@@ -102,14 +112,16 @@ func (s *step) call(addr string, r protocol.Request) {
 	s.plan.Actions = append(s.plan.Actions, c)
 }
 
-// wait is how long the request must not be sent yet.
+// wait returns how long to wait before sending the node the request identified by command, epoch and
+// version. A new request may be sent at once. A repeated request is delayed, with exponential backoff
+// after failures.
 func (n *node) wait(command protocol.Command, epoch, version uint64, now time.Time) time.Duration {
 	k := n.calls[command]
 	switch {
 	case k == nil || k.epoch != epoch || k.version != version:
 		return 0
 	case k.busy:
-		return time.Hour // its outcome will wake us
+		return time.Hour // the request is still in flight; the caller runs Step again when it completes
 	case k.ok:
 		return k.at.Add(repeatAfter).Sub(now)
 	}

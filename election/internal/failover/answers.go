@@ -10,69 +10,74 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// Answers is what one leader has heard about one group since it began to lead. It belongs to
-// one goroutine.
+// Answers holds what the leading sentinel has learned about one group, from the replies of its nodes
+// and of the other sentinels, during one raft term. It is not safe for concurrent use.
 type Answers struct {
-	Term       uint64 // raft's; nodes are told it
-	Committing bool   // a proposal is under way: Step makes no other
-	Level      int    // of the entries that may be written (group.Raise)
+	Term       uint64 // raft term, which is sent to the nodes
+	Committing bool   // a raft proposal is in progress, so Step must not start another
+	Level      int    // newest raft log format version that may be written (see group.Raise)
 
-	nodes     map[string]*node
-	sentinels map[string]time.Time // when each was last heard and not in TILT
-	recheck   recheck
-	lease     leasing
-	phase     seenPhase
-	drained   drained
-	progress  progress
-	backoff   backoff
-	newcomers map[string]time.Time // since when an unknown replica is seen
-	passedOn  time.Time            // when this leader last had a master with a faulty disk hand over
+	ForgetAfter time.Duration // how long a node must be gone before it is removed from the group; 0: never
+
+	nodes          map[string]*node
+	sentinels      map[string]time.Time // when each sentinel last reported, by ID; omits sentinels in TILT mode
+	recheck        recheck
+	lease          leasing
+	phase          seenPhase
+	drained        drained
+	progress       progress
+	backoff        backoff
+	newcomers      map[string]time.Time // when each unknown replica was first seen
+	lastDiskSwitch time.Time            // when this leader last started a switchover because of a disk failure
 }
 
-// NewAnswers begins a leader's memory of a group, after its election.
+// NewAnswers returns the empty Answers of a newly elected leader.
 func NewAnswers(term uint64, now time.Time) *Answers {
 	return &Answers{Term: term, lease: leasing{since: now}, nodes: map[string]*node{}, sentinels: map[string]time.Time{}}
 }
 
-// node is what was heard of one node.
+// node holds the leader's observations of one node.
 type node struct {
-	hello        *protocol.HelloReply // of the connection; nil while there is none
+	hello        *protocol.HelloReply // HELLO reply on the current connection; nil while disconnected
 	control      string
-	plain        bool   // it answers, and does not speak the native protocol
-	authRejected string // why it does not, if it refuses this sentinel's user
+	plain        bool   // the node is a plain Redis server, without the HOLDFAST commands
+	authRejected string // the error with which the node rejected this sentinel's credentials
 	lost         bool   // there is no connection, and at least one attempt to make one has failed
 	lostAt       time.Time
 	refused      int  // how many attempts to connect were refused in a row
-	down         bool // SDOWN for this sentinel
+	down         bool // this sentinel considers the node down (SDOWN)
 	probe        *protocol.ProbeReply
 	probedAt     time.Time
-	probing      bool               // a probe that Step has asked for is under way
-	promised     uint64             // from a -STALE refusal, where there is no probe
-	probeRefusal string             // text of a -WRONGGROUP or -OTHERSENTINELS refusal
-	obeysOthers  bool               // it obeys other sentinels of this group, which are still there
-	sealed       protocol.SealReply // its answer to SEAL in sealedEpoch
-	sealedEpoch  uint64             // 0: none
-	onlineAt     time.Time          // last moment it was seen streaming from the master
-	behindSince  time.Time          // since when it streams and is catching up; zero: it is not
-	told         toldNeeds
+	probing      bool               // a probe that Step has asked for is in progress
+	promised     uint64             // the node rejects epochs below this one, according to PROBE or a -STALE error
+	probeRefusal string             // the node's -WRONGGROUP or -OTHERSENTINELS error reply to PROBE
+	obeysOthers  bool               // another running set of sentinels controls the node
+	sealed       protocol.SealReply // the node's reply to SEAL, the request to reject all epochs before sealedEpoch
+	sealedEpoch  uint64             // the epoch for which the node answered SEAL; 0 if there is no valid reply
+	onlineAt     time.Time          // when the node was last seen replicating from the master
+	behindSince  time.Time          // when the replica began to catch up with the master; zero if it is not catching up
+	absentSince  time.Time          // since when the node has been unreachable and not needed; zero otherwise
+	told         sentRetain
 	calls        map[protocol.Command]*call
-	whereabouts
+	moveEvidence
 
-	faultSince   time.Time // since when it says that its disk fails; zero: it does not
-	endlessSince time.Time // since when it says that it has a script without an end; zero: it has none
+	knownLevel *protocol.FeatureLevel // from the latest HELLO reply; nil before the first
+
+	faultSince   time.Time // when the node began to report a disk failure; zero if its disk works
+	endlessSince time.Time // when the node began to report a runaway script; zero if it has none
 }
 
-// call is the last request with one command.
+// call tracks the latest request of one command type that was sent to a node.
 type call struct {
 	epoch, version uint64
-	at             time.Time // of sending, then of the outcome
+	at             time.Time // when the request was sent or, once it has completed, when it completed
 	busy, ok       bool
 	err            error
 	fails          int
 }
 
-// recheck is the question put to every sentinel before a failover begins: is
-// the master still down for you?
+// recheck tracks the round in which every sentinel confirms, just before a failover, that the master is
+// still down.
 type recheck struct {
 	runID string
 	at    time.Time
@@ -100,26 +105,27 @@ func (a *Answers) node(addr string) *node {
 	return n
 }
 
-// Connected records a new connection to a node, and who answered. A nil hello means a plain
-// Redis.
+// Connected records a new connection to the node at addr, with the node's control port and its reply
+// to HOLDFAST HELLO. hello is nil if the node is a plain Redis server.
 func (a *Answers) Connected(addr, control string, hello *protocol.HelloReply) {
 	n := a.node(addr)
 	n.lost, n.refused, n.plain, n.authRejected, n.hello = false, 0, hello == nil, "", hello
 	if hello == nil {
 		return
 	}
-	n.control = control
+	known := hello.KnownLevel()
+	n.control, n.knownLevel = control, &known
 	for _, c := range n.calls {
 		c.fails = 0
 	}
 	n.sameProcess(hello.RunID)
 }
 
-// AuthRejected records why a connected node says nothing about itself: it refuses this
-// sentinel's user.
+// AuthRejected records that a connected node rejected this sentinel's credentials.
 func (a *Answers) AuthRejected(addr, why string) { a.node(addr).authRejected = why }
 
-// sameProcess drops what another process at this address had said.
+// sameProcess discards the replies of any process other than the one with the given run ID. They are
+// obsolete after the node has restarted.
 func (n *node) sameProcess(runID string) {
 	if n.sealedEpoch > 0 && n.sealed.RunID != runID {
 		n.sealedEpoch = 0
@@ -129,9 +135,10 @@ func (n *node) sameProcess(runID string) {
 	}
 }
 
-// Lost records that there is no connection to a node. refused says that a living host refused
-// it, so that no process listens there. The node's answer to SEAL does not count any more: the
-// process may be gone, and its data with it. If it still runs, it gives the same answer again.
+// Lost records that there is no connection to the node at addr. refused is true if the node's host
+// refused the connection, which shows that no process listens there. Lost discards the node's report
+// of how much data it has (its SEAL reply), because the process may have exited and lost that data. A
+// process that still runs gives the same reply when asked again.
 func (a *Answers) Lost(addr string, refused bool, now time.Time) {
 	n := a.node(addr)
 	if !n.lost {
@@ -139,10 +146,10 @@ func (a *Answers) Lost(addr string, refused bool, now time.Time) {
 	}
 	n.lost, n.hello, n.probing, n.sealedEpoch = true, nil, false, 0
 	n.failedAt = [2]time.Time{n.failedAt[1], now}
-	delete(n.calls, protocol.Seal) // so that it is asked again as soon as it is back
+	delete(n.calls, protocol.Seal) // send SEAL again as soon as the node reconnects
 	if refused {
 		n.refused++
-		n.obeysOthers = false // it may have been a node of another group
+		n.obeysOthers = false // the process that other sentinels controlled no longer listens at this address, and may have belonged to another group
 	} else {
 		n.refused = 0
 	}
@@ -151,19 +158,19 @@ func (a *Answers) Lost(addr string, refused bool, now time.Time) {
 // Reached records that another sentinel has a connection to a node.
 func (a *Answers) Reached(addr string, at time.Time) { a.node(addr).reachedAt = at }
 
-// Judged records this sentinel's own verdict on a node.
+// Judged records whether this sentinel considers the node at addr down.
 func (a *Answers) Judged(addr string, down bool) { a.node(addr).down = down }
 
-// Probed records a node's answer to PROBE, or its refusal. It reports whether Step has asked for
-// that, or the node says something new.
+// Probed records the result of a PROBE. It reports whether Step should run, because it requested the probe
+// or the reply has changed.
 func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now time.Time) (news bool) {
 	n := a.node(addr)
-	news = n.probing || err != nil || p == nil || n.probe == nil || !saysTheSame(*n.probe, *p)
+	news = n.probing || err != nil || p == nil || n.probe == nil || !sameStatus(*n.probe, *p)
 	n.probing = false
 	switch protocol.RefusalOf(err) {
 	case protocol.Stale:
 		n.promised = max(n.promised, protocol.PromisedIn(err))
-	case protocol.WrongGroup: // what it has said before is about another group
+	case protocol.WrongGroup: // the node belongs to another group, so discard its earlier replies
 		n.probe, n.promised, n.probeRefusal, n.obeysOthers = nil, 0, err.Error(), false
 	case protocol.OtherSentinels:
 		n.probeRefusal, n.obeysOthers = err.Error(), true
@@ -174,9 +181,9 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	n.sameProcess(p.RunID)
 	n.probe, n.probedAt, n.promised, n.probeRefusal, n.obeysOthers = p, now, p.Promised, "", false
 	n.noteDisk(now)
-	n.noteLoaded()
+	n.noteAvailable()
 	n.noteScript(now)
-	if n.hello != nil && n.hello.NodeID != p.NodeID { // the node has taken a new one
+	if n.hello != nil && n.hello.NodeID != p.NodeID { // the node has generated a new ID
 		hello := *n.hello
 		hello.NodeID = p.NodeID
 		n.hello = &hello
@@ -184,9 +191,10 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	return news
 }
 
-// saysTheSame reports whether two answers to PROBE differ only in what changes all the time: how far
-// the data is, how long ago something was, and the nonce, for which Step asks when it needs one.
-func saysTheSame(was, is protocol.ProbeReply) bool {
+// sameStatus reports whether two PROBE replies are equal apart from the fields that always change:
+// offsets, ages and the nonce. When Step needs current values of those fields, it requests a probe
+// itself.
+func sameStatus(was, is protocol.ProbeReply) bool {
 	for _, p := range []*protocol.ProbeReply{&was, &is} {
 		p.Offset, p.Nonce, p.Progress = 0, "", ""
 		p.Disk.Proved, p.Disk.Failed = min(p.Disk.Proved, 0), min(p.Disk.Failed, 0)
@@ -200,14 +208,14 @@ func saysTheSame(was, is protocol.ProbeReply) bool {
 	return reflect.DeepEqual(was, is)
 }
 
-// Answered records the outcome of a Call. sealed is the answer to SEAL, offset
-// that to DRAIN. It reports whether the outcome is a failure that the last
-// attempt did not have, which is worth a line in the log.
+// Answered records the outcome of a Call. The parameter sealed holds the reply if the request was
+// SEAL, and offset holds the reply if it was DRAIN. Answered returns true for the first failure of a
+// request, which the caller should log.
 func (a *Answers) Answered(c Call, sealed protocol.SealReply, offset int64, err error, now time.Time) (news bool) {
 	n := a.node(c.Addr)
 	k := n.calls[c.Command]
 	if k == nil || k.epoch != c.Epoch || k.version != c.version() {
-		return false // of an older epoch: an answer is never used for another one
+		return false // ignore the reply to a request that a newer one has superseded
 	}
 	k.busy, k.ok, k.err, k.at = false, err == nil, err, now
 	if err != nil {
@@ -219,7 +227,7 @@ func (a *Answers) Answered(c Call, sealed protocol.SealReply, offset int64, err 
 	case protocol.Seal:
 		if sealed.Promised == c.Epoch {
 			n.sealed, n.sealedEpoch = sealed, c.Epoch
-			if n.probe != nil && n.probe.RunID == sealed.RunID { // it may have taken a new name since
+			if n.probe != nil && n.probe.RunID == sealed.RunID { // the ID of the node's data may have changed since the probe
 				p := *n.probe
 				p.Incarnation = sealed.Incarnation
 				n.probe = &p
@@ -231,7 +239,8 @@ func (a *Answers) Answered(c Call, sealed protocol.SealReply, offset int64, err 
 	return false
 }
 
-// Heard records that a sentinel was heard from. One in TILT has no verdict.
+// Heard records the time of a sentinel's latest report. A sentinel in TILT mode is treated as unheard,
+// so that its opinion on the master does not count.
 func (a *Answers) Heard(sentinel string, tilt bool, now time.Time) {
 	if tilt {
 		delete(a.sentinels, sentinel)
@@ -240,17 +249,18 @@ func (a *Answers) Heard(sentinel string, tilt bool, now time.Time) {
 	a.sentinels[sentinel] = now
 }
 
-// Rechecked records a sentinel's answer to Recheck.
+// Rechecked records whether a sentinel, asked again just before a failover, still considers the master
+// with the given run ID down.
 func (a *Answers) Rechecked(sentinel, runID string, down bool) {
 	if a.recheck.runID == runID && a.recheck.down != nil {
 		a.recheck.down[sentinel] = down
 	}
 }
 
-// Down tells this sentinel's verdict on a node, as Judged last recorded it.
+// Down reports whether this sentinel considers the node down, as last recorded by Judged.
 func (a *Answers) Down(addr string) bool { return a.node(addr).down }
 
-// Probe returns a node's last answer to PROBE, nil before the first.
+// Probe returns a node's last PROBE reply, nil before the first.
 func (a *Answers) Probe(addr string) *protocol.ProbeReply { return a.node(addr).probe }
 
 // LinkBroke reports whether a replica has said, since this sentinel lost the master, that it has

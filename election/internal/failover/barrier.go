@@ -9,26 +9,29 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// Who the barrier of a chosen master waits for:
+// A newly chosen master does not serve until N replicas have acknowledged its first replication
+// record. This wait is called the barrier. N is normally the write-acks setting. Only certain
+// replicas, called holders, count toward N. These rules decide how long the master waits for them:
 //
-//  1. With write-acks-policy strict: for N holders, however long they take to load.
-//  2. With degrade: not for a holder that is loading or in a full resync after loadGrace, and not
-//     for one that has not connected or caught up after down-after. If fewer than N are left, the
-//     attempt begins again with a lower N, which +write-acks-degraded announces.
-//  3. None of this changes who must have sealed before the choice (choose): that depends on the
-//     holders of the old master alone.
-//  4. A replica that returns becomes a holder when it has nearly caught up. Otherwise every write
-//     would wait while it does.
+//  1. With write-acks-policy strict, the master waits for N holders, however long they take to load
+//     their data.
+//  2. With write-acks-policy degrade, it waits at most loadGrace for a holder that is loading or in a
+//     full resync, and at most down-after for a holder to connect and catch up. If fewer than N holders
+//     are left, the failover restarts with a lower N, which the +write-acks-degraded event announces.
+//  3. These rules do not affect which nodes must answer before a master is chosen (see choose). That
+//     depends only on the holders of the old master.
+//  4. A returning replica becomes a holder only when it has nearly caught up. Otherwise every write
+//     would wait for it to catch up.
 const (
-	loadGrace      = 300 * time.Millisecond // a small data set is copied sooner, and N need not fall
-	firstLoadGrace = 5 * time.Second        // for the first master, whose replicas all need a full resync
+	loadGrace      = 300 * time.Millisecond // how long a new master waits for a loading replica before write-acks is lowered; enough for a small data set
+	firstLoadGrace = 5 * time.Second        // replaces loadGrace for the first master, whose replicas all need a full resync
 
-	caughtUpWithin = 1 << 20          // bytes behind the master
-	catchUpLimit   = 30 * time.Second // then writes have to slow down, or N might never rise again
+	caughtUpWithin = 1 << 20          // a replica has caught up when it is at most this many bytes behind
+	catchUpLimit   = 30 * time.Second // after this time a lagging replica counts toward write-acks anyway, so that write-acks does not stay lowered forever
 )
 
-// unreached reports whether the chosen master has waited long enough for holders that do not
-// confirm its first record.
+// unreached reports whether the promotion should be given up, because the chosen master has waited
+// long enough and too few replicas can acknowledge its first replication record.
 func (s *step) unreached() bool {
 	if s.g.Settings.Strict {
 		return s.inPhase() > s.g.Settings.FailoverTimeout && len(s.streaming()) < s.g.Next.N && len(s.loading()) == 0
@@ -36,7 +39,9 @@ func (s *step) unreached() bool {
 	return s.awaited() < s.g.Next.N
 }
 
-// fewer is how many confirmations less the next attempt asks for.
+// fewer returns how far below write-acks the next failover attempt sets the number of required
+// acknowledgements. It is 0 unless too few replicas can acknowledge the chosen master's writes, and
+// always 0 with write-acks-policy strict.
 func (s *step) fewer() int {
 	if s.g.Settings.Strict || !s.unreached() {
 		return 0
@@ -44,7 +49,9 @@ func (s *step) fewer() int {
 	return s.g.Settings.WriteAcks - s.awaited()
 }
 
-// awaited counts the holders of the chosen master that rule 2 still waits for.
+// awaited counts the replicas that may still acknowledge the newly chosen master's first replication
+// record. A replica that is loading data counts only during a short grace period. Once the promotion
+// has lasted about down-after-milliseconds, any other replica counts only if it has caught up.
 func (s *step) awaited() int {
 	g, grace := s.g, loadGrace
 	if g.Opened.Epoch == 0 {
@@ -61,7 +68,9 @@ func (s *step) awaited() int {
 	return count
 }
 
-// nextHolders counts the nodes among addrs that may be holders of the chosen master.
+// nextHolders counts the nodes in addrs that may count toward write-acks for the newly chosen master.
+// These are the nodes listed in s.g.Next, and the nodes that cannot be looked up there because the ID
+// of their data is not known yet.
 func (s *step) nextHolders(addrs []string) (count int) {
 	for _, addr := range addrs {
 		if known := s.incarnation(addr); known == "" || s.g.Next.Has(known) {
@@ -71,8 +80,9 @@ func (s *step) nextHolders(addrs []string) (count int) {
 	return count
 }
 
-// loading returns the replicas that are loading their files or are in a full resync. The master knows
-// first that one needs a snapshot, and only the replica knows when it has loaded it.
+// loading returns the replicas that are loading their files or are in a full resync. It uses the
+// reports of both sides: the master is the first to know that a replica needs a snapshot, and only the
+// replica knows when the snapshot is loaded.
 func (s *step) loading() (addrs []string) {
 	for _, addr := range s.g.Others() {
 		n := s.a.node(addr)
@@ -86,7 +96,8 @@ func (s *step) loading() (addrs []string) {
 	return addrs
 }
 
-// feedOf returns what the master says about the newest connection of a replica.
+// feedOf returns the entry for the replica at addr in the master's last PROBE reply. If the replica
+// has several connections to the master, it returns the entry of the newest.
 func (s *step) feedOf(addr string) (feed protocol.Replica, found bool) {
 	if m := s.a.node(s.g.Master.Addr).probe; m != nil && m.RunID == s.g.Master.RunID {
 		for _, r := range slices.Backward(m.Replicas) {
@@ -98,19 +109,22 @@ func (s *step) feedOf(addr string) (feed protocol.Replica, found bool) {
 	return feed, false
 }
 
-// farBehind reports whether a connected replica lacks more of the stream than it applies in a moment.
+// farBehind reports whether a connected replica is more than caughtUpWithin bytes behind the master.
 func (s *step) farBehind(addr string) bool {
 	feed, fed := s.feedOf(addr)
-	if p := s.a.node(addr).probe; p != nil && feed.Acked == 0 { // the connection is new
+	if p := s.a.node(addr).probe; p != nil && feed.Acked == 0 { // nothing acknowledged on this connection yet; use the replica's own offset
 		feed.Acked = p.Offset
 	}
 	return fed && s.a.node(s.g.Master.Addr).probe.Offset-feed.Acked > caughtUpWithin
 }
 
-// caughtUp returns the replicas that stream from the master and are not far behind.
-func (s *step) caughtUp() []string { return slices.DeleteFunc(s.streaming(), s.farBehind) }
+// caughtUp returns the replicas that stream from the master and are neither far behind nor stopping.
+func (s *step) caughtUp() []string {
+	return slices.DeleteFunc(s.streaming(), func(addr string) bool { return s.farBehind(addr) || s.a.node(addr).stopping() })
+}
 
-// catchingUp reports whether rule 4 keeps a streaming replica from becoming a holder.
+// catchingUp reports whether a returning replica is still too far behind to count toward write-acks;
+// every write would have to wait for it. After catchUpLimit the replica counts regardless.
 func (s *step) catchingUp(addr string) bool {
 	n := s.a.node(addr)
 	if s.g.Nodes[addr].Up || s.g.Holders.Has(s.incarnation(addr)) || !s.farBehind(addr) {
@@ -123,7 +137,8 @@ func (s *step) catchingUp(addr string) bool {
 	return s.now.Sub(n.behindSince) < catchUpLimit
 }
 
-// loadingText names the replicas that a wait is for because they are loading; "" if none is.
+// loadingText returns a suffix for status messages that names the replicas that are still loading
+// data, or "" if there are none.
 func (s *step) loadingText() string {
 	if addrs := s.loading(); len(addrs) > 0 {
 		return "; still loading: " + strings.Join(addrs, ", ")
@@ -131,7 +146,8 @@ func (s *step) loadingText() string {
 	return ""
 }
 
-// degradedByLoading tells the operator that the master serves without replicas that are loading.
+// degradedByLoading returns a notice for the operator if write-acks is lowered while replicas are
+// loading data, or "" otherwise.
 func (s *step) degradedByLoading() string {
 	if !s.g.Degraded || len(s.loading()) == 0 {
 		return ""

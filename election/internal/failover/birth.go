@@ -11,19 +11,23 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// born leads to the first epoch of these sentinels. The nodes may be new, or they may
-// have had other sentinels, whose log is lost. The rules:
+// born starts the selection of the first master of a newly created group. The nodes may be new, or may
+// have had earlier sentinels whose raft log was lost. The rules:
 //
-//  1. The group takes up the id that its nodes remember: they obey no other. If they differ,
-//     an address leads to another group, and a majority of the known nodes decides.
-//  2. While a node obeys other sentinels that still ask it, nothing is sealed. Silence
-//     alone proves nothing, it may be a partition; so rule 3 or 4 has to hold as well.
-//  3. When every known node has answered, nobody can hold more than they do.
-//  4. Where the nodes remember the last (H, N), max(1, |H|-N+1) members of H are enough,
-//     as for every other choice (choose). Those that may answer yet are waited for first.
-//  5. The first epoch is above every epoch that a node has promised.
+//  1. The group adopts the ID that its nodes have stored, because they accept no other. If they disagree,
+//     some address points to another group, and the majority of known nodes decides.
+//  2. No node is told to reject earlier masters (sealed) while a different set of sentinels still
+//     controls and probes one of the nodes.
+//     If their probes stop, the cause could be a network partition, so rule 3 or 4 must hold as well.
+//  3. The selection may begin once every known node has replied, because no other node can have more
+//     data.
+//  4. If the nodes remember that N of the replicas in the set H last had to acknowledge each write,
+//     replies from max(1, |H|-N+1) members of H are enough, because one of them has every acknowledged
+//     write. The leading sentinel first waits for nodes that may still reply.
+//  5. The first master's epoch (term number) is higher than any epoch that a node has accepted.
 //
-// An operator's FORCE goes ahead of rules 2 to 4.
+// With SENTINEL FAILOVER FORCE, an operator can have the first master chosen without waiting for other
+// sentinels to stop or for more nodes to reply (rules 2 to 4).
 func (s *step) born() {
 	if reason := s.unusableNode(); reason != "" {
 		s.explain(reason)
@@ -51,7 +55,7 @@ func (s *step) born() {
 	missing := s.silentNodes()
 	switch {
 	case len(missing) > 0 && !s.enough(last, missing):
-		s.explain("the first master is chosen once every configured node has answered; no answer from " + strings.Join(missing, ", ") + wayOut(s.g, s.a, missing))
+		s.explain("the first master is chosen once every configured node has answered; no answer from " + strings.Join(missing, ", ") + recoveryAdvice(s.g, s.a, missing))
 	case last != nil && !s.g.Holders.Same(last.N, last.Members):
 		s.commit(&group.Belong{ID: s.g.ID, Holders: last})
 	default:
@@ -59,13 +63,14 @@ func (s *step) born() {
 	}
 }
 
-// otherSentinelsText says what an operator can do about a node that obeys other sentinels.
+// otherSentinelsText explains what an operator can do about a node that obeys other sentinels.
 func otherSentinelsText(name string) string {
 	return " obeys other sentinels of this group, which are still running: stop either those or these. " +
-		"Once the others are silent, these take over by themselves; SENTINEL FAILOVER " + name + " FORCE has them do so at once"
+		"Once the others stop, these take over automatically; SENTINEL FAILOVER " + name + " FORCE takes over immediately"
 }
 
-// unusableNode names a node that cannot take part, and says why; "" if all can.
+// unusableNode returns a message about a node that the sentinels cannot manage, because it refuses
+// their login or is a plain Redis server. It returns "" if there is no such node.
 func (s *step) unusableNode() string {
 	for _, addr := range s.g.Addrs() {
 		switch n := s.a.node(addr); {
@@ -78,9 +83,9 @@ func (s *step) unusableNode() string {
 	return ""
 }
 
-// groupIDs are the ids of the groups that the nodes belong to, sorted; only that of the majority,
-// if there is one. New nodes get the id with which the group was created, so that one which was taken
-// from a stranger in the meantime does not stay.
+// groupIDs returns the group IDs that the nodes report, sorted. If a majority reports the same ID, it
+// returns only that ID. If all nodes are connected and none has an ID, it returns the ID with which
+// the group was created. This discards an ID that was wrongly adopted from a node of another group.
 func (s *step) groupIDs() []string {
 	ids := map[string]int{}
 	for _, addr := range s.g.Addrs() {
@@ -96,8 +101,9 @@ func (s *step) groupIDs() []string {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// groupInDoubt reports whether the nodes belong to different groups, and no majority accepts these
-// sentinels. The majority may be the strangers, and FORCE would take them from their own sentinels.
+// groupInDoubt reports whether it is unclear which group the configured nodes belong to. That is so if
+// some node belongs to another group, and no majority of the nodes accepts these sentinels. SENTINEL
+// FAILOVER FORCE could then take the nodes of an unrelated group away from their own sentinels.
 func (s *step) groupInDoubt() bool {
 	mixed, accepting := false, 0
 	for _, addr := range s.g.Addrs() {
@@ -112,7 +118,7 @@ func (s *step) groupInDoubt() bool {
 	return mixed && accepting <= len(s.g.Nodes)/2
 }
 
-// differentGroups says which node belongs to which group.
+// differentGroups explains which node belongs to which group.
 func (s *step) differentGroups() string {
 	var all []string
 	for _, addr := range s.g.Addrs() {
@@ -123,12 +129,12 @@ func (s *step) differentGroups() string {
 	return "the nodes belong to different groups: " + strings.Join(all, ", ") + ". Correct the addresses or DNS records of the nodes"
 }
 
-// connected reports whether every known node has said who it is.
+// connected reports whether every known node has identified itself.
 func (s *step) connected() bool {
 	return !slices.ContainsFunc(s.g.Addrs(), func(addr string) bool { return s.a.node(addr).hello == nil })
 }
 
-// nodeOfOtherSentinels is the address of a node that obeys other sentinels; "" if none does.
+// nodeOfOtherSentinels returns the address of a node that obeys other sentinels, or "" if none does.
 func (s *step) nodeOfOtherSentinels() string {
 	for _, addr := range s.g.Addrs() {
 		if s.a.node(addr).obeysOthers {
@@ -138,7 +144,7 @@ func (s *step) nodeOfOtherSentinels() string {
 	return ""
 }
 
-// silentNodes are the addresses of the nodes that have not said what they have.
+// silentNodes returns the addresses of the nodes that have not reported their replication state.
 func (s *step) silentNodes() []string {
 	return slices.DeleteFunc(s.g.Addrs(), func(addr string) bool {
 		n := s.a.node(addr)
@@ -146,8 +152,9 @@ func (s *step) silentNodes() []string {
 	})
 }
 
-// lastHolders is the pair (H, N) that had to confirm the newest data of the nodes. It is nil if
-// no node remembers it, or if the log may not have it yet.
+// lastHolders returns which replicas, and how many of them, had to acknowledge writes, as remembered
+// by the node with the newest data. It returns nil if that node does not remember, or if the raft log
+// format is too old to store the result.
 func (s *step) lastHolders() *group.Holders {
 	if s.a.Level < group.LevelFounding {
 		return nil
@@ -170,7 +177,10 @@ func (s *step) lastHolders() *group.Holders {
 	return &group.Holders{N: n, Members: members}
 }
 
-// enough reports whether rule 4 allows to go on without the missing nodes.
+// enough reports whether the first master may be chosen although the nodes in missing have not
+// replied. The parameter last lists the replicas that had to acknowledge the latest writes. So many of
+// these must have replied that at least one reply comes from a replica with every acknowledged write.
+// The down-after time must also have passed.
 func (s *step) enough(last *group.Holders, missing []string) bool {
 	if last == nil || last.N == 0 || s.inPhase() < s.g.Settings.DownAfter {
 		return false

@@ -7,8 +7,8 @@ import (
 	"holdfast/backend/resp"
 )
 
-// New sentinels learn the id while addresses lead to nodes of another group. Their group was
-// created with the id "new", and has taken up "id" since.
+// New sentinels learn the ID while addresses lead to nodes of another group. Their group was
+// created with the ID "new", and has taken up "ID" since.
 func TestLearningTheIDBesideStrangers(t *testing.T) {
 	for name, c := range map[string]struct {
 		groups []string // of the nodes that answer

@@ -12,7 +12,7 @@ import (
 )
 
 // newborn is a group without an epoch whose nodes a, b and c remember one: a was the
-// master of epoch 4, and b and c had to confirm its writes.
+// master of epoch 4, and b and c had to acknowledge its writes.
 func newborn(level int) (*group.Group, *Answers, time.Time) {
 	g := &group.Group{Name: "m", ID: "id", Founding: "new", Phase: group.Born, Master: group.Master{Addr: "a"},
 		Settings: group.Settings{WriteAcks: 1, DownAfter: time.Second},

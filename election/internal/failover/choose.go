@@ -12,51 +12,56 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// sealedNode is a node that has sealed. It counts for the choice of the master and, unless its
+// sealedNode is a node that has answered SEAL: it has promised to reject older epochs, and reported
+// how much data it has. It counts toward the replies needed to choose a master and, unless its
 // priority is 0, can be chosen.
 type sealedNode struct {
 	addr     string
 	priority int
-	rested   bool // its disk has not failed of late
+	rested   bool // the node's disk has not failed recently
 	protocol.SealReply
 }
 
-// choose picks the master of the sealed epoch among the nodes that have sealed
-// it, or says what it waits for. waited is how long the sealing has lasted. The
-// rules, of which one must hold before anybody may be chosen:
+// choose picks the new master among the nodes that have sealed the new epoch (promised to reject older
+// epochs), or returns the reason to keep waiting. The parameter waited is the time since sealing
+// began. An epoch is the number of a failover.
 //
-//  1. N ≥ 1 and max(1, |H|-N+1) members of H have sealed with the incarnation
-//     that is in H. Every answered write was confirmed by N of H, so at least
-//     one of these holds it. A member counts once, and only when every known node
-//     that goes by its incarnation has sealed (roll).
-//  2. The old master itself has sealed and was not restarted: it holds
-//     everything it ever answered. Old are the master of the last barrier and
-//     every one chosen since. The former also counts after a restart, with proof
-//     that its disk is complete (restartedMaster).
-//  3. Every known node has sealed. Nothing better exists anywhere; loss is
-//     announced if neither 1 nor 2 holds.
-//  4. N = 0: any. Loss is announced unless the old master has sealed, or has
-//     drained for a switchover, and the chosen one has all of it. If no member
-//     of H has sealed, the choice waits for nodes that are loading their files.
-//  5. An operator forces it, or promotion = available and failover-timeout has
-//     passed. Loss is announced.
+// Below, H is the set of replicas whose acknowledgements counted for the old master, and N is how
+// many of them had to acknowledge each write. H lists each replica by its incarnation, the ID of its
+// copy of the data. One of these conditions must hold before a master is chosen:
 //
-// A sealed node that is loading or unfit is only a witness (witness.go).
+//  1. N ≥ 1 and max(1, |H|-N+1) members of H have sealed with the incarnation that is in H. Every
+//     acknowledged write was acknowledged by N of H, so at least one of these holds it. A member counts
+//     once, and only when every known node that goes by its incarnation has sealed (memberCount).
+//  2. An old master has sealed and was not restarted, so it has every write that it acknowledged. The
+//     old masters are the last master that served and every node chosen since. The last master that
+//     served also counts after a restart, if it can show that its disk lost no data (restartedMaster).
+//  3. Every known node has sealed, so no newer data exists anywhere. Possible data loss is announced if
+//     neither 1 nor 2 holds.
+//  4. N = 0 and any node has sealed. Possible data loss is announced unless the old master has sealed,
+//     or has stopped accepting writes for a switchover, and the chosen node has all its data. If no
+//     member of H has sealed, the choice waits for nodes that are loading their files. It also waits
+//     for a master that may have stopped cleanly with writes that no other node has (shutdown.go).
+//  5. An operator forces the failover, or the promotion setting is "available" and failover-timeout has
+//     passed. Possible data loss is announced.
 //
-// Among the sealed nodes with a priority other than 0 the best is the one with
-// the highest data epoch, then the highest offset, then one whose disk has not
-// failed of late (disks.go), then the one this attempt prefers, then the lowest
-// priority, then the smallest run id; with N = 0 priority comes ahead of the offset. The first master of a group in which no
-// node has an epoch is the configured one.
+// A node that is loading data, or that failed to apply a replicated command, still reports its
+// replication position in its reply to SEAL. It is never chosen as master (see witness.go).
 //
-// Data of the epoch being sealed, or of a later one, comes from elsewhere: an operator
-// restored a snapshot. A new group takes it up; one that has had a master chooses such a
-// node only where no other has sealed. Its epoch is then above that of the data
-// (step.sealing).
+// The sealed nodes with a priority other than 0 are ranked by these criteria, in order: data from the
+// newest epoch, the highest replication offset, a disk that has not failed recently (disks.go), being
+// the preferred node of this failover (Attempt.Prefer), the lowest priority, and the smallest run ID.
+// If N = 0 and no node is preferred, priority comes before the offset. In a new group in which no node
+// has data from any epoch, the configured master is chosen.
 //
-// The chosen one needs write-acks others to confirm its barrier, so the choice
-// waits until that many have sealed too; unless write-acks-policy is strict, only
-// for those that may still answer and are not loading.
+// A node can have data from the new epoch, or a later epoch, only if an operator restored a snapshot
+// on it. A group that has never had a master accepts that data. Any other group chooses that node only
+// if no other node has answered SEAL. The group's epoch is then raised above the data's epoch (see
+// step.sealing).
+//
+// The new master serves clients only after write-acks replicas have acknowledged the start of its
+// replication stream. So choose also waits until that many other nodes have answered SEAL. Unless
+// write-acks-policy is strict, it waits only for nodes that may still answer and are not loading data.
 func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, string) {
 	answered := sealedNodes(g, a)
 	sealed := withoutWitnessesAhead(g, answered)
@@ -67,7 +72,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	}
 	best, reason := pick(g, sealed)
 	if reason == "" {
-		best, reason = withoutStalled(g, a, sealed, best, waited)
+		best, reason = withoutStalled(g, a, sealed, withStoppedWrites(g, a, sealed, best), waited)
 	}
 	if reason != "" {
 		return nil, reason + witnessesText(answered)
@@ -79,7 +84,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	}
 	if len(members) < n {
 		return nil, fmt.Sprintf("%s could be the master, but write-acks %d needs %d replicas, and only %d have answered%s%s",
-			best.addr, n, n, len(members), missing(g, a, sealed), wayOut(g, a, unsealed(g, sealed)))
+			best.addr, n, n, len(members), missing(g, a, sealed), recoveryAdvice(g, a, unsealed(g, sealed)))
 	}
 	if loss == "" && g.Holders.N == 0 && g.Opened.Epoch > 0 && !holdsAllOfOld(g, a, best, counted) && !a.drained.into(g, best) {
 		loss = "asynchronous replication (write-acks 0)"
@@ -90,20 +95,25 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	}, ""
 }
 
-// moreMayCome reports whether it is worth waiting for a node that has not sealed.
+// moreMayCome reports whether a node that has not answered SEAL (the request to promise the new epoch)
+// may still do so soon. It returns false once the leader has waited for the group's down-after time.
+// A stopping master does not stay that long, so its replacement does not wait for nodes that have exited.
 func moreMayCome(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) bool {
+	hurried := slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.Stopping && n.RunID == g.Opened.RunID })
 	return waited < g.Settings.DownAfter && slices.ContainsFunc(unsealed(g, sealed), func(addr string) bool {
 		n := a.node(addr)
-		return !n.down && !n.plain && !n.cannotSeal(g.Epoch) && !n.loadsFiles()
+		return !n.down && !n.plain && !n.cannotSeal(g.Epoch) && !n.loadsFiles() && !(hurried && n.refused > 0)
 	})
 }
 
-// loadsFiles reports whether the node runs, and cannot seal because it does not know its position yet.
+// loadsFiles reports whether the node is running but still loading its data files. It cannot answer
+// SEAL until it knows its replication offset.
 func (n *node) loadsFiles() bool {
 	return !n.down && n.refused == 0 && n.probe != nil && n.probe.Loading && n.probe.Link != protocol.LinkSync
 }
 
-// starting reports whether the node is loading its files, or has done so and will seal in a moment.
+// starting reports whether the node is still starting up. Either it is loading its data files, or it
+// has just loaded them and will soon answer the failover's SEAL request.
 func (n *node) starting(epoch uint64) bool {
 	roleless := n.probe != nil && n.probe.Role == protocol.RoleNone && n.probeRefusal == ""
 	return n.loadsFiles() || roleless && !n.down && n.refused == 0 && !n.cannotSeal(epoch)
@@ -119,13 +129,19 @@ func sealedNodes(g *group.Group, a *Answers) (sealed []sealedNode) {
 		if n.probe != nil {
 			priority = n.probe.Priority
 		}
-		sealed = append(sealed, sealedNode{addr: addr, priority: priority, rested: n.rested(), SealReply: n.sealed})
+		reply := n.sealed
+		reply.Stopping = reply.Stopping || n.stopping()
+		if a.knownLevel(g, addr) < g.FeatureLevel {
+			reply.Unfit, priority = olderRelease, 0
+		}
+		sealed = append(sealed, sealedNode{addr: addr, priority: priority, rested: n.rested(), SealReply: reply})
 	}
 	return sealed
 }
 
-// mayChoose applies rules 1 to 5: why loss must be announced, or why the choice
-// must wait.
+// mayChoose decides whether enough nodes have answered SEAL to choose a master, by the conditions
+// listed at choose. A non-empty reason says why the choice must wait. A non-empty loss says why
+// acknowledged writes may be lost by choosing now.
 func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) (loss, reason string) {
 	h := g.Holders
 	need := needed(h)
@@ -147,14 +163,14 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 	case oldSealed(g, sealed) != nil:
 		return "", ""
 	case restartedMaster(g, a, sealed) != nil && !moreMayCome(g, a, sealed, waited):
-		return "", "" // the others are heard first, in case the disk was restored from a snapshot
+		return "", "" // the restarted master has its data; in case its disk was restored from a backup, the other nodes were given time to report newer data
 	case all && g.Opened.Epoch == 0 && (h.N == 0 || len(h.Members) == 0):
 		return "", ""
 	case all && g.Opened.Epoch == 0 && len(g.Nodes) <= len(h.Members) && g.Attempt.Cause != group.ForForce:
-		return "", "a node that has answered writes is not in the sentinels' configuration: start it, or add it there"
+		return "", "a node with acknowledged writes is not in the sentinels' configuration: start it, or add it there"
 	case all:
 		return "every node answered, but those that held the last writes were restarted", ""
-	case h.N == 0 && g.Opened.Epoch > 0 && (have > 0 || !loading):
+	case h.N == 0 && g.Opened.Epoch > 0 && (have > 0 || !loading) && !awaitsStopped(g, a, sealed):
 		return "", ""
 	case g.Attempt.Cause == group.ForForce:
 		return "forced by an operator", ""
@@ -164,12 +180,13 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 	return "", waitsFor(g, a, sealed, have, need)
 }
 
-// memberCount calls the roll of the nodes, by their incarnations. Two processes that run on
-// copies of one disk have the same incarnation until the master sees both. Either may be the
-// one that has confirmed a write, so a member counts as present only if both are.
+// memberCount counts the replicas that take part in a failover. The field here lists the data IDs
+// (incarnations) of the nodes that take part, and away lists those of the other nodes. Two nodes
+// started from copies of one disk have the same ID until the master sees both. Either node may have
+// acknowledged a write, so an ID counts only if it is not also in away.
 type memberCount struct{ here, away []string }
 
-// count is how many members of a pair are present.
+// count returns how many members of h are listed as present and not also as absent.
 func (r *memberCount) count(h group.Holders) (members int) {
 	for _, m := range h.Members {
 		if slices.Contains(r.here, m) && !slices.Contains(r.away, m) {
@@ -179,7 +196,8 @@ func (r *memberCount) count(h group.Holders) (members int) {
 	return members
 }
 
-// incarnation is the node's incarnation when it was last heard; "" if it never was.
+// incarnation returns the last known ID of the node's copy of the data, or "" if the node has never
+// reported one.
 func (a *Answers) incarnation(g *group.Group, addr string) string {
 	if p := a.node(addr).probe; p != nil {
 		return p.Incarnation
@@ -187,30 +205,35 @@ func (a *Answers) incarnation(g *group.Group, addr string) string {
 	return g.Nodes[addr].Incarnation
 }
 
-// needed is how many members of H must have sealed, so that at least one of them holds
-// every answered write.
+// needed returns how many members of h must answer in a failover, so that at least one of them has
+// every acknowledged write. Each write was acknowledged by h.N members.
 func needed(h group.Holders) int { return max(1, len(h.Members)-h.N+1) }
 
-// waitsFor names the nodes that a safe promotion waits for.
+// waitsFor returns a message for the operator that names the nodes which must answer before a master
+// can be chosen safely.
 func waitsFor(g *group.Group, a *Answers, sealed []sealedNode, have, need int) string {
 	if g.Opened.Epoch == 0 {
-		return "the first master is chosen once every known node has answered" + missing(g, a, sealed) + wayOut(g, a, unsealed(g, sealed))
+		return "the first master is chosen once every known node has answered" + missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
 	}
-	return fmt.Sprintf("promotion = safe: waiting for replicas, to be sure that no answered write is lost; %d of %d have answered%s%s",
-		have, need, missing(g, a, sealed), wayOut(g, a, unsealed(g, sealed)))
+	if awaitsStopped(g, a, sealed) {
+		return "promotion = safe: waiting for the last master, " + g.Opened.Addr + ", which may have stopped with writes that no other node has" +
+			missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
+	}
+	return fmt.Sprintf("promotion = safe: waiting for replicas, to be sure that no acknowledged write is lost; %d of %d have answered%s%s",
+		have, need, missing(g, a, sealed), recoveryAdvice(g, a, unsealed(g, sealed)))
 }
 
-// wayOut says what an operator can do if nodes that are waited for are gone for good.
-func wayOut(g *group.Group, a *Answers, waitedFor []string) string {
+// recoveryAdvice returns advice for the operator in case the awaited nodes are permanently lost.
+func recoveryAdvice(g *group.Group, a *Answers, waitedFor []string) string {
 	if !slices.ContainsFunc(waitedFor, func(addr string) bool { return a.node(addr).down || a.node(addr).refused > 0 }) {
 		return ""
 	}
-	return ". Start them again, and the group continues by itself with the newest data. If they are gone for good, " +
+	return ". Start them again, and the group continues by itself with the newest data. If they are permanently lost, " +
 		"run SENTINEL FAILOVER " + g.Name + " FORCE on any sentinel: the group continues without them, and writes that only they have are lost"
 }
 
-// missing names the known nodes that have not answered, and why, as far as that is known; "" if
-// all have.
+// missing returns a message suffix that lists the nodes that have not answered SEAL, each with the
+// reason if it is known. It returns "" if all nodes have answered.
 func missing(g *group.Group, a *Answers, sealed []sealedNode) string {
 	addrs := unsealed(g, sealed)
 	if len(addrs) == 0 {
@@ -224,10 +247,11 @@ func missing(g *group.Group, a *Answers, sealed []sealedNode) string {
 	return "; missing " + strings.Join(addrs, ", ")
 }
 
-// cannotSeal reports whether the node has answered SEAL with an error that will not pass in a
-// moment: its disk does not store the promise.
+// cannotSeal reports whether the node answered SEAL, the request to stop accepting writes from earlier
+// masters, with a persistent error. Such an error means that the node cannot save the new epoch
+// (failover number) on its disk.
 func (n *node) cannotSeal(epoch uint64) bool {
-	k := n.calls[protocol.Seal] // asked again, it answers the same
+	k := n.calls[protocol.Seal] // the latest SEAL request to this node; its last error is used even during a retry, which would fail in the same way
 	if k == nil || k.epoch != epoch {
 		return false
 	}
@@ -235,9 +259,10 @@ func (n *node) cannotSeal(epoch uint64) bool {
 	return said && strings.HasPrefix(string(text), "ERR ")
 }
 
-// silence says why a node has not answered SEAL; "" if no lasting reason is known.
+// silence returns a text that explains why the node has not answered SEAL, the request to stop
+// accepting writes from earlier masters. It returns "" if no persistent cause is known.
 func (n *node) silence(epoch uint64) string {
-	k := n.calls[protocol.Seal] // asked again, it is to be named still
+	k := n.calls[protocol.Seal] // the latest SEAL request to this node; its last error is used even while the request is being retried
 	refused, said := resp.Error(""), false
 	if k != nil && k.epoch == epoch {
 		refused, said = k.err.(resp.Error)
@@ -266,8 +291,8 @@ func unsealed(g *group.Group, sealed []sealedNode) []string {
 	})
 }
 
-// oldSealed returns the newest old master that has sealed in the same process
-// that was master.
+// oldSealed returns the most recent former master that has answered SEAL and has not restarted since
+// it was master, or nil.
 func oldSealed(g *group.Group, sealed []sealedNode) *sealedNode {
 	for i := len(g.Old) - 1; i >= 0; i-- {
 		for k := range sealed {
@@ -284,12 +309,14 @@ func holdsAllOfOld(g *group.Group, a *Answers, best sealedNode, sealed []sealedN
 	return old != nil && compareHistory(best, *old) >= 0
 }
 
-// into reports whether the old master has drained, and n has all of its data.
+// into reports whether the old master stopped accepting writes for a switchover (DRAIN), and node n
+// has replicated everything up to its final offset.
 func (d drained) into(g *group.Group, n sealedNode) bool {
 	return d.epoch == g.Opened.Epoch && n.DataEpoch == d.epoch && n.Offset >= d.offset
 }
 
-// compareHistory orders nodes by (data epoch, offset).
+// compareHistory orders two nodes by how recent their data is: first by the epoch in which it was
+// written, then by replication offset.
 func compareHistory(a, b sealedNode) int {
 	return cmp.Or(cmp.Compare(a.DataEpoch, b.DataEpoch), cmp.Compare(a.Offset, b.Offset))
 }
@@ -310,7 +337,8 @@ func pick(g *group.Group, sealed []sealedNode) (sealedNode, string) {
 	return best, ""
 }
 
-// better orders the candidates. The greatest one is chosen.
+// better compares two candidates for promotion to master. It returns a positive number if a is the
+// better choice, and a negative number if b is.
 func better(g *group.Group, a, b sealedNode) int {
 	prefer := 0
 	switch g.Attempt.Prefer {
@@ -341,18 +369,21 @@ func better(g *group.Group, a, b sealedNode) int {
 	return cmp.Or(epoch, offset, rested, prefer, priority, runID)
 }
 
-// foreign reports whether the node's data cannot be this group's: the epoch that is being sealed has had no
-// master yet. A new group accepts any data that its nodes have.
+// foreign reports whether the node's data must have come from another group. Data is labeled with the
+// epoch (failover number) of the master that wrote it, and this group has had no master in g.Epoch or
+// later. The result is false for a group that has never had a master, because a new group accepts any
+// data.
 func (n sealedNode) foreign(g *group.Group) bool {
 	return g.Opened.Epoch > 0 && n.DataEpoch >= g.Epoch
 }
 
-// holdersBeside are the incarnations that must confirm the first record of best. A node on a
-// copy of its disk does not count.
+// holdersBeside returns the replicas whose acknowledgements will count toward write-acks once the node
+// "best" is master. Each is identified by the ID of its copy of the data (its incarnation). Nodes with
+// priority 0, stopping nodes, and nodes that run on a copy of the new master's disk, are left out.
 func holdersBeside(best sealedNode, sealed []sealedNode) []string {
 	members := []string{}
 	for _, n := range sealed {
-		if n.Incarnation != best.Incarnation && n.priority != 0 {
+		if n.Incarnation != best.Incarnation && n.priority != 0 && !n.Stopping {
 			members = append(members, n.Incarnation)
 		}
 	}

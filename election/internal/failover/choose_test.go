@@ -10,7 +10,7 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// sealedAs is a node's answer to SEAL in the tables below.
+// sealedAs is a node's SEAL reply in the tables below.
 type sealedAs struct {
 	addr     string
 	inc      string // "": its address

@@ -12,11 +12,12 @@ import (
 )
 
 const (
-	checkEvery = time.Second             // while the master's data port answers the leader, and no replica acknowledges
-	outageFor  = 1500 * time.Millisecond // how long a proxy's report counts; it sends one each second
+	checkEvery = time.Second             // interval between checks of the master's data port, while the port answers but no replica acknowledges writes
+	outageFor  = 1500 * time.Millisecond // how long a proxy's outage report is valid; proxies repeat it every second
 )
 
-// CheckPort has the leader check the master's data port. The outcome comes back through PortChecked.
+// CheckPort is an Action that tests whether the master responds on its data port, which clients use.
+// The caller of Step passes the outcome to Answers.PortChecked.
 type CheckPort struct {
 	Master group.Master
 	Others []string
@@ -24,10 +25,11 @@ type CheckPort struct {
 
 func (CheckPort) action() {}
 
-// portCheck is what the leader's own checks have shown since the last replica stopped acknowledging.
+// portCheck holds the results of the leader's own checks of the master's data port. The checks run
+// while no replica sends acknowledgements to the master.
 type portCheck struct {
 	running bool
-	began   time.Time // the last one
+	began   time.Time // start of the latest check
 	answers bool
 	outage  protocol.Outage
 }
@@ -46,15 +48,17 @@ func (a *Answers) PortChecked(c CheckPort, outage *protocol.Outage, now time.Tim
 	}
 }
 
-// proxyOutage is the report of a proxy, as one sentinel has passed it on.
+// proxyOutage is a proxy's report that the master does not respond, as forwarded to the leader by one
+// sentinel.
 type proxyOutage struct {
 	protocol.Outage
 	sentinel string
-	proxies  int // how many watch the group there
+	proxies  int // number of proxies that watch the group through the forwarding sentinel
 	at       time.Time
 }
 
-// OutageReported records that the master does not answer one of so many proxies that watch a sentinel.
+// OutageReported records that a proxy gets no replies from the master. proxies is the number of proxies
+// connected to the forwarding sentinel.
 func (a *Answers) OutageReported(o protocol.Outage, sentinel string, proxies int, now time.Time) {
 	w := &a.progress
 	w.outages = slices.DeleteFunc(w.outages, func(old proxyOutage) bool {
@@ -63,8 +67,8 @@ func (a *Answers) OutageReported(o protocol.Outage, sentinel string, proxies int
 	w.outages = append(w.outages, proxyOutage{o, sentinel, proxies, now})
 }
 
-// excused reports whether the master's work explains an outage. A busy engine answers late, and while it
-// is blocked the queue of new connections may overflow.
+// excused reports whether the master's workload explains why its data port did not respond. A busy
+// master replies late, and while a command blocks it, its queue of new connections may overflow.
 func (s *step) excused(o protocol.Outage) bool {
 	v := s.a.node(s.g.Master.Addr).probe.Vitals
 	return v.Blocked() || o.Connects && v.Busy
@@ -78,7 +82,8 @@ func (s *step) lasted(o protocol.Outage) bool {
 	return o.For >= s.g.Settings.DownAfter
 }
 
-// cutOffProxies returns the current reports of the sentinel that has passed on the most.
+// cutOffProxies returns the current reports of proxies that get no replies from the master. It groups
+// the reports by the sentinel that forwarded them, and returns the largest set.
 func (s *step) cutOffProxies() (most []proxyOutage) {
 	bySentinel := map[string][]proxyOutage{}
 	for _, o := range s.a.progress.outages {
@@ -95,9 +100,10 @@ func (s *step) cutOffProxies() (most []proxyOutage) {
 	return most
 }
 
-// lostByProxies returns the stall of a master that does not answer proxies. A majority of them gets a
-// master that all of that majority reach, so fewer are cut off afterwards. Two halves could pass the role
-// back and forth, so their failover counts as one for slowness.
+// lostByProxies detects a master that does not respond to proxies. If most proxies have lost the
+// master, only a node that all of those proxies can reach may replace it, so that fewer are cut off
+// afterwards. If exactly half have lost it, repeated failovers could move the master back and forth,
+// so a pause between failovers (backoff) is enforced.
 func (s *step) lostByProxies() *stall {
 	outages := s.cutOffProxies()
 	if len(outages) == 0 {
@@ -116,8 +122,8 @@ func (s *step) lostByProxies() *stall {
 		s.g.Master.Addr, len(outages), proxies, strings.Join(slices.Compact(names), ", "))
 	switch {
 	case 2*len(outages) < proxies:
-		f.slow, f.obstacle = false, "most proxies have not lost it"
-	case 2*len(outages) == proxies: // the other half may be about to report, which costs no backoff
+		f.slow, f.obstacle = false, "most proxies can still reach it"
+	case 2*len(outages) == proxies: // exactly half report an outage; wait briefly, because a majority would allow a failover without backoff
 		f.unproved = outages[0].For < s.g.Settings.DownAfter+checkEvery
 	default:
 		f.deserted = true
@@ -125,8 +131,9 @@ func (s *step) lostByProxies() *stall {
 	return f
 }
 
-// lostByReplicas returns the stall of a master that no replica acknowledges to, and that does not answer
-// the leader on its data port either. Until the leader knows that, the stall is unproved.
+// lostByReplicas detects a master that no replica acknowledges, and whose data port does not respond
+// to the leading sentinel either. Until the checks of the port have failed for long enough to justify
+// a failover, the result is only a suspicion (stall.unproved).
 func (s *step) lostByReplicas() *stall {
 	k, others := &s.a.progress.check, s.g.Others()
 	if slices.ContainsFunc(others, s.acknowledges) || !slices.ContainsFunc(others, s.couldServe) {
@@ -147,8 +154,8 @@ func (s *step) lostByReplicas() *stall {
 		reason: fmt.Sprintf("the data port of the master %s answers neither its replicas nor the leading sentinel", s.g.Master.Addr)}
 }
 
-// isolated returns the stall of a master that hears none of its replicas, where write-acks-policy strict
-// forbids it to continue alone. The replicas may still reach each other.
+// isolated detects a master that has lost contact with all its replicas while write-acks-policy strict
+// forbids it to continue alone. A failover can help, because the replicas may still reach each other.
 func (s *step) isolated() *stall {
 	g := s.g
 	heard := func(addr string) bool { return s.couldServe(addr) && !(s.overdue(addr) && s.ackWaitFor(addr).silent) }
@@ -156,5 +163,5 @@ func (s *step) isolated() *stall {
 		return nil
 	}
 	return &stall{kind: group.Unreachable, slow: true, unproved: s.confirming(g.Holders) > 0, reached: g.Others(),
-		reason: fmt.Sprintf("the master %s hears none of its replicas", g.Master.Addr)}
+		reason: fmt.Sprintf("the master %s has lost contact with all its replicas", g.Master.Addr)}
 }

@@ -10,33 +10,32 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// Times of the rules below.
+// Timing of the rules for disk failures.
 const (
-	faultFor   = time.Second     // a disk that is full for a moment is no reason to do anything
-	provedFor  = 3 * time.Second // an older write proves nothing
-	explainFor = 4 * time.Second // nodes that are asked to prove their disk need a moment
-	restFor    = time.Minute     // between two of these switchovers, and before a disk is trusted again
+	faultFor   = time.Second     // how long a disk fault must last to count; a briefly full disk is ignored
+	provedFor  = 3 * time.Second // how long a successful test write remains valid
+	explainFor = 4 * time.Second // how long nodes get to finish a test write before the operator is told of the delay
+	restFor    = time.Minute     // minimum time between switchovers for disk faults; also how long a disk is distrusted after a fault
 )
 
-// disks has a master that cannot write to its disk, and so refuses writes, hand over
-// to a node that can. It returns what the operator should know of the disks, "" when
-// they work. The rules:
+// disks starts a switchover if the master rejects writes because its disk is failing. It returns a
+// notice for the operator, or "" if all disks work. In these rules, N of the replicas in the set H
+// must acknowledge each write:
 //
-//  1. The master's own word counts, and only when it stands for faultFor. A node that
-//     says nothing of its disk has neither a fault nor a proof.
-//  2. A node's proof is a durable write that began after this leader had heard of the
-//     master's fault: nodes may share one disk, which is then full for all.
-//  3. The master cannot promise the next epoch, so the others must be able to choose
-//     without it: the candidate has a proof, and so have max(1, |H|-N+1) members of H
-//     (choose, rule 1). With write-acks-policy strict as many nodes have one beside
-//     the candidate as write-acks asks for: they confirm its barrier.
-//  4. No node takes over that had a fault within restFor (rested). After a failure of
-//     the master such a node comes last among those with the same data (better).
-//  5. There is one such switchover within restFor, whether it came through or not. A
-//     leader knows of its own. A new one goes by what nodes say: the master took over
-//     since, and one that was master before had a fault (passedOn).
-//  6. Otherwise the master stays: it answers reads, and takes writes again when its
-//     disk does.
+//  1. The master must itself report the fault for faultFor. If a node reports nothing about its disk,
+//     the disk counts as neither failing nor tested.
+//  2. A replica's disk counts as tested after a durable write that began after this leader learned of
+//     the master's fault. Earlier writes do not count, because nodes may share the same full disk.
+//  3. The master cannot record the switchover on its disk, so the replicas must manage without it. The
+//     new master and max(1, |H|-N+1) members of H need tested disks (see choose). With write-acks-policy
+//     strict, as many other nodes as write-acks specifies also need tested disks, because they must
+//     acknowledge the new master's first replication record.
+//  4. A node that had a fault within restFor does not take over (see rested). After a master failure it ranks
+//     last among nodes with the same data (see better).
+//  5. At most one switchover for a disk fault is attempted within restFor. A leader remembers those
+//     that it started. A new leader assumes that one took place if the master took over within that
+//     time and an earlier master had a disk fault (recentDiskSwitch).
+//  6. Otherwise the master stays. It serves reads, and accepts writes again when its disk recovers.
 func (s *step) disks() (remark string) {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	left := faultFor - s.now.Sub(m.faultSince)
@@ -46,7 +45,7 @@ func (s *step) disks() (remark string) {
 	case left > 0:
 		s.wake(left)
 		return g.Reason
-	case g.Next != nil: // a switchover does not begin while the holders change
+	case g.Next != nil: // no switchover begins while the set of acknowledging replicas is changing
 		return g.Reason
 	}
 	fault := fmt.Sprintf(diskOfMaster+"%s fails (%s)", g.Master.Addr, m.probe.Disk.Fault)
@@ -55,11 +54,11 @@ func (s *step) disks() (remark string) {
 	case obstacle == "":
 		remark = fault + "; " + to + takesOver
 		if g.Reason != remark {
-			s.explain(remark) // before anything is done: the log of every sentinel tells why
+			s.explain(remark) // commit the reason first, so that every sentinel logs it
 			return remark
 		}
 		if !s.a.Committing {
-			s.a.passedOn = s.now
+			s.a.lastDiskSwitch = s.now
 			s.commit(&group.Switch{Epoch: g.Epoch, Candidate: group.Master{Addr: to, RunID: s.runID(to), Epoch: g.Epoch}})
 		}
 		return remark
@@ -69,10 +68,11 @@ func (s *step) disks() (remark string) {
 	return fault + ", and no other node can take over: " + obstacle + ". Free space on that disk, or repair it; meanwhile the master answers reads only"
 }
 
-// successor returns the node that the master hands over to, or why there is none.
+// successor returns the address of the replica that should replace a master whose disk began to fail
+// at the given time. If no replica can, obstacle says why.
 func (s *step) successor(since time.Time) (to, obstacle string) {
 	g := s.g
-	if s.passedOn() {
+	if s.recentDiskSwitch() {
 		return "", "another node took over for the same reason less than a minute ago"
 	}
 	proved := func(addr string) bool { return s.a.node(addr).proved(since, s.now) }
@@ -93,9 +93,9 @@ func (s *step) successor(since time.Time) (to, obstacle string) {
 	sealers, need := members.count(g.Holders), needed(g.Holders)
 	switch {
 	case to == "":
-		return "", "no replica is fit to be the master" + s.unproved(since)
+		return "", "no replica is eligible for promotion" + s.unproved(since)
 	case g.Holders.N > 0 && sealers < need:
-		return "", fmt.Sprintf("the disks of %d replicas with all answered writes must work%s", need, s.unproved(since))
+		return "", fmt.Sprintf("the disks of %d replicas with all acknowledged writes must work%s", need, s.unproved(since))
 	case g.Settings.Strict && others < g.Settings.WriteAcks:
 		return "", fmt.Sprintf("write-acks %d needs %d replicas with working disks besides the new master, and there would be %d%s",
 			g.Settings.WriteAcks, g.Settings.WriteAcks, others, s.unproved(since))
@@ -103,7 +103,8 @@ func (s *step) successor(since time.Time) (to, obstacle string) {
 	return to, ""
 }
 
-// unproved names the replicas whose disks have not proved to work, and says why not.
+// unproved returns a message suffix that names each replica whose disk has not passed a write test
+// since the given time, with the reason.
 func (s *step) unproved(since time.Time) string {
 	var all []string
 	for _, addr := range s.g.Others() {
@@ -117,9 +118,9 @@ func (s *step) unproved(since time.Time) string {
 		case n.probe.Disk.Fault != "":
 			why = n.probe.Disk.Fault
 		case !n.rested():
-			why = "its disk has worked again for less than a minute"
+			why = "its disk recovered less than a minute ago"
 		case !n.proved(since, s.now):
-			why = "its disk has not been proved to work yet"
+			why = "its disk has not passed a write test yet"
 		default:
 			continue
 		}
@@ -131,8 +132,8 @@ func (s *step) unproved(since time.Time) string {
 	return ": " + strings.Join(all, ", ")
 }
 
-// faultyReplicas says which replicas have had a fault for long enough to matter: as
-// long as they cannot store a promise they may be missing when a master is chosen.
+// faultyReplicas returns a notice that names the replicas whose disks have been failing for at least
+// explainFor, or "". Such a replica cannot store a new epoch, so a failover may have to wait for it.
 func (s *step) faultyReplicas() string {
 	var all []string
 	for _, addr := range s.g.Others() {
@@ -144,13 +145,13 @@ func (s *step) faultyReplicas() string {
 	if all == nil {
 		return ""
 	}
-	return "the disks of replicas fail: " + strings.Join(all, ", ") + ". Free space there, or repair them; until then a failover may have to wait for these replicas"
+	return "replica disks are failing: " + strings.Join(all, ", ") + ". Free space there, or repair them; until then a failover may have to wait for these replicas"
 }
 
-// passedOn reports whether there was such a switchover less than restFor ago. One that was
-// refused when it was proposed has not changed the phase.
-func (s *step) passedOn() bool {
-	own := s.a.passedOn
+// recentDiskSwitch reports whether a disk failure caused a switchover within restFor. A switchover
+// that was proposed but rejected does not count; the group's phase has not changed in that case.
+func (s *step) recentDiskSwitch() bool {
+	own := s.a.lastDiskSwitch
 	if !own.IsZero() && s.a.phase.at.After(own) && s.now.Sub(own) < restFor {
 		return true
 	}
@@ -161,7 +162,8 @@ func (s *step) passedOn() bool {
 	})
 }
 
-// noteDisk notes since when a node's disk fails, by its newest answer.
+// noteDisk sets faultSince when the node's PROBE reply first reports a disk fault, and clears it when
+// the fault is gone.
 func (n *node) noteDisk(now time.Time) {
 	switch {
 	case n.probe.Disk.Fault == "":
@@ -178,7 +180,9 @@ func restedDisk(d protocol.Disk) bool {
 	return !d.Known || d.Fault == "" && (d.Failed < 0 || d.Failed >= restFor)
 }
 
-// proved reports whether the node's disk works now, and has taken a durable write since then.
+// proved reports whether the node's disk is known to work: it has had no recent fault, and has
+// completed a durable write. That write must have begun after the time "since", and no more than
+// provedFor ago.
 func (n *node) proved(since, now time.Time) bool {
 	if n.probe == nil || !n.probe.Disk.Known || n.probe.Disk.Proved < 0 || !n.rested() {
 		return false
@@ -187,8 +191,8 @@ func (n *node) proved(since, now time.Time) bool {
 	return began.After(since) && now.Sub(began) <= provedFor
 }
 
-// WantsProof reports whether a node is to write to its disk now: the master's disk fails, and
-// this node may have to take over, or be needed to choose who does.
+// WantsProof reports whether a node should test its disk now, because the master's disk is failing and the
+// node may be needed for the switchover.
 func (a *Answers) WantsProof(g *group.Group, addr string) bool {
 	p := a.node(addr).probe
 	m := a.node(g.Master.Addr)

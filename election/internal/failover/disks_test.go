@@ -75,20 +75,20 @@ func TestMasterWithAFullDisk(t *testing.T) {
 	}{
 		"all disks work":                       {},
 		"the master's fails, the others' work": {disks: map[string]protocol.Disk{"a": fails()}, to: "b"},
-		"all are full":                         {disks: map[string]protocol.Disk{"a": fails(), "b": fails(), "c": fails()}, says: "no replica is fit to be the master: b (" + full + "), c (" + full + ")"},
+		"all are full":                         {disks: map[string]protocol.Disk{"a": fails(), "b": fails(), "c": fails()}, says: "no replica is eligible for promotion: b (" + full + "), c (" + full + ")"},
 		"the master keeps nothing on disk, and takes writes":   {disks: map[string]protocol.Disk{"a": mild}},
 		"a node of an older version is no candidate":           {disks: map[string]protocol.Disk{"a": fails(), "b": old, "c": old}, says: "b (its version does not report the state of its disk)"},
 		"nor has it a fault":                                   {disks: map[string]protocol.Disk{"a": old}},
-		"one that has just been full is not trusted yet":       {disks: map[string]protocol.Disk{"a": fails(), "b": healed, "c": healed}, says: "b (its disk has worked again for less than a minute)"},
+		"one that has just been full is not trusted yet":       {disks: map[string]protocol.Disk{"a": fails(), "b": healed, "c": healed}, says: "b (its disk recovered less than a minute ago)"},
 		"after a minute it is":                                 {disks: map[string]protocol.Disk{"a": fails(), "b": rested}, to: "b"},
-		"a write of an hour ago proves nothing":                {disks: map[string]protocol.Disk{"a": fails(), "b": stale, "c": stale}, says: "b (its disk has not been proved to work yet)"},
-		"one of two holders could not seal":                    {disks: map[string]protocol.Disk{"a": fails(), "c": fails()}, says: "the disks of 2 replicas with all answered writes must work: c (" + full},
+		"a write of an hour ago proves nothing":                {disks: map[string]protocol.Disk{"a": fails(), "b": stale, "c": stale}, says: "b (its disk has not passed a write test yet)"},
+		"one of two holders could not seal":                    {disks: map[string]protocol.Disk{"a": fails(), "c": fails()}, says: "the disks of 2 replicas with all acknowledged writes must work: c (" + full},
 		"with write-acks 0 nobody's promise but its is needed": {disks: map[string]protocol.Disk{"a": fails(), "c": fails()}, to: "b", change: acks(0, false)},
 		"with write-acks 2 either holds every write":           {disks: map[string]protocol.Disk{"a": fails(), "c": fails()}, to: "b", change: acks(2, false)},
 		"unless two have to confirm":                           {disks: map[string]protocol.Disk{"a": fails()}, says: "write-acks 2 needs 2 replicas with working disks besides the new master, and there would be 1", change: acks(2, true)},
 		"one confirms with write-acks 1":                       {disks: map[string]protocol.Disk{"a": fails()}, to: "b", change: acks(1, true)},
-		"the master has the only copy that may be promoted":    {disks: map[string]protocol.Disk{"a": fails()}, says: "no replica is fit to be the master", change: alone},
-		"a replica's fails":                                    {disks: map[string]protocol.Disk{"c": fails()}, says: "the disks of replicas fail: c (" + full},
+		"the master has the only copy that may be promoted":    {disks: map[string]protocol.Disk{"a": fails()}, says: "no replica is eligible for promotion", change: alone},
+		"a replica's fails":                                    {disks: map[string]protocol.Disk{"c": fails()}, says: "replica disks are failing: c (" + full},
 	} {
 		t.Run(name, func(t *testing.T) {
 			to, at, says := diskStory{disk: of(c.disks), change: c.change}.play(t, 10*time.Second)
@@ -217,7 +217,7 @@ func TestNoSwitchoverToAFaultyDisk(t *testing.T) {
 	}}
 	plot.watch = func(g *group.Group, a *Answers, now time.Time) {
 		c, err := Planned(g, a, false, now)
-		if want := "NOGOODSLAVE No suitable replica to promote: less than a minute ago the disk did not work at b, c"; err == nil || err.Error() != want {
+		if want := "NOGOODSLAVE No suitable replica to promote: a disk failed within the last minute on b, c"; err == nil || err.Error() != want {
 			t.Errorf("it answers %+v, %v", c, err)
 		}
 	}

@@ -1,18 +1,22 @@
-// Package failover decides what the leader of the sentinels does next.
+// Package failover decides what the leading sentinel does next.
 //
-// Step is the whole of it: from the committed state of a group, from the nodes' answers
-// to this leader, and from the time, it derives commits to propose and requests to send.
-// It is pure: no I/O, no goroutine, no clock, no random number. The caller carries the
-// actions out and feeds the answers back in through the methods of Answers.
-// docs/safety.md explains the protocol.
+// Step takes a group's committed state, the nodes' replies and the time, and returns commands to propose
+// and requests to send. It is pure: it uses no I/O, goroutines, clock or randomness. The caller executes
+// the actions and records their results in Answers.
 //
-// Answers is volatile. A leader that takes over begins with an empty one, asks again, and
-// comes to the same decisions: every request is idempotent or refused by epoch, and
-// everything that must not be decided twice is in the committed state.
+// The nodes' replies (the type Answers) are kept only in memory. A new leader starts without any,
+// queries the nodes again and reaches the same decisions. This is safe for two reasons. Every request
+// is either idempotent or rejected by the nodes once it is outdated. And every decision that must not
+// be repeated is committed to the raft log.
 //
-// Besides the steps of a failover, Step keeps the holders as they should be (holders.go)
-// and, where the master serves without them, its lease (lease.go).
+// Step also maintains the set of replicas that must acknowledge writes (holders.go), and the
+// time-limited lease that a master needs while no acknowledgement is required (lease.go). Package
+// health decides whether a node is down, and package group validates log entries.
 //
-// The package does not judge whether a node is down (package health does) and does not
-// keep the rules of the log (package group does).
+// # Terms
+//
+// An epoch is the tenure of one master. A node seals an epoch by promising to reject all earlier ones. The
+// holders (H, N) are the replicas H, of which N must acknowledge each write. An incarnation identifies one
+// node's copy of the data. The barrier is a new master's first record, which its holders must acknowledge
+// before it serves. docs/safety.md explains the protocol.
 package failover

@@ -11,19 +11,18 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// holders keeps (H, N) what it should be: write-acks of the native replicas that
-// are up and may be promoted. Adding, removing, replacing by a new incarnation,
-// raising, lowering and degrading are all one change, two commits
-// with the master's work between them:
+// holders keeps the acknowledgement requirement up to date, which says that N of the replicas in the
+// set H must acknowledge each write. N should be write-acks, and H should be the Holdfast replicas
+// that are up and may be promoted. Every change of H or N takes the same steps:
 //
-//  1. The pair is committed under a new version (Change). A change under way is
-//     cancelled by it.
-//  2. The master is told, and from then on releases only what the pair in force
-//     and the new one both confirm. It is told only when it has heard which pair
-//     is in force: it might take one that was replaced for that.
-//  3. Once N of the new members confirmed the offset that the master noted when
-//     it was told, the new pair is committed to be in force (Adopt); the next
-//     probe tells the master so.
+//  1. The leader commits the new requirement to the raft log under a new version number (group.Change).
+//     This cancels any change in progress.
+//  2. The leader sends the new requirement to the master, which from then on acknowledges only writes
+//     that satisfy both the current and the new requirement. The master must first know which
+//     requirement is current, or it might use an obsolete one.
+//  3. When N members of the new H have acknowledged the offset at which the master learned of the
+//     change, the leader commits the new requirement as current (group.Adopt). The next probe informs
+//     the master.
 func (s *step) holders() {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	p := m.probe
@@ -31,7 +30,7 @@ func (s *step) holders() {
 		return
 	}
 	if p.HoldersVersion != g.Holders.Version {
-		s.ask(g.Master.Addr) // it has not heard of the last commit yet
+		s.ask(g.Master.Addr) // the probe tells the master which set of acknowledging replicas is now committed
 	}
 	if !s.settled() {
 		return
@@ -57,28 +56,30 @@ func (s *step) holders() {
 	}
 }
 
-// withoutReplicas says what an operator can do if write-acks-policy is strict and the replicas
-// are gone.
+// withoutReplicas explains what an operator can do if write-acks-policy is strict and the replicas are
+// gone.
 func (s *step) withoutReplicas() string {
 	if !s.g.Settings.Strict {
 		return ""
 	}
-	return ". Start the others again. If they are gone for good, run SENTINEL SET " + s.g.Name +
+	return ". Start the others again. If they are permanently lost, run SENTINEL SET " + s.g.Name +
 		" write-acks-policy degrade on any sentinel: the master then needs fewer copies of each write"
 }
 
-// pair is what (H, N) should be. While fewer replicas are up than N asks for, there is no such
-// pair: those that are missing may come back in a moment, write-acks-policy is strict, or the
-// master waits to be replaced.
+// pair returns how many acknowledgements a write should need, and the replicas that may give them. If
+// too few replicas are up, it lowers n to their number, unless the missing replicas may return soon,
+// write-acks-policy is strict, or the master is about to be replaced. In those cases n exceeds
+// len(members), and the caller changes nothing.
 func (s *step) pair(target group.Holders) (n int, members []string) {
 	members, n = s.desired(), s.g.Settings.WriteAcks
 	if len(members) >= n || s.g.Settings.Strict || len(members) < target.N && (s.mayReturn() >= target.N || s.a.progress.deserted) {
 		return n, members
 	}
-	return len(members), members // degraded, until there are more
+	return len(members), members // lower write-acks until more replicas are up
 }
 
-// mayReturn counts the replicas that are up, or were a moment ago.
+// mayReturn counts the promotable replicas that are up, or have been unavailable for less than the
+// down-after time.
 func (s *step) mayReturn() (count int) {
 	for _, addr := range s.g.Others() {
 		if n := s.a.node(addr); !n.plain && s.g.Nodes[addr].Priority != 0 && !s.away(addr) {
@@ -88,19 +89,19 @@ func (s *step) mayReturn() (count int) {
 	return count
 }
 
-// away reports whether a replica is gone for good, as far as anybody can tell: for a down-after
-// it has not been heard, or has not streamed from the master. What the master says decides:
-// while it gets confirmations, writes go on, even if this sentinel does not reach the replica.
+// away reports whether a replica has been unreachable, or not replicating, for down-after. The master's
+// view takes precedence: while it gets acknowledgements, writes continue even if this sentinel cannot reach
+// the replica.
 func (s *step) away(addr string) bool {
 	n := s.a.node(addr)
 	silent := n.down || s.acksStopped(addr) || !n.onlineAt.IsZero() && s.now.Sub(n.onlineAt) >= s.g.Settings.DownAfter
 	return silent && !slices.ContainsFunc(s.heard(), func(r protocol.Replica) bool { return r.RunID == s.runID(addr) })
 }
 
-// ackPace is how often a replica that has nothing to confirm is heard by its master.
+// ackPace is the interval at which an idle replica sends acknowledgements.
 const ackPace = time.Second
 
-// heard are the replicas that, as the master says, stream from it and confirm.
+// heard returns the replicas that the master reports as replicating and acknowledging.
 func (s *step) heard() (replicas []protocol.Replica) {
 	m := s.a.node(s.g.Master.Addr).probe
 	if m == nil || m.RunID != s.g.Master.RunID {
@@ -115,7 +116,7 @@ func (s *step) heard() (replicas []protocol.Replica) {
 	return replicas
 }
 
-// confirming counts the members of a pair that the master hears.
+// confirming counts the replicas in h from which the master receives acknowledgements.
 func (s *step) confirming(h group.Holders) int {
 	var members memberCount
 	for _, r := range s.heard() {
@@ -124,7 +125,9 @@ func (s *step) confirming(h group.Holders) int {
 	return members.count(h)
 }
 
-// change takes the master through a change of the holders.
+// change takes the next step in switching the master to g.Next, the new set of replicas that
+// acknowledge writes. It sends the set to the master, probes until the master reports that it is
+// ready, and then commits the set as current. p is the master's last PROBE reply.
 func (s *step) change(p *protocol.ProbeReply) {
 	g, next := s.g, s.g.Next
 	switch {
@@ -140,8 +143,9 @@ func (s *step) change(p *protocol.ProbeReply) {
 	}
 }
 
-// desired are the incarnations that should be holders, sorted. If these are too few, replicas
-// count as well that only the master hears.
+// desired returns the replicas whose acknowledgements should count toward write-acks. Each is named by
+// the ID of its copy of the data (incarnation), and the result is sorted. If too few replicas are up,
+// it includes those that the master can reach but this sentinel cannot.
 func (s *step) desired() []string {
 	members := []string{}
 	for _, addr := range s.g.Others() {
@@ -162,13 +166,13 @@ func (s *step) desired() []string {
 	return slices.Compact(members)
 }
 
-// up reports whether a node streams from the master and is not SDOWN. A node that was streaming
-// counts as up for one more down-after, so that a short interruption changes nothing, and so
-// does a node that has not been heard since it was told to follow a new master.
+// up reports whether a node replicates from the master and is not considered down (SDOWN). To tolerate
+// short interruptions, a node stays up for one down-after period after it stops replicating. The same
+// grace applies to a node that has not replied since it was told to follow a new master.
 func (s *step) up(addr string) bool {
 	n, was := s.a.node(addr), s.g.Nodes[addr]
 	p := n.probe
-	if p == nil || n.down || n.refused > 0 || s.acksStopped(addr) {
+	if p == nil || p.Stopping || n.down || n.refused > 0 || s.acksStopped(addr) {
 		return false
 	}
 	if s.online(p) {
@@ -182,7 +186,8 @@ func (s *step) up(addr string) bool {
 	return was.Up && was.RunID == p.RunID && s.now.Sub(n.onlineAt) < s.g.Settings.DownAfter
 }
 
-// settled reports whether this leader has heard enough to judge which nodes are up.
+// settled reports whether this leader knows the status of every node: each has replied to a probe, is
+// down, refuses connections, or is a plain Redis server.
 func (s *step) settled() bool {
 	for _, addr := range s.g.Addrs() {
 		if n := s.a.node(addr); n.probe == nil && !n.down && n.refused == 0 && !n.plain {
@@ -192,7 +197,8 @@ func (s *step) settled() bool {
 	return true
 }
 
-// online reports whether both a replica and its master say that the replica streams.
+// online reports whether a replica is replicating, according to both its own PROBE reply p and the
+// master's.
 func (s *step) online(p *protocol.ProbeReply) bool {
 	m := s.a.node(s.g.Master.Addr).probe
 	if m == nil || m.RunID != s.g.Master.RunID || p.Link != protocol.LinkUp || p.Promised != s.g.Epoch {
@@ -231,9 +237,10 @@ func (s *step) runID(addr string) string {
 	return s.g.Nodes[addr].RunID
 }
 
-// see commits what has changed about the nodes: new ones, new processes, which are up.
+// see commits what the leader has observed about the nodes: new nodes, changed addresses, restarts,
+// and which nodes are up.
 func (s *step) see() {
-	busy := s.g.Phase == group.Promoting || s.g.Phase == group.Switching // Open will say who is up
+	busy := s.g.Phase == group.Promoting || s.g.Phase == group.Switching // record nothing in these phases: the raft entry that ends the failover (group.Open) records which nodes are up
 	if busy || s.a.Committing || s.g.Phase == group.Sealing && s.inPhase() < sealGrace {
 		return
 	}
@@ -254,11 +261,16 @@ func (s *step) see() {
 	}
 }
 
-// view is a known node as this leader sees it now.
+// view returns the committed entry of the node at addr, updated with this leader's latest
+// observations.
 func (s *step) view(addr string) group.Node {
 	n, v := s.a.node(addr), s.g.Nodes[addr]
 	if n.hello != nil {
 		v.Native, v.Control, v.ID = true, n.control, n.hello.NodeID
+	}
+	v.KnownLevel = protocol.BaseLevel
+	if s.a.Level >= group.LevelFeatures {
+		v.KnownLevel = s.a.knownLevel(s.g, addr)
 	}
 	if p := n.probe; p != nil {
 		v.ID, v.RunID, v.Incarnation, v.Priority = p.NodeID, p.RunID, p.Incarnation, p.Priority
@@ -274,10 +286,9 @@ func (s *step) view(addr string) group.Node {
 	return v
 }
 
-// discovered are native nodes that stream from a known one and are unknown, both by address and
-// by run id: a process that announces another address than the configured one is no second
-// node. Such a node must have been seen for one down-after, since by then a known node that has
-// just restarted is recognised.
+// discovered returns new nodes: Holdfast replicas that a known node lists, and whose address and run
+// ID are both unknown. A known process that announces a different address is not new. A replica must
+// be listed for down-after first, which leaves time to recognize a known node that has just restarted.
 func (s *step) discovered() (nodes []group.Node) {
 	known := map[string]bool{"": true}
 	for _, addr := range s.g.Addrs() {

@@ -6,47 +6,49 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// Lease is the right to serve, for the process that issued the nonce: it lasts
-// from the moment of issue on, a little shorter than the time it is granted for.
+// Lease is a master's time-limited permission to serve. The master issues a nonce in its PROBE reply,
+// and the leader grants the lease for that nonce. The lease runs from the time the nonce was issued,
+// and expires slightly before the granted duration.
 type Lease struct {
-	Addr  string // of the master
+	Addr  string // the master's address
 	RunID string
 	Epoch uint64
 	Nonce string
-	For   time.Duration // 0: without an end, and without a nonce
-	until time.Time     // on this sentinel's clock it is over by then
+	For   time.Duration // duration of the lease; 0 means unlimited, and needs no nonce
+	until time.Time     // latest possible expiry, on this sentinel's clock
 }
 
-// leasing is what a leader knows of leases. The rules:
+// leasing tracks the leases (time-limited permissions to serve) that this leader has granted to the
+// master. In these rules, N is the number of replicas that must acknowledge each write:
 //
-//  1. While the N in force, or the one asked for, is 0, a master serves only
-//     within a lease, counted from the moment it issued a nonce.
-//  2. A leader grants a nonce only when raft has confirmed, by a question put
-//     after the nonce arrived, that it still leads, and only while its state,
-//     which has everything that was committed before its term, says that this
-//     process serves in this epoch (lease, Grant).
-//  3. Who makes another the master waits until every lease is over that it
-//     granted, and every one that a leader before it may have granted: their
-//     questions were answered before this leader's election, so those are over
-//     the longest lease after that (leaseLeft). Only an old master need not be
-//     waited for that has sealed, and thereby stepped down, that has drained into the
-//     chosen one, or whose process does not exist any more: a sentinel on its machine
-//     has seen that. That nobody listens at its address proves nothing, it may answer
-//     over connections it has.
+//  1. While N is 0, or is being changed to 0, a master serves only while it has a lease. The master
+//     puts a nonce in its PROBE reply, and a lease granted for that nonce runs from the time the nonce
+//     was issued.
+//  2. The leader grants a lease only after raft has confirmed its leadership in a check that began
+//     after the nonce arrived. In addition, the leader's state, which includes all entries of earlier
+//     raft terms, must show that process as the serving master of this epoch (step.lease, Grant).
+//  3. Before promoting another node, the leader waits for its own leases to expire, and for any that
+//     earlier leaders may have granted. Their leadership checks preceded this leader's election, so
+//     their leases expire at most the longest lease duration after the election (leaseLeft). The wait
+//     is skipped only if the old master has stepped down by answering SEAL, has stopped accepting
+//     writes and replicated them all to the chosen node, or was seen to exit by a sentinel on its
+//     machine. Refused connections are not enough, because the old master may still serve existing
+//     connections.
 type leasing struct {
-	since       time.Time // this leader's election, or later
-	asked       time.Time // when the last question was put
+	since       time.Time // when this leader began to manage the group; never before its election
+	asked       time.Time // when this sentinel last asked raft to confirm that it is still the leader
 	verifying   bool
-	granted     Lease     // newest that raft has confirmed
-	until       time.Time // every granted one is over by then
-	exitedRunID string    // run id of a process that does not exist any more; "": of none that is known
+	granted     Lease     // the latest lease for the master, approved after raft confirmed that this sentinel still leads
+	until       time.Time // time by which all granted leases have expired
+	exitedRunID string    // run ID of a process known to have exited, or ""
 }
 
-// renewals is how often a lease is renewed while it lasts, so that one lost
-// message costs nothing.
+// renewals is the number of times that the master's lease (its time-limited permission to serve) is
+// renewed per lease duration, so that one lost message does not let it expire.
 const renewals = 4
 
-// lease keeps renewing the lease of a master that needs one.
+// lease periodically renews the master's lease, a time-limited permission to serve. A master needs a
+// lease only while no replica has to acknowledge its writes.
 func (s *step) lease() {
 	g, m, l := s.g, s.a.node(s.g.Master.Addr), &s.a.lease
 	if !g.Leased() || g.Settings.Lease == 0 || m.probe == nil || !m.masterOf(g) || l.verifying {
@@ -69,7 +71,9 @@ func (s *step) lease() {
 	}})
 }
 
-// Verified records raft's answer to Verify.
+// Verified records the result of asking raft whether this sentinel is still the leader (a Verify
+// action). If it is, lease l, the master's time-limited permission to serve, may be sent to the
+// master.
 func (a *Answers) Verified(l Lease, leads bool) {
 	a.lease.verifying = false
 	if !leads {
@@ -81,10 +85,12 @@ func (a *Answers) Verified(l Lease, leads bool) {
 	}
 }
 
-// NoteProcessExit records that a process has exited. It serves nobody, whatever lease it had.
+// NoteProcessExit records that the node process with this run ID has exited. An exited master cannot
+// serve clients, so a failover need not wait for its lease to expire.
 func (a *Answers) NoteProcessExit(runID string) { a.lease.exitedRunID = runID }
 
-// Grant is the lease to grant with the probes of the master; ok is false if there is none.
+// Grant returns the lease (time-limited permission to serve) to send to the master with each probe. ok
+// is false if the master needs no lease, or none has been approved for it yet.
 func (a *Answers) Grant(g *group.Group) (l Lease, ok bool) {
 	switch l = a.lease.granted; {
 	case !g.Leased():
@@ -95,7 +101,8 @@ func (a *Answers) Grant(g *group.Group) (l Lease, ok bool) {
 	return l, l.Nonce != "" && l.RunID == g.Master.RunID && l.Epoch == g.Epoch
 }
 
-// leaseLeft is how long an old lease may still last. The next master has to wait for that.
+// leaseLeft returns how long the old master's lease (its permission to serve) may still be valid. The
+// next master must not be promoted before then.
 func (s *step) leaseLeft() time.Duration {
 	g, l := s.g, &s.a.lease
 	if g.Holders.N > 0 || g.Opened.Epoch == 0 || g.LongestLease == 0 {

@@ -32,8 +32,13 @@ type modelNode struct {
 	loadUntil   time.Time // it is loading its files, and obeys nothing
 	resyncUntil time.Time // it is in a full resync, and confirms nothing
 
+	links   modelLinks
 	ailment ailment
 	modelFitness
+	modelFeatures
+
+	stopping bool // it is shutting down
+	joined   bool // this process has replicated, or has been a master
 
 	alive, frozen bool
 	run           int // process; 0 before the first
@@ -124,13 +129,16 @@ func (n *modelNode) cut() { n.link, n.streaming, n.sending = n.w.number(), false
 
 func (n *modelNode) position() protocol.SealReply {
 	return protocol.SealReply{RunID: n.runID(), Incarnation: n.incarnation(), Promised: n.promised, DataEpoch: n.dataEpoch(), Offset: int64(len(n.history)),
-		Recovering: n.recovering, Unfit: n.unfit}
+		Recovering: n.recovering, Unfit: n.unfit, Stopping: n.stopping, Restarted: !n.joined}
 }
 
-// obey carries out a request as package backend documents it.
+// obey executes a request as package backend documents it.
 func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err error) {
 	holders := pair{version: c.HoldersVersion, n: c.N, members: c.Members}
 	switch {
+	case c.Command == protocol.Features:
+		n.learn(c.Features)
+		return sealed, 0, nil
 	case n.loading() && c.Command == protocol.Seal && n.w.fault == excusesLoading:
 		return protocol.SealReply{RunID: n.runID(), Incarnation: n.name, Promised: c.Epoch}, 0, nil
 	case n.loading():
@@ -182,13 +190,19 @@ func (n *modelNode) promote(epoch uint64, runID string, h pair) error {
 		return resp.Error("NOTRUNID")
 	case n.acted == epoch && n.role == protocol.RoleMaster:
 		return nil
+	case n.stopping:
+		return resp.Error("NOTMASTER the node is shutting down")
 	case n.acted >= epoch:
 		return resp.Error(fmt.Sprintf("STALE promised epoch is %d", n.promised))
 	}
 	n.cut()
 	n.promised, n.acted, n.role, n.draining, n.serving = epoch, epoch, protocol.RoleMaster, false, false
+	n.joined = true
 	if !n.position().CanLead() {
 		n.w.fail("%s was chosen without usable data", n.addr)
+	}
+	if n.w.fault != keepsOldLinks {
+		n.links.fence(n.dataEpoch(), epoch)
 	}
 	n.history = append(n.history, record{epoch: epoch})
 	h.noted = len(n.history)
@@ -239,7 +253,7 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 	}
 	p := &protocol.ProbeReply{SealReply: n.position(), Role: n.role, Serving: n.serving, Priority: 100, HoldersVersion: n.inForce.version, Addr: n.addr, Disk: n.disk.said(n.w.now),
 		Nonce: fmt.Sprintf("%s@%d", n.runID(), n.clock())}
-	p.Vitals = n.vitals()
+	p.Vitals, p.Features = n.vitals(), n.features
 	if heard {
 		p.HoldersVersion = version
 	}
@@ -302,10 +316,10 @@ func (n *modelNode) release() {
 }
 
 // replicate moves the stream of a replica on by one message each way. What is
-// under way belongs to the connection it was sent on.
+// in progress belongs to the connection it was sent on.
 func (n *modelNode) replicate(r *rand.Rand) {
 	m := n.w.nodes[n.master]
-	if n.resyncing() || m != nil && (n.w.island[n.addr] != n.w.island[m.addr] || n.cannotFollow(m)) {
+	if n.resyncing() || m != nil && (n.w.island[n.addr] != n.w.island[m.addr] || n.cannotFollow(m) || m.refusesOlder(n)) {
 		return
 	}
 	if !n.alive || n.frozen || n.sending || n.role != protocol.RoleReplica || m == nil || !m.alive || m.frozen || m.role != protocol.RoleMaster || m.acted != n.acted {
@@ -327,7 +341,7 @@ func (n *modelNode) replicate(r *rand.Rand) {
 		if n.link != link || !n.alive || n.frozen || n.role != protocol.RoleReplica {
 			return
 		}
-		n.history, n.streaming, n.unfit = whole, true, ""
+		n.history, n.streaming, n.unfit, n.joined = whole, true, "", true
 		a := ack{addr: n.addr, link: link, offset: len(n.history), at: n.w.now}
 		incarnation, epoch := n.incarnation(), n.acted
 		n.w.later(r.IntN(4), func() {

@@ -148,6 +148,7 @@ func (w *world) apply(c group.Command) {
 	}
 	switch c := c.(type) {
 	case *group.Choose:
+		w.checkRelease(c)
 		if c.Loss != "" {
 			w.losses++
 			w.kept, w.lossy = nil, c.Epoch
@@ -207,7 +208,7 @@ func (w *world) answered(n *modelNode, r record, at int) {
 	w.kept = append(w.kept, r)
 }
 
-// elect makes a new leader; the old one goes on for a while.
+// elect makes a new leader; the old one continues for a while.
 func (w *world) elect() {
 	w.term++
 	if n := len(w.leaders); n > 0 {
@@ -312,7 +313,7 @@ func (w *world) connect(l *leader, n *modelNode) {
 	}
 	if n.alive && !n.frozen && !w.apart(l, n) && w.r.IntN(4) == 0 {
 		l.linked[n.addr] = n.run
-		l.a.Connected(n.addr, n.addr, &protocol.HelloReply{RunID: n.runID(), Group: n.groupID(), Capabilities: protocol.CapRename})
+		l.a.Connected(n.addr, n.addr, &protocol.HelloReply{RunID: n.runID(), Group: n.groupID(), Capabilities: n.capabilities()})
 	}
 }
 
@@ -615,7 +616,7 @@ func few() int {
 	return *histories
 }
 
-// Whatever happens: no master lacks an answered write unless its loss was
+// Whatever happens: no master lacks an acknowledged write unless its loss was
 // announced, no write is answered before the holders of that moment confirmed
 // it, no replaced master answers what the next ones lack, and the group comes back.
 func TestModelAnything(t *testing.T) {
@@ -627,7 +628,7 @@ func TestModelAnything(t *testing.T) {
 }
 
 // catchingSeeds are those at which TestModelCatchesBrokenRules begins, for faults that only one
-// history in dozens shows. After a change of the model it may have to go on from there.
+// history in dozens shows. After a change of the model it may have to continue from there.
 var catchingSeeds = map[fault]uint64{saysWithoutTaking: 22, countsCopies: 142, forgetsCopies: 80, excusesLoading: 31}
 
 // The model is worth something: each rule that is broken on purpose is caught.

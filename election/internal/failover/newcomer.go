@@ -10,41 +10,42 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// Newcomer is a node that asked to join, as it answered this leader at the address that it
-// named.
+// Newcomer is a node that asked to join, with its HELLO reply from the address that it announced.
 type Newcomer struct {
 	Addr  string
 	Hello protocol.HelloReply
-	At    time.Time // when it answered
+	At    time.Time // when the node answered HELLO
 }
 
-// whereabouts is what shows that a node has moved to another address.
-type whereabouts struct {
+// moveEvidence holds the evidence that a node has moved to another address.
+type moveEvidence struct {
 	failedAt  [2]time.Time // when the last two connections were lost, or could not be made
 	reachedAt time.Time    // when another sentinel last reported a connection to the node
-	strangeAt time.Time    // since when the node of another entry answers here; zero: none does
+	strangeAt time.Time    // when a node that is recorded under another address first replied at this address; zero if none has
 }
 
-// canCommitMoves reports whether every sentinel of the group can read group.Move.
+// canCommitMoves reports whether every sentinel supports group.Move, the raft entry that changes a
+// node's address.
 func (a *Answers) canCommitMoves() bool { return a.Level >= group.LevelFounding }
 
-// ErrCopy refuses a node whose lasting id belongs to another living process: one of the two
-// runs on a copy of the other's disk.
-var ErrCopy = errors.New("COPY another process lives under this node's id")
+// ErrCopy refuses a node whose persistent ID belongs to another live process: one of the two runs on a copy
+// of the other's disk.
+var ErrCopy = errors.New("COPY another running process has this node's ID")
 
-// ErrNotYet refuses a node for now: whether it may join will be known in a moment.
+// ErrNotYet temporarily refuses a node's request to join, while the sentinels check the node's
+// previous address. The node should retry.
 var ErrNotYet = errors.New("NOTYET")
 
-// Admit decides what becomes of a node that introduced itself. It returns the command
-// that lets the node in, nil when the group has the node at that address. The rules:
+// Admit decides on a node's request to join the group. It returns the raft command that adds the node
+// or updates its address, or nil if the group already has the node. The rules:
 //
-//  1. A node of another group stays out.
-//  2. One whose process is known under another address has that one.
-//  3. One whose lasting id has an entry at another address has moved: the entry follows
-//     it. But first this leader must have found, since the node answered, that nobody
-//     answers at the old address under that id, and the master must not hear the process
-//     that was there. A directory has one living process, so that one has ended then.
-//  4. Otherwise the node is new.
+//  1. A node of another group is rejected.
+//  2. A process that is known under another address keeps that address.
+//  3. A node whose persistent ID is known at another address has moved, and its entry is updated. Before
+//     that, but after the node has replied at its new address, the sentinel leader checks two things: no
+//     node with this ID answers at the old address, and the old process is no longer connected to the
+//     master. The old process has then exited, because only one process can use a data directory.
+//  4. Any other node is new.
 func Admit(g *group.Group, a *Answers, n Newcomer, now time.Time) (group.Command, error) {
 	s := &step{g: g, a: a, now: now}
 	if id := n.Hello.Group; id != "" && id != g.ID {
@@ -63,16 +64,17 @@ func Admit(g *group.Group, a *Answers, n Newcomer, now time.Time) (group.Command
 		return nil, err
 	}
 	if a.node(from).hello != nil {
-		return nil, fmt.Errorf("%w another node is at %s, and is added to the group first", ErrNotYet, from) // see
+		return nil, errOldAddress(from, "another node now answers there and is added to the group first") // step.see will add the node that now answers at the old address
 	}
 	return &group.Move{From: from, To: n.Addr, RunID: g.Nodes[from].RunID}, nil
 }
 
-// isProcess reports whether the connected process has that run id.
+// isProcess reports whether the sentinel is connected to node n and the node has reported the given
+// run ID.
 func (n *node) isProcess(runID string) bool { return n.hello != nil && n.hello.RunID == runID }
 
-// entryOf is the address at which the group has the node with a lasting id, other than the
-// address besides; "" if there is none.
+// entryOf returns the address under which the group knows the node with this persistent ID, or "" if
+// there is none. The address given in the second parameter is skipped.
 func (s *step) entryOf(id, besides string) string {
 	for _, addr := range s.g.Addrs() {
 		if id != "" && addr != besides && s.g.Nodes[addr].ID == id {
@@ -82,7 +84,7 @@ func (s *step) entryOf(id, besides string) string {
 	return ""
 }
 
-// id is the lasting id of the connected process; "" without a connection.
+// id returns the persistent node ID of the connected process, or "" if there is no connection.
 func (n *node) id() string {
 	if n.hello == nil {
 		return ""
@@ -90,8 +92,9 @@ func (n *node) id() string {
 	return n.hello.NodeID
 }
 
-// idsCommitted reports whether the lasting ids of all connected nodes are committed. A group gets
-// no master before that: a node that moved right after could not be found again.
+// idsCommitted reports whether the persistent IDs of all connected nodes are in the committed state. A
+// group gets no master before that, because a node that changed its address could not be recognized
+// without its ID.
 func (s *step) idsCommitted() bool {
 	for _, addr := range s.g.Addrs() {
 		if id := s.a.node(addr).id(); id != "" && id != s.g.Nodes[addr].ID {
@@ -101,27 +104,28 @@ func (s *step) idsCommitted() bool {
 	return true
 }
 
-// hasLeft returns nil when the node with that lasting id is no longer at addr. Only attempts to
-// connect after a given moment count: a host name may lead to another machine by then.
+// hasLeft returns nil if the node with the given persistent ID is no longer at addr. Otherwise the
+// error says why it may still be there. Only connection failures after the given time count as
+// evidence, because the host name may have resolved to a different machine earlier.
 func (s *step) hasLeft(addr, id string, after time.Time) error {
 	n, was := s.a.node(addr), s.g.Nodes[addr]
 	switch {
 	case n.id() == id:
 		return fmt.Errorf("%w, at %s", ErrCopy, addr)
 	case n.hello != nil || n.plain:
-		return nil // another node is there
+		return nil // a different node now answers at addr
 	case slices.ContainsFunc(s.heard(), func(r protocol.Replica) bool { return r.RunID == was.RunID }):
-		return fmt.Errorf("%w the master is still connected to the process that was at %s", ErrNotYet, addr)
+		return errOldAddress(addr, "the master is still connected to the process that ran there")
 	case s.now.Sub(n.reachedAt) < freshFor:
-		return fmt.Errorf("%w another sentinel reaches the process at %s", ErrNotYet, addr)
+		return errOldAddress(addr, "a process there still answers another sentinel")
 	case !n.lost || !n.failedAt[0].After(after):
-		return fmt.Errorf("%w the sentinels are checking whether a node still runs at %s", ErrNotYet, addr)
+		return errOldAddress(addr, "the sentinels are checking that no copy of it still runs there")
 	}
 	return nil
 }
 
-// forgetMoved drops what a node had said at an address whose entry now belongs to another node
-// that has not been heard there.
+// forgetMoved discards outdated health check results. A result is outdated if its address now belongs
+// to a different node, which has not replied there yet.
 func (s *step) forgetMoved() {
 	for addr, entry := range s.g.Nodes {
 		n := s.a.node(addr)
@@ -131,9 +135,10 @@ func (s *step) forgetMoved() {
 	}
 }
 
-// moved returns the command for a known address at which the node of another entry answers now,
-// as when nodes exchange their addresses. unsure is true while that is not certain: until then
-// what the node says belongs to neither entry.
+// moved checks whether the node that now replies at addr is known under a different address, as when
+// nodes swap addresses, and returns the command that records the move. The result unsure is true until
+// it is clear that the node has left its old address. Until then, its replies must not be recorded
+// under either address.
 func (s *step) moved(addr string) (c group.Command, unsure bool) {
 	n, here := s.a.node(addr), s.g.Nodes[addr]
 	id, from := n.id(), ""
@@ -141,31 +146,36 @@ func (s *step) moved(addr string) (c group.Command, unsure bool) {
 		from = s.entryOf(id, addr)
 	}
 	if from == "" {
-		n.strangeAt = time.Time{} // nobody else's node: the one that belongs here, or one in its place
+		n.strangeAt = time.Time{} // the node that replies here is not known under any other address
 		return nil, false
 	}
 	if n.strangeAt.IsZero() {
 		n.strangeAt = s.now
 	}
-	same := here.ID == id || here.RunID == n.hello.RunID // it was added before moves could be committed
+	same := here.ID == id || here.RunID == n.hello.RunID // true if one node is recorded under both addresses, because it moved before the sentinels supported group.Move
 	if err := s.hasLeft(from, id, n.strangeAt); err != nil {
 		return nil, !same && errors.Is(err, ErrNotYet)
 	}
 	return &group.Move{From: from, To: addr, RunID: s.g.Nodes[from].RunID, Same: same}, false
 }
 
-// unknownFor is how long the choice of a master waits for nodes that the log does not know,
-// when the log turns out to be an old one that was restored from a backup. Such a node
-// introduces itself after 2 seconds of silence, and may be the present master.
+// unknownFor is how long the choice of a master waits for nodes that are missing from the raft log,
+// when the log turns out to have been restored from an old backup. A missing node may be the current
+// master. It contacts the sentinels after hearing nothing from them for 2 seconds.
 const unknownFor = 4 * time.Second
 
-// outdated is the cause for another epoch when a node has promised a higher epoch than the
-// group has. An epoch is committed before any node is asked for the promise, so this log has
-// lost its end.
+// outdated returns the cause to record for a new failover attempt when the raft log is out of date.
+// This is detected when a node reports a higher epoch (failover number) than the log contains,
+// although every epoch is committed to the log before nodes learn of it.
 func (s *step) outdated() group.Cause {
 	switch c := s.g.Attempt.Cause; c {
 	case group.ForBirth, group.ForForce:
 		return c
 	}
 	return group.ForPromise
+}
+
+// errOldAddress explains why a node that has moved away from addr cannot join yet.
+func errOldAddress(addr, reason string) error {
+	return fmt.Errorf("%w this node's previous address was %s, and %s; the node retries automatically", ErrNotYet, addr, reason)
 }

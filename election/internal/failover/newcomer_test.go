@@ -156,7 +156,7 @@ func (s *scene) settle() {
 	s.t.Fatal("it does not settle")
 }
 
-// Containers that are made anew exchange their addresses. Each entry follows its node,
+// Containers that are made again exchange their addresses. Each entry follows its node,
 // also that of a node which has none of the known addresses now.
 func TestExchangedAddresses(t *testing.T) {
 	s := newScene(t)

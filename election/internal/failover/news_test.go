@@ -8,7 +8,7 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// Of the answers to PROBE only those are news that say something new, or that Step has asked for.
+// Of the PROBE replies only those are news that say something new, or that Step has asked for.
 func TestNewsOfProbes(t *testing.T) {
 	now := time.Now()
 	a := NewAnswers(1, now)

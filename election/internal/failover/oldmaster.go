@@ -6,18 +6,19 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// restartedMaster returns the sealed node that runs on the complete disk of the last master that
-// served, or nil. Such a node has every write that this master answered, if all of these hold:
+// restartedMaster looks among the nodes that have answered in a failover for the last serving master,
+// restarted with all its data on disk. It returns nil if there is no such node. A node has every write
+// that this master acknowledged if all of these conditions hold:
 //
-//  1. It names that master's process as a predecessor, which it does only while it has the proof
-//     that its disk lost nothing since.
-//  2. Its data reaches that master's epoch. A master that was promoted just after a full resync may
-//     still have had its former data on disk.
-//  3. It has the address at which that master was chosen, and no node with its incarnation is
-//     missing. A copy below the file system carries the proof along, while the original may have
-//     continued to answer writes.
-//  4. Nothing shows that the sentinels' log is out of date. Otherwise later masters may have served,
-//     and this node may be one of their replicas that lags.
+//  1. The node reports that master's run ID as one of its own earlier processes. It does so only if it
+//     can show that its disk has lost no data since then.
+//  2. Its data reaches that master's epoch. A master that was promoted just after a full resync may still
+//     have had its former data on disk.
+//  3. The node has the address at which that master was chosen, and all nodes with the same data ID
+//     (incarnation) have answered. A block-level copy of the disk would also satisfy condition 1, while
+//     the original may have continued to accept writes.
+//  4. Nothing shows that the sentinels' log is out of date. Otherwise later masters may have served, and
+//     this node may be one of their replicas that lags.
 func restartedMaster(g *group.Group, a *Answers, sealed []sealedNode) *sealedNode {
 	if g.Attempt.Cause == group.ForPromise {
 		return nil

@@ -9,7 +9,8 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// replacement returns the command that replaces a stalled master, or why there is none.
+// replacement returns the raft command that starts replacing a stalled master, one that answers probes
+// but does not serve clients properly. If the master cannot be replaced, obstacle says why.
 func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 	g := s.g
 	switch left := s.a.backoff.left(s.now); {
@@ -39,26 +40,31 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 	return &group.Seal{From: g.Epoch, Epoch: g.Epoch + 1, Cause: group.ForAsked, Prefer: to, Stall: why}, ""
 }
 
-// canSeal reports whether a replica would answer SEAL now, and could confirm the next master's barrier.
+// canSeal reports whether the replica at addr could take part in a failover now. It must be able to
+// answer SEAL, the request to stop accepting the old master's writes, and then to acknowledge the new
+// master's replication stream.
 func (s *step) canSeal(addr string) bool {
 	n := s.a.node(addr)
 	return n.answers(s.now) && n.probe.Priority != 0 && !n.probe.Loading && n.probe.CanLead() && !n.probe.Vitals.Blocked() && n.probe.Disk.Fault == ""
 }
 
-// couldServe reports whether a replica's own recent word shows that it could be a master.
+// couldServe reports whether a replica's recent PROBE reply shows that it could be promoted.
 func (s *step) couldServe(addr string) bool {
 	return s.canSeal(addr) && s.a.node(addr).probe.Vitals.Known
 }
 
-// healthier reports whether a replica would serve better than the stalled master. A slow replica is better
-// than a closed port, and a disk that failed recently matters only while the master still serves.
+// healthier reports whether the replica at addr would serve clients better than the stalled master. A
+// slow replica is rejected only if the master's problem is slowness, because even a slow replica is
+// better than an unreachable master. A replica with a recent disk fault is rejected only if the master
+// is merely short of CPU time, because that master still serves clients.
 func (s *step) healthier(addr string, f *stall) bool {
 	n := s.a.node(addr)
 	return s.couldServe(addr) && slices.Contains(f.reached, addr) &&
 		(!f.slow || n.probe.Vitals.Healthy()) && (f.kind != group.Throttled || n.rested())
 }
 
-// bestHolder returns the fit member of H with the most data, "" if there is none.
+// bestHolder returns the address of the replica with the most data, among those that count toward
+// write-acks and satisfy the fit function. It returns "" if there is none.
 func (s *step) bestHolder(fit func(addr string) bool) string {
 	may := slices.DeleteFunc(s.g.Others(), func(addr string) bool {
 		return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr)) || s.a.node(addr).probe.DataEpoch != s.g.Epoch
@@ -72,7 +78,8 @@ func (s *step) bestHolder(fit func(addr string) bool) string {
 	})
 }
 
-// needsMaster says why the group cannot continue without the master's help; "" if it can.
+// needsMaster returns the reason why the replicas cannot safely complete a failover without the
+// stalled master's cooperation, or "" if they can.
 func (s *step) needsMaster(f *stall) string {
 	g := s.g
 	var members memberCount
@@ -94,26 +101,29 @@ func (s *step) needsMaster(f *stall) string {
 	return ""
 }
 
-// mayGoUndrained reports whether a stalled master may be replaced although it has not drained. With N = 0
-// that loses writes, which is acceptable only if write-acks is 0 and the master serves nobody.
+// mayGoUndrained reports whether a stalled master may be replaced without first stopping its writes
+// and letting a replica catch up. This is safe if replicas must acknowledge every write. Otherwise
+// writes can be lost, so it is allowed only if write-acks is configured as 0 and the master serves no
+// clients at all.
 func mayGoUndrained(g *group.Group, kind group.StallKind) bool {
 	return g.Holders.N > 0 || g.Settings.WriteAcks == 0 && kind != group.Throttled
 }
 
-// withoutStalled corrects the choice of a master that is being replaced for a stall. If that one has
-// sealed, it usually has the highest offset, from writes that it could not get acknowledged. It is passed
-// over if the group could have chosen had it died:
+// withoutStalled keeps a stalled master from being chosen as its own successor. If that master has
+// answered SEAL, it usually ranks best, because its offset includes writes that no replica
+// acknowledged. The next best node is returned instead if it could have been chosen had the master
+// died. With H as the replicas that count toward write-acks, that requires one of these conditions:
 //
-//  1. Enough members of H have sealed (choose, rule 1), and the successor has all that they have. The
-//     choice waits for members that may still answer.
-//  2. Or write-acks is 0. choose announces the loss.
+//  1. Enough members of H have answered SEAL for one of them to have every acknowledged write, and the
+//     successor has all their data. The choice waits for members that may still answer.
+//  2. write-acks is 0. In that case choose announces that writes may be lost.
 func withoutStalled(g *group.Group, a *Answers, sealed []sealedNode, best sealedNode, waited time.Duration) (sealedNode, string) {
 	if g.Stall == nil || best.RunID != g.Opened.RunID || g.Attempt.Prefer == best.addr {
 		return best, ""
 	}
 	rest := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return n.addr == best.addr })
 	switch next, reason := pick(g, rest); {
-	case reason == "" && mayStandIn(g, a, rest, next):
+	case reason == "" && mayReplace(g, a, rest, next):
 		return next, ""
 	case moreMayCome(g, a, sealed, waited):
 		return best, "waiting for the replicas, so that one of them can replace " + best.addr + missing(g, a, sealed)
@@ -121,8 +131,10 @@ func withoutStalled(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 	return best, ""
 }
 
-// mayStandIn applies these two rules to next, the best of the sealed nodes besides the old master.
-func mayStandIn(g *group.Group, a *Answers, rest []sealedNode, next sealedNode) bool {
+// mayReplace reports whether the node next may be promoted instead of a stalled master: it must have
+// every acknowledged write, unless write-acks is 0. The slice rest holds the nodes that answered SEAL,
+// without that master.
+func mayReplace(g *group.Group, a *Answers, rest []sealedNode, next sealedNode) bool {
 	if g.Holders.N == 0 {
 		return mayGoUndrained(g, g.Stall.Kind) && next.DataEpoch >= g.Opened.Epoch
 	}

@@ -8,21 +8,22 @@ import (
 )
 
 const (
-	retainStep = 256 << 10              // bytes that a member must advance to be worth a message; an idle group gets none
-	retainPace = 100 * time.Millisecond // between two messages to one node
-	retainFor  = time.Hour              // after this time without a connection, nothing is kept for a member
+	retainStep = 256 << 10              // bytes by which a node's offset must advance before the offsets are sent to the nodes again (RETAIN)
+	retainPace = 100 * time.Millisecond // minimum time between two RETAIN requests, which tell a node how much backlog to keep
+	retainFor  = time.Hour              // no backlog is kept for a node that has been unreachable this long
 )
 
-// toldNeeds is the last RETAIN that was sent to a node.
-type toldNeeds struct {
+// sentRetain records the last RETAIN request sent to a node. RETAIN lists the offsets of all nodes, so
+// that the receiver knows how much replication backlog to keep.
+type sentRetain struct {
 	runID string
 	needs []protocol.Need
 }
 
-// retain tells every node how far each member has the stream, so that whichever node is the next
-// master can continue it for all others. Nodes keep the stream until they are told that nobody needs
-// it. So a late or lost message costs memory and never a full resync, and a new leader need not know
-// where an absent member stopped.
+// retain sends every node the replication offsets of all nodes. Whichever node becomes master then has
+// enough backlog for partial resyncs of the others. A node discards backlog only after learning that
+// it is not needed. So a late or lost message costs memory, but never causes a full resync. For the
+// same reason, a new sentinel leader need not know the offset of an unreachable node.
 func (s *step) retain() {
 	needs := s.needs()
 	for _, addr := range s.g.Addrs() {
@@ -38,13 +39,14 @@ func (s *step) retain() {
 			delete(n.calls, protocol.Retain)
 		}
 		if n.wait(protocol.Retain, s.g.Epoch, 0, s.now) <= 0 {
-			n.told = toldNeeds{n.hello.RunID, needs}
+			n.told = sentRetain{n.hello.RunID, needs}
 			s.call(addr, protocol.Request{Command: protocol.Retain, Needs: needs})
 		}
 	}
 }
 
-// needs lists the members that may ask for the stream, with the offsets that they last reported.
+// needs lists the nodes that may request a partial resync, with the replication offsets that they last
+// reported.
 func (s *step) needs() (needs []protocol.Need) {
 	for _, addr := range s.g.Addrs() {
 		n, need := s.a.node(addr), protocol.Need{Member: addr, Offset: protocol.NeedUnknown}

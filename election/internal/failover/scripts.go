@@ -8,23 +8,23 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// endlessFor is how long a node has to say that a script does not end.
+// endlessFor is how long a node must report a runaway script before the leader acts.
 const endlessFor = time.Second
 
-// scripts ends scripts that keep a node from everything else. It returns what the
-// operator should know of one that the sentinels cannot end, "" when there is none. The
-// rules:
+// scripts stops runaway Lua scripts that block a node. It returns a notice for the operator if a
+// script cannot be stopped, or "". In these rules, H is the set of replicas that count toward
+// write-acks:
 //
-//  1. The node's own word counts, and only when it stands for endlessFor: busy-script-limit
-//     is a setting of the node.
-//  2. The node is asked to end the script (HOLDFAST ENDSCRIPT). It can, unless the script
-//     has written and the node is the master.
-//  3. Then another node takes over, as if the master had died, if that can come through
-//     without it: it refuses SEAL while the script executes. A replica has to be fit, and
-//     as many members of H have to be up as the choice needs (choose, rule 1).
-//  4. The old master gives up the script, with its unfinished unit and the rest of its
-//     data, when it is told to follow the new one. Where it is needed to confirm the new
-//     one's barrier, it does so as soon as enough members of H have sealed (freeRefusing).
+//  1. The node must itself report the script for endlessFor, because busy-script-limit is a node setting.
+//  2. The leader sends HOLDFAST ENDSCRIPT. This works unless the node is the master and the script has
+//     written.
+//  3. In that case the group fails over as if the master had died, provided it can do so without the
+//     master, which rejects SEAL (the first request of a failover) during the script. That needs an
+//     eligible replica, and enough members of H that one has every acknowledged write (see choose).
+//  4. The old master discards the script, the script's unreplicated writes and its data set when told
+//     to follow the new master. If the new master cannot start serving without the old master's
+//     acknowledgement, the old master discards them as soon as enough members of H have answered
+//     SEAL (freeRefusing).
 func (s *step) scripts() (remark string) {
 	g := s.g
 	for _, addr := range g.Addrs() {
@@ -54,19 +54,20 @@ func (s *step) replaceBusy(script string) (remark string) {
 	}
 	fit := s.candidate(func(string) bool { return true }) != ""
 	if !fit || g.Holders.N > 0 && up < needed(g.Holders) {
-		return busy + ", and too few replicas are up for another node to take over. SHUTDOWN NOSAVE on that node ends both"
+		return busy + ", and too few replicas are up for another node to take over. SHUTDOWN NOSAVE on that node ends both the script and the master's process"
 	}
 	remark = busy + "; another node" + takesOver
 	if g.Reason != remark {
-		s.explain(remark) // before anything is done: the log of every sentinel tells why
+		s.explain(remark) // commit the reason first, so that every sentinel logs it
 		return remark
 	}
 	s.seal(max(g.Epoch, s.promised())+1, group.ForAsked, "", 0)
 	return remark
 }
 
-// freeRefusing has nodes that refuse SEAL for their script end it, when nothing that only
-// they hold can be missed.
+// freeRefusing aborts runaway scripts that keep nodes from answering SEAL, the first request of a
+// failover. Aborting a script can discard the node's data. So freeRefusing first waits for answers
+// from enough other replicas to be sure that one of them has every acknowledged write.
 func (s *step) freeRefusing() {
 	g, have := s.g, 0
 	for _, n := range sealedNodes(g, s.a) {
@@ -85,7 +86,7 @@ func (s *step) freeRefusing() {
 	}
 }
 
-// noteScript notes since when a node has a script that does not end, by its newest answer.
+// noteScript records when the node began to report a runaway script.
 func (n *node) noteScript(now time.Time) {
 	switch {
 	case n.probe.Script == "":

@@ -9,52 +9,56 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// throttledFor is the shortest time for which a master must say that it is throttled.
+// throttledFor is the minimum time for which a master must report a shortage of CPU time before it is
+// replaced.
 const throttledFor = 3 * time.Second
 
-// progress is what a leader knows of the progress of one epoch's master.
+// progress holds the raft leader's evidence on whether the current master is really serving clients.
+// It is reset in each epoch (the tenure of one master).
 type progress struct {
 	epoch          uint64
-	probedAt       time.Time          // of the master's last answer that acks include
-	acks           map[string]ackWait // by address
+	probedAt       time.Time          // time of the last PROBE reply included in acks
+	acks           map[string]ackWait // how long the master has waited for each replica's acknowledgement, by address
 	check          portCheck
 	outages        []proxyOutage
-	throttledSince time.Time // zero: it is not throttled
-	deserted       bool      // see rule 6 of stalls
+	throttledSince time.Time // when the master began to report a shortage of CPU time, or zero
+	deserted       bool      // most proxies cannot reach the master, so the number of replicas that must acknowledge a write must not be lowered
 	conditions     protocol.Conditions
 }
 
-// stall is the finding that a master answers probes and does not serve.
+// stall describes a master that answers the sentinels' probes but does not serve clients properly.
 type stall struct {
 	kind     group.StallKind
 	reason   string
-	slow     bool     // load may be the cause, so the backoff applies
-	deserted bool     // most proxies have lost the master
-	unproved bool     // it is a suspicion so far
-	reached  []string // the nodes that those who have lost the master reach
-	obstacle string   // why it is no reason for a failover; "": it is one
+	slow     bool     // the master is only slow, perhaps from client load, so the minimum interval between failovers for slowness applies
+	deserted bool     // most proxies cannot reach the master
+	unproved bool     // the stall is only suspected, so no failover begins yet
+	reached  []string // addresses of the possible successors: the nodes still reachable by those who cannot reach the master
+	obstacle string   // why this stall does not justify a failover, or ""
 }
 
-// remedies say what an operator can do about a master that stays.
+// remedies holds the advice for operators when a stalled master is not replaced.
 var remedies = map[group.StallKind]string{
 	group.Stuck:       "Stop the client that sends the command",
 	group.Throttled:   "Check the CPU limits, and the load and swapping of the machines",
 	group.Unreachable: "Check the network and the firewall in front of that port",
 }
 
-// stalls replaces a master that answers probes and makes no progress. It returns true if it does so, or
-// may in a moment. The holders must not change then: replicas that have left H cannot take over. The rules:
+// stalls replaces a master that responds to probes but makes no progress. It returns true if a
+// replacement has begun or may begin soon. The set of replicas that acknowledge writes must not change
+// then, because only those replicas can take over. The rules:
 //
-//  1. A master is stuck or throttled by its own word. It is unreachable by the word of the proxies, or of
-//     all its replicas and the leader (dataport.go).
-//  2. The successor is shown to be healthier: by its own word, and because its data port answers those
-//     who have lost the master (healthier).
+//  1. The master itself reports that it is stuck in a command or short of CPU time. It counts as
+//     unreachable if the proxies, or all its replicas and the leader, cannot reach it (dataport.go).
+//  2. The successor must be healthier according to its own report, and its data port must be reachable
+//     by those who cannot reach the master (healthier).
 //  3. Failovers for slowness are at least a minute apart (backoff.go).
-//  4. A master that can still drain does so. Otherwise the holders must be able to choose without it, and
-//     the choice passes it over (withoutStalled).
-//  5. Otherwise the master stays, and Conditions says why.
-//  6. N does not fall while most proxies have lost the master (pair). That would not serve their clients,
-//     and no replica could take over later.
+//  4. If possible, the master first stops accepting writes and lets the successor catch up. Otherwise
+//     the failover proceeds without the master, provided that enough of the replicas that acknowledge
+//     writes answer. The stalled master is then passed over as a candidate (see withoutStalled).
+//  5. If neither is possible, the master stays and Conditions explains why.
+//  6. The number of replicas that must acknowledge a write is not lowered while most proxies cannot reach
+//     the master. That would not help their clients, and no replica could take over later.
 func (s *step) stalls() (replacing bool) {
 	g, m, w := s.g, s.a.node(s.g.Master.Addr), &s.a.progress
 	if w.epoch != g.Epoch {
@@ -66,7 +70,7 @@ func (s *step) stalls() (replacing bool) {
 	}
 	s.noteAcks()
 	s.reportAcks(&w.conditions)
-	if v := m.probe.Vitals; v.Blocked() && !v.Stuck { // the master cannot say so on its data port
+	if v := m.probe.Vitals; v.Blocked() && !v.Stuck { // a blocked master cannot report this on its data port
 		w.conditions.Problemf("engine-held", "one command has held the master %s for %v, and clients wait until it ends or reaches busy-command-limit. "+
 			"SLOWLOG GET names it afterwards", g.Master.Addr, v.Held.Round(time.Second))
 	}
@@ -83,13 +87,13 @@ func (s *step) stalls() (replacing bool) {
 	return replacing
 }
 
-// replace begins the failover for a proved stall, or reports why there is none. It returns whether one is
-// possible.
+// replace begins a failover away from a stalled master, or records why none is possible. It does
+// neither while the stall is only suspected. It returns whether a failover is possible.
 func (s *step) replace(f *stall) (possible bool) {
 	c, obstacle := s.replacement(f)
 	report := s.a.progress.conditions.Problemf
 	if f.kind == group.Throttled {
-		report = s.a.progress.conditions.Noticef // clients are served, slowly
+		report = s.a.progress.conditions.Noticef // only a notice, because the master still serves clients, although slowly
 	}
 	switch {
 	case f.unproved:
@@ -118,15 +122,18 @@ func (s *step) throttled() *stall {
 		*since = m.probedAt
 	case m.probedAt.Sub(*since) >= max(throttledFor, s.g.Settings.DownAfter):
 		return &stall{kind: group.Throttled, slow: true, reached: s.g.Others(),
-			reason: fmt.Sprintf("the system does not run the master %s for most of the time", s.g.Master.Addr)}
+			reason: fmt.Sprintf("the master %s is starved of CPU time", s.g.Master.Addr)}
 	}
 	return nil
 }
 
-// Conditions returns what this leader has found about the progress of a serving group.
+// Conditions returns the problems and notices that this leader has found in a stable group, such as a
+// stalled master or a replica that sends no acknowledgements.
 func (a *Answers) Conditions(g *group.Group) protocol.Conditions {
 	if g.Phase != group.Stable || a.progress.epoch != g.Epoch {
 		return nil
 	}
-	return a.progress.conditions
+	cs := slices.Clone(a.progress.conditions)
+	a.reportOlderNodes(&cs, g)
+	return cs
 }

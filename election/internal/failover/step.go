@@ -11,39 +11,42 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// Limits of what a leader waits for.
+// Timeouts of a failover.
 const (
-	freshFor      = time.Second            // a sentinel not heard for this long has no vote
-	recheckFor    = 500 * time.Millisecond // then the question is put again
-	sealGrace     = 300 * time.Millisecond // for nodes that may yet answer, once enough have sealed
-	explainAfter  = 300 * time.Millisecond // waits shorter than this need no reason
-	drainDeadline = 2 * time.Second        // of a planned switchover; below every sensible hold-timeout
+	freshFor      = time.Second            // how long a sentinel's report or a node's PROBE reply is recent enough to count
+	recheckFor    = 500 * time.Millisecond // interval at which the sentinels are asked again whether the master is still down
+	sealGrace     = 300 * time.Millisecond // how long the choice of a master waits for nodes that may still answer SEAL
+	explainAfter  = 300 * time.Millisecond // shorter waits are not reported to the operator
+	drainDeadline = 2 * time.Second        // how long a planned switchover may wait for replicas; shorter than proxies normally hold requests (hold-timeout)
 )
 
-// Step decides what to do next for a group that this sentinel leads. The rules,
-// each kept by the function named:
+// Step decides the leader's next actions for a group. An epoch is one master's term. Sealing makes a
+// node promise to reject older epochs, and the holders are the replicas whose acknowledgements count
+// toward write-acks. Each rule names the code that implements it:
 //
-//  1. Judge (odown). A failover begins when quorum sentinels that are heard say
-//     that the master's present process is down, and say so again when asked
-//     once more. With fast-down that nobody listens at its address will do, once
-//     a replica says that its link broke. A wrong judgement costs a failover,
-//     never data. A master that answers and does not serve is replaced too (stalls.go).
-//  2. Commit the sealing of a new epoch before anything is asked of a node
-//     (seal, drain). From then on the old epoch is granted nothing.
-//  3. Seal every known node, the old master too (sealing). Only answers to this
-//     epoch's SEAL, of processes that still run, take part in the choice.
-//  4. Choose (choose.go) when those that sealed surely hold every answered
-//     write, and no lease of the old master lasts any more (lease.go).
-//  5. Commit the choice with its holders; then PROMOTE it and let the others
-//     FOLLOW in the same moment (promoting).
-//  6. Barrier: the new master serves when enough of those holders confirmed its
-//     first record and, after that, raft has committed them (promoting, barrier.go).
-//  7. The commit publishes the topology; the others, the old master when it
-//     returns, follow (followers).
-//  8. An attempt that does not get through begins again at the next epoch
-//     (failed). Nothing but that changes between sealing and barrier.
+//  1. Detect (odown). A failover begins when a quorum of reachable sentinels reports the master's current
+//     process down, and confirms it when asked again. With fast-down, refused connections are enough once a
+//     replica reports a broken link. A false positive costs a failover, never data. A master that responds
+//     but does not serve is also replaced (stalls.go), as is one that shuts down (shutdown.go).
+//  2. Commit the new epoch before sending anything to a node (seal, drain). From then on, the sentinels
+//     grant no lease (time-limited permission to serve) or promotion for the old epoch.
+//  3. Send SEAL to every known node, including the old master, so that it rejects older epochs and
+//     reports how much data it has (sealing). Only replies to this epoch's SEAL from
+//     processes that are still running count.
+//  4. Choose a master (choose.go) when the sealed nodes are certain to have every acknowledged write and
+//     the old master's lease has expired (lease.go).
+//  5. Commit the chosen master to the raft log, together with its holders (the replicas that will
+//     acknowledge its writes). Then send PROMOTE to that node and FOLLOW to
+//     the others in parallel (promoting).
+//  6. Barrier: the new master serves only after enough holders have acknowledged its first replication
+//     record, and that fact has been committed to the raft log (promoting, barrier.go).
+//  7. The commit of rule 6 publishes the new topology to the proxies. All other nodes are told to
+//     replicate from the new master, including the old master when it returns (followers).
+//  8. A failed attempt restarts with the next epoch (failed). Nothing else changes between sealing and the
+//     barrier.
 //
-// Holders change only while the group is stable (holders.go).
+// The set of replicas that acknowledge writes is otherwise changed only while no failover is in
+// progress (holders.go).
 func Step(g *group.Group, a *Answers, now time.Time) Plan {
 	s := &step{g: g, a: a, now: now}
 	if p := (seenPhase{epoch: g.Epoch, phase: g.Phase, at: a.phase.at}); p != a.phase {
@@ -52,6 +55,7 @@ func Step(g *group.Group, a *Answers, now time.Time) Plan {
 		a.resetOnline(now)
 	}
 	s.forgetMoved()
+	s.raiseFeatures()
 	switch g.Phase {
 	case group.Born:
 		if s.idsCommitted() {
@@ -70,26 +74,30 @@ func Step(g *group.Group, a *Answers, now time.Time) Plan {
 	return s.plan
 }
 
-// resetOnline gives every replica that was streaming the time to show that it streams from the
-// new master.
+// resetOnline treats every node as last seen replicating now. After a phase change, each replica thus
+// has a full down-after period to connect to the new master.
 func (a *Answers) resetOnline(now time.Time) {
 	for _, n := range a.nodes {
 		n.onlineAt = now
 	}
 }
 
-// inPhase is how long this leader has seen the phase. Clocks of different sentinels are never
-// compared: a new leader begins to count anew.
+// inPhase returns how long this leader has observed the current phase. A new leader starts from zero,
+// because the clocks of different sentinels are never compared.
 func (s *step) inPhase() time.Duration { return s.now.Sub(s.a.phase.at) }
 
 func (s *step) seal(epoch uint64, cause group.Cause, prefer string, votes int) {
 	s.commit(&group.Seal{From: s.g.Epoch, Epoch: epoch, Cause: cause, Prefer: prefer, Votes: votes})
 }
 
-// sealing asks every node for the promise, and chooses the master as soon as it may.
+// sealing sends SEAL to every node, which makes the node promise to reject older epochs and report how
+// much data it has. It chooses the new master as soon as enough nodes have answered.
 func (s *step) sealing() {
 	if e := s.promised(); e > s.g.Epoch {
 		s.seal(e+1, s.outdated(), s.g.Attempt.Prefer, 0)
+		return
+	}
+	if s.claimsMaster() {
 		return
 	}
 	waiting := false
@@ -106,7 +114,7 @@ func (s *step) sealing() {
 		return
 	}
 	if left := unknownFor - s.inPhase(); s.g.Attempt.Cause == group.ForPromise && left > 0 {
-		s.explainWait("the sentinels' log is out of date, perhaps restored from a backup: waiting a moment for nodes that it does not have")
+		s.explainWait("the sentinels' log is out of date, perhaps restored from a backup: waiting a moment for nodes that it does not have on record to contact the sentinels")
 		s.wake(left)
 		return
 	}
@@ -116,7 +124,7 @@ func (s *step) sealing() {
 	c, reason := choose(s.g, s.a, s.inPhase())
 	if left := s.leaseLeft(); c != nil && left > 0 && !(s.a.drained.epoch == s.g.Opened.Epoch && c.Loss == "") {
 		s.wake(left)
-		c, reason = nil, fmt.Sprintf("the lease of %s has not expired yet", s.g.Opened.Addr)
+		c, reason = nil, fmt.Sprintf("the lease of %s has not expired yet: that old master may still be serving, so the failover waits", s.g.Opened.Addr)
 	}
 	switch shared := s.sharedIncarnations(); {
 	case c == nil:
@@ -125,16 +133,19 @@ func (s *step) sealing() {
 	case len(shared) > 0:
 		s.commit(&group.See{Nodes: shared})
 	case s.a.node(c.Addr).sealed.DataEpoch >= s.g.Epoch:
-		// An epoch is used once: replicas could not tell two histories of the same one apart.
+		// The chosen node has data from this epoch number or a higher one, so move to an epoch above
+		// it. Replicas could not distinguish two replication histories with the same epoch.
 		s.commit(&group.Seal{From: s.g.Epoch, Epoch: s.a.node(c.Addr).sealed.DataEpoch + 1, Cause: s.g.Attempt.Cause, Prefer: s.g.Attempt.Prefer, Fewer: s.g.Attempt.Fewer})
 	default:
 		s.commit(c)
 	}
 }
 
-// sharedIncarnations are the nodes whose incarnation belongs to another node, as the group
-// knows. That has to be committed before the incarnation counts: the next leader may hear only
-// one of the two nodes, and must not take it for the one that has confirmed.
+// sharedIncarnations returns the nodes that report a data ID (incarnation) which the raft state
+// records for another node, as happens when a disk is copied. Acknowledgements are counted by data ID,
+// so the duplicate must be recorded in raft before the ID counts toward write-acks. Otherwise a later
+// leader that reaches only one of the two nodes could wrongly assume that it is the node that
+// acknowledged the writes.
 func (s *step) sharedIncarnations() (nodes []group.Node) {
 	for _, addr := range s.g.Addrs() {
 		name := s.incarnation(addr)
@@ -153,10 +164,10 @@ func (s *step) sharedIncarnations() (nodes []group.Node) {
 	return nodes
 }
 
-// renameCopies has one of two nodes that have sealed under the same incarnation take another.
-// They run on copies of one disk, and could not both confirm the new master's first record. The
-// node with less data is renamed, so that the other one has whatever that incarnation has
-// confirmed. It returns true while it waits for an answer.
+// renameCopies handles two nodes that answered SEAL with the same data ID (incarnation) because they
+// run on copies of one disk. Their acknowledgements would count only once, so it tells the node with
+// less data to take a new ID. The other node has every write acknowledged under the old ID. It returns
+// true while waiting for the reply.
 func (s *step) renameCopies() bool {
 	sealed := sealedNodes(s.g, s.a)
 	slices.SortStableFunc(sealed, func(a, b sealedNode) int { return compareHistory(b, a) })
@@ -170,8 +181,8 @@ func (s *step) renameCopies() bool {
 	return false
 }
 
-// maySealSoon reports whether the node may answer SEAL at any moment, so that a short wait may
-// allow a better choice.
+// maySealSoon reports whether the node may soon answer SEAL, the failover request that asks how much
+// data it has. If so, a short wait may allow a better choice of master.
 func (n *node) maySealSoon(epoch uint64) bool {
 	if n.down || n.lost || n.plain || n.cannotSeal(epoch) {
 		return false
@@ -180,7 +191,8 @@ func (n *node) maySealSoon(epoch uint64) bool {
 	return protocol.RefusalOf(err) == ""
 }
 
-// promised is the highest epoch that a node is known to have promised.
+// promised returns the highest epoch that any node is known to have accepted. That node rejects
+// requests of lower epochs.
 func (s *step) promised() (e uint64) {
 	for _, addr := range s.g.Addrs() {
 		e = max(e, s.a.node(addr).promised)
@@ -188,8 +200,8 @@ func (s *step) promised() (e uint64) {
 	return e
 }
 
-// promoting makes the chosen process the master, and waits until its holders have confirmed its
-// first record.
+// promoting sends PROMOTE to the chosen master and FOLLOW to the other nodes. Once enough replicas
+// have acknowledged the new master's first replication record, it commits the end of the failover.
 func (s *step) promoting() {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	if cause := s.failed(); cause != "" {
@@ -214,13 +226,14 @@ func (s *step) promoting() {
 	s.followers()
 }
 
-// masterOf reports whether the node has taken up the group's newest epoch.
+// masterOf reports whether the node has become master of the group's latest epoch.
 func (n *node) masterOf(g *group.Group) bool {
 	p := n.probe
 	return p != nil && p.RunID == g.Master.RunID && p.Role == protocol.RoleMaster && p.Promised == g.Epoch && p.DataEpoch == g.Epoch
 }
 
-// failed says why the attempt cannot succeed; "" while it can.
+// failed returns the reason why the promotion of the chosen master cannot succeed, or "" if it still
+// can.
 func (s *step) failed() string {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	err := m.refusal(protocol.Promote, g.Epoch, g.Next.Version)
@@ -241,8 +254,9 @@ func (s *step) failed() string {
 	return ""
 }
 
-// alive counts the other nodes that may still be members: those that are not known to be gone,
-// nor to have another incarnation. A new leader knows little, and must not take that for a
+// alive counts the replicas that may still acknowledge writes for the chosen master. The argument
+// lists the data IDs (incarnations) of the eligible replicas. A replica is left out only if it is
+// known to be down or to have another ID, because a new leader must not treat missing information as a
 // failure.
 func (s *step) alive(members []string) (alive int) {
 	for _, addr := range s.g.Others() {
@@ -255,7 +269,8 @@ func (s *step) alive(members []string) (alive int) {
 	return alive
 }
 
-// incarnation is that of the process that this leader has heard; "" if there was none.
+// incarnation returns the ID of the data copy that the node at addr last reported to this leader, or
+// "".
 func (s *step) incarnation(addr string) string {
 	switch n := s.a.node(addr); {
 	case n.probe != nil:
@@ -303,7 +318,7 @@ func (s *step) askWitnesses() {
 	}
 }
 
-// stable does what a group with a serving master needs.
+// stable maintains a group whose master is serving.
 func (s *step) stable() {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	if s.odown() {
@@ -318,20 +333,23 @@ func (s *step) stable() {
 		return
 	}
 	if p := m.probe; p != nil && p.RunID == g.Master.RunID && m.probedAt.After(s.a.phase.at) && !m.masterOf(g) {
-		s.seal(g.Epoch+1, group.ForRetry, g.Master.Addr, 0) // it will not become master of this epoch again
+		s.seal(g.Epoch+1, group.ForRetry, g.Master.Addr, 0) // the master lost its role, and can regain it only in a new epoch
 		return
 	}
 	s.followers()
 	s.remark = cmp.Or(s.scripts(), s.disks(), s.degradedByLoading())
 	if !s.stalls() {
 		s.holders()
+		s.replaceStopping()
 	}
 	s.lease()
 	s.retain()
+	s.announceFeatures()
+	s.forgetAbsent()
 }
 
-// followers has every other node follow the master: after a promotion, and whenever a node
-// returns that follows another one, or none.
+// followers sends FOLLOW to every node that is not replicating from the master, after a promotion or when a
+// node returns.
 func (s *step) followers() {
 	g := s.g
 	for _, addr := range g.Others() {
@@ -345,13 +363,15 @@ func (s *step) followers() {
 	}
 }
 
-// follows reports whether a node is known to follow the master. SEAL has ended its replication,
-// so a probe proves it only if the node was told to follow in this epoch, or is connected.
+// follows reports whether the node at addr is assumed to replicate from the current master, and so
+// needs no FOLLOW request. The master address that the node reports is not enough, because a failover
+// (SEAL) stops replication. The node must also have accepted FOLLOW in this epoch, or be connected to
+// the master.
 func (s *step) follows(addr string) bool {
 	n := s.a.node(addr)
 	p := n.probe
 	if p == nil {
-		return n.promised == 0 // nothing known yet: its first probe will tell
+		return n.promised == 0 // send no FOLLOW before the node's first PROBE reply, unless an error reply has already revealed its epoch
 	}
 	told := n.answered(protocol.Follow, s.g.Epoch, 0)
 	if told && n.probedAt.Before(n.calls[protocol.Follow].at) {
@@ -362,7 +382,8 @@ func (s *step) follows(addr string) bool {
 	return p.Role == protocol.RoleReplica && p.Promised == s.g.Epoch && p.MasterAddr == s.g.Master.Addr && (told || linked)
 }
 
-// explain commits what the group waits for, once the wait is long enough to matter.
+// explain commits a message that tells operators what the group is waiting for. It does so only after
+// the current phase has lasted explainAfter.
 func (s *step) explain(reason string) {
 	if left := explainAfter - s.inPhase(); left > 0 {
 		s.wake(left)

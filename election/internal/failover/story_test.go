@@ -72,7 +72,7 @@ func (s story) play(t *testing.T, long time.Duration, ends func(Action) bool) (e
 	return nil, at, g.Reason
 }
 
-// answerOf is what a healthy node of the story answers to PROBE.
+// answerOf is what a healthy node of the story PROBE replies.
 func answerOf(g *group.Group, addr string) *protocol.ProbeReply {
 	p := &protocol.ProbeReply{SealReply: protocol.SealReply{RunID: addr, Incarnation: addr, Promised: 4, DataEpoch: 4, Offset: 10},
 		Priority: 100, Role: protocol.RoleReplica, Link: protocol.LinkUp, MasterAddr: "a"}

@@ -8,12 +8,12 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// The ids of the model's group, and of another group of the same name whose sentinels are running.
+// The IDs of the model's group, and of another group of the same name whose sentinels are running.
 const modelID, strangerID = "id", "theirs"
 
 var errWrongGroup = resp.Error("WRONGGROUP")
 
-// groupID returns the id that a node stores with its first promise.
+// groupID returns the ID that a node stores with its first promise.
 func (n *modelNode) groupID() string {
 	if n.promised == 0 {
 		return ""
@@ -21,7 +21,7 @@ func (n *modelNode) groupID() string {
 	return modelID
 }
 
-// checkID fails if an epoch has begun under another id than that of the group's own nodes.
+// checkID fails if an epoch has begun under another ID than that of the group's own nodes.
 func (w *world) checkID() {
 	if g := w.group(); g.ID != modelID {
 		w.fail("epoch %d has begun under the id %q", g.Epoch, g.ID)
@@ -74,7 +74,7 @@ func TestModelReusedAddress(t *testing.T) {
 	}
 }
 
-// Sentinels without a log end up with their own nodes' id, whether those nodes are new or have data.
+// Sentinels without a log end up with their own nodes' ID, whether those nodes are new or have data.
 func TestModelFoundingBesideStrangers(t *testing.T) {
 	for seed := range uint64(few() / 2) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: 1})

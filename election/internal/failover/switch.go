@@ -12,17 +12,17 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// What SENTINEL FAILOVER answers when it cannot be done, in Redis's words.
+// Errors of SENTINEL FAILOVER, with Redis's error codes.
 var (
 	ErrInProgress    = errors.New("INPROG Failover already in progress")
-	ErrChanging      = errors.New("INPROG Failover cannot begin while the holders change")   // passes by itself
-	ErrUnanswered    = errors.New("INPROG Failover cannot begin before a node has answered") // passes, unless all are down
+	ErrChanging      = errors.New("INPROG Failover cannot begin while the holders change (the replicas that acknowledge writes): try again in a moment")                                // transient: the set of replicas that acknowledge writes is changing
+	ErrUnanswered    = errors.New("INPROG Failover cannot begin before a node has answered the sentinels: make sure that a node of the group is running and reachable, then try again") // transient, unless all nodes are down
 	ErrNoGoodReplica = errors.New("NOGOODSLAVE No suitable replica to promote")
 )
 
-// Planned returns the command that begins what SENTINEL FAILOVER asks for: a
-// planned switchover, or an ordinary failover when the master is down already.
-// force accepts loss, to get out of a wait that would not end.
+// Planned returns the command that carries out SENTINEL FAILOVER: a planned switchover, or an ordinary
+// failover if the master is already down. With force, a group without a master stops waiting for
+// missing nodes, even if acknowledged writes may be lost.
 func Planned(g *group.Group, a *Answers, force bool, now time.Time) (group.Command, error) {
 	s := &step{g: g, a: a, now: now}
 	switch {
@@ -48,16 +48,17 @@ func Planned(g *group.Group, a *Answers, force bool, now time.Time) (group.Comma
 	return &group.Switch{Epoch: g.Epoch, Candidate: c}, nil
 }
 
-// knowsGroup reports whether sentinels that were just founded know the id of the group that the nodes
-// belong to: these obey nobody who names another. born takes it up.
+// knowsGroup reports whether the sentinels know which group ID to send to the nodes, which reject any
+// other ID. It is false until a node has answered, and while the nodes agree on an ID that newly
+// bootstrapped sentinels have not adopted yet (see born).
 func (s *step) knowsGroup() bool {
 	answered := slices.ContainsFunc(s.g.Addrs(), func(addr string) bool { return s.a.node(addr).hello != nil })
 	ids := s.groupIDs()
 	return answered && (len(ids) != 1 || ids[0] == s.g.ID)
 }
 
-// noGoodReplica is Redis's answer. It names the replicas that are unfit only because of their
-// disks.
+// noGoodReplica returns Redis's NOGOODSLAVE error, extended with the replicas that cannot be promoted
+// because their disks failed recently.
 func (s *step) noGoodReplica() error {
 	var faulty []string
 	for _, addr := range s.g.Others() {
@@ -68,11 +69,11 @@ func (s *step) noGoodReplica() error {
 	if faulty == nil {
 		return ErrNoGoodReplica
 	}
-	return fmt.Errorf("%w: less than a minute ago the disk did not work at %s", ErrNoGoodReplica, strings.Join(faulty, ", "))
+	return fmt.Errorf("%w: a disk failed within the last minute on %s", ErrNoGoodReplica, strings.Join(faulty, ", "))
 }
 
-// candidate is the replica that a planned switchover goes to: a fit one that is up, chosen by
-// priority, offset and run id.
+// candidate returns the address of the replica to promote in a planned switchover, or "". Among the
+// replicas that are up and satisfy the fit function, it chooses by priority, then offset, then run ID.
 func (s *step) candidate(fit func(addr string) bool) string {
 	var may []string
 	for _, addr := range s.g.Others() {
@@ -90,41 +91,42 @@ func (s *step) candidate(fit func(addr string) bool) string {
 	})
 }
 
-// switching drains the master. It seals once the candidate and N holders have confirmed
-// everything, so that every withheld reply has left. The master never resumes its epoch: if the
-// switchover does not succeed in time, an ordinary choice at a higher epoch follows, in which
-// the master takes part.
+// switching carries out a planned switchover. It tells the master to stop accepting writes (DRAIN),
+// and starts a new epoch once the candidate and the required number of replicas have acknowledged all
+// writes, so that no client's reply is still withheld. A drained master never resumes writes in its
+// old epoch: if the switchover does not succeed in time, an ordinary failover follows, in which the
+// old master can be chosen again.
 func (s *step) switching() {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	if s.odown() {
 		return
 	}
-	c := s.a.node(g.Candidate.Addr)
-	gone := c.down || c.refused > 0 || s.runID(g.Candidate.Addr) != g.Candidate.RunID
+	to, gone := s.switchTarget()
 	refused := protocol.RefusalOf(m.refusal(protocol.Drain, g.Epoch, 0)) != ""
 	if gone || refused || s.inPhase() > drainLimit(g) {
 		prefer := g.Master.Addr
 		if g.Stall != nil && !gone && mayGoUndrained(g, g.Stall.Kind) {
-			prefer = g.Candidate.Addr
+			prefer = to.Addr
 		}
 		s.seal(max(g.Epoch, s.promised())+1, group.ForAbort, prefer, 0)
 		return
 	}
 	s.wake(drainLimit(g) - s.inPhase() + time.Millisecond)
-	s.lease() // replies that were given under one have to leave
+	s.lease() // keep renewing the master's permission to serve, which it needs to send the remaining replies
 	if s.a.drained.epoch != g.Epoch {
 		s.call(g.Master.Addr, protocol.Request{Command: protocol.Drain})
 		return
 	}
-	if s.confirmed() {
-		s.seal(g.Epoch+1, group.ForSwitch, g.Candidate.Addr, 0)
+	if s.confirmed(to) {
+		s.seal(g.Epoch+1, group.ForSwitch, to.Addr, 0)
 		return
 	}
 	s.ask(g.Master.Addr)
 }
 
-// drainLimit returns how long a switchover may drain. A master that the proxies have lost has often lost
-// its replicas too, and while writes have holders the failover loses nothing without a drain.
+// drainLimit returns how long a switchover waits for the replicas to catch up with the master. The
+// wait is shorter if the master is unreachable and replicas must acknowledge its writes. Such a master
+// often cannot reach its replicas either, and giving up early loses no acknowledged write.
 func drainLimit(g *group.Group) time.Duration {
 	if g.Stall != nil && g.Stall.Kind == group.Unreachable && g.Holders.N > 0 {
 		return drainDeadline / 10
@@ -132,8 +134,9 @@ func drainLimit(g *group.Group) time.Duration {
 	return drainDeadline
 }
 
-// confirmed reports whether the candidate and N holders have all data of the drained master.
-func (s *step) confirmed() bool {
+// confirmed reports whether the switchover candidate, and as many replicas as a write requires, have
+// acknowledged the offset at which the master stopped accepting writes.
+func (s *step) confirmed(to group.Master) bool {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	if m.probe == nil || m.probe.RunID != g.Master.RunID || m.probedAt.Before(s.a.drained.at) {
 		return false
@@ -144,7 +147,7 @@ func (s *step) confirmed() bool {
 		if r.Acked < s.a.drained.offset {
 			continue
 		}
-		candidate = candidate || r.RunID == g.Candidate.RunID
+		candidate = candidate || r.RunID == to.RunID
 		members.here = append(members.here, r.Incarnation)
 	}
 	return candidate && members.count(g.Holders) >= g.Holders.N

@@ -2,15 +2,16 @@ package failover
 
 import "strings"
 
-// The sentinels also replace a master that answers. They commit the reason first (disks, scripts), and it still stands in
-// the group's state when the failover begins. It is made of these parts, by which Trigger knows it again.
+// Before the sentinels replace a master because of a failing disk or a runaway script, they store a
+// status message in Group.Reason. These constants are parts of those messages. Trigger looks for them
+// to find out why a failover began.
 const (
 	diskOfMaster = "the disk of the master "
 	takesOver    = " takes over"
 )
 
-// Trigger says by the reason that a group had, when its master was about to be replaced, what made the sentinels replace
-// it: "disk" or "script"; "" if something else did.
+// Trigger tells from a group's last status message before a failover (Group.Reason) what caused the
+// failover. It returns "disk" for a failing disk, "script" for a runaway script, and "" otherwise.
 func Trigger(reason string) string {
 	switch {
 	case !strings.HasSuffix(reason, takesOver):

@@ -7,32 +7,46 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// A node that is still loading its data, or is unfit, seals like any other but cannot be chosen. It is a
-// witness: its position bounds what it has acknowledged. The rules:
+// Before a master is chosen, the sentinels send each node SEAL, which makes the node reject earlier
+// masters and report its replication position. A witness is a node that answers but cannot become
+// master: it is still loading its data, is shutting down, or is unfit (it failed to apply a replicated
+// command). Its reply is still useful, because it has acknowledged nothing beyond the reported position.
+// The rules:
 //
-//  1. A witness counts as a sealed holder only if a node that can be chosen is at least as far. That
-//     node then has every write that the witness has acknowledged.
-//  2. A witness that is further counts as not sealed, so the choice waits if it needs that node. Its
-//     files may be the only copy of a write, and a master with less would replace them. A loading
-//     node is asked again when the load has ended.
+//  1. A witness counts toward the replies needed to choose a master only if a node that can become
+//     master has at least as much data. That node then has every write that the witness has
+//     acknowledged.
+//  2. A witness with more data is treated as not having answered, so the choice waits if it needs that
+//     reply. The witness's files may hold the only copy of a write, and a master with less data would
+//     overwrite them. A loading node is asked again when it has finished loading.
 //  3. An unfit witness never counts as the old master, because it may have dropped its data.
 
-// covered reports whether rule 1 holds for a witness.
+// covered reports whether some node that can become master has at least as much data as n, and
+// therefore has every write that n acknowledged. Offsets from before the first epoch cannot be compared,
+// so no node stands in for the stopping master of a new group.
 func (n sealedNode) covered(g *group.Group, sealed []sealedNode) bool {
+	hasEpoch := func(other sealedNode) bool { return other.DataEpoch > 0 }
+	if n.Stopping && n.addr == g.Attempt.Prefer && g.Opened.Epoch == 0 && !slices.ContainsFunc(sealed, hasEpoch) {
+		return false
+	}
 	return slices.ContainsFunc(sealed, func(other sealedNode) bool {
 		return other.eligible() && !other.foreign(g) && compareHistory(other, n) >= 0
 	})
 }
 
-// eligible reports whether the node may be chosen.
+// eligible reports whether the node may be chosen as the new master.
 func (n sealedNode) eligible() bool { return n.priority != 0 && n.CanLead() }
 
-// withoutWitnessesAhead applies rule 2.
+// withoutWitnessesAhead filters the nodes that have answered in a failover. It drops each node that
+// cannot become master but has more data than every node that can. Such a node may have the only copy
+// of a write, so it is treated as not having answered.
 func withoutWitnessesAhead(g *group.Group, sealed []sealedNode) []sealedNode {
 	return slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return !n.CanLead() && !n.covered(g, sealed) })
 }
 
-// vouching applies rule 3: it removes the run ids of unfit nodes.
+// vouching returns a copy of the given nodes, and clears the run IDs of those that failed to apply a
+// replicated command. A failover recognizes the old master by its run ID and assumes that it has every
+// write. That would be wrong for these nodes, which may have dropped their data.
 func vouching(sealed []sealedNode) []sealedNode {
 	counted := slices.Clone(sealed)
 	for i, n := range counted {
@@ -43,20 +57,27 @@ func vouching(sealed []sealedNode) []sealedNode {
 	return counted
 }
 
-// noteLoaded forgets the answer to SEAL of a node whose load has ended since, so that it is asked again.
-func (n *node) noteLoaded() {
-	if n.sealedEpoch > 0 && n.sealed.Recovering && !n.probe.Recovering {
+// noteAvailable makes the failover ask a witness for its replication position again (with SEAL) once it
+// has loaded its data or aborted its shutdown. It does so by discarding the earlier reply.
+func (n *node) noteAvailable() {
+	loaded, resumed := n.sealed.Recovering && !n.probe.Recovering, n.sealed.Stopping && !n.probe.Stopping
+	if n.sealedEpoch > 0 && (loaded || resumed) {
 		n.sealedEpoch = 0
 		delete(n.calls, protocol.Seal)
 	}
 }
 
-// witnessesText says why witnesses cannot be chosen; "" if there are none.
+// witnessesText returns a message suffix that names the nodes which cannot become master because they
+// are loading or stopping, or failed to apply a command. It returns "" if there are none.
 func witnessesText(sealed []sealedNode) (text string) {
 	for _, n := range sealed {
 		switch {
 		case n.Recovering:
 			text += "; " + n.addr + " cannot be chosen until it has loaded its data"
+		case n.Stopping:
+			text += "; " + n.addr + " is shutting down"
+		case n.Unfit == olderRelease:
+			text += "; " + n.addr + " cannot be chosen until it is upgraded: " + olderRelease
 		case n.Unfit != "":
 			text += "; " + n.addr + " cannot be chosen unless it is restarted from its files: " + n.Unfit
 		}

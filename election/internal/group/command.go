@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// ErrStale is in every refusal of a command whose ground is gone.
-var ErrStale = errors.New("the group has moved on")
+// ErrStale is wrapped by the error for a command whose preconditions no longer hold.
+var ErrStale = errors.New("the group's state has changed since this operation was proposed")
 
-// Command is one of the changes of this package. They are applied by pointer.
+// Command is a state change that can be written to the log. Implementations are pointer types.
 type Command interface{ apply(t *turn) error }
 
-// The commands by the name they have in the log. Names are never reused: old
-// logs are replayed by new programs.
+// kinds maps each command's name in the raft log to its constructor. Names are never reused, because
+// newer releases replay old logs.
 var kinds = map[string]func() Command{
 	"join":    func() Command { return new(Join) },
 	"create":  func() Command { return new(Create) },
@@ -37,7 +37,7 @@ var kinds = map[string]func() Command{
 	"remove":  func() Command { return new(Remove) },
 }
 
-// KindOf is a command's name in the log.
+// KindOf returns a command's name in the log.
 func KindOf(c Command) string {
 	switch c.(type) {
 	case *Join:
@@ -79,7 +79,7 @@ func KindOf(c Command) string {
 	case *Remove:
 		return "remove"
 	}
-	panic(fmt.Sprintf("group: %T is no command", c))
+	panic(fmt.Sprintf("group: %T is not a command", c))
 }
 
 type entry struct {
@@ -89,7 +89,8 @@ type entry struct {
 	Body  json.RawMessage `json:"body"`
 }
 
-// Encode makes the log entry for a command on a group that was decided at that time.
+// Encode returns the raft log entry for command c on the named group. The entry records at, the time
+// of the leader's decision.
 func Encode(group string, at time.Time, c Command) []byte {
 	body, err := json.Marshal(c)
 	if err == nil {
@@ -103,25 +104,26 @@ func Encode(group string, at time.Time, c Command) []byte {
 
 func decode(b []byte) (e entry, c Command, err error) {
 	if err := json.Unmarshal(b, &e); err != nil {
-		return e, nil, fmt.Errorf("group: cannot read an entry of %d bytes: %w", len(b), err)
+		return e, nil, fmt.Errorf("group: cannot read an entry of %d bytes in the raft log: %w", len(b), err)
 	}
 	fresh, ok := kinds[e.Kind]
 	if !ok {
-		return e, nil, fmt.Errorf("group: entry of unknown kind %q; this sentinel is older than the group's leader", e.Kind)
+		return e, nil, fmt.Errorf("group: entry of unknown kind %q; this sentinel is older than the group's leader: upgrade it to the leader's release", e.Kind)
 	}
 	c = fresh()
 	if err := json.Unmarshal(e.Body, c); err != nil {
-		return e, nil, fmt.Errorf("group: cannot read a %s entry: %w", e.Kind, err)
+		return e, nil, fmt.Errorf("group: cannot read a %s entry in the raft log: %w", e.Kind, err)
 	}
 	return e, c, nil
 }
 
-// stale refuses a command that expected another state.
+// stale returns an error that wraps ErrStale, for a command whose precondition does not match the
+// current state.
 func stale(cmd, what string, expected, is any) error {
 	return fmt.Errorf("group: %s expected %s %v, it is %v: %w", cmd, what, expected, is, ErrStale)
 }
 
-// in refuses a command in phases that it does not belong to, or for another epoch.
+// in returns ErrStale unless the group is in the given epoch and in one of the phases.
 func (t *turn) in(cmd string, epoch uint64, phases ...Phase) error {
 	if t.g.Epoch != epoch {
 		return stale(cmd, "epoch", epoch, t.g.Epoch)

@@ -1,15 +1,16 @@
-// Package group is what the sentinels agree on: the raft state machine.
+// Package group defines the state that the sentinels replicate with raft for each group (a master and
+// its replicas), and the commands that change this state.
 //
 // A State is immutable. Apply takes one committed entry and returns the next State
-// together with its events, in Redis's words. Every sentinel applies the same entries in
+// together with its events, with Redis's wording. Every sentinel applies the same entries in
 // the same order and so prints the same events. Nothing here reads a clock or draws a
-// random number: times and ids come with the entry.
+// random number: times and IDs come with the entry.
 //
-// A command carries the facts it was decided upon (an epoch, a run id, a version). When
-// the state has moved on meanwhile, Apply refuses the command and changes nothing, so a
-// late proposal of a deposed leader does no harm.
+// Each command includes the values on which the leader based it, such as an epoch or a run ID. If the
+// state no longer has these values, Apply refuses the command and changes nothing. A late proposal
+// from a deposed leader therefore does no harm.
 //
-// # The journey of a group
+// # Lifecycle of a group
 //
 //	Create ─▶ Born ─Seal─▶ Sealing ─Choose─▶ Promoting ─Open─▶ Stable
 //	                          ▲ ▲               │ Seal           │ │
@@ -17,10 +18,18 @@
 //	                          ├──────────────Seal────────────────┘ ▼
 //	                          └──────────────Seal────────── Switching
 //
-// Each Seal takes a new epoch. Choose commits who owns it, Open that its barrier is
-// confirmed. Change and Adopt are the two steps of a change of the holders and happen
-// only in Stable. docs/safety.md explains these words.
+// The arrows are commands, and the words between them are phases:
 //
-// The package does not decide: package failover does, from this state and from the nodes'
-// answers.
+//   - Create registers a group. It is Born: it has no confirmed master yet.
+//   - Seal starts a new epoch (one master's term). While Sealing, the nodes are told to stop
+//     acknowledging the old master's writes.
+//   - Choose names the new master. While Promoting, the other nodes connect to it.
+//   - Open records that enough replicas follow the new master. The group is Stable and serves clients.
+//   - Switch begins a planned switchover. While Switching, the master waits for a replica to catch up.
+//
+// In a Stable group, Change announces a new set of replicas that must acknowledge writes, and Adopt
+// completes that change. See docs/safety.md.
+//
+// This package only validates and applies commands. Package failover decides which commands to
+// propose, from this state and from the nodes' replies.
 package group

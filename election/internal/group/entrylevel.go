@@ -1,26 +1,32 @@
 package group
 
-// The levels of the log: what its entries may hold beyond those of released sentinels,
-// whose level is 0.
+// These constants are versions (levels) of the raft log's format. Each level allows log content that
+// sentinels of a lower level cannot interpret. The earliest releases have level 0.
 const (
-	LevelFounding = 2 // the holders of Belong, the kind move
-	LevelMembers  = 3 // the kinds leave, free and remove, and lists of sentinels that differ from the files'
+	LevelFounding = 2 // this log format adds the Move command and the field Belong.Holders
+	LevelMembers  = 3 // this log format adds the commands Leave, Free and Remove, and changes of the raft membership
 
-	// LevelProgress adds only fields and values that a sentinel of LevelMembers can skip without
-	// reaching another decision, and no kinds. So a sentinel can go back to that level.
+	// LevelProgress is a raft log format that adds only new fields and values, not new kinds of
+	// entries. A sentinel that knows only the previous format, LevelMembers, can ignore them and still
+	// reach the same decisions. A sentinel can therefore be downgraded to such a release.
 	LevelProgress = 4
 
-	// KnownLevel is the newest that this program can read.
-	KnownLevel = LevelProgress
+	// LevelFeatures adds the fields Set.FeatureLevel and Node.KnownLevel. It allows the same downgrades as
+	// LevelProgress.
+	LevelFeatures = 5
+
+	// KnownLevel is the newest log format version that this program can read.
+	KnownLevel = LevelFeatures
 )
 
-// Raise lets sentinels write entries of a level into the log. The leader proposes it when
-// every member has reported that its program knows that level; until then it writes
-// only what released sentinels can read, and any of them can lead.
+// Raise upgrades the raft log format to the version Level. The leader proposes it once every voter has
+// reported support for that version. Until then the leader writes only entries that older sentinels
+// can read, so any of them can still lead.
 type Raise struct {
 	Level int `json:"level"`
-	// Foundings names the founding of each group (see Group) that is older than the
-	// level 2, by group.
+	// Foundings maps each group's name to the value for Group.Founding, an ID that identifies this
+	// raft log. It supplies that ID to groups that were created in a log format older than
+	// LevelFounding.
 	Foundings map[string]string `json:"foundings,omitempty"`
 }
 

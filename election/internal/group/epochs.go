@@ -5,12 +5,13 @@ import (
 	"slices"
 )
 
-// Belong gives a group without an epoch what its nodes remember of its earlier sentinels, whose
-// log is lost: the group's id, since the nodes obey no other group, and the pair (H, N) that
-// had to confirm their data.
+// Belong is the raft command that recovers a group's identity after the sentinels have lost their raft
+// log. It records two things that the nodes remember: the group ID, which they require in every
+// request, and the replicas that last had to acknowledge writes. It applies only before these
+// sentinels have started an epoch (a master's term) for the group.
 type Belong struct {
 	ID      string   `json:"id"`
-	Holders *Holders `json:"holders,omitempty"` // from LevelFounding on
+	Holders *Holders `json:"holders,omitempty"` // the replicas that last had to acknowledge writes; set only if the raft log format is LevelFounding or newer
 }
 
 func (c *Belong) apply(t *turn) error {
@@ -24,14 +25,16 @@ func (c *Belong) apply(t *turn) error {
 	return nil
 }
 
-// Seal begins a new epoch. Once it is committed, nothing of an older epoch is granted any more.
+// Seal is the raft command that begins a failover by starting a new epoch (a master's term). Once it
+// is committed, the sentinels neither promote a node in an older epoch nor extend an older master's
+// permission to serve (its lease).
 type Seal struct {
-	From   uint64 `json:"from"` // the epoch it was decided in
+	From   uint64 `json:"from"` // the group's epoch when the command was proposed
 	Epoch  uint64 `json:"epoch"`
 	Cause  Cause  `json:"cause"`
 	Prefer string `json:"prefer,omitempty"`
-	Votes  int    `json:"votes,omitempty"` // of ForODown
-	Fewer  int    `json:"fewer,omitempty"` // of ForRetry: by how many confirmations less it is tried
+	Votes  int    `json:"votes,omitempty"` // if Cause is ForODown: how many sentinels found the master down
+	Fewer  int    `json:"fewer,omitempty"` // if Cause is ForRetry: by how many to reduce the replica acknowledgements that the new master needs
 	Stall  *Stall `json:"stall,omitempty"`
 }
 
@@ -63,16 +66,16 @@ func (c *Seal) apply(t *turn) error {
 	return nil
 }
 
-// Choose gives the sealed epoch to one process, and names the holders that must confirm that
-// master's first record.
+// Choose records which node process becomes the master of the new epoch. N of the replicas in Members
+// must acknowledge that master's first replication record before it serves.
 type Choose struct {
 	Epoch   uint64   `json:"epoch"`
 	Addr    string   `json:"addr"`
 	RunID   string   `json:"run_id"`
-	Offset  int64    `json:"offset"` // where the epoch starts
+	Offset  int64    `json:"offset"` // replication offset at which the epoch starts
 	N       int      `json:"n"`
 	Members []string `json:"members"`
-	Loss    string   `json:"loss,omitempty"` // why answered writes may be missing; "" when none can be
+	Loss    string   `json:"loss,omitempty"` // why acknowledged writes may be missing; "" when none can be
 }
 
 func (c *Choose) apply(t *turn) error {
@@ -104,11 +107,12 @@ func (c *Choose) apply(t *turn) error {
 	return nil
 }
 
-// maxStarts bounds the list of epochs. A node that was away for longer takes a
-// full copy, as it would for the lack of a backlog.
+// maxStarts is the number of past epochs kept in Group.Starts. A node that has missed more epochs
+// needs a full resync, which it would need anyway because no backlog reaches that far.
 const maxStarts = 1024
 
-// next names the pair that is to be in force next, and gives it a version.
+// next sets Group.Next, the pending rule that n of the given replicas must acknowledge each write, and
+// gives it a new version.
 func (t *turn) next(n int, members []string) {
 	t.g.LastVersion++
 	members = slices.Clone(members)
@@ -116,14 +120,14 @@ func (t *turn) next(n int, members []string) {
 	t.g.Next = &Holders{Version: t.g.LastVersion, N: n, Members: members}
 }
 
-// Open says that enough holders have confirmed the chosen master's first record, so that it
-// serves.
+// Open ends a failover. It records that enough replicas have acknowledged the chosen master's first
+// replication record, so the master may serve clients.
 type Open struct {
 	Epoch   uint64   `json:"epoch"`
 	RunID   string   `json:"run_id"`
-	Holders uint64   `json:"holders"` // the version that confirmed
+	Holders uint64   `json:"holders"` // Version of Group.Next, the set of replicas that acknowledged the new master's first replication record
 	ReplID  string   `json:"replid"`
-	Synced  []string `json:"synced,omitempty"` // replicas that stream already
+	Synced  []string `json:"synced,omitempty"` // addresses of the replicas that have caught up with the new master
 }
 
 func (c *Open) apply(t *turn) error {
@@ -136,23 +140,23 @@ func (c *Open) apply(t *turn) error {
 	}
 	old := g.Opened
 	if old.Epoch == 0 {
-		old.Addr = g.Master.Addr // nobody was switched away from
+		old.Addr = g.Master.Addr // there was no previous master
 	}
 	g.Holders, g.Next = *g.Next, nil
 	g.Opened, g.Old = g.Master, []string{g.Master.RunID}
-	g.LongestLease = g.Settings.Lease // those of earlier epochs have run out
+	g.LongestLease = g.Settings.Lease // earlier masters' leases (time-limited permissions to serve) have expired, so only the current duration matters
 	g.Starts[len(g.Starts)-1].ReplID = c.ReplID
 	g.Reason = ""
 	t.enter(Stable)
 	t.settleNodes(c.Synced)
 	t.sayOpened(old, c.Synced)
 	g.Attempt, g.Stall = Attempt{}, nil
-	t.weigh()
+	t.updateDegraded()
 	return nil
 }
 
-// weigh reports when the N in force falls below write-acks, and when it is back.
-func (t *turn) weigh() {
+// updateDegraded emits an event when the required acknowledgements fall below write-acks or return to it.
+func (t *turn) updateDegraded() {
 	g := t.g
 	degraded := g.Holders.N < g.Settings.WriteAcks
 	if degraded == g.Degraded {
@@ -163,8 +167,8 @@ func (t *turn) weigh() {
 	t.say(g, name, fmt.Sprintf("%s #write-acks %d/%d", g.master(), g.Holders.N, g.Settings.WriteAcks))
 }
 
-// settleNodes marks who is up now. The other nodes are up again when they stream from the new
-// master.
+// settleNodes marks the new master and the replicas in synced as up, and all other nodes as not up.
+// Those are marked up later, when they replicate from the new master.
 func (t *turn) settleNodes(synced []string) {
 	for addr, n := range t.g.Nodes {
 		n.Up = addr == t.g.Master.Addr || slices.Contains(synced, addr)
@@ -205,12 +209,17 @@ func (t *turn) sayOpened(old Master, synced []string) {
 	}
 }
 
-// Switch begins a planned switchover: proxies hold new writes.
+// Switch is the command that begins a planned switchover to the replica Candidate. While the
+// switchover lasts, proxies delay new writes.
 type Switch struct {
 	Epoch     uint64 `json:"epoch"`
 	Candidate Master `json:"candidate"`
+	Shutdown  bool   `json:"shutdown,omitempty"` // the master is shutting down; requires the log format LevelProgress
 	Stall     *Stall `json:"stall,omitempty"`
 }
+
+// ShutdownSuffix ends Group.Reason during a switchover that replaces a master which is shutting down.
+const ShutdownSuffix = ", because the master is shutting down"
 
 func (c *Switch) apply(t *turn) error {
 	if err := t.in("switch", c.Epoch, Stable); err != nil {
@@ -222,15 +231,19 @@ func (c *Switch) apply(t *turn) error {
 	t.noteStall(c.Stall)
 	t.g.Candidate = c.Candidate
 	t.g.Reason = "planned switchover to " + c.Candidate.Addr
+	if c.Shutdown {
+		t.g.Reason += ShutdownSuffix
+	}
 	t.enter(Switching)
 	return nil
 }
 
-// Change begins a change of the holders. A later Change cancels it.
+// Change begins to replace the acknowledgement rule for writes (Group.Holders) with a new one: N of
+// the replicas in Members. Adopt completes the change, and a later Change cancels it.
 type Change struct {
 	Epoch   uint64   `json:"epoch"`
 	RunID   string   `json:"run_id"`
-	Version uint64   `json:"version"` // newest used so far
+	Version uint64   `json:"version"` // version of the newest acknowledgement rule (Group.LastVersion) at proposal time; the command fails if it has changed
 	N       int      `json:"n"`
 	Members []string `json:"members"`
 }
@@ -243,14 +256,15 @@ func (c *Change) apply(t *turn) error {
 		return stale("change", "process and version", fmt.Sprint(c.RunID, c.Version), fmt.Sprint(t.g.Master.RunID, t.g.LastVersion))
 	}
 	if len(c.Members) < c.N {
-		return fmt.Errorf("group: change to %d of %d holders", c.N, len(c.Members))
+		return fmt.Errorf("group: change to %d of %d holders is invalid: writes would need more acknowledgements than there are replicas to give them", c.N, len(c.Members))
 	}
 	t.next(c.N, c.Members)
 	return nil
 }
 
-// Adopt completes a change of the holders: enough of the new ones have confirmed the offset at
-// which the master heard of the change.
+// Adopt makes the pending set of acknowledging replicas (Group.Next) the current one. The leader
+// proposes it once enough of those replicas have acknowledged the offset at which the master learned
+// of the change.
 type Adopt struct {
 	Epoch   uint64 `json:"epoch"`
 	RunID   string `json:"run_id"`
@@ -265,6 +279,6 @@ func (c *Adopt) apply(t *turn) error {
 		return stale("adopt", "process and version", fmt.Sprint(c.RunID, c.Version), fmt.Sprint(t.g.Master.RunID, t.g.Next))
 	}
 	t.g.Holders, t.g.Next = *t.g.Next, nil
-	t.weigh()
+	t.updateDegraded()
 	return nil
 }

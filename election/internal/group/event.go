@@ -13,7 +13,8 @@ func (t *turn) say(g *Group, name, text string) {
 	t.events = append(t.events, Event{Group: g.Name, Name: name, Text: text})
 }
 
-// Instance names a node as events do, with its present role.
+// Instance describes the node at addr, with its current role, in the format of Redis Sentinel's event
+// messages.
 func (g *Group) Instance(addr string) string { return g.instance(addr) }
 
 func (g *Group) instance(addr string) string {
@@ -35,12 +36,13 @@ func (g *Group) slaveOf(addr, master string) string {
 	return fmt.Sprintf("slave %s %s @ %s %s", addr, blank(addr), g.Name, blank(master))
 }
 
-// other names an instance that is no node.
+// other describes an instance that is not a data node, such as a sentinel, in the format of Redis
+// Sentinel's event messages.
 func (g *Group) other(kind, id, addr string) string {
 	return fmt.Sprintf("%s %s %s @ %s %s", kind, id, blank(addr), g.Name, blank(g.Master.Addr))
 }
 
-// Other names a sentinel as events do.
+// Other describes a sentinel in the format of Redis Sentinel's event messages.
 func (g *Group) Other(kind, id, addr string) string { return g.other(kind, id, addr) }
 
 // blank writes host:port as "host port".

@@ -4,92 +4,100 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"holdfast/backend/protocol"
 )
 
-// Phase is the state of a group's mastership.
+// Phase is a group's position in the failover state machine.
 type Phase string
 
-// The phases, in the order of a group's journey.
+// The phases, in lifecycle order.
 const (
 	Born      Phase = "born"      // never had a master
-	Sealing   Phase = "sealing"   // Epoch is committed, and has no master yet
-	Promoting Phase = "promoting" // Master owns Epoch, its barrier is closed
-	Stable    Phase = "stable"    // Master serves
-	Switching Phase = "switching" // Master drains for Candidate; proxies hold
+	Sealing   Phase = "sealing"   // a failover has begun, but the new master is not chosen yet
+	Promoting Phase = "promoting" // the new master is chosen, and waits for replicas to acknowledge the start of its replication stream
+	Stable    Phase = "stable"    // normal operation: Group.Master serves clients
+	Switching Phase = "switching" // planned switchover: Candidate catches up while proxies hold new writes
 )
 
-// Cause is why an epoch was sealed.
+// Cause is the reason why a failover attempt was started. Each attempt gets a new, higher number,
+// called its epoch.
 type Cause string
 
-// The causes.
+// The reasons for starting a failover attempt.
 const (
-	ForBirth   Cause = "birth"   // the first master
-	ForODown   Cause = "odown"   // a quorum says that the master is down
-	ForSwitch  Cause = "switch"  // a planned switchover has drained
-	ForAbort   Cause = "abort"   // a planned switchover did not come through
-	ForRetry   Cause = "retry"   // the chosen node did not get through its barrier
-	ForAsked   Cause = "asked"   // an operator asked for it while the master was down
-	ForForce   Cause = "force"   // an operator accepts loss
-	ForPromise Cause = "promise" // a node has promised a higher epoch than the group knows
+	ForBirth   Cause = "birth"   // the group needs its first master
+	ForODown   Cause = "odown"   // a quorum reports that the master is down
+	ForSwitch  Cause = "switch"  // the candidate of a planned switchover has caught up
+	ForAbort   Cause = "abort"   // a planned switchover failed
+	ForRetry   Cause = "retry"   // a promotion failed, or the master lost its role
+	ForAsked   Cause = "asked"   // SENTINEL FAILOVER while the master is down, or the master is stalled
+	ForForce   Cause = "force"   // SENTINEL FAILOVER FORCE: the operator accepts the loss of writes
+	ForPromise Cause = "promise" // a node knows of a later failover attempt (a higher epoch) than the sentinels' raft log does
 )
 
-// Settings are those of a group. Create takes them from a file, and Set changes them.
+// Settings holds a group's replicated settings. Create initializes them, and Set changes them.
 type Settings struct {
 	Quorum          int           `json:"quorum"`
 	DownAfter       time.Duration `json:"down_after"`
 	FailoverTimeout time.Duration `json:"failover_timeout"`
-	FastDown        bool          `json:"fast_down"` // refused connections are enough, if a replica agrees
+	FastDown        bool          `json:"fast_down"` // if true, a master counts as down as soon as it refuses connections and a replica has lost its connection to it
 	ParallelSyncs   int           `json:"parallel_syncs"`
 	WriteAcks       int           `json:"write_acks"`
-	Strict          bool          `json:"strict"`    // too few replicas: writes wait, N is not lowered
-	Lease           time.Duration `json:"lease"`     // of the right to serve with N = 0; 0: it has no end
-	Available       bool          `json:"available"` // promotion = available
+	Strict          bool          `json:"strict"`    // with too few replicas, block writes instead of requiring fewer acknowledgements
+	Lease           time.Duration `json:"lease"`     // how long the sentinels' permission to serve lasts, for a master whose writes need no replica acknowledgements; 0: forever
+	Available       bool          `json:"available"` // promotion = available: after failover-timeout, promote even if writes may be lost
 
-	// At the nodes. Nil: as each sentinel's file says.
+	// Credentials for the nodes. If nil, each sentinel uses those in its configuration file.
 	AuthUser *string `json:"auth_user,omitempty"`
 	AuthPass *string `json:"auth_pass,omitempty"`
 }
 
-// Node is one known node. Its run id and incarnation change with its restarts. Its entry
-// belongs to its address; when the node is found at another address by its lasting id, the
-// entry follows (Move).
+// Node is what the sentinels' raft log records about the data node at one address. RunID changes with
+// each restart. Incarnation identifies the node's copy of the data, and changes whenever the node may
+// have lost data. If the node appears at another address, a Move entry updates the record.
 type Node struct {
 	Addr        string `json:"addr"`
-	ID          string `json:"id,omitempty"` // the lasting one; "" of a node that was not heard to have one
+	ID          string `json:"id,omitempty"` // persistent node ID; empty if the node has not reported one
 	RunID       string `json:"run_id,omitempty"`
 	Incarnation string `json:"incarnation,omitempty"`
-	Control     string `json:"control,omitempty"` // host:port of the control port
+	Control     string `json:"control,omitempty"` // host:port at which the node accepts the sentinels' commands
 	Priority    int    `json:"priority"`
-	Native      bool   `json:"native"` // false until it was heard to speak the native protocol
-	Up          bool   `json:"up"`     // streams from the master and is not SDOWN
+	Native      bool   `json:"native"` // the node is known to support the HOLDFAST commands
+	Up          bool   `json:"up"`     // the node is the master, or replicates from it and is not SDOWN
+
+	KnownLevel protocol.FeatureLevel `json:"known_level,omitempty"` // the highest feature level that the node's release knows
 }
 
-// Master is the process that an epoch belongs to.
+// Master identifies a process that was chosen as master. Epoch is the number of the failover attempt
+// that chose it.
 type Master struct {
 	Addr  string `json:"addr"`
 	RunID string `json:"run_id,omitempty"`
 	Epoch uint64 `json:"epoch"`
 }
 
-// Holders is one version of the pair (H, N): N of the Members, which are incarnations, must
-// have confirmed a write before it is answered.
+// Holders says which replicas must acknowledge a write: at least N of Members must have it before the
+// master replies to the client. Other comments write this as (H, N). Each replica is identified by its
+// incarnation, the ID of its copy of the data. Every change of N or Members gets a new Version.
 type Holders struct {
 	Version uint64   `json:"version"`
 	N       int      `json:"n"`
-	Members []string `json:"members"` // sorted
+	Members []string `json:"members"` // for each replica, the ID of its copy of the data; sorted
 }
 
-// Same reports whether another version is the same pair.
+// Same reports whether h has the given count and members, regardless of its version.
 func (h Holders) Same(n int, members []string) bool {
 	return h.N == n && slices.Equal(h.Members, members)
 }
 
-// Has reports whether the incarnation is a member.
+// Has reports whether the replica with this data ID (incarnation) is among h.Members.
 func (h Holders) Has(incarnation string) bool {
 	return incarnation != "" && slices.Contains(h.Members, incarnation)
 }
 
-// Start is the place in the group's history at which an epoch begins.
+// Start records one promotion: which process became master, in which epoch (failover number), and at
+// which replication offset.
 type Start struct {
 	Epoch  uint64 `json:"epoch"`
 	RunID  string `json:"run_id"`
@@ -98,63 +106,68 @@ type Start struct {
 	Offset int64  `json:"offset"`
 }
 
-// Verdict is what one sentinel says about the master's process RunID.
+// Verdict is one sentinel's opinion on whether the master process with this RunID is down.
 type Verdict struct {
 	RunID string    `json:"run_id"`
 	Down  bool      `json:"down"`
-	At    time.Time `json:"at"` // of the entry
+	At    time.Time `json:"at"` // time of the raft entry that recorded this opinion
 }
 
-// Attempt is why and how the newest epoch was sealed.
+// Attempt describes the failover attempt in progress: its cause and its options.
 type Attempt struct {
 	Cause  Cause  `json:"cause"`
-	Prefer string `json:"prefer,omitempty"` // address that wins among equals
-	ODown  bool   `json:"odown"`            // +odown was said, and -odown is due
-	Fewer  int    `json:"fewer,omitempty"`  // confirmations less than write-acks: holders did not reach the one chosen before
+	Prefer string `json:"prefer,omitempty"` // address of the node to promote if several are equally good
+	ODown  bool   `json:"odown"`            // +odown was published, so -odown must follow
+	Fewer  int    `json:"fewer,omitempty"`  // how much to lower write-acks, because the previous attempt had too few replicas
 }
 
-// Group is the committed state of one group.
+// Group is the state of one master and its replicas, as committed to the sentinels' raft log.
 type Group struct {
 	Name string `json:"name"`
-	ID   string `json:"id"` // what nodes remember they belong to
-	// Founding names the life of the sentinels' log in which the group was created. Nodes
-	// obey one founding, so that sentinels founded beside others that live, which take
-	// up the ID, do not take the nodes over. "": created by released sentinels.
+	ID   string `json:"id"` // random ID that the nodes store to recognize their group
+	// Founding is a random ID of the sentinel cluster (the raft log) that created this record. A node
+	// obeys only one sentinel cluster at a time. A newly bootstrapped cluster therefore cannot take
+	// the nodes from a running one, even if it uses the same group ID. Founding is empty for groups
+	// created by earlier releases.
 	Founding string   `json:"founding,omitempty"`
+	AskedAt  string   `json:"asked_at,omitempty"` // the address given to SENTINEL MONITOR; "" if the group comes from a file
 	Settings Settings `json:"settings"`
 
+	FeatureLevel protocol.FeatureLevel `json:"feature_level,omitempty"` // which kinds of data the nodes may store
+
 	Phase   Phase     `json:"phase"`
-	Since   time.Time `json:"since"` // of the phase: the time of its entry
-	Epoch   uint64    `json:"epoch"` // newest committed, whether owned yet or not
+	Since   time.Time `json:"since"` // time of the raft entry that set the current Phase
+	Epoch   uint64    `json:"epoch"` // number of the latest failover attempt, which may not have chosen a master yet
 	Attempt Attempt   `json:"attempt"`
-	Stall   *Stall    `json:"stall,omitempty"` // why Opened is being replaced, if it answers; never changed in place
+	Stall   *Stall    `json:"stall,omitempty"` // why a master that still answers probes is being replaced, or nil; never changed in place
 	Backoff Backoff   `json:"backoff,omitzero"`
 
-	Master    Master   `json:"master"`    // last chosen; at birth the configured one
-	Opened    Master   `json:"opened"`    // of the last barrier
-	Old       []string `json:"old"`       // run ids: Opened and every master chosen since
-	Candidate Master   `json:"candidate"` // of a planned switchover
+	Master    Master   `json:"master"`    // the last chosen master; initially the configured one
+	Opened    Master   `json:"opened"`    // the last master that began to serve
+	Old       []string `json:"old"`       // run IDs of the last serving master and of every master chosen since
+	Candidate Master   `json:"candidate"` // target of a planned switchover
 
-	Holders     Holders  `json:"holders"`         // in force
-	Next        *Holders `json:"next,omitempty"`  // on its way to be in force
-	LastVersion uint64   `json:"holders_version"` // newest ever used, so that none is used twice
-	Degraded    bool     `json:"degraded"`        // N in force is lower than write-acks; it was said
+	Holders     Holders  `json:"holders"`         // which replicas, and how many of them, must acknowledge each write
+	Next        *Holders `json:"next,omitempty"`  // the value that will replace Holders; nil unless a change is in progress
+	LastVersion uint64   `json:"holders_version"` // highest Holders.Version ever assigned, so that none is used twice
+	Degraded    bool     `json:"degraded"`        // writes need fewer acknowledgements than write-acks, and +write-acks-degraded was published
 
-	LongestLease time.Duration `json:"longest_lease"` // that a master of this epoch may have been granted
+	LongestLease time.Duration `json:"longest_lease"` // longest time for which the sentinels may have allowed the current master to serve without hearing from them again
 
 	Starts   []Start            `json:"starts"`
 	Nodes    map[string]Node    `json:"nodes"`    // every node ever seen, by address
-	Verdicts map[string]Verdict `json:"verdicts"` // on Master, by sentinel
+	Verdicts map[string]Verdict `json:"verdicts"` // each sentinel's opinion on whether Master is down, by sentinel ID
 
-	Reason  string `json:"reason,omitempty"` // what is missing, for humans
-	Version uint64 `json:"version"`          // of the topology
+	Reason  string `json:"reason,omitempty"` // what the group is waiting for, as text for operators
+	Version uint64 `json:"version"`          // version of the topology sent to proxies; incremented when the topology changes
 }
 
 // Serving reports whether the group has a master that serves.
 func (g *Group) Serving() bool { return g.Phase == Stable || g.Phase == Switching }
 
-// Leased reports whether the master needs a lease to serve: while the N in force, or the one
-// asked for, is 0.
+// Leased reports whether the master needs a lease, a time-limited permission from the sentinels, to
+// serve. That is the case while the number of replica acknowledgements required per write is 0, or is
+// being changed to 0.
 func (g *Group) Leased() bool {
 	return g.Serving() && (g.Holders.N == 0 || g.Next != nil && g.Next.N == 0)
 }
@@ -168,8 +181,8 @@ func (g *Group) Others() []string {
 // Addrs returns the addresses of all known nodes, sorted.
 func (g *Group) Addrs() []string { return slices.Sorted(maps.Keys(g.Nodes)) }
 
-// Votes counts the sentinels that say that the master's present process is down, among those
-// that fresh accepts.
+// Votes counts the sentinels that consider the master's current process down. It counts only sentinels
+// for which the fresh function returns true.
 func (g *Group) Votes(fresh func(sentinel string) bool) int {
 	n := 0
 	for id, v := range g.Verdicts {
@@ -193,4 +206,13 @@ func (g *Group) clone() *Group {
 	c.Nodes = maps.Clone(g.Nodes)
 	c.Verdicts = maps.Clone(g.Verdicts)
 	return &c
+}
+
+// ClientMaster returns the master address to give to clients. Until a new master is serving, this is
+// the old master's address. Redis also announces the new master only at the end of a failover.
+func (g *Group) ClientMaster() string {
+	if g.Opened.Addr != "" {
+		return g.Opened.Addr
+	}
+	return g.Master.Addr
 }

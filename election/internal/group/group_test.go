@@ -242,7 +242,7 @@ func TestUnreadableEntries(t *testing.T) {
 	}
 }
 
-// Fewer confirmations than are asked for are said when they are in force, once,
+// Fewer confirmations than are asked for are said when they are in effect, once,
 // and so is that they are enough again.
 func TestDegradedIsSaid(t *testing.T) {
 	s := born(t)

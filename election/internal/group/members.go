@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Join makes a sentinel known to the others, or its new address.
+// Join registers a sentinel or updates its address.
 type Join struct {
 	Sentinel Sentinel `json:"sentinel"`
 }
@@ -26,7 +26,8 @@ func (c *Join) apply(t *turn) error {
 	return nil
 }
 
-// Leave forgets a sentinel that was removed from the raft group, and its verdicts.
+// Leave is the command that deletes a sentinel, and its opinions on which masters are down, from the
+// state after it was removed from the raft cluster.
 type Leave struct {
 	ID string `json:"id"`
 }
@@ -46,18 +47,18 @@ func (c *Leave) apply(t *turn) error {
 	return nil
 }
 
-// Create begins to monitor a group. It does nothing if the group exists, or was removed: each
-// sentinel proposes what its file says at each start.
+// Create begins to monitor a group. For a group from a configuration file, it does nothing if the
+// group already exists or was removed, because the files are read again at every start.
 type Create struct {
 	Name     string   `json:"name"`
 	ID       string   `json:"id"`
 	Settings Settings `json:"settings"`
 	Master   string   `json:"master"`
-	Nodes    []string `json:"nodes"`           // configured ones besides the master
-	Asked    bool     `json:"asked,omitempty"` // by SENTINEL MONITOR, not by a file
+	Nodes    []string `json:"nodes"`           // addresses of the configured replicas
+	Asked    bool     `json:"asked,omitempty"` // the group comes from SENTINEL MONITOR, not from a configuration file
 }
 
-// ErrDuplicate refuses a second group of a name, in Redis's words.
+// ErrDuplicate is Redis's error for a group name that is already in use.
 var ErrDuplicate = errors.New("Duplicate master name")
 
 func (c *Create) apply(t *turn) error {
@@ -69,11 +70,14 @@ func (c *Create) apply(t *turn) error {
 	}
 	delete(t.state.Removed, c.Name)
 	if c.Name == "" || c.Master == "" || c.ID == "" {
-		return fmt.Errorf("group: create without a name, a master or an id")
+		return fmt.Errorf("group: cannot create a monitored group: its name, master address or id is missing")
 	}
 	t.g = &Group{
 		Name: c.Name, ID: c.ID, Founding: c.ID, Settings: c.Settings,
 		Master: Master{Addr: c.Master}, LongestLease: c.Settings.Lease, Nodes: map[string]Node{}, Verdicts: map[string]Verdict{},
+	}
+	if c.Asked {
+		t.g.AskedAt = c.Master
 	}
 	t.enter(Born)
 	t.say(t.g, "+monitor", fmt.Sprintf("%s quorum %d", t.g.master(), c.Settings.Quorum))
@@ -83,7 +87,7 @@ func (c *Create) apply(t *turn) error {
 	return nil
 }
 
-// add makes a node known. Unless the node is the master, an event says so.
+// add adds or updates a node's record. It emits +slave for a new node other than the master.
 func (t *turn) add(n Node) {
 	if _, known := t.g.Nodes[n.Addr]; !known && n.Addr != t.g.Master.Addr {
 		t.say(t.g, "+slave", t.g.slave(n.Addr))
@@ -91,8 +95,9 @@ func (t *turn) add(n Node) {
 	t.g.Nodes[n.Addr] = n
 }
 
-// See records what the leader has seen of nodes, also of new ones. Converted are those that it
-// made replicas of the present master.
+// See is the raft command that adds or updates the stored status of nodes, as observed by the leading
+// sentinel. Converted lists the addresses of nodes that the leader has made replicas of the current
+// master.
 type See struct {
 	Nodes     []Node   `json:"nodes,omitempty"`
 	Converted []string `json:"converted,omitempty"`
@@ -120,22 +125,27 @@ type Forget struct {
 
 func (c *Forget) apply(t *turn) error {
 	for _, addr := range c.Addrs {
-		n, known := t.g.Nodes[addr]
-		keep := addr == t.g.Master.Addr || addr == t.g.Opened.Addr || n.Up ||
-			t.g.Holders.Has(n.Incarnation) || slices.Contains(t.g.Old, n.RunID) ||
-			t.g.Next != nil && t.g.Next.Has(n.Incarnation)
-		if known && !keep {
+		if _, known := t.g.Nodes[addr]; known && !t.g.Needs(addr) {
+			t.say(t.g, "-slave", t.g.slave(addr))
 			delete(t.g.Nodes, addr)
 		}
 	}
 	return nil
 }
 
-// Judge records the sentinels' verdicts on the master's process: for each sentinel whether it
-// is down.
+// Needs reports whether the node at addr is the master, is up, or may have data that no other node has.
+func (g *Group) Needs(addr string) bool {
+	n := g.Nodes[addr]
+	return addr == g.Master.Addr || addr == g.Opened.Addr || n.Up ||
+		g.Holders.Has(n.Incarnation) || slices.Contains(g.Old, n.RunID) ||
+		g.Next != nil && g.Next.Has(n.Incarnation)
+}
+
+// Judge is the raft command that records which sentinels consider the master down. RunID identifies
+// the master's process.
 type Judge struct {
 	RunID string          `json:"run_id"`
-	Down  map[string]bool `json:"down"` // by sentinel
+	Down  map[string]bool `json:"down"` // whether the master is considered down, by sentinel ID
 }
 
 func (c *Judge) apply(t *turn) error {
@@ -148,7 +158,8 @@ func (c *Judge) apply(t *turn) error {
 	return nil
 }
 
-// Explain says what the group waits for, for operators.
+// Explain is the command that sets Group.Reason, the message that tells operators what the group is
+// waiting for.
 type Explain struct {
 	Epoch  uint64 `json:"epoch"`
 	Reason string `json:"reason"`

@@ -2,20 +2,20 @@ package group
 
 import "fmt"
 
-// Move gives a node's entry another address: the node was found there by its lasting
-// id. Only addresses change. Holders are incarnations, masters are run ids, and
-// neither says where a process runs: a move makes nobody a holder, and ends nobody's
-// being one.
+// Move is the raft command that changes a node's recorded address, after a node with the same
+// persistent ID was found at another address. The node keeps its role, because roles do not depend on
+// addresses: a master is identified by its run ID, and a replica by the ID of its copy of the data.
 //
-// An entry that was at the new address goes to the old one, so that no node is
-// forgotten when several exchange their addresses; it is found from there in its turn.
+// If another node is recorded at the new address, it is assigned the old address, so that no node is
+// lost when several swap addresses. If that assignment is wrong, a later Move corrects it.
 type Move struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
-	RunID string `json:"run_id"` // of the entry at From, when this was decided
+	RunID string `json:"run_id"` // run ID recorded for the node at address From when the address change was decided
 
-	// Same: the entry at To is one of the same node's, made when its id was not known
-	// yet. It stays, and the one at From goes.
+	// Same is true if the group already lists this node a second time, at address To, because it was
+	// added there before its ID was known. The entry at To is then kept, and the entry at From is
+	// deleted.
 	Same bool `json:"same,omitempty"`
 }
 
@@ -50,7 +50,7 @@ func (c *Move) apply(t *turn) error {
 	return nil
 }
 
-// moved is the present address of what was at addr.
+// moved maps an address from before the move to the address after it.
 func (c *Move) moved(addr string) string {
 	switch {
 	case addr == c.From:
@@ -61,7 +61,7 @@ func (c *Move) moved(addr string) string {
 	return addr
 }
 
-// at is the node's entry at another address. Its control port is asked for again.
+// at returns the node with a new address. Its control port must be discovered again.
 func (n Node) at(addr string) Node {
 	n.Addr, n.Control = addr, ""
 	return n

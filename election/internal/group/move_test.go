@@ -63,7 +63,7 @@ func TestMovesInACircle(t *testing.T) {
 	}
 }
 
-// A node that had become known a second time, before its id was, is one again.
+// A node that had become known a second time, before its ID was, is one again.
 func TestMoveOntoItself(t *testing.T) {
 	s := born(t)
 	known(s)

@@ -1,7 +1,7 @@
 package group
 
-// Free lets the master of a group serve without an end, before the sentinels leave the group to
-// itself. Nobody would renew its lease.
+// Free is the command that makes the master's lease (its permission to serve) unlimited. It is
+// committed before a group is removed, because no sentinel would renew the lease afterwards.
 type Free struct{}
 
 func (c *Free) apply(t *turn) error {
@@ -9,8 +9,8 @@ func (c *Free) apply(t *turn) error {
 	return nil
 }
 
-// Remove ends the watch over a group. Its name is kept, so that files which still have it do not
-// bring the group back.
+// Remove stops monitoring a group. The name is remembered, so that outdated configuration files do not
+// recreate the group.
 type Remove struct{}
 
 func (c *Remove) apply(t *turn) error {

@@ -9,19 +9,28 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/backend/protocol"
 )
 
-// Option is one setting of a group as SENTINEL SET names it, in any case of letters.
+// Option is one name and value of SENTINEL SET. Names are case-insensitive.
 type Option struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
 
-// Set changes settings: all of its options or none. A change of write-acks only asks for
-// another N. Change and Adopt then change the one in force.
+// Set is the raft command that changes a group's settings atomically. A new write-acks value takes
+// effect only later, when the leader has committed two further commands, Change and Adopt.
 type Set struct {
 	Options []Option `json:"options"`
+
+	// FeatureLevel, if not nil, replaces Group.FeatureLevel. It is neither an option nor a command of its own,
+	// so that earlier releases can still read the log after the level has been lowered.
+	FeatureLevel *protocol.FeatureLevel `json:"feature_level,omitempty"`
 }
+
+// FeatureLevelOption is the name of Group.FeatureLevel in commands and events.
+const FeatureLevelOption = "feature-level"
 
 func (c *Set) apply(t *turn) error {
 	g := t.g
@@ -30,17 +39,21 @@ func (c *Set) apply(t *turn) error {
 		return err
 	}
 	g.Settings = next
-	g.LongestLease = max(g.LongestLease, next.Lease) // those granted so far are out
+	g.LongestLease = max(g.LongestLease, next.Lease) // longer leases granted earlier may still be running
 	for _, o := range c.Options {
 		t.say(g, "+set", fmt.Sprintf("%s %s %s", g.master(), o.Name, o.shown()))
 	}
+	if c.FeatureLevel != nil {
+		g.FeatureLevel = *c.FeatureLevel
+		t.say(g, "+set", fmt.Sprintf("%s %s %d", g.master(), FeatureLevelOption, g.FeatureLevel))
+	}
 	if g.Opened.Epoch > 0 {
-		t.weigh()
+		t.updateDegraded()
 	}
 	return nil
 }
 
-// shown is the value as it may be printed.
+// shown returns the value in a form that is safe to log.
 func (o Option) shown() string {
 	if strings.EqualFold(o.Name, "auth-pass") {
 		return "******"
@@ -64,12 +77,12 @@ func (s Settings) With(options []Option) (Settings, error) {
 	return next, nil
 }
 
-// UnknownOption is the error for an option that does not exist or lacks its value.
+// UnknownOption returns the error for an option that does not exist or lacks its value.
 func UnknownOption(name string) error {
 	return fmt.Errorf("Unknown option or number of arguments for SENTINEL SET '%s'", name)
 }
 
-// Ours are the settings that Redis Sentinel does not have.
+// Ours returns the settings that Redis Sentinel does not have.
 func (s Settings) Ours() []Option {
 	return []Option{
 		{"write-acks", strconv.Itoa(s.WriteAcks)},
@@ -87,8 +100,8 @@ func pick(which bool, yes, no string) string {
 	return no
 }
 
-// setters take an option's text into settings; false: it is no value of the
-// option. The bounds are those of the file.
+// setters parse an option's value into Settings, and return false if it is invalid. The limits match those
+// of the configuration file.
 var setters = map[string]func(s *Settings, text string) bool{
 	"quorum":                  number(1, math.MaxInt32, func(s *Settings) *int { return &s.Quorum }),
 	"parallel-syncs":          number(1, math.MaxInt32, func(s *Settings) *int { return &s.ParallelSyncs }),
@@ -102,15 +115,15 @@ var setters = map[string]func(s *Settings, text string) bool{
 	"auth-user":               func(s *Settings, text string) bool { s.AuthUser = &text; return true },
 	"auth-pass":               func(s *Settings, text string) bool { s.AuthPass = &text; return true },
 
-	// Nothing to keep: a master that restarted is no master any more.
+	// This option is accepted but not stored, because a restarted master always loses its role.
 	"master-reboot-down-after-period": func(_ *Settings, text string) bool { _, ok := integer(text, 0, maxMillis); return ok },
 }
 
-// maxMillis keeps a time.Duration in its bounds.
+// maxMillis is the largest number of milliseconds that fits in a time.Duration.
 const maxMillis = int64(math.MaxInt64 / time.Millisecond)
 
-// integer reads a number in the one form that Redis takes: no sign but -, no
-// leading zero.
+// integer parses a decimal integer and checks that it is in the range [least, most]. Like Redis, it
+// rejects a plus sign and leading zeros.
 func integer(text string, least, most int64) (n int64, ok bool) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	return n, err == nil && strconv.FormatInt(n, 10) == text && least <= n && n <= most
@@ -136,8 +149,9 @@ func millis(least, most int64, field func(*Settings) *time.Duration) func(*Setti
 	}
 }
 
-// lease is another duration of the lease. Without fencing there is no lease: a master may have
-// the right to serve without an end, and nobody can wait until that is over.
+// lease parses lease-milliseconds, the duration of the master's permission to serve, into s. It fails
+// if leases are disabled (s.Lease is 0), because the master may then already have a permission that
+// never expires.
 func lease(s *Settings, text string) bool {
 	return s.Lease > 0 && millis(150, 60_000, func(s *Settings) *time.Duration { return &s.Lease })(s, text)
 }

@@ -36,7 +36,7 @@ func TestSet(t *testing.T) {
 	}
 }
 
-// What is no value of an option is refused in Redis's words, and the options
+// What is no value of an option is refused with Redis's wording, and the options
 // before it change nothing then.
 func TestSetRefuses(t *testing.T) {
 	s := born(t)

@@ -10,7 +10,7 @@ import (
 
 // Sentinel is one member of the sentinel group, as clients reach it.
 type Sentinel struct {
-	ID    string `json:"id"`     // its raft id
+	ID    string `json:"id"`     // its raft ID
 	Addr  string `json:"addr"`   // host:port of its client port
 	RunID string `json:"run_id"` // what SENTINEL MYID answers
 }
@@ -18,13 +18,13 @@ type Sentinel struct {
 // State is everything that the sentinels agree on. A State never changes; each entry makes a
 // new one.
 type State struct {
-	Sentinels map[string]Sentinel `json:"sentinels"`         // by raft id
+	Sentinels map[string]Sentinel `json:"sentinels"`         // by raft ID
 	Groups    map[string]*Group   `json:"groups"`            // by name
-	Removed   map[string]bool     `json:"removed,omitempty"` // names of groups that are not watched any more, though files may still have them
-	Level     int                 `json:"level,omitempty"`   // of the entries that may be written (see Raise); 0 is that of released sentinels
+	Removed   map[string]bool     `json:"removed,omitempty"` // names of removed groups, which configuration files may still list
+	Level     int                 `json:"level,omitempty"`   // newest log format version that may be written (see Raise)
 }
 
-// NewState is the state before the first entry.
+// NewState returns the state before the first entry.
 func NewState() *State {
 	return &State{Sentinels: map[string]Sentinel{}, Groups: map[string]*Group{}}
 }
@@ -32,11 +32,10 @@ func NewState() *State {
 // Names returns the names of the groups, sorted.
 func (s *State) Names() []string { return slices.Sorted(maps.Keys(s.Groups)) }
 
-// SentinelIDs returns the raft ids of the sentinels that have joined, sorted.
+// SentinelIDs returns the raft IDs of the sentinels that have joined, sorted.
 func (s *State) SentinelIDs() []string { return slices.Sorted(maps.Keys(s.Sentinels)) }
 
-// SentinelAddrs returns the addresses at which clients reach the sentinels, in the order of their
-// raft ids.
+// SentinelAddrs returns the addresses at which clients reach the sentinels, in the order of their raft IDs.
 func (s *State) SentinelAddrs() (addrs []string) {
 	for _, id := range s.SentinelIDs() {
 		addrs = append(addrs, s.Sentinels[id].Addr)
@@ -58,16 +57,16 @@ func Unmarshal(b []byte) (*State, error) {
 
 // Event is one thing that happened, as Redis Sentinel logs and publishes it.
 type Event struct {
-	Group string // the group it belongs to
-	Name  string // "+switch-master"
-	Text  string // "mymaster 10.0.0.1 6379 10.0.0.2 6379"
+	Group string // name of the group that the event concerns
+	Name  string // event type, such as "+switch-master"
+	Text  string // event details, such as "mymaster 10.0.0.1 6379 10.0.0.2 6379"
 }
 
-// turn applies one entry.
+// turn holds the working state while one raft log entry is applied.
 type turn struct {
 	at     time.Time
 	state  *State
-	g      *Group // the command's group, ours to change; nil for a command of none
+	g      *Group // mutable copy of the command's group; nil if it has none
 	events []Event
 }
 

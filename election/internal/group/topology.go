@@ -6,9 +6,9 @@ import (
 	"holdfast/election/topology"
 )
 
-// Topology is what proxies need to know about the group. Its epoch is that of the last master
-// that has served: while the next one is being made, replicas of that epoch may still answer
-// reads.
+// Topology returns what proxies need to know about the group. During a failover, the result still has
+// the epoch (term number) of the last master that served, because that master's replicas may still
+// answer reads.
 func (g *Group) Topology() *topology.Topology {
 	t := &topology.Topology{
 		Group:     g.Name,
@@ -21,7 +21,7 @@ func (g *Group) Topology() *topology.Topology {
 		WriteAcks: g.Holders.N,
 		Degraded:  g.Degraded,
 	}
-	if t.Epoch > 0 { // it appears with the first epoch, so that all releases count the same versions
+	if t.Epoch > 0 { // omit the group ID until there has been a master: it may still change, which would raise the topology's Version here but not on older sentinels
 		t.GroupID = g.ID
 	}
 	if t.Master.Addr == "" {
@@ -46,8 +46,8 @@ func (g *Group) phase() topology.Phase {
 	return topology.Failover
 }
 
-// number gives the group a new topology version if its topology has changed, so that other
-// changes cost the proxies nothing.
+// number sets g.Version. It increments the previous version only if the topology has changed, so that
+// other state changes are not sent to the proxies.
 func (g *Group) number(before *Group) {
 	if before == nil {
 		g.Version = 1

@@ -1,13 +1,12 @@
-// Package health judges, for one sentinel, whether a node answers.
+// Package health decides whether one sentinel considers a node down.
 //
-// It is pure: the caller reports what it saw and when, and asks for a verdict at a
-// moment. The rules are Redis Sentinel's (sentinel.c, sentinelCheckSubjectivelyDown and
-// sentinelCheckTiltCondition): a node is subjectively down (SDOWN) after
-// down-after-milliseconds without a valid reply; PONG, LOADING and MASTERDOWN are valid;
-// a master that calls itself a replica for too long is down as well.
+// The package does no I/O and reads no clock: the caller supplies observations and times. The rules
+// are Redis Sentinel's (sentinel.c, sentinelCheckSubjectivelyDown and sentinelCheckTiltCondition). A
+// node is subjectively down (SDOWN) after down-after-milliseconds without a valid reply: PONG, LOADING
+// or MASTERDOWN. A master that reports the replica role for too long is also down.
 //
-// Time in which this process did not run is not held against a node: the replies may lie
-// in this process's own socket buffers. See Clock.
+// Time in which this process did not run does not count against a node, because its replies may be waiting
+// in the local socket buffers. See Clock.
 //
-// A verdict says nothing about data. A wrong one costs a failover.
+// Wrongly considering a master down causes an unnecessary failover, but does not endanger the data.
 package health

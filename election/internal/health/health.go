@@ -9,8 +9,8 @@ import (
 // be that old (sentinel.c, SENTINEL_INFO_PERIOD).
 const InfoPeriod = 10 * time.Second
 
-// ValidReply reports whether the reply to a PING shows a living server. text is
-// the reply's text, error or not.
+// ValidReply reports whether the reply to a PING shows a live server. text is the reply's text, error or
+// not.
 func ValidReply(text string) bool {
 	return text == "PONG" || strings.HasPrefix(text, "LOADING") || strings.HasPrefix(text, "MASTERDOWN")
 }
@@ -19,23 +19,24 @@ func ValidReply(text string) bool {
 // the observation.
 type Node struct {
 	started            time.Time
-	replied            time.Time    // when it gave the last valid reply
-	runID              string       // of the process that gave it
-	awaitingReplySince time.Time    // when the oldest unanswered request was sent; zero: none is unanswered
-	roleSince          time.Time    // since when it has reported the role below
-	saysReplica        bool         // it says that it is a replica
-	masterEpoch        uint64       // the epoch in which it should be the master; 0: it should not
-	masterSince        time.Time    // since when it should
-	brokenInARow       int          // how many connections in a row it closed or refused
-	refusedAt          [2]time.Time // the last two refusals
-	exitedRunID        string       // of a process that is known to have exited
+	replied            time.Time    // when the node last gave a valid reply
+	runID              string       // run ID of the process that sent the last valid reply
+	awaitingReplySince time.Time    // when the oldest unanswered request was sent; zero if none is unanswered
+	roleSince          time.Time    // when the node began to report its current role
+	saysReplica        bool         // the node reports that it is a replica
+	masterEpoch        uint64       // the epoch in which the node should be the master; 0 if it should not
+	masterSince        time.Time    // when masterEpoch was set
+	brokenInARow       int          // how many connections in a row the node closed or refused
+	refusedAt          [2]time.Time // times of the last two refused connections
+	exitedRunID        string       // run ID of a process known to have exited
 }
 
-// Start begins the observation as if the node had answered now. So a node that never answers is
-// down after one down-after.
+// Start begins observing the node as if it had just answered. A node that never answers is therefore
+// considered down after down-after-milliseconds.
 func (n *Node) Start(now time.Time) { *n = Node{started: now, replied: now} }
 
-// Asked records that a PING, or another request that counts as one, was sent.
+// Asked records that the sentinel has sent the node a PING, or another request whose reply shows that
+// the node is alive.
 func (n *Node) Asked(now time.Time) {
 	if n.awaitingReplySince.IsZero() {
 		n.awaitingReplySince = now
@@ -50,11 +51,11 @@ func (n *Node) Replied(runID string, now time.Time) {
 // Loss says how a connection ended.
 type Loss int
 
-// The losses.
+// The ways to lose a connection.
 const (
-	Silent  Loss = iota // it, or an attempt to make one, timed out
+	Silent  Loss = iota // the connection or the dial timed out
 	Broken              // the other end closed or reset it
-	Refused             // an attempt to make one was refused: the host is up, and nothing listens on the port
+	Refused             // the dial was refused: the host is up, but the port is closed
 )
 
 // Lost records that there is no connection.
@@ -77,12 +78,12 @@ func (n *Node) NoteProcessExit() { n.exitedRunID = n.runID }
 // exited.
 func (n *Node) ProcessExited() bool { return n.exitedRunID != "" && n.exitedRunID == n.runID }
 
-// minRedialGap is how far apart the two refusals must be that show that a process is gone.
+// minRedialGap is the minimum time between two refused connections for them to count as evidence that
+// the node's process is gone.
 const minRedialGap = 100 * time.Millisecond
 
-// ConnRefused reports whether nothing listens on the node's port any more: a connection was
-// closed or refused, and then the last two attempts to connect were refused too, not in the
-// same moment.
+// ConnRefused reports whether nothing listens on the node's port any more: a connection was closed or
+// refused, and two further attempts, at least minRedialGap apart, were refused too.
 func (n *Node) ConnRefused() bool {
 	return n.brokenInARow >= 3 && n.refusedAt[1].Sub(n.refusedAt[0]) >= minRedialGap
 }
@@ -95,16 +96,17 @@ func (n *Node) Role(replica bool, now time.Time) {
 	n.saysReplica = replica
 }
 
-// ExpectMaster says that the group takes the node for the master of an epoch; 0: for no master.
-// Roles that the node reported before do not count against it: the last report may be an INFO
-// that is older than its promotion.
+// ExpectMaster records that the node should be the master in the given epoch (failover number). Epoch
+// 0 means that it should not be master. Roles that the node reported earlier are ignored, because its
+// last INFO reply may predate its promotion.
 func (n *Node) ExpectMaster(epoch uint64, now time.Time) {
 	if n.masterEpoch != epoch {
 		n.masterEpoch, n.masterSince = epoch, now
 	}
 }
 
-// Shift moves all times forward by a time in which this process did not run.
+// Shift moves the recorded times forward by the duration for which this sentinel's process was paused,
+// so that the pause does not count as silence of the node.
 func (n *Node) Shift(by time.Duration) {
 	for _, t := range []*time.Time{&n.started, &n.replied, &n.awaitingReplySince, &n.roleSince, &n.masterSince} {
 		if !t.IsZero() {
@@ -113,13 +115,13 @@ func (n *Node) Shift(by time.Duration) {
 	}
 }
 
-// RunID is the process that replied last, "" before the first reply.
+// RunID returns the run ID of the node process that replied last, or "" before the first reply.
 func (n *Node) RunID() string { return n.runID }
 
-// Silence is how long the node has given no valid reply.
+// Silence returns how long the node has given no valid reply.
 func (n *Node) Silence(now time.Time) time.Duration { return now.Sub(n.replied) }
 
-// Unanswered is how long a request has had no reply; 0 if none is open.
+// Unanswered returns how long a request has had no reply, or 0 if none is open.
 func (n *Node) Unanswered(now time.Time) time.Duration {
 	if n.awaitingReplySince.IsZero() {
 		return 0
@@ -137,18 +139,18 @@ func (n *Node) Down(now time.Time, downAfter time.Duration) bool {
 	return n.masterEpoch > 0 && n.saysReplica && now.Sub(n.roleSince) > patience && now.Sub(n.masterSince) > patience
 }
 
-// Verdict is a sentinel's verdict on the group's master, as it reports it to the others. It
-// names the process, so that a verdict on one process never counts against its successor at the
+// Verdict is a sentinel's opinion on whether the group's master is down, as reported to the other
+// sentinels. It includes the master's run ID, so that it never counts against a later process at the
 // same address.
 type Verdict struct {
 	RunID         string `json:"run_id"`
 	Down          bool   `json:"down"`
-	ConnRefused   bool   `json:"gone,omitempty"` // nothing listens there: it is down if a replica says that it has lost the master
-	ProcessExited bool   `json:"dead,omitempty"` // a sentinel on its machine has seen that
+	ConnRefused   bool   `json:"gone,omitempty"` // the master refuses connections; it counts as down once a replica has also lost its connection to it
+	ProcessExited bool   `json:"dead,omitempty"` // a sentinel on the master's machine saw that its process has exited
 }
 
-// Judge returns the verdict on the process runID, which is the group's master. If another
-// process answers at its address, that one is gone.
+// Judge returns this sentinel's opinion on whether the master process runID is down. If a different
+// process answers at the master's address, the master counts as down.
 func (n *Node) Judge(runID string, now time.Time, downAfter time.Duration) Verdict {
 	gone := n.runID != "" && runID != "" && n.runID != runID
 	return Verdict{RunID: runID, Down: gone || n.Down(now, downAfter), ConnRefused: n.ConnRefused(), ProcessExited: n.ProcessExited() && n.exitedRunID == runID}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -15,33 +14,34 @@ import (
 // FileName is the name of the file in the sentinel's dir.
 const FileName = "failovers.json"
 
-// version is that of the file's format. Fields may be added without a new one.
+// version is the version of the history file's format. Adding fields does not require a new version.
 const version = 1
 
-// content is what the file has.
+// content is the JSON structure of the file.
 type content struct {
 	Version   int                `json:"version"`
 	Groups    map[string]Summary `json:"groups"`
-	Failovers []Failover         `json:"failovers"` // the oldest first
+	Failovers []Failover         `json:"failovers"` // oldest first
 }
 
-// Open reads the history in dir. A file that cannot be read costs only the history: the sentinel begins a new one.
+// Open reads the failover history in dir. If the file cannot be read, it logs a warning and starts
+// with an empty history.
 func Open(dir string, log *slog.Logger) *Log {
 	l := &Log{
 		path: filepath.Join(dir, FileName), log: log, underWay: map[string]*Failover{},
 		news: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}),
 	}
-	raw, err := os.ReadFile(l.path)
+	text, err := conf.ReadText(l.path)
 	if err == nil {
-		err = json.Unmarshal(raw, &l.content)
+		err = json.Unmarshal([]byte(text), &l.content)
 	}
 	switch {
 	case l.content.Version > version:
 		l.foreign = true
-		log.Warn("The history of failovers was written by a newer version: this sentinel leaves it alone, and remembers failovers until it ends", "file", l.path)
+		log.Warn("The history of failovers was written by a newer version: leaving the file unchanged and keeping new failovers in memory only", "file", l.path)
 		l.content = content{}
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		log.Warn("The history of failovers cannot be read, and begins anew", "file", l.path, "error", err.Error())
+		log.Warn("The history of failovers cannot be read: starting an empty one", "file", l.path, "error", err.Error())
 		l.content = content{}
 	}
 	l.content.Version = version
@@ -81,14 +81,14 @@ func (l *Log) save() {
 		err = conf.WriteAtomic(l.path, append(raw, '\n'), 0o600)
 	}
 	if err != nil {
-		l.log.Warn("The history of failovers cannot be stored", "error", err.Error())
+		l.log.Warn("The history of failovers cannot be stored on disk, so a restart may lose its latest entries: check that this sentinel's dir is writable and has space", "error", err.Error())
 	}
 }
 
-// closeWait bounds the wait for a disk that does not answer.
+// closeWait limits how long Close waits for the history file to be written, in case the disk hangs.
 const closeWait = 10 * time.Second
 
-// Close writes what is not written yet. Nothing may be added any more.
+// Close saves any unsaved history and stops the writer goroutine. No failover may be added afterwards.
 func (l *Log) Close() {
 	close(l.quit)
 	select {

@@ -1,11 +1,11 @@
-// Package history remembers the failovers of the monitored groups, also over restarts of the sentinel.
+// Package history records the failovers of the monitored groups and keeps them across restarts.
 //
-// Every sentinel applies the same entries of the raft log. Changed sees what each one changes about a group, and derives
-// the failovers from that. So they need no entries of their own, and each sentinel has the same history, but for
-// failovers that ended while it did not run and whose entries it got as a snapshot.
+// Failovers are derived from the state changes that raft entries cause, so they need no entries of their
+// own. All sentinels have the same history, except for failovers that a sentinel missed and received only
+// as a snapshot.
 //
-// The history is a small file in the sentinel's dir. A goroutine writes it, so that a slow disk never holds a failover
-// up. What a crash keeps from being written is in the raft log still, which is applied again at the next start.
+// The history is a small file in the sentinel's dir. It is written in the background, so a slow disk never
+// delays a failover. Records lost in a crash are rebuilt when the raft log is replayed.
 package history
 
 import (
@@ -21,41 +21,43 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// Failover is one change of a group's master, from the moment at which the old master lost its role.
+// Failover records one change of a group's master, from the time the old master lost its role until
+// the new master began to serve.
 type Failover struct {
 	Group  string    `json:"group"`
-	Epoch  uint64    `json:"epoch"` // of the new master
+	Epoch  uint64    `json:"epoch"` // the new master's epoch
 	Began  time.Time `json:"began"`
 	Ended  time.Time `json:"ended"` // when the new master began to serve
 	From   string    `json:"from"`
-	To     string    `json:"to"` // may be the same node
+	To     string    `json:"to"` // address of the new master; may equal From
 	Cause  Cause     `json:"cause"`
-	Reason string    `json:"reason"`         // for people
-	Loss   string    `json:"loss,omitempty"` // why answered writes may be lost; "": none can be
+	Reason string    `json:"reason"`         // human-readable
+	Loss   string    `json:"loss,omitempty"` // why acknowledged writes may be lost; "" if none can be
 }
 
-// Took is how long the group had no master.
+// Took returns how long the group had no master.
 func (f *Failover) Took() time.Duration { return f.Ended.Sub(f.Began) }
 
 // Cause says what began a failover.
 type Cause string
 
-// The causes.
+// The causes of a failover.
 const (
-	Down    Cause = "down"    // the sentinels agreed that the master is down
-	Asked   Cause = "asked"   // SENTINEL FAILOVER
-	Disk    Cause = "disk"    // the master could not write to its disk
-	Script  Cause = "script"  // the master ran a script that did not end
-	Restart Cause = "restart" // the master answered, but had lost its role
-	Promise Cause = "promise" // a node had promised a newer epoch than the sentinels knew
+	Down     Cause = "down"     // the sentinels agreed that the master is down
+	Asked    Cause = "asked"    // SENTINEL FAILOVER
+	Shutdown Cause = "shutdown" // the master was shutting down, and handed over
+	Disk     Cause = "disk"     // the master could not write to its disk
+	Script   Cause = "script"   // the master ran a script that did not end
+	Restart  Cause = "restart"  // the master answered, but had lost its role
+	Promise  Cause = "promise"  // a node had accepted a newer epoch than the sentinels' raft log contained
 
-	Stuck       = Cause(group.Stuck)       // one command held the master's engine
-	Throttled   = Cause(group.Throttled)   // the system did not run the master
+	Stuck       = Cause(group.Stuck)       // a long-running command blocked the master
+	Throttled   = Cause(group.Throttled)   // the master was starved of CPU time
 	Unreachable = Cause(group.Unreachable) // the master's data port did not answer
 )
 
 // Causes lists all causes.
-var Causes = []Cause{Down, Asked, Disk, Script, Restart, Promise, Stuck, Throttled, Unreachable}
+var Causes = []Cause{Down, Asked, Shutdown, Disk, Script, Restart, Promise, Stuck, Throttled, Unreachable}
 
 // Count says how often something has happened, and when it last did.
 type Count struct {
@@ -65,37 +67,37 @@ type Count struct {
 
 func (c Count) and(at time.Time) Count { return Count{N: c.N + 1, Last: at} }
 
-// Summary counts the failovers of one group. It goes back further than the list of failovers.
+// Summary counts the failovers of one group, including old failovers that the history no longer lists.
 type Summary struct {
-	ID     string          `json:"id"`    // of the group: a new one may have the name of an old one
-	Epoch  uint64          `json:"epoch"` // of the last failover
+	ID     string          `json:"id"`    // group ID, because names can be reused
+	Epoch  uint64          `json:"epoch"` // epoch of the last failover
 	Causes map[Cause]Count `json:"causes"`
-	Losses Count           `json:"losses"` // failovers after which answered writes may be lost
+	Losses Count           `json:"losses"` // failovers after which acknowledged writes may be lost
 }
 
-// kept is how many failovers the history has, of all groups together.
+// kept is the maximum number of failovers stored, across all groups.
 const kept = 256
 
 // Log is the history. It is safe for concurrent use.
 type Log struct {
 	path    string
 	log     *slog.Logger
-	foreign bool          // the file has a newer format, and is left alone
-	news    chan struct{} // has room for one element: there is something to write
+	foreign bool          // the history file is in a newer format, so this process does not overwrite it
+	news    chan struct{} // wakes the writer; capacity 1
 	quit    chan struct{}
 	ended   chan struct{} // closed when the writer has ended
 
 	mu       sync.Mutex
 	content  content
-	underWay map[string]*Failover // by group
+	underWay map[string]*Failover // failovers in progress, by group name
 }
 
-// Changed takes what an entry has changed about a group, and the events that this caused.
+// Changed updates the history from a group's state change and its events.
 func (l *Log) Changed(before, after *group.Group, events []group.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if before == nil || before.Opened.Epoch == 0 { // no master to replace yet
-		delete(l.underWay, after.Name) // of a group of that name which was removed meanwhile
+		delete(l.underWay, after.Name) // left over from a removed group with the same name
 		return
 	}
 	f := l.underWay[after.Name]
@@ -115,13 +117,16 @@ func (l *Log) Changed(before, after *group.Group, events []group.Event) {
 	}
 }
 
-// begin describes a failover that has just begun. If this sentinel has not seen the begin, it is as near as can be known.
+// begin creates the record of a new failover from the group's states before and after a change. The
+// record is approximate if this sentinel missed the start of the failover.
 func begin(before, after *group.Group) *Failover {
 	f := &Failover{Group: after.Name, Began: after.Since, From: before.Opened.Addr}
 	trigger := Cause(failover.Trigger(before.Reason))
 	switch cause := after.Attempt.Cause; {
 	case after.Stall != nil:
 		f.Cause, f.Reason = Cause(after.Stall.Kind), after.Stall.Reason
+	case strings.HasSuffix(after.Reason, group.ShutdownSuffix):
+		f.Cause, f.Reason = Shutdown, f.From+" was shutting down"
 	case trigger != "":
 		f.Cause, f.Reason = trigger, before.Reason
 	case after.Phase == group.Switching, cause == group.ForSwitch, cause == group.ForAbort:
@@ -139,7 +144,8 @@ func begin(before, after *group.Group) *Failover {
 	return f
 }
 
-// add adds a failover that has ended, unless the history has it: after a restart the sentinel applies entries again.
+// add records a completed failover of the group with the given ID. It ignores a failover that is
+// already recorded, because raft entries are applied again after a restart.
 func (l *Log) add(id string, f *Failover) {
 	c := &l.content
 	s := c.Groups[f.Group]
@@ -163,7 +169,7 @@ func (l *Log) add(id string, f *Failover) {
 	}
 }
 
-// Failovers returns the failovers of a group, the newest first.
+// Failovers returns the failovers of a group, newest first.
 func (l *Log) Failovers(name string) []Failover {
 	all := []Failover{}
 	l.mu.Lock()
@@ -176,7 +182,7 @@ func (l *Log) Failovers(name string) []Failover {
 	return all
 }
 
-// Summary returns the counts of a group. Nobody may change it.
+// Summary returns a group's failover counts. The result must not be modified.
 func (l *Log) Summary(name string) Summary {
 	l.mu.Lock()
 	defer l.mu.Unlock()

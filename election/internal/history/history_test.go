@@ -61,7 +61,7 @@ func TestWhatBeganAFailover(t *testing.T) {
 			s.then(group.Sealing, sealFor(group.ForODown)).then(group.Sealing, sealFor(group.ForRetry))
 		}, Down, 3 * time.Second},
 		"SENTINEL FAILOVER":    {"", func(s *story) { s.then(group.Switching, nil).then(group.Sealing, sealFor(group.ForSwitch)) }, Asked, 3 * time.Second},
-		"… beside a reason":    {"the disks of replicas fail: b", func(s *story) { s.then(group.Switching, nil).then(group.Sealing, sealFor(group.ForSwitch)) }, Asked, 3 * time.Second},
+		"… beside a reason":    {"replica disks are failing: b", func(s *story) { s.then(group.Switching, nil).then(group.Sealing, sealFor(group.ForSwitch)) }, Asked, 3 * time.Second},
 		"… of a dead master":   {"", func(s *story) { s.then(group.Sealing, sealFor(group.ForAsked)) }, Asked, 2 * time.Second},
 		"the disk fails":       {disk, func(s *story) { s.then(group.Switching, nil).then(group.Sealing, sealFor(group.ForSwitch)) }, Disk, 3 * time.Second},
 		"a script":             {"the master a runs a script that does not end; another node takes over", func(s *story) { s.then(group.Sealing, sealFor(group.ForAsked)) }, Script, 2 * time.Second},

@@ -13,7 +13,7 @@ import (
 	"holdfast/backend/resp"
 )
 
-// controlOffset is where the control port lies by default, above the data port.
+// controlOffset is the default distance from the data port to the control port.
 const controlOffset = 10000
 
 // connect makes the connection, finds out what kind of server answers, and reports it.
@@ -22,11 +22,11 @@ func (p *Probe) connect(ctx context.Context) error {
 	if p.control != "" && p.connectControl(ctx, p.control) == nil {
 		return nil
 	}
-	p.control = "" // the node may have come back with another one
+	p.control = "" // the node may have restarted with a different control port
 	hello, err := p.connectData(ctx)
 	switch {
 	case err != nil && errors.Is(err, context.DeadlineExceeded):
-		// Connected, but busy: a long script. The control port answers.
+		// The data port may be blocked by a long script. Try the default control port.
 		if addr := p.controlAt(defaultControlPort(p.opt.Addr)); addr != "" && p.connectControl(ctx, addr) == nil {
 			return nil
 		}
@@ -42,7 +42,8 @@ func (p *Probe) connect(ctx context.Context) error {
 	return p.connectControl(ctx, p.controlAt(hello.ControlPort))
 }
 
-// connectControl connects to a control port, and reports the node's process.
+// connectControl connects to a node's control port, and sends a Connected report with the node's HELLO
+// reply.
 func (p *Probe) connectControl(ctx context.Context, addr string) error {
 	conn, hello, err := p.dial(ctx, addr)
 	if err != nil {
@@ -50,7 +51,7 @@ func (p *Probe) connectControl(ctx context.Context, addr string) error {
 	}
 	if hello == nil {
 		conn.Close()
-		return errors.New("probe: a plain Redis listens at the control port " + addr)
+		return errors.New("probe: expected a Holdfast node, but a plain Redis listens at the control port " + addr)
 	}
 	p.conn = conn
 	if hello.Can(protocol.CapProgress) {
@@ -62,7 +63,7 @@ func (p *Probe) connectControl(ctx context.Context, addr string) error {
 	p.native, p.control, p.runID = true, addr, hello.RunID
 	p.hello = *hello
 	if !conn.SameHost() {
-		hello.Process = "" // nothing can be known of it from here
+		hello.Process = "" // drop the identity of the node's process, because it cannot be monitored from this machine
 	}
 	p.report(Report{Kind: Connected, Hello: hello, Control: addr})
 	return nil
@@ -96,9 +97,10 @@ func (p *Probe) dial(ctx context.Context, addr string) (*client.Conn, *protocol.
 	return conn, hello, nil
 }
 
-// Call asks a node, once and on its control port, who it is.
+// Call opens a temporary connection to a node's control port and returns its HOLDFAST HELLO reply,
+// which identifies the node.
 func Call(ctx context.Context, control string, t Tuning, o client.Options) (*protocol.HelloReply, error) {
-	t.Group = "" // the caller judges the answer
+	t.Group = "" // accept a node of any group; the caller checks the group ID
 	p := &Probe{opt: Options{Client: o}, tuningInUse: t}
 	conn, hello, err := p.dial(ctx, control)
 	if err != nil {
@@ -106,7 +108,7 @@ func Call(ctx context.Context, control string, t Tuning, o client.Options) (*pro
 	}
 	defer conn.Close()
 	if hello == nil {
-		return nil, errors.New(cmp.Or(p.authRejected, "it does not speak the native protocol"))
+		return nil, errors.New(cmp.Or(p.authRejected, "it does not speak the native protocol (the HOLDFAST commands): the server at that address is not a Holdfast node"))
 	}
 	return hello, nil
 }
@@ -125,24 +127,34 @@ func (p *Probe) askHello(ctx context.Context, conn *client.Conn) (*protocol.Hell
 	case conn.Broken() != nil:
 		return nil, err
 	}
-	// Any error reply comes from a living server. One that refuses is watched like
-	// a plain one, which shows as NOAUTH in its PINGs too.
+	// Any error reply shows that the server is alive. A node that rejects the login is monitored like plain
+	// Redis, and its PINGs fail with NOAUTH.
 	if code, _, _ := strings.Cut(v.Text, " "); code == "NOAUTH" || code == "NOPERM" {
 		p.authRejected = cmp.Or(login, v.Text)
 	}
 	return nil, nil
 }
 
-// auth logs in. It returns an error reply as refusal, and goes on, as Redis Sentinel does: a
-// node that wants no password must not look dead, and one that wants another password answers
-// NOAUTH to the next request.
+// auth sends AUTH, trying the fallback credentials if necessary. As in Redis Sentinel, an error reply
+// does not fail the connection; its text is returned as the first result. A node without a password
+// rejects AUTH but must not appear down, and a node with a different password replies NOAUTH to the
+// next request anyway.
 func (p *Probe) auth(ctx context.Context, conn *client.Conn) (refusal string, broken error) {
-	args := []string{"AUTH", p.tuningInUse.Password}
+	t := &p.tuningInUse
+	refusal, broken = Login{t.User, t.Password}.send(ctx, conn)
+	if broken == nil && t.Fallback.Password != "" && (refusal != "" || t.Password == "") {
+		return t.Fallback.send(ctx, conn)
+	}
+	return refusal, broken
+}
+
+func (l Login) send(ctx context.Context, conn *client.Conn) (refusal string, broken error) {
+	args := []string{"AUTH", l.Password}
 	switch {
-	case p.tuningInUse.Password == "":
+	case l.Password == "":
 		return "", nil
-	case p.tuningInUse.User != "":
-		args = []string{"AUTH", p.tuningInUse.User, p.tuningInUse.Password}
+	case l.User != "":
+		args = []string{"AUTH", l.User, l.Password}
 	}
 	v, err := conn.Do(ctx, args...)
 	if err != nil && conn.Broken() != nil {

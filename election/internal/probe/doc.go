@@ -1,13 +1,11 @@
-// Package probe watches one node over the network and carries requests to it.
+// Package probe monitors one node over the network and sends requests to it.
 //
-// A Probe is one goroutine with one connection. To a native node that is its control
-// port, which answers while a script runs or a full copy is loaded. The Probe asks the
-// data port only for the number of the control port. To a plain Redis it connects at the
-// data port. Every event (a connection, a reply, a loss) goes as a Report to the owner,
-// which judges; the package judges nothing.
+// A Probe is one goroutine with one connection. For a Holdfast node it uses the control port, which
+// responds even during a script or a full resync, and contacts the data port only to discover it. For plain
+// Redis it uses the data port. Each connection, reply and disconnection is passed to the owner as a Report;
+// the owner decides whether the node is down.
 //
-// The followers send PING; the leader sends PROBE in its place, which is just as good a
-// sign of life. Requests are sent one at a time and each has a deadline. After a request
-// that failed the Probe connects anew, so it never takes an answer for that of another
-// request. It sends nothing twice.
+// Followers send PING, and the leader sends PROBE instead. Requests are sent one at a time, each with a
+// deadline. After a failure the Probe reconnects, so replies cannot be mismatched. It never retries a
+// request.
 package probe

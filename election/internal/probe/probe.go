@@ -13,29 +13,29 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Kind says what a Report reports.
+// Kind is the type of a Report.
 type Kind int
 
-// The kinds.
+// The kinds of Report, each with the fields that it sets.
 const (
-	Connected Kind = iota // Hello (nil: a plain Redis, or Barred says why it says nothing), Control
-	Lost                  // Refused, Broken, Err: no connection, or none any more
-	Replied               // Text: the reply to PING
-	Probed                // Probe, or Err: the reply to PROBE
-	Informed              // Text: the reply to INFO
-	Answered              // Token, Value, Err: the outcome of Send
+	Connected Kind = iota // a connection was made; sets Control and Hello (nil for plain Redis, or if AuthRejected is set)
+	Lost                  // the dial failed or the connection ended; sets Refused, Broken and Err
+	Replied               // the node answered PING; sets Text
+	Probed                // the node answered PROBE; sets Probe or Err
+	Informed              // the node answered INFO; sets Text
+	Answered              // a request queued with Send has completed; sets Token, Value and Err
 )
 
 // Report is one thing that a probe has seen of a node.
 type Report struct {
 	Kind         Kind
-	Addr         string // of the node, as Options has it
+	Addr         string // Options.Addr of the probe
 	At           time.Time
-	RunID        string // of the process at the other end; "" of a plain Redis
+	RunID        string // the node's run ID; empty for plain Redis
 	Hello        *protocol.HelloReply
-	AuthRejected string // the error by which the node refuses this sentinel's user; "": it does not
+	AuthRejected string // the error with which the node rejected the credentials, or ""
 	Control      string // host:port of the control port
-	Refused      bool   // the host is up, and nothing listens on the port, or a node of another group
+	Refused      bool   // the port is closed, or belongs to a node of another group
 	Broken       bool   // the other end closed or reset the connection
 	Probe        *protocol.ProbeReply
 	Text         string
@@ -47,39 +47,45 @@ type Report struct {
 // Options of a Probe.
 type Options struct {
 	Addr    string         // host:port of the data port
-	Control string         // of the control port where it is known, else ""
-	Client  client.Options // TLS
-	Sink    func(Report)   // called from the probe's goroutine
+	Control string         // host:port of the control port, if known
+	Client  client.Options // connection options, used for TLS
+	Sink    func(Report)   // receives every report; called from the probe's goroutine
 	Tuning
 }
 
-// Tuning is what may change while a probe runs.
+// Tuning holds the settings that can change while a probe runs.
 type Tuning struct {
-	Group    string        // the id that the node must have, if it has one; "": any
-	User     string        // for AUTH, with Password
-	Password string        // "": no AUTH
-	Interval time.Duration // between two PINGs
-	Phase    time.Duration // of the PINGs within it
-	Timeout  time.Duration // of one request
+	Group    string        // expected group ID; a node that reports a different ID is rejected; "" accepts any
+	User     string        // user name with which the probe logs in to the node
+	Password string        // password with which the probe logs in; if empty, no AUTH is sent
+	Fallback Login         // tried if the node refuses User and Password
+	Interval time.Duration // time between two PINGs
+	Phase    time.Duration // offset of the PINGs within Interval
+	Timeout  time.Duration // limit for each request
+
+	InfoPeriod time.Duration // time between two INFO requests; 0 means 10 seconds
 }
 
-// Pauses and bounds.
+// Login is a user with its password. The zero value sends no AUTH.
+type Login struct{ User, Password string }
+
+// Intervals and limits.
 const (
-	redialFirst         = 100 * time.Millisecond // two refusals are thus at least this far apart
+	redialFirst         = 100 * time.Millisecond // delay between the first reconnection attempts
 	redialLater         = 500 * time.Millisecond
-	redialsFast         = 30               // dials at the first pace
+	redialsFast         = 30               // number of dials at the redialFirst interval
 	infoPeriod          = 10 * time.Second // sentinel.c, SENTINEL_INFO_PERIOD
-	infoPeriodInTrouble = time.Second      // while something is wrong
-	maxRequests         = 16               // requests waiting; more fail at once
+	infoPeriodInTrouble = time.Second      // INFO interval while the node is down or its group is not stable
+	maxRequests         = 16               // maximum number of queued requests; further requests fail immediately
 )
 
 // errNotConnected is the outcome of a request to a node without a connection.
-var errNotConnected = errors.New("probe: not connected")
+var errNotConnected = errors.New("probe: not connected to the node, so the request was not sent")
 
-// errLogin ends a connection that was made as another user.
-var errLogin = errors.New("probe: the user or the password has changed")
+// errLogin closes a connection whose credentials are outdated.
+var errLogin = errors.New("probe: the user or the password has changed, so the sentinel reconnects to the node")
 
-// errEnded ends a connection that the node has closed, or the kernel for a node that has died.
+// errEnded reports that the node, or its kernel after a crash, closed the connection.
 var errEnded = errors.New("probe: the node closed the connection")
 
 // errBusy is the outcome of a request when too many others are waiting.
@@ -90,18 +96,18 @@ type Probe struct {
 	opt           Options
 	requests      chan request
 	probeNow      chan struct{}
-	inPlaceOfPing atomic.Pointer[protocol.Request] // the request that is sent in place of PING
+	inPlaceOfPing atomic.Pointer[protocol.Request] // the request that is sent instead of PING
 	tuning        atomic.Pointer[Tuning]
-	tuningChanged chan struct{} // has room for one element
+	tuningChanged chan struct{} // signals a call of Tune; capacity 1
 	infoOften     atomic.Bool
 
-	tuningInUse  Tuning       // by which conn was made
-	authRejected string       // the error by which the node refused that user
-	conn         *client.Conn // this and what follows belongs to the goroutine of Run
+	tuningInUse  Tuning       // the probe settings with which the current connection was opened
+	authRejected string       // the error with which the node rejected the credentials, or ""
+	conn         *client.Conn // only Run's goroutine uses conn and the fields below
 	runID        string
 	control      string // the newest known address of the control port
 	native       bool
-	hello        protocol.HelloReply // the node's answer to HELLO
+	hello        protocol.HelloReply // the node's HELLO reply
 	lastInfo     time.Time
 	rechecked    time.Time
 }
@@ -111,15 +117,15 @@ type request struct {
 	token any
 }
 
-// New makes a probe; Run starts it.
+// New returns a probe; Run starts it.
 func New(opt Options) *Probe {
 	p := &Probe{opt: opt, control: opt.Control, requests: make(chan request, maxRequests), probeNow: make(chan struct{}, 1), tuningChanged: make(chan struct{}, 1)}
 	p.tuning.Store(&opt.Tuning)
 	return p
 }
 
-// Tune gives the probe another tuning. For another user or password the probe makes a new
-// connection, so that a wrong one shows now and not in the next failover.
+// Tune changes the probe's settings. New credentials cause a reconnect, so that a mistake shows immediately
+// and not during the next failover.
 func (p *Probe) Tune(t Tuning) {
 	p.tuning.Store(&t)
 	select {
@@ -128,20 +134,22 @@ func (p *Probe) Tune(t Tuning) {
 	}
 }
 
-// Send queues a request; its outcome is an Answered report with the token.
+// Send queues a request to the node. The outcome is delivered to Options.Sink as a Report of kind
+// Answered, which carries token so that the caller can match it to the request.
 func (p *Probe) Send(r protocol.Request, token any) {
 	select {
 	case p.requests <- request{r: r, token: token}:
 	default:
-		// From a goroutine of its own: the caller is the one who reads reports.
-		go p.report(Report{Kind: Answered, Token: token, Err: errBusy})
+		// Report asynchronously, because the caller is also the consumer of reports. The report
+		// has no run ID, which only the probe's own goroutine may read.
+		go p.opt.Sink(Report{Kind: Answered, Addr: p.opt.Addr, At: time.Now(), Token: token, Err: errBusy})
 	}
 }
 
-// SendInPlaceOfPing has the probe send r in place of PING from now on; nil: PING.
+// SendInPlaceOfPing makes the probe send r instead of PING from now on; nil means PING.
 func (p *Probe) SendInPlaceOfPing(r *protocol.Request) { p.inPlaceOfPing.Store(r) }
 
-// ProbeNow has the probe send its PING or PROBE at once.
+// ProbeNow makes the probe send its PING or PROBE immediately.
 func (p *Probe) ProbeNow() {
 	select {
 	case p.probeNow <- struct{}{}:
@@ -149,7 +157,7 @@ func (p *Probe) ProbeNow() {
 	}
 }
 
-// ReadInfoOften has the probe read INFO every second, not every ten.
+// ReadInfoOften makes the probe read INFO every second, not every ten.
 func (p *Probe) ReadInfoOften(on bool) { p.infoOften.Store(on) }
 
 // Run probes the node until ctx ends.
@@ -180,12 +188,12 @@ func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &t) && t.Timeout()
 }
 
-// pause waits before the next attempt to connect. Requests fail at once meanwhile.
+// pause waits before the next attempt to connect. Requests fail immediately meanwhile.
 func (p *Probe) pause(ctx context.Context, dials int) {
 	d := redialFirst
 	switch {
 	case dials == 0:
-		d = time.Millisecond // the connection was fine a moment ago
+		d = time.Millisecond // a working connection has just ended, so reconnect at once
 	case dials > redialsFast:
 		d = redialLater
 	}
@@ -203,7 +211,8 @@ func (p *Probe) pause(ctx context.Context, dials int) {
 	}
 }
 
-// watch uses a connection until it breaks.
+// watch sends periodic probes and queued requests over the current connection, until it fails or ctx
+// ends.
 func (p *Probe) watch(ctx context.Context) error {
 	tick := pace.NewTimer(p.tuningInUse.Interval)
 	defer tick.Stop()
@@ -213,6 +222,10 @@ func (p *Probe) watch(ctx context.Context) error {
 	if err := p.ping(ctx); err != nil {
 		return err
 	}
+	if err := p.info(ctx); err != nil {
+		return err
+	}
+	p.lastInfo = time.Time{} // read INFO again at the first tick, because a node that was just found is about to get a role
 	for {
 		var err error
 		select {
@@ -238,10 +251,11 @@ func (p *Probe) watch(ctx context.Context) error {
 	}
 }
 
-// applyTuning takes the new tuning, unless that needs another connection.
+// applyTuning applies the settings last passed to Tune. It returns an error, which causes a reconnect,
+// if the credentials have changed or the node is not in the expected group.
 func (p *Probe) applyTuning(tick *pace.Timer) error {
 	t := *p.tuning.Load()
-	if t.User != p.tuningInUse.User || t.Password != p.tuningInUse.Password {
+	if t.User != p.tuningInUse.User || t.Password != p.tuningInUse.Password || t.Fallback != p.tuningInUse.Fallback {
 		return errLogin
 	}
 	p.tuningInUse = t

@@ -1,21 +1,24 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"holdfast/backend/protocol"
 )
 
-// ping sends PING, or the request that the owner wants in its place if the node is native.
+// ping sends PING and reports the reply. A Holdfast node is sent the request set by SendInPlaceOfPing
+// instead, if there is one.
 func (p *Probe) ping(ctx context.Context) error {
 	ask := p.inPlaceOfPing.Load()
 	if ask == nil || !p.native {
 		v, _, broken := p.do(ctx, []string{"PING"})
-		if broken == nil {
-			p.report(Report{Kind: Replied, Text: v.Text})
+		if broken != nil {
+			return broken
 		}
-		return broken
+		p.report(Report{Kind: Replied, Text: v.Text})
+		return p.retryLogin(ctx)
 	}
 	v, refused, broken := p.do(ctx, ask.Args(p.hello))
 	if broken != nil {
@@ -32,11 +35,11 @@ func (p *Probe) ping(ctx context.Context) error {
 	return p.recheck(ctx, refused)
 }
 
-// info reads INFO when it is time.
+// info sends INFO and reports the reply, if the polling interval has passed.
 func (p *Probe) info(ctx context.Context) error {
-	period := infoPeriod
+	period := cmp.Or(p.tuningInUse.InfoPeriod, infoPeriod)
 	if p.infoOften.Load() {
-		period = infoPeriodInTrouble
+		period = min(period, infoPeriodInTrouble)
 	}
 	if time.Since(p.lastInfo) < period {
 		return nil
@@ -52,7 +55,7 @@ func (p *Probe) info(ctx context.Context) error {
 	return nil
 }
 
-// request sends one request of the owner and reports its outcome.
+// request sends one request that was queued by Send, and reports its outcome.
 func (p *Probe) request(ctx context.Context, q request) error {
 	v, refused, broken := p.do(ctx, q.r.Args(p.hello))
 	err := refused

@@ -12,7 +12,8 @@ import (
 // ending is how a script ended: by itself with an exit status, or by a signal.
 type ending struct{ signal, status int }
 
-// What Redis reports for a script that never ran.
+// These are the exit status and the signal that Redis Sentinel reports for a script that could not be
+// started.
 var (
 	cannotExecute = ending{status: 2}
 	cannotFork    = ending{signal: 99}
@@ -21,9 +22,10 @@ var (
 // wantsRetry reports whether the script is to be called again.
 func (e ending) wantsRetry() bool { return e.signal != 0 || e.status == 1 }
 
-// call runs a job's script, in a process group of its own, and returns when it has ended. The group is killed when the
-// script takes too long and when the queue closes. If this process dies, the kernel kills the script, but not what the
-// script has started. It does so when the thread that started the script ends, so the goroutine stays on its thread.
+// call runs a job's script in its own process group, and returns when it has ended. The process group
+// is killed if the script takes too long or the queue closes. If the sentinel dies, the kernel kills
+// the script (Pdeathsig), but not the script's children. Pdeathsig fires when the thread that started
+// the script exits, so the goroutine is locked to its thread.
 func (q *Queue) call(j *Job) ending {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -38,9 +40,9 @@ func (q *Queue) call(j *Job) ending {
 		}
 		return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
-	if err := cmd.Start(); err != nil {
-		q.log.Warn("A script cannot be started", "path", j.Argv[0], "error", err)
-		if isPassing(err) {
+	if err := start(cmd); err != nil {
+		q.log.Warn("A script cannot be started: check the sentinel's notification-script or client-reconfig-script", "path", j.Argv[0], "error", err)
+		if isTransient(err) {
 			return cannotFork
 		}
 		return cannotExecute
@@ -48,7 +50,7 @@ func (q *Queue) call(j *Job) ending {
 	q.mu.Lock()
 	j.PID = cmd.Process.Pid
 	q.mu.Unlock()
-	_ = cmd.Wait() // the state says more than the error
+	_ = cmd.Wait() // ProcessState, read below, has the exit status and the signal
 	state := cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if state.Signaled() {
 		return ending{signal: int(state.Signal())}
@@ -56,8 +58,8 @@ func (q *Queue) call(j *Job) ending {
 	return ending{status: state.ExitStatus()}
 }
 
-// isPassing reports whether a later attempt to start the script may succeed: the machine is short of something, or the
-// script is being written.
-func isPassing(err error) bool {
+// isTransient reports whether a later attempt to start the script may succeed: the machine is out of
+// memory or processes, or the script file is open for writing.
+func isTransient(err error) bool {
 	return errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.ENOMEM) || errors.Is(err, syscall.ETXTBSY)
 }

@@ -1,10 +1,10 @@
-// Package scriptqueue runs an operator's scripts, so that nobody has to wait for them.
+// Package scriptqueue runs operator scripts in the background.
 //
-// Add puts a call into the queue and returns. The queue starts the oldest calls first, a few at a time, and each in a
-// goroutine of its own. A script that takes too long is killed. One that asks for it, by exit status 1, or that was
-// killed is called again later. The numbers are those of Redis Sentinel (sentinel.c).
+// Add queues a job and returns. Jobs start in order, a few at a time, each in its own goroutine. A script
+// that runs too long is killed. A script that was killed or exited with status 1 is retried later. The
+// limits are those of Redis Sentinel (sentinel.c).
 //
-// The queue guarantees no call: when too many wait, it drops the oldest, and Close ends them all.
+// Execution is not guaranteed: a full queue drops its oldest job, and Close cancels all jobs.
 package scriptqueue
 
 import (
@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	maxJobs     = 256 // waiting and running
+	maxJobs     = 256 // limit on waiting and running jobs together
 	maxRunning  = 16
 	maxAttempts = 10
 
@@ -31,12 +31,12 @@ const (
 type Job struct {
 	Argv     []string
 	Running  bool
-	PID      int       // while it runs
-	At       time.Time // when it was started or, while it waits, when it may start; zero: at once
-	Attempts int       // that were begun
+	PID      int       // the script's process ID; 0 unless it is running
+	At       time.Time // start time of a running job, or earliest start of a waiting job; zero means immediately
+	Attempts int       // number of times it was started
 }
 
-// Queue is safe for concurrent use.
+// Queue runs scripts in the background and retries those that fail. It is safe for concurrent use.
 type Queue struct {
 	log        *slog.Logger
 	report     func(event, text string)
@@ -52,28 +52,28 @@ type Queue struct {
 	running int
 }
 
-// New makes an empty queue. It reports scripts that failed or were killed as the events -script-error and
-// -script-timeout, in Redis's words.
+// New returns an empty queue. It reports scripts that failed or were killed as the events -script-error and
+// -script-timeout, with Redis's wording.
 func New(log *slog.Logger, report func(event, text string)) *Queue {
 	q := &Queue{log: log, report: report, maxRuntime: MaxRuntime, retryDelay: RetryDelay}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	return q
 }
 
-// Add has a script called with these arguments.
+// Add queues a script with the given arguments.
 func (q *Queue) Add(path string, args ...string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.jobs = append(q.jobs, &Job{Argv: append([]string{path}, args...)})
 	if len(q.jobs) > maxJobs {
 		oldest := slices.IndexFunc(q.jobs, func(j *Job) bool { return !j.Running })
-		q.log.Warn("Too many scripts wait: the oldest call is dropped", "call", q.jobs[oldest].Argv)
+		q.log.Warn("The script queue is full: dropping the oldest job, so this script call will not run", "call", q.jobs[oldest].Argv)
 		q.jobs = slices.Delete(q.jobs, oldest, oldest+1)
 	}
 	q.startDue()
 }
 
-// Jobs returns the calls that wait or run, the oldest first.
+// Jobs returns the calls that wait or run, oldest first.
 func (q *Queue) Jobs() []Job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -92,7 +92,7 @@ func (q *Queue) Close() {
 	q.started.Wait()
 }
 
-// startDue starts the jobs whose time has come, as many as may run. It needs mu.
+// startDue starts the jobs that are due, up to the concurrency limit. The caller must hold mu.
 func (q *Queue) startDue() {
 	now := time.Now()
 	for _, j := range q.jobs {
@@ -130,7 +130,7 @@ func (q *Queue) run(j *Job) {
 	q.startDue()
 }
 
-// wake starts the jobs whose pause is over.
+// wake starts the jobs whose retry delay has passed.
 func (q *Queue) wake() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

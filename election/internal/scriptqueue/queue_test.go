@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -25,22 +27,13 @@ func newQueue(t *testing.T) (*Queue, <-chan string) {
 	return q, reports
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("never came: %s", what)
-		}
-	}
-}
-
 func (q *Queue) isEmpty() bool { return len(q.Jobs()) == 0 }
 
 func TestArguments(t *testing.T) {
 	q, _ := newQueue(t)
 	file := filepath.Join(t.TempDir(), "said")
 	q.Add("/bin/sh", "-c", `printf '<%s>' "$@" > "$0"`, file, "+sdown", "master m 10.0.0.1 6379", "")
-	eventually(t, "the end of the script", q.isEmpty)
+	testkit.Eventually(t, "the end of the script", q.isEmpty)
 	if got, err := os.ReadFile(file); string(got) != "<+sdown><master m 10.0.0.1 6379><>" {
 		t.Errorf("the script was called with %s, %v", got, err)
 	}
@@ -64,7 +57,7 @@ func TestAttempts(t *testing.T) {
 			q.retryDelay = time.Microsecond
 			file := filepath.Join(t.TempDir(), "calls")
 			q.Add("/bin/sh", "-c", "echo >> $0; "+script, file)
-			eventually(t, "the last attempt", q.isEmpty)
+			testkit.Eventually(t, "the last attempt", q.isEmpty)
 			if calls, err := os.ReadFile(file); len(calls) != want.calls {
 				t.Errorf("%d calls, want %d; %v", len(calls), want.calls, err)
 			}
@@ -79,7 +72,7 @@ func TestAttempts(t *testing.T) {
 func TestPauseBeforeAnotherAttempt(t *testing.T) {
 	q, _ := newQueue(t)
 	q.Add("/bin/sh", "-c", "exit 1")
-	eventually(t, "the end of the first attempt", func() bool { return q.Jobs()[0].Attempts == 1 && !q.Jobs()[0].Running })
+	testkit.Eventually(t, "the end of the first attempt", func() bool { return q.Jobs()[0].Attempts == 1 && !q.Jobs()[0].Running })
 	if left := time.Until(q.Jobs()[0].At); left > RetryDelay || left < RetryDelay/2 {
 		t.Errorf("the second attempt comes after %v", left)
 	}
@@ -93,7 +86,7 @@ func TestScriptThatIsNone(t *testing.T) {
 			t.Errorf("reported: %s", got)
 		}
 	}
-	eventually(t, "an empty queue", q.isEmpty)
+	testkit.Eventually(t, "an empty queue", q.isEmpty)
 }
 
 // lasting is a script that does not end, and whose child does not either. lives returns once both run, and ended when none
@@ -119,6 +112,7 @@ func lasting(t *testing.T) (args []string, lives func() (ended func())) {
 }
 
 func TestScriptThatDoesNotEnd(t *testing.T) {
+	testkit.Slow(t)
 	q, reports := newQueue(t)
 	q.maxRuntime, q.retryDelay = time.Second, time.Microsecond // a busy machine may need a second attempt
 	args, lives := lasting(t)
@@ -143,7 +137,7 @@ func TestCloseKills(t *testing.T) {
 	}
 }
 
-// Sixteen run at a time, the oldest first. When too many wait, the oldest of those that wait goes.
+// Sixteen run at a time, oldest first. When too many wait, the oldest of those that wait goes.
 func TestBounds(t *testing.T) {
 	q, _ := newQueue(t)
 	const tooMany = 3

@@ -1,5 +1,4 @@
-// Package disktest has a disk for tests that forgets everything that was not synced when it
-// crashes.
+// Package disktest provides an in-memory disk for tests. A simulated crash loses unsynced data.
 package disktest
 
 import (
@@ -24,11 +23,11 @@ type Disk struct {
 	mu      sync.Mutex
 	names   map[string]*inode
 	durable map[string]*inode
-	room    int64 // bytes that can still be written; negative: any number
+	room    int64 // free space in bytes; negative means unlimited
 	failing bool  // syncs fail
 	slow    time.Duration
-	held    chan struct{} // closed when syncs may continue; nil: they may
-	holding int           // syncs that wait for held
+	held    chan struct{} // Sync blocks until this channel is closed; nil unless Hold is in effect
+	holding int           // number of Sync calls blocked by Hold
 	syncs   int
 	dead    bool
 }
@@ -43,8 +42,8 @@ func New() *Disk {
 	return &Disk{names: make(map[string]*inode), durable: make(map[string]*inode), room: -1}
 }
 
-// Limit lets the disk take room more bytes. Of the write that exceeds them it takes half. Negative:
-// any number.
+// Limit sets the free space in bytes; negative means unlimited. The write that exceeds it is a short
+// write.
 func (d *Disk) Limit(room int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,7 +57,7 @@ func (d *Disk) FailSyncs(fail bool) {
 	d.failing = fail
 }
 
-// Slow makes every Sync take so long.
+// Slow delays every Sync by the given duration.
 func (d *Disk) Slow(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -79,7 +78,7 @@ func (d *Disk) Hold() (release func()) {
 	}
 }
 
-// Holding returns how many syncs wait for the release.
+// Holding returns the number of Sync calls that Hold is currently blocking.
 func (d *Disk) Holding() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,8 +92,8 @@ func (d *Disk) Syncs() int {
 	return d.syncs
 }
 
-// Crash returns the disk that the machine finds after a power failure. It has what was synced, and
-// of the rest a random part of the beginning. The old disk fails from now on.
+// Crash returns the disk that the machine finds after a power failure. Each file keeps its synced data
+// and a random prefix of the rest. The old disk fails from now on.
 func (d *Disk) Crash(luck *rand.Rand) *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,7 +110,7 @@ func (d *Disk) Crash(luck *rand.Rand) *Disk {
 	return after
 }
 
-// Read returns the present bytes of a file, nil if it does not exist.
+// Read returns the current bytes of a file, or nil if it does not exist.
 func (d *Disk) Read(name string) []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()

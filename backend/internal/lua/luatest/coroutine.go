@@ -1,6 +1,6 @@
 package luatest
 
-// coroutine writes one that yields in its own function and in those that it calls.
+// coroutine generates a coroutine that yields both directly and from nested calls.
 func (w *writer) coroutine() {
 	name, inner := w.fresh(), w.fresh()
 	made := w.pick("create", "wrap")
@@ -12,7 +12,7 @@ func (w *writer) coroutine() {
 		w.block(1)
 		switch w.r.IntN(7) {
 		case 0:
-			w.line("print(pcall(coroutine.yield, %s))", w.list(1)) // it cannot: pcall stands between
+			w.line("print(pcall(coroutine.yield, %s))", w.list(1)) // fails: cannot yield across pcall
 		case 1:
 			w.line("print(pcall(%s, %s))", inner, w.list(1))
 		case 2:
@@ -40,7 +40,7 @@ func (w *writer) coroutine() {
 	w.vars = append(w.vars, name)
 }
 
-// iterator writes a loop over what a coroutine yields.
+// iterator generates a Lua for loop over the values that a coroutine yields.
 func (w *writer) iterator() {
 	a, b := w.fresh(), w.fresh()
 	w.loop("for "+a+", "+b+" in coroutine.wrap(function() for i = 1, 3 do coroutine.yield(i, "+w.value(1)+") end end) do", []string{a, b}, "end")

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// parameters are fresh names, and how the function shows them.
+// parameters returns new parameter names and the source text of the parameter list.
 func (w *writer) parameters(vararg bool) (names []string, shown string) {
 	for range w.r.IntN(3) {
 		names = append(names, w.fresh())
@@ -29,7 +29,8 @@ func (w *writer) function() {
 	w.vars = append(w.vars, name)
 }
 
-// result ends a function, often with a tail call.
+// result generates the return statement of a function, which is often a tail call and sometimes
+// omitted.
 func (w *writer) result() {
 	switch w.r.IntN(5) {
 	case 0:
@@ -43,8 +44,8 @@ func (w *writer) result() {
 	}
 }
 
-// recursion writes a function that calls itself a few times, the last time in a tail call
-// or not.
+// recursion generates a function that calls itself a few times. Whether the call is a tail call is
+// chosen at random.
 func (w *writer) recursion() {
 	f, n, sum := w.fresh(), w.fresh(), w.fresh()
 	w.line("local function %s(%s, %s)", f, n, sum)
@@ -97,7 +98,8 @@ func (w *writer) closures() {
 	w.line("for _, f in ipairs(%s) do print(f()) end", all)
 }
 
-// oldVararg writes a function that has its arguments in arg.
+// oldVararg generates a variadic function that reads its arguments from the table "arg", as in Lua
+// 5.0.
 func (w *writer) oldVararg() {
 	parameters, shown := w.parameters(true)
 	w.line("print((function(%s)", shown)
@@ -124,7 +126,7 @@ func (w *writer) guarded() {
 	w.line("end, %s))", w.list(2))
 }
 
-// raise writes errors of all kinds, at levels of their own.
+// raise generates error calls with various values and levels.
 func (w *writer) raise() {
 	level := w.pick("", ", 0", ", 1", ", 2", ", 3", ", '2'", ", 4")
 	switch w.r.IntN(6) {

@@ -26,13 +26,13 @@ func (w *writer) stringCall(depth int) string {
 		return fmt.Sprintf("string.char(%s)", w.pick("", "65", "97, 98", "300", "-1", "'66'", "0", "65.9", "'x'", "nil"))
 	case 12, 13:
 		return fmt.Sprintf("(function(s, p) local t = {} for a, b in s:gmatch(p) do t[#t+1] = tostring(a) .. tostring(b) end return table.concat(t, '|') end)(%s, %s)", s, w.pattern())
-	case 14: // not rep, which takes long for large numbers
+	case 14: // string.rep is left out, because it is slow for large counts
 		return fmt.Sprintf("string.%s(%s)", w.pick("sub", "find", "match", "gsub", "byte", "len", "upper", "format", "gmatch", "reverse", "char"), w.values(3, depth))
 	}
 	return fmt.Sprintf("tostring(%s):len()", w.value(depth))
 }
 
-// pattern is one that is known to be of interest, or made of random parts.
+// pattern returns a known edge-case pattern or a random one.
 func (w *writer) pattern() string {
 	if w.oneIn(2) {
 		return w.pick("'%d+'", "'%a'", "'(%a)(%a)'", "'.-'", "'^%s*(.-)%s*$'", "'[^%w]'", "'a*'", "'()b'", "'%b()'", "'%f[%a]%a+'", "'[a-c]+'", "'x?y'", "'%'", "'[a'", "'(a'", "'%1'", "'a)'",
@@ -95,7 +95,7 @@ func (w *writer) tableCall(depth int) string {
 		return fmt.Sprintf("(function(t) table.sort(t%s) return table.concat(t, ' ') end)({%s})", w.order(), four(w.number))
 	case 6:
 		return fmt.Sprintf("(function(t) table.sort(t%s) return table.concat(t, ' ') end)({%s})", w.order(), four(w.text))
-	case 7: // not insert, which takes long for very small numbers
+	case 7: // table.insert is left out, because it is slow for large negative positions
 		return fmt.Sprintf("table.%s(%s)", w.pick("maxn", "getn", "foreach", "foreachi", "sort", "concat", "remove", "setn"), w.values(3, depth))
 	case 8:
 		return fmt.Sprintf("table.foreachi(%s, %s)", list, w.pick("print", "L", "function(i, v) if i == 2 then return v end end"))
@@ -107,7 +107,7 @@ func (w *writer) tableCall(depth int) string {
 	return fmt.Sprintf("table.maxn(%s)", list)
 }
 
-// order is what table.sort goes by; some are none.
+// order returns a comparison argument for table.sort. Some are deliberately invalid.
 func (w *writer) order() string {
 	return w.pick("", "", ", function(a, b) return a > b end", ", function(a, b) return tostring(a) < tostring(b) end", ", function(a, b) print(a, b) return a < b end", ", function() return true end", ", function() return false end", ", 1", ", nil", ", function(a, b) return a <= b end")
 }
@@ -117,7 +117,7 @@ func (w *writer) mathCall(depth int) string {
 	switch w.r.IntN(5) {
 	case 0:
 		return fmt.Sprintf("math.%s(%s, %s)", w.pick("fmod", "mod", "pow", "max", "min"), x, y)
-	case 1: // the last digits of these are not the same in every C
+	case 1: // the last digits of these results vary between C libraries
 		return fmt.Sprintf("('%%.10g'):format(math.%s(%s))", w.pick("atan2(2, 3) + math.modf", "exp", "log", "log10", "sin", "cos", "tan", "deg", "rad", "asin", "acos", "atan", "sinh", "cosh", "tanh"), w.pick("0", "1", "0.5", "-1", "'2'", "-2.5", "1/0", "0/0"))
 	case 2:
 		return fmt.Sprintf("math.%s(%s)", w.pick("ldexp", "frexp", "max", "min", "floor", "fmod"), w.values(3, depth))

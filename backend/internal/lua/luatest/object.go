@@ -2,7 +2,7 @@ package luatest
 
 import "strings"
 
-// object writes an object with random metamethods, and uses it.
+// object generates Lua code that creates an object with random metamethods and then uses the object.
 func (w *writer) object() {
 	name := w.fresh()
 	var events []string
@@ -28,7 +28,7 @@ func (w *writer) object() {
 	w.line("print(pcall(function() %s.%s = %s return K(%s) end))", name, w.field(), w.value(1), name)
 }
 
-// event is a metamethod of any kind.
+// event returns the source of a random metamethod.
 func (w *writer) event() string {
 	two := w.pick("function(a, b) return "+w.value(1)+" end", "function(...) print(select('#', ...)) return ... end", "L", "function(a, b) return type(a) .. type(b), 2 end", "g3")
 	switch w.r.IntN(6) {

@@ -1,9 +1,8 @@
-// Package luatest writes random Lua programs that end, for tests that run each of them in
-// two implementations and compare what it prints.
+// Package luatest generates random terminating Lua programs for differential tests, which run each
+// program in two implementations and compare the output.
 //
-// A program needs a global function print, and the libraries that scripts in Redis have.
-// What it does depends on nothing but its text: it shows no addresses, and where it walks
-// a table, it does so in an order of its own.
+// A program needs a global print function and the libraries available to Redis scripts. It is
+// deterministic: it prints no addresses and iterates over tables in a fixed order.
 package luatest
 
 import (
@@ -12,9 +11,8 @@ import (
 	"strings"
 )
 
-// Prelude begins every program. It has what the rest may use: functions that tell when
-// they are called, keep texts short, and end programs that call themselves too often (well
-// before C's stack does, whose depth is the host's), and objects with metamethods.
+// Prelude starts every program. It defines objects with metamethods, and helpers that log calls,
+// shorten strings and stop deep recursion well before the host-dependent C stack limit.
 const Prelude = `local described = tostring
 local function tostring(x) return (described(x):gsub(": 0x%x+", "")) end
 local calls = 0
@@ -31,14 +29,14 @@ local function O(v) return setmetatable({v = v}, M) end
 local g1, g2, g3 = 1, "two", {3, 4, 5, x = 6}
 `
 
-// Program is the program of a number in the series of a seed.
+// Program returns the n-th program for a seed.
 func Program(seed, n uint64) string {
 	w := &writer{r: rand.New(rand.NewPCG(seed, n)), vars: []string{"g1", "g2", "g3"}}
 	w.out.WriteString(Prelude)
 	for range 4 + w.r.IntN(6) {
 		if w.oneIn(3) {
 			w.statement()
-		} else { // an error in one part must not hide the others
+		} else { // wrap the statements in pcall or xpcall, so that an error does not end the generated program
 			w.guarded()
 		}
 	}
@@ -51,10 +49,10 @@ type writer struct {
 	r      *rand.Rand
 	out    strings.Builder
 	level  int
-	loops  int      // around the statement
+	loops  int      // loop nesting depth
 	vars   []string // local variables in scope
 	names  int
-	vararg bool // the function has ...
+	vararg bool // the current function is variadic
 }
 
 func (w *writer) line(format string, args ...any) {
@@ -73,7 +71,7 @@ func (w *writer) fresh() string {
 	return fmt.Sprintf("v%d", w.names)
 }
 
-// block writes statements whose variables nothing after them sees.
+// block generates statements in a new scope.
 func (w *writer) block(statements int) {
 	before := len(w.vars)
 	w.level++

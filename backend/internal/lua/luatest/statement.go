@@ -37,7 +37,7 @@ func (w *writer) assignment() {
 	w.line("%s = %s", strings.Join(targets, ", "), w.list(3))
 }
 
-// target is what a value can be assigned to.
+// target returns an assignment target.
 func (w *writer) target() string {
 	v := w.variable()
 	switch w.r.IntN(10) {
@@ -81,7 +81,7 @@ func (w *writer) branch() {
 	w.line("end")
 }
 
-// loop writes a loop with variables, unless it is inside of two.
+// loop writes a loop with variables, unless loops are already nested two deep.
 func (w *writer) loop(begin string, variables []string, end string) {
 	if w.loops >= 2 {
 		w.print()
@@ -89,7 +89,7 @@ func (w *writer) loop(begin string, variables []string, end string) {
 	}
 	w.loops++
 	before := len(w.vars)
-	w.line("%s C()", begin) // which ends a loop over a table that grows
+	w.line("%s C()", begin) // the prelude's C() fails after 150 calls, which ends a loop over a growing table
 	w.vars = append(w.vars, variables...)
 	w.block(1 + w.r.IntN(2))
 	if w.oneIn(4) {

@@ -9,8 +9,7 @@ var tokens = strings.Fields("and break do else elseif end false for function if 
 	"+ - * / % ^ # == ~= <= >= < > = ( ) { } [ ] ; : , . .. ... a b c x 1 0x1F 3e 0x 1.2.3 1..2 'a' 'b \"s\" '\\300' [[l]] [=[m]] [= ~ ! @ $ \\ -- a.b a:b() f() " +
 	"a=1 x=a f(x) return local")
 
-// syntax has a chunk compiled that is none most of the time, so that the errors of the
-// parser are seen.
+// syntax generates code that compiles a usually invalid chunk, to compare parser errors.
 func (w *writer) syntax() {
 	var all []string
 	switch w.r.IntN(3) {
@@ -18,7 +17,7 @@ func (w *writer) syntax() {
 		for range 1 + w.r.IntN(6) {
 			all = append(all, w.pick(tokens...))
 		}
-	default: // a chunk that is right but for one place
+	default: // a valid chunk with one mutation
 		all = strings.Fields(w.pick("local a , b = 1 , { x = 2 ; 3 } return a", "for i = 1 , 2 do f ( i ) end", "for k , v in next , { } do break end",
 			"if a == 1 then b = 2 elseif c then d ( ) else e : f ( 1 ) end", "while a do local function f ( x , ... ) return ... end end",
 			"repeat local x = y until x", "function a . b : c ( d ) return self end", "a . b [ 1 ] = f { 2 } 'x'", "return ( a ) . b .. 'c'"))
@@ -35,7 +34,7 @@ func (w *writer) syntax() {
 	text := strings.Join(all, w.pick(" ", " ", "\n"))
 	name := w.pick(", '=chunk'", ", '@file'", ", 'text'")
 	if len(text) < 40 && w.oneIn(2) {
-		name = "" // the text itself, which Debian's lua5.1 cuts later than others
+		name = "" // without a name, errors quote the source text, which must be short because Lua builds truncate it differently
 	}
 	w.line("print((select(2, loadstring(%s%s))))", quote(text), name)
 }
@@ -44,8 +43,7 @@ func quote(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(text) + `"`
 }
 
-// misuse does something with a value that it is most likely not for, so that the error
-// names where the value came from.
+// misuse generates a likely type error, to compare the variable names in the messages.
 func (w *writer) misuse() {
 	v := w.pick(w.variable(), w.variable(), "undefined", "g3.none", "g3.x.y", "g2.x", "g3[1]", "g3['a b']", "(g3)", "string.none", w.variable()+"."+w.field(), "L", "g1", "select(2, 1, nil)", "('x')", "(nil)", "(1)", "({})")
 	use := w.pick("%s.x", "%s.x.y", "%s[1]", "%s[g1]", "%s()", "%s:x()", "%s:none(1)", "%s.none()", "%s + 1", "1 + %s", "%s * {}", "-%s", "#%s", "%s .. 'a'", "'a' .. %s", "'a' .. %s .. 1", "%s < 1", "1 <= %s", "%s < 'a'", "%s > {}", "%s < nil")

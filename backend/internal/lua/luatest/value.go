@@ -7,7 +7,7 @@ import (
 
 func (w *writer) list(most int) string { return w.values(most, 3) }
 
-// values is a list of expressions, with ... at any place of it.
+// values returns an expression list that may contain ... at any position.
 func (w *writer) values(most, depth int) string {
 	var all []string
 	for range 1 + w.r.IntN(most) {
@@ -22,7 +22,7 @@ func (w *writer) values(most, depth int) string {
 	return strings.Join(all, ", ")
 }
 
-// value writes an expression, mostly of types that go together.
+// value returns a random expression whose operands usually have types that suit their operators.
 func (w *writer) value(depth int) string {
 	if depth <= 0 {
 		return w.simple()
@@ -114,7 +114,7 @@ func (w *writer) fields(depth int) string {
 	return strings.Join(all, w.pick(", ", "; ")) + w.pick("", "", "", " ", ",")
 }
 
-// conversion has a number made of a text, or the other way round.
+// conversion generates a string-to-number or number-to-string conversion.
 func (w *writer) conversion(depth int) string {
 	n := w.pick("'0x1F'", "' 12 '", "'1e2'", "'010'", "'1a'", "''", "' '", "'.5'", "'5.'", "'0x'", "'inf'", "'nan'", "'1e'", "'- 1'", "'-0x10'", "'+5'", "'1 2'", "'1\\0'", "'\\t1\\n'", "'1e400'", "'0x1p4'", "'1_0'", "'99999999999999999999'")
 	switch w.r.IntN(6) {

@@ -1,0 +1,27 @@
+# Shortcuts for common tasks. See docs/development.md.
+
+.PHONY: build test-short test lint chart ci clean
+
+build:
+	go build -o holdfast ./cmd/holdfast
+
+# Skips the end-to-end tests and other slow tests.
+test-short:
+	go test -short ./...
+
+test:
+	go test ./...
+
+lint:
+	.ci/run lint
+
+# Checks the Helm chart. As root with Docker, this also runs its pods.
+chart:
+	.ci/run chart
+
+# As root on Debian, this also installs the programs that the tests need.
+ci:
+	.ci/run
+
+clean:
+	rm -f holdfast

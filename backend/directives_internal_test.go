@@ -1,0 +1,110 @@
+package backend
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// These directives tune background work. The tests use a node without a timer and do that work themselves.
+
+// execute runs an inline command and returns the reply.
+func execute(n *Node, format string, args ...any) string {
+	x := &n.ctx.client
+	x.Out, x.Proto = x.Out[:0], 2
+	n.serve(&session{node: n, proto: 2, authed: true}, x, words(fmt.Sprintf(format, args...)))
+	return strings.TrimSpace(string(x.Out))
+}
+
+func TestDirectivesOfLFU(t *testing.T) {
+	t.Parallel()
+	n := atRest(t, "--maxmemory-policy", "allkeys-lfu")
+	n.tick()
+	execute(n, "CONFIG SET lfu-log-factor 0 lfu-decay-time 5")
+	execute(n, "SET k v")
+	for range 50 {
+		execute(n, "GET k")
+	}
+	n.store.SetNow(n.now + time.Hour.Milliseconds())
+	if got, want := execute(n, "OBJECT FREQ k"), fmt.Sprint(":", 5+50-60/5); got != want {
+		t.Errorf("the counter is %s, want %s", got, want)
+	}
+}
+
+func TestMoreSamplesEvictTheBestKey(t *testing.T) {
+	t.Parallel()
+	n := atRest(t, "--maxmemory-policy", "allkeys-lru")
+	hits := func(samples int) (hits int) {
+		execute(n, "CONFIG SET maxmemory-samples %d", samples)
+		for round := range 40 {
+			execute(n, "FLUSHALL")
+			for i := range 30 {
+				execute(n, "SET %d:%d v", round, i)
+			}
+			n.store.DB(0).SetIdle(fmt.Appendf(nil, "%d:0", round), 1000)
+			if n.store.Evict(); execute(n, "EXISTS %d:0", round) == ":0" {
+				hits++
+			}
+		}
+		return hits
+	}
+	if few, many := hits(1), hits(64); few >= 20 || many <= 20 {
+		t.Errorf("the oldest key is evicted in %d of 40 rounds with 1 sample, in %d with 64", few, many)
+	}
+}
+
+func TestTenacityBoundsEviction(t *testing.T) {
+	t.Parallel()
+	n := atRest(t, "--maxmemory-policy", "allkeys-random")
+	for i := range 1000 {
+		execute(n, "SET %d v", i)
+	}
+	for _, tenacity := range []int{0, 100} {
+		execute(n, "CONFIG SET maxmemory 1 maxmemory-eviction-tenacity %d", tenacity)
+		if left := execute(n, "DBSIZE"); (left == ":0") != (tenacity == 100) {
+			t.Errorf("tenacity %d leaves %s keys", tenacity, left)
+		}
+	}
+}
+
+func TestActiveRehashing(t *testing.T) {
+	t.Parallel()
+	n := atRest(t)
+	for i := 0; i < 1000 || !n.store.Rehash(1); i++ {
+		execute(n, "SET %d v", i)
+	}
+	for _, value := range []string{"no", "yes"} {
+		execute(n, "CONFIG SET activerehashing %s", value)
+		for n.tidy() {
+		}
+		if unfinished := n.store.Rehash(1); unfinished != (value == "no") {
+			t.Errorf("activerehashing %s: the table is still being moved: %v", value, unfinished)
+		}
+	}
+}
+
+func TestExpireEffortEnlargesTheSample(t *testing.T) {
+	t.Parallel()
+	n := atRest(t)
+	n.tick()
+	for i := range 1000 {
+		execute(n, "SET %d v EX 3600", i)
+	}
+	looked := func(effort int) int {
+		execute(n, "CONFIG SET active-expire-effort %d", effort)
+		cycle := effortOf(n.cfg().ActiveExpireEffort, 10).cycle()
+		n.expireSome(cycle)
+		return int(cycle.Looked)
+	}
+	if low, high := looked(1), looked(10); low == 0 || high <= low {
+		t.Errorf("a cycle examines %d keys at effort 1, and %d at 10", low, high)
+	}
+}
+
+// LoopCount returns how many event loops have had a client.
+func (n *Node) LoopCount() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.ports.server.Loops())
+}

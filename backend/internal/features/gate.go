@@ -1,0 +1,217 @@
+package features
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"holdfast/backend/internal/role"
+	"holdfast/backend/protocol"
+	"holdfast/conf"
+)
+
+// commitWait limits the wait for the sentinels to commit the level. It normally ends with their next probe.
+const commitWait = 2 * time.Second
+
+const olderLeader = "the leading sentinel runs an earlier release of Holdfast; upgrade all sentinels"
+
+var errWaiting = errors.New("TRYAGAIN a command is waiting for the feature level")
+
+// Replicas is the part of repl.Feeds that a Gate uses.
+type Replicas interface {
+	Older() (addr string)
+	RefuseOlder(refuse bool)
+}
+
+// Gate decides whether hash fields may get a time to live. It is safe for concurrent use. Allow, NoteUse
+// and Observe need the engine lock, so that the data does not change meanwhile.
+type Gate struct {
+	role     *role.Snapshot
+	replicas Replicas
+
+	mu       sync.Mutex
+	changed  sync.Cond
+	state    protocol.NodeFeatures // Used changes only under the engine lock as well, so either lock allows reading it
+	deadline time.Time             // when commands stop waiting for state.Wanted
+	waiting  bool                  // a command waits in Allow
+	orders   int                   // number of sentinel requests that hold the engine lock or wait for it
+}
+
+// New returns the gate of a node.
+func New(role *role.Snapshot, replicas Replicas) *Gate {
+	g := &Gate{role: role, replicas: replicas}
+	g.changed.L = &g.mu
+	return g
+}
+
+// Allow returns the error for a client's command that may not give a field a time to live, or nil.
+func (g *Gate) Allow() error { return g.allow("hash fields cannot expire") }
+
+// AllowLibrary is like Allow for a function library whose top-level code uses the global "server".
+func (g *Gate) AllowLibrary() error {
+	return g.allow("libraries cannot use 'server' in place of 'redis'")
+}
+
+// allow records a use of level 1, or returns an error that begins with refusal.
+//
+// The first call in a group waits for the sentinels. It keeps the engine lock, because a script or a
+// transaction can be neither interrupted nor undone. The control port needs no lock to end the wait.
+func (g *Gate) allow(refusal string) error {
+	if g.state.Used >= protocol.FieldExpiryLevel {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	needsCommit := g.leadsGroup()
+	if needsCommit {
+		g.awaitCommit()
+	}
+	switch why := g.obstacle(); {
+	case why != "":
+		return errors.New("ERR " + refusal + " yet: " + why)
+	case needsCommit && g.level() < protocol.FieldExpiryLevel:
+		return errors.New("TRYAGAIN " + refusal + " until the sentinels have raised the group's feature level; a majority of them must be reachable")
+	}
+	g.use(protocol.FieldExpiryLevel)
+	return nil
+}
+
+// awaitCommit asks for the level in the replies to PROBE, and waits for the outcome. All commands share
+// one deadline, so a group without sentinels pauses only once.
+func (g *Gate) awaitCommit() {
+	if g.level() >= protocol.FieldExpiryLevel || g.obstacle() != "" {
+		return
+	}
+	if g.state.Wanted == protocol.BaseLevel {
+		g.state.Wanted, g.deadline = protocol.FieldExpiryLevel, time.Now().Add(commitWait)
+	}
+	timer := time.AfterFunc(time.Until(g.deadline), func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.changed.Broadcast()
+	})
+	defer timer.Stop()
+	g.waiting = true
+	for g.state.Wanted > protocol.BaseLevel && g.orders == 0 && time.Now().Before(g.deadline) {
+		g.changed.Wait()
+	}
+	g.waiting = false
+}
+
+// NoteUse records that the node is about to replay a command that earlier releases do not know.
+func (g *Gate) NoteUse() {
+	if g.state.Used < protocol.FieldExpiryLevel {
+		g.Observe(true)
+	}
+}
+
+// Observe records whether the data needs level 1, and forgets what a change of role has outdated.
+func (g *Gate) Observe(needed bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.leadsGroup() {
+		g.state.Wanted = protocol.BaseLevel
+	}
+	if !g.inGroup() {
+		g.state.Group = protocol.GroupFeatures{}
+	}
+	if needed {
+		g.use(protocol.FieldExpiryLevel)
+	} else {
+		g.use(protocol.BaseLevel)
+	}
+}
+
+// Learn executes the sentinels' request FEATURES.
+func (g *Gate) Learn(group protocol.GroupFeatures) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.learn(group)
+}
+
+func (g *Gate) learn(group protocol.GroupFeatures) {
+	g.state.Group = group
+	if group.Level >= g.state.Wanted || group.Obstacle != "" {
+		g.state.Wanted = protocol.BaseLevel
+	}
+	g.replicas.RefuseOlder(g.level() > protocol.BaseLevel)
+	g.changed.Broadcast()
+}
+
+// NoteOlderLeader records a probe by a sentinel that cannot raise the level.
+func (g *Gate) NoteOlderLeader() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.learn(protocol.GroupFeatures{Level: g.state.Group.Level, Obstacle: olderLeader})
+}
+
+// BeginOrder announces a sentinel's request that needs the engine lock. Unless it returns an error, the
+// caller must call EndOrder. The request must not wait behind Allow, because FEATURES arrives on the same
+// connection. So HOLDERS is refused, to be sent again, and a change of role ends the wait.
+func (g *Gate) BeginOrder(c protocol.Command) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.waiting && c == protocol.Holders {
+		return errWaiting
+	}
+	g.orders++
+	g.changed.Broadcast()
+	return nil
+}
+
+// EndOrder undoes BeginOrder.
+func (g *Gate) EndOrder() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.orders--
+}
+
+// Report returns the gate's part of the reply to PROBE.
+func (g *Gate) Report() protocol.NodeFeatures {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.state
+}
+
+// Levels returns the level that replicas must know, and the highest level that clients can use.
+func (g *Gate) Levels() (required, usable protocol.FeatureLevel) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.obstacle() != "" {
+		return g.level(), g.level()
+	}
+	return g.level(), protocol.FieldExpiryLevel
+}
+
+// RedisVersion returns the version to report to clients, some of which choose their commands by it.
+func (g *Gate) RedisVersion() string {
+	if _, usable := g.Levels(); usable < protocol.FieldExpiryLevel {
+		return conf.RedisVersion
+	}
+	return conf.NewestRedisVersion
+}
+
+func (g *Gate) use(level protocol.FeatureLevel) {
+	g.state.Used = level
+	g.replicas.RefuseOlder(g.level() > protocol.BaseLevel)
+}
+
+func (g *Gate) level() protocol.FeatureLevel { return max(g.state.Group.Level, g.state.Used) }
+
+// obstacle returns what is known to keep fields from expiring, or "".
+func (g *Gate) obstacle() string {
+	if g.level() >= protocol.FieldExpiryLevel {
+		return ""
+	}
+	if addr := g.replicas.Older(); addr != "" {
+		return "the replica " + addr + " runs an earlier release of Holdfast; upgrade it"
+	}
+	return g.state.Group.Obstacle
+}
+
+func (g *Gate) inGroup() bool {
+	st := g.role.Load()
+	return st.Managed && !st.Released
+}
+
+func (g *Gate) leadsGroup() bool { return g.inGroup() && g.role.Load().Kind == role.Master }

@@ -1,0 +1,48 @@
+package groupsetup
+
+import (
+	"strings"
+
+	"holdfast/backend/internal/setup"
+	"holdfast/backend/protocol"
+	"holdfast/conf"
+)
+
+// endpointPrefix starts the names of proxy settings among the settings that a group replicates. No
+// node setting has such a name, so nodes of every release store and replicate them without applying
+// them.
+const endpointPrefix = "proxy."
+
+// EndpointSettings returns the settings that the group stores for its proxies.
+func (g *Setup) EndpointSettings() protocol.EndpointSettings {
+	settings := protocol.EndpointSettings{}
+	for c := range g.values.All() {
+		if name, ok := strings.CutPrefix(c.Name, endpointPrefix); ok && c.Kind == setup.Setting {
+			settings[name] = c.Text
+		}
+	}
+	return settings
+}
+
+// SetEndpointSettings stores and replicates those name-value pairs of a successful CONFIG SET that
+// configure the group's proxies. It reports whether any of them changed.
+func (g *Setup) SetEndpointSettings(pairs []conf.Pair) bool {
+	settings := g.EndpointSettings()
+	for _, p := range pairs {
+		settings.Set(p.Name, p.Value)
+	}
+	var changes []setup.Change
+	for name, text := range settings {
+		c := setup.Change{Key: setup.Key{Kind: setup.Setting, Name: endpointPrefix + name}, Text: text}
+		if g.values.Put(c, "") {
+			changes = append(changes, c)
+		}
+	}
+	if len(changes) == 0 {
+		return false
+	}
+	if g.Leads() {
+		g.Announce(changes...)
+	}
+	return true
+}

@@ -1,0 +1,338 @@
+// Package groupsetup replicates the setup of a group (a master and its replicas). The setup consists
+// of the cached scripts, the ACL users, and the settings that conf.Directive marks as group-wide.
+// Clients must see the same setup after a failover. The rules:
+//
+//  1. A change that a client makes on the group's master applies to the whole group. A node's
+//     configuration file, and changes made on a replica, are local to that node.
+//  2. A change travels in the replication stream, in order with the data. As for a write, the reply
+//     waits until enough replicas have acknowledged the change.
+//  3. Group values override local ones. On a replica, a later local change overrides the group's value
+//     until the group sets it again, or the node restarts or becomes the master.
+//  4. A snapshot contains the whole setup and the group ID. A node of that group that loads it drops
+//     the values that the group no longer has. Other nodes ignore it.
+//  5. The master replicates no setup while a replica runs a release without this feature. When the
+//     last such replica leaves or is upgraded, the master sends the whole setup.
+//
+// Package setup defines how these changes are encoded in the replication stream.
+package groupsetup
+
+import (
+	"bytes"
+	"maps"
+
+	"holdfast/backend/acl"
+	"holdfast/backend/acl/userconf"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/script"
+	"holdfast/backend/internal/setup"
+	"holdfast/backend/internal/unit"
+	"holdfast/conf"
+)
+
+// Deps holds the parts of the node that Setup needs to replicate scripts, ACL users and settings.
+type Deps struct {
+	nodeenv.Env
+	Role    *role.State
+	Users   *acl.Users
+	Scripts *script.Engine
+	Unit    *unit.Writer
+	Stream  *repl.Stream
+	Feeds   *repl.Feeds
+
+	UsersIn     func(*conf.NodeConfig) userconf.Source
+	UserChanged func(*acl.User)     // applies new rules to the user's connections
+	UserDeleted func(*acl.User)     // closes the user's connections
+	HoldReply   func(offset uint64) // delays the current command's reply until replicas have acknowledged offset
+}
+
+// Setup is this node's copy of the group's setup: the scripts, ACL users and settings that all nodes
+// share. The engine lock guards it.
+type Setup struct {
+	Deps
+
+	values setup.State // the ACL users and settings shared by the group; the shared scripts are in the script engine's cache instead
+	saves  groupSaves  // the master's last ACL SAVE and CONFIG REWRITE, which every node repeats on its own files
+	whole  bool        // the node has all shared scripts, users and settings as of its replication offset
+	due    bool        // the master must resend all shared scripts, users and settings, because a replica may lack some
+	last   uint64      // replication offset just after the last change to scripts, users or settings
+}
+
+// New returns a Setup that has no shared scripts, users or settings yet.
+func New(deps Deps) *Setup { return &Setup{Deps: deps, values: make(setup.State)} }
+
+// LastOffset returns the replication offset just after the last change to the shared scripts, users or
+// settings.
+func (g *Setup) LastOffset() uint64 { return g.last }
+
+// ScheduleResend makes the master send all shared scripts, users and settings again, because a replica
+// lacks them.
+func (g *Setup) ScheduleResend() { g.due = true }
+
+// ApplyRecord applies changes to scripts, users or settings that arrived in the replication stream.
+// end is the replication offset just after them.
+func (g *Setup) ApplyRecord(content []byte, end uint64) {
+	g.apply(content)
+	g.last = end
+}
+
+// Leads reports whether this node is the group's master, so that its changes apply to the whole group.
+func (g *Setup) Leads() bool { return g.Role.Managed && g.Unit.Leads }
+
+// currentText returns the current value of a setting or the ACL rules of a user. It returns "" if
+// there is no such user.
+func (g *Setup) currentText(k setup.Key) string {
+	if k.Kind == setup.Setting {
+		text, _ := g.Settings.Value(k.Name)
+		return text
+	}
+	if user := g.Users.Find(k.Name); user != nil {
+		return user.Rules()
+	}
+	return ""
+}
+
+// Before holds the values of users and settings before a change, for ShareChanges.
+type Before map[setup.Key]string
+
+// BeforeUsers captures the current rules of the named users.
+func (g *Setup) BeforeUsers(names ...string) Before {
+	before := make(Before)
+	for _, name := range names {
+		k := setup.Key{Kind: setup.User, Name: name}
+		before[k] = g.currentText(k)
+	}
+	return before
+}
+
+// BeforeSettings returns the current values of the group-wide settings that are about to be changed,
+// so that ShareChanges can later see what changed. A change of requirepass is replicated as the
+// default user's password hash.
+func (g *Setup) BeforeSettings(changes []conf.Pair) Before {
+	before := make(Before)
+	for _, p := range changes {
+		d := conf.Lookup(conf.Node, p.Name)
+		switch {
+		case d == nil:
+		case d.Name == "requirepass":
+			maps.Copy(before, g.BeforeUsers(acl.DefaultName))
+		case d.OfGroup:
+			k := setup.Key{Kind: setup.Setting, Name: d.Name}
+			before[k] = g.currentText(k)
+		}
+	}
+	return before
+}
+
+// ShareChanges replicates a client's changes to users and settings. Its argument names them and holds
+// their previous values. It does nothing unless the node is a group's master.
+func (g *Setup) ShareChanges(before Before) {
+	if !g.Leads() {
+		return
+	}
+	var changes []setup.Change
+	for k, own := range before {
+		if c := (setup.Change{Key: k, Text: g.currentText(k)}); g.values.Put(c, own) {
+			changes = append(changes, c)
+		}
+	}
+	if len(changes) > 0 {
+		g.Announce(changes...)
+	}
+}
+
+// ShareScript replicates a script that was just added to the cache (script.Engine.Learned), if this
+// node is the group's master.
+func (g *Setup) ShareScript(text string, stays bool) {
+	if g.Leads() {
+		g.Announce(scriptChange(text, stays))
+	}
+}
+
+func scriptChange(text string, stays bool) setup.Change {
+	if stays {
+		return setup.Change{Key: setup.Key{Kind: setup.Loaded}, Text: text}
+	}
+	return setup.Change{Key: setup.Key{Kind: setup.Evaluated}, Text: text}
+}
+
+// Announce appends changes of scripts, users or settings to the replication stream. If g.due is set,
+// it appends all shared scripts, users and settings instead of only the changes. The current command's
+// reply waits until replicas have acknowledged the appended data. If a replica runs a Holdfast release
+// that cannot read this data, Announce appends nothing and sets g.due.
+func (g *Setup) Announce(changes ...setup.Change) {
+	if !g.Feeds.KnowSetup() {
+		g.due = true
+		return
+	}
+	content := g.encode(changes)
+	if g.due {
+		g.due, content = false, g.EncodeAll()
+	}
+	g.Unit.Record(func() bool { return g.Stream.AnnounceSetup(content) })
+	g.last = g.Stream.Offset()
+	g.HoldReply(g.last)
+}
+
+// AnnounceIfDue replicates all shared scripts, users and settings if a replica needs them and all
+// replicas support them.
+func (g *Setup) AnnounceIfDue() {
+	if g.Leads() && g.savesBecameDue() {
+		g.due = true
+	}
+	if g.due && g.Leads() {
+		g.Announce()
+	}
+}
+
+// encode serializes changes, prefixed with the group ID, for a stream record or a snapshot.
+func (g *Setup) encode(changes []setup.Change) string {
+	b := []byte(g.Role.NewestID() + ":")
+	for _, c := range changes {
+		b = c.AppendTo(b)
+	}
+	return string(b)
+}
+
+// EncodeAll serializes all shared scripts, users and settings, and the group's last ACL SAVE and
+// CONFIG REWRITE.
+func (g *Setup) EncodeAll() string {
+	all := []setup.Change{{Key: setup.Key{Kind: setup.Whole}}}
+	g.Scripts.Scripts(func(text string, stays bool) { all = append(all, scriptChange(text, stays)) })
+	for c := range g.values.All() {
+		all = append(all, c)
+	}
+	return g.encode(append(all, g.shareableSaves()...))
+}
+
+// ForSnapshot serializes the shared scripts, users and settings for a snapshot's header. It returns ""
+// if the node does not have all of them. It also returns "" while a replica is too old to support
+// them; the node that loads the snapshot then receives them later in the replication stream.
+func (g *Setup) ForSnapshot() string {
+	switch {
+	case !g.Role.Managed || !g.whole:
+		return ""
+	case !g.Feeds.KnowSetup():
+		g.due = true
+		return ""
+	}
+	return g.EncodeAll()
+}
+
+// ReplicaState reports, for the replication handshake, whether this replica needs its master to send
+// all shared scripts, users and settings. A node outside a group never does. It acquires the engine
+// lock.
+func (g *Setup) ReplicaState() repl.Setup {
+	g.Mu.Lock()
+	defer g.Mu.Unlock()
+	if g.Role.Managed && !g.whole {
+		return repl.LacksSetup
+	}
+	return repl.HasSetup
+}
+
+// Lead is called when the node becomes a group's master. Its copy of the shared users and settings
+// becomes authoritative, and overrides the local changes made while the node was a replica.
+func (g *Setup) Lead() {
+	for c := range g.values.All() {
+		g.put(c)
+	}
+	g.due = g.due || !g.whole && (len(g.values) > 0 || g.Scripts.Stats().Scripts > 0)
+	g.whole = true
+}
+
+// Adopt applies the shared scripts, users and settings from the header of a snapshot that replaces the
+// node's data.
+func (g *Setup) Adopt(content string) {
+	g.last = 0
+	g.apply([]byte(content))
+}
+
+// Forget drops the cached scripts and restores the node's own users and settings in place of the
+// group's. It is called before the node reloads its files.
+func (g *Setup) Forget() {
+	g.Scripts.Forget()
+	g.values.Void()
+	g.restoreLocal()
+	g.whole, g.last = false, 0
+}
+
+// restoreLocal restores the local value of each user and setting that the group no longer overrides.
+func (g *Setup) restoreLocal() {
+	for _, own := range g.values.Voided() {
+		g.put(own)
+	}
+}
+
+// apply applies serialized scripts, users and settings from the replication stream or a snapshot, if
+// they belong to this node's group. The engine lock is held.
+func (g *Setup) apply(content []byte) {
+	group, text, _ := bytes.Cut(content, []byte(":"))
+	if !g.Role.Managed || !g.Role.HasHad(string(group)) {
+		return
+	}
+	changes, err := setup.Parse(text)
+	if err != nil {
+		g.Log.Error(err.Error())
+	}
+	for _, c := range changes {
+		g.applyChange(c)
+	}
+	g.restoreLocal()
+	g.applySaves(changes)
+}
+
+func (g *Setup) applyChange(c setup.Change) {
+	switch c.Kind {
+	case setup.Whole:
+		g.whole = true
+		g.values.Void()
+		g.Scripts.Forget()
+	case setup.Flush:
+		g.Scripts.Forget()
+	case setup.Loaded, setup.Evaluated:
+		if fail := g.Scripts.Learn(c.Text, c.Kind == setup.Loaded); fail != "" {
+			g.Log.Warn("Cannot load a script replicated from the master: " + fail)
+		}
+	case setup.Setting, setup.User:
+		own := g.currentText(c.Key)
+		g.put(c)
+		g.values.Put(c, own)
+	}
+}
+
+// put sets a user or setting on this node to the value in c.
+func (g *Setup) put(c setup.Change) {
+	if g.currentText(c.Key) == c.Text {
+		return
+	}
+	var err error
+	switch d := conf.Lookup(conf.Node, c.Name); {
+	case c.Kind == setup.User:
+		err = g.putUser(c.Name, c.Text)
+	case d != nil && d.OfGroup: // apply only settings known to be group-wide; a master of a later release may send others
+		err = g.Settings.Put(conf.Pair{Name: c.Name, Value: c.Text})
+	}
+	if err != nil {
+		g.Log.Warn("Cannot apply a user or setting replicated from the master", string(c.Kind), c.Name, "error", err)
+	}
+}
+
+// putUser gives a user these rules, or deletes the user if there are none.
+func (g *Setup) putUser(name, rules string) error {
+	if rules == "" {
+		if user := g.Users.Delete(name); user != nil {
+			g.UserDeleted(user)
+		}
+		return nil
+	}
+	user, err := g.Users.Set(name, RuleWords(rules))
+	if err == nil {
+		g.UserChanged(user)
+	}
+	return err
+}
+
+// RuleWords returns the ACL SETUSER arguments that reset a user and then apply rules.
+func RuleWords(rules string) []string { return append([]string{"reset"}, acl.SplitRules(rules)...) }

@@ -1,0 +1,258 @@
+package groupsetup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"holdfast/backend/acl"
+	"holdfast/backend/acl/userconf"
+	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/setup"
+	"holdfast/conf"
+)
+
+// groupSaves makes ACL SAVE, ACL LOAD and CONFIG REWRITE on a group's master update the files of every
+// node. Each such command is called a save. The engine lock guards groupSaves. The rules:
+//
+//  1. The last save of the users and the last save of the configuration are replicated along with the
+//     shared users and settings, so a node that was down, or joins later, gets them too.
+//  2. A node executes each save once, and records that in dir/saves. Otherwise every restart would replay
+//     the save over what an operator has edited since.
+//  3. The saved users replace the node's own. Otherwise a deleted user would survive at a node that missed
+//     the deletion.
+//  4. A node that cannot write a file continues to replicate, and refuses to load an outdated ACL file.
+//  5. The master replicates no saves while any replica runs a release that does not support them
+//     (protocol.CapSaves).
+type groupSaves struct {
+	last      []setup.Change // the master's most recent ACL SAVE (or ACL LOAD) and CONFIG REWRITE; at most one entry for each of the two
+	withheld  bool           // an ACL SAVE or CONFIG REWRITE was not replicated because a replica does not support that, so it must be sent later
+	unwritten *setup.Change  // users that the master saved but this node could not write to its ACL file; otherwise nil
+}
+
+// ShareSave replicates an ACL SAVE, ACL LOAD or CONFIG REWRITE that has succeeded on this node.
+func (g *Setup) ShareSave(kind setup.Kind, text string) {
+	if kind == setup.SavedUsers {
+		g.saves.unwritten = nil
+	}
+	if !g.Leads() {
+		return
+	}
+	serial := max(time.Now().UnixMilli(), g.saves.lastSerial(kind)+1, g.executedSaves().Serials[string(kind)]+1)
+	c := setup.Change{Key: setup.Key{Kind: kind, Name: strconv.FormatInt(serial, 10)}, Text: text}
+	g.saves.remember(c)
+	if kind == setup.SavedUsers || g.Config().ACLFile == "" {
+		g.markUsersSaved()
+	}
+	g.recordSave(c)
+	if len(g.shareableSaves()) > 0 {
+		g.Announce(c)
+	}
+}
+
+// shareableSaves returns the last ACL SAVE and CONFIG REWRITE, for replication. While any replica does
+// not support them, it returns nil and marks them as withheld.
+func (g *Setup) shareableSaves() []setup.Change {
+	if len(g.saves.last) > 0 && !g.Feeds.KnowSaves() {
+		g.saves.withheld = true
+		return nil
+	}
+	return g.saves.last
+}
+
+// savesBecameDue reports whether an ACL SAVE or CONFIG REWRITE that was withheld because of an older
+// replica can now be replicated. It clears the withheld flag when it returns true.
+func (g *Setup) savesBecameDue() bool {
+	if len(g.shareableSaves()) == 0 || !g.saves.withheld {
+		return false
+	}
+	g.saves.withheld = false
+	return true
+}
+
+// applySaves repeats on this node each ACL SAVE and CONFIG REWRITE among the given changes from the
+// master, unless the node has already executed it. The other changes in the slice must already be
+// applied.
+func (g *Setup) applySaves(record []setup.Change) {
+	for _, c := range record {
+		if c.Kind != setup.SavedUsers && c.Kind != setup.SavedConfig || serialOf(c) < g.saves.lastSerial(c.Kind) {
+			continue
+		}
+		g.saves.remember(c)
+		if serialOf(c) <= g.executedSaves().Serials[string(c.Kind)] {
+			continue
+		}
+		var err error
+		if c.Kind == setup.SavedUsers {
+			err = g.applySavedUsers(c, record)
+		} else {
+			err = g.rewriteGroupSettings()
+		}
+		if err != nil {
+			g.Log.Warn("Cannot write the users or settings that the master saved to this node's ACL or configuration file: correct the cause, then repeat ACL SAVE or CONFIG REWRITE", "err", err)
+			continue
+		}
+		g.recordSave(c)
+	}
+}
+
+// applySavedUsers replaces the local users with those that the master saved, in memory and in the ACL file.
+// It does nothing without an ACL file.
+func (g *Setup) applySavedUsers(c setup.Change, record []setup.Change) error {
+	if g.Config().ACLFile == "" {
+		return nil
+	}
+	saved, err := savedUsers(c)
+	if err != nil {
+		return err
+	}
+	g.replaceOwnUsers(saved, record)
+	if err = g.writeUsers(saved); err != nil {
+		g.saves.unwritten = &c
+	} else {
+		g.saves.unwritten = nil
+	}
+	return err
+}
+
+// CatchUpACLFile is called before ACL LOAD. If this node failed to write the users that the master
+// last saved, it retries writing its ACL file, unless an operator has replaced the file since.
+func (g *Setup) CatchUpACLFile() error {
+	if g.saves.unwritten == nil {
+		return nil
+	}
+	if inFile, err := g.UsersIn(g.Config()).All(); err == nil && inFile.FileText() != g.Users.FileText() {
+		return nil
+	}
+	saved, err := savedUsers(*g.saves.unwritten)
+	if err == nil {
+		err = g.writeUsers(saved)
+	}
+	if err != nil {
+		return fmt.Errorf("%s lacks the users that the group last saved or loaded: update it, or make it writable: %w", g.Config().ACLFile, err)
+	}
+	return nil
+}
+
+func serialOf(save setup.Change) int64 {
+	serial, _ := strconv.ParseInt(save.Name, 10, 64)
+	return serial
+}
+
+// executedSaves returns the serial numbers of the last ACL SAVE and CONFIG REWRITE of the current
+// group that this node has written to its files.
+func (g *Setup) executedSaves() member.Saves {
+	s := member.ReadSaves(g.Config().Dir)
+	if !g.Role.HasHad(s.Group) {
+		clear(s.Serials)
+	}
+	return s
+}
+
+func (g *Setup) recordSave(c setup.Change) {
+	s := g.executedSaves()
+	s.Group, s.Serials[string(c.Kind)] = g.Role.NewestID(), serialOf(c)
+	if err := s.Write(g.Config().Dir); err != nil {
+		g.Log.Warn("ACL SAVE or CONFIG REWRITE succeeded, but this node cannot record that in its data directory and will repeat the command at its next start: check that dir is writable", "err", err)
+	}
+}
+
+func savedUsers(c setup.Change) (*acl.Users, error) {
+	users := acl.NewUsers()
+	_, err := users.Load("the master's ACL file", c.Text)
+	return users, err
+}
+
+// writeUsers writes the ACL file, unless it already defines the same users.
+func (g *Setup) writeUsers(saved *acl.Users) error {
+	source := g.UsersIn(g.Config())
+	inFile, err := source.All()
+	if err != nil || inFile.File() != saved.File() {
+		if err := source.Save(saved); err != nil {
+			return err
+		}
+		g.Log.Info("Replaced the ACL file with the master's", "file", source.File)
+		inFile = saved
+	}
+	g.Users.SetFileText(inFile.FileText())
+	return nil
+}
+
+// replaceOwnUsers replaces the node's locally defined ACL users with the users from the master's ACL
+// SAVE or ACL LOAD. Changes that the master made after that command still take precedence. The slice
+// "record" holds the changes that were replicated together with the saved users. It is needed to find
+// users that were deleted since, because the node does not remember the deletion of a user that it
+// never had.
+func (g *Setup) replaceOwnUsers(saved *acl.Users, record []setup.Change) {
+	for _, user := range slices.Concat(g.Users.All(), saved.All()) {
+		own := setup.Change{Key: setup.Key{Kind: setup.User, Name: user.Name()}}
+		if u := saved.Find(own.Name); u != nil {
+			own.Text = u.Rules()
+		}
+		switch deletion := (setup.Change{Key: own.Key}); {
+		case g.values.SetOwn(own.Key, own.Text):
+		case slices.Contains(record, deletion):
+			g.values.Put(deletion, own.Text)
+		default:
+			g.put(own)
+		}
+	}
+	for c := range g.values.All() {
+		if c.Kind == setup.User && saved.Find(c.Name) == nil {
+			g.values.SetOwn(c.Key, "")
+		}
+	}
+}
+
+// markUsersSaved records that the ACL users shared by the group are now also in this node's own files.
+// If one of them is deleted later, the deletion must be remembered, or a restart would restore the
+// user from the file.
+func (g *Setup) markUsersSaved() {
+	for c := range g.values.All() {
+		if c.Kind == setup.User {
+			g.values.SetOwn(c.Key, c.Text)
+		}
+	}
+}
+
+// rewriteGroupSettings performs CONFIG REWRITE, but only for the settings and users that the group has
+// set. It leaves the rest of the file alone, because an operator may have edited it for the node's
+// next start.
+func (g *Setup) rewriteGroupSettings() error {
+	next, err := g.Settings.AfterRewrite()
+	if errors.Is(err, conf.ErrNoFile) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	hasUsers := false
+	for c := range g.values.All() {
+		hasUsers = hasUsers || c.Kind == setup.User
+		if d := conf.Lookup(conf.Node, c.Name); c.Kind == setup.Setting && d != nil && d.OfGroup {
+			err = errors.Join(err, g.Settings.RewriteOnly(d.Name))
+		}
+	}
+	if err != nil || !hasUsers || g.Config().ACLFile != "" {
+		return err
+	}
+	if err := userconf.Keep(g.Settings, g.Users, next, g.UsersIn); err != nil {
+		return err
+	}
+	g.markUsersSaved()
+	return errors.Join(g.Settings.RewriteOnly("requirepass"), g.Settings.RewriteOnly("user"))
+}
+
+func (g *groupSaves) remember(c setup.Change) {
+	g.last = append(slices.DeleteFunc(g.last, func(old setup.Change) bool { return old.Kind == c.Kind }), c)
+}
+
+func (g *groupSaves) lastSerial(kind setup.Kind) int64 {
+	for _, c := range g.last {
+		if c.Kind == kind {
+			return serialOf(c)
+		}
+	}
+	return 0
+}

@@ -1,0 +1,115 @@
+package join
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"reflect"
+	"strconv"
+
+	"holdfast/backend/client"
+	"holdfast/backend/internal/member"
+	"holdfast/backend/netio/resolver"
+)
+
+// Load reads the saved list of sentinels. A corrupt file is treated as empty, because the sentinels resend
+// the list and replicaof can also supply it.
+func (j *Joiner) Load(dir string) {
+	l, err := member.ReadSentinels(dir)
+	if err != nil {
+		j.Log.Warn("Cannot read the saved list of sentinels; the node continues without it until a sentinel sends the list again", "dir", dir, "err", err)
+	}
+	j.sentinels.Store(l)
+	j.kept = l
+}
+
+// SetSentinels implements HOLDFAST SENTINELS: it records the addresses of the group's sentinels. Run
+// saves them later, because a hung disk must not delay probe replies.
+func (j *Joiner) SetSentinels(group, name string, addrs []string) {
+	j.sentinels.Store(&member.Sentinels{Group: group, Name: name, Addrs: addrs})
+}
+
+// Sentinels returns the last known list of sentinels.
+func (j *Joiner) Sentinels() *member.Sentinels { return j.sentinels.Load() }
+
+// SetNodes implements HOLDFAST NODES: it records the addresses of the group's nodes.
+func (j *Joiner) SetNodes(addrs []string) {
+	j.nodes.Store(&addrs)
+	j.prefetchPeers()
+}
+
+// prefetchPeers keeps the host names of the sentinels and nodes in the DNS cache.
+func (j *Joiner) prefetchPeers() {
+	if l := j.sentinels.Load(); l != nil {
+		resolver.Default.Prefetch(l.Addrs...)
+	}
+	if nodes := j.nodes.Load(); nodes != nil {
+		resolver.Default.Prefetch(*nodes...)
+	}
+}
+
+// saveSentinels writes dir/sentinels if the list has changed. Joiner.Run calls it again and again, so
+// it logs an error only once for each list.
+func (j *Joiner) saveSentinels() {
+	next := j.sentinels.Load()
+	if reflect.DeepEqual(next, j.kept) {
+		return
+	}
+	switch err := next.Write(j.Config().Dir); {
+	case err == nil:
+		j.kept = next
+	case j.failed != next:
+		j.failed = next
+		j.Log.Warn("Cannot save the list of sentinels; the node keeps trying. Check that its data directory is writable and has free space", "err", err)
+	}
+}
+
+// ConnectAsReplica connects to a node and logs in as masteruser.
+func (j *Joiner) ConnectAsReplica(ctx context.Context, addr string) (*client.Conn, error) {
+	conn, err := j.connect(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	cfg := j.Config()
+	if user, password := cfg.Login(cfg.MasterUser, cfg.MasterAuth); password != "" {
+		login := []string{"AUTH", password}
+		if user != "" {
+			login = []string{"AUTH", user, password}
+		}
+		if _, err := conn.Do(ctx, login...); err != nil {
+			conn.Close()
+			return nil, fmt.Errorf("%s refuses this node's login (check the directives masteruser and masterauth, or password): %w", addr, err)
+		}
+	}
+	return conn, nil
+}
+
+// connect connects to another node or a sentinel, with the connection settings that this node uses for
+// replication.
+func (j *Joiner) connect(ctx context.Context, addr string) (*client.Conn, error) {
+	dial, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := j.Dial(dial, addr)
+	if err != nil {
+		return nil, err
+	}
+	return client.New(conn, client.Options{}), nil
+}
+
+// AnnouncedAddr returns the address that the node advertises. An empty host means that peers use the
+// address of the connection.
+func (j *Joiner) AnnouncedAddr() string {
+	return net.JoinHostPort(j.Config().ReplicaAnnounceIP, strconv.Itoa(j.AnnouncedPort()))
+}
+
+// AnnouncedPort returns the data port that the node advertises.
+func (j *Joiner) AnnouncedPort() int {
+	cfg := j.Config()
+	if cfg.ReplicaAnnouncePort != 0 {
+		return cfg.ReplicaAnnouncePort
+	}
+	if cfg.TLS.Outgoing && cfg.TLS.Port != 0 { // if this node dials with TLS, its peers do too
+		return cfg.TLS.Port
+	}
+	return cfg.Port
+}

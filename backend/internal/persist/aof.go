@@ -1,0 +1,272 @@
+package persist
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/diskhealth"
+	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/unit"
+	"holdfast/backend/resp"
+	"holdfast/conf"
+)
+
+// The append-only file contains the same bytes as the replication stream. Its base file is a snapshot
+// at a known replication offset, so adding the length of the incremental files gives the current
+// offset. After a restart the node resumes at that offset and can serve partial resyncs. Where the
+// lengths alone do not determine the replication ID and offset, an annotation in the file records them
+// (aof.Place).
+
+// AOFDeps is what an AOF needs from its node.
+type AOFDeps struct {
+	Deps
+	Saves   *Saver
+	Role    *role.State
+	Unit    *unit.Writer
+	Durable *aof.DurableOffset // replication offset up to which the AOF is on disk; may be read without a lock
+
+	// These functions are called with the engine lock held.
+	InExec   func() bool // reports whether a transaction is running
+	Stopped  func() bool // reports whether the node has stopped executing commands
+	Released func()      // called when the AOF is turned off, so that replies to clients stop waiting for an fsync
+
+	// These functions are called by the file's writer, without the engine lock.
+	Synced func()      // called when more of the stream is on disk (see Durable)
+	Failed func(error) // called when the file cannot be written
+}
+
+// AOF manages the append-only file. The engine lock guards it.
+type AOF struct {
+	AOFDeps
+
+	dir     *aof.Dir
+	log     *aof.Log        // writer of the append-only file; nil if appendonly is off
+	ended   <-chan struct{} // closed when the previous writer has closed its file; nil if there was none
+	delay   atomic.Int64    // DEBUG AOF-FLUSH-SLEEP: pause before each write, ns
+	failed  error           // the current write error, or nil
+	loaded  uint64          // stream offset at the end of the loaded files
+	rewrite rewriteState
+}
+
+// LagLimit is the number of bytes of the replication stream that may wait to be written to the
+// append-only file before the node pauses client writes.
+const LagLimit = 256 << 20
+
+// Enabled reports whether the file is being written.
+func (a *AOF) Enabled() bool { return a.log != nil }
+
+// LacksBase reports whether the AOF is enabled but has no base snapshot yet, because its first rewrite
+// has not finished.
+func (a *AOF) LacksBase() bool { return a.log != nil && a.log.Fresh() }
+
+// Complete reports whether the AOF is enabled and has a base snapshot, so that it can restore all
+// data.
+func (a *AOF) Complete() bool { return a.log != nil && !a.log.Fresh() }
+
+// Lagging reports whether the file is more than LagLimit bytes behind the stream.
+func (a *AOF) Lagging() bool { return a.log != nil && a.Stream.Offset()-a.log.Pos() > LagLimit }
+
+// Err returns the error that prevents writing the append-only file, or nil.
+func (a *AOF) Err() error { return a.failed }
+
+// Dir returns the directory opened by OpenDir.
+func (a *AOF) Dir() *aof.Dir { return a.dir }
+
+// Writer returns the file's writer, or nil if the file is disabled.
+func (a *AOF) Writer() *aof.Log { return a.log }
+
+// MarkLoaded records that the stream up to its current offset was loaded from the file.
+func (a *AOF) MarkLoaded() { a.loaded = a.Stream.Offset() }
+
+// JustLoaded reports whether the AOF is enabled and nothing has been added to the replication stream
+// since the AOF was loaded.
+func (a *AOF) JustLoaded() bool { return a.log != nil && a.loaded == a.Stream.Offset() }
+
+// SetDelay adds a pause before each write (DEBUG AOF-FLUSH-SLEEP).
+func (a *AOF) SetDelay(d time.Duration) { a.delay.Store(int64(d)) }
+
+// start begins to append the replication stream, from its current offset, to the given file. The bytes
+// in head are written first. The caller passes a nil file if the existing append-only files lack some
+// of the data; a new file is then created. The caller must hold the engine lock.
+func (a *AOF) start(cfg *conf.NodeConfig, file aof.File, size int64, head []byte) {
+	a.Stream.Activate()
+	a.Stream.Publish()
+	a.log = aof.StartLog(aof.LogConfig{
+		Dir: a.dir, Source: a.Stream.Backlog().Reader(a.Stream.Offset(), nil).Unlimited(), Durable: a.Durable,
+		Policy: aof.PolicyOf(cfg.AppendFsync), File: file, Size: size, Head: head,
+		Timestamps: func() bool { return a.Config().AOFTimestamps },
+		Lazy:       a.skipsSync,
+		Delay:      func() time.Duration { return time.Duration(a.delay.Load()) },
+		Moved:      a.Synced, Changed: a.writerChanged,
+		After: a.ended, Log: a.Log,
+	})
+	a.ended = a.log.Done()
+}
+
+// skipsSync reports whether fsync is suspended because a snapshot is being written
+// (no-appendfsync-on-rewrite). A node that guarantees that acknowledged writes are on disk
+// (FullyDurable) always syncs.
+func (a *AOF) skipsSync() bool {
+	cfg := a.Config()
+	return cfg.NoFsyncOnRewrite && !FullyDurable(cfg) && a.Snapshots.Busy()
+}
+
+// writerChanged is called when writing the append-only file starts or stops failing. During a failure
+// the node refuses new writes. Clients whose writes were executed but still wait for an fsync receive
+// the error, because those writes may never reach the disk.
+func (a *AOF) writerChanged() {
+	a.Mu.Lock()
+	var err error
+	if a.log != nil {
+		err = a.log.Err()
+	}
+	if err == nil && a.failed != nil {
+		a.rewrite.forgetFailures()
+	}
+	a.failed = err
+	a.Disk.Set(diskhealth.Log, err)
+	a.StatusChanged()
+	a.Mu.Unlock()
+	if err != nil {
+		a.Failed(err)
+	}
+}
+
+// HistoryMoved is called when the replication ID changes, and records the new ID in the file. If replaced
+// is true, the stream has restarted with different data, and new files are created. The engine lock is
+// held.
+func (a *AOF) HistoryMoved(replaced bool) {
+	switch log := a.log; {
+	case log == nil || a.Loading.Active():
+	case replaced:
+		a.start(a.Config(), nil, 0, nil)
+		a.rewriteWhenPossible()
+	default:
+		log.Note(a.Stream.Offset(), aof.AppendPlace(nil, a.Place()))
+	}
+}
+
+// Place returns the current replication ID, offset and epoch (master's term), for recording in the
+// append-only file.
+func (a *AOF) Place() aof.Place {
+	h := a.Stream.History()
+	return aof.Place{ID: h.ID, Offset: a.Stream.Offset(), Epoch: h.DataEpoch()}
+}
+
+// fileHeader returns the first bytes of a new incremental file. They contain its replication position, so
+// that a load can detect a truncated previous file. On a replica they also select the database, because the
+// master sends SELECT only when the database changes.
+func (a *AOF) fileHeader(at repl.Cut) (head []byte) {
+	place := aof.Place{ID: at.ID, Offset: at.Offset, Epoch: at.Epoch}
+	head = aof.AppendPlace(nil, place)
+	if a.Unit.Leads || at.DB <= 0 {
+		return head
+	}
+	head = resp.AppendCommand(head, "SELECT", fmt.Sprint(at.DB))
+	return aof.AppendPlace(head, place) // repeat the position, since the SELECT must not count toward the stream offset
+}
+
+// ConfigChanged applies a new configuration to the file. The engine lock is held.
+func (a *AOF) ConfigChanged(next *conf.NodeConfig, changed []string) {
+	switch {
+	case !slices.Contains(changed, "appendonly"):
+	case next.AppendOnly:
+		a.start(next, nil, 0, nil)
+		a.rewriteWhenPossible()
+	default:
+		a.Stop()
+	}
+	if slices.Contains(changed, "aof-disable-auto-gc") {
+		a.dir.SetKeepHistory(next.AOFKeepsHistory)
+		a.Tasks.Go(a.dir.Purge)
+	}
+	if a.log != nil && slices.Contains(changed, "appendfsync") {
+		a.log.SetPolicy(aof.PolicyOf(next.AppendFsync))
+	}
+}
+
+// Stop stops writing the file. It closes the file in the background. The engine lock is held.
+func (a *AOF) Stop() {
+	if a.rewrite.cancel != nil {
+		a.Log.Info("Killing running AOF rewrite child")
+		a.rewrite.cancel()
+	}
+	log, dir := a.log, a.dir
+	if log == nil {
+		return // the AOF has not been started yet, or Suspend has closed it for truncation
+	}
+	a.Stream.Publish()
+	log.StopAt(a.Stream.Offset())
+	a.log, a.failed, a.rewrite.scheduled = nil, nil, false
+	a.Disk.Set(diskhealth.Log, nil)
+	a.Durable.Release()
+	a.Released()
+	a.StatusChanged()
+	a.Tasks.Go(func() {
+		_ = closeLog(log)
+		dir.DropTemp(log.FileID())
+	})
+}
+
+// CloseTimeout is how long it may take to close a file.
+const CloseTimeout = 30 * time.Second
+
+func closeLog(log *aof.Log) error {
+	ctx, cancel := context.WithTimeout(context.Background(), CloseTimeout)
+	defer cancel()
+	return log.Close(ctx)
+}
+
+// EnsureBase writes the base file if it is still missing, so that a shutdown loses no data. The node has
+// already stopped executing commands.
+func (a *AOF) EnsureBase() error {
+	for !a.Tasks.Canceled() {
+		a.Mu.Lock()
+		lacking := a.log != nil && a.log.Fresh()
+		busy := a.rewrite.cancel != nil
+		a.Mu.Unlock()
+		if !lacking {
+			return nil
+		}
+		if !busy {
+			a.Log.Info("Writing the initial AOF before exiting.")
+			return a.writeBase(a.Tasks.Context())
+		}
+		_ = nodeenv.Sleep(a.Tasks.Context(), 10*time.Millisecond)
+	}
+	return a.Tasks.Context().Err()
+}
+
+// Close writes and syncs the rest of the stream and closes the file.
+func (a *AOF) Close() error {
+	a.Mu.Lock()
+	log := a.log
+	a.Mu.Unlock()
+	if log == nil {
+		return nil
+	}
+	a.Log.Info("Calling fsync() on the AOF file.")
+	return closeLog(log)
+}
+
+// Info returns the AOF fields of INFO persistence.
+func (a *AOF) Info() info.AOF {
+	r := &a.rewrite
+	f := info.AOF{Enabled: a.log != nil, Failed: a.failed != nil, Rewrite: info.Rewrite{Busy: r.cancel != nil, Scheduled: r.scheduled,
+		Failed: r.failed, Failures: r.failures, Count: r.count, Began: r.began, Took: r.took}}
+	if a.dir != nil {
+		f.Size, f.BaseSize = a.dir.Size()
+	}
+	if a.log != nil {
+		f.Lag = int64(a.Stream.Offset() - a.log.Pos())
+		f.SyncPending = a.Durable.Synced() < a.log.Pos()
+	}
+	return f
+}

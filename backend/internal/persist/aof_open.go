@@ -1,0 +1,117 @@
+package persist
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/role"
+	"holdfast/conf"
+)
+
+// OpenDir reads the manifest of the append-only directory and removes obsolete files.
+func (a *AOF) OpenDir(cfg *conf.NodeConfig) error {
+	dir, err := aof.OpenDir(aof.DirConfig{Disk: a.Disk.FS, Root: cfg.Dir, Dir: cfg.AppendDirname, Name: cfg.AppendFilename, Log: a.Log})
+	if err != nil {
+		return err
+	}
+	dir.SetKeepHistory(cfg.AOFKeepsHistory)
+	dir.Purge()
+	a.Mu.Lock()
+	defer a.Mu.Unlock()
+	a.dir = dir
+	return nil
+}
+
+// ReopenDir rereads the AOF manifest, unless the append-only file is currently being written.
+func (a *AOF) ReopenDir() error {
+	a.Mu.Lock()
+	log, ended := a.log, a.ended
+	a.Mu.Unlock()
+	if log != nil {
+		return nil
+	}
+	if ended != nil {
+		<-ended
+	}
+	return a.OpenDir(a.Config())
+}
+
+// Create writes the loaded data as a new AOF base file, which replaces all append-only files. It
+// returns a header for the incremental file, which the caller passes to Continue. The header records
+// the replication offset and the selected database. It is needed in two cases, and is nil otherwise:
+// the selected database is not 0, or the offset is not 0 and the base file is not in RDB format, so it
+// cannot record the offset.
+func (a *AOF) Create() (head []byte, err error) {
+	a.Log.Info("Creating AOF base file on server start")
+	a.Mu.Lock()
+	a.Stream.Activate()
+	if a.Role.Kind != role.Master {
+		a.Stream.Follow() // put the stream in replica mode; otherwise taking the snapshot would make it forget which database the master has selected
+	}
+	if at := a.Stream.Here(); at.DB > 0 || at.Offset > 0 && !a.Config().AOFUseRDBPreamble {
+		head = a.fileHeader(at)
+	}
+	a.Mu.Unlock()
+	if err := a.writeBase(a.Tasks.Context()); err != nil {
+		return nil, fmt.Errorf("cannot create the append-only file: %w", err)
+	}
+	return head, nil
+}
+
+// Continue reopens the last incremental file and resumes appending, starting with head.
+func (a *AOF) Continue(head []byte) error {
+	file, size, err := a.dir.Continue()
+	if err != nil {
+		return err
+	}
+	a.Mu.Lock()
+	defer a.Mu.Unlock()
+	a.start(a.Config(), file, size, head)
+	return nil
+}
+
+// Resume restarts the append-only file if a full resync has stopped it. The engine lock is held.
+func (a *AOF) Resume() {
+	if cfg := a.Config(); cfg.AppendOnly && a.log == nil && !a.Tasks.Canceled() {
+		a.start(cfg, nil, 0, nil)
+		a.rewriteWhenPossible()
+	}
+}
+
+// BeginReload waits until the file contains every executed command, then atomically puts the node into the
+// loading state.
+func (a *AOF) BeginReload() error {
+	ctx, cancel := context.WithTimeout(a.Tasks.Context(), CloseTimeout)
+	defer cancel()
+	for {
+		a.Mu.Lock()
+		log, at := a.log, a.Stream.Offset()
+		if log == nil || a.Durable.Synced() == at || log.Fresh() && log.Pos() == at {
+			a.Loading.SetActive(true)
+			a.StatusChanged()
+			a.Mu.Unlock()
+			return nil
+		}
+		flushed := log.Flush(at)
+		a.Mu.Unlock()
+		select {
+		case err := <-flushed:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return errors.New("timed out flushing the append-only file to disk before reloading the data")
+		}
+	}
+}
+
+// Suspend closes the file until Continue is called. The caller must not hold the engine lock.
+func (a *AOF) Suspend() error {
+	a.Mu.Lock()
+	log := a.log
+	a.log = nil
+	a.Mu.Unlock()
+	return closeLog(log)
+}

@@ -1,0 +1,140 @@
+package persist
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/repl"
+)
+
+// Before a node discards writes that its new master does not have, it saves them to
+// dir/lost-<epoch>.aof. The master reports the stream offset at which each epoch (one master's term)
+// began, which shows where the two replication streams diverge (repl.History.Fork). A running node
+// takes the writes after that point from its backlog, and then does a full resync. After a restart the
+// node takes them from the append-only file (backend/rewind.go).
+
+// Discarded saves and counts the writes that the node rolls back because its new master lacks them.
+type Discarded struct {
+	nodeenv.Env
+	Disk   *Disk
+	AOF    *AOF
+	Stream *repl.Stream
+
+	writes   atomic.Int64 // number of discarded commands and transactions that had changed data
+	answered atomic.Int64 // number of discarded writes that had been acknowledged to clients
+	file     atomic.Pointer[string]
+
+	answeredOffset uint64 // offset up to which replies had been sent when the node was last a master; guarded by the engine lock
+}
+
+// Info returns the counters for INFO replication.
+func (d *Discarded) Info() info.Discarded {
+	f := info.Discarded{Writes: d.writes.Load(), Answered: d.answered.Load()}
+	if name := d.file.Load(); name != nil {
+		f.File = *name
+	}
+	return f
+}
+
+// SetAnswered is called when this node stops being the master. It records the stream offset up to
+// which writes were acknowledged to clients. The engine lock is held.
+func (d *Discarded) SetAnswered(offset uint64) { d.answeredOffset = offset }
+
+// DescribeTail describes the end of this node's replication stream that the new master m lacks, and
+// that this node must therefore discard. It returns nil if m has everything, or if the data never
+// belonged to a group managed by sentinels. The engine lock is held.
+func (d *Discarded) DescribeTail(m repl.Master) *aof.DiscardedRange {
+	h, end := d.Stream.History(), d.Stream.Offset()
+	about := &aof.DiscardedRange{ID: h.ID, Epoch: h.DataEpoch(), To: end, Answered: d.answeredUpTo(),
+		Master: fmt.Sprintf("the master at %s, of epoch %d,", m.Addr, m.Epoch)}
+	known := false
+	if m.History != nil {
+		about.From, known = h.Fork(end, m.History)
+	}
+	switch {
+	case !known && h.DataEpoch() == 0, known && about.From >= end:
+		return nil
+	case !known:
+		about.From = h.Epochs[len(h.Epochs)-1].Start
+		about.Missing = "the master's history does not reach back to the point of divergence, so some of these writes may have survived and earlier ones may be lost"
+	}
+	return about
+}
+
+// answeredUpTo returns the replication offset up to which clients may have received replies to their
+// writes. A node that has just loaded its AOF does not know which replies it sent. It then assumes a
+// reply for every write that the AOF shows as confirmed by replicas, or as needing no confirmation.
+// The caller holds the engine lock.
+func (d *Discarded) answeredUpTo() uint64 {
+	if !d.AOF.JustLoaded() {
+		return d.answeredOffset
+	}
+	return max(d.answeredOffset, d.Stream.CommitInfo().Readable(0))
+}
+
+// FromBacklog copies the writes that master m lacks from the replication backlog to a new file, which
+// the caller passes to Commit. It returns nil if m lacks nothing. Nothing may be appended to the
+// stream during the call.
+func (d *Discarded) FromBacklog(m repl.Master) (*aof.DiscardedFile, error) {
+	d.Mu.Lock()
+	about := d.DescribeTail(m)
+	if about == nil {
+		d.Mu.Unlock()
+		return nil, nil
+	}
+	tail := d.Stream.Tail(about.From)
+	d.Mu.Unlock()
+	if tail == nil {
+		about.Missing = "the backlog holds none of them; a larger repl-backlog-size keeps more recent writes"
+		return d.NewFile(about, about.To), nil
+	}
+	defer tail.Close()
+	if tail.From > about.From && about.Missing == "" {
+		about.Missing = fmt.Sprintf("the backlog holds them from position %d on, %d bytes too late; repl-backlog-size decides how much it holds",
+			tail.From, tail.From-about.From)
+	}
+	lost, at := d.NewFile(about, max(tail.From, about.From)), tail.From
+	err := aof.Units(tail, tail.DB, func(u *aof.Unit) error {
+		if at += uint64(len(u.Raw)); at <= about.From {
+			return nil
+		}
+		return lost.Unit(u)
+	})
+	if err != nil {
+		lost.Drop()
+		return nil, fmt.Errorf("cannot save the writes that the master lacks: %w", err)
+	}
+	return lost, nil
+}
+
+// NewFile returns a file for discarded writes. The second argument is the stream offset of the first
+// write that it will hold.
+func (d *Discarded) NewFile(about *aof.DiscardedRange, at uint64) *aof.DiscardedFile {
+	return aof.NewDiscardedFile(d.Disk.FS, d.Config().Dir, *about, at)
+}
+
+// Commit syncs a file of discarded writes to disk, adds them to the counters and logs a summary.
+func (d *Discarded) Commit(lost *aof.DiscardedFile) error {
+	name, err := lost.Commit()
+	if err != nil {
+		return err
+	}
+	d.writes.Add(int64(lost.Writes))
+	d.answered.Add(int64(lost.Acked))
+	switch {
+	case name == "":
+		d.Log.Info("The discarded end of the replication stream contains no writes: this node was ahead of its new master by the given replication offsets, but no data is lost", "from", lost.From, "to", lost.To)
+		return nil
+	case lost.Missing != "":
+		d.Log.Error("Discarded writes that the master lacks, and NOT ALL of them could be saved: "+lost.Missing,
+			"file", name, "kept", lost.Writes, "epoch", lost.Epoch, "from", lost.From, "to", lost.To)
+	default:
+		d.Log.Warn("Discarded writes that the master lacks and saved them to a file; review the file to decide whether to apply them again",
+			"file", name, "writes", lost.Writes, "answered", lost.Acked, "epoch", lost.Epoch, "from", lost.From, "to", lost.To)
+	}
+	d.file.Store(&name)
+	return nil
+}

@@ -1,0 +1,43 @@
+// Package persist manages a node's files. It decides when they are written and tracks their state;
+// packages rdb, aof and snapshot implement the formats and the I/O.
+//
+//   - Saver writes the snapshot file.
+//   - AOF writes and rewrites the append-only file.
+//   - Loader reads files and reports the progress.
+//   - Discarded saves the writes that a failover rolls back.
+//   - Dirs locks the directories, and Disk checks that they are writable.
+//
+// The package executes no commands. The node replays the append-only file itself.
+package persist
+
+import (
+	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/snapshot"
+	"holdfast/conf"
+)
+
+// Deps is what Saver and AOF both need from their node. Its functions are called with the engine lock held.
+type Deps struct {
+	nodeenv.Env
+	Disk      *Disk
+	Loading   *Loader
+	Fitness   *fitness.State
+	Stream    *repl.Stream
+	Snapshots *snapshot.Snapshotter
+	Stats     *info.Counters
+
+	Describe      func(repl.Cut) rdb.Info // returns the header of a snapshot taken now
+	StatusChanged func()                  // called when a write error may have been set or cleared
+}
+
+// NewEncoder returns an RDB encoder with the configured compression.
+func NewEncoder(cfg *conf.NodeConfig) *rdb.Writer { return rdb.NewWriter(cfg.RDBCompression) }
+
+// FullyDurable reports whether cfg guarantees that every write is on disk before the node acknowledges it.
+func FullyDurable(cfg *conf.NodeConfig) bool {
+	return cfg.AppendOnly && cfg.AppendFsync == "always" && cfg.WriteAcksDurable
+}

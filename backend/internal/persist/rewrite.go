@@ -1,0 +1,214 @@
+package persist
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/snapshot"
+)
+
+// rewriteState tracks rewrites of the append-only file. The engine lock guards it.
+type rewriteState struct {
+	cancel    context.CancelFunc // ends the rewrite in progress; nil if there is none
+	scheduled bool
+	failed    bool // the last rewrite failed
+	failures  int  // number of failures since the last successful rewrite
+	count     int64
+	began     time.Time
+	ended     time.Time
+	took      time.Duration
+	notBefore time.Time // earliest time of the next automatic rewrite, after repeated failures
+}
+
+// After rewriteFailures consecutive failures, automatic AOF rewrites back off for up to
+// rewriteMaxMinutes minutes. Redis calls these constants AOF_REWRITE_LIMITE_THRESHOLD and
+// AOF_REWRITE_LIMITE_MAX_MINUTES.
+const (
+	rewriteFailures   = 3
+	rewriteMaxMinutes = 60
+)
+
+// forgetFailures resets the backoff that delays automatic AOF rewrites after failures. For example,
+// when a failed disk recovers, rewrites must resume promptly or the growing AOF could fill the disk.
+func (r *rewriteState) forgetFailures() { r.failures, r.notBefore = 0, time.Time{} }
+
+// Rewriting reports whether a rewrite is in progress.
+func (a *AOF) Rewriting() bool { return a.rewrite.cancel != nil }
+
+// ScheduleRewrite makes RewriteIfDue start a rewrite as soon as possible.
+func (a *AOF) ScheduleRewrite() {
+	a.rewrite.scheduled = true
+	a.rewrite.forgetFailures()
+}
+
+// rewriteWhenPossible rewrites the append-only file as soon as no snapshot is being written.
+func (a *AOF) rewriteWhenPossible() {
+	r := &a.rewrite
+	r.forgetFailures() // the AOF starts anew, so earlier rewrite failures must not delay this rewrite
+	if a.InExec() {
+		a.Log.Info("AOF was enabled during a transaction. An AOF background was scheduled to start when possible.")
+		r.scheduled = true
+		return
+	}
+	if a.Saves.Busy() || r.cancel != nil {
+		a.Log.Info("AOF was enabled but there is already another background operation. An AOF background was scheduled to start when possible.")
+		r.scheduled = true
+		return
+	}
+	a.RewriteInBackground()
+}
+
+// RewriteIfDue starts a rewrite if one is scheduled, the base file is missing, or the files have grown
+// enough. The engine lock is held.
+func (a *AOF) RewriteIfDue() {
+	r := &a.rewrite
+	if r.cancel != nil || a.Saves.Busy() || a.Loading.Active() || a.Stopped() || !a.Fitness.Fit() {
+		return
+	}
+	if r.scheduled {
+		a.RewriteInBackground()
+		return
+	}
+	if a.log == nil {
+		return
+	}
+	growth, due := a.growth()
+	if !due && !a.log.Fresh() || a.rewritesPaused() {
+		return
+	}
+	if due {
+		a.Log.Info(fmt.Sprintf("Starting automatic rewriting of AOF on %d%% growth", growth))
+	}
+	a.RewriteInBackground()
+}
+
+// growth returns the percentage by which the append-only files have grown since the last rewrite, and
+// whether that growth makes an automatic rewrite due.
+func (a *AOF) growth() (percent int64, due bool) {
+	cfg := a.Config()
+	size, base := a.dir.Size()
+	percent = size*100/max(base, 1) - 100
+	return percent, cfg.AOFRewritePercentage > 0 && size > cfg.AOFRewriteMinSize && percent >= int64(cfg.AOFRewritePercentage)
+}
+
+// rewritesPaused reports whether automatic rewrites pause after repeated failures.
+func (a *AOF) rewritesPaused() bool {
+	r := &a.rewrite
+	if r.failures < rewriteFailures {
+		return false
+	}
+	if r.notBefore.IsZero() {
+		minutes := min(1<<min(r.failures-rewriteFailures, 6), rewriteMaxMinutes)
+		r.notBefore = time.Now().Add(time.Duration(minutes) * time.Minute)
+		a.Log.Warn(fmt.Sprintf("Background AOF rewrite has repeatedly failed and triggered the limit, will retry in %d minutes", minutes))
+	}
+	return time.Now().Before(r.notBefore)
+}
+
+// RewriteInBackground rewrites the file on a goroutine. The engine lock is held.
+func (a *AOF) RewriteInBackground() {
+	ctx, cancel := context.WithCancel(a.Tasks.Context())
+	r := &a.rewrite
+	r.cancel, r.scheduled, r.began = cancel, false, time.Now()
+	a.Stats.Forks++
+	a.Log.Info("Background append only file rewriting started")
+	a.Tasks.Go(func() {
+		defer cancel()
+		err := a.writeBase(ctx)
+		a.rewritten(err, ctx.Err() != nil || errors.Is(err, fitness.ErrUnfit))
+	})
+}
+
+// rewritten records the result of a rewrite. A canceled rewrite does not count as a failure.
+func (a *AOF) rewritten(err error, stopped bool) {
+	a.Mu.Lock()
+	defer a.Mu.Unlock()
+	r := &a.rewrite
+	r.cancel, r.ended, r.took = nil, time.Now(), time.Since(r.began)
+	r.count++
+	r.notBefore = time.Time{}
+	switch {
+	case err == nil:
+		r.failed, r.failures = false, 0
+		a.Log.Info("Background AOF rewrite finished successfully")
+		return
+	case stopped:
+		a.Log.Info("Background AOF rewrite was stopped")
+	default:
+		a.Log.Warn("Background AOF rewrite terminated with error", "err", err)
+		r.failed = true
+		r.failures++
+	}
+	if a.log != nil && a.log.Fresh() && r.failures < rewriteFailures {
+		r.scheduled = true // retry, because the append-only files cannot be loaded until a rewrite has produced a base file
+	}
+}
+
+// writeBase writes a snapshot of the current data as the new base. If the node writes an append-only file,
+// later commands go to a new incremental file.
+func (a *AOF) writeBase(ctx context.Context) (err error) {
+	dir, preamble := a.dir, a.Config().AOFUseRDBPreamble
+	f, err := dir.NewBase()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			dir.DropBase()
+		}
+	}()
+	base := &snapshot.SyncedWriter{File: f}
+	var log *aof.Log
+	var rotated <-chan error
+	err = a.Snapshots.Take(ctx, a.baseEncoder(preamble), func() rdb.Info {
+		cut := a.Stream.Cut()
+		if log = a.log; log != nil {
+			rotated = log.Rotate(cut.Offset, a.fileHeader(cut))
+		}
+		info := a.Describe(cut)
+		info.AOFBase = true
+		return info
+	}, base)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	var file int64
+	if log != nil {
+		if err := awaitResult(ctx, rotated); err != nil {
+			return err
+		}
+		file = log.FileID()
+	}
+	if err := dir.Commit(base.Size, preamble, file); err != nil {
+		return err
+	}
+	if log != nil {
+		log.BaseWritten()
+	}
+	return nil
+}
+
+func awaitResult(ctx context.Context, done <-chan error) error {
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// baseEncoder returns an encoder for a base of the append-only file.
+func (a *AOF) baseEncoder(preamble bool) snapshot.Encoder {
+	if preamble {
+		return NewEncoder(a.Config())
+	}
+	return snapshot.NewCommandWriter(a.Config().AOFTimestamps)
+}

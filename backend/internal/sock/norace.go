@@ -1,0 +1,7 @@
+//go:build !race
+
+package sock
+
+func raceSend(...[]byte) {}
+
+func raceReceived(int, []byte) {}

@@ -1,0 +1,58 @@
+package netio
+
+// This is the only file that accesses private fields of gnet. It uses eight of them:
+//
+//	conn            loop, pollAttachment
+//	eventloop       poller
+//	netpoll.Poller  fd, efd, wakeupCall, urgentAsyncTaskQueue, asyncTaskQueue
+//
+// The comment on the poller type explains why private fields are needed. They are looked up by name
+// and type when a connection opens, never per request. If a gnet upgrade changes a field, the first
+// connection panics, so every network test fails.
+
+import (
+	"reflect"
+
+	"github.com/panjf2000/gnet/v2"
+	"github.com/panjf2000/gnet/v2/pkg/netpoll"
+	"github.com/panjf2000/gnet/v2/pkg/queue"
+)
+
+// gnetPoller is a gnet poller together with the private state that is needed to run its loop.
+type gnetPoller struct {
+	*netpoll.Poller
+	fd      int                  // epoll descriptor
+	wakeFd  int                  // eventfd that wakes the loop
+	isAwake *int32               // while 1, queuing a task does not write the eventfd
+	urgent  queue.AsyncTaskQueue // high-priority tasks
+	relaxed queue.AsyncTaskQueue // low-priority tasks
+}
+
+// gnetPollerOf returns the poller of the loop that owns g.
+func gnetPollerOf(g gnet.Conn) gnetPoller {
+	loop := reflect.ValueOf(g).Elem().FieldByName("loop")
+	p := *privateField[*netpoll.Poller](loop, "poller")
+	v := reflect.ValueOf(p)
+	return gnetPoller{
+		Poller:  p,
+		fd:      *privateField[int](v, "fd"),
+		wakeFd:  *privateField[int](v, "efd"),
+		isAwake: privateField[int32](v, "wakeupCall"),
+		urgent:  *privateField[queue.AsyncTaskQueue](v, "urgentAsyncTaskQueue"),
+		relaxed: *privateField[queue.AsyncTaskQueue](v, "asyncTaskQueue"),
+	}
+}
+
+// pollAttachmentOf returns the descriptor of g and gnet's handler for its events.
+func pollAttachmentOf(g gnet.Conn) *netpoll.PollAttachment {
+	return privateField[netpoll.PollAttachment](reflect.ValueOf(g), "pollAttachment")
+}
+
+// privateField returns the address of a field of the struct that ptr points to. It panics unless the field has type T.
+func privateField[T any](ptr reflect.Value, name string) *T {
+	f := ptr.Elem().FieldByName(name)
+	if !f.IsValid() || f.Type() != reflect.TypeFor[T]() {
+		panic("netio: unsupported gnet version: field " + name + " of " + ptr.Type().String() + " has changed")
+	}
+	return (*T)(f.Addr().UnsafePointer())
+}

@@ -1,0 +1,84 @@
+package tlsconfig
+
+import (
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"holdfast/conf"
+)
+
+// Certificates can be renewed at run time, for example by certbot or by a Kubernetes secret update. A
+// configuration therefore checks its files when it is used, and new connections get the current certificates.
+// Existing connections are not affected. If the new files are invalid, perhaps because the key has not been
+// written yet, the previous certificates stay in use.
+
+// CheckInterval is the minimum time between two checks for changed files.
+const CheckInterval = time.Second
+
+// reloader caches a TLS configuration and rebuilds it when the directives or their files change.
+type reloader struct {
+	settings func() *conf.TLS
+	build    func(*conf.TLS) (*tls.Config, error)
+
+	mu        sync.Mutex
+	cfg       *tls.Config
+	state     string // fingerprint of the TLS settings and files (see stateOf) at the last attempt to build cfg
+	nextCheck time.Time
+}
+
+func newReloader(settings func() *conf.TLS, cfg *tls.Config, build func(*conf.TLS) (*tls.Config, error)) *reloader {
+	return &reloader{settings: settings, build: build, cfg: cfg, state: stateOf(settings())}
+}
+
+// current returns the configuration for a new connection.
+func (r *reloader) current() *tls.Config {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	if now.Before(r.nextCheck) {
+		return r.cfg
+	}
+	r.nextCheck = now.Add(CheckInterval)
+	t := r.settings()
+	state := stateOf(t)
+	if state == r.state {
+		return r.cfg
+	}
+	r.state = state
+	cfg, err := r.build(t)
+	if err != nil {
+		slog.Warn("Cannot load the changed TLS certificates, keeping the previous ones: " + err.Error())
+		return r.cfg
+	}
+	slog.Info("Reloaded the TLS certificates for new connections", "cert", t.CertFile)
+	r.cfg = cfg
+	return cfg
+}
+
+// stateOf returns a fingerprint of the directives, the files that they name, and the files in the CA directory.
+func stateOf(t *conf.TLS) string {
+	state := fmt.Sprintln(*t)
+	for _, name := range []string{t.CertFile, t.KeyFile, t.ClientCertFile, t.ClientKeyFile, t.CACertFile, t.CACertDir} {
+		if name == "" {
+			continue
+		}
+		files := []string{name}
+		inside, _ := os.ReadDir(name) // empty for a file
+		for _, e := range inside {
+			files = append(files, filepath.Join(name, e.Name()))
+		}
+		for _, f := range files {
+			if info, err := os.Stat(f); err == nil {
+				s, _ := info.Sys().(*syscall.Stat_t)
+				state += fmt.Sprintln(f, info.Size(), info.ModTime().UnixNano(), s.Ino)
+			}
+		}
+	}
+	return state
+}

@@ -1,0 +1,92 @@
+package netio
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/backend/internal/sock"
+)
+
+// tlsPiece is how many bytes are encrypted at a time. It bounds the ciphertext that waits for a slow peer.
+const tlsPiece = 128 << 10
+
+// write writes as much of p as the kernel accepts, and returns the number of bytes consumed. With TLS,
+// the last of those bytes may be encrypted but still unsent, in c.tls.wire.out.
+func (c *Conn) write(p []byte) (n int) {
+	if c.tls == nil {
+		return c.writeSocket(p)
+	}
+	for c.writeCiphertext() && n < len(p) {
+		piece := p[n:min(n+tlsPiece, len(p))]
+		c.tls.wire.reserveOutput(len(piece))
+		if _, err := c.tls.Write(piece); err != nil {
+			c.writeFailed(err)
+			break
+		}
+		n += len(piece)
+	}
+	return n
+}
+
+// writeCiphertext writes what crypto/tls has produced, and reports whether the kernel took all of it.
+func (c *Conn) writeCiphertext() bool {
+	w := c.tls.wire
+	w.discardOutput(c.writeSocket(w.out))
+	return len(w.out) == 0
+}
+
+func (c *Conn) writeSocket(p []byte) int {
+	if len(p) == 0 || c.broken {
+		return 0
+	}
+	return c.wrote(sock.Write(c.gnet.Fd(), p))
+}
+
+// writeVector writes the pieces in order, and returns the number of bytes that the kernel accepted.
+func (c *Conn) writeVector(pieces [][]byte) (written int) {
+	if c.tls == nil && len(pieces) > 1 && !c.broken {
+		return c.wrote(sock.WriteVector(c.gnet.Fd(), pieces))
+	}
+	for _, p := range pieces {
+		n := c.write(p)
+		if written += n; n < len(p) {
+			break
+		}
+	}
+	return written
+}
+
+// wrote handles the result of a write system call: it records any fatal error and returns the number
+// of bytes written.
+func (c *Conn) wrote(n int, err error) int {
+	c.activity.seen = true
+	if err != nil && err != unix.EAGAIN && err != unix.EINTR {
+		c.writeFailed(os.NewSyscallError("write", err))
+	}
+	return max(n, 0)
+}
+
+// writeFailed records a write error but does not close the connection yet, because the code that is
+// writing may not expect Session.Closed to run during the write.
+func (c *Conn) writeFailed(err error) { c.broken, c.readError = true, err }
+
+const readEvents = unix.EPOLLIN | unix.EPOLLPRI
+
+// updateEvents tells epoll whether the connection is waiting to read, to write, or both. It calls
+// epoll_ctl directly, because gnet cannot pause reading and does not know about netio's queued output.
+// The event data must remain the descriptor, as in gnet's own registration.
+func (c *Conn) updateEvents() {
+	var events uint32
+	if !c.paused && !c.frozen && !c.halfClosed && !c.isLingering {
+		events = readEvents
+	}
+	if c.Untaken() > 0 {
+		events |= unix.EPOLLOUT
+	}
+	if events != c.events && !c.closed {
+		c.events = events
+		fd := c.gnet.Fd()
+		_ = unix.EpollCtl(c.loop.poller.fd, unix.EPOLL_CTL_MOD, fd, &unix.EpollEvent{Events: events, Fd: int32(fd)})
+	}
+}

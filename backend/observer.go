@@ -1,0 +1,100 @@
+package backend
+
+import (
+	"time"
+
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/vitals"
+	"holdfast/backend/protocol"
+)
+
+// observer reports the state of the node to the sentinels and to operators. It never waits for the
+// engine lock, under which commands execute, so a slow command cannot block it.
+type observer struct {
+	n      *Node
+	vitals vitals.Monitor
+	ready  readyState
+}
+
+// conditions collects what `holdfast status` must say about this node. Any goroutine may call it, with
+// or without the engine lock: the control port answers INFO while a command holds that lock.
+func (o *observer) conditions() (cs protocol.Conditions) {
+	n := o.n
+	reportVitals(&cs, o.readVitals(), n.role.snapshot.Load())
+	n.upstream.reportStranger(&cs)
+	o.reportRejoin(&cs)
+	return cs
+}
+
+// watchVitals monitors whether the node is blocked by a slow command or starved of CPU. It returns
+// when the node stops.
+func (o *observer) watchVitals() {
+	n := o.n
+	o.vitals.Run(n.tasks.Context(), vitals.Source{
+		Engine: &n.mu,
+		Exempt: func() bool {
+			_, script := n.scripts.Running()
+			return script || n.loading.Active()
+		},
+		Idle: n.rest.Over,
+	})
+}
+
+// readVitals reports whether the node is working, blocked by a slow command or starved of CPU. It does
+// not wait for the engine lock.
+func (o *observer) readVitals() protocol.Vitals {
+	n := o.n
+	v, link := o.vitals.Read(n.cfg().BusyCommandLimit), n.upstream.status()
+	v.Working = v.Working || link.State == repl.LinkConnected && time.Since(link.LastIO) < time.Second
+	return v
+}
+
+// reportVitals adds a status condition if a node of a group is blocked by a slow command or starved of CPU.
+func reportVitals(cs *protocol.Conditions, v protocol.Vitals, st *role.State) {
+	if !st.Managed {
+		return
+	}
+	if v.Blocked() {
+		report := cs.Noticef
+		if v.Stuck || st.Kind == role.Master {
+			report = cs.Problemf
+		}
+		report("engine-held", "one command has held the engine for %v, and this node serves no client meanwhile. "+
+			"SLOWLOG GET names the command when it ends; if it does not end, restart the node", v.Held.Round(100*time.Millisecond))
+	}
+	if v.Throttled() {
+		cs.Noticef("throttled", "the system does not run this node for %d%% of the time: check its CPU limit, and the load and swapping of its machine", v.Starved)
+	}
+}
+
+// loadProgress describes how far the node is with loading its files or with a full resync, "" if it does
+// neither. It is safe for concurrent use.
+func (o *observer) loadProgress() string {
+	n := o.n
+	switch {
+	case n.upstream.resyncing.Load():
+		return "receiving a snapshot for a full resync, " + n.loading.Progress()
+	case !n.loading.Active():
+		return ""
+	case n.fitness.Fit():
+		return "loading its files, " + n.loading.Progress()
+	}
+	return "loading the snapshot of a full resync from disk, " + n.loading.Progress()
+}
+
+// reportRejoin adds status messages to cs: the progress of loading data, the need for a full resync,
+// and the reason why the node cannot replicate from its master.
+func (o *observer) reportRejoin(cs *protocol.Conditions) {
+	n := o.n
+	link, fault, progress := n.upstream.status(), n.fitness.Fault(), o.loadProgress()
+	if progress != "" {
+		cs.Noticef("loading", "the node is %s", progress)
+	}
+	if fault != nil && (!fault.Dropped || progress == "") {
+		cs.Problemf("unfit", "the node confirms no writes and cannot become the master until a full resync succeeds: %s", fault.Reason)
+	}
+	if link.Refusal != "" && (fault == nil || !link.Stalled) { // report why replication fails, unless that would only repeat the "unfit" problem above
+		cs.Problemf("cannot-rejoin", "the node cannot follow %s, and tries again with a backoff: %s", link.Master.Addr, link.Refusal)
+	}
+}

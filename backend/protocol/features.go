@@ -1,0 +1,63 @@
+package protocol
+
+// FeatureLevel says which kinds of data a group may store. A node that does not know a group's level
+// could apply neither its replication stream nor its snapshots.
+type FeatureLevel int
+
+// The feature levels. Each includes the lower ones.
+const (
+	BaseLevel        FeatureLevel = iota // what all releases know
+	FieldExpiryLevel                     // hash fields with a time to live
+)
+
+// CapFieldExpiry is the capability of a node or sentinel that knows FieldExpiryLevel and the request FEATURES.
+const CapFieldExpiry = "fieldexpiry"
+
+// CapTransfer is the capability of a sentinel to pass the lead on when it gets LEAD TRANSFER.
+const CapTransfer = "transfer"
+
+// KnownLevel returns the highest feature level that the node knows.
+func (h HelloReply) KnownLevel() FeatureLevel {
+	if h.Can(CapFieldExpiry) {
+		return FieldExpiryLevel
+	}
+	return BaseLevel
+}
+
+// GroupFeatures is what the sentinels tell a node in the request FEATURES.
+type GroupFeatures struct {
+	Level    FeatureLevel // the committed level
+	Obstacle string       // why the level cannot be raised, and what to do; empty if it can
+}
+
+// NodeFeatures is the part of the reply to PROBE that concerns the feature level.
+type NodeFeatures struct {
+	Group  GroupFeatures // what the node knows about its group
+	Wanted FeatureLevel  // the level that a client's command has asked for
+	Used   FeatureLevel  // the level that the node's data needs
+}
+
+func (w *fieldWriter) features(f NodeFeatures) {
+	if f != (NodeFeatures{}) {
+		w.number("feature-level", int64(f.Group.Level))
+		w.text("feature-obstacle", f.Group.Obstacle)
+		w.number("feature-level-wanted", int64(f.Wanted))
+		w.number("feature-level-used", int64(f.Used))
+	}
+}
+
+func (r *fieldReader) features() NodeFeatures {
+	return NodeFeatures{
+		Group:  GroupFeatures{Level: r.level("feature-level"), Obstacle: r.optional("feature-obstacle")},
+		Wanted: r.level("feature-level-wanted"),
+		Used:   r.level("feature-level-used"),
+	}
+}
+
+// level reads a feature level. An absent field means BaseLevel.
+func (r *fieldReader) level(name string) FeatureLevel {
+	if !r.has(name) {
+		return BaseLevel
+	}
+	return FeatureLevel(r.number(name))
+}

@@ -1,0 +1,62 @@
+package backend
+
+import (
+	"errors"
+
+	"holdfast/backend/internal/member"
+)
+
+// release implements HOLDFAST RELEASE, which the sentinels send after SENTINEL REMOVE. The node keeps
+// its role and its group, so proxies and replicas notice nothing. From now on it accepts REPLICAOF, and
+// other sentinels without a wait. founding identifies the sender's raft log.
+func (m *roleManager) release(founding string) error {
+	m.change.Lock()
+	defer m.change.Unlock()
+	next := m.snapshot.Load().Promise
+	if next.Group == "" || founding == "" || founding != m.founding.ID() {
+		return member.ErrOtherSentinels
+	}
+	next.Founding, next.Released = founding, true
+	if err := m.hooks.writePromise(next); err != nil {
+		return err
+	}
+	m.feeds.LimitResyncs(0)
+	m.setMembership(next)
+	return nil
+}
+
+var errMonitoredAgain = errors.New("ERR REPLICAOF is not allowed: sentinels monitor this node again; use SENTINEL FAILOVER there")
+
+// leaveGroup prepares a released node for REPLICAOF, and does nothing on a node without sentinels. The
+// node gives up the group's ID, because its data may now diverge from that of the other members
+// within one epoch. A later failover must not compare their offsets.
+func (m *roleManager) leaveGroup() error {
+	m.change.Lock()
+	defer m.change.Unlock()
+	st := m.snapshot.Load()
+	switch {
+	case !st.Managed:
+		return nil
+	case !st.Released:
+		return errMonitoredAgain
+	}
+	next := st.Leave()
+	if err := m.hooks.writePromise(next); err != nil {
+		return err
+	}
+	m.upstream.stop()
+	m.resign()
+	m.setMembership(next)
+	m.feeds.DropAll("this node left its group")
+	m.Log.Warn("REPLICAOF takes this node out of its group, which sentinels no longer monitor. Send REPLICAOF to the other nodes too", "group", st.Group)
+	return nil
+}
+
+// setMembership puts a membership into effect that is already on disk.
+func (m *roleManager) setMembership(p member.Promise) {
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	st := m.State
+	st.Promise, st.Managed = p, !p.HasLeft()
+	m.set(st)
+}

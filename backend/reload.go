@@ -1,0 +1,110 @@
+package backend
+
+import (
+	"slices"
+	"strings"
+
+	"holdfast/backend/acl"
+	"holdfast/backend/acl/userconf"
+	"holdfast/conf"
+)
+
+// Reread reads the configuration file and the ACL file again, and makes their changes as CONFIG SET and ACL
+// SETUSER would. It logs what has changed, and what a restart is needed for. If there is a mistake in one
+// of the files, nothing changes.
+func (n *Node) Reread() { _ = Reload(n) }
+
+// Reload applies the configuration and ACL files again like Node.Reread, but returns the error in
+// addition to logging it.
+func Reload(n *Node) error {
+	var changed, fixed []string
+	err := n.settings.Reread(func(read *conf.NodeConfig, changes []conf.Pair, others []string) (err error) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		changed, fixed, err = n.applyReload(read, changes, others)
+		return err
+	})
+	if err != nil {
+		n.log.Warn("The configuration file was read again, and nothing was changed: " + err.Error())
+		return err
+	}
+	n.log.Info("The configuration file was read again", "changed", strings.Join(changed, " "), "needs-restart", strings.Join(fixed, " "))
+	return nil
+}
+
+// userSources lists the directives that define users and passwords. Reloading the configuration file
+// can change them, but CONFIG SET cannot.
+var userSources = []string{"user", "aclfile", "password", "password-file", "password-optional"}
+
+// applyReload atomically applies a reloaded configuration. It returns the directives that it changed and
+// those that need a restart. The engine lock is held.
+func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []string) (changed, fixed []string, err error) {
+	next := *n.cfg()
+	if slices.Contains(others, "user") {
+		next.Users = read.Users
+	}
+	if slices.Contains(others, "aclfile") {
+		next.ACLFile = read.ACLFile
+	}
+	from, to := usersIn(n.cfg()), usersIn(&next)
+	defined, err := to.All()
+	if err != nil {
+		return nil, nil, err
+	}
+	users, err := userconf.ChangesOf(n.users, from, to, defined)
+	if err != nil {
+		return nil, nil, err
+	}
+	// Apply the group's shared password first, because it may replace requirepass. The checks below
+	// need the resulting password to refuse changes that would lock out the group's own nodes,
+	// sentinels and proxies.
+	n.users.SetGroupPasswords(read.Passwords, read.PasswordRequired())
+	defer func() {
+		n.users.SetGroupPasswords(n.cfg().Passwords, n.cfg().PasswordRequired())
+		n.rulesChanged(n.users.Default())
+	}()
+	if err := n.locksOut(func(next *acl.Users) error { _, err := users.Apply(next); return err }); err != nil {
+		return nil, nil, err
+	}
+	if len(changes) > 0 {
+		if err := n.changeSettings(changes, true); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, p := range changes {
+		changed = append(changed, p.Name)
+	}
+	var sources []conf.Pair // directives that define users
+	for _, name := range others {
+		if !slices.Contains(userSources, name) {
+			fixed = append(fixed, name)
+			continue
+		}
+		text, _ := conf.Of(*read).Value(name)
+		sources, changed = append(sources, conf.Pair{Name: name, Value: text}), append(changed, name)
+	}
+	if err := n.settings.Put(sources...); err != nil {
+		return nil, nil, err
+	}
+	if len(users.Names()) > 0 && to.File != "" && !slices.Contains(changed, "aclfile") {
+		changed = append(changed, "aclfile")
+	}
+	return changed, fixed, n.changeUsers(users)
+}
+
+// changeUsers applies the user changes found in the reloaded files, as ACL SETUSER and ACL DELUSER
+// would.
+func (n *Node) changeUsers(changes userconf.Changes) error {
+	before := n.setup.BeforeUsers(changes.Names()...)
+	deleted, err := changes.Apply(n.users)
+	for _, user := range deleted {
+		n.killUser(nil, user)
+	}
+	for _, u := range changes.Users {
+		if user := n.users.Find(u.Name()); user != nil {
+			n.rulesChanged(user)
+		}
+	}
+	n.setup.ShareChanges(before)
+	return err
+}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/cmd/internal/reload"
+)
+
+func reloadCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "reload PID",
+		Short: "Reload a node, sentinel, proxy or holdfast serve, and wait for the outcome",
+		Long: `Reload has the effect of SIGHUP: a node or sentinel reads its files again, and a
+proxy hands its clients to a new process. If that fails, the component continues as
+before, and this command prints the reason and exits with status 1.
+
+Run it on the component's machine or in its container, as root or as its user.`,
+		Args: oneArgument("process id"),
+	}
+	timeout := cmd.Flags().Duration("timeout", 15*time.Minute, "how long to wait for the outcome")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		pid, err := strconv.Atoi(args[0])
+		if err != nil || pid <= 0 {
+			return seeHelp(cmd, fmt.Errorf("%q is not a process id", args[0]))
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
+		defer cancel()
+		confirmed, err := reload.Ask(ctx, pid)
+		if err != nil {
+			return fmt.Errorf("reloading process %d: %w", pid, err)
+		}
+		if !confirmed {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Sent SIGHUP. Process %d does not report the outcome: see its log.\n", pid)
+		}
+		return nil
+	}
+	return cmd
+}
+
+// reloader is a component that reloads by reading its files again.
+type reloader interface{ Reload() error }
+
+// relayReloads serves reload requests until stop is called.
+func relayReloads(r reloader, log *slog.Logger) (stop func()) {
+	requests, stop := reload.Listen(log)
+	go func() {
+		for answer := range requests {
+			answer(r.Reload())
+		}
+	}()
+	return stop
+}

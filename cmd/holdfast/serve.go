@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/successor"
+	"holdfast/cmd/internal/up"
+	"holdfast/conf"
+)
+
+// exitRemoved is the exit status of a removed machine that is started again. The systemd unit does not
+// restart after it.
+const exitRemoved = 3
+
+func serveCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "serve [FILE] [--KEY VALUE …]",
+		Short: "Run one machine of a group: its node, sentinel and proxy",
+		Long: `Serve runs a node, a sentinel and a proxy as child processes, and restarts any that
+exits. Run the same command on every machine. Clients connect to port 6380 of any of them.
+
+  --peers A,B,C         hosts of the machines that bootstrap the group, including this one
+  --join HOST           add this machine to the group of a running one
+  --password-file FILE  password for all ports; default: the environment variable HOLDFAST_PASSWORD
+  --address HOST        this machine, and the only address to listen on; default: find
+                        it among the peers, and listen on all addresses
+  --dir data            directory for all files
+  --group mymaster      name of the group
+  --port-offset 0       added to all ports; the same on every machine
+
+Any other directive is passed to every component that supports it. Use --node.KEY,
+--sentinel.KEY or --proxy.KEY to pass it to one only. FILE has the same keys in TOML.
+
+The node writes the append-only file. Without a password, serve starts only on a loopback
+address, or with --protected-mode no. SIGHUP reloads FILE and the password; SIGTERM hands
+this machine's roles to the others and stops it.`,
+		Example: `  holdfast serve --peers 10.0.0.1,10.0.0.2,10.0.0.3 --password-file password
+  holdfast serve --join 10.0.0.1 --password-file password
+  holdfast serve /etc/holdfast/holdfast.toml`,
+		DisableFlagParsing:    true,
+		DisableFlagsInUseLine: true,
+		ValidArgsFunction: func(_ *cobra.Command, _ []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+			if !strings.HasPrefix(typed, "-") {
+				return nil, cobra.ShellCompDirectiveDefault
+			}
+			return serve.Flags(), cobra.ShellCompDirectiveNoFileComp
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if wantsHelp(args) {
+				return cmd.Help()
+			}
+			return runServe(cmd.Context(), args)
+		},
+	}
+}
+
+func runServe(ctx context.Context, args []string) error {
+	program, err := successor.Program()
+	if err != nil {
+		return err
+	}
+	log, closer, err := openLog(&conf.Common{}, func() byte { return 'H' }, func() string { return "notice" })
+	if err != nil {
+		return err
+	}
+	defer closer.Close()
+	signal.Ignore(syscall.SIGPIPE) // the machine must outlive the reader of its log
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if up.StartedByGoRun(program) {
+		go endWithParent(ctx, cancel)
+	}
+	if err = serve.Run(ctx, args, program, os.Stdout, log); errors.Is(err, serve.ErrRemoved) {
+		fmt.Fprintln(os.Stderr, "holdfast:", err)
+		return exitStatus(exitRemoved)
+	}
+	return err
+}

@@ -1,0 +1,43 @@
+package chaos
+
+import (
+	"testing"
+
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/load"
+)
+
+// Packets are dropped while the sentinels still reach every control port. Writes continue during
+// each partition, no client gets an error, and the group is healthy afterwards.
+func TestWritesContinueDuringSilentCuts(t *testing.T) {
+	t.Parallel()
+	harness.Sandboxed(t, func(t *testing.T) {
+		f := newFirewall(t)
+		c := startTaggedCluster(t, t.TempDir(), harness.Fast)
+		f.track(c.Components())
+		s := harness.NewScenario(c.Cluster, load.VerifiedOptions{Clients: 2, Reads: 0.3})
+		for _, cut := range []func(){
+			func() {
+				master, replicas := c.Master(), c.Replicas()
+				f.drop(direction{master, replicas[0]})
+				f.drop(direction{replicas[1], master})
+				c.AwaitProblem("gets no acknowledgements")
+			},
+			func() {
+				f.drop(direction{c.State().Proxies[0], c.Master()})
+				c.AwaitFailoverFor("unreachable")
+			},
+			func() {
+				epoch := c.Epoch()
+				f.closePort(c.Master())
+				c.AwaitEpochPast(epoch)
+			},
+		} {
+			c.AwaitHealthy()
+			cut()
+			s.AwaitWrites(50)
+			f.mend()
+		}
+		s.Verify()
+	})
+}

@@ -1,0 +1,143 @@
+package chaos
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// mockNameServer resolves every name in a sandbox to 127.0.0.1, until silent is set.
+func mockNameServer(t *testing.T) (silent *atomic.Bool) {
+	file := filepath.Join(t.TempDir(), "resolv.conf")
+	if err := os.WriteFile(file, []byte("nameserver 127.0.0.1\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	harness.MustRun(t, "mount", "--bind", file, "/etc/resolv.conf")
+	t.Setenv("GODEBUG", "netdns=go") // the C library may ask a daemon outside the sandbox
+	socket, err := net.ListenPacket("udp", "127.0.0.1:53")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { socket.Close() })
+	silent = new(atomic.Bool)
+	go func() {
+		for query := make([]byte, 512); ; {
+			n, from, err := socket.ReadFrom(query)
+			if err != nil {
+				return
+			}
+			if !silent.Load() {
+				socket.WriteTo(loopbackAnswer(query[:n]), from)
+			}
+		}
+	}()
+	return silent
+}
+
+// loopbackAnswer answers a DNS query (RFC 1035, section 4.1).
+func loopbackAnswer(query []byte) []byte {
+	const header, typeA, classIN, pointer = 12, 1, 1, 0xc0
+	nameEnd := header + bytes.IndexByte(query[header:], 0) + 1
+	answer := bytes.Clone(query[:nameEnd+4])
+	answer[2], answer[3], answer[11] = 0x85, 0x80, 0 // an authoritative response without additional records
+	if query[nameEnd+1] == typeA {
+		answer[7] = 1
+		answer = append(answer, pointer, header, 0, typeA, 0, classIN, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
+	}
+	return answer
+}
+
+// startNamedComponent starts one process of a group in a sandbox, where all ports are free.
+func startNamedComponent(t *testing.T, kind string, port int, flags ...string) (*os.Process, *harness.SafeBuffer) {
+	cmd := exec.Command(harness.Program(), append([]string{kind, "--bind", "here.test", "--port", strconv.Itoa(port), "--dir", t.TempDir()}, flags...)...)
+	log := new(harness.SafeBuffer)
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = log, log, time.Second
+	running, err := child.Start(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if kind == "proxy" {
+			cmd.Process.Signal(syscall.SIGTERM) // so that it stops its successor
+		} else {
+			cmd.Process.Kill()
+		}
+		<-running.Done()
+		if t.Failed() {
+			t.Logf("%s %d:\n%s", kind, port, log)
+		}
+	})
+	return cmd.Process, log
+}
+
+// A group whose components know each other by name survives a reload and a failover after its name server
+// has fallen silent. Clients that wait in XREAD with $, and may do nothing else, get the next entry.
+func TestFailoverWithoutANameServer(t *testing.T) {
+	if os.Getenv(harness.SandboxEnv) == "" {
+		t.Parallel()
+	}
+	harness.Sandboxed(t, func(t *testing.T) {
+		silent := mockNameServer(t)
+		var nodes []*os.Process
+		for i := range 3 {
+			node, _ := startNamedComponent(t, "node", 7000+i, "--managed", "yes", "--replica-announce-ip", fmt.Sprintf("n%d.test", i))
+			nodes = append(nodes, node)
+		}
+		const m = "--monitor.g."
+		startNamedComponent(t, "sentinel", 7100, "--raft.id", "s", "--raft.single", "yes", "--raft.members", "s=s.test:7200", "--announce-ip", "s.test",
+			m+"master", "n0.test:7000", m+"replicas", "n1.test:7001 n2.test:7002", m+"quorum", "1", m+"write-acks-policy", "strict")
+		proxy, log := startNamedComponent(t, "proxy", 7300, "--group", "g", "--sentinels", "s.test:7100", "--hold-timeout", "60s")
+		endpoint := harness.Local(7300)
+		awaitText := func(want string, text func() string) {
+			harness.Await(t, 20*time.Second, want, func() error {
+				if got := text(); !strings.Contains(got, want) {
+					return fmt.Errorf("it is not in %q", got)
+				}
+				return nil
+			})
+		}
+		info := func() string { v, _ := harness.Do(t, time.Minute, endpoint, "INFO"); return v.Text }
+		awaitText("connected_slaves:2", info)
+		harness.MustDo(t, endpoint, "XADD", "s", "1", "f", "v")
+		harness.MustDo(t, endpoint, "ACL", "SETUSER", "reader", "on", ">p", "~*", "+xread")
+		harness.MustDo(t, endpoint, "ACL", "SETUSER", "default", "-xrevrange")
+		harness.MustDo(t, endpoint, "WAIT", "2", "0")
+		read := func() *client.Conn {
+			c, err := client.Dial(t.Context(), endpoint, client.Options{User: "reader", Password: "p", Timeout: time.Minute})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { c.Close() })
+			c.Send("XREAD", "BLOCK", "0", "STREAMS", "missing", "s", "$", "$")
+			c.Flush(t.Context())
+			return c
+		}
+		readers := []*client.Conn{read(), read(), read(), read()}
+		awaitText("blocked_clients:4", info)
+		_, port, _ := strings.Cut(harness.MustDo(t, harness.Local(7100), "INFO", "sentinel"), ".test:700")
+
+		silent.Store(true)
+		proxy.Signal(syscall.SIGHUP)
+		awaitText("took over the clients", log.String)
+		nodes[port[0]-'0'].Kill()
+		harness.MustDo(t, endpoint, "XADD", "s", "2", "f", "v")
+		for _, c := range readers {
+			if v, err := c.Receive(t.Context()); err != nil || v.Elems[0].Elems[1].Elems[0].Elems[0].Text != "2-0" {
+				t.Errorf("XREAD: %v, %v", v, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,228 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// operation on one register: a write of a value nobody else writes, or a read.
+type operation struct {
+	key   int
+	write bool
+	value int
+}
+
+// register is what linearizability means for one key: a read shows the newest
+// write.
+var register = porcupine.Model{
+	Partition: func(all []porcupine.Operation) [][]porcupine.Operation {
+		byKey := make(map[int][]porcupine.Operation)
+		for _, o := range all {
+			byKey[o.Input.(operation).key] = append(byKey[o.Input.(operation).key], o)
+		}
+		var parts [][]porcupine.Operation
+		for _, part := range byKey {
+			parts = append(parts, part)
+		}
+		return parts
+	},
+	Init: func() any { return 0 },
+	Step: func(state, input, output any) (bool, any) {
+		if o := input.(operation); o.write {
+			return true, o.value
+		}
+		return output.(int) == state.(int), state
+	},
+	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v → %v", input, output) },
+}
+
+// TestReadsOfTheMasterAreLinearizable has clients read and write a few keys at
+// the master, through its death, and looks for a history that explains all of
+// it. A write whose outcome is unknown may take effect at any later time, or
+// never.
+func TestReadsOfTheMasterAreLinearizable(t *testing.T) {
+	t.Parallel()
+	readsAreLinearizable(t, "--read-policy master")
+}
+
+// TestReadsThroughOneProxyAreLinearizable checks linearizability when replicas serve the reads:
+// each client sees every result that any client of the same proxy has received.
+func TestReadsThroughOneProxyAreLinearizable(t *testing.T) {
+	t.Parallel()
+	readsAreLinearizable(t, "--proxy.event-loops 2")
+}
+
+func readsAreLinearizable(t *testing.T, flags string) {
+	c := harness.StartCluster(t, harness.Fast+flags)
+	for run := range *harness.ChaosRuns {
+		c.AwaitHealthy()
+		h := startHistory(t, c.Proxy(), fmt.Sprintf("linear:%d", run))
+		h.awaitMore(500)
+		e := c.Epoch()
+		c.Kill(c.Master())
+		c.AwaitEpochPast(e)
+		h.awaitMore(500)
+		h.check()
+	}
+}
+
+// TestStrongReadsAreLinearizable checks strong reads through two proxies while masters are killed
+// and frozen. A replaced master that resumes must not return stale data.
+func TestStrongReadsAreLinearizable(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, harness.Fast+"--consistency strong --proxies 2")
+	for run := range *harness.ChaosRuns {
+		for _, freeze := range []bool{false, true} {
+			c.AwaitHealthy()
+			h := startHistoryOf(t, harness.AddressesOf(c.State().Proxies), fmt.Sprintf("strong:%d:%v", run, freeze))
+			h.awaitMore(500)
+			e, m := c.Epoch(), c.Master()
+			if freeze {
+				s := &harness.Scenario{Cluster: c}
+				s.Freeze(m)
+				c.AwaitEpochPast(e)
+				harness.Sleep(100)
+				s.Thaw()
+			} else {
+				c.Kill(m)
+				c.AwaitEpochPast(e)
+			}
+			harness.Sleep(300) // a resumed master gets the chance to answer
+			h.awaitMore(100)
+			h.check()
+		}
+	}
+}
+
+// TestStrongReadsAcrossPartitions isolates the master together with a proxy and its clients,
+// silently and also in one direction only. Requests on that side wait or fail, and all replies
+// are linearizable.
+func TestStrongReadsAcrossPartitions(t *testing.T) {
+	t.Parallel()
+	inNetwork(t, func(t *testing.T, hub string) {
+		n := startNetwork(t, hub, "--consistency", "strong")
+		for run := range *harness.ChaosRuns {
+			for name, cut := range map[string]func(master int){
+				"both ways": n.isolate,
+				"the master hears nobody": func(master int) {
+					for _, o := range othersThan(master) {
+						n.drop(o, master)
+					}
+				},
+				"nobody hears the master": func(master int) {
+					for _, o := range othersThan(master) {
+						n.drop(master, o)
+					}
+				},
+			} {
+				n.AwaitHealthy()
+				host, proxies := hostOf(n.Master()), harness.AddressesOf(n.State().Proxies)
+				proxies[0], proxies[host-1] = proxies[host-1], proxies[0]
+				h := startHistoryOf(t, proxies, fmt.Sprintf("cut:%d:%s", run, name))
+				h.awaitMore(500)
+				e := n.Epoch()
+				cut(host)
+				n.AwaitEpochPast(e)
+				harness.Sleep(500)
+				n.healAll()
+				harness.Sleep(500)
+				h.check()
+				if t.Failed() {
+					return
+				}
+			}
+		}
+	})
+}
+
+// history is what a number of clients did and saw.
+type history struct {
+	*mixed
+	mu  sync.Mutex
+	all []porcupine.Operation
+}
+
+func startHistory(t *testing.T, addr, prefix string) *history {
+	return startHistoryOf(t, []string{addr}, prefix)
+}
+
+// startHistoryOf is startHistory for clients of several proxies. Those of the first
+// only read: where the master is cut off together with that proxy, no write that
+// waits for confirmation holds their replies up.
+func startHistoryOf(t *testing.T, addrs []string, prefix string) *history {
+	const clients, keys = 9, 4
+	m := &mixed{t: t, addrs: addrs}
+	m.running, m.stop = context.WithCancel(t.Context())
+	h := &history{mixed: m}
+	t.Cleanup(func() { m.stop(); m.users.Wait() })
+	began := time.Now()
+	for i := range clients {
+		n := 0
+		m.run(i, func(u *user) {
+			n++
+			o := operation{key: rand.IntN(keys), write: rand.IntN(2) == 0, value: n*clients + i}
+			if len(addrs) > 1 && i%len(addrs) == 0 {
+				o.write = false
+			}
+			key := fmt.Sprintf("%s:%d", prefix, o.key)
+			op := porcupine.Operation{ClientId: i, Input: o, Output: 0, Call: int64(time.Since(began))}
+			var v resp.Value
+			var err error
+			if o.write {
+				_, err = u.do("SET", key, strconv.Itoa(o.value))
+			} else if v, err = u.do("GET", key); err == nil {
+				op.Output, _ = strconv.Atoi(v.Text)
+			}
+			op.Return = int64(time.Since(began))
+			switch {
+			case err == nil:
+			case o.write && (errors.Is(err, errUnknown) || strings.HasPrefix(err.Error(), "NOACKS ")):
+				op.Return = math.MaxInt64
+			default: // had no effect, or nobody saw it
+				return
+			}
+			h.mu.Lock()
+			h.all = append(h.all, op)
+			h.mu.Unlock()
+		})
+	}
+	return h
+}
+
+// awaitMore waits until the clients have completed n more operations.
+func (h *history) awaitMore(n int) {
+	h.t.Helper()
+	awaitCount(h.t, "operations complete", h.length, h.length()+int64(n))
+}
+
+func (h *history) length() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return int64(len(h.all))
+}
+
+func (h *history) check() {
+	h.t.Helper()
+	h.stop()
+	h.users.Wait()
+	result, info := porcupine.CheckOperationsVerbose(register, h.all, 20*time.Second)
+	h.t.Logf("%d operations: %s", len(h.all), result)
+	if result == porcupine.Illegal {
+		file := h.t.ArtifactDir() + "/history.html"
+		porcupine.VisualizePath(register, info, file)
+		h.t.Errorf("no order of the operations explains what the clients saw; see %s", file)
+	}
+}

@@ -1,0 +1,77 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+)
+
+// SmallDisk is a small file system mounted on a component's directory.
+type SmallDisk struct {
+	t   *testing.T
+	dir string
+}
+
+func newSmallDisk(t *testing.T, dir string) *SmallDisk {
+	t.Helper()
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=256m", "holdfast-test", dir).CombinedOutput(); err != nil {
+		testkit.Require(t, "mount", fmt.Errorf("%w: %s", err, out))
+	}
+	t.Cleanup(func() { exec.Command("umount", "-l", dir).Run() })
+	return &SmallDisk{t, dir}
+}
+
+func (d *SmallDisk) ballast() string { return filepath.Join(d.dir, "ballast") }
+
+// Fill uses up all free space.
+func (d *SmallDisk) Fill() {
+	d.t.Helper()
+	f, err := os.OpenFile(d.ballast(), os.O_CREATE|os.O_WRONLY|os.O_APPEND|os.O_TRUNC, 0o644)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	defer f.Close()
+	var fs syscall.Statfs_t
+	if syscall.Statfs(d.dir, &fs) == nil { // faster than writing; the loop takes whatever is left
+		_ = syscall.Fallocate(int(f.Fd()), 0, 0, int64(fs.Bavail)*int64(fs.Bsize)*9/10)
+	}
+	for size := 1 << 20; size > 0; { // until not one byte fits any more
+		if _, err := f.Write(make([]byte, size)); err != nil {
+			size /= 2
+		}
+	}
+}
+
+// Free releases the space that Fill used.
+func (d *SmallDisk) Free() { os.Remove(d.ballast()) }
+
+// DiskCluster starts a group in which the named components have a SmallDisk each.
+func DiskCluster(t *testing.T, flags string, parts ...string) (*Cluster, []*SmallDisk) {
+	t.Helper()
+	dir := t.TempDir()
+	var disks []*SmallDisk
+	for _, p := range parts {
+		disks = append(disks, newSmallDisk(t, filepath.Join(dir, p)))
+	}
+	return StartClusterIn(t, dir, ClusterPorts(t), flags), disks
+}
+
+// NewImageDisk returns a SmallDisk on a loop device. The files of a tmpfs would count toward the memory
+// limit of the node that writes them.
+func NewImageDisk(t *testing.T, dir string) *SmallDisk {
+	t.Helper()
+	const script = `mkdir -p "$1" && mkfs.ext4 -q -m 0 "$0" 1G && mount -o loop,nobarrier "$0" "$1" && rmdir "$1/lost+found"`
+	if out, err := exec.Command("sh", "-c", script, filepath.Join(t.TempDir(), "image"), dir).CombinedOutput(); err != nil {
+		testkit.Require(t, "mount", fmt.Errorf("%w: %s", err, out))
+	}
+	t.Cleanup(func() { exec.Command("umount", "-l", dir).Run() })
+	return &SmallDisk{t, dir}
+}

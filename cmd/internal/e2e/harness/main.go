@@ -1,0 +1,106 @@
+// Package harness runs the holdfast program for the end-to-end tests in the
+// neighboring packages. A Cluster is a whole group, a Service is one component,
+// and a Scenario is a group under a load whose results are verified.
+package harness
+
+import (
+	"fmt"
+	"io/fs"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+)
+
+// Root is the directory of go.mod, relative to a package of end-to-end tests.
+const Root = "../../../.."
+
+// ProgramEnv is the environment variable that holds the absolute path of a prebuilt holdfast
+// executable to test. Sandboxed also uses it to pass the executable to the test process that it
+// starts.
+const ProgramEnv = "HOLDFAST_TEST_PROGRAM"
+
+var program = os.Getenv(ProgramEnv)
+
+// Main is the TestMain of every end-to-end package. It builds the program and
+// runs the tests, except under -short.
+func Main(m *testing.M) {
+	testkit.SetParallelism(6)
+	if testing.Short() {
+		fmt.Println("end-to-end tests are skipped by -short")
+		return
+	}
+	if program == "" {
+		dir, remove, err := tempDir()
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer remove()
+		if program, err = build(dir); err != nil {
+			log.Fatal(err)
+		}
+	}
+	m.Run()
+}
+
+// tempDir creates a directory that is removed even if the tests panic, time out
+// or are interrupted: a shell removes it when its pipe from this process closes.
+func tempDir() (dir string, remove func(), err error) {
+	if dir, err = os.MkdirTemp("", "holdfast-e2e-"); err != nil {
+		return "", nil, err
+	}
+	cleaner := exec.Command("sh", "-c", `read -r _; rm -rf "$0"`, dir)
+	cleaner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a separate process group keeps Ctrl-C from killing the cleanup shell
+	pipe, err := cleaner.StdinPipe()
+	if err == nil {
+		err = cleaner.Start()
+	}
+	if err != nil {
+		os.Remove(dir)
+		return "", nil, err
+	}
+	return dir, func() { pipe.Close(); cleaner.Wait() }, nil
+}
+
+// build puts the program in dir. Unlike go build, go run keeps the linked
+// executable in the build cache, so all packages share one build; -exec copies
+// the executable instead of running it.
+func build(dir string) (path string, err error) {
+	out, err := exec.Command("go", "run", "-exec", "cp -t '"+dir+"'", "holdfast/cmd/holdfast").CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("cannot build holdfast: %w\n%s", err, out)
+	}
+	return filepath.Join(dir, "holdfast"), nil
+}
+
+// Program returns the path of the program under test.
+func Program() string {
+	dependOnSources()
+	return program
+}
+
+// dependOnSources makes go test discard cached results when the program
+// changes. The tests do not import the program, but go test also tracks the
+// files, directories and environment variables that a running test reads.
+var dependOnSources = sync.OnceFunc(func() {
+	os.Getenv(ProgramEnv)
+	os.Stat(filepath.Join(Root, "go.mod"))
+	for _, dir := range []string{"backend", "cmd", "conf", "election", "proxy"} {
+		filepath.WalkDir(filepath.Join(Root, dir), func(string, fs.DirEntry, error) error { return nil })
+	}
+})
+
+// Repository returns Root as an absolute path.
+func Repository(t *testing.T) string {
+	t.Helper()
+	root, err := filepath.Abs(Root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root
+}

@@ -1,0 +1,90 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/child"
+)
+
+// Service is one component that runs from its own configuration file.
+type Service struct {
+	Component, Name string
+	Host            string // network namespace to run in; if empty, the test process's namespace
+	Port            int
+	File, Log       string
+	Process         *child.Process
+}
+
+// NewService writes a configuration file with the given lines. It does not start the process.
+func NewService(t *testing.T, part, dir string, port int, lines ...string) *Service {
+	t.Helper()
+	s := &Service{Component: part, Name: fmt.Sprintf("%s-%d", part, port), Port: port}
+	home := filepath.Join(dir, s.Name)
+	s.File, s.Log = home+".conf", home+".log"
+	lines = append([]string{fmt.Sprintf("port %d", port), "bind 127.0.0.1", "protected-mode no", "dir " + home, "logfile " + s.Log}, lines...)
+	if err := os.WriteFile(s.File, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.EndWith(t)
+	return s
+}
+
+// EndWith stops the service at the end of the test.
+func (s *Service) EndWith(t *testing.T) {
+	t.Cleanup(func() {
+		if s.Process != nil {
+			s.Process.Stop(context.Background(), 10*time.Second)
+		}
+		if t.Failed() {
+			b, _ := os.ReadFile(s.Log)
+			t.Logf("%s said:\n%s", s.Name, b)
+		}
+	})
+}
+
+// Start starts the process.
+func (s *Service) Start(t *testing.T) {
+	t.Helper()
+	cmd := exec.Command(Program(), s.Component, s.File)
+	if s.Host != "" {
+		cmd = exec.Command("ip", "netns", "exec", s.Host, Program(), s.Component, s.File)
+	}
+	var err error
+	if s.Process, err = child.Start(cmd); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Kill sends SIGKILL and waits for the process to exit.
+func (s *Service) Kill() {
+	s.Process.Signal(syscall.SIGKILL)
+	<-s.Process.Done()
+}
+
+// Dir returns the data directory named in the configuration file.
+func (s *Service) Dir() string {
+	b, _ := os.ReadFile(s.File)
+	_, rest, _ := strings.Cut("\n"+string(b), "\ndir ")
+	home, _, _ := strings.Cut(rest, "\n")
+	return strings.Trim(home, `"`)
+}
+
+// AwaitLog waits until the log contains all the words.
+func (s *Service) AwaitLog(t *testing.T, words ...string) {
+	t.Helper()
+	Await(t, 20*time.Second, s.Name+" tells of it", func() error { return CheckContains(s.Log, words...) })
+}
+
+// AwaitConfigLine waits until the component has written a line to its configuration file.
+func (s *Service) AwaitConfigLine(t *testing.T, line string) {
+	t.Helper()
+	Await(t, 20*time.Second, s.Name+"'s file says "+line, func() error { return CheckContains(s.File, "\n"+line+"\n") })
+}

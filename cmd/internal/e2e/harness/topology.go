@@ -1,0 +1,237 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/cmd/internal/drill"
+	"holdfast/cmd/internal/up"
+	"holdfast/cmd/internal/view"
+	"holdfast/election/topology"
+)
+
+// Master returns the process of the master.
+func (c *Cluster) Master() up.Process {
+	c.T.Helper()
+	s := c.State()
+	var sentinels []string
+	for _, p := range s.Sentinels {
+		sentinels = append(sentinels, p.Addr)
+	}
+	var master up.Process
+	Await(c.T, 10*time.Second, "a sentinel tells the master", func() error {
+		topo, err := view.AskTopology(c.T.Context(), sentinels, up.Group)
+		if err != nil {
+			return err
+		}
+		at := slices.IndexFunc(s.Nodes, func(p up.Process) bool { return p.Addr == topo.Master.Addr })
+		if at < 0 {
+			return fmt.Errorf("the master %q is none of %v", topo.Master.Addr, s.Nodes)
+		}
+		master = s.Nodes[at]
+		return nil
+	})
+	return master
+}
+
+// Replicas returns the running nodes other than the master.
+func (c *Cluster) Replicas() []up.Process {
+	c.T.Helper()
+	master := c.Master().Addr
+	return slices.DeleteFunc(c.State().Nodes, func(p up.Process) bool { return p.Addr == master || p.PID == 0 })
+}
+
+// Leader returns the sentinel that is the raft leader.
+func (c *Cluster) Leader() up.Process {
+	c.T.Helper()
+	var leader up.Process
+	Await(c.T, 10*time.Second, "a sentinel leads", func() error {
+		for _, p := range c.State().Sentinels {
+			if v := view.AskSentinel(c.T.Context(), p.Addr); v.Err == nil && v.ID == v.Leader {
+				leader = p
+				return nil
+			}
+		}
+		return errors.New("none says so")
+	})
+	return leader
+}
+
+// Epoch returns the group's current epoch.
+func (c *Cluster) Epoch() uint64 {
+	c.T.Helper()
+	var t *topology.Topology
+	Await(c.T, 10*time.Second, "a sentinel tells the epoch", func() (err error) {
+		t, err = c.Topology()
+		return err
+	})
+	return t.Epoch
+}
+
+// Topology asks the group's sentinels for the topology.
+func (c *Cluster) Topology() (*topology.Topology, error) {
+	return c.TopologyOf(AddressesOf(c.State().Sentinels))
+}
+
+// TopologyOf asks the given sentinels for the topology.
+func (c *Cluster) TopologyOf(sentinels []string) (*topology.Topology, error) {
+	return view.AskTopology(c.T.Context(), sentinels, up.Group)
+}
+
+// AwaitHealthy waits until every component is running in its role.
+func (c *Cluster) AwaitHealthy() {
+	c.T.Helper()
+	Await(c.T, 60*time.Second, "the group is whole", func() error { return drill.Whole(c.T.Context(), c.Opts.Dir) })
+}
+
+// AwaitEpochPast waits until a master is serving in an epoch above e, and returns that epoch. The
+// epoch increases with each change of master.
+func (c *Cluster) AwaitEpochPast(e uint64) (epoch uint64) {
+	c.T.Helper()
+	Await(c.T, 30*time.Second, fmt.Sprintf("a master serves past epoch %d", e), func() error {
+		t, err := c.Topology()
+		if err == nil && (!t.Serves() || t.Epoch <= e) {
+			err = fmt.Errorf("epoch %d, phase %s: %s", t.Epoch, t.Phase, t.Reason)
+		}
+		if err == nil {
+			epoch = t.Epoch
+		}
+		return err
+	})
+	return epoch
+}
+
+// AwaitTopology waits until the group's sentinels report a topology that ok accepts.
+func (c *Cluster) AwaitTopology(what string, ok func(*topology.Topology) bool) {
+	c.T.Helper()
+	Await(c.T, 30*time.Second, what, func() error {
+		var addrs []string
+		for _, s := range c.State().Sentinels {
+			addrs = append(addrs, s.Addr)
+		}
+		t, err := view.AskTopology(c.T.Context(), addrs, up.Group)
+		if err == nil && !ok(t) {
+			err = fmt.Errorf("%+v", t)
+		}
+		return err
+	})
+}
+
+// AwaitTopologyAt waits until the given sentinels report a topology that ok accepts.
+func (c *Cluster) AwaitTopologyAt(sentinels []string, what string, ok func(*topology.Topology) bool) {
+	c.T.Helper()
+	Await(c.T, 40*time.Second, what, func() error {
+		t, err := view.AskTopology(c.T.Context(), sentinels, up.Group)
+		if err == nil && !ok(t) {
+			err = fmt.Errorf("epoch %d, phase %s: %s", t.Epoch, t.Phase, t.Reason)
+		}
+		return err
+	})
+}
+
+// AwaitHolders waits until at least n replicas are up and the group is not degraded, that is,
+// write-acks has its configured value.
+func (c *Cluster) AwaitHolders(n int) {
+	c.T.Helper()
+	Await(c.T, 30*time.Second, fmt.Sprintf("%d replicas count", n), func() error {
+		t, err := c.Topology()
+		if err != nil {
+			return err
+		}
+		up := 0
+		for _, r := range t.Replicas {
+			if r.Up {
+				up++
+			}
+		}
+		if up < n || t.Degraded {
+			return fmt.Errorf("%d do: %s", up, t.Reason)
+		}
+		return nil
+	})
+	Sleep(100) // give the sentinels time to commit which replicas, and how many, must acknowledge writes
+}
+
+// AwaitProblem waits until `holdfast status` fails and prints the text.
+func (c *Cluster) AwaitProblem(text string) {
+	c.T.Helper()
+	sentinels := strings.Join(AddressesOf(c.State().Sentinels), ",")
+	Await(c.T, time.Minute, "status names the problem", func() error {
+		if out, errs, status := Execute(c.T, time.Minute, "status", "--sentinel", sentinels); status == 0 || !strings.Contains(out+errs, text) {
+			return fmt.Errorf("it exits %d: %s%s", status, out, errs)
+		}
+		return nil
+	})
+}
+
+// AwaitFailoverFor waits until the failover history has an entry with that cause.
+func (c *Cluster) AwaitFailoverFor(cause string) {
+	c.T.Helper()
+	Await(c.T, time.Minute, "a failover with the cause "+cause, func() error {
+		if all := MustDo(c.T, c.State().Sentinels[0].Addr, "HOLDFAST", "FAILOVERS", up.Group); !strings.Contains(all, `"cause":"`+cause+`"`) {
+			return errors.New(all)
+		}
+		return nil
+	})
+}
+
+// Event is a pub/sub message from a sentinel.
+type Event struct{ Name, Text string }
+
+// Events subscribes to a sentinel's events until the test ends.
+func (c *Cluster) Events(sentinel string) <-chan Event {
+	c.T.Helper()
+	heard := make(chan Event, 1024)
+	conn, err := client.Dial(c.T.Context(), sentinel, client.Options{})
+	if err == nil {
+		_, err = conn.Do(c.T.Context(), "PSUBSCRIBE", "*")
+	}
+	if err != nil { // the sentinel may have just been killed
+		close(heard)
+		return heard
+	}
+	go func() {
+		defer close(heard)
+		for {
+			ctx, cancel := context.WithTimeout(c.T.Context(), 10*time.Minute)
+			v, err := conn.Receive(ctx)
+			cancel()
+			if err != nil {
+				return
+			}
+			if len(v.Elems) != 4 {
+				continue
+			}
+			select {
+			case heard <- Event{v.Elems[2].Text, v.Elems[3].Text}:
+			default: // the channel is full because the test has stopped reading; drop the event
+			}
+		}
+	}()
+	c.T.Cleanup(func() { conn.Close() })
+	return heard
+}
+
+// AwaitEvent reads events until one has that name.
+func (c *Cluster) AwaitEvent(heard <-chan Event, name string) Event {
+	c.T.Helper()
+	timeout := time.After(30 * time.Second)
+	for {
+		select {
+		case e, ok := <-heard:
+			if !ok {
+				c.T.Fatalf("the sentinel went away before it said %s", name)
+			}
+			if e.Name == name {
+				return e
+			}
+		case <-timeout:
+			c.T.Fatalf("no sentinel said %s", name)
+		}
+	}
+}

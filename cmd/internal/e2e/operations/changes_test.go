@@ -1,0 +1,135 @@
+package operations
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/selfsigned"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// A group of the released program is upgraded, gets another password and a fourth node, and talks by TLS at the
+// end, by the commands of maintenance.md.
+func TestManualForChanges(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.files = withRequirepass
+	released := releasedProgram(t)
+	s.launch(released)
+	s.mendReleased()
+	s.whole()
+	s.set(1, "abc", "hahahahah")
+
+	for m := 1; m <= 3; m++ {
+		s.upgrade(m, harness.Program())
+	}
+	s.follow(maintenancePage, "Upgrade", 1, 2, 3)
+	for m := 1; m <= 3; m++ {
+		s.shell(m, "systemctl restart holdfast-proxy") // one of the first release ignores a reload
+		wants(t, s.shell(m, s.here(m, "holdfast cli -p 6379 info server")), "holdfast_version")
+	}
+
+	s.install(4, harness.Program())
+	s.follow(maintenancePage, "Add a node", 4)
+	s.lists(1, 4)
+	wants(t, s.shell(4, s.here(4, "holdfast cli -p 6379 get abc")), "hahahahah")
+	removal := maintenancePage.section(t, "Remove a node")
+	s.do(removal[:1], 4)
+	s.eventually(removal[1:], 1)
+	if said := s.whole(); strings.Contains(said, s.ip(4)) {
+		t.Errorf("the node is still there:\n%s", said)
+	}
+
+	secret := passwordsPage.section(t, "Change requirepass")
+	s.do(secret[:2], 1, 2, 3)
+	s.eventually(secret[2:], 1, 2, 3)
+	s.password = "NEW"
+	s.has(2, "abc", "hahahahah")
+	if out, _, status := harness.Execute(t, time.Minute, "cli", "-h", s.ip(1), "-p", strings.TrimPrefix(s.proxy(1), s.ip(1)+":"), "-a", "SECRET", "get", "abc"); status == 0 {
+		t.Errorf("the old password still works: %s", out)
+	}
+
+	for _, b := range passwordsPage.section(t, "Add a password to a running group") {
+		s.do([]block{{b.language, strings.ReplaceAll(b.text, "SECRET", "NEW")}}, 1, 2, 3)
+	}
+	s.wantClosed("SECRET", "NEW")
+
+	certificate, err := os.ReadFile(selfsigned.File(t, "group"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for m := 1; m <= 3; m++ {
+		for _, name := range []string{"cert", "key", "ca"} {
+			s.write(m, "/etc/holdfast/tls/"+name+".pem", string(certificate))
+		}
+	}
+	secure := maintenancePage.section(t, "Enable TLS")
+	s.do(secure[:2], 1, 2, 3)
+	s.eventually(secure[2:3], 1, 2, 3)
+	s.do(secure[3:], 1, 2, 3)
+	s.has(3, "abc", "hahahahah")
+}
+
+// A group moves to three other machines by the commands of maintenance.md, and nothing of it is left on the old ones.
+func TestManualForMoving(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.begin(harness.Program())
+	s.wantClosed("wrong", "SECRET")
+	s.set(1, "abc", "hahahahah")
+
+	moving := maintenancePage.section(t, "Move to other machines")
+	for m := 4; m <= 6; m++ {
+		s.install(m, harness.Program())
+		s.edit(m, "# /etc/holdfast/node.toml\nreplicaof = \"10.0.0.2:6379\"\n") // as in the file of a replica
+	}
+	s.do(moving[:1], 4, 5, 6)
+	for old, b := 1, moving[1]; old <= 3; old++ {
+		others := strings.NewReplacer("10.0.0.4", fmt.Sprint("10.0.0.", old+3), "s4", fmt.Sprint("s", old+3), "10.0.0.1", fmt.Sprint("10.0.0.", old), "s1", fmt.Sprint("s", old))
+		s.do([]block{{text: others.Replace(b.text)}}, old+3)
+	}
+	s.eventually(moving[2:], 1, 2, 3)
+	said := s.shell(4, s.here(4, "holdfast status"))
+	for old := 1; old <= 3; old++ {
+		if strings.Contains(said, "\n"+s.ip(old)+":") {
+			t.Errorf("machine %d still belongs to the group:\n%s", old, said)
+		}
+	}
+	s.has(5, "abc", "hahahahah")
+	s.set(6, "abc", "moved")
+}
+
+// mendReleased starts sentinels of the first release again that ended because they heard of another one before
+// they had begun. They need an empty dir then.
+func (s *site) mendReleased() {
+	s.t.Helper()
+	harness.Await(s.t, 20*time.Second, "all sentinels go on", func() (err error) {
+		for m := 1; m <= 3; m++ {
+			if _, answers := harness.Do(s.t, time.Second, s.sentinel(m), "PING"); answers == nil {
+				continue
+			}
+			err = errors.New("one does not answer")
+			if !s.service(strconv.Itoa(m), "holdfast-sentinel").Running() {
+				os.RemoveAll(s.root(m) + "/var/lib/holdfast/sentinel")
+				s.shell(m, "systemctl start holdfast-sentinel")
+			}
+		}
+		return err
+	})
+}
+
+// lists waits until the group has the node of a machine.
+func (s *site) lists(from, machine int) {
+	s.t.Helper()
+	harness.Await(s.t, 20*time.Second, "the group lists the node", func() error {
+		if said := s.shell(from, s.here(from, "holdfast status --wait 1m")); !strings.Contains(said, s.node(machine)) {
+			return errors.New(said)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,127 @@
+package operations
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/conf"
+)
+
+const expireField = "HEXPIRE h 1000 FIELDS 1 f"
+
+// awaitReplyWith repeats a request until its reply or error contains want.
+func awaitReplyWith(t *testing.T, addr, request, want string) {
+	t.Helper()
+	harness.Await(t, 30*time.Second, request+" gives "+want, func() error {
+		v, err := harness.Do(t, 10*time.Second, addr, strings.Fields(request)...)
+		if got := fmt.Sprint(harness.Flatten(v), " ", err); !strings.Contains(got, want) {
+			return fmt.Errorf("it gives %s", got)
+		}
+		return nil
+	})
+}
+
+func awaitRedisVersion(t *testing.T, addr, version string) {
+	t.Helper()
+	for _, request := range []string{"HELLO", "INFO server", "EVAL return(redis.REDIS_VERSION) 0"} {
+		awaitReplyWith(t, addr, request, version)
+	}
+}
+
+// psyncAsOlder asks for the stream as a node of an earlier release does.
+func psyncAsOlder(t *testing.T, addr string) error {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
+	fmt.Fprint(conn, "REPLCONF holdfast 1 run-id older incarnation older\r\nPSYNC ? -1\r\n")
+	for lines := bufio.NewScanner(conn); lines.Scan(); {
+		switch line := lines.Text(); {
+		case strings.HasPrefix(line, "+FULLRESYNC"):
+			return nil
+		case strings.HasPrefix(line, "-"):
+			return errors.New(line)
+		}
+	}
+	return errors.New("no reply to PSYNC")
+}
+
+// The first expiring field raises the level without an error, even in the middle of a script.
+func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, harness.Fast)
+	sentinel := c.State().Sentinels[0].Addr
+	awaitRedisVersion(t, c.Proxy(), conf.NewestRedisVersion)
+	awaitReplyWith(t, sentinel, "SENTINEL MASTER mymaster", "feature-level 0")
+	harness.MustDo(t, c.Proxy(), "EVAL", "redis.call('HSET', KEYS[1], 'f', 'v') return redis.call('HEXPIRE', KEYS[1], 1000, 'FIELDS', 1, 'f')", "1", "h")
+	awaitReplyWith(t, sentinel, "SENTINEL MASTER mymaster", "feature-level 1")
+	if err := psyncAsOlder(t, c.Master().Addr); err == nil || !strings.Contains(err.Error(), "feature level 1") {
+		t.Errorf("an older replica got %v", err)
+	}
+	awaitReplyWith(t, sentinel, "SENTINEL SET mymaster feature-level 2", "must be 0 or 1")
+	awaitReplyWith(t, sentinel, "SENTINEL SET mymaster feature-level 0 quorum 2", "cannot be combined")
+	harness.MustDo(t, c.Proxy(), "DEL", "h")
+	awaitReplyWith(t, sentinel, "SENTINEL SET mymaster feature-level 0", "OK")
+	awaitReplyWith(t, c.Master().Addr, "INFO replication", "holdfast_feature_level:0")
+	if err := psyncAsOlder(t, c.Master().Addr); err != nil {
+		t.Errorf("at level 0, an older replica got %v", err)
+	}
+}
+
+// A group of each release refuses expiring fields until it is upgraded, then refuses an older node, and
+// can go back once the level is lowered.
+func TestFeatureLevelWithReleases(t *testing.T) {
+	t.Parallel()
+	if !*upgradeAll {
+		t.Skip("needs -upgrade.all: it restarts every component twice")
+	}
+	for _, released := range harness.ReleasedPrograms(t) {
+		t.Run(filepath.Base(released), func(t *testing.T) {
+			t.Parallel()
+			u := newUpgrade(t, released, "--appendonly yes")
+			move := func(target, names string) {
+				for name := range strings.FieldsSeq(names) {
+					u.replace(name, target)
+				}
+			}
+			harness.MustDo(t, u.Proxy(), "HSET", "h", "f", "v")
+			move(harness.Program(), "n1 n2 n3")
+			awaitReplyWith(t, u.Proxy(), expireField, "the leading sentinel runs an earlier release")
+			move(harness.Program(), "p1 s1 s2")
+			awaitRedisVersion(t, u.Proxy(), conf.RedisVersion)
+			awaitReplyWith(t, u.Proxy(), expireField, "sentinel runs an earlier release")
+			move(harness.Program(), "s3")
+			awaitRedisVersion(t, u.Proxy(), conf.NewestRedisVersion)
+			harness.MustDo(t, u.Proxy(), strings.Fields(expireField)...)
+
+			harness.MustDo(t, u.Proxy(), "HPERSIST", "h", "FIELDS", "1", "f")
+			for _, n := range u.State().Nodes {
+				awaitReplyWith(t, n.Addr, "HTTL h FIELDS 1 f", "-1")
+				awaitReplyWith(t, n.Addr, "BGREWRITEAOF", "started")
+				awaitReplyWith(t, n.Addr, "INFO persistence", "aof_rewrite_in_progress:0")
+			}
+			older := u.Replicas()[0]
+			u.upgraded[older.Addr] = false
+			u.signal(older, syscall.SIGTERM)
+			u.AwaitRestart(older)
+			u.AwaitProblem("feature level")
+			awaitReplyWith(t, older.Addr, "INFO replication", "master_link_status:down")
+			awaitReplyWith(t, u.State().Sentinels[0].Addr, "SENTINEL SET mymaster feature-level 0", "OK")
+			u.settle()
+			awaitReplyWith(t, u.Proxy(), expireField, older.Addr+" runs an earlier release")
+			move(released, "s1 s2 s3 n1 n2 n3 p1")
+			u.OnlyErrors(u.Verify(), nil)
+		})
+	}
+}

@@ -1,0 +1,46 @@
+package operations
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// After a failover the admin page and `status` show who is master now, who was, and why.
+func TestWhatAnOperatorSees(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, harness.Fast)
+	c.AwaitHealthy()
+	old := c.Master()
+	c.Kill(old)
+	harness.Await(t, time.Minute, "another master serves", func() error {
+		if now := c.Master(); now.Addr == old.Addr {
+			return errors.New("it is the old one")
+		}
+		return nil
+	})
+	c.AwaitHealthy()
+	reason := old.Addr + " down"
+	for _, want := range []string{"last failover: ", reason} {
+		awaitOutput(c, 0, want, "status", "--dir", c.Opts.Dir)
+	}
+
+	browser := testkit.RequireProgram(t, "chromium")
+	at := "http://" + harness.Local(c.Opts.AdminPort) + "/"
+	harness.Await(t, time.Minute, "the page shows the group", func() error {
+		page, _, _ := harness.ExecuteProgram(t, time.Minute, browser, "--headless=new", "--no-sandbox", "--disable-gpu", "--window-size=390,844",
+			"--user-data-dir="+t.TempDir(), "--virtual-time-budget=4000", "--dump-dom", at)
+		_, shown, _ := strings.Cut(page, "<header>")
+		for _, want := range []string{">Serving<", ">Possible now<", c.Master().Addr, ">Leader<", "no lag", "Requests per second", reason} {
+			if !strings.Contains(shown, want) {
+				return fmt.Errorf("it lacks %q: %s", want, shown)
+			}
+		}
+		return nil
+	})
+}

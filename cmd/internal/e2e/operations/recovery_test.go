@@ -1,0 +1,168 @@
+package operations
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+const (
+	recoveryPage    manual = "recovery.md"
+	maintenancePage manual = "maintenance.md"
+)
+
+// begin starts the group of install.md for three machines.
+func (s *site) begin(program string) {
+	s.t.Helper()
+	s.launch(program)
+	s.whole()
+}
+
+func (s *site) launch(program string) {
+	s.t.Helper()
+	for m := 1; m <= 3; m++ {
+		s.install(m, program)
+		s.shell(m, "systemctl enable --now holdfast-node holdfast-sentinel holdfast-proxy")
+	}
+}
+
+func (s *site) whole() string {
+	s.t.Helper()
+	return s.shell(1, s.here(1, "holdfast status --wait 1m"))
+}
+
+// set and has go through the proxy of a machine.
+func (s *site) set(machine int, key, value string) {
+	s.t.Helper()
+	s.shell(machine, s.here(machine, "holdfast cli set "+key+" "+value))
+}
+
+func (s *site) has(machine int, key, value string) {
+	s.t.Helper()
+	if got := strings.TrimSpace(s.shell(machine, s.here(machine, "holdfast cli get "+key))); got != value {
+		s.t.Errorf("%s is %q, want %q", key, got, value)
+	}
+}
+
+func wants(t *testing.T, said string, words ...string) {
+	t.Helper()
+	for _, w := range words {
+		if !strings.Contains(said, w) {
+			t.Errorf("nothing says %q:\n%s", w, said)
+		}
+	}
+}
+
+// A night with a group of three machines, by the manual: every command of recovery.md is typed in the situation
+// that it is for.
+func TestManualForTheNight(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.begin(harness.Program())
+	s.set(1, "abc", "hahahahah")
+
+	s.lose(1)
+	s.set(2, "def", "second") // held until there is another master
+	s.eventually(recoveryPage.section(t, "The last failover")[:1], 2)
+	wants(t, s.follow(recoveryPage, "The last failover", 2), "to="+s.network, "cause=down")
+	s.shell(1, "systemctl start holdfast-node holdfast-sentinel holdfast-proxy")
+	s.follow(recoveryPage, "One machine is lost", 2)
+	wants(t, s.follow(recoveryPage, "Check the status", 2), "master "+s.network, "BEHIND", "0 bytes")
+	s.follow(recoveryPage, "Check failover readiness", 2)
+
+	s.follow(recoveryPage, "Back up", 1)
+	s.set(1, "abc", "nonsense")
+	s.set(1, "later", "x")
+	restore := recoveryPage.section(t, "Restore")
+	wants(t, s.do(restore[:2], 1, 2, 3), "Restored 2 keys")
+	s.has(2, "abc", "hahahahah")
+	s.has(2, "later", "")
+	s.set(1, "abc", "nonsense")
+	s.do(restore[2:], 1, 2, 3)
+	s.has(2, "abc", "hahahahah")
+
+	if err := os.WriteFile(s.root(2)+"/var/lib/holdfast/node/dump.rdb", []byte("REDIS0011 and then nothing"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	damaged := recoveryPage.section(t, "Damaged files")
+	s.do(damaged[:1], 2)
+	s.has(2, "abc", "hahahahah")
+	s.damageTheOnlyData(2)
+	wants(t, s.do(damaged[1:], 2), "Successfully truncated AOF")
+	s.shell(1, "systemctl start holdfast-node")
+	s.shell(3, "systemctl start holdfast-node")
+	s.whole()
+	s.has(1, "abc", "hahahahah")
+
+	t.Log("the group gets a new id")
+	s.follow(recoveryPage, "Reset the group's id", 1, 2, 3)
+	s.has(1, "abc", "hahahahah")
+}
+
+// damageTheOnlyData stops all nodes. One of them keeps its data, in an append-only file that it cannot read.
+func (s *site) damageTheOnlyData(machine int) {
+	s.t.Helper()
+	s.edit(machine, "# /etc/holdfast/node.toml\nappendonly = true\n")
+	s.shell(machine, "systemctl restart holdfast-node")
+	s.whole()
+	for m := 1; m <= 3; m++ {
+		if m != machine {
+			s.shell(m, "systemctl stop holdfast-node")
+			s.shell(m, "rm -rf "+s.root(m)+"/var/lib/holdfast/node/{dump.rdb,appendonlydir}")
+		}
+	}
+	s.shell(machine, "systemctl stop holdfast-node")
+	s.shell(machine, "echo nonsense >>$(ls "+s.root(machine)+"/var/lib/holdfast/node/appendonlydir/*.incr.aof | tail -1)")
+	s.try(machine, "systemctl start holdfast-node") // which may return before the node has read the file
+	harness.Await(s.t, 20*time.Second, "the node ends, because it cannot read its file", func() error {
+		if s.service(strconv.Itoa(machine), "holdfast-node").Running() {
+			return errors.New("it runs")
+		}
+		return nil
+	})
+}
+
+// Most of what can be lost is lost: two nodes, two sentinels with their disks, then two machines.
+func TestManualForDisasters(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.begin(harness.Program())
+	s.set(1, "abc", "hahahahah")
+
+	t.Log("two sentinels lose their disks")
+	for _, m := range []string{"2", "3"} {
+		s.kill(m, "holdfast-sentinel")
+		os.RemoveAll(filepath.Join(s.dir, "machine"+m, "var/lib/holdfast/sentinel"))
+	}
+	s.set(1, "abc", "second")
+	s.follow(recoveryPage, "Most sentinels are lost", 1, 2, 3)
+
+	t.Log("two nodes are lost, the master among them")
+	s.kill("1", "holdfast-node")
+	s.kill("2", "holdfast-node")
+	harness.Await(t, 20*time.Second, "the group waits for nodes", func() error {
+		if out, _, status := harness.Execute(t, time.Minute, "status", "--file", s.root(3)+"/etc/holdfast/proxy.toml"); status == 0 || !strings.Contains(out, "FORCE") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	s.follow(recoveryPage, "Most nodes are lost", 3)
+	s.has(3, "abc", "second")
+	s.shell(3, s.here(3, "holdfast status"))
+	s.shell(1, "systemctl start holdfast-node")
+	s.shell(2, "systemctl start holdfast-node")
+	s.whole()
+
+	t.Log("two machines are lost")
+	s.lose(1)
+	s.lose(2)
+	s.follow(recoveryPage, "Only one machine is left", 3)
+	s.has(3, "abc", "second")
+	s.shell(3, s.here(3, "holdfast status"))
+}

@@ -1,0 +1,84 @@
+package operations
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/freeport"
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// A unit with Type=notify runs each component: it stays in the foreground whatever daemonize says, serves
+// when systemd hears READY=1, and says STOPPING=1 when it ends.
+func TestSystemdHearsOfEachPart(t *testing.T) {
+	t.Parallel()
+	for part, flags := range map[string]string{
+		"node":     "--daemonize yes --supervised systemd",
+		"sentinel": "--raft.single yes --raft.listen ADDR --supervised auto",
+		"proxy":    "--master ADDR --supervised auto",
+	} {
+		t.Run(part, func(t *testing.T) {
+			t.Parallel()
+			socket, hear := listenAsSystemd(t, part)
+			port := freeport.Port(t)
+			cmd := exec.Command(harness.Program(), append([]string{part, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir()},
+				strings.Fields(strings.ReplaceAll(flags, "ADDR", freeport.Addr(t)))...)...)
+			cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+socket)
+			out := new(harness.SafeBuffer)
+			cmd.Stdout, cmd.Stderr = out, out
+			p, err := child.Start(cmd)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() {
+				p.Stop(context.Background(), 5*time.Second)
+				if t.Failed() {
+					t.Logf("the %s said:\n%s", part, out)
+				}
+			})
+			hear("READY=1")
+			nc, err := net.Dial("tcp", harness.Local(port))
+			if err != nil {
+				t.Error(err)
+			} else {
+				nc.Close()
+			}
+			if err := p.Signal(syscall.SIGTERM); err != nil {
+				t.Error(err)
+			}
+			hear("STOPPING=1")
+			<-p.Done()
+			if err := p.Err(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// listenAsSystemd opens a socket for the messages of one component. hear waits for the next one.
+func listenAsSystemd(t *testing.T, part string) (socket string, hear func(want string)) {
+	t.Helper()
+	socket = fmt.Sprintf("@holdfast-test-%s-%d", part, os.Getpid())
+	ln, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	return socket, func(want string) {
+		t.Helper()
+		b := make([]byte, 100)
+		ln.SetReadDeadline(time.Now().Add(harness.Patience * 20 * time.Second))
+		if n, err := ln.Read(b); err != nil || string(b[:n]) != want {
+			t.Fatalf("systemd hears %q, %v; want %s", b[:n], err, want)
+		}
+	}
+}

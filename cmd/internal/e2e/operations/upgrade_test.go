@@ -1,0 +1,187 @@
+package operations
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/up"
+)
+
+var upgradeAll = flag.Bool("upgrade.all", false, "upgrade from every release in every order, and kill the master after every step")
+
+// releasedProgram returns the program of the first release.
+func releasedProgram(t *testing.T) string {
+	t.Helper()
+	return harness.ReleasedPrograms(t)[0]
+}
+
+func isFirstRelease(program string) bool {
+	return slices.Index(filepath.SplitList(os.Getenv("HOLDFAST_RELEASED")), program) == 0
+}
+
+// upgradeOrders are the orders in which the components are upgraded. They are downgraded in the same
+// order, so the way back has the opposite mixtures. At "kill" the master is killed.
+var upgradeOrders = []struct{ name, steps, args string }{
+	{"nodes first", "n1 n2 kill n3 s1 s2 s3 p1", ""},
+	{"proxy first", "p1 s1 s2 n1 kill s3 n2 n3", "--appendonly yes"},
+	{"sentinels first", "s3 s2 s1 kill n3 n2 p1 n1", ""},
+	{"machine by machine", "n1 s1 p1 kill n2 s2 n3 s3", "--appendonly yes"},
+}
+
+// A group of each release is upgraded under load, one component after the other, and downgraded again.
+// The master changes after each step. No write is lost, and no client sees an error.
+func TestUpgradeAndDowngrade(t *testing.T) {
+	t.Parallel()
+	for i, released := range harness.ReleasedPrograms(t) {
+		for j, order := range upgradeOrders {
+			if !*upgradeAll && j != i%len(upgradeOrders) {
+				continue
+			}
+			t.Run(filepath.Base(released)+"/"+order.name, func(t *testing.T) {
+				t.Parallel()
+				u := newUpgrade(t, released, order.args)
+				u.moveTo(harness.Program(), order.steps)
+				u.moveTo(released, order.steps)
+				u.OnlyErrors(u.Verify(), nil)
+			})
+		}
+	}
+}
+
+// upgrade is a group under load whose components change between a released program and the current one.
+type upgrade struct {
+	*harness.Scenario
+	released  string
+	installed string          // the file from which up starts components
+	upgraded  map[string]bool // by address: the component runs the current program
+}
+
+var upgradeLoad = load.VerifiedOptions{Clients: 4}
+
+func newUpgrade(t *testing.T, released, args string) *upgrade {
+	t.Helper()
+	u := &upgrade{released: released, installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
+	copyProgram(t, released, u.installed) // not a link: up would resolve it
+	u.Scenario = harness.NewScenario(harness.StartReleased(t, u.installed, harness.Fast+"--restart-after 200ms "+args), upgradeLoad)
+	return u
+}
+
+// copyProgram installs a program as a package manager does: running processes keep the one they have.
+// Another process writes the file, because a child that this one forks meanwhile would keep it busy.
+func copyProgram(t *testing.T, from, to string) {
+	t.Helper()
+	if _, stderr, status := harness.ExecuteProgram(t, time.Minute, "cp", from, to+".new"); status != 0 {
+		t.Fatal(stderr)
+	}
+	if err := os.Rename(to+".new", to); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// moveTo replaces the components by those of target, with a change of the master after each.
+func (u *upgrade) moveTo(target, steps string) {
+	for step := range strings.FieldsSeq(steps) {
+		if step != "kill" {
+			u.replace(step, target)
+			u.SwitchOver()
+			u.settle()
+			u.checkNewerReads()
+		}
+		if step == "kill" || *upgradeAll {
+			u.preferReleasedLeader()
+			epoch := u.Epoch()
+			u.restart(u.Master(), syscall.SIGKILL)
+			u.AwaitEpochPast(epoch)
+		}
+		u.AwaitWrites(20)
+	}
+}
+
+// replace has the component of that name, such as n2, run target.
+func (u *upgrade) replace(name, target string) {
+	u.T.Logf("%s changes to %s", name, target)
+	state := u.State()
+	p := map[byte][]up.Process{'n': state.Nodes, 's': state.Sentinels, 'p': state.Proxies}[name[0]][name[1]-'1']
+	u.upgraded[p.Addr] = target == harness.Program()
+	switch {
+	case name[0] != 'p':
+		u.restart(p, syscall.SIGTERM)
+	case isFirstRelease(u.released): // its proxy has no handover, so the clients have to connect again
+		u.OnlyErrors(u.Verify(), nil)
+		u.restart(p, syscall.SIGTERM)
+		u.ResetBaseline()
+		u.Scenario = harness.NewScenario(u.Cluster, upgradeLoad)
+	default:
+		u.reload(p, filepath.Join(u.Opts.Dir, name, "log"))
+	}
+}
+
+// preferReleasedLeader restarts leaders until a released sentinel leads, if there is one.
+func (u *upgrade) preferReleasedLeader() {
+	if !slices.ContainsFunc(u.State().Sentinels, func(p up.Process) bool { return !u.upgraded[p.Addr] }) {
+		return
+	}
+	harness.Await(u.T, time.Minute, "a released sentinel leads", func() error {
+		leader := u.Leader()
+		if !u.upgraded[leader.Addr] {
+			return nil
+		}
+		u.restart(leader, syscall.SIGKILL) // after SIGTERM two sentinels would pass the lead back and forth
+		return fmt.Errorf("%s was elected", leader.Addr)
+	})
+}
+
+// signal installs the program that p is meant to run, and sends p a signal.
+func (u *upgrade) signal(p up.Process, sig syscall.Signal) {
+	u.T.Helper()
+	from := u.released
+	if u.upgraded[p.Addr] {
+		from = harness.Program()
+	}
+	copyProgram(u.T, from, u.installed)
+	if err := harness.Signal(p.PID, sig); err != nil {
+		u.T.Fatalf("sending %v to %v: %v", sig, p, err)
+	}
+}
+
+// restart ends a component and returns when it runs again and the group is healthy.
+func (u *upgrade) restart(p up.Process, sig syscall.Signal) {
+	u.T.Helper()
+	u.signal(p, sig)
+	runs, err := os.Stat(fmt.Sprintf("/proc/%d/exe", u.AwaitRestart(p).PID))
+	wanted, _ := os.Stat(u.installed)
+	if err != nil || !os.SameFile(runs, wanted) {
+		u.T.Errorf("%s was started from another program (%v)", p.Addr, err)
+	}
+	u.settle()
+}
+
+// reload has a proxy hand its clients over to a new process.
+func (u *upgrade) reload(p up.Process, log string) {
+	u.T.Helper()
+	const done = "took over the clients"
+	before := harness.CountInFile(u.T, log, done)
+	u.signal(p, syscall.SIGHUP)
+	harness.Await(u.T, 20*time.Second, "the next proxy has taken over", func() error {
+		if harness.CountInFile(u.T, log, done) == before {
+			return errors.New("its log does not say so")
+		}
+		return nil
+	})
+}
+
+func (u *upgrade) settle() {
+	u.T.Helper()
+	u.AwaitHealthy()
+	u.AwaitHolders(2)
+}

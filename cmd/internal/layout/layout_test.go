@@ -1,0 +1,204 @@
+// Package layout tests the structure of the repository and the direction of its imports.
+package layout
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// wire lists the protocol and networking packages that all components share.
+var wire = []string{"backend/resp", "backend/command", "backend/acl", "backend/netio/...", "backend/client"}
+
+// testKit may be imported by the tests of any package.
+const testKit = "backend/netio/testkit"
+
+// bufferPool only manages memory, so any package may import it.
+const bufferPool = "backend/netio/bufpool"
+
+// directions lists the packages of this module that a package and its tests may import. The first
+// matching row applies; "x/..." is x and everything below it.
+var directions = []struct {
+	pkg string
+	may []string
+}{
+	// Leaf packages import nothing from this module.
+	{"backend/resp", nil},
+	{"backend/command", nil},
+	{"backend/internal/types", nil},
+	{"backend/internal/twofold", nil},
+	{"backend/internal/splice", nil},
+	// The interpreter knows nothing of Redis.
+	{"backend/internal/lua/...", []string{"backend/internal/lua/...", "backend/internal/twofold"}},
+	{"election/topology", nil},
+	{"election/internal/health", nil},
+	{"election/internal/scriptqueue", []string{"conf"}},
+	{"conf/...", []string{"conf/..."}},
+	// The store depends on no networking or protocol code.
+	{"backend/internal/store", []string{"backend/internal/types"}},
+	// Subsystems of a node, which do not depend on the node itself.
+	{"backend/internal/replycache", []string{"backend/resp", "backend/protocol", "backend/internal/repl"}},
+	{"backend/internal/ackgate", []string{"backend/internal/latency"}},
+	{"backend/internal/tracking", nil},
+	{"backend/internal/pubsub", []string{"backend/resp", "backend/command"}},
+	{"backend/internal/snapshot", []string{"backend/resp", "backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/types"}},
+	{"backend/internal/datafiles", []string{"backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/protocol", "conf"}},
+	{"backend/internal/member", []string{"conf"}},
+	{"backend/internal/diskhealth", []string{"backend/internal/aof/..."}},
+	{"backend/internal/longrequest", []string{"backend/protocol"}},
+	{"backend/internal/info", []string{"backend/acl", "backend/internal/ackgate", "backend/internal/commands", "backend/internal/latency", "backend/internal/memory", "backend/internal/repl", "backend/internal/script", "backend/internal/snapshot", "backend/internal/store", "backend/internal/tracking", "backend/internal/types", "backend/netio/admin", "conf"}},
+	{"backend/internal/controlport", []string{"backend/netio", "backend/netio/admission"}},
+	{"backend/internal/redact", []string{"backend/command", "conf"}},
+	{"backend/internal/debugcmd", []string{"backend/resp", "backend/internal/commands", "backend/internal/rdb", "backend/internal/store", "backend/internal/types"}},
+	{"backend/internal/enginelock", nil},
+	{"backend/internal/vitals", []string{"backend/internal/enginelock", "backend/netio/pace", "backend/protocol"}},
+	{"backend/internal/setup", []string{"backend/resp"}},
+	{"backend/internal/unit", []string{"backend/internal/ackgate", "backend/internal/repl", "backend/internal/replycache"}},
+	{"backend/client", []string{"backend/netio/resolver", "backend/resp"}},
+	{"backend/protocol", []string{"backend/resp"}},
+	{"backend/acl", []string{"backend/resp", "backend/command"}},
+	{"backend/acl/userconf", []string{"backend/acl", "backend/command", "conf"}},
+	{"backend/netio/freeport", nil},
+	{"backend/netio/process", nil},
+	{"backend/netio/admission", nil},
+	{"backend/netio/memlimit", []string{"backend/internal/memory"}},
+	{"backend/netio/pace", nil},
+	{bufferPool, nil},
+	{testKit, nil},
+	{"backend/netio/portcheck", []string{"backend/netio/resolver"}},
+	{"backend/netio/resolver", nil},
+	{"backend/netio/unixmsg", nil},
+	{"backend/netio/systemd", nil},
+	{"backend/netio/admin", []string{"backend/netio", "conf"}},
+	{"backend/netio/redistest", []string{"backend/netio/freeport"}},
+	{"backend/netio/clustertest", []string{"backend/client", "backend/netio/redistest", "backend/resp"}},
+	{"backend/internal/sock", nil},
+	{"backend/netio", []string{"backend/netio/internal/...", "backend/internal/splice", "backend/internal/sock", "backend/netio/resolver", "backend/resp", "backend/netio/freeport", "conf"}},
+	// The three components never import each other. They communicate over RESP, so that each also
+	// works with Redis.
+	{"backend/...", []string{"backend/...", "conf"}},
+	{"election/...", slices.Concat(wire, []string{"backend/acl/userconf", "backend/protocol", "election/...", "conf"})},
+	{"proxy/...", slices.Concat(wire, []string{"backend/protocol", "proxy/...", "conf", "election/topology"})},
+	// The load generator must work with plain Redis.
+	{"cmd/internal/load", []string{"backend/resp", "backend/client"}},
+	{"cmd/...", []string{"cmd/...", "conf/...", "backend", "backend/...", "election", "election/topology", "proxy"}},
+}
+
+// owners maps a library to the only package that may import it.
+var owners = map[string]string{
+	"github.com/hashicorp/raft": "election/internal/consensus",
+}
+
+// topLevel lists the entries of the root directory, except .git and ignored files.
+var topLevel = []string{
+	".ci", ".dockerignore", ".github", ".gitignore", "Dockerfile", "LICENSE", "Makefile", "README.md", "backend", "cmd", "compose.yaml", "conf", "docs", "election",
+	"go.mod", "go.sum", "proxy",
+}
+
+const (
+	module = "holdfast/"
+	root   = "../../.." // the directory of go.mod
+)
+
+func TestImportsPointInOneDirection(t *testing.T) {
+	for _, p := range listPackages(t) {
+		pkg := strings.TrimPrefix(p.ImportPath, module)
+		may, known := allowedFor(pkg)
+		if !known {
+			t.Errorf("%s matches no row of the direction table; add it where it belongs", pkg)
+		}
+		for _, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
+			if ours, ok := strings.CutPrefix(imported, module); ok && ours != pkg && ours != bufferPool && ours != testKit && !matchesAny(may, ours) {
+				t.Errorf("%s imports %s; it may import %v", pkg, ours, may)
+			}
+			for library, owner := range owners {
+				if matches(library+"/...", imported) && !matches(owner+"/...", pkg) {
+					t.Errorf("%s imports %s; only %s may", pkg, imported, owner)
+				}
+			}
+		}
+	}
+}
+
+func TestTopLevelHoldsNothingElse(t *testing.T) {
+	entries, err := os.ReadDir(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ignored, err := os.ReadFile(filepath.Join(root, ".gitignore"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		name := e.Name()
+		if name == ".git" || slices.Contains(topLevel, name) || ignores(string(ignored), name) {
+			continue
+		}
+		t.Errorf("%s is a top-level entry that the layout does not have", name)
+	}
+}
+
+func ignores(gitignore, name string) bool {
+	for _, pattern := range strings.Fields(gitignore) {
+		if ok, _ := filepath.Match(strings.Trim(pattern, "/"), name); ok {
+			return true
+		}
+	}
+	return false
+}
+
+type listedPackage struct {
+	ImportPath                         string
+	Imports, TestImports, XTestImports []string
+}
+
+func listPackages(t *testing.T) []listedPackage {
+	t.Helper()
+	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Imports,TestImports,XTestImports", "./...")
+	cmd.Dir = root
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("go list: %v", err)
+	}
+	var packages []listedPackage
+	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
+		var p listedPackage
+		if err := dec.Decode(&p); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		packages = append(packages, p)
+	}
+	if len(packages) < 5 {
+		t.Fatalf("go list found only %d packages: the test would hold nothing", len(packages))
+	}
+	return packages
+}
+
+func allowedFor(pkg string) (may []string, known bool) {
+	for _, row := range directions {
+		if matches(row.pkg, pkg) {
+			return row.may, true
+		}
+	}
+	return nil, false
+}
+
+func matchesAny(patterns []string, pkg string) bool {
+	return slices.ContainsFunc(patterns, func(p string) bool { return matches(p, pkg) })
+}
+
+func matches(pattern, pkg string) bool {
+	if base, ok := strings.CutSuffix(pattern, "/..."); ok {
+		return pkg == base || strings.HasPrefix(pkg, base+"/")
+	}
+	return pkg == pattern
+}

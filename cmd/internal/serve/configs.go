@@ -1,0 +1,167 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"holdfast/backend/netio"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+// configs holds the configuration of the three components, as they will load it.
+type configs struct {
+	node     *conf.NodeConfig
+	sentinel *conf.SentinelConfig
+	proxy    *conf.ProxyConfig
+	access   view.Access // the proxy's credentials, with which the supervisor queries the group
+}
+
+var errNoPassword = errors.New("without a password, holdfast serve listens only on loopback addresses: " +
+	"give every machine the same --password-file, or open all ports to the network with --protected-mode no")
+
+// checkExposure refuses a component that other machines could reach without a password, unless the user
+// has turned protected mode off.
+func (c *configs) checkExposure() error {
+	if !c.node.ProtectedMode {
+		return nil
+	}
+	exposed := func(b conf.BindAddr) bool { return !isLoopback(b.Host) }
+	for _, common := range []*conf.Common{&c.node.Common, &c.sentinel.Common, &c.proxy.Common} {
+		if len(common.Passwords) == 0 && slices.ContainsFunc(common.BindAddrs(), exposed) {
+			return errNoPassword
+		}
+	}
+	if len(c.sentinel.Passwords) == 0 && !isLoopback(hostOf(c.sentinel.Raft.Listen)) {
+		return errNoPassword
+	}
+	return nil
+}
+
+// listeners returns the TCP addresses on which a component must be able to listen.
+func (c *configs) listeners(kind conf.Part) []string {
+	return without(map[conf.Part][]string{
+		conf.Node:     append(listenAddrs(&c.node.Common, c.node.EffectiveControlPort()), c.node.Admin),
+		conf.Sentinel: append(listenAddrs(&c.sentinel.Common), c.sentinel.Admin, c.sentinel.Raft.Listen),
+		conf.Proxy:    append(listenAddrs(&c.proxy.Common), c.proxy.Admin),
+	}[kind], "")
+}
+
+// listenAddrs combines a component's mandatory bind addresses with its client ports and further ports.
+func listenAddrs(c *conf.Common, ports ...int) (addrs []string) {
+	for _, port := range append([]int{c.Port, c.TLS.Port}, ports...) {
+		for _, b := range c.BindAddrs() {
+			if port != 0 && !b.Optional {
+				addrs = append(addrs, b.Join(port))
+			}
+		}
+	}
+	return addrs
+}
+
+// checkDistinct returns an error if two listeners have the same address.
+func (c *configs) checkDistinct() error {
+	owners := map[string]conf.Part{}
+	for _, kind := range kinds {
+		for _, addr := range c.listeners(kind) {
+			if other, taken := owners[addr]; taken && !strings.HasSuffix(addr, ":0") {
+				return fmt.Errorf("the %s and the %s would share %s: choose another port, or move the default ports with --port-offset", other, kind, addr)
+			}
+			owners[addr] = kind
+		}
+	}
+	return nil
+}
+
+// ports returns the ports of all listeners, and more, without duplicates.
+func (c *configs) ports(more ...string) []string {
+	all := slices.Clone(more)
+	for _, kind := range kinds {
+		for _, addr := range c.listeners(kind) {
+			_, port, _ := net.SplitHostPort(addr)
+			all = append(all, port)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// checkPorts returns an error if a component would be unable to listen now. The components themselves may
+// hold the ports in own, so for those it checks only the host.
+func (c *configs) checkPorts(own ...string) error {
+	for _, kind := range kinds {
+		for _, addr := range c.listeners(kind) {
+			if host, port, _ := net.SplitHostPort(addr); slices.Contains(own, port) {
+				addr = net.JoinHostPort(host, "0")
+			}
+			ln, err := net.Listen("tcp", addr)
+			if err != nil {
+				return fmt.Errorf("the %s cannot start: %w; check --address, stop what uses the port, or move the ports of all machines with --port-offset", kind, err)
+			}
+			ln.Close()
+		}
+	}
+	return nil
+}
+
+// checkFiles returns an error if a component could not open its log or its ACL file.
+func (c *configs) checkFiles() error {
+	const appendTo = os.O_CREATE | os.O_WRONLY | os.O_APPEND
+	for _, f := range []struct {
+		kind      conf.Part
+		key, name string
+		flag      int
+	}{
+		{conf.Node, "aclfile", below(c.node.Dir, c.node.ACLFile), os.O_RDONLY},
+		{conf.Sentinel, "aclfile", below(c.sentinel.Dir, c.sentinel.ACLFile), os.O_RDONLY},
+		{conf.Node, "logfile", c.node.LogFile, appendTo},
+		{conf.Sentinel, "logfile", c.sentinel.LogFile, appendTo},
+		{conf.Proxy, "logfile", c.proxy.LogFile, appendTo},
+	} {
+		if err := tryOpen(f.name, f.flag); err != nil {
+			return fmt.Errorf("the %s cannot open its %s: %w", f.kind, f.key, err)
+		}
+	}
+	return nil
+}
+
+// below resolves a relative file name against dir.
+func below(dir, name string) string {
+	if name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(dir, name)
+}
+
+// tryOpen opens and closes a file, if it has a name.
+func tryOpen(name string, flag int) error {
+	if name == "" {
+		return nil
+	}
+	if info, err := os.Stat(name); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
+		return nil // opening a pipe may block, and closing it may end its reader
+	}
+	f, err := os.OpenFile(name, flag, 0o644)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// checkCertificates returns an error if a component could not open its TLS port.
+func (c *configs) checkCertificates() error {
+	for _, t := range []*conf.TLS{&c.node.TLS, &c.sentinel.TLS, &c.proxy.TLS} {
+		if t.Port == 0 {
+			continue
+		}
+		if _, err := netio.ServerTLS(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}

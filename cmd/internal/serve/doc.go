@@ -1,0 +1,17 @@
+// Package serve runs one machine of a group: a node, a sentinel and a proxy, as children of one
+// supervisor. Every machine can have the same command line.
+//
+// Run takes these steps:
+//
+//  1. It reads the options (options.go) and finds this machine among the peers (address.go).
+//  2. At the first start it asks the other machines whether to bootstrap a group or to join one
+//     (admission.go). Later starts skip this step, because the raft log has the members.
+//  3. It writes a configuration file for each component (plan.go, files.go). The components keep the
+//     addresses in those files up to date, as they do without a supervisor.
+//  4. It starts the components, restarts those that exit, and passes reloads on to them (run.go,
+//     reload.go).
+//  5. It stops when the raft leader no longer lists this machine (departure.go).
+//
+// The supervisor takes no part in failovers and is not in the path of any request. Remove takes a
+// machine out of its group, using only the sentinels' ordinary commands.
+package serve

@@ -1,0 +1,124 @@
+package serve
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"holdfast/conf"
+)
+
+// checked returns the configuration that the first peer gets from a file and flags.
+func checked(t *testing.T, dir, text, flags string) (plan, *configs, error) {
+	t.Helper()
+	file := filepath.Join(dir, "holdfast.toml")
+	must(t, os.WriteFile(file, []byte(text), 0o600))
+	o, err := parse(append([]string{file, "--dir", dir}, strings.Fields(flags)...))
+	if err != nil {
+		return plan{}, nil, err
+	}
+	p := plan{o, o.peers[0]}
+	cfg, err := p.check(p.membership(p.presumed()))
+	return p, cfg, err
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestInvalidConfigurations(t *testing.T) {
+	for _, c := range []struct{ file, flags, want string }{
+		{"", "", "no machines are named"},
+		{"", "--peers a,A", "a is listed twice"},
+		{"", "--peers a:6379", "without a port"},
+		{"", "--peers 0.0.0.0", "names no machine"},
+		{"", "--peers --join", "peers: needs a value"},
+		{"", "--peers a --port-offset 50000", "from 0 to 38156"},
+		{"", "--peers a --port-offset -1", "port-offset"},
+		{"", "--peers a --port 1", "proxy.port"},
+		{"", "--peers a --slaveof x", "sets this directive itself"},
+		{"", "--peers a --requirepass x", "use password-file"},
+		{"", "--peers a --unixsocket x", "node.unixsocket"},
+		{"", "--peers a,b,c", "without a password"},
+		{"", "--peers 127.0.0.1 --proxy.bind *", "without a password"},
+		{"", "--peers 127.0.0.1 --raft.listen 0.0.0.0:1", "without a password"},
+		{"", "--peers a --password-file missing", "missing: no such file"},
+		{"", "--peers 127.0.0.1 --quorum 2", "exceeds the number"},
+		{"", "--peers 127.0.0.1 --proxy.port 6379", "would share"},
+		{"", "--peers 127.0.0.1 --node.logfile missing/log", "the node cannot open its logfile"},
+		{"", "--peers 127.0.0.1 --sentinel.aclfile missing", "the sentinel cannot open its aclfile"},
+		{"peers = 3", "", "holdfast.toml:1: peers: the value has the wrong type"},
+		{"[node]\nmaxmemroy = 1", "", "holdfast.toml:2: node.maxmemroy: unknown key; did you mean maxmemory?"},
+		{"[node]\nmaxmemory = 'much'", "", "holdfast.toml:2: node.maxmemory"},
+		{"[proxy]\npeers = ['a']", "", "above the first table"},
+	} {
+		if _, _, err := checked(t, t.TempDir(), c.file, c.flags); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%q %s: got %v, want %q", c.file, c.flags, err, c.want)
+		}
+	}
+}
+
+func TestSampleIsValid(t *testing.T) {
+	sample, err := conf.ReadText("../../../conf/holdfast.toml")
+	must(t, err)
+	for _, text := range []string{sample, regexp.MustCompile(`(?m)^#(\w)`).ReplaceAllString(sample, "$1")} {
+		_, _, err := checked(t, t.TempDir(), text, "--peers a,b,c --password-file= --protected-mode no")
+		must(t, err)
+	}
+}
+
+func TestOnlyTheUsersDirectivesAreReplaced(t *testing.T) {
+	dir := t.TempDir()
+	p, cfg, err := checked(t, dir, "maxclients = 5\n[proxy]\nmaxclients = 6", "--peers ::1 --node.maxclients 7")
+	must(t, err)
+	if got := [3]int{cfg.sentinel.MaxClients, cfg.proxy.MaxClients, cfg.node.MaxClients}; got != [3]int{5, 6, 7} {
+		t.Errorf("maxclients: %v", got)
+	}
+	must(t, p.write(p.membership(p.presumed())))
+	must(t, conf.Rewrite(File(dir, conf.Node), conf.Node, conf.Change{Key: "loglevel", Text: "debug"}))
+	_, cfg, err = checked(t, dir, "", "--peers ::1")
+	must(t, err)
+	if cfg.node.MaxClients != 10000 || cfg.node.LogLevel != "debug" {
+		t.Errorf("maxclients %d, loglevel %s: want the default, and what the node wrote", cfg.node.MaxClients, cfg.node.LogLevel)
+	}
+}
+
+func TestUndoKeepsWhatComponentsWrote(t *testing.T) {
+	dir := t.TempDir()
+	previous, _, err := checked(t, dir, "", "--peers ::1")
+	must(t, err)
+	must(t, previous.write(previous.membership(previous.presumed())))
+	must(t, conf.Rewrite(File(dir, conf.Node), conf.Node, conf.Change{Key: "maxclients", Text: "7"}))
+	next, _, err := checked(t, dir, "maxclients = 5", "--peers ::1 --proxy.port 7000")
+	must(t, err)
+	r, err := newRevision(previous)
+	must(t, err)
+	must(t, r.write(next))
+	must(t, conf.Rewrite(File(dir, conf.Proxy), conf.Proxy, conf.Change{Key: "loglevel", Text: "debug"}))
+	must(t, r.undo())
+	cfg, err := previous.check(nil)
+	must(t, err)
+	if cfg.node.MaxClients != 7 || cfg.sentinel.MaxClients == 5 || cfg.proxy.MaxClients == 5 || cfg.proxy.LogLevel != "debug" {
+		t.Errorf("maxclients %d, %d and %d, loglevel %s", cfg.node.MaxClients, cfg.sentinel.MaxClients, cfg.proxy.MaxClients, cfg.proxy.LogLevel)
+	}
+}
+
+func TestOnlyNewPortsMustBeFree(t *testing.T) {
+	_, running, err := checked(t, t.TempDir(), "", "--peers 127.0.0.1")
+	must(t, err)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer ln.Close()
+	_, next, err := checked(t, t.TempDir(), "", "--peers 127.0.0.1 --admin "+ln.Addr().String())
+	must(t, err)
+	if next.checkPorts(running.ports()...) == nil {
+		t.Error("a port in use was accepted")
+	}
+	must(t, next.checkPorts(next.ports()...))
+}

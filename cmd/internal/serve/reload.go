@@ -1,0 +1,104 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"holdfast/cmd/internal/reload"
+	"holdfast/conf"
+)
+
+// serveReloads handles SIGHUP and `holdfast reload` until stop is called.
+func (m *machine) serveReloads(ctx context.Context) (stop func()) {
+	requests, stopListening := reload.Listen(m.log)
+	var worker sync.WaitGroup
+	worker.Go(func() {
+		for answer := range requests {
+			err := m.reload(ctx)
+			if err != nil {
+				m.log.Warn("The reload failed: " + err.Error())
+			} else {
+				m.log.Info("All components have reloaded")
+			}
+			answer(err)
+		}
+	})
+	return func() {
+		stopListening()
+		worker.Wait()
+	}
+}
+
+// reload reads the configuration again and, if it is valid for all components, has each of them reload.
+// The proxy is last, because its new process must be able to log in to the others. If a component refuses,
+// the previous configuration is restored.
+func (m *machine) reload(ctx context.Context) error {
+	p, cfg, err := m.reread(ctx)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	r, err := newRevision(m.applied)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if err := r.write(p); err != nil {
+		return m.rollBack(ctx, r, nil, err)
+	}
+	m.access.Store(&cfg.access)
+	for i, kind := range kinds {
+		if err := m.reloadComponent(ctx, kind); err != nil {
+			return m.rollBack(ctx, r, kinds[:i], err)
+		}
+	}
+	m.applied, m.ports = p, cfg.ports(m.ports...)
+	return nil
+}
+
+// reread returns the configuration that the files and flags now describe, if a reload can apply it.
+func (m *machine) reread(ctx context.Context) (p plan, _ *configs, err error) {
+	if !m.started.Load() {
+		return p, nil, errors.New("the components are not running, because this machine waits for its peers or is stopping: restart it instead")
+	}
+	if p, err = readPlan(ctx, m.args); err != nil {
+		return p, nil, err
+	}
+	if p.dir != m.plan.dir || p.record().identity() != m.plan.record().identity() {
+		return p, nil, errors.New("a reload cannot change dir, address, group or port-offset")
+	}
+	cfg, err := p.check(nil)
+	if err != nil {
+		return p, nil, err
+	}
+	return p, cfg, cfg.checkPorts(m.ports...)
+}
+
+// reloadComponent has a component read its file. A process that has exited is no failure, because the next
+// one reads the file.
+func (m *machine) reloadComponent(ctx context.Context, kind conf.Part) error {
+	pid := m.services[kind].PID()
+	if pid == 0 {
+		return nil
+	}
+	if err := reload.AskChild(ctx, pid); err != nil && m.services[kind].PID() == pid {
+		return fmt.Errorf("%s: %w", kind, err)
+	}
+	return nil
+}
+
+// rollBack undoes a revision in the files, and in the components that have reloaded. It returns cause,
+// with the outcome.
+func (m *machine) rollBack(ctx context.Context, r *revision, reloaded []conf.Part, cause error) error {
+	err := r.undo()
+	if cfg, invalid := m.applied.check(nil); invalid == nil { // like the components, use the password file as it is now
+		m.access.Store(&cfg.access)
+	}
+	for _, kind := range reloaded {
+		err = errors.Join(err, m.reloadComponent(ctx, kind))
+	}
+	if err != nil {
+		return fmt.Errorf("%w; the previous configuration is not fully restored: %w", cause, err)
+	}
+	return fmt.Errorf("the previous configuration is restored: %w", cause)
+}

@@ -1,0 +1,172 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/view"
+	"holdfast/election/topology"
+)
+
+// stepWait is the time limit for each step of a removal.
+const stepWait = time.Minute
+
+// removal takes one machine out of a group.
+type removal struct {
+	host, group string
+	sentinel    string // address of a sentinel on another machine, which gets all commands
+}
+
+// Remove takes the machine at host out of the group, whether or not it runs. It moves the master away,
+// removes the sentinel, which stops the machine, and has the sentinels forget the node. After a failure
+// it can be called again. ctx carries the credentials (view.WithAccess).
+func Remove(ctx context.Context, host, group string, sentinels []string, out io.Writer) error {
+	host, err := parseHost(host)
+	if err != nil {
+		return err
+	}
+	t, err := view.AskTopology(ctx, sentinels, group)
+	if err != nil {
+		return err
+	}
+	r := removal{host: host, group: group}
+	members, err := r.connect(ctx, slices.Concat(t.Sentinels, sentinels))
+	if err != nil {
+		return err
+	}
+	id, remaining, err := r.check(members, t)
+	if err != nil {
+		return err
+	}
+	if err := r.moveMaster(ctx); err != nil {
+		return fmt.Errorf("%s has the master, which cannot be replaced now: %w; see holdfast status", host, err)
+	}
+	if id != "" {
+		if err := r.removeSentinel(ctx, id, len(remaining)); err != nil {
+			return fmt.Errorf("cannot remove the sentinel of %s: %w", host, err)
+		}
+	}
+	if err := r.forgetNode(ctx); err != nil {
+		return fmt.Errorf("the sentinel of %s is removed, but its node is still in the group: %w; stop that node, and repeat this command", host, err)
+	}
+	fmt.Fprintf(out, "removed %s; the group's machines are %s\n", host, list(remaining))
+	if len(remaining) < 3 {
+		fmt.Fprintln(out, "with fewer than three machines, the group does not survive the loss of one: add one with holdfast serve --join")
+	}
+	return nil
+}
+
+func (r *removal) isHere(addr string) bool { return hostOf(addr) == r.host }
+
+// connect chooses a sentinel on another machine, and returns the raft members.
+func (r *removal) connect(ctx context.Context, sentinels []string) ([]view.Member, error) {
+	for _, addr := range slices.DeleteFunc(sentinels, r.isHere) {
+		if s := view.AskSentinel(ctx, addr); s.Leader != "" {
+			r.sentinel = addr
+			return s.Members, nil
+		}
+	}
+	return nil, fmt.Errorf("cannot remove %s: no other machine has a sentinel that knows a leader; see holdfast status", r.host)
+}
+
+// check refuses a removal that cannot succeed, before anything has changed. It returns the raft ID of the
+// machine's sentinel, or "" if only its node is left, and the other machines.
+func (r *removal) check(members []view.Member, t *topology.Topology) (id string, remaining []string, _ error) {
+	var silent []string
+	for _, m := range members {
+		switch {
+		case r.isHere(m.Addr) && id != "":
+			return "", nil, fmt.Errorf("%s has several sentinels, so holdfast serve does not run it: use SENTINEL RAFT REMOVE", r.host)
+		case r.isHere(m.Addr):
+			id = m.ID
+			continue
+		case !m.Heard:
+			silent = append(silent, hostOf(m.Addr))
+		}
+		remaining = append(remaining, hostOf(m.Addr))
+	}
+	switch {
+	case id == "" && !r.hasNode(t):
+		return "", nil, fmt.Errorf("%s is not in the group, whose machines are %s", r.host, list(remaining))
+	case len(remaining)-len(silent) < majority(len(remaining)):
+		return "", nil, fmt.Errorf("without %s, no majority of the machines would be reachable: start or remove %s first", r.host, list(silent))
+	}
+	return id, remaining, nil
+}
+
+func (r *removal) hasNode(t *topology.Topology) bool {
+	return slices.ContainsFunc(view.Members(t), r.isHere)
+}
+
+// moveMaster returns when a master serves on another machine, which then has every acknowledged write.
+func (r *removal) moveMaster(ctx context.Context) error {
+	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
+		if t.Serves() && r.isHere(t.Master.Addr) {
+			_, err = r.do(ctx, "FAILOVER", r.group)
+		}
+		return t.Serves() && !r.isHere(t.Master.Addr), err
+	})
+}
+
+// removeSentinel removes a raft member. It first lowers a quorum that exceeds a majority of the remaining
+// sentinels, so that they can still fail over when one of them is lost.
+func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) error {
+	v, err := r.do(ctx, "MASTER", r.group)
+	if quorum, _ := strconv.Atoi(v.Pairs()["quorum"].Text); err == nil && quorum > majority(remaining) {
+		_, err = r.do(ctx, "SET", r.group, "quorum", strconv.Itoa(majority(remaining)))
+	}
+	if err != nil {
+		return err
+	}
+	return r.until(ctx, func(ctx context.Context, _ *topology.Topology) (bool, error) {
+		v, err := r.do(ctx, "RAFT", "REMOVE", id)
+		return !strings.HasPrefix(v.Text, "TRYAGAIN"), err
+	})
+}
+
+// forgetNode repeats SENTINEL RESET until the node has stopped and the sentinels have dropped it.
+func (r *removal) forgetNode(ctx context.Context) error {
+	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
+		if slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return r.isHere(n.Addr) && !n.Up }) {
+			_, err = r.do(ctx, "RESET", r.group)
+		}
+		return !r.hasNode(t), err
+	})
+}
+
+// until calls step with the current topology until it reports that it is done, or stepWait has passed.
+func (r *removal) until(ctx context.Context, step func(context.Context, *topology.Topology) (done bool, err error)) error {
+	for deadline := time.Now().Add(stepWait); ; {
+		done := false
+		t, err := view.AskTopology(ctx, []string{r.sentinel}, r.group)
+		if err == nil {
+			done, err = step(ctx, t)
+		}
+		if done {
+			return err
+		}
+		if time.Now().After(deadline) || !pause(ctx) {
+			return cmp.Or(err, ctx.Err(), errors.New("no progress within "+stepWait.String()))
+		}
+	}
+}
+
+// do sends a subcommand of SENTINEL.
+func (r *removal) do(ctx context.Context, args ...string) (resp.Value, error) {
+	ctx, cancel := context.WithTimeout(ctx, stepWait)
+	defer cancel()
+	conn, err := view.DialSentinel(ctx, r.sentinel)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	defer conn.Close()
+	return conn.Do(ctx, append([]string{"SENTINEL"}, args...)...)
+}

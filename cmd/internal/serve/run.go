@@ -1,0 +1,241 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+const (
+	restartAfter = time.Second
+	stopWait     = 12 * time.Minute // time limit for a proxy to linger and drain, or for a sentinel to exit
+	portWait     = time.Second      // time limit for the kernel to free the ports of killed components
+)
+
+// machine supervises the three components.
+type machine struct {
+	plan    plan     // as of the start; a reload cannot change the directory or the identity
+	args    []string // the command line, which a reload parses again
+	program string
+	out     *os.File
+	log     *slog.Logger
+
+	lock     *os.File // inherited by every component
+	services map[conf.Part]*supervise.Service
+	access   atomic.Pointer[view.Access] // replaced by a reload
+	started  atomic.Bool                 // all services have been started
+
+	// Once started is set, only reloads use these fields.
+	applied plan     // the plan that the components' files follow
+	ports   []string // the ports of every configuration so far; a component may hold one until it restarts
+}
+
+// Run runs this machine's components until ctx is done or the machine is removed from its group. args
+// are the arguments of `holdfast serve`, and program is the path of the executable. The components log
+// to out.
+func Run(ctx context.Context, args []string, program string, out *os.File, log *slog.Logger) error {
+	m := &machine{args: args, program: program, out: out, log: log, services: map[conf.Part]*supervise.Service{}}
+	for _, kind := range kinds {
+		m.services[kind] = supervise.NewService(kind.String(), kind, out)
+	}
+	defer m.serveReloads(ctx)()
+	err := m.run(ctx)
+	if ctx.Err() != nil {
+		return nil // a stop during the startup is not an error
+	}
+	return err
+}
+
+func (m *machine) run(ctx context.Context) (err error) {
+	if m.plan, err = readPlan(ctx, m.args); err != nil {
+		return err
+	}
+	dirLock, err := supervise.LockDir(ctx, m.plan.dir)
+	if err != nil {
+		return err
+	}
+	defer m.stop()
+	defer dirLock.Close() // unlock first, so that the next supervisor waits for the components instead of failing
+	if m.lock, _, err = supervise.LockComponents(ctx, m.plan.dir, m.out); err != nil {
+		return err
+	}
+	cfg, err := m.configure(ctx)
+	if err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		if err := m.start(kind); err != nil {
+			return err
+		}
+	}
+	m.applied, m.ports = m.plan, cfg.ports()
+	m.started.Store(true)
+	if leader := m.supervise(ctx, cfg.proxy); leader != "" {
+		m.depart(ctx, leader)
+	}
+	return nil
+}
+
+// readPlan parses the arguments and identifies this machine. A member keeps the address with which it
+// entered the group, whatever the list of peers says now.
+func readPlan(ctx context.Context, args []string) (p plan, err error) {
+	if p.options, err = parse(args); err != nil {
+		return p, err
+	}
+	before, err := readRecord(p.dir)
+	if err != nil {
+		return p, err
+	}
+	if !slices.Contains(storedMembers(p.dir), before.Address) {
+		p.self, err = p.findSelf(ctx)
+		return p, err
+	}
+	if p.self = cmp.Or(p.address, before.Address); p.record().identity() != before.identity() {
+		return p, fmt.Errorf("the data in %s belongs to a machine with %s: use the same options, or another --dir", p.dir, before.identity())
+	}
+	return p, nil
+}
+
+// configure writes the components' files.
+func (m *machine) configure(ctx context.Context) (*configs, error) {
+	if !slices.Contains(storedMembers(m.plan.dir), m.plan.self) {
+		return m.enter(ctx)
+	}
+	cfg, err := m.preflight(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.checkMembership(ctx); err != nil { // before the node starts, because it would ask to join the group again
+		return nil, err
+	}
+	return cfg, m.plan.write(nil)
+}
+
+// enter configures a machine that is not a member yet. It first waits for the others.
+func (m *machine) enter(ctx context.Context) (*configs, error) {
+	p := m.plan
+	if err := noteWaiting(p.dir, "looking for its peers"); err != nil {
+		return nil, err
+	}
+	defer os.Remove(filepath.Join(p.dir, waitingFile))
+	cfg, err := m.preflight(ctx, p.membership(p.presumed()))
+	if err != nil {
+		return nil, err
+	}
+	e, err := p.awaitEntrance(m.loggedIn(ctx), cfg.sentinel, m.log)
+	if err != nil {
+		return nil, err
+	}
+	m.log.Info("This machine enters its group", "address", p.self, "machines", list(e.machines), "bootstrap", e.through == "")
+	return cfg, p.write(p.membership(e))
+}
+
+// preflight checks the configuration and the ports, and takes the supervisor's credentials from it.
+func (m *machine) preflight(ctx context.Context, membership []setting) (*configs, error) {
+	cfg, err := m.plan.check(membership)
+	if err != nil {
+		return nil, err
+	}
+	m.access.Store(&cfg.access)
+	for deadline := time.Now().Add(portWait); ; {
+		if err := cfg.checkPorts(); err == nil || time.Now().After(deadline) || !pause(ctx) {
+			return cfg, err
+		}
+	}
+}
+
+func (m *machine) loggedIn(ctx context.Context) context.Context {
+	return view.WithAccess(ctx, *m.access.Load())
+}
+
+func (m *machine) start(kind conf.Part) error {
+	cmd := exec.Command(m.program, kind.String(), File(m.plan.dir, kind))
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.out, m.out
+	return m.services[kind].Start(cmd)
+}
+
+// supervise restarts components that exit, until ctx is done or the machine is removed from its group.
+// In the latter case it returns the machine of the raft leader.
+func (m *machine) supervise(ctx context.Context, proxy *conf.ProxyConfig) (leader string) {
+	ctx, leave := context.WithCancel(ctx)
+	defer leave()
+	var removed sync.Once
+	leaveIfRemoved := func(answers []answer) {
+		if by := m.plan.removedBy(answers); by != "" {
+			removed.Do(func() { leader = by })
+			leave()
+		}
+	}
+	var tasks sync.WaitGroup
+	for kind, service := range m.services {
+		exited := func() {
+			if kind == conf.Sentinel { // a sentinel exits when it learns of its removal
+				leaveIfRemoved(m.askMembers(ctx))
+			}
+		}
+		tasks.Go(func() {
+			service.KeepRunning(ctx, supervise.Restart{After: restartAfter, Exited: exited, Start: func() error { return m.start(kind) }})
+		})
+	}
+	tasks.Go(func() { m.askWhileLeaderless(ctx, leaveIfRemoved) })
+	m.announce(ctx, proxy)
+	tasks.Wait()
+	return leader
+}
+
+// announce prints the addresses for users once the group has a master and this machine's node has its role.
+func (m *machine) announce(ctx context.Context, proxy *conf.ProxyConfig) {
+	for !m.isReady(m.loggedIn(ctx)) || slices.ContainsFunc(listenAddrs(&proxy.Common), isClosed) {
+		if !pause(ctx) {
+			return
+		}
+	}
+	text := "ready: Redis endpoint at " + net.JoinHostPort(m.plan.self, strconv.Itoa(cmp.Or(proxy.Port, proxy.TLS.Port)))
+	if proxy.Admin != "" {
+		text += ", status page at http://" + proxy.Admin + "/"
+	}
+	fmt.Fprintln(m.out, text)
+}
+
+func (m *machine) isReady(ctx context.Context) bool {
+	p := m.plan
+	t, err := view.AskTopology(ctx, []string{p.addr(p.self, sentinelPort)}, p.group)
+	if err != nil || !t.Serves() {
+		return false
+	}
+	node := view.AskNode(ctx, p.addr(p.self, nodePort))
+	return node.LinkUp || node.Role == "master" && node.Addr == t.Master.Addr
+}
+
+func isClosed(addr string) bool {
+	conn, err := net.DialTimeout("tcp", addr, view.Patience)
+	if err == nil {
+		conn.Close()
+	}
+	return err != nil
+}
+
+// stop stops the proxy first, so that its requests in flight are answered. The sentinel stops last,
+// because a master needs a majority of the sentinels to hand over its role. A second call does
+// nothing.
+func (m *machine) stop() {
+	m.started.Store(false)
+	for _, kind := range slices.Backward(kinds) {
+		m.services[kind].Stop(stopWait)
+	}
+	m.lock.Close()
+}

@@ -1,0 +1,157 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"holdfast/backend/netio"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+const (
+	pollEvery = 100 * time.Millisecond
+	// refusalDelay is how long a machine keeps answering before it gives up, so that its peers notice
+	// the difference too.
+	refusalDelay = time.Second
+	// logEvery limits how often a machine reports a new reason for waiting.
+	logEvery = 500 * time.Millisecond
+	// waitingReply is the format of the error with which a machine answers on its
+	// sentinel's port until it has entered a group.
+	waitingReply = "BOOTSTRAP this machine of group %s waits for the peers %s"
+)
+
+// awaitEntrance asks the other machines until admit has decided. Meanwhile it answers their questions.
+func (p plan) awaitEntrance(ctx context.Context, cfg *conf.SentinelConfig, log *slog.Logger) (_ entrance, err error) {
+	if p.isAlone() {
+		if p.join, err = p.findFormerGroup(ctx, cfg); err != nil {
+			return entrance{}, err
+		}
+	}
+	if len(p.join) == 0 {
+		stop, err := p.announcePeers(cfg)
+		if err != nil {
+			return entrance{}, err
+		}
+		defer stop()
+	}
+	var logged string
+	for loggedAt, waitedAt := time.Now(), time.Now(); pause(ctx); {
+		answers := p.survey(ctx, slices.Concat(p.peers, p.join))
+		e, err := p.admit(answers)
+		switch {
+		case errors.Is(err, errWaiting):
+			if waitedAt = time.Now(); err.Error() != logged && time.Since(loggedAt) > logEvery {
+				logged, loggedAt = err.Error(), time.Now()
+				log.Warn("This machine has no group yet and is " + logged)
+				if err := noteWaiting(p.dir, logged); err != nil {
+					return entrance{}, err
+				}
+			}
+		case err == nil || time.Since(waitedAt) > refusalDelay:
+			return e, err
+		}
+	}
+	return entrance{}, ctx.Err()
+}
+
+// pause waits until the next poll is due. It returns false if ctx ends first.
+func pause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(pollEvery):
+		return true
+	}
+}
+
+// survey asks the other machines among hosts. The raft leader's answer is authoritative, so it ends the
+// wait for machines that are down.
+func (p plan) survey(ctx context.Context, hosts []string) []answer {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return view.All(without(hosts, p.self), func(host string) answer {
+		a := answerOf(host, view.AskSentinel(ctx, p.addr(host, sentinelPort)))
+		if a.leads {
+			cancel()
+		}
+		return a
+	})
+}
+
+func answerOf(host string, s view.Sentinel) answer {
+	reply, _ := errors.AsType[resp.Error](s.Err)
+	var group, peers string
+	if _, err := fmt.Sscanf(string(reply), waitingReply, &group, &peers); err == nil {
+		return answer{host: host, machines: strings.Split(peers, ","), groups: []string{group}}
+	}
+	if op, ok := errors.AsType[*net.OpError](s.Err); ok {
+		return answer{host: host, err: op.Err} // omit the local port, which would make each error a new one
+	}
+	if len(s.Members) == 0 {
+		return answer{host: host, err: cmp.Or(s.Err, errors.New("its sentinel reports no raft members"))}
+	}
+	a := answer{host: host, groups: s.Groups, running: true, elected: s.Term > 1, leads: s.Leader == s.ID}
+	for _, m := range s.Members {
+		a.machines = append(a.machines, hostOf(m.Addr))
+	}
+	return a
+}
+
+// announcers is how many connections announcePeers serves at a time.
+const announcers = 16
+
+// announcePeers answers every connection to the sentinel's port with waitingReply, until stop is called.
+// The bootstrap thus needs no further port, and any Redis client shows what the machine waits for.
+func (p plan) announcePeers(cfg *conf.SentinelConfig) (stop func(), err error) {
+	var secure *tls.Config
+	if cfg.Port == 0 {
+		if secure, err = netio.ServerTLS(&cfg.TLS); err != nil {
+			return nil, err
+		}
+	}
+	ln, err := net.Listen("tcp", net.JoinHostPort(hostOf(cfg.Raft.Listen), strconv.Itoa(cmp.Or(cfg.Port, cfg.TLS.Port))))
+	if err != nil {
+		return nil, err
+	}
+	if secure != nil {
+		ln = tls.NewListener(ln, secure)
+	}
+	var workers sync.WaitGroup
+	for range announcers {
+		workers.Go(func() { replyToAll(ln, fmt.Sprintf("-"+waitingReply+"\r\n", p.group, list(p.peers))) })
+	}
+	return func() {
+		ln.Close()
+		workers.Wait()
+	}, nil
+}
+
+func replyToAll(ln net.Listener, reply string) {
+	for {
+		conn, err := ln.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil { // out of descriptors
+			time.Sleep(pollEvery)
+			continue
+		}
+		conn.SetDeadline(time.Now().Add(time.Second))
+		io.WriteString(conn, reply)
+		io.Copy(io.Discard, conn) // closing with an unread request would reset the connection and drop the reply
+		conn.Close()
+	}
+}

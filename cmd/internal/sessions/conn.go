@@ -1,0 +1,57 @@
+package sessions
+
+import (
+	"net"
+	"slices"
+	"time"
+
+	"holdfast/backend/resp"
+)
+
+// conn reads single frames. Unlike client.Conn, it returns push frames and remains usable after a timeout.
+type conn struct {
+	*net.TCPConn
+	parser  resp.Replies
+	buf     []byte
+	pending []*request // sent and not answered
+}
+
+func dial(addr string, timeout time.Duration) (*conn, error) {
+	nc, err := net.DialTimeout("tcp", addr, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &conn{TCPConn: nc.(*net.TCPConn)}, nil
+}
+
+// abort closes the connection without TIME_WAIT, which would use up the machine's ports in a long run.
+func (c *conn) abort() {
+	_ = c.SetLinger(0)
+	c.Close()
+}
+
+func (c *conn) write(b []byte, timeout time.Duration) error {
+	c.SetWriteDeadline(time.Now().Add(timeout))
+	_, err := c.Write(b)
+	return err
+}
+
+func (c *conn) readFrame(timeout time.Duration) (resp.Value, error) {
+	for {
+		n, err := c.parser.Next(c.buf)
+		if err != nil {
+			return resp.Value{}, err
+		}
+		if n > 0 {
+			frame := c.buf[:n]
+			c.buf = c.buf[n:]
+			return resp.Parse(frame)
+		}
+		c.buf = slices.Grow(c.buf, max(1024, len(c.buf)))
+		c.SetReadDeadline(time.Now().Add(timeout))
+		if n, err = c.Read(c.buf[len(c.buf):cap(c.buf)]); err != nil {
+			return resp.Value{}, err
+		}
+		c.buf = c.buf[:len(c.buf)+n]
+	}
+}

@@ -1,0 +1,122 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cmd/internal/view"
+)
+
+// endpointStatus holds the replies of proxies. Without Holdfast sentinels, they are the only components that
+// can describe the back end.
+type endpointStatus []view.Proxy
+
+var errNoShards = errors.New("it is not a Holdfast proxy, or runs a release that does not describe its back end")
+
+// askEndpoint queries the proxies at addrs.
+func askEndpoint(ctx context.Context, addrs []string) endpointStatus {
+	return view.All(addrs, func(addr string) view.Proxy {
+		p := view.DescribeProxy(ctx, addr)
+		if p.Err == nil && p.BackEnd != "cluster" { // only in a cluster does an idle proxy poll every master
+			p = view.InspectProxy(ctx, addr)
+		}
+		if p.Err == nil && p.BackEnd == "" {
+			p.Err = errNoShards
+		}
+		return p
+	})
+}
+
+// followsRedisSentinel reports whether one of the proxies follows redis-sentinel, and none of the sentinels
+// is Holdfast's. During a move to Holdfast, status therefore describes the new group.
+func followsRedisSentinel(ctx context.Context, proxies, sentinels []string) bool {
+	follows := func(addr string) bool { return view.DescribeProxy(ctx, addr).BackEnd == "redis-sentinel" }
+	isHoldfast := func(addr string) bool { return view.AskSentinel(ctx, addr).ID != "" }
+	return slices.Contains(view.All(proxies, follows), true) && !slices.Contains(view.All(sentinels, isHoldfast), true)
+}
+
+// reportEndpoint prints the back end as the proxies see it, after waiting for it to be fully available.
+func reportEndpoint(ctx context.Context, proxies []string, wait time.Duration, w io.Writer) error {
+	missing := await(ctx, wait, func() error { return askEndpoint(ctx, proxies).missing() })
+	e := askEndpoint(ctx, proxies)
+	healthy := e.print(w)
+	printProxies(w, processes(proxies), e)
+	switch {
+	case !healthy:
+		return ErrUnhealthy
+	case missing != nil:
+		return fmt.Errorf("after %v the back end is not fully available: %w", wait, missing)
+	}
+	return nil
+}
+
+// findings collects what the proxies report. Slots that are not served are only a notice for a proxy, which
+// has to stay in service for the other slots, but they are a problem for the operator.
+func (e endpointStatus) findings() (all findings) {
+	for _, p := range e {
+		for _, c := range p.Conditions {
+			c.Problem = c.Problem || c.Kind == "shard-down" || c.Kind == "slots-unassigned"
+			all.add("", "proxy "+p.Addr, c)
+		}
+	}
+	return all
+}
+
+// missing returns nil if every proxy answers, none has a problem, and all replicas are up.
+func (e endpointStatus) missing() error {
+	for _, p := range e {
+		if p.Err != nil {
+			return fmt.Errorf("proxy %s: %w", p.Addr, p.Err)
+		}
+		for _, s := range p.Shards {
+			if len(s.ReplicasDown) > 0 {
+				return fmt.Errorf("the replica %s is down", s.ReplicasDown[0])
+			}
+		}
+	}
+	return e.findings().err()
+}
+
+// print prints a summary, the findings, and the shards of the first proxy that has answered. It reports
+// whether all slots are served.
+func (e endpointStatus) print(w io.Writer) (healthy bool) {
+	first := slices.IndexFunc(e, func(p view.Proxy) bool { return p.Err == nil })
+	if first < 0 {
+		fmt.Fprintln(w, "no proxy describes the back end: start one, or name it with --proxy")
+		printRefusals(w, &groupStatus{proxies: e})
+		return false
+	}
+	p, found, summary := e[first], e.findings(), "serving"
+	if found.err() != nil {
+		summary = "impaired"
+	}
+	fmt.Fprintf(w, "%s behind %s: %s, %s\n", p.BackEnd, p.Addr, summary, count(int64(len(p.Shards)), "shard"))
+	found.print(w)
+	printRefusals(w, &groupStatus{proxies: e})
+	printShards(w, p.Shards)
+	return found.err() == nil
+}
+
+func printShards(w io.Writer, shards []view.Shard) {
+	if len(shards) == 0 {
+		return
+	}
+	t := table(w, "SHARD\tMASTER\tSTATE\tSLOTS\tMOVING\tREPLICAS")
+	for _, s := range shards {
+		state, replicas := "down", slices.Clone(s.Replicas)
+		if s.Serving {
+			state = "serving"
+		}
+		for _, addr := range s.ReplicasDown {
+			replicas = append(replicas, addr+" (down)")
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%s\n", s.ID, cmp.Or(s.Master, "–"), state, s.Slots, s.Moving, cmp.Or(strings.Join(replicas, ", "), "–"))
+	}
+	t.Flush()
+}

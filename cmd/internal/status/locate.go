@@ -1,0 +1,116 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"time"
+
+	"holdfast/backend/netio"
+	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/up"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+// target holds what is known about the components before any of them is queried.
+type target struct {
+	group  string
+	state  *up.State
+	access view.Access // from a proxy's configuration, if one was read
+
+	// These proxies describe the back end if it has no Holdfast sentinels.
+	proxies     []string
+	proxyAccess view.Access
+}
+
+// startWait is the time limit for a supervisor that was just started to mark its directory.
+const startWait = time.Second
+
+// awaitTarget is like locate, but waits up to o.Wait for this machine to enter its group.
+func (o *Options) awaitTarget(ctx context.Context) (target, error) {
+	began := time.Now()
+	t, err := o.locate()
+	if err == nil {
+		return t, nil
+	}
+	await(ctx, o.Wait, func() error {
+		if t, err = o.locate(); errors.Is(err, serve.ErrNoGroup) || time.Since(began) < startWait {
+			return err
+		}
+		return nil
+	})
+	return t, err
+}
+
+// locate finds the components that the options select.
+func (o *Options) locate() (target, error) {
+	fromFlags := target{group: o.Group, state: &up.State{Sentinels: processes(o.Sentinels)}, proxies: o.Proxies}
+	if len(o.Sentinels) > 0 {
+		return fromFlags, nil
+	}
+	state, err := up.ReadState(o.Dir)
+	if dir := o.machineDir(); err != nil && dir != "" && !o.FileGiven {
+		return o.readMachine(dir)
+	}
+	switch _, missing := os.Stat(o.File); {
+	case err == nil && !o.FileGiven:
+		return target{group: up.Group, state: state}, nil
+	case o.DirGiven && err != nil:
+		return target{}, err
+	case o.FileGiven || !errors.Is(missing, fs.ErrNotExist):
+		return o.readProxy(o.File, nil)
+	case len(o.Proxies) > 0:
+		return fromFlags, nil
+	}
+	return o.locateInContainer(firstProcess(), err)
+}
+
+// readProxy takes the components, credentials and TLS settings from a proxy's configuration.
+func (o *Options) readProxy(file string, flags []string) (t target, _ error) {
+	settings, err := conf.Load[conf.ProxyConfig](file, flags)
+	if err != nil {
+		return t, err
+	}
+	cfg := settings.Config()
+	t = target{group: cfg.Group, state: &up.State{Sentinels: processes(cfg.Sentinels)}, proxies: o.Proxies}
+	if t.access, err = view.ProxyAccess(cfg); err != nil {
+		return t, err
+	}
+	if err := t.addProxy(cfg); err != nil && len(cfg.Sentinels) == 0 {
+		return t, fmt.Errorf("%s: %w", cmp.Or(file, "the proxy's flags"), err)
+	}
+	return t, nil
+}
+
+// addProxy records how to log in to the proxy that cfg configures and, unless the user has named proxies,
+// its address on this machine.
+func (t *target) addProxy(cfg *conf.ProxyConfig) (err error) {
+	t.proxyAccess.Nodes = t.access.Nodes
+	if _, password := cfg.Login("", cfg.RequirePass); password != "" {
+		t.proxyAccess.Nodes = view.Login{Password: password}
+	}
+	if cfg.Port == 0 && cfg.TLS.Port != 0 {
+		t.proxyAccess.TLS, err = netio.ClientTLS(&cfg.TLS)
+	}
+	if err != nil || len(t.proxies) > 0 {
+		return err
+	}
+	binds, number := cfg.BindAddrs(), cmp.Or(cfg.Port, cfg.TLS.Port)
+	if len(binds) == 0 || number == 0 {
+		return errors.New("the proxy has no TCP port to query: name another proxy with --proxy")
+	}
+	host, port, _ := net.SplitHostPort(binds[0].Join(number))
+	switch host {
+	case "", "0.0.0.0":
+		host = "127.0.0.1"
+	case "::":
+		host = "::1"
+	}
+	t.proxies = []string{net.JoinHostPort(host, port)}
+	return nil
+}

@@ -1,0 +1,147 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"holdfast/cmd/internal/up"
+	"holdfast/cmd/internal/view"
+	"holdfast/election/topology"
+)
+
+func table(w io.Writer, head string) *tabwriter.Writer {
+	fmt.Fprintln(w)
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, head)
+	return t
+}
+
+func printNodes(w io.Writer, components []up.Process, p *groupStatus) {
+	nodes := p.nodes
+	var head int64 // the master's offset, from which the lag of the replicas is computed
+	for _, n := range nodes {
+		if n.Role == "master" {
+			head = max(head, n.Offset)
+		}
+	}
+	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tKEYS")
+	for i, n := range nodes {
+		if n.Err != nil {
+			state, why, _ := strings.Cut(describeFailure(n.Err), ": ")
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–\n", n.Addr, pid(components[i]), state, why)
+			continue
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\n", n.Addr, pid(components[i]), role(n, p.topology), link(n),
+			n.Epoch, n.Offset, behind(n, head), n.Keys)
+	}
+	t.Flush()
+	printWaits(w, nodes)
+}
+
+// role returns the role that a node reports, with a remark if the topology disagrees.
+func role(n view.Node, topo *topology.Topology) string {
+	name := map[string]string{"master": "master", "slave": "replica"}[n.Role]
+	if name == "replica" && n.Master == "" {
+		name = "none yet"
+	}
+	if topo != nil && topo.Phase == topology.Stable && (n.Role == "master") != (topo.Master.Addr == n.Addr) {
+		name += " (the group disagrees)"
+	}
+	return name
+}
+
+func link(n view.Node) string {
+	switch {
+	case n.Role == "master":
+		return count(int64(n.Replicas), "replica")
+	case n.Master == "":
+		return "–"
+	case n.LinkUp:
+		return "up to " + n.Master
+	}
+	return "down to " + n.Master
+}
+
+func behind(n view.Node, head int64) string {
+	if n.Role == "master" || head == 0 {
+		return "–"
+	}
+	return count(max(head-n.Offset, 0), "byte")
+}
+
+// count formats n with the singular or plural of noun.
+func count(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+func printSentinels(w io.Writer, components []up.Process, sentinels []view.Sentinel) {
+	printRefusedNodes(w, sentinels)
+	printSilentSentinels(w, sentinels)
+	t := table(w, "SENTINEL\tPID\tID\tLEADER\tTERM")
+	for i, s := range sentinels {
+		if s.Err != nil {
+			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–\n", s.Addr, pid(components[i]), describeFailure(s.Err))
+			continue
+		}
+		leader := s.Leader
+		switch leader {
+		case "":
+			leader = "none known"
+		case s.ID:
+			leader = "itself"
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\n", s.Addr, pid(components[i]), s.ID, leader, s.Term)
+	}
+	t.Flush()
+}
+
+func printProxies(w io.Writer, components []up.Process, proxies []view.Proxy) {
+	t := table(w, "PROXY\tPID\tANSWERS")
+	for i, p := range proxies {
+		answers := fmt.Sprintf("in %.1f ms", float64(p.Took.Microseconds())/1000)
+		if p.Err != nil {
+			answers = describeFailure(p.Err)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\n", p.Addr, pid(components[i]), answers)
+	}
+	t.Flush()
+}
+
+func pid(p up.Process) string {
+	if p.PID == 0 {
+		return "–"
+	}
+	return fmt.Sprint(p.PID)
+}
+
+// describeFailure explains a failed query: the component is down, or it rejected the login.
+func describeFailure(err error) string {
+	if isRefused(err) {
+		return "refused: " + short(err)
+	}
+	return "down: " + short(err)
+}
+
+func isRefused(err error) bool {
+	_, refused := errors.AsType[*view.Refused](err)
+	return refused
+}
+
+// short returns the innermost error, because the table already shows the address.
+func short(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return "no answer within " + view.Patience.String()
+	}
+	for next := errors.Unwrap(err); next != nil; next = errors.Unwrap(err) {
+		err = next
+	}
+	return strings.TrimSpace(err.Error())
+}

@@ -1,0 +1,35 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+)
+
+// The peer is a second Holdfast proxy, which reads the configuration template.
+func TestClusterComparesTwoProxies(t *testing.T) {
+	t.Parallel()
+	testkit.Slow(t)
+	testkit.RequireProgram(t, "redis-server")
+	testkit.RequireProgram(t, "redis-benchmark")
+	program, config := holdfastProgram(t), filepath.Join(t.TempDir(), "template")
+	if err := os.WriteFile(config, []byte("port {port}\ncluster {seed}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o := clusterOptions{
+		options: options{client: "redis-benchmark", holdfast: program, rounds: 1, requests: 1000, deep: 1000, depths: []int{1}, conns: 2, size: 1, keyspace: 100},
+		shards:  []int{2}, server: "redis-server", peer: program + " proxy {config}", peerConfig: config,
+	}
+	var out strings.Builder
+	if err := o.run(t.Context(), &out); err != nil {
+		t.Fatal(err)
+	}
+	row := regexp.MustCompile(`(?m)^\| 2 \| 1 \| \S+ \|( [\d.]+ \|){4} [1-9]\d* \|$`)
+	if len(row.FindAllString(out.String(), -1)) != 2 {
+		t.Errorf("want a row for each proxy:\n%s", &out)
+	}
+}

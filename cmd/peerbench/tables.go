@@ -1,0 +1,142 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// table is a Markdown table.
+type table struct {
+	caption string
+	header  []string
+	rows    [][]string
+}
+
+func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
+
+// print writes the table, unless it is empty.
+func (t *table) print(w io.Writer) {
+	if len(t.rows) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\n%s\n\n| %s |\n|%s\n", t.caption, strings.Join(t.header, " | "), strings.Repeat("---|", len(t.header)))
+	for _, row := range t.rows {
+		fmt.Fprintf(w, "| %s |\n", strings.Join(row, " | "))
+	}
+}
+
+func decimal(x float64) string { return fmt.Sprintf("%.2f", x) }
+
+// thousands formats a positive number like 1,234,567.
+func thousands(x float64) string {
+	s := fmt.Sprintf("%.0f", x)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// pass holds the measurements taken with one setting of appendonly, by workload name.
+type pass struct {
+	appendonly string
+	outcomes   map[string]outcome
+}
+
+// results is everything that peerbench group or node has measured.
+type results struct {
+	loads  []workload
+	passes []pass
+}
+
+func (r results) print(w io.Writer) {
+	r.throughput().print(w)
+	r.besideReleased().print(w)
+	r.latency().print(w)
+	for _, p := range r.passes {
+		r.cpuPerByte(p).print(w)
+	}
+}
+
+// ratioColumn is the prefix of the table headers by which `peerbench plot` finds the columns to draw.
+const ratioColumn = "ratio, "
+
+func (r results) throughput() *table {
+	t := &table{caption: "Holdfast's requests/s, their ratio to the peer's (lowest–highest round), and the ratio of CPU per request:", header: []string{"load"}}
+	for _, p := range r.passes {
+		t.header = append(t.header, "requests/s", ratioColumn+"appendonly "+p.appendonly, "CPU")
+	}
+	for _, w := range r.loads {
+		if w.name == fairness {
+			continue
+		}
+		row := []string{w.title}
+		for _, p := range r.passes {
+			row = append(row, p.outcomes[w.name].cells(peerSide)...)
+		}
+		t.add(row...)
+	}
+	return t
+}
+
+// cells returns three table cells: Holdfast's requests/s, and the ratios of its requests/s and CPU
+// time to those of the system with index side.
+func (o outcome) cells(side int) []string {
+	if o == nil {
+		return []string{"failed", "–", "–"}
+	}
+	rates := o.ratios(side, trial.Rate)
+	return []string{thousands(medianOf(o[holdfastSide], trial.Rate)),
+		fmt.Sprintf("%.2f (%.2f–%.2f)", median(rates), slices.Min(rates), slices.Max(rates)),
+		decimal(o.ratio(side, cpuMicros))}
+}
+
+func (r results) besideReleased() *table {
+	p := r.passes[0]
+	t := &table{caption: "Ratios to the released program, appendonly " + p.appendonly + ":", header: []string{"load", "requests/s", "CPU"}}
+	for _, w := range r.loads {
+		if o := p.outcomes[w.name]; len(o) > releasedSide && w.name != fairness {
+			t.add(append([]string{w.title}, o.cells(releasedSide)[1:]...)...)
+		}
+	}
+	return t
+}
+
+func (r results) latency() *table {
+	t := &table{caption: fmt.Sprintf("Latency of %s small GETs a second beside a client with %d values of 1 MB a second:", thousands(fairnessRate), largeRate),
+		header: []string{"appendonly", "percentile", "peer, ms", "Holdfast, ms", "ratio"}}
+	for _, p := range r.passes {
+		o := p.outcomes[fairness]
+		if o == nil {
+			continue
+		}
+		for _, percent := range []float64{50, 99} {
+			ms := func(t trial) float64 { return t.Percentile(percent).Seconds() * 1e3 }
+			t.add(p.appendonly, fmt.Sprint("p", percent), decimal(medianOf(o[peerSide], ms)),
+				decimal(medianOf(o[holdfastSide], ms)), decimal(o.ratio(peerSide, ms)))
+		}
+	}
+	return t
+}
+
+func (r results) cpuPerByte(p pass) *table {
+	t := &table{caption: "CPU per byte of value in ns, appendonly " + p.appendonly + "; the peer's in parentheses:"}
+	for _, w := range r.loads {
+		o := p.outcomes[w.name]
+		if o == nil || !w.sized {
+			continue
+		}
+		t.header = []string{"load"}
+		row := []string{w.title}
+		for role, name := range []string{proxyRole: "proxy", masterRole: "master", replicaRole: "both replicas"} {
+			ns := func(t trial) float64 { return t.cpu[role] * 1e9 / float64(w.data.size) }
+			if ours := medianOf(o[holdfastSide], ns); ours > 0 { // a standalone node has no proxy or replica columns
+				t.header = append(t.header, name)
+				row = append(row, fmt.Sprintf("%.2f (%.2f)", ours, medianOf(o[peerSide], ns)))
+			}
+		}
+		t.add(row...)
+	}
+	return t
+}

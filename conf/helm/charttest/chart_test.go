@@ -1,0 +1,169 @@
+package charttest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/yaml"
+)
+
+const everything = "--values=testdata/everything.yaml"
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got error %v, want one with %q", err, text)
+	}
+}
+
+func TestLintAndDecode(t *testing.T) {
+	for values, objects := range map[string]int{"--set=": 14, everything: 16, "--values=testdata/minimal.yaml": 10} {
+		_, err := helm("lint", "--strict", chart, values)
+		must(t, err)
+		m := render(t, "a", values)
+		if len(m) != objects {
+			t.Errorf("%s: %d objects, want %d", values, len(m), objects)
+		}
+		for name, template := range m.templates() {
+			if !restricted(template.Spec) {
+				t.Errorf("%s: %s has privileges or a fixed user", values, name)
+			}
+		}
+	}
+}
+
+func restricted(spec corev1.PodSpec) bool {
+	p, c := spec.SecurityContext, spec.Containers[0].SecurityContext
+	return *p.RunAsNonRoot && p.RunAsUser == nil && p.SeccompProfile.Type == corev1.SeccompProfileTypeRuntimeDefault &&
+		!*c.AllowPrivilegeEscalation && *c.ReadOnlyRootFilesystem && slices.Contains(c.Capabilities.Drop, "ALL") &&
+		!*spec.AutomountServiceAccountToken
+}
+
+func TestDecodingIsStrict(t *testing.T) {
+	text, err := helm("template", "a", chart, "--set=securityContext.readonlyRootFilesystem=true")
+	must(t, err)
+	_, err = decode(text)
+	wantError(t, err, "unknown field")
+}
+
+func TestAppVersionIsHoldfasts(t *testing.T) {
+	version := all[*corev1.Service](render(t, "a"))[0].Labels["app.kubernetes.io/version"]
+	source, err := os.ReadFile(root + "/conf/version.go")
+	must(t, err)
+	if !strings.Contains(string(source), fmt.Sprintf("const Version = %q", version)) {
+		t.Errorf("appVersion %s in Chart.yaml differs from conf.Version", version)
+	}
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	for value, want := range map[string]string{
+		"image.repository=":                           "set image.repository",
+		"node.replica=4":                              "replica",
+		"node.replicas=1":                             "replicas",
+		"sentinel.replicas=4":                         "replicas",
+		"node.config.port=7000":                       "node.config.port is set by the chart",
+		"proxy.config.password=x":                     "proxy.config.password is set by the chart",
+		"node.resources.limits.memory=1GB":            "such as 512Mi",
+		"backup.schedule=@daily":                      "set backup.existingClaim",
+		"metrics.rules=true":                          "set metrics.podMonitor",
+		"auth.password=x,auth.existingSecret=y":       "cannot be combined",
+		"fullnameOverride=" + strings.Repeat("a", 44): "at most 43",
+	} {
+		_, err := helm("template", "a", chart, "--set", value)
+		wantError(t, err, want)
+	}
+}
+
+func TestDirectives(t *testing.T) {
+	for _, c := range []struct{ flag, file, line string }{
+		{"--set=node.resources.limits.memory=2.5Gi", "node.toml", "maxmemory = 1610612736"},
+		{"--set-json=node.resources.limits.memory=2000000000", "node.toml", "maxmemory = 1200000000"},
+		{"--set=node.config.maxmemory=0", "node.toml", "maxmemory = 0"},
+		{"--set=node.config.appendonly=false", "node.toml", "appendonly = false"},
+		{"--set=sentinel.replicas=5", "sentinel.toml", "quorum = 3"},
+		{everything, "proxy.toml", "maxclients = 2000000"},
+	} {
+		text := all[*corev1.ConfigMap](render(t, "a", c.flag))[0].Data[c.file]
+		if !slices.Contains(strings.Split(text, "\n"), c.line) {
+			t.Errorf("%s: %s lacks %q:\n%s", c.flag, c.file, c.line, text)
+		}
+	}
+}
+
+func TestChangesRestartOnlyTheirPods(t *testing.T) {
+	before := render(t, "a").templates()
+	for value, want := range map[string]string{
+		"node.replicas=5,proxy.replicas=3": "",
+		"node.config.hz=20":                "node",
+		"sentinel.raft.timeout=1s":         "sentinel",
+		"proxy.config.timeout=60":          "proxy",
+		"auth.alternatePassword=new":       "node proxy sentinel",
+	} {
+		var changed []string
+		for name, template := range render(t, "a", "--set", value).templates() {
+			if !reflect.DeepEqual(template, before[name]) {
+				changed = append(changed, template.Spec.Containers[0].Name)
+			}
+		}
+		slices.Sort(changed)
+		if got := strings.Join(changed, " "); got != want {
+			t.Errorf("%s restarts %q, want %q", value, got, want)
+		}
+	}
+}
+
+func selects(selector, podLabels map[string]string) bool {
+	return labels.SelectorFromSet(selector).Matches(labels.Set(podLabels))
+}
+
+func TestSelectorsStayInTheirRelease(t *testing.T) {
+	a := render(t, "a", everything)
+	both := slices.Concat(a, render(t, "b", everything)).templates()
+	check := func(selector map[string]string, prefix string) {
+		t.Helper()
+		for name, template := range both {
+			if got := selects(selector, template.Labels); got != strings.HasPrefix(name, prefix) {
+				t.Errorf("%v selects %s: %t", selector, name, got)
+			}
+		}
+	}
+	for service, pods := range map[string]string{"": "-proxy", "-node": "-node", "-join": "-node", "-sentinel": "-sentinel"} {
+		service, pods = "a-holdfast"+service, "a-holdfast"+pods
+		check(named[*corev1.Service](t, a, service).Spec.Selector, pods)
+		check(named[*policyv1.PodDisruptionBudget](t, a, pods).Spec.Selector.MatchLabels, pods)
+	}
+	policy := all[*networkingv1.NetworkPolicy](a)[0].Spec
+	check(policy.PodSelector.MatchLabels, "a-")
+	check(policy.Ingress[0].From[0].PodSelector.MatchLabels, "a-")
+}
+
+func TestRulesStayInTheirRelease(t *testing.T) {
+	objects := all[*unstructured.Unstructured](render(t, "a", everything))
+	rules, err := yaml.Marshal(objects[len(objects)-1].Object["spec"])
+	must(t, err)
+	metrics := len(regexp.MustCompile(`\bup\b|holdfast_\w+`).FindAll(rules, -1))
+	if scoped := strings.Count(string(rules), `{release="shop_a-holdfast"`); scoped == 0 || scoped != metrics {
+		t.Errorf("%d of %d selectors name the release:\n%s", scoped, metrics, rules)
+	}
+	t.Run("promtool", func(t *testing.T) {
+		if _, err := exec.LookPath("promtool"); err != nil && !strings.Contains(os.Getenv("HOLDFAST_REQUIRE"), "prometheus") {
+			t.Skip("promtool is not installed")
+		}
+		file := filepath.Join(t.TempDir(), "rules.yml")
+		must(t, os.WriteFile(file, rules, 0o600))
+		_, err := run("promtool", "check", "rules", file)
+		must(t, err)
+	})
+}

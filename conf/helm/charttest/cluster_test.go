@@ -1,0 +1,117 @@
+package charttest
+
+import (
+	"crypto/rand"
+	"flag"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+var runPods = flag.Bool("pods", false, "run the rendered pods with Docker; needs root")
+
+// A cluster runs pods as containers on a Docker network that has no route to the outside.
+type cluster struct {
+	t      *testing.T
+	name   string // of the network and the image, and the label of the containers
+	dir    string // holds the volumes
+	lastIP netip.Addr
+	freeIP []netip.Addr // addresses to give to the next pods, instead of new ones
+}
+
+func newCluster(t *testing.T) *cluster {
+	if !*runPods {
+		t.Skip("needs -pods")
+	}
+	t.Parallel()
+	c := &cluster{t: t, name: "holdfast-chart-" + strings.ToLower(rand.Text()[:8]), dir: t.TempDir()}
+	c.importImage()
+	c.createNetwork()
+	t.Cleanup(c.removeContainers)
+	return c
+}
+
+func (c *cluster) docker(args ...string) string {
+	c.t.Helper()
+	out, err := run("docker", args...)
+	must(c.t, err)
+	return out
+}
+
+// importImage makes an image like the Dockerfile's, without a registry. Its user is arbitrary, because the chart
+// must work with any.
+func (c *cluster) importImage() {
+	program, archive := filepath.Join(c.dir, "holdfast"), filepath.Join(c.dir, "image.tar")
+	if prebuilt := os.Getenv("HOLDFAST_TEST_PROGRAM"); prebuilt != "" {
+		must(c.t, os.Symlink(prebuilt, program))
+	} else {
+		_, err := run("go", "build", "-C", root, "-o", program, "./cmd/holdfast")
+		must(c.t, err)
+	}
+	linked, _ := run("ldd", program) // It fails for a static program, which needs no libraries.
+	libraries := regexp.MustCompile(`/\S+`).FindAllString(linked, -1)
+	_, err := run("tar", append([]string{"-chf", archive, "-C", c.dir, "holdfast"}, libraries...)...)
+	must(c.t, err)
+	c.docker("import", "-c", `ENTRYPOINT ["/holdfast"]`, "-c", "USER 54321:54321", "-c", "WORKDIR /data", archive, c.name)
+	c.t.Cleanup(func() { c.docker("rmi", c.name) })
+}
+
+// createNetwork lets Docker find a free subnet, and then asks for that subnet by name: only such a network allows
+// choosing the containers' addresses. Another test may take the subnet in between.
+func (c *cluster) createNetwork() {
+	eventually(c.t, func() error {
+		c.docker("network", "create", "--internal", c.name)
+		subnet := c.docker("network", "inspect", "--format={{(index .IPAM.Config 0).Subnet}}", c.name)
+		c.docker("network", "rm", c.name)
+		c.lastIP = netip.MustParsePrefix(subnet).Addr().Next() // the gateway
+		_, err := run("docker", "network", "create", "--internal", "--subnet", subnet, c.name)
+		return err
+	})
+	c.t.Cleanup(func() { c.docker("network", "rm", c.name) })
+}
+
+func (c *cluster) allocateIP() (ip netip.Addr) {
+	if len(c.freeIP) > 0 {
+		ip, c.freeIP = c.freeIP[0], c.freeIP[1:]
+		return ip
+	}
+	c.lastIP = c.lastIP.Next()
+	return c.lastIP
+}
+
+// removeContainers also prints the logs of all pods, including deleted ones, if the test has failed.
+func (c *cluster) removeContainers() {
+	containers := strings.Fields(c.docker("ps", "--all", "--format={{.Names}}", "--filter=label="+c.name))
+	if c.t.Failed() {
+		for _, container := range containers {
+			c.t.Log(logs(container))
+		}
+	}
+	if len(containers) > 0 {
+		c.docker(append([]string{"rm", "--force"}, containers...)...)
+	}
+}
+
+func logs(container string) string {
+	out, err := run("sh", "-c", `docker logs --tail=60 "$0" 2>&1`, container)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintf("log of %s:\n%s", container, out)
+}
+
+func eventually(t *testing.T, check func() error) {
+	t.Helper()
+	deadline := time.Now().Add(5 * time.Minute)
+	for err := check(); err != nil; err = check() {
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}

@@ -1,0 +1,144 @@
+package charttest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"sigs.k8s.io/yaml"
+)
+
+const (
+	chart     = "../holdfast"
+	root      = "../../.."
+	namespace = "shop"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// run returns a program's standard output. If the program fails, the error contains all its output.
+func run(program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
+	defer cancel()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s%s", program, err, out, &stderr)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+var helmProgram = sync.OnceValues(func() (string, error) {
+	onPath, _ := exec.LookPath("helm")
+	if program := cmp.Or(os.Getenv("HOLDFAST_HELM"), onPath); program != "" {
+		return program, nil
+	}
+	return run("go", "tool", "-n", "helm")
+})
+
+// helm runs a subcommand with the one required value, and without the user's kubeconfig.
+func helm(command string, args ...string) (string, error) {
+	program, err := helmProgram()
+	if err != nil {
+		return "", err
+	}
+	common := []string{command, "--kubeconfig", os.DevNull, "--namespace", namespace, "--set=image.repository=holdfast"}
+	return run(program, append(common, args...)...)
+}
+
+// A manifest is the objects of one release.
+type manifest []runtime.Object
+
+func render(t *testing.T, release string, flags ...string) manifest {
+	t.Helper()
+	text, err := helm("template", append([]string{release, chart}, flags...)...)
+	must(t, err)
+	m, err := decode(text)
+	must(t, err)
+	return m
+}
+
+// decode rejects unknown, duplicate and mistyped fields. The objects of the Prometheus Operator stay untyped.
+func decode(text string) (manifest, error) {
+	scheme := runtime.NewScheme()
+	groups := runtime.NewSchemeBuilder(corev1.AddToScheme, appsv1.AddToScheme, batchv1.AddToScheme, networkingv1.AddToScheme, policyv1.AddToScheme)
+	if err := groups.AddToScheme(scheme); err != nil {
+		return nil, err
+	}
+	decoder := serializer.NewCodecFactory(scheme, serializer.EnableStrict).UniversalDeserializer()
+	var m manifest
+	for document := range strings.SplitSeq(text, "\n---\n") {
+		object, _, err := decoder.Decode([]byte(document), nil, nil)
+		if strings.Contains(document, "\napiVersion: monitoring.coreos.com/v1\n") {
+			object = new(unstructured.Unstructured)
+			err = yaml.UnmarshalStrict([]byte(document), object)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w in:\n%s", err, document)
+		}
+		m = append(m, object)
+	}
+	return m, nil
+}
+
+// all returns the objects of one type.
+func all[T any](m manifest) (objects []T) {
+	for _, object := range m {
+		if typed, ok := object.(T); ok {
+			objects = append(objects, typed)
+		}
+	}
+	return objects
+}
+
+func named[T metav1.Object](t *testing.T, m manifest, name string) (object T) {
+	t.Helper()
+	for _, object = range all[T](m) {
+		if object.GetName() == name {
+			return object
+		}
+	}
+	t.Fatalf("no %T is named %s", object, name)
+	return object
+}
+
+// templates returns the pod templates by the names of their owners.
+func (m manifest) templates() map[string]corev1.PodTemplateSpec {
+	templates := map[string]corev1.PodTemplateSpec{}
+	for _, object := range m {
+		switch o := object.(type) {
+		case *appsv1.StatefulSet:
+			templates[o.Name] = o.Spec.Template
+		case *appsv1.Deployment:
+			templates[o.Name] = o.Spec.Template
+		case *batchv1.CronJob:
+			templates[o.Name] = o.Spec.JobTemplate.Spec.Template
+		case *corev1.Pod:
+			templates[o.Name] = corev1.PodTemplateSpec{ObjectMeta: o.ObjectMeta, Spec: o.Spec}
+		}
+	}
+	return templates
+}

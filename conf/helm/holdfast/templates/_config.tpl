@@ -1,0 +1,98 @@
+{{/*
+The components' configuration files.
+*/}}
+
+{{/*
+Writes directives as TOML. It takes a list of the directives that the chart depends on, the user's directives, and the
+name of the value that holds the latter.
+*/}}
+{{- define "holdfast.directives" -}}
+{{- $fixed := first . }}
+{{- range $key, $value := $fixed }}
+{{ $key }} = {{ toRawJson $value }}
+{{- end }}
+{{- range $key, $value := index . 1 }}
+{{- if or (hasKey $fixed $key) (eq $key "password") }}
+{{- fail (printf "%s.%s is set by the chart: remove it" (last $) $key) }}
+{{- end }}
+{{ $key }} = {{ toRawJson $value }}
+{{- end }}
+{{- end }}
+
+{{/* The directives that all components have, as YAML. It takes a list of the context and the client port. */}}
+{{- define "holdfast.listeners" -}}
+bind: ["*", "-::*"]
+admin: ":9121"
+password-file: /etc/holdfast/auth/passwords
+{{- if (first .).Values.tls.existingSecret }}
+port: 0
+tls-port: {{ last . }}
+tls-cert-file: /etc/holdfast/tls/tls.crt
+tls-key-file: /etc/holdfast/tls/tls.key
+tls-ca-cert-file: /etc/holdfast/tls/ca.crt
+tls-replication: true
+{{- else }}
+port: {{ last . }}
+{{- end }}
+{{- end }}
+
+{{/* Converts the nodes' memory limit, a Kubernetes quantity, to bytes. */}}
+{{- define "holdfast.bytes" -}}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $number := regexFind "^[0-9.]+(e[+]?[0-9]+)?" (toString .) }}
+{{- $unit := get $units (trimPrefix $number (toString .)) }}
+{{- if not (and $number $unit) }}
+{{- fail (printf "node.resources.limits.memory is %v: write a size such as 512Mi or 4Gi" .) }}
+{{- end }}
+{{- mulf $number $unit | int64 }}
+{{- end }}
+
+{{- define "holdfast.config.node" -}}
+{{- $node := .Values.node }}
+{{- $service := printf "%s-join.%s:6379" (include "holdfast.fullname" .) (include "holdfast.domain" .) }}
+{{- $fixed := include "holdfast.listeners" (list . 6379) | fromYaml }}
+{{- $fixed = merge $fixed (dict "dir" "/data" "managed" "yes" "control-port" 16379 "replicaof" $service) }}
+{{- $config := dict "appendonly" true }}
+{{- with (($node.resources).limits).memory }}
+{{- $_ := set $config "maxmemory" (div (mul (include "holdfast.bytes" .) $node.maxmemoryPercent) 100) }}
+{{- end }}
+{{- include "holdfast.directives" (list $fixed (mergeOverwrite $config $node.config) "node.config") }}
+{{- end }}
+
+{{/* The file names at most three nodes, so that adding more does not restart the sentinels. */}}
+{{- define "holdfast.config.sentinel" -}}
+{{- $sentinel := .Values.sentinel }}
+{{- $fixed := set (include "holdfast.listeners" (list . 26379) | fromYaml) "dir" "/data" }}
+{{- include "holdfast.directives" (list $fixed $sentinel.config "sentinel.config") }}
+
+[raft]
+{{- $members := list }}
+{{- range until (int $sentinel.replicas) }}
+{{- $host := include "holdfast.host" (list $ "sentinel" .) }}
+{{- $members = append $members (printf "%s=%s:27379" (splitList "." $host | first) $host) }}
+{{- end }}
+{{- $fixed = dict "listen" ":27379" "members" $members "tls" (empty .Values.tls.existingSecret | ternary "no" "yes") }}
+{{- include "holdfast.directives" (list $fixed $sentinel.raft "sentinel.raft") }}
+
+[[monitor]]
+{{- $nodes := list }}
+{{- range until (min 3 .Values.node.replicas | int) }}
+{{- $nodes = append $nodes (print (include "holdfast.host" (list $ "node" .)) ":6379") }}
+{{- end }}
+{{- $fixed = dict "name" (include "holdfast.group" .) "master" (first $nodes) "replicas" (rest $nodes) }}
+{{- $monitor := mergeOverwrite (dict "quorum" (div $sentinel.replicas 2 | add1)) $sentinel.monitor }}
+{{- include "holdfast.directives" (list $fixed $monitor "sentinel.monitor") }}
+{{- end }}
+
+{{- define "holdfast.config.proxy" -}}
+{{- $sentinels := list }}
+{{- range until (int .Values.sentinel.replicas) }}
+{{- $sentinels = append $sentinels (print (include "holdfast.host" (list $ "sentinel" .)) ":26379") }}
+{{- end }}
+{{- $fixed := include "holdfast.listeners" (list . 6380) | fromYaml }}
+{{- $fixed = merge $fixed (dict "group" (include "holdfast.group" .) "sentinels" $sentinels "sentinel-kind" "holdfast") }}
+{{- if .Values.tls.existingSecret }}
+{{- $_ := set $fixed "tls-auth-clients" (.Values.tls.authClients | ternary "yes" "no") }}
+{{- end }}
+{{- include "holdfast.directives" (list $fixed .Values.proxy.config "proxy.config") }}
+{{- end }}

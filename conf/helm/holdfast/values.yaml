@@ -1,0 +1,171 @@
+# Values of the Holdfast chart. See docs/kubernetes.md.
+
+image:
+  # Required. No image is published: build the repository's Dockerfile and push it to your registry.
+  repository: ""
+  # Empty: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Name of the endpoint's Service, and prefix of all other names. Empty: RELEASE-holdfast, or the release's name if it
+# contains "holdfast".
+fullnameOverride: ""
+clusterDomain: cluster.local
+# Labels for all objects.
+commonLabels: {}
+
+auth:
+  # Password of the endpoint, nodes and sentinels. Empty: generate one at installation, and keep it in upgrades.
+  # Tools that run "helm template", such as Argo CD, cannot keep it: set this or existingSecret.
+  password: ""
+  # A second password to accept while you change the password.
+  alternatePassword: ""
+  # A Secret to use instead. Its key holds one password per line: all are accepted, and the first is sent.
+  existingSecret: ""
+  existingSecretKey: password
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. If set, all ports except the admin port use TLS. Set it at installation.
+  existingSecret: ""
+  # Whether clients of the endpoint must present a certificate.
+  authClients: false
+
+# The endpoint.
+service:
+  type: ClusterIP
+  port: 6379
+  annotations: {}
+
+node:
+  replicas: 3
+  # Directives of node.toml, such as "maxmemory-policy: allkeys-lru".
+  config: {}
+  # maxmemory as a percentage of the memory limit, unless config sets it. The rest is for buffers and full resyncs.
+  maxmemoryPercent: 60
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+    limits: {memory: 1Gi}
+  persistence:
+    # If false, the data is lost when all node pods are deleted at once.
+    enabled: true
+    size: 8Gi
+    # Empty: the cluster's default.
+    storageClass: ""
+  # It must cover the switchover and the final snapshot.
+  terminationGracePeriodSeconds: 600
+  podLabels: {}
+  podAnnotations: {}
+  priorityClassName: ""
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+sentinel:
+  # 3, 5 or 7. It cannot change after installation.
+  replicas: 3
+  # Top-level directives of sentinel.toml.
+  config:
+    # The sentinels forget a node that was scaled away after this time. If it returns, it joins again.
+    forget-nodes-after: 5m
+  # Directives of its [raft] table.
+  raft: {}
+  # Directives of its [[monitor]] table, such as "write-acks: 2". They apply at installation; later, use SENTINEL SET.
+  monitor: {}
+  resources:
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {memory: 256Mi}
+  persistence:
+    enabled: true
+    size: 1Gi
+    storageClass: ""
+  terminationGracePeriodSeconds: 30
+  podLabels: {}
+  podAnnotations: {}
+  priorityClassName: ""
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+proxy:
+  replicas: 2
+  # Directives of proxy.toml.
+  config:
+    # The Service spreads an application's connections over the proxies. A read from a replica could miss a write that
+    # went through another proxy.
+    read-policy: master
+    # A stopping proxy serves for this long, while Kubernetes removes it from the Service.
+    shutdown-delay: 5s
+  resources:
+    requests: {cpu: 250m, memory: 128Mi}
+    limits: {memory: 512Mi}
+  # It must cover shutdown-delay and drain-timeout.
+  terminationGracePeriodSeconds: 30
+  podLabels: {}
+  podAnnotations: {}
+  priorityClassName: ""
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+# Each component's pods are spread evenly over these topology keys: strictly (DoNotSchedule), or where possible
+# (ScheduleAnyway).
+topologySpread:
+  kubernetes.io/hostname: DoNotSchedule
+  topology.kubernetes.io/zone: ScheduleAnyway
+
+podDisruptionBudget:
+  # Allow the eviction of only one pod of each component at a time.
+  enabled: true
+
+podSecurityContext:
+  runAsNonRoot: true
+  # The group that may write the volumes and read the Secrets. Set it to null on OpenShift, which assigns one.
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+networkPolicy:
+  # Admit only this release's pods to the data, control, sentinel and raft ports.
+  enabled: true
+  # Who may connect to the endpoint, as the "from" list of an ingress rule. Empty: everyone.
+  clients: []
+  # Who may read the metrics and the status page. Empty: everyone.
+  monitoring: []
+
+# Objects for the Prometheus Operator.
+metrics:
+  podMonitor: false
+  # The alerting rules, restricted to this release. They need podMonitor.
+  rules: false
+  interval: 10s
+  # Labels by which your Prometheus selects these objects.
+  labels: {}
+
+backup:
+  # Cron schedule of a job that saves a snapshot. Empty: no backups.
+  schedule: ""
+  # The PersistentVolumeClaim to write to.
+  existingClaim: ""
+  # Each backup replaces this file atomically. "$(POD_NAME).rdb" keeps all backups; nothing deletes old ones.
+  fileName: backup.rdb
+  activeDeadlineSeconds: 3600
+
+# The pods of backups and of "helm test". They have the proxies' nodeSelector and tolerations.
+jobs:
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 256Mi}

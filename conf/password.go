@@ -1,0 +1,74 @@
+package conf
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+)
+
+// GroupPassword is the password that all components of a group share. It protects every port of a component,
+// and the component logs in to the others with it.
+type GroupPassword struct {
+	Passwords        []string `conf:"password"` // accepted passwords, from this directive or PasswordFile; outgoing connections use the first
+	PasswordFile     string   `conf:"password-file"`
+	PasswordOptional bool     `conf:"password-optional"`
+}
+
+// PasswordRequired reports whether the password is enforced on the component's ports.
+func (g *GroupPassword) PasswordRequired() bool { return len(g.Passwords) > 0 && !g.PasswordOptional }
+
+// Login returns the credentials for an outgoing connection. If the password argument is empty and the
+// group has a shared password, Login returns the shared password, and replaces an empty user with
+// "default": a server that has no password yet accepts AUTH only with a user name. Otherwise it
+// returns its arguments unchanged.
+func (g *GroupPassword) Login(user, password string) (string, string) {
+	if password != "" || len(g.Passwords) == 0 {
+		return user, password
+	}
+	return cmp.Or(user, "default"), g.Passwords[0]
+}
+
+// ReadPasswords returns the passwords in a file, one per line. An empty file is an error, so that a
+// secret that failed to deploy does not leave the ports unprotected.
+func ReadPasswords(file string) ([]string, error) {
+	text, err := ReadText(file)
+	if err != nil {
+		return nil, err
+	}
+	passwords := trimmedLines(text)
+	if len(passwords) == 0 {
+		return nil, fmt.Errorf("%s is empty: write the password into its first line", file)
+	}
+	return passwords, nil
+}
+
+// PasswordInEnvironment returns the first password in HOLDFAST_PASSWORD, or "".
+func PasswordInEnvironment() string { return cmp.Or(trimmedLines(os.Getenv(Variable("password")))...) }
+
+func trimmedLines(text string) (lines []string) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// groupPassword loads g.Passwords from the file named by password-file, if that is set. The file
+// overrides HOLDFAST_PASSWORD.
+func (v validator) groupPassword(g *GroupPassword) {
+	if g.PasswordFile == "" {
+		return
+	}
+	if len(g.Passwords) > 0 && v.at("password", "") != variablePlace("password") {
+		v.fault("password-file", "cannot be combined with password: remove one of them")
+		return
+	}
+	var err error
+	if g.Passwords, err = ReadPasswords(inDir(v.workDir, g.PasswordFile)); err != nil {
+		v.fault("password-file", "%w", err)
+		return
+	}
+	v.secretFiles = append(v.secretFiles, g.PasswordFile)
+}

@@ -1,0 +1,93 @@
+package conf
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Variable returns the name of the environment variable that can supply the value of a Secret
+// directive, such as HOLDFAST_REQUIREPASS. The file and the flags take precedence over the variable.
+func Variable(directive string) string {
+	if directive == "user" { // init scripts already use HOLDFAST_USER for the Unix account
+		directive = "acl-users"
+	}
+	return "HOLDFAST_" + strings.ToUpper(strings.ReplaceAll(shortKey(directive), "-", "_"))
+}
+
+func variablePlace(directive string) Place { return Place{File: "$" + Variable(directive)} }
+
+// environment returns the secret settings that come from environment variables. They are applied
+// before the file's own settings whenever the file is parsed. To CONFIG REWRITE, the file thus appears
+// to contain these secrets already, so they are not written into it.
+func environment(part Part) (all []setting) {
+	for _, d := range Directives(part) {
+		if !d.Has(Secret) || isMonitorKey(d) {
+			continue
+		}
+		if value := os.Getenv(Variable(d.Name)); value != "" {
+			all = append(all, setting{at: variablePlace(d.Name), syntax: inLines, key: d.Name, words: []string{value}})
+		}
+	}
+	return all
+}
+
+// namesSecret matches text that may contain the name of a Secret directive, even a misspelled one. Errors do not quote
+// what follows such a name.
+var namesSecret = regexp.MustCompile(`(?i)pas|auth|user|requir`).MatchString
+
+// withoutSecret makes a word of the configuration safe to quote in an error. For example,
+// "requirepass=x" becomes "requirepass=…".
+func withoutSecret(word string) string {
+	if i := strings.IndexAny(word, "=: \t\"'"); i >= 0 && namesSecret(word[:i]) {
+		return word[:i+1] + "…"
+	}
+	return word
+}
+
+var urlLogin = regexp.MustCompile(`://\S*@`)
+
+// HideURLPasswords removes the user and password from each URL in text. People give a URL where an address
+// is expected, and the error then quotes it.
+func HideURLPasswords(text string) string { return urlLogin.ReplaceAllString(text, "://…@") }
+
+// syntaxMessage returns the TOML parser's message about a line, unless it could quote a password.
+func syntaxMessage(message, key, data string, line int) string {
+	if lines := strings.Split(data, "\n"); 0 < line && line <= len(lines) {
+		name, _, _ := strings.Cut(lines[line-1], "=")
+		key += " " + name
+	}
+	if namesSecret(key) && !strings.Contains(message, "already been defined") {
+		return `invalid syntax (the line may hold a password, and is not shown): write key = "value", or key = 'value' if the value has a backslash`
+	}
+	return message
+}
+
+// holdsSecret matches the text of a configuration or ACL file that has a password or the hash of one.
+var holdsSecret = regexp.MustCompile(`(?im)^[^#\n]*((pass(word)?|masterauth)"?\s*=\s*(\[\s*)?["']{1,3}[^"'\n]` + // TOML
+	`|(requirepass|-pass|password|masterauth)[ \t]+(["'][^"']|=?[^\s="'])` + // redis.conf
+	`|\S[ \t]+["']?(>\S|#[0-9a-f]{64}))`).MatchString // ACL rules
+
+const readableByAll = 0o004
+
+// modeFor returns the permissions for a file that is rewritten with text. If text contains a password
+// and the file is world-readable, only the owner keeps access. Otherwise mode is unchanged, including
+// its group permissions.
+func modeFor(text string, mode os.FileMode) os.FileMode {
+	if mode&readableByAll != 0 && holdsSecret(text) {
+		return mode &^ 0o077
+	}
+	return mode
+}
+
+// ExposedSecrets returns a warning for each file of the configuration that holds a password and that everybody can read.
+func (s *Settings[C]) ExposedSecrets() (warnings []string) {
+	for _, file := range slices.Compact(slices.Sorted(slices.Values(s.secretFiles))) {
+		if info, err := os.Stat(inDir(s.workDir, file)); err == nil && info.Mode()&readableByAll != 0 {
+			warnings = append(warnings, fmt.Sprintf("%s holds a password, and its permissions let every user read it: run chmod o-r %[1]s", file))
+		}
+	}
+	return warnings
+}

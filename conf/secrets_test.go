@@ -1,0 +1,96 @@
+package conf
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestPasswordSources(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("HOLDFAST_PASSWORD", "env")
+	t.Setenv("HOLDFAST_MASTERAUTH", "env")
+	write(t, "two", "\ufeffnew one\r\n\r\nold\r\n")
+	write(t, "empty", "\n")
+	for text, want := range map[string]string{
+		``:                                      "env",
+		`password = 'a "b'`:                     `a "b`,
+		`password = ["a b", "c"]`:               "a b|c",
+		`password-file = "two"`:                 "new one|old",
+		`password-file = "empty"`:               "empty is empty: write the password into its first line",
+		`password-file = "none"`:                "no such file or directory",
+		"password-file = 'two'\npassword = 'a'": "remove one of them",
+	} {
+		write(t, "node.toml", text+"\n")
+		s, err := Load[NodeConfig]("node.toml", nil)
+		if err != nil {
+			if !strings.HasSuffix(err.Error(), want) {
+				t.Errorf("%s: %v, want %s", text, err, want)
+			}
+			continue
+		}
+		equal(t, text, strings.Join(s.Config().Passwords, "|"), want)
+		equal(t, "masterauth", s.Config().MasterAuth, "env")
+		equal(t, "CONFIG GET password", len(s.Get("password")), 0)
+		if err := s.Rewrite(false); err != nil {
+			t.Fatal(err)
+		}
+		after, _ := os.ReadFile("node.toml")
+		equal(t, "the rewritten file", string(after), text+"\n")
+	}
+}
+
+func TestErrorsQuoteNoPassword(t *testing.T) {
+	t.Chdir(t.TempDir())
+	check := func(input, file string, flags []string) {
+		_, node := Load[NodeConfig](file, flags)
+		_, sentinel := Load[SentinelConfig](file, flags)
+		_, proxy := Load[ProxyConfig](file, flags)
+		for _, err := range []error{node, sentinel, proxy} {
+			if err != nil && strings.Contains(err.Error(), "hush") {
+				t.Errorf("%s: %v", input, err)
+			}
+		}
+	}
+	for _, d := range Directives(All) {
+		if !d.Has(Secret) {
+			continue
+		}
+		for file, forms := range map[string][]string{
+			"a.toml": {"K = hush", "K = \"hush", "K hush", "K = [\nhush]", "K = 1hush", `K = "\uhush"`},
+			"a.conf": {"K=hush", "K:hush", "K hush hush", "K \"hush", "Kx hush", "sentinel K hush m", "sentinel K=hush m"},
+			"":       {"--K=hush", "--K hush hush", "--Kx hush", "--port --K hush", "--port --K=hush", "--bind --K hush", "--save 1 -K hush", "--monitor.m.K=hush", "--monitor.m.K=hush.hush"},
+		} {
+			for _, form := range forms {
+				if input := strings.ReplaceAll(form, "K", shortKey(d.Name)); file == "" {
+					check(input, "", strings.Fields(input))
+				} else {
+					write(t, file, input+"\n")
+					check(input, file, nil)
+				}
+			}
+		}
+	}
+}
+
+func TestFilesWithPasswordsBecomePrivate(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for text, want := range map[string]os.FileMode{
+		`requirepass = "a"`: 0o600, "password = [\n'a']": 0o600, "masterauth a": 0o600, `sentinel auth-pass m "a"`: 0o600,
+		"user bob on >a": 0o600, "user bob on #" + strings.Repeat("0", 64): 0o600, `requirepass " a"`: 0o600, "requirepass =a": 0o600,
+		`requirepass = ""`: 0o644, `requirepass ""`: 0o644, `password-file = "f"`: 0o644, "user bob on nopass ~*": 0o644, Sample(Node): 0o644,
+	} {
+		equal(t, text, modeFor(text, 0o644), want)
+		equal(t, text, modeFor(text, 0o640), os.FileMode(0o640))
+	}
+	write(t, "node.conf", "requirepass a\n")
+	s, err := Load[NodeConfig]("node.conf", []string{"--port", "1"})
+	if err != nil || os.Chmod("node.conf", 0o644) != nil {
+		t.Fatal(err)
+	}
+	equal(t, "warnings", len(s.ExposedSecrets()), 1)
+	if err := s.Rewrite(false); err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "warnings after a rewrite", len(s.ExposedSecrets()), 0)
+}

@@ -1,0 +1,199 @@
+package api
+
+import (
+	"encoding/json"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"holdfast/backend/netio/pace"
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/election/internal/group"
+	"holdfast/election/internal/health"
+)
+
+// watchInterval is how often HOLDFAST WATCH resends an unchanged topology.
+const watchInterval = time.Second
+
+// holdfast dispatches the HOLDFAST subcommands, which docs/protocol.md describes.
+func holdfast(c *conn, args [][]byte) {
+	c.native = true
+	switch sub := strings.ToUpper(string(args[0])); {
+	case sub == "HELLO" && len(args) >= 2:
+		c.nativeHello(stringsOf(args[1:]))
+	case sub == "WATCH" && len(args) == 2:
+		c.watch(string(args[1]))
+	case sub == "FAILOVERS" && len(args) == 2:
+		c.failovers(string(args[1]))
+	case sub == "REPORT" && len(args) == 2:
+		c.report(args[1])
+	case sub == "VERDICT" && len(args) == 3:
+		c.verdict(string(args[1]), string(args[2]))
+	case sub == "OUTAGE" && len(args) == 3:
+		c.outage(string(args[1]), string(args[2]))
+	case sub == "INTRODUCE":
+		c.introduce(args[1:])
+	case sub == "LEAD" && len(args) > 1:
+		c.lead(args[1:])
+	default:
+		c.fail("ERR unknown subcommand or wrong number of arguments for '" + string(args[0]) + "'. Try HELLO, WATCH, FAILOVERS.")
+	}
+}
+
+// nativeHello handles HOLDFAST HELLO 1 [CAPA word …].
+func (c *conn) nativeHello(args []string) {
+	if args[0] != "1" {
+		c.fail("ERR this sentinel speaks version 1 of the native protocol, not '" + args[0] + "'")
+		return
+	}
+	fields := []string{"part", "sentinel", "id", c.server.ID}
+	c.knowsProgress = protocol.Declares(args, protocol.CapProgress)
+	if c.knowsProgress {
+		identity, _ := json.Marshal(c.server.Raft.Identity()) // no field can fail to marshal
+		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry)
+	}
+	c.out = resp.AppendArray(c.out, 2+len(fields))
+	c.out = resp.AppendInt(resp.AppendBulkString(c.out, "version"), protocol.Version)
+	for _, f := range fields {
+		c.out = resp.AppendBulkString(c.out, f)
+	}
+}
+
+// watch streams a group's topology until the client disconnects. The connection accepts no further
+// commands.
+func (c *conn) watch(name string) {
+	s := c.server
+	if !s.Machine.HasGroup(name) && !s.configured(name) {
+		c.fail("ERR No such master with that name")
+		return
+	}
+	c.closing = true
+	if !c.flush() {
+		return
+	}
+	c.server.watchers.add(name, 1)
+	defer c.server.watchers.add(name, -1)
+	gone := make(chan struct{})
+	c.feeding.Add(1)
+	go func() { defer c.feeding.Done(); defer close(gone); io.Copy(io.Discard, c.nc) }()
+	defer c.feeding.Wait()
+	defer c.nc.Close()
+	w := s.Machine.Watch(name)
+	again := pace.NewTimer(watchInterval)
+	defer again.Stop()
+	for {
+		t, changed := w.Next()
+		if t != nil {
+			told := *t
+			if !c.knowsProgress {
+				told.GroupID = ""
+			}
+			told.Leaderless = s.Local.WhyLeaderless()
+			told.Sentinels = s.Machine.State().SentinelAddrs()
+			if !c.send(resp.AppendBulk(nil, told.Marshal())) {
+				return
+			}
+		}
+		select {
+		case <-changed:
+		case <-again.C:
+			again.Next()
+		case <-gone:
+			return
+		case <-s.Stopped:
+			return
+		}
+		if !s.Machine.HasGroup(name) && !s.configured(name) {
+			return // the group was removed; the client gets an error when it reconnects
+		}
+	}
+}
+
+// failovers replies with a group's failover history as JSON, newest first.
+func (c *conn) failovers(name string) {
+	all := c.server.History.Failovers(name)
+	b, err := json.Marshal(all)
+	if err != nil { // no field of a failover can fail to marshal
+		panic(err)
+	}
+	c.out = resp.AppendBulk(c.out, b)
+}
+
+func (s *Server) configured(name string) bool {
+	if s.Machine.State().Removed[name] {
+		return false
+	}
+	for _, m := range s.cfg.Monitors {
+		if m.Name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// Report is a follower's view of the monitored nodes, which it sends to the leader in HOLDFAST REPORT.
+type Report struct {
+	ID       string                    `json:"id"`
+	Addr     string                    `json:"addr"`
+	RunID    string                    `json:"run_id"`
+	Tilt     bool                      `json:"tilt"`
+	Verdicts map[string]health.Verdict `json:"verdicts"` // whether the sender considers the master down, by group name
+	Reached  map[string][]string       `json:"reached"`  // sorted addresses of the nodes that the sender can reach, by group
+	Level    int                       `json:"level"`    // newest raft log format that the sender supports; 0 for earlier releases
+}
+
+// report handles HOLDFAST REPORT, with which a follower sends its view of the nodes to the raft
+// leader. The reply lists the ID of each raft member and the milliseconds since the leader's last
+// contact with it.
+func (c *conn) report(b []byte) {
+	var r Report
+	if err := json.Unmarshal(b, &r); err != nil || r.ID == "" {
+		c.fail("ERR invalid sentinel report")
+		return
+	}
+	members, err := c.server.Leader.Report(r)
+	if err != nil {
+		c.fail(notLeader)
+		return
+	}
+	if r.Level < group.LevelMembers {
+		c.ok() // sentinels of earlier releases expect a plain OK, without the list of members
+		return
+	}
+	var contacts []string
+	for _, m := range members {
+		if !m.LastContact.IsZero() {
+			contacts = append(contacts, m.ID, strconv.FormatInt(time.Since(m.LastContact).Milliseconds(), 10))
+		}
+	}
+	c.bulks(contacts)
+}
+
+// Replies to HOLDFAST VERDICT.
+const (
+	verdictUp = iota
+	verdictDown
+	verdictRefused
+	verdictExited
+)
+
+// ParseVerdict decodes the reply to HOLDFAST VERDICT.
+func ParseVerdict(reply int64) health.Verdict {
+	return health.Verdict{Down: reply == verdictDown, ConnRefused: reply == verdictRefused, ProcessExited: reply == verdictExited}
+}
+
+func (c *conn) verdict(name, runID string) {
+	answer := verdictUp
+	switch v := c.server.Local.Verdict(name); {
+	case v.RunID != runID:
+	case v.Down:
+		answer = verdictDown
+	case v.ProcessExited:
+		answer = verdictExited
+	case v.ConnRefused:
+		answer = verdictRefused
+	}
+	c.out = resp.AppendInt(c.out, int64(answer))
+}

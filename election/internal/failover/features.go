@@ -1,0 +1,116 @@
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/election/internal/group"
+)
+
+// A group's feature level says which kinds of data its nodes may store. The rules:
+//
+//  1. The level rises only on demand, so a group that never uses a feature can be downgraded.
+//  2. For a client's command or an operator, it rises only if all sentinels and nodes know it. A node that
+//     is down counts with the release that it last ran.
+//  3. If the master already has such data, from a file or an import, the level rises despite older nodes.
+//     The master has refused them since it got the data.
+//  4. A node that does not know the level is a witness (witness.go): it is never chosen, and does not
+//     become a holder.
+//  5. Only an operator lowers the level, and only while no node reports data that needs it.
+
+// introductionsFor is how long the members of a new group get to report their releases before clients
+// are told that one is missing.
+const introductionsFor = 2 * time.Second
+
+// ErrFeatureUsed is wrapped by the error for a feature level that may be too low for the data.
+var ErrFeatureUsed = errors.New("ERR the feature level cannot be lowered while hash fields may have a time to live")
+
+// SetFeatureLevel returns the command with which an operator changes the feature level. To lower it, the
+// nodes must have reported their data after the time at which the operator asked.
+func SetFeatureLevel(g *group.Group, a *Answers, level protocol.FeatureLevel, asked time.Time) (group.Command, error) {
+	if why, _ := featureObstacle(g, a); why != "" && level > g.FeatureLevel || a.Level < group.LevelFeatures {
+		return nil, errors.New("ERR the feature level cannot be changed: " + why)
+	}
+	for _, addr := range g.Addrs() {
+		switch n := a.node(addr); {
+		case level >= g.FeatureLevel || n.hello == nil || n.down || n.probeRefusal != "":
+		case n.probe == nil || n.probedAt.Before(asked):
+			return nil, fmt.Errorf("%w: %s has not reported its data yet", ErrFeatureUsed, addr)
+		case max(n.probe.Features.Used, n.probe.Features.Wanted) > level:
+			return nil, fmt.Errorf("%w: %s has some (subexpiry in INFO keyspace); HPERSIST or delete them. A function library that uses 'server' while it loads counts too", ErrFeatureUsed, addr)
+		}
+	}
+	return &group.Set{FeatureLevel: &level}, nil
+}
+
+// raiseFeatures commits the feature level that the master needs.
+func (s *step) raiseFeatures() {
+	p := s.a.node(s.g.Master.Addr).probe
+	if p == nil || s.a.Level < group.LevelFeatures || max(p.Features.Used, p.Features.Wanted) <= s.g.FeatureLevel {
+		return
+	}
+	level := protocol.FieldExpiryLevel
+	if why, _ := featureObstacle(s.g, s.a); level > s.g.FeatureLevel && (why == "" || p.Features.Used >= level) {
+		s.commit(&group.Set{FeatureLevel: &level})
+	}
+}
+
+// announceFeatures sends the feature level, or the reason why it cannot rise, to each node that reports
+// something else.
+func (s *step) announceFeatures() {
+	features := protocol.GroupFeatures{Level: s.g.FeatureLevel}
+	if features.Level < protocol.FieldExpiryLevel {
+		why, certain := featureObstacle(s.g, s.a)
+		if !certain && s.g.Epoch == 1 && s.inPhase() < introductionsFor {
+			return
+		}
+		features.Obstacle = why
+	}
+	for _, addr := range s.g.Addrs() {
+		n := s.a.node(addr)
+		if n.probe != nil && n.probeRefusal == "" && n.probe.Features.Group != features && s.a.knownLevel(s.g, addr) > protocol.BaseLevel {
+			s.call(addr, protocol.Request{Command: protocol.Features, Features: features})
+		}
+	}
+}
+
+// featureObstacle returns why the feature level cannot rise, or "". certain is false if the reason may only
+// be that a member has not reported yet.
+func featureObstacle(g *group.Group, a *Answers) (why string, certain bool) {
+	if a.Level < group.LevelFeatures {
+		return "a sentinel runs an earlier release of Holdfast, or has not reported its release; upgrade and start all sentinels", false
+	}
+	for _, addr := range g.Addrs() {
+		switch n := a.node(addr); {
+		case n.plain || a.knownLevel(g, addr) >= protocol.FieldExpiryLevel:
+		case n.hello != nil:
+			return "the node " + addr + " runs an earlier release of Holdfast; upgrade it", true
+		default:
+			why = "the node " + addr + " is unreachable and may run an earlier release of Holdfast; start it, or forget it with SENTINEL RESET " + g.Name
+		}
+	}
+	return why, why == ""
+}
+
+// knownLevel returns the highest feature level that the node at addr knew when it was last connected.
+func (a *Answers) knownLevel(g *group.Group, addr string) protocol.FeatureLevel {
+	if known := a.node(addr).knownLevel; known != nil {
+		return *known
+	}
+	return g.Nodes[addr].KnownLevel
+}
+
+// olderRelease is the reason for which a node that does not know the feature level counts as unfit.
+const olderRelease = "its release does not know the group's feature level"
+
+// reportOlderNodes adds a problem for each running node that the feature level keeps out of the group.
+func (a *Answers) reportOlderNodes(cs *protocol.Conditions, g *group.Group) {
+	for _, addr := range g.Addrs() {
+		if h := a.node(addr).hello; h != nil && h.KnownLevel() < g.FeatureLevel {
+			cs.Problemf("older-node", "the node %s can neither replicate nor become the master: %s. Upgrade it, or lower the level with SENTINEL SET %s feature-level %d",
+				addr, olderRelease, g.Name, h.KnownLevel())
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package election
+
+import (
+	"context"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/backend/protocol"
+	"holdfast/election/internal/api"
+	"holdfast/election/internal/group"
+	"holdfast/election/internal/health"
+)
+
+// local implements api.Local, the operations for client commands that any sentinel performs itself,
+// whether or not it is the raft leader.
+type local struct{ s *Sentinel }
+
+// WhyLeaderless implements api.Local.
+func (lc local) WhyLeaderless() string { return lc.s.whyLeaderless() }
+
+// SimulateFailure implements api.Local.
+func (lc local) SimulateFailure(flags uint32) { lc.s.failure.Store(flags) }
+
+// Shutdown implements api.Local.
+func (lc local) Shutdown() { lc.s.shutdown() }
+
+// DialPeer implements api.Local.
+func (lc local) DialPeer(ctx context.Context, addr string) (*client.Conn, error) {
+	return lc.s.dialPeer(ctx, addr, lc.s.peerOptions())
+}
+
+// Verdict implements api.Local.
+func (lc local) Verdict(name string) (v health.Verdict) {
+	lc.s.loop.do(func(l *loop) {
+		if g := l.machine.State().Groups[name]; g != nil {
+			v = l.verdict(g, time.Now())
+		}
+	})
+	return v
+}
+
+// Snapshot implements api.Local.
+func (lc local) Snapshot(groups ...string) (snap *api.Snapshot) {
+	if !lc.s.loop.look(func(l *loop) { snap = l.snapshot(groups, time.Now()) }) {
+		return &api.Snapshot{At: time.Now(), Stopped: true}
+	}
+	return snap
+}
+
+// snapshot returns a copy of this sentinel's status and of the status of the named groups, which
+// command handlers can read outside the main loop.
+func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
+	snap := &api.Snapshot{
+		At: now, Leads: l.leads(), Leader: l.raft.Leader(), Term: l.raft.Term(), LeaderlessSeconds: l.waitTimes.leaderlessFor(now),
+		Tilt: l.tilt, TiltSince: l.tiltSince, SimulatedFailures: l.s.failure.Load(),
+		Members: l.memberStatus(now), Peers: map[string]api.Peer{}, Groups: map[string]api.Group{},
+	}
+	for id, p := range l.peers {
+		snap.Peers[id] = api.Peer{Down: p.down, Refuses: p.refuses, Pending: p.waiting, Silence: p.health.Silence(now)}
+	}
+	l.s.raft.ReportStrangers(&snap.Conditions)
+	reportDisk(&snap.Conditions, l.s.raft.Disk())
+	state := l.machine.State()
+	for _, name := range groups {
+		if g, m := state.Groups[name], l.groups[name]; g != nil && m != nil {
+			snap.Groups[name] = api.Group{Nodes: m.nodeStatus(), WaitsFor: l.waitTimes.waitsFor(g, now), Refused: m.refusedNewcomers(g, now)}
+			snap.Conditions = append(snap.Conditions, m.conditions(g, now).InGroup(name)...)
+		}
+	}
+	return snap
+}
+
+// nodeStatus copies the state of the nodes. The INFO maps can be shared because they are never modified.
+func (m *monitored) nodeStatus() map[string]api.Node {
+	all := make(map[string]api.Node, len(m.nodes))
+	for addr, w := range m.nodes {
+		all[addr] = api.Node{
+			Health: w.health, Connected: w.connected, Down: w.down, DownSince: w.since, RepliedAt: w.pongAt,
+			Info: w.info, InfoText: w.infoText, InfoAt: w.infoAt,
+		}
+	}
+	return all
+}
+
+// conditions returns the group's problems for `holdfast status`.
+func (m *monitored) conditions(g *group.Group, now time.Time) (cs protocol.Conditions) {
+	if m.answers != nil {
+		cs = append(cs, m.answers.Conditions(g)...)
+	}
+	m.strangers.Report(&cs, now)
+	return cs
+}

@@ -1,0 +1,74 @@
+package proxy
+
+import "slices"
+
+// In a reload, a hub's connections move to the new process like those of any shared subscriber
+// (handover_convoy.go), so no message is lost. A monitor's connections are opened again.
+
+// adoptFeed makes b, a subscriber connection of the previous process with the given topics, part of its
+// hub. The hub's clients must have been adopted.
+func (s *clusterListeners) adoptFeed(b *broadcast, names [3][][]byte) {
+	b.hub = s.hubOf(b.u.set)
+	for kind := range names {
+		for _, name := range names[kind] {
+			if t := (topic{subKind(kind), string(name)}); b.hub.topics.has(t) {
+				b.hub.record(b, t)
+			} else {
+				unsubscribeFeed(b, t)
+			}
+		}
+	}
+}
+
+// adoptListener takes over a monitor, or a client that had a dedicated connection for its subscriptions
+// because the previous process did not serve a cluster. It closes the client if that connection had other
+// state, which cannot be kept. A tracking client thereby learns that its cache is no longer valid.
+func (s *clusterListeners) adoptListener(c *client, from *upstreamState) {
+	subs := from.Subscriptions
+	if subs.Tracking != nil || subs.NoTouch || from.Blocked != nil || c.tx.watching {
+		c.leaving = true
+		c.loop.wake(c)
+		return
+	}
+	resubscribe(c, subs.Names)
+	if subs.Monitoring {
+		newMonitorTaps(c).start()
+	}
+}
+
+// addClusterMonitor marks the client as a monitor, in the form that a process with any back end accepts.
+func (s *clientState) addClusterMonitor() {
+	if s.Upstream == nil {
+		s.Upstream = &upstreamState{Kept: true, SingleUse: true}
+	}
+	s.Upstream.Subscriptions = &subscriptionsState{Monitoring: true}
+}
+
+// In a reload, only a tracker's mode moves. The new process opens its own connections and invalidates all keys.
+
+// addTracker records the client's tracking mode, in the form that a process with any back end accepts.
+func (s *clientState) addTracker(t *tracker) {
+	if s.Upstream == nil {
+		s.Upstream = &upstreamState{}
+	}
+	s.Upstream.Kept, s.Upstream.SingleUse = true, true
+	s.Upstream.Subscriptions = &subscriptionsState{
+		Monitoring: t.client.monitors, Tracking: t.state.tracking, TracksAll: t.state.tracksAll, Caching: t.state.caching, HasTracker: true,
+	}
+}
+
+// isEmpty reports whether the connection is an ordinary one again, as after CLIENT TRACKING OFF.
+func (s *subscriptionsState) isEmpty() bool {
+	hasNames := slices.ContainsFunc(s.Names[:], func(names [][]byte) bool { return len(names) > 0 })
+	return !hasNames && !s.Monitoring && !s.NoTouch && s.Tracking == nil
+}
+
+// adoptTracker restores what addTracker has recorded, and removes it from s. A connection that has arrived for
+// WATCH or a blocking command is not tracked. It is closed after use, which invalidates all keys again.
+func adoptTracker(c *client, s *upstreamState) {
+	t, from := newTracker(c), s.Subscriptions
+	t.state = subscriptions{tracking: from.Tracking, tracksAll: from.TracksAll, caching: from.Caching}
+	t.flush()
+	t.review()
+	from.Tracking, s.Kept = nil, c.tx.watching
+}

@@ -1,0 +1,245 @@
+package discovery
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	dial "holdfast/backend/client"
+	"holdfast/backend/protocol"
+	"holdfast/conf"
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/redissentinel"
+)
+
+// Map lists the topology of each shard. It is immutable. A sentinel group or a configured master is a
+// single shard that owns all keys.
+type Map struct {
+	Shards []*topology.Topology
+	Layout *cluster.Layout // assigns the slots to Shards; nil unless the back end is a cluster
+}
+
+// Source discovers the topology of one group. Its methods are safe for concurrent use.
+type Source struct {
+	// OnSentinels, if set before Run, receives the current sentinels when the configured list is out of date.
+	OnSentinels func(addrs []string)
+
+	cfg       *conf.ProxyConfig
+	tls       *tls.Config // nil for plain TCP
+	log       *slog.Logger
+	watch     *topology.Watch
+	group     *groupChoice  // decides which group to serve, and publishes its topology to the watch field
+	cluster   *clusterWatch // nil unless the back end is a cluster
+	sentinels sentinelSet
+	strangers protocol.Strangers // addresses at which a member of a different group answered
+	history   failoverCache
+	watchers  sync.WaitGroup // one goroutine per sentinel
+
+	mu         sync.Mutex
+	failures   map[string]string // last connection error by address; "" if connected
+	leaderless map[string]string // by sentinel: why it sees no leader that could run a failover; "" if it sees one
+}
+
+// New returns a Source that publishes each new topology to the given Watch. If the configuration names
+// a fixed master, that topology is published immediately.
+func New(cfg *conf.ProxyConfig, tlsConfig *tls.Config, log *slog.Logger, watch *topology.Watch) *Source {
+	redis := redissentinel.NewFollower(cfg.Group, cfg.Sentinels, watch, log)
+	s := &Source{
+		cfg: cfg, tls: tlsConfig, log: log, watch: watch, group: newGroupChoice(cfg.Sentinels, watch, redis),
+		failures: map[string]string{}, leaderless: map[string]string{},
+	}
+	s.sentinels.configure(cfg.Sentinels)
+	if len(cfg.Cluster) > 0 {
+		s.cluster = newClusterWatch(s)
+	}
+	if cfg.Master != "" {
+		watch.Offer(staticTopology(cfg))
+	}
+	return s
+}
+
+// Run calls publish with each new Map until ctx is done. It follows all sentinels concurrently, so the
+// first one to know of a change delivers it, and the loss of one causes no delay.
+func (s *Source) Run(ctx context.Context, publish func(Map)) {
+	if s.cluster != nil {
+		s.cluster.run(ctx, publish)
+		return
+	}
+	defer s.watchers.Wait()
+	defer time.AfterFunc(MajorityWait, s.group.endWait).Stop()
+	for _, addr := range s.sentinels.addrs() {
+		s.watchers.Go(func() { s.watchSentinel(ctx, addr) })
+	}
+	for {
+		t, changed := s.watch.Next()
+		if t != nil {
+			publish(Map{Shards: []*topology.Topology{t}})
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// State returns what the next process needs to continue with the same group after a reload.
+func (s *Source) State() State {
+	state := s.group.known()
+	state.Sentinels = s.sentinels.addrs()
+	state.Name, state.Redis = s.cfg.Group, s.group.redis.State()
+	state.FollowedRedis = s.group.redis.WasFollowed()
+	return state
+}
+
+// Inherit restores the previous process's State, unless the configuration now names another group. It
+// reports whether it did, and must be called before Run.
+func (s *Source) Inherit(state State) bool {
+	if state.FollowedRedis {
+		s.group.redis.MarkFollowed()
+	}
+	if s.cfg.SentinelKind != "redis" {
+		s.group.inherit(state, s.cfg.Group)
+	}
+	if s.group.known().Topology == nil && !s.inheritRedis(state) {
+		return false
+	}
+	s.sentinels.inherit(state.Sentinels)
+	return true
+}
+
+// Connected returns the addresses of the sentinels that currently report the topology.
+func (s *Source) Connected() []string { return s.sentinels.connected() }
+
+// staticTopology builds the topology from the master and replicas directives.
+func staticTopology(cfg *conf.ProxyConfig) *topology.Topology {
+	t := &topology.Topology{Phase: topology.Stable, Version: 1, Master: topology.Node{Addr: cfg.Master, Up: true}}
+	for _, addr := range cfg.Replicas {
+		t.Replicas = append(t.Replicas, topology.Node{Addr: addr, Up: true})
+	}
+	return t
+}
+
+// Timing of connections to sentinels.
+const (
+	sentinelSilence = 3 * time.Second // read timeout; sentinels report every second
+	sentinelRetry   = 250 * time.Millisecond
+)
+
+const (
+	// MajorityWait is how long a starting proxy waits for a majority of its sentinels to answer.
+	MajorityWait = time.Second
+	// unconfirmedFor is how long the proxy stays connected to a sentinel without confirmation that the
+	// sentinel monitors the right group, and not another group of the same name. The proxy then
+	// reconnects, because a stale DNS record may have led it to the wrong sentinel.
+	unconfirmedFor = 2 * time.Second
+)
+
+// errReconnect makes the proxy reconnect to a sentinel. It is returned when the time unconfirmedFor
+// has passed and the proxy is still not sure that the sentinel monitors the right group.
+var errReconnect = errors.New("the group is not confirmed to be this proxy's; reconnecting in case the address led to the wrong sentinel")
+
+// learnSentinels takes the list of sentinels that one sentinel has reported, and starts to watch those
+// that the proxy did not know yet.
+func (s *Source) learnSentinels(ctx context.Context, from string, names []string) {
+	for _, addr := range s.sentinels.heard(from, names) {
+		s.watchers.Go(func() { s.watchSentinel(ctx, addr) })
+	}
+	if !s.group.known().Confirmed { // without a majority the group may be the wrong one, so do not write its sentinels to the configuration file
+		return
+	}
+	if now := s.sentinels.replacement(); now != nil {
+		s.log.Info("the sentinels have changed; the proxy now uses the listed addresses", "sentinels", strings.Join(now, " "))
+		if s.OnSentinels != nil {
+			s.OnSentinels(now)
+		}
+	}
+}
+
+// watchSentinel follows one sentinel until the proxy stops, or the sentinel is gone permanently.
+func (s *Source) watchSentinel(ctx context.Context, addr string) {
+	for ctx.Err() == nil {
+		err := s.followTopology(ctx, addr)
+		if ctx.Err() != nil {
+			return
+		}
+		if errors.Is(err, errReconnect) {
+			continue
+		}
+		if !IsOtherGroup(err) {
+			s.group.lost(addr)
+		}
+		if s.sentinels.lost(addr) {
+			s.forgetSentinel(addr)
+			return
+		}
+		if s.SetError(addr, err.Error()) {
+			s.log.Warn("cannot get the group's topology from sentinel", "sentinel", addr, "err", err)
+		}
+		select {
+		case <-time.After(sentinelRetry):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// dialSentinel connects to a sentinel and logs in. The timeout applies to each later reply.
+func (s *Source) dialSentinel(ctx context.Context, addr string, timeout time.Duration) (*dial.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, sentinelSilence)
+	defer cancel()
+	return dial.Dial(ctx, addr, dial.Options{User: s.cfg.SentinelUser, Password: s.cfg.SentinelPass, Timeout: timeout, TLS: s.tls})
+}
+
+// followTopology connects to a sentinel and takes every topology that it reports. A sentinel that does
+// not know HOLDFAST WATCH is followed as a Redis Sentinel.
+func (s *Source) followTopology(ctx context.Context, addr string) error {
+	c, err := s.dialSentinel(ctx, addr, sentinelSilence)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer s.setLeaderless(addr, "")
+	if _, err := c.Do(ctx, protocol.DeclareArgs()...); c.Broken() != nil { // ignore an error reply: the user's ACL may allow only HOLDFAST WATCH
+		return err
+	}
+	c.Send(protocol.WatchGroupArgs(s.cfg.Group)...)
+	for began := time.Now(); ; {
+		v, err := c.Receive(ctx)
+		switch {
+		case isUnknownCommand(v):
+			return s.followRedis(ctx, addr, c)
+		case strings.HasPrefix(v.Text, "ERR No such master"):
+			return fmt.Errorf("it does not monitor group %q: see group in the proxy's configuration, and the [[monitor]] tables in the sentinel's configuration", s.cfg.Group)
+		case err != nil:
+			return err
+		case s.cfg.SentinelKind == "redis":
+			return errRedisOnly
+		}
+		t, err := topology.Unmarshal([]byte(v.Text))
+		if err != nil {
+			return err
+		}
+		if err := s.noteStranger(addr, s.group.hear(addr, t)); err != nil {
+			return err
+		}
+		if s.SetError(addr, "") {
+			s.log.Info("connected to sentinel", "sentinel", addr)
+		}
+		s.setLeaderless(addr, t.Leaderless)
+		group := s.group.known()
+		if group.has(t) {
+			s.learnSentinels(ctx, addr, t.Sentinels)
+		} else {
+			s.sentinels.heard(addr, nil)
+		}
+		if !(group.Confirmed && group.has(t)) && time.Since(began) > unconfirmedFor {
+			return errReconnect
+		}
+	}
+}

@@ -1,0 +1,176 @@
+package redissentinel
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/election/topology"
+)
+
+// Follower publishes the topology of a group that Redis Sentinel manages. It is safe for concurrent use.
+// The master is the first of these that exists:
+//
+//  1. The replica that an elected sentinel has told to become the master. That sentinel needs up to a
+//     second to see the result, whereas the proxy checks the role whenever it connects.
+//  2. The node of the group that the sentinels' master now replicates from, as after FAILOVER.
+//  3. The master that the sentinels name.
+type Follower struct {
+	group string
+	watch *topology.Watch
+	log   *slog.Logger
+
+	followed atomic.Bool
+
+	mu        sync.Mutex
+	views     views
+	state     State
+	failover  failover
+	retired   bool      // the proxy follows a Holdfast group, so nothing more is published
+	ignoredAt time.Time // when a Redis Sentinel last answered although the Follower is retired
+}
+
+// State is what a Follower has concluded. It is sent to the new process in a reload, so its field names
+// must not change.
+type State struct {
+	Chosen    *Report // nil until the sentinels have named a master
+	Successor string  // the node to which Chosen's master has handed its role; usually empty
+	Master    process
+	Term      uint32 // see topology.Topology.RedisTerm
+	Restart   restart
+}
+
+// NewFollower returns a Follower that publishes to watch. Only the configured sentinels count toward a
+// majority.
+func NewFollower(group string, configured []string, watch *topology.Watch, log *slog.Logger) *Follower {
+	configured = slices.Compact(slices.Sorted(slices.Values(configured)))
+	return &Follower{group: group, watch: watch, log: log, views: views{configured: configured, reports: map[string]view{}}}
+}
+
+// Hear records a report that was requested from a sentinel at the given time. It reports whether the
+// proxy serves that sentinel's group, and returns an error if it serves another.
+func (f *Follower) Hear(sentinel string, r *Report, asked time.Time) (served bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.retired {
+		f.ignore(sentinel, asked)
+		return false, ErrRetired
+	}
+	before := f.views.reports[sentinel].Report
+	f.views.add(sentinel, r, asked)
+	f.noteReport(before, r, asked)
+	f.update(asked)
+	chosen := f.state.Chosen
+	if chosen != nil && !chosen.sameGroup(r) {
+		return false, fmt.Errorf("its group %q, with the master %s, has no node in common with the group that the proxy serves", f.group, r.Master.Addr)
+	}
+	return chosen != nil, nil
+}
+
+// Lose withdraws the report of a sentinel that no longer answers.
+func (f *Follower) Lose(sentinel string, now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.views.reports, sentinel)
+	f.update(now)
+}
+
+// EndWait ends the initial wait for a majority of the sentinels.
+func (f *Follower) EndWait(now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.views.waited = true
+	f.update(now)
+}
+
+// State returns what the next process needs after a reload, or nil if no Redis Sentinel is followed.
+func (f *Follower) State() *State {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.active() {
+		return nil
+	}
+	return new(f.state)
+}
+
+// Inherit continues from the State of the previous process.
+func (f *Follower) Inherit(s State, now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state = s
+	f.update(now)
+}
+
+// MarkFollowed records that a process before a reload has followed Redis Sentinel.
+func (f *Follower) MarkFollowed() { f.followed.Store(true) }
+
+// WasFollowed reports whether the proxy has ever followed Redis Sentinel. It takes no lock.
+func (f *Follower) WasFollowed() bool { return f.followed.Load() }
+
+func (f *Follower) active() bool { return !f.retired && f.state.Chosen != nil }
+
+// update chooses the master, and publishes the topology if it has changed.
+func (f *Follower) update(now time.Time) {
+	s := &f.state
+	chosen := f.views.choose(s.Chosen)
+	if f.retired || chosen == nil {
+		return
+	}
+	if s.Chosen == nil || !chosen.sameConfig(s.Chosen) {
+		s.Successor = ""
+		f.log.Info("following Redis Sentinel", "master", chosen.Master.Addr, "config-epoch", chosen.ConfigEpoch)
+	}
+	s.Chosen, f.failover = chosen, f.views.failoverOf(chosen, s.Master, now)
+	master := cmp.Or(s.Successor, chosen.Master.Addr)
+	if len(f.failover.candidates) == 1 {
+		master = f.failover.candidates[0]
+	}
+	if master != s.Master.Addr {
+		s.Master = process{Addr: master, Since: now}
+		s.Term++
+	}
+	if s.Master.RunID == "" && master == chosen.Master.Addr {
+		s.Master.RunID = chosen.Master.RunID
+	}
+	f.publish(f.topology())
+}
+
+func (f *Follower) topology() *topology.Topology {
+	s := &f.state
+	t := &topology.Topology{Group: f.group, RedisTerm: s.Term, Phase: topology.Stable, Master: topology.Node{Addr: s.Master.Addr}}
+	switch {
+	case f.failover.running && len(f.failover.candidates) != 1:
+		t.Phase, t.Reason = topology.Switching, "Redis Sentinel is replacing the master "+s.Master.Addr
+		if f.failover.masterDown {
+			t.Phase = topology.Failover
+		}
+	case s.Master.Unconfirmed:
+		t.Phase, t.Reason = topology.Failover, "the master "+s.Master.Addr+" has restarted, and no sentinel has confirmed since that it is still the master"
+	default:
+		t.Master.Up = s.Chosen.Master.Up || s.Chosen.Master.Addr != s.Master.Addr
+	}
+	for _, n := range s.Chosen.nodes() {
+		if n.Addr != s.Master.Addr {
+			t.Replicas = append(t.Replicas, topology.Node{Addr: n.Addr, Up: n.Up})
+		}
+	}
+	slices.SortFunc(t.Replicas, func(a, b topology.Node) int { return cmp.Compare(a.Addr, b.Addr) })
+	return t
+}
+
+func (f *Follower) publish(t *topology.Topology) {
+	current := f.watch.Current()
+	if current != nil {
+		t.Version = current.Version
+	}
+	if !reflect.DeepEqual(t, current) {
+		t.Version++
+		f.followed.Store(true)
+		f.watch.Replace(t)
+	}
+}

@@ -1,0 +1,110 @@
+// Polls the proxy while the page is visible, and shows the summary, the findings and the failovers.
+
+import { sampleEvery, showCharts } from "./chart.js";
+import { byId, fill, html } from "./dom.js";
+import { bytes, compact, count, dotted, duration, moment, second, sentence, whole } from "./format.js";
+import { picture, stateOf } from "./picture.js";
+
+const backEnds = { "redis-sentinel": "Redis Sentinel", cluster: "Cluster", master: "Fixed master" };
+const outlooks = {
+  yes: ["good", "Possible now"], no: ["bad", "Not possible"], partly: ["warn", "In some shards"], unknown: ["plain", "Unknown"],
+};
+
+// service returns the tone, the headline and the explanation of the endpoint's state.
+function service(s) {
+  const shards = s.shards ?? [], nodes = s.nodes.concat(shards.flatMap(x => x.nodes ?? []));
+  const unserved = shards.length && shards.reduce((n, x) => x.trouble ? n : n - x.slots, 16384);
+  const ailing = nodes.filter(n => stateOf(n)[0] !== "good").length, silent = s.sentinels?.filter(x => !x.up).length;
+  const missing = [ailing && count(ailing, "node"), silent && count(silent, "sentinel")].filter(Boolean).join(" and ");
+  if (s.trouble) return ["bad", "Not serving", "Requests wait for a master, up to hold-timeout."];
+  if (unserved) return ["bad", "Partly serving", `No master serves ${count(unserved, "slot")}.`];
+  if (nodes.some(n => n.role === "master" && n.silent)) return ["bad", "Impaired", "A master does not answer this proxy."];
+  if (s.findings?.some(f => f.problem) || s.waits.startsWith("writes wait")) return ["bad", "Impaired", "A master is up, but see the reports below."];
+  if (s.degraded) return ["warn", "Serving, degraded", `Replicas are missing, so writes wait for ${count(s.writeAcks, "replica")}.`];
+  if (missing) return ["warn", "Serving", `${missing} out of service.`];
+  if (shards.length) return ["good", "Serving", "Every slot has a master."];
+  return ["good", "Serving", "All nodes are up." + (s.writeAcks ? ` Each write waits for ${count(s.writeAcks, "replica")}.` : "")];
+}
+
+function summary(s) {
+  const tile = (label, tone, value, note) =>
+    html("div", html("h2.label", label), html(tone ? `p.value.state.${tone}` : "p.value", value), html("p.note", note));
+  const u = s.usage, limit = u?.maxMemory ? `${whole(100 * u.memory / u.maxMemory)}% of ${bytes(u.maxMemory)}` : "No maxmemory";
+  return [
+    tile("Endpoint", ...service(s)),
+    tile("Failover", ...outlooks[s.outlook.possible], s.outlook.reason),
+    tile("Memory", "", u ? bytes(u.memory) : "–", u ? limit : "Not reported"),
+    tile("Keys", "", u ? (u.keys < 1e8 ? whole : compact)(u.keys) : "–", u ? (s.shards ? "On all masters" : "On the master") : "Not reported"),
+  ];
+}
+
+// findings lists the problems before the notices, and each text once with all who report it.
+function findings(s) {
+  const all = [...s.findings ?? []];
+  if (s.waits && !all.some(f => f.text.includes(s.waits))) all.unshift({ problem: false, from: "sentinels", text: s.waits });
+  return all.filter(f => f === all.find(x => x.text === f.text)).sort((a, b) => b.problem - a.problem).map(f => html("li",
+    f.problem ? html("b.state.bad", "Problem") : html("b.state.warn", "Notice"),
+    html("p", sentence(f.text)),
+    html("p.note", all.filter(x => x.text === f.text).map(x => x.from).join(", "))));
+}
+
+// failoversOf returns the sentinels' list if they keep one, and otherwise what the proxy saw; newest first.
+function failoversOf(s, past) {
+  if (s.failovers) return s.failovers.map(f => ({ ...f, at: Date.parse(f.began), took: Date.parse(f.ended) - Date.parse(f.began) }));
+  return (past.changes ?? []).map(c => ({ ...c, reason: "this proxy saw the master change" })).reverse();
+}
+
+function failoverRow(f) {
+  return html("li",
+    html("p.note", moment(f.at)),
+    html("p", `${f.from} → `, html("b", f.to)),
+    html("p.note", sentence(f.reason)),
+    html("p.note", f.took >= 0 && `Took ${duration(f.took)}`),
+    f.loss && html("p.state.bad", `Acknowledged writes may be lost: ${f.loss}`));
+}
+
+function show(s, past) {
+  const failovers = failoversOf(s, past), group = s.sentinels ? s.group : "";
+  document.title = dotted(service(s)[1], group, "Holdfast");
+  byId("main").hidden = false;
+  byId("group").textContent = group;
+  byId("facts").textContent = dotted(s.backend === "holdfast" ? `Epoch ${s.epoch}` : backEnds[s.backend], `Updated ${second(s.at)}`);
+  byId("version").textContent = dotted(`Version ${s.version}`, `Proxy up ${s.uptime}`);
+  fill(byId("summary"), summary(s));
+  fill(byId("findings"), findings(s));
+  fill(byId("picture"), picture(s));
+  fill(byId("failovers"), failovers.length ? failovers.slice(0, 20).map(failoverRow) : [html("li.note", "No failover is known.")]);
+  showCharts(s.at, past.samples ?? [], failovers);
+}
+
+function showOffline(offline) {
+  byId("main").classList.toggle("stale", offline);
+  byId("offline").hidden = !offline;
+  if (offline) document.title = "No answer · Holdfast";
+}
+
+async function get(path) {
+  const reply = await fetch(path, { signal: AbortSignal.timeout(5000) });
+  if (!reply.ok) throw new Error(`${path}: ${reply.status}`);
+  return reply.json();
+}
+
+let past = {};
+
+async function refresh() {
+  let live;
+  try {
+    live = await get("live.json");
+    if (Math.abs(live.at - (past.samples?.at(-1).at ?? 0)) > sampleEvery) past = await get("history.json");
+  } catch {
+    return showOffline(true);
+  }
+  showOffline(false);
+  show(live, past);
+}
+
+async function poll() {
+  if (!document.hidden) await refresh().catch(reportError);
+  setTimeout(poll, 1000);
+}
+poll();

@@ -1,0 +1,67 @@
+// The picture of a group and its sentinels, or of a cluster's shards.
+
+import { html } from "./dom.js";
+import { bytes, count, dotted, duration, whole } from "./format.js";
+
+export function picture(s) {
+  if (s.shards) return s.shards.map(shard);
+  const proxy = card("proxy", "This proxy", null, count(s.clients, "client"), `${count(s.held, "request")} held`);
+  return [tree(proxy, s.nodes, s.trouble), ...(s.sentinels ? [sentinels(s)] : [])];
+}
+
+// stateOf returns the tone and the word for a node's state.
+export function stateOf(node) {
+  if (node.syncing) return ["warn", "Syncing"];
+  if (node.silent) return ["bad", node.up ? "No answer" : "Down"];
+  if (!node.up) return ["warn", node.role === "master" ? "Not serving" : "Not replicating"];
+  return ["good", "Up"];
+}
+
+function shard(s) {
+  const slots = card("slots", `Shard ${s.id}`, null, count(s.slots, "slot"), s.moving ? `${whole(s.moving)} moving` : "None moving");
+  return html("div.shard", tree(slots, s.nodes ?? [], s.trouble));
+}
+
+function tree(root, nodes, trouble) {
+  const master = nodes.find(n => n.role === "master"), replicas = nodes.filter(n => n !== master);
+  const none = html("div.branch", html("span.lag"), html("div.card.note", "No replicas"));
+  return html("div.tree",
+    root,
+    html(trouble ? "div.wire.cut" : "div.wire"),
+    master ? nodeCard(master) : card("master", "Master", ["bad", "Unknown"], "None reported"),
+    html("div.wire"),
+    html("div", ...replicas.map(r => branch(r, master && !master.silent)), !replicas.length && none));
+}
+
+function branch(replica, masterAnswers) {
+  const linked = masterAnswers && replica.up && !replica.silent;
+  const lag = html("span.lag", linked && lagOf(replica));
+  if (linked && replica.lagKnown) lag.title = `${bytes(replica.lagBytes)} behind the master`;
+  return html(linked || replica.syncing ? "div.branch" : "div.branch.cut", lag, nodeCard(replica));
+}
+
+function lagOf(replica) {
+  if (!replica.lagKnown) return "lag unknown";
+  return replica.lagBytes ? `lag ${duration(Math.max(1, replica.lagMs))}` : "no lag";
+}
+
+function nodeCard(n) {
+  const label = n.role === "master" ? "Master" : dotted("Replica", n.neverMaster && "priority 0");
+  const usage = n.usage && dotted(count(n.usage.keys, "key"), bytes(n.usage.memory));
+  return card(n.role, label, stateOf(n), n.addr, n.silent ? "Does not answer this proxy" : dotted(usage, `RTT ${duration(n.answersMs)}`));
+}
+
+function card(kind, label, state, title, note) {
+  const [tone, word] = state ?? ["plain"];
+  return html(`div.card.${kind}.${tone}`,
+    html("div", html("span.label", label), word && html(`span.state.${tone}`, word)), html("b", title), html("p.note", note));
+}
+
+function sentinels({ sentinels: all, backend }) {
+  const raft = backend === "holdfast", led = all.some(s => s.leader);
+  const summary = dotted(`${all.filter(s => s.up).length} of ${all.length} up`, raft && !led && "no leader");
+  return html("div.sentinels", html("p", html("b", "Sentinels"), html("span.note", summary)), ...all.map(s => {
+    const state = s.up ? html("span.state.good", s.leader ? "Leader" : led ? "Follower" : "Up") : html("span.state.bad", "No answer");
+    return html(s.leader ? "div.sentinel.leader" : "div.sentinel", html("span", s.addr), state);
+  }));
+}

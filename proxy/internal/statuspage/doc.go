@@ -1,0 +1,12 @@
+// Package statuspage serves the proxy's status page.
+//
+// The files in assets draw the page in the browser from two documents, and load nothing from another host:
+//
+//   - /live.json is a Snapshot: what the proxy knows, completed by a survey of the nodes and sentinels.
+//     All viewers share one survey, and none is made while nobody looks.
+//   - /history.json is the History of the last 15 minutes. Page.Record fills it whether or not anybody
+//     looks. While the proxy is idle, that takes one query to each master per minute.
+//
+// The page only reports. Its Outlook is a forecast from the proxy's point of view, and has no part in the
+// decision to fail over.
+package statuspage

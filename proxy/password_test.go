@@ -1,0 +1,37 @@
+package proxy
+
+import (
+	"strings"
+	"testing"
+
+	"holdfast/conf"
+)
+
+func TestCheckLogin(t *testing.T) {
+	for _, x := range []struct {
+		flags, user, pass string
+		verdict           loginVerdict
+		atNodes           string
+	}{
+		{"", "", "old", loginAccepted, "AUTH default new"},
+		{"", "default", "new", loginAccepted, "AUTH default new"},
+		{"", "default", "other", loginForMaster, "AUTH other"}, // which an open node refuses
+		{"", "default", "", loginForMaster, "AUTH "},
+		{"", "app", "new", loginForMaster, "AUTH app new"},
+		{"--password-optional yes", "default", "other", loginForMaster, "AUTH default other"},
+		{"--auth-user proxy --auth-pass p", "", "old", loginForMaster, "AUTH default old"},
+		{"--requirepass front", "", "front", loginAccepted, "AUTH default new"},
+		{"--requirepass front", "", "other", loginRejected, ""},
+	} {
+		settings, err := conf.New[conf.ProxyConfig](append(strings.Fields(x.flags), "--master", "127.0.0.1:1", "--password", "new\nold")...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg := withLogins(*settings.Config())
+		p := &Proxy{cfg: cfg, own: credentials{cfg.AuthUser, cfg.AuthPass, true}}
+		cred, verdict := p.checkLogin(x.user, x.pass)
+		if got := strings.Join(cred.authArgs(), " "); verdict != x.verdict || verdict != loginRejected && got != x.atNodes {
+			t.Errorf("%+v: verdict %d, %s", x, verdict, got)
+		}
+	}
+}
