@@ -144,7 +144,7 @@ func TestLinkGoesOnBehindACopy(t *testing.T) {
 		write(m, c)
 		b := joined(t, m)
 		write(m, c)
-		testkit.Eventually(t, "it has all", func() bool { return b.must("GET n").Text == "2" })
+		testkit.Eventually(t, "the replica has all", func() bool { return b.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
 		runID := m.runID()
 		replace(t, m, b)
 		complete(t, b, begin, runID)
