@@ -24,6 +24,7 @@ func TestSetHoldsEverywhere(t *testing.T) {
 	c := newCluster(t, 3, quiet)
 	c.whole(2)
 	c.stop("s3")
+	c.leader()                                // s3 may have led, and SENTINEL SET waits only briefly for an election
 	for i, id := range []string{"s1", "s2"} { // one of them follows
 		quorum := []string{"3", "4"}[i]
 		if v, err := c.do(id, "SENTINEL", "SET", "mymaster", "quorum", quorum, "auth-user", "other"); err != nil || v.Text != "OK" {

@@ -40,9 +40,15 @@ func TestAPI(t *testing.T) {
 		}
 		return true
 	})
-	testkit.Eventually(t, "every sentinel to be connected to the master", func() bool {
+	testkit.Eventually(t, "every sentinel to be connected to the nodes and to hear the others", func() bool {
 		for _, id := range ids {
 			if v, err := c.do(id, "SENTINEL", "MASTER", "mymaster"); err != nil || v.Pairs()["flags"].Text != "master" {
+				return false
+			}
+			if v, err := c.do(id, "SENTINEL", "REPLICAS", "mymaster"); err != nil || strings.Contains(show(v), "disconnected") {
+				return false
+			}
+			if v, err := c.do(id, "SENTINEL", "CKQUORUM", "mymaster"); err != nil || !strings.HasPrefix(v.Text, "OK 3") {
 				return false
 			}
 		}
@@ -242,7 +248,7 @@ try:
     from redis.sentinel import Sentinel
 except ImportError:
     sys.exit(77)
-s = Sentinel([("127.0.0.1", ` + port + `)], socket_timeout=2)
+s = Sentinel([("127.0.0.1", ` + port + `)], socket_timeout=60)
 print("%s:%d" % s.discover_master("mymaster"))
 print(len(s.discover_slaves("mymaster")))
 `

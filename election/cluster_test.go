@@ -159,11 +159,16 @@ func (c *cluster) until(what string, ok func(t *topology.Topology) bool) *topolo
 	c.t.Helper()
 	var t *topology.Topology
 	testkit.Eventually(c.t, what, func() bool {
+		t = nil
 		for _, s := range c.sentinels {
-			t = s.Topology("mymaster")
-			if t == nil || t.Phase != topology.Stable || !ok(t) {
+			own := s.Topology("mymaster")
+			if own == nil || own.Phase != topology.Stable || !ok(own) {
 				return false
 			}
+			if t != nil && own.Epoch != t.Epoch { // one of the two has yet to apply a failover
+				return false
+			}
+			t = own
 		}
 		return t != nil
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/acl"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
@@ -26,7 +27,7 @@ func stranger(t *testing.T) (addr string, came <-chan string) {
 			if err != nil {
 				return
 			}
-			c.SetDeadline(time.Now().Add(time.Second))
+			c.SetDeadline(time.Now().Add(testkit.Timeout))
 			first := make([]byte, 100)
 			n, _ := c.Read(first)
 			all <- string(first[:n])

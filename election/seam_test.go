@@ -222,8 +222,8 @@ func TestPartitionedLeader(t *testing.T) {
 	c.nodes.nodes[top.Master.Addr].kill()
 	testkit.Eventually(t, "the others to fail over", func() bool {
 		return !slices.ContainsFunc(ids, func(id string) bool {
-			g := c.sentinels[id].group()
-			return id != old.id && (g.Opened.Epoch <= before || g.Phase != "stable")
+			got := c.sentinels[id].Topology("mymaster")
+			return id != old.id && (got.Epoch <= before || got.Phase != topology.Stable)
 		})
 	})
 	if got, others := old.Topology("mymaster"), c.leader(); others != old && got.Epoch >= others.Topology("mymaster").Epoch {

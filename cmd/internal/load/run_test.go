@@ -139,9 +139,14 @@ func TestOpenLoopChargesAStallWithAllRequestsItDelayed(t *testing.T) {
 }
 
 func TestRunEndsWithItsContextAndRefusesNonsense(t *testing.T) {
-	_, addr := startServer(t, nil)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	_, addr := startServer(t, func(s *server, _ []string) []byte {
+		if s.commands == 100 { // all connections have been made by now
+			cancel()
+		}
+		return nil
+	})
 	o := options(addr)
 	o.Requests = 0
 	if _, err := Run(ctx, o); err != nil {
@@ -160,14 +165,18 @@ func TestRunEndsWithItsContextAndRefusesNonsense(t *testing.T) {
 // The deadline of the handshake must not end the connection later.
 func TestAConnectionOutlivesItsHandshake(t *testing.T) {
 	_, addr := startServer(t, func(_ *server, args []string) []byte { return []byte("+OK\r\n") })
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	c, err := Dial(ctx, addr, Login{Password: "secret"})
-	if err != nil {
-		t.Fatal(err)
+	var c *Conn
+	for limit := 200 * time.Millisecond; c == nil; limit *= 2 { // a busy machine needs a later deadline
+		deadline := time.Now().Add(limit)
+		ctx, cancel := context.WithDeadline(t.Context(), deadline)
+		defer cancel()
+		var err error
+		if c, err = Dial(ctx, addr, Login{Password: "secret"}); err != nil && (time.Now().Before(deadline) || limit > testkit.Timeout) {
+			t.Fatal(err)
+		}
+		<-ctx.Done()
 	}
 	defer c.Close()
-	<-ctx.Done()
 	if _, err := c.Do("PING"); err != nil {
 		t.Error(err)
 	}

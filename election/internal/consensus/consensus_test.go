@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 )
 
@@ -249,7 +250,8 @@ func TestAnotherListOfMembers(t *testing.T) {
 		if got := n.Members(); !slices.Equal(got, c.members) {
 			t.Errorf("with %v in the file the members are %v", members, got)
 		}
-		return log.String(), n.Close()
+		err = n.Close() // raft writes to the log until then
+		return log.String(), err
 	}
 	for _, members := range [][]Member{c.members[1:2], c.members[1:], append(slices.Clone(c.members), Member{"s4", "s4:1"}),
 		{c.members[0], c.members[1], {"s4", "s3:1"}}, {c.members[0], c.members[1], {"s3", "elsewhere:1"}}} {
@@ -301,7 +303,7 @@ func TestValidate(t *testing.T) {
 // Real sockets, and a port that is taken.
 func TestOverTCP(t *testing.T) {
 	testkit.Slow(t)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := net.Listen("tcp", freeport.Addr(t))
 	if err != nil {
 		t.Fatal(err)
 	}

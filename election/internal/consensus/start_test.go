@@ -134,7 +134,8 @@ func TestUnfinishedFirstStart(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer n.Close()
-			testkit.Eventually(t, "it leads", n.IsLeader)
+			// A proposal times out in raft's queue while a slow disk stores the first entry of the term.
+			testkit.Eventually(t, "it leads and has committed", func() bool { return n.IsLeader() && n.raft.CommitIndex() > 0 })
 			if err := propose(n, "entry"); err != nil {
 				t.Error(err)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
@@ -245,7 +246,7 @@ func TestBarred(t *testing.T) {
 }
 
 func TestRefusedAndBack(t *testing.T) {
-	p1 := listenAt(t, "127.0.0.1:0", map[string]string{"PING": "+PONG\r\n", "*": "-ERR unknown command\r\n"})
+	p1 := listenAt(t, freeport.Addr(t), map[string]string{"PING": "+PONG\r\n", "*": "-ERR unknown command\r\n"})
 	addr := p1.addr()
 	p, reports := run(t, Options{Addr: addr})
 	next(t, reports, Connected)
