@@ -149,7 +149,6 @@ func screenLogin(c *client, cmd *command.Command, args [][]byte, local bool) (pa
 		if in, known := c.access.mayEnter(local); !in {
 			return false, known && demandLogin(c)
 		}
-		c.access.queryUnanswered = c.access.queryUnanswered && local // remember an unanswered permission query only for a command that the proxy answers itself, so that client.serve does not ask the master again
 	}
 	return true, false
 }
