@@ -54,8 +54,8 @@ func TestMetricsNeverFall(t *testing.T) {
 	p.awaitMetric(hits, 1)
 	before := p.scrape()
 	p.must("CONFIG RESETSTAT")
-	p.must("GET a")
 	p.must("SET a 2")
+	p.must("GET a") // last, so that the statistics with this hit also have the write
 	p.awaitMetric(hits, 2)
 	after := p.scrape()
 	for name, was := range before {

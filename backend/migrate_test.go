@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 )
 
@@ -94,9 +95,8 @@ func TestMigrateToSilence(t *testing.T) {
 	a.must("SET other v") // long before the timeout
 	target.Close()
 	w.expect("-IOERR error or timeout reading from target instance\r\n")
-	silent.Close()
-	w.command(fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 300", silent.Addr().(*net.TCPAddr).Port))
-	w.expect("-IOERR error or timeout writing to target instance\r\n") // nobody listens anymore
+	w.command(fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 300", freeport.Port(t)))
+	w.expect("-IOERR error or timeout writing to target instance\r\n") // nobody listens
 	w.command("MULTI", "MIGRATE 127.0.0.1 1 k 0 300", "EXEC")
 	w.expect("+OK\r\n+QUEUED\r\n*1\r\n-ERR MIGRATE waits for another server, which is not possible inside a transaction or a script\r\n")
 }

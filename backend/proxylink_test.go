@@ -226,7 +226,8 @@ func TestSlowScriptOfALostLink(t *testing.T) {
 	t.Parallel()
 	m := begin(t, t.TempDir(), "--busy-reply-threshold", "20")
 	c, other := m.counted("aa", 2), m.counted("bb", 2)
-	slow := fmt.Sprintf("redis.call('SET','from','script') for i=1,%d do end return 'done'", longCount)
+	const untilSeen = "repeat until redis.call('INFO','errorstats'):find('errorstat_BUSY')" // it cannot end before a client has got BUSY
+	slow := fmt.Sprintf("redis.call('SET','from','script') %s for i=1,%d do end return 'done'", untilSeen, longCount)
 	runID := m.runID()
 	seq := c.post("EVAL", slow, "0")
 	testkit.Eventually(t, "it is slow", func() bool {

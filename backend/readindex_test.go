@@ -123,7 +123,7 @@ func TestOnlyTheMasterAnswersStrongReads(t *testing.T) {
 	for _, request := range []string{"GET a", "DBSIZE", "EVAL_RO \"return 1\" 0"} {
 		w := r.strongLink()
 		w.command(request)
-		w.expect(refusal)
+		w.expectReplies(refusal)
 	}
 	w := m.strongLink()
 	w.command("GET a")

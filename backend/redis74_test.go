@@ -49,7 +49,7 @@ func TestInfoCountsLimitsReached(t *testing.T) {
 	}
 	queuer, half := p.dial(p.port), strings.Repeat("v", 600<<10)
 	for _, request := range [][]string{{"MULTI"}, {"SET", "a", half}, {"SET", "b", half}} {
-		_, _ = ask(t, queuer, request...) // the node may close the connection before the last reply
+		_, _ = queuer.Do(t.Context(), request...) // the node may close the connection before the last reply
 	}
 	cut(t, queuer)
 	p.must("SADD s member")

@@ -242,8 +242,8 @@ func TestBacklogIsForgotten(t *testing.T) {
 	r.follows(m)
 	work(m, 0)
 	equal(t, m, r)
-	r.must("REPLICAOF NO ONE")
 	id := field(m.must("INFO replication").Text, "master_replid")
+	r.must("REPLICAOF NO ONE")
 	testkit.Eventually(t, "the backlog is freed", func() bool { return active() == "0" })
 	if got := field(m.must("INFO replication").Text, "master_replid"); got == id {
 		t.Error("what comes next goes by the name of a history that it is not recorded in")

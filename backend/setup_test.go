@@ -137,7 +137,7 @@ func TestSetupInFiles(t *testing.T) {
 // know. When it has gone, the others get everything at once.
 func TestSetupWaitsForOldReplicas(t *testing.T) {
 	t.Parallel()
-	all := found(t, 2, 0)
+	all := found(t, 2, 0, "--repl-ping-replica-period", "3600") // a ping would move the offset
 	m, r := all[0], all[1]
 	m.group("", fmt.Sprintf("PROBE g 1 1 1 %s 3600000", m.fact("g 1 1 1", "nonce"))) // a lease
 	testkit.Eventually(t, "the replica follows", func() bool { return r.fact("g 1 1 1", "link") == "up" })

@@ -110,6 +110,7 @@ func TestAbsenceByExpiryWaits(t *testing.T) {
 	p := begin(t, t.TempDir())
 	p.must("CONFIG SET write-acks 1")
 	r := newMute(t, p)
+	p.must("DEBUG SET-ACTIVE-EXPIRE 0") // keeps the deletion out of the first acknowledgement
 	w := p.wire()
 	before := p.offset()
 	w.command("SET e 1 PX 100")
@@ -117,6 +118,7 @@ func TestAbsenceByExpiryWaits(t *testing.T) {
 	before = p.offset()
 	r.ack(before)
 	w.expect("+OK\r\n")
+	p.must("DEBUG SET-ACTIVE-EXPIRE 1")
 	testkit.Eventually(t, "it has expired", func() bool { return p.offset() > before })
 	w.command("GET other", "GET e")
 	w.expect("$-1\r\n")
@@ -135,6 +137,7 @@ func TestServedReaderWaits(t *testing.T) {
 	reader.command("XREAD BLOCK 0 STREAMS s $")
 	p.blocked(1)
 	writer.command("XADD s 1-1 f v")
+	p.blocked(0)
 	reader.silent()
 	r.ack(p.offset())
 	reader.expect("*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n1-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n")
