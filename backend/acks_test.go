@@ -100,9 +100,10 @@ func TestRepliesWaitForConfirmation(t *testing.T) {
 		listener := p.wire()
 		listener.command("SET c 1", "SUBSCRIBE ch")
 		testkit.Eventually(t, "it listens", func() bool { return len(p.must("PUBSUB CHANNELS").Elems) == 1 })
-		go func() { _, _ = ask(t, p.dial(p.port), "PUBLISH", "ch", "m") }()
+		before = p.offset()
+		p.wire().command("PUBLISH ch m")
 		listener.silent()
-		testkit.Eventually(t, "all is confirmed", func() bool { r.ack(p.offset()); return len(p.must("PUBSUB CHANNELS").Elems) == 1 })
+		r.ackMore(p, before)
 		listener.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$2\r\nch\r\n:1\r\n*3\r\n$7\r\nmessage\r\n$2\r\nch\r\n$1\r\nm\r\n")
 
 		// A blocked client that is served by another client's write waits for that write too.
@@ -229,6 +230,7 @@ func TestHeldClientsAreClosedAtDemotion(t *testing.T) {
 	newMute(t, p)
 	w, idle := p.wire(), p.wire()
 	w.command("SET a 1")
+	testkit.Eventually(t, "its reply is held", func() bool { return p.info("holdfast_acks_waiting_clients") == "1" })
 	w.silent()
 	idle.command("PING")
 	idle.expect("+PONG\r\n")

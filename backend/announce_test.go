@@ -11,9 +11,10 @@ import (
 // unconfirmed makes the master execute writes and waits until the replica has them.
 func unconfirmed(t *testing.T, m, r *process, requests ...string) *wire {
 	t.Helper()
-	w, before := m.wire(), m.offset()
+	w := m.wire()
 	w.command(requests...)
-	testkit.Eventually(t, "it is written", func() bool { return m.offset() > before })
+	// A larger offset would not show that, because the master also writes announcements.
+	testkit.Eventually(t, "it is written", func() bool { return m.info("holdfast_acks_waiting_clients") == "1" })
 	testkit.Eventually(t, "the replica has it", func() bool { return r.offset() >= m.offset() })
 	w.silent()
 	return w

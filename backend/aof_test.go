@@ -633,7 +633,7 @@ func TestWaitForDisks(t *testing.T) {
 // and without a role, and continue from there.
 func TestLogKeepsTheEpoch(t *testing.T) {
 	t.Parallel()
-	flags := []string{"--managed", "yes", "--appendonly", "yes", "--appendfsync", "always"}
+	flags := []string{"--managed", "yes", "--appendonly", "yes", "--appendfsync", "always", "--repl-ping-replica-period", "3600"} // a ping would move the offset
 	all := found(t, 2, 1, flags[2:]...)
 	m, r := all[0], all[1]
 	m.must("SET k v1")

@@ -17,9 +17,14 @@ const (
 	killed       = "ERR Script killed by user with SCRIPT KILL... script: "
 )
 
-// longWrite is a script with much work after one write, and endless is one that never ends. They
-// count loops, because a script has no running clock.
-var longWrite = fmt.Sprintf("redis.call('SET', KEYS[1], 'half') for i = 1, %d do end redis.call('APPEND', KEYS[1], '-whole') return 'done'", longCount)
+// longWrite returns a script with much work between two writes. It does not end before the node has
+// given a client an error with this code, however late the test asks. It counts loops, because a
+// script has no running clock.
+func longWrite(code string) string {
+	return fmt.Sprintf("redis.call('SET', KEYS[1], 'half') "+
+		"repeat for i = 1, 1e5 do end until string.find(redis.call('INFO', 'errorstats'), 'errorstat_%s:') "+
+		"for i = 1, %d do end redis.call('APPEND', KEYS[1], '-whole') return 'done'", code, longCount)
+}
 
 const endless = "while true do end"
 
@@ -167,14 +172,14 @@ func TestBusyWriter(t *testing.T) {
 		r := begin(t, t.TempDir())
 		r.follows(p)
 		w := p.wire()
-		w.command("SET before 1", "MULTI", "INCR before", `EVAL "`+longWrite+`" 1 k`, "EXEC", "GET k", "PING")
+		w.command("SET before 1", "MULTI", "INCR before", `EVAL "`+longWrite("UNKILLABLE")+`" 1 k`, "EXEC", "GET k", "PING")
 		w.expect("+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n")
 		p.busy()
-		if got := reply(t, p.data, "SCRIPT", "KILL"); !strings.HasPrefix(got, unkillable) {
-			t.Errorf("SCRIPT KILL: %q", got)
-		}
 		if got := r.must("EXISTS k").Int + r.must("GET before").Int; got != 0 {
 			t.Error("the replica sees half of the unit")
+		}
+		if got := reply(t, p.data, "SCRIPT", "KILL"); !strings.HasPrefix(got, unkillable) {
+			t.Errorf("SCRIPT KILL: %q", got)
 		}
 		w.expect("*2\r\n:2\r\n$4\r\ndone\r\n$10\r\nhalf-whole\r\n+PONG\r\n")
 		equal(t, p, r)
@@ -193,7 +198,7 @@ func TestBusyClientGoesAway(t *testing.T) {
 		blocked := p.answer("BLPOP", "list", "0")
 		p.blocked(1)
 		w := p.wire()
-		w.command(`EVAL "` + strings.Replace(longWrite, "SET', KEYS[1]", "RPUSH', 'list'", 1) + `" 1 k`)
+		w.command(`EVAL "` + strings.Replace(longWrite("BUSY"), "SET', KEYS[1]", "RPUSH', 'list'", 1) + `" 1 k`)
 		p.busy()
 		w.Close()
 		p.soon("", blocked)
@@ -212,7 +217,7 @@ func TestBusyReplyIsSkipped(t *testing.T) {
 	t.Parallel()
 	eachLoops(t, func(t *testing.T, p *process) {
 		w := p.wire()
-		w.command("CLIENT REPLY SKIP", `EVAL "`+longWrite+`" 1 k`, "PING")
+		w.command("CLIENT REPLY SKIP", `EVAL "`+longWrite("BUSY")+`" 1 k`, "PING")
 		p.busy()
 		w.expect("+PONG\r\n")
 	})
@@ -224,7 +229,7 @@ func TestBusyHoldsOthersBack(t *testing.T) {
 	t.Parallel()
 	eachLoops(t, func(t *testing.T, p *process) {
 		r := begin(t, t.TempDir())
-		script := p.answer("EVAL", longWrite, "1", "k")
+		script := p.answer("EVAL", longWrite("BUSY"), "1", "k")
 		p.busy()
 		r.follows(p) // needs a full resync, whose cut waits
 		p.soon("done", script)
@@ -274,7 +279,7 @@ func TestBusyScriptOfMaster(t *testing.T) {
 	eachLoops(t, func(t *testing.T, p *process) {
 		m := redis(t)
 		p.follows(m)
-		if _, err := ask(t, m.data, "DEBUG", "REPLICATE", "EVAL", longWrite, "1", "k"); err != nil {
+		if _, err := ask(t, m.data, "DEBUG", "REPLICATE", "EVAL", longWrite("UNKILLABLE"), "1", "k"); err != nil {
 			t.Fatal(err)
 		}
 		p.busy()

@@ -66,15 +66,16 @@ func TestClientEviction(t *testing.T) {
 func TestOutputLimits(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	p := begin(t, t.TempDir(), "--client-output-buffer-limit", "pubsub 0 100000 1")
+	p := begin(t, t.TempDir(), "--client-output-buffer-limit", "pubsub 0 100000 3600")
 	w := p.wire()
 	w.command("CLIENT SETNAME lazy", "SUBSCRIBE c")
 	w.expect("+OK\r\n*3\r\n")
 	testkit.Eventually(t, "the buffer is past the soft limit", func() bool {
-		p.must("PUBLISH c " + strings.Repeat("m", 100_000))
+		p.must("PUBLISH c " + strings.Repeat("m", mb))
 		omem, _ := strconv.Atoi(p.field("name=lazy", "omem"))
-		return omem > 100_000+1<<10 // the limit does not count 1 KB of it
+		return omem > 5*mb // more than the socket may still take
 	})
+	doAll(t, p.data, []string{"CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 100000 1"})
 	testkit.Eventually(t, "the client is closed", func() bool { return p.field("name=lazy", "id") == "" })
 }
 
@@ -104,10 +105,9 @@ func TestNoTouch(t *testing.T) {
 		p.must("SET key v")
 		p.must("CLIENT NO-TOUCH ON")
 		testkit.Eventually(t, "the key is idle", func() bool { p.must("GET key"); return p.must("OBJECT IDLETIME key").Int > 0 })
-		p.must("TOUCH key")
-		if idle := p.must("OBJECT IDLETIME key").Int; idle != 0 {
-			t.Errorf("TOUCH leaves it idle for %d s", idle)
-		}
+		w := p.wire()
+		w.command("CLIENT NO-TOUCH ON", "TOUCH key", "OBJECT IDLETIME key") // one batch, so the clock stands still
+		w.expect("+OK\r\n:1\r\n:0\r\n")
 	})
 }
 
@@ -117,7 +117,7 @@ func TestQueryBufferLimit(t *testing.T) {
 	everywhere(t, func(t *testing.T, p *process) {
 		p.must("CONFIG SET client-query-buffer-limit 1mb")
 		w := p.wire()
-		w.send("*2\r\n$4\r\nECHO\r\n$3000000\r\n" + strings.Repeat("x", 2<<20))
+		_, _ = w.Write([]byte("*2\r\n$4\r\nECHO\r\n$3000000\r\n" + strings.Repeat("x", 2<<20))) // fails if the connection ends before all is sent
 		w.ended()
 		p.must("PING")
 	})

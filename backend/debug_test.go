@@ -17,8 +17,10 @@ func TestDebugData(t *testing.T) {
 	if text := p.must("DEBUG HTSTATS 0 full").Text; !strings.Contains(text, " number of elements: 1000\n") || !strings.Contains(text, " table size: 1024\n") {
 		t.Errorf("HTSTATS: %s", text)
 	}
+	p.must("MULTI") // so that the clock stands still
 	p.must("RPUSH list a b c")
-	if text := p.must("DEBUG OBJECT list").Text; !strings.HasPrefix(text, "Value at:0x") || !strings.Contains(text, " encoding:listpack ") || !strings.Contains(text, " lru_seconds_idle:0") {
+	p.must("DEBUG OBJECT list")
+	if text := p.must("EXEC").Elems[1].Text; !strings.HasPrefix(text, "Value at:0x") || !strings.Contains(text, " encoding:listpack ") || !strings.Contains(text, " lru_seconds_idle:0") {
 		t.Errorf("OBJECT: %s", text)
 	}
 	before := p.must("DEBUG DIGEST").Text

@@ -268,7 +268,7 @@ func TestRestartedMasterCutsItsFile(t *testing.T) {
 	for name, flags := range map[string]string{"snapshot as base": "yes", "commands as base": "no"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			all := found(t, 2, 1, "--appendonly", "yes", "--aof-use-rdb-preamble", flags)
+			all := found(t, 2, 1, "--appendonly", "yes", "--aof-use-rdb-preamble", flags, "--repl-ping-replica-period", "3600") // a ping would move the offset
 			m, b := all[0], all[1]
 			m.must("SET both 1")
 			m.must("BGREWRITEAOF")

@@ -57,7 +57,9 @@ func TestDurableConfirmationsNeedADisk(t *testing.T) {
 	r.rewritten()
 	unconfirmed("without syncs")
 	r.must("CONFIG SET appendfsync always")
+	m.must("CONFIG SET write-acks-timeout 20000") // every sync may take longer than 200 ms
 	testkit.Eventually(t, "writes are confirmed", func() bool { _, err := ask(t, m.data, "SET", "a", "2"); return err == nil })
+	m.must("CONFIG SET write-acks-timeout 200")
 	r.must("CONFIG SET appendonly no")
 	testkit.Eventually(t, "they are not any more", func() bool { _, err := ask(t, m.data, "SET", "a", "3"); return err != nil })
 	r.must("CONFIG SET write-acks-durable no")

@@ -14,6 +14,7 @@ func TestWritableReplicaExpiresItsOwnKeys(t *testing.T) {
 	m.must("DEBUG SET-ACTIVE-EXPIRE 0")
 	r.follows(m)
 	m.must("PSETEX masters 50 x")
+	testkit.Eventually(t, "the master's key has arrived", func() bool { return r.must("DBSIZE").Int == 1 })
 	r.must("CONFIG SET replica-read-only no")
 	r.must("PSETEX own 20 x")
 	r.must("SET lasting x")

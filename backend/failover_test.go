@@ -51,10 +51,10 @@ func TestFailoverCommand(t *testing.T) {
 func TestFailoverEndsWithTheMaster(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	m, r := begin(t, t.TempDir()), begin(t, t.TempDir())
+	m, r := begin(t, t.TempDir()), begin(t, t.TempDir(), "--busy-reply-threshold", "20")
 	r.follows(m)
-	stuck := r.wire()
-	stuck.command("DEBUG SLEEP 3")
+	stuck := r.answer("EVAL_RO", endless, "0") // the replica applies nothing until this is killed
+	r.busy()
 	testkit.Eventually(t, "a write that the replica has not", func() bool {
 		m.must("INCR k")
 		return m.must("WAIT 1 50").Int == 0
@@ -74,5 +74,7 @@ func TestFailoverEndsWithTheMaster(t *testing.T) {
 	m.must("FAILOVER TIMEOUT 10")
 	testkit.Eventually(t, "the time is over", func() bool { return m.state() == "master no-failover" })
 	m.must("SET k 3")
+	r.must("SCRIPT KILL")
+	r.soon(killed, stuck)
 	testkit.Eventually(t, "the replica goes on", func() bool { return r.must("GET k").Text == "3" })
 }

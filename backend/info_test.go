@@ -32,6 +32,7 @@ func TestInfoHasRedisFields(t *testing.T) {
 		testkit.Eventually(t, "the replica is online", func() bool { return strings.Contains(p.must("INFO replication").Text, "state=online") })
 		p.must("SET a 1")
 	}
+	equal(t, ours, ourReplica) // an empty database has no field
 	check := func(section string, theirs, ours *process) {
 		have := map[string]bool{}
 		for _, name := range ours.fields(section) {

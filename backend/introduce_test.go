@@ -107,7 +107,10 @@ func TestForgottenNodeIntroducesItself(t *testing.T) {
 	}
 	p.stop()
 	p = life(t, p.dir, "--managed", "auto") // at another port, with the data and files of before
-	if words := s.next(t); words[0] != id || words[2] != p.addr() {
+	for words[1] == runID {                 // the earlier process may have repeated its introduction
+		words = s.next(t)
+	}
+	if words[0] != id || words[2] != p.addr() {
 		t.Errorf("after a restart introduced with %q", words)
 	}
 }

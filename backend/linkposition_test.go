@@ -47,7 +47,7 @@ func TestSuccessorHasEveryReply(t *testing.T) {
 	for _, proto := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", proto), func(t *testing.T) {
 			t.Parallel()
-			all := found(t, 2, 1)
+			all := found(t, 2, 1, "--repl-ping-replica-period", "3600") // so that only writes move the position
 			m, b := all[0], all[1]
 			c := m.counted("aa", proto)
 			if _, err := ask(t, m.data, "EVAL", "return 1", "0"); err != nil { // a known script changes nothing
