@@ -48,6 +48,7 @@ func TestThreeMachinesWithTheFilesOfRedis(t *testing.T) {
 			m.sentinel.AwaitLog(t, "+sdown master mymaster "+old, "+odown master mymaster "+old+" #quorum 2/2",
 				"+failover-end master mymaster "+old, "+switch-master mymaster "+old+" "+strings.Replace(now, ":", " ", 1))
 		}
+		awaitReply(t, now, "INFO replication", "holdfast_serving:1") // the sentinels name it before it serves
 		harness.MustDo(t, now, "SET", "def", "second")
 
 		master.node.Start(t)
@@ -109,6 +110,9 @@ func (l lab) startSentinels(t *testing.T) {
 		}
 		return err
 	})
+	for _, m := range l { // two sentinels can do all this before the third has joined them
+		awaitReply(t, m.ip+":26379", "SENTINEL CKQUORUM mymaster", "OK 3 usable")
+	}
 }
 
 // showsReplication looks at the fields of INFO that people check after setting up the three machines.

@@ -55,7 +55,7 @@ var operations = []episode{
 	{story: story{name: "a failover during BGSAVE", play: func(s *harness.Scenario, _ int) {
 		e, master := s.Epoch(), s.Master()
 		for _, p := range s.State().Nodes {
-			harness.MustDo(s.T, p.Addr, "BGSAVE")
+			harness.MustDo(s.T, p.Addr, "BGSAVE", "SCHEDULE") // an automatic save may be running
 		}
 		s.Kill(master)
 		s.AwaitEpochPast(e)

@@ -51,6 +51,12 @@ func TestClassicalArrangement(t *testing.T) {
 		}
 		return nil
 	})
+	harness.Await(t, 20*time.Second, "the new master serves", func() error { // the sentinels name it earlier
+		if info := harness.MustDo(t, harness.Local(now.node.Port), "INFO", "replication"); !strings.Contains(info, "holdfast_serving:1\r\n") {
+			return errors.New(info)
+		}
+		return nil
+	})
 	harness.MustDo(t, harness.Local(now.node.Port), "SET", "def", "second")
 
 	old.node.Start(t)

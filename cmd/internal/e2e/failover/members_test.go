@@ -98,8 +98,9 @@ func TestSentinelsAreReplaced(t *testing.T) {
 			return nil
 		})
 		c.Kill(master)
+		c.AwaitRestart(master) // it may be chosen again, and then its new process is the next to be killed
 		c.AwaitTopologyAt(sentinels, "a new master serves, with all replicas", func(t *topology.Topology) bool {
-			return t.Epoch > epoch && t.Serves() && !slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return !n.Up })
+			return t.Epoch > epoch && t.Serves() && !t.Degraded && !slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return !n.Up })
 		})
 		top, err := c.TopologyOf(sentinels)
 		if err != nil {

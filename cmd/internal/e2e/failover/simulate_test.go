@@ -25,7 +25,7 @@ func TestSimulatedFailures(t *testing.T) {
 		old := c.Master()
 		harness.Await(t, 20*time.Second, "the leader has a replica to promote", func() error {
 			_, err := harness.Do(t, 20*time.Second, before[0].Addr, "SENTINEL", "FAILOVER", up.Group)
-			if err != nil && !strings.HasPrefix(err.Error(), "NOGOODSLAVE") {
+			if err != nil && !strings.HasPrefix(err.Error(), "NOGOODSLAVE") && !strings.HasPrefix(err.Error(), "INPROG Failover cannot begin") {
 				t.Log(err) // the leader may crash before it replies
 				return nil
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -64,6 +65,7 @@ func TestLimitedUsersAcrossFailovers(t *testing.T) {
 	}
 	serves(1)
 	old := c.Master()
+	freeze(t, c.Cmd.Process.Pid) // a master that up restarts during a slow failover may be chosen again
 	c.Kill(old)
 	changed := func() {
 		t.Helper()
@@ -75,6 +77,7 @@ func TestLimitedUsersAcrossFailovers(t *testing.T) {
 		})
 	}
 	changed()
+	c.Cmd.Process.Signal(syscall.SIGCONT)
 	serves(2)
 	if log, err := harness.Do(t, 10*time.Second, c.Master().Addr, "INFO", "commandstats"); err != nil || !strings.Contains(log.Text, "cmdstat_holdfast|hello") {
 		t.Errorf("the proxy did not greet the new master as a native node: %v", err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/drill"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
@@ -83,10 +84,44 @@ func (c *Cluster) TopologyOf(sentinels []string) (*topology.Topology, error) {
 	return view.AskTopology(c.T.Context(), sentinels, up.Group)
 }
 
-// AwaitHealthy waits until every component is running in its role.
+// AwaitHealthy waits until every component is running in its role, the master accepts writes, and
+// State has the current processes.
 func (c *Cluster) AwaitHealthy() {
 	c.T.Helper()
-	Await(c.T, 60*time.Second, "the group is whole", func() error { return drill.Whole(c.T.Context(), c.Opts.Dir) })
+	Await(c.T, 60*time.Second, "the group is whole", func() error {
+		if err := drill.Whole(c.T.Context(), c.Opts.Dir); err != nil {
+			return err
+		}
+		return errors.Join(c.checkMasterServes(), c.checkRestartsRecorded())
+	})
+}
+
+// checkMasterServes returns an error while the master refuses writes. The sentinels report a new
+// master before they tell it to serve.
+func (c *Cluster) checkMasterServes() error {
+	t, err := c.Topology()
+	if err != nil {
+		return err
+	}
+	v, err := Do(c.T, view.Patience, t.Master.Addr, "INFO", "replication")
+	if err == nil && resp.ParseInfo(v.Text)["holdfast_serving"] != "1" {
+		err = fmt.Errorf("the master %s does not serve yet", t.Master.Addr)
+	}
+	return err
+}
+
+// checkRestartsRecorded returns an error while up.json lacks the process of a restarted component. On
+// a slow disk, the component may answer before `up` has replaced the file.
+func (c *Cluster) checkRestartsRecorded() error {
+	if c.Opts.RestartAfter == 0 {
+		return nil
+	}
+	for _, p := range c.Components() {
+		if !IsAlive(p.PID) {
+			return fmt.Errorf("%s lists no running process for %s", up.StateFile, p.Addr)
+		}
+	}
+	return nil
 }
 
 // AwaitEpochPast waits until a master is serving in an epoch above e, and returns that epoch. The
@@ -134,8 +169,8 @@ func (c *Cluster) AwaitTopologyAt(sentinels []string, what string, ok func(*topo
 	})
 }
 
-// AwaitHolders waits until at least n replicas are up and the group is not degraded, that is,
-// write-acks has its configured value.
+// AwaitHolders waits until at least n replicas are up and may acknowledge writes, and the group is not
+// degraded, that is, write-acks has its configured value.
 func (c *Cluster) AwaitHolders(n int) {
 	c.T.Helper()
 	Await(c.T, 30*time.Second, fmt.Sprintf("%d replicas count", n), func() error {
@@ -152,9 +187,23 @@ func (c *Cluster) AwaitHolders(n int) {
 		if up < n || t.Degraded {
 			return fmt.Errorf("%d do: %s", up, t.Reason)
 		}
-		return nil
+		return c.checkHolders(n)
 	})
-	Sleep(100) // give the sentinels time to commit which replicas, and how many, must acknowledge writes
+}
+
+// checkHolders returns an error until the sentinels have committed that n or more replicas may
+// acknowledge writes. That takes further raft entries after a replica is reported as up.
+func (c *Cluster) checkHolders(n int) error {
+	v, err := Do(c.T, view.Patience, c.Leader().Addr, "INFO", "sentinel")
+	if err != nil {
+		return err
+	}
+	group, holders := resp.ParseInfo(v.Text)["holdfast_group0"], 0
+	_, rest, _ := strings.Cut(group, ",holders=")
+	if _, err := fmt.Sscanf(rest, "%d", &holders); err != nil || holders < n {
+		return fmt.Errorf("the leader reports %q", group)
+	}
+	return nil
 }
 
 // AwaitProblem waits until `holdfast status` fails and prints the text.
