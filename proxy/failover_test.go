@@ -143,6 +143,7 @@ func TestWriteInFlightIsUnknownAndTheNextOnesWait(t *testing.T) {
 	testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 2 })
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
+	g.awaitView(t, "failover known", noMaster)
 	c.Send("INCR", "n")
 	other.Send("INCR", "n")
 	for _, x := range []*conn{c, other} {
@@ -263,10 +264,9 @@ func TestUnavailableNamesTheReason(t *testing.T) {
 	// The hold is so short that a slow machine may not have connected in time.
 	testkit.Eventually(t, "connected", func() bool { return c.do("SET", "k", "1") == "OK" })
 	g.a.kill()
+	g.s.reason = "waiting for node 10.0.0.9:6379"
 	g.s.say(1, topology.Failover, g.a, g.b)
-	g.s.mu.Lock()
-	g.s.current.Reason = "waiting for node 10.0.0.9:6379"
-	g.s.mu.Unlock()
+	g.s.reason = ""
 	g.awaitView(t, "failover known", noMaster)
 	began := time.Now()
 	for range 10 {

@@ -44,6 +44,7 @@ type fakeNode struct {
 	busy      int                             // so many questions for its position it answers with -BUSY
 	confirm   *fakeNode                       // a replica that gets every write before its reply leaves
 	conns     map[net.Conn]bool
+	killed    bool
 	accepted  int
 	asked     int    // INFO, which is how polls ask
 	info      string // what it answers beside its role
@@ -71,6 +72,9 @@ func (n *fakeNode) accept(ln net.Listener) {
 		n.mu.Lock()
 		n.conns[c] = true
 		n.accepted++
+		if n.killed { // it was accepted just before the listener closed
+			c.Close()
+		}
 		n.mu.Unlock()
 		go n.serve(c)
 	}
@@ -79,6 +83,7 @@ func (n *fakeNode) accept(ln net.Listener) {
 // kill closes the listener and every connection, as a dead process does.
 func (n *fakeNode) kill() {
 	n.ln.Close()
+	n.set(func() { n.killed = true })
 	n.cut()
 }
 

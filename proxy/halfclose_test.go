@@ -88,6 +88,7 @@ func TestClientThatSendsNoMoreIsNotHeld(t *testing.T) {
 	testkit.Eventually(t, "its end is seen", func() bool { return g.p.finished() == 1 })
 	g.s.say(1, topology.Switching, g.a, g.b)
 	w.expectEnd("")
+	g.awaitView(t, "switching known", noMaster)
 	g.a.kill()
 	g.promote()
 	stays.want("OK", "SET", "k", "stays")

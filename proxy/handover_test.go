@@ -275,7 +275,10 @@ func TestReplacedWhileAClientLeaves(t *testing.T) {
 	direct := connect(t, r.Addr)
 	direct.want("OK", "CLIENT", "PAUSE", "300000", "WRITE") // so that its next request is under way
 	fmt.Fprint(leaves, "GETSET k v\r\n")
+	awaitInfo(direct, "clients", "blocked_clients:1")
+	finished := make(chan struct{})
 	go func() {
+		defer close(finished)
 		defer direct.want("OK", "CLIENT", "UNPAUSE")
 		testkit.Eventually(t, "asked to stop", func() bool {
 			return p.sumLoops(func(l *loop) (n int) {
@@ -291,6 +294,7 @@ func TestReplacedWhileAClientLeaves(t *testing.T) {
 		testkit.Eventually(t, "known to leave", func() bool { return p.sumLoops(func(l *loop) int { return len(l.halfClosed) }) == 1 })
 	}()
 	replace(t, p, addr, flags...)
+	<-finished
 	if got, err := io.ReadAll(in); string(got) != "$1\r\nv\r\n" {
 		t.Errorf("got %q, %v", got, err)
 	}

@@ -123,6 +123,7 @@ func text(v resp.Value) string {
 // fakeSentinel speaks HOLDFAST WATCH.
 type fakeSentinel struct {
 	addr    string
+	reason  string // what say gives as the reason
 	mu      sync.Mutex
 	current *topology.Topology
 	changed chan struct{}
@@ -185,7 +186,7 @@ func (s *fakeSentinel) say(epoch uint64, phase topology.Phase, master *fakeNode,
 	if s.current != nil {
 		version = s.current.Version + 1
 	}
-	t := &topology.Topology{Group: "g", Epoch: epoch, Version: version, Phase: phase}
+	t := &topology.Topology{Group: "g", Epoch: epoch, Version: version, Phase: phase, Reason: s.reason}
 	if master != nil {
 		t.Master = topology.Node{Addr: master.addr, RunID: master.runID, Up: true}
 	}

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,11 +102,11 @@ func TestConnectionsSeeWhatOthersWrote(t *testing.T) {
 		connect(t, g.addr).want("new", "GET", "k")
 	}
 	var known []*freshness.Progress
-	for _, l := range g.p.allLoops() {
-		at := make(chan *freshness.Progress, 1)
-		l.io.Post(func() { at <- l.nodeAt(g.b.addr).progress })
-		known = append(known, <-at)
-	}
+	testkit.Eventually(t, "every loop has met the replica", func() bool {
+		known = nil
+		runOnLoops(g.p, func(l *loop) { known = append(known, l.nodeAt(g.b.addr).progress) })
+		return !slices.Contains(known, nil)
+	})
 	if len(known) != 2 || known[0] != known[1] {
 		t.Errorf("the loops do not share what they know of the replica: %v", known)
 	}

@@ -27,7 +27,7 @@ func (n *fakeNode) lines(names ...string) (all []string) {
 // The next master knows which of the requests took effect that were in flight when the master
 // died. Those get their replies, and the others are executed, in their order.
 func TestInFlightRequestsTakeEffectOnce(t *testing.T) {
-	g := startGroup(t, "--read-policy", "master")
+	g := startGroup(t, "--read-policy", "master", "--event-loops", "1") // so that both clients share a queue
 	c, other := connect(t, g.addr), connect(t, g.addr)
 	c.want("1", "INCR", "n")
 	other.want("1", "INCR", "m")

@@ -12,7 +12,7 @@ func TestMalformedCommandAbortsTransactionWithoutMaster(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, "--event-loops", "1", "--hold-timeout", "1s")
 	c := connect(t, g.addr)
-	c.want("OK", "SET", "k", "v")
+	awaitReplyWith(c, "OK", "SET", "k", "v") // a slow machine may not connect within the hold
 	g.s.say(1, topology.Switching, g.a, g.b)
 	g.awaitView(t, "switchover known", noMaster)
 	c.want("RESET", "RESET")

@@ -144,10 +144,15 @@ func TestCacheIsFlushedWhileTrackingIsLost(t *testing.T) {
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr, "--hold-timeout", "500ms")
 	c := rawConnect(t, addr)
-	c.send("HELLO 3")
-	c.skipReply()
-	c.send("CLIENT TRACKING ON BCAST")
-	c.expect("+OK|")
+	// The hold is so short that a slow machine may not have connected in time.
+	for _, step := range [][2]string{{"HELLO 3", "%"}, {"CLIENT TRACKING ON BCAST", "+OK"}} {
+		testkit.Eventually(t, step[0]+" succeeds", func() bool {
+			c.send(step[0])
+			line, _ := c.r.ReadString('\n')
+			c.skipReply()
+			return strings.HasPrefix(line, step[1])
+		})
+	}
 	r.Kill()
 	c.expect(">2|$10|invalidate|_|")
 	r.Restart(t)

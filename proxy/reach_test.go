@@ -74,9 +74,7 @@ func TestRefusedLoginIsLogged(t *testing.T) {
 func TestUnreachableMasterIsLogged(t *testing.T) {
 	testkit.Slow(t)
 	log, addr := startLogged(t, "--master", freeport.Addr(t), "--hold-timeout", "300ms")
-	if got := connect(t, addr).do("GET", "k"); !strings.Contains(got, "connection refused") { // many attempts later
-		t.Errorf("the reply is %q", got)
-	}
+	awaitReplyWith(connect(t, addr), "connection refused", "GET", "k") // many attempts later
 	if n := log.count("cannot connect to node"); n != 1 {
 		t.Errorf("%d lines tell of it", n)
 	}
@@ -103,6 +101,7 @@ func TestUnknownGroupIsLogged(t *testing.T) {
 		}
 	}()
 	log, addr := startLogged(t, "--sentinels", sentinel.Addr().String(), "--group", "typo", "--hold-timeout", "600ms")
+	testkit.Eventually(t, "the sentinel has answered", func() bool { return log.count("does not monitor group") > 0 })
 	if got := connect(t, addr).do("GET", "k"); !strings.Contains(got, `it does not monitor group "typo"`) {
 		t.Errorf("the reply is %q", got)
 	}

@@ -41,9 +41,12 @@ func mixed(t *testing.T, addr string, conns, rounds int) {
 func TestReadsReachReplicasAndSeeTheirOwnWrites(t *testing.T) {
 	g := startGroup(t)
 	g.a.set(func() { g.a.confirm = g.b })
+	awaitReadAtReplica(t, g.p, connect(t, g.addr), "nil")
+	before := g.p.gather()
 	mixed(t, g.addr, 8, 400)
 	s := g.p.gather()
-	if share := float64(s.toReplica) / float64(s.toReplica+s.readsOfMaster); share < 0.6 {
+	atReplica, atMaster := s.toReplica-before.toReplica, s.readsOfMaster-before.readsOfMaster
+	if share := float64(atReplica) / float64(atReplica+atMaster); share < 0.6 {
 		t.Errorf("%.0f %% of the reads reached a replica", 100*share)
 	}
 }

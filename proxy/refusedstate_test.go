@@ -49,7 +49,7 @@ func TestRefusedCommandLeavesNoState(t *testing.T) {
 			var trials []trial
 			for request := range strings.SplitSeq(x.requests, ",") {
 				c := connect(t, g.addr)
-				c.want("OK", "AUTH", "u", "p")
+				awaitReplyWith(c, "OK", "AUTH", "u", "p") // a slow machine may not connect within the hold
 				id := c.do("CLIENT", "ID")
 				trials = append(trials, trial{c, request, id, sessionState(g.p, id)})
 			}

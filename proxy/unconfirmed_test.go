@@ -18,7 +18,7 @@ func (c *conn) flush() {
 // next master.
 func TestUnconfirmedReadsAreSentAgain(t *testing.T) {
 	for _, healed := range []bool{true, false} {
-		g := startGroup(t, "--read-policy", "master")
+		g := startGroup(t, "--read-policy", "master", "--event-loops", "1") // so that the clients are read in order
 		var all []*conn
 		for range 6 {
 			all = append(all, connect(t, g.addr))
