@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/resp"
 )
 
@@ -170,12 +171,7 @@ func TestBadReplies(t *testing.T) {
 }
 
 func TestDialFails(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := ln.Addr().String()
-	ln.Close()
+	addr := freeport.Addr(t)
 	if _, err := Dial(context.Background(), addr, Options{}); err == nil {
 		t.Fatal("connected to a closed port")
 	}

@@ -151,9 +151,10 @@ func TestTimersRunInOrderAndStop(t *testing.T) {
 	addr := serve(t, func(*Conn) Session {
 		return &lines{on: map[string]func(*Conn){"go": func(c *Conn) {
 			say := func(s string) func() { return func() { c.Write([]byte(s + "\n")) } }
-			c.Loop().After(30*time.Millisecond, say("second"))
+			c.Loop().After(20*time.Millisecond, say("second"))
+			c.Loop().After(30*time.Millisecond, say("third"))
 			gone := c.Loop().After(10*time.Millisecond, say("never"))
-			c.Loop().After(20*time.Millisecond, say("first"))
+			c.Loop().After(-patience, say("first")) // the earliest, however long the calls above took
 			if !gone.Stop() || gone.Stop() {
 				say("stop is broken")()
 			}
@@ -163,6 +164,7 @@ func TestTimersRunInOrderAndStop(t *testing.T) {
 	fmt.Fprint(c, "go\n")
 	expect(t, r, "first")
 	expect(t, r, "second")
+	expect(t, r, "third")
 }
 
 func TestPostWakesTheLoop(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/backend/internal/aof"
@@ -205,14 +206,18 @@ func TestWritesGoOnDuringASync(t *testing.T) {
 // A reply that is about to leave has what it tells of written first, and waits for
 // no sync.
 func TestCatchingUp(t *testing.T) {
-	testkit.Slow(t)
 	t.Parallel()
+	synctest.Test(t, testCatchingUp) // on a fake clock, no sync becomes due while the test writes
+}
+
+func testCatchingUp(t *testing.T) {
 	d := disktest.New()
 	dir := openBased(t, d)
 	l := newLogged(t, dir, d, false)
 	written := func() bool { return l.Pos() == l.stream.Written() }
 	catchesUp := func(policy string) {
 		t.Helper()
+		synctest.Wait() // until the log's goroutine has released the file
 		for range 200 {
 			l.add("SET a 1")
 			if l.durable.CatchUp(); !written() {

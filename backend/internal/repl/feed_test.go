@@ -441,12 +441,13 @@ func TestASlowReplicaIsDropped(t *testing.T) {
 	r.line()
 	testkit.Eventually(t, "it is online", func() bool { return n.feeds.Replicas()[0].State == FeedOnline })
 	value := "set k " + strings.Repeat("x", 100_000)
-	for i := 0; len(n.feeds.Replicas()) > 0; i++ {
+	for i, f := 0, n.feeds.all()[0]; f.ctx.Err() == nil; i++ {
 		if i > 1000 {
 			t.Fatal("100 MB behind and still connected")
 		}
 		n.write(value)
 	}
+	testkit.Eventually(t, "it is gone", func() bool { return !n.feeds.Any() })
 	first, end := n.stream.Backlog().Window()
 	n.write(value, value)
 	testkit.Eventually(t, "the backlog is small again", func() bool {
@@ -458,10 +459,14 @@ func TestASlowReplicaIsDropped(t *testing.T) {
 
 func TestASilentReplicaIsDropped(t *testing.T) {
 	n := newNode(t)
-	n.feeds.cfg.Timeout = func() time.Duration { return 50 * time.Millisecond }
+	var limit atomic.Int64
+	limit.Store(int64(time.Hour))
+	n.feeds.cfg.Timeout = func() time.Duration { return time.Duration(limit.Load()) }
 	r := dial(t, n)
 	r.say("PSYNC ? -1")
 	testkit.Eventually(t, "it came", func() bool { return n.count(&n.snapshots) == 1 })
+	limit.Store(int64(50 * time.Millisecond))
+	_, _ = r.Write([]byte("\n")) // the master's next read has the short limit
 	testkit.Eventually(t, "it is gone", func() bool { return len(n.feeds.Replicas()) == 0 })
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
@@ -56,6 +57,7 @@ func TestReplicaBeyondTheBacklogGetsANewSnapshot(t *testing.T) {
 	master.write("set a 1")
 	same(t, master, replica)
 	stop(t, l)
+	testkit.Eventually(t, "its connection no longer holds the backlog", func() bool { return !master.feeds.Any() })
 	for range 3000 {
 		master.write("set b " + strings.Repeat("x", 1000))
 	}
@@ -165,7 +167,7 @@ func TestStopWaitsForTheBatchUnderWayAndIsBounded(t *testing.T) {
 	testkit.Eventually(t, "the link is up", func() bool { return l.Status().State == LinkConnected })
 	replica.mu.Lock() // a long script on the replica
 	master.write("set a 1")
-	testkit.Eventually(t, "the batch waits for the engine", func() bool { return len(l.applyLock) == 1 })
+	testkit.Eventually(t, "the batch waits for the engine", replica.batched.Load)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
 	defer cancel()
 	if err := l.Stop(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -297,14 +299,15 @@ func TestSnapshotForms(t *testing.T) {
 						_, _ = io.WriteString(conn, p[:n])
 						p = p[n:]
 					}
-					if args := in.next(conn); args != nil {
-						acks <- strings.Join(args, " ")
-					}
+					last := strings.Join(in.next(conn), " ")
+					acks <- last
 					_, _ = conn.Write(encode("set after 1", "REPLCONF GETACK *"))
-					if args := in.next(conn); args != nil {
-						acks <- strings.Join(args, " ")
+					for args := in.next(conn); args != nil; args = in.next(conn) { // until it leaves
+						if ack := strings.Join(args, " "); ack != last { // a periodic acknowledgement repeats the last one
+							last = ack
+							acks <- ack
+						}
 					}
-					in.next(conn) // until it leaves
 				})
 				l := replica.follow(addr)
 				testkit.Eventually(t, "the stream is applied", func() bool {
@@ -503,14 +506,8 @@ func TestASilentMasterIsGivenUp(t *testing.T) {
 }
 
 func TestNoMasterAtAll(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := ln.Addr().String()
-	ln.Close()
 	replica := newNode(t)
-	l := replica.follow(addr)
+	l := replica.follow(freeport.Addr(t))
 	testkit.Eventually(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, "refused") })
 	if s := l.Status(); s.DownSince.IsZero() || s.State == LinkConnected {
 		t.Errorf("status %+v", s)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,6 +33,7 @@ type testNode struct {
 	confirm *Confirm
 	feeds   *Feeds
 	conns   sync.WaitGroup
+	batched atomic.Bool // Apply has been called, though it may still wait for the engine lock
 
 	mu        sync.Mutex // the engine lock
 	data      []string
@@ -276,6 +278,7 @@ func (n *testNode) Durable() (pos uint64, ok, must bool) { return 0, false, fals
 func (n *testNode) Followed() bool                       { return false }
 
 func (n *testNode) Apply(b *Batch) error {
+	n.batched.Store(true)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.applied++

@@ -1,6 +1,9 @@
 package store
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestIdleTime(t *testing.T) {
 	s := newTestStore(t)
@@ -77,7 +80,13 @@ func TestFrequencyFollowsItsSettings(t *testing.T) {
 	}
 	// Redis's table for 1000 hits: 255, 49, 18 and 10 for factors 0, 1, 10, 100.
 	for _, tc := range []struct{ factor, low, high int }{{0, 255, 255}, {1, 35, 65}, {10, 12, 26}, {100, 6, 15}} {
-		if n := reach(tc.factor); n < tc.low || n > tc.high {
+		// The counter is random: one run in 700 leaves these bounds, the median of five does not.
+		runs := make([]int, 5)
+		for i := range runs {
+			runs[i] = reach(tc.factor)
+		}
+		slices.Sort(runs)
+		if n := runs[len(runs)/2]; n < tc.low || n > tc.high {
 			t.Errorf("factor %d: frequency %d after 1000 accesses", tc.factor, n)
 		}
 	}

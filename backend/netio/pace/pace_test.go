@@ -2,6 +2,7 @@ package pace
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -27,32 +28,36 @@ func TestTimersFireTogether(t *testing.T) {
 
 // A timer fires phase after each multiple of its period.
 func TestPhase(t *testing.T) {
-	const period, phase = 40 * time.Millisecond, 10 * time.Millisecond
-	timer := NewTimer(period)
-	defer timer.Stop()
-	timer.Set(period, phase)
-	for range 3 {
-		at := <-timer.C
-		if after := at.Sub(at.Truncate(period)); after < phase {
-			t.Errorf("fired %v after a multiple of %v, want %v or, on a busy machine, more", after, period, phase)
+	synctest.Test(t, func(t *testing.T) {
+		const period, phase = 40 * time.Millisecond, 10 * time.Millisecond
+		timer := NewTimer(period)
+		defer timer.Stop()
+		timer.Set(period, phase)
+		for range 3 {
+			at := <-timer.C
+			if after := at.Sub(at.Truncate(period)); after != phase {
+				t.Errorf("fired %v after a multiple of %v, want %v", after, period, phase)
+			}
+			timer.Next()
 		}
-		timer.Next()
-	}
+	})
 }
 
 // What was done after the last multiple of a period is not due again before the next one.
 func TestPassed(t *testing.T) {
-	const period = 50 * time.Millisecond
-	time.Sleep(Until(period))
-	done := time.Now()
-	if Passed(done, period) && Until(period) > period/2 {
-		t.Error("due again at once")
-	}
-	if !Passed(done.Add(-period), period) {
-		t.Error("not due after a whole period")
-	}
-	time.Sleep(Until(period))
-	if !Passed(done, period) {
-		t.Error("not due at the next multiple")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const period = 50 * time.Millisecond
+		time.Sleep(Until(period) + time.Millisecond)
+		done := time.Now()
+		if Passed(done, period) {
+			t.Error("due again at once")
+		}
+		if !Passed(done.Add(-period), period) {
+			t.Error("not due after a whole period")
+		}
+		time.Sleep(Until(period))
+		if !Passed(done, period) {
+			t.Error("not due at the next multiple")
+		}
+	})
 }

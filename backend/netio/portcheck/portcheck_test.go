@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 )
 
@@ -33,8 +34,7 @@ func listen(t *testing.T, ignored int) net.Listener {
 func TestCheck(t *testing.T) {
 	testkit.Slow(t)
 	good, mute := listen(t, 0).Addr().String(), listen(t, 1000).Addr().String()
-	lossy, closed := listen(t, 1), listen(t, 0)
-	closed.Close()
+	lossy, closed := listen(t, 1), freeport.Addr(t)
 	for name, c := range map[string]struct {
 		master string
 		want   Result
@@ -42,7 +42,7 @@ func TestCheck(t *testing.T) {
 		"answers":             {good, Result{Answers: true}},
 		"one attempt is lost": {lossy.Addr().String(), Result{Answers: true}},
 		"mute":                {mute, Result{Connects: true, Reached: []string{good}}},
-		"closed":              {closed.Addr().String(), Result{Reached: []string{good}}},
+		"closed":              {closed, Result{Reached: []string{good}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
