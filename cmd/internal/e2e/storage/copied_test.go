@@ -33,6 +33,8 @@ func TestCopiedDiskIsAnotherHolder(t *testing.T) {
 	source, restored := replicas[0], replicas[1]
 	g.write(master, "before", "1")
 	restored.Kill()
+	// A copy that spans the rewrite after the first resync could lack a file that its manifest names.
+	g.awaitField("aof_rewrite_in_progress", func(n int) bool { return n == 0 }, source)
 	harness.Await(t, 10*time.Second, "the disk is copied", func() error { // the source may rename a file meanwhile
 		return errors.Join(os.RemoveAll(restored.Dir()), os.CopyFS(restored.Dir(), os.DirFS(source.Dir())))
 	})

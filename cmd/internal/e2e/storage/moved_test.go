@@ -29,7 +29,7 @@ type nomads struct {
 }
 
 // newNomads starts three nodes and three sentinels, and waits until a master serves and
-// both replicas follow. The lines are added to the files.
+// both replicas count toward write-acks. The lines are added to the files.
 func newNomads(t *testing.T, o client.Options, nodeLines, sentinelLines []string) *nomads {
 	t.Helper()
 	g := &nomads{t: t, dir: t.TempDir(), options: o, nodeLines: append([]string{"managed yes"}, nodeLines...)}
@@ -60,6 +60,14 @@ func newNomads(t *testing.T, o client.Options, nodeLines, sentinelLines []string
 			return harness.CheckContains(filepath.Join(n.Dir(), "sentinels"), addrs...)
 		})
 	}
+	// On a slow disk the first master may begin to serve with fewer holders, or none.
+	harness.Await(t, 20*time.Second, "both replicas are holders", func() error {
+		info, err := g.do(g.sentinels[0], "INFO", "sentinel")
+		if err == nil && !strings.Contains(info, "holders=2,write_acks=1,") {
+			err = errors.New(info)
+		}
+		return err
+	})
 	return g
 }
 

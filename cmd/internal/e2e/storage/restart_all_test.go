@@ -25,6 +25,7 @@ func wantIncrement(c *harness.Cluster, want int) {
 func TestDefaultGroupSurvivesAKillOfEverything(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, "")
+	c.AwaitHealthy() // while write-acks is lowered, the next failover need not wait for the master
 	wantIncrement(c, 1)
 	harness.Await(t, 10*time.Second, "the master has written its file", func() error {
 		conn, err := view.Dial(t.Context(), c.Master().Addr)

@@ -104,6 +104,9 @@ func TestFailoverDoesNotWaitForAResync(t *testing.T) {
 			for i := range 20 {
 				g.write(master, fmt.Sprint(i), "1")
 			}
+			for _, n := range []*harness.Service{ahead, behind} { // either may have been the first choice of master
+				harness.MustDo(t, harness.Local(n.Port), "CONFIG", "RESETSTAT")
+			}
 			harness.MustDo(t, harness.Local(ahead.Port), "CONFIG", "SET", "rdb-key-save-delay", "20000000")
 			behind.Process.Signal(syscall.SIGSTOP)
 			g.burst(master, 24) // more than the sockets hold
@@ -161,7 +164,8 @@ func TestPowerCutWithOneReplicaMissing(t *testing.T) {
 // lacks.
 func TestHolderWaitsForTheDiskOfADurableMaster(t *testing.T) {
 	t.Parallel()
-	g := newNomads(t, client.Options{}, []string{"appendonly yes", "appendfsync always", "write-acks-durable yes", "enable-debug-command yes"}, nil)
+	patience := []string{"sentinel down-after-milliseconds mymaster 10000"} // the master and the holders must stay the same
+	g := newNomads(t, client.Options{}, []string{"appendonly yes", "appendfsync always", "write-acks-durable yes", "enable-debug-command yes"}, patience)
 	master := g.whole()
 	g.write(master, "k", "synced")
 	g.reads("k", "synced")
