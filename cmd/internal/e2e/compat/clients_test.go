@@ -39,10 +39,13 @@ func TestRedisCli(t *testing.T) {
 		}
 	}
 	sentinel := strconv.Itoa(c.Opts.SentinelPort)
-	out, _, _ := harness.ExecuteProgram(t, time.Minute, "redis-cli", "-p", sentinel, "sentinel", "get-master-addr-by-name", "mymaster")
-	if _, port, _ := strings.Cut(c.Master().Addr, ":"); !strings.Contains(out, port) {
-		t.Errorf("the sentinel tells the master %q", out)
-	}
+	harness.Await(t, 20*time.Second, "the first sentinel knows the master", func() error { // it may lag behind the others
+		out, _, _ := harness.ExecuteProgram(t, time.Minute, "redis-cli", "-p", sentinel, "sentinel", "get-master-addr-by-name", "mymaster")
+		if _, port, _ := strings.Cut(c.Master().Addr, ":"); !strings.Contains(out, port) {
+			return fmt.Errorf("it tells the master %q", out)
+		}
+		return nil
+	})
 }
 
 func TestRedisBenchmark(t *testing.T) {

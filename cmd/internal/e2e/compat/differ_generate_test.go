@@ -71,6 +71,7 @@ func (g *generator) request() (name string, words []string) {
 	}
 	words = g.damage(words, head)
 	hurry(gr.full, words)
+	dropShortIdleTime(gr.full, words)
 	for i, w := range words {
 		switch {
 		case gr.full == "xadd" && w == "*": // otherwise the result depends on timing
@@ -103,6 +104,25 @@ func hurry(name string, words []string) {
 	}
 	if v, err := strconv.ParseFloat(words[at], 64); err == nil && v >= 0 || words[at] == "0x10" {
 		words[at] = short
+	}
+}
+
+// dropShortIdleTime replaces a short min-idle-time with 0, because a pending entry could reach it at
+// only one of the servers.
+func dropShortIdleTime(name string, words []string) {
+	at := 4
+	switch name {
+	case "xclaim", "xautoclaim":
+	case "xpending":
+		at = 1 + slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, "IDLE") })
+	default:
+		return
+	}
+	if at >= len(words) {
+		return
+	}
+	if ms, err := strconv.Atoi(words[at]); err == nil && ms > 0 && ms < 1_000_000 {
+		words[at] = "0"
 	}
 }
 

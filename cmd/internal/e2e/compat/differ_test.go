@@ -177,7 +177,7 @@ func (d *differ) compareData() {
 	d.known[known]++
 }
 
-// batch compares one window of commands and returns how many differ.
+// batch compares one window of commands and returns how many differences end the round.
 func (d *differ) batch() (differ int) {
 	var names []string
 	var requests [][]string
@@ -193,11 +193,14 @@ func (d *differ) batch() (differ int) {
 		if equal(names[i], requests[i], want[i], got[i]) {
 			continue
 		}
-		differ++
 		if k := findDifference(d.permitted, names[i], want[i], got[i]); k != nil {
 			d.known[k]++
+			if k.command != "dbsize" { // depends on timing, which must not decide where a round ends
+				differ++
+			}
 			continue
 		}
+		differ++
 		kind := names[i] + string(got[i][:min(len(got[i]), 16)])
 		d.unknown[kind] = append(d.unknown[kind], fmt.Sprintf("%q in RESP%d\n  redis-server: %q\n  here:         %q", requests[i], 3-d.rounds%2, clipped(want[i]), clipped(got[i])))
 	}

@@ -15,7 +15,7 @@ import (
 // nothing that the proxy asks by itself. CLIENT PAUSE holds them up.
 func TestMonitorAndPauseConcernAllRequests(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast)
+	c := harness.StartCluster(t, harness.Fast+noFailover)
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "k", "v")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"bytes"
+	"fmt"
 	"net"
 	"os/exec"
 	"regexp"
@@ -51,6 +52,14 @@ func TestSessionCommandsInMultiAnswerAsRedis(t *testing.T) {
 	}
 	for name, requests := range sessionsInMulti {
 		for _, requests := range []string{requests, "AUTH limited x|" + requests} {
+			// The proxy answers RESET before the node notices that the subscriber's connection is closed.
+			harness.Await(t, 20*time.Second, "the last session's subscriptions have ended", func() error {
+				v, err := harness.Do(t, time.Minute, node, "PUBSUB", "CHANNELS")
+				if err == nil && len(v.Elems) > 0 {
+					err = fmt.Errorf("%q have subscribers", v.Strings())
+				}
+				return err
+			})
 			want, got := transcript(t, reference, requests), transcript(t, proxy, requests)
 			if !bytes.Equal(want, got) {
 				t.Errorf("%s: %s\n  redis-server: %q\n  here:         %q", name, requests, want, got)

@@ -14,7 +14,7 @@ import (
 // The string commands of newer servers and Valkey's names work in a running group.
 func TestNewerStringsAndValkeyNames(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, "")
+	c := harness.StartCluster(t, noFailover)
 	c.AwaitHealthy()
 	proxy, master, sentinel := c.Proxy(), c.Master().Addr, c.Leader().Addr
 	host, port, _ := net.SplitHostPort(master)

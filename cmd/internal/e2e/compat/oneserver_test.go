@@ -18,7 +18,7 @@ import (
 // pause.
 func TestPausedWritesHoldUpTheirClientsOnly(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast+"--shared-connections 1 --read-policy master ")
+	c := harness.StartCluster(t, harness.Fast+noFailover+"--shared-connections 1 --read-policy master ")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "k", "v")
 	harness.MustDo(t, c.Proxy(), "CLIENT", "PAUSE", "600000", "WRITE")
@@ -68,7 +68,7 @@ func TestTransactionIsRefusedWhereOneServerWouldRefuseIt(t *testing.T) {
 // A RESP2 client redirects its invalidation messages to another client, also after a failover.
 func TestInvalidationsAreRedirected(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast)
+	c := harness.StartCluster(t, harness.Fast+noFailover)
 	c.AwaitHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -76,6 +77,12 @@ func TestFiguresAreThoseOfOneServer(t *testing.T) {
 			}
 		}
 	}
+	harness.Await(t, time.Minute, "the proxy reads from a replica", func() error {
+		if harness.MustDo(t, c.Proxy(), "GET", "none"); harness.ProxyReads(t, c, "replica") == 0 {
+			return errors.New("the master has answered all reads")
+		}
+		return nil
+	})
 	for _, addr := range []string{c.Proxy(), redis} {
 		harness.MustDo(t, addr, "CONFIG", "SET", "slowlog-log-slower-than", "0")
 		load(addr)
