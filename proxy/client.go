@@ -96,7 +96,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 				c.stall(len(in) - off)
 				break
 			}
-			c.access.queryUnanswered = false // the next request may query the master again
+			c.access.queryUnanswered = false
 			if c.lookup != nil { // the XREAD has been dispatched, so the lookup of the stream IDs for its "$" arguments is no longer needed
 				c.lookup.release()
 				c.lookup = nil
