@@ -37,6 +37,7 @@ func TestManualForChanges(t *testing.T) {
 	s.install(4, harness.Program())
 	s.follow(maintenancePage, "Add a node", 4)
 	s.lists(1, 4)
+	s.whole() // a node is listed before it has the data
 	wants(t, s.shell(4, s.here(4, "holdfast cli -p 6379 get abc")), "hahahahah")
 	removal := maintenancePage.section(t, "Remove a node")
 	s.do(removal[:1], 4)

@@ -9,14 +9,18 @@ import (
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/up"
 )
 
 // After a failover the admin page and `status` show who is master now, who was, and why.
 func TestWhatAnOperatorSees(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast)
+	c := harness.StartCluster(t, harness.Fast+"--restart-after 100ms")
 	c.AwaitHealthy()
 	old := c.Master()
+	s := &harness.Scenario{Cluster: c}
+	defer s.Thaw()
+	s.Freeze(up.Process{PID: c.Cmd.Process.Pid}) // up must not restart the master before it has been replaced
 	c.Kill(old)
 	harness.Await(t, time.Minute, "another master serves", func() error {
 		if now := c.Master(); now.Addr == old.Addr {
@@ -24,6 +28,7 @@ func TestWhatAnOperatorSees(t *testing.T) {
 		}
 		return nil
 	})
+	s.Thaw()
 	c.AwaitHealthy()
 	reason := old.Addr + " down"
 	for _, want := range []string{"last failover: ", reason} {

@@ -58,10 +58,18 @@ func awaitRefusal(c *harness.Cluster, reason string) {
 	})
 }
 
+// awaitBothHolders waits until the acknowledgements of both replicas count. A replica is connected before they
+// do, and until then a failover does not wait for it.
+func awaitBothHolders(t *testing.T, sentinel, password string) {
+	t.Helper()
+	awaitReply(t, sentinel, password, "INFO sentinel", ",holders=2,write_acks=1,")
+}
+
 func TestTooManyNodesLost(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 2s --restart-after 0")
 	c.AwaitHealthy()
+	awaitBothHolders(t, c.Leader().Addr, "")
 	state, master := c.State(), c.Master()
 	left := state.Nodes[0]
 	for _, n := range state.Nodes {
@@ -102,6 +110,7 @@ func TestNodeLostInAPowerCut(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
+	awaitBothHolders(t, c.Leader().Addr, "")
 	state := c.State()
 	lost := state.Nodes[1]
 	s := &harness.Scenario{Cluster: c}
@@ -153,6 +162,7 @@ func TestTooManySentinelsLost(t *testing.T) {
 	}
 	awaitOutput(c, 0, "stable", "status", "--dir", c.Opts.Dir)
 	awaitOutput(c, 0, "", "health", state.Sentinels[2].Addr)
+	awaitOutput(c, 0, "", "health", c.Proxy()) // it may learn of the new master later than hold-timeout allows
 	if got := harness.MustDo(t, c.Proxy(), "SET", "k", "v"); got != "OK" {
 		t.Errorf("SET: %s", got)
 	}

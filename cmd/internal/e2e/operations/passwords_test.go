@@ -34,7 +34,7 @@ func TestAskingAsAUserOfTheSentinels(t *testing.T) {
 		append(place, "--sentinel-user", "ops", "--sentinel-pass", "word", "--wait", "1m"),
 		append(place, "--sentinel-user", "ops", "-a", "word"),
 		{"status", "--file", file, "-a", "another"},
-		{"health", harness.Local(sentinel.Port), "--user", "ops", "-a", "word"},
+		{"health", harness.Local(sentinel.Port), "--user", "ops", "-a", "word", "--timeout", "1m"},
 	} {
 		if out, stderr, status := harness.Execute(t, 2*time.Minute, ask...); status != 0 || strings.Contains(out+stderr, "refuse") {
 			t.Errorf("%q exits %d: %s%s", ask, status, out, stderr)
@@ -47,7 +47,7 @@ func TestAskingAsAUserOfTheSentinels(t *testing.T) {
 		" refuses user ops (WRONGPASS":           append(place, "--sentinel-user", "ops", "--sentinel-pass", "wrong"),
 		" refuses user weak (NOPERM":             append(place, "--sentinel-user", "weak", "--sentinel-pass", "word"),
 		"--sentinel-user needs a password":       append(place, "--sentinel-user", "ops"),
-		" refuses the login as the default user": {"health", harness.Local(sentinel.Port), "-a", "word"},
+		" refuses the login as the default user": {"health", harness.Local(sentinel.Port), "-a", "word", "--timeout", "30s"},
 	} {
 		out, stderr, _ := harness.Execute(t, time.Minute, ask...)
 		if !strings.Contains(out+stderr, want) || !strings.Contains(out+stderr, "-user and --") && !strings.Contains(want, "needs") {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -50,6 +51,17 @@ func (s *site) has(machine int, key, value string) {
 	}
 }
 
+// awaitValue is has for a write that went another way: a proxy may read from a replica that lacks it.
+func (s *site) awaitValue(machine int, key, value string) {
+	s.t.Helper()
+	harness.Await(s.t, 20*time.Second, key+" is "+strconv.Quote(value), func() error {
+		if got := strings.TrimSpace(s.shell(machine, s.here(machine, "holdfast cli get "+key))); got != value {
+			return errors.New("it is " + strconv.Quote(got))
+		}
+		return nil
+	})
+}
+
 func wants(t *testing.T, said string, words ...string) {
 	t.Helper()
 	for _, w := range words {
@@ -81,8 +93,8 @@ func TestManualForTheNight(t *testing.T) {
 	s.set(1, "later", "x")
 	restore := recoveryPage.section(t, "Restore")
 	wants(t, s.do(restore[:2], 1, 2, 3), "Restored 2 keys")
-	s.has(2, "abc", "hahahahah")
-	s.has(2, "later", "")
+	s.awaitValue(2, "abc", "hahahahah")
+	s.awaitValue(2, "later", "")
 	s.set(1, "abc", "nonsense")
 	s.do(restore[2:], 1, 2, 3)
 	s.has(2, "abc", "hahahahah")
@@ -144,6 +156,10 @@ func TestManualForDisasters(t *testing.T) {
 	s.follow(recoveryPage, "Most sentinels are lost", 1, 2, 3)
 
 	t.Log("two nodes are lost, the master among them")
+	awaitBothHolders(t, s.sentinel(3), s.password)
+	for _, m := range []string{"1", "2"} { // both at once: neither may take part in a failover
+		s.service(m, "holdfast-node").Signal(syscall.SIGSTOP)
+	}
 	s.kill("1", "holdfast-node")
 	s.kill("2", "holdfast-node")
 	harness.Await(t, 20*time.Second, "the group waits for nodes", func() error {
@@ -154,7 +170,7 @@ func TestManualForDisasters(t *testing.T) {
 	})
 	s.follow(recoveryPage, "Most nodes are lost", 3)
 	s.has(3, "abc", "second")
-	s.shell(3, s.here(3, "holdfast status"))
+	s.eventually([]block{{text: "holdfast status"}}, 3)
 	s.shell(1, "systemctl start holdfast-node")
 	s.shell(2, "systemctl start holdfast-node")
 	s.whole()
@@ -164,5 +180,5 @@ func TestManualForDisasters(t *testing.T) {
 	s.lose(2)
 	s.follow(recoveryPage, "Only one machine is left", 3)
 	s.has(3, "abc", "second")
-	s.shell(3, s.here(3, "holdfast status"))
+	s.eventually([]block{{text: "holdfast status"}}, 3)
 }

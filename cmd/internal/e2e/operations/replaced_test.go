@@ -24,7 +24,8 @@ import (
 // effect once, also when the master dies just before a replacement.
 func TestProxyIsReplacedUnderItsClients(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast+"--proxy.event-loops 2")
+	// With the strict policy, a busy machine cannot lower write-acks just before a kill.
+	c := harness.StartCluster(t, harness.Fast+"--proxy.event-loops 2 --write-acks-policy strict")
 	c.AwaitHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -44,6 +44,7 @@ func TestAGroupByTLSAlone(t *testing.T) {
 		secret("sentinel", opts.SentinelPort+i, fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", opts.NodePort),
 			fmt.Sprintf("sentinel known-replica mymaster 127.0.0.1 %d", opts.NodePort+1),
 			fmt.Sprintf("sentinel known-replica mymaster 127.0.0.1 %d", opts.NodePort+2),
+			"sentinel write-acks-policy mymaster strict", // so that a busy machine cannot lower write-acks just before the kill
 			"sentinel down-after-milliseconds mymaster 1000", "sentinel raft-tls yes", fmt.Sprintf("sentinel raft-id s%d", i+1),
 			"sentinel raft-members "+strings.Join(members, " ")).Start(t)
 	}
