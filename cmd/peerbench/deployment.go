@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"time"
 
@@ -171,22 +169,4 @@ func (d *deployment) fill(ctx context.Context, data dataset) error {
 	}
 	d.data = data
 	return d.settle(ctx, true)
-}
-
-// freePorts returns the first of n consecutive free ports. These ports, and the nodes' control ports
-// 10000 above them, are below the range that Linux assigns to outgoing connections.
-func freePorts(n int) (int, error) {
-	free := 0
-	for port := 10_000 + rand.IntN(10_000); port < 22_000; port++ {
-		ln, err := net.Listen("tcp", loopback(port))
-		if err != nil {
-			free = 0
-			continue
-		}
-		ln.Close()
-		if free++; free == n {
-			return port - n + 1, nil
-		}
-	}
-	return 0, fmt.Errorf("found no %d consecutive free ports between 10000 and 22000", n)
 }

@@ -48,7 +48,10 @@ func (s *stack) lastPID() int { return s.procs[len(s.procs)-1].PID }
 // spawn picks a free port, starts the program with the arguments args(port), and waits until it
 // answers a request on that port.
 func (s *stack) spawn(program string, args func(port int) []string) error {
-	port := freePort()
+	port, err := freePorts(2) // twemproxy needs the next one for its statistics
+	if err != nil {
+		return err
+	}
 	return s.spawnAt(port, program, args(port))
 }
 
@@ -129,15 +132,6 @@ func (s *stack) stop() {
 		s.procs[i].Stop(context.Background(), stopWait)
 	}
 	os.RemoveAll(s.dir)
-}
-
-func freePort() int {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0 // the program that gets port 0 reports the error
-	}
-	defer ln.Close()
-	return ln.Addr().(*net.TCPAddr).Port
 }
 
 func itoa(n int) string { return strconv.Itoa(n) }

@@ -77,7 +77,7 @@ func (s *stack) nutcracker() error {
 			"  distribution: modula\n"+
 			"  servers:\n"+
 			"   - %s:1\n", port, server)
-		return []string{"-c", file, "-a", "127.0.0.1", "-s", itoa(freePort())}
+		return []string{"-c", file, "-a", "127.0.0.1", "-s", itoa(port + 1)}
 	})
 }
 

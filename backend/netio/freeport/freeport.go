@@ -9,6 +9,7 @@ package freeport
 import (
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -16,10 +17,11 @@ import (
 )
 
 // The port range that is divided into blocks. A process reserves a block by listening on its first port until
-// it exits. All control ports are below 32768, where Linux's ip_local_port_range begins.
+// it exits. All control ports are below 32768, where Linux's ip_local_port_range begins. Lower ports
+// are left to peerbench.
 const (
-	first     = 10000
-	end       = 20000
+	first     = 12500
+	end       = 22500
 	blockSize = 500
 	control   = 10000 // offset from a node's port to its control port
 )
@@ -28,7 +30,8 @@ var block struct {
 	sync.Mutex
 	claim net.Listener // reserves a range of ports for this process by listening on the first of them; nil until a range is reserved
 	base  int
-	next  int // offset within the reserved block at which the next search for a free port starts
+	next  int            // offset within the reserved block at which the next search for a free port starts
+	users [blockSize]int // by offset, the number of running tests that were given the port
 }
 
 // Port returns a free port on 127.0.0.1 whose control port is also free.
@@ -43,7 +46,8 @@ func Addr(t testing.TB) string {
 	return addr(Port(t))
 }
 
-// Range returns the first of n consecutive free ports.
+// Range returns the first of n consecutive free ports. It avoids ports that a running test was given,
+// because that test may have stopped its server only for a moment.
 func Range(t testing.TB, n int) int {
 	t.Helper()
 	block.Lock()
@@ -51,19 +55,42 @@ func Range(t testing.TB, n int) int {
 	if block.claim == nil && !claim() {
 		t.Fatal("all blocks of ports are taken")
 	}
-	for range blockSize {
-		if block.next+n >= blockSize {
-			block.next = 0
-		}
-		from := block.base + block.next + 1
-		if allFree(from, n) {
-			block.next += n
-			return from
-		}
-		block.next++
+	at, ok := search(n, false)
+	if !ok { // a test that takes more than a block gets its earlier ports again
+		at, ok = search(n, true)
 	}
-	t.Fatalf("no %d consecutive free ports in the block at %d", n, block.base)
-	return 0
+	if !ok {
+		t.Fatalf("no %d consecutive free ports in the block at %d", n, block.base)
+	}
+	block.next = at + n
+	useUntilEnd(t, block.users[at:at+n])
+	return block.base + at
+}
+
+// search returns the offset of n consecutive free ports. Offset 0 is the port that reserves the block.
+func search(n int, reuse bool) (at int, ok bool) {
+	for i := range blockSize {
+		at = (block.next + i) % blockSize
+		if at > 0 && at+n <= blockSize && (reuse || slices.Max(block.users[at:at+n]) == 0) && allFree(block.base+at, n) {
+			return at, true
+		}
+	}
+	return 0, false
+}
+
+// useUntilEnd counts t among the users of some ports until it ends. The caller holds the block's lock.
+func useUntilEnd(t testing.TB, users []int) {
+	add := func(n int) {
+		for i := range users {
+			users[i] += n
+		}
+	}
+	add(1)
+	t.Cleanup(func() {
+		block.Lock()
+		defer block.Unlock()
+		add(-1)
+	})
 }
 
 func allFree(from, n int) bool {

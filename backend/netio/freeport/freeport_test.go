@@ -29,6 +29,20 @@ func TestPortsDiffer(t *testing.T) {
 	}
 }
 
+// A port stays with its test while nothing listens on it, however many other tests come and go.
+func TestPortStaysWithItsTest(t *testing.T) {
+	mine := Port(t)
+	for range 10 {
+		t.Run("another", func(t *testing.T) {
+			for range blockSize / 4 {
+				if Port(t) == mine {
+					t.Fatalf("%d was given away twice", mine)
+				}
+			}
+		})
+	}
+}
+
 // All ports of a range are free, including their control ports.
 func TestRangesAreFree(t *testing.T) {
 	taken := Port(t) + control + 3

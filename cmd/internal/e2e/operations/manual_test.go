@@ -80,10 +80,6 @@ type site struct {
 func newSite(t *testing.T) *site {
 	t.Helper()
 	ports := freeport.Range(t, 6)
-	// freeport looks only at 127.0.0.1. Without this listener, it could give another site the same ports and network.
-	reserved, err := net.Listen("tcp", harness.Local(ports))
-	noError(t, err)
-	t.Cleanup(func() { reserved.Close() })
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
