@@ -44,6 +44,14 @@ func (n *Node) LimitMemory(dir string, room int64) error {
 	return err
 }
 
+// AnnounceSetup replicates the group's setup now if that is due. Otherwise the master does so at some
+// moment within a second of a replica's first connection, which moves offsets that a test compares.
+func (n *Node) AnnounceSetup() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.setup.AnnounceIfDue()
+}
+
 // LinkError returns why the last attempt to follow a master ended.
 func (n *Node) LinkError() string { return n.upstream.status().LastError }
 

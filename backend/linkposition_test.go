@@ -191,7 +191,7 @@ func joined(t *testing.T, m *process) *process {
 	testkit.Eventually(t, "it is loaded", func() bool { return b.fact("g 0 0 0", "loading") == "0" })
 	b.group("", "SEAL g 1")
 	b.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", m.port))
-	testkit.Eventually(t, "it follows", func() bool { return b.fact("g 1 1 1", "link") == "up" })
+	settle(t, m, b)
 	return b
 }
 

@@ -217,7 +217,20 @@ func found(t *testing.T, n, acks int, flags ...string) []*process {
 	if got := m.fact("g 1 1 1", "serving"); got != "1" {
 		t.Fatal("the master does not serve though its holders are committed")
 	}
+	settle(t, m, all[1:]...)
 	return all
+}
+
+// settle waits until new replicas follow m and have all that m writes because of their arrival.
+func settle(t *testing.T, m *process, replicas ...*process) {
+	t.Helper()
+	for _, r := range replicas {
+		testkit.Eventually(t, "the replica follows", func() bool { return r.fact("g 1 1 1", "link") == "up" })
+	}
+	m.node.AnnounceSetup()
+	for _, r := range replicas {
+		testkit.Eventually(t, "the replica has all", func() bool { return r.fact("g 1 1 1", "offset") == m.fact("g 1 1 1", "offset") })
+	}
 }
 
 // A master whose holders are committed writes that into its stream even before anybody has
