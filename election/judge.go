@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"time"
 
 	"holdfast/election/internal/failover"
@@ -33,7 +34,10 @@ func (l *loop) judge(state *group.State, now time.Time) {
 				l.wakeBy(left+time.Millisecond, now)
 			}
 			agreed := addr == g.Opened.Addr && g.Attempt.ODown
-			l.events.SetDown(name, addr, func() string { return g.Instance(addr) }, down || agreed)
+			// Take the role from the latest state. If +switch-master has been published since this pass
+			// began, an event with the old role would take the place of the one with the new role.
+			instance := func() string { return cmp.Or(l.machine.State().Groups[name], g).Instance(addr) }
+			l.events.SetDown(name, addr, instance, down || agreed)
 		}
 	}
 	for id, p := range l.peers {

@@ -61,11 +61,18 @@ func (b *Bus) emit(group, name, text string) {
 	}
 }
 
-// PublishCommitted publishes an event caused by a committed entry. If the quorum found a master down before
-// this sentinel did, it publishes +sdown first, so that +sdown always precedes +odown.
-func (b *Bus) PublishCommitted(ev group.Event) {
+// PublishCommitted publishes the events that a committed entry has caused, with no local event between them.
+func (b *Bus) PublishCommitted(caused []group.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	for _, ev := range caused {
+		b.emitCommitted(ev)
+	}
+}
+
+// emitCommitted emits one such event. If the quorum found a master down before this sentinel did, it emits
+// +sdown first, so that +sdown always precedes +odown. The caller must hold mu.
+func (b *Bus) emitCommitted(ev group.Event) {
 	switch ev.Name {
 	case "+odown":
 		instance, _, _ := strings.Cut(ev.Text, " #")
@@ -95,7 +102,8 @@ func (b *Bus) forgetNodes(group string) {
 // PeerPrefix, followed by a raft ID, takes the place of the address when SetDown refers to a sentinel.
 const PeerPrefix = "sentinel "
 
-// SetDown publishes +sdown or -sdown if the instance's state has changed.
+// SetDown publishes +sdown or -sdown if the instance's state has changed. instance returns the event's text,
+// and no other event is published while it runs.
 func (b *Bus) SetDown(group, addr string, instance func() string, down bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

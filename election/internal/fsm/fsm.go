@@ -52,9 +52,7 @@ func (m *Machine) Apply(entry []byte, replay bool) error {
 		}
 	}
 	if !replay {
-		for _, e := range caused {
-			m.events.PublishCommitted(e)
-		}
+		m.events.PublishCommitted(caused)
 	}
 	m.publish(before, next)
 	return nil
