@@ -103,8 +103,10 @@ func (ld leader) free(name string) error {
 	if err := ld.Commit(name, &group.Free{}); err != nil {
 		return err
 	}
+	// Only the third reply seen here shows that the master has the lease. The first may be old, and the
+	// second may answer a probe that was already under way.
 	var heard time.Time
-	for replies, deadline := 0, time.Now().Add(api.LeaderWait/2); replies < 2; { // wait for two replies from the master, because the first may answer a probe that was sent before the unlimited lease
+	for replies, deadline := 0, time.Now().Add(api.LeaderWait/2); replies < 3; {
 		ld.loop.do(func(l *loop) {
 			g, m := l.machine.State().Groups[name], l.groups[name]
 			if g == nil || m == nil || m.nodes[g.Master.Addr] == nil {
@@ -113,6 +115,7 @@ func (ld leader) free(name string) error {
 			if w := m.nodes[g.Master.Addr]; w.probeRequest.Lease != nil && w.probeRequest.Lease.For == 0 && w.pongAt != heard {
 				heard = w.pongAt
 				replies++
+				w.probe.ProbeNow()
 			}
 		})
 		if time.Now().After(deadline) {
