@@ -288,7 +288,7 @@ func (s *step) view(addr string) group.Node {
 
 // discovered returns new nodes: Holdfast replicas that a known node lists, and whose address and run
 // ID are both unknown. A known process that announces a different address is not new. A replica must
-// be listed for down-after first, which leaves time to recognize a known node that has just restarted.
+// be listed for a while first (see recognitionWait).
 func (s *step) discovered() (nodes []group.Node) {
 	known := map[string]bool{"": true}
 	for _, addr := range s.g.Addrs() {
@@ -309,7 +309,7 @@ func (s *step) discovered() (nodes []group.Node) {
 				since = s.now
 			}
 			seen[r.Addr] = since
-			if s.now.Sub(since) > s.g.Settings.DownAfter {
+			if s.now.Sub(since) > s.recognitionWait(since) {
 				known[r.Addr] = true
 				nodes = append(nodes, group.Node{Addr: r.Addr, RunID: r.RunID, Priority: 100})
 			}
@@ -317,4 +317,15 @@ func (s *step) discovered() (nodes []group.Node) {
 	}
 	s.a.newcomers = seen
 	return nodes
+}
+
+// recognitionWait returns how long an unknown replica, listed since the given time, may still turn out to
+// be a known node that has restarted. That is down-after, unless every known node has answered in the
+// meantime. Until it is added, the replica can neither acknowledge writes nor replace the master.
+func (s *step) recognitionWait(since time.Time) time.Duration {
+	silent := func(addr string) bool { return !s.a.node(addr).probedAt.After(since) }
+	if slices.ContainsFunc(s.g.Addrs(), silent) {
+		return s.g.Settings.DownAfter
+	}
+	return min(s.g.Settings.DownAfter, freshFor)
 }

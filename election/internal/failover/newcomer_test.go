@@ -88,6 +88,26 @@ func TestUnknownNodeIsAdded(t *testing.T) {
 	}
 }
 
+// A long down-after delays a listed replica only while it could be a known node that has restarted.
+func TestListedReplicaIsAddedSoon(t *testing.T) {
+	s := newScene(t)
+	s.g.Settings.DownAfter = 30 * time.Second
+	addedAfter := func(answering ...string) bool {
+		s.now = s.now.Add(2 * time.Second)
+		for _, n := range answering {
+			s.is("h:"+n, n)
+		}
+		s.a.Probe("h:1").Replicas = []protocol.Replica{{Addr: "h:4", RunID: "r4"}}
+		return len((&step{g: s.g, a: s.a, now: s.now}).discovered()) > 0
+	}
+	if addedAfter("1", "2", "3") || addedAfter("1", "2") {
+		t.Error("it is added before every known node has answered again")
+	}
+	if !addedAfter("1", "2", "3") {
+		t.Error("it is not added")
+	}
+}
+
 // A process has one entry, whatever it calls itself.
 func TestKnownNodeStays(t *testing.T) {
 	s := newScene(t)
