@@ -46,6 +46,10 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 	if err != nil {
 		return err
 	}
+	settings, err := r.do(ctx, "MASTER", group)
+	if err = cmp.Or(err, r.checkWriteAcks(settings.Pairs(), t)); err != nil {
+		return err
+	}
 	if err := r.moveMaster(ctx); err != nil {
 		return fmt.Errorf("%s has the master, which cannot be replaced now: %w; see holdfast status", host, err)
 	}
@@ -100,6 +104,18 @@ func (r *removal) check(members []view.Member, t *topology.Topology) (id string,
 		return "", nil, fmt.Errorf("without %s, no majority of the machines would be reachable: start or remove %s first", r.host, list(silent))
 	}
 	return id, remaining, nil
+}
+
+// checkWriteAcks refuses a removal after which writes would wait forever. settings is the reply to
+// SENTINEL MASTER.
+func (r *removal) checkWriteAcks(settings map[string]resp.Value, t *topology.Topology) error {
+	acks, _ := strconv.Atoi(settings["write-acks"].Text)
+	replicas := max(0, len(slices.DeleteFunc(view.Members(t), r.isHere))-1)
+	if settings["write-acks-policy"].Text != "strict" || acks <= replicas {
+		return nil
+	}
+	return fmt.Errorf("without %s, too few replicas would remain for write-acks %d with the policy strict: add a machine, or run SENTINEL SET %s write-acks %d first",
+		r.host, acks, r.group, replicas)
 }
 
 func (r *removal) hasNode(t *topology.Topology) bool {
