@@ -15,7 +15,7 @@ import (
 
 const (
 	removalWait  = 500 * time.Millisecond // time limit for asking, at a restart, whether the machine was removed
-	removalEvery = 2 * time.Second        // how often a machine without a raft leader asks again
+	removalEvery = 2 * time.Second        // how often a machine checks that it has a raft leader
 )
 
 // ErrRemoved means that the machine did not start because it was removed from its group.
@@ -41,20 +41,20 @@ func (m *machine) checkMembership(ctx context.Context) error {
 }
 
 // askWhileLeaderless passes the members' answers to handle whenever the local sentinel knows no leader, until
-// ctx is done. A sentinel that was removed while it was down may never learn of it otherwise.
+// ctx is done. A sentinel that was removed while it was down may never learn of it otherwise. It asks often,
+// so that a removed machine usually stops before the leader has added its node again.
 func (m *machine) askWhileLeaderless(ctx context.Context, handle func([]answer)) {
-	for logged := ""; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(removalEvery):
-		}
+	for logged, ledAt := "", time.Now(); pause(ctx); {
 		if view.AskSentinel(m.loggedIn(ctx), m.plan.addr(m.plan.self, sentinelPort)).Leader != "" {
-			logged = ""
+			logged, ledAt = "", time.Now()
+			select {
+			case <-ctx.Done():
+			case <-time.After(removalEvery):
+			}
 			continue
 		}
 		answers := m.askMembers(ctx)
-		if reason := whyIsolated(answers); reason != "" && reason != logged {
+		if reason := whyIsolated(answers); reason != "" && reason != logged && time.Since(ledAt) > removalEvery {
 			logged = reason
 			m.log.Warn("This machine's sentinel has no leader and is " + reason)
 		}
@@ -114,8 +114,10 @@ func (m *machine) depart(ctx context.Context, leader string) {
 	m.recordRemoval()
 	ctx = m.loggedIn(ctx)
 	r := removal{host: p.self, group: p.group, sentinel: p.addr(leader, sentinelPort)}
-	if err := r.moveMaster(ctx); err != nil {
-		m.log.Warn("No other machine has taken over as master: " + err.Error())
+	if t, err := view.AskTopology(ctx, []string{r.sentinel}, r.group); err != nil || r.hasNode(t) { // otherwise waiting would give it time to join
+		if err := r.moveMaster(ctx); err != nil {
+			m.log.Warn("No other machine has taken over as master: " + err.Error())
+		}
 	}
 	m.stop()
 	if err := r.forgetNode(ctx); err != nil {
