@@ -105,7 +105,11 @@ func (s *controlSession) answer(in []byte) (took int, out []byte, err error) {
 			return took, s.out, nil
 		}
 		took += size
-		if len(args) > 0 {
+		switch {
+		case len(args) == 0:
+		case resp.IsHTTP(args[0]):
+			return took, s.out, resp.ProtocolError("HTTP request")
+		default:
 			s.dispatch(args)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/longrequest"
 	"holdfast/backend/internal/replycache"
+	"holdfast/backend/resp"
 )
 
 // exec validates and executes a request. Every client request passes through it. A check that fails appends
@@ -17,6 +18,8 @@ func (n *Node) exec(s *session, x *commands.Ctx, args [][]byte) {
 	switch {
 	case s.refusedWith != "":
 		refuse(x, s.refusedWith)
+	case h == nil && !s.native && resp.IsHTTP(args[0]): // a proxy of an earlier release forwards such a request on a connection that clients share
+		s.closing = true
 	case h == nil:
 		n.fail(s, x, n.commands.unknownCommand(args))
 	case !h.cmd.ArityOK(len(args)):

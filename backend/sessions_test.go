@@ -41,6 +41,8 @@ func TestWire(t *testing.T) {
 		"endless inline":          {send: big, want: "-ERR Protocol error: too big inline request\r\n", ends: true},
 		"endless count":           {send: "*" + big, want: "-ERR Protocol error: too big mbulk count string\r\n", ends: true},
 		"error behind a reply":    {send: "PING\r\n*x\r\nPING\r\n", want: "+PONG\r\n-ERR Protocol error: invalid multibulk length\r\n", ends: true},
+		"HTTP POST":               {send: "PING\r\nPOST / HTTP/1.1\r\n\r\nPING\r\n", want: "+PONG\r\n", ends: true},
+		"HTTP header":             {send: "PING\r\nhost: x\r\n\r\nPING\r\n", want: "+PONG\r\n", ends: true},
 		"quit":                    {send: "PING\r\nQUIT\r\nPING\r\n", want: "+PONG\r\n+OK\r\n", ends: true},
 		"select":                  {send: "SELECT 1\r\nSELECT 16\r\nSELECT x\r\n", want: "+OK\r\n-ERR DB index is out of range\r\n-ERR value is not an integer or out of range\r\n"},
 		"hello versions":          {send: "HELLO x\r\nHELLO 4\r\n", want: "-ERR Protocol version is not an integer or out of range\r\n-NOPROTO unsupported protocol version\r\n"},

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"holdfast/backend/command"
+	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
 )
@@ -65,6 +66,10 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 	}
 	cmd := command.Lookup(args[0])
 	if cmd == nil {
+		if resp.IsHTTP(args[0]) {
+			dropClient(c, "closing client that sent an HTTP request to the Redis port")
+			return true
+		}
 		var pass, done bool
 		if cmd, pass, done = c.loop.learner.describe(c, args); !pass {
 			return done

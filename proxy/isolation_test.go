@@ -91,3 +91,18 @@ func TestOneClientCannotFillTheNodeWithSharedConnections(t *testing.T) {
 		t.Errorf("%d upstream sets are open", sets)
 	}
 }
+
+// The body of an HTTP request is not executed. The request is not forwarded either, because Redis would
+// close the shared connection for it.
+func TestHTTPRequestEndsItsConnection(t *testing.T) {
+	t.Parallel()
+	_, addr := startProxy(t, "--master", redistest.Start(t).Addr)
+	for _, head := range []string{"POST / HTTP/1.1\r\n", "Host: localhost\r\n", "*1\r\n$4\r\npost\r\n"} {
+		c := rawConnect(t, addr)
+		c.send(head + "\r\nSET k v\r\nQUIT\r\n")
+		if got, _ := io.ReadAll(c); len(got) > 0 {
+			t.Errorf("%q: got %q", head, got)
+		}
+	}
+	connect(t, addr).want("nil", "GET", "k")
+}

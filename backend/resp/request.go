@@ -114,6 +114,13 @@ func (r *Requests) short(buf []byte) int {
 	return n
 }
 
+// IsHTTP reports whether a command name shows that the peer speaks HTTP. A server must close such a
+// connection, as Redis does. Otherwise any web page could make a browser send commands, as the lines of
+// a request body. A browser always sends POST or a Host header before the body.
+func IsHTTP(name []byte) bool {
+	return bytes.EqualFold(name, []byte("post")) || bytes.EqualFold(name, []byte("host:"))
+}
+
 // Inline reports whether the request found last was an inline one, whose frame cannot be forwarded unchanged.
 func (r *Requests) Inline() bool { return r.inl }
 

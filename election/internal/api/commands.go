@@ -43,6 +43,10 @@ func init() {
 
 // dispatch runs one request, and appends its reply to out. The checks come in Redis's order (server.c, processCommand).
 func (c *conn) dispatch(args [][]byte) {
+	if resp.IsHTTP(args[0]) {
+		c.closing = true
+		return
+	}
 	c.server.counters.commands.Add(1)
 	name := strings.ToUpper(string(args[0]))
 	if !c.screen(name, args) {

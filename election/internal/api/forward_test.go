@@ -60,3 +60,13 @@ func TestTransferGoesOnlyToLeaderThatKnowsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestHTTPRequestEndsItsConnection(t *testing.T) {
+	for _, name := range []string{"POST", "Host:"} {
+		c := &conn{server: &Server{}, proto: 2}
+		c.dispatch([][]byte{[]byte(name), []byte("x")})
+		if !c.closing || len(c.out) > 0 {
+			t.Errorf("%s: closing is %v, and the reply is %q", name, c.closing, c.out)
+		}
+	}
+}
