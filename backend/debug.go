@@ -16,6 +16,7 @@ import (
 	"holdfast/backend/internal/manual"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/resp"
 )
 
 var debugRows = []row{{"debug", debug}}
@@ -58,7 +59,7 @@ var debugCommands = map[string]debugCommand{
 	"replybuffer":                {-2, debugNothing}, // nothing to tune: reply buffers belong to the event loops and have a fixed size
 	"log":                        {-2, func(s *session, x *commands.Ctx) { s.node.log.Warn("DEBUG LOG: " + clip(x.Args[2])); x.OK() }},
 	"error":                      {2, func(_ *session, x *commands.Ctx) { x.Err(string(x.Args[2])) }},
-	"protocol":                   {2, onData(debugcmd.Protocol)},
+	"protocol":                   {2, debugProtocol},
 }
 
 // debugDataCommands are the subcommands of DEBUG that look at the data and its encodings.
@@ -77,6 +78,14 @@ var debugDataCommands = map[string]debugCommand{
 
 func onData(run commands.Handler) func(*session, *commands.Ctx) {
 	return func(_ *session, x *commands.Ctx) { run(x) }
+}
+
+// debugProtocol implements DEBUG PROTOCOL.
+func debugProtocol(s *session, x *commands.Ctx) {
+	debugcmd.Protocol(x)
+	if x.Proto >= 3 && strings.EqualFold(string(x.Args[2]), "push") {
+		s.push(resp.AppendInt(resp.AppendBulkString(resp.AppendPush(nil, 3, 2), "server-cpu-usage"), 42))
+	}
 }
 
 // debugObject implements DEBUG OBJECT, also for an expired key.

@@ -65,6 +65,15 @@ func TestDebugResizing(t *testing.T) {
 	testkit.Eventually(t, "the table grows", func() bool { return strings.Contains(p.must("DEBUG HTSTATS 0").Text, " table size: 2048\n") })
 }
 
+// A push is not a reply. Without one, all later replies on a proxy's connection would go to the wrong clients.
+func TestDebugPushHasAReply(t *testing.T) {
+	t.Parallel()
+	const answer = "$40\r\nSome real reply following the push reply\r\n>2\r\n$16\r\nserver-cpu-usage\r\n:42\r\n"
+	w := begin(t, t.TempDir(), "--enable-debug-command", "yes").wire()
+	w.command("CLIENT REPLY SKIP", "HELLO 3", "DEBUG PROTOCOL push", "MULTI", "DEBUG PROTOCOL push", "EXEC")
+	w.expect(answer + "+OK\r\n+QUEUED\r\n*1\r\n" + answer)
+}
+
 // The settings decide who may use DEBUG. Other clients may not even queue it.
 func TestTrustedSettings(t *testing.T) {
 	t.Parallel()

@@ -6,7 +6,8 @@ import (
 	"holdfast/backend/internal/commands"
 )
 
-// Protocol replies with one value of the requested kind of RESP.
+// Protocol replies with one value of the requested kind of RESP. For a push it gives only the reply:
+// the push itself must stay outside the reply to EXEC, so the caller sends it.
 func Protocol(x *commands.Ctx) {
 	switch strings.ToLower(string(x.Args[2])) {
 	case "string":
@@ -43,7 +44,7 @@ func Protocol(x *commands.Ctx) {
 			x.Err("ERR RESP2 is not supported by this command")
 			return
 		}
-		x.Out = append(x.Out, ">2\r\n$16\r\nserver-cpu-usage\r\n:42\r\n"...)
+		x.BulkString("Some real reply following the push reply")
 	case "verbatim":
 		reply(x, "This is a verbatim\nstring")
 	case "true":
