@@ -35,6 +35,7 @@ type fakeNode struct {
 	placed    map[string]protocol.LongRequest // where a request came last, by its words
 	swallow   bool                            // execute, and answer nothing any more
 	truncates bool                            // send half of the next large reply, and then swallow
+	noLogins  bool                            // refuse AUTH
 	noAcks    bool                            // execute, and answer that it is not confirmed
 	inTurns   bool                            // but what a transaction's commands answer before EXEC is
 	links     map[string]map[uint64]string    // what was answered to requests that changed something
@@ -185,6 +186,9 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 	case "ACL": // it knows no users
 		return append(out, "-ERR unknown command 'ACL'\r\n"...)
 	case "SELECT", "AUTH":
+		if name == "AUTH" && n.noLogins {
+			return append(out, "-WRONGPASS invalid username-password pair or user is disabled.\r\n"...)
+		}
 		if !s.multi {
 			return append(out, "+OK\r\n"...)
 		}

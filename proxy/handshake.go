@@ -238,12 +238,16 @@ func (uc *upstreamConn) loginFailed(text string) {
 	}
 	owner, reply, barred := u.owner, resp.AppendError(nil, text), uc.handshake.loginRefused
 	u.loginError, u.loginRefusedAt = reply, u.loop.proxy.clock.now()
+	deleted := barred && u.lost != nil && u.lost.addr == uc.addr // the same node has ended the connection and refuses the user, as after ACL DELUSER
 	for u.queue.len() > 0 {
 		e := *u.queue.peek()
 		u.queue.pop()
 		if e.client == nil {
 			e.giveUpOwn()
 			continue
+		}
+		if deleted && e.number() > 0 && !e.routed && e.client.upstreams == u.set {
+			e.client.closeUnanswered()
 		}
 		switch {
 		case e.kind == kindLocalReply:
@@ -293,6 +297,14 @@ func (c *client) logOut() {
 	if c.access.authenticated {
 		c.closeWhenAnswered()
 	}
+}
+
+// closeUnanswered closes a client after the replies that it has been given so far. Its other requests
+// get no reply.
+func (c *client) closeUnanswered() {
+	c.loop.fence.release(c)
+	c.closed, c.leaving = true, true
+	c.conn.CloseAfterWrite()
 }
 
 func errorText(v resp.Value) string {

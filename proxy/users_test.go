@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -66,6 +67,27 @@ func TestUserThatIsDeletedIsClosed(t *testing.T) {
 	idle.closed()
 	subscriber.closed()
 	other.want("v", "GET", "k")
+}
+
+// As in Redis, the requests in flight of a deleted user get no reply.
+func TestBlockedUserThatIsDeletedIsClosed(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "a", "master")
+	n.set(func() { n.ignores = "BLPOP" })
+	_, addr := startProxy(t, "--master", n.addr)
+	c := rawConnect(t, addr)
+	c.send("AUTH bob p")
+	c.expect("+OK|")
+	c.send("BLPOP q 0\r\nECHO later")
+	testkit.Eventually(t, "the node has the request", func() (arrived bool) {
+		n.set(func() { _, arrived = n.placed["BLPOP q 0"] })
+		return arrived
+	})
+	n.set(func() { n.noLogins = true })
+	n.cut()
+	if got, err := io.ReadAll(c.r); len(got) > 0 || err != nil {
+		t.Errorf("got %q, %v; want the end of the connection", got, err)
+	}
 }
 
 // A client stays logged in when its password changes. If it then needs another connection to
