@@ -1,8 +1,11 @@
 package acl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -31,12 +34,16 @@ func (u *Users) Declare(lines [][]string) error {
 func (u *Users) declare(name string, words []string) error {
 	rules, unclosed := join(words)
 	if unclosed != "" {
-		return fmt.Errorf("Error in user declaration '%s': Unmatched parenthesis in selector definition.", withoutPassword(unclosed))
+		return fmt.Errorf("Error in user declaration '%s': Unmatched parenthesis in selector definition.", withoutPassword(cmp.Or(quotable(unclosed), name)))
 	}
 	e := u.editor()
-	for _, rule := range rules {
-		if err := e.apply(rule); err != nil {
-			return fmt.Errorf("Error in user declaration '%s': %w", withoutPassword(rule), err)
+	for i, rule := range rules {
+		switch err := e.apply(rule); {
+		case err == nil:
+		case quotable(rule) != "":
+			return fmt.Errorf("Error in user declaration '%s': %w", quotable(rule), err)
+		default:
+			return fmt.Errorf("Error in user declaration '%s', rule %d after the name: %w", withoutPassword(name), i+1, err)
 		}
 	}
 	user := u.byName[name]
@@ -55,6 +62,14 @@ func withoutPassword(rule string) string {
 	}
 	return rule
 }
+
+// quotablePart matches a rule that has the form of a command or category name, or else the sign that
+// introduces a password.
+var quotablePart = regexp.MustCompile(`^\(?([+-]@?([a-z|_.-]+|[A-Z|_.-]+)$|[><#!])`)
+
+// quotable returns an invalid rule as an error message may show it, or "" if the rule may be a password
+// that lacks its ">".
+func quotable(rule string) string { return withoutPassword(quotablePart.FindString(rule)) }
 
 // File returns the users as the text of an ACL file: one line each.
 func (u *Users) File() string {
@@ -84,9 +99,19 @@ func (u *Users) SetFileText(text string) {
 // *User. So does the default user, which gets its initial rules if the file omits it. Load returns the
 // removed users, whose clients must be closed.
 func (u *Users) Load(file, text string) (removed []*User, err error) {
+	return u.load(file, text, false)
+}
+
+// LoadRedacted is like Load, but its error quotes nothing that may be a password, and so can be logged.
+// The error of Load is Redis's reply to ACL LOAD.
+func (u *Users) LoadRedacted(file, text string) (removed []*User, err error) {
+	return u.load(file, text, true)
+}
+
+func (u *Users) load(file, text string, redact bool) (removed []*User, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	read := fileReader{file: file, users: map[string]*rights{}, fresh: u.editor}
+	read := fileReader{file: file, redact: redact, users: map[string]*rights{}, fresh: u.editor}
 	for i, line := range strings.Split(text, "\n") {
 		read.line(i+1, strings.Trim(line, " \t\r\n"))
 	}
@@ -116,6 +141,7 @@ func (u *Users) Load(file, text string) (removed []*User, err error) {
 // fileReader parses an ACL file and collects its errors. The error texts match Redis (acl.c, ACLLoadFromFile).
 type fileReader struct {
 	file     string
+	redact   bool // unlike Redis, quote nothing that may be a password
 	users    map[string]*rights
 	fresh    func() *editor
 	problems strings.Builder
@@ -128,12 +154,24 @@ func (f *fileReader) line(number int, line string) {
 	case words[0] != "user" || len(words) < 2:
 		f.problem("%s:%d should start with user keyword followed by the username. ", f.file, number)
 	case hasBlank(words[1]):
-		f.problem("'%s:%d: username '%s' contains invalid characters. ", f.file, number, words[1])
+		f.problem("'%s:%d: username '%s' contains invalid characters. ", f.file, number, f.shownName(words[1]))
 	case f.users[words[1]] != nil:
-		f.problem("WARNING: Duplicate user '%s' found on line %d. ", words[1], number)
+		f.problem("WARNING: Duplicate user '%s' found on line %d. ", f.shownName(words[1]), number)
 	default:
 		f.user(number, words[1], words[2:])
 	}
+}
+
+// shownName returns a user name as an error shows it. In a line that has tabs between its words, the
+// name includes the rules.
+func (f *fileReader) shownName(name string) string {
+	if !f.redact {
+		return name
+	}
+	if i := strings.IndexAny(name, blanks); i >= 0 {
+		name = name[:i+1] + "…"
+	}
+	return withoutPassword(name)
 }
 
 // user parses one user's rules. Errors about unknown commands quote the rule. Of all other errors only
@@ -146,10 +184,12 @@ func (f *fileReader) user(number int, name string, words []string) {
 		f.problem("%s:%d: Unmatched parenthesis in selector definition.", f.file, number)
 	}
 	told := false
-	for _, rule := range rules {
+	for i, rule := range slices.DeleteFunc(rules, func(rule string) bool { return rule == "" }) {
 		rule = strings.Trim(rule, "\t\r\n")
 		switch err := e.apply(rule); {
 		case err == nil:
+		case f.redact && (quotable(rule) != rule || !errors.Is(err, errUnknown)):
+			f.problem("%s:%d: rule %d after the name: %s. ", f.file, number, i+1, err)
 		case errors.Is(err, errUnknown):
 			f.problem("%s:%d: Error in applying operation '%s': %s. ", f.file, number, rule, err)
 		case !told:

@@ -246,8 +246,10 @@ func SplitRules(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || '\t' <= r && r <= '\r' })
 }
 
-// hasBlank reports whether s contains white space or NUL, which separate words in files.
-func hasBlank(s string) bool { return strings.ContainsAny(s, " \t\r\n\v\f\x00") }
+// blanks are white space and NUL, which separate words in files.
+const blanks = " \t\r\n\v\f\x00"
+
+func hasBlank(s string) bool { return strings.ContainsAny(s, blanks) }
 
 // join merges the words of each parenthesized selector into one rule: "(~a" and "+get)" become "(~a
 // +get)". If a selector lacks its closing parenthesis, the second result is its first word.

@@ -7,6 +7,7 @@
 package userconf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -51,7 +52,7 @@ func (s Source) Start(log *slog.Logger) (*acl.Users, error) {
 	if s.File == "" {
 		return users, nil
 	}
-	if _, err := s.Load(users); err != nil {
+	if _, err := s.read(users.LoadRedacted); err != nil {
 		return nil, fmt.Errorf("Aborting Redis startup because of ACL errors: %w", err)
 	}
 	return users, nil
@@ -71,7 +72,7 @@ func (s Source) Users(warn func(text string)) (*acl.Users, error) {
 	for _, line := range s.Lines {
 		words, ok := conf.SplitArgs(line)
 		if !ok || len(words) == 0 {
-			name, _, _ := strings.Cut(line, " ") // the rest may hold a password
+			name := cmp.Or(acl.SplitRules(line)...) // the other words may hold a password
 			return users, fmt.Errorf("user %q: unbalanced quotes", name)
 		}
 		all = append(all, words)
@@ -83,7 +84,7 @@ func (s Source) Users(warn func(text string)) (*acl.Users, error) {
 func (s Source) All() (*acl.Users, error) {
 	users, err := s.Users(nil)
 	if err == nil && s.File != "" {
-		_, err = s.Load(users)
+		_, err = s.read(users.LoadRedacted)
 	}
 	return users, err
 }
@@ -96,13 +97,16 @@ func (s Source) path() string {
 	return filepath.Join(s.Dir, s.File)
 }
 
-// Load replaces all users with those in the ACL file, and returns the removed users.
-func (s Source) Load(users *acl.Users) (removed []*acl.User, err error) {
+// Load implements ACL LOAD: it replaces all users with those in the ACL file, and returns the removed users.
+func (s Source) Load(users *acl.Users) (removed []*acl.User, err error) { return s.read(users.Load) }
+
+// read passes the text of the ACL file to load.
+func (s Source) read(load func(file, text string) ([]*acl.User, error)) (removed []*acl.User, err error) {
 	text, err := conf.ReadText(s.path())
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", s.File, err)
 	}
-	return users.Load(s.File, text)
+	return load(s.File, text)
 }
 
 // Save writes the users to the ACL file.
