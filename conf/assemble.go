@@ -98,7 +98,7 @@ func (s *allSources) take(from *setting) {
 	if d.Inert != "" && !d.holds(value) {
 		s.warn(from, d.Inert)
 	}
-	if from.at.Line > 0 && d.Has(Secret) && holdsSecret(d.Name+" "+text) {
+	if from.at.Line > 0 && d.Has(Secret) && isPassword(d.Name, text) {
 		s.secretFiles = append(s.secretFiles, from.at.File)
 	}
 	s.put(d, from, text)

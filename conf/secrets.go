@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/BurntSushi/toml"
 )
 
 // Variable returns the name of the environment variable that can supply the value of a Secret
@@ -65,10 +67,57 @@ func syntaxMessage(message, key, data string, line int) string {
 	return message
 }
 
-// holdsSecret matches the text of a configuration or ACL file that has a password or the hash of one.
-var holdsSecret = regexp.MustCompile(`(?im)^[^#\n]*((pass(word)?|masterauth)"?\s*=\s*(\[\s*)?["']{1,3}[^"'\n]` + // TOML
-	`|(requirepass|-pass|password|masterauth)[ \t]+(["'][^"']|=?[^\s="'])` + // redis.conf
-	`|\S[ \t]+["']?(>\S|#[0-9a-f]{64}))`).MatchString // ACL rules
+var (
+	namesPassword   = regexp.MustCompile(`(?i)(pass|password|masterauth|primaryauth)$`).MatchString
+	hasPasswordRule = regexp.MustCompile(`\s["']?(>\S|#[0-9a-f]{64})`).MatchString
+)
+
+// isPassword reports whether the value of a directive contains a password or the hash of one.
+func isPassword(key, value string) bool {
+	if strings.EqualFold(key, "user") {
+		return hasPasswordRule(value)
+	}
+	return value != "" && namesPassword(key)
+}
+
+// holdsSecret reports whether the text of a configuration or ACL file has a password or the hash of one.
+func holdsSecret(text string) bool {
+	var doc map[string]any
+	if _, err := toml.Decode(text, &doc); err == nil {
+		return tomlHoldsSecret("", doc)
+	}
+	for line := range strings.Lines(text) {
+		words, ok := SplitArgs(line)
+		if !ok { // a quote has no meaning in an ACL file
+			words = strings.Fields(line)
+		}
+		if len(words) > 2 && strings.EqualFold(words[0], "sentinel") {
+			words = words[1:]
+		}
+		if len(words) > 1 && !strings.HasPrefix(words[0], "#") && isPassword(words[0], strings.Join(words[1:], " ")) {
+			return true
+		}
+	}
+	return false
+}
+
+// tomlHoldsSecret is holdsSecret for the decoded value of a TOML key.
+func tomlHoldsSecret(key string, value any) bool {
+	switch v := value.(type) {
+	case map[string]any:
+		for key, value := range v {
+			if tomlHoldsSecret(key, value) {
+				return true
+			}
+		}
+		return false
+	case []map[string]any:
+		return slices.ContainsFunc(v, func(table map[string]any) bool { return tomlHoldsSecret(key, table) })
+	case []any:
+		return slices.ContainsFunc(v, func(element any) bool { return tomlHoldsSecret(key, element) })
+	}
+	return isPassword(key, fmt.Sprint(value))
+}
 
 const readableByAll = 0o004
 

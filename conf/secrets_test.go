@@ -78,6 +78,9 @@ func TestFilesWithPasswordsBecomePrivate(t *testing.T) {
 	for text, want := range map[string]os.FileMode{
 		`requirepass = "a"`: 0o600, "password = [\n'a']": 0o600, "masterauth a": 0o600, `sentinel auth-pass m "a"`: 0o600,
 		"user bob on >a": 0o600, "user bob on #" + strings.Repeat("0", 64): 0o600, `requirepass " a"`: 0o600, "requirepass =a": 0o600,
+		"password = [ # the first is sent\n'a']": 0o600, "password = '''\na\n'''": 0o600, "'password' = 'a'": 0o600, `password = "'a"`: 0o600,
+		"masterauth = [252]": 0o600, `masterauth "'a"`: 0o600, "primaryauth a": 0o600, "[[monitor]]\nauth-pass = 'a'": 0o600,
+		`user = ["bob ~a#b >a"]`: 0o600, `user bob ~a"b >a`: 0o600, "port 1\n#requirepass a": 0o644,
 		`requirepass = ""`: 0o644, `requirepass ""`: 0o644, `password-file = "f"`: 0o644, "user bob on nopass ~*": 0o644, Sample(Node): 0o644,
 	} {
 		equal(t, text, modeFor(text, 0o644), want)
