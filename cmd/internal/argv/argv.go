@@ -30,7 +30,7 @@ func Hide() {
 var (
 	// secretName matches a directive, long flag or command word (such as AUTH) that is followed by a
 	// secret. The secret may span several arguments.
-	secretName = regexp.MustCompile(`(?i)^(--sentinel\s+)?(--user|--\w+\.user|--uri|setuser|auth2?|[\w.-]*(pass|password|masterauth))([=\s]|$)`)
+	secretName = regexp.MustCompile(`(?i)^(--sentinel\s+)?(--user|--\w+\.user|--uri|setuser|auth2?|[\w.-]*(pass|password|masterauth|primaryauth))([=\s]|$)`)
 	// secretLetter matches the short flags -a (password) and -u (URI), even when combined with flags
 	// that take no value, as in -3a.
 	secretLetter = regexp.MustCompile(`^-[23ceqx]*[au]`)

@@ -303,7 +303,7 @@ func TestHelp(t *testing.T) {
 
 func TestPasswordsAreNotKept(t *testing.T) {
 	for line, want := range map[string]bool{"auth x": true, "AUTH u x": true, "set k v": false, "acl setuser a >p": true, "acl list": false,
-		"config set requirepass x": true, "config set hz 1": false, "hello 3 auth a b": true, "": false} {
+		"config set requirepass x": true, "config set primaryauth x": true, "config set hz 1": false, "hello 3 auth a b": true, "": false} {
 		if sensitive(line) != want {
 			t.Errorf("%q: %v", line, !want)
 		}

@@ -198,7 +198,7 @@ func sensitive(line string) bool {
 	case "acl":
 		return has("setuser", "deluser")
 	case "config":
-		return has("password", "masterauth", "masteruser", "requirepass", "tls-key-file-pass", "tls-client-key-file-pass")
+		return has("password", "masterauth", "masteruser", "primaryauth", "primaryuser", "requirepass", "tls-key-file-pass", "tls-client-key-file-pass")
 	case "hello", "migrate":
 		return has("auth", "auth2")
 	case "sentinel":
