@@ -132,7 +132,9 @@ func (s *allSources) put(d *Directive, from *setting, text string) {
 		v = &directiveSources{directive: d, monitor: from.monitor}
 		s.all = append(s.all, v)
 	}
-	if (v.syntax == inTOML) != (from.syntax == inTOML) || !d.Has(Repeated) {
+	// redis.conf has no arrays, so the password lines of one file add up. Another source replaces them.
+	adds := d.Has(Repeated) || d.Name == "password" && from.syntax == inLines && from.at.File == v.at.File
+	if (v.syntax == inTOML) != (from.syntax == inTOML) || !adds {
 		v.texts = nil
 	}
 	v.syntax, v.at, v.key = from.syntax, from.at, from.key

@@ -40,6 +40,14 @@ func TestPasswordSources(t *testing.T) {
 	}
 }
 
+func TestPasswordLinesAddUp(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("HOLDFAST_PASSWORD", "env")
+	const text = "password new\npassword old\n"
+	equal(t, "two lines", strings.Join(loadText[NodeConfig](t, "node.conf", text).Passwords, "|"), "new|old")
+	equal(t, "a flag", strings.Join(loadText[NodeConfig](t, "node.conf", text, "--password", "flag").Passwords, "|"), "flag")
+}
+
 func TestErrorsQuoteNoPassword(t *testing.T) {
 	t.Chdir(t.TempDir())
 	check := func(input, file string, flags []string) {
