@@ -133,7 +133,15 @@ func modeFor(text string, mode os.FileMode) os.FileMode {
 
 // ExposedSecrets returns a warning for each file of the configuration that holds a password and that everybody can read.
 func (s *Settings[C]) ExposedSecrets() (warnings []string) {
-	for _, file := range slices.Compact(slices.Sorted(slices.Values(s.secretFiles))) {
+	files := slices.Clone(s.secretFiles)
+	if name, _ := s.Value("aclfile"); name != "" {
+		dir, _ := s.Value("dir")
+		name = inDir(dir, name)
+		if text, _ := ReadText(inDir(s.workDir, name)); holdsSecret(text) { // the component reports an unreadable file
+			files = append(files, name)
+		}
+	}
+	for _, file := range slices.Compact(slices.Sorted(slices.Values(files))) {
 		if info, err := os.Stat(inDir(s.workDir, file)); err == nil && info.Mode()&readableByAll != 0 {
 			warnings = append(warnings, fmt.Sprintf("%s holds a password, and its permissions let every user read it: run chmod o-r %[1]s", file))
 		}

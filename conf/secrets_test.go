@@ -1,7 +1,9 @@
 package conf
 
 import (
+	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -104,4 +106,18 @@ func TestFilesWithPasswordsBecomePrivate(t *testing.T) {
 		t.Fatal(err)
 	}
 	equal(t, "warnings after a rewrite", len(s.ExposedSecrets()), 0)
+}
+
+func TestReadableACLFileCausesAWarning(t *testing.T) {
+	for text, want := range map[string]int{"user bob on >a\n": 1, "user bob on nopass\n": 0} {
+		file := filepath.Join(t.TempDir(), "users.acl")
+		if err := errors.Join(os.WriteFile(file, []byte(text), 0o644), os.Chmod(file, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		s, err := New[NodeConfig]("--dir", filepath.Dir(file), "--aclfile", "users.acl")
+		if err != nil {
+			t.Fatal(err)
+		}
+		equal(t, text, len(s.ExposedSecrets()), want)
+	}
 }
