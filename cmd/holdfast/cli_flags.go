@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -122,6 +123,9 @@ func (f *cliFlags) options(flags *pflag.FlagSet) (cli.Options, error) {
 		Between: f.between, Behind: f.behind, Repeat: f.repeat, Interval: time.Duration(f.interval * float64(time.Second))}
 	if f.socket != "" {
 		o.Addr = f.socket
+		if !filepath.IsAbs(f.socket) && f.socket[0] != '.' { // the client recognizes a path by its first character
+			o.Addr = "./" + f.socket
+		}
 	}
 	if err := f.fromURI(&o); err != nil {
 		return o, err
