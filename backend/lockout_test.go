@@ -49,3 +49,15 @@ func TestPartsAreNotLockedOut(t *testing.T) {
 	refused(t, r.dial(r.port), "NOAUTH Authentication required.", "PING")
 	refuses(nodes, "ACL SETUSER default <new >other")
 }
+
+func TestPrimaryauthMakesAReplicaLogInAgain(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1)
+	for _, p := range all {
+		p.must("CONFIG SET primaryauth new")
+	}
+	testkit.Eventually(t, "the replica has logged in again", func() bool {
+		_, err := ask(t, all[0].data, "CONFIG", "SET", "requirepass", "new")
+		return err != nil && strings.Contains(err.Error(), "first set auth-pass") && all[1].fact("g 1 1 1", "link") == "up"
+	})
+}

@@ -213,7 +213,8 @@ func (n *Node) nodeLogins() []componentLogin {
 // in, so that the master knows that the new password is in use.
 func (n *Node) logInAgain(changes []conf.Pair) {
 	changed := func(p conf.Pair) bool {
-		return strings.EqualFold(p.Name, "masterauth") || strings.EqualFold(p.Name, "masteruser")
+		d := conf.Lookup(conf.Node, p.Name)
+		return d != nil && (d.Name == "masterauth" || d.Name == "masteruser")
 	}
 	if n.role.Managed && n.role.Kind == role.Replica && slices.ContainsFunc(changes, changed) {
 		n.tasks.Go(n.role.restartUpstream)
