@@ -44,7 +44,7 @@ func ReadPasswords(file string) ([]string, error) {
 }
 
 // PasswordInEnvironment returns the first password in HOLDFAST_PASSWORD, or "".
-func PasswordInEnvironment() string { return cmp.Or(trimmedLines(os.Getenv(Variable("password")))...) }
+func PasswordInEnvironment() string { return cmp.Or(trimmedLines(secretInEnvironment("password"))...) }
 
 func trimmedLines(text string) (lines []string) {
 	for line := range strings.Lines(text) {
@@ -59,6 +59,7 @@ func trimmedLines(text string) (lines []string) {
 // overrides HOLDFAST_PASSWORD.
 func (v validator) groupPassword(g *GroupPassword) {
 	if g.PasswordFile == "" {
+		v.passwordIsNotLost(g)
 		return
 	}
 	if len(g.Passwords) > 0 && v.at("password", "") != variablePlace("password") {
@@ -71,4 +72,16 @@ func (v validator) groupPassword(g *GroupPassword) {
 		return
 	}
 	v.secretFiles = append(v.secretFiles, g.PasswordFile)
+}
+
+// passwordIsNotLost refuses to leave the ports open when HOLDFAST_PASSWORD is set. Only an empty flag may
+// do that.
+func (v validator) passwordIsNotLost(g *GroupPassword) {
+	switch at := v.at("password", ""); {
+	case len(g.Passwords) > 0 || os.Getenv(Variable("password")) == "":
+	case at == variablePlace("password"):
+		v.fault("password", "is blank: put the password into the variable, or unset it")
+	case at.Line > 0:
+		v.fault("password", "is empty, and would override %s: remove one of them", Variable("password"))
+	}
 }

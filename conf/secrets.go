@@ -29,11 +29,17 @@ func environment(part Part) (all []setting) {
 		if !d.Has(Secret) || isMonitorKey(d) {
 			continue
 		}
-		if value := os.Getenv(Variable(d.Name)); value != "" {
-			all = append(all, setting{at: variablePlace(d.Name), syntax: inLines, key: d.Name, words: []string{value}})
+		if os.Getenv(Variable(d.Name)) != "" {
+			all = append(all, setting{at: variablePlace(d.Name), syntax: inLines, key: d.Name, words: []string{secretInEnvironment(d.Name)}})
 		}
 	}
 	return all
+}
+
+// secretInEnvironment returns the value of a directive's variable. One that was filled from a file may begin
+// with that file's byte-order mark.
+func secretInEnvironment(directive string) string {
+	return strings.TrimPrefix(os.Getenv(Variable(directive)), byteOrderMark)
 }
 
 // namesSecret matches text that may contain the name of a Secret directive, even a misspelled one. Errors do not quote

@@ -2,6 +2,7 @@ package conf
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,6 +40,34 @@ func TestPasswordSources(t *testing.T) {
 		}
 		after, _ := os.ReadFile("node.toml")
 		equal(t, "the rewritten file", string(after), text+"\n")
+	}
+}
+
+func TestPasswordVariableIsNotLost(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, c := range []struct{ variable, text, flag, want string }{
+		{"\ufeffenv\r\n", "", "", "[env]"},
+		{" \n", "", "", "is blank"},
+		{"\ufeff", "", "", "is blank"},
+		{"env", `password = ""`, "", "would override HOLDFAST_PASSWORD"},
+		{"env", `password = []`, "", "would override HOLDFAST_PASSWORD"},
+		{"env", "", "--password", "[]"},
+		{"", `password = []`, "", "[]"},
+	} {
+		t.Setenv("HOLDFAST_PASSWORD", c.variable)
+		write(t, "node.toml", c.text+"\n")
+		var flags []string
+		if c.flag != "" {
+			flags = []string{c.flag, ""}
+		}
+		s, err := Load[NodeConfig]("node.toml", flags)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(s.Config().Passwords)
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%+q: got %s", c, got)
+		}
 	}
 }
 
