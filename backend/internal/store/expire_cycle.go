@@ -82,6 +82,8 @@ func (db *DB) expireSample(n int) (gone int) {
 	}
 	if alive > 0 {
 		db.ks.averageTTL(left / alive)
+	} else if x.n == 0 {
+		db.ks.avgTTL = 0
 	}
 	return gone
 }

@@ -163,6 +163,21 @@ func TestExpiryIndex(t *testing.T) {
 	}
 }
 
+func TestAverageTTLResetsWhenNoKeyExpires(t *testing.T) {
+	s := newTestStore(t)
+	db := s.DB(0)
+	db.Set(b("k"), b("v"), s.Now()+60_000)
+	expireSome(s, 100)
+	if got := db.AvgTTL(); got != 60_000 {
+		t.Fatalf("average TTL %d, want 60000", got)
+	}
+	db.Set(b("k"), b("v"), NoExpire)
+	expireSome(s, 100)
+	if got := db.AvgTTL(); got != 0 {
+		t.Errorf("average TTL %d although no key expires", got)
+	}
+}
+
 // expireSome looks at about max keys, with Redis's defaults.
 func expireSome(s *Store, max int) (expired int) {
 	c := ExpireCycle{Sample: 20, Acceptable: 10}
