@@ -109,6 +109,8 @@ func (r *router) forward(cmd *command.Command, args [][]byte, frame []byte) bool
 	}
 	if k == route.Read {
 		c.reads.waitingSince = 0
+	} else if k == route.Scan {
+		q.onReply = tagCursorOfSlot(r.view, slot, args)
 	}
 	q.muted = c.muted()
 	r.sendThrough(u, &q, k)

@@ -108,8 +108,8 @@ func (c *scanOrderCache) of(layout *cluster.Layout) *cluster.ScanOrder {
 	return order
 }
 
-// takeScanOrder handles the reply to INFO server in the handshake with a master of a cluster. Each Redis
-// process scans in an order of its own, and a node keeps its cluster node ID when it restarts.
+// takeScanOrder handles the reply to INFO in the handshake with a master. Each Redis process scans in an
+// order of its own, and a node of a cluster keeps its node ID when it restarts.
 func takeScanOrder(uc *upstreamConn, v resp.Value) string {
 	if id := resp.ParseInfo(v.Text)["run_id"]; id != "" {
 		uc.node.scanOrder = id

@@ -209,6 +209,8 @@ func (c *client) send(u *upstream, spec *commandSpec, k route.Class, keys freshn
 	if spec.observed {
 		u.prepareScripts(spec.cmd, frame)
 		e.extra = c.loop.proxy.noticeFor(spec.cmd, k, frame)
+	} else if spec.class == route.Scan && u.shard.redisTerm() != 0 {
+		e.extra = tagCursorOfShard(u.shard, frame)
 	}
 	c.loop.stats.countRequest(u, k)
 	// The rest of this function does the work of c.enqueue. Calling c.enqueue would check u.ready

@@ -13,6 +13,7 @@ type node struct {
 	runID        string // run ID seen on the latest connection; empty for plain Redis
 	native       bool
 	scanOrder    string              // identifies the order in which SCAN visits keys; cursors work across nodes with equal values; empty if not reported
+	wideCursors  string              // the scanOrder of the last process whose cursors left no room for a tag (cursortag.go)
 	executesLong bool                // the node has been executing one request for a long time (suspect.go)
 	answersBusy  bool                // the node answered the last PING with -BUSY
 	progress     *freshness.Progress // the replication position reached by the process with runID

@@ -25,7 +25,7 @@ func takeMasterInfo(uc *upstreamConn, v resp.Value) (trouble string) {
 	if err := uc.shard.loop.proxy.source.RedisSentinel().CheckMaster(uc.addr, uc.shard.redisTerm(), v.Text, time.Now()); err != nil {
 		return err.Error()
 	}
-	return ""
+	return takeScanOrder(uc, v)
 }
 
 // refusedScript records that a script was answered with -READONLY. If the master had been demoted, the
