@@ -2,10 +2,13 @@ package proxy
 
 import (
 	"bytes"
+	"context"
+	"slices"
 	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/election/topology"
 )
 
 // redisTerm returns the number of the current master's term if Redis Sentinel manages the shard, or else 0.
@@ -26,6 +29,50 @@ func takeMasterInfo(uc *upstreamConn, v resp.Value) (trouble string) {
 		return err.Error()
 	}
 	return takeScanOrder(uc, v)
+}
+
+// recallBlocked asks a replaced master to end the command that is blocked on the connection, so that it can
+// be sent to the new master. Redis Sentinel demotes the old master only many seconds later. If the proxy
+// just closed the connection, it could not tell whether the command had taken an element.
+func (uc *upstreamConn) recallBlocked() {
+	sh := uc.shard
+	if sh.redisTerm() == 0 || uc.native || uc.clientID == 0 || !uc.upstream.queue.hasBlocking() {
+		return
+	}
+	if sh.toRecall == nil {
+		sh.toRecall = map[string][]int64{}
+		sh.loop.io.Post(sh.sendRecalls)
+	}
+	uc.recalled, sh.toRecall[uc.addr] = true, append(sh.toRecall[uc.addr], uc.clientID)
+}
+
+// sendRecalls sends CLIENT UNBLOCK for the collected connections. If that fails, their grace period ends them.
+func (sh *shard) sendRecalls() {
+	p := sh.loop.proxy
+	for addr, ids := range sh.toRecall {
+		p.spawn(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), plannedGrace)
+			defer cancel()
+			link := &nodeLink{p: p, addr: addr, as: p.own}
+			defer link.close()
+			for _, id := range ids {
+				if v, err := link.do(ctx, "CLIENT", "UNBLOCK", itoa(int(id)), "ERROR"); err != nil || v.Err() != nil {
+					return
+				}
+			}
+		})
+	}
+	sh.toRecall = nil
+}
+
+// awaitsRecall reports whether a recalled command is likely to return, because the sentinels see its node up.
+func (uc *upstreamConn) awaitsRecall() bool {
+	return uc.recalled && slices.ContainsFunc(uc.shard.topology.Replicas, func(n topology.Node) bool { return n.Addr == uc.addr && n.Up })
+}
+
+// isRecall reports whether a reply is the error that recallBlocked has caused.
+func (uc *upstreamConn) isRecall(reply []byte) bool {
+	return uc.recalled && bytes.HasPrefix(reply, []byte("-UNBLOCKED client unblocked "))
 }
 
 // refusedScript records that a script was answered with -READONLY. If the master had been demoted, the

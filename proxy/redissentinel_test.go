@@ -144,6 +144,22 @@ func TestOrderedFailoverOfRedisSentinelLosesNothing(t *testing.T) {
 	g.await(g.successor, "2", "GET", "n")
 }
 
+func TestBlockedPopsFollowAnOrderedFailoverOfRedisSentinel(t *testing.T) {
+	g := startSentinelGroup(t, 1)
+	_, c := g.client()
+	workers := []*conn{connect(t, c.Addr()), connect(t, c.Addr())}
+	for _, w := range workers {
+		sendTagged(w, "", "BLPOP jobs 0")
+	}
+	g.await(g.master, "blocked_clients:2", "INFO")
+	g.await(g.sentinels[0], "OK", "SENTINEL", "FAILOVER", "g")
+	g.await(g.master, "blocked_clients:0", "INFO")
+	c.want("2", "RPUSH", "jobs", "a", "a")
+	for _, w := range workers {
+		wantInOrder(w, "[jobs a]")
+	}
+}
+
 func TestWaitNeverConfirmsWhatTheNewMasterLacks(t *testing.T) {
 	g := startSentinelGroup(t, 1)
 	_, idle := g.client("--read-policy", "master")

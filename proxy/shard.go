@@ -19,6 +19,7 @@ type shard struct {
 	serves         bool               // the topology has a master that accepts requests
 	planned        bool               // the latest change of master began as a planned switchover, not as a failover
 	resubscription *resubscription    // after a change of master, delays publishing until subscribers have subscribed at the new master; usually nil
+	toRecall       map[string][]int64 // behind Redis Sentinel: by address, the IDs of the blocked connections that are about to be recalled
 
 	held        heldUsage // the loop's requests that wait for this shard
 	retired     bool      // the shard has left its cluster

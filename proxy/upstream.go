@@ -259,15 +259,17 @@ func (u *upstream) followMaster() {
 		return
 	case u.graceTimer == nil:
 		u.graceTimer = u.loop.io.After(u.shard.grace(), u.endGrace)
+		uc.recallBlocked()
 	}
 	u.settleSoon()
 }
 
 // endGrace drops the connection to a replaced master. A cluster node that has not failed gets more time:
 // after CLUSTER FAILOVER it redirects the requests that it has paused, once it has learned of its new role.
+// So does a working node from which a blocked command is being recalled.
 func (u *upstream) endGrace() {
 	drop := func() { u.disconnect(masterChanged, false) }
-	if v := u.loop.cluster; v != nil && u.conn != nil && v.isWorking(u.conn.addr) {
+	if v := u.loop.cluster; u.conn != nil && (v != nil && v.isWorking(u.conn.addr) || u.conn.awaitsRecall()) {
 		u.graceTimer = u.loop.io.After(plannedGrace, drop)
 	} else {
 		drop()

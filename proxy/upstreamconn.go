@@ -58,6 +58,7 @@ type upstreamConn struct {
 	longRequest     uint64                 // sequence number of the request that the node has been executing for a long time; 0 if there is none
 
 	redisTerm uint32 // behind Redis Sentinel, the master's term when requests were last sent; otherwise 0
+	recalled  bool   // the proxy has asked the replaced master to end the blocked command
 	clientID  int64  // the CLIENT ID that the node gave this connection, if the connection is dedicated to one client
 }
 
@@ -302,7 +303,7 @@ func (uc *upstreamConn) deliverSpecial(frame []byte) {
 	case uc.toResend != nil && u.queue.peek().refused():
 		uc.takeRefusedBlock()
 		return
-	case frame[0] == '-' && !uc.native && isRefusal(frame) && uc.takeRefusal(frame):
+	case frame[0] == '-' && !uc.native && (isRefusal(frame) || uc.isRecall(frame)) && uc.takeRefusal(frame):
 		return
 	case uc.toResend != nil && uc.holdBackReply(frame):
 		return
