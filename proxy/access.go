@@ -47,7 +47,7 @@ func (a *access) mayEnter(urgent bool) (in, known bool) {
 	case a.mustLogIn:
 		a.mustLogIn = false
 		return false, true
-	case a.queryUnanswered, set.anyMaster().isDown(): // the master cannot be asked; whichever master executes the request will check the login
+	case a.queryUnanswered, cannotAskAboutLogin(set.anyMaster()): // whichever master executes the request will check the login
 		return true, true
 	case a.order.pending > 0:
 	case set.mayNotAsk() && set.rightsAsker() == set && !rights.notLoggedIn:
@@ -62,6 +62,20 @@ func (a *access) mayEnter(urgent bool) (in, known bool) {
 		a.askRights(urgent)
 	}
 	return false, false
+}
+
+// cannotAskAboutLogin reports whether the master is out of reach for clients that have not logged in. A
+// master that has turned their connection away for lack of a password is not. Nothing else may use that
+// connection, so a failure is also tested again, or it would outlast the outage.
+func cannotAskAboutLogin(master *upstream) bool {
+	switch {
+	case !master.shard.serves:
+		return !master.ready()
+	case !master.isDown(), master.downReason == noAuth:
+		return false
+	}
+	master.dial()
+	return true
 }
 
 // applyLoginRule records whether the master accepts clients without a password.

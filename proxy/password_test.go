@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/clustertest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
 
@@ -34,4 +36,20 @@ func TestCheckLogin(t *testing.T) {
 			t.Errorf("%+v: verdict %d, %s", x, verdict, got)
 		}
 	}
+}
+
+func TestLoginIsDemandedAgainAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	nodes := clustertest.Start(t, 1, 0)
+	node := nodes.Masters()[0]
+	node.Do("CONFIG", "SET", "requirepass", "secret")
+	node.Freeze()
+	_, addr := startProxy(t, "--cluster", node.Addr, "--auth-pass", "secret", "--event-loops", "1")
+	c := connect(t, addr)
+	sendTagged(c, "", "PING", "SET k 1")
+	wantInOrder(c, "PONG") // no master can be asked
+	node.Thaw()
+	wantInOrder(c, "-NOAUTH ")
+	fresh := connect(t, addr)
+	testkit.Eventually(t, "PING needs a login", func() bool { return strings.HasPrefix(fresh.do("PING"), "-NOAUTH ") })
 }
