@@ -75,13 +75,21 @@ func (s *State) successorIsDown() bool {
 	return s.Successor != "" && !slices.ContainsFunc(s.Chosen.nodes(), isUp)
 }
 
+// handoverPause is the least time between two steps along a chain of replicas. After FAILOVER, a sentinel
+// can make the new master a replica of the old one, and the two then name each other for many seconds.
+const handoverPause = time.Second
+
+func (s *State) mayFollowHandover(now time.Time) bool {
+	return s.Successor == "" || s.Master.HasRole || now.Sub(s.Master.Since) >= handoverPause
+}
+
 func (f *Follower) noteInfo(info string, now time.Time) {
 	isMaster := infoField(info, "role") == "master"
 	f.state.Master.HasRole = f.state.Master.HasRole || isMaster
 	source := net.JoinHostPort(infoField(info, "master_host"), infoField(info, "master_port"))
 	replicates := infoField(info, "master_link_status") == "up" || infoField(info, "master_sync_in_progress") == "1" || infoField(info, "loading") == "1"
 	switch runID := infoField(info, "run_id"); {
-	case replicates && !f.failover.running && f.state.Chosen.lists(source):
+	case replicates && !f.failover.running && f.state.Chosen.lists(source) && f.state.mayFollowHandover(now):
 		f.log.Info("the master has handed its role to another node of the group", "from", f.state.Master.Addr, "to", source)
 		f.state.Successor = source
 	case isMaster && runID != "" && runID != f.state.Master.RunID:
