@@ -7,7 +7,8 @@ import (
 )
 
 // scriptWatch keeps an endless script from blocking the other clients of a shared connection to a cluster
-// node. Redis answers -BUSY on its other connections, but reads nothing more from that of the script.
+// node, or to a master behind Redis Sentinel. Redis answers -BUSY on its other connections, but reads
+// nothing more from that of the script.
 //
 //  1. When a connection with a script in flight has been silent for scriptCheck, it is stalled: nothing more
 //     is sent on it until a reply arrives.
@@ -29,7 +30,7 @@ const scriptCheck = 20 * time.Millisecond
 
 // watchScripts is called when a script is queued in u. The watch ends when the queue holds no script.
 func (u *upstream) watchScripts() {
-	if u.scriptWatch == nil && u.loop.cluster != nil && u == u.pool.master {
+	if u.scriptWatch == nil && (u.loop.cluster != nil || u.shard.hasRedisMaster()) && u == u.pool.master {
 		u.scriptWatch = &scriptWatch{u: u}
 		u.loop.io.After(scriptCheck, u.scriptWatch.check)
 	}

@@ -33,7 +33,7 @@ func buildSpecs() []commandSpec {
 			k := route.ClassOf(c)
 			all[c.ID] = commandSpec{
 				cmd: c, class: k, scope: freshness.ScopeOf(c), isNewerRead: route.NewerReadTest(c),
-				screened: k == route.Block || groupAnswers[c.ID] != nil,
+				screened: k == route.Block || groupAnswers[c.ID] != nil || killsScript(c),
 				observed: k == route.Users || slices.Contains(observedCommands, c) || scriptUseOf(c) != noScripts,
 				late:     c.Full == "flushall" || c.Full == "migrate",
 			}
@@ -128,6 +128,9 @@ func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, fram
 // (false).
 func (c *client) screen(pool *upstreamPool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) (pass, done bool) {
 	local := k == route.Session || k == route.SessionControl
+	if killsScript(cmd) && killsDirectly(c, pool.shard, cmd, args) {
+		return false, killScript(c, pool.shard, cmd, args)
+	}
 	if pass, done := screenLogin(c, cmd, args, local); !pass {
 		return false, done
 	}

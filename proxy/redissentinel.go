@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/cluster"
 )
 
 // redisTerm returns the number of the current master's term if Redis Sentinel manages the shard, or else 0.
@@ -73,6 +74,30 @@ func (uc *upstreamConn) awaitsRecall() bool {
 // isRecall reports whether a reply is the error that recallBlocked has caused.
 func (uc *upstreamConn) isRecall(reply []byte) bool {
 	return uc.recalled && bytes.HasPrefix(reply, []byte("-UNBLOCKED client unblocked "))
+}
+
+// hasRedisMaster reports whether Redis Sentinel manages the shard and its master is a plain Redis.
+func (sh *shard) hasRedisMaster() bool { return sh.redisTerm() != 0 && !sh.masterIsNative() }
+
+func killsScript(cmd *command.Command) bool {
+	return cmd != nil && (cmd.Full == "script|kill" || cmd.Full == "function|kill")
+}
+
+// killsDirectly reports whether SCRIPT KILL or FUNCTION KILL needs a connection of its own. On the shared
+// one it would wait behind the script that it is meant to end.
+func killsDirectly(c *client, sh *shard, cmd *command.Command, args [][]byte) bool {
+	return sh.hasRedisMaster() && sh.serves && cmd.ArityOK(len(args)) && !c.tx.inMulti && !c.onlySubscriber(c.proto()) &&
+		(c.access.authenticated || nodesCheckLogin(c, cmd, args))
+}
+
+// killScript sends the request to the master on a new connection. It returns false if the request has to wait.
+func killScript(c *client, sh *shard, cmd *command.Command, args [][]byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	f := &fanout{client: c, plan: cluster.PlanOf(cmd, args), muted: c.muted(), request: cluster.Request{Cmd: cmd, Args: copyArgs(args), Proto: c.proto()}}
+	f.askDirectly([]string{sh.topology.Master.Addr}, nil)
+	return true
 }
 
 // refusedScript records that a script was answered with -READONLY. If the master had been demoted, the

@@ -230,6 +230,27 @@ func TestScriptsFollowAMasterThatHandsOver(t *testing.T) {
 	}
 }
 
+func TestEndlessScriptBehindRedisSentinelCanBeKilled(t *testing.T) {
+	g := startSentinelGroup(t, 1)
+	p, runner := g.client("--event-loops", "1", "--read-policy", "master")
+	other := connect(t, runner.Addr())
+	other.want("OK", "CONFIG", "SET", "busy-reply-threshold", "10")
+	sendTagged(runner, "", "EVAL while(true)do--[[]]end 0")
+	testkit.Eventually(t, "the proxy knows that the master is busy", func() bool {
+		return p.sumLoops(func(l *loop) int {
+			if l.nodeAt(g.master.Addr).executesLong {
+				return 1
+			}
+			return 0
+		}) > 0
+	})
+	sendTagged(other, "", "INCR n")
+	wantInOrder(other, "-BUSY")
+	connect(t, runner.Addr()).want("OK", "SCRIPT", "KILL")
+	wantInOrder(runner, "-ERR Script killed")
+	other.want("1", "INCR", "n")
+}
+
 func TestReplicasServeReadsBehindRedisSentinel(t *testing.T) {
 	g := startSentinelGroup(t, 1, "user proxy on >secret +sentinel")
 	_, c := g.client("--sentinel-user", "proxy", "--sentinel-pass", "secret")

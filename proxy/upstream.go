@@ -41,7 +41,7 @@ type upstream struct {
 	singleUse     bool      // no other client may reuse the connection, because MONITOR or CLIENT TRACKING has left state on the node
 	subscriptions *subscriptions
 	broadcast     *broadcast   // non-nil if subscribers share this upstream
-	scriptWatch   *scriptWatch // non-nil while a script is queued for a cluster node
+	scriptWatch   *scriptWatch // non-nil while a script is queued for a cluster node or a master behind Redis Sentinel
 
 	subscriptionsLost bool            // the connection was lost, and the subscriptions are not yet restored
 	brokeDuring       masterTerm      // identifies the master that was connected when the subscriptions were lost; may be zero
