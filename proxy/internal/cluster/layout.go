@@ -54,13 +54,25 @@ func (l *Layout) ShardAt(addr string) int {
 func (l *Layout) Resolve(announced, from string) string {
 	host, port := splitAnnounced(announced)
 	if host == "" || host == "?" {
-		host, _, _ = net.SplitHostPort(from)
+		host = l.announcedHost(from, port)
 	}
 	addr := net.JoinHostPort(host, port)
 	if known, ok := l.addresses[addr]; ok {
 		return known
 	}
 	return l.addressMap.apply(addr)
+}
+
+// announcedHost returns a host under which the cluster knows both the node dialed at from and a node with
+// the given port. If there is none, it returns the host in from.
+func (l *Layout) announcedHost(from, port string) string {
+	for announced, dialed := range l.addresses {
+		if host, _ := splitAnnounced(announced); dialed == from && l.addresses[net.JoinHostPort(host, port)] != "" {
+			return host
+		}
+	}
+	host, _, _ := net.SplitHostPort(from)
+	return host
 }
 
 func splitAnnounced(addr string) (host, port string) {

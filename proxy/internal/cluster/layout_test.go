@@ -176,6 +176,14 @@ func TestLayoutAddresses(t *testing.T) {
 	}
 }
 
+func TestRedirectsFindANodeThatWasAloneAtFirst(t *testing.T) {
+	l := NewLayout(nil).Update(map[string]*View{"seed:9": mustParseNodes(t, "a :9@2 myself,master - 0 0 1 connected 0")})
+	l = l.Update(map[string]*View{"seed:9": mustParseNodes(t, "a ip:9@2 myself,master - 0 0 1 connected 0\nb ip:8@2 master - 0 0 2 connected 1")})
+	if back, forth := l.Resolve("ip:9", "ip:8"), l.Resolve(":8", "seed:9"); l.ShardAt(back) != 0 || l.ShardAt(forth) != 1 {
+		t.Errorf("the redirects lead to %s and %s", back, forth)
+	}
+}
+
 func TestLayoutIgnoresOutdatedOwnAddress(t *testing.T) {
 	own := mustParseNodes(t, "a old:1@2 myself,master - 0 0 1 connected 0")
 	other := mustParseNodes(t, "r r:1@2 myself,slave a 0 0 1 connected\na new:1@2 master - 0 0 1 connected 0")

@@ -48,6 +48,13 @@ func (l *Layout) listAddresses(s *survey) {
 			l.toPoll = append(l.toPoll, addr)
 		}
 	}
+	for _, v := range s.views { // a node that was alone at first is dialed at its seed's name, but redirects name its IP address
+		for id, m := range v.Members {
+			if announced := net.JoinHostPort(m.IP, m.Port); m.IP != "" && l.addresses[announced] == "" && l.addrOf(id) != "" {
+				l.addresses[announced] = l.addrOf(id)
+			}
+		}
+	}
 }
 
 // ToPoll returns the addresses of the nodes whose views the next Update needs: the masters, and the
