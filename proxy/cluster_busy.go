@@ -39,6 +39,17 @@ func (u *upstream) watchScripts() {
 // stalled reports whether requests must stay unsent. w may be nil.
 func (w *scriptWatch) stalled() bool { return w != nil && w.silent && w.stillSilent() }
 
+// bypassScript returns the upstream for the client's AUTH, HELLO or SELECT: u, or another one if a script has
+// stalled u. A busy Redis accepts these commands, and an operator has to log in before SCRIPT KILL.
+func bypassScript(c *client, u *upstream) *upstream {
+	if c.current != nil || !u.scriptWatch.stalled() {
+		return u
+	}
+	key := u.set.key
+	key.stripe = lookupStripe
+	return u.shard.poolFor(key).master
+}
+
 // stillSilent withdraws the announcement as soon as a reply has arrived. Otherwise a PING could be forwarded
 // behind the next script.
 func (w *scriptWatch) stillSilent() bool {

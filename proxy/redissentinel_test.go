@@ -235,6 +235,9 @@ func TestEndlessScriptBehindRedisSentinelCanBeKilled(t *testing.T) {
 	p, runner := g.client("--event-loops", "1", "--read-policy", "master")
 	other := connect(t, runner.Addr())
 	other.want("OK", "CONFIG", "SET", "busy-reply-threshold", "10")
+	other.want("OK", "ACL", "SETUSER", "ops", "on", ">pw", "+@all", "~*")
+	runner.want("OK", "AUTH", "ops", "pw")
+	other.want("OK", "AUTH", "ops", "pw")
 	sendTagged(runner, "", "EVAL while(true)do--[[]]end 0")
 	testkit.Eventually(t, "the proxy knows that the master is busy", func() bool {
 		return p.sumLoops(func(l *loop) int {
@@ -246,7 +249,9 @@ func TestEndlessScriptBehindRedisSentinelCanBeKilled(t *testing.T) {
 	})
 	sendTagged(other, "", "INCR n")
 	wantInOrder(other, "-BUSY")
-	connect(t, runner.Addr()).want("OK", "SCRIPT", "KILL")
+	operator := connect(t, runner.Addr())
+	operator.want("OK", "AUTH", "ops", "pw")
+	operator.want("OK", "SCRIPT", "KILL")
 	wantInOrder(runner, "-ERR Script killed")
 	other.want("1", "INCR", "n")
 }

@@ -273,7 +273,7 @@ func (c *client) changeProtocol(key sessionKey, then func()) bool {
 func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 	u := c.dedicated
 	if u == nil {
-		u = bypassGate(c, c.loop.upstreamsFor(key).anyMaster())
+		u = bypassScript(c, bypassGate(c, c.loop.upstreamsFor(key).anyMaster()))
 	}
 	c.awaitsAnswer = true
 	finish := func() {
