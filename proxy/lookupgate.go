@@ -27,6 +27,7 @@ type lookupGate struct {
 	held    []*streamLookup        // pending queries that resolve an XREAD's $ to a stream ID, oldest first; later writes wait for them
 	waiting map[*upstream]struct{} // upstreams whose next write must wait until an XREAD's $ is resolved
 	limit   *time.Timer            // lets all writes through when they have waited too long; started when the first write is blocked
+	timed   *upstream              // the upstream of the write that started limit
 }
 
 // lookupWait is the longest time that writes wait for the queries that resolve XREAD's $. It is long
@@ -57,6 +58,7 @@ func (g *lookupGate) add(q *streamLookup) {
 // addQueued makes writes wait for the queries queued in u that resolve an XREAD's $ to a stream ID. It
 // is called when u has lost its connection or its master, or cannot connect.
 func (g *lookupGate) addQueued(u *upstream) {
+	g.stopTiming(u)
 	u.queue.each(func(e *entry, _ []byte, _ bool) {
 		if q := e.lookup(); q != nil && e.client != nil {
 			g.add(q)
@@ -64,6 +66,21 @@ func (g *lookupGate) addQueued(u *upstream) {
 			u.loop.wake(c) // so that client.Data checks its input for a waiting XREAD (reserveLookup)
 		}
 	})
+}
+
+// stopTiming ends the time limit if a write of u has started it. That write now waits for a master, and the
+// lookups would fail if the outage counted. Another blocked write starts the limit again.
+func (g *lookupGate) stopTiming(u *upstream) {
+	if !g.closed.Load() {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.timed == u {
+		g.limit.Stop()
+		g.limit, g.timed = nil, nil
+		g.advance(0)
+	}
 }
 
 func (g *lookupGate) remove(q *streamLookup) {
@@ -94,7 +111,7 @@ func (g *lookupGate) advance(n int) {
 		if g.limit != nil {
 			g.limit.Stop()
 		}
-		g.held, g.limit = nil, nil
+		g.held, g.limit, g.timed = nil, nil, nil
 		g.closed.Store(false)
 	}
 	for u := range g.waiting {
@@ -123,7 +140,7 @@ func (g *lookupGate) admits(u *upstream) int {
 	if n < math.MaxInt {
 		if g.limit == nil && u.shard.resubscription == nil { // start the timeout only after subscriptions are restored, since restoring them can delay the query for XREAD's $
 			wait := min(lookupWait, u.loop.proxy.cfg.HoldTimeout/2) // the blocked writes must not reach hold-timeout
-			g.limit = time.AfterFunc(wait, g.giveUp)
+			g.limit, g.timed = time.AfterFunc(wait, g.giveUp), u
 		}
 		if g.waiting == nil {
 			g.waiting = map[*upstream]struct{}{}

@@ -156,6 +156,33 @@ func TestOvertakenXReadFails(t *testing.T) {
 	c.expectPrefixes("-UNBLOCKED ", "PONG")
 }
 
+// A write can reach the gate on a connection whose master has just died. The outage that follows must not use
+// up the time that the lookups have at the next master.
+func TestOutageDoesNotCountAsWaitingForALookup(t *testing.T) {
+	t.Parallel()
+	g := startOutageGroup(t, "--hold-timeout", "1m")
+	writer := connect(t, g.addr)
+	writer.want("OK", "SET", "k", "1")
+	gate, lookup := &g.p.lookups, &streamLookup{client: new(client)}
+	timed := func() bool {
+		gate.mu.Lock()
+		defer gate.mu.Unlock()
+		return gate.limit != nil
+	}
+	gate.add(lookup)
+	writer.post("SET k 2")
+	testkit.Eventually(t, "the write waits", timed)
+	g.loseMaster()
+	testkit.Eventually(t, "the time limit has ended", func() bool { return !timed() })
+	if lookup.overtaken.Load() {
+		t.Error("the lookup counts as overtaken, although no write could be sent")
+	}
+	g.enter(topology.Stable)
+	testkit.Eventually(t, "the write waits at the next master", timed)
+	gate.remove(lookup)
+	writer.expectPrefixes("OK")
+}
+
 func TestTimeBlockedIsNotTimeHeld(t *testing.T) {
 	t.Parallel()
 	g := startOutageGroup(t, "--hold-timeout", "1s")
