@@ -52,6 +52,9 @@ func (n *Node) AnnounceSetup() {
 	n.setup.AnnounceIfDue()
 }
 
+// AwaitsReplicaAtShutdown reports whether a shutdown would now wait for a replica.
+func (n *Node) AwaitsReplicaAtShutdown() bool { return n.hasLaggingReplica() }
+
 // LinkError returns why the last attempt to follow a master ended.
 func (n *Node) LinkError() string { return n.upstream.status().LastError }
 

@@ -321,6 +321,27 @@ func TestShutdownWaitsForReplicas(t *testing.T) {
 	}
 }
 
+// An operator who goes back to Redis promotes a replica that the sentinels do not count. Like Redis, a master
+// lets it catch up, although another replica has confirmed every write.
+func TestManagedMasterWaitsForARedisReplicaAtShutdown(t *testing.T) {
+	t.Parallel()
+	m := found(t, 2, 1, "--repl-ping-replica-period", "3600")[0]
+	plain := newMute(t, m)
+	testkit.Eventually(t, "it is online", func() bool { return strings.Count(m.must("INFO replication").Text, "state=online") == 2 })
+	m.must("SET k v")
+	testkit.Eventually(t, "the other replica has acknowledged all", func() bool {
+		info := m.must("INFO replication").Text
+		return strings.Contains(info, ",offset="+field(info, "master_repl_offset")+",")
+	})
+	if !m.node.AwaitsReplicaAtShutdown() {
+		t.Error("a shutdown would leave the Redis replica behind")
+	}
+	testkit.Eventually(t, "a shutdown need not wait", func() bool {
+		plain.ack(m.offset())
+		return !m.node.AwaitsReplicaAtShutdown()
+	})
+}
+
 func TestShutdownOptions(t *testing.T) {
 	t.Parallel()
 	p := begin(t, t.TempDir())

@@ -357,14 +357,13 @@ func (n *Node) logInSync() {
 }
 
 // hasLaggingReplica reports whether a shutdown should wait for an online replica to catch up. A node
-// managed by sentinels need not wait once enough replicas have acknowledged all its writes, because
-// the next master is then certain to have them.
+// managed by sentinels need not wait for Holdfast replicas once enough of them have acknowledged all its
+// writes, because the sentinels then choose a master that has them. An operator who promotes a Redis replica
+// has no such certainty.
 func (n *Node) hasLaggingReplica() bool {
 	end := n.stream.Published()
-	if n.role.snapshot.Load().Managed && n.confirm.Reached() >= end {
-		return false
-	}
+	confirmed := n.role.snapshot.Load().Managed && n.confirm.Reached() >= end
 	return slices.ContainsFunc(n.feeds.Replicas(), func(r repl.ReplicaInfo) bool {
-		return r.State == repl.FeedOnline && r.Offset < end
+		return r.State == repl.FeedOnline && r.Offset < end && !(confirmed && r.Native)
 	})
 }
