@@ -371,8 +371,12 @@ func (s *site) start(machine, unit string) error {
 	}
 	heard := make(chan error, 1)
 	go func() {
-		_, err := ready.Read(make([]byte, 100))
-		heard <- err
+		for message := make([]byte, 1000); ; { // Redis reports its status before it listens
+			if n, err := ready.Read(message); err != nil || strings.Contains(string(message[:n]), "READY=1") {
+				heard <- err
+				return
+			}
+		}
 	}()
 	select {
 	case err = <-heard:
