@@ -16,8 +16,8 @@ import (
 // wire lists the protocol and networking packages that all components share.
 var wire = []string{"backend/resp", "backend/command", "backend/acl", "backend/netio/...", "backend/client"}
 
-// testKit may be imported by the tests of any package.
-const testKit = "backend/netio/testkit"
+// testHelpers may be imported by the tests of any package.
+var testHelpers = []string{"backend/netio/testkit", "backend/netio/freeport"}
 
 // bufferPool only manages memory, so any package may import it.
 const bufferPool = "backend/netio/bufpool"
@@ -70,16 +70,16 @@ var directions = []struct {
 	{"backend/netio/memlimit", []string{"backend/internal/memory"}},
 	{"backend/netio/pace", nil},
 	{bufferPool, nil},
-	{testKit, nil},
+	{"backend/netio/testkit", nil},
 	{"backend/netio/portcheck", []string{"backend/netio/resolver"}},
 	{"backend/netio/resolver", nil},
 	{"backend/netio/unixmsg", nil},
 	{"backend/netio/systemd", nil},
 	{"backend/netio/admin", []string{"backend/netio", "conf"}},
-	{"backend/netio/redistest", []string{"backend/netio/freeport"}},
+	{"backend/netio/redistest", nil},
 	{"backend/netio/clustertest", []string{"backend/client", "backend/netio/redistest", "backend/resp"}},
 	{"backend/internal/sock", nil},
-	{"backend/netio", []string{"backend/netio/internal/...", "backend/internal/splice", "backend/internal/sock", "backend/netio/resolver", "backend/resp", "backend/netio/freeport", "conf"}},
+	{"backend/netio", []string{"backend/netio/internal/...", "backend/internal/splice", "backend/internal/sock", "backend/netio/resolver", "backend/resp", "conf"}},
 	// The three components never import each other. They communicate over RESP, so that each also
 	// works with Redis.
 	{"backend/...", []string{"backend/...", "conf"}},
@@ -114,7 +114,7 @@ func TestImportsPointInOneDirection(t *testing.T) {
 			t.Errorf("%s matches no row of the direction table; add it where it belongs", pkg)
 		}
 		for _, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
-			if ours, ok := strings.CutPrefix(imported, module); ok && ours != pkg && ours != bufferPool && ours != testKit && !matchesAny(may, ours) {
+			if ours, ok := strings.CutPrefix(imported, module); ok && ours != pkg && ours != bufferPool && !slices.Contains(testHelpers, ours) && !matchesAny(may, ours) {
 				t.Errorf("%s imports %s; it may import %v", pkg, ours, may)
 			}
 			for library, owner := range owners {
