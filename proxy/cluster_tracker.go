@@ -85,9 +85,10 @@ func (t *tracker) configure(options []string, done func(reply []byte)) {
 	l.askEach(t.required(), clientIDRequest, func(failure []byte) {
 		if failure != nil || t.closed {
 			finish(failure)
-		} else {
-			t.sendOptions(options, finish)
+			return
 		}
+		t.restoreAll() // the options add to those in force, which new connections lack
+		t.sendOptions(options, finish)
 	})
 }
 
@@ -217,11 +218,15 @@ func (t *tracker) review() {
 	for _, u := range t.required() {
 		u.dial()
 	}
+	t.restoreAll()
+	t.timer.Stop()
+	t.timer = t.client.loop.io.After(trackingReview, t.review)
+}
+
+func (t *tracker) restoreAll() {
 	for uc := range t.conns {
 		t.restore(uc, true)
 	}
-	t.timer.Stop()
-	t.timer = t.client.loop.io.After(trackingReview, t.review)
 }
 
 // followSession moves BCAST with NOLOOP to the client's current connections, after it has changed its user,

@@ -83,3 +83,20 @@ func TestClusterTrackingFollowsTheSession(t *testing.T) {
 	replace(t, p, addr, "--cluster", servers.Seeds())
 	reader.wantPipeline("{a}", "MULTI => OK", "GET #own => QUEUED", "EXEC => [app]")
 }
+
+// After a reload or a reconnect, the connections are open before tracking has been restored on them.
+func TestClusterTrackingChangesBeforeItIsRestored(t *testing.T) {
+	t.Parallel()
+	p, addr := startProxy(t, "--cluster", clustertest.Start(t, 2, 0).Seeds())
+	c := connect(t, addr)
+	c.want("OK", "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "a")
+	runOnLoops(p, func(l *loop) {
+		for tracker := range l.cluster.listeners.trackers {
+			tracker.timer.Stop()
+			for uc := range tracker.conns {
+				tracker.conns[uc] = nil
+			}
+		}
+	})
+	c.want("OK", "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "b")
+}
