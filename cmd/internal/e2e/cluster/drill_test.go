@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"errors"
 	"flag"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +40,7 @@ func TestPlannedChangesUnderLoad(t *testing.T) {
 	moveSlots(added)
 	e.reload()
 	moveSlots(e.Nodes[1])
+	e.awaitDrained(added)
 	load.awaitProgress()
 	e.Remove(added)
 	e.Failover(e.ReplicaOf(e.Nodes[1]))
@@ -52,6 +55,18 @@ func TestPlannedChangesUnderLoad(t *testing.T) {
 			t.Errorf("%d times %s", n, failure)
 		}
 	}
+}
+
+// awaitDrained waits until the proxy knows that n has no slots. Until then it still sends requests there, and
+// killing n would be the failure of a master, not a planned change.
+func (e *endpoint) awaitDrained(n *clustertest.Node) {
+	hasSlots := regexp.MustCompile(`master=` + regexp.QuoteMeta(n.Addr) + `,serving=\d,slots=[1-9]`).MatchString
+	harness.Await(e.t, time.Minute, "the proxy has seen the last slot leave", func() error {
+		if info := harness.MustDo(e.t, e.Addr(), "INFO", "proxy"); hasSlots(info) {
+			return errors.New(info)
+		}
+		return nil
+	})
 }
 
 func TestMasterFailsUnderLoad(t *testing.T) {
