@@ -47,6 +47,7 @@ func TestProxyKeepsItsGroup(t *testing.T) {
 	s.report("b", 9, b)
 	awaitStranger(t, p, s.addr)
 	c.want("a", "GET", "owner")
+	testkit.Eventually(t, "the proxy has left the sentinel", func() bool { return len(p.source.Connected()) == 0 }) // else its successor needs one
 	awaitStranger(t, replace(t, p, addr, flags...), s.addr)
 	c.want("a", "GET", "owner")
 }
