@@ -437,7 +437,7 @@ func TestFullDisk(t *testing.T) {
 				t.Errorf("the file ends in %q", text)
 			}
 			disk.Limit(-1)
-			testkit.Eventually(t, "writes go on", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
+			testkit.Eventually(t, "writes continue", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
 			p.must("WAITAOF 1 0 50000")
 			next := disk.Crash(nil)
 			p.abandon()
@@ -465,7 +465,7 @@ func TestRewritesAfterAFullDisk(t *testing.T) {
 		})
 	}
 	disk.Limit(-1)
-	testkit.Eventually(t, "writes go on", func() bool {
+	testkit.Eventually(t, "writes continue", func() bool {
 		_, err := ask(t, p.data, "SET", "a", strings.Repeat("x", 10_000))
 		return err == nil
 	})
@@ -484,7 +484,7 @@ func TestFailedSync(t *testing.T) {
 		t.Errorf("a write that is not on disk was answered with %v", err)
 	}
 	disk.FailSyncs(false)
-	testkit.Eventually(t, "writes go on", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
+	testkit.Eventually(t, "writes continue", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
 	next := disk.Crash(nil)
 	p.abandon()
 	if got := beginOn(t, next, t.TempDir(), "--dir", "/data", "--appendonly", "yes").loaded().must("MGET a b c"); got.Elems[0].Text != "1" || got.Elems[1].Text != "2" || got.Elems[2].Text != "3" {

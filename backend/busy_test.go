@@ -288,7 +288,7 @@ func TestBusyScriptOfMaster(t *testing.T) {
 		}
 		testkit.Eventually(t, "the script has ended", func() bool { return reply(t, p.data, "GET", "k") == "half-whole" })
 		m.must("SET after 1")
-		testkit.Eventually(t, "the stream goes on", func() bool { return reply(t, p.data, "GET", "after") == "1" })
+		testkit.Eventually(t, "the stream continues", func() bool { return reply(t, p.data, "GET", "after") == "1" })
 	})
 }
 

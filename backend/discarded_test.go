@@ -222,7 +222,7 @@ func TestOldMasterRewindsOverRecords(t *testing.T) {
 			at, strong := m.fact("g 1 1 1", "offset"), m.wire()
 			strong.command("HOLDFAST HELLO 1 PROXY STRONG")
 			strong.command("GET both") // writes a record into the stream, and waits in vain
-			testkit.Eventually(t, "a record stands in the old master's stream", func() bool { return m.fact("g 1 1 1", "offset") != at })
+			testkit.Eventually(t, "a record is in the old master's stream", func() bool { return m.fact("g 1 1 1", "offset") != at })
 			if c.more != "" {
 				m.wrote(c.more)
 			}
@@ -236,7 +236,7 @@ func TestOldMasterRewindsOverRecords(t *testing.T) {
 			}
 			testkit.Eventually(t, "what the new master has is shown", func() bool { return m.must("GET only").Text == "new" })
 			b.must("SET later 1")
-			testkit.Eventually(t, "it goes on", func() bool { return m.must("GET later").Text == "1" })
+			testkit.Eventually(t, "replication continues", func() bool { return m.must("GET later").Text == "1" })
 		})
 	}
 }
@@ -303,7 +303,7 @@ func TestRestartedMasterCutsItsFile(t *testing.T) {
 				t.Errorf("the function answers %v", v)
 			}
 			b.must("SET later 1")
-			testkit.Eventually(t, "it goes on", func() bool { return m.must("GET later").Text == "1" })
+			testkit.Eventually(t, "replication continues", func() bool { return m.must("GET later").Text == "1" })
 
 			// The file has the same data as the memory, also for the next start.
 			digest := m.must("DEBUG DIGEST").Text

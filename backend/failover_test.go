@@ -76,5 +76,5 @@ func TestFailoverEndsWithTheMaster(t *testing.T) {
 	m.must("SET k 3")
 	r.must("SCRIPT KILL")
 	r.soon(killed, stuck)
-	testkit.Eventually(t, "the replica goes on", func() bool { return r.must("GET k").Text == "3" })
+	testkit.Eventually(t, "the replica continues", func() bool { return r.must("GET k").Text == "3" })
 }

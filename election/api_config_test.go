@@ -65,7 +65,7 @@ func TestPeersLogInAnew(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	testkit.Eventually(t, "both others to have connected anew", func() bool { return leader.server.Accepted() >= before+3 })
+	testkit.Eventually(t, "both others to have connected again", func() bool { return leader.server.Accepted() >= before+3 })
 	testkit.Eventually(t, "the others to be heard", heard)
 }
 

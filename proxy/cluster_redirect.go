@@ -12,7 +12,7 @@ import (
 )
 
 // redirector sends a client's requests again after a node has refused them with MOVED, ASK, TRYAGAIN or
-// a similar error. The node goes on to execute the requests behind a refused one, so these rules apply:
+// a similar error. The node still executes the requests behind a refused one, so these rules apply:
 //
 //  1. After the first refusal the client's input waits, and its requests in flight finish. Those that
 //     have not yet been sent to that node count as refused.

@@ -130,7 +130,7 @@ func trackingState(c *client) *subscriptions {
 }
 
 // invalidationQueue keeps a client's invalidations until its pending requests are answered. Replies arrive
-// on other connections, and a client would cache for good a value that came after its invalidation.
+// on other connections, and a client would permanently cache a value that came after its invalidation.
 // Further requests wait until the queue is empty.
 type invalidationQueue struct {
 	client *client

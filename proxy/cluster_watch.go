@@ -110,7 +110,7 @@ func (t clusterTransaction) execWatched() bool {
 	return true
 }
 
-// renewWatch stands in for the EXISTS in rule 4 of clusterTransaction. It repeats the WATCH just before
+// renewWatch replaces the EXISTS in rule 4 of clusterTransaction. It repeats the WATCH just before
 // EXEC, which keeps any conflict that the node has seen, and is redirected if a key has left.
 func (t clusterTransaction) renewWatch() {
 	t.tx.pin.renewed = true

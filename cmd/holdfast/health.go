@@ -41,7 +41,7 @@ any process that responds does, including a proxy without a master. The command 
 suitable as a container's HEALTHCHECK.
 
 With --ready, ADDR is the component's admin address, and the command reports /readyz:
-whether a rolling update may go on to the next process.`,
+whether a rolling update may continue with the next process.`,
 		Example: "  holdfast health 127.0.0.1:6380",
 		Args:    oneArgument("address"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {

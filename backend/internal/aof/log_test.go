@@ -256,7 +256,7 @@ func testCatchingUp(t *testing.T) {
 	l.durable.CatchUp()
 	testkit.Eventually(t, "the disk is full", func() bool { return l.Err() != nil })
 	d.Limit(-1)
-	testkit.Eventually(t, "the file goes on", func() bool { return l.Err() == nil && written() })
+	testkit.Eventually(t, "the file grows again", func() bool { return l.Err() == nil && written() })
 	var s story
 	if err := open(t, d).Load(&s, false, nil); err != nil || s.told[len(s.told)-1] != "0:SET d 4" {
 		t.Errorf("loaded %q, %v", s.told, err)

@@ -33,7 +33,7 @@ func NewerForm(c *command.Command) func(args [][]byte) bool {
 }
 
 // hasNewerStreamOption skips the options that Redis 7.2 has, and looks at the next argument. It must
-// not go on to the fields of an entry, which can have any name.
+// not continue to the fields of an entry, which can have any name.
 func hasNewerStreamOption(args [][]byte) bool {
 	for i := 2; i < len(args); i++ {
 		switch {

@@ -49,7 +49,7 @@ func (a *AOF) ScheduleRewrite() {
 // rewriteWhenPossible rewrites the append-only file as soon as no snapshot is being written.
 func (a *AOF) rewriteWhenPossible() {
 	r := &a.rewrite
-	r.forgetFailures() // the AOF starts anew, so earlier rewrite failures must not delay this rewrite
+	r.forgetFailures() // the AOF starts from scratch, so earlier rewrite failures must not delay this rewrite
 	if a.InExec() {
 		a.Log.Info("AOF was enabled during a transaction. An AOF background was scheduled to start when possible.")
 		r.scheduled = true

@@ -377,7 +377,7 @@ func TestHalfAUnitIsNeverApplied(t *testing.T) {
 		}
 	})
 	replica.follow(addr)
-	testkit.Eventually(t, "it went on", func() bool { return len(replica.lines()) >= 2 })
+	testkit.Eventually(t, "it has continued", func() bool { return len(replica.lines()) >= 2 })
 	if got := strings.Join(replica.lines(), ", "); got != "set whole 1, set next 1" {
 		t.Errorf("applied %s", got)
 	}

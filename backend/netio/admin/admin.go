@@ -29,7 +29,7 @@ type Options struct {
 	Part    string                      // node, sentinel or proxy
 	Metrics prometheus.Collector        // the component's metrics; process metrics are added
 	Health  func() error                // returns nil if the component is healthy
-	Ready   func() error                // returns nil if a rolling update may go on to the next process; default: Health
+	Ready   func() error                // returns nil if a rolling update may continue with the next process; default: Health
 	Pages   map[string]http.HandlerFunc // further pages, by pattern
 	Log     *slog.Logger
 }

@@ -91,7 +91,7 @@ func (p plan) admitToBootstrap(answers []answer) (entrance, error) {
 	case len(p.join) > 0 && len(answers) == 0:
 		return entrance{}, fmt.Errorf("--join names only this machine, %s: name a running machine, or give this one another --address", p.self)
 	case len(p.join) == 0 && !slices.Contains(p.peers, p.self):
-		return entrance{}, fmt.Errorf("this machine, %s, is not among the peers %s: write --address as it stands in --peers, or use --join", p.self, list(p.peers))
+		return entrance{}, fmt.Errorf("this machine, %s, is not among the peers %s: give --address as it is written in --peers, or use --join", p.self, list(p.peers))
 	case len(different) > 0:
 		err := fmt.Errorf("the lists of peers differ: this machine has %s, but %s; give every machine the same --peers", list(p.peers), strings.Join(different, " and "))
 		if len(p.peers)-len(silent)-len(different) >= majority(len(p.peers)) {

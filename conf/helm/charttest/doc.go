@@ -2,7 +2,7 @@
 // Helm and the Kubernetes types.
 //
 // By default the tests lint the chart, decode its output strictly, and check what it refuses. With -pods they also
-// run the rendered pods as Docker containers. The type cluster then stands in for the kubelet and the DNS, and the
+// run the rendered pods as Docker containers. The type cluster then replaces the kubelet and the DNS, and the
 // type release for the StatefulSet and Deployment controllers. Scheduling, Service routing, network policies,
 // evictions and storage drivers are not simulated.
 //

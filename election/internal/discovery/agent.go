@@ -261,7 +261,7 @@ func explain(v view, problems []string) string {
 	host, _, _ := net.SplitHostPort(v.self.Addr)
 	switch {
 	case v.self.cast() && !v.self.Candidate:
-		text = ": it waits to be added to the cluster of " + v.self.Ballot.Addr + ". If that is gone for good, remove raft.db here and restart"
+		text = ": it waits to be added to the cluster of " + v.self.Ballot.Addr + ". If that is permanently gone, remove raft.db here and restart"
 	case len(v.peers)+1 >= v.needed:
 		text = fmt.Sprintf(": %d sentinels are voting on the first members. If this lasts, see the logs of the others", len(v.peers)+1)
 	case isLoopback(host):

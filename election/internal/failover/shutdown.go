@@ -49,7 +49,7 @@ func (s *step) stayingReplica() (to group.Master, found bool) {
 }
 
 // switchTarget returns the replica that the current switchover waits for, and whether it is gone. A
-// stopping master cannot be chosen again, so another replica stands in for a candidate that is gone.
+// stopping master cannot be chosen again, so another replica replaces a candidate that is gone.
 func (s *step) switchTarget() (to group.Master, gone bool) {
 	to = s.g.Candidate
 	c := s.a.node(to.Addr)

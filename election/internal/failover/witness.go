@@ -23,7 +23,7 @@ import (
 
 // covered reports whether some node that can become master has at least as much data as n, and
 // therefore has every write that n acknowledged. Offsets from before the first epoch cannot be compared,
-// so no node stands in for the stopping master of a new group.
+// so no node can substitute for the stopping master of a new group.
 func (n sealedNode) covered(g *group.Group, sealed []sealedNode) bool {
 	hasEpoch := func(other sealedNode) bool { return other.DataEpoch > 0 }
 	if n.Stopping && n.addr == g.Attempt.Prefer && g.Opened.Epoch == 0 && !slices.ContainsFunc(sealed, hasEpoch) {

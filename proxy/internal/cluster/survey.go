@@ -9,7 +9,7 @@ import (
 
 // survey reconciles the views of several nodes, which differ while news spreads. The rules:
 //
-//  1. The members are the nodes that the owners of slots list. A node that they have forgotten may go on
+//  1. The members are the nodes that the owners of slots list. A node that they have forgotten may keep
 //     listing itself.
 //  2. Of the reports about a node, the one with the highest config epoch wins. At equal epochs the node
 //     itself knows best. The epoch of a silent node never falls, so a stale view cannot undo a failover.
@@ -17,7 +17,7 @@ import (
 //     claims has moved between two polls, and belongs to the master that any view names.
 //  4. A node has failed if most of the other views say so.
 //  5. An address that works is kept. Otherwise the nodes that are connected to a node know its address
-//     best: after a restart at a new IP address, a node may go on reporting the old one.
+//     best: after a restart at a new IP address, a node may keep reporting the old one.
 type survey struct {
 	last   *Layout
 	byAddr map[string]*View

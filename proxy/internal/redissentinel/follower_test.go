@@ -30,7 +30,7 @@ func TestFollower(t *testing.T) {
 		"an outdated sentinel is left":     {"1b1 2b1 1- 2- 3a0", "b stable 1"},
 		"a stranger's epoch is ignored":    {"3x9 1a0 2a0 3x9", "a stable 1"},
 		"a majority replaces a stranger":   {"3x9 wait 1a0 2a0", "a stable 2"},
-		"monitored anew":                   {"1a5 2a5 1b0 2b0", "b stable 2"},
+		"monitored again":                  {"1a5 2a5 1b0 2b0", "b stable 2"},
 		"one changes the address":          {"1a0 2a0 3a0 1b0", "a stable 1"},
 		"down is no failover":              {"1a0! 2a0!", "a stable 1"},
 		"an election":                      {"1a0!E 2a0!", "a failover 1"},

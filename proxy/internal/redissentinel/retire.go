@@ -11,7 +11,7 @@ import (
 var ErrRetired = errors.New("it is a Redis Sentinel, and the proxy follows a Holdfast group: " +
 	`to return to Redis Sentinel, set sentinel-kind to "redis" and reload the proxy`)
 
-// Retire stops f for good, because the proxy now follows a Holdfast group. A Redis Sentinel that someone
+// Retire stops f permanently, because the proxy now follows a Holdfast group. A Redis Sentinel that someone
 // starts again later would name a master from the past.
 func (f *Follower) Retire() {
 	f.mu.Lock()

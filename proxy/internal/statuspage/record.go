@@ -82,7 +82,7 @@ func (r *recorder) refreshMasters(ctx context.Context, s *Snapshot, idle bool, n
 		p.survey.askNodes(ctx, s, r.masters)
 		p.survey.sentinels.disconnect()
 	default:
-		for i, n := range s.masters() { // the proxy's own polls go on
+		for i, n := range s.masters() { // the proxy's own polls continue
 			r.masters[i].AnswersMS = cmp.Or(n.AnswersMS, r.masters[i].AnswersMS)
 		}
 	}

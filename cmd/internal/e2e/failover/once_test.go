@@ -55,7 +55,7 @@ func TestRequestsTakeEffectOnceAcrossCuts(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := rounds.Load()
-		harness.Await(t, time.Minute, "load goes on", func() error {
+		harness.Await(t, time.Minute, "the load continues", func() error {
 			if rounds.Load() < before+20 {
 				return fmt.Errorf("%d rounds", rounds.Load()-before)
 			}

@@ -49,7 +49,7 @@ func TestPooledLocksAndJobsAcrossFailovers(t *testing.T) {
 	}
 	awaitMore := func() {
 		v, j := visits.Load(), jobs.Load()
-		harness.Await(t, time.Minute, "sessions and jobs go on", func() error {
+		harness.Await(t, time.Minute, "sessions and jobs continue", func() error {
 			if visits.Load() < v+50 || jobs.Load() < j+50 {
 				return errors.New("they do not")
 			}

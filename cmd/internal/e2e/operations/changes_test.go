@@ -109,7 +109,7 @@ func TestManualForMoving(t *testing.T) {
 // they had begun. They need an empty dir then.
 func (s *site) mendReleased() {
 	s.t.Helper()
-	harness.Await(s.t, 20*time.Second, "all sentinels go on", func() (err error) {
+	harness.Await(s.t, 20*time.Second, "all sentinels continue", func() (err error) {
 		for m := 1; m <= 3; m++ {
 			if _, answers := harness.Do(s.t, time.Second, s.sentinel(m), "PING"); answers == nil {
 				continue
