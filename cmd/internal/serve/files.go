@@ -147,7 +147,7 @@ func (p plan) editFiles(dir string, membership []setting) error {
 			return err
 		}
 	}
-	return nil
+	return defaultReadPolicy(File(dir, conf.Proxy))
 }
 
 func createFrom(file, original string) error {
