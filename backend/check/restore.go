@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
+	"regexp"
 	"strconv"
 
 	"holdfast/backend/internal/rdb"
@@ -26,11 +29,26 @@ func Rehearse(ctx context.Context, name string, p Progress, warn func(string)) (
 }
 
 func restore(name string, p Progress, send func(words ...[]byte) error, warn func(string)) (keys int, err error) {
-	in, _, file, err := open(name, p)
+	file, err := os.Open(name)
 	if err != nil {
 		return 0, err
 	}
 	defer file.Close()
+	size, err := file.Seek(0, io.SeekEnd)
+	if err != nil {
+		return 0, err
+	}
+	return RestoreFrom(io.NewSectionReader(file, 0, size), name, p, send, warn)
+}
+
+// RestoreFrom is like Restore for a snapshot that is already open, and calls warn as Rehearse does. It
+// uses name only in messages.
+func RestoreFrom(snapshot *io.SectionReader, name string, p Progress, send func(words ...[]byte) error, warn func(string)) (keys int, err error) {
+	var in io.Reader = snapshot
+	if p != nil {
+		p.File(name, snapshot.Size())
+		in = io.TeeReader(snapshot, p)
+	}
 	db := -1
 	var refused error
 	info, at, err := rdb.Dumps(in, func(d rdb.Dumped) error {
@@ -58,8 +76,20 @@ func restore(name string, p Progress, send func(words ...[]byte) error, warn fun
 		return keys, fmt.Errorf("%s contains unsupported data: %w", name, err)
 	case err != nil:
 		return keys, fmt.Errorf("%s is damaged after %d bytes: %w. Take another copy of the file, or an older backup", name, at, err)
+	case !endsAt(snapshot, at):
+		return keys, fmt.Errorf("%s has %d bytes after the end of its snapshot, which a restore would leave out. "+
+			"If it is an append-only file, start a separate node with it, and take a snapshot there", name, snapshot.Size()-at)
 	case len(info.Functions) > 0:
 		return keys, send([]byte("FUNCTION"), []byte("RESTORE"), rdb.AppendFunctions(nil, info.Functions), []byte("REPLACE"))
 	}
 	return keys, nil
+}
+
+// transferMark matches the delimiter of a diskless transfer, which `redis-cli --rdb -` writes after the snapshot.
+var transferMark = regexp.MustCompile(`^[0-9a-f]{40}$`)
+
+// endsAt reports whether no data follows an offset.
+func endsAt(snapshot *io.SectionReader, offset int64) bool {
+	rest, err := io.ReadAll(io.NewSectionReader(snapshot, offset, 64))
+	return err == nil && (len(rest) == 0 || transferMark.Match(rest))
 }

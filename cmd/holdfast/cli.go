@@ -68,6 +68,9 @@ func (f *cliFlags) reportError(err error) error {
 
 // run executes the mode that the flags select.
 func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string) error {
+	if err := f.checkRestore(flags, args); err != nil {
+		return err
+	}
 	o, err := f.options(flags)
 	if err != nil {
 		return err

@@ -109,7 +109,7 @@ func (f *cliFlags) registerModes(s *pflag.FlagSet) {
 	s.BoolVar(&f.latency, "latency", false, "measure the latency of PING")
 	s.BoolVar(&f.latencyHistory, "latency-history", false, "like --latency, with a new line every 15 seconds")
 	s.StringVar(&f.rdb, "rdb", "", "write a snapshot of the server's data to this file; -: to standard output")
-	s.StringVar(&f.restore, "restore", "", "load the keys and functions of this snapshot file into the running server")
+	s.StringVar(&f.restore, "restore", "", "load the keys and functions of this snapshot file into the running server; -: from standard input")
 	s.BoolVar(&f.replace, "replace", false, "with --restore: delete all existing keys first")
 	s.StringVar(&f.functionsRDB, "functions-rdb", "", "like --rdb, with the server's functions only")
 	s.BoolVar(&f.replica, "replica", false, "print the commands that the server sends to its replicas")
