@@ -1,10 +1,12 @@
 package conf
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // Load reads the configuration of the component that C belongs to. Later sources override earlier
@@ -17,6 +19,20 @@ func Load[C Config](file string, flags []string) (*Settings[C], error) {
 
 // New is Load without a file, for tests and tools.
 func New[C Config](flags ...string) (*Settings[C], error) { return load[C]("", flags, nil) }
+
+// Preview returns the configuration that Load would find in file if the file held text and Rewrite had made
+// the changes. It writes nothing, and so works on a full disk.
+func Preview[C Config](file, text string, changes ...Change) (*C, error) {
+	text, err := edit(file, text, partOf[C](), changes)
+	if err != nil {
+		return nil, err
+	}
+	s, err := loadBy[C](reader{part: partOf[C](), edited: map[string]string{file: text}}, file, nil)
+	if err != nil {
+		return nil, err
+	}
+	return s.Config(), nil
+}
 
 func load[C Config](file string, flags []string, stdin io.Reader) (*Settings[C], error) {
 	return loadBy[C](reader{part: partOf[C](), stdin: stdin}, file, flags)
@@ -67,7 +83,8 @@ func assembled[C Config](r *reader, file string) (*C, *allSources) {
 }
 
 // PrepareDir creates the directory, with permissions 0700, if it is missing, checks that files
-// can be written there, and returns its absolute path.
+// can be written there, and returns its absolute path. A full disk passes the check: it is no mistake in the
+// configuration, and a component has to start on it.
 func PrepareDir(dir string) (string, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
@@ -77,9 +94,18 @@ func PrepareDir(dir string) (string, error) {
 		return "", fmt.Errorf("cannot create dir %s: %w", abs, err)
 	}
 	probe, err := os.CreateTemp(abs, ".writable-*")
+	if isFull(err) {
+		return abs, nil
+	}
 	if err != nil {
 		return "", fmt.Errorf("cannot write to dir %s: %w", abs, err)
 	}
 	defer os.Remove(probe.Name())
 	return abs, probe.Close()
 }
+
+// Unwritable reports whether err means that a disk is full, has no free inodes, or is read-only. The same
+// write may then succeed later.
+func Unwritable(err error) bool { return isFull(err) || errors.Is(err, syscall.EROFS) }
+
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
+
+	"holdfast/conf"
 )
 
 // logFile is a log writer that reopens its path if the file was renamed or removed. As with Redis, logrotate
@@ -12,7 +15,7 @@ type logFile struct {
 	path string
 
 	mu     sync.Mutex
-	file   *os.File
+	file   *os.File // nil until the disk has allowed opening it
 	opened os.FileInfo // identity of the open file, compared with the file at path to detect rotation
 }
 
@@ -22,7 +25,11 @@ func openLogFile(name string) (*logFile, error) {
 		return nil, err
 	}
 	l := &logFile{path: path}
-	return l, l.open()
+	if err = l.open(); conf.Unwritable(err) {
+		fmt.Fprintf(os.Stderr, "Logging to standard error until the logfile can be opened: %v\n", err)
+		return l, nil
+	}
+	return l, err
 }
 
 // open opens l.path and makes it the current log file. After an error the previous file remains in
@@ -51,6 +58,9 @@ func (l *logFile) Write(line []byte) (int, error) {
 	if current, err := os.Stat(l.path); err != nil || !os.SameFile(current, l.opened) {
 		_ = l.open() // if reopening fails, for example for lack of descriptors, the line goes to the old file
 	}
+	if l.file == nil {
+		return os.Stderr.Write(line)
+	}
 	return l.file.Write(line)
 }
 
@@ -58,5 +68,8 @@ func (l *logFile) Write(line []byte) (int, error) {
 func (l *logFile) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.file == nil {
+		return nil
+	}
 	return l.file.Close()
 }

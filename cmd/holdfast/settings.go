@@ -31,6 +31,9 @@ func prepare[C conf.Config](settings *conf.Settings[C], file string, flags []str
 		return settings, notes, nil
 	}
 	dir, err := conf.PrepareDir(common(settings).Dir)
+	if _, isSentinel := any(settings).(*conf.Settings[conf.SentinelConfig]); isSentinel && conf.Unwritable(err) && exists(common(settings).Dir) {
+		dir, err = filepath.Abs(common(settings).Dir) // a sentinel that has a raft log starts on a read-only disk
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -123,7 +123,7 @@ func (c *configs) checkFiles() error {
 		{conf.Sentinel, "logfile", c.sentinel.LogFile, appendTo},
 		{conf.Proxy, "logfile", c.proxy.LogFile, appendTo},
 	} {
-		if err := tryOpen(f.name, f.flag); err != nil {
+		if err := tryOpen(f.name, f.flag); err != nil && !conf.Unwritable(err) { // a component starts without its log on such a disk
 			return fmt.Errorf("the %s cannot open its %s: %w", f.kind, f.key, err)
 		}
 	}

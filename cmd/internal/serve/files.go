@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -91,10 +92,24 @@ func Sentinels(dir string) []string {
 	return (&options{portOffset: r.PortOffset}).addrs(storedMembers(dir), sentinelPort)
 }
 
-// write updates the components' files. membership is nil unless the machine is entering a group.
+// write updates the components' files. membership is nil unless the machine is entering a group. It writes
+// only files that change, so that a machine restarts and reloads on a full disk.
 func (p plan) write(membership []setting) error {
-	if err := p.editFiles(p.dir, membership); err != nil {
+	before, err := readRecord(p.dir)
+	if err != nil {
 		return err
+	}
+	for _, kind := range kinds {
+		file := File(p.dir, kind)
+		if err := createMissing(file); err != nil {
+			return err
+		}
+		if err := conf.Rewrite(file, kind, p.changes(kind, before, membership)...); err != nil {
+			return err
+		}
+	}
+	if reflect.DeepEqual(p.record(), before) {
+		return nil
 	}
 	text, err := json.MarshalIndent(p.record(), "", "  ")
 	if err != nil {
@@ -103,65 +118,50 @@ func (p plan) write(membership []setting) error {
 	return conf.WriteAtomic(filepath.Join(p.dir, recordFile), append(text, '\n'), 0o600)
 }
 
-// check returns the configuration that write would produce, or the reason why it is invalid. It works on
-// copies, so that a component can still restart after a failed reload.
+// check returns the configuration that write would produce, or the reason why it is invalid. It changes none
+// of the files, so that a component can still restart after a failed reload.
 func (p plan) check(membership []setting) (*configs, error) {
-	scratch := filepath.Join(p.dir, ".check")
-	if err := os.RemoveAll(scratch); err != nil {
+	before, err := readRecord(p.dir)
+	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(scratch)
-	if err := p.editFiles(scratch, membership); err != nil {
-		return nil, err
-	}
-	node, errNode := conf.Load[conf.NodeConfig](File(scratch, conf.Node), nil)
-	sentinel, errSentinel := conf.Load[conf.SentinelConfig](File(scratch, conf.Sentinel), nil)
-	proxy, errProxy := conf.Load[conf.ProxyConfig](File(scratch, conf.Proxy), nil)
+	node, errNode := preview[conf.NodeConfig](File(p.dir, conf.Node), p.changes(conf.Node, before, membership))
+	sentinel, errSentinel := preview[conf.SentinelConfig](File(p.dir, conf.Sentinel), p.changes(conf.Sentinel, before, membership))
+	proxy, errProxy := preview[conf.ProxyConfig](File(p.dir, conf.Proxy), p.changes(conf.Proxy, before, membership))
 	if err := cmp.Or(errNode, errSentinel, errProxy); err != nil {
-		if e, ok := errors.AsType[*conf.Error](err); ok { // the line in the copy would mean nothing to the user
+		if e, ok := errors.AsType[*conf.Error](err); ok { // the line in the edited text would mean nothing to the user
 			return nil, fmt.Errorf("the configuration of the %s: %s: %w", filepath.Base(filepath.Dir(e.File)), e.Key, e.Err)
 		}
 		return nil, err
 	}
-	c := &configs{node: node.Config(), sentinel: sentinel.Config(), proxy: proxy.Config()}
-	var err error
+	c := &configs{node: node, sentinel: sentinel, proxy: proxy}
 	c.access, err = view.ProxyAccess(c.proxy)
 	return c, cmp.Or(err, c.checkExposure(), c.checkDistinct(), c.checkCertificates(), c.checkFiles())
 }
 
 const header = "# holdfast serve and the component update this file. Change settings in the file or flags of holdfast serve.\n"
 
-// editFiles edits the components' files below dir. A missing file starts as a copy of the one in p.dir,
-// or empty.
-func (p plan) editFiles(dir string, membership []setting) error {
-	before, err := readRecord(p.dir)
-	if err != nil {
-		return err
-	}
-	for _, kind := range kinds {
-		file := File(dir, kind)
-		if err := createFrom(file, File(p.dir, kind)); err != nil {
-			return err
-		}
-		if err := conf.Rewrite(file, kind, p.changes(kind, before, membership)...); err != nil {
-			return err
-		}
-	}
-	return defaultReadPolicy(File(dir, conf.Proxy))
-}
-
-func createFrom(file, original string) error {
-	if _, err := os.Stat(file); err == nil {
-		return nil
-	}
-	text, err := conf.ReadText(original)
+// preview returns the configuration of a component after the changes to its file, which may be missing.
+func preview[C conf.Config](file string, changes []conf.Change) (*C, error) {
+	text, err := conf.ReadText(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		text, err = header, nil
 	}
-	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(file), 0o700)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	return conf.Preview[C](file, text, changes...)
+}
+
+// createMissing creates a component's file without settings, unless it exists.
+func createMissing(file string) error {
+	if _, err := os.Stat(file); err == nil {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	return os.WriteFile(file, []byte(text), 0o600)
+	return conf.WriteAtomic(file, []byte(header), 0o600)
 }
 
 // changes returns the edits to one component's file.
@@ -186,6 +186,9 @@ func (p plan) changes(kind conf.Part, before record, membership []setting) (all 
 	}
 	for _, s := range p.directives() {
 		add(s, false)
+	}
+	if kind == conf.Proxy {
+		all = append(all, defaultReadPolicy(File(p.dir, kind), all)...)
 	}
 	return all
 }

@@ -5,30 +5,63 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"holdfast/cmd/internal/reload"
 	"holdfast/conf"
 )
 
-// serveReloads handles SIGHUP and `holdfast reload` until stop is called.
+// rewriteEvery is the interval at which the supervisor retries to write files that the disk has refused.
+const rewriteEvery = time.Second
+
+// serveReloads handles SIGHUP and `holdfast reload` until stop is called. It also reloads once the disk
+// accepts the files that writeOrPostpone has postponed.
 func (m *machine) serveReloads(ctx context.Context) (stop func()) {
 	requests, stopListening := reload.Listen(m.log)
 	var worker sync.WaitGroup
 	worker.Go(func() {
-		for answer := range requests {
-			err := m.reload(ctx)
-			if err != nil {
-				m.log.Warn("The reload failed: " + err.Error())
-			} else {
-				m.log.Info("All components have reloaded")
+		for {
+			select {
+			case answer, open := <-requests:
+				if !open {
+					return
+				}
+				answer(m.logReload(m.reload(ctx)))
+			case <-time.After(rewriteEvery):
+				if m.outdated.Load() && m.started.Load() && m.applied.write(nil) == nil {
+					m.outdated.Store(false)
+					m.logReload(m.reloadComponents(ctx, kinds))
+				}
 			}
-			answer(err)
 		}
 	})
 	return func() {
 		stopListening()
 		worker.Wait()
 	}
+}
+
+// logReload logs and returns the outcome of a reload.
+func (m *machine) logReload(err error) error {
+	if err != nil {
+		m.log.Warn("The reload failed: " + err.Error())
+	} else {
+		m.log.Info("All components have reloaded")
+	}
+	return err
+}
+
+// writeOrPostpone updates the files of a member before its components start. A full or read-only disk must
+// not keep them down, so they then start with the files of the last run.
+func (m *machine) writeOrPostpone() error {
+	err := m.plan.write(nil)
+	if !conf.Unwritable(err) {
+		return err
+	}
+	m.outdated.Store(true)
+	m.log.Warn("Cannot write the changed settings, so the components start with their previous ones. "+
+		"Free some space or repair the disk: they then reload automatically", "error", err.Error())
+	return nil
 }
 
 // reload reads the configuration again and, if it is valid for all components, has each of them reload.
@@ -87,6 +120,14 @@ func (m *machine) reloadComponent(ctx context.Context, kind conf.Part) error {
 	return nil
 }
 
+// reloadComponents has each of these components read its file, even if another one refuses.
+func (m *machine) reloadComponents(ctx context.Context, which []conf.Part) (err error) {
+	for _, kind := range which {
+		err = errors.Join(err, m.reloadComponent(ctx, kind))
+	}
+	return err
+}
+
 // rollBack undoes a revision in the files, and in the components that have reloaded. It returns cause,
 // with the outcome.
 func (m *machine) rollBack(ctx context.Context, r *revision, reloaded []conf.Part, cause error) error {
@@ -94,10 +135,7 @@ func (m *machine) rollBack(ctx context.Context, r *revision, reloaded []conf.Par
 	if cfg, invalid := m.applied.check(nil); invalid == nil { // like the components, use the password file as it is now
 		m.access.Store(&cfg.access)
 	}
-	for _, kind := range reloaded {
-		err = errors.Join(err, m.reloadComponent(ctx, kind))
-	}
-	if err != nil {
+	if err = errors.Join(err, m.reloadComponents(ctx, reloaded)); err != nil {
 		return fmt.Errorf("%w; the previous configuration is not fully restored: %w", cause, err)
 	}
 	return fmt.Errorf("the previous configuration is restored: %w", cause)

@@ -33,7 +33,9 @@ func (r *revision) undo() error {
 	maps.DeleteFunc(untouched, func(file, text string) bool { return text != r.after[file] })
 	err = errors.Join(err, r.previous.write(nil))
 	for file := range untouched {
-		err = errors.Join(err, conf.WriteText(file, r.before[file]))
+		if now, _ := conf.ReadText(file); now != r.before[file] { // a full disk would refuse even the same text
+			err = errors.Join(err, conf.WriteText(file, r.before[file]))
+		}
 	}
 	return err
 }

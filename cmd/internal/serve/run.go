@@ -38,6 +38,7 @@ type machine struct {
 	services map[conf.Part]*supervise.Service
 	access   atomic.Pointer[view.Access] // replaced by a reload
 	started  atomic.Bool                 // all services have been started
+	outdated atomic.Bool                 // the disk has refused the components' files, so they still have earlier settings
 
 	// Once started is set, only reloads use these fields.
 	applied plan     // the plan that the components' files follow
@@ -122,7 +123,7 @@ func (m *machine) configure(ctx context.Context) (*configs, error) {
 	if err := m.checkMembership(ctx); err != nil { // before the node starts, because it would ask to join the group again
 		return nil, err
 	}
-	return cfg, m.plan.write(nil)
+	return cfg, m.writeOrPostpone()
 }
 
 // enter configures a machine that is not a member yet. It first waits for the others.

@@ -32,10 +32,13 @@ const signalWait = time.Second
 // LockDir creates the directory and makes sure that no other supervisor runs in it. The caller closes
 // the file before it stops its components.
 func LockDir(ctx context.Context, dir string) (*os.File, error) {
+	name := filepath.Join(dir, supervisorLock)
 	if _, err := conf.PrepareDir(dir); err != nil {
-		return nil, err
+		if _, missing := os.Stat(name); missing != nil || !conf.Unwritable(err) { // a group that has run here starts on a read-only disk
+			return nil, err
+		}
 	}
-	f, err := lock(ctx, filepath.Join(dir, supervisorLock), signalWait)
+	f, err := lock(ctx, name, signalWait)
 	if errors.Is(err, errLocked) {
 		return nil, fmt.Errorf("another group runs in %s; stop it or choose another --dir", dir)
 	}
@@ -72,6 +75,9 @@ func LockComponents(ctx context.Context, dir string, out io.Writer) (f *os.File,
 // process that has the returned file has closed it.
 func lock(ctx context.Context, name string, limit time.Duration) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600)
+	if errors.Is(err, unix.EROFS) {
+		f, err = os.Open(name)
+	}
 	if err != nil {
 		return nil, err
 	}
