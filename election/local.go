@@ -7,6 +7,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/api"
+	"holdfast/election/internal/failover"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
 )
@@ -65,6 +66,7 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 		if g, m := state.Groups[name], l.groups[name]; g != nil && m != nil {
 			snap.Groups[name] = api.Group{Nodes: m.nodeStatus(), WaitsFor: l.waitTimes.waitsFor(g, now), Refused: m.refusedNewcomers(g, now)}
 			snap.Conditions = append(snap.Conditions, m.conditions(g, now).InGroup(name)...)
+			snap.Conditions = append(snap.Conditions, failover.SizeAdvice(g, len(state.Sentinels)).InGroup(name)...)
 		}
 	}
 	return snap

@@ -79,6 +79,7 @@ func (p plan) membership(e entrance) []setting {
 		{conf.Sentinel, "monitor.master", nodes[0]},
 		{conf.Sentinel, "monitor.replicas", strings.Join(nodes[1:], " ")},
 		{conf.Sentinel, "monitor.quorum", strconv.Itoa(majority(len(nodes)))},
+		{conf.Sentinel, "monitor.write-acks", strconv.Itoa(writeAcksFor(len(nodes)))},
 		{conf.Proxy, "sentinels", strings.Join(p.addrs(append(without(e.machines, p.self), p.self), sentinelPort), " ")},
 	}
 }
@@ -94,6 +95,10 @@ func (p plan) presumed() entrance {
 }
 
 func majority(n int) int { return n/2 + 1 }
+
+// writeAcksFor returns the write-acks with which n machines survive the loss of any minority. With fewer,
+// the lost machines may have the only copies of a write, and the failover waits for them.
+func writeAcksFor(n int) int { return max(1, n-majority(n)) }
 
 func componentDir(dir string, kind conf.Part) string { return filepath.Join(dir, kind.String()) }
 

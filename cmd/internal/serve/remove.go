@@ -51,7 +51,7 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 		return err
 	}
 	if err := r.moveMaster(ctx); err != nil {
-		return fmt.Errorf("%s has the master, which cannot be replaced now: %w; see holdfast status", host, err)
+		return err
 	}
 	if id != "" {
 		if err := r.removeSentinel(ctx, id, len(remaining)); err != nil {
@@ -65,6 +65,7 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 	if len(remaining) < 3 {
 		fmt.Fprintln(out, "with fewer than three machines, the group does not survive the loss of one: add one with holdfast serve --join")
 	}
+	fmt.Fprint(out, r.writeAcksAdvice(settings.Pairs(), len(remaining)))
 	return nil
 }
 
@@ -118,18 +119,50 @@ func (r *removal) checkWriteAcks(settings map[string]resp.Value, t *topology.Top
 		r.host, acks, r.group, replicas)
 }
 
+// writeAcksAdvice returns a line that says what to set if write-acks cannot be met once the given number of
+// machines has lost one, or "". The removal does not lower write-acks itself: the operator may be about
+// to add machines again.
+func (r *removal) writeAcksAdvice(settings map[string]resp.Value, machines int) string {
+	acks, _ := strconv.Atoi(settings["write-acks"].Text)
+	if acks <= max(1, machines-2) {
+		return ""
+	}
+	return fmt.Sprintf("write-acks %d needs %d machines, and one more for a failover: add machines, or run SENTINEL SET %s write-acks %d on any sentinel\n",
+		acks, acks+1, r.group, writeAcksFor(machines))
+}
+
 func (r *removal) hasNode(t *topology.Topology) bool {
 	return slices.ContainsFunc(view.Members(t), r.isHere)
 }
 
 // moveMaster returns when a master serves on another machine, which then has every acknowledged write.
 func (r *removal) moveMaster(ctx context.Context) error {
-	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
-		if t.Serves() && r.isHere(t.Master.Addr) {
+	served, masterless := time.Now(), false
+	err := r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
+		if masterless = !t.Serves(); masterless {
+			return needsOperator(t, time.Since(served)), errors.New(cmp.Or(t.Reason, "a failover is in progress"))
+		}
+		if served = time.Now(); r.isHere(t.Master.Addr) {
 			_, err = r.do(ctx, "FAILOVER", r.group)
 		}
-		return t.Serves() && !r.isHere(t.Master.Addr), err
+		return !r.isHere(t.Master.Addr), err
 	})
+	switch {
+	case err == nil:
+		return nil
+	case masterless:
+		return fmt.Errorf("cannot remove %s while the group has no master: %w. Repeat this command when a master serves", r.host, err)
+	}
+	return fmt.Errorf("%s has the master, which cannot be replaced now: %w; see holdfast status", r.host, err)
+}
+
+// restartWait is how long a removal waits for missing nodes, which may only be restarting.
+const restartWait = 2 * time.Second
+
+// needsOperator reports whether a group that has had no master for the given time waits for nodes that are
+// down. Its reason then names the command that continues without them.
+func needsOperator(t *topology.Topology, waited time.Duration) bool {
+	return waited > restartWait && strings.Contains(t.Reason, " FORCE")
 }
 
 // removeSentinel removes a raft member. It first lowers a quorum that exceeds a majority of the remaining

@@ -57,7 +57,7 @@ func (p *planner) sentinel(i int) Part {
 	args := []string{"--admin", local(0), "--raft.id", fmt.Sprintf("s%d", i+1), "--raft.listen", local(raft), "--raft.members", p.members(),
 		monitor + "master", local(p.NodePort),
 		monitor + "quorum", strconv.Itoa(p.Sentinels/2 + 1),
-		monitor + "write-acks", strconv.Itoa(min(1, p.Nodes-1))}
+		monitor + "write-acks", strconv.Itoa(p.writeAcks())}
 	if p.Nodes > 1 {
 		args = append(args, monitor+"replicas", addresses(p.NodePort+1, p.Nodes-1))
 	}
@@ -65,6 +65,12 @@ func (p *planner) sentinel(i int) Part {
 		args = append(args, "--raft.single", "yes")
 	}
 	return p.part(conf.Sentinel, "s", i, port, []Port{{Number: port, Flag: "--sentinel-port"}, {Number: raft, Flag: "--raft-port"}}, args...)
+}
+
+// writeAcks returns the write-acks with which the group survives the loss of as many nodes as it can
+// lose sentinels.
+func (p *planner) writeAcks() int {
+	return min(max(1, (min(p.Nodes, p.Sentinels)-1)/2), p.Nodes-1)
 }
 
 func (p *planner) proxy(i int) Part {
