@@ -16,9 +16,12 @@ const auditChunk = 5000
 // Audit reads back the lists and counters that the load wrote, and compares them with each client's
 // record of its writes. It retries failed reads until ctx is done. Call it after Stop, once no request
 // can still be in flight.
-func (v *Verified) Audit(ctx context.Context) (*Audit, error) {
+func (v *Verified) Audit(ctx context.Context) (*Audit, error) { return v.AuditAt(ctx, v.opts.Addrs[0]) }
+
+// AuditAt is Audit through the server at addr, for when the clients' own servers may be gone.
+func (v *Verified) AuditAt(ctx context.Context, addr string) (*Audit, error) {
 	a := new(Audit)
-	r := &reader{opts: &v.opts}
+	r := &reader{opts: &v.opts, addr: addr}
 	defer r.close()
 	for _, c := range v.clients {
 		list, err := r.list(ctx, c.keys[push])
@@ -37,7 +40,7 @@ func (v *Verified) Audit(ctx context.Context) (*Audit, error) {
 
 // Clean deletes the keys that the load generator has written.
 func (v *Verified) Clean(ctx context.Context) error {
-	r := &reader{opts: &v.opts}
+	r := &reader{opts: &v.opts, addr: v.opts.Addrs[0]}
 	defer r.close()
 	for _, c := range v.clients {
 		if _, err := r.do(ctx, "DEL", c.keys[push], c.keys[increment], c.keys[set]); err != nil {
@@ -51,6 +54,7 @@ func (v *Verified) Clean(ctx context.Context) error {
 // reader is a client that retries failed requests.
 type reader struct {
 	opts *VerifiedOptions
+	addr string
 	conn *client.Conn
 }
 
@@ -79,12 +83,12 @@ func (r *reader) do(ctx context.Context, args ...string) (resp.Value, error) {
 	if last == nil {
 		last = ctx.Err()
 	}
-	return resp.Value{}, fmt.Errorf("%s %s at %s: %w", args[0], args[1], r.opts.Addrs[0], last)
+	return resp.Value{}, fmt.Errorf("%s %s at %s: %w", args[0], args[1], r.addr, last)
 }
 
 func (r *reader) try(ctx context.Context, args []string) (resp.Value, error) {
 	if r.conn == nil {
-		conn, err := client.Dial(ctx, r.opts.Addrs[0], client.Options{User: r.opts.User, Password: r.opts.Password, Timeout: r.opts.Timeout})
+		conn, err := client.Dial(ctx, r.addr, client.Options{User: r.opts.User, Password: r.opts.Password, Timeout: r.opts.Timeout})
 		if err != nil {
 			return resp.Value{}, err
 		}

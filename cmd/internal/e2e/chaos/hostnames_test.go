@@ -1,12 +1,10 @@
 package chaos
 
 import (
-	"bytes"
 	"fmt"
-	"net"
+	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -21,43 +19,14 @@ import (
 
 // mockNameServer resolves every name in a sandbox to 127.0.0.1, until silent is set.
 func mockNameServer(t *testing.T) (silent *atomic.Bool) {
-	file := filepath.Join(t.TempDir(), "resolv.conf")
-	if err := os.WriteFile(file, []byte("nameserver 127.0.0.1\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	harness.MustRun(t, "mount", "--bind", file, "/etc/resolv.conf")
-	t.Setenv("GODEBUG", "netdns=go") // the C library may ask a daemon outside the sandbox
-	socket, err := net.ListenPacket("udp", "127.0.0.1:53")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { socket.Close() })
 	silent = new(atomic.Bool)
-	go func() {
-		for query := make([]byte, 512); ; {
-			n, from, err := socket.ReadFrom(query)
-			if err != nil {
-				return
-			}
-			if !silent.Load() {
-				socket.WriteTo(loopbackAnswer(query[:n]), from)
-			}
+	harness.ServeNames(t, "127.0.0.1", func(netip.Addr, string) netip.Addr {
+		if silent.Load() {
+			return netip.Addr{}
 		}
-	}()
+		return netip.MustParseAddr("127.0.0.1")
+	})
 	return silent
-}
-
-// loopbackAnswer answers a DNS query (RFC 1035, section 4.1).
-func loopbackAnswer(query []byte) []byte {
-	const header, typeA, classIN, pointer = 12, 1, 1, 0xc0
-	nameEnd := header + bytes.IndexByte(query[header:], 0) + 1
-	answer := bytes.Clone(query[:nameEnd+4])
-	answer[2], answer[3], answer[11] = 0x85, 0x80, 0 // an authoritative response without additional records
-	if query[nameEnd+1] == typeA {
-		answer[7] = 1
-		answer = append(answer, pointer, header, 0, typeA, 0, classIN, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
-	}
-	return answer
 }
 
 // startNamedComponent starts one process of a group in a sandbox, where all ports are free.

@@ -13,8 +13,9 @@ import (
 
 // SmallDisk is a small file system mounted on a component's directory.
 type SmallDisk struct {
-	t   *testing.T
-	dir string
+	t     *testing.T
+	dir   string
+	image string // the file behind the loop device; "" for a tmpfs
 }
 
 func newSmallDisk(t *testing.T, dir string) *SmallDisk {
@@ -26,7 +27,7 @@ func newSmallDisk(t *testing.T, dir string) *SmallDisk {
 		testkit.Require(t, "mount", fmt.Errorf("%w: %s", err, out))
 	}
 	t.Cleanup(func() { exec.Command("umount", "-l", dir).Run() })
-	return &SmallDisk{t, dir}
+	return &SmallDisk{t: t, dir: dir}
 }
 
 func (d *SmallDisk) ballast() string { return filepath.Join(d.dir, "ballast") }
@@ -41,7 +42,7 @@ func (d *SmallDisk) Fill() {
 	defer f.Close()
 	var fs syscall.Statfs_t
 	if syscall.Statfs(d.dir, &fs) == nil { // faster than writing; the loop takes whatever is left
-		_ = syscall.Fallocate(int(f.Fd()), 0, 0, int64(fs.Bavail)*int64(fs.Bsize)*9/10)
+		_ = syscall.Fallocate(int(f.Fd()), 0, 0, int64(fs.Bavail)*int64(fs.Bsize)*99/100)
 	}
 	for size := 1 << 20; size > 0; { // until not one byte fits any more
 		if _, err := f.Write(make([]byte, size)); err != nil {
@@ -69,9 +70,26 @@ func DiskCluster(t *testing.T, flags string, parts ...string) (*Cluster, []*Smal
 func NewImageDisk(t *testing.T, dir string) *SmallDisk {
 	t.Helper()
 	const script = `mkdir -p "$1" && mkfs.ext4 -q -m 0 "$0" 1G && mount -o loop,nobarrier "$0" "$1" && rmdir "$1/lost+found"`
-	if out, err := exec.Command("sh", "-c", script, filepath.Join(t.TempDir(), "image"), dir).CombinedOutput(); err != nil {
+	image := filepath.Join(t.TempDir(), "image")
+	if out, err := exec.Command("sh", "-c", script, image, dir).CombinedOutput(); err != nil {
 		testkit.Require(t, "mount", fmt.Errorf("%w: %s", err, out))
 	}
 	t.Cleanup(func() { exec.Command("umount", "-l", dir).Run() })
-	return &SmallDisk{t, dir}
+	return &SmallDisk{t, dir, image}
+}
+
+// Snapshot copies an image disk below its file system, as a hypervisor does, and returns the copy.
+func (d *SmallDisk) Snapshot() (file string) {
+	d.t.Helper()
+	file = filepath.Join(d.t.TempDir(), "snapshot")
+	const script = `fsfreeze -f "$0" && trap 'fsfreeze -u "$0"' EXIT && cp --sparse=always "$1" "$2"`
+	MustRun(d.t, "sh", "-c", script, d.dir, d.image, file)
+	return file
+}
+
+// RollBack returns an image disk to a snapshot. Its files keep their inodes and times. Nothing may use the disk.
+func (d *SmallDisk) RollBack(snapshot string) {
+	d.t.Helper()
+	const script = `umount -l "$0" && rm "$1" && cp --sparse=always "$2" "$1" && mount -o loop,nobarrier "$1" "$0"`
+	MustRun(d.t, "sh", "-c", script, d.dir, d.image, snapshot)
 }

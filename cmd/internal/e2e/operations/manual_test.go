@@ -31,31 +31,10 @@ type manual string
 type block struct{ language, text string }
 
 // section returns the blocks below a heading, up to the next heading.
-func (m manual) section(t *testing.T, heading string) []block {
+func (m manual) section(t *testing.T, heading string) (blocks []block) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(harness.Root, "docs", string(m)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, below, found := strings.Cut(string(text), "\n## "+heading+"\n")
-	if !found {
-		t.Fatalf("%s has no section %q", m, heading)
-	}
-	var blocks []block
-	inside, indent := false, ""
-	for line := range strings.Lines(below) {
-		before, language, fence := strings.Cut(strings.TrimSuffix(line, "\n"), "```")
-		switch {
-		case fence && !inside:
-			inside, indent = true, before
-			blocks = append(blocks, block{language: language})
-		case fence:
-			inside = false
-		case inside:
-			blocks[len(blocks)-1].text += strings.TrimPrefix(line, indent)
-		case strings.HasPrefix(line, "#"):
-			return blocks
-		}
+	for _, b := range harness.ManualSection(t, string(m), heading) {
+		blocks = append(blocks, block{b.Language, b.Text})
 	}
 	return blocks
 }
