@@ -11,7 +11,6 @@ import (
 type cgroup struct {
 	kernel *kernelFiles
 	dir    string
-	above  int64 // lowest memory limit, in bytes, of the parent cgroups that the process cannot see
 	files  *cgroupFiles
 }
 
@@ -20,7 +19,7 @@ type cgroupFiles struct {
 	limits []string // files that hold memory limits; the lowest limit applies
 	taken  string
 	cached []string // fields of memory.stat with cached files, which the kernel drops before it kills a process
-	above  string   // field of memory.stat with the limit inherited from parent cgroups; "" if there is none
+	above  string   // field of memory.stat with the lowest limit of the group and its parents, even those that the process cannot see; "" if there is none
 }
 
 var (
@@ -43,16 +42,13 @@ func findGroups(kernel *kernelFiles) []cgroup {
 	below := filepath.Join("/", strings.TrimPrefix(path, strings.TrimSuffix(shown, "/")))
 	var groups []cgroup
 	for ; ; below = filepath.Dir(below) {
-		g := cgroup{kernel: kernel, dir: strings.TrimPrefix(filepath.Join(mounted, below), "/"), above: math.MaxInt64, files: files}
+		g := cgroup{kernel: kernel, dir: strings.TrimPrefix(filepath.Join(mounted, below), "/"), files: files}
 		if g.read(files.taken) != "" { // the root cgroup of version 2 has no memory usage file
 			groups = append(groups, g)
 		}
 		if below == "/" {
 			break
 		}
-	}
-	if len(groups) > 0 && files.above != "" {
-		groups[0].above, _ = lookup(groups[0].read("memory.stat"), files.above)
 	}
 	return groups
 }
@@ -93,7 +89,10 @@ func mountOf(kernel *kernelFiles, files *cgroupFiles) (mounted, shown string) {
 // limit returns how many bytes the processes of the group may use together, and the file with that
 // limit.
 func (g *cgroup) limit() (bytes int64, file string) {
-	bytes, file = g.above, "memory.stat"
+	bytes, file = math.MaxInt64, "memory.stat"
+	if g.files.above != "" {
+		bytes, _ = lookup(g.read(file), g.files.above)
+	}
 	for _, name := range g.files.limits {
 		if limit := parse(strings.TrimSpace(g.read(name))); limit <= bytes {
 			bytes, file = limit, name

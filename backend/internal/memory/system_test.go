@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -83,6 +84,46 @@ func TestLimits(t *testing.T) {
 				t.Errorf("%+v, want %+v", got, want)
 			}
 		})
+	}
+}
+
+func TestChangedLimitIsNoticed(t *testing.T) {
+	const v1, v2 = "cgroup cgroup rw,memory", "cgroup2 cgroup2 rw"
+	for name, c := range map[string]struct {
+		member, system string
+		limits         []string // the files in which the kernel shows the limit
+	}{
+		"version 1":                  {"4:memory:/a/b", v1, []string{"a/b/memory.limit_in_bytes", "a/b/memory.stat"}},
+		"version 1, a parent":        {"4:memory:/a/b", v1, []string{"a/memory.limit_in_bytes", "a/memory.stat", "a/b/memory.stat"}},
+		"version 1, a hidden parent": {"4:memory:/", v1, []string{"memory.stat"}},
+		"version 2":                  {"0::/a/b", v2, []string{"a/b/memory.max"}},
+		"version 2, memory.high":     {"0::/a/b", v2, []string{"a/b/memory.high"}},
+		"version 2, a parent":        {"0::/a/b", v2, []string{"a/memory.max"}},
+	} {
+		all := map[string]string{"proc/meminfo": machine, "proc/self/cgroup": c.member, "proc/self/mountinfo": "35 31 0:32 / /g rw - " + c.system}
+		for _, dir := range []string{"g/", "g/a/", "g/a/b/"} {
+			all[dir+"memory.usage_in_bytes"], all[dir+"memory.current"] = "0\n", "0\n"
+		}
+		root := files(t, all)
+		var s *System
+		for _, limit := range []int64{200 * kb, 500 * kb, 100 * kb} {
+			for _, file := range c.limits {
+				text := fmt.Sprintln(limit)
+				if filepath.Base(file) == "memory.stat" {
+					text = "hierarchical_memory_limit " + text
+				}
+				if err := os.WriteFile(filepath.Join(root, "g", file), []byte(text), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if s == nil {
+				s = OpenSystem(root)
+			}
+			if got := s.Room(); got.Most != limit || got.Free != limit {
+				t.Errorf("%s: %+v, want a limit of %d", name, got, limit)
+			}
+		}
+		s.Close()
 	}
 }
 
