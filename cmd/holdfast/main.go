@@ -17,6 +17,7 @@ import (
 
 	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/successor"
 	"holdfast/conf"
 )
 
@@ -27,11 +28,13 @@ func main() {
 
 // run is main without the exit, so that deferred functions run. The first SIGINT or SIGTERM
 // cancels the context, on which every subcommand stops cleanly. A second signal kills the
-// process, unless it is a component of `holdfast up`.
+// process, unless another holdfast process has started it. Such a child gets the signal twice when
+// systemd stops the unit: from systemd and from its parent. The second one may come at any time before the
+// exit.
 func run(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if !child.IsService() {
+	if !child.IsService() && !successor.Started() {
+		defer stop()
 		context.AfterFunc(ctx, stop)
 	}
 

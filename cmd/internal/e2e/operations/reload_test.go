@@ -7,9 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -32,6 +34,7 @@ type linkedProxy struct {
 	*child.Process
 	t         *testing.T
 	link, log string
+	addr      string
 	client    func(request, want string)
 }
 
@@ -39,7 +42,7 @@ type linkedProxy struct {
 func startLinkedProxy(t *testing.T, target, name, master string) *linkedProxy {
 	t.Helper()
 	dir, port := t.TempDir(), freeport.Port(t)
-	p := &linkedProxy{t: t, link: filepath.Join(dir, "holdfast"), log: filepath.Join(dir, "log")}
+	p := &linkedProxy{t: t, link: filepath.Join(dir, "holdfast"), log: filepath.Join(dir, "log"), addr: harness.Local(port)}
 	p.pointAt(target)
 	cmd := exec.Command(p.link, "proxy", "--bind", "127.0.0.1", "--port", strconv.Itoa(port), "--master", master, "--logfile", p.log)
 	cmd.Args[0], cmd.Dir, cmd.Env = strings.ReplaceAll(name, "DIR", dir), dir, append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
@@ -102,6 +105,45 @@ func TestReloadRunsTheProgramAtThePath(t *testing.T) {
 	}
 	wantReload(t, bystander.PID, "not a node, sentinel or proxy")
 	bystander.Stop(t.Context(), time.Second)
+}
+
+// systemd sends SIGTERM to every process of a unit. The process that serves after a reload gets another from
+// its parent.
+func TestReloadedProxyDrainsWhenEveryProcessIsStopped(t *testing.T) {
+	t.Parallel()
+	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
+	for _, reloads := range []int{1, 3} {
+		p := startLinkedProxy(t, harness.Program(), "DIR/holdfast", master)
+		for range reloads {
+			wantReload(t, p.PID, "")
+		}
+		logged, _ := os.ReadFile(p.log)
+		started := regexp.MustCompile(`Started the new process.*pid=(\d+)`).FindAllSubmatch(logged, -1)
+		serving, _ := strconv.Atoi(string(started[reloads-1][1]))
+		harness.MustDo(t, master, "CLIENT", "PAUSE", "600000", "WRITE")
+		reply := harness.Pipelined(t, p.addr, []string{"SET", "other", "v"})
+		harness.Await(t, time.Minute, "the write waits at the master", func() error {
+			if !strings.Contains(harness.MustDo(t, master, "INFO", "clients"), "blocked_clients:1") {
+				return errors.New("no client is blocked")
+			}
+			return nil
+		})
+		p.Signal(syscall.SIGTERM)
+		harness.Await(t, time.Minute, "the proxy drains", func() error {
+			if _, err := harness.Do(t, time.Second, p.addr, "PING"); err == nil {
+				return errors.New("it accepts clients")
+			}
+			return nil
+		})
+		if err := harness.Signal(serving, syscall.SIGTERM); err != nil {
+			t.Fatal(err)
+		}
+		harness.MustDo(t, master, "CLIENT", "UNPAUSE")
+		harness.WantNext(t, "the write in flight", reply, "OK")
+		if <-p.Done(); p.Err() != nil {
+			t.Errorf("after %d reloads the proxy ends with %v", reloads, p.Err())
+		}
+	}
 }
 
 // After an upgrade by reload the first process is still the released program. Outcomes are reported all the
