@@ -98,7 +98,7 @@ func (c *Ctx) timeout(i int) (until int64, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	ms := math.Ceil(seconds * 1000)
+	ms := math.Ceil(float64(seconds * 1000))
 	switch {
 	case ms >= math.MaxInt64 || ms > 0 && int64(ms) > math.MaxInt64-c.Now:
 		c.Err(errTimeoutRange)

@@ -74,7 +74,7 @@ func (c *Ctx) distance(v float64) {
 
 func appendDistance(b []byte, v float64) []byte {
 	scaled := int64(math.MinInt64) // used if v is out of range: Redis's conversion in C overflows to this value
-	if r := math.RoundToEven(v * 10000); r >= math.MinInt64 && r < math.MaxInt64 {
+	if r := math.RoundToEven(float64(v * 10000)); r >= math.MinInt64 && r < math.MaxInt64 {
 		scaled = int64(r)
 	}
 	n := uint64(scaled)

@@ -24,7 +24,7 @@ func pfselftest(c *Ctx) {
 			continue
 		}
 		check *= 10
-		allowed := math.Ceil(deviation * 6 * float64(n))
+		allowed := math.Ceil(float64(deviation * 6 * float64(n)))
 		one, _ := dense.Count()
 		other, _ := sparse.Count()
 		if one != other {

@@ -50,9 +50,10 @@ func (o *zoperand) each(visit func(member []byte, score float64) bool) {
 	}
 }
 
-// weighted returns a score times a weight; infinity times 0 is 0.
+// weighted returns a score times a weight; infinity times 0 is 0. The conversion rounds the product, which
+// some processors would otherwise fuse with the sum that follows.
 func weighted(score, weight float64) float64 {
-	if v := score * weight; !math.IsNaN(v) {
+	if v := float64(score * weight); !math.IsNaN(v) {
 		return v
 	}
 	return 0
@@ -280,7 +281,7 @@ func (q *combination) intersect(visit func(member []byte, score float64) bool) {
 			if !ok {
 				return true
 			}
-			sum = q.aggregate.of(sum, score*o.weight)
+			sum = q.aggregate.of(sum, float64(score*o.weight))
 		}
 		return visit(m, sum)
 	})

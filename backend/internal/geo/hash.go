@@ -58,8 +58,8 @@ func cellOf(p Point, step uint) cell {
 
 func cellIn(p Point, step uint, minLat, maxLat float64) cell {
 	n := float64(uint64(1) << step)
-	lat := (p.Lat - minLat) / (maxLat - minLat) * n
-	lon := (p.Lon - MinLon) / (MaxLon - MinLon) * n
+	lat := float64((p.Lat - minLat) / (maxLat - minLat) * n)
+	lon := float64((p.Lon - MinLon) / (MaxLon - MinLon) * n)
 	return cell{uint32(lat), uint32(lon), step}
 }
 

@@ -18,7 +18,7 @@ type Range struct{ Min, Max float64 }
 // Contains reports whether a point lies in the shape, and how many metres it is away from the centre.
 func (s *Shape) Contains(p Point) (metres float64, ok bool) {
 	if !s.Box {
-		radius := s.Radius * s.Unit
+		radius := float64(s.Radius * s.Unit)
 		if surelyFarther(s.Center, p, radius) {
 			return 0, false
 		}
@@ -29,7 +29,7 @@ func (s *Shape) Contains(p Point) (metres float64, ok bool) {
 		return 0, false
 	}
 	beside := Point{s.Center.Lon, p.Lat}
-	if width := s.Width * s.Unit; surelyFarther(p, beside, width/2) || Distance(p, beside) > width/2 {
+	if width := float64(s.Width * s.Unit); surelyFarther(p, beside, width/2) || Distance(p, beside) > width/2 {
 		return 0, false
 	}
 	return Distance(s.Center, p), true
@@ -63,9 +63,9 @@ func (s *Shape) Cells() []Range {
 // bounds returns the rectangle of longitudes and latitudes that encloses the shape. Its width in
 // degrees is computed at the edge nearer to the pole, where a given distance spans the most longitude.
 func (s *Shape) bounds() area {
-	height, width := s.Unit*s.Radius, s.Unit*s.Radius
+	height, width := float64(s.Unit*s.Radius), float64(s.Unit*s.Radius)
 	if s.Box {
-		height, width = s.Unit*(s.Height/2), s.Unit*(s.Width/2)
+		height, width = float64(s.Unit*(s.Height/2)), float64(s.Unit*(s.Width/2))
 	}
 	lat := degrees(height / earthRadius)
 	pole := s.Center.Lat + lat
@@ -84,12 +84,12 @@ func (s *Shape) step() uint {
 		w, h := s.Width/2, s.Height/2
 		reach = math.Sqrt(float64(w*w) + float64(h*h))
 	}
-	reach *= s.Unit
+	reach = float64(reach * s.Unit)
 	if reach == 0 {
 		return steps
 	}
 	step := 1
-	for ; reach < half; reach *= 2 {
+	for ; reach < half; reach += reach {
 		step++
 	}
 	step -= 2

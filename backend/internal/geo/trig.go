@@ -39,8 +39,8 @@ func series(x twofold.Number, first int) twofold.Number {
 func reduced(x float64) (rest twofold.Number, quarters int) {
 	const p1, p2, p3 = math.Pi / 2, 6.123233995736766e-17, -1.4973849048591833e-33
 	k := math.Round(x / p1)
-	rest = twofold.Sum(x-float64(k*p1), -k*p2)
-	rest.Lo -= k * p3
+	rest = twofold.Sum(x-float64(k*p1), float64(-k*p2))
+	rest.Lo -= float64(k * p3)
 	return twofold.QuickSum(rest.Hi, rest.Lo), int(k)
 }
 

@@ -11,7 +11,7 @@ func (w *World) OpenMath(random func() float64, seed func(int)) {
 		"sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh,
 		"asin": math.Asin, "acos": math.Acos, "log10": math.Log10,
 		"deg": func(x float64) float64 { return x / (math.Pi / 180) },
-		"rad": func(x float64) float64 { return x * (math.Pi / 180) },
+		"rad": func(x float64) float64 { return float64(x * (math.Pi / 180)) },
 	} {
 		positive := name == "asin" || name == "acos" || name == "log10"
 		t.SetString(name, Of(NewNative(name, func(l *Thread) int {
@@ -60,13 +60,13 @@ func (w *World) OpenMath(random func() float64, seed func(int)) {
 				if u < 1 {
 					l.ArgError(1, "interval is empty")
 				}
-				return l.returns(Num(math.Floor(r*float64(u)) + 1))
+				return l.returns(Num(math.Floor(float64(r*float64(u))) + 1))
 			case 2:
 				low, up := l.checkShort(1), l.checkShort(2)
 				if low > up {
 					l.ArgError(2, "interval is empty")
 				}
-				return l.returns(Num(math.Floor(r*float64(up-low+1)) + float64(low)))
+				return l.returns(Num(math.Floor(float64(r*float64(up-low+1))) + float64(low)))
 			}
 			l.Errorf("wrong number of arguments")
 			return 0

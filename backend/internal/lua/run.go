@@ -194,7 +194,7 @@ again:
 				case opSub:
 					r[a].setNumber(b.num - c.num)
 				case opMul:
-					r[a].setNumber(b.num * c.num)
+					r[a].setNumber(float64(b.num * c.num))
 				default:
 					r[a].setNumber(calculate(i.op(), b.num, c.num))
 				}
@@ -448,7 +448,7 @@ func calculate(op opcode, a, b float64) float64 {
 	case opSub:
 		return a - b
 	case opMul:
-		return a * b
+		return float64(a * b)
 	case opDiv:
 		return a / b
 	case opMod:

@@ -8,7 +8,7 @@ const ln2, ln2Low, ln2Least = math.Ln2, 2.3190468138462996e-17, 5.70770843841621
 // timesLn2 returns k · ln 2.
 func timesLn2(k float64) Number {
 	n := Product(k, ln2).Add(Product(k, ln2Low))
-	return n.Add(Number{Hi: k * ln2Least})
+	return n.Add(Number{Hi: float64(k * ln2Least)})
 }
 
 // Exp returns e to the power of x. The caller must ensure that the result neither overflows nor is
@@ -33,7 +33,7 @@ func Exp(x Number) float64 {
 func Log(x float64) Number {
 	fraction, exponent := math.Frexp(x)
 	if fraction < math.Sqrt2/2 {
-		fraction, exponent = 2*fraction, exponent-1
+		fraction, exponent = float64(2*fraction), exponent-1
 	}
 	t := Number{Hi: fraction - 1}.Div(Sum(fraction, 1))
 	square := t.Mul(t)

@@ -24,7 +24,7 @@ func QuickSum(a, b float64) Number {
 
 // Product returns a · b.
 func Product(a, b float64) Number {
-	p := a * b
+	p := float64(a * b)
 	return Number{p, math.FMA(a, b, -p)}
 }
 

@@ -36,13 +36,16 @@ func CountRegisters(r *[HLLRegisters]byte) uint64 {
 func estimate(histogram *[64]int) uint64 {
 	const m = float64(HLLRegisters)
 	const alpha = 0.721347520444481703680 // 0.5 / ln 2
-	z := m * tau((m-float64(histogram[hllHashBits+1]))/m)
+	z := float64(m * tau((m-float64(histogram[hllHashBits+1]))/m))
 	for j := hllHashBits; j >= 1; j-- {
 		z += float64(histogram[j])
-		z *= 0.5
+		z = float64(z * 0.5)
 	}
 	z += float64(m * sigma(float64(histogram[0])/m))
-	return uint64(math.Round(alpha * m * m / z))
+	if count := math.Round(alpha * m * m / z); count < 1<<63 {
+		return uint64(count)
+	}
+	return 1 << 63 // what Redis gets on x86-64; the conversion of a larger number depends on the processor
 }
 
 // sigma corrects for registers that are still 0 (Ertl, section 3).
@@ -53,7 +56,7 @@ func sigma(x float64) float64 {
 	y, z := 1.0, x
 	for {
 		before := z
-		x *= x
+		x = float64(x * x)
 		z += float64(x * y)
 		y += y
 		if z == before {
@@ -71,7 +74,7 @@ func tau(x float64) float64 {
 	for {
 		before := z
 		x = math.Sqrt(x)
-		y *= 0.5
+		y = float64(y * 0.5)
 		z -= float64((1 - x) * (1 - x) * y)
 		if z == before {
 			return z / 3
