@@ -15,7 +15,7 @@ type logFile struct {
 	path string
 
 	mu     sync.Mutex
-	file   *os.File // nil until the disk has allowed opening it
+	file   *os.File    // nil until the disk has allowed opening it
 	opened os.FileInfo // identity of the open file, compared with the file at path to detect rotation
 }
 

@@ -15,8 +15,8 @@
 //     with c.Notify;
 //  5. names the commands to replicate only if they are not the request itself: c.Propagate(words…) once
 //     for each command, or c.PropagateNothing(). A request that changed nothing is never replicated. A
-//     request that depends on chance, on the current time or on waiting clients is replicated as its
-//     effect: SPOP as SREM, EXPIRE as PEXPIREAT, BLPOP as LPOP.
+//     request that depends on chance, on the current time, on waiting clients, on an encoding or on the
+//     order of a hash table is replicated as its effect: SPOP as SREM, EXPIRE as PEXPIREAT, BLPOP as LPOP.
 //
 // The handler of a blocking command, such as BLPOP, calls c.Block and sends no reply if no data is
 // available. It runs again with the same arguments when one of its keys changes. On timeout, the

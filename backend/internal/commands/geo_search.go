@@ -135,9 +135,15 @@ func (c *Ctx) hit(q *geoQuery, h *geoHit, names []byte) {
 	}
 }
 
+// storeHits stores the result of a search, and replicates that result. The last bit of a distance depends on
+// the processor and on the server's mathematical library, and Redis breaks ties in another way.
 func (c *Ctx) storeHits(q *geoQuery, hits []geoHit, names []byte) {
 	if len(hits) == 0 {
-		c.nothingStored(q.dest)
+		c.propagateNothingStored(q.dest)
+		return
+	}
+	var taken growth
+	if !taken.add(c, copiesOfEffect*(len(names)+len(hits)*types.MaxDoubleLen)) {
 		return
 	}
 	longest := 0
@@ -159,6 +165,7 @@ func (c *Ctx) storeHits(q *geoQuery, hits []geoHit, names []byte) {
 	if q.from == fromOption {
 		event = "geosearchstore"
 	}
+	c.propagateZSet(q.dest, &result)
 	c.Changed(len(hits))
 	c.Notify(ZSet, event, q.dest)
 	c.Int(int64(len(hits)))

@@ -22,6 +22,7 @@ type sorting struct {
 	by          []byte // BY pattern; nil sorts by the elements themselves
 	unsorted    bool   // the BY pattern has no *: keep the existing order
 	alpha, desc bool
+	byElement   bool // ALPHA with BY: elements with equal weights are compared, instead of keeping their order
 	start       int64
 	count       int64 // LIMIT count; negative means all elements
 	get         [][]byte
@@ -121,8 +122,10 @@ func (c *Ctx) readsAny(option string) bool {
 }
 
 // settle forces an otherwise unsorted set to be sorted when the result is stored or passed to a script,
-// because the order must then be the same on every node.
+// because the order must then be the same on every node. For the same reason, the members of a set break
+// ties. They do not in a replayed SORT, whose master has kept them in the order of its set.
 func (q *sorting) settle(c *Ctx, t store.Type) {
+	q.byElement = t == store.Set && !c.Replaying
 	if q.unsorted && t == store.Set && (q.dest != nil || c.InScript) {
 		q.unsorted, q.alpha, q.by = false, true, nil
 	}
@@ -160,7 +163,7 @@ func (q *sorting) load(v *store.Value) (items []sortItem) {
 	return items
 }
 
-// sort orders the items. Ties are broken by comparing the elements, so the result is deterministic.
+// sort orders the items. Those that compare equal keep the order of their list or sorted set.
 func (q *sorting) sort(items []sortItem) {
 	if q.unsorted {
 		if q.desc {
@@ -183,14 +186,15 @@ func (q *sorting) compare(a, b *sortItem) int {
 		return cmp.Compare(a.score, b.score)
 	case !q.alpha || q.by == nil:
 		return bytes.Compare(a.element, b.element)
-	case a.weight == nil && b.weight == nil:
-		return 0
-	case a.weight == nil:
+	case a.weight == nil && b.weight != nil:
 		return -1
-	case b.weight == nil:
+	case a.weight != nil && b.weight == nil:
 		return 1
 	}
-	return bytes.Compare(a.weight, b.weight)
+	if order := bytes.Compare(a.weight, b.weight); order != 0 || !q.byElement {
+		return order
+	}
+	return bytes.Compare(a.element, b.element)
 }
 
 // cut returns the items that SORT's LIMIT offset and count select.
@@ -227,15 +231,21 @@ func (c *Ctx) replySorted(q *sorting, items []sortItem) {
 	})
 }
 
+// storeSorted stores the result. With ALPHA and BY it also replicates the result, because Redis and earlier
+// releases leave ties in an order of their own.
 func (c *Ctx) storeSorted(q *sorting, items []sortItem) {
 	if len(items) == 0 {
 		c.nothingStored(q.dest)
 		return
 	}
 	list := c.Store.Space().NewList()
+	copies, asResult := 1, q.alpha && q.by != nil && !c.Replaying
+	if asResult {
+		copies = copiesOfEffect
+	}
 	var taken growth // check memory while the list grows: GET patterns can yield values of any size, repeatedly
 	c.results(q, items, func(value []byte, _ bool) {
-		if taken.add(c, len(value)) {
+		if taken.add(c, copies*len(value)) {
 			list.Push(types.Tail, value)
 		}
 	})
@@ -246,6 +256,9 @@ func (c *Ctx) storeSorted(q *sorting, items []sortItem) {
 	n := list.Len()
 	if c.failed(c.DB.Put(q.dest, store.List, list.Root(), store.NoExpire)) {
 		return
+	}
+	if asResult {
+		c.propagateList(q.dest, &list)
 	}
 	c.Changed(n)
 	c.Notify(List, "sortstore", q.dest)

@@ -119,8 +119,7 @@ func xclaim(c *Ctx) {
 	if moved {
 		cl.g.SetLastID(last)
 	}
-	cl.consumer, _ = c.consumer(cl.g, cl.key, c.Args[3])
-	cl.consumer.SetSeen(c.Now)
+	created := c.claimant(&cl)
 	at, n := len(c.Out), 0
 	for i, id := range wanted {
 		what := c.claim(&cl, id, c.Args[5+i])
@@ -133,7 +132,17 @@ func xclaim(c *Ctx) {
 		c.propagateGroup(cl.key, cl.name, cl.g)
 		c.Changed(1)
 	}
+	if created {
+		c.propagateConsumer(cl.key, cl.name, cl.consumer)
+	}
 	c.arrayAt(at, n)
+}
+
+// claimant sets cl.consumer to the consumer in argument 3, and reports whether it had to be created.
+func (c *Ctx) claimant(cl *claiming) (created bool) {
+	cl.consumer, created = c.consumer(cl.g, cl.key, c.Args[3])
+	cl.consumer.SetSeen(c.Now)
+	return created
 }
 
 // claimOptions parses the options of XCLAIM starting at argument i.
@@ -164,7 +173,7 @@ func (c *Ctx) claimOptions(cl *claiming, i int) (last types.StreamID, ok bool) {
 			ok = false
 		}
 	}
-	if cl.time < 0 || cl.time > c.Now { // a client's clock may be wrong
+	if cl.time < 0 || cl.time > c.Now && !c.Replaying { // a client's clock may be wrong; a master has checked the time
 		cl.time = c.Now
 	}
 	return last, ok
@@ -207,9 +216,11 @@ func xautoclaim(c *Ctx) {
 	defer s.Done(false)
 	cl.s = s.Stream
 	cl.g, _ = s.Group(cl.name)
-	cl.consumer, _ = c.consumer(cl.g, cl.key, c.Args[3])
-	cl.consumer.SetSeen(c.Now)
+	created := c.claimant(&cl)
 	c.claimFrom(&cl, from, count)
+	if created {
+		c.propagateConsumer(cl.key, cl.name, cl.consumer)
+	}
 }
 
 // claimFrom implements XAUTOCLAIM. Starting at the given ID, it claims up to count pending entries and

@@ -50,10 +50,12 @@ func (c *Ctx) propagateGroup(key, group []byte, g types.Group) {
 		wordEntriesRead, types.AppendInt(read[:0], g.EntriesRead()))
 }
 
-// propagateConsumer replicates the creation of a consumer as XGROUP CREATECONSUMER. It is needed when
-// the command replicates no XCLAIM, which would create the consumer implicitly.
-func (c *Ctx) propagateConsumer(key, group, name []byte) {
-	c.Propagate(wordXGroup, wordCreateConsumer, key, group, name)
+// propagateConsumer replicates the creation of a consumer as XGROUP CREATECONSUMER, unless the command has
+// given it an entry: the XCLAIM of that entry creates the consumer.
+func (c *Ctx) propagateConsumer(key, group []byte, consumer types.Consumer) {
+	if consumer.Pending() == 0 {
+		c.Propagate(wordXGroup, wordCreateConsumer, key, group, consumer.Name())
+	}
 }
 
 // propagateIDs replicates a command that ends in a list of IDs. It splits a long list into several

@@ -63,13 +63,13 @@ func (c *Ctx) readGroup(r *reading, i int) (served bool) {
 	defer s.Done(false)
 	g, _ := s.Group(r.group)
 	consumer, created := c.consumer(g, key, r.consumer)
-	if created && r.noAck {
-		c.propagateConsumer(key, r.group, r.consumer)
+	if created {
+		defer c.propagateConsumer(key, r.group, consumer)
 	}
 	consumer.SetSeen(c.Now)
 	if r.ids[i] != types.MaxStreamID {
 		c.streamHead(key)
-		c.readPending(r, &s.Stream, g, consumer, r.ids[i])
+		c.readPending(r, key, &s.Stream, g, consumer, r.ids[i])
 		return true
 	}
 	if last, ok := s.Edge(true); !ok || !g.LastID().Less(last) {
@@ -106,7 +106,7 @@ func (c *Ctx) readNew(r *reading, key []byte, s *types.Stream, g types.Group, co
 
 // readPending replies with the consumer's pending entries after an ID, which counts as another
 // delivery. For a deleted entry it returns only the ID.
-func (c *Ctx) readPending(r *reading, s *types.Stream, g types.Group, consumer types.Consumer, behind types.StreamID) {
+func (c *Ctx) readPending(r *reading, key []byte, s *types.Stream, g types.Group, consumer types.Consumer, behind types.StreamID) {
 	from, _ := behind.Next()
 	at, n := len(c.Out), 0
 	consumer.EachPending(from, func(id types.StreamID) bool {
@@ -116,6 +116,8 @@ func (c *Ctx) readPending(r *reading, s *types.Stream, g types.Group, consumer t
 			p.Delivered = c.Now
 			p.Count++
 			g.Deliver(p)
+			var text [types.MaxStreamIDLen]byte
+			c.propagateClaim(key, r.group, g, id.Append(text[:0]), p)
 		} else {
 			c.Array(2)
 			c.streamID(id)

@@ -150,6 +150,25 @@ func (q *rangeQuery) span(z *types.ZSet) (start, end int) {
 	return q.limited(start, end)
 }
 
+// dependsOnEncoding reports whether the query is a range by lex over unequal scores. The members are then not
+// in lexicographical order, so a linear search and a search in a tree find different ranks.
+func (q *rangeQuery) dependsOnEncoding(z *types.ZSet) bool {
+	if q.by != byLex {
+		return false
+	}
+	_, lowest := z.At(0)
+	_, highest := z.At(z.Len() - 1)
+	return lowest != highest
+}
+
+// propagateRanks replicates a command that ends in the range of ranks [start, end).
+func (c *Ctx) propagateRanks(start, end int, command ...[]byte) {
+	if start == end {
+		start, end = 1, 1 // a last rank of -1 would mean the last member
+	}
+	c.Propagate(append(command, types.AppendInt(nil, int64(start)), types.AppendInt(nil, int64(end-1)))...)
+}
+
 // limited applies LIMIT. A negative offset selects nothing, and a negative count means no limit.
 func (q *rangeQuery) limited(start, end int) (int, int) {
 	found := int64(end - start)
@@ -217,12 +236,15 @@ func zrangestore(c *Ctx) {
 	if !c.affordsPart(1, end-start, c.Args[2]) {
 		return
 	}
+	byEncoding := ok && q.dependsOnEncoding(&z)
 	result := c.Store.Space().NewZSet(end-start, 0)
 	z.Each(start, end, false, func(member []byte, score float64) bool {
 		result.Put(member, score)
 		return true
 	})
-	c.storeZSet(&result, "zrangestore")
+	if c.storeZSet(&result, "zrangestore"); byEncoding && c.Dirty() > 0 {
+		c.propagateRanks(start, end, []byte("ZRANGESTORE"), c.Args[1], c.Args[2])
+	}
 }
 
 // storeZSet stores result in the destination key, argument 1, and replies with the number of members.
@@ -271,6 +293,9 @@ func (c *Ctx) removeRange(by rangeKind, event string) {
 	removed := 0
 	if ok {
 		start, end := q.span(&z.ZSet)
+		if start < end && q.dependsOnEncoding(&z.ZSet) {
+			c.propagateRanks(start, end, []byte("ZREMRANGEBYRANK"), c.Args[1])
+		}
 		z.RemoveSpan(start, end)
 		removed = end - start
 		c.zsetChanged(&z, c.Args[1], event, removed)

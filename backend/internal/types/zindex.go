@@ -41,6 +41,9 @@ func (x *ZIndex) setScore(e Ref, score float64) {
 
 // put sets the score of member and returns the one it had.
 func (x *ZIndex) put(member []byte, score float64) (old float64, existed bool) {
+	if score == 0 {
+		score = 0 // drops the sign of -0, as a listpack does: a replica may have another encoding than its master
+	}
 	e, added := x.dict.FindOrInsert(member, 8)
 	switch {
 	case e == 0:

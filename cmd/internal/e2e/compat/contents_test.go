@@ -113,20 +113,6 @@ func (c contents) readFields(server *rawConn, name, key string) int {
 	return len(fields)
 }
 
-// Parts of the names of items.
-const (
-	deliveriesOf  = ", deliveries of "
-	consumerNamed = ", consumer "
-)
-
-// dropUnreplicated removes what a node, like Redis 7, does not always replicate: consumers that have
-// received nothing, and the deliveries that come from rereading pending entries.
-func (c contents) dropUnreplicated() {
-	maps.DeleteFunc(c, func(name string, _ item) bool {
-		return strings.Contains(name, deliveriesOf) || strings.Contains(name, consumerNamed)
-	})
-}
-
 func (c contents) readStream(name string, info map[string]resp.Value) {
 	for _, part := range []string{"entries", "last-generated-id", "max-deleted-entry-id", "entries-added"} {
 		c[name+", "+part] = item{printed(info[part]), -1}
@@ -137,10 +123,10 @@ func (c contents) readStream(name string, info map[string]resp.Value) {
 		c[name] = item{group["last-delivered-id"].Text, -1}
 		for _, pending := range group["pending"].Elems {
 			c[name+", pending "+pending.Elems[0].Text] = item{printed(pending.Elems[1]), -1}
-			c[name+deliveriesOf+pending.Elems[0].Text] = item{printed(pending.Elems[3]), -1}
+			c[name+", deliveries of "+pending.Elems[0].Text] = item{printed(pending.Elems[3]), -1}
 		}
 		for _, consumer := range group["consumers"].Elems {
-			c[name+consumerNamed+printed(consumer.Pairs()["name"])] = item{"exists", -1}
+			c[name+", consumer "+printed(consumer.Pairs()["name"])] = item{"exists", -1}
 		}
 	}
 }

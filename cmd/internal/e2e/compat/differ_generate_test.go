@@ -17,6 +17,7 @@ type generator struct {
 
 	focus      string   // if not empty, most requests belong to this group of commands
 	payloads   []string // valid arguments of RESTORE
+	anyResult  bool     // also write requests whose result depends on the server or the time
 	shortTimes bool     // some keys and fields expire within milliseconds
 }
 
@@ -74,6 +75,7 @@ func (g *generator) request() (name string, words []string) {
 	dropShortIdleTime(gr.full, words)
 	for i, w := range words {
 		switch {
+		case g.anyResult:
 		case gr.full == "xadd" && w == "*": // otherwise the result depends on timing
 			words[i] = "700-*"
 		case gr.full == "set" && hasOption(words, "GET") && len(w) != 16 && i > 0 && strings.HasPrefix(strings.ToUpper(words[i-1]), "IFD"):

@@ -187,10 +187,7 @@ func (m *mover) awaitApplied(replica *rawConn) {
 // replica: the source has then not replicated it correctly.
 func (m *mover) compare(when string) {
 	want, got := readContents(m.source), readContents(m.node)
-	if m.control == nil {
-		want.dropUnreplicated()
-		got.dropUnreplicated()
-	} else if !maps.Equal(want, got) {
+	if m.control != nil && !maps.Equal(want, got) {
 		for _, name := range want.differing(readContents(m.control), 0) {
 			if want[name] != got[name] {
 				m.t.Logf("also wrong at the source's own replica: %s: got %v, want %v", name, got[name], want[name])
