@@ -26,12 +26,16 @@ func (n *Node) listed(which raft.ServerSuffrage) []Member {
 
 // Add adds a non-voting member, which starts copying the log. Promote gives it a vote.
 func (n *Node) Add(m Member) error {
-	return n.change(n.raft.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.Addr), 0, changeQueue))
+	return n.change(func() raft.IndexFuture {
+		return n.raft.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.Addr), 0, changeQueue)
+	})
 }
 
 // Promote turns a non-voting member, added earlier with Add, into a voter.
 func (n *Node) Promote(m Member) error {
-	return n.change(n.raft.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Addr), 0, changeQueue))
+	return n.change(func() raft.IndexFuture {
+		return n.raft.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Addr), 0, changeQueue)
+	})
 }
 
 // Remove removes another member. The leader cannot remove itself, because it could not ensure that the
@@ -40,12 +44,30 @@ func (n *Node) Remove(id string) error {
 	if id == n.cfg.ID {
 		return errors.New("raft: the leader cannot remove itself from the sentinels; another sentinel must become the leader first")
 	}
-	return n.change(n.raft.RemoveServer(raft.ServerID(id), 0, changeQueue))
+	return n.change(func() raft.IndexFuture {
+		return n.raft.RemoveServer(raft.ServerID(id), 0, changeQueue)
+	})
 }
 
-// change waits, with a timeout, until the membership change f is committed.
-func (n *Node) change(f raft.IndexFuture) error {
-	return leaderError(within(max(n.gate.limit, rpcTimeout), func() error { return n.awaitCommit(f) }))
+// change begins a membership change and waits, with a timeout, until it is committed. It gives up as soon as
+// the local disk fails. After an error the change may still take effect, but then on all members.
+func (n *Node) change(begin func() raft.IndexFuture) error {
+	if err := n.Disk().Err; err != nil {
+		return fmt.Errorf("raft: %s cannot write to its disk (%w): repair the disk, or repeat the command when another sentinel leads", n.cfg.ID, err)
+	}
+	f, ended := begin(), make(chan error, 1)
+	go func() { ended <- within(max(n.gate.limit, rpcTimeout), func() error { return n.awaitCommit(f) }) }()
+	for {
+		select {
+		case err := <-ended:
+			return leaderError(err)
+		case <-time.After(n.cfg.Timeout / 25):
+		}
+		if err := n.Disk().Err; err != nil {
+			return fmt.Errorf("raft: %s cannot write the change of members to its disk (%w): repair the disk, "+
+				"and check with SENTINEL RAFT LIST whether the change took effect", n.cfg.ID, err)
+		}
+	}
 }
 
 // removedKey is the key in raft.db that marks this sentinel as removed from the cluster. The raft

@@ -43,7 +43,8 @@ type Config struct {
 	Network *Network     // tests only: members in one process, no sockets
 	NoSync  bool         // tests only: the log is not forced to disk
 
-	wrapDisk func(disk) disk // tests only: intercepts writes to raft.db
+	wrapDisk  func(disk) disk        // tests only: intercepts writes to raft.db
+	dirSyncer func(dir string) error // tests only: replaces the fsync of directories
 }
 
 // DefaultTimeout is how long the leader may be silent before an election starts. Including the vote, the

@@ -22,7 +22,7 @@ import (
 //  3. A leader learns that a follower has entries only when they are on its own disk (AppendEntries). It
 //     cannot commit without such a follower.
 //  4. A leader that is the only voter waits for its disk at each entry. Every leader also waits at a
-//     membership change, which may leave it as the only voter (writeBehind.StoreLogs).
+//     membership change, which may leave it as the only voter (diskWait).
 //  5. Raft also counts a follower's reply to entries as confirmation that this member is still the
 //     leader. If a leadership check began while the reply was waiting for a disk, the reply is too old
 //     for that, so a new heartbeat is sent and its reply is used.

@@ -29,5 +29,8 @@ func Erase(dir string, dryRun bool) (found bool, err error) {
 	if err := os.RemoveAll(filepath.Join(dir, "snapshots")); err != nil {
 		return true, err
 	}
-	return true, os.Remove(f.Name()) // remove raft.db last, so that an interrupted Erase can be repeated
+	if err := os.Remove(f.Name()); err != nil { // remove raft.db last, so that an interrupted Erase can be repeated
+		return true, err
+	}
+	return true, syncDir(dir)
 }

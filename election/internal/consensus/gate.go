@@ -35,7 +35,8 @@ type gate struct {
 	diskFails      func(outrunBy int) bool // reports whether the local disk is failing; outrunBy counts the followers whose replies have waited for that disk longer than limit
 	verifyLeader   func()                  // starts a leadership check without waiting for it
 
-	wasClosed atomic.Bool
+	wasClosed     atomic.Bool
+	confirmations *confirmations
 
 	mu        sync.Mutex
 	waiting   map[*time.Timer]struct{} // one timer for each follower's reply that is waiting for the local disk
@@ -52,19 +53,20 @@ var errReplaced = errors.New("raft: this sentinel was replaced by another with t
 var errStalled = errors.New("raft: the local disk is not responding")
 
 func newGate(t raft.Transport, timeout time.Duration, log *slog.Logger) *gate {
-	return &gate{Transport: t, limit: 8 * timeout, timeout: timeout, log: log, waiting: map[*time.Timer]struct{}{}, hurried: make(chan struct{}), replied: map[string]time.Time{}}
+	return &gate{Transport: t, limit: 8 * timeout, timeout: timeout, log: log, confirmations: newConfirmations(), waiting: map[*time.Timer]struct{}{}, hurried: make(chan struct{}), replied: map[string]time.Time{}}
 }
 
-// hurry records that this leader is checking whether a majority still follows it. Until the caller
-// calls done, heartbeats are sent immediately instead of in periodic batches.
-func (g *gate) hurry() (done func()) {
+// hurry records that this leader is checking whether a majority still follows it, and returns the
+// number of the check. Until the caller calls done, heartbeats are sent immediately instead of in periodic
+// batches.
+func (g *gate) hurry() (check uint64, done func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.asked++
 	g.questions++
 	close(g.hurried)
 	g.hurried = make(chan struct{})
-	return func() {
+	return g.asked, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.questions--
@@ -196,7 +198,12 @@ func (g *gate) append(id raft.ServerID, addr raft.ServerAddress, req *raft.Appen
 	if g.closed() {
 		return errStalled
 	}
-	return g.note(id, g.Transport.AppendEntries(id, addr, req, resp))
+	check := g.questionsSoFar()
+	err := g.Transport.AppendEntries(id, addr, req, resp)
+	if err == nil && resp.Success {
+		g.confirmations.add(string(id), confirmation{req.Term, check})
+	}
+	return g.note(id, err)
 }
 
 func (g *gate) questionsSoFar() uint64 {

@@ -31,7 +31,7 @@ func TestOldReplyAnswersNoQuestion(t *testing.T) {
 		returned <- g.AppendEntries("b", "b", &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
 	}()
 	<-network.sent
-	done := g.hurry()
+	_, done := g.hurry()
 	defer done()
 	network.deliver <- struct{}{}
 	select {

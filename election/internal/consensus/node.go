@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,7 +89,7 @@ func (n *Node) open(m Machine) error {
 	n.gate.verifyLeader = n.verifyLeader
 	n.gate.diskFails = n.diskFails
 	n.notices = &commitNotices{transport: n.gate, wg: &n.wg, followers: map[raft.ServerID]*commitNotice{}}
-	if n.store, err = openStore(n.ctx, &n.cfg, n.mayCommitAlone); err != nil {
+	if n.store, err = openStore(n.ctx, &n.cfg, n.diskWaitFor); err != nil {
 		return err
 	}
 	n.wg.Go(func() { n.store.writer.run(n.ctx) })
@@ -114,12 +113,6 @@ func (n *Node) open(m Machine) error {
 	}
 	n.opened.Store(true)
 	return nil
-}
-
-// mayCommitAlone reports whether the entries could be committed without a reply from another member.
-func (n *Node) mayCommitAlone(entries []*raft.Log) bool {
-	changesMembers := func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }
-	return !n.opened.Load() || n.IsLeader() && (len(n.Members()) < 2 || slices.ContainsFunc(entries, changesMembers))
 }
 
 // diskFails reports whether this sentinel should give up the leadership because its own disk is
@@ -213,12 +206,6 @@ func (n *Node) Barrier(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("raft: the log was not applied in time on this sentinel (check its disk and its connections to the other sentinels): %w", ctx.Err())
 	}
-}
-
-// Verify returns nil if a majority still recognizes this member as the leader.
-func (n *Node) Verify() error {
-	defer n.gate.hurry()()
-	return leaderError(n.answer(n.raft.VerifyLeader()))
 }
 
 // verifyLeader asks raft to confirm this member's leadership, and ignores the result. It uses a

@@ -25,7 +25,7 @@ const initialSize = 1 << 20
 
 // openStore opens raft.db and the snapshots in cfg.Dir, creating them if necessary. The caller must
 // start a goroutine that calls the store's writer.run.
-func openStore(ctx context.Context, cfg *Config, mayCommitAlone func([]*raft.Log) bool) (*store, error) {
+func openStore(ctx context.Context, cfg *Config, waitFor func([]*raft.Log) diskWait) (*store, error) {
 	db, err := openFile(cfg)
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func openStore(ctx context.Context, cfg *Config, mayCommitAlone func([]*raft.Log
 	if cfg.wrapDisk != nil {
 		d = cfg.wrapDisk(d)
 	}
-	s.writeBehind = &writeBehind{LogStore: raft.NewInmemStore(), writer: newWriter(d, cfg.Logger), ctx: ctx, mayCommitAlone: mayCommitAlone, voted: make(chan struct{})}
+	s.writeBehind = &writeBehind{LogStore: raft.NewInmemStore(), writer: newWriter(d, cfg.Logger), ctx: ctx, waitFor: waitFor, voted: make(chan struct{})}
 	if err := s.load(cfg); err != nil {
 		db.Close()
 		return nil, err
@@ -60,7 +60,10 @@ func (s *store) load(cfg *Config) error {
 	if err := os.Chmod(filepath.Join(cfg.Dir, "snapshots"), 0o700); err != nil {
 		cfg.Logger.Warn("Cannot make the snapshots private: other local users may be able to read the passwords in the raft snapshots directory", "error", err.Error())
 	}
-	s.values, s.snapshots = values, syncedSnapshots{snapshots, s.writeBehind}
+	if err := cfg.syncNames(len(values) == 0); err != nil {
+		return err
+	}
+	s.values, s.snapshots = values, syncedSnapshots{snapshots, s.writeBehind, cfg}
 	return s.LogStore.StoreLogs(entries)
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,11 +17,11 @@ import (
 // before they are on disk. This is safe only because durableTransport delays raft's messages until the
 // writes they depend on are durable.
 type writeBehind struct {
-	raft.LogStore  // the log in memory; snapshots keep it short
-	writer         *writer
-	ctx            context.Context // ends when the member stops
-	mayCommitAlone func([]*raft.Log) bool
-	gather         atomic.Int64 // how long an entry waits to be batched with others, as a time.Duration
+	raft.LogStore // the log in memory; snapshots keep it short
+	writer        *writer
+	ctx           context.Context // ends when the member stops
+	waitFor       func([]*raft.Log) diskWait
+	gather        atomic.Int64 // how long an entry waits to be batched with others, as a time.Duration
 
 	mu       sync.Mutex // gives writes the same order in memory and on disk
 	values   map[string][]byte
@@ -45,13 +46,28 @@ var errNotFound = errors.New("not found")
 func (s *writeBehind) StoreLog(e *raft.Log) error { return s.StoreLogs([]*raft.Log{e}) }
 
 // StoreLogs appends entries to the raft log. It waits for the disk only if this member could commit
-// the entries alone. On a follower it returns nil even while the disk is failing, because the raft
+// the entries alone, or changes the members. On a follower it returns nil even while the disk is failing, because the raft
 // library cannot recover if StoreLogs fails after a log truncation. Unwritten entries do not pile up,
 // since the leader gets no acknowledgement for them.
 func (s *writeBehind) StoreLogs(entries []*raft.Log) error {
-	if !s.mayCommitAlone(entries) {
-		return s.append(entries)
+	wait := s.waitFor(entries)
+	if wait == writeOrDiscard {
+		return s.storeOrDiscard(entries)
 	}
+	if err := s.append(entries); err != nil || wait == noWait {
+		return err
+	}
+	for s.sync() != nil && wait == writeOrRetry {
+		select {
+		case <-time.After(writeRetry):
+		case <-s.ctx.Done():
+			return s.ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (s *writeBehind) storeOrDiscard(entries []*raft.Log) error {
 	if err := s.writer.state().Err; err != nil {
 		return err
 	}
@@ -167,11 +183,21 @@ func (s *writeBehind) noteRound(took time.Duration) {
 type syncedSnapshots struct {
 	raft.SnapshotStore
 	log *writeBehind
+	cfg *Config
 }
 
 func (s syncedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	if err := s.log.sync(); err != nil {
 		return nil, err
 	}
-	return s.SnapshotStore.Create(v, index, term, members, membersIndex, t)
+	sink, err := s.SnapshotStore.Create(v, index, term, members, membersIndex, t)
+	if err != nil {
+		return nil, err
+	}
+	// Raft has created the snapshot's files. It will sync them and the name of their directory, but not their
+	// own names, before it deletes the entries that the snapshot replaces.
+	if err := s.cfg.syncDir(filepath.Join(s.cfg.Dir, "snapshots", sink.ID()+".tmp")); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
+	}
+	return sink, nil
 }
