@@ -176,8 +176,8 @@ func (l *loop) saveMembers() {
 		return
 	}
 	l.members.written = now
-	l.start(func(context.Context) {
-		if err := l.s.file.SaveMembers(); err != nil {
+	l.start(func(ctx context.Context) {
+		if err := l.members.saving.Do(ctx, l.s.file.SaveMembers); err != nil {
 			l.log.Warn("Cannot write the new list of sentinels into the configuration file; the raft log has it, so nothing is lost. Check that the file is writable", "raft.members", now, "error", err)
 		}
 	})

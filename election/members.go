@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/resp"
+	"holdfast/conf"
 	"holdfast/election/internal/api"
 	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/group"
@@ -21,6 +22,7 @@ type members struct {
 	voters  []consensus.Member
 	joining []consensus.Member // members that are still copying the raft log and have no vote yet
 	written string             // the list of raft members as saved in the configuration file
+	saving  conf.Retrier       // saves that list once a full disk has space again
 
 	contacts   map[string]time.Time // the leader's last contact with each member
 	contactsAt time.Time            // when the leader last sent the contacts map; zero if the leader runs a release that does not send it

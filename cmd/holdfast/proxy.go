@@ -35,7 +35,8 @@ to replicas, and holds requests during a failover.`,
 			}
 			p, err := proxy.New(settings.Config(), log)
 			if err == nil {
-				p.OnSentinels(func(addrs []string) { saveSentinels(settings.File(), addrs, log) })
+				saving := new(conf.Retrier)
+				p.OnSentinels(func(addrs []string) { saveSentinels(saving, settings.File(), addrs, log) })
 			}
 			if err != nil || !successor.Started() {
 				return proxyComponent{p, log}, err
@@ -50,12 +51,13 @@ to replicas, and holds requests during a failover.`,
 
 // saveSentinels writes the current list of sentinels to the proxy's configuration file. Otherwise the file
 // might list only removed sentinels at the next start.
-func saveSentinels(file string, addrs []string, log *slog.Logger) {
+func saveSentinels(saving *conf.Retrier, file string, addrs []string, log *slog.Logger) {
 	if file == "" || file == conf.Stdin {
 		log.Warn("The list of sentinels has changed. This proxy has no configuration file: start it with the new list of sentinels next time", "sentinels", strings.Join(addrs, " "))
 		return
 	}
-	if err := conf.Rewrite(file, conf.Proxy, conf.Change{Key: "sentinels", Text: strings.Join(addrs, " ")}); err != nil {
-		log.Warn("Cannot write the new list of sentinels into the configuration file; update the file by hand before this proxy is restarted", "sentinels", strings.Join(addrs, " "), "error", err)
+	change := conf.Change{Key: "sentinels", Text: strings.Join(addrs, " ")}
+	if err := saving.Do(context.Background(), func() error { return conf.Rewrite(file, conf.Proxy, change) }); err != nil {
+		log.Warn("Cannot write the new list of sentinels into the configuration file; free some space if the disk is full, or update the file by hand before this proxy is restarted", "sentinels", strings.Join(addrs, " "), "error", err)
 	}
 }

@@ -14,7 +14,8 @@
 //
 // A rewrite starts with Log.Rotate at the moment of a snapshot, which switches the stream to a new
 // incremental file. Once the snapshot is complete and synced, Dir.Commit replaces all earlier files
-// with it. No durable state changes until the manifest is renamed.
+// with it. No durable state changes until the manifest is renamed. A Log that cannot write skips the
+// commands that the snapshot contains (Log.Cover).
 //
 // At startup, Dir.Load reads the files in order into a Sink. A unit (one command, or MULTI…EXEC) is
 // applied completely or not at all.

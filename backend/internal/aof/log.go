@@ -107,7 +107,7 @@ type Log struct {
 	stopped bool // the goroutine runs no more tasks
 	fresh   bool // the current incremental file has no base file yet, so it cannot be loaded until a rewrite completes
 	suspect bool // a sync of this file has failed
-	lost    bool // a sync has failed, and no rewrite has written a new base file since
+	lost    bool // a sync has failed or commands were skipped, and no rewrite has written a new base file since
 	err     error
 }
 
@@ -117,6 +117,8 @@ type task struct {
 	at   uint64
 	do   func() error
 	done chan error // receives the result of do; capacity 1
+
+	covered bool // the task is a rotation whose base file is on disk; see Cover
 }
 
 // StartLog creates a Log and starts the goroutine that writes the file. The caller must Close the Log.
@@ -165,7 +167,7 @@ func (l *Log) Err() error {
 	return l.err
 }
 
-// Lost reports that a sync has failed. Only a rewrite can make the files reliable again.
+// Lost reports that a sync has failed or commands were skipped. Only a rewrite can make the files reliable again.
 func (l *Log) Lost() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,7 +187,7 @@ func (l *Log) Fresh() bool {
 // readable from Source yet. The caller holds the engine lock. The returned channel receives the
 // function's result.
 func (l *Log) at(at uint64, do func() error) <-chan error {
-	o := task{at, do, make(chan error, 1)}
+	o := task{at: at, do: do, done: make(chan error, 1)}
 	l.mu.Lock()
 	if l.stopped {
 		o.done <- errClosed

@@ -26,7 +26,9 @@ func (l *Log) run() {
 		case ended && (idle || err != nil):
 			goOn = false
 		case err != nil:
-			l.pause(retryPeriod)
+			if !l.skipCovered() {
+				l.pause(retryPeriod)
+			}
 		case idle:
 			goOn = l.await()
 		}
@@ -141,8 +143,12 @@ func (l *Log) nextTask() uint64 {
 // runTasks runs the queued tasks that are due. A task is due once the Log has written the replication
 // stream up to the task's offset.
 func (l *Log) runTasks() {
-	for l.nextTask() <= l.cfg.Source.Pos() {
+	for {
 		l.mu.Lock()
+		if len(l.tasks) == 0 || l.tasks[0].at > l.cfg.Source.Pos() {
+			l.mu.Unlock()
+			return
+		}
 		o := l.tasks[0]
 		l.tasks = l.tasks[1:]
 		l.mu.Unlock()

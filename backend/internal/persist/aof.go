@@ -53,6 +53,8 @@ type AOF struct {
 	failed  error           // the current write error, or nil
 	loaded  uint64          // stream offset at the end of the loaded files
 	rewrite rewriteState
+
+	failingSince time.Time // when the current write error began
 }
 
 // LagLimit is the number of bytes of the replication stream that may wait to be written to the
@@ -129,6 +131,9 @@ func (a *AOF) writerChanged() {
 	}
 	if err == nil && a.failed != nil {
 		a.rewrite.forgetFailures()
+	}
+	if a.failed == nil {
+		a.failingSince = time.Now()
 	}
 	a.failed = err
 	a.Disk.Set(diskhealth.Log, err)

@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/snapshot"
+	"holdfast/conf"
 )
 
 // rewriteState tracks rewrites of the append-only file. The engine lock guards it.
@@ -17,6 +18,7 @@ type rewriteState struct {
 	cancel    context.CancelFunc // ends the rewrite in progress; nil if there is none
 	scheduled bool
 	failed    bool // the last rewrite failed
+	noRoom    bool // the last rewrite failed because the disk is full or read-only
 	failures  int  // number of failures since the last successful rewrite
 	count     int64
 	began     time.Time
@@ -77,6 +79,10 @@ func (a *AOF) RewriteIfDue() {
 	if a.log == nil {
 		return
 	}
+	if a.mayRescue(time.Now()) {
+		a.RewriteInBackground()
+		return
+	}
 	growth, due := a.growth()
 	if !due && !a.log.Fresh() || a.rewritesPaused() {
 		return
@@ -85,6 +91,18 @@ func (a *AOF) RewriteIfDue() {
 		a.Log.Info(fmt.Sprintf("Starting automatic rewriting of AOF on %d%% growth", growth))
 	}
 	a.RewriteInBackground()
+}
+
+// rescuePause is the shortest time between the attempts to rewrite an append-only file that is unusable.
+const rescuePause = 2 * time.Second
+
+// mayRescue reports whether to start a rewrite because the file cannot be written, or lacks its base. A new
+// base may fit where the pending commands do not, and frees the space of the old files. The attempts ignore
+// rewritesPaused, so that the node recovers soon after there is space, but take at most a tenth of the time.
+func (a *AOF) mayRescue(now time.Time) bool {
+	r := &a.rewrite
+	stuck := a.failed != nil && now.Sub(a.failingSince) >= rescuePause && a.Config().AOFRewritePercentage > 0
+	return (stuck || a.log.Fresh() && r.noRoom) && now.Sub(r.ended) >= max(rescuePause, 10*r.took)
 }
 
 // growth returns the percentage by which the append-only files have grown since the last rewrite, and
@@ -131,7 +149,7 @@ func (a *AOF) rewritten(err error, stopped bool) {
 	r := &a.rewrite
 	r.cancel, r.ended, r.took = nil, time.Now(), time.Since(r.began)
 	r.count++
-	r.notBefore = time.Time{}
+	r.notBefore, r.noRoom = time.Time{}, conf.Unwritable(err)
 	switch {
 	case err == nil:
 		r.failed, r.failures = false, 0
@@ -165,6 +183,11 @@ func (a *AOF) writeBase(ctx context.Context) (err error) {
 	base := &snapshot.SyncedWriter{File: f}
 	var log *aof.Log
 	var rotated <-chan error
+	defer func() {
+		if err != nil && log != nil {
+			log.Withdraw(rotated)
+		}
+	}()
 	err = a.Snapshots.Take(ctx, a.baseEncoder(preamble), func() rdb.Info {
 		cut := a.Stream.Cut()
 		if log = a.log; log != nil {
@@ -182,6 +205,7 @@ func (a *AOF) writeBase(ctx context.Context) (err error) {
 	}
 	var file int64
 	if log != nil {
+		log.Cover(rotated)
 		if err := awaitResult(ctx, rotated); err != nil {
 			return err
 		}

@@ -24,6 +24,9 @@ func damageError(path string, cause error) error {
 // without changing it.
 func inspectFile(path string, log *slog.Logger) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if errors.Is(err, unix.EROFS) {
+		f, err = os.Open(path)
+	}
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -86,6 +89,9 @@ func checkContinuity(dir string, snapshots raft.SnapshotStore, entries []*raft.L
 		if n, _ := fmt.Sscanf(f.Name(), snapshotPrefix, &term, &index); n == 2 && index > reached && filepath.Ext(f.Name()) != ".tmp" {
 			return fmt.Errorf("snapshot %s cannot be read", f.Name())
 		}
+	}
+	if errors.Is(err, os.ErrNotExist) { // the disk has not allowed creating the folder yet
+		return nil
 	}
 	return err
 }

@@ -52,37 +52,43 @@ func Open(dir string, log *slog.Logger) *Log {
 	return l
 }
 
-// write writes the file whenever there is something new, until Close.
+// saveRetry is the pause before another attempt to write the file.
+const saveRetry = 5 * time.Second
+
+// write writes the file whenever there is something new, and retries after a failure, until Close.
 func (l *Log) write() {
 	defer close(l.ended)
-	for {
+	var retry <-chan time.Time // nil unless the last write failed
+	for closed := false; !closed; {
 		select {
 		case <-l.news:
-			l.save()
+		case <-retry:
 		case <-l.quit:
-			select {
-			case <-l.news:
-				l.save()
-			default:
+			if closed = true; len(l.news) == 0 && retry == nil {
+				return
 			}
-			return
+		}
+		err := l.save()
+		if err != nil && retry == nil {
+			l.log.Warn("The history of failovers cannot be stored on disk, so a restart may lose its latest entries: check that this sentinel's dir is writable and has space", "error", err.Error())
+		}
+		if retry = nil; err != nil {
+			retry = time.After(saveRetry)
 		}
 	}
 }
 
-func (l *Log) save() {
+func (l *Log) save() error {
 	if l.foreign {
-		return
+		return nil
 	}
 	l.mu.Lock()
 	raw, err := json.MarshalIndent(&l.content, "", " ")
 	l.mu.Unlock()
-	if err == nil {
-		err = conf.WriteAtomic(l.path, append(raw, '\n'), 0o600)
-	}
 	if err != nil {
-		l.log.Warn("The history of failovers cannot be stored on disk, so a restart may lose its latest entries: check that this sentinel's dir is writable and has space", "error", err.Error())
+		return err
 	}
+	return conf.WriteAtomic(l.path, append(raw, '\n'), 0o600)
 }
 
 // closeWait limits how long Close waits for the history file to be written, in case the disk hangs.

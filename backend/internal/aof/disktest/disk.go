@@ -9,13 +9,14 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"holdfast/backend/internal/aof"
 )
 
 // ErrFull is the error of writes to a full disk.
-var ErrFull = errors.New("no space left on device")
+var ErrFull error = syscall.ENOSPC
 
 // Disk is an aof.Disk in memory. The name of a file and its content become durable separately:
 // SyncDir keeps the names in a directory, Sync the bytes of a file. It is safe for concurrent use.
@@ -304,7 +305,11 @@ func (f *file) Truncate(size int64) error {
 	if f.d.dead {
 		return errDead
 	}
-	f.f.data = f.f.data[:min(size, int64(len(f.f.data)))]
+	size = min(size, int64(len(f.f.data)))
+	if f.d.room >= 0 {
+		f.d.room += int64(len(f.f.data)) - size
+	}
+	f.f.data = f.f.data[:size]
 	return nil
 }
 
