@@ -5,10 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
 	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/netio/systemd"
 	"holdfast/conf"
 )
@@ -24,6 +26,7 @@ type infoStats struct {
 	errors      []info.Error
 	latencies   []string // computed only when INFO latencystats is requested
 	keyspace    []info.Database
+	refusal     string      // why a master refuses writes; "" if it accepts them
 	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
 	times       map[string]latency.Histogram
 }
@@ -52,7 +55,7 @@ func (n *Node) collectStats() {
 	f := &infoStats{
 		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats,
 		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info()},
-		totals:      n.totals(&stats), times: n.commands.timesByKind(),
+		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(),
 	}
 	for i := range n.store.Databases() {
 		if db := n.store.DB(i); db.Len() > 0 {
@@ -72,6 +75,14 @@ func (n *Node) collectStats() {
 		f.continueFrom(last)
 	}
 	n.infoStats.Store(f)
+}
+
+// writeRefusal returns why this master would not execute a SET now, or "". The engine lock is held.
+func (n *Node) writeRefusal() string {
+	if n.role.Kind == role.Master && n.pause.until != 0 {
+		return "writes are paused"
+	}
+	return n.unavailable(command.Lookup([]byte("set")))
 }
 
 // continueFrom carries the peak memory and the latency percentiles over from the previous collection.
@@ -191,6 +202,7 @@ func (s infoSource) Replication() info.Replication {
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.joiner.WaitsFor(),
 		WriteAcks: n.confirm.N(), LeaseLeft: n.gate.leaseLeft(),
 		Discarded: n.discarded.Info(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
+		Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(),
 	}
 	if n.fitness.Fit() && !f.Link.Stalled {

@@ -28,10 +28,11 @@ func (p *Proxy) startAdmin() error {
 		return fmt.Errorf("cannot serve admin HTTP requests (/metrics, /healthz): %w", netio.Advised(err))
 	}
 	p.admin = ln
+	page := p.startPage()
 	server := admin.Serve(ln, admin.Options{
-		Part: "proxy", Metrics: p, Health: func() error { return p.conditions().Err() }, Log: p.log,
+		Part: "proxy", Metrics: page.WithVerdicts(p), Health: func() error { return p.conditions().Err() }, Log: p.log,
 		Ready: func() error { return p.readiness.check(p) },
-		Pages: p.startPage().Routes(),
+		Pages: page.Routes(),
 	})
 	p.spawn(func() {
 		<-p.stop

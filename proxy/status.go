@@ -8,6 +8,7 @@ import (
 	dial "holdfast/backend/client"
 	"holdfast/conf"
 	"holdfast/election/topology"
+	"holdfast/election/verdict"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/statuspage"
 )
@@ -46,6 +47,7 @@ func (p *Proxy) snapshot() statuspage.Snapshot {
 		v.Trouble = err.Error()
 	}
 	if t := p.watch.Current(); t != nil {
+		v.Topology = t
 		v.Group, v.Epoch, v.WriteAcks, v.Degraded, v.Waits = t.Group, t.Epoch, t.WriteAcks, t.Degraded, t.Reason
 		if v.Waits == "" {
 			v.Waits = t.Leaderless
@@ -58,7 +60,8 @@ func (p *Proxy) snapshot() statuspage.Snapshot {
 	for _, addr := range p.source.Sentinels() {
 		v.Sentinels = append(v.Sentinels, statuspage.Sentinel{Addr: addr})
 	}
-	v.Report("proxy", p.conditions())
+	v.Proxy = verdict.Proxy{Conditions: p.conditions()}
+	v.Report("proxy", v.Proxy.Conditions)
 	return v
 }
 

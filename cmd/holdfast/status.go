@@ -20,10 +20,15 @@ func statusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Show the state of a group's nodes, sentinels and proxies",
 		Long: `Status shows the roles, epochs and offsets of a group, what each component is waiting for,
-and how to resolve it. It exits 0 if a master is serving, the sentinels can replace it, and
-no problem prevents clients from being served or a node from rejoining. With --wait it first
-waits until the group is fully available: every component responds, every node follows the
-master, and enough replicas acknowledge writes.
+and how to resolve it. It gives four verdicts, each with its reason:
+
+  serving            a write through each proxy that it queries succeeds
+  quorum             the sentinels have a leader, and enough of them can vote
+  failover possible  the group would serve again if the master's machine were lost now
+  whole              nothing is missing, so any one machine may be restarted
+
+It exits 0 if the group is whole, or if it is serving, a failover is possible and no problem
+is reported. With --wait it waits until the group is whole, and exits 0 only then.
 
 By default it queries the first of these: the group that "holdfast up" or "holdfast serve"
 runs in this directory, that of the systemd unit holdfast, and that of ` + proxyFile + `.
@@ -55,7 +60,7 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 	f.StringSliceVar(&o.Sentinels, "sentinel", nil, "query these sentinels (host:port) instead")
 	f.StringVar(&o.Group, "group", up.Group, "name of the group, with --sentinel")
 	f.StringSliceVar(&o.Proxies, "proxy", nil, "also query these proxies (host:port)")
-	f.DurationVar(&o.Wait, "wait", 0, "wait up to this long for the group to be fully available; exit 1 on timeout")
+	f.DurationVar(&o.Wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
 	login.register(f)
 	return cmd
 }

@@ -40,6 +40,8 @@ type Replication struct {
 	Waits          ackgate.Waits
 	WaitingClients int64 // number of clients whose replies are waiting for replica acknowledgements
 
+	Refusal    string // why a master refuses writes; "" if it accepts them
+	DiskError  string // why the node cannot write to its disk; "" if it can
 	Conditions string // the node's health problems and notices, already formatted as INFO lines
 }
 
@@ -102,7 +104,21 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_acks_wait_usec", r.Waits.Usec)
 	b.field("holdfast_acks_wait_percentiles_usec", r.Waits.Percentiles)
 	b.field("holdfast_acks_timeouts", r.Waits.Timeouts)
+	r.printObstacles(b)
 	b.WriteString(r.Conditions)
+}
+
+// printObstacles prints what keeps the node from serving writes, now or after a failover.
+func (r *Replication) printObstacles(b *text) {
+	if r.Refusal != "" {
+		b.field("holdfast_refuses_writes", strings.Join(strings.Fields(r.Refusal), " "))
+	}
+	if r.DiskError != "" {
+		b.field("holdfast_disk_fault", strings.Join(strings.Fields(r.DiskError), " "))
+	}
+	if r.GoodReplicas >= 0 && r.Config.MinReplicasToWrite > 0 {
+		b.field("holdfast_min_replicas", r.Config.MinReplicasToWrite)
+	}
 }
 
 // printLink prints a replica's fields about its connection to the master. As in Redis, the progress

@@ -37,6 +37,7 @@ var directions = []struct {
 	// The interpreter knows nothing of Redis.
 	{"backend/internal/lua/...", []string{"backend/internal/lua/...", "backend/internal/twofold"}},
 	{"election/topology", nil},
+	{"election/verdict", []string{"backend/protocol", "backend/resp", "election/topology"}},
 	{"election/internal/health", nil},
 	{"election/internal/scriptqueue", []string{"conf"}},
 	{"conf/...", []string{"conf/..."}},
@@ -84,10 +85,10 @@ var directions = []struct {
 	// works with Redis.
 	{"backend/...", []string{"backend/...", "conf"}},
 	{"election/...", slices.Concat(wire, []string{"backend/acl/userconf", "backend/protocol", "election/...", "conf"})},
-	{"proxy/...", slices.Concat(wire, []string{"backend/protocol", "proxy/...", "conf", "election/topology"})},
+	{"proxy/...", slices.Concat(wire, []string{"backend/protocol", "proxy/...", "conf", "election/topology", "election/verdict"})},
 	// The load generator must work with plain Redis.
 	{"cmd/internal/load", []string{"backend/resp", "backend/client"}},
-	{"cmd/...", []string{"cmd/...", "conf/...", "backend", "backend/...", "election", "election/topology", "proxy"}},
+	{"cmd/...", []string{"cmd/...", "conf/...", "backend", "backend/...", "election", "election/topology", "election/verdict", "proxy"}},
 }
 
 // owners maps a library to the only package that may import it.

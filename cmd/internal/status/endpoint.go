@@ -62,7 +62,7 @@ func (e endpointStatus) findings() (all findings) {
 	for _, p := range e {
 		for _, c := range p.Conditions {
 			c.Problem = c.Problem || c.Kind == "shard-down" || c.Kind == "slots-unassigned"
-			all.add("", "proxy "+p.Addr, c)
+			all.add("proxy "+p.Addr, c)
 		}
 	}
 	return all
@@ -89,7 +89,7 @@ func (e endpointStatus) print(w io.Writer) (healthy bool) {
 	first := slices.IndexFunc(e, func(p view.Proxy) bool { return p.Err == nil })
 	if first < 0 {
 		fmt.Fprintln(w, "no proxy describes the back end: start one, or name it with --proxy")
-		printRefusals(w, &groupStatus{proxies: e})
+		printRefusals(w, &view.Group{Proxies: e})
 		return false
 	}
 	p, found, summary := e[first], e.findings(), "serving"
@@ -98,7 +98,7 @@ func (e endpointStatus) print(w io.Writer) (healthy bool) {
 	}
 	fmt.Fprintf(w, "%s behind %s: %s, %s\n", p.BackEnd, p.Addr, summary, count(int64(len(p.Shards)), "shard"))
 	found.print(w)
-	printRefusals(w, &groupStatus{proxies: e})
+	printRefusals(w, &view.Group{Proxies: e})
 	printShards(w, p.Shards)
 	return found.err() == nil
 }

@@ -2,108 +2,130 @@ package status
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
+	"strings"
 	"sync"
+	"syscall"
 	"time"
 
-	"holdfast/backend/protocol"
-	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
+	"holdfast/election/verdict"
 )
 
-// groupStatus holds the replies of all components of a group.
+// groupStatus holds the replies of all components of a group, and the verdicts on it.
 type groupStatus struct {
-	group     string
-	topology  *topology.Topology
-	err       error // why there is no topology
-	local     bool  // the components run on this machine, so one that does not respond is down
-	nodes     []view.Node
-	sentinels []view.Sentinel
-	proxies   []view.Proxy
-	strangers []*protocol.StrangerError // sentinels of another group; their reports are ignored
-
+	view.Group
+	verdicts     verdict.Verdicts
 	lastFailover *view.Failover // the most recent failover; nil if none is known
 }
 
-// askGroup concurrently queries the components that the state argument lists. If no data nodes are
-// listed, it gets their addresses from the topology that the sentinels report.
-func askGroup(ctx context.Context, group string, state *up.State) *groupStatus {
-	p := &groupStatus{group: group, local: len(state.Nodes) > 0}
-	sentinels := addrs(state.Sentinels)
+// askGroup concurrently queries the components of a target, and judges the replies.
+func askGroup(ctx context.Context, t target) *groupStatus {
+	ctx = view.WithAccess(ctx, t.access)
+	var own, named []view.Proxy
 	var asked sync.WaitGroup
-	asked.Go(func() { p.topology, p.strangers, p.err = view.CompareTopologies(ctx, sentinels, group) })
-	asked.Go(func() { p.lastFailover = view.LastFailover(ctx, sentinels, group) })
+	asked.Go(func() { own = askOwnProxy(view.WithAccess(ctx, t.proxyAccess), t) })
 	asked.Go(func() {
-		p.sentinels = view.All(sentinels, func(addr string) view.Sentinel { return view.AskSentinel(ctx, addr) })
+		named = view.All(addrs(t.state.Proxies), func(addr string) view.Proxy { return tryProxy(ctx, addr) })
 	})
-	asked.Go(func() {
-		p.proxies = view.All(addrs(state.Proxies), func(addr string) view.Proxy { return view.InspectProxy(ctx, addr) })
-	})
-	if len(state.Nodes) == 0 {
-		asked.Wait()
-		if p.err == nil {
-			state.Nodes = processes(view.Members(p.topology))
-		}
-	}
-	p.nodes = view.All(addrs(state.Nodes), func(addr string) view.Node { return view.AskNode(ctx, addr) })
+	g := view.AskGroup(ctx, t.group, addrs(t.state.Nodes), addrs(t.state.Sentinels))
 	asked.Wait()
+	g.Proxies = append(own, named...)
+	return &groupStatus{Group: g, verdicts: g.Judge()}
+}
+
+// tryProxy queries a proxy, and sends a write through it.
+func tryProxy(ctx context.Context, addr string) view.Proxy {
+	var refusal string
+	var asked sync.WaitGroup
+	asked.Go(func() { refusal = view.TryWrite(ctx, addr) })
+	p := view.InspectProxy(ctx, addr)
+	asked.Wait()
+	p.Refusal = refusal
 	return p
 }
 
-// assess returns a summary of the group's state and what the group is waiting for. The group is
-// healthy if a master is serving and a failover would be possible. The check for a missing sentinel
-// leader must come first, because without a leader the topology that the other cases use may be stale.
-func (p *groupStatus) assess() (summary, waits string, healthy bool) {
-	t := p.topology
-	switch trouble := p.trouble(); {
-	case trouble != "":
-		return "no sentinel leads", trouble, false
-	case t.Phase != topology.Stable:
-		return string(t.Phase), t.Reason, false
-	case p.local && p.isSilent(t.Master.Addr):
-		return "the master does not answer", "the sentinels will replace it once they also detect the failure", false
-	case len(p.proxies) > 0 && !slices.ContainsFunc(p.proxies, func(x view.Proxy) bool { return x.Err == nil || isRefused(x.Err) }):
-		return "no proxy answers", "the nodes are serving, but clients cannot reach them: start a proxy again", false
+// askOwnProxy queries this machine's proxy, unless the user has named it. It leaves out a proxy that need not
+// run and does not, and one that admits only applications: that is no fault.
+func askOwnProxy(ctx context.Context, t target) []view.Proxy {
+	if t.ownProxy == "" || slices.Contains(addrs(t.state.Proxies), t.ownProxy) {
+		return nil
 	}
-	return string(t.Phase), t.Reason, true
+	p := tryProxy(ctx, t.ownProxy)
+	if isRefused(p.Err) || isCertificateError(p.Err) || !t.required && errors.Is(p.Err, syscall.ECONNREFUSED) {
+		return nil
+	}
+	return []view.Proxy{p}
 }
 
-// trouble returns the reason why no failover is possible, if every responding sentinel reports one.
-func (p *groupStatus) trouble() (text string) {
-	for _, s := range p.ownSentinels() {
-		if s.Err == nil && s.Trouble == "" {
-			return ""
-		}
-		if s.Err == nil {
-			text = s.Trouble
-		}
+// isCertificateError reports whether the two ends of a TLS connection do not trust each other.
+func isCertificateError(err error) bool {
+	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
+	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	return unverified || unknown || op != nil && op.Op == "remote error"
+}
+
+// summary returns the group's state in a few words, and what the group is waiting for. A missing leader comes first,
+// because without one the topology may be stale.
+func (p *groupStatus) summary() (state, waits string) {
+	switch t := p.Topology; {
+	case p.verdicts.Leaderless != "":
+		return "no sentinel leads", p.verdicts.Leaderless
+	case t.Phase != topology.Stable:
+		return string(t.Phase), t.Reason
+	case !p.verdicts.Healthy():
+		return "stable but impaired", t.Reason
+	default:
+		return "stable", t.Reason
 	}
-	return text
 }
 
 // isSilent reports whether the node at addr did not answer.
 func (p *groupStatus) isSilent(addr string) bool {
-	return slices.ContainsFunc(p.nodes, func(n view.Node) bool { return n.Addr == addr && n.Err != nil && !isRefused(n.Err) })
+	return slices.ContainsFunc(p.Nodes, func(n view.Node) bool { return n.Addr == addr && n.Err != nil && !isRefused(n.Err) })
 }
 
-// printGroup prints the summary and the findings, and reports whether the group is healthy.
-func printGroup(w io.Writer, p *groupStatus) bool {
-	if p.err != nil {
-		fmt.Fprintf(w, "group %s: %v\n", p.group, p.err)
-		if !slices.ContainsFunc(p.sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) }) {
-			fmt.Fprintln(w, "  waits: no sentinel answers, so no failover is possible: start the sentinels again, each with its own file and dir")
-		}
-		if slices.ContainsFunc(p.sentinels, func(s view.Sentinel) bool { return s.Err == nil && s.ID == "" }) {
-			fmt.Fprintln(w, "  behind Redis Sentinel, status needs a running proxy: name one with --proxy")
-		}
-		p.findings().print(w)
-		return false
+// printGroup prints the summary, the verdicts and the findings.
+func printGroup(w io.Writer, p *groupStatus) {
+	if p.Err != nil {
+		printNoTopology(w, p)
+	} else {
+		printSummary(w, p)
 	}
-	t := p.topology
-	summary, waits, healthy := p.assess()
+	v := &p.verdicts
+	printVerdict(w, "serving", v.Serving)
+	printVerdict(w, "quorum", v.Quorum)
+	printVerdict(w, "failover possible", v.Failover)
+	printVerdict(w, "whole", v.Whole)
+	p.findings().print(w)
+	printLastFailover(w, p, time.Now())
+}
+
+// printVerdict prints one line, for scripts too.
+func printVerdict(w io.Writer, name string, v verdict.Verdict) {
+	fmt.Fprintf(w, "  %s: %s (%s)\n", name, v.Answer, strings.Join(strings.Fields(v.Reason), " "))
+}
+
+func printNoTopology(w io.Writer, p *groupStatus) {
+	fmt.Fprintf(w, "group %s: %v\n", p.Name, p.Err)
+	if !slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) }) {
+		fmt.Fprintln(w, "  waits: no sentinel answers, so no failover is possible: start the sentinels again, each with its own file and dir")
+	}
+	if slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil && s.ID == "" }) {
+		fmt.Fprintln(w, "  behind Redis Sentinel, status needs a running proxy: name one with --proxy")
+	}
+}
+
+func printSummary(w io.Writer, p *groupStatus) {
+	t := p.Topology
 	master := "no master"
 	if t.Master.Addr != "" {
 		master = "master " + t.Master.Addr
@@ -112,18 +134,12 @@ func printGroup(w io.Writer, p *groupStatus) bool {
 		}
 	}
 	degraded := ""
-	if t.Degraded {
+	if t.Degraded && !p.verdicts.Whole.Holds() {
 		degraded = " (degraded: replicas are missing)"
 	}
-	found := p.findings()
-	if healthy && found.err() != nil {
-		summary, healthy = summary+" but impaired", false
-	}
-	fmt.Fprintf(w, "group %s: %s, epoch %d, %s, write-acks %d%s\n", t.Group, summary, t.Epoch, master, t.WriteAcks, degraded)
+	state, waits := p.summary()
+	fmt.Fprintf(w, "group %s: %s, epoch %d, %s, write-acks %d%s\n", t.Group, state, t.Epoch, master, t.WriteAcks, degraded)
 	if waits != "" {
 		fmt.Fprintf(w, "  waits: %s\n", waits)
 	}
-	found.print(w)
-	printLastFailover(w, p, time.Now())
-	return healthy
 }

@@ -26,6 +26,9 @@ type target struct {
 	// These proxies describe the back end if it has no Holdfast sentinels.
 	proxies     []string
 	proxyAccess view.Access
+
+	ownProxy string // address of the proxy whose configuration was read; "" if none was, or it has no TCP port
+	required bool   // ownProxy must run: `holdfast serve` starts it, whereas a package installs its file everywhere
 }
 
 // startWait is the time limit for a supervisor that was just started to mark its directory.
@@ -87,8 +90,7 @@ func (o *Options) readProxy(file string, flags []string) (t target, _ error) {
 	return t, nil
 }
 
-// addProxy records how to log in to the proxy that cfg configures and, unless the user has named proxies,
-// its address on this machine.
+// addProxy records the address on this machine of the proxy that cfg configures, and how to log in to it.
 func (t *target) addProxy(cfg *conf.ProxyConfig) (err error) {
 	t.proxyAccess.Nodes = t.access.Nodes
 	if _, password := cfg.Login("", cfg.RequirePass); password != "" {
@@ -97,12 +99,25 @@ func (t *target) addProxy(cfg *conf.ProxyConfig) (err error) {
 	if cfg.Port == 0 && cfg.TLS.Port != 0 {
 		t.proxyAccess.TLS, err = netio.ClientTLS(&cfg.TLS)
 	}
-	if err != nil || len(t.proxies) > 0 {
+	if err != nil {
 		return err
 	}
+	t.ownProxy = localAddr(cfg)
+	switch {
+	case len(t.proxies) > 0:
+	case t.ownProxy == "":
+		return errors.New("the proxy has no TCP port to query: name another proxy with --proxy")
+	default:
+		t.proxies = []string{t.ownProxy}
+	}
+	return nil
+}
+
+// localAddr returns the address at which this machine reaches the proxy that cfg configures, or "".
+func localAddr(cfg *conf.ProxyConfig) string {
 	binds, number := cfg.BindAddrs(), cmp.Or(cfg.Port, cfg.TLS.Port)
 	if len(binds) == 0 || number == 0 {
-		return errors.New("the proxy has no TCP port to query: name another proxy with --proxy")
+		return ""
 	}
 	host, port, _ := net.SplitHostPort(binds[0].Join(number))
 	switch host {
@@ -111,6 +126,5 @@ func (t *target) addProxy(cfg *conf.ProxyConfig) (err error) {
 	case "::":
 		host = "::1"
 	}
-	t.proxies = []string{net.JoinHostPort(host, port)}
-	return nil
+	return net.JoinHostPort(host, port)
 }

@@ -2,9 +2,12 @@ package status
 
 import (
 	"fmt"
+	"net"
 	"os"
+	"strconv"
 
 	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -36,10 +39,29 @@ func (o *Options) readMachine(dir string) (target, error) {
 		return target{}, err
 	}
 	t, err := o.readProxy(serve.File(dir, conf.Proxy), nil)
-	if members := serve.Sentinels(dir); err == nil && len(members) > 0 {
+	if err != nil {
+		return t, err
+	}
+	if members := serve.Sentinels(dir); len(members) > 0 {
 		t.state.Sentinels = processes(members)
 	}
-	return t, err
+	t.required, t.state.Nodes = true, ownNode(dir)
+	return t, nil
+}
+
+// ownNode returns the node of the machine in dir. The sentinels do not list it until it has registered, and the
+// group is not whole before that.
+func ownNode(dir string) []up.Process {
+	settings, err := conf.Load[conf.NodeConfig](serve.File(dir, conf.Node), nil)
+	if err != nil {
+		return nil // the sentinels' list is then all that is known
+	}
+	cfg := settings.Config()
+	port := cfg.Port
+	if cfg.TLS.Outgoing {
+		port = cfg.TLS.Port
+	}
+	return processes([]string{net.JoinHostPort(cfg.ReplicaAnnounceIP, strconv.Itoa(port))})
 }
 
 // FindGroup returns the name, sentinels and credentials of the group that o.Sentinels selects, or else

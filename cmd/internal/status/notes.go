@@ -31,16 +31,16 @@ func printWaits(w io.Writer, nodes []view.Node) {
 
 // printRefusals lists the components that rejected the login, with advice. It omits the sentinels if
 // printGroup has already listed them.
-func printRefusals(w io.Writer, p *groupStatus) {
+func printRefusals(w io.Writer, p *view.Group) {
 	var all []error
-	for _, n := range p.nodes {
+	for _, n := range p.Nodes {
 		all = append(all, n.Err)
 	}
-	for _, x := range p.proxies {
+	for _, x := range p.Proxies {
 		all = append(all, x.Err)
 	}
-	for _, s := range p.sentinels {
-		if p.err == nil {
+	for _, s := range p.Sentinels {
+		if p.Err == nil {
 			all = append(all, s.Err)
 		}
 	}
@@ -103,12 +103,12 @@ func printLastFailover(w io.Writer, p *groupStatus, now time.Time) {
 // printVersions lists the components by version, if their versions differ.
 func printVersions(w io.Writer, p *groupStatus) {
 	who := map[string][]string{}
-	for _, n := range p.nodes {
+	for _, n := range p.Nodes {
 		if n.Version != "" {
 			who[n.Version] = append(who[n.Version], n.Addr)
 		}
 	}
-	for _, s := range p.sentinels {
+	for _, s := range p.Sentinels {
 		if s.Version != "" {
 			who[s.Version] = append(who[s.Version], s.Addr)
 		}
@@ -123,7 +123,7 @@ func printVersions(w io.Writer, p *groupStatus) {
 
 // printDisks prints which nodes cannot write to their disks.
 func printDisks(w io.Writer, p *groupStatus) {
-	for _, n := range p.nodes {
+	for _, n := range p.Nodes {
 		if n.DiskTrouble != "" {
 			fmt.Fprintf(w, "%s cannot store its data: %s; see its log\n", n.Addr, n.DiskTrouble)
 		}

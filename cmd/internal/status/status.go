@@ -1,5 +1,5 @@
 // Package status implements "holdfast status". It locates a group, queries its components through package
-// view, and prints a summary, the problems that they report, and a table for each kind of component.
+// view, and prints the verdicts on it, the problems that they report, and a table for each kind of component.
 // Other back ends, such as a Redis Cluster, are shown as the proxies see them.
 //
 // The components are queried independently, so the report is not an atomic snapshot of the group.
@@ -32,7 +32,7 @@ type Options struct {
 	DirGiven, FileGiven bool // the user chose Dir or File explicitly
 
 	Proxies []string      // addresses of additional proxies to query
-	Wait    time.Duration // how long to wait for the group to become fully available
+	Wait    time.Duration // how long to wait for the group to be whole
 
 	// Access returns the credentials and TLS settings for querying the components. Its argument holds
 	// the settings found in the proxy's configuration file, if that file was read.
@@ -58,27 +58,32 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 	if ctx := view.WithAccess(ctx, proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, addrs(t.state.Sentinels)) {
 		return reportEndpoint(ctx, t.proxies, o.Wait, w)
 	}
-	ctx = view.WithAccess(ctx, access)
+	t.access, t.proxyAccess = access, proxyAccess
 	t.state.Proxies = append(t.state.Proxies, processes(o.Proxies)...)
-	missing := await(ctx, o.waitLeft(began), func() error { return missingOfGroup(ctx, t.group, *t.state) })
-	if err := report(ctx, t.group, t.state, w); err != nil || missing == nil {
-		return err
+	var p *groupStatus
+	_ = await(ctx, o.waitLeft(began), func() error { // the report has the outcome
+		if p = askGroup(ctx, t); !p.verdicts.Whole.Holds() {
+			return ErrUnhealthy
+		}
+		return nil
+	})
+	if p == nil {
+		p = askGroup(ctx, t)
 	}
-	return fmt.Errorf("after %v the group is not fully available: %w", o.Wait, missing)
+	p.lastFailover = view.LastFailover(view.WithAccess(ctx, access), p.Answering(), t.group)
+	report(w, p, t.state)
+	switch {
+	case o.Wait > 0 && !p.verdicts.Whole.Holds():
+		return fmt.Errorf("after %v the group is not fully available: %s", o.Wait, p.verdicts.Whole.Reason)
+	case !p.verdicts.Healthy():
+		return ErrUnhealthy
+	}
+	return nil
 }
 
 // waitLeft returns what remains of o.Wait. Unless o.Wait is 0, that is enough for one more poll.
 func (o *Options) waitLeft(began time.Time) time.Duration {
 	return max(o.Wait-time.Since(began), min(o.Wait, pollEvery))
-}
-
-// missingOfGroup returns nil if the group is fully available. state is a copy, because askGroup fills in
-// the node list, which may change before the next poll.
-func missingOfGroup(ctx context.Context, group string, state up.State) error {
-	if err := view.Whole(ctx, group, addrs(state.Nodes), addrs(state.Sentinels), addrs(state.Proxies)); err != nil {
-		return err
-	}
-	return askGroup(ctx, group, &state).findings().err()
 }
 
 // await polls until check returns nil. On timeout it returns the last error.
@@ -96,22 +101,17 @@ func await(ctx context.Context, timeout time.Duration, check func() error) (miss
 	return missing
 }
 
-// report queries the group and prints the result.
-func report(ctx context.Context, group string, state *up.State, w io.Writer) error {
-	p := askGroup(ctx, group, state)
-	healthy := printGroup(w, p)
+// report prints the state of a group.
+func report(w io.Writer, p *groupStatus, state *up.State) {
+	printGroup(w, p)
 	printVersions(w, p)
 	printDisks(w, p)
-	printRefusals(w, p)
+	printRefusals(w, &p.Group)
 	printNodes(w, state.Nodes, p)
-	printSentinels(w, state.Sentinels, p.sentinels)
-	if len(state.Proxies) > 0 {
-		printProxies(w, state.Proxies, p.proxies)
+	printSentinels(w, state.Sentinels, p.Sentinels)
+	if len(p.Proxies) > 0 {
+		printProxies(w, state.Proxies, p.Proxies)
 	}
-	if !healthy {
-		return ErrUnhealthy
-	}
-	return nil
 }
 
 // processes converts addresses to processes with an unknown PID.

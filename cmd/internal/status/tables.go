@@ -22,7 +22,7 @@ func table(w io.Writer, head string) *tabwriter.Writer {
 }
 
 func printNodes(w io.Writer, components []up.Process, p *groupStatus) {
-	nodes := p.nodes
+	nodes := p.Nodes
 	var head int64 // the master's offset, from which the lag of the replicas is computed
 	for _, n := range nodes {
 		if n.Role == "master" {
@@ -30,13 +30,13 @@ func printNodes(w io.Writer, components []up.Process, p *groupStatus) {
 		}
 	}
 	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tKEYS")
-	for i, n := range nodes {
+	for _, n := range nodes {
 		if n.Err != nil {
 			state, why, _ := strings.Cut(describeFailure(n.Err), ": ")
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–\n", n.Addr, pid(components[i]), state, why)
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–\n", n.Addr, pid(components, n.Addr), state, why)
 			continue
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\n", n.Addr, pid(components[i]), role(n, p.topology), link(n),
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\n", n.Addr, pid(components, n.Addr), role(n, p.Topology), link(n),
 			n.Epoch, n.Offset, behind(n, head), n.Keys)
 	}
 	t.Flush()
@@ -86,9 +86,9 @@ func printSentinels(w io.Writer, components []up.Process, sentinels []view.Senti
 	printRefusedNodes(w, sentinels)
 	printSilentSentinels(w, sentinels)
 	t := table(w, "SENTINEL\tPID\tID\tLEADER\tTERM")
-	for i, s := range sentinels {
+	for _, s := range sentinels {
 		if s.Err != nil {
-			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–\n", s.Addr, pid(components[i]), describeFailure(s.Err))
+			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–\n", s.Addr, pid(components, s.Addr), describeFailure(s.Err))
 			continue
 		}
 		leader := s.Leader
@@ -98,28 +98,31 @@ func printSentinels(w io.Writer, components []up.Process, sentinels []view.Senti
 		case s.ID:
 			leader = "itself"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\n", s.Addr, pid(components[i]), s.ID, leader, s.Term)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\n", s.Addr, pid(components, s.Addr), s.ID, leader, s.Term)
 	}
 	t.Flush()
 }
 
 func printProxies(w io.Writer, components []up.Process, proxies []view.Proxy) {
 	t := table(w, "PROXY\tPID\tANSWERS")
-	for i, p := range proxies {
+	for _, p := range proxies {
 		answers := fmt.Sprintf("in %.1f ms", float64(p.Took.Microseconds())/1000)
 		if p.Err != nil {
 			answers = describeFailure(p.Err)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\n", p.Addr, pid(components[i]), answers)
+		fmt.Fprintf(t, "%s\t%s\t%s\n", p.Addr, pid(components, p.Addr), answers)
 	}
 	t.Flush()
 }
 
-func pid(p up.Process) string {
-	if p.PID == 0 {
-		return "–"
+// pid returns the process ID of the component at addr, which only `holdfast up` records.
+func pid(components []up.Process, addr string) string {
+	for _, p := range components {
+		if p.Addr == addr && p.PID != 0 {
+			return fmt.Sprint(p.PID)
+		}
 	}
-	return fmt.Sprint(p.PID)
+	return "–"
 }
 
 // describeFailure explains a failed query: the component is down, or it rejected the login.

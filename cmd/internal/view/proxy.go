@@ -59,3 +59,21 @@ func reachesMaster(ctx context.Context, addr string) bool {
 	code, _, _ := strings.Cut(string(reply), " ")
 	return err == nil || replied && code != "UNAVAILABLE" && code != "BUSY"
 }
+
+// TryWrite sends a write through the proxy at addr, and returns why it fails, or "". The command changes no key,
+// whether or not the key exists, but the master admits it like any other write. If the user may not run it, nothing
+// is learned, and the result is "" too.
+func TryWrite(ctx context.Context, addr string) (refusal string) {
+	err := ask(ctx, addr, func(ctx context.Context, c *client.Conn) error {
+		_, err := c.Do(ctx, "SETRANGE", "holdfast:status:probe", "0", "")
+		return err
+	})
+	_, denied := errors.AsType[*Refused](err)
+	switch reply, replied := errors.AsType[resp.Error](err); {
+	case err == nil, denied, strings.HasPrefix(string(reply), "WRONGTYPE "), strings.HasPrefix(string(reply), "ERR unknown command"):
+		return ""
+	case replied:
+		return string(reply)
+	}
+	return "no reply within " + Patience.String()
+}

@@ -40,7 +40,8 @@ type Node struct {
 	DiskTrouble string // describes the node's failure to write a snapshot or its append-only file, or is ""
 
 	Conditions protocol.Conditions
-	Unlinked   time.Duration // how long a replica has been disconnected from its master; 0 while it syncs or loads
+
+	info resp.Info
 }
 
 // Sentinel is what a sentinel reports about itself.
@@ -54,11 +55,13 @@ type Sentinel struct {
 
 	Version string
 
-	Trouble string   // why failover is impossible, and what to do; "" if it is possible
 	Outside []string // one line for each node that the sentinel refused to let join, with the reason
 	Members []Member // raft members; sentinels of earlier releases do not report them
 
 	Conditions protocol.Conditions
+
+	info    resp.Info
+	replies []resp.Value // to verdict.SentinelQueries
 }
 
 // Member is a sentinel in the raft group, as reported by the sentinel that was queried.
@@ -78,6 +81,7 @@ type Proxy struct {
 	Conditions protocol.Conditions // the proxy's problems and notices
 	BackEnd    string              // such as "cluster"; earlier releases do not report it
 	Shards     []Shard
+	Refusal    string // why a write through the proxy failed; only TryWrite sets it
 }
 
 // AskNode queries the state of the node at addr.
@@ -88,6 +92,7 @@ func AskNode(ctx context.Context, addr string) Node {
 		if err != nil {
 			return err
 		}
+		n.info = info
 		n.fromInfo(info)
 		v, _ := c.Do(ctx, protocol.EpochArgs()...) // plain Redis returns an error
 		if at, ok := protocol.ParseEpochReply(v); ok {
@@ -105,9 +110,6 @@ func (n *Node) fromInfo(info resp.Info) {
 	n.Version = info["holdfast_version"]
 	n.WaitsFor = info["holdfast_waits_for"]
 	n.Conditions = protocol.ParseConditions(info)
-	if info["master_sync_in_progress"] == "0" && info["loading"] == "0" {
-		n.Unlinked, _ = time.ParseDuration(info["master_link_down_since_seconds"] + "s")
-	}
 	if info["rdb_last_bgsave_status"] == "err" {
 		n.DiskTrouble = "its last save failed"
 	}
@@ -126,7 +128,10 @@ func (n *Node) fromInfo(info resp.Info) {
 }
 
 // AskSentinel queries the state of the sentinel at addr.
-func AskSentinel(ctx context.Context, addr string) Sentinel {
+func AskSentinel(ctx context.Context, addr string) Sentinel { return inspectSentinel(ctx, addr, nil) }
+
+// inspectSentinel is like AskSentinel, but also keeps the replies to further queries.
+func inspectSentinel(ctx context.Context, addr string, queries [][]string) Sentinel {
 	s := Sentinel{Addr: addr}
 	s.Err = askSentinel(ctx, addr, func(ctx context.Context, c *client.Conn) error {
 		info, err := InfoOf(ctx, c, "INFO")
@@ -136,11 +141,7 @@ func AskSentinel(ctx context.Context, addr string) Sentinel {
 		s.Version = info["holdfast_version"]
 		s.ID, s.Leader = info["holdfast_raft_id"], info["holdfast_raft_leader"]
 		s.Term, _ = strconv.ParseInt(info["holdfast_raft_term"], 10, 64)
-		trouble, tells := info["holdfast_trouble"]
-		if !tells && s.Leader == "" { // sentinels of earlier releases do not report holdfast_trouble
-			trouble = "no sentinel leads, so a master that fails is not replaced: start the sentinels that are down"
-		}
-		s.Trouble, s.Conditions = trouble, protocol.ParseConditions(info)
+		s.info, s.Conditions = info, protocol.ParseConditions(info)
 		s.Groups = groupNames(info)
 		for i := 0; info[outside(i)] != ""; i++ {
 			s.Outside = append(s.Outside, info[outside(i)])
@@ -149,6 +150,10 @@ func AskSentinel(ctx context.Context, addr string) Sentinel {
 		for _, e := range v.Elems {
 			m := e.Pairs()
 			s.Members = append(s.Members, Member{m["id"].Text, m["address"].Text, m["role"].Text, m["heard"].Text == "yes"})
+		}
+		for _, query := range queries {
+			v, _ := c.Do(ctx, query...) // an error reply is an answer too
+			s.replies = append(s.replies, v)
 		}
 		return nil
 	})

@@ -134,8 +134,10 @@ func infoSentinel(c *conn) string {
 	b.WriteString(snap.Conditions.InfoLines())
 	for i, name := range state.Names() {
 		g := state.Groups[name]
-		fmt.Fprintf(&b, "holdfast_group%d:name=%s,phase=%s,epoch=%d,holders_version=%d,holders=%d,write_acks=%d,degraded=%d,lost_acked_writes=%d\r\n",
-			i, name, g.Phase, g.Epoch, g.Holders.Version, len(g.Holders.Members), g.Holders.N, bit(g.Degraded), lostAcked(snap.Groups[name]))
+		fmt.Fprintf(&b, "holdfast_group%d:name=%s,phase=%s,epoch=%d,holders_version=%d,holders=%d,write_acks=%d,degraded=%d,lost_acked_writes=%d,"+
+			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s\r\n",
+			i, name, g.Phase, g.Epoch, g.Holders.Version, len(g.Holders.Members), g.Holders.N, bit(g.Degraded), lostAcked(snap.Groups[name]),
+			g.Settings.Quorum, g.Settings.WriteAcks, bit(g.Settings.Strict), strings.Join(holderAddrs(g), " "))
 		if g.Reason != "" {
 			fmt.Fprintf(&b, "holdfast_group%d_waiting:%s\r\n", i, g.Reason)
 		}
@@ -149,6 +151,11 @@ func infoSentinel(c *conn) string {
 		fmt.Fprintf(&b, "holdfast_outside%d:%s\r\n", i, line)
 	}
 	return b.String()
+}
+
+// holderAddrs returns the addresses of the replicas whose acknowledgements count for write-acks.
+func holderAddrs(g *group.Group) []string {
+	return slices.DeleteFunc(g.Others(), func(addr string) bool { return !g.Holders.Has(g.Nodes[addr].Incarnation) })
 }
 
 // lostAcked returns how many acknowledged writes the nodes have discarded since they started.

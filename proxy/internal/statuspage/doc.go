@@ -7,6 +7,6 @@
 //   - /history.json is the History of the last 15 minutes. Page.Record fills it whether or not anybody
 //     looks. While the proxy is idle, that takes one query to each master per minute.
 //
-// The page only reports. Its Outlook is a forecast from the proxy's point of view, and has no part in the
-// decision to fail over.
+// The page only reports. Package verdict judges a Holdfast group, for the page and for its metrics; the Outlook
+// of other back ends is decided here. Both are forecasts from the proxy's point of view.
 package statuspage

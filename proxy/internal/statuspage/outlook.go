@@ -12,45 +12,38 @@ type Outlook struct {
 	Reason   string `json:"reason"`
 }
 
-// outlookOf judges a snapshot that the survey has completed.
+// outlookOf judges a snapshot that the survey has completed. Package verdict has judged a Holdfast group already.
 func outlookOf(s *Snapshot) Outlook {
-	switch s.BackEnd {
-	case "master":
+	switch {
+	case s.Verdicts != nil:
+		return Outlook{string(s.Verdicts.Failover.Answer), s.Verdicts.Failover.Reason}
+	case s.BackEnd == "master":
 		return Outlook{"no", "The proxy has a fixed master and no sentinels."}
-	case "cluster":
+	case s.BackEnd == "cluster":
 		return clusterOutlook(s.Shards)
 	}
-	return groupOutlook(s)
+	return redisSentinelOutlook(s)
 }
 
-// groupOutlook requires a quorum of sentinels and a replica to promote. Holdfast's sentinels also wait for
-// enough replicas to be sure that one of them has every acknowledged write (docs/safety.md).
-func groupOutlook(s *Snapshot) Outlook {
-	agreeing, refusing := replying(s.Sentinels, "OK"), replying(s.Sentinels, "NOQUORUM")
-	replicas, candidates := countReplicas(s.Nodes)
-	switch {
-	case agreeing == nil && refusing != nil && strings.Contains(refusing.quorum, "Not enough"):
+// redisSentinelOutlook requires a quorum of sentinels and a replica to promote.
+func redisSentinelOutlook(s *Snapshot) Outlook {
+	replying := func(code string) bool {
+		return slices.ContainsFunc(s.Sentinels, func(x Sentinel) bool { return strings.HasPrefix(x.quorum, code+" ") })
+	}
+	switch candidates := countCandidates(s.Nodes); {
+	case !replying("OK") && replying("NOQUORUM"):
 		return Outlook{"no", "Too few sentinels reach each other to agree."}
-	case agreeing == nil && refusing != nil:
-		return Outlook{"no", "The sentinels are waiting for nodes or for an operator."}
 	case !slices.ContainsFunc(s.Sentinels, func(x Sentinel) bool { return x.Up }):
 		return Outlook{"no", "No sentinel answers this proxy."}
-	case agreeing == nil:
+	case !replying("OK"):
 		return Outlook{"unknown", "The sentinels refuse SENTINEL CKQUORUM: check group, sentinel-user and sentinel-pass."}
 	case s.Trouble != "":
 		return Outlook{"unknown", "The sentinels have a quorum, but no master serves this proxy yet."}
 	case candidates == 0:
 		return Outlook{"no", "No replica could become the master."}
-	case s.WriteAcks > 0 && replicas <= agreeing.holders-s.WriteAcks:
-		return Outlook{"no", "A missing replica may have acknowledged writes that the others lack."}
-	case agreeing.strict && replicas <= s.WriteAcks:
-		return Outlook{"no", "A new master would have too few replicas for write-acks-policy strict."}
+	default:
+		return Outlook{"yes", "Sentinels have a quorum. " + count(candidates, "replica") + " can take over." + mayLose}
 	}
-	reason := "Sentinels have a quorum. " + count(candidates, "replica") + " can take over."
-	if s.WriteAcks == 0 {
-		reason += mayLose
-	}
-	return Outlook{"yes", reason}
 }
 
 const mayLose = " The latest writes could be lost."
@@ -66,7 +59,7 @@ func clusterOutlook(shards []Shard) Outlook {
 		if slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Role == "master" && n.Up && !n.Silent }) {
 			voters++
 		}
-		if _, candidates := countReplicas(s.Nodes); candidates > 0 {
+		if countCandidates(s.Nodes) > 0 {
 			covered++
 		}
 	}
@@ -83,29 +76,14 @@ func clusterOutlook(shards []Shard) Outlook {
 	return Outlook{"yes", "Every shard has a replica that could take over." + mayLose}
 }
 
-// replying returns a sentinel whose reply to SENTINEL CKQUORUM starts with code, or nil. If there is a
-// leader, only its reply counts, because the leader makes the decisions.
-func replying(all []Sentinel, code string) *Sentinel {
-	led := slices.ContainsFunc(all, func(s Sentinel) bool { return s.Leader })
-	for i, s := range all {
-		if s.Leader == led && strings.HasPrefix(s.quorum, code+" ") {
-			return &all[i]
-		}
-	}
-	return nil
-}
-
-// countReplicas returns how many replicas work, and how many of these may become the master.
-func countReplicas(nodes []Node) (working, candidates int) {
+// countCandidates returns how many replicas may become the master.
+func countCandidates(nodes []Node) (candidates int) {
 	for _, n := range nodes {
-		if n.Role == "replica" && n.Up && !n.Silent && !n.Syncing {
-			working++
-			if !n.NeverMaster {
-				candidates++
-			}
+		if n.Role == "replica" && n.Up && !n.Silent && !n.Syncing && !n.NeverMaster {
+			candidates++
 		}
 	}
-	return working, candidates
+	return candidates
 }
 
 func count(n int, noun string) string {

@@ -5,30 +5,37 @@ import (
 	"slices"
 
 	"holdfast/backend/protocol"
+	"holdfast/election/topology"
+	"holdfast/election/verdict"
 )
 
 // Snapshot is the current state that the page displays. The scripts in assets depend on the JSON names.
 type Snapshot struct {
-	At        int64           `json:"at"` // time of the snapshot, in Unix milliseconds
-	BackEnd   string          `json:"backend"`
-	Group     string          `json:"group"`
-	Epoch     uint64          `json:"epoch"`
-	Trouble   string          `json:"trouble"` // why requests cannot be served, and what to do; empty if they can
-	Waits     string          `json:"waits"`   // what the sentinels are waiting for, with advice for the operator
-	WriteAcks int             `json:"writeAcks"`
-	Degraded  bool            `json:"degraded"`
-	Clients   int64           `json:"clients"`
-	Held      int64           `json:"held"`
-	Requests  uint64          `json:"requests"` // total requests since the proxy started
-	Version   string          `json:"version"`
-	Uptime    string          `json:"uptime"`
-	Nodes     []Node          `json:"nodes"`
-	Shards    []Shard         `json:"shards,omitempty"` // only for a cluster, which leaves Nodes empty
-	Sentinels []Sentinel      `json:"sentinels,omitempty"`
-	Findings  []Finding       `json:"findings,omitempty"`
-	Outlook   Outlook         `json:"outlook"`
-	Usage     *Usage          `json:"usage,omitempty"`     // the sum over the masters; nil unless all have reported
-	Failovers json.RawMessage `json:"failovers,omitempty"` // the sentinels' failover history, newest first
+	At        int64             `json:"at"` // time of the snapshot, in Unix milliseconds
+	BackEnd   string            `json:"backend"`
+	Group     string            `json:"group"`
+	Epoch     uint64            `json:"epoch"`
+	Trouble   string            `json:"trouble"` // why requests cannot be served, and what to do; empty if they can
+	Waits     string            `json:"waits"`   // what the sentinels are waiting for, with advice for the operator
+	WriteAcks int               `json:"writeAcks"`
+	Degraded  bool              `json:"degraded"`
+	Clients   int64             `json:"clients"`
+	Held      int64             `json:"held"`
+	Requests  uint64            `json:"requests"` // total requests since the proxy started
+	Version   string            `json:"version"`
+	Uptime    string            `json:"uptime"`
+	Nodes     []Node            `json:"nodes"`
+	Shards    []Shard           `json:"shards,omitempty"` // only for a cluster, which leaves Nodes empty
+	Sentinels []Sentinel        `json:"sentinels,omitempty"`
+	Findings  []Finding         `json:"findings,omitempty"`
+	Outlook   Outlook           `json:"outlook"`
+	Verdicts  *verdict.Verdicts `json:"verdicts,omitempty"`  // only for a Holdfast group
+	Usage     *Usage            `json:"usage,omitempty"`     // the sum over the masters; nil unless all have reported
+	Failovers json.RawMessage   `json:"failovers,omitempty"` // the sentinels' failover history, newest first
+
+	// The verdicts also rest on these.
+	Topology *topology.Topology `json:"-"`
+	Proxy    verdict.Proxy      `json:"-"`
 }
 
 // Shard is one shard of a cluster.
@@ -70,10 +77,8 @@ type Sentinel struct {
 	Up     bool   `json:"up"`
 	Leader bool   `json:"leader"`
 
-	runID   string
-	quorum  string // the reply to SENTINEL CKQUORUM
-	holders int    // how many replicas' acknowledgements count for the master
-	strict  bool   // write-acks-policy is strict
+	runID  string
+	quorum string // the reply to SENTINEL CKQUORUM
 }
 
 // Finding is a problem or a notice that a component reports.
@@ -89,6 +94,19 @@ func (s *Snapshot) Report(from string, cs protocol.Conditions) {
 		f := Finding{c.Problem, from, c.Text}
 		if (c.Group == "" || c.Group == s.Group) && !slices.Contains(s.Findings, f) {
 			s.Findings = append(s.Findings, f)
+		}
+	}
+}
+
+// mayBeHoldfast reports whether the back end is a Holdfast group, or no sentinel has told yet.
+func (s *Snapshot) mayBeHoldfast() bool { return s.BackEnd == "holdfast" || s.BackEnd == "unknown" }
+
+// judge adds the verdicts, and the problems that no component reports by itself.
+func (s *Snapshot) judge(facts verdict.Facts) {
+	s.Verdicts = new(verdict.Judge(facts))
+	for _, f := range s.Verdicts.Findings {
+		if !slices.ContainsFunc(s.Findings, func(listed Finding) bool { return listed.Text == f.Text }) {
+			s.Report(f.From, protocol.Conditions{f.Condition})
 		}
 	}
 }

@@ -3,12 +3,13 @@ package statuspage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
-	"strconv"
 	"sync"
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/election/verdict"
 )
 
 // survey asks nodes and sentinels for what the page shows but the proxy does not need for routing.
@@ -16,7 +17,7 @@ type survey struct {
 	nodes, sentinels links
 }
 
-// complete adds the answers of all nodes and sentinels to s.
+// complete adds the answers of all nodes and sentinels to s, and the verdicts if they are a Holdfast group.
 func (v *survey) complete(ctx context.Context, s *Snapshot) {
 	var addrs []string
 	for _, x := range s.Sentinels {
@@ -25,25 +26,47 @@ func (v *survey) complete(ctx context.Context, s *Snapshot) {
 	var answers []answer
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		answers = v.sentinels.ask(ctx, addrs, []string{"INFO"}, []string{"SENTINEL", "CKQUORUM", s.Group}, []string{"SENTINEL", "MASTER", s.Group})
+		answers = v.sentinels.ask(ctx, addrs, append([][]string{{"INFO"}}, verdict.SentinelQueries(s.Group)...)...)
 	})
-	v.askNodes(ctx, s, s.allNodes())
+	facts := verdict.Facts{Group: s.Group, Topology: s.Topology, Proxies: []verdict.Proxy{s.Proxy}, Nodes: v.askNodes(ctx, s, s.allNodes())}
 	asking.Wait()
 	for i, a := range answers {
-		s.Report("sentinel "+addrs[i], s.Sentinels[i].take(a, s.Group))
+		s.Report("sentinel "+addrs[i], s.Sentinels[i].take(a))
+		if info, err := a.info(); err == nil { // a silent address may be a former member's; the leader lists the current ones
+			facts.Sentinels = append(facts.Sentinels, verdict.Sentinel{Addr: addrs[i], Info: info, Replies: a.replies[1:]})
+		}
 	}
 	s.Sentinels = distinct(s.Sentinels)
+	if s.mayBeHoldfast() {
+		s.judge(facts)
+	}
 }
 
-// askNodes completes the given nodes of s.
-func (v *survey) askNodes(ctx context.Context, s *Snapshot, nodes []*Node) {
+// askNodes completes the given nodes of s, and returns their replies.
+func (v *survey) askNodes(ctx context.Context, s *Snapshot, nodes []*Node) (replies []verdict.Node) {
 	var addrs []string
 	for _, n := range nodes {
 		addrs = append(addrs, n.Addr)
 	}
 	for i, a := range v.nodes.ask(ctx, addrs, []string{"INFO"}) {
 		s.Report("node "+addrs[i], nodes[i].take(a))
+		info, err := a.info()
+		replies = append(replies, verdict.Node{Addr: addrs[i], Info: info, Err: err})
 	}
+	return replies
+}
+
+var errSilent = errors.New("this proxy gets no reply")
+
+// info returns the first reply as the fields of INFO.
+func (a answer) info() (resp.Info, error) {
+	switch {
+	case a.replies == nil:
+		return nil, errSilent
+	case a.replies[0].Kind == '-':
+		return nil, resp.Error(a.replies[0].Text)
+	}
+	return resp.ParseInfo(a.replies[0].Text), nil
 }
 
 // take reads a node's reply to INFO, and returns the node's conditions.
@@ -61,20 +84,14 @@ func (n *Node) take(a answer) protocol.Conditions {
 	return protocol.ParseConditions(info)
 }
 
-// take reads a sentinel's replies to INFO, SENTINEL CKQUORUM and SENTINEL MASTER, and returns its conditions.
-func (s *Sentinel) take(a answer, group string) protocol.Conditions {
+// take reads a sentinel's replies to INFO and SENTINEL CKQUORUM, and returns its conditions.
+func (s *Sentinel) take(a answer) protocol.Conditions {
 	if s.Up = a.replies != nil; !s.Up {
 		return nil
 	}
 	info := resp.ParseInfo(a.replies[0].Text)
 	s.Leader = info["holdfast_raft_id"] != "" && info["holdfast_raft_id"] == info["holdfast_raft_leader"]
 	s.runID, s.quorum = info["run_id"], a.replies[1].Text
-	s.strict = a.replies[2].Pairs()["write-acks-policy"].Text == "strict"
-	for i := range len(info) {
-		if g := info.Sub("holdfast_group" + strconv.Itoa(i)); g["name"] == group {
-			s.holders = int(g.Int("holders"))
-		}
-	}
 	cs := protocol.ParseConditions(info)
 	if why := info["holdfast_trouble"]; why != "" {
 		cs.Noticef("leaderless", "%s", why)

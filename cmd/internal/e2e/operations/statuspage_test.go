@@ -27,6 +27,7 @@ func TestStatusPage(t *testing.T) {
 	harness.MustDo(t, c.Proxy(), "MSET", "a", "1", "b", "2")
 	sample := shows("history.json", `"at":\d+[^}]*"keys":2,`)
 	shows("live.json", `"leader":true.*"possible":"yes".*2 replicas.*"keys":2,`)
+	shows("metrics", `(holdfast_proxy_verdict{.*} 1\n){4}`)
 
 	harness.ReplaceProxy(t, c.State().Proxies[0].PID, c.Opts.Dir+"/p1/log")
 	shows("history.json", regexp.QuoteMeta(sample))
@@ -39,5 +40,6 @@ func TestStatusPage(t *testing.T) {
 	for _, s := range c.State().Sentinels[:2] {
 		c.Kill(s)
 	}
-	shows("live.json", `"possible":"no","reason":"Too few sentinels`)
+	shows("live.json", `"possible":"no".*"quorum":{"answer":"no"`)
+	shows("metrics", `verdict="failover_possible"} 0\n.*"quorum"} 0\n.*\n.*"whole"} 0`)
 }

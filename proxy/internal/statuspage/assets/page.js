@@ -10,8 +10,16 @@ const outlooks = {
   yes: ["good", "Possible now"], no: ["bad", "Not possible"], partly: ["warn", "In some shards"], unknown: ["plain", "Unknown"],
 };
 
-// service returns the tone, the headline and the explanation of the endpoint's state.
+// These give the tone and the headline for each answer of a verdict.
+const serving = { yes: ["good", "Serving"], no: ["bad", "Not serving"], unknown: ["warn", "Unknown"] };
+const quorum = { yes: ["good", "Reached"], no: ["bad", "Not reached"], unknown: ["plain", "Unknown"] };
+const wholeness = { yes: ["good", "Whole"], no: ["warn", "Not whole"], unknown: ["plain", "Unknown"] };
+
+const shown = (answers, v) => [...answers[v.answer], sentence(v.reason)];
+
+// service returns the tone, the headline and the explanation of the endpoint's state. Only a Holdfast group has verdicts.
 function service(s) {
+  if (s.verdicts) return shown(serving, s.verdicts.serving);
   const shards = s.shards ?? [], nodes = s.nodes.concat(shards.flatMap(x => x.nodes ?? []));
   const unserved = shards.length && shards.reduce((n, x) => x.trouble ? n : n - x.slots, 16384);
   const ailing = nodes.filter(n => stateOf(n)[0] !== "good").length, silent = s.sentinels?.filter(x => !x.up).length;
@@ -19,11 +27,10 @@ function service(s) {
   if (s.trouble) return ["bad", "Not serving", "Requests wait for a master, up to hold-timeout."];
   if (unserved) return ["bad", "Partly serving", `No master serves ${count(unserved, "slot")}.`];
   if (nodes.some(n => n.role === "master" && n.silent)) return ["bad", "Impaired", "A master does not answer this proxy."];
-  if (s.findings?.some(f => f.problem) || s.waits.startsWith("writes wait")) return ["bad", "Impaired", "A master is up, but see the reports below."];
-  if (s.degraded) return ["warn", "Serving, degraded", `Replicas are missing, so writes wait for ${count(s.writeAcks, "replica")}.`];
+  if (s.findings?.some(f => f.problem)) return ["bad", "Impaired", "A master is up, but see the reports below."];
   if (missing) return ["warn", "Serving", `${missing} out of service.`];
   if (shards.length) return ["good", "Serving", "Every slot has a master."];
-  return ["good", "Serving", "All nodes are up." + (s.writeAcks ? ` Each write waits for ${count(s.writeAcks, "replica")}.` : "")];
+  return ["good", "Serving", "All nodes are up."];
 }
 
 function summary(s) {
@@ -32,7 +39,8 @@ function summary(s) {
   const u = s.usage, limit = u?.maxMemory ? `${whole(100 * u.memory / u.maxMemory)}% of ${bytes(u.maxMemory)}` : "No maxmemory";
   return [
     tile("Endpoint", ...service(s)),
-    tile("Failover", ...outlooks[s.outlook.possible], s.outlook.reason),
+    tile("Failover", ...outlooks[s.outlook.possible], sentence(s.outlook.reason)),
+    ...s.verdicts ? [tile("Quorum", ...shown(quorum, s.verdicts.quorum)), tile("Group", ...shown(wholeness, s.verdicts.whole))] : [],
     tile("Memory", "", u ? bytes(u.memory) : "–", u ? limit : "Not reported"),
     tile("Keys", "", u ? (u.keys < 1e8 ? whole : compact)(u.keys) : "–", u ? (s.shards ? "On all masters" : "On the master") : "Not reported"),
   ];

@@ -1,0 +1,186 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+)
+
+// council describes the sentinels, and the group's state and settings as they report them.
+type council struct {
+	leaderless string // why there is no leader; "" if there is one
+	voters     []voter
+	refusing   int // how many voters refuse the leader's login; CKQUORUM does not name them
+
+	state       resp.Info // the leader's line holdfast_group<N>
+	holders     int
+	holderAddrs []string // nil if the sentinels do not name the holders
+
+	quorumSize int
+	writeAcks  int  // as configured
+	strict     bool // write-acks-policy is strict
+	available  bool // promotion is available
+}
+
+// voter is a member of the sentinels' raft group that has a vote.
+type voter struct {
+	id       string
+	hosts    []string // of its raft address, and of the addresses at which it answered
+	unusable string   // why it takes no part in a failover; "" if it does
+}
+
+func (s *Sentinel) id() string { return s.Info["holdfast_raft_id"] }
+
+// trouble returns why the sentinel has no leader, or "".
+func (s *Sentinel) trouble() string {
+	if why := s.Info["holdfast_trouble"]; why != "" || s.Info["holdfast_raft_leader"] != "" {
+		return why
+	}
+	return "no sentinel leads, so a master that fails is not replaced: start the sentinels that are down"
+}
+
+// lineOf returns the sentinel's numbered line of INFO about a group, or nil.
+func (s *Sentinel) lineOf(prefix, group string) resp.Info {
+	for _, line := range numbered(s.Info, prefix) {
+		if line["name"] == group {
+			return line
+		}
+	}
+	return nil
+}
+
+func readCouncil(f Facts) (c council) {
+	s := bestInformed(f.Sentinels)
+	if s == nil {
+		return council{leaderless: "no sentinel answers"}
+	}
+	c.leaderless, c.voters = s.trouble(), readVoters(s, f)
+	var usable int
+	if _, err := fmt.Sscanf(s.reply(ckquorumReply).Text, "%s %d usable", new(string), &usable); err == nil {
+		c.refusing = max(0, c.usable(nowhere)-usable)
+	}
+	c.state = s.lineOf("holdfast_group", f.Group)
+	c.holders = int(c.state.Int("holders"))
+	if addrs, named := c.state["holder_addrs"]; named {
+		c.holderAddrs = append([]string{}, strings.Fields(addrs)...)
+	}
+	settings := resp.Info{}
+	for name, v := range s.reply(masterReply).Pairs() {
+		settings[name] = v.Text
+	}
+	// INFO repeats these settings for users who may not run SENTINEL MASTER.
+	c.quorumSize = int(cmp.Or(c.state.Int("quorum"), settings.Int("quorum")))
+	c.writeAcks = int(cmp.Or(c.state.Int("write_acks_wanted"), settings.Int("write-acks"), c.state.Int("write_acks")))
+	c.strict = c.state["strict"] == "1" || settings["write-acks-policy"] == "strict"
+	c.available = settings["promotion"] == "available"
+	return c
+}
+
+// bestInformed returns the leader, or else a sentinel that has a leader, or else any that has answered.
+func bestInformed(all []Sentinel) (best *Sentinel) {
+	rank := func(s *Sentinel) int {
+		switch {
+		case s == nil || s.Err != nil || s.id() == "":
+			return 0
+		case s.trouble() != "":
+			return 1
+		case s.id() != s.Info["holdfast_raft_leader"]:
+			return 2
+		}
+		return 3
+	}
+	for i := range all {
+		if rank(&all[i]) > rank(best) {
+			best = &all[i]
+		}
+	}
+	return best
+}
+
+// readVoters takes the voters from the list of the sentinel from. Without a list, it takes those that answered.
+func readVoters(from *Sentinel, f Facts) (all []voter) {
+	list := from.reply(membersReply).Elems
+	for _, e := range list {
+		if m := e.Pairs(); m["role"].Text != "joining" {
+			all = append(all, newVoter(m["id"].Text, f, m["heard"].Text == "yes", hostOf(m["address"].Text)))
+		}
+	}
+	if len(list) > 0 {
+		return all
+	}
+	for _, s := range f.Sentinels {
+		if s.id() != "" && !slices.ContainsFunc(all, func(v voter) bool { return v.id == s.id() }) {
+			all = append(all, newVoter(s.id(), f, true))
+		}
+	}
+	for known := int(from.lineOf("master", f.Group).Int("sentinels")); len(all) < known; {
+		all = append(all, voter{unusable: "does not answer"})
+	}
+	return all
+}
+
+func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
+	v := voter{id: id, hosts: hosts, unusable: "does not answer"}
+	for _, s := range f.Sentinels {
+		if s.id() == id {
+			v.hosts, v.unusable = append(v.hosts, hostOf(s.Addr)), s.unusable(f.Group, heard)
+		}
+	}
+	return v
+}
+
+// unusable returns why a sentinel that has answered takes no part in a failover, or "".
+func (s *Sentinel) unusable(group string, heard bool) string {
+	switch {
+	case slices.ContainsFunc(protocol.ParseConditions(s.Info), func(c protocol.Condition) bool { return c.Kind == protocol.KindRaftDiskFailed }):
+		return "cannot write its log"
+	case !heard || s.trouble() != "":
+		return "has no contact with a leader"
+	case s.lineOf("holdfast_group", group) == nil:
+		return "has not caught up with the log"
+	}
+	return ""
+}
+
+// usable returns how many voters could take part in a failover after the loss of a machine.
+func (c *council) usable(lost machine) (n int) {
+	for _, v := range c.voters {
+		if v.unusable == "" && !lost.runs(v) {
+			n++
+		}
+	}
+	return max(0, n-c.refusing)
+}
+
+func (c *council) majority() int { return len(c.voters)/2 + 1 }
+
+// needed returns how many sentinels a failover needs.
+func (c *council) needed() int { return max(c.majority(), c.quorumSize) }
+
+// absentees returns a message suffix that names the voters that are not usable.
+func (c *council) absentees() (text string) {
+	for _, v := range c.voters {
+		if v.unusable != "" {
+			text += "; the sentinel " + cmp.Or(v.id, "of unknown id") + " " + v.unusable
+		}
+	}
+	if c.refusing > 0 {
+		text += "; the leader cannot log in to " + count(c.refusing, "sentinel")
+	}
+	return text
+}
+
+func (c *council) quorum() Verdict {
+	switch usable := c.usable(nowhere); {
+	case c.leaderless != "":
+		return No.because("%s", c.leaderless)
+	case usable < c.needed():
+		return No.because("%d of %d sentinels can vote, and a failover needs %d%s", usable, len(c.voters), c.needed(), c.absentees())
+	default:
+		return Yes.because("%d of %s can vote, and a failover needs %d", usable, count(len(c.voters), "sentinel"), c.needed())
+	}
+}

@@ -1,0 +1,65 @@
+package verdict
+
+import (
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/election/topology"
+)
+
+// Facts holds the replies of a group's components.
+type Facts struct {
+	Group     string
+	Topology  *topology.Topology // nil if no sentinel has reported one
+	Nodes     []Node             // a node of Topology that is not listed counts as silent
+	Sentinels []Sentinel         // one may be listed under several addresses
+	Proxies   []Proxy
+}
+
+// Node is the reply of a node to INFO.
+type Node struct {
+	Addr string
+	Err  error // why there is no reply
+	Info resp.Info
+}
+
+// Sentinel holds the replies of a sentinel to INFO and to SentinelQueries.
+type Sentinel struct {
+	Addr    string
+	Err     error // why there is no reply to INFO
+	Info    resp.Info
+	Replies []resp.Value // in the order of SentinelQueries; an ACL or an earlier release may cause errors
+}
+
+// SentinelQueries returns what Judge needs from a sentinel besides INFO.
+func SentinelQueries(group string) [][]string {
+	return [][]string{{"SENTINEL", "CKQUORUM", group}, {"SENTINEL", "MASTER", group}, {"SENTINEL", "RAFT", "LIST"}}
+}
+
+// The positions of the replies to SentinelQueries.
+const (
+	ckquorumReply = iota
+	masterReply
+	membersReply
+)
+
+func (s *Sentinel) reply(i int) resp.Value {
+	if i >= len(s.Replies) {
+		return resp.Value{}
+	}
+	return s.Replies[i]
+}
+
+// Proxy is the state of a proxy that clients depend on.
+type Proxy struct {
+	Addr       string // "" for the caller itself
+	Err        error  // why the proxy did not answer
+	Refusal    string // why a write through the proxy failed; "" if it succeeded or none was sent
+	Conditions protocol.Conditions
+}
+
+func (p *Proxy) name() string {
+	if p.Addr == "" {
+		return "this proxy"
+	}
+	return "proxy " + p.Addr
+}

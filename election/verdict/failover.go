@@ -1,0 +1,68 @@
+package verdict
+
+import "cmp"
+
+// failover tells whether the group would serve again after the loss of the master's machine. The rules are
+// those of the sentinels (choose, in election/internal/failover), applied to what would remain:
+//
+//  1. The sentinels are a majority and a quorum.
+//  2. A replica that may be promoted can seal.
+//  3. Unless write-acks is 0, so many holders can seal that one of them has every acknowledged write.
+//  4. The new master has enough replicas for write-acks-policy strict, and for min-replicas-to-write.
+func (g *group) failover(quorum Verdict) Verdict {
+	t, lost := g.Topology, g.machineOf(&g.master)
+	switch {
+	case !quorum.Holds():
+		return No.because("the sentinels have no quorum")
+	case !t.Serves():
+		return No.because("no master serves now")
+	case g.master.isPlain():
+		return No.because("the master is not a Holdfast node")
+	case len(g.replicas) == 0:
+		return No.because("the group has no replica")
+	}
+	voters := g.usable(lost)
+	if voters < g.needed() {
+		return No.because("without the master's machine %s, %d of %d sentinels could vote, and a failover needs %d%s", lost.host, voters, len(g.voters), g.needed(), g.absentees())
+	}
+	excuse := func(n *node) string {
+		if lost.has(n) {
+			return "shares the master's machine"
+		}
+		return g.notSealing(n)
+	}
+	seals := func(n *node) bool { return excuse(n) == "" }
+	remaining := g.countReplicas(func(n *node) bool { return !lost.has(n) && g.notReplicating(n) == "" })
+	candidates := g.countReplicas(func(n *node) bool { return seals(n) && n.mayLead() })
+	sealing, needed := g.holdersAmong(seals), max(1, g.holders-t.WriteAcks+1)
+	lossless := t.WriteAcks > 0 && sealing >= needed
+	switch {
+	case candidates == 0:
+		return No.because("no replica could become the master%s", g.excuses(func(n *node) string { return cmp.Or(excuse(n), "has replica-priority 0") }))
+	case t.WriteAcks > 0 && !lossless && !g.available:
+		return No.because("to lose no acknowledged write, a failover needs %d of the %s that confirm writes, and would have %d%s", needed, count(g.holders, "replica"), sealing, g.excuses(excuse))
+	case g.strict && candidates-1 < g.writeAcks:
+		return No.because("a new master would have %s, and write-acks-policy strict needs %d%s", count(candidates-1, "replica"), g.writeAcks, g.excuses(excuse))
+	case remaining-1 < g.minReplicas():
+		return No.because("a new master would have %s, and min-replicas-to-write is %d%s", count(remaining-1, "replica"), g.minReplicas(), g.excuses(excuse))
+	case voters == g.needed() && !g.placementKnown():
+		return Unknown.because("only if no sentinel shares the master's machine: a failover needs all %d that can vote%s", voters, g.absentees())
+	}
+	v := Yes.because("%s can take over", count(candidates, "replica"))
+	if lost.node != "" {
+		v.Reason += " from the master's process; the whole group is on one host"
+	}
+	if !lossless {
+		v.Reason += "; the latest writes could be lost"
+	}
+	return v
+}
+
+func (g *group) countReplicas(is func(*node) bool) (n int) {
+	for i := range g.replicas {
+		if is(&g.replicas[i]) {
+			n++
+		}
+	}
+	return n
+}

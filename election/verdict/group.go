@@ -1,0 +1,142 @@
+package verdict
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/election/topology"
+)
+
+// group is Facts, parsed.
+type group struct {
+	Facts
+	council
+	master   node
+	replicas []node
+	outside  []node // nodes that the caller expects in the group, and that the sentinels do not know
+}
+
+// node is a node's reply, together with what the sentinels have committed about it.
+type node struct {
+	Node
+	listed topology.Node
+}
+
+var errNotAsked = errors.New("it was not asked")
+
+func readGroup(f Facts) *group {
+	g := &group{Facts: f, council: readCouncil(f)}
+	if f.Topology == nil {
+		g.Topology = &topology.Topology{Group: f.Group, Phase: topology.Failover, Reason: "no sentinel reports the group's topology"}
+	}
+	unlisted := slices.Clone(f.Nodes)
+	take := func(listed topology.Node) node {
+		n := node{Node{Addr: listed.Addr, Err: errNotAsked}, listed}
+		if i := slices.IndexFunc(unlisted, func(x Node) bool { return x.Addr == listed.Addr }); i >= 0 {
+			n.Node = unlisted[i]
+			unlisted = slices.Delete(unlisted, i, i+1)
+		}
+		return n
+	}
+	g.master = take(g.Topology.Master)
+	for _, r := range g.Topology.Replicas {
+		g.replicas = append(g.replicas, take(r))
+	}
+	for _, n := range unlisted {
+		g.outside = append(g.outside, node{Node: n})
+	}
+	return g
+}
+
+func (g *group) nodes() []node { return slices.Concat([]node{g.master}, g.replicas, g.outside) }
+
+// follows returns the address of the node's master, or "".
+func (n *node) follows() string {
+	if n.Info["role"] != "slave" || n.Info["master_host"] == "" {
+		return ""
+	}
+	return net.JoinHostPort(n.Info["master_host"], n.Info["master_port"])
+}
+
+// isPlain reports whether the node is a Redis server, which takes no part in Holdfast's failovers.
+func (n *node) isPlain() bool { return n.Err == nil && n.Info["holdfast_version"] == "" }
+
+// mayLead reports whether the node may become the master, as far as is known.
+func (n *node) mayLead() bool { return !n.isPlain() && n.Info["slave_priority"] != "0" }
+
+// notReplicating returns why a replica does not receive the master's writes, or "".
+func (g *group) notReplicating(n *node) string {
+	switch {
+	case n.Err != nil:
+		return "does not answer"
+	case n.follows() != g.master.Addr:
+		return "does not follow the master"
+	case n.Info["master_link_status"] != "up":
+		return "has no link to the master"
+	}
+	return ""
+}
+
+// notSealing returns why a failover could not count on a replica, or "". To take part, a replica must store
+// the new epoch, and be the process whose acknowledgements the sentinels have on record.
+func (g *group) notSealing(n *node) string {
+	switch why := g.notReplicating(n); {
+	case why != "":
+		return why
+	case n.isPlain():
+		return "is not a Holdfast node"
+	case g.diskFails(n):
+		return "cannot write to its disk"
+	case protocol.ParseConditions(n.Info).Err() != nil && n.Info["slave_priority"] == "0":
+		return "has a problem" // an unfit node reports that priority
+	case !n.listed.Up || n.listed.RunID != "" && n.listed.RunID != n.Info["run_id"]:
+		return "has not caught up"
+	}
+	return ""
+}
+
+// diskFails reports whether a node cannot write to its disk. Nodes of earlier releases report a failed test
+// write only to the leader, which names them in the topology.
+func (g *group) diskFails(n *node) bool {
+	reason := g.Topology.Reason
+	return n.Info["holdfast_disk_fault"] != "" || n.Info["aof_last_write_status"] == "err" ||
+		strings.Contains(reason, "replica disks are failing") && strings.Contains(reason, " "+n.Addr+" (") ||
+		strings.HasPrefix(reason, "the disk of the master "+n.Addr+" ")
+}
+
+// holdersAmong returns how many of the replicas for which is returns true are certain to be holders.
+func (g *group) holdersAmong(is func(*node) bool) (sure int) {
+	possible := 0
+	for i := range g.replicas {
+		n := &g.replicas[i]
+		if g.holderAddrs != nil && !slices.Contains(g.holderAddrs, n.Addr) || g.holderAddrs == nil && !(n.listed.Up && n.mayLead()) {
+			continue
+		}
+		if possible++; is(n) {
+			sure++
+		}
+	}
+	return max(0, sure-max(0, possible-g.holders)) // sentinels of earlier releases report only how many there are
+}
+
+// minReplicas returns min-replicas-to-write. Nodes of earlier releases report only that it is 1 or more.
+func (g *group) minReplicas() int {
+	if info := g.master.Info; info["min_slaves_good_slaves"] != "" {
+		return int(cmp.Or(info.Int("holdfast_min_replicas"), 1))
+	}
+	return 0
+}
+
+// numbered returns the fields prefix0, prefix1 and so on of an INFO reply.
+func numbered(info resp.Info, prefix string) (all []resp.Info) {
+	for i := 0; info[prefix+strconv.Itoa(i)] != ""; i++ {
+		all = append(all, info.Sub(prefix+strconv.Itoa(i)))
+	}
+	return all
+}

@@ -1,0 +1,77 @@
+package verdict
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// stopping lists the kinds of problems during which no write succeeds, whoever reports them.
+var stopping = []string{"no-master", "master-busy", "master-stuck", "writes-unconfirmed"}
+
+// serving tells whether a write succeeds: each proxy must reach the master, the master must accept the write,
+// and enough holders must acknowledge it.
+func (g *group) serving(findings []Finding) Verdict {
+	t, m := g.Topology, &g.master
+	if !t.Serves() {
+		return No.because("no master serves: %s", cmp.Or(t.Reason, g.leaderless, "the group is in phase "+string(t.Phase)))
+	}
+	for _, f := range findings {
+		if f.Problem && (slices.Contains(stopping, f.Kind) || f.Kind == "engine-held" && !g.isReplica(f.From)) {
+			return No.because("%s: %s", f.From, f.Text)
+		}
+	}
+	through := "the master " + m.Addr + " accepts writes; no proxy was asked"
+	var proxies []string
+	for _, p := range g.Proxies {
+		if p.Err != nil {
+			return No.because("%s does not answer: %v", p.name(), p.Err)
+		}
+		if p.Refusal != "" {
+			return No.because("a write through %s fails: %s", p.name(), p.Refusal)
+		}
+		proxies = append(proxies, p.name())
+		through = "the master accepts writes through " + strings.Join(proxies, ", ")
+	}
+	if m.Err != nil {
+		return Unknown.because("the master %s does not answer: %v", m.Addr, m.Err)
+	}
+	if why := g.refusal(); why != "" {
+		return No.because("the master %s refuses writes: %s", m.Addr, why)
+	}
+	if confirming := g.holdersAmong(func(n *node) bool { return g.notReplicating(n) == "" }); confirming < t.WriteAcks {
+		return Unknown.because("each write needs %s, and only %d can be shown to confirm it%s", count(t.WriteAcks, "replica"), confirming, g.excuses(g.notReplicating))
+	}
+	return Yes.because("%s", through)
+}
+
+func (g *group) isReplica(from string) bool {
+	return strings.HasPrefix(from, "node ") && from != "node "+g.master.Addr
+}
+
+// refusal returns why the master refuses writes, or "". The last cases are for nodes of earlier releases.
+func (g *group) refusal() string {
+	switch info := g.master.Info; {
+	case info["role"] != "master" || info["holdfast_serving"] == "0":
+		return "it has not taken its role"
+	case info["holdfast_lease_left_ms"] == "0":
+		return "no sentinel renews its lease"
+	case info["holdfast_refuses_writes"] != "":
+		return info["holdfast_refuses_writes"]
+	case info["aof_last_write_status"] == "err" || strings.HasPrefix(g.Topology.Reason, "the disk of the master "):
+		return "it cannot write to its disk"
+	case int(info.Int("min_slaves_good_slaves")) < g.minReplicas():
+		return "it has fewer replicas than min-replicas-to-write"
+	}
+	return ""
+}
+
+// excuses returns a message suffix that names each replica for which why returns a reason.
+func (g *group) excuses(why func(*node) string) (text string) {
+	for i := range g.replicas {
+		if reason := why(&g.replicas[i]); reason != "" {
+			text += "; " + g.replicas[i].Addr + " " + reason
+		}
+	}
+	return text
+}

@@ -1,0 +1,76 @@
+package verdict
+
+import (
+	"fmt"
+
+	"holdfast/backend/protocol"
+)
+
+// Answer tells whether a claim holds.
+type Answer string
+
+// The answers. Only Yes is a promise.
+const (
+	Yes     Answer = "yes"
+	No      Answer = "no"
+	Unknown Answer = "unknown"
+)
+
+// Verdict is the answer to one question about a group, with its reason.
+type Verdict struct {
+	Answer Answer `json:"answer"`
+	Reason string `json:"reason"`
+}
+
+// Holds reports whether the answer is Yes.
+func (v Verdict) Holds() bool { return v.Answer == Yes }
+
+func (a Answer) because(format string, args ...any) Verdict {
+	return Verdict{a, fmt.Sprintf(format, args...)}
+}
+
+// Verdicts is the result of Judge. The status page depends on the JSON names.
+type Verdicts struct {
+	Serving  Verdict `json:"serving"`  // a write through each of the proxies succeeds
+	Quorum   Verdict `json:"quorum"`   // the sentinels have a leader, and enough of them can vote
+	Failover Verdict `json:"failover"` // the group would serve again if the master's machine were lost now
+	Whole    Verdict `json:"whole"`    // nothing is missing, so any one machine may be restarted
+
+	// Leaderless says why the sentinels have no leader, or is "".
+	Leaderless string `json:"-"`
+	// Absent names a component that is not running in its role, or is nil. Whole requires that, and more.
+	Absent error `json:"-"`
+	// Findings lists what the components report about the group, and the problems that follow from their state.
+	Findings []Finding `json:"-"`
+}
+
+// Finding is a problem or a notice.
+type Finding struct {
+	From string // such as "node 10.0.0.1:6379"
+	protocol.Condition
+}
+
+// Judge returns the verdicts on a group.
+func Judge(f Facts) Verdicts {
+	g := readGroup(f)
+	v := Verdicts{Findings: g.findings(), Leaderless: g.leaderless, Absent: g.absent()}
+	v.Serving = g.serving(v.Findings)
+	v.Quorum = g.quorum()
+	v.Failover = g.failover(v.Quorum)
+	v.Whole = g.whole(&v)
+	return v
+}
+
+// Healthy reports whether the group needs no attention: it is whole, or else it serves, would survive the loss
+// of its master, and has no problem.
+func (v *Verdicts) Healthy() bool {
+	return v.Whole.Holds() || v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == ""
+}
+
+// count formats n with the singular or plural of noun.
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
