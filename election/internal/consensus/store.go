@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
@@ -31,7 +29,7 @@ func openStore(ctx context.Context, cfg *Config, waitFor func([]*raft.Log) diskW
 		return nil, err
 	}
 	s := &store{file: boltFile{db}}
-	var d disk = s.file
+	var d disk = reopeningDisk{&s.file, cfg}
 	if cfg.wrapDisk != nil {
 		d = cfg.wrapDisk(d)
 	}
@@ -48,16 +46,11 @@ func (s *store) load(cfg *Config) error {
 	if err != nil {
 		return damageError(cfg.storePath(), err)
 	}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, 2, newLogger(cfg.Logger))
-	if err != nil {
-		return fmt.Errorf("raft: snapshots in %s: %w", cfg.Dir, err)
-	}
+	snapshots := snapshotFiles{cfg.Dir, cfg.Logger}
 	if err := checkContinuity(cfg.Dir, snapshots, entries); err != nil {
 		return damageError("the log in "+cfg.Dir, err)
 	}
-	// The raft library makes its snapshots world-readable, but they contain the passwords given to
-	// SENTINEL SET.
-	if err := os.Chmod(filepath.Join(cfg.Dir, "snapshots"), 0o700); err != nil {
+	if err := snapshots.prepare(); err != nil {
 		cfg.Logger.Warn("Cannot make the snapshots private: other local users may be able to read the passwords in the raft snapshots directory", "error", err.Error())
 	}
 	if err := cfg.syncNames(len(values) == 0); err != nil {
@@ -72,7 +65,7 @@ func openFile(cfg *Config) (*bbolt.DB, error) {
 	if err := inspectFile(path, cfg.Logger); err != nil {
 		return nil, err
 	}
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: openTimeout, NoSync: cfg.NoSync, InitialMmapSize: initialSize})
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: checkReadOnly(path) != nil, Timeout: openTimeout, NoSync: cfg.NoSync, InitialMmapSize: initialSize})
 	if errors.Is(err, bolterr.ErrTimeout) {
 		return nil, fmt.Errorf("raft: another sentinel uses %s: give each sentinel a dir of its own", path)
 	}
