@@ -193,7 +193,8 @@ func (p *perLoop) startTimer(g *ackGate, l *netio.Loop) {
 
 // expirePending enforces write-acks-timeout on the clients of a loop.
 func (g *ackGate) expirePending(p *perLoop) {
-	limit := g.Config().WriteAcksTimeout
+	cfg := g.Config()
+	limit := ackgate.Patience(cfg.WriteAcksTimeout, cfg.BusyCommandLimit, g.confirm.SinceReading())
 	if limit <= 0 {
 		return
 	}

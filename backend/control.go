@@ -283,7 +283,22 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 	case protocol.EndScript:
 		return s.ok(n.watchdog.EndScript(r.Epoch))
 	}
-	return s.changeRole(r)
+	return s.awaitRoleChange(r)
+}
+
+// awaitRoleChange runs changeRole, but stops waiting for it when slow reads delay it. The change may
+// outlive this call, so it writes its reply to a session of its own.
+func (s *controlSession) awaitRoleChange(r *protocol.Request) error {
+	n, own := s.node, &controlSession{node: s.node}
+	if err := n.watchdog.FreeEngine(r.Command); err != nil {
+		n.observer.vitals.Waiters.NoteRefusal()
+		return err
+	}
+	err := n.observer.vitals.Waiters.Obey(func() error { return own.changeRole(r) }, n.tasks.Go, n.observer.vitals.Delays)
+	if err == nil {
+		s.out = append(s.out, own.out...)
+	}
+	return err
 }
 
 // changeRole executes the sentinel requests that need the engine lock: SEAL, PROMOTE, FOLLOW, HOLDERS
@@ -294,9 +309,6 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 		return err
 	}
 	defer n.features.EndOrder()
-	if err := n.watchdog.FreeEngine(r.Command); err != nil {
-		return err
-	}
 	if !n.fitness.ObeysWhileLoading(r.Command) && n.loading.Active() {
 		if r.Command == protocol.Seal && r.Epoch > n.role.snapshot.Load().Epoch {
 			n.cancelRewind(r.Epoch)

@@ -122,9 +122,13 @@ func (n *Node) hasNoData() bool {
 // follower adapts Node to repl.Follower, the interface that the replication link calls.
 type follower Node
 
+// lockEngine takes the engine lock. If a slow read holds it, the master and the sentinels learn why the
+// replica lags.
+func (f *follower) lockEngine() { f.observer.vitals.Waiters.Lock(&f.mu) }
+
 // ResumePoint returns the point from which to continue the master's stream.
 func (f *follower) ResumePoint() repl.ResumePoint {
-	f.mu.Lock()
+	f.lockEngine()
 	defer f.mu.Unlock()
 	from := f.stream.ResumePoint()
 	from.Unfit = !f.fitness.Fit()
@@ -139,7 +143,7 @@ func (f *follower) Continue(m repl.Master, id string) error {
 	if n.isNewerThan(m) {
 		return errLowerEpoch
 	}
-	n.mu.Lock()
+	f.lockEngine()
 	defer n.mu.Unlock()
 	if n.stream.Continue(id) {
 		n.feeds.DropAll("the replication id changed")
@@ -179,7 +183,7 @@ func (f *follower) Apply(b *repl.Batch) error {
 // the append-only file.
 func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n := (*Node)(f)
-	n.mu.Lock()
+	f.lockEngine()
 	defer n.mu.Unlock() // must be deferred, because this goroutine exits in mid-call if the node abandons a running script (scriptRunner.onProgress)
 	if n.shutdown.stopped {
 		return nil, fmt.Errorf("%w: %w", errEnding, repl.ErrAskAgain)

@@ -33,11 +33,19 @@ func (o *observer) watchVitals() {
 	n := o.n
 	o.vitals.Run(n.tasks.Context(), vitals.Source{
 		Engine: &n.mu,
-		Exempt: func() bool {
-			_, script := n.scripts.Running()
-			return script || n.loading.Active()
+		Script: func() time.Duration {
+			if script, running := n.scripts.Running(); running {
+				return time.Since(script.Started)
+			}
+			return 0
 		},
-		Idle: n.rest.Over,
+		Loading: n.loading.Active,
+		Idle:    n.rest.Over,
+		Sampled: func() {
+			if link := n.upstream.link.Load(); link != nil && o.vitals.Read(n.cfg().BusyCommandLimit).Reading {
+				link.TellReading()
+			}
+		},
 	})
 }
 

@@ -52,7 +52,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	p.Disk = protocol.Disk{Known: true, Fault: disk.Fault, Stops: disk.StopWrites, Proved: disk.Proved, Failed: disk.Failed}
 	for _, f := range n.feeds.Replicas() {
 		p.Replicas = append(p.Replicas, protocol.Replica{Addr: f.Addr(), RunID: f.RunID, Incarnation: f.Incarnation,
-			Acked: int64(f.Offset), State: string(f.State), Lag: f.Lag.Milliseconds()})
+			Acked: int64(f.Offset), State: string(f.State), Lag: f.Lag.Milliseconds(), Reading: f.Reading && r.KnowsProgress})
 	}
 	p.Progress = n.observer.loadProgress()
 	if !r.KnowsProgress {

@@ -109,6 +109,7 @@ type Replica struct {
 	Acked       int64 // the replication offset that the replica has acknowledged
 	State       string
 	Lag         int64 // milliseconds since the replica's last acknowledgement
+	Reading     bool  // the replica has just told the master that a client's slow read delays it
 }
 
 // StateOnline is the Replica.State of a replica that has finished its resync and receives the master's
@@ -262,14 +263,25 @@ func (r *fieldReader) disk() (d Disk) {
 	return d
 }
 
+// readingWord follows the six fields of a replica for which Replica.Reading is set. Earlier releases ignore it.
+const readingWord = "reading"
+
 func (r *Replica) appendTo(b []byte) []byte {
-	b = resp.AppendArray(b, 6)
+	elements := 6
+	if r.Reading {
+		elements++
+	}
+	b = resp.AppendArray(b, elements)
 	b = resp.AppendBulkString(b, r.Addr)
 	b = resp.AppendBulkString(b, r.RunID)
 	b = resp.AppendBulkString(b, r.Incarnation)
 	b = resp.AppendInt(b, r.Acked)
 	b = resp.AppendBulkString(b, r.State)
-	return resp.AppendInt(b, r.Lag)
+	b = resp.AppendInt(b, r.Lag)
+	if r.Reading {
+		b = resp.AppendBulkString(b, readingWord)
+	}
+	return b
 }
 
 func parseReplica(v resp.Value) (Replica, error) {
@@ -282,7 +294,7 @@ func parseReplica(v resp.Value) (Replica, error) {
 	if err1 != nil || err2 != nil {
 		return Replica{}, fmt.Errorf("the reply to HOLDFAST PROBE has a replica with the confirmed offset %q and the lag %q", t[3], t[5])
 	}
-	return Replica{Addr: t[0], RunID: t[1], Incarnation: t[2], Acked: acked, State: t[4], Lag: lag}, nil
+	return Replica{Addr: t[0], RunID: t[1], Incarnation: t[2], Acked: acked, State: t[4], Lag: lag, Reading: slices.Contains(t[6:], readingWord)}, nil
 }
 
 // ReadHolders parses ProbeReply.Holders, whose format is "confirmed offset:N:member,member…". As far

@@ -12,6 +12,10 @@ type Vitals struct {
 	Busy    bool          // the node has recently had enough work to explain a late reply
 	Working bool          // the node is a replica that is receiving or applying its master's replication stream
 	Starved int           // percentage of the last seconds in which the system did not run the process
+
+	// Reading means that a client's slow command, transaction, script or pipeline has just kept the master's
+	// stream or an order of the sentinels waiting, and is within busy-command-limit.
+	Reading bool
 }
 
 // Thresholds for Vitals.Starved, the percentage of time in which a node was denied the CPU. At or
@@ -44,6 +48,9 @@ func (w *fieldWriter) vitals(v Vitals) {
 	w.flag("engine-busy", v.Busy)
 	w.flag("link-working", v.Working)
 	w.number("starved", int64(v.Starved))
+	if v.Reading {
+		w.flag("engine-reading", true)
+	}
 }
 
 func (r *fieldReader) vitals() Vitals {
@@ -52,6 +59,6 @@ func (r *fieldReader) vitals() Vitals {
 	}
 	return Vitals{
 		Known: true, Held: r.milliseconds("engine-held"), Stuck: r.flag("engine-stuck"), Busy: r.flag("engine-busy"),
-		Working: r.flag("link-working"), Starved: int(r.number("starved")),
+		Working: r.flag("link-working"), Starved: int(r.number("starved")), Reading: r.optional("engine-reading") == "1",
 	}
 }

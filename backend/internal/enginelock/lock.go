@@ -22,7 +22,7 @@ type Lock struct {
 
 	request atomic.Uint64 // number that identifies the proxy request that last took the lock; 0 for other work (see SetRequest)
 	script  atomic.Uint64 // number that identifies the proxy request whose script is suspended; 0 if there is none
-	work    atomic.Uint32 // what the lock is held for, as a Work value; Look also sets the flag bit named seen in it
+	work    atomic.Uint32 // what the lock is held for, as a Work value; Look also sets the flag bits seenWork and seenTurn in it
 }
 
 // Init prepares the lock. The owner calls it once, before any other method.
@@ -59,7 +59,7 @@ func (l *Lock) TryLock() bool {
 
 // Unlock releases the lock after Lock, TryLock or LockDuringScript.
 func (l *Lock) Unlock() {
-	l.Begin(Command)
+	l.endTurn()
 	if l.waits > 0 && !l.yielded {
 		l.resumed.Broadcast()
 	}

@@ -11,27 +11,37 @@ const (
 	None                // the lock is free
 )
 
-// seen is a bit in Lock.work. Look sets it, and Begin and Unlock clear it, so Look can tell whether
-// the same piece of work still holds the lock.
-const seen = 1 << 31
+// Look sets these bits in Lock.work, so that the next Look can tell what has happened in between.
+const (
+	seenWork = 1 << 31 // Begin and Unlock clear it
+	seenTurn = 1 << 30 // only Unlock clears it
+)
 
 // Begin records that the goroutine holding the lock starts a new piece of work, such as the next
 // command. It costs only an atomic load, unless the kind of work changes or Look has been called since
 // the last Begin.
 func (l *Lock) Begin(w Work) {
-	if l.work.Load() != uint32(w) {
-		l.work.Store(uint32(w))
+	if old := l.work.Load(); old&^seenTurn != uint32(w) {
+		l.work.Store(uint32(w) | old&seenTurn)
 	}
 }
 
-// Look returns what the lock is held for, and whether the previous Look saw the same piece of work.
-// It never waits. Only one goroutine may call it.
-func (l *Lock) Look() (w Work, same bool) {
-	if l.mu.TryLock() {
-		l.Begin(Command)
-		l.mu.Unlock()
-		return None, false
+// endTurn records that the lock is about to be released.
+func (l *Lock) endTurn() {
+	if l.work.Load() != uint32(Command) {
+		l.work.Store(uint32(Command))
 	}
-	old := l.work.Or(seen)
-	return Work(old &^ seen), old&seen != 0
+}
+
+// Look returns what the lock is held for, whether the previous Look saw the same piece of work, and
+// whether the lock has been held ever since, as it is during a pipeline. It never waits. Only one
+// goroutine may call it.
+func (l *Lock) Look() (w Work, sameWork, sameTurn bool) {
+	if l.mu.TryLock() {
+		l.endTurn()
+		l.mu.Unlock()
+		return None, false, false
+	}
+	old := l.work.Or(seenWork | seenTurn)
+	return Work(old &^ (seenWork | seenTurn)), old&seenWork != 0, old&seenTurn != 0
 }

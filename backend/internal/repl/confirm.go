@@ -53,7 +53,8 @@ type Confirm struct {
 	confirmed atomic.Uint64 // stream offset up to which writes may be answered; the top bit is set if that also needs a lease (time-limited permission) from the sentinels
 	reached   atomic.Uint64
 	announces atomic.Bool
-	changed   func() // notifies the owner of a change (see NewConfirm); called without mu held
+	reading   lastReport // when a member of a quorum last said that a slow read delays it
+	changed   func()     // notifies the owner of a change (see NewConfirm); called without mu held
 
 	mu    sync.Mutex
 	tally tally

@@ -42,6 +42,8 @@ type feed struct {
 	state  atomic.Pointer[FeedState]
 	heard  atomic.Int64 // when data last arrived from the replica, in Unix nanoseconds
 
+	reading lastReport // when the replica last said that a slow read delays it
+
 	sending sync.Mutex // held while backlog data is sent to the replica; feed.run releases it only to wait for new data
 
 	mu    sync.Mutex // held while a keepalive is written
@@ -80,7 +82,7 @@ func (f *feed) info(end uint64) ReplicaInfo {
 	}
 	return ReplicaInfo{
 		IP: ip, Port: port, State: *f.state.Load(), Offset: f.holder.Acked(),
-		Lag:    time.Since(time.Unix(0, f.heard.Load())),
+		Lag: time.Since(time.Unix(0, f.heard.Load())), Reading: f.reading.age() < readingFor,
 		Native: f.hello.Native, RunID: f.hello.RunID, Incarnation: incarnation,
 		Client: f.hello.Client, Behind: f.behind(end), End: func() { f.end(errKilled) },
 	}
@@ -242,6 +244,9 @@ func (f *feed) handle(args [][]byte) error {
 		if f.m.cfg.Reads != nil {
 			f.m.cfg.Reads(args[2:])
 		}
+		return nil
+	case len(args) > 1 && is(args[1], "reading"):
+		f.noteReading()
 		return nil
 	case len(args) < 3, !is(args[1], "ack"):
 		return nil

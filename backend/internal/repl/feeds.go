@@ -74,6 +74,7 @@ type ReplicaInfo struct {
 	State       FeedState
 	Offset      uint64        // last acknowledged offset
 	Lag         time.Duration // time since the replica's last message
+	Reading     bool          // the replica reports that a client's slow read delays its acknowledgements
 	Native      bool
 	RunID       string
 	Incarnation string // ID of the replica's copy of the data; "" if its acknowledgements do not count

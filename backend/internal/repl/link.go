@@ -30,6 +30,7 @@ type Link struct {
 	// of these, even if it acquires the lock.
 	applyLock chan struct{}
 	ackNow    chan struct{} // signals that an acknowledgement should be sent at once (see AckNow); capacity 1
+	reading   chan struct{} // signals that the master should hear of a slow read (see TellReading); capacity 1
 
 	retries retries     // reconnection backoff; used only by the Link's goroutine
 	stalled atomic.Bool // status.Stalled, for readers that take no lock
@@ -41,7 +42,7 @@ type Link struct {
 // StartLink begins to follow the master at cfg.Addr. The caller stops the link.
 func StartLink(cfg LinkConfig) *Link {
 	cfg.fill()
-	l := &Link{cfg: cfg, done: make(chan struct{}), applyLock: make(chan struct{}, 1), ackNow: make(chan struct{}, 1)}
+	l := &Link{cfg: cfg, done: make(chan struct{}), applyLock: make(chan struct{}, 1), ackNow: make(chan struct{}, 1), reading: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.status = LinkStatus{State: LinkConnect, Master: Master{Addr: cfg.Addr}, DownSince: time.Now()}
 	l.retries = retries{least: cfg.RetryMin, most: cfg.RetryMax}
@@ -216,6 +217,7 @@ func (l *Link) attempt() error {
 	ctx, cancel = context.WithCancel(l.ctx)
 	var acks sync.WaitGroup
 	acks.Go(func() { l.acknowledge(ctx, u) })
+	acks.Go(func() { l.reportReading(ctx, u) })
 	err = u.follow()
 	cancel()
 	conn.Close() // ends the write of an acknowledgement that is in progress

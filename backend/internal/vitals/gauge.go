@@ -19,6 +19,9 @@ const (
 	// busyFor is how long the node is reported as busy after two consecutive samples have found the
 	// engine lock held.
 	busyFor = 2 * time.Second
+	// readingFor is how long the node is reported as reading after the last sample that showed it. It bridges
+	// the gaps in a series of slow reads, and gives the node time to acknowledge after the last one.
+	readingFor = time.Second
 )
 
 // look is one sample of the node's state.
@@ -28,6 +31,10 @@ type look struct {
 	cpu  time.Duration // CPU time that the process has used since the previous sample
 	work enginelock.Work
 	same bool // the same operation has held the engine lock since the previous sample
+
+	clientTurn bool          // one client's requests have held the engine lock since the previous sample
+	script     time.Duration // how long the current script has been running; 0 if there is none
+	waiters    bool          // the master's stream or an order of the sentinels waits for the engine lock
 }
 
 // starved reports whether the sample was late because the operating system did not run the process. If
@@ -43,6 +50,9 @@ type gauge struct {
 	held     time.Duration // how long one command or batch has held the lock
 	busyLeft time.Duration
 	starved  float64 // fraction of the time in which the process was not scheduled
+
+	turn        time.Duration // how long one client's command, script or pipeline has kept others from the engine
+	readingLeft time.Duration
 }
 
 func (g *gauge) add(l look) {
@@ -51,6 +61,8 @@ func (g *gauge) add(l look) {
 	} else {
 		g.held = 0
 	}
+
+	g.addTurn(l)
 
 	g.busyLeft = max(g.busyLeft-l.gap, 0)
 	if g.occupied && l.work != enginelock.None {
@@ -62,6 +74,23 @@ func (g *gauge) add(l look) {
 		g.average(1, min(l.gap, l.late+lookEvery)) // count only the sample's delay plus one sampling interval as time without CPU, because an idle node samples less often on purpose
 	} else {
 		g.average(0, l.gap)
+	}
+}
+
+// addTurn measures how long a client has had the engine. A slow script releases the lock now and then, but
+// only to refuse other clients, so its own running time counts.
+func (g *gauge) addTurn(l look) {
+	if l.clientTurn {
+		g.turn += min(l.gap, longestLook)
+	} else {
+		g.turn = 0
+	}
+	if l.script >= lookEvery {
+		g.turn = max(g.turn, l.script)
+	}
+	g.readingLeft = max(g.readingLeft-l.gap, 0)
+	if g.turn > 0 && l.waiters {
+		g.readingLeft = readingFor
 	}
 }
 
@@ -78,5 +107,6 @@ func (g *gauge) vitals(limit time.Duration) protocol.Vitals {
 	stuck := limit > 0 && g.held > limit
 	return protocol.Vitals{
 		Known: true, Held: g.held, Stuck: stuck, Busy: g.busyLeft > 0, Working: g.applying && !stuck, Starved: int(100 * g.starved),
+		Reading: g.readingLeft > 0 && (limit == 0 || g.turn <= limit),
 	}
 }

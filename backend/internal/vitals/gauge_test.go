@@ -1,6 +1,7 @@
 package vitals
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -38,6 +39,38 @@ func TestGauge(t *testing.T) {
 		}
 		if v := g.vitals(c.limit); !v.Healthy() || v.Busy {
 			t.Errorf("%s, five seconds later: %+v", name, v)
+		}
+	}
+}
+
+func TestReading(t *testing.T) {
+	const ms, limit = time.Millisecond, 10 * time.Second
+	free := look{gap: 50 * ms, work: enginelock.None}
+	slow := look{gap: 50 * ms, clientTurn: true, waiters: true}
+	script := func(ran time.Duration) look { return look{gap: 50 * ms, script: ran, waiters: true} }
+	times := func(n int, l ...look) []look { return slices.Repeat(l, n) }
+	for name, c := range map[string]struct {
+		looks []look
+		limit time.Duration
+		want  bool
+	}{
+		"a command or pipeline to the limit": {times(200, slow), limit, true},
+		"past the limit":                     {times(201, slow), limit, false},
+		"no limit":                           {times(999, slow), 0, true},
+		"a series, between two reads":        {times(9, append(times(60, slow), free)...), limit, true},
+		"a second after the last read":       {append(times(60, slow), times(20, free)...), limit, false},
+		"a slow script":                      {times(1, script(9*time.Second)), limit, true},
+		"a script past the limit":            {times(1, script(11*time.Second)), limit, false},
+		"many short scripts":                 {times(99, script(ms)), limit, false},
+		"many short commands":                {times(99, look{gap: 50 * ms, waiters: true}), limit, false},
+		"a slow read that delays nothing":    {times(99, look{gap: 50 * ms, clientTurn: true}), limit, false},
+	} {
+		var g gauge
+		for _, l := range c.looks {
+			g.add(l)
+		}
+		if got := g.vitals(c.limit).Reading; got != c.want {
+			t.Errorf("%s: reading is %v", name, got)
 		}
 	}
 }

@@ -32,6 +32,8 @@ const (
 // Monitor measures whether a node is making progress, or is held up by a long command or a lack of CPU
 // time. The zero value is ready to use, and is safe for concurrent use.
 type Monitor struct {
+	Waiters Waiters
+
 	mu    sync.Mutex
 	gauge gauge
 }
@@ -40,9 +42,13 @@ type Monitor struct {
 // engine lock, which is held while a command runs.
 type Source struct {
 	Engine *enginelock.Lock
-	// Exempt reports whether the node's current work may exceed busy-command-limit without the node
-	// being reported as stuck.
-	Exempt func() bool
+	// Script returns how long the current script has been running, or 0 if there is none. Scripts have a
+	// limit of their own, and never make the node count as stuck.
+	Script func() time.Duration
+	// Loading reports whether the node is loading data, which may take any time.
+	Loading func() bool
+	// Sampled is called after each sample.
+	Sampled func()
 	// Idle returns nil if the node has work, and otherwise a channel that is closed when it gets some.
 	Idle func() <-chan struct{}
 }
@@ -65,12 +71,25 @@ func (m *Monitor) Run(ctx context.Context, s Source) {
 		l = look{gap: time.Since(last), cpu: cpuTime() - used}
 		l.late = l.gap - wait
 		last, used = last.Add(l.gap), used+l.cpu
-		if l.work, l.same = s.Engine.Look(); s.Exempt() {
-			l.work = enginelock.Upkeep
-		}
+		s.observe(&l)
+		l.waiters = m.Waiters.Any()
 		m.mu.Lock()
 		m.gauge.add(l)
 		m.mu.Unlock()
+		s.Sampled()
+	}
+}
+
+// observe records in l what the engine is doing.
+func (s Source) observe(l *look) {
+	var sameTurn bool
+	if l.work, l.same, sameTurn = s.Engine.Look(); s.Loading() {
+		l.work = enginelock.Upkeep
+		return
+	}
+	l.clientTurn = sameTurn && l.work == enginelock.Command
+	if l.script = s.Script(); l.script > 0 {
+		l.work = enginelock.Upkeep
 	}
 }
 
@@ -98,3 +117,6 @@ func (m *Monitor) Read(limit time.Duration) protocol.Vitals {
 	defer m.mu.Unlock()
 	return m.gauge.vitals(limit)
 }
+
+// Delays reports whether clients keep the Waiters from the engine, for however long.
+func (m *Monitor) Delays() bool { return m.Read(0).Reading }
