@@ -15,7 +15,18 @@ var slowReads = map[string][]string{
 	"command":     {"DEBUG SLEEP 2.5"},
 	"transaction": {"MULTI", "DEBUG SLEEP 1.2", "DEBUG SLEEP 1.3", "EXEC"},
 	"pipeline":    strings.Split(strings.Repeat("DEBUG SLEEP 0.01,", 250)+"PING", ","),
-	"script":      {`EVAL_RO "local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end local from = now() while now() < from + 2.5 do end" 0`},
+	"script":      {`EVAL_RO "` + endless + `" 0`},
+}
+
+// readSlowly sends one of slowReads. A script has no running clock, so it is killed when its time is over.
+func readSlowly(p *process, requests []string) {
+	p.wire().command(requests...)
+	killer, killed := p.dial(p.node.Config().EffectiveControlPort()), make(chan struct{})
+	time.AfterFunc(2500*time.Millisecond, func() {
+		defer close(killed)
+		reply(p.t, killer, "SCRIPT", "KILL")
+	})
+	p.t.Cleanup(func() { <-killed })
 }
 
 // vitalsOf returns the node's reply to PROBE, as a current sentinel gets it.
@@ -39,7 +50,7 @@ func TestWritesWaitForASlowRead(t *testing.T) {
 			t.Parallel()
 			nodes := found(t, 2, 1, "--enable-debug-command", "yes", "--write-acks-timeout", "1500ms", "--busy-reply-threshold", "200")
 			master, replica := nodes[0], nodes[1]
-			replica.wire().command(requests...)
+			readSlowly(replica, requests)
 			written, done := make(chan string, 1), make(chan struct{})
 			writer := master.dial(master.port)
 			go func() {
@@ -74,11 +85,11 @@ func TestSealBehindASlowRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			replica := found(t, 2, 1, "--enable-debug-command", "yes")[1]
-			replica.wire().command(requests...)
+			readSlowly(replica, requests)
 			epoch := 1
 			seal := func() error {
-				v, _ := ask(t, replica.control, "HOLDFAST", "SEAL", "g", fmt.Sprint(epoch))
-				return v.Err()
+				_, err := ask(t, replica.ctl, "HOLDFAST", "SEAL", "g", fmt.Sprint(epoch))
+				return err
 			}
 			testkit.Eventually(t, "SEAL is refused", func() bool {
 				epoch++

@@ -15,7 +15,8 @@ type Vitals struct {
 
 	// Reading means that a client's slow command, transaction, script or pipeline has just kept the master's
 	// stream or an order of the sentinels waiting, and is within busy-command-limit.
-	Reading bool
+	Reading      bool
+	KnowsReading bool // false for earlier releases, which never set Reading
 }
 
 // Thresholds for Vitals.Starved, the percentage of time in which a node was denied the CPU. At or
@@ -48,8 +49,8 @@ func (w *fieldWriter) vitals(v Vitals) {
 	w.flag("engine-busy", v.Busy)
 	w.flag("link-working", v.Working)
 	w.number("starved", int64(v.Starved))
-	if v.Reading {
-		w.flag("engine-reading", true)
+	if v.KnowsReading {
+		w.flag("engine-reading", v.Reading)
 	}
 }
 
@@ -59,6 +60,7 @@ func (r *fieldReader) vitals() Vitals {
 	}
 	return Vitals{
 		Known: true, Held: r.milliseconds("engine-held"), Stuck: r.flag("engine-stuck"), Busy: r.flag("engine-busy"),
-		Working: r.flag("link-working"), Starved: int(r.number("starved")), Reading: r.optional("engine-reading") == "1",
+		Working: r.flag("link-working"), Starved: int(r.number("starved")),
+		Reading: r.optional("engine-reading") == "1", KnowsReading: r.has("engine-reading"),
 	}
 }

@@ -107,6 +107,6 @@ func (g *gauge) vitals(limit time.Duration) protocol.Vitals {
 	stuck := limit > 0 && g.held > limit
 	return protocol.Vitals{
 		Known: true, Held: g.held, Stuck: stuck, Busy: g.busyLeft > 0, Working: g.applying && !stuck, Starved: int(100 * g.starved),
-		Reading: g.readingLeft > 0 && (limit == 0 || g.turn <= limit),
+		Reading: g.readingLeft > 0 && (limit == 0 || g.turn <= limit), KnowsReading: true,
 	}
 }

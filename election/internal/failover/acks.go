@@ -36,7 +36,7 @@ type ackWait struct {
 //     or applies one large command or transaction. A slow command must not cause healthy replicas to be
 //     dropped.
 //  4. After a wait of down-after plus ackPace, the replica is no longer considered up (acksStopped),
-//     and stops counting toward write-acks.
+//     and stops counting toward write-acks. The exception is a replica that is reading (reading.go).
 func (s *step) noteAcks() {
 	m, w := s.a.node(s.g.Master.Addr), &s.a.progress
 	gap := min(m.probedAt.Sub(w.probedAt), longestProbeGap)
@@ -100,8 +100,14 @@ func (s *step) ackWaitFor(addr string) ackWait {
 
 func (s *step) overdue(addr string) bool { return s.ackWaitFor(addr).waited >= overdueAfter }
 
-func (s *step) acksStopped(addr string) bool {
+func (s *step) acksLate(addr string) bool {
 	return s.ackWaitFor(addr).waited >= s.g.Settings.DownAfter+ackPace
+}
+
+// acksStopped reports whether a replica's acknowledgements are late without a slow read to explain it. A
+// read keeps a replica up, but does not bring back one that already counts as gone.
+func (s *step) acksStopped(addr string) bool {
+	return s.acksLate(addr) && !(s.reading(addr) && s.g.Nodes[addr].Up)
 }
 
 // acksStoppedOf reports whether r, an entry in the master's list of replicas, has stopped
@@ -120,7 +126,7 @@ func (s *step) acknowledges(addr string) bool {
 func (s *step) reportAcks(cs *protocol.Conditions) {
 	for _, addr := range s.g.Others() {
 		n := s.a.node(addr)
-		if !s.acksStopped(addr) || !n.answers(s.now) || n.probe.Loading {
+		if !s.acksStopped(addr) || !n.answers(s.now) || n.probe.Loading || s.reading(addr) {
 			continue
 		}
 		advice := "check the network between them in both directions, and the replica's disk"

@@ -65,6 +65,7 @@ type node struct {
 
 	faultSince   time.Time // when the node began to report a disk failure; zero if its disk works
 	endlessSince time.Time // when the node began to report a runaway script; zero if it has none
+	readAt       time.Time // when the node last reported a slow read
 }
 
 // call tracks the latest request of one command type that was sent to a node.
@@ -181,6 +182,7 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	n.sameProcess(p.RunID)
 	n.probe, n.probedAt, n.promised, n.probeRefusal, n.obeysOthers = p, now, p.Promised, "", false
 	n.noteDisk(now)
+	n.noteReading(now)
 	n.noteAvailable()
 	n.noteScript(now)
 	if n.hello != nil && n.hello.NodeID != p.NodeID { // the node has generated a new ID
@@ -198,7 +200,7 @@ func sameStatus(was, is protocol.ProbeReply) bool {
 	for _, p := range []*protocol.ProbeReply{&was, &is} {
 		p.Offset, p.Nonce, p.Progress = 0, "", ""
 		p.Disk.Proved, p.Disk.Failed = min(p.Disk.Proved, 0), min(p.Disk.Failed, 0)
-		p.Vitals = protocol.Vitals{Stuck: p.Vitals.Stuck}
+		p.Vitals = protocol.Vitals{Stuck: p.Vitals.Stuck, Reading: p.Vitals.Reading}
 		p.Replicas = slices.Clone(p.Replicas)
 		for i := range p.Replicas {
 			p.Replicas[i].Acked, p.Replicas[i].Lag = 0, 0

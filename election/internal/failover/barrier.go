@@ -18,6 +18,7 @@ import (
 //  2. With write-acks-policy degrade, it waits at most loadGrace for a holder that is loading or in a
 //     full resync, and at most down-after for a holder to connect and catch up. If fewer than N holders
 //     are left, the failover restarts with a lower N, which the +write-acks-degraded event announces.
+//     The time limit does not apply while a slow read delays the holder or the master (reading.go).
 //  3. These rules do not affect which nodes must answer before a master is chosen (see choose). That
 //     depends only on the holders of the old master.
 //  4. A returning replica becomes a holder only when it has nearly caught up. Otherwise every write
@@ -51,7 +52,7 @@ func (s *step) fewer() int {
 
 // awaited counts the replicas that may still acknowledge the newly chosen master's first replication
 // record. A replica that is loading data counts only during a short grace period. Once the promotion
-// has lasted about down-after-milliseconds, any other replica counts only if it has caught up.
+// has lasted about down-after-milliseconds, any other replica counts only if it has caught up or is reading.
 func (s *step) awaited() int {
 	g, grace := s.g, loadGrace
 	if g.Opened.Epoch == 0 {
@@ -59,8 +60,8 @@ func (s *step) awaited() int {
 	}
 	loading := s.nextHolders(s.loading())
 	count := len(g.Next.Members) - loading
-	if s.inPhase() > min(g.Settings.FailoverTimeout, max(g.Settings.DownAfter, time.Second)) {
-		count = s.nextHolders(s.caughtUp())
+	if s.inPhase() > min(g.Settings.FailoverTimeout, max(g.Settings.DownAfter, time.Second)) && !s.a.node(g.Master.Addr).reading() {
+		count = s.nextHolders(union(s.caughtUp(), s.readers()))
 	}
 	if s.inPhase() <= grace {
 		count += loading

@@ -62,6 +62,7 @@ type sealedNode struct {
 // The new master serves clients only after write-acks replicas have acknowledged the start of its
 // replication stream. So choose also waits until that many other nodes have answered SEAL. Unless
 // write-acks-policy is strict, it waits only for nodes that may still answer and are not loading data.
+// That includes nodes that execute a slow read (reading.go).
 func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, string) {
 	answered := sealedNodes(g, a)
 	sealed := withoutWitnessesAhead(g, answered)
@@ -79,8 +80,11 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	}
 	members := holdersBeside(best, sealed)
 	n := max(0, g.Settings.WriteAcks-g.Attempt.Fewer)
-	if g.Attempt.Cause == group.ForForce || !g.Settings.Strict && !moreMayCome(g, a, sealed, waited) {
+	switch {
+	case g.Attempt.Cause == group.ForForce:
 		n = min(n, len(members))
+	case !g.Settings.Strict && !moreMayCome(g, a, sealed, waited):
+		n = min(n, len(members)+unsealedReaders(g, a, sealed, waited))
 	}
 	if len(members) < n {
 		return nil, fmt.Sprintf("%s could be the master, but write-acks %d needs %d replicas, and only %d have answered%s%s",

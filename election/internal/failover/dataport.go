@@ -158,7 +158,9 @@ func (s *step) lostByReplicas() *stall {
 // forbids it to continue alone. A failover can help, because the replicas may still reach each other.
 func (s *step) isolated() *stall {
 	g := s.g
-	heard := func(addr string) bool { return s.couldServe(addr) && !(s.overdue(addr) && s.ackWaitFor(addr).silent) }
+	heard := func(addr string) bool {
+		return s.reading(addr) || s.couldServe(addr) && !(s.overdue(addr) && s.ackWaitFor(addr).silent)
+	}
 	if !g.Settings.Strict || g.Holders.N == 0 || !slices.ContainsFunc(g.Others(), s.couldServe) || slices.ContainsFunc(g.Others(), heard) {
 		return nil
 	}

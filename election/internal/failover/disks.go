@@ -133,7 +133,7 @@ func (s *step) unproved(since time.Time) string {
 }
 
 // faultyReplicas returns a notice that names the replicas whose disks have been failing for at least
-// explainFor, or "". Such a replica cannot store a new epoch, so a failover may have to wait for it.
+// explainFor, or "". Such a replica cannot store a new epoch, so it leaves the holders if it can (see desired).
 func (s *step) faultyReplicas() string {
 	var all []string
 	for _, addr := range s.g.Others() {
@@ -145,7 +145,25 @@ func (s *step) faultyReplicas() string {
 	if all == nil {
 		return ""
 	}
-	return "replica disks are failing: " + strings.Join(all, ", ") + ". Free space there, or repair them; until then a failover may have to wait for these replicas"
+	return "replica disks are failing: " + strings.Join(all, ", ") + ". Free space there, or repair them; until then they cannot take part in a failover"
+}
+
+// reportFaultyHolders reports the replicas with failing disks that a failover cannot do without. They remain
+// holders because too few others are left (see desired), or write-acks-policy strict needs them to
+// confirm the next master.
+func (s *step) reportFaultyHolders(cs *protocol.Conditions) {
+	g := s.g
+	healthy := slices.DeleteFunc(g.Others(), func(addr string) bool {
+		return !g.Nodes[addr].Up || g.Nodes[addr].Priority == 0 || !s.a.node(addr).faultSince.IsZero()
+	})
+	noSpare := g.Settings.Strict && len(healthy) <= g.Settings.WriteAcks
+	for _, addr := range g.Others() {
+		n := s.a.node(addr)
+		if !n.faultSince.IsZero() && !n.down && n.probe.Priority != 0 && (noSpare || g.Holders.Has(n.probe.Incarnation)) {
+			cs.Problemf("holder-disk-failed", "the disk of the replica %s fails (%s), and write-acks %d leaves no healthy replica to spare. "+
+				"It cannot take part in a failover: free space on that disk, or repair it", addr, n.probe.Disk.Fault, g.Settings.WriteAcks)
+		}
+	}
 }
 
 // recentDiskSwitch reports whether a disk failure caused a switchover within restFor. A switchover

@@ -69,3 +69,30 @@ func TestModelFullDisks(t *testing.T) {
 		t.Errorf("only %d masters handed over", moved)
 	}
 }
+
+// A replica with a full disk leaves the holders while the other can acknowledge, returns when that one
+// dies, and does not keep the group from replacing its master.
+func TestModelReplicaWithAFullDisk(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(4) {
+		w := patientWorld(t, seed, false)
+		master, bad, good := w.cast()
+		only := func(n *modelNode) func() bool {
+			return func() bool { return w.group().Next == nil && w.group().Holders.Same(1, []string{n.name}) }
+		}
+		w.fill(bad.addr, true)
+		w.until(2000, "it leaves the holders", only(good))
+		if seed%2 == 0 {
+			killAll(good)
+			w.keepsWriteAcks(1000)
+			w.until(0, "it acknowledges again", only(bad))
+		} else {
+			killAll(master)
+			w.until(3000, "another master serves", w.servesAfter(w.opened))
+		}
+		w.fill(bad.addr, false)
+		if w.cure(); w.losses > 0 {
+			w.fail("a loss was announced")
+		}
+	}
+}

@@ -30,7 +30,7 @@ type diskStory struct {
 // the end.
 func (s diskStory) play(t *testing.T, long time.Duration) (to string, at time.Duration, says string) {
 	t.Helper()
-	plot := story{change: s.change, say: func(addr string, at time.Duration, p *protocol.ProbeReply) { p.Disk = s.disk(addr, at) }}
+	plot := story{change: s.change, holdersChange: true, say: func(addr string, at time.Duration, p *protocol.ProbeReply) { p.Disk = s.disk(addr, at) }}
 	end, at, says := plot.play(t, long, func(a Action) bool {
 		c, _ := a.(Commit)
 		_, switches := c.Command.(*group.Switch)
@@ -82,7 +82,8 @@ func TestMasterWithAFullDisk(t *testing.T) {
 		"one that has just been full is not trusted yet":       {disks: map[string]protocol.Disk{"a": fails(), "b": healed, "c": healed}, says: "b (its disk recovered less than a minute ago)"},
 		"after a minute it is":                                 {disks: map[string]protocol.Disk{"a": fails(), "b": rested}, to: "b"},
 		"a write of an hour ago proves nothing":                {disks: map[string]protocol.Disk{"a": fails(), "b": stale, "c": stale}, says: "b (its disk has not passed a write test yet)"},
-		"one of two holders could not seal":                    {disks: map[string]protocol.Disk{"a": fails(), "c": fails()}, says: "the disks of 2 replicas with all acknowledged writes must work: c (" + full},
+		"one of two holders may be unable to seal":             {disks: map[string]protocol.Disk{"a": fails(), "c": old}, says: "the disks of 2 replicas with all acknowledged writes must work: c (its version"},
+		"a holder that could not seal leaves first":            {disks: map[string]protocol.Disk{"a": fails(), "c": fails()}, to: "b"},
 		"with write-acks 0 nobody's promise but its is needed": {disks: map[string]protocol.Disk{"a": fails(), "c": fails()}, to: "b", change: acks(0, false)},
 		"with write-acks 2 either holds every write":           {disks: map[string]protocol.Disk{"a": fails(), "c": fails()}, to: "b", change: acks(2, false)},
 		"unless two have to confirm":                           {disks: map[string]protocol.Disk{"a": fails()}, says: "write-acks 2 needs 2 replicas with working disks besides the new master, and there would be 1", change: acks(2, true)},

@@ -13,7 +13,7 @@ import (
 
 // holders keeps the acknowledgement requirement up to date, which says that N of the replicas in the
 // set H must acknowledge each write. N should be write-acks, and H should be the Holdfast replicas
-// that are up and may be promoted. Every change of H or N takes the same steps:
+// that are up and may be promoted (desired). Every change of H or N takes the same steps:
 //
 //  1. The leader commits the new requirement to the raft log under a new version number (group.Change).
 //     This cancels any change in progress.
@@ -67,12 +67,15 @@ func (s *step) withoutReplicas() string {
 }
 
 // pair returns how many acknowledgements a write should need, and the replicas that may give them. If
-// too few replicas are up, it lowers n to their number, unless the missing replicas may return soon,
-// write-acks-policy is strict, or the master is about to be replaced. In those cases n exceeds
-// len(members), and the caller changes nothing.
+// too few replicas are up, it lowers n to their number, unless the missing replicas may return soon or
+// are reading, write-acks-policy is strict, or the master is about to be replaced. In those cases n
+// exceeds len(members), and the caller changes nothing.
 func (s *step) pair(target group.Holders) (n int, members []string) {
-	members, n = s.desired(), s.g.Settings.WriteAcks
-	if len(members) >= n || s.g.Settings.Strict || len(members) < target.N && (s.mayReturn() >= target.N || s.a.progress.deserted) {
+	members, n = s.desired(target), s.g.Settings.WriteAcks
+	if len(members) >= n || s.g.Settings.Strict {
+		return n, members
+	}
+	if len(members) < target.N && (s.mayReturn() >= target.N || s.awaitsReader(members) || s.a.progress.deserted) {
 		return n, members
 	}
 	return len(members), members // lower write-acks until more replicas are up
@@ -143,32 +146,10 @@ func (s *step) change(p *protocol.ProbeReply) {
 	}
 }
 
-// desired returns the replicas whose acknowledgements should count toward write-acks. Each is named by
-// the ID of its copy of the data (incarnation), and the result is sorted. If too few replicas are up,
-// it includes those that the master can reach but this sentinel cannot.
-func (s *step) desired() []string {
-	members := []string{}
-	for _, addr := range s.g.Others() {
-		n := s.a.node(addr)
-		if n.probe != nil && n.probe.Priority != 0 && s.up(addr) {
-			members = append(members, n.probe.Incarnation)
-		}
-	}
-	if len(members) < s.g.Settings.WriteAcks {
-		for _, r := range s.heard() {
-			n, known := s.g.Nodes[r.Addr]
-			if v := s.a.node(r.Addr); known && n.Priority != 0 && r.Incarnation != "" && (v.down || v.lost) {
-				members = append(members, r.Incarnation)
-			}
-		}
-	}
-	slices.Sort(members)
-	return slices.Compact(members)
-}
-
 // up reports whether a node replicates from the master and is not considered down (SDOWN). To tolerate
 // short interruptions, a node stays up for one down-after period after it stops replicating. The same
-// grace applies to a node that has not replied since it was told to follow a new master.
+// grace applies to a node that has not replied since it was told to follow a new master. It
+// lasts for as long as a slow read keeps the node from reconnecting.
 func (s *step) up(addr string) bool {
 	n, was := s.a.node(addr), s.g.Nodes[addr]
 	p := n.probe
@@ -183,7 +164,7 @@ func (s *step) up(addr string) bool {
 	if n.onlineAt.IsZero() {
 		n.onlineAt = s.now
 	}
-	return was.Up && was.RunID == p.RunID && s.now.Sub(n.onlineAt) < s.g.Settings.DownAfter
+	return was.Up && was.RunID == p.RunID && (s.now.Sub(n.onlineAt) < s.g.Settings.DownAfter || n.reading())
 }
 
 // settled reports whether this leader knows the status of every node: each has replied to a probe, is

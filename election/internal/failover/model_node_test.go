@@ -143,7 +143,7 @@ func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err e
 		return protocol.SealReply{RunID: n.runID(), Incarnation: n.name, Promised: c.Epoch}, 0, nil
 	case n.loading():
 		return sealed, 0, resp.Error("LOADING Redis is loading the dataset in memory")
-	case n.ailment == stuckEngine:
+	case n.engineHeld():
 		return sealed, 0, resp.Error("ERR a long command is executing here")
 	case c.Epoch < n.promised:
 		return sealed, 0, resp.Error(fmt.Sprintf("STALE promised epoch is %d", n.promised))
@@ -291,7 +291,7 @@ func (n *modelNode) confirmed(h pair, at int) bool {
 
 // write appends a client's write; its answer leaves with release.
 func (n *modelNode) write(id int) {
-	if n.serving && !n.frozen && n.ailment != stuckEngine && n.mayServe() {
+	if n.serving && !n.frozen && !n.engineHeld() && n.mayServe() {
 		n.history = append(n.history, record{id: id})
 	}
 }

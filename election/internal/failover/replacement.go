@@ -45,7 +45,8 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 // master's replication stream.
 func (s *step) canSeal(addr string) bool {
 	n := s.a.node(addr)
-	return n.answers(s.now) && n.probe.Priority != 0 && !n.probe.Loading && n.probe.CanLead() && !n.probe.Vitals.Blocked() && n.probe.Disk.Fault == ""
+	return n.answers(s.now) && n.probe.Priority != 0 && !n.probe.Loading && n.probe.CanLead() &&
+		!n.probe.Vitals.Blocked() && !n.reading() && n.probe.Disk.Fault == ""
 }
 
 // couldServe reports whether a replica's recent PROBE reply shows that it could be promoted.

@@ -70,6 +70,8 @@ func (s *step) stalls() (replacing bool) {
 	}
 	s.noteAcks()
 	s.reportAcks(&w.conditions)
+	s.reportReaders(&w.conditions)
+	s.reportFaultyHolders(&w.conditions)
 	if v := m.probe.Vitals; v.Blocked() && !v.Stuck { // a blocked master cannot report this on its data port
 		w.conditions.Problemf("engine-held", "one command has held the master %s for %v, and clients wait until it ends or reaches busy-command-limit. "+
 			"SLOWLOG GET names it afterwards", g.Master.Addr, v.Held.Round(time.Second))

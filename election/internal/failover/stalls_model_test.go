@@ -17,6 +17,7 @@ const (
 	starved     ailment = "it is throttled"
 	closedPort  ailment = "nobody reaches its data port"
 	cutLinks    ailment = "no replica reaches its data port"
+	slowRead    ailment = "a slow read holds its engine"
 )
 
 var ailments = []ailment{stuckEngine, starved, closedPort, cutLinks}
@@ -26,14 +27,18 @@ func (n *modelNode) vitals() protocol.Vitals {
 	switch n.ailment {
 	case stuckEngine:
 		v.Held, v.Stuck, v.Busy = time.Minute, true, true
+	case slowRead:
+		v.Reading, v.Busy = true, true
 	case starved:
 		v.Starved = 90
 	}
 	return v
 }
 
+func (n *modelNode) engineHeld() bool { return n.ailment == stuckEngine || n.ailment == slowRead }
+
 func (n *modelNode) cannotFollow(master *modelNode) bool {
-	return n.ailment == stuckEngine || master.ailment == closedPort || master.ailment == cutLinks
+	return n.engineHeld() || master.ailment == slowRead || master.ailment == closedPort || master.ailment == cutLinks
 }
 
 func (w *world) checkPort(l *leader, c CheckPort) {

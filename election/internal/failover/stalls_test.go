@@ -89,6 +89,7 @@ func TestStalls(t *testing.T) {
 		return func(g *group.Group) { g.Backoff = group.Backoff{Since: time.Unix(1000, 0).Add(-ago), For: time.Minute} }
 	}
 	working := protocol.Vitals{Known: true, Working: true}
+	reading, held := protocol.Vitals{Known: true, Reading: true}, protocol.Vitals{Known: true, Held: 5 * time.Second}
 	cut, toC := protocol.Outage{Reached: []string{"b", "c"}}, protocol.Outage{Reached: []string{"c"}}
 	mute := protocol.Outage{Connects: true, Reached: cut.Reached}
 	wasFull := protocol.Disk{Known: true, Failed: time.Second}
@@ -103,6 +104,18 @@ func TestStalls(t *testing.T) {
 		"one replica stops":          {feed: onlyC, want: "1 of [c]"},
 		"replicas advance slowly":    {feed: crawls},
 		"replicas get a large unit":  {feed: repeats, vitals: vitalsOf{"b": working, "c": working}},
+
+		"both replicas read":                   {feed: silent, vitals: vitalsOf{"b": reading, "c": reading}, says: "problem0:replica-reading"},
+		"both read, strict":                    {feed: silent, vitals: vitalsOf{"b": reading, "c": reading}, change: acks(1, true), says: "problem0:replica-reading"},
+		"one reads, one is cut off, strict":    {feed: silent, vitals: vitalsOf{"b": reading}, change: acks(1, true), want: "1 of [b]"},
+		"only the master hears of the reads":   {feed: func(r *protocol.Replica, _ time.Duration) { r.Reading = true }, says: "problem0:replica-reading"},
+		"released replicas read":               {feed: silent, vitals: vitalsOf{"b": held, "c": held}, says: "problem0:replica-reading"},
+		"one replica reads":                    {feed: onlyC, vitals: vitalsOf{"b": reading}, want: "1 of [c]"},
+		"one reads, and both must acknowledge": {feed: onlyC, vitals: vitalsOf{"b": reading}, change: acks(2, false), says: "problem0:replica-reading"},
+		"both read past the limit":             {feed: silent, vitals: vitalsOf{"b": stuckVitals, "c": stuckVitals}, want: "0 of []"},
+
+		"both disks fail":                      {disk: fails(), want: "1 of [b]"},
+		"both fail, and both must acknowledge": {disk: fails(), change: acks(2, false), says: "problem0:holder-disk-failed"},
 
 		"a command within the limit":  {vitals: vitalsOf{"a": {Known: true, Held: 9 * time.Second}}, feed: repeats, outages: from(cut), proxies: 1, says: "problem0:engine-held"},
 		"stuck":                       {vitals: vitalsOf{"a": stuckVitals}, want: "seal for b, stuck, 1m0s"},

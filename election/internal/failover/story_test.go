@@ -16,6 +16,7 @@ type story struct {
 	watch  func(g *group.Group, a *Answers, now time.Time)             // looks on at every turn; nil: nobody does
 
 	replicasLeave bool // the leader may commit that replicas are not up
+	holdersChange bool // the leader may change the holders, which takes effect at once
 }
 
 // play lets a leader watch the group until it does something that ends the story. It
@@ -59,6 +60,10 @@ func (s story) play(t *testing.T, long time.Duration, ends func(Action) bool) (e
 					for _, n := range see.Nodes {
 						g.Nodes[n.Addr] = n
 					}
+					continue
+				}
+				if change, ok := c.Command.(*group.Change); ok && s.holdersChange {
+					g.Holders.N, g.Holders.Members = change.N, change.Members
 					continue
 				}
 				explain, ok := c.Command.(*group.Explain)

@@ -78,7 +78,7 @@ func (s *step) candidate(fit func(addr string) bool) string {
 	var may []string
 	for _, addr := range s.g.Others() {
 		n := s.a.node(addr)
-		if n.probe != nil && n.hello != nil && n.probe.Priority != 0 && s.up(addr) && s.online(n.probe) && fit(addr) {
+		if n.probe != nil && n.hello != nil && n.probe.Priority != 0 && s.up(addr) && s.online(n.probe) && !(s.reading(addr) && s.acksLate(addr)) && fit(addr) {
 			may = append(may, addr)
 		}
 	}
