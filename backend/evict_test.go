@@ -158,10 +158,10 @@ func TestMemoryCommands(t *testing.T) {
 	if n := p.must("MEMORY USAGE key").Int; n < 1000 || n > 1500 {
 		t.Errorf("a key of 1000 bytes takes %d", n)
 	}
-	for i := range 1000 {
-		p.must(fmt.Sprintf("HSET hash field:%d value:%d", i, i))
+	for i := range 1000 { // all of one size, because the hash seed decides which fields are sampled
+		p.must(fmt.Sprintf("HSET hash field:%03d value:%03d", i, i))
 	}
-	if all, some := p.must("MEMORY USAGE hash SAMPLES 0").Int, p.must("MEMORY USAGE hash").Int; all < 20_000 || some < all*9/10 || some > all*11/10 {
+	if all, some := p.must("MEMORY USAGE hash SAMPLES 0").Int, p.must("MEMORY USAGE hash").Int; all < 20_000 || some != all {
 		t.Errorf("a hash of 1000 takes %d, by samples %d", all, some)
 	}
 	for line, want := range map[string]string{

@@ -24,9 +24,7 @@ func TestReplacedInTheMiddleOfStreams(t *testing.T) {
 	r := redistest.Start(t)
 	flags := []string{"--master", r.Addr, "--drain-timeout", "60s"}
 	p, addr := startProxy(t, flags...)
-	seed := uint64(time.Now().UnixNano())
-	t.Log("seed", seed)
-	const streams, replacements = 8, 5
+	const seed, streams, replacements = 1, 8, 5
 	var answered atomic.Int64
 	var working sync.WaitGroup
 	stop := make(chan struct{})

@@ -91,11 +91,17 @@ func TestConnectionsSeeWhatOthersWrote(t *testing.T) {
 		return g.p.gather().toReplica > 0
 	})
 	writer.want("OK", "SET", "k", "new") // which never reaches the replica
+	unwritten := "unwritten"
+	runOnLoops(g.p, func(l *loop) { // the hash seed is random, and only the master answers for the bucket of k
+		for fresh := l.anyShard().fresh; fresh.BucketOf(0, []byte(unwritten)) == fresh.BucketOf(0, []byte("k")); {
+			unwritten += "+"
+		}
+	})
 	for range 10 {
 		c := connect(t, g.addr)
-		c.Send("GET", "unwritten")
+		c.Send("GET", unwritten)
 		c.Send("GET", "k")
-		c.want("nil", "GET", "unwritten")
+		c.want("nil", "GET", unwritten)
 		if got := c.receive() + c.receive(); got != "newnil" {
 			t.Fatal(got)
 		}

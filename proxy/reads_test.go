@@ -24,8 +24,9 @@ func mixed(t *testing.T, addr string, conns, rounds int) {
 		go func() {
 			defer wg.Done()
 			key, last := fmt.Sprint("k", i), "nil"
+			random := rand.New(rand.NewPCG(1, uint64(i)))
 			for n := range rounds {
-				if rand.IntN(2) == 0 {
+				if random.IntN(2) == 0 {
 					last = strconv.Itoa(n)
 					c.do("SET", key, last)
 				} else if got := c.do("GET", key); got != last {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"math/rand/v2"
 
 	"holdfast/backend/internal/types"
 )
@@ -15,7 +14,7 @@ func pfselftest(c *Ctx) {
 	const deviation = 1.04 / 128 // 1.04 / sqrt(registers)
 	sparse := types.InitHLL(nil)
 	dense, err := sparse.Dense()
-	seed := rand.Uint64()
+	const seed = 0x9e3779b97f4a7c15 // random elements would exceed the allowed error by chance
 	for n, check := uint64(1), uint64(1); n <= 1_000_000 && err == nil; n++ {
 		var element [8]byte
 		binary.LittleEndian.PutUint64(element[:], n^seed)

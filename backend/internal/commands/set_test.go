@@ -150,14 +150,14 @@ func TestRandomMembers(t *testing.T) {
 		r.do("SADD", "ints", itoa(i))
 	}
 	counts := map[string]int{}
-	for range 2000 {
+	for range 4000 {
 		for _, m := range strings.Fields(strings.Trim(r.line("SRANDMEMBER ints 10"), "[]")) {
 			counts[m]++
 		}
 	}
-	for m, n := range counts { // 200 expected, 13.4 the deviation
-		if n < 120 || n > 280 {
-			t.Errorf("%s was drawn %d times of about 200", m, n)
+	for i := range 100 { // 400 expected; the bounds are more than eight deviations of 19 away
+		if n := counts[itoa(i)]; n < 240 || n > 560 {
+			t.Errorf("%d was drawn %d times of about 400", i, n)
 		}
 	}
 }

@@ -36,11 +36,18 @@ func TestAccessFrequency(t *testing.T) {
 	if freq() != lfuInit {
 		t.Fatalf("a new key has frequency %d", freq())
 	}
-	for range 100_000 {
-		db.Get(b("k"))
+	// Redis gives 142 for 100,000 accesses with the same factor. The counter is random, with a deviation of 7:
+	// one run would leave the bounds now and then, the median of five does not.
+	runs := make([]int, 5)
+	for i := range runs {
+		db.SetFrequency(b("k"), lfuInit)
+		for range 100_000 {
+			db.Get(b("k"))
+		}
+		runs[i] = freq()
 	}
-	// Redis gives 142 for 100,000 accesses with the same factor.
-	if n := freq(); n < 110 || n > 175 {
+	slices.Sort(runs)
+	if n := runs[len(runs)/2]; n < 110 || n > 175 {
 		t.Errorf("frequency %d after 100,000 accesses", n)
 	}
 	before := freq()

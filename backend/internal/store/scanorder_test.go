@@ -63,6 +63,9 @@ func TestScanAcrossStoresSeesWhatStays(t *testing.T) {
 			if i < 2 {
 				s.SetScanOrder(order)
 			}
+			for i == 2 && s.ScanOrder().Name() == order.Name() { // two random orders may have the same tag
+				s.SetScanOrder(NewScanOrder())
+			}
 			stores = append(stores, s)
 		}
 		stay := rng.IntN(600)

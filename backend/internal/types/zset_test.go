@@ -309,9 +309,10 @@ func TestLoadZSet(t *testing.T) {
 // TestZSetMemory holds a large sorted set to less than Redis takes: per member a
 // dictEntry (32 bytes with its place in the table), a skip list node (56) and an sds.
 func TestZSetMemory(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
 	for name, score := range map[string]func(i int) float64{
 		"ascending": func(i int) float64 { return float64(i) },
-		"random":    func(int) float64 { return rand.Float64() },
+		"random":    func(int) float64 { return random.Float64() },
 	} {
 		sp := newTestSpace(t)
 		z := sp.NewZSet(1, 1)

@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -156,8 +155,8 @@ func freezeLeaderDuringFailover(s *harness.Scenario, run int) {
 }
 
 // killDuringResync kills a replica, and again as soon as it is back.
-func killDuringResync(s *harness.Scenario, _ int) {
-	p := s.Replicas()[rand.IntN(2)]
+func killDuringResync(s *harness.Scenario, run int) {
+	p := s.Replicas()[run%2]
 	s.Kill(p)
 	p = s.AwaitRestart(p)
 	s.Kill(p)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync"
@@ -173,7 +172,7 @@ func startHistoryOf(t *testing.T, addrs []string, prefix string) *history {
 		n := 0
 		m.run(i, func(u *user) {
 			n++
-			o := operation{key: rand.IntN(keys), write: rand.IntN(2) == 0, value: n*clients + i}
+			o := operation{key: u.random.IntN(keys), write: u.random.IntN(2) == 0, value: n*clients + i}
 			if len(addrs) > 1 && i%len(addrs) == 0 {
 				o.write = false
 			}

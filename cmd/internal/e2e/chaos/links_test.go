@@ -135,7 +135,7 @@ func (l *links) forward(ctx context.Context, from int) {
 			go l.deliver(ctx, to, queues[to])
 		}
 	}
-	buf := make([]byte, 1<<16)
+	buf, random := make([]byte, 1<<16), rand.New(rand.NewPCG(*chaosSeed, uint64(from)))
 	for ctx.Err() == nil {
 		n, _, err := unix.Recvfrom(l.sockets[from], buf, 0)
 		if err != nil {
@@ -144,7 +144,7 @@ func (l *links) forward(ctx context.Context, from int) {
 		frame := append([]byte(nil), buf[:n]...)
 		now, q := time.Now(), *l.quality.Load()
 		for to, queue := range queues {
-			if queue == nil || rand.Float64() < q.lost {
+			if queue == nil || random.Float64() < q.lost {
 				continue
 			}
 			if free[to].Before(now) {
@@ -153,9 +153,9 @@ func (l *links) forward(ctx context.Context, from int) {
 			if q.bytesPerSecond > 0 {
 				free[to] = free[to].Add(time.Duration(n) * time.Second / time.Duration(q.bytesPerSecond))
 			}
-			late := lateFrame{free[to].Add(q.delay + time.Duration(rand.Float64()*float64(q.jitter))), frame}
+			late := lateFrame{free[to].Add(q.delay + time.Duration(random.Float64()*float64(q.jitter))), frame}
 			copies := 1
-			if rand.Float64() < q.doubled {
+			if random.Float64() < q.doubled {
 				copies = 2
 			}
 			for range copies {

@@ -3,7 +3,6 @@ package chaos
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -69,7 +68,7 @@ func (m *mixed) newerCommands(i int) {
 		started++
 		key := fmt.Sprintf("%s:newer%d-%d", m.prefix, i, started)
 		var step string
-		for _, step = range newerWrites[rand.IntN(len(newerWrites))] {
+		for _, step = range newerWrites[u.random.IntN(len(newerWrites))] {
 			if step = strings.ReplaceAll(step, "KEY", key); !u.expect(step) {
 				return
 			}

@@ -106,21 +106,22 @@ func (m *mixed) excused(err error) bool {
 
 // run lets a user act until the clients are stopped. n chooses its proxy.
 func (m *mixed) run(n int, use func(u *user)) {
-	u := &user{m: m, addr: m.addrs[n%len(m.addrs)]}
+	u := &user{m: m, addr: m.addrs[n%len(m.addrs)], random: rand.New(rand.NewPCG(*chaosSeed, uint64(n)))}
 	m.users.Go(func() {
 		defer u.close()
 		for m.running.Err() == nil {
 			use(u)
-			time.Sleep(time.Duration(rand.IntN(4)) * time.Millisecond)
+			time.Sleep(time.Duration(u.random.IntN(4)) * time.Millisecond)
 		}
 	})
 }
 
 // user is a client that reconnects after an error.
 type user struct {
-	m    *mixed
-	addr string
-	conn *client.Conn
+	m      *mixed
+	addr   string
+	conn   *client.Conn
+	random *rand.Rand
 }
 
 // A request that ended like this may have taken effect, or not.

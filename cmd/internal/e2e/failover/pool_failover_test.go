@@ -65,8 +65,9 @@ func startCounting(t *testing.T, addr string, connections, workers int) *countin
 	}
 	for own := range workers {
 		c.workers.Go(func() {
-			for c.running.Err() == nil && c.increment(own) && c.read(rand.IntN(workers)) {
-				time.Sleep(time.Duration(rand.IntN(50)) * time.Millisecond)
+			random := rand.New(rand.NewPCG(1, uint64(own)))
+			for c.running.Err() == nil && c.increment(own) && c.read(random.IntN(workers)) {
+				time.Sleep(time.Duration(random.IntN(50)) * time.Millisecond)
 			}
 		})
 	}
