@@ -32,6 +32,7 @@ func (p *Proxy) startAdmin() error {
 	server := admin.Serve(ln, admin.Options{
 		Part: "proxy", Metrics: page.WithVerdicts(p), Health: func() error { return p.conditions().Err() }, Log: p.log,
 		Ready: func() error { return p.readiness.check(p) },
+		Live:  p.stranded,
 		Pages: page.Routes(),
 	})
 	p.spawn(func() {

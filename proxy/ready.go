@@ -10,8 +10,8 @@ import (
 // readiness decides whether a load balancer should send new clients to the proxy (/readyz).
 //
 // A proxy becomes ready when it has reached a master, so a rolling update stops at the first proxy with a
-// wrong address or password. It then stays ready until it is told to stop. All proxies lose the master at
-// the same time, and new clients must still reach one that holds their requests.
+// wrong address or password. It then stays ready until it is told to stop, or is stranded. All proxies lose
+// the master at the same time, and new clients must still reach one that holds their requests.
 type readiness struct {
 	proven  atomic.Bool // the proxy has reached a master
 	leaving atomic.Bool // the proxy was told to stop
@@ -19,7 +19,9 @@ type readiness struct {
 
 // check returns nil if p is ready, or else the reason why it is not.
 func (r *readiness) check(p *Proxy) error {
-	switch {
+	switch stranded := p.stranded(); {
+	case stranded != nil:
+		return stranded
 	case r.leaving.Load():
 		return errors.New("the proxy is shutting down")
 	case r.proven.Load():
@@ -40,6 +42,11 @@ func (r *readiness) check(p *Proxy) error {
 	}
 	r.proven.Store(true)
 	return nil
+}
+
+// stranded returns an error if the proxy cannot serve again without a restart (/livez).
+func (p *Proxy) stranded() error {
+	return p.source.Stranded(func() bool { return p.health() == nil })
 }
 
 // linger fails /readyz and keeps serving for shutdown-delay, so that a load balancer stops sending

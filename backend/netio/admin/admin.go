@@ -30,6 +30,7 @@ type Options struct {
 	Metrics prometheus.Collector        // the component's metrics; process metrics are added
 	Health  func() error                // returns nil if the component is healthy
 	Ready   func() error                // returns nil if a rolling update may continue with the next process; default: Health
+	Live    func() error                // returns an error if only a restart helps; default: never
 	Pages   map[string]http.HandlerFunc // further pages, by pattern
 	Log     *slog.Logger
 }
@@ -81,8 +82,10 @@ func handler(o *Options) http.Handler {
 	}
 	mux.Handle("/healthz", probe(o.Health))
 	mux.Handle("/readyz", probe(o.Ready))
-	// A failed liveness probe causes a restart, which does not help a process that loads or waits for others.
-	mux.Handle("/livez", probe(func() error { return nil }))
+	if o.Live == nil { // a failed liveness probe causes a restart, which does not help a process that loads or waits for others
+		o.Live = func() error { return nil }
+	}
+	mux.Handle("/livez", probe(o.Live))
 	for pattern, page := range o.Pages {
 		mux.HandleFunc(pattern, page)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -77,6 +78,9 @@ func (m *machine) reload(ctx context.Context) error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if err := r.write(p); err != nil {
+		if maps.Equal(r.before, r.after) {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
 		return m.rollBack(ctx, r, nil, err)
 	}
 	m.access.Store(&cfg.access)

@@ -32,6 +32,8 @@ type clusterWatch struct {
 	asked   sync.Map // when the unanswered poll of a node began, by its address
 	down    sync.Map // by address, whether a polled node reports cluster_state:fail
 
+	stranded evidence
+
 	// The remaining fields belong to the goroutine of run.
 	nodes          map[string]*clusterNode  // the nodes that are polled, by address
 	views          map[string]*cluster.View // the latest view of each polled node that answers
@@ -85,6 +87,7 @@ func (w *clusterWatch) run(ctx context.Context, publish func(Map)) {
 			w.doubted = time.Now()
 		case a := <-w.answers:
 			w.take(a)
+			w.weigh()
 		case <-ctx.Done():
 			return
 		}

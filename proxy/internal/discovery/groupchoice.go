@@ -30,6 +30,7 @@ type groupChoice struct {
 	configured []string
 	watch      *topology.Watch
 	redis      *redissentinel.Follower
+	stranded   evidence
 
 	mu        sync.Mutex
 	reports   map[string]*topology.Topology // latest topology from each reachable configured sentinel
@@ -47,6 +48,7 @@ func newGroupChoice(configured []string, watch *topology.Watch, redis *redissent
 func (g *groupChoice) hear(addr string, t *topology.Topology) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	defer g.weigh(t)
 	if slices.Contains(g.configured, addr) {
 		g.reports[addr] = t
 		g.choose()
@@ -73,6 +75,7 @@ func (g *groupChoice) lost(addr string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.reports, addr)
+	g.weigh(nil)
 }
 
 // endWait ends the initial wait for a majority of the sentinels. From now on a group may be chosen
