@@ -30,6 +30,13 @@ groups:
         annotations:
           summary: Requests are waiting for a master at proxy {{ $labels.instance }}, or failed with -UNAVAILABLE.
 
+      - alert: HoldfastNotServing
+        expr: max by (instance) (holdfast_proxy_verdict{verdict="serving"}) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Writes through proxy {{ $labels.instance }} fail; its status page has the reason.
+
       - alert: HoldfastPossibleLoss
         expr: time() - max by (group) (holdfast_sentinel_last_possible_loss_timestamp_seconds) < 3600
         labels: {severity: critical}
@@ -43,6 +50,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The sentinels have no majority; no failover is possible.
+
+      # A group that is too small for a failover is whole nevertheless.
+      - alert: HoldfastNoFailover
+        expr: max by (instance) (holdfast_proxy_verdict{verdict=~"failover_possible|whole"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The group behind proxy {{ $labels.instance }} would not survive the loss of its master's machine.
+
+      - alert: HoldfastNotWhole
+        expr: max by (instance) (holdfast_proxy_verdict{verdict="whole"}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The group behind proxy {{ $labels.instance }} is not whole; restart none of its machines.
 
       - alert: HoldfastNoSpareNode
         expr: >-
@@ -69,8 +91,12 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} will soon refuse writes for lack of memory.
 
+      # A single machine has all the copies that it was given.
       - alert: HoldfastWriteAcksDegraded
-        expr: max by (group) (holdfast_sentinel_group_write_acks < holdfast_sentinel_group_write_acks_wanted and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1)
+        expr: >-
+          max by (group) (holdfast_sentinel_group_write_acks < holdfast_sentinel_group_write_acks_wanted
+          and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1
+          unless on (instance, group) (count by (instance, group) (holdfast_sentinel_node_up) == 1 and on (instance) holdfast_sentinel_members == 1))
         for: 30s
         labels: {severity: warning}
         annotations:

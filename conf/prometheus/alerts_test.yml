@@ -341,3 +341,37 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: p}
             exp_annotations: {summary: "A resharding behind proxy p has completed no slot for 5 minutes."}
+
+  # p1 is a single machine, p2 has lost a machine, and p3 cannot write.
+  - name: verdicts
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_proxy_verdict{instance="p1", verdict="serving"}', values: "1x130"}
+      - {series: 'holdfast_proxy_verdict{instance="p1", verdict="failover_possible"}', values: "0x130"}
+      - {series: 'holdfast_proxy_verdict{instance="p1", verdict="whole"}', values: "1x130"}
+      - {series: 'holdfast_sentinel_leader{instance="s1"}', values: "1x130"}
+      - {series: 'holdfast_sentinel_members{instance="s1"}', values: "1x130"}
+      - {series: 'holdfast_sentinel_node_up{group="g", instance="s1", node="n1"}', values: "1x130"}
+      - {series: 'holdfast_sentinel_group_write_acks{group="g", instance="s1"}', values: "0x130"}
+      - {series: 'holdfast_sentinel_group_write_acks_wanted{group="g", instance="s1"}', values: "1x130"}
+      - {series: 'holdfast_proxy_verdict{instance="p2", verdict="failover_possible"}', values: "0x130"}
+      - {series: 'holdfast_proxy_verdict{instance="p2", verdict="whole"}', values: "0x130"}
+      - {series: 'holdfast_proxy_verdict{instance="p3", verdict="serving"}', values: "0x130"}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: HoldfastWriteAcksDegraded
+      - eval_time: 2m
+        alertname: HoldfastNotServing
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: p3}
+            exp_annotations: {summary: "Writes through proxy p3 fail; its status page has the reason."}
+      - eval_time: 2m
+        alertname: HoldfastNoFailover
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: p2}
+            exp_annotations: {summary: "The group behind proxy p2 would not survive the loss of its master's machine."}
+      - eval_time: 10m30s
+        alertname: HoldfastNotWhole
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: p2}
+            exp_annotations: {summary: "The group behind proxy p2 is not whole; restart none of its machines."}

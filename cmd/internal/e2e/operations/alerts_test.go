@@ -44,7 +44,7 @@ var alertDrills = []alertDrill{
 		return w.freeze(w.replicas()[0])
 	}},
 	{"no proxy", []string{"NoProxy", "PartDown"}, nil, func(w *watchedGroup) func() { return w.freeze(w.State().Proxies...) }},
-	{"sentinels without a majority", []string{"SentinelsWithoutMajority", "PartDown"}, nil, func(w *watchedGroup) func() {
+	{"sentinels without a majority", []string{"SentinelsWithoutMajority", "NoFailover", "PartDown"}, nil, func(w *watchedGroup) func() {
 		return w.freeze(w.State().Sentinels[:2]...)
 	}},
 	{"the sentinels elect again and again", []string{"SentinelsElect"}, []string{"SentinelsWithoutMajority"}, func(w *watchedGroup) func() {
@@ -61,7 +61,7 @@ var alertDrills = []alertDrill{
 		slept.Go(func() { harness.Do(w.T, 5*time.Minute, replica.Addr, "DEBUG", "SLEEP", "90") })
 		return slept.Wait
 	}},
-	{"too few replicas for write-acks", []string{"WriteAcksDegraded", "NoSpareNode", "NodeDown", "PartDown"}, []string{"ReplicaLags"}, func(w *watchedGroup) func() {
+	{"too few replicas for write-acks", []string{"WriteAcksDegraded", "NoSpareNode", "NoFailover", "NodeDown", "PartDown"}, []string{"ReplicaLags"}, func(w *watchedGroup) func() {
 		return w.freeze(w.replicas()...)
 	}},
 	{"maxmemory is near", []string{"MemoryShort"}, nil, func(w *watchedGroup) func() {
@@ -78,7 +78,7 @@ var alertDrills = []alertDrill{
 		w.Kill(w.Master())
 		return func() {}
 	}},
-	{"no node answers", []string{"NoMaster", "RequestsHeld", "PartDown"}, []string{"NodeDown", "NoSpareNode", "WriteAcksDegraded", "Failover down"}, func(w *watchedGroup) func() {
+	{"no node answers", []string{"NoMaster", "NotServing", "RequestsHeld", "PartDown"}, []string{"NoFailover", "NodeDown", "NoSpareNode", "WriteAcksDegraded", "Failover down"}, func(w *watchedGroup) func() {
 		return w.freeze(w.State().Nodes...)
 	}},
 	{"answered writes may be lost", []string{"PossibleLoss", "Failover down"}, []string{"RequestsHeld"}, func(w *watchedGroup) func() {
