@@ -2,6 +2,7 @@ package backend
 
 import (
 	"fmt"
+	"time"
 
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/fitness"
@@ -48,6 +49,9 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	}
 	script, found := n.watchdog.Runaway()
 	p.Script, p.ScriptWrote = script.Name, found && n.scripts.Wrote()
+	if found {
+		p.ScriptFor = time.Since(script.Started)
+	}
 	disk := n.disk.Probe(r.ProveDisk)
 	p.Disk = protocol.Disk{Known: true, Fault: disk.Fault, Stops: disk.StopWrites, Proved: disk.Proved, Failed: disk.Failed}
 	for _, f := range n.feeds.Replicas() {

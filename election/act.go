@@ -25,6 +25,7 @@ func (l *loop) act(g *group.Group, m *monitored, a *failover.Answers, p failover
 	for _, action := range p.Actions {
 		switch x := action.(type) {
 		case failover.Commit:
+			noteUnserved(x.Command, g, m, a, now)
 			l.propose(g, a, x.Command, now)
 		case failover.Call:
 			l.send(m, a, x)
@@ -40,6 +41,20 @@ func (l *loop) act(g *group.Group, m *monitored, a *failover.Answers, p failover
 	}
 	if p.Wake > 0 {
 		l.wakeBy(p.Wake, now)
+	}
+}
+
+// noteUnserved adds to a command that begins a failover how long clients have been waiting already.
+func noteUnserved(c group.Command, g *group.Group, m *monitored, a *failover.Answers, now time.Time) {
+	master := m.nodes[g.Master.Addr]
+	if g.Phase != group.Stable || a.Level < group.LevelMachines || master == nil {
+		return
+	}
+	switch c := c.(type) {
+	case *group.Seal:
+		c.Unserved = max(a.Stalled(g, c.Stall, now), master.health.SilenceOf(g.Master.RunID, now))
+	case *group.Switch: // the master answers
+		c.Unserved = a.Stalled(g, c.Stall, now)
 	}
 }
 

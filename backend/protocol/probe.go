@@ -83,8 +83,9 @@ type ProbeReply struct {
 	Holders     string
 	TellHolders bool
 
-	Script      string // the name of a script that has been executing for longer than busy-script-limit; "": there is none
-	ScriptWrote bool   // the script named in Script has written data, so it cannot be killed
+	Script      string        // the name of a script that has been executing for longer than busy-script-limit; "": there is none
+	ScriptFor   time.Duration // how long the script named in Script has been executing; 0 from earlier releases
+	ScriptWrote bool          // the script named in Script has written data, so it cannot be killed
 
 	Disk     Disk
 	Vitals   Vitals
@@ -202,6 +203,9 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	}
 	w.text("endless-script", p.Script)
 	w.flag("endless-script-wrote", p.ScriptWrote)
+	if p.ScriptFor > 0 {
+		w.milliseconds("endless-script-for", p.ScriptFor)
+	}
 	w.text("disk-fault", p.Disk.Fault)
 	w.flag("disk-stops-writes", p.Disk.Stops)
 	w.milliseconds("disk-proved", p.Disk.Proved)
@@ -244,6 +248,9 @@ func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 		Disk:           r.disk(),
 		Vitals:         r.vitals(),
 		Features:       r.features(),
+	}
+	if r.has("endless-script-for") {
+		p.ScriptFor = r.milliseconds("endless-script-for")
 	}
 	p.WriteAcks, _ = strconv.Atoi(r.optional("write-acks"))
 	for _, e := range r.fields["replicas"].Elems {

@@ -15,8 +15,12 @@ const (
 	// LevelProgress.
 	LevelFeatures = 5
 
+	// LevelMachines adds the fields Seal.Unserved and Switch.Unserved. It allows the same downgrades as
+	// LevelProgress.
+	LevelMachines = 6
+
 	// KnownLevel is the newest log format version that this program can read.
-	KnownLevel = LevelFeatures
+	KnownLevel = LevelMachines
 )
 
 // Raise upgrades the raft log format to the version Level. The leader proposes it once every voter has

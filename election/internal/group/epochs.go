@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Belong is the raft command that recovers a group's identity after the sentinels have lost their raft
@@ -36,6 +37,8 @@ type Seal struct {
 	Votes  int    `json:"votes,omitempty"` // if Cause is ForODown: how many sentinels found the master down
 	Fewer  int    `json:"fewer,omitempty"` // if Cause is ForRetry: by how many to reduce the replica acknowledgements that the new master needs
 	Stall  *Stall `json:"stall,omitempty"`
+
+	Unserved time.Duration `json:"unserved,omitempty"` // see Group.Unserved; requires the log format LevelMachines
 }
 
 func (c *Seal) apply(t *turn) error {
@@ -216,6 +219,8 @@ type Switch struct {
 	Candidate Master `json:"candidate"`
 	Shutdown  bool   `json:"shutdown,omitempty"` // the master is shutting down; requires the log format LevelProgress
 	Stall     *Stall `json:"stall,omitempty"`
+
+	Unserved time.Duration `json:"unserved,omitempty"` // see Group.Unserved; requires the log format LevelMachines
 }
 
 // ShutdownSuffix ends Group.Reason during a switchover that replaces a master which is shutting down.

@@ -28,6 +28,8 @@ type Node struct {
 	masterSince        time.Time    // when masterEpoch was set
 	brokenInARow       int          // how many connections in a row the node closed or refused
 	refusedAt          [2]time.Time // times of the last two refused connections
+	formerRunID        string       // run ID of the process that replied before runID did
+	formerReplied      time.Time    // when that process last gave a valid reply
 	exitedRunID        string       // run ID of a process known to have exited
 }
 
@@ -45,6 +47,9 @@ func (n *Node) Asked(now time.Time) {
 
 // Replied records a valid reply of the process runID.
 func (n *Node) Replied(runID string, now time.Time) {
+	if runID != n.runID {
+		n.formerRunID, n.formerReplied = n.runID, n.replied
+	}
 	n.replied, n.awaitingReplySince, n.runID, n.brokenInARow = now, time.Time{}, runID, 0
 }
 
@@ -108,7 +113,7 @@ func (n *Node) ExpectMaster(epoch uint64, now time.Time) {
 // Shift moves the recorded times forward by the duration for which this sentinel's process was paused,
 // so that the pause does not count as silence of the node.
 func (n *Node) Shift(by time.Duration) {
-	for _, t := range []*time.Time{&n.started, &n.replied, &n.awaitingReplySince, &n.roleSince, &n.masterSince} {
+	for _, t := range []*time.Time{&n.started, &n.replied, &n.formerReplied, &n.awaitingReplySince, &n.roleSince, &n.masterSince} {
 		if !t.IsZero() {
 			*t = t.Add(by)
 		}
@@ -120,6 +125,14 @@ func (n *Node) RunID() string { return n.runID }
 
 // Silence returns how long the node has given no valid reply.
 func (n *Node) Silence(now time.Time) time.Duration { return now.Sub(n.replied) }
+
+// SilenceOf is like Silence, but ignores the replies of a process that has replaced the process runID.
+func (n *Node) SilenceOf(runID string, now time.Time) time.Duration {
+	if runID != "" && runID == n.formerRunID {
+		return now.Sub(n.formerReplied)
+	}
+	return n.Silence(now)
+}
 
 // Unanswered returns how long a request has had no reply, or 0 if none is open.
 func (n *Node) Unanswered(now time.Time) time.Duration {

@@ -40,7 +40,7 @@ var (
 
 	failoversDesc    = desc("failovers_total", "Completed failovers, by cause.", "group", "cause")
 	lastFailoverDesc = desc("last_failover_timestamp_seconds", "Unix time at which the last failover with this cause ended, or 0.", "group", "cause")
-	durationDesc     = desc("last_failover_duration_seconds", "How long the group had no master in the last failover.", "group")
+	durationDesc     = desc("last_failover_duration_seconds", "How long the group had no master in the last failover, including the time to detect the failure.", "group")
 	lossesDesc       = desc("possible_losses_total", "Failovers that may have lost acknowledged writes.", "group")
 	lastLossDesc     = desc("last_possible_loss_timestamp_seconds", "Unix time of the last failover that may have lost acknowledged writes, or 0.", "group")
 )
