@@ -36,7 +36,7 @@ func CountRegisters(r *[HLLRegisters]byte) uint64 {
 func estimate(histogram *[64]int) uint64 {
 	const m = float64(HLLRegisters)
 	const alpha = 0.721347520444481703680 // 0.5 / ln 2
-	z := float64(m * tau((m-float64(histogram[hllHashBits+1]))/m))
+	z := float64(m * tau(float64((m-float64(histogram[hllHashBits+1]))/m)))
 	for j := hllHashBits; j >= 1; j-- {
 		z += float64(histogram[j])
 		z = float64(z * 0.5)

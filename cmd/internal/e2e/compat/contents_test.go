@@ -81,7 +81,7 @@ func (c contents) readKey(server *rawConn, name, key string) {
 		values = server.ask("ZRANGE", key, "0", "-1", "WITHSCORES").Strings()
 		for i := 1; i < len(values); i += 2 {
 			score, _ := strconv.ParseFloat(values[i], 64)
-			values[i] = fmt.Sprint(score)
+			values[i] = fmt.Sprint(score + 0) // -0 becomes 0: Redis keeps the sign only in some encodings
 		}
 	case "hash":
 		if c.readFields(server, name, key) == 0 { // all fields have expired
