@@ -72,6 +72,7 @@ func (n *Node) beginBatch(s *session, in []byte) *commands.Ctx {
 	n.current.loop, n.current.client = s.conn.Loop(), s
 	if !n.mu.Yielded() { // keep the cached time unchanged while a slow script is suspended so that other clients can be answered
 		n.tick()
+		n.clock.announceStep()
 	}
 	if s.linkID == "" {
 		n.mu.SetRequest(0)

@@ -129,6 +129,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 			return
 		}
 		n.tick()
+		n.clock.announceStep()
 		n.pauseForDisk()
 		n.hz.Store(int32(cronFrequency(n.cfg(), len(n.clients.all))))
 		took := time.Since(began)
@@ -146,8 +147,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 			n.makeRoom() // needed on a replica, where the master's commands use memory without triggering eviction
 		}
 		if ping && n.unit.Leads && n.feeds.Any() {
-			n.stream.Ping()
-			n.unit.MarkDirty()
+			n.clock.heartbeat()
 			ping = false
 		}
 		n.serveReady()

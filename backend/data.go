@@ -143,7 +143,7 @@ func (n *Node) replaceStore(fresh *store.Store) (old *store.Store) {
 	n.connectStore(fresh)
 	n.refreshFeatures()
 	n.limitTables()
-	fresh.SetNow(n.now)
+	fresh.SetNow(n.clock.now)
 	n.refreshFlags()
 	n.flushed(-1)
 	return old

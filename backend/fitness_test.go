@@ -33,6 +33,7 @@ type scriptedMaster struct {
 	version string // what the replica has reported with REPLCONF version
 	acked   int    // the highest offset ever
 	down    bool   // it refuses PSYNC
+	hello   string // its reply to REPLCONF holdfast, which makes it a Holdfast node; may be empty
 	next    string // it accepts a partial resync, and streams this; "": it accepts none
 }
 
@@ -82,6 +83,8 @@ func (m *scriptedMaster) answer(conn net.Conn, args [][]byte) {
 			return
 		}
 		fmt.Fprintf(conn, "+FULLRESYNC %s 0\r\n$%d\r\n%s", strings.Repeat("a", 40), len(m.snapshot), m.snapshot)
+	case len(args) > 2 && string(args[1]) == "holdfast" && m.hello != "":
+		fmt.Fprint(conn, m.hello)
 	case len(args) > 2 && string(args[1]) == "version":
 		m.version = string(args[2])
 		fmt.Fprint(conn, "+OK\r\n")

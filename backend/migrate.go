@@ -151,7 +151,7 @@ func (m *migration) take(k *migrant) {
 	}
 	ttl := int64(0)
 	if expire, _ := db.ExpireOf(key); expire != store.NoExpire {
-		ttl = max(expire-m.n.now, 1)
+		ttl = max(expire-m.n.clock.now, 1)
 	}
 	k.request = []string{"RESTORE", k.key, strconv.FormatInt(ttl, 10), string(payload)}
 	if m.replace || k.sent {

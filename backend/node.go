@@ -96,7 +96,8 @@ type Node struct {
 	compactor  compactor
 
 	began    time.Time // when the node began to execute the current batch of requests
-	now      int64     // n.began in Unix milliseconds; commands use it as the current time
+	now      int64     // n.began in Unix milliseconds
+	clock    dataClock // the time that commands use, which on a replica is the master's
 	ctx      contexts
 	current  current
 	origin   session // pseudo-client that replays commands from the master or the AOF
@@ -246,6 +247,8 @@ func (n *Node) tick() {
 	n.began = time.Now()
 	n.now = n.began.UnixMilli()
 	n.timing.clock = int64(n.began.Sub(n.started))
-	n.store.SetNow(n.now)
-	n.ctx.client.Now, n.ctx.woken.Now, n.ctx.replay.Now = n.now, n.now, n.now
+	n.clock.tick(n.began)
+	now := n.clock.now
+	n.store.SetNow(now)
+	n.ctx.client.Now, n.ctx.woken.Now, n.ctx.replay.Now = now, now, now
 }

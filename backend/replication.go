@@ -46,7 +46,7 @@ func replconf(s *session, x *commands.Ctx) {
 		return
 	}
 	n := s.node
-	s.replica.hello.MastersGroup = n.role.GroupID()
+	s.replica.hello.MastersGroup, s.replica.hello.MastersClock = n.role.GroupID(), n.clock.reading()
 	x.Out = s.replica.hello.Replconf(x.Out, x.Args, n.runID, n.stream.History())
 }
 

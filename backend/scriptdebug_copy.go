@@ -90,8 +90,8 @@ func (n *Node) debugHost(c *console, own *store.Store) *debugCopies {
 	}
 	h.debugger.Console, h.debugger.Discards = copyConsole{c}, true
 	h.options.FieldExpiry = nil // the copies are not replicated
-	own.SetNow(n.now)
-	h.x.Options, h.x.InScript, h.x.Now, h.x.User = &h.options, true, n.now, c.s.user
+	own.SetNow(n.clock.now)
+	h.x.Options, h.x.InScript, h.x.Now, h.x.User = &h.options, true, n.clock.now, c.s.user
 	h.x.SetWarn(func(text string) { n.log.Warn(text) })
 	return h
 }

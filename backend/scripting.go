@@ -114,7 +114,7 @@ func (h *scriptHost) Find(args [][]byte) *command.Command {
 // Call runs the command that Find has found.
 func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
 	n, x := h.s.node, &h.s.node.ctx.script
-	x.Out, x.Proto, x.Now, x.Replaying = x.Out[:0], proto, n.now, h.obeys()
+	x.Out, x.Proto, x.Now, x.Replaying = x.Out[:0], proto, n.clock.now, h.obeys()
 	h.wrote = h.wrote || h.found.cmd.Has(command.Write)
 	outer := h.s.db
 	h.s.db = h.db

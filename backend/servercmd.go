@@ -23,11 +23,12 @@ var serverRows = []row{
 
 func emptyArray(_ *session, x *commands.Ctx) { x.Array(0) }
 
-// serverTime implements TIME. Within a transaction or a script the time is frozen.
+// serverTime implements TIME. Within a transaction or a script the time is frozen, and is that by which
+// their commands judge expiries.
 func serverTime(s *session, x *commands.Ctx) {
 	now := time.Now()
-	if !x.CanWait {
-		now = s.node.began
+	if n := s.node; !x.CanWait {
+		now = n.began.Add(time.Duration(n.clock.now-n.now) * time.Millisecond)
 	}
 	x.Array(2)
 	x.BulkInt(now.Unix())

@@ -43,7 +43,7 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 func (n *Node) wireClients(env nodeenv.Env) {
 	n.ports.Env = env
 	n.clients = clientTable{Env: env, stats: &n.stats, all: make(map[int64]*session), monitors: make(map[*session]struct{})}
-	n.blocking = blocking{Env: env, now: &n.now, timedOut: n.endWait, queues: make(map[dbKey][]*session)}
+	n.blocking = blocking{Env: env, now: &n.clock.now, timedOut: n.endWait, queues: make(map[dbKey][]*session)}
 	n.pause = pause{mu: &n.mu, now: &n.now, changed: n.refreshFlags}
 	n.hub = broker{Hub: pubsub.NewHub[*session]()}
 	n.tracker = tracker{Env: env, clients: &n.clients, current: &n.current}
@@ -107,6 +107,7 @@ func (n *Node) wireGroup(env nodeenv.Env) {
 
 func (n *Node) wireReplication(env nodeenv.Env) {
 	n.upstream = upstream{config: n.linkConfig, log: n.log}
+	n.clock = dataClock{runID: n.runID, role: &n.role.State, unit: &n.unit, stream: n.stream, feeds: n.feeds}
 	n.gate = ackGate{
 		Env: env, role: &n.role.State, snapshot: &n.role.snapshot, stream: n.stream, unit: &n.unit, confirm: n.confirm,
 		durable: n.aof.Durable, identity: &n.identity, ports: &n.ports, shutdown: &n.shutdown,

@@ -1,5 +1,7 @@
 package repl
 
+import "holdfast/backend/internal/dataclock"
+
 // Command is one command of a Batch. Args point into the batch's buffer.
 type Command struct {
 	DB   int
@@ -16,15 +18,16 @@ type Command struct {
 // Batch is a sequence of complete units (commands or transactions) of a replication stream. It is valid
 // until Follower.Apply returns.
 type Batch struct {
-	Raw           []byte         // the bytes as received
-	From          uint64         // offset of the first byte
-	Commands      []Command      // to be executed; without SELECT, MULTI, EXEC and PING
-	Epochs        []EpochMark    // the epochs (terms of a master) that begin in the batch
-	CommitRecords []CommitRecord // metadata that says which replicas must acknowledge writes, or up to which offset they have done so
-	Setups        []SetupRecord  // changes to the group's scripts, users or settings
-	GetAck        bool           // the master asks for an acknowledgement
-	acked         uint64         // replication offset that all nodes of the group have acknowledged, as announced in this batch; 0 if not announced
-	db            int            // database that is selected after the batch
+	Raw           []byte            // the bytes as received
+	From          uint64            // offset of the first byte
+	Commands      []Command         // to be executed; without SELECT, MULTI, EXEC and PING
+	Epochs        []EpochMark       // the epochs (terms of a master) that begin in the batch
+	CommitRecords []CommitRecord    // metadata that says which replicas must acknowledge writes, or up to which offset they have done so
+	Setups        []SetupRecord     // changes to the group's scripts, users or settings
+	GetAck        bool              // the master asks for an acknowledgement
+	acked         uint64            // replication offset that all nodes of the group have acknowledged, as announced in this batch; 0 if not announced
+	clock         dataclock.Reading // the last reading of the master's clock in the batch, if any
+	db            int               // database that is selected after the batch
 }
 
 // SetupRecord is a stream record that changes the group's scripts, users or settings.

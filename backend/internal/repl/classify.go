@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -20,6 +21,7 @@ const (
 	isEpoch
 	isCommitRecord
 	isAcked
+	isClock
 	isSetup
 	isGetAck
 )
@@ -71,6 +73,9 @@ func pingKind(args [][]byte) kind {
 		}
 		if _, ok := parseAcked(args[1]); ok {
 			return isAcked
+		}
+		if bytes.HasPrefix(args[1], []byte(clockPrefix)) {
+			return isClock
 		}
 		if _, ok := SetupContent(args[1]); ok {
 			return isSetup

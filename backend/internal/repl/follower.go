@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"holdfast/backend/internal/dataclock"
 )
 
 // ResumePoint is the replication position of a node's data, from which it asks to continue.
@@ -96,6 +98,7 @@ type LinkConfig struct {
 	// is nil, no AUTH is sent.
 	Login    func() (user, password string)
 	Follower Follower
+	Clock    *dataclock.Clock // is kept at the master's time; may be nil
 	// After is the Done channel of this node's previous Link, which may still be loading a snapshot.
 	// The new Link connects only after the channel is closed. It is nil if there was no previous Link.
 	After <-chan struct{}
@@ -178,6 +181,9 @@ type LinkStatus struct {
 func (c *LinkConfig) fill() {
 	if c.Timeout == nil {
 		c.Timeout = func() time.Duration { return DefaultTimeout }
+	}
+	if c.Clock == nil {
+		c.Clock = new(dataclock.Clock)
 	}
 	if c.Names == nil {
 		c.Names = func() Names { return Names{} }

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"holdfast/backend/internal/dataclock"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
@@ -37,14 +39,20 @@ func (u *upstream) handshake() error {
 	steps = append(steps,
 		step{"REPLCONF capa", ignore, []string{"REPLCONF", "capa", "eof", "capa", "psync2"}},
 		u.introduction())
+	asked := time.Now()
 	if err := u.exchange(steps); err != nil {
+		return err
+	}
+	if u.master.Native {
+		if err := u.checkGroup(); err != nil {
+			return err
+		}
+	}
+	if err := u.adoptClock(asked); err != nil {
 		return err
 	}
 	if !u.master.Native {
 		return u.exchange([]step{{"REPLCONF version", ignore, []string{"REPLCONF", "version", valkeyVersion}}})
-	}
-	if err := u.checkGroup(); err != nil {
-		return err
 	}
 	return u.rewind()
 }
@@ -54,7 +62,7 @@ func (u *upstream) introduction() step {
 	names := c.Names()
 	args := []string{"REPLCONF", "holdfast", "1", "run-id", c.RunID, "incarnation", names.Incarnation,
 		"data-epoch", strconv.FormatUint(u.from.Epoch, 10), "node-id", names.NodeID, "capa", protocol.CapProgress, "capa", protocol.CapAcked,
-		"capa", protocol.CapFieldExpiry}
+		"capa", protocol.CapFieldExpiry, "capa", capClock}
 	if c.Renew != nil {
 		args = append(args, "renews", "1")
 	}
@@ -177,6 +185,8 @@ func (u *upstream) introduced(reply string) error {
 			u.master.Epoch = epoch
 		case "capa":
 			u.master.KnowsProgress = u.master.KnowsProgress || words[i+1] == protocol.CapProgress
+		case "clock":
+			u.clock = dataclock.Parse(words[i+1])
 		case "group":
 			u.master.Group = words[i+1]
 		case "history":

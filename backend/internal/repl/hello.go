@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/backend/internal/dataclock"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
@@ -23,9 +24,10 @@ type Hello struct {
 	Part    Part   // rdb-filter-only: the part of the data that the replica wants
 	User    string // the ACL user that the replica authenticated as; set by the caller
 
-	MastersGroup string    // ID of this node's group, to be sent to the replica; set by the caller
-	Client       any       // opaque value set by the caller and returned in ReplicaInfo.Client
-	Loop         EventLoop // the loop that accepted the connection; may be nil
+	MastersGroup string            // ID of this node's group, to be sent to the replica; set by the caller
+	MastersClock dataclock.Reading // the time to be sent to the replica; set by the caller
+	Client       any               // opaque value set by the caller and returned in ReplicaInfo.Client
+	Loop         EventLoop         // the loop that accepted the connection; may be nil
 
 	Native bool
 	RunID  string
@@ -39,6 +41,7 @@ type Hello struct {
 	KnowsAcked    bool // the replica understands the record that announces the offset all nodes have acknowledged (protocol.CapAcked)
 
 	KnowsFieldExpiry bool // the replica can store expiring hash fields (protocol.CapFieldExpiry)
+	KnowsClock       bool // the replica follows its master's clock (capClock)
 }
 
 // Setup says whether a Holdfast replica has the scripts, users and settings that the nodes of its
@@ -134,6 +137,7 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.KnowsSaves = next.KnowsSaves || value == protocol.CapSaves
 			next.KnowsAcked = next.KnowsAcked || value == protocol.CapAcked
 			next.KnowsFieldExpiry = next.KnowsFieldExpiry || value == protocol.CapFieldExpiry
+			next.KnowsClock = next.KnowsClock || value == capClock
 		case is(name, "setup"):
 			next.Setup = Setup(value)
 		case is(name, "data-epoch"):
@@ -151,6 +155,9 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 	}
 	if h.KnowsProgress && h.MastersGroup != "" {
 		reply += " group " + h.MastersGroup
+	}
+	if h.KnowsClock && h.MastersClock.Source != "" {
+		reply += " clock " + h.MastersClock.String()
 	}
 	return resp.AppendSimple(out, reply)
 }

@@ -14,6 +14,7 @@ import (
 //	                                 a member is the ID of a replica's data, or * for any replica
 //	PING hf:confirmed:<offset>       enough replicas have acknowledged the stream up to offset
 //	PING hf:acked:<offset>           all members of the group have the stream up to offset
+//	PING hf:clock:<reading>          the master's time (package dataclock)
 //	PING hf:setup:<group>:<changes>  clients have changed scripts, users or settings (package setup)
 //	PING hf:mark:<…>                 ties the enclosing transaction, or else the next command or
 //	                                 transaction, to a proxy's request; opaque to this package
@@ -25,6 +26,7 @@ const (
 	holdersPrefix   = "hf:holders"
 	confirmedPrefix = "hf:confirmed:"
 	ackedPrefix     = "hf:acked:"
+	clockPrefix     = "hf:clock:"
 	setupPrefix     = "hf:setup:"
 	markPrefix      = "hf:mark:"
 )

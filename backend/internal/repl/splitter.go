@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"holdfast/backend/internal/dataclock"
 	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 )
@@ -45,6 +46,7 @@ type splitter struct {
 	setups  []SetupRecord
 	getack  bool
 	acked   uint64
+	clock   dataclock.Reading
 	busy    bool // a read has filled buf completely, so makeRoom grows buf toward keepBuffer
 	batch   Batch
 	args    [][]byte // backing array for the Args of the batch's commands
@@ -163,6 +165,8 @@ func (s *splitter) command(args [][]byte, at int) error {
 		s.addCommitRecord(args[1], at)
 	case isAcked:
 		s.acked, _ = parseAcked(args[1])
+	case isClock:
+		s.clock = dataclock.Parse(string(args[1][len(clockPrefix):]))
 	case isSetup:
 		s.addSetup(args[1])
 	case isGetAck:
@@ -218,7 +222,7 @@ func (s *splitter) deliver() *Batch {
 	// Preallocate: a transaction may have millions of commands, and growing the slices incrementally
 	// takes longer than applying them.
 	*b = Batch{Raw: s.buf[:s.whole], From: s.base, Commands: slices.Grow(b.Commands[:0], s.ready),
-		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, acked: s.acked, db: s.wholeDB}
+		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, acked: s.acked, clock: s.clock, db: s.wholeDB}
 	s.args = slices.Grow(s.args[:0], len(s.spans))
 	for _, c := range s.cmds[:s.ready] {
 		from := len(s.args)
@@ -270,7 +274,7 @@ func (s *splitter) forget(cut int) {
 		s.mark = span{s.mark.from - cut, s.mark.to - cut}
 	}
 	s.ready, s.epochs, s.commits, s.getack = 0, s.epochs[:0], s.commits[:0], false
-	s.setups, s.acked = nil, 0
+	s.setups, s.acked, s.clock = nil, 0, dataclock.Reading{}
 	if len(s.spans) == 0 && cap(s.spans) > maxSpans {
 		s.spans, s.cmds, s.args, s.batch.Commands = nil, nil, nil, nil
 	}

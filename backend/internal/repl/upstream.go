@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/internal/dataclock"
 	"holdfast/backend/internal/sock"
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/resp"
@@ -29,9 +30,10 @@ type upstream struct {
 	conn   net.Conn
 	in     io.Reader // reads from conn
 	master Master
-	from   ResumePoint // the position that PSYNC asks for
-	sync   Sync        // describes the full resync, if the master has asked for one
-	cut    splitter    // splits the stream into commands and transactions; also buffers the handshake
+	clock  dataclock.Reading // the master's time in its reply to the handshake
+	from   ResumePoint       // the position that PSYNC asks for
+	sync   Sync              // describes the full resync, if the master has asked for one
+	cut    splitter          // splits the stream into commands and transactions; also buffers the handshake
 	// applied is the stream offset up to which this replica has executed the master's commands.
 	// Link.applyLock guards the fields applied and out.
 	applied uint64
@@ -171,6 +173,9 @@ func (u *upstream) apply() error {
 	}
 	defer u.cut.done()
 	return u.l.enter(func() error {
+		if b.clock.Source != "" {
+			u.l.cfg.Clock.Update(b.clock, dataclock.At(time.Now()))
+		}
 		if err := u.l.cfg.Follower.Apply(b); err != nil {
 			return &refusal{fmt.Errorf("applying the stream at offset %d: %w", b.From, err), true}
 		}

@@ -1,0 +1,83 @@
+package backend
+
+import (
+	"time"
+
+	"holdfast/backend/internal/dataclock"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/unit"
+	"holdfast/backend/protocol"
+)
+
+// reportedSkew is the smallest difference between the clocks of a replica and its master that is reported.
+const reportedSkew = time.Second
+
+// dataClock connects a dataclock.Clock to the node's role and its replication stream. The engine lock is held,
+// except for report.
+type dataClock struct {
+	dataclock.Clock
+	now  int64             // Unix time in milliseconds by which the current commands judge expiries
+	read dataclock.Instant // the node's own time at the last tick
+
+	runID  string
+	role   *role.State
+	unit   *unit.Writer
+	stream *repl.Stream
+	feeds  *repl.Feeds
+}
+
+// tick sets the time for the commands that follow.
+func (c *dataClock) tick(own time.Time) {
+	if c.read = dataclock.At(own); c.role.Kind == role.Master {
+		c.Lead()
+	} else {
+		c.Announced(c.read) // after a promotion, the replicas get the time in their handshakes
+	}
+	c.now = c.read.Wall - c.Skew(c.read)
+}
+
+// reading returns the time for the handshake of a replica.
+func (c *dataClock) reading() dataclock.Reading {
+	now := dataclock.At(time.Now())
+	if c.role.Kind == role.Master {
+		return dataclock.Reading{Source: c.runID, Instant: now}
+	}
+	return c.Relayed(now)
+}
+
+// announceStep tells the replicas if the master's clock has been set. It runs before any write, because a
+// replica that had the old time could take a new key for expired.
+func (c *dataClock) announceStep() {
+	if c.unit.Leads && c.WasSet(c.read) {
+		c.unit.Record(c.announce)
+	}
+}
+
+// heartbeat keeps the replicas from timing out, and tells them the time if they follow it.
+func (c *dataClock) heartbeat() {
+	if !c.announce() {
+		c.stream.Ping()
+	}
+	c.unit.MarkDirty()
+}
+
+func (c *dataClock) announce() (written bool) {
+	c.Announced(c.read)
+	if written = c.feeds.FollowClock(); written {
+		c.stream.AnnounceClock(dataclock.Reading{Source: c.runID, Instant: c.read})
+	}
+	return written
+}
+
+// report adds a notice if the clock of a replica differs from its master's.
+func (c *dataClock) report(cs *protocol.Conditions) {
+	skew, way := time.Duration(c.Skew(dataclock.At(time.Now())))*time.Millisecond, "ahead of"
+	if skew < 0 {
+		way = "behind"
+	}
+	if skew.Abs() >= reportedSkew {
+		cs.Noticef("clock-skew", "the clock of this node is %v %s its master's. It uses the master's clock, but if it becomes the master, "+
+			"every time to live changes by that much: synchronize the clocks of both machines", skew.Abs().Round(100*time.Millisecond), way)
+	}
+}
