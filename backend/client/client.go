@@ -122,6 +122,12 @@ func (c *Conn) LocalHost() string {
 	return host
 }
 
+// RemoteHost returns the IP address of the other end.
+func (c *Conn) RemoteHost() string {
+	host, _, _ := net.SplitHostPort(c.nc.RemoteAddr().String())
+	return host
+}
+
 // Do sends one request and returns its reply. It returns an error reply both as the value and
 // as a resp.Error. After any other error the connection is closed, and whether the server
 // executed the request is unknown.

@@ -1,5 +1,10 @@
 package protocol
 
+import (
+	"net/netip"
+	"strings"
+)
+
 // This file encodes the requests that nodes and proxies send to sentinels. Package election documents the replies.
 
 // WatchGroupArgs asks a sentinel for the topology of a group, now and after each change.
@@ -13,14 +18,27 @@ type Introduction struct {
 	Addr    string   // host:port of the data port
 	Control string   // the control port
 	Proofs  []string // one or more authentication codes computed over the fields above (see acl.Proof)
+
+	// IP is the node's own IP address if Addr has a host name. Proofs then also has codes computed over
+	// ProvenWithIP. It is sent among the proofs, where sentinels of earlier releases ignore it.
+	IP string
 }
 
 // Proven returns the fields over which the authentication codes in i.Proofs are computed.
 func (i *Introduction) Proven() []string { return []string{i.NodeID, i.RunID, i.Addr, i.Control} }
 
+// ProvenWithIP returns the fields over which the authentication codes for i.IP are computed.
+func (i *Introduction) ProvenWithIP() []string { return append(i.Proven(), i.IP) }
+
+const ipPrefix = "ip="
+
 // Args encodes the request.
 func (i *Introduction) Args() []string {
-	return append(append([]string{"HOLDFAST", "INTRODUCE"}, i.Proven()...), i.Proofs...)
+	args := append(append([]string{"HOLDFAST", "INTRODUCE"}, i.Proven()...), i.Proofs...)
+	if i.IP != "" {
+		args = append(args, ipPrefix+i.IP)
+	}
+	return args
 }
 
 // ParseIntroduction reads the arguments after HOLDFAST INTRODUCE.
@@ -28,5 +46,11 @@ func ParseIntroduction(args []string) (i Introduction, ok bool) {
 	if len(args) < 5 {
 		return i, false
 	}
-	return Introduction{NodeID: args[0], RunID: args[1], Addr: args[2], Control: args[3], Proofs: args[4:]}, true
+	i = Introduction{NodeID: args[0], RunID: args[1], Addr: args[2], Control: args[3], Proofs: args[4:]}
+	if text, found := strings.CutPrefix(args[len(args)-1], ipPrefix); found {
+		_, err := netip.ParseAddr(text)
+		i.IP, i.Proofs = text, args[4:len(args)-1]
+		return i, err == nil
+	}
+	return i, true
 }

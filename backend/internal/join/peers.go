@@ -10,6 +10,8 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/internal/member"
 	"holdfast/backend/netio/resolver"
+	"holdfast/backend/protocol"
+	"holdfast/conf"
 )
 
 // Load reads the saved list of sentinels. A corrupt file is treated as empty, because the sentinels resend
@@ -32,8 +34,17 @@ func (j *Joiner) SetSentinels(group, name string, addrs []string) {
 // Sentinels returns the last known list of sentinels.
 func (j *Joiner) Sentinels() *member.Sentinels { return j.sentinels.Load() }
 
-// SetNodes implements HOLDFAST NODES: it records the addresses of the group's nodes.
-func (j *Joiner) SetNodes(addrs []string) {
+// SetNodes implements HOLDFAST NODES: it records the addresses of the group's nodes, and the redirects among
+// them.
+func (j *Joiner) SetNodes(args []string) {
+	var addrs []string
+	for _, arg := range args {
+		if r, ok := protocol.ParseRedirect(arg); ok {
+			resolver.Default.Redirect(r.Host, r.To, r.From)
+		} else {
+			addrs = append(addrs, arg)
+		}
+	}
 	j.nodes.Store(&addrs)
 	j.prefetchPeers()
 }
@@ -100,6 +111,20 @@ func (j *Joiner) connect(ctx context.Context, addr string) (*client.Conn, error)
 // address of the connection.
 func (j *Joiner) AnnouncedAddr() string {
 	return net.JoinHostPort(j.Config().ReplicaAnnounceIP, strconv.Itoa(j.AnnouncedPort()))
+}
+
+// ownIP returns an IP address at which the node listens. It prefers source, the address of its outgoing
+// connections, and avoids loopback addresses if it can.
+func ownIP(binds []conf.BindAddr, source string) (own string) {
+	for _, b := range binds {
+		switch ip := net.ParseIP(b.Host); {
+		case ip == nil || ip.IsUnspecified() || b.Host == source:
+			return source
+		case own == "" || !ip.IsLoopback():
+			own = b.Host
+		}
+	}
+	return own
 }
 
 // AnnouncedPort returns the data port that the node advertises.

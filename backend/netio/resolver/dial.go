@@ -19,10 +19,14 @@ func (r *Resolver) Dial(ctx context.Context, d *net.Dialer, addr string) (net.Co
 		return d.DialContext(ctx, "tcp", addr)
 	}
 	l := r.refresh(host, 0)
-	if err := l.await(ctx, host); err != nil {
+	addresses := func() []string {
+		ips, _ := l.best()
+		return r.redirected(host, ips)
+	}
+	if err := l.await(ctx, host); err != nil && len(addresses()) == 0 {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 	}
-	return l.connect(ctx, d, port)
+	return connect(ctx, d, addresses, port)
 }
 
 // Resolve resolves an address to listen on. Like net.ResolveTCPAddr, it prefers IPv4.
@@ -66,7 +70,7 @@ type attempt struct {
 
 // connect returns the first connection that opens, or the first error if none does. Addresses that the
 // lookup finds in the meantime are tried too.
-func (l *lookup) connect(ctx context.Context, d *net.Dialer, port string) (net.Conn, error) {
+func connect(ctx context.Context, d *net.Dialer, addresses func() []string, port string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	results, running := make(chan attempt), 0
 	defer func() {
@@ -76,7 +80,7 @@ func (l *lookup) connect(ctx context.Context, d *net.Dialer, port string) (net.C
 	var tried []string
 	var firstErr error
 	for {
-		ips, _ := l.best()
+		ips := addresses()
 		if i := slices.IndexFunc(ips, func(ip string) bool { return !slices.Contains(tried, ip) }); i >= 0 {
 			tried = append(tried, ips[i])
 			running++

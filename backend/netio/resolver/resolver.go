@@ -4,7 +4,8 @@
 // Each dial starts a lookup in the background, unless one is running. If the name has been resolved
 // before, the dial waits only a moment for the answer and then uses the last good addresses. A lookup
 // outlives the dial that started it, so an answer that takes longer than any dial's timeout still serves
-// the next attempt. A failed lookup changes nothing.
+// the next attempt. A failed lookup changes nothing. Redirect corrects answers that are known to be out of
+// date.
 //
 // A cached address may be out of date and lead to a different server, so callers must verify the
 // identity of the peer.
@@ -33,8 +34,9 @@ var Default = newResolver(net.DefaultResolver.LookupHost)
 type Resolver struct {
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 
-	mu    sync.Mutex
-	names map[string]*lookup // the latest lookup of each name
+	mu        sync.Mutex
+	names     map[string]*lookup // the latest lookup of each name
+	redirects map[string]redirect
 }
 
 // lookup is one query for a name.
@@ -47,7 +49,7 @@ type lookup struct {
 }
 
 func newResolver(lookupHost func(context.Context, string) ([]string, error)) *Resolver {
-	return &Resolver{lookupHost: lookupHost, names: map[string]*lookup{}}
+	return &Resolver{lookupHost: lookupHost, names: map[string]*lookup{}, redirects: map[string]redirect{}}
 }
 
 // best returns the most recent successfully resolved addresses of the name, and whether this DNS query

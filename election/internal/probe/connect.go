@@ -65,7 +65,7 @@ func (p *Probe) connectControl(ctx context.Context, addr string) error {
 	if !conn.SameHost() {
 		hello.Process = "" // drop the identity of the node's process, because it cannot be monitored from this machine
 	}
-	p.report(Report{Kind: Connected, Hello: hello, Control: addr})
+	p.report(Report{Kind: Connected, Hello: hello, Control: addr, IP: p.resolved()})
 	return nil
 }
 

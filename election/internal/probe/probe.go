@@ -18,7 +18,7 @@ type Kind int
 
 // The kinds of Report, each with the fields that it sets.
 const (
-	Connected Kind = iota // a connection was made; sets Control and Hello (nil for plain Redis, or if AuthRejected is set)
+	Connected Kind = iota // a connection was made; sets Control, IP and Hello (nil for plain Redis, or if AuthRejected is set)
 	Lost                  // the dial failed or the connection ended; sets Refused, Broken and Err
 	Replied               // the node answered PING; sets Text
 	Probed                // the node answered PROBE; sets Probe or Err
@@ -35,6 +35,7 @@ type Report struct {
 	Hello        *protocol.HelloReply
 	AuthRejected string // the error with which the node rejected the credentials, or ""
 	Control      string // host:port of the control port
+	IP           string // where the host name of a Holdfast node has led; "" if Addr has none
 	Refused      bool   // the port is closed, or belongs to a node of another group
 	Broken       bool   // the other end closed or reset the connection
 	Probe        *protocol.ProbeReply
@@ -98,7 +99,8 @@ type Probe struct {
 	probeNow      chan struct{}
 	inPlaceOfPing atomic.Pointer[protocol.Request] // the request that is sent instead of PING
 	tuning        atomic.Pointer[Tuning]
-	tuningChanged chan struct{} // signals a call of Tune; capacity 1
+	tuningChanged chan struct{}            // signals a call of Tune or Leave; capacity 1
+	formerIPs     atomic.Pointer[[]string] // the argument of Leave, until it is applied
 	infoOften     atomic.Bool
 
 	tuningInUse  Tuning       // the probe settings with which the current connection was opened
@@ -173,7 +175,7 @@ func (p *Probe) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		p.report(Report{Kind: Lost, Refused: dials > 0 && notThere(err), Broken: dials == 0 && !timedOut(err) && err != errLogin, Err: err})
+		p.report(Report{Kind: Lost, Refused: dials > 0 && notThere(err), Broken: dials == 0 && !timedOut(err) && err != errLogin && err != errMoved, Err: err})
 		p.pause(ctx, dials)
 	}
 }
@@ -252,11 +254,14 @@ func (p *Probe) watch(ctx context.Context) error {
 }
 
 // applyTuning applies the settings last passed to Tune. It returns an error, which causes a reconnect,
-// if the credentials have changed or the node is not in the expected group.
+// if the credentials have changed, or the node has moved or is not in the expected group.
 func (p *Probe) applyTuning(tick *pace.Timer) error {
 	t := *p.tuning.Load()
 	if t.User != p.tuningInUse.User || t.Password != p.tuningInUse.Password || t.Fallback != p.tuningInUse.Fallback {
 		return errLogin
+	}
+	if p.mustLeave() {
+		return errMoved
 	}
 	p.tuningInUse = t
 	tick.Set(t.Interval, t.Phase)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	dial "holdfast/backend/client"
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/topology"
@@ -233,6 +234,11 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 		}
 		s.setLeaderless(addr, t.Leaderless)
 		group := s.group.known()
+		if group.has(t) && !group.Topology.Newer(t) {
+			for _, r := range t.Redirects {
+				resolver.Default.Redirect(r.Host, r.To, r.From)
+			}
+		}
 		if group.has(t) {
 			s.learnSentinels(ctx, addr, t.Sentinels)
 		} else {

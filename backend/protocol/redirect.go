@@ -1,0 +1,24 @@
+package protocol
+
+import "strings"
+
+// CapRedirects is the capability of a node to take redirects among the addresses of NODES.
+const CapRedirects = "redirects"
+
+// Redirect says that the node with a host name has a new IP address. The sentinels send it to nodes and
+// proxies, whose DNS answers may be out of date.
+type Redirect struct {
+	Host string   `json:"host"`
+	To   string   `json:"to"`
+	From []string `json:"from"` // former IP addresses
+}
+
+// String encodes the redirect as an argument of NODES: host=to,from….
+func (r Redirect) String() string { return r.Host + "=" + r.To + "," + strings.Join(r.From, ",") }
+
+// ParseRedirect reads an argument of NODES. ok is false if it is an ordinary address.
+func ParseRedirect(arg string) (r Redirect, ok bool) {
+	host, list, ok := strings.Cut(arg, "=")
+	ips := strings.Split(list, ",")
+	return Redirect{Host: host, To: ips[0], From: ips[1:]}, ok
+}
