@@ -87,7 +87,8 @@ func (ld leader) awaitReport(ctx context.Context, id string) error {
 }
 
 // IsMember implements api.Leader. It answers a sentinel that has no leader and asks whether it was
-// removed from the raft cluster (see askWhetherRemoved).
+// removed from the raft cluster (see askWhetherRemoved). A missing name is no answer: this leader's log
+// may be the outdated one, so it needs the entry that removed or replaced the sentinel.
 func (ld leader) IsMember(member, name, proof string) (found bool, err error) {
 	err = ld.do(func(l *loop) error {
 		switch g := l.machine.State().Groups[name]; {
@@ -98,6 +99,9 @@ func (ld leader) IsMember(member, name, proof string) (found bool, err error) {
 		}
 		all := slices.Concat(l.s.raft.Members(), l.s.raft.Joining())
 		found = slices.Contains(strings.Fields(membership.Format(all)), member)
+		if id, _, _ := strings.Cut(member, "="); !found && !membership.Contains(all, id) && !l.machine.State().HasDeparted(id) {
+			return errors.New("UNKNOWNMEMBER this sentinel's log has neither that member nor its removal")
+		}
 		return nil
 	})
 	return found, err

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strconv"
@@ -97,21 +98,35 @@ func (m *members) setContacts(v resp.Value, now time.Time) {
 	}
 }
 
+// ErrRemoved is wrapped by the error that Run returns if the sentinel was removed from its group.
+var ErrRemoved = consensus.ErrRemoved
+
 const askRemovedPace = time.Second
 
 // askWhetherRemoved asks the other sentinels whether this sentinel is still a raft member. It asks
-// only while no leader is known: a removed sentinel gets no notice and may have been down, so a
-// missing leader is its only symptom. The peers forward the query to the leader. The query includes a
-// hash which proves that the sender knows the ID of a monitored group, so that an unrelated cluster at
-// a reused address refuses to answer.
+// at its start, and while no leader is known: a removed sentinel gets no notice and may have been down,
+// so a missing leader is its only symptom.
+//
+// The question goes to the raft ports, and also to the client ports, where earlier releases forward it
+// to their leader. There it includes a hash which proves that the sender knows the ID of a monitored
+// group, so that an unrelated cluster at a reused address refuses to answer.
 //
 // A removed sentinel shuts down, because it would give clients outdated masters.
 func (l *loop) askWhetherRemoved(state *group.State, now time.Time) {
-	names := state.Names()
-	if l.waitTimes.leaderlessFor(now) < 1 || now.Sub(l.removalAskedAt) < askRemovedPace || len(names) == 0 || membership.Contains(l.members.joining, l.id) {
+	due := l.removalAskedAt.IsZero() || l.waitTimes.leaderlessFor(now) >= 1 && now.Sub(l.removalAskedAt) >= askRemovedPace
+	if !due || membership.Contains(l.members.joining, l.id) {
 		return
 	}
 	l.removalAskedAt = now
+	l.start(func(ctx context.Context) {
+		if l.s.raft.WasRemoved(ctx) {
+			l.s.endWith(l.s.raft.NoteRemoved())
+		}
+	})
+	names := state.Names()
+	if len(names) == 0 || l.waitTimes.leaderlessFor(now) < 1 {
+		return
+	}
 	name, self := names[0], l.s.asMember()
 	for _, p := range l.peers {
 		p.call([]string{"HOLDFAST", "LEAD", "MEMBER", self, name, memberProof(state.Groups[name], self)}, func(v resp.Value, err error) {

@@ -3,6 +3,7 @@ package election
 import (
 	"context"
 	"log/slog"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -157,11 +158,11 @@ func TestAnySentinelKnowsTheMembers(t *testing.T) {
 	c.whole(2)
 	asks := c.leader()
 	g := asks.group()
-	for member, want := range map[string]int64{asks.asMember(): 1, "gone=127.0.0.1:1": 0} {
+	for member, want := range map[string]string{asks.asMember(): "1", asks.id + "=replaced:1": "0", "unknown=127.0.0.1:1": "UNKNOWNMEMBER"} {
 		for id := range c.sentinels {
 			testkit.Eventually(t, "answered", func() bool {
-				v, err := c.do(id, "HOLDFAST", "LEAD", "MEMBER", member, "mymaster", memberProof(g, member))
-				return err == nil && v.Kind == ':' && v.Int == want
+				v, _ := c.do(id, "HOLDFAST", "LEAD", "MEMBER", member, "mymaster", memberProof(g, member))
+				return v.Kind == ':' && strconv.FormatInt(v.Int, 10) == want || v.Kind == '-' && strings.HasPrefix(v.Text, want)
 			})
 		}
 	}

@@ -118,6 +118,7 @@ type Raft interface {
 	Members() []consensus.Member
 	Joining() []consensus.Member
 	Identity() consensus.Identity
+	Claims() []protocol.Claim
 }
 
 // ErrNoSuchMaster is Redis Sentinel's error for an unknown group name.

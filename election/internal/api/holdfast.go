@@ -53,6 +53,9 @@ func (c *conn) nativeHello(args []string) {
 	if c.knowsProgress {
 		identity, _ := json.Marshal(c.server.Raft.Identity()) // no field can fail to marshal
 		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry)
+		if claims := c.server.Raft.Claims(); len(claims) > 0 {
+			fields = append(fields, protocol.ClaimsField, protocol.FormatClaims(claims))
+		}
 	}
 	c.out = resp.AppendArray(c.out, 2+len(fields))
 	c.out = resp.AppendInt(resp.AppendBulkString(c.out, "version"), protocol.Version)

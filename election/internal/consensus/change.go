@@ -89,9 +89,12 @@ func (n *Node) NoteRemoved() error {
 	return err
 }
 
+// ErrRemoved is wrapped by the error with which a removed member ends, or fails to start.
+var ErrRemoved = errors.New("was removed from its group")
+
 func (n *Node) removedError() error {
-	return fmt.Errorf("this sentinel, %s, was removed from its group: "+
-		"to add it again, remove raft.db and snapshots from %s and start it with --join and the address of another sentinel", n.cfg.ID, n.cfg.Dir)
+	return fmt.Errorf("this sentinel, %s, %w: "+
+		"to add it again, remove raft.db and snapshots from %s and start it with --join and the address of another sentinel", n.cfg.ID, ErrRemoved, n.cfg.Dir)
 }
 
 // addressKey is the key in raft.db for the address with which this sentinel joined the raft cluster.

@@ -35,6 +35,9 @@ type Config struct {
 	// nil if the state has no such IDs.
 	Foundings func() []string
 
+	// Departed reports whether the Machine has applied the removal of the member with that ID. It may be nil.
+	Departed func(id string) bool
+
 	// Discovery returns the value of Greeting.Discovery. It is nil unless the sentinel finds its cluster
 	// without a member list.
 	Discovery func() json.RawMessage

@@ -87,7 +87,8 @@ func (n *Node) acceptMember(conn net.Conn) (net.Conn, error) {
 	if err := readLine(conn, identityLimit, &peer); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(n.Admit(peer.Self.Addr, peer), writeLine(conn, n.Identity())); err != nil {
+	own, err := n.reply(peer)
+	if err := errors.Join(err, writeLine(conn, own)); err != nil {
 		return nil, err
 	}
 	return n.admitted(conn, peer), nil

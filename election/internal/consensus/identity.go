@@ -28,6 +28,10 @@ type Identity struct {
 	Members   []Member `json:"members"`
 	Joins     bool     `json:"joins,omitempty"`
 	Foundings []string `json:"foundings,omitempty"`
+
+	// Earlier releases send neither of these fields. See standing.go for their use.
+	ListedAt uint64 `json:"listed_at,omitempty"` // index of the log entry with Members
+	Removed  bool   `json:"removed,omitempty"`   // in a reply: the caller was removed
 }
 
 // matches reports whether two sentinels belong to the same raft cluster, by the rules listed at
@@ -59,7 +63,10 @@ func overlap(a, b []string) bool {
 
 // Identity returns this member's current identity.
 func (n *Node) Identity() Identity {
-	return Identity{Self: n.Self(), Members: append(n.Members(), n.Joining()...), Joins: n.cfg.Join, Foundings: n.foundings.list()}
+	return Identity{
+		Self: n.Self(), Members: append(n.Members(), n.Joining()...), Joins: n.cfg.Join,
+		Foundings: n.foundings.list(), ListedAt: n.listedAt.of(n.store),
+	}
 }
 
 // Admit returns an error if the sentinel at addr belongs to a different raft cluster. It logs the
@@ -71,6 +78,9 @@ func (n *Node) Admit(addr string, peer Identity) (err error) {
 	case slices.Contains(own.Members, peer.Self) && slices.Contains(peer.Members, own.Self):
 		err = fmt.Errorf("sentinel %s at %s has a raft log from a different bootstrap than %s and is refused: "+
 			"stop the one with the outdated log, remove raft.db and snapshots from its dir, and start it again", peer.Self.ID, addr, own.Self.ID)
+	case own.claimBy(peer) == protocol.OtherLog:
+		err = fmt.Errorf("the sentinel at %s belongs to another group (members %s), which lists this one, and is refused: "+
+			"stop that group's machines if they are outdated, or else remove %s from that group", addr, formatMembers(peer.Members), own.Self.ID)
 	default:
 		err = fmt.Errorf("the sentinel at %s belongs to another group (members %s) and is refused: "+
 			"if this persists, correct the addresses or DNS records of the sentinels", addr, formatMembers(peer.Members))
@@ -82,8 +92,15 @@ func (n *Node) Admit(addr string, peer Identity) (err error) {
 }
 
 // ReportStrangers adds to cs the sentinels that were recently refused because they belong to a
-// different raft cluster.
-func (n *Node) ReportStrangers(cs *protocol.Conditions) { n.strangers.Report(cs, time.Now()) }
+// different raft cluster, or have a later version of this one's log.
+func (n *Node) ReportStrangers(cs *protocol.Conditions) {
+	n.strangers.Report(cs, time.Now())
+	for _, c := range n.Claims() {
+		if c.Kind == protocol.LaterLog {
+			cs.Problemf("rolled-back", "%s", rolledBackText(c.Addr))
+		}
+	}
+}
 
 // foundings wraps a Machine and records the random IDs by which sentinels recognize that they share a
 // raft log. Creating a monitored group adds one ID. The IDs are also stored in raft.db, because a

@@ -45,6 +45,8 @@ type Node struct {
 	unsecured *lastLogged // rate-limits warnings about connections without TLS or a password
 	foundings *foundings
 	strangers protocol.Strangers
+	claims    claims
+	listedAt  listIndex
 	addr      string      // the address with which this member joined, regardless of its configuration
 	opened    atomic.Bool // true once the fields above are initialized; connections to the raft port may arrive earlier
 }

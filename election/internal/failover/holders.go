@@ -282,7 +282,7 @@ func (s *step) discovered() (nodes []group.Node) {
 			continue
 		}
 		for _, r := range p.Replicas {
-			if _, _, err := net.SplitHostPort(r.Addr); err != nil || known[r.Addr] || known[r.RunID] {
+			if _, _, err := net.SplitHostPort(r.Addr); err != nil || known[r.Addr] || known[r.RunID] || s.g.Retired[r.Addr] != "" { // another node at a removed machine's address introduces itself
 				continue
 			}
 			since, before := s.a.newcomers[r.Addr]

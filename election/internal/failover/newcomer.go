@@ -45,7 +45,8 @@ var ErrNotYet = errors.New("NOTYET")
 //     that, but after the node has replied at its new address, the sentinel leader checks two things: no
 //     node with this ID answers at the old address, and the old process is no longer connected to the
 //     master. The old process has then exited, because only one process can use a data directory.
-//  4. Any other node is new.
+//  4. The node of a removed machine is rejected until that machine is added again.
+//  5. Any other node is new.
 func Admit(g *group.Group, a *Answers, n Newcomer, now time.Time) (group.Command, error) {
 	s := &step{g: g, a: a, now: now}
 	if id := n.Hello.Group; id != "" && id != g.ID {
@@ -55,6 +56,9 @@ func Admit(g *group.Group, a *Answers, n Newcomer, now time.Time) (group.Command
 		if addr == n.Addr || a.node(addr).isProcess(n.Hello.RunID) {
 			return nil, nil
 		}
+	}
+	if id := g.Retired[n.Addr]; id != "" && id == n.Hello.NodeID {
+		return nil, fmt.Errorf("REMOVED the machine of the node at %s was removed from the group: to add it again, move its directory aside and start it with --join", n.Addr)
 	}
 	from := s.entryOf(n.Hello.NodeID, n.Addr)
 	if from == "" || !a.canCommitMoves() {

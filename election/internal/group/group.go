@@ -158,6 +158,8 @@ type Group struct {
 	Nodes    map[string]Node    `json:"nodes"`    // every node ever seen, by address
 	Verdicts map[string]Verdict `json:"verdicts"` // each sentinel's opinion on whether Master is down, by sentinel ID
 
+	Retired map[string]string `json:"retired,omitempty"` // node IDs of removed machines, by address; once forgotten, such a node is not added again
+
 	Reason  string `json:"reason,omitempty"` // what the group is waiting for, as text for operators
 	Version uint64 `json:"version"`          // version of the topology sent to proxies; incremented when the topology changes
 }

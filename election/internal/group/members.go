@@ -16,6 +16,7 @@ type Join struct {
 func (c *Join) apply(t *turn) error {
 	old, known := t.state.Sentinels[c.Sentinel.ID]
 	t.state.Sentinels[c.Sentinel.ID] = c.Sentinel
+	t.forgetDeparture(c.Sentinel.ID)
 	if known && old == c.Sentinel {
 		return nil
 	}
@@ -38,6 +39,7 @@ func (c *Leave) apply(t *turn) error {
 		return nil
 	}
 	delete(t.state.Sentinels, c.ID)
+	t.depart(gone)
 	for _, name := range t.state.Names() {
 		g := t.state.Groups[name].clone()
 		delete(g.Verdicts, c.ID)

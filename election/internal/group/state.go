@@ -22,6 +22,10 @@ type State struct {
 	Groups    map[string]*Group   `json:"groups"`            // by name
 	Removed   map[string]bool     `json:"removed,omitempty"` // names of removed groups, which configuration files may still list
 	Level     int                 `json:"level,omitempty"`   // newest log format version that may be written (see Raise)
+
+	// Departed lists the raft IDs of removed sentinels, oldest first. Like Group.Retired, it follows from
+	// the Leave and Join entries, and earlier releases ignore it.
+	Departed []string `json:"departed,omitempty"`
 }
 
 // NewState returns the state before the first entry.
@@ -77,7 +81,7 @@ func (s *State) Apply(entry []byte) (*State, []Event, error) {
 	if err != nil {
 		return s, nil, err
 	}
-	t := &turn{at: e.At, state: &State{Sentinels: maps.Clone(s.Sentinels), Groups: maps.Clone(s.Groups), Removed: maps.Clone(s.Removed), Level: s.Level}}
+	t := &turn{at: e.At, state: &State{Sentinels: maps.Clone(s.Sentinels), Groups: maps.Clone(s.Groups), Removed: maps.Clone(s.Removed), Level: s.Level, Departed: s.Departed}}
 	before := s.Groups[e.Group]
 	if _, creates := cmd.(*Create); e.Group != "" && !creates {
 		if before == nil {
