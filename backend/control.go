@@ -49,6 +49,7 @@ func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
 	s := controlSession{node: n, slot: slot, addr: conn.RemoteAddr().String(), user: n.users.Default(), authed: n.users.Open()}
 	defer n.logins.forget(&s)
 	defer s.declare(false)
+	defer n.role.soleSentinel.Closed(&s)
 	buf := make([]byte, 0, 4096)
 	for {
 		_ = conn.SetReadDeadline(time.Now().Add(controlIdle))
@@ -251,6 +252,11 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 	}
 	if err := n.role.founding.Admit(order, p, time.Now()); err != nil {
 		return err
+	}
+	if p.Founding != "" && order.Founding == p.Founding && !order.Force && r.Command != protocol.Release {
+		if err := n.role.soleSentinel.Admit(s, len(n.joiner.Sentinels().Addrs), time.Now()); err != nil {
+			return err
+		}
 	}
 	n.joiner.NoteContact()
 	promises := r.Command == protocol.Seal || r.Command == protocol.Promote || r.Command == protocol.Follow

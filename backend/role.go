@@ -19,11 +19,12 @@ import (
 // roleManager owns the node's role and performs every role change. The order of the steps in its methods
 // is what preserves acknowledged writes; see docs/safety.md.
 type roleManager struct {
-	role.State // guarded by the engine lock; changed only by roleManager.set
-	snapshot   role.Snapshot
-	change     sync.Mutex // held during a role change; acquired before the engine lock
-	founding   member.Founding
-	demotion   demotion
+	role.State   // guarded by the engine lock; changed only by roleManager.set
+	snapshot     role.Snapshot
+	change       sync.Mutex // held during a role change; acquired before the engine lock
+	founding     member.Founding
+	soleSentinel member.SoleSentinel
+	demotion     demotion
 
 	nodeenv.Env
 	stream   *repl.Stream
