@@ -20,6 +20,7 @@ import (
 	"holdfast/backend/netio/systemd"
 	"holdfast/cmd/internal/successor"
 	"holdfast/conf"
+	"holdfast/election"
 )
 
 // component is a node, a sentinel or a proxy. Run serves until ctx is canceled or a fatal error occurs.
@@ -58,6 +59,9 @@ the file.`,
 			err := runComponent(cmd.Context(), args, assemble)
 			if err != nil {
 				successor.Fail(err)
+			}
+			if errors.Is(err, election.ErrRemoved) {
+				return exitForGood(err)
 			}
 			return err
 		},

@@ -121,6 +121,7 @@ func subcommands() []*cobra.Command {
 		upCommand(),
 		serveCommand(),
 		removeCommand(),
+		confirmCommand(),
 		statusCommand(),
 		reloadCommand(),
 		drillCommand(),

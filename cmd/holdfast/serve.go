@@ -17,9 +17,11 @@ import (
 	"holdfast/conf"
 )
 
-// exitRemoved is the exit status of a removed machine that is started again. The systemd unit does not
-// restart after it.
-const exitRemoved = 3
+// exitForGood prints err, and returns the exit status that tells a supervisor not to restart the program.
+func exitForGood(err error) error {
+	fmt.Fprintln(os.Stderr, "holdfast:", err)
+	return exitStatus(serve.ExitForGood)
+}
 
 func serveCommand() *cobra.Command {
 	return &cobra.Command{
@@ -79,9 +81,8 @@ func runServe(ctx context.Context, args []string) error {
 	if up.StartedByGoRun(program) {
 		go endWithParent(ctx, cancel)
 	}
-	if err = serve.Run(ctx, args, program, os.Stdout, log); errors.Is(err, serve.ErrRemoved) {
-		fmt.Fprintln(os.Stderr, "holdfast:", err)
-		return exitStatus(exitRemoved)
+	if err = serve.Run(ctx, args, program, os.Stdout, log); errors.Is(err, serve.ErrRemoved) || errors.Is(err, serve.ErrClaimed) {
+		return exitForGood(err)
 	}
 	return err
 }

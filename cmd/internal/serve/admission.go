@@ -14,6 +14,7 @@ import (
 type entrance struct {
 	machines []string // the group's machines; at a bootstrap, the first has the first master
 	through  string   // the machine to join through; "" to bootstrap
+	awaited  []string // at a bootstrap, earlier machines whose nodes may have newer data
 }
 
 // answer is what another machine said on its sentinel's port.
@@ -25,6 +26,8 @@ type answer struct {
 	running  bool     // the sentinel runs; otherwise the machine has no raft log and waits, too
 	elected  bool     // the sentinels have held an election
 	leads    bool     // the sentinel is the raft leader
+	led      bool     // the sentinel knows a leader
+	groupID  string   // the ID of its group of this machine's name; "" if it knows none yet
 }
 
 // errWaiting marks the errors of admit that the other machines can resolve.

@@ -47,7 +47,7 @@ func TestAdmit(t *testing.T) {
 			t.Fatal(err)
 		}
 		e, err := plan{o, "a"}.admit(c.answers)
-		got := fmt.Sprint("enter ", e)
+		got := fmt.Sprintf("enter {%v %s}", e.machines, e.through)
 		if err != nil {
 			got = err.Error()
 		}

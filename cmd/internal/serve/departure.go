@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -13,10 +12,8 @@ import (
 	"holdfast/conf"
 )
 
-const (
-	removalWait  = 500 * time.Millisecond // time limit for asking, at a restart, whether the machine was removed
-	removalEvery = 2 * time.Second        // how often a machine checks that it has a raft leader
-)
+// isolationEvery is how often a machine checks that its sentinel has a leader.
+const isolationEvery = 2 * time.Second
 
 // ErrRemoved means that the machine did not start because it was removed from its group.
 var ErrRemoved = errors.New("this machine was removed from its group")
@@ -27,57 +24,23 @@ func removedFile(dir string) string {
 	return filepath.Join(componentDir(dir, conf.Sentinel), "removed")
 }
 
-// checkMembership returns ErrRemoved if the machine has recorded its removal, or learns of it now.
-func (m *machine) checkMembership(ctx context.Context) error {
-	if _, err := os.Stat(removedFile(m.plan.dir)); err != nil {
-		ctx, cancel := context.WithTimeout(ctx, removalWait)
-		defer cancel()
-		if m.plan.removedBy(m.askMembers(ctx)) == "" {
-			return nil
-		}
-		m.recordRemoval()
-	}
-	return fmt.Errorf("%w: to add it again, empty %s and start it with --join", ErrRemoved, m.plan.dir)
+func removedError(dir string) error {
+	return fmt.Errorf("%w: to add it again, move %s aside and start it with --join", ErrRemoved, dir)
 }
 
-// askWhileLeaderless passes the members' answers to handle whenever the local sentinel knows no leader, until
-// ctx is done. A sentinel that was removed while it was down may never learn of it otherwise. It asks often,
-// so that a removed machine usually stops before the leader has added its node again.
-func (m *machine) askWhileLeaderless(ctx context.Context, handle func([]answer)) {
-	for logged, ledAt := "", time.Now(); pause(ctx); {
-		if view.AskSentinel(m.loggedIn(ctx), m.plan.addr(m.plan.self, sentinelPort)).Leader != "" {
-			logged, ledAt = "", time.Now()
-			select {
-			case <-ctx.Done():
-			case <-time.After(removalEvery):
-			}
+// reportIsolation logs why the local sentinel has no leader, if the other members show it, until ctx is done.
+func (m *machine) reportIsolation(ctx context.Context) {
+	p := m.plan
+	for logged := ""; sleep(ctx, isolationEvery); {
+		if view.AskSentinel(m.loggedIn(ctx), p.addr(p.self, sentinelPort)).Leader != "" {
+			logged = ""
 			continue
 		}
-		answers := m.askMembers(ctx)
-		if reason := whyIsolated(answers); reason != "" && reason != logged && time.Since(ledAt) > removalEvery {
+		if reason := whyIsolated(p.survey(m.loggedIn(ctx), recall(p.dir), storedMembers(p.dir))); reason != "" && reason != logged {
 			logged = reason
 			m.log.Warn("This machine's sentinel has no leader and is " + reason)
 		}
-		handle(answers)
 	}
-}
-
-// askMembers asks the other members. It asks nobody while this machine is still joining, because the
-// leader may not list it yet.
-func (m *machine) askMembers(ctx context.Context) []answer {
-	members := storedMembers(m.plan.dir)
-	if !slices.Contains(members, m.plan.self) {
-		return nil
-	}
-	return m.plan.survey(m.loggedIn(ctx), members)
-}
-
-// removedBy returns the raft leader's machine if it has answered and does not list this one, or else "".
-func (p plan) removedBy(answers []answer) (leader string) {
-	if a, _ := bestInformed(answers); a.leads && !slices.Contains(a.machines, p.self) {
-		return a.host
-	}
-	return ""
 }
 
 // whyIsolated describes the members that run, but do not work with this machine. It returns "" if there
@@ -100,27 +63,38 @@ func whyIsolated(answers []answer) string {
 	return ""
 }
 
-func (m *machine) recordRemoval() {
-	if err := conf.WriteAtomic(removedFile(m.plan.dir), nil, 0o600); err != nil {
+// depart stops a machine whose sentinel has learned of its removal. It returns ErrRemoved if that was before
+// the node started.
+func (m *machine) depart(ctx context.Context) error {
+	p := m.plan
+	if err := conf.WriteAtomic(removedFile(p.dir), nil, 0o600); err != nil {
 		m.log.Warn("The removal is not recorded: " + err.Error())
 	}
+	if m.services[conf.Node].Current() == nil {
+		return removedError(p.dir)
+	}
+	m.log.Warn("This machine was removed from its group, and stops. Its data remains in " + p.dir)
+	if err := m.withdrawNode(m.loggedIn(ctx)); err != nil {
+		m.log.Warn("The group may still list this machine's node: run holdfast remove "+p.self+" on another machine", "error", err.Error())
+	}
+	return nil
 }
 
-// depart stops a machine that was removed. Its node may have joined the group again in the meantime, so the
-// machine repeats the steps of Remove that concern the node.
-func (m *machine) depart(ctx context.Context, leader string) {
-	p := m.plan
-	m.log.Warn("This machine was removed from its group, and stops. Its data remains in " + p.dir)
-	m.recordRemoval()
-	ctx = m.loggedIn(ctx)
-	r := removal{host: p.self, group: p.group, sentinel: p.addr(leader, sentinelPort)}
+// withdrawNode repeats the steps of Remove that concern the node, and stops the components. The removal may
+// have been interrupted, and a leader of an earlier release adds the node again.
+func (m *machine) withdrawNode(ctx context.Context) error {
+	p, known := m.plan, recall(m.plan.dir)
+	answers := p.survey(ctx, known, known.machines)
+	i := slices.IndexFunc(answers, func(a answer) bool { return a.groupID != "" && a.groupID == known.groupID })
+	if i < 0 {
+		return errors.New("no sentinel of the group answers")
+	}
+	r := removal{host: p.self, group: p.group, sentinel: p.addr(answers[i].host, sentinelPort)}
 	if t, err := view.AskTopology(ctx, []string{r.sentinel}, r.group); err != nil || r.hasNode(t) { // otherwise waiting would give it time to join
 		if err := r.moveMaster(ctx); err != nil {
 			m.log.Warn("No other machine has taken over as master: " + err.Error())
 		}
 	}
-	m.stop()
-	if err := r.forgetNode(ctx); err != nil {
-		m.log.Warn("The group may still list this machine's node: run holdfast remove "+p.self+" on another machine", "error", err.Error())
-	}
+	m.stopComponents()
+	return r.forgetNode(ctx)
 }

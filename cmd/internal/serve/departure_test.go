@@ -3,38 +3,24 @@ package serve
 import (
 	"errors"
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
-)
 
-func TestOnlyTheLeaderRemoves(t *testing.T) {
-	follower := answer{host: "b", machines: []string{"b", "c"}, running: true, elected: true}
-	leader := func(machines ...string) answer {
-		return answer{host: "c", machines: machines, running: true, elected: true, leads: true}
-	}
-	for _, c := range []struct {
-		answers []answer
-		want    string
-	}{
-		{nil, ""},
-		{[]answer{follower, refuses("c")}, ""},
-		{[]answer{follower, leader("a", "b", "c")}, ""},
-		{[]answer{follower, leader("b", "c")}, "c"},
-	} {
-		if got := (plan{self: "a"}).removedBy(c.answers); got != c.want {
-			t.Errorf("%v: got %q, want %q", c.answers, got, c.want)
-		}
-	}
-}
+	"holdfast/cmd/internal/supervise"
+	"holdfast/conf"
+)
 
 func TestRecordedRemovalNeedsNoLeader(t *testing.T) {
 	p, _, err := checked(t, t.TempDir(), "", "--peers ::1")
 	must(t, err)
 	must(t, p.write(p.membership(p.presumed())))
-	m := &machine{plan: p, log: slog.New(slog.DiscardHandler)}
-	must(t, m.checkMembership(t.Context()))
-	m.recordRemoval()
-	if err := m.checkMembership(t.Context()); !errors.Is(err, ErrRemoved) {
+	m := &machine{plan: p, log: slog.New(slog.DiscardHandler), services: map[conf.Part]*supervise.Service{conf.Node: supervise.NewService("node", conf.Node, nil)}}
+	must(t, os.WriteFile(raftLog(p.dir), nil, 0o600))
+	if err := m.depart(t.Context()); !errors.Is(err, ErrRemoved) {
+		t.Errorf("got %v", err)
+	}
+	if _, _, err := m.configure(t.Context()); !errors.Is(err, ErrRemoved) || strings.Contains(err.Error(), "empty") {
 		t.Errorf("got %v", err)
 	}
 }

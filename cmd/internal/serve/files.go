@@ -25,6 +25,8 @@ type record struct {
 	Address    string `json:"address"`
 	Group      string `json:"group"`
 	PortOffset int    `json:"port_offset"`
+	// Entrance has the options --peers and --join of the last start; "" if an earlier release wrote the record.
+	Entrance string `json:"entrance,omitempty"`
 	// Keys lists, by component, the directives that the supervisor has written. It deletes those that the
 	// user no longer sets, and leaves alone what a component wrote, for example at CONFIG REWRITE.
 	Keys map[string][]string `json:"keys"`
@@ -54,32 +56,26 @@ func (r record) identity() string {
 
 func (p plan) record() record {
 	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, Keys: map[string][]string{}}
+	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
 	for _, s := range p.directives() {
 		r.Keys[s.kind.String()] = append(r.Keys[s.kind.String()], s.key)
 	}
 	return r
 }
 
-// storedMembers returns the machines that the sentinel last wrote to its file. It returns nil if the
-// raft log or a configuration file is missing.
-func storedMembers(dir string) (hosts []string) {
-	for _, file := range []string{filepath.Join(componentDir(dir, conf.Sentinel), "raft.db"), File(dir, conf.Node), File(dir, conf.Proxy)} {
-		if _, err := os.Stat(file); err != nil {
-			return nil
-		}
+// storedMembers returns the members of the sentinel's raft log, or nil if there is no log.
+func storedMembers(dir string) []string {
+	if !exists(raftLog(dir)) {
+		return nil
 	}
-	entries, _ := conf.ReadEntries(File(dir, conf.Sentinel)) // plan.check reports a damaged file
-	for _, e := range entries {
-		if e.Key != "raft.members" {
-			continue
-		}
-		text, _ := e.Text(conf.Lookup(conf.Sentinel, e.Key))
-		for member := range strings.FieldsSeq(text) {
-			_, addr, _ := strings.Cut(member, "=")
-			hosts = append(hosts, hostOf(addr))
-		}
-	}
-	return hosts
+	return listedMembers(dir)
+}
+
+func (p plan) isOnlyMember() bool { return len(listedMembers(p.dir)) == 1 }
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
 }
 
 // Sentinels returns the addresses of the group's sentinels, as the machine in dir last knew them. It

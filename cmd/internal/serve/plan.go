@@ -77,7 +77,7 @@ func (p plan) membership(e entrance) []setting {
 		{conf.Sentinel, "raft.members", strings.Join(members, " ")},
 		{conf.Sentinel, "raft.single", single},
 		{conf.Sentinel, "monitor.master", nodes[0]},
-		{conf.Sentinel, "monitor.replicas", strings.Join(nodes[1:], " ")},
+		{conf.Sentinel, "monitor.replicas", strings.Join(slices.Concat(nodes[1:], p.addrs(e.awaited, nodePort)), " ")},
 		{conf.Sentinel, "monitor.quorum", strconv.Itoa(majority(len(nodes)))},
 		{conf.Sentinel, "monitor.write-acks", strconv.Itoa(writeAcksFor(len(nodes)))},
 		{conf.Proxy, "sentinels", strings.Join(p.addrs(append(without(e.machines, p.self), p.self), sentinelPort), " ")},

@@ -38,7 +38,7 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 		return err
 	}
 	r := removal{host: host, group: group}
-	members, err := r.connect(ctx, slices.Concat(t.Sentinels, sentinels))
+	members, err := r.connect(ctx, t, slices.Concat(t.Sentinels, sentinels))
 	if err != nil {
 		return err
 	}
@@ -71,10 +71,14 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 
 func (r *removal) isHere(addr string) bool { return hostOf(addr) == r.host }
 
-// connect chooses a sentinel on another machine, and returns the raft members.
-func (r *removal) connect(ctx context.Context, sentinels []string) ([]view.Member, error) {
+// connect chooses a sentinel of t's group on another machine, and returns the raft members.
+func (r *removal) connect(ctx context.Context, t *topology.Topology, sentinels []string) ([]view.Member, error) {
 	for _, addr := range slices.DeleteFunc(sentinels, r.isHere) {
-		if s := view.AskSentinel(ctx, addr); s.Leader != "" {
+		s := view.AskSentinel(ctx, addr)
+		if s.Leader == "" {
+			continue
+		}
+		if its, err := view.AskTopology(ctx, []string{addr}, r.group); err == nil && its.SameGroup(t) { // a lost machine's address may lead to another group
 			r.sentinel = addr
 			return s.Members, nil
 		}

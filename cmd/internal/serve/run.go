@@ -3,6 +3,7 @@ package serve
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -11,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,16 +39,30 @@ type machine struct {
 	access   atomic.Pointer[view.Access] // replaced by a reload
 	started  atomic.Bool                 // all services have been started
 	outdated atomic.Bool                 // the disk has refused the components' files, so they still have earlier settings
+	held     atomic.Bool                 // the directory is an unconfirmed copy, so only the sentinel runs
+	origin   atomic.Pointer[origin]
 
 	// Once started is set, only reloads use these fields.
 	applied plan     // the plan that the components' files follow
 	ports   []string // the ports of every configuration so far; a component may hold one until it restarts
 }
 
-// Run runs this machine's components until ctx is done or the machine is removed from its group. args
-// are the arguments of `holdfast serve`, and program is the path of the executable. The components log
-// to out.
+// ExitForGood is the exit status of a machine or sentinel that a restart cannot help: see ErrRemoved and
+// ErrClaimed. The systemd unit does not restart after it.
+const ExitForGood = 3
+
+// Run runs this machine's components until ctx is done, the machine is removed from its group, or its
+// earlier group claims it. args are the arguments of `holdfast serve`, and program is the path of the
+// executable. The components log to out.
 func Run(ctx context.Context, args []string, program string, out *os.File, log *slog.Logger) error {
+	for {
+		if err := runOnce(ctx, args, program, out, log); !errors.Is(err, errStartAgain) {
+			return err
+		}
+	}
+}
+
+func runOnce(ctx context.Context, args []string, program string, out *os.File, log *slog.Logger) error {
 	m := &machine{args: args, program: program, out: out, log: log, services: map[conf.Part]*supervise.Service{}}
 	for _, kind := range kinds {
 		m.services[kind] = supervise.NewService(kind.String(), kind, out)
@@ -74,21 +88,12 @@ func (m *machine) run(ctx context.Context) (err error) {
 	if m.lock, _, err = supervise.LockComponents(ctx, m.plan.dir, m.out); err != nil {
 		return err
 	}
-	cfg, err := m.configure(ctx)
+	os.Remove(filepath.Join(m.plan.dir, waitingFile)) // a supervisor that was killed leaves it behind
+	cfg, s, err := m.configure(ctx)
 	if err != nil {
 		return err
 	}
-	for _, kind := range kinds {
-		if err := m.start(kind); err != nil {
-			return err
-		}
-	}
-	m.applied, m.ports = m.plan, cfg.ports()
-	m.started.Store(true)
-	if leader := m.supervise(ctx, cfg.proxy); leader != "" {
-		m.depart(ctx, leader)
-	}
-	return nil
+	return m.conclude(ctx, cfg, m.supervise(ctx, cfg, s))
 }
 
 // readPlan parses the arguments and identifies this machine. A member keeps the address with which it
@@ -102,7 +107,9 @@ func readPlan(ctx context.Context, args []string) (p plan, err error) {
 		return p, err
 	}
 	if !slices.Contains(storedMembers(p.dir), before.Address) {
-		p.self, err = p.findSelf(ctx)
+		if p.self = before.Address; p.address != "" || len(p.memory().machines) < 2 { // otherwise the machines that the options name may be gone
+			p.self, err = p.findSelf(ctx)
+		}
 		return p, err
 	}
 	if p.self = cmp.Or(p.address, before.Address); p.record().identity() != before.identity() {
@@ -112,18 +119,32 @@ func readPlan(ctx context.Context, args []string) (p plan, err error) {
 }
 
 // configure writes the components' files.
-func (m *machine) configure(ctx context.Context) (*configs, error) {
-	if !slices.Contains(storedMembers(m.plan.dir), m.plan.self) {
-		return m.enter(ctx)
+func (m *machine) configure(ctx context.Context) (*configs, start, error) {
+	p := m.plan
+	members := storedMembers(p.dir)
+	if !slices.Contains(members, p.self) {
+		cfg, err := m.enter(ctx)
+		return cfg, entered, err
 	}
-	cfg, err := m.preflight(ctx, nil)
+	if exists(removedFile(p.dir)) {
+		return nil, 0, removedError(p.dir)
+	}
+	s := restarted
+	if !exists(File(p.dir, conf.Node)) {
+		s = nodeEmptied
+	}
+	lost := slices.DeleteFunc(p.membership(entrance{machines: members}), func(s setting) bool { return exists(File(p.dir, s.kind)) })
+	cfg, err := m.preflight(ctx, lost)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	if err := m.checkMembership(ctx); err != nil { // before the node starts, because it would ask to join the group again
-		return nil, err
+	if err := m.checkOrigin(); err != nil {
+		return nil, 0, err
 	}
-	return cfg, m.writeOrPostpone()
+	if len(lost) > 0 {
+		return cfg, s, p.write(lost)
+	}
+	return cfg, s, m.writeOrPostpone()
 }
 
 // enter configures a machine that is not a member yet. It first waits for the others.
@@ -137,12 +158,23 @@ func (m *machine) enter(ctx context.Context) (*configs, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := p.awaitEntrance(m.loggedIn(ctx), cfg.sentinel, m.log)
+	e, err := p.awaitEntrance(m.loggedIn(ctx), p.memory(), cfg.sentinel, m.log)
 	if err != nil {
 		return nil, err
 	}
 	m.log.Info("This machine enters its group", "address", p.self, "machines", list(e.machines), "bootstrap", e.through == "")
-	return cfg, p.write(p.membership(e))
+	if err := p.write(p.membership(e)); err != nil {
+		return nil, err
+	}
+	var o origin
+	if e.through == "" && len(e.machines) == 1 && recall(p.dir).groupID == "" {
+		o.Emptied = time.Now()
+	}
+	m.setOrigin(o)
+	os.Remove(removedFile(p.dir)) // these two applied to an earlier raft log
+	os.Remove(confirmFile(p.dir))
+	m.held.Store(isHeld(p.dir))
+	return cfg, nil
 }
 
 // preflight checks the configuration and the ports, and takes the supervisor's credentials from it.
@@ -167,35 +199,6 @@ func (m *machine) start(kind conf.Part) error {
 	cmd := exec.Command(m.program, kind.String(), File(m.plan.dir, kind))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.out, m.out
 	return m.services[kind].Start(cmd)
-}
-
-// supervise restarts components that exit, until ctx is done or the machine is removed from its group.
-// In the latter case it returns the machine of the raft leader.
-func (m *machine) supervise(ctx context.Context, proxy *conf.ProxyConfig) (leader string) {
-	ctx, leave := context.WithCancel(ctx)
-	defer leave()
-	var removed sync.Once
-	leaveIfRemoved := func(answers []answer) {
-		if by := m.plan.removedBy(answers); by != "" {
-			removed.Do(func() { leader = by })
-			leave()
-		}
-	}
-	var tasks sync.WaitGroup
-	for kind, service := range m.services {
-		exited := func() {
-			if kind == conf.Sentinel { // a sentinel exits when it learns of its removal
-				leaveIfRemoved(m.askMembers(ctx))
-			}
-		}
-		tasks.Go(func() {
-			service.KeepRunning(ctx, supervise.Restart{After: restartAfter, Exited: exited, Start: func() error { return m.start(kind) }})
-		})
-	}
-	tasks.Go(func() { m.askWhileLeaderless(ctx, leaveIfRemoved) })
-	m.announce(ctx, proxy)
-	tasks.Wait()
-	return leader
 }
 
 // announce prints the addresses for users once the group has a master and this machine's node has its role.
@@ -230,13 +233,17 @@ func isClosed(addr string) bool {
 	return err != nil
 }
 
-// stop stops the proxy first, so that its requests in flight are answered. The sentinel stops last,
-// because a master needs a majority of the sentinels to hand over its role. A second call does
-// nothing.
+// stop stops the components, and lets the next supervisor start its own. A second call does nothing.
 func (m *machine) stop() {
+	m.stopComponents()
+	m.lock.Close()
+}
+
+// stopComponents stops the proxy first, so that its requests in flight are answered. The sentinel stops
+// last, because a master needs a majority of the sentinels to hand over its role.
+func (m *machine) stopComponents() {
 	m.started.Store(false)
 	for _, kind := range slices.Backward(kinds) {
 		m.services[kind].Stop(stopWait)
 	}
-	m.lock.Close()
 }

@@ -34,8 +34,11 @@ const (
 )
 
 // awaitEntrance asks the other machines until admit has decided. Meanwhile it answers their questions.
-func (p plan) awaitEntrance(ctx context.Context, cfg *conf.SentinelConfig, log *slog.Logger) (_ entrance, err error) {
+func (p plan) awaitEntrance(ctx context.Context, m memory, cfg *conf.SentinelConfig, log *slog.Logger) (_ entrance, err error) {
 	if p.isAlone() {
+		if e, err := p.admitFromMemory(m, p.survey(ctx, m, m.machines)); err == nil && e.through != "" {
+			return e, nil
+		}
 		if p.join, err = p.findFormerGroup(ctx, cfg); err != nil {
 			return entrance{}, err
 		}
@@ -49,8 +52,7 @@ func (p plan) awaitEntrance(ctx context.Context, cfg *conf.SentinelConfig, log *
 	}
 	var logged string
 	for loggedAt, waitedAt := time.Now(), time.Now(); pause(ctx); {
-		answers := p.survey(ctx, slices.Concat(p.peers, p.join))
-		e, err := p.admit(answers)
+		e, err := p.admitFromMemory(m, p.survey(ctx, m, slices.Concat(p.peers, p.join, m.machines)))
 		switch {
 		case errors.Is(err, errWaiting):
 			if waitedAt = time.Now(); err.Error() != logged && time.Since(loggedAt) > logEvery {
@@ -68,27 +70,54 @@ func (p plan) awaitEntrance(ctx context.Context, cfg *conf.SentinelConfig, log *
 }
 
 // pause waits until the next poll is due. It returns false if ctx ends first.
-func pause(ctx context.Context) bool {
+func pause(ctx context.Context) bool { return sleep(ctx, pollEvery) }
+
+// sleep returns true after d, or false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(pollEvery):
+	case <-time.After(d):
 		return true
 	}
 }
 
-// survey asks the other machines among hosts. The raft leader's answer is authoritative, so it ends the
-// wait for machines that are down.
-func (p plan) survey(ctx context.Context, hosts []string) []answer {
+// survey asks the other machines among hosts. The answer of the own group's raft leader is authoritative, so
+// it ends the wait for machines that are down.
+func (p plan) survey(ctx context.Context, m memory, hosts []string) []answer {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return view.All(without(hosts, p.self), func(host string) answer {
-		a := answerOf(host, view.AskSentinel(ctx, p.addr(host, sentinelPort)))
-		if a.leads {
+	return view.All(slices.Compact(slices.Sorted(slices.Values(without(hosts, p.self)))), func(host string) answer {
+		a := p.ask(ctx, host)
+		if a.leads && m.owns(a, p.self) {
 			cancel()
 		}
 		return a
 	})
+}
+
+func (p plan) ask(ctx context.Context, host string) answer {
+	addr := p.addr(host, sentinelPort)
+	a := answerOf(host, view.AskSentinel(ctx, addr))
+	if a.running && slices.Contains(a.groups, p.group) {
+		t, err := view.AskTopology(ctx, []string{addr}, p.group)
+		if err != nil {
+			return answer{host: host, err: err}
+		}
+		a.groupID = t.GroupID
+	}
+	return a
+}
+
+// askSentinel returns a sentinel's reply to one command, or the zero value.
+func askSentinel(ctx context.Context, addr string, args ...string) (v resp.Value) {
+	ctx, cancel := context.WithTimeout(ctx, view.Patience)
+	defer cancel()
+	if conn, err := view.DialSentinel(ctx, addr); err == nil {
+		defer conn.Close()
+		v, _ = conn.Do(ctx, args...)
+	}
+	return v
 }
 
 func answerOf(host string, s view.Sentinel) answer {
@@ -104,6 +133,7 @@ func answerOf(host string, s view.Sentinel) answer {
 		return answer{host: host, err: cmp.Or(s.Err, errors.New("its sentinel reports no raft members"))}
 	}
 	a := answer{host: host, groups: s.Groups, running: true, elected: s.Term > 1, leads: s.Leader == s.ID}
+	a.led = s.Leader != ""
 	for _, m := range s.Members {
 		a.machines = append(a.machines, hostOf(m.Addr))
 	}

@@ -1,0 +1,102 @@
+package serve
+
+import (
+	"encoding/json"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/backend"
+	"holdfast/conf"
+)
+
+// origin says where the sentinel's directory came from. Its file is next to the raft log, because it applies
+// only to that log. Earlier releases neither write nor read it.
+type origin struct {
+	File fileID `json:"file"` // of the file that holds this value; a copy has another
+
+	// Emptied is when the machine bootstrapped alone without a trace of an earlier group, or zero.
+	Emptied time.Time `json:"emptied,omitzero"`
+	// ClaimedBy is a machine of the earlier group for which this machine has stopped, or "".
+	ClaimedBy string `json:"claimed_by,omitempty"`
+}
+
+func originFile(dir string) string { return filepath.Join(componentDir(dir, conf.Sentinel), "origin") }
+
+// readOrigin returns the zero value if the file is missing or damaged.
+func readOrigin(dir string) (o origin) {
+	if text, err := conf.ReadText(originFile(dir)); err != nil || json.Unmarshal([]byte(text), &o) != nil {
+		return origin{}
+	}
+	return o
+}
+
+// write stores o. From then on the sentinel's directory counts as an original.
+func (o origin) write(dir string) error {
+	return conf.ReplaceFile(originFile(dir), 0o600, func(temp *os.File) error {
+		o.File = idOf(temp.Name())
+		return json.NewEncoder(temp).Encode(o)
+	})
+}
+
+// fileID distinguishes a file from its copies, except those made below the file system.
+type fileID struct {
+	Inode uint64 `json:"inode"`
+	Born  int64  `json:"born"` // creation time in Unix nanoseconds; 0 if the file system records none
+}
+
+// idOf returns the zero value for a missing file.
+func idOf(file string) (id fileID) {
+	var s unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, file, 0, unix.STATX_INO|unix.STATX_BTIME, &s) != nil {
+		return id
+	}
+	if id.Inode = s.Ino; s.Mask&unix.STATX_BTIME != 0 {
+		id.Born = time.Unix(s.Btime.Sec, int64(s.Btime.Nsec)).UnixNano()
+	}
+	return id
+}
+
+// copiedPart returns the directory of the sentinel or the node if it is a copy, or else "".
+func copiedPart(dir string) string {
+	switch node := componentDir(dir, conf.Node); {
+	case sentinelIsCopy(dir):
+		return componentDir(dir, conf.Sentinel)
+	case backend.IsCopy(node) && recall(dir).groupID != "": // after reset-group-id, a copy is a group of its own
+		return node
+	}
+	return ""
+}
+
+// sentinelIsCopy reports whether the sentinel's directory is a copy. Without an origin, the files' times
+// must tell. A copy that preserves them has files that were modified before they were created. Any other
+// has a raft log that is younger than all that the node wrote, although a node writes when its sentinel
+// gives it a role.
+func sentinelIsCopy(dir string) bool {
+	if o := readOrigin(dir); o.File != (fileID{}) {
+		return o.File != idOf(originFile(dir))
+	}
+	runID := filepath.Join(componentDir(dir, conf.Sentinel), "sentinel-id")
+	if info, err := os.Stat(runID); err == nil && info.ModTime().UnixNano() < idOf(runID).Born {
+		return true
+	}
+	written := lastWrite(componentDir(dir, conf.Node), File(dir, conf.Node))
+	return recall(dir).groupID != "" && written.UnixNano() < idOf(raftLog(dir)).Born
+}
+
+// lastWrite returns when a file below dir was last modified, apart from except.
+func lastWrite(dir, except string) (last time.Time) {
+	filepath.WalkDir(dir+"/", func(file string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || file == except {
+			return nil
+		}
+		if info, err := e.Info(); err == nil && info.ModTime().After(last) {
+			last = info.ModTime()
+		}
+		return nil
+	})
+	return last
+}
