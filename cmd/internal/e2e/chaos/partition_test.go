@@ -60,7 +60,10 @@ func inNetwork(t *testing.T, play func(t *testing.T, hub string)) {
 	}
 }
 
-const hosts = 3
+const (
+	hosts     = 3
+	spareHost = hosts + 1 // runs nothing, unless a test adds a machine
+)
 
 func hostName(hub string, i int) string { return fmt.Sprintf("%s-%d", hub, i) }
 func hostIP(i int) string               { return fmt.Sprintf("192.0.2.%d", i) }
@@ -70,7 +73,7 @@ func hostIP(i int) string               { return fmt.Sprintf("192.0.2.%d", i) }
 func makeNetwork(hub string) error {
 	script := "ip netns add HUB && ip -n HUB link set lo up && ip -n HUB link add br0 type bridge && " +
 		"ip -n HUB addr add 192.0.2.254/24 dev br0 && ip -n HUB link set br0 up"
-	for i := 1; i <= hosts; i++ {
+	for i := 1; i <= spareHost; i++ {
 		script += strings.ReplaceAll(" && ip netns add HUB-N && ip -n HUB-N link set lo up && "+
 			"ip -n HUB link add cableN type veth peer name eth0 netns HUB-N && "+
 			"ip -n HUB link set cableN master br0 up && ip -n HUB-N addr add 192.0.2.N/24 dev eth0 && ip -n HUB-N link set eth0 up", "N", strconv.Itoa(i))
@@ -83,7 +86,7 @@ func makeNetwork(hub string) error {
 }
 
 func removeNetwork(hub string) {
-	for i := 1; i <= hosts; i++ {
+	for i := 1; i <= spareHost; i++ {
 		exec.Command("ip", "netns", "delete", hostName(hub, i)).Run()
 	}
 	exec.Command("ip", "netns", "delete", hub).Run()

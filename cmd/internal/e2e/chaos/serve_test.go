@@ -101,6 +101,7 @@ const servePassword = "secret"
 type server struct {
 	t                  *testing.T
 	ip, namespace, dir string
+	program            string // the executable that is installed on the machine
 	out                *harness.SafeBuffer
 	process            *child.Process
 }
@@ -109,17 +110,21 @@ type servers []*server
 
 func newServers(t *testing.T, hub string) (all servers) {
 	for i := 1; i <= hosts; i++ {
-		s := &server{t: t, ip: hostIP(i), namespace: hostName(hub, i), dir: t.TempDir(), out: new(harness.SafeBuffer)}
-		s.write("password", servePassword)
-		s.write("holdfast.toml", "")
-		t.Cleanup(func() {
-			if s.destroy(); t.Failed() {
-				t.Logf("%s said:\n%s", s.ip, s.out)
-			}
-		})
-		all = append(all, s)
+		all = append(all, newServer(t, hub, i))
 	}
 	return all
+}
+
+func newServer(t *testing.T, hub string, i int) *server {
+	s := &server{t: t, ip: hostIP(i), namespace: hostName(hub, i), dir: t.TempDir(), program: harness.Program(), out: new(harness.SafeBuffer)}
+	s.write("password", servePassword)
+	s.write("holdfast.toml", "")
+	t.Cleanup(func() {
+		if s.destroy(); t.Failed() {
+			t.Logf("%s said:\n%s", s.ip, s.out)
+		}
+	})
+	return s
 }
 
 func (s *server) must(err error) {
@@ -134,7 +139,7 @@ func (s *server) write(name, text string) {
 }
 
 func (s *server) command(args ...string) *exec.Cmd {
-	cmd := exec.Command("ip", append([]string{"netns", "exec", s.namespace, harness.Program()}, args...)...)
+	cmd := exec.Command("ip", append([]string{"netns", "exec", s.namespace, s.program}, args...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, s.out, s.out
 	return cmd
 }
@@ -273,7 +278,7 @@ func (all servers) master() *server {
 }
 
 // underLoad runs event while clients use the endpoints of all machines except victim, and audits their writes.
-func (all servers) underLoad(what string, victim *server, event func()) {
+func (all servers) underLoad(what string, victim *server, event func()) *load.Verified {
 	t := all[0].t
 	others := slices.DeleteFunc(slices.Clone(all), func(s *server) bool { return s == victim })
 	v, err := load.StartVerified(t.Context(), load.VerifiedOptions{
@@ -295,12 +300,19 @@ func (all servers) underLoad(what string, victim *server, event func()) {
 	awaitWrites()
 	all.awaitWhole()
 	result := v.Stop()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	audit, err := v.Audit(ctx)
-	all[0].must(err)
+	audit := all.audit(v)
 	t.Logf("%s: pause %v, errors %v; %v", what, result.WritePause.Round(time.Millisecond), result.Errors, audit)
 	if !audit.Clean() || len(result.Errors) > 0 {
 		t.FailNow()
 	}
+	return v
+}
+
+// audit compares the group's data with the writes of a load that has stopped.
+func (all servers) audit(v *load.Verified) *load.Audit {
+	ctx, cancel := context.WithTimeout(all[0].t.Context(), time.Minute)
+	defer cancel()
+	audit, err := v.Audit(ctx)
+	all[0].must(err)
+	return audit
 }

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
-	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 )
 
@@ -91,17 +89,6 @@ func IsAlive(pid int) bool {
 	}
 	_, rest, _ := strings.Cut(string(stat), ") ")
 	return !strings.HasPrefix(rest, "Z")
-}
-
-// ReleasedPrograms returns the paths of the holdfast executables of all earlier releases, oldest
-// first. .ci/run builds them.
-func ReleasedPrograms(t *testing.T) []string {
-	t.Helper()
-	all := filepath.SplitList(os.Getenv("HOLDFAST_RELEASED"))
-	if len(all) == 0 {
-		testkit.Require(t, "released", errors.New("HOLDFAST_RELEASED names no released program"))
-	}
-	return all
 }
 
 // ReplaceProxy reloads a proxy and waits until the new process has taken over the clients.

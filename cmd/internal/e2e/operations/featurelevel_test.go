@@ -79,14 +79,14 @@ func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
 	}
 }
 
-// A group of each release refuses expiring fields until it is upgraded, then refuses an older node, and
-// can go back once the level is lowered.
+// A group of a release without feature levels refuses expiring fields until it is upgraded, then refuses an
+// older node, and can go back once the level is lowered.
 func TestFeatureLevelWithReleases(t *testing.T) {
 	t.Parallel()
 	if !*upgradeAll {
 		t.Skip("needs -upgrade.all: it restarts every component twice")
 	}
-	for _, released := range harness.ReleasedPrograms(t) {
+	for _, released := range harness.ReleasesWithout(t, harness.FeatureLevels) {
 		t.Run(filepath.Base(released), func(t *testing.T) {
 			t.Parallel()
 			u := newUpgrade(t, released, "--appendonly yes")

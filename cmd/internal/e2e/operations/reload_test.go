@@ -151,7 +151,7 @@ func TestReloadedProxyDrainsWhenEveryProcessIsStopped(t *testing.T) {
 func TestReloadUnderAReleasedParent(t *testing.T) {
 	t.Parallel()
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
-	for _, released := range harness.ReleasedPrograms(t)[1:] { // the first release has no reload
+	for _, released := range harness.OldestAndNewest(harness.ReleasesWith(t, harness.Reload)) {
 		installed := filepath.Join(t.TempDir(), "holdfast")
 		copyProgram(t, released, installed)
 		p := startLinkedProxy(t, installed, "DIR/holdfast", master)

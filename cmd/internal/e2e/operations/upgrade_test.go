@@ -38,13 +38,15 @@ var upgradeOrders = []struct{ name, steps, args string }{
 	{"machine by machine", "n1 s1 p1 kill n2 s2 n3 s3", "--appendonly yes"},
 }
 
-// A group of each release is upgraded under load, one component after the other, and downgraded again.
-// The master changes after each step. No write is lost, and no client sees an error.
+// A released group is upgraded under load, one component after the other, and downgraded again. The master
+// changes after each step. No write is lost, and no client sees an error. By default only the oldest and the
+// newest release take part, in one order each.
 func TestUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
-	for i, released := range harness.ReleasedPrograms(t) {
+	releases := harness.ReleasedPrograms(t)
+	for i, released := range releases {
 		for j, order := range upgradeOrders {
-			if !*upgradeAll && j != i%len(upgradeOrders) {
+			if !*upgradeAll && (j != i%len(upgradeOrders) || !slices.Contains(harness.OldestAndNewest(releases), released)) {
 				continue
 			}
 			t.Run(filepath.Base(released)+"/"+order.name, func(t *testing.T) {

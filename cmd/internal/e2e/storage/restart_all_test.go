@@ -69,10 +69,11 @@ func TestComponentsStopCleanlyWhenUpEnds(t *testing.T) {
 	}
 }
 
-// The released up writes only snapshots, so it leaves the append-only files of the current one stale.
+// The up of the oldest release writes only snapshots, so it leaves the append-only files of the current one
+// stale. That of the newest continues them.
 func TestWritesDuringADowngradeSurviveTheNextUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, released := range harness.ReleasedPrograms(t) {
+	for _, released := range harness.OldestAndNewest(harness.ReleasedPrograms(t)) {
 		t.Run(filepath.Base(released), func(t *testing.T) {
 			t.Parallel()
 			const args = "--nodes 2 --sentinels 1"

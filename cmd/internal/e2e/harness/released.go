@@ -1,0 +1,51 @@
+package harness
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+)
+
+// Feature is something that not all releases have. Its value is the index of the first release with it.
+type Feature int
+
+// The features by which tests select releases.
+const (
+	Reload        Feature = 1 // a proxy hands its clients over to a new process
+	FeatureLevels Feature = 2
+	Serve         Feature = 2
+)
+
+// ReleasedPrograms returns the paths of the holdfast executables of all earlier releases, oldest
+// first. .ci/run builds them.
+func ReleasedPrograms(t *testing.T) []string {
+	t.Helper()
+	return ReleasesWith(t, 0)
+}
+
+// ReleasesWith returns the ReleasedPrograms that have a feature. There is at least one.
+func ReleasesWith(t *testing.T, f Feature) []string {
+	t.Helper()
+	all := filepath.SplitList(os.Getenv("HOLDFAST_RELEASED"))
+	if len(all) <= int(f) {
+		testkit.Require(t, "released", errors.New("HOLDFAST_RELEASED does not list all released programs"))
+	}
+	return all[f:]
+}
+
+// ReleasesWithout returns the ReleasedPrograms that lack a feature.
+func ReleasesWithout(t *testing.T, f Feature) []string {
+	t.Helper()
+	all := ReleasedPrograms(t)
+	return all[:min(int(f), len(all))]
+}
+
+// OldestAndNewest returns the first and the last of the programs, so that a test does not take longer with
+// each release.
+func OldestAndNewest(programs []string) []string {
+	return slices.Compact([]string{programs[0], programs[len(programs)-1]})
+}
