@@ -1,0 +1,101 @@
+package days
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"time"
+)
+
+// checkReplicas sends writes whose results could depend on a node's history, and compares the data of all nodes.
+func (d *day) checkReplicas() {
+	grow, shrink := []string{"SADD", "set"}, []string{"SREM", "set"}
+	for range 400 {
+		grow, shrink = append(grow, fmt.Sprint("m", d.IntN(2000))), append(shrink, fmt.Sprint("m", d.IntN(2000)))
+	}
+	for _, request := range [][]string{
+		grow, shrink, {"SPOP", "set", "3"},
+		{"SORT", "set", "BY", "missing:*", "ALPHA", "LIMIT", "0", "50", "STORE", "sorted"},
+		{"ZUNIONSTORE", "weighted", "2", "set", "weighted", "WEIGHTS", "0.1", "0.7"},
+	} {
+		d.await("the endpoint executes "+request[0], func() error {
+			_, err := d.members[0].do(proxyPort, 20*time.Second, request...)
+			return err
+		})
+	}
+	d.await("all nodes have the same data, and one is the master", func() error {
+		digests, masters := map[string][]*machine{}, []*machine(nil)
+		for _, m := range d.members {
+			v, err := m.do(nodePort, 10*time.Second, "DEBUG", "DIGEST")
+			if err != nil {
+				return err
+			}
+			digests[v.Text] = append(digests[v.Text], m)
+			if m.info(nodePort)["role"] == "master" {
+				masters = append(masters, m)
+			}
+		}
+		if len(digests) != 1 || len(masters) != 1 {
+			return fmt.Errorf("the digests are %v, and the masters %v", digests, masters)
+		}
+		return nil
+	})
+}
+
+// epoch returns the group's epoch, or 0 if it has none.
+func (d *day) epoch() uint64 {
+	t, err := d.topology()
+	if err != nil {
+		return 0
+	}
+	return t.Epoch
+}
+
+// checkEpochs fails if an event has caused a storm of failovers.
+func (d *day) checkEpochs(before uint64) {
+	const plenty = 30
+	if now := d.epoch(); now > before+plenty {
+		d.Fatalf("one event took the group from epoch %d to %d", before, now)
+	}
+}
+
+var harmfulAdvice = regexp.MustCompile(`(?im)^.*(: |, |; |and |or )(empty|delete|wipe) (its|the|this|that)( \S+)? (directory|dir)\b.*$`)
+
+// checkAdvice fails if a machine has advised emptying a directory. It cannot know whether that is the last copy.
+func (d *day) checkAdvice() {
+	for _, m := range d.machines {
+		if line := harmfulAdvice.FindString(m.read(m.log)); line != "" {
+			d.Fatalf("%s advises: %s", m, line)
+		}
+	}
+}
+
+// writeAcks returns the number of replicas that must confirm a write now.
+func (d *day) writeAcks() int {
+	t, err := d.topology()
+	d.must(t, err)
+	return t.WriteAcks
+}
+
+// slowRead returns a read that keeps a node busy for about the given time.
+func (d *day) slowRead(length time.Duration) []string {
+	fill := []string{"SADD", "large"}
+	for i := range 20000 {
+		fill = append(fill, fmt.Sprint("member", i))
+	}
+	master := d.master()
+	d.must(master.do(proxyPort, 20*time.Second, fill...))
+	fill[1] = "large too"
+	d.must(master.do(proxyPort, 20*time.Second, fill...))
+	read := func(pairs int) []string {
+		request := []string{"SINTERCARD", strconv.Itoa(2 * pairs)}
+		for range pairs {
+			request = append(request, "large", "large too")
+		}
+		return request
+	}
+	const sample = 100
+	began := time.Now()
+	d.must(master.do(nodePort, 20*time.Second, read(sample)...))
+	return read(int(sample * length / time.Since(began)))
+}

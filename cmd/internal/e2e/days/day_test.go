@@ -1,0 +1,205 @@
+package days
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+var (
+	daysFor    = flag.Duration("days.for", 0, "how long days are played; 0: one day")
+	daysSeed   = flag.Uint64("days.seed", 1, "seed of the first day; 0: a new one")
+	daysEvents = flag.Int("days.events", 3, "number of events in a day")
+	daysOnly   = flag.String("days.only", "", "draw only the events whose names match this regular expression")
+	daysLogs   = flag.String("days.logs", "", "directory that keeps the machines' logs of failed days")
+)
+
+// TestOperatorDays plays random days. A day that fails ends there, and the next one begins.
+func TestOperatorDays(t *testing.T) {
+	harness.Sandboxed(t, func(t *testing.T) {
+		seed := *daysSeed
+		if seed == 0 {
+			seed = uint64(time.Now().UnixNano())
+		}
+		net, tally := newNetwork(t), map[string]int{}
+		for began := time.Now(); ; seed++ {
+			t.Run(fmt.Sprint("-days.seed=", seed), func(t *testing.T) { newDay(t, net, seed, tally).play() })
+			if time.Since(began) >= *daysFor {
+				break
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(tally)) {
+			t.Logf("%4d %s", tally[name], name)
+		}
+	})
+}
+
+// day is the life of one group.
+type day struct {
+	*testing.T
+	*rand.Rand
+	net   *network
+	tally map[string]int // how often each event and check has taken place
+	logs  string
+
+	named    bool              // the machines know each other by host names
+	settings map[string]string // of all machines
+	password string
+
+	machines []*machine // all that the day has created
+	members  []*machine
+	founder  *machine // the machine that bootstrapped the group alone, if any
+
+	clients clients
+}
+
+// event is something that happens to a whole group, and ends with every member started and reachable.
+type event struct {
+	name     string
+	play     func(d *day)
+	possible func(d *day) bool // nil: always
+}
+
+func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day {
+	d := &day{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), net: net, tally: tally, logs: t.TempDir(), password: "first-password"}
+	d.named = d.oneIn(2)
+	d.settings = map[string]string{"enable-debug-command": `"yes"`}
+	if d.oneIn(2) {
+		d.settings["read-policy"] = `"prefer-replica"`
+	}
+	d.clients.day = d
+	t.Cleanup(func() {
+		if t.Failed() {
+			d.showLogs(seed)
+		}
+	})
+	return d
+}
+
+func (d *day) play() {
+	defer d.clients.stop()
+	d.perform(pick(d, beginnings))
+	only := regexp.MustCompile(*daysOnly)
+	for range *daysEvents {
+		deck := slices.DeleteFunc(slices.Concat(faults, chores, mistakes), func(e event) bool {
+			return !only.MatchString(e.name) || e.possible != nil && !e.possible(d)
+		})
+		if len(deck) == 0 {
+			d.note("no event that matches -days.only is possible in this group")
+			return
+		}
+		if d.oneIn(4) {
+			d.backUp(pick(d, d.members))
+		}
+		d.clients.start(d.members)
+		d.perform(pick(d, deck))
+	}
+}
+
+func (d *day) perform(e event) {
+	d.count(e.name)
+	epoch := d.epoch()
+	e.play(d)
+	d.awaitWhole()
+	d.testWhole()
+	d.clients.verify()
+	d.checkReplicas()
+	d.checkEpochs(epoch)
+	d.checkAdvice()
+}
+
+// note logs a step with its time, by which it can be found in the machines' logs.
+func (d *day) note(format string, args ...any) {
+	fmt.Fprintln(d.Output(), time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+}
+
+// count notes a step, and counts it for the summary.
+func (d *day) count(what string) {
+	d.tally[what]++
+	d.note("== %s", what)
+}
+
+func (d *day) must(_ any, err error) {
+	d.Helper()
+	if err != nil {
+		d.Fatal(err)
+	}
+}
+
+// await polls check until it returns nil. Meanwhile it restarts failed machines, as systemd would.
+func (d *day) await(what string, check func() error) {
+	d.Helper()
+	harness.Await(d.T, 25*time.Second, what, func() error {
+		for _, m := range d.machines {
+			m.restartIfFailed()
+		}
+		return check()
+	})
+}
+
+func (d *day) oneIn(n int) bool { return d.IntN(n) == 0 }
+
+// linger lets a random time pass, up to limit.
+func (d *day) linger(limit time.Duration) { time.Sleep(time.Duration(d.Int64N(int64(limit)))) }
+
+func pick[T any](d *day, from []T) T { return from[d.IntN(len(from))] }
+
+// victim draws a member, and favors the master's machine.
+func (d *day) victim() *machine {
+	m := pick(d, d.members)
+	if d.oneIn(3) {
+		m = d.master()
+	}
+	d.note("the machine is %s; the master is on %s", m, d.master())
+	return m
+}
+
+// newMachine installs a machine with an empty disk. It has yet to be given its peers.
+func (d *day) newMachine() *machine {
+	m := &machine{home: d.TempDir(), etc: d.TempDir()}
+	m.disk = harness.NewImageDisk(d.T, m.home)
+	m.host = d.net.newHost(d.T)
+	m.name = m.ip
+	if d.named {
+		m.name = fmt.Sprintf("m%d.test", len(d.machines)+1)
+		m.set("address", fmt.Sprintf("%q", m.name))
+		d.net.publish(m.name, record{ip: m.ip})
+	}
+	m.log = filepath.Join(d.logs, m.name+".log")
+	m.setPasswords(d.password)
+	m.set("password-file", fmt.Sprintf("%q", filepath.Join(m.etc, "password")))
+	m.setAll(d.settings)
+	d.machines = append(d.machines, m)
+	return m
+}
+
+func (d *day) backUp(m *machine) {
+	d.note("%s is backed up", m)
+	m.backUp()
+	d.awaitWhole()
+}
+
+// showLogs prints the end of each machine's log, or moves the logs to -days.logs.
+func (d *day) showLogs(seed uint64) {
+	if *daysLogs != "" {
+		kept := filepath.Join(*daysLogs, fmt.Sprint(seed))
+		d.must(nil, os.RemoveAll(kept))
+		d.must(nil, os.CopyFS(kept, os.DirFS(d.logs)))
+		d.Logf("the logs are in %s", kept)
+		return
+	}
+	for _, m := range d.machines {
+		lines := strings.SplitAfter(m.read(m.log), "\n")
+		d.Logf("%s said:\n%s", m, strings.Join(lines[max(0, len(lines)-80):], ""))
+	}
+}

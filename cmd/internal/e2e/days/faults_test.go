@@ -1,0 +1,193 @@
+package days
+
+import (
+	"fmt"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// faults are the events that nobody has ordered.
+var faults = []event{
+	{name: "a machine is down for a while", play: (*day).outage},
+	{name: "a process is killed", play: (*day).killProcess},
+	{name: "a machine or a process freezes", play: (*day).freeze},
+	{name: "a machine is cut off", play: (*day).cutOff},
+	{name: "two of five machines are lost", play: (*day).loseTwo, possible: func(d *day) bool { return len(d.members) == 5 }},
+	{name: "all machines lose power", play: (*day).powerCut},
+	{name: "a disk is full", play: (*day).fillDisk},
+	{name: "a disk is read-only", play: (*day).protectDisk},
+	{name: "a clock is wrong", play: (*day).wrongClock, possible: func(*day) bool { return runtime.GOARCH == "amd64" }},
+	{name: "a machine moves, and DNS answers are stale", play: (*day).staleNames, possible: func(d *day) bool { return d.named }},
+	{name: "slow reads occupy the replicas", play: (*day).slowReads},
+}
+
+var components = []string{"node", "sentinel", "proxy"}
+
+func (d *day) outage() {
+	m := d.victim()
+	d.takeDown(m)
+	d.clients.awaitService("only one machine is down", without(d.members, m)...)
+	d.endure(without(d.members, m))
+	d.revive(m)
+}
+
+func (d *day) killProcess() {
+	m, component := d.victim(), pick(d, components)
+	d.note("its %s is killed", component)
+	m.signal(syscall.SIGKILL, component)
+	d.clients.awaitService("only one process was killed", m)
+}
+
+func (d *day) freeze() {
+	m, component := d.victim(), pick(d, append([]string{""}, components...))
+	d.note("its processes %q freeze", component)
+	m.signal(syscall.SIGSTOP, component)
+	d.endure(d.members)
+	m.signal(syscall.SIGCONT, "")
+}
+
+func (d *day) cutOff() {
+	m := d.victim()
+	m.isolate()
+	d.clients.awaitService("only one machine is cut off", without(d.members, m)...)
+	d.endure(d.members)
+	m.reconnect()
+}
+
+func (d *day) loseTwo() {
+	first := d.victim()
+	second := pick(d, without(d.members, first))
+	rest := without(d.members, first, second)
+	d.knockOut(first)
+	d.knockOut(second)
+	d.clients.awaitService("three of five machines are left", rest...)
+	d.endure(rest)
+	if d.oneIn(2) {
+		d.remove(second)
+		d.remove(first)
+		return
+	}
+	d.revive(first)
+	d.revive(second)
+}
+
+func (d *day) powerCut() {
+	d.clients.allowAnnouncedLoss()
+	for _, m := range d.members {
+		m.signal(syscall.SIGSTOP, "")
+	}
+	for _, m := range d.members {
+		m.crash()
+	}
+	d.startAll()
+}
+
+// restartDuringFault sometimes restarts a machine whose disk has a fault. Its proxy must serve again.
+func (d *day) restartDuringFault(m *machine) (restarted bool) {
+	if d.oneIn(2) {
+		return false
+	}
+	d.linger(3 * time.Second)
+	d.takeDown(m)
+	d.revive(m)
+	d.clients.awaitService("a proxy needs no disk", m)
+	return true
+}
+
+func (d *day) fillDisk() {
+	m := d.victim()
+	m.disk.Fill()
+	if d.restartDuringFault(m) {
+		d.await("the sentinel runs on a full disk", func() error {
+			_, err := m.do(sentinelPort, 5*time.Second, "PING")
+			return err
+		})
+	}
+	d.endure(d.members)
+	d.note("the disk has space again")
+	m.disk.Free()
+}
+
+func (d *day) protectDisk() {
+	m := d.victim()
+	dir := m.data(pick(d, []string{"", "node", "sentinel"}))
+	d.note("%s is read-only", dir)
+	harness.MustRun(d.T, "mount", "--bind", "-o", "ro", dir, dir)
+	repair := sync.OnceFunc(func() { shell(d.T, `mount -o remount,bind,rw "$0" && umount -l "$0"`, dir) }) // open files keep the mount
+	defer repair()
+	m.do(nodePort, 5*time.Second, "BGSAVE") // the node's open files stay writable, so it notices nothing until it saves
+	d.restartDuringFault(m)
+	d.endure(d.members)
+	d.note("the disk is writable again")
+}
+
+func (d *day) wrongClock() {
+	m, skew := d.victim(), pick(d, []time.Duration{-24 * time.Hour, -3 * time.Minute, 3 * time.Minute, 24 * time.Hour})
+	d.note("its clock is off by %v", skew)
+	m.setClock(skew)
+	d.awaitReport(pick(d, d.members), "clock")
+	d.await("every node shows a key that has a minute to live", func() error {
+		if _, err := m.do(proxyPort, 10*time.Second, "SET", "brief", skew.String(), "EX", "60"); err != nil {
+			return err
+		}
+		for _, other := range d.members {
+			if v, err := other.do(nodePort, 5*time.Second, "TTL", "brief"); err != nil || v.Int < 1 || v.Int > 60 {
+				return fmt.Errorf("at %s its TTL is %d (%v)", other, v.Int, err)
+			}
+		}
+		return nil
+	})
+	d.endure(d.members)
+	m.setClock(0)
+}
+
+// staleNames gives machines new addresses under their old names, one after the other, and then stops the master.
+func (d *day) staleNames() {
+	master := d.master()
+	d.clients.start([]*machine{master})
+	for _, m := range without(d.members, master)[:1+d.IntN(2)] {
+		d.takeDown(m)
+		r := record{ip: d.net.newIP(), oldIP: m.ip, staleFor: map[string]bool{}, staleUntil: time.Now().Add(30 * time.Second)}
+		for _, other := range without(d.members, m) {
+			r.staleFor[other.ip] = !d.oneIn(3)
+		}
+		d.note("%s moves from %s to %s; stale answers go to %v", m, r.oldIP, r.ip, r.staleFor)
+		m.setIP(r.ip)
+		d.net.publish(m.name, r)
+		d.revive(m)
+		d.awaitWhole()
+	}
+	d.clients.start(d.members)
+	master = d.master()
+	d.takeDown(master)
+	d.clients.awaitService("the group was whole", without(d.members, master)...)
+	d.revive(master)
+}
+
+// slowReads keeps all replicas busy for less than busy-command-limit, and may end the master's machine meanwhile.
+func (d *day) slowReads() {
+	master := d.master()
+	replicas, acks := without(d.members, master), d.writeAcks()
+	read := d.slowRead(5 * time.Second * time.Duration(min(len(replicas), runtime.NumCPU())) / time.Duration(len(replicas)))
+	port := pick(d, []string{nodePort, proxyPort})
+	d.note("the reads go to port %s", port)
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	for _, m := range replicas {
+		readers.Go(func() { m.do(port, time.Minute, read...) })
+	}
+	for began := time.Now(); time.Since(began) < 4*time.Second; time.Sleep(100 * time.Millisecond) {
+		if now := d.writeAcks(); now < acks {
+			d.Fatalf("slow reads have lowered write-acks from %d to %d", acks, now)
+		}
+	}
+	if d.oneIn(2) {
+		d.knockOut(master)
+		d.clients.awaitService("only one machine is down", replicas...)
+		d.revive(master)
+	}
+}

@@ -1,0 +1,269 @@
+package days
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+const (
+	nodePort     = ":6379"
+	proxyPort    = ":6380"
+	sentinelPort = ":26379"
+)
+
+// machine is a host with a disk, on which `holdfast serve` runs as under its systemd unit.
+type machine struct {
+	*host
+	name     string // its IP address or host name, as the group knows it
+	home     string // the mount point of its disk, in place of /var/lib/holdfast
+	etc      string // in place of /etc/holdfast
+	log      string
+	disk     *harness.SmallDisk
+	password string
+
+	process *child.Process // nil while the unit is stopped
+	started time.Time
+
+	// The operator's backups of the machine, the oldest first.
+	copies    []string // of the directory, file by file
+	snapshots []string // of the disk
+}
+
+func (m *machine) String() string { return m.name }
+
+func (m *machine) data(elem ...string) string {
+	return filepath.Join(append([]string{m.home, "data"}, elem...)...)
+}
+
+func (m *machine) file() string { return filepath.Join(m.etc, "holdfast.toml") }
+
+func (m *machine) write(file, text string) {
+	m.t.Helper()
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func (m *machine) read(file string) string {
+	text, _ := os.ReadFile(file)
+	return string(text)
+}
+
+// set replaces a key of the machine's configuration file. An empty value removes it.
+func (m *machine) set(key, value string) {
+	lines := slices.DeleteFunc(strings.SplitAfter(m.read(m.file()), "\n"), func(line string) bool { return strings.HasPrefix(line, key+" = ") })
+	if value != "" {
+		lines = append(lines, key+" = "+value+"\n")
+	}
+	m.write(m.file(), strings.Join(lines, ""))
+}
+
+func (m *machine) setAll(settings map[string]string) {
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		m.set(key, settings[key])
+	}
+}
+
+// setPasswords writes the password file. Clients log in with the first.
+func (m *machine) setPasswords(passwords ...string) {
+	m.password = passwords[0]
+	m.write(filepath.Join(m.etc, "password"), strings.Join(passwords, "\n")+"\n")
+}
+
+func (m *machine) command(ctx context.Context, words ...string) *exec.Cmd {
+	words = m.enter(words...)
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+	cmd.Dir = m.home
+	return cmd
+}
+
+// run runs a subcommand of holdfast on the machine, and returns its output.
+func (m *machine) run(args ...string) (string, error) {
+	return m.shell(`holdfast "$@"`, args...)
+}
+
+// shell runs a script as the operator would, with the password in the environment.
+func (m *machine) shell(script string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(m.t.Context(), 3*time.Minute)
+	defer cancel()
+	script = `holdfast() { "$0" "$@"; }; chown() { :; }; ` + script // one user owns all files
+	cmd := m.command(ctx, append([]string{"bash", "-euo", "pipefail", "-c", script, harness.Program()}, args...)...)
+	cmd.Env, cmd.WaitDelay = append(os.Environ(), "REDISCLI_AUTH="+m.password), time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("on %s: %w\n%s", m, err, out)
+	}
+	return string(out), err
+}
+
+func (m *machine) start() {
+	m.t.Helper()
+	log, err := os.OpenFile(m.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer log.Close()
+	cmd := m.command(context.Background(), harness.Program(), "serve", m.file())
+	cmd.Stdout, cmd.Stderr = log, log
+	if m.process, err = child.Start(cmd); err != nil {
+		m.t.Fatal(err)
+	}
+	m.started = time.Now()
+}
+
+func (m *machine) runs() bool { return m.process != nil && m.process.Running() }
+
+// hasFailed reports whether the machine has exited in a way after which its unit restarts it.
+func (m *machine) hasFailed() bool {
+	if m.process == nil || m.runs() {
+		return false
+	}
+	const permanent = 3 // RestartPreventExitStatus
+	exit, ok := errors.AsType[*exec.ExitError](m.process.Err())
+	return ok && exit.ExitCode() != permanent
+}
+
+func (m *machine) restartIfFailed() {
+	if m.hasFailed() && time.Since(m.started) > time.Second {
+		m.killAll()
+		m.start()
+	}
+}
+
+// stop stops the unit. A machine must not need SIGKILL, whatever state it is in.
+func (m *machine) stop() {
+	m.t.Helper()
+	if m.process == nil {
+		return
+	}
+	m.signal(syscall.SIGCONT, "")
+	m.process.Signal(syscall.SIGTERM)
+	select {
+	case <-m.process.Done():
+	case <-time.After(time.Minute):
+		m.t.Fatalf("%s does not stop within a minute", m)
+	}
+	m.crash()
+}
+
+// crash ends all processes at once. Their peers see the connections close.
+func (m *machine) crash() {
+	m.killAll()
+	if m.process != nil {
+		<-m.process.Done()
+	}
+	m.process = nil
+}
+
+// vanish is a crash that sends no packet, like a loss of power. reconnect makes the host reachable again.
+func (m *machine) vanish() {
+	m.isolate()
+	m.crash()
+}
+
+// empty removes the machine's directory, or a directory in it.
+func (m *machine) empty(elem ...string) {
+	m.t.Helper()
+	if err := os.RemoveAll(m.data(elem...)); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// paused calls f while the machine's processes are stopped.
+func (m *machine) paused(f func()) {
+	m.signal(syscall.SIGSTOP, "")
+	defer m.signal(syscall.SIGCONT, "")
+	for _, pid := range m.processes("") {
+		testkit.Eventually(m.t, "the process has stopped", func() bool { return isStopped(pid) })
+	}
+	f()
+}
+
+func isStopped(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	return !slices.ContainsFunc(threads, func(file string) bool {
+		stat, _ := os.ReadFile(file)
+		_, state, alive := strings.Cut(string(stat), ") ")
+		return alive && state[0] != 'T' && state[0] != 'Z'
+	})
+}
+
+// copyDirectory returns a copy of the machine's directory.
+func (m *machine) copyDirectory() string {
+	dir := filepath.Join(m.t.TempDir(), "data")
+	m.paused(func() { harness.MustRun(m.t, "cp", "-a", m.data(), dir) })
+	return dir
+}
+
+func (m *machine) backUp() {
+	m.copies, m.snapshots = append(m.copies, m.copyDirectory()), append(m.snapshots, m.disk.Snapshot())
+}
+
+// restore replaces the machine's directory, or a directory in it, with that in a copy.
+func (m *machine) restore(from string, elem ...string) {
+	m.empty(elem...)
+	harness.MustRun(m.t, "cp", "-a", filepath.Join(append([]string{from}, elem...)...), m.data(elem...))
+}
+
+// filesWith returns the files on the machine's disk that contain text.
+func (m *machine) filesWith(text string) []string {
+	out, _ := exec.Command("grep", "-rlF", text, m.data()).Output() // fails if there is none
+	return strings.Fields(string(out))
+}
+
+// do sends a request to one of the machine's ports, on a new connection.
+func (m *machine) do(port string, limit time.Duration, args ...string) (resp.Value, error) {
+	ctx, cancel := context.WithTimeout(m.t.Context(), limit)
+	defer cancel()
+	conn, err := client.Dial(ctx, m.ip+port, client.Options{Password: m.password})
+	if err != nil {
+		return resp.Value{}, err
+	}
+	defer conn.Close()
+	v, err := conn.Do(ctx, args...)
+	if err != nil {
+		err = fmt.Errorf("%s at %s%s: %w", args[0], m, port, err)
+	}
+	return v, err
+}
+
+// info returns a component's INFO, which is empty if it does not answer.
+func (m *machine) info(port string) resp.Info {
+	v, _ := m.do(port, 2*time.Second, "INFO")
+	return resp.ParseInfo(v.Text)
+}
+
+// names returns the machines' names as a TOML array.
+func names(machines ...*machine) string {
+	var quoted []string
+	for _, m := range machines {
+		quoted = append(quoted, fmt.Sprintf("%q", m.name))
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
+func addrs(machines []*machine, port string) (all []string) {
+	for _, m := range machines {
+		all = append(all, m.ip+port)
+	}
+	return all
+}
+
+func without(machines []*machine, others ...*machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return slices.Contains(others, m) })
+}
