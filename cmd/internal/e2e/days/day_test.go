@@ -21,6 +21,7 @@ var (
 	daysSeed   = flag.Uint64("days.seed", 1, "seed of the first day; 0: a new one")
 	daysEvents = flag.Int("days.events", 3, "number of events in a day")
 	daysOnly   = flag.String("days.only", "", "draw only the events whose names match this regular expression")
+	daysBegin  = flag.String("days.begin", "", "draw only the beginnings whose names match this regular expression")
 	daysLogs   = flag.String("days.logs", "", "directory that keeps the machines' logs of failed days")
 )
 
@@ -88,22 +89,26 @@ func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day 
 
 func (d *day) play() {
 	defer d.clients.stop()
-	d.perform(pick(d, beginnings))
-	only := regexp.MustCompile(*daysOnly)
+	d.perform(d.draw(beginnings, *daysBegin))
 	for range *daysEvents {
-		deck := slices.DeleteFunc(slices.Concat(faults, chores, mistakes), func(e event) bool {
-			return !only.MatchString(e.name) || e.possible != nil && !e.possible(d)
-		})
-		if len(deck) == 0 {
-			d.note("no event that matches -days.only is possible in this group")
-			return
-		}
-		if d.oneIn(4) {
+		if d.oneIn(3) {
 			d.backUp(pick(d, d.members))
 		}
 		d.clients.start(d.members)
-		d.perform(pick(d, deck))
+		d.perform(d.draw(slices.Concat(faults, chores, mistakes), *daysOnly))
 	}
+}
+
+// draw returns one of the events that are possible now and match a pattern.
+func (d *day) draw(events []event, pattern string) event {
+	only := regexp.MustCompile(pattern)
+	events = slices.DeleteFunc(slices.Clone(events), func(e event) bool {
+		return !only.MatchString(e.name) || e.possible != nil && !e.possible(d)
+	})
+	if len(events) == 0 {
+		return event{name: "~ no event that matches " + pattern + " is possible", play: func(*day) {}}
+	}
+	return pick(d, events)
 }
 
 func (d *day) perform(e event) {
@@ -139,7 +144,7 @@ func (d *day) must(_ any, err error) {
 // await polls check until it returns nil. Meanwhile it restarts failed machines, as systemd would.
 func (d *day) await(what string, check func() error) {
 	d.Helper()
-	harness.Await(d.T, 25*time.Second, what, func() error {
+	harness.Await(d.T, 20*time.Second, what, func() error {
 		for _, m := range d.machines {
 			m.restartIfFailed()
 		}
