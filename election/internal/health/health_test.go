@@ -174,3 +174,16 @@ func TestDeadProcess(t *testing.T) {
 		t.Errorf("the next process: %+v", v)
 	}
 }
+
+// A restarted master answers again, but clients have waited since its predecessor last did.
+func TestSilenceOfAReplacedProcess(t *testing.T) {
+	var n Node
+	at := time.Unix(1000, 0)
+	n.Start(at)
+	n.Replied("old", at)
+	n.Replied("new", at.Add(3*time.Second))
+	n.Replied("new", at.Add(4*time.Second))
+	if old, now := n.SilenceOf("old", at.Add(5*time.Second)), n.SilenceOf("new", at.Add(5*time.Second)); old != 5*time.Second || now != time.Second {
+		t.Errorf("the old process is silent for %v, the new one for %v", old, now)
+	}
+}

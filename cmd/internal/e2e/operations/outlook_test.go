@@ -98,7 +98,8 @@ func TestTooManyNodesLost(t *testing.T) {
 	awaitRefusal(c, wayOut)
 
 	harness.MustDo(t, state.Sentinels[2].Addr, strings.Fields(wayOut)...)
-	awaitOutput(c, 0, "stable", "status", "--dir", c.Opts.Dir)
+	awaitOutput(c, 1, "serving: yes", "status", "--dir", c.Opts.Dir)
+	awaitOutput(c, 1, "problem (copies-missing)", "status", "--dir", c.Opts.Dir)
 	awaitOutput(c, 0, "", "health", c.Proxy())
 	awaitQuorum(c, state.Sentinels[1].Addr, "OK 3 usable Sentinels. ")
 	if got := harness.MustDo(t, c.Proxy(), "SET", "k", "v"); got != "OK" {

@@ -25,7 +25,7 @@ func TestAskingAsAUserOfTheSentinels(t *testing.T) {
 	node.Start(t)
 	sentinel.Start(t)
 	file := filepath.Join(dir, "proxy.toml")
-	text := fmt.Sprintf("sentinels = [%q]\ngroup = \"mymaster\"\nsentinel-user = \"ops\"\nsentinel-pass = \"word\"\n", harness.Local(sentinel.Port))
+	text := fmt.Sprintf("port = %d\nsentinels = [%q]\ngroup = \"mymaster\"\nsentinel-user = \"ops\"\nsentinel-pass = \"word\"\n", freeport.Port(t), harness.Local(sentinel.Port))
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

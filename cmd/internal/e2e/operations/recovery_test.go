@@ -140,6 +140,9 @@ func (s *site) damageTheOnlyData(machine int) {
 	})
 }
 
+// servesWithOneCopy succeeds if `holdfast status` fails, although the group serves.
+const servesWithOneCopy = `(holdfast status || echo failed) | tr '\n' ' ' | grep 'serving: yes.*copies-missing.*failed'`
+
 // Most of what can be lost is lost: two nodes, two sentinels with their disks, then two machines.
 func TestManualForDisasters(t *testing.T) {
 	t.Parallel()
@@ -170,7 +173,7 @@ func TestManualForDisasters(t *testing.T) {
 	})
 	s.follow(recoveryPage, "Most nodes are lost", 3)
 	s.has(3, "abc", "second")
-	s.eventually([]block{{text: "holdfast status"}}, 3)
+	s.eventually([]block{{text: servesWithOneCopy}}, 3)
 	s.shell(1, "systemctl start holdfast-node")
 	s.shell(2, "systemctl start holdfast-node")
 	s.whole()
@@ -180,5 +183,5 @@ func TestManualForDisasters(t *testing.T) {
 	s.lose(2)
 	s.follow(recoveryPage, "Only one machine is left", 3)
 	s.has(3, "abc", "second")
-	s.eventually([]block{{text: "holdfast status"}}, 3)
+	s.eventually([]block{{text: servesWithOneCopy}, {text: "holdfast cli -p 26379 sentinel reset mymaster\nholdfast status --wait 5s"}}, 3)
 }
