@@ -11,6 +11,7 @@ import (
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
+	"holdfast/election/internal/group"
 	"holdfast/election/internal/history"
 	"holdfast/election/topology"
 )
@@ -66,4 +67,20 @@ func TestFailoversAreRemembered(t *testing.T) {
 	c.stop(ids[0])
 	c.start(ids[0])
 	check(ids[0])
+}
+
+// The sentinels take down-after-milliseconds to notice a frozen master, and clients wait meanwhile.
+func TestPauseIncludesDetection(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	c := newCluster(t, 3)
+	old := c.whole(2).Master.Addr
+	leader := c.leader()
+	testkit.Eventually(t, "the log's format is raised", func() bool { return leader.machine.State().Level >= group.LevelMachines })
+	c.nodes.nodes[old].freeze()
+	defer c.nodes.nodes[old].thaw()
+	testkit.Eventually(t, "a failover in the history", func() bool { return len(leader.history.Failovers("mymaster")) > 0 })
+	if f := leader.history.Failovers("mymaster")[0]; f.Took() < testDownAfter/2 {
+		t.Errorf("down-after is %v, and the failover took %v", testDownAfter, f.Took())
+	}
 }

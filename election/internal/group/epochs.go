@@ -49,6 +49,9 @@ func (c *Seal) apply(t *turn) error {
 	if c.Cause == ForSwitch && g.Phase != Switching {
 		return stale("seal", "phase", Switching, g.Phase)
 	}
+	if g.Phase == Stable {
+		g.Unserved = c.Unserved
+	}
 	t.noteStall(c.Stall)
 	odown := c.Cause == ForODown
 	if odown {
@@ -234,7 +237,7 @@ func (c *Switch) apply(t *turn) error {
 		return stale("switch", "holders version", t.g.Holders.Version, t.g.Next.Version)
 	}
 	t.noteStall(c.Stall)
-	t.g.Candidate = c.Candidate
+	t.g.Candidate, t.g.Unserved = c.Candidate, c.Unserved
 	t.g.Reason = "planned switchover to " + c.Candidate.Addr
 	if c.Shutdown {
 		t.g.Reason += ShutdownSuffix

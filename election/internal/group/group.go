@@ -142,6 +142,9 @@ type Group struct {
 	Stall   *Stall    `json:"stall,omitempty"` // why a master that still answers probes is being replaced, or nil; never changed in place
 	Backoff Backoff   `json:"backoff,omitzero"`
 
+	// Unserved is how long the master had not served when the latest failover began. It is only reported.
+	Unserved time.Duration `json:"unserved,omitempty"`
+
 	Master    Master   `json:"master"`    // the last chosen master; initially the configured one
 	Opened    Master   `json:"opened"`    // the last master that began to serve
 	Old       []string `json:"old"`       // run IDs of the last serving master and of every master chosen since

@@ -21,7 +21,7 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// Failover records one change of a group's master, from the time the old master lost its role until
+// Failover records one change of a group's master, from the time the old master stopped serving until
 // the new master began to serve.
 type Failover struct {
 	Group  string    `json:"group"`
@@ -35,7 +35,7 @@ type Failover struct {
 	Loss   string    `json:"loss,omitempty"` // why acknowledged writes may be lost; "" if none can be
 }
 
-// Took returns how long the group had no master.
+// Took returns how long the group had no master, including the time to detect the failure.
 func (f *Failover) Took() time.Duration { return f.Ended.Sub(f.Began) }
 
 // Cause says what began a failover.
@@ -120,7 +120,7 @@ func (l *Log) Changed(before, after *group.Group, events []group.Event) {
 // begin creates the record of a new failover from the group's states before and after a change. The
 // record is approximate if this sentinel missed the start of the failover.
 func begin(before, after *group.Group) *Failover {
-	f := &Failover{Group: after.Name, Began: after.Since, From: before.Opened.Addr}
+	f := &Failover{Group: after.Name, Began: after.Since.Add(-after.Unserved), From: before.Opened.Addr}
 	trigger := Cause(failover.Trigger(before.Reason))
 	switch cause := after.Attempt.Cause; {
 	case after.Stall != nil:
