@@ -203,7 +203,7 @@ func (s infoSource) Replication() info.Replication {
 		WriteAcks: n.confirm.N(), LeaseLeft: n.gate.leaseLeft(),
 		Discarded: n.discarded.Info(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
 		Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
-		Conditions: n.observer.conditions().InfoLines(),
+		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,
 	}
 	if n.fitness.Fit() && !f.Link.Stalled {
 		f.Priority = cfg.ReplicaPriority

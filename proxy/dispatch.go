@@ -17,6 +17,7 @@ type commandSpec struct {
 	screened bool // the command needs the special-case checks in client.screen before it is routed
 	observed bool // the proxy inspects its reply or its script; see Proxy.noticeFor and upstream.prepareScripts
 	late     bool // FLUSHALL or MIGRATE: the node may send the reply without the replication position of the write
+	slow     bool // a read whose duration can grow with the data (slowreads.go)
 
 	isNewerRead func(args [][]byte) bool // nil for most commands; see route.NewerReadTest
 }
@@ -35,7 +36,7 @@ func buildSpecs() []commandSpec {
 				cmd: c, class: k, scope: freshness.ScopeOf(c), isNewerRead: route.NewerReadTest(c),
 				screened: k == route.Block || groupAnswers[c.ID] != nil || killsScript(c),
 				observed: k == route.Users || slices.Contains(observedCommands, c) || scriptUseOf(c) != noScripts,
-				late:     c.Full == "flushall" || c.Full == "migrate",
+				late:     c.Full == "flushall" || c.Full == "migrate", slow: mayBeSlow(c),
 			}
 		}
 	}
@@ -167,13 +168,16 @@ func screenLogin(c *client, cmd *command.Command, args [][]byte, local bool) (pa
 func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, frame []byte) bool {
 	fresh, db := pool.shard.fresh, c.upstreams.key.db
 	keys := fresh.KeysOf(spec.scope, db, spec.cmd, args)
-	needs := freshness.Requirement{Position: *c.reads.token(pool.shard), HasCursor: spec.class == route.Scan}
+	needs := freshness.Requirement{Position: *c.reads.token(pool.shard), HasCursor: spec.class == route.Scan, MayBeSlow: spec.slow}
 	needs.IsNewer = spec.isNewerRead != nil && spec.isNewerRead(args)
 	fresh.Require(&needs, keys, db, spec.cmd, args)
 	u := c.current
 	if u == nil {
 		c.reads.replicaChecked = false
-		if u = pool.chooseReader(&c.reads, &needs); u == nil {
+		if u = pool.chooseReader(&c.reads, &needs); spec.slow && u == pool.master {
+			u = pool.slowReader(&c.reads, &needs, spec.cmd, args)
+		}
+		if u == nil {
 			return c.awaitReplica(pool)
 		}
 	} else {

@@ -26,6 +26,12 @@ type node struct {
 	lag       time.Duration // replication lag at the last poll
 	lagKnown  bool
 	rtt       time.Duration // smoothed round-trip time of polls; 0 if unknown
+
+	polled   bool // the poller has asked the node at least once, so hidden is known
+	hidden   bool // the replica has replica-announced no, and gets no reads
+	holder   bool // the replica's acknowledgements count toward write-acks
+	reserved bool // writes depend on this holder, so it gets no slow reads (slowreads.go)
+	longRead longRead
 }
 
 // nodeAt returns the node at an address, creating it if necessary.
@@ -74,6 +80,20 @@ func (n *node) notePoll(lag time.Duration, known bool, rtt time.Duration) {
 	n.lag, n.lagKnown = lag, known
 	if rtt > 0 {
 		n.rtt += (rtt - n.rtt) / 8
+	}
+}
+
+// noteStanding records what a replica has said about itself in a poll.
+func (n *node) noteStanding(l *loop, r freshness.Replication) {
+	n.holder = r.Holder
+	if n.hidden == r.Hidden {
+		return
+	}
+	n.hidden = r.Hidden
+	for s := range l.pools {
+		if t := s.shard.topology; t != nil {
+			s.follow(t)
+		}
 	}
 }
 

@@ -234,7 +234,11 @@ func (o *poller) takeReplica(n *polledNode, a pollAnswer) {
 	o.p.eachLoop(func(l *loop) {
 		node := l.nodeAt(a.Addr)
 		node.notePoll(lag, known, a.RTT)
-		node.health, node.checkedAt = s, o.p.clock.coarse()
+		node.health, node.checkedAt, node.polled = s, o.p.clock.coarse(), true
+		if a.Role == "slave" {
+			node.noteStanding(l, a.Replication)
+		}
+		l.reserveHolders()
 		if returns {
 			l.replicaWatch.returnTo(node)
 		}

@@ -27,7 +27,9 @@ import (
 //     and to all nodes behind Redis Sentinel, where no epoch tells two masters' positions apart.
 //  6. A cursor is valid only on nodes with the same scan order. So SCAN, SSCAN, HSCAN and ZSCAN go to a
 //     replica with the master's order or else to the master, regardless of read-policy.
-//  7. A slow, silent or stale replica gets no reads (replicawatch.go).
+//  7. A slow, silent or stale replica gets no reads (replicawatch.go). Neither does one with
+//     replica-announced no.
+//  8. A read that may be slow avoids the holders that writes depend on (slowreads.go).
 
 // readState is the part of a client's state that determines where its reads go.
 type readState struct {
@@ -125,7 +127,7 @@ func (u *upstream) takesReads(lastResort bool) bool {
 
 // isFresh reports whether a connected replica has the data that a read requires.
 func (u *upstream) isFresh(r *readState, needs *freshness.Requirement) bool {
-	if needs.HasCursor && !u.shard.hasMastersOrder(u.node) || needs.IsNewer && u.conn.lacksNewerReads {
+	if needs.HasCursor && !u.shard.hasMastersOrder(u.node) || needs.IsNewer && u.conn.lacksNewerReads || needs.MayBeSlow && u.node.reserved {
 		return false
 	}
 	switch p := u.loop.proxy; {

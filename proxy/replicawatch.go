@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"slices"
 	"time"
 
 	"holdfast/backend/command"
@@ -37,7 +38,7 @@ func (w *replicaWatch) admits(u *upstream, lastResort bool) bool {
 	case freshness.Slow:
 		return lastResort
 	case freshness.Unchecked:
-		return lastResort && u.pool.master.isDown()
+		return lastResort && u.node.polled && u.pool.master.isDown()
 	}
 	return false
 }
@@ -103,8 +104,8 @@ func (w *replicaWatch) checkConn(u *upstream, p *stallState) {
 	if p.idleChecks < stallChecks {
 		return
 	}
-	if busy := u.longReader(); busy != nil {
-		u.moveOthersToMaster(busy)
+	if long, frame := u.longRead(); long != nil {
+		u.moveOthersToMaster(u.slowClients(long, frame))
 		return
 	}
 	u.node.health = freshness.Silent
@@ -130,34 +131,34 @@ func (w *replicaWatch) returnTo(n *node) {
 	})
 }
 
-// longReader returns the client whose read the replica has been executing for a long time, or nil. A
+// longRead returns the client's read that the replica has been executing for a long time, or nil. A
 // plain Redis does not report long-running requests, so there the first command in flight of the @slow
 // category is assumed to be the cause.
-func (u *upstream) longReader() (busy *client) {
+func (u *upstream) longRead() (long *entry, request []byte) {
 	uc, number := u.conn, u.queue.answered
 	if uc == nil || uc.native && !u.node.executesLong {
-		return nil
+		return nil, nil
 	}
-	u.queue.each(func(e *entry, _ []byte, sent bool) {
-		if !sent || e.kind == kindLocalReply || busy != nil {
+	u.queue.each(func(e *entry, frame []byte, sent bool) {
+		if !sent || e.kind == kindLocalReply || long != nil {
 			return
 		}
 		number += e.requests()
-		if number == uc.longRequest || !uc.native && e.cmd != nil && e.cmd.Cats&command.CatSlow != 0 {
-			busy = e.client
+		if e.client != nil && (number == uc.longRequest || !uc.native && e.cmd != nil && e.cmd.Cats&command.CatSlow != 0) {
+			long, request = e, frame
 		}
 	})
-	return busy
+	return long, request
 }
 
 // moveOthersToMaster resends this replica's pending reads to the master, except those of the given
-// client. The replica's replies to the moved reads will be dropped. If the replica has refused one of
+// clients. The replica's replies to the moved reads will be dropped. If the replica has refused one of
 // a client's reads, that client's reads are not moved either, because they would overtake the refused
 // read.
-func (u *upstream) moveOthersToMaster(stays *client) {
+func (u *upstream) moveOthersToMaster(stay []*client) {
 	to, refused := u.pool.master, u.conn.toResend
 	u.queue.each(func(e *entry, frame []byte, _ bool) {
-		if e.client == nil || e.client == stays || refused != nil && refused.hasClient(e.client) {
+		if e.client == nil || slices.Contains(stay, e.client) || refused != nil && refused.hasClient(e.client) {
 			return
 		}
 		e.noteMove(to)

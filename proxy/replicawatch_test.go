@@ -170,7 +170,7 @@ func TestMovedReadsKeepTheirOrder(t *testing.T) {
 		other.send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET b\r\n"))
 		u.queue.markSent(u.queue.len())
 		u.conn.takeRefusal([]byte("-MASTERDOWN no link\r\n"))
-		u.moveOthersToMaster(busy)
+		u.moveOthersToMaster([]*client{busy})
 		u.conn.fail("it has ended")
 		return 1
 	}

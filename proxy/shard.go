@@ -81,6 +81,7 @@ func (sh *shard) setTopology(t *topology.Topology) {
 		sh.planned = false
 	}
 	sh.topology, sh.master, sh.serves = t, sh.loop.nodeAt(t.Master.Addr), t.Serves()
+	sh.loop.reserveHolders()
 	for p := range sh.pools {
 		p.follow(t)
 	}

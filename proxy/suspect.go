@@ -129,7 +129,7 @@ func (p *Proxy) runLongRequestWatch(addr, control string) {
 	h := longRequestWatch{proxy: p, addr: addr, control: control, heardAt: time.Now()}
 	for p.isStillWatched(addr, control) {
 		err := h.listen(ctx)
-		p.eachLoop(func(l *loop) { l.nodeAt(addr).executesLong = false })
+		p.eachLoop(func(l *loop) { l.noteExecutesLong(addr, false) })
 		if ctx.Err() != nil {
 			return
 		}
@@ -219,7 +219,7 @@ func (w *longRequestWatch) spread(now protocol.LongRequest) {
 			l.noteLongRequest(protocol.LongRequest{Link: was.Link})
 		}
 		l.noteLongRequest(now)
-		l.nodeAt(w.addr).executesLong = now.Link != ""
+		l.noteExecutesLong(w.addr, now.Link != "")
 	})
 }
 

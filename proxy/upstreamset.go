@@ -83,7 +83,7 @@ type upstreamPool struct {
 	dedicated []*upstream // node connections that serve one client at a time, including idle ones
 	idle      []*upstream // single-client node connections that are free for reuse
 
-	keepsDownReplica bool // a replica that the sentinels consider down is still executing a long read
+	keepsDownReplica bool // a replica that is hidden, or that the sentinels consider down, is still executing a long read
 }
 
 func (s *upstreamPool) newUpstream() *upstream {
@@ -143,9 +143,11 @@ func (s *upstreamPool) follow(t *topology.Topology) {
 	s.replicas = make([]*upstream, 0, len(t.Replicas))
 	s.keepsDownReplica = false
 	for _, r := range t.Replicas {
-		if u := s.replica(old, r.Addr); r.Up || u.node.native && u.longReader() != nil {
+		u := s.replica(old, r.Addr)
+		offered := r.Up && !u.node.hidden
+		if long, _ := u.longRead(); offered || u.node.native && long != nil {
 			s.replicas = append(s.replicas, u)
-			s.keepsDownReplica = s.keepsDownReplica || !r.Up
+			s.keepsDownReplica = s.keepsDownReplica || !offered
 		}
 	}
 	for _, u := range old {

@@ -33,6 +33,7 @@ type Replication struct {
 	FeatureLevel, UsableLevel      int    // what replicas must know, and what clients can use
 	WaitsFor                       string // why the node has not joined its group; "" if nothing blocks it
 	HoldersVersion, HoldersPending uint64
+	Holder                         bool // this replica's acknowledgements count toward write-acks
 	WriteAcks                      int
 	LeaseLeft                      int64 // ms left of the master's time-limited permission to serve; -1 if it needs none
 
@@ -94,6 +95,7 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_data_epoch", h.DataEpoch())
 	b.field("holdfast_holders_version", r.HoldersVersion)
 	b.field("holdfast_holders_pending", r.HoldersPending)
+	b.flag("holdfast_holder", r.Holder)
 	b.field("holdfast_write_acks", r.WriteAcks)
 	b.field("holdfast_lease_left_ms", r.LeaseLeft)
 	b.field("lost_writes_total", r.Discarded.Writes)

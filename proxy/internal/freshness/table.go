@@ -132,6 +132,7 @@ type Requirement struct {
 
 	HasCursor bool // the read has a SCAN cursor, which is valid only on nodes with the master's scan order
 	IsNewer   bool // the read has a form that nodes of earlier releases reject
+	MayBeSlow bool // the read must not occupy a holder that is reserved for acknowledging writes (see Reserve)
 }
 
 func (n *Requirement) add(a *Table, k Bucket) {
