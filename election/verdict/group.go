@@ -67,6 +67,11 @@ func (n *node) follows() string {
 // isPlain reports whether the node is a Redis server, which takes no part in Holdfast's failovers.
 func (n *node) isPlain() bool { return n.Err == nil && n.Info["holdfast_version"] == "" }
 
+// isAnotherProcess reports whether the process that answered is not the one that the sentinels have on record.
+func (n *node) isAnotherProcess() bool {
+	return n.listed.RunID != "" && n.listed.RunID != n.Info["run_id"]
+}
+
 // mayLead reports whether the node may become the master, as far as is known.
 func (n *node) mayLead() bool { return !n.isPlain() && n.Info["slave_priority"] != "0" }
 
@@ -95,7 +100,7 @@ func (g *group) notSealing(n *node) string {
 		return "cannot write to its disk"
 	case protocol.ParseConditions(n.Info).Err() != nil && n.Info["slave_priority"] == "0":
 		return "has a problem" // an unfit node reports that priority
-	case !n.listed.Up || n.listed.RunID != "" && n.listed.RunID != n.Info["run_id"]:
+	case !n.listed.Up || n.isAnotherProcess():
 		return "has not caught up"
 	}
 	return ""

@@ -7,7 +7,7 @@ import (
 )
 
 // stopping lists the kinds of problems during which no write succeeds, whoever reports them.
-var stopping = []string{"no-master", "master-busy", "master-stuck", "writes-unconfirmed"}
+var stopping = []string{"no-master", "master-busy", "master-stuck", "replica-reading", "writes-unconfirmed"}
 
 // serving tells whether a write succeeds: each proxy must reach the master, the master must accept the write,
 // and enough holders must acknowledge it.
@@ -52,6 +52,8 @@ func (g *group) isReplica(from string) bool {
 // refusal returns why the master refuses writes, or "". The last cases are for nodes of earlier releases.
 func (g *group) refusal() string {
 	switch info := g.master.Info; {
+	case g.master.isAnotherProcess():
+		return "another process answers at its address"
 	case info["role"] != "master" || info["holdfast_serving"] == "0":
 		return "it has not taken its role"
 	case info["holdfast_lease_left_ms"] == "0":

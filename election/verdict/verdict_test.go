@@ -214,6 +214,7 @@ func TestJudge(t *testing.T) {
 
 		{"a failover", 3, func(w *world) { w.edit = func(f *Facts) { f.Topology.Phase = topology.Failover } }, "nynn 1", "phase failover"},
 		{"a silent master", 3, func(w *world) { w.deadNodes = []int{0} }, "uyyn 1", "does not answer"},
+		{"a restarted master", 3, func(w *world) { w.nodeInfo[0] = resp.Info{"run_id": "new"} }, "nyyn 1", "another process"},
 		{"a busy master", 3, func(w *world) { w.edit = func(f *Facts) { f.Nodes[0].Err = resp.Error("BUSY x") } }, "nyyn 1", "master-busy"},
 		{"a hung proxy", 3, func(w *world) { w.proxy.Err = errDown }, "nyyn 1", "proxy does not answer"},
 		{"a proxy without the master", 3, func(w *world) { w.proxy.Conditions.Problemf("no-master", "cut") }, "nyyn 1", "cut"},
