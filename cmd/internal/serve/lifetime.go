@@ -50,6 +50,7 @@ func (m *machine) supervise(ctx context.Context, cfg *configs, s start) error {
 	if ctx.Err() == nil {
 		m.applied, m.ports = m.plan, cfg.ports()
 		m.started.Store(true)
+		tasks.Go(func() { m.restartStrandedProxy(ctx) })
 		m.announce(ctx, cfg.proxy)
 	}
 	<-ctx.Done()
