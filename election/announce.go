@@ -29,7 +29,7 @@ func (m *monitored) announceAddrs(state *group.State, g *group.Group, now time.T
 	resyncs := protocol.Request{Command: protocol.Resyncs, Group: g.ID, Limit: max(g.Settings.ParallelSyncs, g.Settings.WriteAcks), Founding: g.Founding}
 	for _, w := range m.nodes {
 		w.sentinelList.send(w, protocol.CapSentinels, sentinels, now)
-		w.nodeList.send(w, protocol.CapNodes, nodes, now)
+		w.nodeList.send(w, protocol.CapNodes, withRedirects(nodes, g, w), now)
 		if g.Serving() {
 			w.resyncLimit.send(w, protocol.CapResyncs, resyncs, now)
 		}

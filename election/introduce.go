@@ -72,6 +72,11 @@ func (ld leader) callAndAdmit(name string, i *protocol.Introduction) error {
 	host, _, _ := net.SplitHostPort(i.Addr)
 	tuning.Timeout = callWait
 	hello, err := probe.Call(ctx, net.JoinHostPort(host, i.Control), tuning, ld.loop.s.nodeOptions())
+	if (err != nil || hello.RunID != i.RunID) && api.ProvesIP(i, g, tuning.Password) {
+		if moved := ld.callAtOwnIP(name, i, tuning); moved != nil {
+			hello, err = moved, nil
+		}
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("UNREACHABLE the leading sentinel cannot connect to this node's control port: %w. It used the address that this node announces: "+

@@ -292,6 +292,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 			switch {
 			case w.connected:
 				m.answers.Connected(addr, w.control, w.hello)
+				m.answers.Located(addr, w.ip)
 			case w.lost:
 				m.answers.Lost(addr, false, now)
 			}

@@ -44,6 +44,8 @@ type node struct {
 	hello        *protocol.HelloReply
 	authRejected string // the error with which the node rejected this sentinel's credentials
 	control      string
+	ip           string         // where the node's host name led at the last connection
+	location     group.Location // the recorded location that this sentinel last followed
 
 	sentinelList, nodeList, resyncLimit announcement
 
@@ -102,6 +104,7 @@ func (l *loop) startProbes(state *group.State) {
 				m.nodes[addr] = l.watch(m, n, tuning)
 			}
 			m.nodes[addr].tune(tuning)
+			m.nodes[addr].follow(n)
 		}
 		for addr, w := range m.nodes {
 			if _, known := g.Nodes[addr]; !known {
@@ -244,7 +247,7 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 	switch r.Kind {
 	case probe.Connected:
 		l.noteStranger(m, w.addr, nil)
-		w.connected, w.lost, w.hello, w.control = true, false, r.Hello, r.Control
+		w.connected, w.lost, w.hello, w.control, w.ip = true, false, r.Hello, r.Control, r.IP
 		if w.authRejected != r.AuthRejected && r.AuthRejected != "" {
 			l.log.Warn("A node refuses this sentinel's login: check auth-user and auth-pass, or password", "node", w.addr, "error", r.AuthRejected)
 		}
@@ -254,6 +257,7 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 		}
 		if a != nil {
 			a.Connected(w.addr, r.Control, r.Hello)
+			a.Located(w.addr, r.IP)
 			a.AuthRejected(w.addr, r.AuthRejected)
 		}
 	case probe.Lost:

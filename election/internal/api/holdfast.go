@@ -95,6 +95,7 @@ func (c *conn) watch(name string) {
 			}
 			told.Leaderless = s.Local.WhyLeaderless()
 			told.Sentinels = s.Machine.State().SentinelAddrs()
+			told.Redirects = s.Machine.State().Groups[name].Redirects()
 			if !c.send(resp.AppendBulk(nil, told.Marshal())) {
 				return
 			}

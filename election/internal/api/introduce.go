@@ -33,8 +33,16 @@ func isPort(text string) bool {
 // Proves reports whether a node's request to join, i, contains a proof that the node knows g's ID and
 // the password. With an empty password, only knowledge of the ID is checked.
 func Proves(i *protocol.Introduction, g *group.Group, password string) bool {
-	want := []byte(acl.Proof(g.ID, password, i.Proven()...))
-	return slices.ContainsFunc(i.Proofs, func(p string) bool { return hmac.Equal([]byte(p), want) })
+	return hasProof(i, acl.Proof(g.ID, password, i.Proven()...))
+}
+
+// ProvesIP is like Proves for the IP address in i, to which the leader would send the password.
+func ProvesIP(i *protocol.Introduction, g *group.Group, password string) bool {
+	return i.IP != "" && hasProof(i, acl.Proof(g.ID, password, i.ProvenWithIP()...))
+}
+
+func hasProof(i *protocol.Introduction, want string) bool {
+	return slices.ContainsFunc(i.Proofs, func(p string) bool { return hmac.Equal([]byte(p), []byte(want)) })
 }
 
 // introduce handles HOLDFAST INTRODUCE, with which a node asks to join a group or announces a new

@@ -59,6 +59,7 @@ type node struct {
 	absentSince  time.Time          // since when the node has been unreachable and not needed; zero otherwise
 	told         sentRetain
 	calls        map[protocol.Command]*call
+	sighting     sighting
 	moveEvidence
 
 	knownLevel *protocol.FeatureLevel // from the latest HELLO reply; nil before the first

@@ -249,7 +249,7 @@ func (s *step) view(addr string) group.Node {
 	if n.hello != nil {
 		v.Native, v.Control, v.ID = true, n.control, n.hello.NodeID
 	}
-	v.KnownLevel = protocol.BaseLevel
+	v.Location, v.KnownLevel = s.location(addr), protocol.BaseLevel
 	if s.a.Level >= group.LevelFeatures {
 		v.KnownLevel = s.a.knownLevel(s.g, addr)
 	}

@@ -17,6 +17,7 @@ const (
 
 	// LevelMachines adds the fields Seal.Unserved and Switch.Unserved. It allows the same downgrades as
 	// LevelProgress.
+	// It also adds Node.Location, which an earlier release ignores.
 	LevelMachines = 6
 
 	// KnownLevel is the newest log format version that this program can read.

@@ -67,6 +67,7 @@ type Node struct {
 	Up          bool   `json:"up"`     // the node is the master, or replicates from it and is not SDOWN
 
 	KnownLevel protocol.FeatureLevel `json:"known_level,omitempty"` // the highest feature level that the node's release knows
+	Location   Location              `json:"location,omitzero"`
 }
 
 // Master identifies a process that was chosen as master. Epoch is the number of the failover attempt

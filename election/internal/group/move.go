@@ -61,8 +61,8 @@ func (c *Move) moved(addr string) string {
 	return addr
 }
 
-// at returns the node with a new address. Its control port must be discovered again.
+// at returns the node with a new address. Its control port and location must be discovered again.
 func (n Node) at(addr string) Node {
-	n.Addr, n.Control = addr, ""
+	n.Addr, n.Control, n.Location = addr, "", Location{}
 	return n
 }

@@ -1,0 +1,85 @@
+package chaos
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/view"
+)
+
+// Every node returns at a new IP address, and the name server keeps answering with the old ones. Sentinels,
+// replicas and the proxy find the nodes all the same, and the master's stop causes no series of failovers.
+func TestNodesMoveWhileNamesAreStale(t *testing.T) {
+	if os.Getenv(harness.SandboxEnv) == "" {
+		t.Parallel()
+	}
+	harness.Sandboxed(t, func(t *testing.T) {
+		harness.ServeNames(t, "127.0.0.1", func(_ netip.Addr, name string) netip.Addr {
+			if name[0] == 'n' {
+				return netip.MustParseAddr("127.0.1." + name[1:2])
+			}
+			return netip.MustParseAddr("127.0.0.1")
+		})
+		dirs, nodes := map[string]string{}, map[string]*os.Process{}
+		startNode := func(n, network string) {
+			nodes[n], _ = startNamedComponent(t, "node", 7000, "--bind", network+n, "--dir", dirs[n], "--protected-mode", "no",
+				"--managed", "yes", "--appendonly", "yes", "--replica-announce-ip", "n"+n+".test")
+		}
+		const m = "--monitor.g."
+		var sentinels []string
+		for i, n := range []string{"1", "2", "3"} {
+			dirs[n] = t.TempDir()
+			startNode(n, "127.0.1.")
+			startNamedComponent(t, "sentinel", 7101+i, "--raft.id", n, "--raft.members", "1=127.0.0.1:7201 2=127.0.0.1:7202 3=127.0.0.1:7203",
+				m+"master", "n1.test:7000", m+"replicas", "n2.test:7000 n3.test:7000", m+"quorum", "2", m+"write-acks-policy", "strict")
+			sentinels = append(sentinels, harness.Local(7101+i))
+		}
+		startNamedComponent(t, "proxy", 7300, "--group", "g", "--sentinels", strings.Join(sentinels, " "), "--hold-timeout", "60s")
+		awaitWhole := func(what string) (epoch uint64) {
+			harness.Await(t, time.Minute, what, func() error {
+				for _, addr := range sentinels {
+					if v, _ := harness.Do(t, time.Second, addr, "SENTINEL", "REPLICAS", "g"); len(v.Elems) != 2 || strings.Contains(harness.Flatten(v), "disconnected") {
+						return fmt.Errorf("%s lists %s", addr, harness.Flatten(v))
+					}
+				}
+				if v, err := harness.Do(t, time.Minute, harness.Local(7300), "INFO", "replication"); strings.Count(v.Text, "state=online") != 2 {
+					return fmt.Errorf("the master says %q, %v", v.Text, err)
+				}
+				topo, err := view.AskTopology(t.Context(), sentinels, "g")
+				if err == nil && !(topo.Serves() && topo.Replicas[0].Up && topo.Replicas[1].Up) {
+					return fmt.Errorf("the topology is %+v", topo)
+				}
+				if err == nil {
+					epoch = topo.Epoch
+				}
+				return err
+			})
+			return epoch
+		}
+		before := awaitWhole("the group starts")
+		for count, n := range []string{"3", "2", "1"} {
+			nodes[n].Signal(syscall.SIGTERM)
+			harness.Await(t, time.Minute, "node "+n+" stops", func() error {
+				if nodes[n].Signal(syscall.Signal(0)) == nil {
+					return fmt.Errorf("process %d runs", nodes[n].Pid)
+				}
+				return nil
+			})
+			startNode(n, "127.0.2.")
+			awaitWhole("node " + n + " is found at its new address")
+			if got := harness.MustDo(t, harness.Local(7300), "INCR", "moves"); got != strconv.Itoa(count+1) {
+				t.Fatalf("INCR answered %q", got)
+			}
+		}
+		if epochs := awaitWhole("the group is whole") - before; epochs > 10 { // usually 1, and a few more on a loaded machine
+			t.Errorf("%d new epochs", epochs)
+		}
+	})
+}
