@@ -59,6 +59,11 @@ func (n *Node) loadLog() (head []byte, err error) {
 	if err := n.readLog(n.tasks.Context(), s); err != nil {
 		return nil, err
 	}
+	if !s.placed {
+		if err := n.lastCopy.nameFiles(n.aof.Dir().Paths()...); err != nil {
+			return nil, err
+		}
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	keys := n.store.Len()

@@ -363,6 +363,7 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	}
 	if r.KnowsProgress {
 		reply.Predecessors = n.identity.Predecessors()
+		reply.Data = n.lastCopy.forSeal()
 		reply.Stopping, reply.Restarted = n.shutdown.begun(), !n.upstream.joined.Load()
 	}
 	s.out = reply.AppendTo(s.out)

@@ -39,7 +39,7 @@ func (r *resync) dropInstead(ctx context.Context, noRoom error) (repl.Loaded, er
 	}
 	var old *store.Store
 	drop := func() (err error) {
-		if err := r.n.mayDiscard(r.Master, r.position(rdb.Info{})); err != nil {
+		if err := r.mayDiscard(r.position(rdb.Info{})); err != nil {
 			return err
 		}
 		reason := "it has dropped its data to make room for a snapshot; a restart loads its old files"
@@ -133,7 +133,7 @@ func hasCopy(r repl.ReplicaInfo, offset uint64) bool {
 func nativeDropData(s *session, x *commands.Ctx) {
 	n := s.node
 	if n.upstream.status().Refusal == "" {
-		x.Err("ERR HOLDFAST DROPDATA is for a replica that has no room for its master's snapshot; this node has not refused a snapshot")
+		x.Err("ERR HOLDFAST DROPDATA is for a replica that refuses its master's snapshot; this node has not refused a snapshot")
 		return
 	}
 	n.log.Warn("An operator allows this node to drop its data for a full resync (HOLDFAST DROPDATA), even if no other replica has a complete copy", "client", s.addr)
@@ -151,7 +151,8 @@ var (
 // which was taken at the given replication position. A node that sentinels manage refuses a snapshot
 // that is older than its own data, so that no confirmed write is lost. Before it accepts a snapshot,
 // it saves to disk any writes that it has and the master lacks.
-func (n *Node) mayDiscard(m repl.Master, at protocol.Position) error {
+func (r *resync) mayDiscard(at protocol.Position) error {
+	n, m := r.n, r.Master
 	n.mu.Lock()
 	own, managed := n.stream.Position(), n.role.Managed
 	n.mu.Unlock()
@@ -159,7 +160,7 @@ func (n *Node) mayDiscard(m repl.Master, at protocol.Position) error {
 		own = had
 	}
 	switch {
-	case !managed:
+	case !managed, r.supersedes:
 		return nil
 	case at.Before(own):
 		return errOlderData

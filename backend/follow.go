@@ -28,6 +28,8 @@ type upstream struct {
 	diskFull atomic.Bool // a snapshot fit neither in memory nor on disk, so the old data was dropped
 	mayDrop  atomic.Bool // an operator has allowed dropping the data (HOLDFAST DROPDATA)
 
+	asked atomic.Bool // REPLICAOF has named the master, and the node has not replicated from it yet
+
 	ended <-chan struct{} // closed when the latest connection to a master has ended; nil if there was none. Guarded by roleManager.change.
 
 	// The engine lock guards the rest.
@@ -80,6 +82,7 @@ func (u *upstream) rejoined() {
 	u.crowded.Store(false)
 	u.diskFull.Store(false)
 	u.mayDrop.Store(false)
+	u.asked.Store(false)
 }
 
 // stop disconnects from the master. When it returns, nothing more is applied or acknowledged.
@@ -149,6 +152,7 @@ func (f *follower) Continue(m repl.Master, id string) error {
 		n.feeds.DropAll("the replication id changed")
 	}
 	n.stream.LearnFormerID(m.History)
+	n.upstream.asked.Store(false)
 	n.newUpstreamID()
 	if !m.Native {
 		n.stream.RestoreCommitInfo("", true) // a plain Redis master does not announce up to which offset its replicas have acknowledged writes

@@ -19,6 +19,8 @@ import (
 func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	name := filepath.Join(cfg.Dir, cfg.DBFilename)
 	_, missing := os.Stat(name)
+	n.keeper.NoteSnapshot(name)
+	n.keeper.Look()
 	err := n.aof.OpenDir(cfg)
 	if err == nil && !cfg.AppendOnly && n.aof.Dir().Exists() {
 		n.log.Warn("Not loading the append-only file, since appendonly is off. If the node crashed, that file may have writes that the snapshot lacks: "+
@@ -54,6 +56,7 @@ func (n *Node) loadData(load func() error) (ok bool) {
 		n.life.fail(err)
 		return false
 	}
+	n.keeper.Look()
 	n.mu.Lock()
 	n.loading.SetActive(false)
 	n.fitness.Restore()
@@ -100,6 +103,11 @@ func (n *Node) loadFile(name string) error {
 	n.setup.Adopt(info.Setup)
 	n.mu.Unlock()
 	old.Close()
+	if keys > 0 && len(info.StreamID) != repl.IDLen {
+		if err := n.lastCopy.nameFiles(name); err != nil {
+			return err
+		}
+	}
 	for _, key := range info.Empty[:min(len(info.Empty), 100)] {
 		n.log.Warn("skipping empty key: " + key)
 	}

@@ -70,6 +70,8 @@ type Node struct {
 	disk          persist.Disk
 	loading       persist.Loader
 	discarded     persist.Discarded
+	keeper        persist.Keeper
+	lastCopy      lastCopy
 	watchdog      watchdog.Watchdog
 	reportedReads replicareads.Inbox
 	observer      observer

@@ -24,6 +24,7 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	reportVitals(&cs, o.readVitals(), n.role.snapshot.Load())
 	n.upstream.reportStranger(&cs)
 	o.reportRejoin(&cs)
+	n.keeper.Report(&cs)
 	n.clock.report(&cs)
 	return cs
 }

@@ -28,25 +28,31 @@ import (
 //
 // In a group managed by sentinels, a node never replaces its data with a snapshot that is older than
 // that data (see mayDiscard). The node keeps its old data files until the snapshot has loaded
-// successfully.
+// successfully. Data that the master does not continue is saved first (see lastCopy).
 type resync struct {
 	n *Node
 	repl.Sync
 	need int64 // memory that the data takes on the master, in bytes; 0 means unknown
+
+	supersedes bool // the node's data is unrelated to its group's, and lastCopy has dealt with it
 }
 
 // Load receives the snapshot of a full resync.
 func (f *follower) Load(ctx context.Context, sync repl.Sync, from io.Reader) (repl.Loaded, error) {
 	n := (*Node)(f)
-	if n.isNewerThan(sync.Master) {
+	supersedes := n.lastCopy.supersededBy(sync.Master)
+	if !supersedes && n.isNewerThan(sync.Master) {
 		return repl.Loaded{}, errLowerEpoch
+	}
+	if err := n.lastCopy.protect(ctx, sync); err != nil {
+		return repl.Loaded{}, err
 	}
 	n.loading.Begin(max(sync.Size, 0))
 	n.upstream.resyncing.Store(true)
 	defer n.upstream.resyncing.Store(false)
 	in := bufio.NewReader(n.loading.Reader(from))
 	head, _ := in.Peek(rdb.HeadSize) // an error can be ignored here, because the next read returns it again
-	r := &resync{n: n, Sync: sync, need: rdb.UsedMemory(head)}
+	r := &resync{n: n, Sync: sync, need: rdb.UsedMemory(head), supersedes: supersedes}
 	return r.receive(ctx, in)
 }
 
@@ -128,7 +134,7 @@ func (r *resync) loadBeside(ctx context.Context, in io.Reader) (repl.Loaded, err
 	}
 	var old *store.Store
 	adopt := func() (err error) {
-		if err = r.n.mayDiscard(r.Master, r.position(about)); err == nil {
+		if err = r.mayDiscard(r.position(about)); err == nil {
 			old, err = r.install(fresh, about)
 		}
 		return err
@@ -152,7 +158,7 @@ func (r *resync) receiveToDisk(in io.Reader) (repl.Loaded, error) {
 	var old *store.Store
 	adopt := func() (err error) {
 		at := r.position(about)
-		if err = n.mayDiscard(r.Master, at); err == nil {
+		if err = r.mayDiscard(at); err == nil {
 			old, err = r.vacate("it has freed its data to load a snapshot", &at)
 		}
 		return err

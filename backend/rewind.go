@@ -19,6 +19,9 @@ func (f *follower) Rewind(ctx context.Context, m repl.Master) error {
 	if f.awaitsSeal() {
 		return errSealDue
 	}
+	if n.lastCopy.unrelatedTo(m) {
+		return nil // equal epoch numbers would suggest a common past
+	}
 	if stepped, err := n.rewindRecords(m); stepped || err != nil {
 		return err
 	}

@@ -200,6 +200,7 @@ func (m *roleManager) becomeReplica(addr string, epoch uint64) {
 // receives its decision.
 func (m *roleManager) becomeReplicaAsking(addr string, epoch uint64, answered func(accepted bool)) {
 	m.upstream.stop()
+	m.upstream.asked.Store(epoch == 0)
 	m.resign()
 	m.Mu.Lock()
 	m.stream.Follow()

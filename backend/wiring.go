@@ -77,6 +77,8 @@ func (n *Node) wirePersistence(env nodeenv.Env) {
 		Env: env, Disk: &n.disk, Loading: &n.loading, Fitness: &n.fitness, Stream: n.stream, Snapshots: n.snapshots, Stats: &n.stats,
 		Describe: n.snapshotHeader, StatusChanged: n.refreshFlags,
 	}
+	n.keeper.Deps, n.keeper.AOF, n.lastCopy.n = deps, &n.aof, n
+	n.saves.Keeper, n.saves.Role = &n.keeper, &n.role.snapshot
 	n.saves.Init(deps, n.started)
 	n.aof.AOFDeps = persist.AOFDeps{
 		Deps: deps, Saves: &n.saves, Role: &n.role.State, Unit: &n.unit, Durable: aof.NewDurableOffset(),

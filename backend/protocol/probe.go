@@ -34,6 +34,8 @@ type SealReply struct {
 	// Stopping and Restarted are also sent only to sentinels with the capability CapProgress.
 	Stopping  bool // the node is shutting down, so it cannot become the master; a master asks to be replaced
 	Restarted bool // the process has not replicated from a master yet, so it has only the data from its files; sent only in the reply to SEAL
+
+	Data DataSet
 }
 
 // Succeeds reports whether the node is proven to have all data of the earlier process runID, that is,
@@ -126,6 +128,7 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.number("data-epoch", int64(s.DataEpoch))
 	w.number("offset", s.Offset)
 	w.fitness(s)
+	w.dataSet(s.Data)
 	if s.Restarted {
 		w.flag("restarted", true)
 	}
@@ -167,6 +170,7 @@ func (r *fieldReader) sealReply() SealReply {
 		Restarted:   r.optional("restarted") == "1",
 
 		Predecessors: r.optional("predecessors"),
+		Data:         r.dataSet(),
 	}
 }
 
@@ -190,6 +194,7 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 		w.text("load-progress", p.Progress)
 	}
 	w.fitness(p.SealReply)
+	w.dataSet(p.Data)
 	w.number("write-acks", int64(p.WriteAcks))
 	w.number("holders-version", int64(p.HoldersVersion))
 	w.number("holders-pending", int64(p.HoldersPending))

@@ -62,6 +62,13 @@ func (s snapshotState) supersedes(log logState, promised uint64) bool {
 	return s.created >= log.modified.Unix() && s.modified.After(log.modified)
 }
 
+// wasBrought reports whether the snapshot has other data than the append-only files, and arrived after
+// their base file was written. Its own times do not show that, because mv and cp -p preserve them.
+func (s snapshotState) wasBrought(log logState, arrived time.Time) bool {
+	related := s.id != "" && (s.id == log.id || slices.Contains(log.formerIDs, s.id)) || s.lineage != "" && s.lineage == log.lineage
+	return !s.empty && !related && arrived.After(log.baseModified)
+}
+
 // isRedundant reports whether the append-only files make the snapshot obsolete: they continue the
 // snapshot's replication history at least as far, or the snapshot is empty or older than their base
 // file.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 	"time"
 
 	"holdfast/backend/internal/aof"
@@ -23,6 +24,15 @@ func (f Files) readSnapshot() (s snapshotState, err error) {
 	})
 	s.modified = modified
 	return s, err
+}
+
+// arrival returns when the file was last written, renamed or linked; zero if that is unknown.
+func arrival(path string) time.Time {
+	var stat syscall.Stat_t
+	if err := syscall.Stat(path, &stat); err != nil {
+		return time.Time{}
+	}
+	return time.Unix(stat.Ctim.Unix())
 }
 
 func stateOf(info rdb.Info) state {

@@ -5,6 +5,7 @@
 //   - AOF writes and rewrites the append-only file.
 //   - Loader reads files and reports the progress.
 //   - Discarded saves the writes that a failover rolls back.
+//   - Keeper preserves data that may be the last copy.
 //   - Dirs locks the directories, and Disk checks that they are writable.
 //
 // The package executes no commands. The node replays the append-only file itself.

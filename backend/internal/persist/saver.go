@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"holdfast/backend/internal/diskhealth"
@@ -15,6 +14,7 @@ import (
 	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/snapshot"
 )
 
@@ -22,6 +22,8 @@ import (
 // lock guards it.
 type Saver struct {
 	Deps
+	Keeper *Keeper
+	Role   *role.Snapshot
 
 	dirty   int64              // changes since startup
 	busy    bool               // a snapshot is being written
@@ -47,6 +49,9 @@ func (s *Saver) Init(deps Deps, started time.Time) { s.Deps, s.last = deps, star
 
 // AddChanges adds to the count of data changes that triggers automatic saves (the "save" directive).
 func (s *Saver) AddChanges(count int64) { s.dirty += count }
+
+// EverChanged reports whether the data has changed since the start.
+func (s *Saver) EverChanged() bool { return s.dirty > 0 }
 
 // MarkClean records that all changes so far are on disk.
 func (s *Saver) MarkClean() { s.dirtyAt = s.dirty }
@@ -165,26 +170,23 @@ func (s *Saver) SaveWhenFree() error {
 // old or the new snapshot. It returns the change counter at the time of the snapshot.
 func (s *Saver) write(ctx context.Context) (dirty int64, err error) {
 	cfg := s.Config()
-	temp := snapshot.TempFile(cfg.Dir)
-	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
-	if err != nil {
-		return 0, err
-	}
+	temp, name := snapshot.TempFile(cfg.Dir), snapshotPath(cfg)
 	defer os.Remove(temp) // cleans up after an error; does nothing once the file is renamed
-	err = s.Snapshots.Take(ctx, NewEncoder(s.Config()), func() rdb.Info {
+	err = writeSnapshot(ctx, s.Snapshots, cfg, temp, func() rdb.Info {
 		dirty = s.dirty
 		s.began = time.Now()
 		return s.Header()
-	}, &snapshot.SyncedWriter{File: f})
+	})
+	if err == nil && s.Role.Load().Managed {
+		err = s.Keeper.keepBrought(name)
+	}
 	if err == nil {
-		err = f.Sync()
+		err = os.Rename(temp, name)
 	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	if err != nil {
 		return 0, err
 	}
-	if err := os.Rename(temp, filepath.Join(cfg.Dir, cfg.DBFilename)); err != nil {
-		return 0, err
-	}
+	s.Keeper.NoteSnapshot(name)
 	return dirty, member.SyncDir(cfg.Dir)
 }
 

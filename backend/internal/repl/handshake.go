@@ -189,6 +189,10 @@ func (u *upstream) introduced(reply string) error {
 			u.clock = dataclock.Parse(words[i+1])
 		case "group":
 			u.master.Group = words[i+1]
+		case "lineage":
+			u.master.Lineage = words[i+1]
+		case "empty":
+			u.master.Empty = words[i+1] == "true"
 		case "history":
 			h, err := ParseHistory(words[i+1])
 			if err != nil {

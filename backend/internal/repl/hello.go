@@ -29,6 +29,9 @@ type Hello struct {
 	Client       any               // opaque value set by the caller and returned in ReplicaInfo.Client
 	Loop         EventLoop         // the loop that accepted the connection; may be nil
 
+	MastersLineage string // of this node's data (protocol.DataSet); set by the caller
+	MasterIsEmpty  bool   // this node has no data; set by the caller
+
 	Native bool
 	RunID  string
 	Names
@@ -158,6 +161,9 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 	}
 	if h.KnowsClock && h.MastersClock.Source != "" {
 		reply += " clock " + h.MastersClock.String()
+	}
+	if h.KnowsProgress && h.MastersLineage != "" {
+		reply += fmt.Sprintf(" lineage %s empty %t", h.MastersLineage, h.MasterIsEmpty)
 	}
 	return resp.AppendSimple(out, reply)
 }

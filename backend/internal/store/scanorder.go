@@ -52,6 +52,13 @@ func (o ScanOrder) Secret() string { return o.key.Secret() }
 // Name returns a public identifier of the ScanOrder: the tag that its cursors contain, in decimal.
 func (o ScanOrder) Name() string { return strconv.FormatUint(uint64(o.tag), 10) }
 
+// Lineage returns a public identifier of the data set that has this ScanOrder. Snapshots and replicas
+// inherit the order, and a store that starts empty gets a new one.
+func (o ScanOrder) Lineage() string {
+	digest := sha256.Sum256([]byte("holdfast-lineage " + o.key.Secret()))
+	return strconv.FormatUint(binary.LittleEndian.Uint64(digest[:]), 16)
+}
+
 // ScanOrder returns the store's hash seed, which determines the order in which SCAN visits keys.
 func (s *Store) ScanOrder() ScanOrder { return s.order }
 

@@ -1,0 +1,163 @@
+package persist
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/datafiles"
+	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/protocol"
+	"holdfast/conf"
+)
+
+// Keeper preserves data that the node is about to replace and that may be the last copy, in directories
+// named unused-…, and reports them until an operator removes them. It is safe for concurrent use, and
+// only Report may be called with the engine lock held.
+type Keeper struct {
+	Deps
+	AOF *AOF
+
+	found atomic.Pointer[[]string] // the directories, as of the last look
+
+	mu       sync.Mutex
+	watching bool        // a goroutine waits for the directories to be removed
+	path     string      // of the snapshot file at the start or at the last save
+	file     fs.FileInfo // the file that was there; nil if there was none
+}
+
+// lookInterval is how often a Keeper checks whether its directories were removed.
+const lookInterval = time.Second
+
+// KeepData writes the data in memory to a snapshot in dir, unless an earlier call has done so. The
+// node's own files would not do: they may be incomplete, or turned off.
+func (k *Keeper) KeepData(ctx context.Context, dir string) error {
+	defer k.Look()
+	cfg := k.Config()
+	name := filepath.Join(dir, cfg.DBFilename)
+	if _, err := os.Stat(name); err == nil {
+		return nil
+	}
+	temp := filepath.Join(cfg.Dir, keptTemp)
+	defer os.Remove(temp) // cleans up after an error
+	err := writeSnapshot(ctx, k.Snapshots, cfg, temp, func() rdb.Info { return k.Describe(k.Stream.Here()) })
+	if err == nil {
+		err = aof.OS.MkdirAll(dir)
+	}
+	if err == nil {
+		err = os.Rename(temp, name)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(aof.OS.SyncDir(dir), aof.OS.SyncDir(cfg.Dir))
+}
+
+// keptTemp is the file that KeepData writes before it is complete. It differs from that of Saver, which
+// may be saving at the same time.
+const keptTemp = "temp-unused.rdb"
+
+// KeepFiles links the node's snapshot and append-only files into dir, which needs no free space. It is
+// for data that cannot be saved from memory.
+func (k *Keeper) KeepFiles(dir string) error {
+	defer k.Look()
+	k.Mu.Lock()
+	log := k.AOF.Dir()
+	k.Mu.Unlock()
+	var files []string
+	if name := snapshotPath(k.Config()); statOrNil(name) != nil {
+		files = append(files, name)
+	}
+	if log != nil && log.Exists() {
+		files = append(append(files, log.Paths()...), log.ManifestName())
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	return datafiles.Preserve(dir, files...)
+}
+
+// NoteSnapshot records that the snapshot file, as it is now, is known: the node is starting with it, or
+// has just written it.
+func (k *Keeper) NoteSnapshot(path string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.path, k.file = path, statOrNil(path)
+}
+
+// keepBrought preserves a snapshot file that someone has put at path while the node was running. The
+// save that is about to replace it may be that of a restart which was meant to load it.
+func (k *Keeper) keepBrought(path string) error {
+	k.mu.Lock()
+	samePath, was := k.path == path, k.file
+	k.mu.Unlock()
+	is := statOrNil(path)
+	if !samePath || is == nil || !is.Mode().IsRegular() || was != nil && is.Size() == was.Size() && is.ModTime().Equal(was.ModTime()) {
+		return nil
+	}
+	defer k.Look()
+	dir, err := datafiles.PreserveSnapshot(path, is.ModTime())
+	if err == nil {
+		k.Log.Warn(fmt.Sprintf("This node did not write %s, and is about to save over it. Keeping it in %s", path, dir))
+	}
+	return err
+}
+
+// Look searches the node's dir for preserved files. While there are any, it is repeated in the
+// background: Report must not wait for a disk.
+func (k *Keeper) Look() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	found := datafiles.Unused(k.Config().Dir)
+	k.found.Store(&found)
+	if len(found) == 0 || k.watching || k.Tasks.Canceled() {
+		return
+	}
+	k.watching = true
+	k.Tasks.Go(func() {
+		if nodeenv.Sleep(k.Tasks.Context(), lookInterval) != nil {
+			return
+		}
+		k.mu.Lock()
+		k.watching = false
+		k.mu.Unlock()
+		k.Look()
+	})
+}
+
+// Report adds a notice that names the preserved files, if there are any.
+func (k *Keeper) Report(cs *protocol.Conditions) {
+	if found := k.found.Load(); found != nil && len(*found) > 0 {
+		cs.Noticef("unused-data", "the node keeps data that it does not use, and that may be the only copy, in %s. "+
+			"Restore it if you need it (holdfast cli --restore); this notice ends when you move it elsewhere", strings.Join(*found, ", "))
+	}
+}
+
+func snapshotPath(cfg *conf.NodeConfig) string { return filepath.Join(cfg.Dir, cfg.DBFilename) }
+
+func statOrNil(path string) fs.FileInfo {
+	info, _ := os.Stat(path)
+	return info
+}
+
+// writeSnapshot writes the data to a new file and syncs it. It calls header with the engine lock held.
+func writeSnapshot(ctx context.Context, from *snapshot.Snapshotter, cfg *conf.NodeConfig, name string, header func() rdb.Info) error {
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
+	if err != nil {
+		return err
+	}
+	if err = from.Take(ctx, NewEncoder(cfg), header, &snapshot.SyncedWriter{File: f}); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,176 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"holdfast/backend/internal/datafiles"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/protocol"
+)
+
+// lastCopy keeps a full resync from destroying data that may exist nowhere else. It concerns a replica
+// that has data, and a master whose history does not continue that data (repl.Kinship):
+//
+//  1. Outside a group, the replica refuses the snapshot if it is empty, or if sentinels are about to choose
+//     the first master. The master has probably restarted without its data, and the sentinels will prefer
+//     the replica. An operator overrides this with REPLICAOF or HOLDFAST DROPDATA.
+//  2. Otherwise the replica first saves unrelated data (persist.Keeper), and refuses the snapshot if it
+//     cannot.
+//  3. It saves diverged data too, unless that is the ordinary result of a failover: in a group, if the
+//     writes fit into the file of discarded writes or were never confirmed; outside, after REPLICAOF.
+type lastCopy struct {
+	n *Node
+
+	watched atomic.Bool // sentinels without an epoch have probed the node
+
+	// loadedID is the fingerprint of the files that a node outside a group has loaded, if they have no
+	// replication ID. The engine lock guards it.
+	loadedID string
+	// keptLineage is the lineage of the data that was last saved. Only the replication link uses it.
+	keptLineage string
+}
+
+var (
+	errEmptyMaster = errors.New("refusing a full resync: the master is empty and has another history, as after a restart without its files, " +
+		"so this node may have the only copy of the data. " + refusalAdvice)
+	errBeforeFirstMaster = errors.New("refusing a full resync: the master lacks data that this node has, and the sentinels have not chosen the first master yet. " + refusalAdvice)
+)
+
+const refusalAdvice = "To serve this node's data, send it REPLICAOF NO ONE, or let sentinels choose the master. " +
+	"To follow the master anyway, send the node HOLDFAST DROPDATA: it saves its data first"
+
+// size returns the number of keys and function libraries. The engine lock is held.
+func (c *lastCopy) size() int { return c.n.store.Len() + len(c.n.scripts.Codes()) }
+
+// origin describes the node's data. The engine lock is held.
+func (c *lastCopy) origin() repl.Origin {
+	n := c.n
+	return repl.Origin{History: n.stream.History(), Offset: n.stream.Offset(), Lineage: n.store.ScanOrder().Lineage(), Managed: n.role.Managed}
+}
+
+// unrelatedTo reports whether the node's data has another origin than that of m.
+func (c *lastCopy) unrelatedTo(m repl.Master) bool {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	o := c.origin()
+	if _, dropped := c.n.fitness.Dropped(); dropped { // the files have the data, and only its lineage is left in memory
+		return m.Lineage != "" && m.Lineage != o.Lineage
+	}
+	return o.UnrelatedTo(m)
+}
+
+// supersededBy reports whether the node's data is unrelated to that of the master which its sentinels
+// have named. A higher epoch or offset then does not make it newer.
+func (c *lastCopy) supersededBy(m repl.Master) bool {
+	st := c.n.role.snapshot.Load()
+	return st.Managed && m.Epoch >= st.ActedEpoch && c.unrelatedTo(m)
+}
+
+// protect returns nil when the snapshot may replace the node's data, after saving the data if necessary.
+func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
+	n := c.n
+	o, atRisk := c.atRisk(sync)
+	waived := n.upstream.mayDrop.Load()
+	switch {
+	case !atRisk:
+		return nil
+	case o.Managed || waived || n.upstream.asked.Load():
+	case sync.Master.Empty:
+		return errEmptyMaster
+	case c.watched.Load():
+		return errBeforeFirstMaster
+	}
+	dir := datafiles.ReplacedDir(n.cfg().Dir, o.History.ID, o.Offset)
+	var err error
+	if n.fitness.Fit() {
+		err = n.keeper.KeepData(ctx, dir)
+	}
+	if !n.fitness.Fit() || err != nil && waived {
+		err = errors.Join(err, n.keeper.KeepFiles(dir))
+	}
+	switch {
+	case err == nil:
+		c.keptLineage = o.Lineage
+		n.log.Warn("The master's history does not continue this node's data. Keeping that data before the full resync replaces it", "dir", dir, "master", sync.Master.Addr)
+	case waived:
+		n.log.Error("Replacing data that the master lacks without saving it, as allowed by HOLDFAST DROPDATA. The node's files are kept if possible", "dir", dir, "err", err)
+	default:
+		return fmt.Errorf("the master lacks this node's data, which cannot be saved in %s: %w. Make room on the disk, or send the node HOLDFAST DROPDATA", dir, err)
+	}
+	return nil
+}
+
+// atRisk reports whether the snapshot would destroy data that needs protection.
+func (c *lastCopy) atRisk(sync repl.Sync) (repl.Origin, bool) {
+	n := c.n
+	unrelated := c.unrelatedTo(sync.Master)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	o := c.origin()
+	if _, dropped := n.fitness.Dropped(); dropped {
+		return o, unrelated && o.Lineage != c.keptLineage
+	}
+	kinship, from := o.Kinship(sync)
+	switch {
+	case kinship == repl.Continued || c.size() == 0:
+		return o, false
+	case kinship == repl.Unrelated:
+		return o, true
+	case !o.Managed:
+		return o, !n.upstream.asked.Load()
+	case o.History.DataEpoch() == 0:
+		return o, true
+	}
+	return o, n.stream.CommitInfo().ConfirmedAfter(from) && (from == 0 || !n.stream.HasTail(from))
+}
+
+// nameFiles gives a replication ID to the data that was just loaded from files that have none. It is
+// derived from their contents, so the sentinels recognize the same files on several machines.
+func (c *lastCopy) nameFiles(files ...string) error {
+	n := c.n
+	n.loading.Expect(0)
+	id, err := datafiles.Fingerprint(n.loading.Reader, files...)
+	if err != nil {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.role.Managed {
+		n.stream.Reset(repl.NewHistory(id, 0, 0), 0, 0)
+	} else { // a master without replicas records no stream
+		c.loadedID = id
+	}
+	return nil
+}
+
+// describe returns what the sentinels need to compare the node's data with that of others. The engine
+// lock is held.
+func (c *lastCopy) describe() protocol.DataSet {
+	n, o := c.n, c.origin()
+	d := protocol.DataSet{Known: true, Keys: int64(c.size()), Lineage: o.Lineage, ID: o.History.ID,
+		FormerID: o.History.ID2, FormerUntil: int64(o.History.Second), Holders: n.stream.CommitInfo().GroupString()}
+	if d.FormerID == "" && c.loadedID != "" && !n.saves.EverChanged() && !n.upstream.joined.Load() {
+		d.FormerID, d.FormerUntil = c.loadedID, int64(o.Offset)
+	}
+	return d
+}
+
+// forSeal returns the description for the reply to SEAL.
+func (c *lastCopy) forSeal() protocol.DataSet {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	return c.describe()
+}
+
+// forProbe returns the description for sentinels that have no epoch yet. It is unknown while the engine
+// lock is busy, because a probe must not wait.
+func (c *lastCopy) forProbe() protocol.DataSet {
+	if c.n.loading.Active() || !c.n.mu.TryLock() {
+		return protocol.DataSet{}
+	}
+	defer c.n.mu.Unlock()
+	return c.describe()
+}
