@@ -20,7 +20,8 @@ import (
 //     controls and probes one of the nodes.
 //     If their probes stop, the cause could be a network partition, so rule 3 or 4 must hold as well.
 //  3. The selection may begin once every known node has replied, because no other node can have more
-//     data.
+//     data. The master and the replicas of a known node become known too (relatives.go), and the nodes
+//     must not have different data (firstmaster.go).
 //  4. If the nodes remember that N of the replicas in the set H last had to acknowledge each write,
 //     replies from max(1, |H|-N+1) members of H are enough, because one of them has every acknowledged
 //     write. The leading sentinel first waits for nodes that may still reply.
@@ -53,13 +54,18 @@ func (s *step) born() {
 	}
 	last := s.lastHolders()
 	missing := s.silentNodes()
-	switch {
+	if len(missing) == 0 && s.addsRelatives() {
+		return
+	}
+	switch obstacle := s.dataObstacle(last); {
 	case len(missing) > 0 && !s.enough(last, missing):
 		s.explain("the first master is chosen once every configured node has answered; no answer from " + strings.Join(missing, ", ") + recoveryAdvice(s.g, s.a, missing))
+	case obstacle != "":
+		s.explain(obstacle)
 	case last != nil && !s.g.Holders.Same(last.N, last.Members):
 		s.commit(&group.Belong{ID: s.g.ID, Holders: last})
 	default:
-		s.seal(s.promised()+1, group.ForBirth, s.g.Master.Addr, 0)
+		s.seal(s.promised()+1, group.ForBirth, s.actingMaster(), 0)
 	}
 }
 
@@ -77,7 +83,7 @@ func (s *step) unusableNode() string {
 		case n.authRejected != "":
 			return addr + " refuses the sentinels' login (" + n.authRejected + "): set auth-pass and auth-user to a user with +@holdfast +ping +info"
 		case n.plain:
-			return addr + " is a plain Redis server"
+			return addr + " is a plain Redis server: the sentinels wait until no node replicates from it, and SENTINEL RESET " + s.g.Name + " has dropped it or a Holdfast node has replaced it"
 		}
 	}
 	return ""

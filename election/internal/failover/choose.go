@@ -51,12 +51,13 @@ type sealedNode struct {
 // The sealed nodes with a priority other than 0 are ranked by these criteria, in order: data from the
 // newest epoch, the highest replication offset, a disk that has not failed recently (disks.go), being
 // the preferred node of this failover (Attempt.Prefer), the lowest priority, and the smallest run ID.
-// If N = 0 and no node is preferred, priority comes before the offset. In a new group in which no node
-// has data from any epoch, the configured master is chosen.
+// If N = 0 and no node is preferred, priority comes before the offset. A node that has never had data
+// comes last. A new group has its own rules (firstmaster.go), and so does a raft log that the nodes
+// contradict (stalelog.go).
 //
 // A node can have data from the new epoch, or a later epoch, only if an operator restored a snapshot
 // on it. A group that has never had a master accepts that data. Any other group chooses that node only
-// if no other node has answered SEAL. The group's epoch is then raised above the data's epoch (see
+// if no other node with data has answered SEAL. The group's epoch is then raised above the data's epoch (see
 // step.sealing).
 //
 // The new master serves clients only after write-acks replicas have acknowledged the start of its
@@ -68,10 +69,14 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	sealed := withoutWitnessesAhead(g, answered)
 	counted := vouching(sealed)
 	loss, reason := mayChoose(g, a, counted, waited)
+	if loss == "" && reason == "" {
+		loss, reason = doubtLog(g, a, counted, waited)
+	}
 	if reason != "" {
 		return nil, reason + witnessesText(answered)
 	}
-	best, reason := pick(g, sealed)
+	best, overruled, reason := pick(g, sealed)
+	loss = cmp.Or(loss, overruled)
 	if reason == "" {
 		best, reason = withoutStalled(g, a, sealed, withStoppedWrites(g, a, sealed, best), waited)
 	}
@@ -149,13 +154,7 @@ func sealedNodes(g *group.Group, a *Answers) (sealed []sealedNode) {
 func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) (loss, reason string) {
 	h := g.Holders
 	need := needed(h)
-	var members memberCount
-	for _, n := range sealed {
-		members.here = append(members.here, n.Incarnation)
-	}
-	for _, addr := range unsealed(g, sealed) {
-		members.away = append(members.away, a.incarnation(g, addr))
-	}
+	members := countMembers(g, a, sealed)
 	have := members.count(h)
 	all := len(sealed) == len(g.Nodes)
 	loading := slices.ContainsFunc(unsealed(g, sealed), func(addr string) bool { return a.node(addr).starting(g.Epoch) })
@@ -325,20 +324,23 @@ func compareHistory(a, b sealedNode) int {
 	return cmp.Or(cmp.Compare(a.DataEpoch, b.DataEpoch), cmp.Compare(a.Offset, b.Offset))
 }
 
-func pick(g *group.Group, sealed []sealedNode) (sealedNode, string) {
+// pick returns the best of the sealed nodes, or the reason to wait. loss is set as by firstStart.pick.
+func pick(g *group.Group, sealed []sealedNode) (best sealedNode, loss, reason string) {
 	may := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return !n.eligible() })
 	if len(may) == 0 {
-		return sealedNode{}, "every node that has answered has priority 0"
+		return sealedNode{}, "", "every node that has answered has priority 0"
+	}
+	if first := (firstStart{g, sealed}); first.applies(g.Holders) {
+		return first.pick(may)
 	}
 	if g.Opened.Epoch == 0 && !slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.DataEpoch > 0 }) {
 		for _, n := range may {
 			if n.addr == g.Attempt.Prefer {
-				return n, ""
+				return n, "", ""
 			}
 		}
 	}
-	best := slices.MaxFunc(may, func(a, b sealedNode) int { return better(g, a, b) })
-	return best, ""
+	return slices.MaxFunc(may, func(a, b sealedNode) int { return better(g, a, b) }), "", ""
 }
 
 // better compares two candidates for promotion to master. It returns a positive number if a is the
@@ -363,6 +365,8 @@ func better(g *group.Group, a, b sealedNode) int {
 		rested = -1
 	}
 	switch x, y := a.foreign(g), b.foreign(g); {
+	case a.blank() != b.blank():
+		return compareBool(b.blank(), a.blank())
 	case x && !y:
 		return -1
 	case y && !x:
@@ -375,10 +379,10 @@ func better(g *group.Group, a, b sealedNode) int {
 
 // foreign reports whether the node's data must have come from another group. Data is labeled with the
 // epoch (failover number) of the master that wrote it, and this group has had no master in g.Epoch or
-// later. The result is false for a group that has never had a master, because a new group accepts any
+// later, or had another one (brought). The result is false for a group that has never had a master, because a new group accepts any
 // data.
 func (n sealedNode) foreign(g *group.Group) bool {
-	return g.Opened.Epoch > 0 && n.DataEpoch >= g.Epoch
+	return g.Opened.Epoch > 0 && (n.DataEpoch >= g.Epoch || n.brought(g))
 }
 
 // holdersBeside returns the replicas whose acknowledgements will count toward write-acks once the node

@@ -16,6 +16,9 @@ import (
 type record struct {
 	id    int    // of a write; 0 in an epoch mark
 	epoch uint64 // of an epoch mark
+
+	origin  string // the file that a write from before the first epoch came from
+	holders string // what the stream said about the holders when the write was appended
 }
 
 // modelNode is a node of the model: what the protocol asks of one, without I/O.
@@ -103,7 +106,7 @@ func (n *modelNode) start() {
 }
 
 // rename takes a new incarnation.
-func (n *modelNode) rename() { n.name, n.runs = fmt.Sprintf("%s/inc%d", n.addr, n.w.number()), nil }
+func (n *modelNode) rename() { n.name, n.runs = fmt.Sprintf("%.1s/inc%d", n.addr, n.w.number()), nil }
 
 // restore ends the process and starts another one on a copy of another node's disk. A
 // copy that was made below the file system brings the incarnation along.
@@ -129,7 +132,7 @@ func (n *modelNode) cut() { n.link, n.streaming, n.sending = n.w.number(), false
 
 func (n *modelNode) position() protocol.SealReply {
 	return protocol.SealReply{RunID: n.runID(), Incarnation: n.incarnation(), Promised: n.promised, DataEpoch: n.dataEpoch(), Offset: int64(len(n.history)),
-		Recovering: n.recovering, Unfit: n.unfit, Stopping: n.stopping, Restarted: !n.joined}
+		Recovering: n.recovering, Unfit: n.unfit, Stopping: n.stopping, Restarted: !n.joined, Data: n.dataSet()}
 }
 
 // obey executes a request as package backend documents it.
@@ -292,7 +295,7 @@ func (n *modelNode) confirmed(h pair, at int) bool {
 // write appends a client's write; its answer leaves with release.
 func (n *modelNode) write(id int) {
 	if n.serving && !n.frozen && !n.engineHeld() && n.mayServe() {
-		n.history = append(n.history, record{id: id})
+		n.history = append(n.history, record{id: id, holders: n.told()})
 	}
 }
 

@@ -123,7 +123,7 @@ func withoutStalled(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 		return best, ""
 	}
 	rest := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return n.addr == best.addr })
-	switch next, reason := pick(g, rest); {
+	switch next, _, reason := pick(g, rest); {
 	case reason == "" && mayReplace(g, a, rest, next):
 		return next, ""
 	case moreMayCome(g, a, sealed, waited):

@@ -328,7 +328,7 @@ func (s *step) stable() {
 		s.explain(g.Master.Addr + otherSentinelsText(g.Name))
 		return
 	}
-	if e := s.promised(); e > g.Epoch {
+	if e := s.promised(); e > g.Epoch || m.aheadOfLog(g) {
 		s.seal(e+1, group.ForPromise, g.Master.Addr, 0)
 		return
 	}

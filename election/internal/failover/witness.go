@@ -23,8 +23,12 @@ import (
 
 // covered reports whether some node that can become master has at least as much data as n, and
 // therefore has every write that n acknowledged. Offsets from before the first epoch cannot be compared,
-// so no node can substitute for the stopping master of a new group.
+// so a new group compares histories (firstStart). If its nodes are too old for that, no node can substitute
+// for its stopping master.
 func (n sealedNode) covered(g *group.Group, sealed []sealedNode) bool {
+	if (firstStart{g, sealed}).applies(g.Holders) {
+		return !n.Recovering && slices.ContainsFunc(sealed, func(other sealedNode) bool { return other.eligible() && other.contains(n) })
+	}
 	hasEpoch := func(other sealedNode) bool { return other.DataEpoch > 0 }
 	if n.Stopping && n.addr == g.Attempt.Prefer && g.Opened.Epoch == 0 && !slices.ContainsFunc(sealed, hasEpoch) {
 		return false
