@@ -2,10 +2,14 @@ package consensus
 
 import (
 	"bufio"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
 	"time"
+
+	"holdfast/backend/protocol"
 )
 
 // port is the listener on the raft port. It inspects the first byte of each connection. A connection
@@ -18,6 +22,7 @@ type port struct {
 	tls       *TLS // TLS settings; nil if TLS is disabled
 	log       *slog.Logger
 	refusals  *lastLogged
+	strangers *protocol.Strangers
 
 	accepted chan net.Conn // connections that Accept returns to raft
 	closing  chan struct{}
@@ -32,7 +37,7 @@ type port struct {
 const firstByteWait = 10 * time.Second
 
 func (n *Node) newPort(ln net.Listener) *port {
-	p := &port{Listener: ln, handshake: n.acceptMember, tls: n.cfg.TLS, passwords: n.cfg.passwords, log: n.log, refusals: newLastLogged(), accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
+	p := &port{Listener: ln, handshake: n.acceptMember, tls: n.cfg.TLS, passwords: n.cfg.passwords, log: n.log, refusals: newLastLogged(), strangers: &n.strangers, accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
 	p.wg.Add(1)
 	go func() { defer p.wg.Done(); p.serve() }()
 	return p
@@ -134,9 +139,14 @@ func peek(conn net.Conn) (in *bufio.Reader, first byte, err error) {
 	return in, b[0], nil
 }
 
-// refused logs why a connection was refused, once in a while for each host.
+// refused logs why a connection was refused, once in a while for each host. A caller with another
+// password is also reported: it may be a group that still lists this address.
 func (p *port) refused(conn net.Conn, why error) {
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	if errors.Is(why, errOtherPassword) {
+		p.strangers.Note(host, fmt.Errorf("a sentinel at %s calls this one with another password, and is refused: "+
+			"give both the same password, or remove this address from that sentinel's group", host), time.Now())
+	}
 	if !p.refusals.repeats(host) {
 		p.log.Warn("Refused a connection to the raft port", "from", host, "error", why.Error())
 	}
