@@ -1,12 +1,12 @@
 package proxy
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/election/topology"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
 )
@@ -16,8 +16,8 @@ import (
 //
 //  1. A read of the category @slow does not go to a reserved holder (freshness.Reserve). Another replica
 //     answers it, or else the master. Cursor reads are exempt, because COUNT bounds their work.
-//  2. A read that resembles one which is running long would block the master just as long. It waits for a
-//     replica instead, for almost hold-timeout.
+//  2. A read that resembles one which is running long would block the master just as long, and could have it
+//     replaced. It waits for a replica instead, and fails after hold-timeout.
 //
 // The reserved holders are computed when something changes, so a read only tests a flag.
 
@@ -87,27 +87,30 @@ func firstArgument(frame []byte) string {
 	return ""
 }
 
-// ranLong reports whether a read with this command and first argument is running long at the replica, or
-// has just done so.
-func (u *upstream) ranLong(cmd *command.Command, first []byte) bool {
-	r := &u.node.longRead
-	return r.cmd == cmd && r.first == string(first) && (u.node.executesLong || u.loop.proxy.clock.since(r.endedAt) < longReadMemory)
+// ranLong reports whether a read with this command and first argument is running long at a replica, or has
+// just done so. That includes replicas that count as down because of the read.
+func (sh *shard) ranLong(cmd *command.Command, args [][]byte) bool {
+	if sh.topology == nil || len(args) < 2 {
+		return false
+	}
+	return slices.ContainsFunc(sh.topology.Replicas, func(replica topology.Node) bool {
+		n := sh.loop.nodeAt(replica.Addr)
+		r := &n.longRead
+		return r.cmd == cmd && r.first == string(args[1]) && (n.executesLong || sh.loop.proxy.clock.since(r.endedAt) < longReadMemory)
+	})
 }
 
 // slowReader returns the upstream for a read that may be slow and that chooseReader would give to the
 // master. It returns nil if the read has to wait for a replica.
 func (s *upstreamPool) slowReader(r *readState, needs *freshness.Requirement, cmd *command.Command, args [][]byte) *upstream {
-	if len(args) < 2 || !slices.ContainsFunc(s.replicas, func(u *upstream) bool { return u.ranLong(cmd, args[1]) }) {
+	if !s.shard.ranLong(cmd, args) {
 		return s.master
 	}
-	if u := s.freshReplica(r, len(s.replicas), needs, true); u != nil {
-		return u
+	u := s.freshReplica(r, len(s.replicas), needs, true)
+	if u == nil {
+		s.learnAboutReplicas(needs)
 	}
-	if p := s.loop.proxy; p.clock.since(cmp.Or(r.waitingSince, p.clock.now())) >= p.cfg.HoldTimeout*9/10 {
-		return s.master // rather than fail at hold-timeout
-	}
-	s.learnAboutReplicas(needs)
-	return nil
+	return u
 }
 
 // slowClients returns the client of the long read e, and the clients whose pending reads at this replica
