@@ -3,8 +3,11 @@ package days
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
+
+	"holdfast/election/topology"
 )
 
 // checkReplicas sends writes whose results could depend on a node's history, and compares the data of all nodes.
@@ -40,6 +43,19 @@ func (d *day) checkReplicas() {
 		}
 		return nil
 	})
+}
+
+// checkReplicates returns nil if the group lists the machine's node as a connected replica.
+func (d *day) checkReplicates(m *machine) error {
+	t, err := d.topology()
+	if err != nil {
+		return err
+	}
+	listed := slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return n.Up && d.memberAt(n.Addr) == m })
+	if link := m.info(nodePort)["master_link_status"]; !listed || link != "up" {
+		return fmt.Errorf("its link is %q, and the group has the replicas %v", link, t.Replicas)
+	}
+	return nil
 }
 
 // epoch returns the group's epoch, or 0 if it has none.

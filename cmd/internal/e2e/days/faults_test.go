@@ -159,6 +159,10 @@ func (d *day) staleNames() {
 		m.setIP(r.ip)
 		d.net.publish(m.name, r)
 		d.revive(m)
+		d.await("the node replicates again", func() error { return d.checkReplicates(m) })
+		if time.Now().After(r.staleUntil) {
+			d.Fatalf("the group did not learn the new address of %s before DNS had it", m)
+		}
 		d.awaitWhole()
 	}
 	d.clients.start(d.members)
