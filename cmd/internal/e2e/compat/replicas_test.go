@@ -92,7 +92,7 @@ var shrunkLines = []string{
 
 func newRandomWriter(t *testing.T, uses func(command string) bool) *randomWriter {
 	w := &randomWriter{t: t, master: dialRaw(t, startComparedNode(t)), seed: slices.Concat([]string{"FLUSHALL"}, seedLines, shrunkLines)}
-	w.master.ask("CONFIG", "SET", "repl-backlog-size", "16mb", "repl-diskless-sync-delay", "0")
+	w.master.ask("CONFIG", "SET", "repl-backlog-size", "16mb", "repl-diskless-sync-delay", "0", "stream-node-max-entries", "2") // small nodes let a trim with ~ remove entries
 	w.gen = newGenerator(*differSeed, slices.DeleteFunc(writeGrammars(w.master), func(g grammar) bool { return !uses(g.full) }))
 	w.gen.anyResult, w.gen.shortTimes = true, true
 	return w
