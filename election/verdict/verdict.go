@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"fmt"
+	"slices"
 
 	"holdfast/backend/protocol"
 )
@@ -36,6 +37,9 @@ type Verdicts struct {
 	Failover Verdict `json:"failover"` // the group would serve again if the master's machine were lost now
 	Whole    Verdict `json:"whole"`    // nothing is missing, so any one machine may be restarted
 
+	// Healthy is set if the group needs no attention: it is whole, or else it serves, would survive the loss of its
+	// master's machine, and has no problem.
+	Healthy bool `json:"-"`
 	// Leaderless says why the sentinels have no leader, or is "".
 	Leaderless string `json:"-"`
 	// Absent names a component that is not running in its role, or is nil. Whole requires that, and more.
@@ -52,7 +56,12 @@ type Finding struct {
 
 // Judge returns the verdicts on a group.
 func Judge(f Facts) Verdicts {
-	g := readGroup(f)
+	v := readGroup(f).judge()
+	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f)
+	return v
+}
+
+func (g *group) judge() Verdicts {
 	v := Verdicts{Findings: g.findings(), Leaderless: g.leaderless, Absent: g.absent()}
 	v.Serving = g.serving(v.Findings)
 	v.Quorum = g.quorum()
@@ -61,10 +70,11 @@ func Judge(f Facts) Verdicts {
 	return v
 }
 
-// Healthy reports whether the group needs no attention: it is whole, or else it serves, would survive the loss
-// of its master, and has no problem.
-func (v *Verdicts) Healthy() bool {
-	return v.Whole.Holds() || v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == ""
+// wholeAsItIs reports whether the group is whole, apart from silent addresses of sentinels that are not members.
+// Such a sentinel is worth waiting for, because it may be about to join. But it may also have left for good.
+func wholeAsItIs(f Facts) bool {
+	f.Sentinels = slices.DeleteFunc(slices.Clone(f.Sentinels), func(s Sentinel) bool { return s.Err != nil })
+	return readGroup(f).judge().Whole.Holds()
 }
 
 // count formats n with the singular or plural of noun.

@@ -154,6 +154,9 @@ func TestJudge(t *testing.T) {
 	}{
 		{"healthy", 3, func(*world) {}, "yyyy 0", "2 replicas can take over"},
 		{"a single machine", 1, func(*world) {}, "yyny 0", "pauses while a machine restarts"},
+		{"a former sentinel is still listed", 1, func(w *world) {
+			w.edit = func(f *Facts) { f.Sentinels = append(f.Sentinels, Sentinel{Addr: "m1:8001", Err: errDown}) }
+		}, "yynn 0", "m1:8001"},
 		{"two machines", 2, func(*world) {}, "yyny 0", "1 of 2 sentinels could vote"},
 		{"no reply", 3, func(w *world) { w.edit = func(f *Facts) { *f = Facts{} } }, "nnnn 1", "no sentinel answers"},
 
@@ -240,7 +243,7 @@ func TestJudge(t *testing.T) {
 			w.released = released
 			c.change(w)
 			v := Judge(w.facts())
-			got := fmt.Sprintf("%.1s%.1s%.1s%.1s %d", v.Serving.Answer, v.Quorum.Answer, v.Failover.Answer, v.Whole.Answer, map[bool]int{false: 1}[v.Healthy()])
+			got := fmt.Sprintf("%.1s%.1s%.1s%.1s %d", v.Serving.Answer, v.Quorum.Answer, v.Failover.Answer, v.Whole.Answer, map[bool]int{false: 1}[v.Healthy])
 			if text := fmt.Sprintf("%+v", v); got != c.want || !strings.Contains(text, c.reason) {
 				t.Errorf("%s (released: %v): got %s, want %s with %q\n%s", c.name, released, got, c.want, c.reason, text)
 			}

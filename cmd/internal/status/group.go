@@ -81,7 +81,7 @@ func (p *groupStatus) summary() (state, waits string) {
 		return "no sentinel leads", p.verdicts.Leaderless
 	case t.Phase != topology.Stable:
 		return string(t.Phase), t.Reason
-	case !p.verdicts.Healthy():
+	case !p.verdicts.Healthy:
 		return "stable but impaired", t.Reason
 	default:
 		return "stable", t.Reason
@@ -134,7 +134,7 @@ func printSummary(w io.Writer, p *groupStatus) {
 		}
 	}
 	degraded := ""
-	if t.Degraded && !p.verdicts.Whole.Holds() {
+	if t.Degraded && !p.verdicts.Healthy {
 		degraded = " (degraded: replicas are missing)"
 	}
 	state, waits := p.summary()

@@ -75,7 +75,7 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 	switch {
 	case o.Wait > 0 && !p.verdicts.Whole.Holds():
 		return fmt.Errorf("after %v the group is not fully available: %s", o.Wait, p.verdicts.Whole.Reason)
-	case !p.verdicts.Healthy():
+	case !p.verdicts.Healthy:
 		return ErrUnhealthy
 	}
 	return nil

@@ -183,5 +183,5 @@ func TestManualForDisasters(t *testing.T) {
 	s.lose(2)
 	s.follow(recoveryPage, "Only one machine is left", 3)
 	s.has(3, "abc", "second")
-	s.eventually([]block{{text: servesWithOneCopy}, {text: "holdfast cli -p 26379 sentinel reset mymaster\nholdfast status --wait 5s"}}, 3)
+	s.eventually([]block{{text: servesWithOneCopy}, {text: "holdfast cli -p 26379 sentinel reset mymaster\nholdfast status"}}, 3)
 }
