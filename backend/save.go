@@ -83,8 +83,13 @@ func aofErrorText(err error) string { return "MISCONF Errors writing to the AOF 
 // with the lowest hz setting.
 const slowPause = 1100 * time.Millisecond
 
-// pauseForDisk pauses writes while the disk cannot keep up with them. The engine lock is held.
+// pauseForDisk pauses writes while the disk cannot keep up with them. A replica of a group gives up a
+// file that it cannot write instead, because write-acks would be lowered if it stopped acknowledging. The
+// engine lock is held.
 func (n *Node) pauseForDisk() {
+	if n.aof.Lagging() && n.aof.Err() != nil && n.role.Managed && !n.unit.Leads && !n.loading.Active() && !n.cfg().WriteAcksDurable {
+		n.aof.StartOver()
+	}
 	if n.aof.Lagging() {
 		n.pause.begin(n.now+slowPause.Milliseconds(), false)
 	}

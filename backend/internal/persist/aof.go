@@ -197,6 +197,15 @@ func (a *AOF) ConfigChanged(next *conf.NodeConfig, changed []string) {
 	}
 }
 
+// StartOver drops the part of the stream that waits to be written, and begins new files, as if appendonly
+// were turned off and on. The existing files stay until a rewrite has replaced them. The engine lock is held.
+func (a *AOF) StartOver() {
+	a.Log.Warn("The append-only file cannot be written and is too far behind: it will be rewritten when the disk works again", "err", a.failed)
+	a.Stop()
+	a.start(a.Config(), nil, 0, nil)
+	a.rewriteWhenPossible()
+}
+
 // Stop stops writing the file. It closes the file in the background. The engine lock is held.
 func (a *AOF) Stop() {
 	if a.rewrite.cancel != nil {
