@@ -59,11 +59,6 @@ func (n *Node) loadLog() (head []byte, err error) {
 	if err := n.readLog(n.tasks.Context(), s); err != nil {
 		return nil, err
 	}
-	if !s.placed {
-		if err := n.lastCopy.nameFiles(n.aof.Dir().Paths()...); err != nil {
-			return nil, err
-		}
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	keys := n.store.Len()
@@ -77,6 +72,8 @@ func (n *Node) loadLog() (head []byte, err error) {
 		if n.role.Kind != role.Master {
 			return nil, nil
 		}
+	} else {
+		n.lastCopy.nameFiles()
 	}
 	n.stream.Activate()
 	return aof.AppendPlace(nil, n.aof.Place()), nil

@@ -129,21 +129,14 @@ func (c *lastCopy) atRisk(sync repl.Sync) (repl.Origin, bool) {
 
 // nameFiles gives a replication ID to the data that was just loaded from files that have none. It is
 // derived from their contents, so the sentinels recognize the same files on several machines.
-func (c *lastCopy) nameFiles(files ...string) error {
-	n := c.n
-	n.loading.Expect(0)
-	id, err := datafiles.Fingerprint(n.loading.Reader, files...)
-	if err != nil {
-		return err
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// The engine lock is held.
+func (c *lastCopy) nameFiles() {
+	n, id := c.n, c.n.loading.Fingerprint()
 	if n.role.Managed {
 		n.stream.Reset(repl.NewHistory(id, 0, 0), 0, 0)
 	} else { // a master without replicas records no stream
 		c.loadedID = id
 	}
-	return nil
 }
 
 // describe returns what the sentinels need to compare the node's data with that of others. The engine

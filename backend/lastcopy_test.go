@@ -198,9 +198,10 @@ func TestBroughtSnapshotIsKept(t *testing.T) {
 		}
 		if !running {
 			p = begin(t, p.dir, "--appendonly", "yes").loadedAsMember()
+		} else {
+			p.must("SAVE")
+			p.must("SAVE")
 		}
-		p.must("SAVE")
-		p.must("SAVE")
 		p.keeps()
 	}
 }

@@ -103,11 +103,6 @@ func (n *Node) loadFile(name string) error {
 	n.setup.Adopt(info.Setup)
 	n.mu.Unlock()
 	old.Close()
-	if keys > 0 && len(info.StreamID) != repl.IDLen {
-		if err := n.lastCopy.nameFiles(name); err != nil {
-			return err
-		}
-	}
 	for _, key := range info.Empty[:min(len(info.Empty), 100)] {
 		n.log.Warn("skipping empty key: " + key)
 	}
@@ -152,6 +147,7 @@ func (n *Node) logDamaged(info rdb.Info) {
 // loadDataFromDisk). The engine lock is held.
 func (n *Node) resumeHistory(info rdb.Info) {
 	if len(info.StreamID) != repl.IDLen {
+		n.lastCopy.nameFiles()
 		return
 	}
 	n.stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)

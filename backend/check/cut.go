@@ -36,7 +36,7 @@ func cutLate(r Report, late *aof.Late, until int64, last bool) (kept string, err
 		return "", fmt.Errorf("%w: AOF %s has nothing before timestamp %d, aborting", ErrNotCut, name, until)
 	case !last:
 		return "", fmt.Errorf("%w: Failed to truncate AOF %s to timestamp %d to offset %d because it is not the last file: "+
-			"first delete the later files and remove them from the manifest", ErrNotCut, name, until, late.At)
+			"first move the later files aside and remove them from the manifest", ErrNotCut, name, until, late.At)
 	}
 	return cut(r.File, late.At, true)
 }

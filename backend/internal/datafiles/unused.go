@@ -1,8 +1,6 @@
 package datafiles
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +11,6 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/repl"
 	"holdfast/conf"
 )
 
@@ -51,22 +48,6 @@ func Unused(dir string) (paths []string) {
 func PreserveSnapshot(file string, modified time.Time) (string, error) {
 	kept := unusedDir(filepath.Dir(file), "rdb", modified)
 	return kept, Preserve(kept, file)
-}
-
-// Fingerprint returns a replication ID for data files that record none. It depends only on their
-// contents, so nodes that have loaded copies of the same files agree that they have the same data.
-func Fingerprint(watch func(io.Reader) io.Reader, files ...string) (string, error) {
-	sum := sha256.New()
-	for _, name := range files {
-		_, err := Files{Watch: watch}.read(name, func(r io.Reader) error {
-			_, err := io.Copy(sum, r)
-			return err
-		})
-		if err != nil {
-			return "", err
-		}
-	}
-	return hex.EncodeToString(sum.Sum(nil))[:repl.IDLen], nil
 }
 
 // Preserve creates durable hard links to files in dir, which is fast and takes no extra space. It

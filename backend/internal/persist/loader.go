@@ -8,10 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zeebo/xxh3"
+
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
 )
 
@@ -25,6 +28,7 @@ type Loader struct {
 	active      atomic.Bool
 	began       atomic.Int64 // start of the current load, in Unix nanoseconds
 	total, read atomic.Int64 // bytes to load (0 if unknown) and bytes read so far
+	fingerprint atomic.Pointer[string]
 }
 
 // Active reports whether the node is loading a file and therefore has no data to serve.
@@ -55,7 +59,20 @@ func (l *Loader) Reader(r io.Reader) io.Reader { return &countingReader{l, r} }
 
 // ReadLog passes the contents of the append-only files to sink.
 func (l *Loader) ReadLog(ctx context.Context, dir *aof.Dir, sink aof.Sink) error {
-	return dir.Load(sink, l.Config().AOFLoadTruncated, func(r io.Reader) io.Reader { return l.Reader(&delayedReader{l, ctx, r}) })
+	sum := xxh3.New()
+	defer l.setFingerprint(sum)
+	return dir.Load(sink, l.Config().AOFLoadTruncated, func(r io.Reader) io.Reader {
+		return l.Reader(&delayedReader{l, ctx, io.TeeReader(r, sum)})
+	})
+}
+
+// Fingerprint returns a replication ID for the files of the last ReadLog or ReadSnapshot. It depends only
+// on their contents, so nodes that have loaded copies of the same files get the same ID.
+func (l *Loader) Fingerprint() string { return *l.fingerprint.Load() }
+
+func (l *Loader) setFingerprint(sum *xxh3.Hasher) {
+	id := fmt.Sprintf("%x%s", sum.Sum128().Bytes(), repl.NoID)[:repl.IDLen]
+	l.fingerprint.Store(&id)
 }
 
 // Progress describes how much has been read, for status messages.
@@ -81,7 +98,9 @@ func (l *Loader) ReadSnapshot(name string) (*store.Store, rdb.Info, error) {
 	if stat, err := f.Stat(); err == nil {
 		l.total.Store(stat.Size())
 	}
-	info, err := rdb.LoadUnder(l.Reader(f), fresh, l.Watch(l.Tasks.Context()))
+	sum := xxh3.New()
+	defer l.setFingerprint(sum)
+	info, err := rdb.LoadUnder(l.Reader(io.TeeReader(f, sum)), fresh, l.Watch(l.Tasks.Context()))
 	if err != nil {
 		fresh.Close()
 		return nil, info, err
