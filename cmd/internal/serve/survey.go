@@ -89,6 +89,9 @@ func (p plan) survey(ctx context.Context, m memory, hosts []string) []answer {
 	defer cancel()
 	return view.All(slices.Compact(slices.Sorted(slices.Values(without(hosts, p.self)))), func(host string) answer {
 		a := p.ask(ctx, host)
+		if a.running && len(a.machines) == 1 && isClosed(p.addr(host, nodePort)) { // it may be an unconfirmed copy, whose log must not gain members
+			a = answer{host: host, err: errors.New("its node does not run: see holdfast status there")}
+		}
 		if a.leads && m.owns(a, p.self) {
 			cancel()
 		}

@@ -18,8 +18,8 @@ import (
 func TestServeFounderReturnsToItsGroup(t *testing.T) {
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
-		all := newServers(t, hub)[:2]
-		founder, other := all[0], all[1]
+		three := newServers(t, hub)
+		all, founder, other, newcomer := three[:2], three[0], three[1], three[2]
 		start := func(s *server, flag string) {
 			var err error
 			s.process, err = child.Start(s.command("serve", flag, founder.ip, "--password-file", "password"))
@@ -50,6 +50,9 @@ func TestServeFounderReturnsToItsGroup(t *testing.T) {
 			}
 		}
 		restore()
+		start(newcomer, "--join")
+		newcomer.awaitStatus("its node does not run")
+		newcomer.stop()
 		reunite("a copy")
 
 		restore()
