@@ -27,6 +27,7 @@ type Answers struct {
 	drained        drained
 	progress       progress
 	backoff        backoff
+	repeats        repeats
 	newcomers      map[string]time.Time // when each unknown replica was first seen
 	lastDiskSwitch time.Time            // when this leader last started a switchover because of a disk failure
 }

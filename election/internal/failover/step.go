@@ -43,7 +43,7 @@ const (
 //  7. The commit of rule 6 publishes the new topology to the proxies. All other nodes are told to
 //     replicate from the new master, including the old master when it returns (followers).
 //  8. A failed attempt restarts with the next epoch (failed). Nothing else changes between sealing and the
-//     barrier.
+//     barrier. Attempts that make no progress back off (repeats.go).
 //
 // The set of replicas that acknowledge writes is otherwise changed only while no failover is in
 // progress (holders.go).
@@ -282,13 +282,17 @@ func (s *step) incarnation(addr string) string {
 }
 
 // odown begins a failover when the sentinels agree that the master is down, and returns whether
-// they do.
+// one is beginning.
 func (s *step) odown() bool {
 	g, r := s.g, &s.a.recheck
 	votes := g.Votes(func(id string) bool { return s.now.Sub(s.a.sentinels[id]) <= freshFor })
 	if votes < g.Settings.Quorum {
 		*r = recheck{}
 		s.askWitnesses()
+		return false
+	}
+	if s.postpones(whileServing) {
+		*r, s.remark = recheck{}, disputedText(g)
 		return false
 	}
 	if r.runID != g.Master.RunID || s.now.Sub(r.at) > recheckFor {
@@ -337,7 +341,7 @@ func (s *step) stable() {
 		return
 	}
 	s.followers()
-	s.remark = cmp.Or(s.scripts(), s.disks(), s.degradedByLoading())
+	s.remark = cmp.Or(s.remark, s.scripts(), s.disks(), s.degradedByLoading())
 	if !s.stalls() {
 		s.holders()
 		s.replaceStopping()
