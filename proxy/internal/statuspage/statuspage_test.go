@@ -20,8 +20,8 @@ import (
 
 // fakeProxy is a proxy with three nodes, which counts the work that its page causes.
 type fakeProxy struct {
-	idleFor               time.Duration
-	counts, queries, open atomic.Int64
+	idleFor                      time.Duration
+	counts, queries, dials, open atomic.Int64
 }
 
 // startPage records until the test ends. The proxy gets 100 requests per second, and each node has 7 keys.
@@ -35,6 +35,7 @@ func (f *fakeProxy) startPage(t *testing.T) *Page {
 			return uint64(100 * time.Since(began).Seconds())
 		},
 		DialNode: func(context.Context, string) (*client.Conn, error) {
+			f.dials.Add(1)
 			near, far := net.Pipe()
 			go f.serve(far)
 			return client.New(near, client.Options{}), nil
@@ -96,6 +97,21 @@ func TestViewersShareASurvey(t *testing.T) {
 		time.Sleep(3 * sampleEvery)
 		if n := f.open.Load(); n != 1 {
 			t.Errorf("%d connections after the viewers have left, want only the master's", n)
+		}
+	})
+}
+
+// A connection that stays open would hide that no new one can be made.
+func TestSurveyReconnects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeProxy{idleFor: time.Hour}
+		p := f.startPage(t)
+		for range reconnectEvery/time.Second + 1 {
+			p.snapshot()
+			time.Sleep(time.Second)
+		}
+		if n := f.dials.Load(); n != 6 {
+			t.Errorf("%d connections to 3 nodes, want two to each", n)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -15,10 +16,20 @@ import (
 // survey asks nodes and sentinels for what the page shows but the proxy does not need for routing.
 type survey struct {
 	nodes, sentinels links
+	connectedAt      time.Time
 }
+
+// reconnectEvery limits the age of a survey's connections. A failover needs new connections, and an old one
+// would hide that a certificate has expired or a password has changed.
+const reconnectEvery = 5 * time.Second
 
 // complete adds the answers of all nodes and sentinels to s, and the verdicts if they are a Holdfast group.
 func (v *survey) complete(ctx context.Context, s *Snapshot) {
+	if time.Since(v.connectedAt) >= reconnectEvery {
+		v.nodes.disconnect()
+		v.sentinels.disconnect()
+		v.connectedAt = time.Now()
+	}
 	var addrs []string
 	for _, x := range s.Sentinels {
 		addrs = append(addrs, x.Addr)
