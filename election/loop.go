@@ -72,6 +72,7 @@ type loop struct {
 	changingMembers bool      // this leader is executing a membership change
 	handover        handover
 	waitTimes       waitTimes
+	restored        *restoredLog
 	proposing       bool      // a raft proposal made by loop.register, such as adding a sentinel or group, has not finished yet
 	wakeAt          time.Time // when the next iteration must run at the latest; zero means at the next tick
 }
@@ -82,6 +83,7 @@ func newLoop(s *Sentinel) *loop {
 		inbox: make(chan func(), inboxSize), ended: make(chan struct{}),
 		written: localconf.Masters(s.cfg), groups: map[string]*monitored{}, peers: map[string]*peer{}, reports: map[string]report{},
 	}
+	l.restored = openRestoredLog(s.cfg.Dir, s.log)
 	l.members.written = membership.Format(s.raftConfig().Members)
 	if s.wrapRaft != nil {
 		l.raft = s.wrapRaft(l.raft)
@@ -195,6 +197,9 @@ func (l *loop) turn(now time.Time) {
 	l.readMembers()
 	l.saveGroups(state)
 	l.observe(state)
+	if l.restored.confirm(state, l.groups) {
+		l.start(l.restored.mark)
+	}
 	l.judge(state, now)
 	l.warnIfLeaderless(state, now)
 	if !l.leads() {
@@ -208,6 +213,7 @@ func (l *loop) turn(now time.Time) {
 	for _, name := range state.Names() {
 		g, m := state.Groups[name], l.groups[name]
 		a := l.updateAnswers(g, m, now)
+		a.Restored = l.restored.doubts(name)
 		m.probeNodes(g, l.term)
 		l.vote(m.shortcuts.withVerdicts(g), m, a, now)
 		plan := failover.Step(m.shortcuts.withVerdicts(g), a, now)

@@ -77,7 +77,7 @@ func (n *Node) Admit(addr string, peer Identity) (err error) {
 	case own.matches(peer):
 	case slices.Contains(own.Members, peer.Self) && slices.Contains(peer.Members, own.Self):
 		err = fmt.Errorf("sentinel %s at %s has a raft log from a different bootstrap than %s and is refused: "+
-			"stop the one with the outdated log, remove raft.db and snapshots from its dir, and start it again", peer.Self.ID, addr, own.Self.ID)
+			"stop the one with the outdated log, move raft.db and snapshots out of its dir, and start it again", peer.Self.ID, addr, own.Self.ID)
 	case own.claimBy(peer) == protocol.OtherLog:
 		err = fmt.Errorf("the sentinel at %s belongs to another group (members %s), which lists this one, and is refused: "+
 			"stop that group's machines if they are outdated, or else remove %s from that group", addr, formatMembers(peer.Members), own.Self.ID)

@@ -16,6 +16,7 @@ type Answers struct {
 	Term       uint64 // raft term, which is sent to the nodes
 	Committing bool   // a raft proposal is in progress, so Step must not start another
 	Level      int    // newest raft log format version that may be written (see group.Raise)
+	Restored   bool   // the raft log is a copy that may be out of date (see doubtLog)
 
 	ForgetAfter time.Duration // how long a node must be gone before it is removed from the group; 0: never
 

@@ -78,6 +78,41 @@ func TestModelFirstStart(t *testing.T) {
 	}
 }
 
+// The only holder stops, and never learns that it was replaced. Only the sentinels can tell that their log is
+// a copy from that time.
+func TestModelCopiedLog(t *testing.T) {
+	for seed := range uint64(few() / 4) {
+		w := newWorld(t, seed, group.Settings{WriteAcks: 1})
+		w.durable = true
+		master, stale, current := w.cast()
+		killAll(current)
+		w.until(2000, "one holder is left", w.heldOnlyBy(stale))
+		w.run(50)
+		backup := w.state
+		killAll(stale)
+		current.start()
+		w.until(2000, "the other holder is left", w.heldOnlyBy(current))
+		w.run(50)
+		killAll(master, current)
+		w.restoreLog(backup)
+		w.leaders[0].a.Restored = true
+		master.history, master.name = nil, ""
+		master.start()
+		stale.start()
+		if w.run(5000); w.group().Serving() {
+			w.fail("a master serves without %s", current.addr)
+		}
+		current.history, current.name = nil, ""
+		current.start()
+		w.settle() // checkMaster fails unless the loss was announced
+	}
+}
+
+// heldOnlyBy returns a function that reports whether this node is the only holder.
+func (w *world) heldOnlyBy(holder *modelNode) func() bool {
+	return func() bool { return w.group().Next == nil && w.group().Holders.Same(1, []string{holder.name}) }
+}
+
 // The sentinels' log is restored to a time when one replica was the only holder. Since then the other has
 // taken its place, with or without a failover. No master may lack a write unless a loss is announced.
 func TestModelRestoredLog(t *testing.T) {
@@ -85,11 +120,8 @@ func TestModelRestoredLog(t *testing.T) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: 1})
 		w.durable = true
 		master, stale, current := w.cast()
-		only := func(holder *modelNode) func() bool {
-			return func() bool { return w.group().Next == nil && w.group().Holders.Same(1, []string{holder.name}) }
-		}
 		killAll(current)
-		w.until(2000, "one holder is left", only(stale))
+		w.until(2000, "one holder is left", w.heldOnlyBy(stale))
 		backup := w.state
 		current.start()
 		w.cast()
@@ -98,7 +130,7 @@ func TestModelRestoredLog(t *testing.T) {
 			w.cast()
 		}
 		killAll(stale)
-		w.until(2000, "the other holder is left", only(current))
+		w.until(2000, "the other holder is left", w.heldOnlyBy(current))
 		w.run(50)
 		if w.group().Epoch > backup.Groups["m"].Epoch+1 || w.group().Master.Addr != master.addr {
 			continue // a lost message has caused a failover
@@ -107,7 +139,7 @@ func TestModelRestoredLog(t *testing.T) {
 			master.frozen = true
 			w.restoreLog(backup)
 			master.frozen, master.released = false, 1<<30 // the model checks answers against the log
-			w.until(6000, "the log has caught up", func() bool { return w.servesAfter(backup.Groups["m"].Epoch)() && only(current)() })
+			w.until(6000, "the log has caught up", func() bool { return w.servesAfter(backup.Groups["m"].Epoch)() && w.heldOnlyBy(current)() })
 			continue
 		}
 		killAll(master, current)

@@ -18,26 +18,29 @@ import (
 //     to SEAL. If the node with the most data has holders that come after the log's, or that the log does
 //     not know, enough of these must have sealed as well. The old master can stand in for them only if the
 //     data is of its epoch.
-//  3. Otherwise the choice waits, until every node has sealed or an operator forces it. Possible data loss is
-//     then announced.
+//  3. A log that is known to be a copy (Answers.Restored) proves nothing about the holders: its own may have
+//     stopped before they were replaced. Only the old master counts.
+//  4. If rule 2 or 3 is not met, the choice waits until every node has sealed or an operator forces it.
+//     Possible data loss is then announced.
 
 // aheadOfLog reports whether the serving master has holders that the raft log never had (rule 1).
 func (n *node) aheadOfLog(g *group.Group) bool {
 	return n.masterOf(g) && max(n.probe.HoldersVersion, n.probe.HoldersPending) > g.LastVersion
 }
 
-// doubtLog applies rules 2 and 3 to a choice that the raft log allows. Its results are those of mayChoose.
+// doubtLog applies rules 2 to 4 to a choice that the raft log allows. Its results are those of mayChoose.
 func doubtLog(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) (loss, reason string) {
 	members := countMembers(g, a, sealed)
 	unmet := func(h group.Holders) bool { return h.N == 0 || members.count(h) < needed(h) }
-	if !slices.ContainsFunc(laterHolders(g, a, sealed), unmet) {
+	unproven := a.Restored && g.Opened.Epoch > 0 && g.Holders.N > 0 && !hasOldMaster(g, a, sealed)
+	if !unproven && !slices.ContainsFunc(laterHolders(g, a, sealed), unmet) {
 		return "", ""
 	}
 	const outdated = "the sentinels' log is out of date, perhaps restored from a backup"
 	if len(sealed) == len(g.Nodes) || g.Attempt.Cause == group.ForForce || g.Settings.Available && waited > g.Settings.FailoverTimeout {
 		return outdated, ""
 	}
-	return "", "promotion = safe: waiting for replicas, because the nodes name other holders than the sentinels do: " + outdated +
+	return "", "promotion = safe: waiting for replicas, because the holders may have changed: " + outdated +
 		missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
 }
 
@@ -53,12 +56,17 @@ func laterHolders(g *group.Group, a *Answers, sealed []sealedNode) []group.Holde
 	switch {
 	case newest.DataEpoch > g.Opened.Epoch:
 		return told
-	case newest.DataEpoch < g.Opened.Epoch, oldSealed(g, sealed) != nil, restartedMaster(g, a, sealed) != nil:
+	case newest.DataEpoch < g.Opened.Epoch, hasOldMaster(g, a, sealed):
 		return nil
 	case g.Holders.N == 0: // a replica may have missed that change, and the choice announces a loss anyway
 		return nil
 	}
 	return told[1+slices.IndexFunc(told, func(h group.Holders) bool { return g.Holders.Same(h.N, h.Members) }):]
+}
+
+// hasOldMaster reports whether an old master has sealed with all its data.
+func hasOldMaster(g *group.Group, a *Answers, sealed []sealedNode) bool {
+	return oldSealed(g, sealed) != nil || restartedMaster(g, a, sealed) != nil
 }
 
 // parseHolders reads protocol.DataSet.Holders, oldest first. A master that never served has none.
