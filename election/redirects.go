@@ -3,6 +3,7 @@ package election
 import (
 	"context"
 	"net"
+	"slices"
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/resolver"
@@ -67,9 +68,7 @@ func expecting(host string, o client.Options) client.Options {
 // withRedirects adds a group's redirects to a NODES request, if the node knows them.
 func withRedirects(nodes protocol.Request, g *group.Group, to *node) protocol.Request {
 	if to.hello != nil && to.hello.Can(protocol.CapRedirects) {
-		for _, r := range g.Redirects() {
-			nodes.Addrs = append(nodes.Addrs[:len(nodes.Addrs):len(nodes.Addrs)], r.String())
-		}
+		nodes.Addrs = slices.Concat(nodes.Addrs, g.Redirects())
 	}
 	return nodes
 }

@@ -8,12 +8,11 @@ const CapRedirects = "redirects"
 // Redirect says that the node with a host name has a new IP address. The sentinels send it to nodes and
 // proxies, whose DNS answers may be out of date.
 type Redirect struct {
-	Host string   `json:"host"`
-	To   string   `json:"to"`
-	From []string `json:"from"` // former IP addresses
+	Host, To string
+	From     []string // former IP addresses
 }
 
-// String encodes the redirect as an argument of NODES: host=to,from….
+// String encodes the redirect for NODES and for a topology: host=to,from….
 func (r Redirect) String() string { return r.Host + "=" + r.To + "," + strings.Join(r.From, ",") }
 
 // ParseRedirect reads an argument of NODES. ok is false if it is an ordinary address.

@@ -10,8 +10,6 @@ package topology
 import (
 	"encoding/json"
 	"fmt"
-
-	"holdfast/backend/protocol"
 )
 
 // Phase tells what the group is doing.
@@ -58,8 +56,9 @@ type Topology struct {
 	// Sentinels lists the sentinels' addresses. The sender adds it, and it does not affect Version.
 	Sentinels []string `json:"sentinels,omitempty"`
 
-	// Redirects lists the nodes that have a new IP address. The sender adds it, and it does not affect Version.
-	Redirects []protocol.Redirect `json:"redirects,omitempty"`
+	// Redirects lists the nodes that have a new IP address, each in the form of protocol.Redirect.String. The
+	// sender adds it, and it does not affect Version.
+	Redirects []string `json:"redirects,omitempty"`
 }
 
 // Newer reports whether t is more recent than old: it has a higher epoch, or the same epoch and a

@@ -29,14 +29,14 @@ func (n Node) Redirect() (r protocol.Redirect, ok bool) {
 	return protocol.Redirect{Host: host, To: n.Location.IP, From: strings.Fields(n.Location.Former)}, n.Location.Former != ""
 }
 
-// Redirects returns the redirects of all nodes that have moved. g may be nil.
-func (g *Group) Redirects() (all []protocol.Redirect) {
+// Redirects returns the encoded redirects of all nodes that have moved. g may be nil.
+func (g *Group) Redirects() (all []string) {
 	if g == nil {
 		return nil
 	}
 	for _, addr := range g.Addrs() {
 		if r, ok := g.Nodes[addr].Redirect(); ok {
-			all = append(all, r)
+			all = append(all, r.String())
 		}
 	}
 	return all

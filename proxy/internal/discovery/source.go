@@ -235,7 +235,8 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 		s.setLeaderless(addr, t.Leaderless)
 		group := s.group.known()
 		if group.has(t) && !group.Topology.Newer(t) {
-			for _, r := range t.Redirects {
+			for _, text := range t.Redirects {
+				r, _ := protocol.ParseRedirect(text)
 				resolver.Default.Redirect(r.Host, r.To, r.From)
 			}
 		}
