@@ -46,7 +46,10 @@ func (r *readiness) check(p *Proxy) error {
 
 // stranded returns an error if the proxy cannot serve again without a restart (/livez).
 func (p *Proxy) stranded() error {
-	return p.source.Stranded(func() bool { return p.health() == nil })
+	return p.source.Stranded(func() bool {
+		err := p.probeMaster(p.own)
+		return err == nil || refusesLogin(err) && p.health() == nil // a proxy needs no password of its own
+	})
 }
 
 // linger fails /readyz and keeps serving for shutdown-delay, so that a load balancer stops sending
