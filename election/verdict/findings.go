@@ -34,8 +34,8 @@ func (g *group) findings() (all []Finding) {
 
 func (g *group) inferFromTopology() (cs protocol.Conditions) {
 	if t := g.Topology; t.Serves() && g.lacksCopies() {
-		cs.Problemf("copies-missing", "each write is confirmed by %s, fewer than write-acks asks for: bring the replicas back, add a node, or accept it with SENTINEL SET %s write-acks %d",
-			count(t.WriteAcks, "replica"), g.Group, t.WriteAcks)
+		cs.Problemf("copies-missing", "each write is confirmed by %s, fewer than write-acks asks for: bring the replicas back, or add a node; if the group is to stay this small, lower write-acks with SENTINEL SET",
+			count(t.WriteAcks, "replica"))
 	}
 	return cs
 }
