@@ -158,11 +158,14 @@ func (t *durableTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 // follower in one batch. Raft reads req afterward, and so counts them as sent. Only entries of req's
 // term are added. This leader created all of those, so they validly continue the log even if it has
 // lost leadership meanwhile.
+//
+// A membership change is never added, because its write may yet fail. A follower with the shorter list could
+// then need the vote of this member, whose disk lets it cast none.
 func (t *durableTransport) gatherInto(req *raft.AppendEntriesRequest) {
 	time.Sleep(min(t.store.writer.untilDue(), time.Duration(t.store.gather.Load())))
 	for len(req.Entries) < maxEntries {
 		next := new(raft.Log)
-		if t.store.GetLog(req.Entries[len(req.Entries)-1].Index+1, next) != nil || next.Term != req.Term {
+		if t.store.GetLog(req.Entries[len(req.Entries)-1].Index+1, next) != nil || next.Term != req.Term || next.Type == raft.LogConfiguration {
 			return
 		}
 		req.Entries = append(req.Entries, next)

@@ -71,6 +71,15 @@ func TestFailedWriteOfChangeLeavesOneList(t *testing.T) {
 					}
 					failed := d.failAtChange()
 					defer d.before.Store(nil)
+					if whose == "follower" { // a removal needs this follower's disk
+						go func() {
+							select {
+							case <-failed:
+								d.before.Store(nil)
+							case <-t.Context().Done():
+							}
+						}()
+					}
 					var err error
 					switch change {
 					case "add":
@@ -140,5 +149,18 @@ func TestSoleVoterRetriesChange(t *testing.T) {
 			return true
 		})
 		c.agree()
+	}
+}
+
+func TestUnwrittenChangeIsNotGathered(t *testing.T) {
+	store := &writeBehind{LogStore: raft.NewInmemStore(), writer: newWriter(nil, nil)}
+	entries := []*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}, {Index: 3, Term: 1, Type: raft.LogConfiguration}}
+	if err := store.LogStore.StoreLogs(entries); err != nil {
+		t.Fatal(err)
+	}
+	req := &raft.AppendEntriesRequest{Term: 1, Entries: entries[:1:1]}
+	(&durableTransport{store: store}).gatherInto(req)
+	if len(req.Entries) != 2 {
+		t.Errorf("the request has %d entries, want the 2 before the change", len(req.Entries))
 	}
 }
