@@ -35,7 +35,7 @@ type evidence struct {
 	mu       sync.Mutex
 	why      error // nil if there is no evidence
 	since    time.Time
-	replaced bool // the sentinels name another master than the proxy does
+	replaced bool // the sentinels name another master process than the proxy does
 }
 
 func (e *evidence) note(why error, replaced bool) {
@@ -78,7 +78,7 @@ func (g *groupChoice) weigh(latest *topology.Topology) {
 	case !g.chosen.SameGroup(t):
 		g.stranded.note(errOtherGroup, false)
 	case g.chosen.Newer(t) && t.Serves() && t.Leaderless == "":
-		g.stranded.note(errRolledBack, t.Master.Addr != g.chosen.Master.Addr)
+		g.stranded.note(errRolledBack, t.Master.Addr != g.chosen.Master.Addr || t.Master.RunID != g.chosen.Master.RunID)
 	default:
 		g.stranded.note(nil, false)
 	}

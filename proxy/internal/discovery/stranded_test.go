@@ -22,6 +22,8 @@ func TestStrandedOnlyIfWaitingCannotHelp(t *testing.T) {
 	}
 	own, other, older := serving("own", 5, 20, "a"), serving("other", 1, 3, "a"), serving("own", 4, 10, "a")
 	unborn := &topology.Topology{Phase: topology.Failover, Master: topology.Node{Addr: "a"}}
+	restarted := serving("own", 4, 10, "a")
+	restarted.Master.RunID = "new"
 	type reports map[string]*topology.Topology
 	for name, c := range map[string]struct {
 		reports reports
@@ -40,6 +42,7 @@ func TestStrandedOnlyIfWaitingCannotHelp(t *testing.T) {
 		"restored in the same epoch":        {reports: reports{"1": serving("own", 5, 19, "a"), "2": older}, want: errRolledBack},
 		"restored, same master":             {reports: reports{"1": older, "2": older}, reaches: true},
 		"restored, another master":          {reports: reports{"1": older, "2": serving("own", 4, 11, "b")}, reaches: true, want: errRolledBack},
+		"restored, master restarted":        {reports: reports{"1": restarted, "2": restarted}, reaches: true, want: errRolledBack},
 		"sentinels that lag":                {reports: reports{"1": leaderless(older), "2": leaderless(older)}},
 	} {
 		t.Run(name, func(t *testing.T) {
