@@ -629,7 +629,7 @@ func TestModelAnything(t *testing.T) {
 
 // catchingSeeds are those at which TestModelCatchesBrokenRules begins, for faults that only one
 // history in dozens shows. After a change of the model it may have to continue from there.
-var catchingSeeds = map[fault]uint64{saysWithoutTaking: 22, countsCopies: 142, forgetsCopies: 80, excusesLoading: 31}
+var catchingSeeds = map[fault]uint64{saysWithoutTaking: 58, countsCopies: 358, forgetsCopies: 311, excusesLoading: 43}
 
 // The model is worth something: each rule that is broken on purpose is caught.
 func TestModelCatchesBrokenRules(t *testing.T) {

@@ -57,6 +57,11 @@ type modelRequest struct {
 	link  int
 }
 
+// tookEffect reports whether the node has the request's write.
+func (r modelRequest) tookEffect(n *modelNode) bool {
+	return slices.ContainsFunc(n.history, func(w record) bool { return w.id == r.write.id })
+}
+
 // executes reports whether the node would execute a request at this moment.
 func (n *modelNode) executes() bool { return n.alive && !n.frozen && n.serving && n.mayServe() }
 
@@ -103,7 +108,7 @@ func (p *modelProxy) deliver(r modelRequest) {
 	case !open:
 	case !n.executes():
 		p.w.later(20, func() { p.deliver(r) })
-	case r.epoch >= p.w.lossy && slices.Contains(n.history, r.write):
+	case r.epoch >= p.w.lossy && r.tookEffect(n):
 		p.w.fail("write %d of epoch %d took effect twice, at %s in epoch %d", r.write.id, r.epoch, n.addr, n.acted)
 	default:
 		n.write(r.write.id)
@@ -121,7 +126,7 @@ func (p *modelProxy) resolve(r modelRequest) {
 	if p.w.fault != keepsQueriedLink {
 		delete(m.links.open, r.link)
 	}
-	epoch, offset, applied := m.acted, len(m.history), slices.Contains(m.history, r.write)
+	epoch, offset, applied := m.acted, len(m.history), r.tookEffect(m)
 	p.w.later(20, func() {
 		switch {
 		case !m.executes() || m.acted != epoch || m.released < offset:
