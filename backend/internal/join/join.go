@@ -90,6 +90,7 @@ func (j *Joiner) Run() {
 	for {
 		select {
 		case <-j.Tasks.Context().Done():
+			j.saveSentinels() // the node needs the list if it returns at another address
 			return
 		case <-tick.C:
 		}

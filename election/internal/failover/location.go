@@ -4,14 +4,15 @@ import "holdfast/election/internal/group"
 
 // sighting is where this leader has reached a node that is known by a host name.
 type sighting struct {
-	ip    string
-	moved bool // this leader has reached the node at another address before
+	ip     string
+	before string // another address at which this leader reached the node earlier, or ""
 }
 
 // Located records the IP address of a new connection to the node at addr, or "" if addr has no host name.
 func (a *Answers) Located(addr, ip string) {
-	at := &a.node(addr).sighting
-	*at = sighting{ip, at.moved || at.ip != "" && at.ip != ip}
+	if at := &a.node(addr).sighting; ip != "" && ip != at.ip {
+		*at = sighting{ip, at.ip}
+	}
 }
 
 // location returns the location to record for the node at addr. If only the leader has changed, another IP
@@ -19,8 +20,11 @@ func (a *Answers) Located(addr, ip string) {
 func (s *step) location(addr string) group.Location {
 	n, was := s.a.node(addr), s.g.Nodes[addr]
 	if s.a.Level < group.LevelMachines || n.hello == nil || n.sighting.ip == "" ||
-		was.Location.IP != "" && n.hello.RunID == was.RunID && !n.sighting.moved {
+		was.Location.IP != "" && n.hello.RunID == was.RunID && n.sighting.before == "" {
 		return was.Location
+	}
+	if was.Location.IP == "" { // the node may have moved before the raft log could record locations
+		was.Location.IP = n.sighting.before
 	}
 	return was.Location.MovedTo(n.sighting.ip)
 }

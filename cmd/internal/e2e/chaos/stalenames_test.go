@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -28,22 +29,22 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 			return netip.MustParseAddr("127.0.0.1")
 		})
 		dirs, nodes := map[string]string{}, map[string]*os.Process{}
-		startNode := func(n, network string) {
-			nodes[n], _ = startNamedComponent(t, "node", 7000, "--bind", network+n, "--dir", dirs[n], "--protected-mode", "no",
+		startNode := func(n, ip string) {
+			nodes[n], _ = startNamedComponent(t, "node", 7000, "--bind", ip, "--dir", dirs[n], "--protected-mode", "no",
 				"--managed", "yes", "--appendonly", "yes", "--replica-announce-ip", "n"+n+".test")
 		}
 		const m = "--monitor.g."
 		var sentinels []string
 		for i, n := range []string{"1", "2", "3"} {
 			dirs[n] = t.TempDir()
-			startNode(n, "127.0.1.")
+			startNode(n, "127.0.1."+n)
 			startNamedComponent(t, "sentinel", 7101+i, "--raft.id", n, "--raft.members", "1=127.0.0.1:7201 2=127.0.0.1:7202 3=127.0.0.1:7203",
 				m+"master", "n1.test:7000", m+"replicas", "n2.test:7000 n3.test:7000", m+"quorum", "2", m+"write-acks-policy", "strict")
 			sentinels = append(sentinels, harness.Local(7101+i))
 		}
 		startNamedComponent(t, "proxy", 7300, "--group", "g", "--sentinels", strings.Join(sentinels, " "), "--hold-timeout", "60s")
 		awaitWhole := func(what string) (epoch uint64) {
-			harness.Await(t, time.Minute, what, func() error {
+			harness.Await(t, 20*time.Second, what, func() error {
 				for _, addr := range sentinels {
 					if v, _ := harness.Do(t, time.Second, addr, "SENTINEL", "REPLICAS", "g"); len(v.Elems) != 2 || strings.Contains(harness.Flatten(v), "disconnected") {
 						return fmt.Errorf("%s lists %s", addr, harness.Flatten(v))
@@ -65,6 +66,10 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 		}
 		before := awaitWhole("the group starts")
 		for count, n := range []string{"3", "2", "1"} {
+			harness.Await(t, time.Minute, "node "+n+" knows its sentinels", func() error {
+				_, err := os.Stat(filepath.Join(dirs[n], "sentinels"))
+				return err
+			})
 			nodes[n].Signal(syscall.SIGTERM)
 			harness.Await(t, time.Minute, "node "+n+" stops", func() error {
 				if nodes[n].Signal(syscall.Signal(0)) == nil {
@@ -72,7 +77,7 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 				}
 				return nil
 			})
-			startNode(n, "127.0.2.")
+			startNode(n, "127.0.1."+strconv.Itoa(4-count)) // the address that the previous node has left
 			awaitWhole("node " + n + " is found at its new address")
 			if got := harness.MustDo(t, harness.Local(7300), "INCR", "moves"); got != strconv.Itoa(count+1) {
 				t.Fatalf("INCR answered %q", got)
