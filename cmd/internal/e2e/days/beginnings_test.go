@@ -53,10 +53,27 @@ func (d *day) growFromOne() {
 	d.awaitWhole()
 	d.clients.start(d.members)
 	d.clients.awaitService("the machine is whole", m)
+	if d.oneIn(3) {
+		d.moveToNewDisk(m)
+	}
 	d.backUp(m)
 	d.join()
 	d.awaitWhole()
 	d.join()
+}
+
+// moveToNewDisk replaces a single machine's directory with a copy, which must wait for the operator.
+func (d *day) moveToNewDisk(m *machine) {
+	d.note("%s continues with a copy of its directory", m)
+	m.stop()
+	m.restore(m.copyDirectory())
+	m.start()
+	d.awaitReport(m, "holdfast confirm")
+	if d.clients.write(m, time.Second) == nil {
+		d.Fatalf("%s acknowledges writes before its copy is confirmed", m)
+	}
+	d.must(m.run("confirm"))
+	d.awaitWhole()
 }
 
 // dataFile is a snapshot of another server. It has one key, which no other data set has.

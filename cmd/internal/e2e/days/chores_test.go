@@ -153,9 +153,10 @@ func (d *day) loseMost() {
 		}
 		return d.clients.write(m, 2*time.Second)
 	})
-	for _, other := range lost {
-		d.remove(other)
-	}
+	d.await("the group forgets the lost machines", func() error {
+		m.do(sentinelPort, 10*time.Second, "SENTINEL", "RESET", "mymaster") // it forgets only nodes that count as down
+		return d.hasOtherMembers()
+	})
 	d.clients.start(d.members)
 	d.replenish()
 	if d.oneIn(2) {
