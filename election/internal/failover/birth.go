@@ -160,7 +160,8 @@ func (s *step) silentNodes() []string {
 
 // lastHolders returns which replicas, and how many of them, had to acknowledge writes, as remembered
 // by the node with the newest data. It returns nil if that node does not remember, or if the raft log
-// format is too old to store the result.
+// format is too old to store the result. A node that never had sentinels is skipped: its data is a backup,
+// whose holders are not among these nodes.
 func (s *step) lastHolders() *group.Holders {
 	if s.a.Level < group.LevelFounding {
 		return nil
@@ -168,7 +169,7 @@ func (s *step) lastHolders() *group.Holders {
 	var newest *protocol.ProbeReply
 	for _, addr := range s.g.Addrs() {
 		p := s.a.node(addr).probe
-		if p != nil && p.DataEpoch > 0 && (newest == nil || p.DataEpoch > newest.DataEpoch || p.DataEpoch == newest.DataEpoch && p.Offset > newest.Offset) {
+		if p != nil && p.Promised > 0 && p.DataEpoch > 0 && (newest == nil || p.DataEpoch > newest.DataEpoch || p.DataEpoch == newest.DataEpoch && p.Offset > newest.Offset) {
 			newest = p
 		}
 	}

@@ -70,6 +70,18 @@ func TestChoiceBesideBroughtFile(t *testing.T) {
 	}
 }
 
+// The holders in a backup of another group are not waited for.
+func TestFirstEpochWithBackup(t *testing.T) {
+	g, a, now := newborn(group.KnownLevel)
+	for _, addr := range g.Addrs() {
+		a.answer(addr, g.ID, "9:2:w,x,y,z", nil, now)
+		a.node(addr).promised, a.node(addr).probe.Promised = 0, 0
+	}
+	if got := decided(Step(g, a, now)); got != "seal 1" {
+		t.Errorf("decided %q", got)
+	}
+}
+
 // The configuration names a, which may be a replica.
 func TestRelativesBeforeFirstEpoch(t *testing.T) {
 	replica := func(master, link string) protocol.ProbeReply {
