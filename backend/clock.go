@@ -14,7 +14,7 @@ import (
 const reportedSkew = time.Second
 
 // dataClock connects a dataclock.Clock to the node's role and its replication stream. The engine lock is held,
-// except for report.
+// except for notableSkew and report.
 type dataClock struct {
 	dataclock.Clock
 	now  int64             // Unix time in milliseconds by which the current commands judge expiries
@@ -70,13 +70,22 @@ func (c *dataClock) announce() (written bool) {
 	return written
 }
 
+// notableSkew returns how far the clock of a replica is ahead of its master's, or 0 if they differ by less than
+// reportedSkew.
+func (c *dataClock) notableSkew() time.Duration {
+	if skew := time.Duration(c.Skew(dataclock.At(time.Now()))) * time.Millisecond; skew.Abs() >= reportedSkew {
+		return skew
+	}
+	return 0
+}
+
 // report adds a notice if the clock of a replica differs from its master's.
 func (c *dataClock) report(cs *protocol.Conditions) {
-	skew, way := time.Duration(c.Skew(dataclock.At(time.Now())))*time.Millisecond, "ahead of"
+	skew, way := c.notableSkew(), "ahead of"
 	if skew < 0 {
 		way = "behind"
 	}
-	if skew.Abs() >= reportedSkew {
+	if skew != 0 {
 		cs.Noticef("clock-skew", "the clock of this node is %v %s its master's. It uses the master's clock, but if it becomes the master, "+
 			"every time to live changes by that much: synchronize the clocks of both machines", skew.Abs().Round(100*time.Millisecond), way)
 	}

@@ -38,6 +38,9 @@ func TestReplicaJudgesExpiriesByTheClockOfItsMaster(t *testing.T) {
 		m.await("the writes are acknowledged", func() bool { return m.acked == sent })
 		r.wantMinutesLeft(60)
 		r.awaitReport(way + " its master's")
+		if !vitalsOf(r).ClockSkewed {
+			t.Error("the replica does not tell the sentinels that its clock differs")
+		}
 
 		sub := begin(t, t.TempDir())
 		sub.follows(r) // through a snapshot, of which neither end may drop what its own clock takes for expired
@@ -55,7 +58,7 @@ func TestReplicaJudgesExpiriesByTheClockOfItsMaster(t *testing.T) {
 			t.Error("a blocked read has not timed out")
 		}
 		r.must("REPLICAOF NO ONE")
-		if r.must("SET own v EX 3600"); r.must("EXPIRETIME own").Int < time.Now().Unix() || strings.Contains(r.must("INFO replication").Text, "clock") {
+		if r.must("SET own v EX 3600"); r.must("EXPIRETIME own").Int < time.Now().Unix() || vitalsOf(r).ClockSkewed {
 			t.Error("the promoted node does not use its own clock")
 		}
 	}

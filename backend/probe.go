@@ -48,7 +48,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	}
 	if r.KnowsProgress {
 		p.Vitals, p.Features = n.observer.readVitals(), n.features.Report()
-		p.Stopping = n.shutdown.begun()
+		p.Stopping, p.ClockSkewed = n.shutdown.begun(), n.clock.notableSkew() != 0
 		n.shutdown.departure.noteProbe(p.Stopping)
 	}
 	script, found := n.watchdog.Runaway()

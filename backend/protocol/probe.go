@@ -89,6 +89,10 @@ type ProbeReply struct {
 	ScriptFor   time.Duration // how long the script named in Script has been executing; 0 from earlier releases
 	ScriptWrote bool          // the script named in Script has written data, so it cannot be killed
 
+	// ClockSkewed means that the node's clock differs from its last master's by a second or more. If the node
+	// becomes the master, every time to live changes by that much. It requires CapProgress.
+	ClockSkewed bool
+
 	Disk     Disk
 	Vitals   Vitals
 	Features NodeFeatures
@@ -215,6 +219,9 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	w.flag("disk-stops-writes", p.Disk.Stops)
 	w.milliseconds("disk-proved", p.Disk.Proved)
 	w.milliseconds("disk-failed", p.Disk.Failed)
+	if p.ClockSkewed {
+		w.flag("clock-skewed", true)
+	}
 	w.vitals(p.Vitals)
 	w.features(p.Features)
 	w.name("replicas")
@@ -250,6 +257,7 @@ func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 		TellHolders:    r.has("holders"),
 		Script:         r.optional("endless-script"),
 		ScriptWrote:    r.optional("endless-script-wrote") == "1",
+		ClockSkewed:    r.optional("clock-skewed") == "1",
 		Disk:           r.disk(),
 		Vitals:         r.vitals(),
 		Features:       r.features(),

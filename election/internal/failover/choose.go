@@ -19,6 +19,7 @@ type sealedNode struct {
 	addr     string
 	priority int
 	rested   bool // the node's disk has not failed recently
+	skewed   bool // the node's clock differs from its last master's
 	protocol.SealReply
 }
 
@@ -50,10 +51,10 @@ type sealedNode struct {
 //
 // The sealed nodes with a priority other than 0 are ranked by these criteria, in order: data from the
 // newest epoch, the highest replication offset, a disk that has not failed recently (disks.go), being
-// the preferred node of this failover (Attempt.Prefer), the lowest priority, and the smallest run ID.
-// If N = 0 and no node is preferred, priority comes before the offset. A node that has never had data
-// comes last. A new group has its own rules (firstmaster.go), and so does a raft log that the nodes
-// contradict (stalelog.go).
+// the preferred node of this failover (Attempt.Prefer), the lowest priority, a clock that agrees with the
+// last master's (otherwise keys expire early or late), and the smallest run ID. If N = 0 and no node is
+// preferred, priority comes before the offset. A node that has never had data comes last. A new group has
+// its own rules (firstmaster.go), and so does a raft log that the nodes contradict (stalelog.go).
 //
 // A node can have data from the new epoch, or a later epoch, only if an operator restored a snapshot
 // on it. A group that has never had a master accepts that data. Any other group chooses that node only
@@ -134,16 +135,16 @@ func sealedNodes(g *group.Group, a *Answers) (sealed []sealedNode) {
 		if n.sealedEpoch != g.Epoch {
 			continue
 		}
-		priority := g.Nodes[addr].Priority
+		priority, skewed := g.Nodes[addr].Priority, false
 		if n.probe != nil {
-			priority = n.probe.Priority
+			priority, skewed = n.probe.Priority, n.probe.ClockSkewed
 		}
 		reply := n.sealed
 		reply.Stopping = reply.Stopping || n.stopping()
 		if a.knownLevel(g, addr) < g.FeatureLevel {
 			reply.Unfit, priority = olderRelease, 0
 		}
-		sealed = append(sealed, sealedNode{addr: addr, priority: priority, rested: n.rested(), SealReply: reply})
+		sealed = append(sealed, sealedNode{addr: addr, priority: priority, rested: n.rested(), skewed: skewed, SealReply: reply})
 	}
 	return sealed
 }
@@ -357,13 +358,8 @@ func better(g *group.Group, a, b sealedNode) int {
 	offset := cmp.Compare(a.Offset, b.Offset)
 	epoch := cmp.Compare(a.DataEpoch, b.DataEpoch)
 	runID := cmp.Compare(b.RunID, a.RunID)
-	rested := 0
-	switch {
-	case a.rested && !b.rested:
-		rested = 1
-	case b.rested && !a.rested:
-		rested = -1
-	}
+	rested := compareBool(a.rested, b.rested)
+	clock := compareBool(b.skewed, a.skewed)
 	switch x, y := a.foreign(g), b.foreign(g); {
 	case a.blank() != b.blank():
 		return compareBool(b.blank(), a.blank())
@@ -372,9 +368,9 @@ func better(g *group.Group, a, b sealedNode) int {
 	case y && !x:
 		return 1
 	case g.Holders.N == 0 && g.Attempt.Prefer == "":
-		return cmp.Or(epoch, priority, offset, rested, runID)
+		return cmp.Or(epoch, priority, offset, rested, clock, runID)
 	}
-	return cmp.Or(epoch, offset, rested, prefer, priority, runID)
+	return cmp.Or(epoch, offset, rested, prefer, priority, clock, runID)
 }
 
 // foreign reports whether the node's data must have come from another group. Data is labeled with the

@@ -40,6 +40,8 @@ type modelNode struct {
 	modelFitness
 	modelFeatures
 
+	clockSkewed bool // its wall clock differs from its master's
+
 	stopping bool // it is shutting down
 	joined   bool // this process has replicated, or has been a master
 
@@ -256,7 +258,7 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 	}
 	p := &protocol.ProbeReply{SealReply: n.position(), Role: n.role, Serving: n.serving, Priority: 100, HoldersVersion: n.inForce.version, Addr: n.addr, Disk: n.disk.said(n.w.now),
 		Nonce: fmt.Sprintf("%s@%d", n.runID(), n.clock())}
-	p.Vitals, p.Features = n.vitals(), n.features
+	p.Vitals, p.Features, p.ClockSkewed = n.vitals(), n.features, n.clockSkewed
 	if heard {
 		p.HoldersVersion = version
 	}

@@ -65,7 +65,7 @@ func (s *step) healthier(addr string, f *stall) bool {
 }
 
 // bestHolder returns the address of the replica with the most data, among those that count toward
-// write-acks and satisfy the fit function. It returns "" if there is none.
+// write-acks and satisfy the fit function. One with a wrong clock comes last. It returns "" if there is none.
 func (s *step) bestHolder(fit func(addr string) bool) string {
 	may := slices.DeleteFunc(s.g.Others(), func(addr string) bool {
 		return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr)) || s.a.node(addr).probe.DataEpoch != s.g.Epoch
@@ -75,7 +75,7 @@ func (s *step) bestHolder(fit func(addr string) bool) string {
 	}
 	return slices.MinFunc(may, func(x, y string) int {
 		p, q := s.a.node(x).probe, s.a.node(y).probe
-		return cmp.Or(cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.Priority, q.Priority))
+		return cmp.Or(compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.Priority, q.Priority))
 	})
 }
 

@@ -73,7 +73,8 @@ func (s *step) noGoodReplica() error {
 }
 
 // candidate returns the address of the replica to promote in a planned switchover, or "". Among the
-// replicas that are up and satisfy the fit function, it chooses by priority, then offset, then run ID.
+// replicas that are up and satisfy the fit function, it chooses by priority, then a clock that agrees with
+// the master's, then offset, then run ID.
 func (s *step) candidate(fit func(addr string) bool) string {
 	var may []string
 	for _, addr := range s.g.Others() {
@@ -87,7 +88,7 @@ func (s *step) candidate(fit func(addr string) bool) string {
 	}
 	return slices.MinFunc(may, func(x, y string) int {
 		p, q := s.a.node(x).probe, s.a.node(y).probe
-		return cmp.Or(cmp.Compare(p.Priority, q.Priority), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.RunID, q.RunID))
+		return cmp.Or(cmp.Compare(p.Priority, q.Priority), compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.RunID, q.RunID))
 	})
 }
 
