@@ -19,9 +19,10 @@ type addressLimit struct {
 	field int
 }
 
-func findAddressLimits(kernel *kernelFiles) (limits []addressLimit) {
+// addressLimits reads the current limits, which prlimit can change while the process runs.
+func (s *System) addressLimits() (limits []addressLimit) {
 	fields := map[string]int{"Max address space": 0, "Max data size": 5}
-	for line := range strings.Lines(kernel.readOnce(limitsFile)) { // each line has a name, a soft limit, a hard limit and a unit
+	for line := range strings.Lines(s.files.read(limitsFile)) { // each line has a name, a soft limit, a hard limit and a unit
 		for name, field := range fields {
 			rest, ok := strings.CutPrefix(line, name)
 			if soft, _, _ := strings.Cut(strings.TrimSpace(rest), " "); ok && parse(soft) < math.MaxInt64 {
@@ -35,7 +36,7 @@ func findAddressLimits(kernel *kernelFiles) (limits []addressLimit) {
 // freeAddresses returns how many more bytes the process may map. limited is false if there is no limit.
 func (s *System) freeAddresses() (free int64, limited bool) {
 	free = math.MaxInt64
-	for _, l := range s.addressLimits {
+	for _, l := range s.addressLimits() {
 		if pages := strings.Fields(s.files.read("proc/self/statm")); l.field < len(pages) {
 			free, limited = min(free, l.bytes-parse(pages[l.field])*int64(os.Getpagesize())), true
 		}

@@ -12,16 +12,15 @@ type System struct {
 	// Mapped returns the address space mapped for the data, in bytes. It may be set before NewGuard.
 	Mapped func() int64
 
-	addressLimits []addressLimit
-	files         *kernelFiles
-	groups        []cgroup // the process's control groups, the innermost first
+	files  *kernelFiles
+	groups []cgroup // the process's control groups, the innermost first
 }
 
 // OpenSystem finds the control groups of this process. All files are below root: "/", except in
 // tests.
 func OpenSystem(root string) *System {
 	files := newKernelFiles(root)
-	return &System{Mapped: func() int64 { return 0 }, files: files, groups: findGroups(files), addressLimits: findAddressLimits(files)}
+	return &System{Mapped: func() int64 { return 0 }, files: files, groups: findGroups(files)}
 }
 
 // Close closes the files that were read.

@@ -127,6 +127,20 @@ func TestChangedLimitIsNoticed(t *testing.T) {
 	}
 }
 
+func TestChangedAddressLimitIsNoticed(t *testing.T) {
+	root := files(t, map[string]string{"proc/self/statm": "0 0 0 0 0 0 0\n"})
+	s := OpenSystem(root)
+	defer s.Close()
+	for _, limit := range []int64{200 * kb, 500 * kb, 100 * kb} {
+		if err := os.WriteFile(filepath.Join(root, limitsFile), fmt.Appendf(nil, "Max address space %d unlimited bytes\n", limit), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if free, _ := s.freeAddresses(); free != limit {
+			t.Errorf("%d bytes are free, want %d", free, limit)
+		}
+	}
+}
+
 // What says nothing limits nothing: a node on a strange system must serve all the same.
 func TestNothingKnownIsNoLimit(t *testing.T) {
 	s := OpenSystem(t.TempDir())
