@@ -165,6 +165,31 @@ func TestSuccessorAnswersForAPop(t *testing.T) {
 	}
 }
 
+// An XREADGROUP that blocks has already replicated its new consumer. It has no reply yet, so after a failover
+// the proxy must be told to send it again.
+func TestSuccessorHasNoReplyForABlockedGroupRead(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1)
+	m, b := all[0], all[1]
+	m.must("XGROUP CREATE s g $ MKSTREAM")
+	links := map[string]*counting{"aa": m.counted("aa", 2), "bb": m.counted("bb", 2)}
+	links["aa"].post("XREADGROUP", "GROUP", "g", "acking", "BLOCK", "0", "STREAMS", "s", ">")
+	links["bb"].post("XREADGROUP", "GROUP", "g", "other", "BLOCK", "0", "NOACK", "STREAMS", "s", ">")
+	m.blocked(2)
+	m.must("SET confirmed 1") // the replica now has the consumers too
+	runID := m.runID()
+	replace(t, m, b)
+	if got := b.must("XINFO CONSUMERS s g").Elems; len(got) != 2 {
+		t.Errorf("the next master has %d consumers, want 2", len(got))
+	}
+	then := b.counted("cc", 2)
+	for id, c := range links {
+		if _, got, known := then.position(id, 0, c.at, runID); !known || len(got) != 0 {
+			t.Errorf("link %s: known %v, replies %v; want that no request was executed", id, known, got)
+		}
+	}
+}
+
 // A link has one connection. When it opens another, the requests on the old one are neither
 // executed nor blocked anymore.
 func TestLinkHasOneConnection(t *testing.T) {
