@@ -80,10 +80,30 @@ func (p *parent) run(ctx context.Context, requests <-chan reload.Request) error 
 			if p.next == nil {
 				return p.serving.err
 			}
-			outcome := cmp.Or(p.serving.err, p.rejected, context.Cause(ctx))
+			if ctx.Err() != nil {
+				if stop != nil {
+					p.next.signal(syscall.SIGTERM)
+				}
+				p.awaitNext()
+				return p.serving.err
+			}
+			outcome := cmp.Or(p.serving.err, p.rejected)
 			p.serving = p.next
 			p.finish(outcome)
 			debug.FreeOSMemory()
+		}
+	}
+}
+
+// awaitNext waits for the new process of a reload that a stop has interrupted, since it may have clients to
+// drain. Its exit status does not count, because the signal kills it if it is still starting.
+func (p *parent) awaitNext() {
+	for {
+		select {
+		case m := <-p.reports:
+			p.takeReport(m)
+		case <-p.next.done:
+			return
 		}
 	}
 }

@@ -146,6 +146,20 @@ func TestReloadedProxyDrainsWhenEveryProcessIsStopped(t *testing.T) {
 	}
 }
 
+// A stop may hit the new process of a reload before that can handle the signal. The proxy has not failed.
+func TestStopDuringAReload(t *testing.T) {
+	t.Parallel()
+	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
+	p := startLinkedProxy(t, harness.Program(), "DIR/holdfast", master)
+	p.pointAtScript(`trap 'sleep 0.3; exit 143' TERM; touch "$0.started"; while :; do sleep 0.05; done`) // outlasts the old one
+	p.Signal(syscall.SIGHUP)
+	harness.Await(t, time.Minute, "the new process runs", func() error { _, err := os.Stat(p.link + ".started"); return err })
+	p.Signal(syscall.SIGTERM)
+	if <-p.Done(); p.Err() != nil {
+		t.Errorf("the proxy ends with %v", p.Err())
+	}
+}
+
 // After an upgrade by reload the first process is still the released program. Outcomes are reported all the
 // same, and the release can take over again.
 func TestReloadUnderAReleasedParent(t *testing.T) {
