@@ -16,6 +16,7 @@ import (
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/snapshot"
+	"holdfast/conf"
 )
 
 // Saver writes the RDB file and tracks when the "save" directive requires the next save. The engine
@@ -30,6 +31,7 @@ type Saver struct {
 	abandon context.CancelFunc // ends the background save; nil if there is none
 	again   bool               // BGSAVE SCHEDULE: another save follows
 	failed  bool               // the last save failed
+	noRoom  bool               // it failed because the disk was full or read-only
 	count   int64
 	last    time.Time // time of the last successful save
 	began   time.Time // start of the last save
@@ -80,7 +82,9 @@ func (s *Saver) Failed() bool { return s.failed }
 // Last returns the time of the last successful save.
 func (s *Saver) Last() time.Time { return s.last }
 
-// SaveIfDue starts a save when a save point is reached. The engine lock is held.
+// SaveIfDue starts a save when a save point is reached. It also repeats a save that the disk has refused,
+// because only a successful save clears the fault, and the next save point may be far off. The engine lock
+// is held.
 func (s *Saver) SaveIfDue() {
 	now := time.Now()
 	if s.busy || s.Loading.Active() || !s.Fitness.Fit() {
@@ -92,6 +96,10 @@ func (s *Saver) SaveIfDue() {
 		return
 	}
 	if s.failed && now.Sub(s.began) < saveRetry {
+		return
+	}
+	if s.noRoom && now.Sub(s.began) >= 10*s.took {
+		s.SaveInBackground()
 		return
 	}
 	for _, p := range s.Config().Save {
@@ -131,7 +139,7 @@ func (s *Saver) Save(ctx context.Context, background bool) error {
 	s.Mu.Lock()
 	s.busy, s.abandon, s.began, s.took = false, nil, began, time.Since(began)
 	if stopped := errors.Is(err, context.Canceled) || errors.Is(err, fitness.ErrUnfit); !stopped && (background || err == nil) {
-		s.failed = err != nil
+		s.failed, s.noRoom = err != nil, conf.Unwritable(err)
 		s.Disk.Set(diskhealth.Snapshot, snapshotFault(err))
 		s.StatusChanged()
 	}
