@@ -1,6 +1,9 @@
 package statuspage
 
 import (
+	"sync"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"holdfast/election/verdict"
@@ -9,7 +12,7 @@ import (
 var verdictDesc = prometheus.NewDesc("holdfast_proxy_verdict",
 	"1 if the verdict on a Holdfast group is yes, as on the status page: serving, quorum, failover_possible or whole.", []string{"verdict"}, nil)
 
-// WithVerdicts returns a collector of the given metrics and of the page's verdicts. A scrape counts as a viewer.
+// WithVerdicts returns a collector of the given metrics and of the page's verdicts.
 func (p *Page) WithVerdicts(others prometheus.Collector) prometheus.Collector {
 	return verdictCollector{p, others}
 }
@@ -29,7 +32,7 @@ func (c verdictCollector) Collect(ch chan<- prometheus.Metric) {
 	if s := c.page.from.Describe(); !s.mayBeHoldfast() { // a survey of a cluster would be wasted
 		return
 	}
-	all := c.page.snapshot().Verdicts
+	all := c.page.verdicts()
 	if all == nil {
 		return
 	}
@@ -40,4 +43,55 @@ func (c verdictCollector) Collect(ch chan<- prometheus.Metric) {
 		}
 		ch <- prometheus.MustNewConstMetric(verdictDesc, prometheus.GaugeValue, value, name)
 	}
+}
+
+// verdicts returns the verdicts for a scrape, which surveys the group like a viewer unless that is known to be slow.
+func (p *Page) verdicts() *verdict.Verdicts {
+	if v := p.standby.scrape(); v != nil {
+		return v
+	}
+	return p.snapshot().Verdicts
+}
+
+const (
+	slowSurvey      = askTimeout / 2
+	standbyValidFor = sampleEvery + 2*askTimeout // until Record has had time to replace the verdicts
+	scrapersWithin  = 2 * time.Minute            // the longest scrape interval for which Record surveys
+)
+
+// standby holds the verdicts of the last survey if it was slow, as each is while a component does not answer.
+// Scrapes then take these, and Record renews them. Otherwise every scrape would be slow during an outage, and one
+// that times out loses all of the proxy's metrics.
+type standby struct {
+	mu                    sync.Mutex
+	verdicts              *verdict.Verdicts // nil after a prompt survey
+	surveyedAt, scrapedAt time.Time
+}
+
+// surveyed records the result of a survey that has just ended.
+func (s *standby) surveyed(v *verdict.Verdicts, took time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.verdicts, s.surveyedAt = nil, time.Now()
+	if took >= slowSurvey {
+		s.verdicts = v
+	}
+}
+
+// scrape records a scrape, and returns the verdicts for it, or nil if it must survey the group itself.
+func (s *standby) scrape() *verdict.Verdicts {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.scrapedAt = time.Now()
+	if time.Since(s.surveyedAt) > standbyValidFor {
+		return nil
+	}
+	return s.verdicts
+}
+
+// inUse reports whether scrapes depend on Record's surveys.
+func (s *standby) inUse() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.verdicts != nil && time.Since(s.scrapedAt) < scrapersWithin
 }

@@ -22,6 +22,9 @@ func (p *Page) Record(ctx context.Context) {
 	for {
 		select {
 		case <-timer.C:
+			if p.standby.inUse() {
+				p.snapshot()
+			}
 			p.history.add(r.sample(ctx, time.Now()))
 			timer.Next()
 		case <-ctx.Done():

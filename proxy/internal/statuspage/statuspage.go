@@ -30,6 +30,7 @@ type Sources struct {
 type Page struct {
 	from    Sources
 	history *History
+	standby standby
 
 	mu       sync.Mutex // held during a survey, so that concurrent viewers share it
 	survey   survey
@@ -66,7 +67,7 @@ func (p *Page) snapshot() Snapshot {
 	if time.Since(p.latestAt) < snapshotValidFor {
 		return p.latest
 	}
-	ctx, s := context.Background(), p.from.Describe()
+	ctx, began, s := context.Background(), time.Now(), p.from.Describe()
 	s.Requests, s.At = p.from.Requests(), time.Now().UnixMilli()
 	var asking sync.WaitGroup
 	if s.BackEnd == "holdfast" {
@@ -76,6 +77,7 @@ func (p *Page) snapshot() Snapshot {
 	asking.Wait()
 	s.Usage, s.Outlook = totalUsage(s.masters()), outlookOf(&s)
 	p.latest, p.latestAt = s, time.Now()
+	p.standby.surveyed(s.Verdicts, time.Since(began))
 	return s
 }
 

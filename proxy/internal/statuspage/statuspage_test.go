@@ -21,6 +21,8 @@ import (
 // fakeProxy is a proxy with three nodes, which counts the work that its page causes.
 type fakeProxy struct {
 	idleFor                      time.Duration
+	backEnd                      string
+	silent                       atomic.Bool // the nodes do not answer
 	counts, queries, dials, open atomic.Int64
 }
 
@@ -28,7 +30,7 @@ type fakeProxy struct {
 func (f *fakeProxy) startPage(t *testing.T) *Page {
 	began := time.Now()
 	p := New(Sources{
-		Describe: func() Snapshot { return Snapshot{Nodes: healthyNodes()} },
+		Describe: func() Snapshot { return Snapshot{BackEnd: f.backEnd, Nodes: healthyNodes()} },
 		IdleFor:  func() time.Duration { return f.idleFor },
 		Requests: func() uint64 {
 			f.counts.Add(1)
@@ -54,6 +56,9 @@ func (f *fakeProxy) serve(c net.Conn) {
 			return
 		}
 		f.queries.Add(1)
+		if f.silent.Load() {
+			continue
+		}
 		fmt.Fprintf(c, "$%d\r\n%s\r\n", len(info), info)
 	}
 }
@@ -114,6 +119,29 @@ func TestSurveyReconnects(t *testing.T) {
 			t.Errorf("%d connections to 3 nodes, want two to each", n)
 		}
 	})
+}
+
+func TestOnlyTheFirstScrapeWaitsForSilentNodes(t *testing.T) {
+	for _, interval := range []time.Duration{time.Second, 15 * time.Second, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fakeProxy{idleFor: time.Hour, backEnd: "unknown"}
+			p := f.startPage(t)
+			f.silent.Store(true)
+			p.verdicts()
+			for range 20 {
+				time.Sleep(interval)
+				if began := time.Now(); p.verdicts() == nil || time.Since(began) > 0 {
+					t.Fatalf("every %v: a scrape has no verdicts, or took %v", interval, time.Since(began))
+				}
+			}
+			f.silent.Store(false)
+			time.Sleep(3 * sampleEvery)
+			before := f.queries.Load()
+			if p.verdicts(); f.queries.Load() == before {
+				t.Errorf("every %v: a scrape got old verdicts although the nodes answer again", interval)
+			}
+		})
+	}
 }
 
 func TestChangesOfMaster(t *testing.T) {
