@@ -31,6 +31,8 @@ type voter struct {
 	id       string
 	hosts    []string // of its raft address, and of the addresses at which it answered
 	unusable string   // why it takes no part in a failover; "" if it does
+
+	unreachedVoters, unreachedNodes []string // the IDs and addresses of those that do not answer this sentinel
 }
 
 func (s *Sentinel) id() string { return s.Info["holdfast_raft_id"] }
@@ -128,6 +130,8 @@ func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
 	for _, s := range f.Sentinels {
 		if s.id() == id {
 			v.hosts, v.unusable = append(v.hosts, hostOf(s.Addr)), s.unusable(f.Group, heard)
+			v.unreachedVoters = strings.Fields(s.Info["holdfast_unreached_sentinels"])
+			v.unreachedNodes = strings.Fields(s.lineOf("holdfast_group", f.Group)["unreached"])
 		}
 	}
 	return v
@@ -147,14 +151,7 @@ func (s *Sentinel) unusable(group string, heard bool) string {
 }
 
 // usable returns how many voters could take part in a failover after the loss of a machine.
-func (c *council) usable(lost machine) (n int) {
-	for _, v := range c.voters {
-		if v.unusable == "" && !lost.runs(v) {
-			n++
-		}
-	}
-	return max(0, n-c.refusing)
-}
+func (c *council) usable(lost machine) int { return max(0, len(c.survivors(lost))-c.refusing) }
 
 func (c *council) majority() int { return len(c.voters)/2 + 1 }
 

@@ -5,7 +5,7 @@ import "cmp"
 // failover tells whether the group would serve again after the loss of the master's machine. The rules are
 // those of the sentinels (choose, in election/internal/failover), applied to what would remain:
 //
-//  1. The sentinels are a majority and a quorum.
+//  1. The sentinels are a majority and a quorum, and one of them reaches the others and the replicas.
 //  2. A replica that may be promoted can seal.
 //  3. Unless write-acks is 0, so many holders can seal that one of them has every acknowledged write.
 //  4. The new master has enough replicas for write-acks-policy strict, and for min-replicas-to-write.
@@ -35,6 +35,12 @@ func (g *group) failover(quorum Verdict) Verdict {
 	remaining := g.countReplicas(func(n *node) bool { return !lost.has(n) && g.notReplicating(n) == "" })
 	candidates := g.countReplicas(func(n *node) bool { return seals(n) && n.mayLead() })
 	sealing, needed := g.holdersAmong(seals), max(1, g.holders-t.WriteAcks+1)
+	minReplicas := 0 // each node has its own setting, and any candidate may be chosen
+	for _, n := range g.replicas {
+		if seals(&n) && n.mayLead() {
+			minReplicas = max(minReplicas, n.minReplicas())
+		}
+	}
 	lossless := t.WriteAcks > 0 && sealing >= needed
 	switch {
 	case candidates == 0:
@@ -43,8 +49,10 @@ func (g *group) failover(quorum Verdict) Verdict {
 		return No.because("to lose no acknowledged write, a failover needs %d of the %s that confirm writes, and would have %d%s", needed, count(g.holders, "replica"), sealing, g.excuses(excuse))
 	case g.strict && candidates-1 < g.writeAcks:
 		return No.because("a new master would have %s, and write-acks-policy strict needs %d%s", count(candidates-1, "replica"), g.writeAcks, g.excuses(excuse))
-	case remaining-1 < g.minReplicas():
-		return No.because("a new master would have %s, and min-replicas-to-write is %d%s", count(remaining-1, "replica"), g.minReplicas(), g.excuses(excuse))
+	case remaining-1 < minReplicas:
+		return No.because("a new master would have %s, and min-replicas-to-write is %d%s", count(remaining-1, "replica"), minReplicas, g.excuses(excuse))
+	case !g.hasConnectedLeader(g.survivors(lost), seals):
+		return Unknown.because("%s", g.brokenLink(g.survivors(lost), seals))
 	case voters == g.needed() && !g.placementKnown():
 		return Unknown.because("only if no sentinel shares the master's machine: a failover needs all %d that can vote%s", voters, g.absentees())
 	}

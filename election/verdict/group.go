@@ -131,8 +131,8 @@ func (g *group) holdersAmong(is func(*node) bool) (sure int) {
 }
 
 // minReplicas returns min-replicas-to-write. Nodes of earlier releases report only that it is 1 or more.
-func (g *group) minReplicas() int {
-	if info := g.master.Info; info["min_slaves_good_slaves"] != "" {
+func (n *node) minReplicas() int {
+	if info := n.Info; info["min_slaves_good_slaves"] != "" {
 		return int(cmp.Or(info.Int("holdfast_min_replicas"), 1))
 	}
 	return 0

@@ -143,8 +143,18 @@ func everySentinel(change func(*Sentinel)) func(*Facts) {
 	}
 }
 
+// missNode lets the given sentinels report that the node at addr does not answer them.
+func missNode(addr string, sentinels ...int) func(*Facts) {
+	return func(f *Facts) {
+		for _, i := range sentinels {
+			f.Sentinels[i].Info["holdfast_group0"] += ",unreached=" + addr
+		}
+	}
+}
+
 func TestJudge(t *testing.T) {
 	priority0, denied := resp.Info{"slave_priority": "0"}, everySentinel(func(s *Sentinel) { s.Replies = nil })
+	missesS2 := resp.Info{"holdfast_unreached_sentinels": "s2"}
 	for _, c := range []struct {
 		name     string
 		machines int
@@ -177,6 +187,14 @@ func TestJudge(t *testing.T) {
 			w.edit = everySentinel(func(s *Sentinel) { s.Replies[membersReply].Elems[3] = pairs("id", "s3", "role", "joining") })
 			w.quorum = 2
 		}, "yyyn 0", "no vote yet"},
+		{"the followers are cut off from each other", 3, func(w *world) { w.sentinelInfo[1] = missesS2 }, "yyun 1", "s1 does not reach the sentinel s2"},
+		{"… two of four", 5, func(w *world) { w.sentinelInfo[1] = missesS2 }, "yyyn 0", "s1 does not reach the sentinel s2"},
+		{"a follower misses a replica", 3, func(w *world) { w.edit = missNode(w.addr(2), 1) }, "yyyn 0", "s1 does not reach the node m2"},
+		{"both followers do", 3, func(w *world) { w.edit = missNode(w.addr(2), 1, 2) }, "yyun 1", "does not reach the node m2"},
+		{"all miss a lost machine", 5, func(w *world) {
+			w.lose(2)
+			w.sentinelInfo[1], w.sentinelInfo[3], w.edit = missesS2, missesS2, missNode(w.addr(2), 0, 1, 3, 4)
+		}, "yyyn 0", "3 replicas"},
 		{"TILT", 3, func(w *world) { w.sentinelInfo[1] = resp.Info{"sentinel_tilt": "1"} }, "yyyn 0", "TILT"},
 		{"only INFO is permitted", 3, func(w *world) { w.edit = denied }, "yyyy 0", ""},
 		{"only INFO is permitted, and a machine is lost", 3, func(w *world) { w.edit = denied; w.lose(2) }, "yynn 1", ""},
@@ -213,6 +231,9 @@ func TestJudge(t *testing.T) {
 		{"strict with all replicas", 3, func(w *world) { w.strict, w.acks, w.wanted = true, 2, 2 }, "yynn 1", "strict needs 2"},
 		{"min-replicas with all replicas", 3, func(w *world) {
 			w.nodeInfo[0] = resp.Info{"min_slaves_good_slaves": "2", "holdfast_min_replicas": "2"}
+		}, "yyyn 0", "would remain for min-replicas-to-write"},
+		{"… at a replica", 3, func(w *world) {
+			w.nodeInfo[1] = resp.Info{"min_slaves_good_slaves": "0", "holdfast_min_replicas": "2"}
 		}, "yynn 1", "min-replicas-to-write is 2"},
 
 		{"a failover", 3, func(w *world) { w.edit = func(f *Facts) { f.Topology.Phase = topology.Failover } }, "nynn 1", "phase failover"},

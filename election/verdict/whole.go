@@ -93,7 +93,7 @@ func (g *group) unreliableSentinel() string {
 			return "the sentinel " + s.Addr + " is in TILT mode"
 		}
 	}
-	return ""
+	return g.brokenLink(g.voters, func(*node) bool { return true })
 }
 
 // unreliableNode describes a node that a failover cannot rely on, or returns "".
@@ -138,7 +138,7 @@ func (g *group) indispensable() string {
 			return fmt.Sprintf("without %v, the sentinels would have no majority", lost)
 		case g.strict && g.holdersAmong(stays) < g.writeAcks:
 			return fmt.Sprintf("without %v, too few replicas would remain for write-acks-policy strict", lost)
-		case g.countReplicas(stays) < g.minReplicas():
+		case g.countReplicas(stays) < g.master.minReplicas():
 			return fmt.Sprintf("without %v, too few replicas would remain for min-replicas-to-write", lost)
 		}
 	}

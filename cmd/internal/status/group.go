@@ -59,14 +59,18 @@ func askOwnProxy(ctx context.Context, t target) []view.Proxy {
 		return nil
 	}
 	p := tryProxy(ctx, t.ownProxy)
-	if isRefused(p.Err) || isCertificateError(p.Err) || !t.required && errors.Is(p.Err, syscall.ECONNREFUSED) {
+	if isRefused(p.Err) || isUntrusted(p.Err) || !t.required && errors.Is(p.Err, syscall.ECONNREFUSED) {
 		return nil
 	}
 	return []view.Proxy{p}
 }
 
-// isCertificateError reports whether the two ends of a TLS connection do not trust each other.
-func isCertificateError(err error) bool {
+// isUntrusted reports whether the two ends of a TLS connection do not trust each other. An expired certificate
+// of the proxy does not count, because applications reject it too.
+func isUntrusted(err error) bool {
+	if invalid, is := errors.AsType[x509.CertificateInvalidError](err); is && invalid.Reason == x509.Expired {
+		return false
+	}
 	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	op, _ := errors.AsType[*net.OpError](err)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -131,13 +132,15 @@ func infoSentinel(c *conn) string {
 	}
 	fmt.Fprintf(&b, "holdfast_raft_id:%s\r\nholdfast_raft_leader:%s\r\nholdfast_raft_term:%d\r\nholdfast_raft_leaderless_seconds:%d\r\nholdfast_trouble:%s\r\n",
 		s.ID, snap.Leader, snap.Term, snap.LeaderlessSeconds, s.Local.WhyLeaderless())
+	fmt.Fprintf(&b, "holdfast_unreached_sentinels:%s\r\n", keysWhere(snap.Peers, func(p Peer) bool { return p.Down || p.Refuses }))
 	b.WriteString(snap.Conditions.InfoLines())
 	for i, name := range state.Names() {
 		g := state.Groups[name]
 		fmt.Fprintf(&b, "holdfast_group%d:name=%s,phase=%s,epoch=%d,holders_version=%d,holders=%d,write_acks=%d,degraded=%d,lost_acked_writes=%d,"+
-			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s\r\n",
+			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s,unreached=%s\r\n",
 			i, name, g.Phase, g.Epoch, g.Holders.Version, len(g.Holders.Members), g.Holders.N, bit(g.Degraded), lostAcked(snap.Groups[name]),
-			g.Settings.Quorum, g.Settings.WriteAcks, bit(g.Settings.Strict), strings.Join(holderAddrs(g), " "))
+			g.Settings.Quorum, g.Settings.WriteAcks, bit(g.Settings.Strict), strings.Join(holderAddrs(g), " "),
+			keysWhere(snap.Groups[name].Nodes, func(n Node) bool { return n.Down }))
 		if g.Reason != "" {
 			fmt.Fprintf(&b, "holdfast_group%d_waiting:%s\r\n", i, g.Reason)
 		}
@@ -156,6 +159,11 @@ func infoSentinel(c *conn) string {
 // holderAddrs returns the addresses of the replicas whose acknowledgements count for write-acks.
 func holderAddrs(g *group.Group) []string {
 	return slices.DeleteFunc(g.Others(), func(addr string) bool { return !g.Holders.Has(g.Nodes[addr].Incarnation) })
+}
+
+// keysWhere returns the keys of the values for which is returns true, sorted and separated by spaces.
+func keysWhere[V any](m map[string]V, is func(V) bool) string {
+	return strings.Join(slices.DeleteFunc(slices.Sorted(maps.Keys(m)), func(key string) bool { return !is(m[key]) }), " ")
 }
 
 // lostAcked returns how many acknowledged writes the nodes have discarded since they started.
