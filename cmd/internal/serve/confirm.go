@@ -55,7 +55,7 @@ func (m *machine) takeConfirmation() bool {
 	}
 	m.log.Info("The operator has confirmed this machine's data")
 	o := *m.origin.Load()
-	if o.ClaimedBy != "" {
+	if o.Copied = false; o.ClaimedBy != "" {
 		o = origin{}
 	}
 	m.setOrigin(o)
@@ -88,7 +88,11 @@ func (m *machine) checkOrigin() error {
 		return claimedError{dir: p.dir, self: p.self, by: o.ClaimedBy}
 	case isHeld(p.dir):
 		m.held.Store(true)
-	case o.File != idOf(originFile(p.dir)) || o.File == (fileID{}): // the other members confirm a copy through raft
+		if o.File == (fileID{}) && sentinelIsCopy(p.dir) {
+			m.setOrigin(origin{Copied: true})
+		}
+	case o.File == (fileID{}) || sentinelIsCopy(p.dir): // the other members confirm a copy through raft
+		o.Copied = false
 		m.setOrigin(o)
 	}
 	return nil

@@ -47,19 +47,43 @@ func TestOnlyASingleMembersCopyIsHeld(t *testing.T) {
 }
 
 func TestCopyOfAnEarlierReleaseIsRecognized(t *testing.T) {
-	for name, backdated := range map[string]string{"original": "", "with its times": "sentinel/sentinel-id", "without": "node/epoch"} {
+	for name, c := range map[string]struct {
+		backdated []string
+		held      bool
+	}{
+		"original":                 {nil, false},
+		"a copy with its times":    {[]string{"sentinel/sentinel-id", "sentinel/raft.db"}, true},
+		"a copy without its times": {[]string{"node/epoch"}, true},
+		"moved, and has run since": {[]string{"sentinel/sentinel-id"}, false},
+	} {
 		p := member(t, "--peers ::1", "::1")
 		if idOf(raftLog(p.dir)).Born == 0 {
 			t.Skip("the file system of the temporary directory records no creation times")
 		}
+		run := func() {
+			must(t, os.WriteFile(raftLog(p.dir), []byte("log"), 0o600))
+			must(t, os.WriteFile(filepath.Join(p.dir, "node/epoch"), []byte(`{"group":"g","promised_epoch":1}`), 0o600))
+		}
+		expect := func(when string, want bool) {
+			t.Helper()
+			if held, err := restart(p); held != want || err != nil {
+				t.Errorf("%s, %s: held is %v, error %v", name, when, held, err)
+			}
+		}
 		must(t, os.WriteFile(filepath.Join(p.dir, "sentinel/sentinel-id"), nil, 0o600))
-		must(t, os.WriteFile(filepath.Join(p.dir, "node/epoch"), []byte(`{"group":"g","promised_epoch":1}`), 0o600))
-		if backdated != "" {
-			must(t, os.Chtimes(filepath.Join(p.dir, backdated), time.Time{}, time.Now().Add(-time.Hour)))
+		run()
+		for _, file := range c.backdated {
+			must(t, os.Chtimes(filepath.Join(p.dir, file), time.Time{}, time.Now().Add(-time.Hour)))
 		}
-		if got := isHeld(p.dir); got != (backdated != "") {
-			t.Errorf("%s: held is %v", name, got)
+		if timesShowCopy(p.dir, time.Now().Add(-time.Minute)) {
+			t.Errorf("%s: times count although the clock was set back", name)
 		}
+		expect("first start", c.held)
+		run()
+		expect("second start", c.held)
+		must(t, os.WriteFile(confirmFile(p.dir), nil, 0o600))
+		expect("confirmed", false)
+		expect("after the confirmation", false)
 	}
 }
 

@@ -18,6 +18,10 @@ import (
 type origin struct {
 	File fileID `json:"file"` // of the file that holds this value; a copy has another
 
+	// Copied records that a directory without an origin was recognized as a copy. The files' times show that
+	// only until the sentinel runs.
+	Copied bool `json:"copied,omitempty"`
+
 	// Emptied is when the machine bootstrapped alone without a trace of an earlier group, or zero.
 	Emptied time.Time `json:"emptied,omitzero"`
 	// ClaimedBy is a machine of the earlier group for which this machine has stopped, or "".
@@ -34,7 +38,7 @@ func readOrigin(dir string) (o origin) {
 	return o
 }
 
-// write stores o. From then on the sentinel's directory counts as an original.
+// write stores o. From then on the sentinel's directory counts as an original, unless o.Copied is set.
 func (o origin) write(dir string) error {
 	return conf.ReplaceFile(originFile(dir), 0o600, func(temp *os.File) error {
 		o.File = idOf(temp.Name())
@@ -71,20 +75,35 @@ func copiedPart(dir string) string {
 	return ""
 }
 
-// sentinelIsCopy reports whether the sentinel's directory is a copy. Without an origin, the files' times
-// must tell. A copy that preserves them has files that were modified before they were created. Any other
-// has a raft log that is younger than all that the node wrote, although a node writes when its sentinel
-// gives it a role.
+// sentinelIsCopy reports whether the sentinel's directory is a copy.
 func sentinelIsCopy(dir string) bool {
 	if o := readOrigin(dir); o.File != (fileID{}) {
-		return o.File != idOf(originFile(dir))
+		return o.Copied || o.File != idOf(originFile(dir))
 	}
-	runID := filepath.Join(componentDir(dir, conf.Sentinel), "sentinel-id")
-	if info, err := os.Stat(runID); err == nil && info.ModTime().UnixNano() < idOf(runID).Born {
+	return timesShowCopy(dir, time.Now())
+}
+
+// timesShowCopy reports whether the sentinel's directory of an earlier release is a copy that has not run yet.
+// One that has run, as after a move to another disk, has long acknowledged writes, and holding it would only
+// turn an upgrade into an outage.
+//
+// A copy that preserves times has files that were modified before they were created. Any other has a raft log
+// that is younger than all that the node wrote, although a node writes when its sentinel gives it a role.
+func timesShowCopy(dir string, now time.Time) bool {
+	born := idOf(raftLog(dir)).Born
+	switch {
+	case born > now.UnixNano(): // the clock was set back, so the times prove nothing
+		return false
+	case predatesCreation(raftLog(dir)) && predatesCreation(filepath.Join(componentDir(dir, conf.Sentinel), "sentinel-id")):
 		return true
 	}
-	written := lastWrite(componentDir(dir, conf.Node), File(dir, conf.Node))
-	return recall(dir).groupID != "" && written.UnixNano() < idOf(raftLog(dir)).Born
+	return recall(dir).groupID != "" && lastWrite(componentDir(dir, conf.Node), File(dir, conf.Node)).UnixNano() < born
+}
+
+// predatesCreation reports whether a file was last modified before it was created.
+func predatesCreation(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && info.ModTime().UnixNano() < idOf(file).Born
 }
 
 // lastWrite returns when a file below dir was last modified, apart from except.
