@@ -269,7 +269,8 @@ func (s *step) view(addr string) group.Node {
 
 // discovered returns new nodes: Holdfast replicas that a known node lists, and whose address and run
 // ID are both unknown. A known process that announces a different address is not new. A replica must
-// be listed for a while first (see recognitionWait).
+// be listed for a while first (see recognitionWait), and must not be silent: a master lists a replica
+// that has lost power until repl-timeout, also after SENTINEL RESET has made the group forget it.
 func (s *step) discovered() (nodes []group.Node) {
 	known := map[string]bool{"": true}
 	for _, addr := range s.g.Addrs() {
@@ -290,7 +291,8 @@ func (s *step) discovered() (nodes []group.Node) {
 				since = s.now
 			}
 			seen[r.Addr] = since
-			if s.now.Sub(since) > s.recognitionWait(since) {
+			silent := r.State == protocol.StateOnline && r.Lag > s.g.Settings.DownAfter.Milliseconds()
+			if !silent && s.now.Sub(since) > s.recognitionWait(since) {
 				known[r.Addr] = true
 				nodes = append(nodes, group.Node{Addr: r.Addr, RunID: r.RunID, Priority: 100})
 			}
