@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/cmd/internal/view"
@@ -26,6 +27,18 @@ func removedFile(dir string) string {
 
 func removedError(dir string) error {
 	return fmt.Errorf("%w: to add it again, move %s aside and start it with --join", ErrRemoved, dir)
+}
+
+// dropRemovedSentinels returns the change that lists the current members in the proxy's file, if that still
+// has a removed machine. The proxy updates its list only once it has reached a new sentinel. After the group
+// has shrunk it would wait for a majority that is gone, or find one in another group at the freed addresses.
+func (p plan) dropRemovedSentinels() []conf.Change {
+	members := storedMembers(p.dir)
+	removed := func(addr string) bool { return !slices.Contains(members, hostOf(addr)) }
+	if !slices.Contains(members, p.self) || !slices.ContainsFunc(storedList(p.dir, conf.Proxy, "sentinels"), removed) || isHeld(p.dir) {
+		return nil
+	}
+	return []conf.Change{{Key: "sentinels", Text: strings.Join(p.addrs(members, sentinelPort), " ")}}
 }
 
 // reportIsolation logs why the local sentinel has no leader, if the other members show it, until ctx is done.

@@ -185,6 +185,9 @@ func (p plan) changes(kind conf.Part, before record, membership []setting) (all 
 	}
 	if kind == conf.Proxy {
 		all = append(all, defaultReadPolicy(File(p.dir, kind), all)...)
+		if len(membership) == 0 {
+			all = append(all, p.dropRemovedSentinels()...)
+		}
 	}
 	return all
 }

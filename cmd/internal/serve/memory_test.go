@@ -72,3 +72,12 @@ func TestMemoryOutlastsAnyDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartDropsRemovedMachinesFromTheProxysList(t *testing.T) {
+	p := member(t, "--peers ::1", "::1", "b", "c")
+	must(t, conf.Rewrite(File(p.dir, conf.Sentinel), conf.Sentinel, conf.Change{Key: "raft.members", Text: "::1=[::1]:27379 c=c:27379"}))
+	must(t, p.write(nil))
+	if got := list(storedList(p.dir, conf.Proxy, "sentinels")); got != "[::1]:26379,c:26379" {
+		t.Errorf("the proxy's sentinels are %s", got)
+	}
+}
