@@ -94,7 +94,7 @@ var ErrRemoved = errors.New("was removed from its group")
 
 func (n *Node) removedError() error {
 	return fmt.Errorf("this sentinel, %s, %w: "+
-		"to add it again, remove raft.db and snapshots from %s and start it with --join and the address of another sentinel", n.cfg.ID, ErrRemoved, n.cfg.Dir)
+		"to add it again, move raft.db and snapshots out of %s and start it with --join and the address of another sentinel", n.cfg.ID, ErrRemoved, n.cfg.Dir)
 }
 
 // addressKey is the key in raft.db for the address with which this sentinel joined the raft cluster.
