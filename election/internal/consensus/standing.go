@@ -17,7 +17,7 @@ import (
 // missing name proves nothing. The handshake decides:
 //
 //  1. A sentinel was removed if a sentinel with the same log has applied an entry that says so, and has
-//     the later list.
+//     the later list, or the same list without the removed one.
 //  2. A sentinel that is its log's only member takes no raft request from an outsider. It commits alone,
 //     so it may have other entries under the same indexes and terms.
 //  3. If that outsider has the same log and a later list that includes this sentinel, this sentinel's
@@ -31,7 +31,8 @@ func (a Identity) lists(m Member) bool { return slices.Contains(a.Members, m) }
 // knowsRemovalOf reports whether rule 1 holds for b. departed tells whether a has applied b's removal.
 func (a Identity) knowsRemovalOf(b Identity, departed bool) bool {
 	replaced := slices.ContainsFunc(a.Members, func(m Member) bool { return m.ID == b.Self.ID })
-	return overlap(a.Foundings, b.Foundings) && !a.lists(b.Self) && a.ListedAt > b.ListedAt && (departed || replaced)
+	current := a.ListedAt > b.ListedAt || a.ListedAt == b.ListedAt && slices.Equal(a.Members, b.Members) // b may have stored its removal before it stopped
+	return overlap(a.Foundings, b.Foundings) && !a.lists(b.Self) && current && (departed || replaced)
 }
 
 // shuns reports whether a refuses the raft requests of b by rule 2.
@@ -83,7 +84,7 @@ func rolledBackText(addr string) string {
 // leader, and this member need not have applied its own log, which it cannot do without a leader.
 func (n *Node) WasRemoved(ctx context.Context) bool {
 	own := n.Identity()
-	if n.cfg.Network != nil || !slices.Contains(n.Members(), own.Self) {
+	if n.cfg.Network != nil || len(own.Foundings) == 0 || slices.Contains(n.Joining(), own.Self) {
 		return false
 	}
 	var asking sync.WaitGroup

@@ -62,3 +62,11 @@ func TestWhoProvesARemoval(t *testing.T) {
 		}
 	}
 }
+
+func TestSentinelThatStoredItsRemovalLearnsOfIt(t *testing.T) {
+	member, caller := listing("a b", "x", 20), listing("a b", "x", 20)
+	caller.Self = Member{"c", "c"}
+	if !member.knowsRemovalOf(caller, true) || member.knowsRemovalOf(caller, false) {
+		t.Error("the same list proves a removal exactly if its entry is applied")
+	}
+}
