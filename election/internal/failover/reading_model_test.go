@@ -100,3 +100,14 @@ func TestModelEndlessReads(t *testing.T) {
 	w.until(300, "N falls", func() bool { return w.group().Holders.N == 0 })
 	w.cure()
 }
+
+// Replicas that go silent during a read count as gone as soon as any others do.
+func TestModelReadersFreeze(t *testing.T) {
+	w := patientWorld(t, 0, false)
+	_, b, c := w.cast()
+	b.ailment, c.ailment = slowRead, slowRead
+	w.keepsWriteAcks(2000)
+	b.frozen, c.frozen = true, true
+	w.until(1500, "N falls", func() bool { return w.group().Holders.N == 0 })
+	w.cure()
+}
