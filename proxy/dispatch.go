@@ -178,6 +178,9 @@ func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, fram
 			u = pool.slowReader(&c.reads, &needs, spec.cmd, args)
 		}
 		if u == nil {
+			if spec.slow && pool.shard.awaitsLongRead(spec.cmd, args) {
+				c.reads.waitingSince = 0
+			}
 			return c.awaitReplica(pool)
 		}
 	} else {

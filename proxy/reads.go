@@ -174,8 +174,6 @@ func (c *client) awaitReplica(pool *upstreamPool) bool {
 		why := "was fresh enough for this read"
 		if slices.ContainsFunc(pool.replicas, func(u *upstream) bool { return u.comparedRights == otherRights }) {
 			why = "gives this user the rights that it has at the master (compare ACL GETUSER on the nodes), so none served this read"
-		} else if slices.ContainsFunc(c.loop.nodes, func(n *node) bool { return n.executesLong && n != pool.shard.master }) {
-			why = "was free for this read, because another slow read is running,"
 		}
 		return c.reply(appendError("UNAVAILABLE no replica " + why + " within " + p.cfg.HoldTimeout.String()))
 	}

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"hash/maphash"
 	"slices"
 	"time"
 
@@ -16,8 +17,10 @@ import (
 //
 //  1. A read of the category @slow does not go to a reserved holder (freshness.Reserve). Another replica
 //     answers it, or else the master. Cursor reads are exempt, because COUNT bounds their work.
-//  2. A read that resembles one which is running long would block the master just as long, and could have it
-//     replaced. It waits for a replica instead, and fails after hold-timeout.
+//  2. A repetition of a read that is running long, with the same arguments, would block the master just as
+//     long, and could have it replaced. It waits for a replica instead.
+//  3. The time that such reads wait behind a long read does not count toward hold-timeout. They would wait as
+//     long at a single server.
 //
 // The reserved holders are computed when something changes, so a read only tests a flag.
 
@@ -50,8 +53,11 @@ func (l *loop) reserveHolders() {
 // loop that sent a long read to a replica describes it to all loops.
 func (l *loop) noteExecutesLong(addr string, long bool) {
 	n := l.nodeAt(addr)
-	if n.executesLong && !long {
-		n.longRead.endedAt = l.proxy.clock.now()
+	switch {
+	case n.executesLong && !long:
+		n.longRead.seenAt = l.proxy.clock.now()
+	case !n.executesLong && long && l.proxy.clock.since(n.longRead.seenAt) >= longReadMemory:
+		n.longRead = longRead{} // the new request may be another proxy's, which no loop describes
 	}
 	n.executesLong = long
 	l.reserveHolders()
@@ -61,7 +67,7 @@ func (l *loop) noteExecutesLong(addr string, long bool) {
 				continue
 			}
 			if e, frame := u.longRead(); e != nil {
-				read := longRead{cmd: e.cmd, first: firstArgument(frame)}
+				read := longRead{cmd: e.cmd, args: hashFrame(frame), seenAt: l.proxy.clock.now()}
 				l.proxy.eachLoop(func(l *loop) { l.nodeAt(addr).longRead = read })
 			}
 		}
@@ -70,34 +76,50 @@ func (l *loop) noteExecutesLong(addr string, long bool) {
 
 // longRead describes the latest read that has run long at a replica.
 type longRead struct {
-	cmd     *command.Command
-	first   string // its first argument, which is usually the key
-	endedAt uint32 // in ms since the proxy started; meaningful once node.executesLong is false again
+	cmd    *command.Command
+	args   uint64 // see hashArgs
+	seenAt uint32 // when it was described, and later when it ended, in ms since the proxy started
 }
 
 // longReadMemory is how long a long read is remembered after its end. The replica takes reads again within
 // that time.
 const longReadMemory = 2 * time.Second
 
-func firstArgument(frame []byte) string {
-	var parser resp.Requests
-	if args, _, _ := parser.Next(frame); len(args) > 1 {
-		return string(args[1])
+var argsSeed = maphash.MakeSeed()
+
+// hashArgs returns a hash of a request's arguments, without the command's name, whose case may vary.
+func hashArgs(args [][]byte) (sum uint64) {
+	for i := 1; i < len(args); i++ {
+		sum = 31*sum + maphash.Bytes(argsSeed, args[i])
 	}
-	return ""
+	return sum
 }
 
-// ranLong reports whether a read with this command and first argument is running long at a replica, or has
+func hashFrame(frame []byte) uint64 {
+	var parser resp.Requests
+	args, _, _ := parser.Next(frame)
+	return hashArgs(args)
+}
+
+// ranLong reports whether a read with this command and these arguments is running long at a replica, or has
 // just done so. That includes replicas that count as down because of the read.
 func (sh *shard) ranLong(cmd *command.Command, args [][]byte) bool {
-	if sh.topology == nil || len(args) < 2 {
-		return false
-	}
-	return slices.ContainsFunc(sh.topology.Replicas, func(replica topology.Node) bool {
-		n := sh.loop.nodeAt(replica.Addr)
+	return sh.anyReplica(func(n *node) bool {
 		r := &n.longRead
-		return r.cmd == cmd && r.first == string(args[1]) && (n.executesLong || sh.loop.proxy.clock.since(r.endedAt) < longReadMemory)
+		return r.cmd == cmd && (n.executesLong || sh.loop.proxy.clock.since(r.seenAt) < longReadMemory) && r.args == hashArgs(args)
 	})
+}
+
+// anyReplica reports whether the condition holds for one of the replicas, up or down.
+func (sh *shard) anyReplica(holds func(*node) bool) bool {
+	return sh.topology != nil && slices.ContainsFunc(sh.topology.Replicas, func(r topology.Node) bool { return holds(sh.loop.nodeAt(r.Addr)) })
+}
+
+// awaitsLongRead reports whether a slow read that has found no replica waits for a long read to end. A read
+// that only replicas may answer does so if the reserved holder would otherwise have taken it.
+func (sh *shard) awaitsLongRead(cmd *command.Command, args [][]byte) bool {
+	return sh.anyReplica(func(n *node) bool { return n.executesLong }) &&
+		(sh.ranLong(cmd, args) || sh.anyReplica(func(n *node) bool { return n.reserved }))
 }
 
 // slowReader returns the upstream for a read that may be slow and that chooseReader would give to the
@@ -114,11 +136,11 @@ func (s *upstreamPool) slowReader(r *readState, needs *freshness.Requirement, cm
 }
 
 // slowClients returns the client of the long read e, and the clients whose pending reads at this replica
-// resemble it.
+// repeat it.
 func (u *upstream) slowClients(long *entry, frame []byte) []*client {
-	clients, first := []*client{long.client}, firstArgument(frame)
+	clients, args := []*client{long.client}, hashFrame(frame)
 	u.queue.each(func(e *entry, frame []byte, _ bool) {
-		if e.cmd != nil && e.cmd == long.cmd && mayBeSlow(e.cmd) && !slices.Contains(clients, e.client) && firstArgument(frame) == first {
+		if e.cmd != nil && e.cmd == long.cmd && mayBeSlow(e.cmd) && !slices.Contains(clients, e.client) && hashFrame(frame) == args {
 			clients = append(clients, e.client)
 		}
 	})

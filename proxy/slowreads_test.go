@@ -50,7 +50,7 @@ func reached(n *fakeNode, request string) (got bool) {
 }
 
 // While one holder executes a long read, the other gets ordinary reads, but no slow ones. The master answers
-// those, except for a repetition of the long read.
+// those, except for a repetition of the long read, which waits beyond hold-timeout.
 func TestSlowReadsAvoidTheLastFreeHolder(t *testing.T) {
 	t.Parallel()
 	g, reader := readingGroup(t, "--event-loops", "1", "--hold-timeout", "5m")
@@ -66,8 +66,8 @@ func TestSlowReadsAvoidTheLastFreeHolder(t *testing.T) {
 	g.p.watch.Offer(&both)
 	awaitLoop(t, g, "the last holder is reserved", func(l *loop) bool { return l.nodeAt(last.addr).reserved })
 	testkit.Eventually(t, "the other holder gets slow reads", func() bool {
-		reader.do("SMEMBERS", "small")
-		return reached(g.b, "SMEMBERS small")
+		reader.do("LRANGE", "small", "0", "-1")
+		return reached(g.b, "LRANGE small 0 -1")
 	})
 
 	// The fake node has no control port, so the test reports the long read, in the step that sends it.
@@ -77,20 +77,28 @@ func TestSlowReadsAvoidTheLastFreeHolder(t *testing.T) {
 	awaitLoop(t, g, "the long read is sent", func(l *loop) bool {
 		u := l.clients[1].pinnedPool().replicas[0]
 		u.conn.longRequest = u.queue.answered + uint64(u.queue.len()) + 1
-		l.clients[1].send(u, specOf(command.Lookup([]byte("smembers"))), route.Read, freshness.NoKeys, []byte("SMEMBERS huge\r\n"))
+		l.clients[1].send(u, specOf(command.Lookup([]byte("lrange"))), route.Read, freshness.NoKeys, []byte("LRANGE huge 0 -1\r\n"))
 		u.node.executesLong = true
 		return true
 	})
 	awaitLoop(t, g, "the long read is known", func(l *loop) bool {
 		l.noteExecutesLong(g.b.addr, true)
-		return l.nodeAt(g.b.addr).longRead.first == "huge" && l.nodeAt(g.b.addr).health == freshness.Silent
+		return l.nodeAt(g.b.addr).longRead.cmd != nil && l.nodeAt(g.b.addr).health == freshness.Silent
 	})
 	repeater, other := connect(t, g.addr), connect(t, g.addr)
-	repeater.post("SMEMBERS huge")
+	repeater.post("LRANGE huge 0 -1")
 	testkit.Eventually(t, "the free holder gets ordinary reads", func() bool { return other.do("GET", "who") == "replica" })
-	other.do("SMEMBERS", "other")
+	other.do("LRANGE", "huge", "0", "0")
 	awaitLoop(t, g, "the repetition waits", func(l *loop) bool { return len(l.awaitingReplica) == 1 })
-	if !reached(g.a, "SMEMBERS other") || reached(g.a, "SMEMBERS huge") || reached(last, "SMEMBERS other") || reached(last, "SMEMBERS huge") {
+	awaitLoop(t, g, "hold-timeout has passed", func(l *loop) bool {
+		for _, c := range l.awaitingReplica {
+			c.reads.waitingSince -= uint32(g.p.cfg.HoldTimeout.Milliseconds())
+		}
+		l.retryReads()
+		return true
+	})
+	awaitLoop(t, g, "the repetition still waits", func(l *loop) bool { return len(l.awaitingReplica) == 1 })
+	if !reached(g.a, "LRANGE huge 0 0") || reached(g.a, "LRANGE huge 0 -1") || reached(last, "LRANGE huge 0 0") || reached(last, "LRANGE huge 0 -1") {
 		t.Error("a slow read went to the last free holder, or the long one to the master")
 	}
 	resume()
