@@ -93,6 +93,8 @@ func TestDirectives(t *testing.T) {
 		{"--set=node.config.maxmemory=0", "node.toml", "maxmemory = 0"},
 		{"--set=node.config.appendonly=false", "node.toml", "appendonly = false"},
 		{"--set=sentinel.replicas=5", "sentinel.toml", "quorum = 3"},
+		{"--set=sentinel.replicas=5,node.replicas=5", "sentinel.toml", "write-acks = 2"},
+		{"--set=sentinel.replicas=5,node.replicas=5,sentinel.monitor.write-acks=0", "sentinel.toml", "write-acks = 0"},
 		{everything, "proxy.toml", "maxclients = 2000000"},
 	} {
 		text := all[*corev1.ConfigMap](render(t, "a", c.flag))[0].Data[c.file]

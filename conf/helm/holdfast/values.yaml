@@ -74,6 +74,7 @@ sentinel:
   # Directives of its [raft] table.
   raft: {}
   # Directives of its [[monitor]] table, such as "write-acks: 2". They apply at installation; later, use SENTINEL SET.
+  # The default of write-acks is 1; it is 2 with five nodes and five sentinels, and 3 with seven of each.
   monitor: {}
   resources:
     requests: {cpu: 100m, memory: 64Mi}

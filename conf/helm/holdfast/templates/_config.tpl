@@ -80,7 +80,13 @@ port: {{ last . }}
 {{- $nodes = append $nodes (print (include "holdfast.host" (list $ "node" .)) ":6379") }}
 {{- end }}
 {{- $fixed = dict "name" (include "holdfast.group" .) "master" (first $nodes) "replicas" (rest $nodes) }}
-{{- $monitor := mergeOverwrite (dict "quorum" (div $sentinel.replicas 2 | add1)) $sentinel.monitor }}
+{{- $monitor := dict "quorum" (div $sentinel.replicas 2 | add1) }}
+{{- /* The nodes survive as many losses as the sentinels only if as many replicas confirm each write. */}}
+{{- $losses := div (sub (min .Values.node.replicas $sentinel.replicas) 1) 2 }}
+{{- if gt $losses 1 }}
+{{- $_ := set $monitor "write-acks" $losses }}
+{{- end }}
+{{- $monitor = mergeOverwrite $monitor $sentinel.monitor }}
 {{- include "holdfast.directives" (list $fixed $monitor "sentinel.monitor") }}
 {{- end }}
 
