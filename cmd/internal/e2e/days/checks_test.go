@@ -19,7 +19,6 @@ func (d *day) checkReplicas() {
 	for _, request := range [][]string{
 		grow, shrink, {"SPOP", "set", "3"},
 		{"SORT", "set", "BY", "missing:*", "ALPHA", "LIMIT", "0", "50", "STORE", "sorted"},
-		{"ZUNIONSTORE", "weighted", "2", "set", "weighted", "WEIGHTS", "0.1", "0.7"},
 	} {
 		d.await("the endpoint executes "+request[0], func() error {
 			_, err := d.members[0].do(proxyPort, 20*time.Second, request...)
@@ -58,13 +57,18 @@ func (d *day) checkReplicates(m *machine) error {
 	return nil
 }
 
-// epoch returns the group's epoch, or 0 if it has none.
-func (d *day) epoch() uint64 {
-	t, err := d.topology()
-	if err != nil {
-		return 0
+// epoch returns the group's epoch, or 0 before its first start.
+func (d *day) epoch() (epoch uint64) {
+	if len(d.members) > 0 {
+		d.await("the sentinels report the epoch", func() error {
+			t, err := d.topology()
+			if err == nil {
+				epoch = t.Epoch
+			}
+			return err
+		})
 	}
-	return t.Epoch
+	return epoch
 }
 
 // checkEpochs fails if an event has caused a storm of failovers.
@@ -75,14 +79,18 @@ func (d *day) checkEpochs(before uint64) {
 	}
 }
 
-var harmfulAdvice = regexp.MustCompile(`(?im)^.*(: |, |; |and |or )(empty|delete|wipe) (its|the|this|that)( \S+)? (directory|dir)\b.*$`)
+var harmfulAdvice = regexp.MustCompile(`(?im)^.*([:,;.]|and|or) (empty|delete|wipe) (/|(its|the|this|that)( \S+)? (directory|dir)\b).*$`)
 
-// checkAdvice fails if a machine has advised emptying a directory. It cannot know whether that is the last copy.
 func (d *day) checkAdvice() {
 	for _, m := range d.machines {
-		if line := harmfulAdvice.FindString(m.read(m.log)); line != "" {
-			d.Fatalf("%s advises: %s", m, line)
-		}
+		d.checkHarmless(m, m.read(m.log))
+	}
+}
+
+// checkHarmless fails if a machine has advised emptying a directory. It cannot know whether that is the last copy.
+func (d *day) checkHarmless(m *machine, said string) {
+	if line := harmfulAdvice.FindString(said); line != "" {
+		d.Fatalf("%s advises: %s", m, line)
 	}
 }
 

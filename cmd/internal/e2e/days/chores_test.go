@@ -13,6 +13,7 @@ import (
 // chores are what an operator does according to the manual.
 var chores = []event{
 	{name: "a machine joins", play: (*day).join, possible: func(d *day) bool { return len(d.members) < 5 }},
+	{name: "the members change during a fault", play: (*day).changeDuringFault},
 	{name: "a machine is removed", play: (*day).removeRunning},
 	{name: "a lost machine is removed, and returns", play: (*day).removeLost},
 	{name: "a switchover", play: (*day).switchOver},
@@ -33,8 +34,36 @@ func (d *day) add(m *machine) {
 	d.note("%s joins through %s", m, through)
 	m.set("peers", "")
 	m.set("join", names(through))
-	d.members = append(without(d.members, m), m)
+	d.members, d.resized = append(without(d.members, m), m), true
 	d.revive(m)
+}
+
+// changeDuringFault adds or removes a machine while another has a full disk, or crashes during the change.
+func (d *day) changeDuringFault() {
+	faulty, full := d.victim(), d.oneIn(2)
+	if full {
+		d.note("its disk is full")
+		faulty.disk.Fill()
+		defer faulty.disk.Free()
+	}
+	if len(d.members) == 5 || len(d.members) == 4 && d.oneIn(2) {
+		m := pick(d, without(d.members, faulty))
+		if !full {
+			d.knockOut(faulty)
+			defer d.revive(faulty)
+		}
+		d.remove(m)
+		d.awaitExit(m, "it was removed")
+		return
+	}
+	d.join()
+	d.linger(3 * time.Second)
+	if !full {
+		d.knockOut(faulty)
+		defer d.revive(faulty)
+	}
+	d.clients.awaitService("only one machine has a fault", d.members...)
+	d.linger(5 * time.Second)
 }
 
 // replenish adds machines until there are three.
@@ -46,7 +75,7 @@ func (d *day) replenish() {
 }
 
 func (d *day) remove(m *machine) {
-	d.members = without(d.members, m)
+	d.members, d.resized = without(d.members, m), true
 	at := pick(d, d.members)
 	for !at.runs() {
 		at = pick(d, d.members)

@@ -112,6 +112,9 @@ func (c *clients) verify() {
 	lossAnnounced := c.mayLose && c.announcements() > c.announced
 	for _, m := range d.members {
 		c.awaitService("the group is whole", m)
+		if other := pick(d, d.members); d.settings["read-policy"] == "" {
+			c.checkVisible(other, c.receipts[len(c.receipts)-1])
+		}
 	}
 	for _, v := range c.loads {
 		ctx, cancel := context.WithTimeout(d.Context(), time.Minute)
@@ -134,6 +137,17 @@ func (c *clients) verify() {
 		d.await("the endpoint has every acknowledged write", func() error { return c.missing(m, c.receipts...) })
 	}
 	c.loads, c.mayLose = nil, false
+}
+
+// checkVisible fails if the first read that an endpoint answers misses an acknowledged write.
+func (c *clients) checkVisible(m *machine, key string) {
+	c.day.await("the endpoint answers", func() error {
+		v, err := m.do(proxyPort, 20*time.Second, "EXISTS", key)
+		if err == nil && v.Int == 0 {
+			c.day.Fatalf("a read at %s misses %s, which another machine has acknowledged", m, key)
+		}
+		return err
+	})
 }
 
 func (c *clients) missing(m *machine, keys ...string) error {

@@ -60,6 +60,7 @@ type day struct {
 	machines []*machine // all that the day has created
 	members  []*machine
 	founder  *machine // the machine that bootstrapped the group alone, if any
+	resized  bool     // machines have come or gone since the bootstrap
 
 	clients clients
 }
@@ -74,7 +75,7 @@ type event struct {
 func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day {
 	d := &day{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), net: net, tally: tally, logs: t.TempDir(), password: "first-password"}
 	d.named = d.oneIn(2)
-	d.settings = map[string]string{"enable-debug-command": `"yes"`}
+	d.settings = map[string]string{"enable-debug-command": `"yes"`, "admin": `"0.0.0.0` + adminPort + `"`}
 	if d.oneIn(2) {
 		d.settings["read-policy"] = `"prefer-replica"`
 	}
@@ -121,6 +122,7 @@ func (d *day) perform(e event) {
 	d.checkReplicas()
 	d.checkEpochs(epoch)
 	d.checkAdvice()
+	d.checkWholeVerdicts()
 }
 
 // note logs a step with its time, by which it can be found in the machines' logs.

@@ -17,6 +17,7 @@ var faults = []event{
 	{name: "a machine or a process freezes", play: (*day).freeze},
 	{name: "a machine is cut off", play: (*day).cutOff},
 	{name: "two of five machines are lost", play: (*day).loseTwo, possible: func(d *day) bool { return len(d.members) == 5 }},
+	{name: "all machines crash", play: (*day).crashAll},
 	{name: "all machines lose power", play: (*day).powerCut},
 	{name: "a disk is full", play: (*day).fillDisk},
 	{name: "a disk is read-only", play: (*day).protectDisk},
@@ -29,7 +30,12 @@ var components = []string{"node", "sentinel", "proxy"}
 
 func (d *day) outage() {
 	m := d.victim()
-	d.takeDown(m)
+	if d.oneIn(2) {
+		d.note("%s loses power", m)
+		m.losePower()
+	} else {
+		d.takeDown(m)
+	}
 	d.clients.awaitService("only one machine is down", without(d.members, m)...)
 	d.endure(without(d.members, m))
 	d.revive(m)
@@ -46,6 +52,7 @@ func (d *day) freeze() {
 	m, component := d.victim(), pick(d, append([]string{""}, components...))
 	d.note("its processes %q freeze", component)
 	m.signal(syscall.SIGSTOP, component)
+	d.clients.awaitService("only one machine is frozen", without(d.members, m)...)
 	d.endure(d.members)
 	m.signal(syscall.SIGCONT, "")
 }
@@ -75,15 +82,22 @@ func (d *day) loseTwo() {
 	d.revive(second)
 }
 
-func (d *day) powerCut() {
-	d.clients.allowAnnouncedLoss()
+// endAll ends all machines at the same moment, and starts them again.
+func (d *day) endAll(end func(*machine)) {
 	for _, m := range d.members {
 		m.signal(syscall.SIGSTOP, "")
 	}
 	for _, m := range d.members {
-		m.crash()
+		end(m)
 	}
 	d.startAll()
+}
+
+func (d *day) crashAll() { d.endAll((*machine).crash) }
+
+func (d *day) powerCut() {
+	d.clients.allowAnnouncedLoss() // the append-only file is synced once a second
+	d.endAll((*machine).losePower)
 }
 
 // restartDuringFault sometimes restarts a machine whose disk has a fault. Its proxy must serve again.
@@ -108,6 +122,7 @@ func (d *day) fillDisk() {
 		})
 	}
 	d.endure(d.members)
+	d.clients.awaitService("only one disk is full", d.members...)
 	d.note("the disk has space again")
 	m.disk.Free()
 }
@@ -122,6 +137,7 @@ func (d *day) protectDisk() {
 	m.do(nodePort, 5*time.Second, "BGSAVE") // the node's open files stay writable, so it notices nothing until it saves
 	d.restartDuringFault(m)
 	d.endure(d.members)
+	d.clients.awaitService("only one disk is read-only", d.members...)
 	d.note("the disk is writable again")
 }
 

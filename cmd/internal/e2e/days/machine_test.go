@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +26,7 @@ const (
 	nodePort     = ":6379"
 	proxyPort    = ":6380"
 	sentinelPort = ":26379"
+	adminPort    = ":9121" // the proxy's
 )
 
 // machine is a host with a disk, on which `holdfast serve` runs as under its systemd unit.
@@ -118,6 +121,7 @@ func (m *machine) start() {
 		m.t.Fatal(err)
 	}
 	defer log.Close()
+	harness.MustRun(m.t, "sync", "--file-system", m.home) // what the operator has copied there
 	cmd := m.command(context.Background(), harness.Program(), "serve", m.file())
 	cmd.Stdout, cmd.Stderr = log, log
 	if m.process, err = child.Start(cmd); err != nil {
@@ -170,10 +174,16 @@ func (m *machine) crash() {
 	m.process = nil
 }
 
-// vanish is a crash that sends no packet, like a loss of power. reconnect makes the host reachable again.
+// vanish is a crash that sends no packet. reconnect makes the host reachable again.
 func (m *machine) vanish() {
 	m.isolate()
 	m.crash()
+}
+
+// losePower is like vanish, and also loses what the machine has not synced to its disk.
+func (m *machine) losePower() {
+	m.signal(syscall.SIGSTOP, "")
+	m.disk.LosePower(m.vanish)
 }
 
 // empty removes the machine's directory, or a directory in it.
@@ -246,6 +256,21 @@ func (m *machine) do(port string, limit time.Duration, args ...string) (resp.Val
 func (m *machine) info(port string) resp.Info {
 	v, _ := m.do(port, 2*time.Second, "INFO")
 	return resp.ParseInfo(v.Text)
+}
+
+// get returns a page of the proxy's admin port.
+func (m *machine) get(path string) (string, error) {
+	web := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	reply, err := web.Get("http://" + m.ip + adminPort + path)
+	if err != nil {
+		return "", err
+	}
+	defer reply.Body.Close()
+	body, err := io.ReadAll(reply.Body)
+	if reply.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s at %s: %s: %s", path, m, reply.Status, body)
+	}
+	return string(body), err
 }
 
 // names returns the machines' names as a TOML array.

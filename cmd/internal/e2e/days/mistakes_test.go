@@ -214,7 +214,7 @@ func (d *day) reuseAddress() {
 	d.await("the other group serves", serves)
 	m.reconnect()
 	time.Sleep(3 * time.Second)
-	d.testServing(pick(d, d.members))
+	d.testServing(askStatus, pick(d, d.members))
 	d.remove(m)
 	d.replenish()
 	d.awaitWhole()

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"holdfast/backend/netio/testkit"
 )
 
@@ -92,4 +94,22 @@ func (d *SmallDisk) RollBack(snapshot string) {
 	d.t.Helper()
 	const script = `umount -l "$0" && rm "$1" && cp --sparse=always "$2" "$1" && mount -o loop,nobarrier "$1" "$0"`
 	MustRun(d.t, "sh", "-c", script, d.dir, d.image, snapshot)
+}
+
+// LosePower makes an image disk lose what has not been synced. It calls kill to end the processes that use the
+// disk, and then mounts it again.
+func (d *SmallDisk) LosePower(kill func()) {
+	d.t.Helper()
+	const shutdown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
+	root, err := os.Open(d.dir)
+	if err == nil {
+		err = unix.IoctlSetPointerInt(int(root.Fd()), shutdown, withoutFlush)
+		root.Close()
+	}
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	kill()
+	testkit.Eventually(d.t, "the disk is unmounted", func() bool { return unix.Unmount(d.dir, 0) == nil })
+	MustRun(d.t, "mount", "-o", "loop,nobarrier", d.image, d.dir)
 }
