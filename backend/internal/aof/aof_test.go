@@ -188,6 +188,22 @@ func TestCutAnywhere(t *testing.T) {
 		if left := d.Read("/data/aof/a.aof.1.incr.aof"); len(left) != good {
 			t.Fatalf("cut at %d: %d bytes are left of %d", cut, len(left), good)
 		}
+		for _, zeros := range []int{1, 5, 5000} { // as after a loss of power
+			torn := append(bytes.Clone(all[:cut]), make([]byte, zeros)...)
+			d.Put("/data/aof/a.aof.1.incr.aof", append(bytes.Clone(torn), parts[0]...))
+			if err := open(t, d).Load(new(story), true, nil); zeros == 5000 && !errors.Is(err, aof.ErrFormat) {
+				t.Fatalf("cut at %d, with zeros before a further command: %v", cut, err)
+			}
+			d.Put("/data/aof/a.aof.1.incr.aof", torn)
+			if err := open(t, d).Load(new(story), false, nil); !errors.Is(err, aof.ErrTruncated) {
+				t.Fatalf("cut at %d, with %d zeros: %v", cut, zeros, err)
+			}
+			var s story
+			err := open(t, d).Load(&s, true, nil)
+			if left := d.Read("/data/aof/a.aof.1.incr.aof"); err != nil || len(s.told) != whole[good] || len(left) != good {
+				t.Fatalf("cut at %d, with %d zeros: %d units of %d, %d bytes of %d, %v", cut, zeros, len(s.told), whole[good], len(left), good, err)
+			}
+		}
 	}
 }
 

@@ -145,6 +145,9 @@ func (d *Dir) mend(p Part, err error, may, last bool) (size int64, _ error) {
 	if !errors.As(err, &f) {
 		return 0, err
 	}
+	if errors.Is(err, ErrFormat) && d.endsInZeros(p, f.Good) {
+		f.Err = ErrTruncated
+	}
 	switch {
 	case errors.Is(err, ErrFormat):
 		return 0, fmt.Errorf("Bad file format reading the append only file %s: make a backup of your AOF file, "+
