@@ -16,6 +16,7 @@ var faults = []event{
 	{name: "a process is killed", play: (*day).killProcess},
 	{name: "a machine or a process freezes", play: (*day).freeze},
 	{name: "a machine is cut off", play: (*day).cutOff},
+	{name: "two machines cannot reach each other", play: (*day).cutLink},
 	{name: "two of five machines are lost", play: (*day).loseTwo, possible: func(d *day) bool { return len(d.members) == 5 }},
 	{name: "all machines crash", play: (*day).crashAll},
 	{name: "all machines lose power", play: (*day).powerCut},
@@ -61,6 +62,16 @@ func (d *day) cutOff() {
 	m := d.victim()
 	m.isolate()
 	d.clients.awaitService("only one machine is cut off", without(d.members, m)...)
+	d.endure(d.members)
+	m.reconnect()
+}
+
+func (d *day) cutLink() {
+	m := d.victim()
+	other := pick(d, without(d.members, m))
+	d.note("the other is %s", other)
+	m.drop("{ " + other.ip + " }")
+	d.clients.awaitService("only one link is cut", d.members...)
 	d.endure(d.members)
 	m.reconnect()
 }

@@ -117,9 +117,12 @@ func (h *host) setIP(ip string) {
 }
 
 // isolate drops the packets between the host and all other hosts. Clients still reach it.
-func (h *host) isolate() {
-	const rule = `add chain ip cut %[1]s { type filter hook %[1]s priority 0; }; add rule ip cut %[1]s ip %[2]s != { %[3]s, %[4]s, 127.0.0.0/8 } drop;`
-	h.must("nft 'add table ip cut; " + fmt.Sprintf(rule, "input", "saddr", hubIP, h.ip) + fmt.Sprintf(rule, "output", "daddr", hubIP, h.ip) + "'")
+func (h *host) isolate() { h.drop("!= { " + hubIP + ", " + h.ip + ", 127.0.0.0/8 }") }
+
+// drop discards the packets to and from the addresses that match an nft expression.
+func (h *host) drop(addresses string) {
+	const rule = `add chain ip cut %[1]s { type filter hook %[1]s priority 0; }; add rule ip cut %[1]s ip %[2]s %[3]s drop;`
+	h.must("nft 'add table ip cut; " + fmt.Sprintf(rule, "input", "saddr", addresses) + fmt.Sprintf(rule, "output", "daddr", addresses) + "'")
 }
 
 func (h *host) reconnect() { h.must("nft flush ruleset") }
@@ -150,8 +153,12 @@ func (h *host) signal(sig syscall.Signal, component string) bool {
 	return len(pids) > 0
 }
 
-// killAll freezes the processes first, so that none reacts to the end of another.
+// killAll freezes the processes first, so that none reacts to the end of another. The supervisor is the last to
+// end, because the kernel wakes its orphans.
 func (h *host) killAll() {
 	h.signal(syscall.SIGSTOP, "")
+	for _, component := range components {
+		h.signal(syscall.SIGKILL, component)
+	}
 	testkit.Eventually(h.t, "the processes of "+h.ip+" have ended", func() bool { return !h.signal(syscall.SIGKILL, "") })
 }
