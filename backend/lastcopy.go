@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"holdfast/backend/internal/datafiles"
 	"holdfast/backend/internal/repl"
@@ -14,17 +15,20 @@ import (
 // lastCopy keeps a full resync from destroying data that may exist nowhere else. It concerns a replica
 // that has data, and a master whose history does not continue that data (repl.Kinship):
 //
-//  1. Outside a group, the replica refuses the snapshot if it is empty, or if sentinels are about to choose
-//     the first master. The master has probably restarted without its data, and the sentinels will prefer
-//     the replica. An operator overrides this with REPLICAOF or HOLDFAST DROPDATA.
+//  1. While sentinels are about to choose the first master, the replica refuses the snapshot of a Holdfast
+//     master. That master has probably restarted without its data, and the sentinels will prefer the
+//     replica. An operator overrides this with REPLICAOF or HOLDFAST DROPDATA.
 //  2. Otherwise the replica first saves unrelated data (persist.Keeper), and refuses the snapshot if it
 //     cannot.
 //  3. It saves diverged data too, unless that is the ordinary result of a failover: in a group, if the
 //     writes fit into the file of discarded writes or were never confirmed; outside, after REPLICAOF.
+//  4. Outside a group, a master may start a new history at every restart, as a cache does, and its replicas
+//     must follow it unattended. So a replica saves what it has received from that master only until it has
+//     maxUnused directories, and a replica without data files follows even if it cannot save.
 type lastCopy struct {
 	n *Node
 
-	watched atomic.Bool // sentinels without an epoch have probed the node
+	watchedAt atomic.Pointer[time.Time] // the last probe of sentinels that have no epoch yet; nil if there was none
 
 	// loadedID is the fingerprint of the files that a node outside a group has loaded, if they have no
 	// replication ID. The engine lock guards it.
@@ -33,14 +37,29 @@ type lastCopy struct {
 	keptLineage string
 }
 
-var (
-	errEmptyMaster = errors.New("refusing a full resync: the master is empty and has another history, as after a restart without its files, " +
-		"so this node may have the only copy of the data. " + refusalAdvice)
-	errBeforeFirstMaster = errors.New("refusing a full resync: the master lacks data that this node has, and the sentinels have not chosen the first master yet. " + refusalAdvice)
+const (
+	// watchTime is how long rule 1 outlasts the last probe. It covers the election of another leader, and
+	// ends the refusal after SENTINEL REMOVE, of which the node is not told.
+	watchTime = 15 * time.Second
+	// maxUnused is the limit of rule 4. The oldest directories stay, because a master that restarts
+	// repeatedly has lost its data the first time.
+	maxUnused = 3
 )
 
-const refusalAdvice = "To serve this node's data, send it REPLICAOF NO ONE, or let sentinels choose the master. " +
-	"To follow the master anyway, send the node HOLDFAST DROPDATA: it saves its data first"
+var errBeforeFirstMaster = errors.New("refusing a full resync: the master lacks data that this node has, and the sentinels have not chosen the first master yet. " +
+	"To follow the master anyway, send the node HOLDFAST DROPDATA: it saves its data first")
+
+// noteWatched records a probe of sentinels that have not chosen the first master yet.
+func (c *lastCopy) noteWatched() {
+	now := time.Now()
+	c.watchedAt.Store(&now)
+}
+
+// watched reports whether such sentinels still probe the node.
+func (c *lastCopy) watched() bool {
+	at := c.watchedAt.Load()
+	return at != nil && time.Since(*at) < watchTime
+}
 
 // size returns the number of keys and function libraries. The engine lock is held.
 func (c *lastCopy) size() int { return c.n.store.Len() + len(c.n.scripts.Codes()) }
@@ -71,19 +90,21 @@ func (c *lastCopy) supersededBy(m repl.Master) bool {
 
 // protect returns nil when the snapshot may replace the node's data, after saving the data if necessary.
 func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
-	n := c.n
+	n, cfg := c.n, c.n.cfg()
 	o, atRisk := c.atRisk(sync)
 	waived := n.upstream.mayDrop.Load()
 	switch {
 	case !atRisk:
 		return nil
-	case o.Managed || waived || n.upstream.asked.Load():
-	case sync.Master.Empty:
-		return errEmptyMaster
-	case c.watched.Load():
+	case o.Managed || n.upstream.asked.Load():
+	case c.watched() && sync.Master.Native && !waived:
 		return errBeforeFirstMaster
+	case n.upstream.joined.Load() && n.keeper.Count() >= maxUnused:
+		n.log.Warn("The master's history does not continue this node's data. Replacing that data without saving it, because earlier copies are still there. "+
+			"Move the directories unused-… elsewhere to have data saved again", "dir", cfg.Dir, "master", sync.Master.Addr)
+		return nil
 	}
-	dir := datafiles.ReplacedDir(n.cfg().Dir, o.History.ID, o.Offset)
+	dir := datafiles.ReplacedDir(cfg.Dir, o.History.ID, o.Offset)
 	var err error
 	if n.fitness.Fit() {
 		err = n.keeper.KeepData(ctx, dir)
@@ -97,6 +118,8 @@ func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 		n.log.Warn("The master's history does not continue this node's data. Keeping that data before the full resync replaces it", "dir", dir, "master", sync.Master.Addr)
 	case waived:
 		n.log.Error("Replacing data that the master lacks without saving it, as allowed by HOLDFAST DROPDATA. The node's files are kept if possible", "dir", dir, "err", err)
+	case !o.Managed && !cfg.AppendOnly && len(cfg.Save) == 0 && ctx.Err() == nil:
+		n.log.Error("Replacing data that the master lacks: it cannot be saved, and this node is configured to keep nothing on disk", "dir", dir, "err", err)
 	default:
 		return fmt.Errorf("the master lacks this node's data, which cannot be saved in %s: %w. Make room on the disk, or send the node HOLDFAST DROPDATA", dir, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/internal/aof"
 	"holdfast/backend/netio/testkit"
 )
 
@@ -147,13 +148,15 @@ func TestOrdinaryResyncKeepsNothing(t *testing.T) {
 	}
 }
 
-// Outside a group, a replica protects its data from a master that has restarted without it.
+// Outside a group, a replica keeps its data if its master restarts without it. It refuses that master only
+// while sentinels are about to choose another.
 func TestRestartedMasterDoesNotWipeReplica(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ watched, written, refuses bool }{
-		"empty":                      {refuses: true},
+	for name, c := range map[string]struct{ watched, written bool }{
+		"empty":                      {},
+		"empty, with sentinels":      {watched: true},
 		"written to since":           {written: true},
-		"written to, with sentinels": {written: true, watched: true, refuses: true},
+		"written to, with sentinels": {written: true, watched: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -169,7 +172,7 @@ func TestRestartedMasterDoesNotWipeReplica(t *testing.T) {
 			if c.written {
 				m.must("SET theirs 1")
 			}
-			if c.refuses {
+			if c.watched {
 				testkit.Eventually(t, "the replica refuses", func() bool { return strings.Contains(r.must("INFO everything").Text, "cannot-rejoin") })
 				if got := r.must("GET mine").Text; got != "1" {
 					t.Fatalf("the replica has %q", got)
@@ -179,6 +182,72 @@ func TestRestartedMasterDoesNotWipeReplica(t *testing.T) {
 			r.equals(m)
 			r.keeps()
 		})
+	}
+}
+
+// A replica follows a cache through any number of restarts, without filling its disk or needing one.
+func TestReplicaOfRestartingCache(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]int{"with a disk": 3, "without": 0} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := begin(t, t.TempDir())
+			r := begin(t, t.TempDir(), "--save", "", "--replicaof", fmt.Sprint("127.0.0.1 ", m.port))
+			if want == 0 { // no file can be created under this name
+				if err := os.MkdirAll(filepath.Join(r.dir, "temp-unused.rdb", "obstacle"), 0o700); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for i := range 5 {
+				m.must(fmt.Sprint("SET mine ", i))
+				r.equals(m)
+				m.stop()
+				m = begin(t, m.dir, "--port", fmt.Sprint(m.port))
+				r.equals(m)
+			}
+			if files := r.unused(); len(files) != want {
+				t.Errorf("the node keeps %q", files)
+			}
+		})
+	}
+}
+
+// A backup that was changed outside the group has the group's epoch, and an offset on either side of the master's.
+func TestChangedBackupIsKept(t *testing.T) {
+	t.Parallel()
+	for _, lengths := range [][2]int{{1, 10000}, {10000, 1}} {
+		m := found(t, 2, 1)[0]
+		m.must("SAVE")
+		outside := begin(t, dirWith(t, filepath.Join(m.dir, "dump.rdb"))).loaded()
+		outside.must("SET long " + strings.Repeat("x", lengths[0]))
+		m.must("SET long " + strings.Repeat("y", lengths[1]))
+		p := begin(t, dirWith(t, snapshotOf(outside)), "--managed", "yes").loadedAsMember()
+		p.followIn(1, m)
+		p.equals(m)
+		p.keeps()
+	}
+}
+
+// A node without memory for two data sets keeps unrelated data too, before it frees it.
+func TestDataIsKeptWithoutRoomInMemory(t *testing.T) {
+	t.Parallel()
+	for _, full := range []bool{false, true} {
+		disk := &spoolDisk{Disk: aof.OS}
+		disk.full.Store(full)
+		_, r := returningMaster(t, disk, "no")
+		r.must("SET mine 1")
+		m := managedOn(t, aof.OS, t.TempDir())
+		m.leadAlone(3)
+		m.must("SET theirs 1")
+		r.followIn(3, m)
+		if full {
+			r.awaitReport("send it HOLDFAST DROPDATA")
+			r.must("HOLDFAST DROPDATA")
+		}
+		r.equals(m)
+		if r.keeps(); disk.created.Load() == 0 {
+			t.Error("the snapshot was loaded beside the old data")
+		}
 	}
 }
 

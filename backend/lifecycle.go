@@ -99,12 +99,12 @@ func (n *Node) logStart(cfg *conf.NodeConfig) {
 	n.log.Info(fmt.Sprintf("Running mode=standalone, port=%d. PID: %d", cfg.Port, os.Getpid()))
 }
 
-// warnOfEmptyRestart warns of a master that saves nothing. After a restart it is empty. Redis
-// replicas then become empty too, and Holdfast replicas refuse it (lastCopy). In a group this cannot
+// warnOfEmptyRestart warns of a master that saves nothing. After a restart it is empty. Replicas
+// that follow it then become empty, too, even if they save their data. In a group this cannot
 // happen, because a restarted master has no role.
 func (n *Node) warnOfEmptyRestart(cfg *conf.NodeConfig) {
 	if st := n.role.snapshot.Load(); st.Kind == role.Master && !st.Managed && !cfg.AppendOnly && len(cfg.Save) == 0 {
-		n.log.Warn("WARNING: this master keeps nothing on disk. After a restart it will be empty, and its replicas will then delete their data too, or stop following it. " +
+		n.log.Warn("WARNING: this master keeps nothing on disk. After a restart it will be empty, and its replicas will then delete their data too. " +
 			"Disable automatic restarts, set save or appendonly, or manage it with sentinels")
 	}
 }

@@ -41,7 +41,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.confirm.Version()
 	if r.Epoch == 0 { // the sentinels know of no master yet because their raft log is new, so tell them which replicas had to acknowledge writes
 		p.Holders, p.TellHolders = n.knownHolders(), true
-		n.lastCopy.watched.Store(true)
+		n.lastCopy.noteWatched()
 		if r.KnowsProgress {
 			p.Data = n.lastCopy.forProbe()
 		}

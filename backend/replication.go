@@ -47,7 +47,7 @@ func replconf(s *session, x *commands.Ctx) {
 	}
 	n := s.node
 	s.replica.hello.MastersGroup, s.replica.hello.MastersClock = n.role.GroupID(), n.clock.reading()
-	s.replica.hello.MastersLineage, s.replica.hello.MasterIsEmpty = n.lastCopy.origin().Lineage, n.lastCopy.size() == 0
+	s.replica.hello.MastersLineage = n.lastCopy.origin().Lineage
 	x.Out = s.replica.hello.Replconf(x.Out, x.Args, n.runID, n.stream.History())
 }
 

@@ -135,6 +135,9 @@ func (k *Keeper) Look() {
 	})
 }
 
+// Count returns the number of directories with preserved files.
+func (k *Keeper) Count() int { return len(datafiles.Unused(k.Config().Dir)) }
+
 // Report adds a notice that names the preserved files, if there are any.
 func (k *Keeper) Report(cs *protocol.Conditions) {
 	if found := k.found.Load(); found != nil && len(*found) > 0 {

@@ -29,7 +29,6 @@ type Master struct {
 	// nil if it sent none.
 	History *History
 	Lineage string // of the master's data (protocol.DataSet); "" if it does not report one
-	Empty   bool   // the master has reported that it has no data
 
 	KnowsProgress bool   // the master supports progress reports and group membership checks (protocol.CapProgress)
 	Group         string // ID of the master's group; "" if it has no group, or does not report it (KnowsProgress is false)

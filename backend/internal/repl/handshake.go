@@ -191,8 +191,6 @@ func (u *upstream) introduced(reply string) error {
 			u.master.Group = words[i+1]
 		case "lineage":
 			u.master.Lineage = words[i+1]
-		case "empty":
-			u.master.Empty = words[i+1] == "true"
 		case "history":
 			h, err := ParseHistory(words[i+1])
 			if err != nil {

@@ -30,7 +30,6 @@ type Hello struct {
 	Loop         EventLoop         // the loop that accepted the connection; may be nil
 
 	MastersLineage string // of this node's data (protocol.DataSet); set by the caller
-	MasterIsEmpty  bool   // this node has no data; set by the caller
 
 	Native bool
 	RunID  string
@@ -163,7 +162,7 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 		reply += " clock " + h.MastersClock.String()
 	}
 	if h.KnowsProgress && h.MastersLineage != "" {
-		reply += fmt.Sprintf(" lineage %s empty %t", h.MastersLineage, h.MasterIsEmpty)
+		reply += " lineage " + h.MastersLineage
 	}
 	return resp.AppendSimple(out, reply)
 }

@@ -1,6 +1,9 @@
 package repl
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Kinship says how a replica's data relates to the data of the master that is about to replace it.
 type Kinship int
@@ -23,7 +26,7 @@ type Origin struct {
 // UnrelatedTo reports whether the data of the Holdfast master m has another origin. Epoch numbers do not
 // tell, because every group counts from 1. The first rule that applies decides:
 //
-//  1. Data that shares a replication ID is related.
+//  1. Data that shares a replication ID is related, unless it has branched off.
 //  2. Data of different lineages is unrelated.
 //  3. If the master is too old to report its lineage, data from outside any group is unrelated.
 //  4. An epoch of a group has one replication ID, so data of the master's own epoch is unrelated. It
@@ -31,12 +34,23 @@ type Origin struct {
 func (o Origin) UnrelatedTo(m Master) bool {
 	epoch := o.History.DataEpoch()
 	switch {
-	case m.History == nil || o.History.sharesID(m.History):
+	case m.History == nil || m.History.names(o.History.ID):
 		return false
+	case m.History.names(o.History.ID2):
+		return o.branchedOff(m.History)
 	case m.Lineage != "" && m.Lineage != o.Lineage, m.Lineage == "" && epoch == 0:
 		return true
 	}
 	return o.Managed && epoch > 0 && epoch == m.History.DataEpoch()
+}
+
+// branchedOff reports whether a member's data, whose replication ID the master does not know, was written
+// to within one of the master's epochs: it is a backup that was changed on a server outside the group.
+// Such a server keeps the epoch, so offsets would suggest that the master has those writes.
+func (o Origin) branchedOff(theirs *History) bool {
+	epoch := o.History.DataEpoch()
+	return o.Managed && epoch > 0 && o.Offset > o.History.Second &&
+		slices.ContainsFunc(theirs.Epochs, func(m EpochMark) bool { return m.Epoch == epoch })
 }
 
 // Kinship compares the replica's data with the snapshot of a full resync. For Diverged, from is the
@@ -62,12 +76,9 @@ func (o Origin) Kinship(s Sync) (k Kinship, from uint64) {
 	return Continued, 0
 }
 
-// sharesID reports whether the current or the previous replication ID of h is one of those of other.
-func (h *History) sharesID(other *History) bool {
-	has := func(id string) bool {
-		return id != "" && (strings.EqualFold(id, other.ID) || strings.EqualFold(id, other.ID2))
-	}
-	return has(h.ID) || has(h.ID2)
+// names reports whether id is the current or the previous replication ID.
+func (h *History) names(id string) bool {
+	return id != "" && (strings.EqualFold(id, h.ID) || strings.EqualFold(id, h.ID2))
 }
 
 // HasTail reports whether the backlog still has the whole stream after the given offset. Nothing may be
