@@ -197,7 +197,7 @@ func (l *loop) turn(now time.Time) {
 	l.readMembers()
 	l.saveGroups(state)
 	l.observe(state)
-	if l.restored.confirm(state, l.groups) {
+	if l.restored.markDue(state, l.groups) {
 		l.start(l.restored.mark)
 	}
 	l.judge(state, now)

@@ -17,6 +17,8 @@ import (
 )
 
 // markFile holds its own creation time, so a copy of the sentinel's directory has one that does not match.
+// It is created anew whenever the holders change. Otherwise a restore that overwrites files in place, or
+// skips unchanged ones, would leave it valid.
 const markFile = "log-mark"
 
 // restoredLog tracks whether the raft log may be out of date because the sentinel's directory is a copy, as
@@ -27,6 +29,7 @@ type restoredLog struct {
 	file      string
 	log       *slog.Logger
 	confirmed map[string]bool // names of the groups whose master has answered; nil if the directory is no copy
+	versions  uint64          // sum of the groups' versions of the holders when the mark was last due
 }
 
 // openRestoredLog reads the mark in dir. A directory without one is new or was written by an earlier
@@ -46,11 +49,21 @@ func openRestoredLog(dir string, log *slog.Logger) *restoredLog {
 // doubts reports whether the log's record of the named group may be out of date.
 func (r *restoredLog) doubts(name string) bool { return r.confirmed != nil && !r.confirmed[name] }
 
-// confirm notes which masters answer. It returns true once, when all have; the caller then calls mark.
-func (r *restoredLog) confirm(state *group.State, groups map[string]*monitored) bool {
-	if r.confirmed == nil {
+// markDue reports whether the caller must call mark: the doubt has ended, or the holders have changed.
+func (r *restoredLog) markDue(state *group.State, groups map[string]*monitored) bool {
+	if r.confirmed != nil && !r.confirm(state, groups) {
 		return false
 	}
+	before := r.versions
+	r.versions = 0
+	for _, g := range state.Groups {
+		r.versions += g.LastVersion
+	}
+	return r.versions != before
+}
+
+// confirm notes which masters answer, and ends the doubt when all have.
+func (r *restoredLog) confirm(state *group.State, groups map[string]*monitored) bool {
 	all := len(state.Groups) > 0
 	for name, g := range state.Groups {
 		if w := groups[name].nodes[g.Opened.Addr]; g.Serving() && w != nil && w.connected && w.hello != nil && w.hello.RunID == g.Opened.RunID {
@@ -71,7 +84,7 @@ func (r *restoredLog) mark(context.Context) {
 		return err
 	})
 	if err != nil {
-		r.log.Warn("Cannot write the file that tells this dir from a restored backup; the next start tries again", "file", r.file, "err", err)
+		r.log.Warn("Cannot write the file that tells this dir from a restored backup", "file", r.file, "err", err)
 	}
 }
 
