@@ -16,8 +16,8 @@ import (
 
 // damageError reports a damaged file of the store, and how to recover.
 func damageError(path string, cause error) error {
-	return fmt.Errorf("raft: %s is damaged (%w): restore the whole dir, or remove raft.db and the folder snapshots from it "+
-		"while the other sentinels run: this one then learns everything from them. Move both aside rather than delete them, in case they are the only copy", path, cause)
+	return fmt.Errorf("raft: %s is damaged (%w): restore the whole dir, or move raft.db and the folder snapshots out of it "+
+		"while the other sentinels run: this one then learns everything from them", path, cause)
 }
 
 // inspectFile prepares raft.db for bbolt. It empties a file whose creation was interrupted, and refuses a damaged one

@@ -99,7 +99,7 @@ func TestDamagedFiles(t *testing.T) {
 			noError(t, os.WriteFile(file, content, 0))
 			n, err := openAlone(dir)
 			if err != nil {
-				if after, _ := os.ReadFile(file); !strings.Contains(err.Error(), "remove raft.db") || !bytes.Equal(after, content) {
+				if after, _ := os.ReadFile(file); !strings.Contains(err.Error(), "move raft.db") || !bytes.Equal(after, content) {
 					t.Errorf("%s, %s: no advice, or the file was changed: %v", file, fault, err)
 				}
 				continue

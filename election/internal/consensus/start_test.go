@@ -167,7 +167,7 @@ func TestUnreadableStore(t *testing.T) {
 			if err == nil {
 				n.Close()
 			}
-			if err == nil || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "remove raft.db") {
+			if err == nil || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "move raft.db") {
 				t.Errorf("it said %v", err)
 			}
 			if kept, err := os.Stat(path); err != nil || kept.Size() < 9000 {

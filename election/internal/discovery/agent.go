@@ -68,8 +68,8 @@ func Open(cfg *conf.SentinelConfig, protected bool, log *slog.Logger) (*Agent, e
 	r := file.get()
 	if r.Vote.cast() {
 		if r.Self.Addr != a.raft.Advertise {
-			log.Warn(fmt.Sprintf("The other sentinels know this one at %s, but its address now seems to be %s. If it has moved, remove raft.db and snapshots "+
-				"from its dir, restart it, and run SENTINEL RAFT REMOVE %s", r.Self.Addr, a.raft.Advertise, r.Self.ID))
+			log.Warn(fmt.Sprintf("The other sentinels know this one at %s, but its address now seems to be %s. If it has moved, move raft.db and snapshots "+
+				"out of its dir, restart it, and run SENTINEL RAFT REMOVE %s", r.Self.Addr, a.raft.Advertise, r.Self.ID))
 		}
 		a.raft.ID, a.raft.Advertise = r.Self.ID, r.Self.Addr
 	}
@@ -181,7 +181,7 @@ func (a *Agent) bootstrap(s *Sentinel, voters []Status) error {
 	var members []consensus.Member
 	for _, p := range voters {
 		if membership.Contains(members, p.ID) {
-			return fmt.Errorf("two sentinels have the raft.id %s: remove the directive, and raft.db from their dirs", p.ID)
+			return fmt.Errorf("two sentinels have the raft.id %s: remove the directive, and move raft.db out of their dirs", p.ID)
 		}
 		members = append(members, consensus.Member{ID: p.ID, Addr: p.Addr})
 	}
@@ -261,7 +261,7 @@ func explain(v view, problems []string) string {
 	host, _, _ := net.SplitHostPort(v.self.Addr)
 	switch {
 	case v.self.cast() && !v.self.Candidate:
-		text = ": it waits to be added to the cluster of " + v.self.Ballot.Addr + ". If that is permanently gone, remove raft.db here and restart"
+		text = ": it waits to be added to the cluster of " + v.self.Ballot.Addr + ". If that is permanently gone, move raft.db aside here and restart"
 	case len(v.peers)+1 >= v.needed:
 		text = fmt.Sprintf(": %d sentinels are voting on the first members. If this lasts, see the logs of the others", len(v.peers)+1)
 	case isLoopback(host):

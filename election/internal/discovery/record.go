@@ -44,7 +44,7 @@ func openRecord(dir string) (*recordFile, error) {
 		err = json.Unmarshal(data, r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot use %s: %w. To start as a new sentinel, remove that file, raft.db and snapshots", f.path, err)
+		return nil, fmt.Errorf("cannot use %s: %w. To start as a new sentinel, move that file, raft.db and snapshots aside", f.path, err)
 	}
 	return f, nil
 }
