@@ -20,10 +20,13 @@ func Load[C Config](file string, flags []string) (*Settings[C], error) {
 // New is Load without a file, for tests and tools.
 func New[C Config](flags ...string) (*Settings[C], error) { return load[C]("", flags, nil) }
 
-// Preview returns the configuration that Load would find in file if the file held text and Rewrite had made
-// the changes. It writes nothing, and so works on a full disk.
-func Preview[C Config](file, text string, changes ...Change) (*C, error) {
-	text, err := edit(file, text, partOf[C](), changes)
+// Preview returns the configuration that Load would find in file after Rewrite had made the changes. A missing
+// file counts as empty. Preview writes nothing, and so works on a full disk.
+func Preview[C Config](file string, changes ...Change) (*C, error) {
+	text, err := ReadText(file)
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		text, err = edit(file, text, partOf[C](), changes)
+	}
 	if err != nil {
 		return nil, err
 	}

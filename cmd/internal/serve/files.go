@@ -121,9 +121,9 @@ func (p plan) check(membership []setting) (*configs, error) {
 	if err != nil {
 		return nil, err
 	}
-	node, errNode := preview[conf.NodeConfig](File(p.dir, conf.Node), p.changes(conf.Node, before, membership))
-	sentinel, errSentinel := preview[conf.SentinelConfig](File(p.dir, conf.Sentinel), p.changes(conf.Sentinel, before, membership))
-	proxy, errProxy := preview[conf.ProxyConfig](File(p.dir, conf.Proxy), p.changes(conf.Proxy, before, membership))
+	node, errNode := conf.Preview[conf.NodeConfig](File(p.dir, conf.Node), p.changes(conf.Node, before, membership)...)
+	sentinel, errSentinel := conf.Preview[conf.SentinelConfig](File(p.dir, conf.Sentinel), p.changes(conf.Sentinel, before, membership)...)
+	proxy, errProxy := conf.Preview[conf.ProxyConfig](File(p.dir, conf.Proxy), p.changes(conf.Proxy, before, membership)...)
 	if err := cmp.Or(errNode, errSentinel, errProxy); err != nil {
 		if e, ok := errors.AsType[*conf.Error](err); ok { // the line in the edited text would mean nothing to the user
 			return nil, fmt.Errorf("the configuration of the %s: %s: %w", filepath.Base(filepath.Dir(e.File)), e.Key, e.Err)
@@ -136,18 +136,6 @@ func (p plan) check(membership []setting) (*configs, error) {
 }
 
 const header = "# holdfast serve and the component update this file. Change settings in the file or flags of holdfast serve.\n"
-
-// preview returns the configuration of a component after the changes to its file, which may be missing.
-func preview[C conf.Config](file string, changes []conf.Change) (*C, error) {
-	text, err := conf.ReadText(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		text, err = header, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return conf.Preview[C](file, text, changes...)
-}
 
 // createMissing creates a component's file without settings, unless it exists.
 func createMissing(file string) error {
