@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -30,7 +31,7 @@ func (p *Proxy) startAdmin() error {
 	p.admin = ln
 	page := p.startPage()
 	server := admin.Serve(ln, admin.Options{
-		Part: "proxy", Metrics: page.WithVerdicts(p), Health: func() error { return p.conditions().Err() }, Log: p.log,
+		Part: "proxy", Metrics: page.WithVerdicts(p), Health: func() error { return cmp.Or(p.stranded(), p.conditions().Err()) }, Log: p.log,
 		Ready: func() error { return p.readiness.check(p) },
 		Live:  p.stranded,
 		Pages: page.Routes(),
@@ -96,6 +97,9 @@ func (p *Proxy) unreached(addr string) error {
 func (p *Proxy) conditions() (cs protocol.Conditions) {
 	if err := p.health(); err != nil {
 		cs.Problemf("no-master", "%v", err)
+	}
+	if err := p.source.Stranded(func() bool { return p.health() == nil }); err != nil { // p.stranded would block
+		cs.Problemf("stranded", "%v", err)
 	}
 	p.source.ReportGroup(&cs)
 	p.polled.reportReplicas(&cs, p.watch.Current(), p.policy)
