@@ -50,9 +50,10 @@ const callWait = 1500 * time.Millisecond
 func (ld leader) callAndAdmit(name string, i *protocol.Introduction) error {
 	var g *group.Group
 	var tuning probe.Tuning
+	var invitation string
 	ld.loop.do(func(l *loop) {
 		if g = l.machine.State().Groups[name]; g != nil && l.leads() {
-			tuning = l.tuning(g)
+			tuning, invitation = l.tuning(g), ipInvitation(g, i.Addr, l.writableLevel(l.machine.State()))
 		} else {
 			g = nil
 		}
@@ -67,24 +68,35 @@ func (ld leader) callAndAdmit(name string, i *protocol.Introduction) error {
 	if !api.Proves(i, g, tuning.Password) {
 		return errors.New("WRONGPASS this node does not accept the sentinels' auth-pass: give it the password, the requirepass, or the users, of the group's other nodes")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), callWait)
-	defer cancel()
-	host, _, _ := net.SplitHostPort(i.Addr)
 	tuning.Timeout = callWait
-	hello, err := probe.Call(ctx, net.JoinHostPort(host, i.Control), tuning, ld.loop.s.nodeOptions())
-	if (err != nil || hello.RunID != i.RunID) && api.ProvesIP(i, g, tuning.Password) {
-		if moved := ld.callAtOwnIP(name, i, tuning); moved != nil {
-			hello, err = moved, nil
+	var hello *protocol.HelloReply
+	var err error
+	if invitation != "" && api.ProvesIP(i, g, tuning.Password) {
+		hello = ld.callAtOwnIP(name, i, tuning)
+	}
+	if hello == nil {
+		host, _, _ := net.SplitHostPort(i.Addr)
+		if hello, err = ld.callNode(host, i, tuning); err != nil {
+			return fmt.Errorf("%w%s", err, invitation)
 		}
 	}
+	return ld.await(func(l *loop, done func(error)) { l.admit(name, failover.Newcomer{Addr: i.Addr, Hello: *hello}, done) })
+}
+
+// callNode connects to the control port at host, and verifies that the process that sent i answers there.
+func (ld leader) callNode(host string, i *protocol.Introduction, tuning probe.Tuning) (*protocol.HelloReply, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), callWait)
+	defer cancel()
+	announced, _, _ := net.SplitHostPort(i.Addr)
+	hello, err := probe.Call(ctx, net.JoinHostPort(host, i.Control), tuning, expecting(announced, ld.loop.s.nodeOptions()))
 	switch {
 	case err != nil:
-		return fmt.Errorf("UNREACHABLE the leading sentinel cannot connect to this node's control port: %w. It used the address that this node announces: "+
+		return nil, fmt.Errorf("UNREACHABLE the leading sentinel cannot connect to this node's control port: %w. It used the address that this node announces: "+
 			"see replica-announce-ip, bind, control-port and protected-mode", err)
 	case hello.RunID != i.RunID || hello.NodeID != i.NodeID:
-		return fmt.Errorf("UNREACHABLE another process answers at %s, the address that this node announces: see replica-announce-ip and replica-announce-port", i.Addr)
+		return nil, fmt.Errorf("UNREACHABLE another process answers at %s, the address that this node announces: see replica-announce-ip and replica-announce-port", i.Addr)
 	}
-	return ld.await(func(l *loop, done func(error)) { l.admit(name, failover.Newcomer{Addr: i.Addr, Hello: *hello}, done) })
+	return hello, nil
 }
 
 // admit adds a node that asked to join to the group, or records the new address of a known node. It

@@ -1,7 +1,6 @@
 package election
 
 import (
-	"context"
 	"net"
 	"slices"
 
@@ -16,7 +15,7 @@ import (
 // answers are out of date. The group therefore spreads the new address itself:
 //
 //  1. The leader records in the raft log at which IP address it reaches each node (group.Location). If its
-//     own answers are out of date, the node's introduction tells it the address (callAtOwnIP).
+//     own answers are out of date, it invites the node to add the address to its introduction (callAtOwnIP).
 //  2. Each sentinel follows the log (node.follow), and passes the redirects on to its proxies. The leader
 //     sends them to the nodes.
 //  3. A redirect only chooses the address to dial. The checks of the group ID, the run ID and the TLS
@@ -36,21 +35,30 @@ func (w *node) redirect(r protocol.Redirect) {
 	w.probe.Leave(r.From)
 }
 
+// ipInvitation returns the end of the error for a node that the leader cannot reach at addr. It is empty until
+// all sentinels know the field that it invites, and for a node that joins: that node must be reachable by its
+// name, or a wrong name would go unnoticed.
+func ipInvitation(g *group.Group, addr string, level int) string {
+	host, _, _ := net.SplitHostPort(addr)
+	if _, known := g.Nodes[addr]; !known || net.ParseIP(host) != nil || level < group.LevelMachines {
+		return ""
+	}
+	return protocol.AcceptsIP
+}
+
 // callAtOwnIP calls a node at the IP address in its introduction, and returns its reply if the same process
 // answers. This sentinel then uses that address for the node's host name.
 func (ld leader) callAtOwnIP(name string, i *protocol.Introduction, tuning probe.Tuning) *protocol.HelloReply {
-	ctx, cancel := context.WithTimeout(context.Background(), callWait)
-	defer cancel()
-	host, _, _ := net.SplitHostPort(i.Addr)
-	hello, err := probe.Call(ctx, net.JoinHostPort(i.IP, i.Control), tuning, expecting(host, ld.loop.s.nodeOptions()))
-	if err != nil || hello.RunID != i.RunID || hello.NodeID != i.NodeID {
+	hello, err := ld.callNode(i.IP, i, tuning)
+	if err != nil {
 		return nil
 	}
+	host, _, _ := net.SplitHostPort(i.Addr)
 	ld.loop.do(func(l *loop) {
 		if m := l.groups[name]; m != nil && m.nodes[i.Addr] != nil {
-			m.nodes[i.Addr].redirect(protocol.Redirect{Host: host, To: i.IP, From: resolver.Default.Known()[host]})
-		} else {
-			hello = nil // a node that joins must be reachable by its name, or a wrong name would go unnoticed
+			w := m.nodes[i.Addr]
+			// An earlier redirect may have led the probe to an address that DNS does not have.
+			w.redirect(protocol.Redirect{Host: host, To: i.IP, From: slices.Concat(resolver.Default.Known()[host], []string{w.ip})})
 		}
 	})
 	return hello

@@ -2,7 +2,8 @@ package protocol
 
 import "strings"
 
-// CapRedirects is the capability of a node to take redirects among the addresses of NODES.
+// CapRedirects is the capability of a node to take redirects among the addresses of NODES, and of a proxy to
+// take them in a topology.
 const CapRedirects = "redirects"
 
 // Redirect says that the node with a host name has a new IP address. The sentinels send it to nodes and

@@ -19,10 +19,14 @@ type Introduction struct {
 	Control string   // the control port
 	Proofs  []string // one or more authentication codes computed over the fields above (see acl.Proof)
 
-	// IP is the node's own IP address if Addr has a host name. Proofs then also has codes computed over
-	// ProvenWithIP. It is sent among the proofs, where sentinels of earlier releases ignore it.
+	// IP is the node's own IP address. A node sets it only after a reply that ends with AcceptsIP. Proofs then
+	// also has codes computed over ProvenWithIP.
 	IP string
 }
+
+// AcceptsIP ends the error reply to an introduction if the node's host name does not lead the leader to it,
+// and all sentinels know Introduction.IP.
+const AcceptsIP = " (the leader also accepts the node's IP address)"
 
 // Proven returns the fields over which the authentication codes in i.Proofs are computed.
 func (i *Introduction) Proven() []string { return []string{i.NodeID, i.RunID, i.Addr, i.Control} }

@@ -255,11 +255,11 @@ func (j *Joiner) introduceAt(addr, group string) error {
 	}
 	i := protocol.Introduction{NodeID: j.NodeID(), RunID: j.RunID, Addr: at, Control: strconv.Itoa(j.ControlPort())}
 	i.Proofs = j.Users.Proofs(command.Named("holdfast|probe"), group, i.Proven()...)
-	if host, _, _ := net.SplitHostPort(at); net.ParseIP(host) == nil { // the leader's DNS answer may be out of date
+	if _, err = conn.Do(ctx, i.Args()...); err != nil && strings.HasSuffix(err.Error(), protocol.AcceptsIP) {
 		i.IP = ownIP(j.Config().BindAddrs(), conn.LocalHost())
 		i.Proofs = append(i.Proofs, j.Users.Proofs(command.Named("holdfast|probe"), group, i.ProvenWithIP()...)...)
+		_, err = conn.Do(ctx, i.Args()...)
 	}
-	_, err = conn.Do(ctx, i.Args()...)
 	return err
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 	"holdfast/election/verdict"
@@ -46,8 +47,29 @@ func AskGroup(ctx context.Context, name string, nodes, sentinels []string) Group
 	return g
 }
 
-// askListed queries only the given nodes and sentinels.
+// askListed queries only the given nodes and sentinels. It does so again if out-of-date DNS answers may have led
+// it to the wrong machines.
 func askListed(ctx context.Context, name string, nodes, sentinels []string) Group {
+	g := askOnce(ctx, name, nodes, sentinels)
+	if g.Err == nil && followRedirects(g.Topology) {
+		return askOnce(ctx, name, nodes, sentinels)
+	}
+	return g
+}
+
+// followRedirects makes this process dial the nodes that have moved as the group's components do. It reports
+// whether DNS has given it a former address of one.
+func followRedirects(t *topology.Topology) (stale bool) {
+	known := resolver.Default.Known()
+	for _, text := range t.Redirects {
+		r, _ := protocol.ParseRedirect(text)
+		resolver.Default.Redirect(r.Host, r.To, r.From)
+		stale = stale || slices.ContainsFunc(known[r.Host], func(ip string) bool { return slices.Contains(r.From, ip) })
+	}
+	return stale
+}
+
+func askOnce(ctx context.Context, name string, nodes, sentinels []string) Group {
 	g := Group{Name: name}
 	var asked sync.WaitGroup
 	asked.Go(func() { g.Topology, g.Strangers, g.Err = CompareTopologies(ctx, sentinels, name) })

@@ -205,7 +205,7 @@ func CompareTopologies(ctx context.Context, sentinels []string, group string) (_
 		err      error
 	}) {
 		answer.err = askSentinel(ctx, addr, func(ctx context.Context, c *client.Conn) error {
-			if _, err := c.Do(ctx, protocol.DeclareArgs()...); c.Broken() != nil { // stop only if the connection broke: the ACL user may be denied this command but allowed the next
+			if _, err := c.Do(ctx, append(protocol.DeclareArgs(), protocol.CapRedirects)...); c.Broken() != nil { // stop only if the connection broke: the ACL user may be denied this command but allowed the next
 				return err
 			}
 			v, err := c.Do(ctx, protocol.WatchGroupArgs(group)...)

@@ -32,9 +32,10 @@ type conn struct {
 	tracking bool // CLIENT TRACKING is on
 	closing  bool // close after writing the pending replies
 
-	knowsProgress bool // the peer declared the capability protocol.CapProgress, so it is also sent group and raft IDs
-	native        bool // the peer has used a HOLDFAST command
-	idle          idleState
+	knowsProgress  bool // the peer declared the capability protocol.CapProgress, so it is also sent group and raft IDs
+	knowsRedirects bool // the peer declared the capability protocol.CapRedirects
+	native         bool // the peer has used a HOLDFAST command
+	idle           idleState
 
 	write    sync.Mutex // serializes writes to nc
 	channels map[string]bool

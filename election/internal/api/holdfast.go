@@ -50,6 +50,7 @@ func (c *conn) nativeHello(args []string) {
 	}
 	fields := []string{"part", "sentinel", "id", c.server.ID}
 	c.knowsProgress = protocol.Declares(args, protocol.CapProgress)
+	c.knowsRedirects = protocol.Declares(args, protocol.CapRedirects)
 	if c.knowsProgress {
 		identity, _ := json.Marshal(c.server.Raft.Identity()) // no field can fail to marshal
 		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry)
@@ -95,7 +96,9 @@ func (c *conn) watch(name string) {
 			}
 			told.Leaderless = s.Local.WhyLeaderless()
 			told.Sentinels = s.Machine.State().SentinelAddrs()
-			told.Redirects = s.Machine.State().Groups[name].Redirects()
+			if c.knowsRedirects {
+				told.Redirects = s.Machine.State().Groups[name].Redirects()
+			}
 			if !c.send(resp.AppendBulk(nil, told.Marshal())) {
 				return
 			}

@@ -19,8 +19,10 @@ func (a *Answers) Located(addr, ip string) {
 // address of the same process is no move: the name may lead to different addresses in different networks.
 func (s *step) location(addr string) group.Location {
 	n, was := s.a.node(addr), s.g.Nodes[addr]
-	if s.a.Level < group.LevelMachines || n.hello == nil || n.sighting.ip == "" ||
-		was.Location.IP != "" && n.hello.RunID == was.RunID && n.sighting.before == "" {
+	if s.a.Level < group.LevelMachines {
+		return group.Location{}
+	}
+	if n.hello == nil || n.sighting.ip == "" || was.Location.IP != "" && n.hello.RunID == was.RunID && n.sighting.before == "" {
 		return was.Location
 	}
 	if was.Location.IP == "" { // the node may have moved before the raft log could record locations

@@ -21,7 +21,7 @@ func TestLocation(t *testing.T) {
 		"a return":                       {group.LevelMachines, "new", []string{"ip1"}, group.Location{IP: "ip1", Former: "ip2"}},
 		"a process that moves":           {group.LevelMachines, "old", []string{"ip2", "ip3"}, group.Location{IP: "ip3", Former: "ip2 ip1"}},
 		"a leader in another network":    {group.LevelMachines, "old", []string{"ip3"}, was},
-		"a sentinel of an older release": {group.LevelFeatures, "new", []string{"ip3"}, was},
+		"a sentinel of an older release": {group.LevelFeatures, "new", []string{"ip3"}, group.Location{}},
 	} {
 		g := &group.Group{Nodes: map[string]group.Node{"n:1": {Addr: "n:1", RunID: "old", Location: was}}}
 		a := NewAnswers(1, time.Time{})

@@ -29,15 +29,20 @@ func (n Node) Redirect() (r protocol.Redirect, ok bool) {
 	return protocol.Redirect{Host: host, To: n.Location.IP, From: strings.Fields(n.Location.Former)}, n.Location.Former != ""
 }
 
-// Redirects returns the encoded redirects of all nodes that have moved. g may be nil.
+// Redirects returns the encoded redirects of all hosts that have moved. If several nodes share a host name, one
+// that is up speaks for it, because the others may have missed a move. g may be nil.
 func (g *Group) Redirects() (all []string) {
 	if g == nil {
 		return nil
 	}
-	for _, addr := range g.Addrs() {
-		if r, ok := g.Nodes[addr].Redirect(); ok {
-			all = append(all, r.String())
+	seen := map[string]bool{}
+	for _, up := range []bool{true, false} {
+		for _, addr := range g.Addrs() {
+			if r, ok := g.Nodes[addr].Redirect(); ok && g.Nodes[addr].Up == up && !seen[r.Host] {
+				all, seen[r.Host] = append(all, r.String()), true
+			}
 		}
 	}
+	slices.Sort(all)
 	return all
 }

@@ -2,9 +2,11 @@ package chaos
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,7 +18,7 @@ import (
 )
 
 // Every node returns at a new IP address, and the name server keeps answering with the old ones. Sentinels,
-// replicas and the proxy find the nodes all the same, and the master's stop causes no series of failovers.
+// replicas, the proxy and status find the nodes all the same, and there is no series of failovers.
 func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 	if os.Getenv(harness.SandboxEnv) == "" {
 		t.Parallel()
@@ -33,6 +35,19 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 			nodes[n], _ = startNamedComponent(t, "node", 7000, "--bind", ip, "--dir", dirs[n], "--protected-mode", "no",
 				"--managed", "yes", "--appendonly", "yes", "--replica-announce-ip", "n"+n+".test")
 		}
+		stopNode := func(n string) {
+			harness.Await(t, time.Minute, "node "+n+" knows its sentinels", func() error {
+				_, err := os.Stat(filepath.Join(dirs[n], "sentinels"))
+				return err
+			})
+			nodes[n].Signal(syscall.SIGTERM)
+			harness.Await(t, time.Minute, "node "+n+" stops", func() error {
+				if nodes[n].Signal(syscall.Signal(0)) == nil {
+					return fmt.Errorf("process %d runs", nodes[n].Pid)
+				}
+				return nil
+			})
+		}
 		const m = "--monitor.g."
 		var sentinels []string
 		for i, n := range []string{"1", "2", "3"} {
@@ -44,7 +59,7 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 		}
 		startNamedComponent(t, "proxy", 7300, "--group", "g", "--sentinels", strings.Join(sentinels, " "), "--hold-timeout", "60s")
 		awaitWhole := func(what string) (epoch uint64) {
-			harness.Await(t, 20*time.Second, what, func() error {
+			harness.Await(t, 40*time.Second, what, func() error {
 				for _, addr := range sentinels {
 					if v, _ := harness.Do(t, time.Second, addr, "SENTINEL", "REPLICAS", "g"); len(v.Elems) != 2 || strings.Contains(harness.Flatten(v), "disconnected") {
 						return fmt.Errorf("%s lists %s", addr, harness.Flatten(v))
@@ -58,30 +73,31 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 					return fmt.Errorf("the topology is %+v", topo)
 				}
 				if err == nil {
-					epoch = topo.Epoch
+					epoch, err = topo.Epoch, view.Whole(t.Context(), "g", view.Members(topo), sentinels, nil)
 				}
 				return err
 			})
 			return epoch
 		}
 		before := awaitWhole("the group starts")
-		for count, n := range []string{"3", "2", "1"} {
-			harness.Await(t, time.Minute, "node "+n+" knows its sentinels", func() error {
-				_, err := os.Stat(filepath.Join(dirs[n], "sentinels"))
-				return err
-			})
-			nodes[n].Signal(syscall.SIGTERM)
-			harness.Await(t, time.Minute, "node "+n+" stops", func() error {
-				if nodes[n].Signal(syscall.Signal(0)) == nil {
-					return fmt.Errorf("process %d runs", nodes[n].Pid)
-				}
-				return nil
-			})
-			startNode(n, "127.0.1."+strconv.Itoa(4-count)) // the address that the previous node has left
-			awaitWhole("node " + n + " is found at its new address")
+		for count, moves := range []map[string]string{
+			{"3": "4", "2": "3"}, // node 2 takes the address that node 3 has left
+			{"1": "2"},           // the master moves
+			{"3": "3", "2": "4"}, // node 3 returns to the address that DNS has, and its redirect leads to node 2
+		} {
+			for _, n := range slices.Sorted(maps.Keys(moves)) {
+				stopNode(n)
+			}
+			for n, to := range moves {
+				startNode(n, "127.0.1."+to)
+			}
+			awaitWhole(fmt.Sprint("the nodes are found after the moves ", moves))
 			if got := harness.MustDo(t, harness.Local(7300), "INCR", "moves"); got != strconv.Itoa(count+1) {
 				t.Fatalf("INCR answered %q", got)
 			}
+		}
+		if got := harness.MustDo(t, sentinels[0], "HOLDFAST", "WATCH", "g"); strings.Contains(got, "redirects") {
+			t.Errorf("a watcher that has declared nothing got %s", got)
 		}
 		if epochs := awaitWhole("the group is whole") - before; epochs > 10 { // usually 1, and a few more on a loaded machine
 			t.Errorf("%d new epochs", epochs)
