@@ -293,3 +293,20 @@ func TestRewriteSurvivesCrashes(t *testing.T) {
 	d = d.Crash(nil)
 	loads("0:SET base 2|0:SET incr 2")
 }
+
+// A base that the manifest could not list would use up the space that the next rewrite needs.
+func TestFailedCommitLeavesNoBase(t *testing.T) {
+	d := disktest.New()
+	dir := open(t, d)
+	if _, err := dir.NewBase(); err != nil {
+		t.Fatal(err)
+	}
+	d.Limit(0)
+	if err := dir.Commit(0, false, 0); err == nil {
+		t.Fatal("a full disk took the manifest")
+	}
+	dir.DropBase()
+	if names := strings.Join(d.Names(), " "); strings.Contains(names, ".base.") {
+		t.Errorf("left are %s", names)
+	}
+}

@@ -116,7 +116,8 @@ func (d *Dir) make() error {
 
 // persist atomically replaces the manifest, on disk and in d, with the given manifest. A crash leaves
 // either the old or the new manifest on disk. The caller holds mu.
-func (d *Dir) persist(next Manifest) error {
+// If the disk refuses the new manifest's text, persist removes the files in unlisted, which only that manifest needs.
+func (d *Dir) persist(next Manifest, unlisted ...string) error {
 	temp := d.file(tempPrefix + d.cfg.Name + manifestSuffix)
 	f, err := d.disk.Create(temp)
 	if err == nil {
@@ -127,7 +128,11 @@ func (d *Dir) persist(next Manifest) error {
 		err = errors.Join(err, f.Close())
 	}
 	if err == nil {
-		err = d.disk.Rename(temp, d.ManifestName())
+		err = d.disk.Rename(temp, d.ManifestName()) // from here on the manifest may list the files, even after an error
+	} else {
+		for _, name := range unlisted {
+			_ = d.disk.Remove(d.file(name))
+		}
 	}
 	if err == nil {
 		err = d.disk.SyncDir(d.path)

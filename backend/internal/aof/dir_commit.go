@@ -53,7 +53,7 @@ func (d *Dir) Commit(size int64, snapshot bool, file int64) error {
 	if err := d.disk.SyncDir(d.path); err != nil { // make the renames durable first, so that the manifest never lists a missing file
 		return err
 	}
-	if err := d.persist(next); err != nil {
+	if err := d.persist(next, base.Name); err != nil { // an unlisted base would take the space that the next rewrite needs
 		return err
 	}
 	d.temp = false
