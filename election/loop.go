@@ -198,7 +198,7 @@ func (l *loop) turn(now time.Time) {
 	l.saveGroups(state)
 	l.observe(state)
 	if l.restored.markDue(state, l.groups) {
-		l.start(l.restored.mark)
+		l.start(l.restored.marker())
 	}
 	l.judge(state, now)
 	l.warnIfLeaderless(state, now)
@@ -213,7 +213,7 @@ func (l *loop) turn(now time.Time) {
 	for _, name := range state.Names() {
 		g, m := state.Groups[name], l.groups[name]
 		a := l.updateAnswers(g, m, now)
-		a.Restored = l.restored.doubts(name)
+		a.Restored = l.restored.doubts(g)
 		m.probeNodes(g, l.term)
 		l.vote(m.shortcuts.withVerdicts(g), m, a, now)
 		plan := failover.Step(m.shortcuts.withVerdicts(g), a, now)

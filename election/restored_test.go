@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"holdfast/backend/netio/testkit"
@@ -14,27 +15,28 @@ import (
 // A copy of the directory is doubted, also after a restart, until the master of its log answers.
 func TestRestoredLogIsDoubted(t *testing.T) {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
-	if openRestoredLog(dir, log).doubts("m") || openRestoredLog(dir, log).doubts("m") {
+	g := &group.Group{Name: "m", Founding: "f", Phase: group.Stable, LastVersion: 1, Opened: group.Master{Addr: "a", RunID: "master"}}
+	if openRestoredLog(dir, log).doubts(g) || openRestoredLog(dir, log).doubts(g) {
 		t.Fatal("an original is doubted")
 	}
 	if err := os.WriteFile(filepath.Join(dir, markFile), []byte("1\n"), 0o600); err != nil { // the mark of an older file
 		t.Fatal(err)
 	}
-	state := &group.State{Groups: map[string]*group.Group{"m": {Phase: group.Stable, LastVersion: 1, Opened: group.Master{Addr: "a", RunID: "master"}}}}
+	state := &group.State{Groups: map[string]*group.Group{"m": g}}
 	for _, runID := range []string{"restarted", "master"} {
 		r := openRestoredLog(dir, log)
-		if !r.doubts("m") {
+		if !r.doubts(g) {
 			t.Fatal("a copy is not doubted")
 		}
 		groups := map[string]*monitored{"m": {nodes: map[string]*node{"a": {connected: true, hello: &protocol.HelloReply{RunID: runID}}}}}
 		if r.markDue(state, groups) {
-			r.mark(t.Context())
+			r.marker()(t.Context())
 		}
-		if r.doubts("m") == (runID == "master") {
-			t.Errorf("after an answer of the process %q, doubts is %v", runID, r.doubts("m"))
+		if r.doubts(g) == (runID == "master") {
+			t.Errorf("after an answer of the process %q, doubts is %v", runID, r.doubts(g))
 		}
 	}
-	if openRestoredLog(dir, log).doubts("m") {
+	if openRestoredLog(dir, log).doubts(g) {
 		t.Error("a confirmed copy is doubted")
 	}
 }
@@ -43,24 +45,53 @@ func TestRestoredLogIsDoubted(t *testing.T) {
 func TestLogRestoredInPlaceIsDoubted(t *testing.T) {
 	r := openRestoredLog(t.TempDir(), slog.New(slog.DiscardHandler))
 	backup, err := os.ReadFile(r.file)
-	if err != nil || len(backup) == 0 {
+	if err != nil || len(backup) <= 1 {
 		t.Fatalf("the mark is %q, %v: the file system must record creation times", backup, err)
 	}
-	g := &group.Group{}
+	g, silent := &group.Group{Name: "m", Founding: "f"}, map[string]*monitored{"m": {}}
 	state := &group.State{Groups: map[string]*group.Group{"m": g}}
 	testkit.Eventually(t, "the mark changes with the holders", func() bool { // creation times are coarse
-		if g.LastVersion++; r.markDue(state, nil) {
-			r.mark(t.Context())
+		if g.LastVersion++; r.markDue(state, silent) {
+			r.marker()(t.Context())
 		}
-		return creationTime(r.file) != string(backup)
+		return !strings.HasPrefix(string(backup), creationTime(r.file))
 	})
-	if r.markDue(state, nil) {
+	if r.markDue(state, silent) {
 		t.Error("the mark is written although nothing has changed")
 	}
 	if err := os.WriteFile(r.file, backup, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if !openRestoredLog(filepath.Dir(r.file), r.log).doubts("m") {
+	if !openRestoredLog(filepath.Dir(r.file), r.log).doubts(g) {
 		t.Error("the restored log is not doubted")
+	}
+}
+
+// A raft log that is restored without the rest of the directory is behind the mark.
+func TestLogRestoredAloneIsDoubted(t *testing.T) {
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	g := &group.Group{Name: "m", Founding: "f", Phase: group.Stable, Opened: group.Master{Addr: "a", RunID: "master"}}
+	state := &group.State{Groups: map[string]*group.Group{"m": g}}
+	for _, start := range []struct {
+		generation string
+		version    uint64
+		answering  string
+		doubted    bool
+	}{
+		{"f", 5, "restarted", false},
+		{"f", 3, "restarted", true},
+		{"f", 3, "restarted", true},
+		{"another", 1, "restarted", false},
+		{"f", 3, "master", false},
+		{"f", 3, "restarted", false},
+	} {
+		r := openRestoredLog(dir, log)
+		g.Founding, g.LastVersion = start.generation, start.version
+		if r.markDue(state, map[string]*monitored{"m": {nodes: map[string]*node{"a": {connected: true, hello: &protocol.HelloReply{RunID: start.answering}}}}}) {
+			r.marker()(t.Context())
+		}
+		if r.doubts(g) != start.doubted {
+			t.Errorf("%+v: doubts is %v", start, !start.doubted)
+		}
 	}
 }

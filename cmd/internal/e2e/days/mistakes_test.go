@@ -164,9 +164,11 @@ func (d *day) restoreSentinels() {
 	time.Sleep(3 * time.Second)
 	d.clients.awaitService("only one machine is down", master)
 	d.clients.allowAnnouncedLoss()
+	part := pick(d, []string{"sentinel", "sentinel/raft.db"})
+	d.note("each machine gets its old %s", part)
 	for _, m := range append(replicas, master) {
 		m.crash()
-		m.restore(copies[m], "sentinel")
+		m.restore(copies[m], part)
 	}
 	master.empty("node", "appendonlydir")
 	master.empty("node", "dump.rdb")
