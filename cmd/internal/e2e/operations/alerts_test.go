@@ -65,9 +65,14 @@ var alertDrills = []alertDrill{
 		return w.freeze(w.replicas()...)
 	}},
 	{"maxmemory is near", []string{"MemoryShort"}, nil, func(w *watchedGroup) func() {
+		// Without data, the growth of the replication backlog would use up the margin, and writes would fail.
+		harness.MustDo(w.T, w.Proxy(), "SETRANGE", "ballast", strconv.Itoa(20<<20), "x")
 		used, _ := strconv.Atoi(resp.ParseInfo(harness.MustDo(w.T, w.Master().Addr, "INFO", "memory"))["used_memory"])
 		harness.MustDo(w.T, w.Proxy(), "CONFIG", "SET", "maxmemory", strconv.Itoa(used*21/20))
-		return func() { harness.MustDo(w.T, w.Proxy(), "CONFIG", "SET", "maxmemory", "0") }
+		return func() {
+			harness.MustDo(w.T, w.Proxy(), "CONFIG", "SET", "maxmemory", "0")
+			harness.MustDo(w.T, w.Proxy(), "DEL", "ballast")
+		}
 	}},
 	{"the master's disk is full", []string{"DiskFails", "Failover disk"}, []string{"RequestsHeld", "NodeDown"}, func(w *watchedGroup) func() {
 		disk := w.disks[slices.Index(w.State().Nodes, w.Master())]
