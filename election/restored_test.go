@@ -16,8 +16,10 @@ import (
 func TestRestoredLogIsDoubted(t *testing.T) {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	g := &group.Group{Name: "m", Founding: "f", Phase: group.Stable, LastVersion: 1, Opened: group.Master{Addr: "a", RunID: "master"}}
-	if openRestoredLog(dir, log).doubts(g) || openRestoredLog(dir, log).doubts(g) {
-		t.Fatal("an original is doubted")
+	for start := range 2 {
+		if openRestoredLog(dir, log).doubts(g) {
+			t.Fatalf("an original is doubted at start %d", start)
+		}
 	}
 	if err := os.WriteFile(filepath.Join(dir, markFile), []byte("1\n"), 0o600); err != nil { // the mark of an older file
 		t.Fatal(err)
