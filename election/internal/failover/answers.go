@@ -135,8 +135,13 @@ func (n *node) sameProcess(runID string) {
 		n.sealedEpoch = 0
 	}
 	if n.probe != nil && n.probe.RunID != runID {
-		n.probe, n.promised, n.probeRefusal, n.obeysOthers, n.faultSince, n.endlessSince = nil, 0, "", false, time.Time{}, time.Time{}
+		n.forgetProbe()
 	}
+}
+
+// forgetProbe discards the last PROBE reply, and everything that was derived from it.
+func (n *node) forgetProbe() {
+	n.probe, n.promised, n.probeRefusal, n.obeysOthers, n.faultSince, n.endlessSince = nil, 0, "", false, time.Time{}, time.Time{}
 }
 
 // Lost records that there is no connection to the node at addr. refused is true if the node's host
@@ -175,7 +180,8 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	case protocol.Stale:
 		n.promised = max(n.promised, protocol.PromisedIn(err))
 	case protocol.WrongGroup: // the node belongs to another group, so discard its earlier replies
-		n.probe, n.promised, n.probeRefusal, n.obeysOthers = nil, 0, err.Error(), false
+		n.forgetProbe()
+		n.probeRefusal = err.Error()
 	case protocol.OtherSentinels:
 		n.probeRefusal, n.obeysOthers = err.Error(), true
 	}

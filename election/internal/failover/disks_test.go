@@ -224,3 +224,20 @@ func TestNoSwitchoverToAFaultyDisk(t *testing.T) {
 	}
 	plot.play(t, time.Second, func(Action) bool { return false })
 }
+
+// The address of a node with a failing disk may next lead to another group, which leaves no reply to read.
+func TestFaultyNodeIsReplacedByAStranger(t *testing.T) {
+	for _, faulty := range []string{"a", "b"} {
+		disk := of(map[string]protocol.Disk{faulty: fails()})
+		plot := story{
+			replicasLeave: true, holdersChange: true,
+			say: func(addr string, at time.Duration, p *protocol.ProbeReply) { p.Disk = disk(addr, at) },
+			watch: func(_ *group.Group, a *Answers, now time.Time) {
+				a.Probed(faulty, nil, resp.Error("WRONGGROUP this node belongs to another group: g"), now)
+			},
+		}
+		if _, _, says := plot.play(t, 20*time.Second, func(Action) bool { return false }); strings.Contains(says, full) {
+			t.Errorf("%s: the group still says %q", faulty, says)
+		}
+	}
+}

@@ -134,7 +134,7 @@ func (s *step) forgetMoved() {
 	for addr, entry := range s.g.Nodes {
 		n := s.a.node(addr)
 		if n.hello == nil && n.probe != nil && n.probe.NodeID != "" && entry.ID != "" && n.probe.NodeID != entry.ID {
-			n.probe, n.promised, n.probeRefusal = nil, 0, ""
+			n.forgetProbe()
 		}
 	}
 }
