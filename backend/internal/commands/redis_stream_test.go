@@ -220,6 +220,21 @@ var deliveryTime = regexp.MustCompile(`TIME 1[5-9]\d{11}\b`)
 // readCounter matches the XGROUP SETID that follows the deliveries of XREADGROUP since Redis 7.4.
 var readCounter = regexp.MustCompile(`(LASTID [-\d]+); XGROUP SETID [^;]+`)
 
+// withoutRedeliveries drops the XCLAIMs of the pending entries that XREADGROUP has delivered again. Redis
+// does not propagate these; sameStreams checks their effect.
+func withoutRedeliveries(request []string, propagated string) string {
+	if request[0] != "XREADGROUP" {
+		return propagated
+	}
+	streams, readsNew := request[slices.Index(request, "STREAMS")+1:], map[string]bool{}
+	for i, key := range streams[:len(streams)/2] {
+		readsNew[key] = readsNew[key] || streams[len(streams)/2+i] == ">"
+	}
+	return strings.Join(slices.DeleteFunc(strings.Split(propagated, "; "), func(effect string) bool {
+		return strings.HasPrefix(effect, "XCLAIM ") && !(readsNew[strings.Fields(effect)[1]] && strings.Contains(effect, " RETRYCOUNT 1 "))
+	}), "; ")
+}
+
 // makeConsumers makes the consumer of a request that Redis 7.0 would make only if there
 // is something for it.
 func makeConsumers(r *rig, redis *realRedis, request []string) {
@@ -258,8 +273,6 @@ func (r *rig) follow(t *testing.T, replica *rig) {
 }
 
 // sameStreams compares groups, consumers and what is pending: a digest counts entries.
-// What changes without being propagated is left out: the times and counts of
-// deliveries, and consumers that have nothing.
 func sameStreams(t *testing.T, a, b *rig) {
 	t.Helper()
 	for i := range 4 {
@@ -267,7 +280,11 @@ func sameStreams(t *testing.T, a, b *rig) {
 		if a.line("TYPE "+key) != "stream" {
 			continue
 		}
-		for _, request := range []string{"XINFO STREAM " + key, "XPENDING " + key + " g0", "XPENDING " + key + " g1", "XPENDING " + key + " g2"} {
+		requests := []string{"XINFO STREAM " + key}
+		for _, group := range []string{" g0", " g1", " g2"} {
+			requests = append(requests, "XPENDING "+key+group, "XPENDING "+key+group+" - + 1000")
+		}
+		for _, request := range requests {
 			if one, other := a.line(request), b.line(request); one != other {
 				t.Fatalf("%s\nmaster  %s\nreplica %s", request, one, other)
 			}
@@ -323,7 +340,7 @@ func TestStreamsSameAsRedis(t *testing.T) {
 				}
 				log.next(t)
 				got := streamReply(t, r.do(request...), knowsActive)
-				effects := untimed(readCounter.ReplaceAllString(r.propagated(), "$1"))
+				effects := withoutRedeliveries(request, untimed(readCounter.ReplaceAllString(r.propagated(), "$1")))
 				r.follow(t, replica)
 				want := streamReply(t, redis.do(request...), knowsActive)
 				if !knowsActive && strings.Contains(got, "smaller than current max_deleted_entry_id") {

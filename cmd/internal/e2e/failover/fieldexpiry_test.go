@@ -11,9 +11,10 @@ import (
 // write was lost or repeated, and whether the previous round's expiry has survived.
 func fieldExpiryRound(ctx context.Context, rdb *redis.Client, key string, n int64) error {
 	const year2100 = 4_102_444_800_000
-	persisted := "[1]"
-	if n == 1 {
-		persisted = "[-1]"
+	if n == 1 { // HPERSIST must change something: the proxy cannot repeat a request that a later write has overtaken
+		if err := rdb.Do(ctx, "HSETEX", key, "PXAT", year2100, "FIELDS", 1, "count", 0).Err(); err != nil {
+			return err
+		}
 	}
 	p := rdb.Pipeline()
 	steps := []struct {
@@ -22,7 +23,7 @@ func fieldExpiryRound(ctx context.Context, rdb *redis.Client, key string, n int6
 	}{
 		{p.Do(ctx, "HINCRBY", key, "count", 2), n + 1},
 		{p.Do(ctx, "HINCRBYFLOAT", key, "count", 1), n + 2},
-		{p.Do(ctx, "HPERSIST", key, "FIELDS", 1, "count"), persisted},
+		{p.Do(ctx, "HPERSIST", key, "FIELDS", 1, "count"), "[1]"},
 		{p.Do(ctx, "HPEXPIREAT", key, year2100+n, "NX", "FIELDS", 1, "count"), "[1]"},
 		{p.Do(ctx, "HSETEX", key, "FNX", "EX", 3600, "FIELDS", 2, "a", n, "b", n), 1},
 		{p.Do(ctx, "HGETDEL", key, "FIELDS", 1, "a"), []int64{n}},
