@@ -49,6 +49,7 @@ func TestOperatorDays(t *testing.T) {
 type day struct {
 	*testing.T
 	*rand.Rand
+	seed  uint64
 	net   *network
 	tally map[string]int // how often each event and check has taken place
 	logs  string
@@ -73,7 +74,7 @@ type event struct {
 }
 
 func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day {
-	d := &day{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), net: net, tally: tally, logs: t.TempDir(), password: "first-password"}
+	d := &day{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), seed: seed, net: net, tally: tally, logs: t.TempDir(), password: "first-password"}
 	d.named = d.oneIn(2)
 	d.settings = map[string]string{"enable-debug-command": `"yes"`, "admin": `"0.0.0.0` + adminPort + `"`}
 	if d.oneIn(2) {
@@ -82,7 +83,7 @@ func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day 
 	d.clients.day = d
 	t.Cleanup(func() {
 		if t.Failed() {
-			d.showLogs(seed)
+			d.showLogs()
 		}
 	})
 	return d
@@ -91,7 +92,8 @@ func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day 
 func (d *day) play() {
 	defer d.clients.stop()
 	d.perform(d.draw(beginnings, *daysBegin))
-	for range *daysEvents {
+	for i := range *daysEvents {
+		d.Rand = rand.New(rand.NewPCG(d.seed, uint64(i+1))) // how much an event draws depends on what the group does
 		if d.oneIn(3) {
 			d.backUp(pick(d, d.members))
 		}
@@ -197,9 +199,9 @@ func (d *day) backUp(m *machine) {
 }
 
 // showLogs prints the end of each machine's log, or moves the logs to -days.logs.
-func (d *day) showLogs(seed uint64) {
+func (d *day) showLogs() {
 	if *daysLogs != "" {
-		kept := filepath.Join(*daysLogs, fmt.Sprint(seed))
+		kept := filepath.Join(*daysLogs, fmt.Sprint(d.seed))
 		d.must(nil, os.RemoveAll(kept))
 		d.must(nil, os.CopyFS(kept, os.DirFS(d.logs)))
 		d.Logf("the logs are in %s", kept)

@@ -178,6 +178,7 @@ func (m *machine) crash() {
 func (m *machine) vanish() {
 	m.isolate()
 	m.crash()
+	m.must("ss --tcp --kill") // otherwise the kernel delivers the dead processes' last requests when the host returns
 }
 
 // losePower is like vanish, and also loses what the machine has not synced to its disk.
