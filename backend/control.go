@@ -92,6 +92,7 @@ type controlSession struct {
 	watches bool // the last request was HOLDFAST WATCH
 
 	knowsProgress bool // the peer announced the capability protocol.CapProgress in HOLDFAST HELLO
+	knowsMachines bool // the same for protocol.CapMachines
 }
 
 func (s *controlSession) answer(in []byte) (took int, out []byte, err error) {
@@ -182,6 +183,7 @@ func (s *controlSession) holdfast(args []string) {
 	switch name := strings.ToLower(args[0]); {
 	case name == "hello" && len(args) > 1:
 		s.declare(protocol.Declares(args[1:], protocol.CapProgress))
+		s.knowsMachines = protocol.Declares(args[1:], protocol.CapMachines)
 		s.out = s.node.helloReply().AppendTo(s.out)
 	case name == "watch" && len(args) == 1:
 		s.watches = true
@@ -233,7 +235,7 @@ var advisory = []protocol.Command{protocol.Probe, protocol.Retain, protocol.Node
 func (s *controlSession) request(args []string, order member.Order) {
 	r, err := protocol.ParseRequest(args)
 	if err == nil {
-		r.KnowsProgress = s.knowsProgress
+		r.KnowsProgress, r.KnowsMachines = s.knowsProgress, s.knowsMachines
 		order.Epoch, order.Changes = r.Epoch, !slices.Contains(advisory, r.Command)
 		err = s.obey(&r, order)
 	}
@@ -363,8 +365,10 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	}
 	if r.KnowsProgress {
 		reply.Predecessors = n.identity.Predecessors()
-		reply.Data = n.lastCopy.forSeal()
 		reply.Stopping, reply.Restarted = n.shutdown.begun(), !n.upstream.joined.Load()
+	}
+	if r.KnowsMachines {
+		reply.Data = n.lastCopy.forSeal()
 	}
 	s.out = reply.AppendTo(s.out)
 	return nil

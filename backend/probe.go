@@ -42,7 +42,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	if r.Epoch == 0 { // the sentinels know of no master yet because their raft log is new, so tell them which replicas had to acknowledge writes
 		p.Holders, p.TellHolders = n.knownHolders(), true
 		n.lastCopy.noteWatched()
-		if r.KnowsProgress {
+		if r.KnowsMachines {
 			p.Data = n.lastCopy.forProbe()
 		}
 	}
@@ -60,9 +60,12 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	p.Disk = protocol.Disk{Known: true, Fault: disk.Fault, Stops: disk.StopWrites, Proved: disk.Proved, Failed: disk.Failed}
 	for _, f := range n.feeds.Replicas() {
 		p.Replicas = append(p.Replicas, protocol.Replica{Addr: f.Addr(), RunID: f.RunID, Incarnation: f.Incarnation,
-			Acked: int64(f.Offset), State: string(f.State), Lag: f.Lag.Milliseconds(), Reading: f.Reading && r.KnowsProgress})
+			Acked: int64(f.Offset), State: string(f.State), Lag: f.Lag.Milliseconds(), Reading: f.Reading && r.KnowsMachines})
 	}
 	p.Progress = n.observer.loadProgress()
+	if !r.KnowsMachines {
+		p.ClockSkewed, p.ScriptFor, p.Vitals.KnowsReading = false, 0, false
+	}
 	if !r.KnowsProgress {
 		n.features.NoteOlderLeader()
 		probeForReleased(p)

@@ -32,12 +32,26 @@ func readSlowly(p *process, requests []string) {
 // vitalsOf returns the node's reply to PROBE, as a current sentinel gets it.
 func vitalsOf(p *process) *protocol.ProbeReply {
 	p.t.Helper()
-	p.group("", "HELLO 1 CAPA progress")
+	p.asCurrentSentinel()
 	reply, err := protocol.ParseProbeReply(p.group("", "PROBE g 1 0 0"))
 	if err != nil {
 		p.t.Fatal(err)
 	}
 	return reply
+}
+
+// A sentinel gets no field that its release does not know.
+func TestNewerReportsNeedTheCapability(t *testing.T) {
+	t.Parallel()
+	p := found(t, 1, 0)[0]
+	for hello, knows := range map[string]bool{"HELLO 1 CAPA progress": false, "HELLO 1 CAPA progress machines": true} {
+		p.group("", hello)
+		for request, field := range map[string]string{"PROBE g 2 0 0": "engine-reading", "SEAL g 2": "data-keys"} {
+			if _, sent := p.group("", request).Pairs()[field]; sent != knows {
+				t.Errorf("after %s, the reply to %s has %s: %v", hello, request, field, sent)
+			}
+		}
+	}
 }
 
 // A write waits for a replica that executes a slow read, also beyond write-acks-timeout, and both nodes

@@ -2,7 +2,7 @@ package protocol
 
 // DataSet describes the data of a node beyond its replication position. Positions can be compared only
 // within one history, so the sentinels need it to choose the first master, and to notice that a node's
-// files came from elsewhere. It is sent only to sentinels with the capability CapProgress: in the reply
+// files came from elsewhere. It is sent only to sentinels with the capability CapMachines: in the reply
 // to SEAL, and in the reply to PROBE before the first epoch.
 type DataSet struct {
 	Known bool  // false if the node does not report its data, as in earlier releases

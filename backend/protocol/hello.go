@@ -33,6 +33,10 @@ const (
 // acknowledged. A replica declares CapAcked only in the replication handshake.
 const CapAcked = "acked"
 
+// CapMachines is the capability of a sentinel, a master or a replica to take reports about data sets, slow reads,
+// clocks and claims. It is declared in HELLO and in the replication handshake.
+const CapMachines = "machines"
+
 // Capabilities lists the capabilities that were introduced before CapProgress, separated by spaces.
 // The value of an exported constant must not change, so newer capabilities are added to
 // AllCapabilities instead.
@@ -107,11 +111,11 @@ func ParseHelloReply(v resp.Value) (HelloReply, error) {
 	return h, r.err
 }
 
-// DeclareArgs returns a HOLDFAST HELLO request that announces the sender's support for CapProgress to
-// a sentinel or to a node's control port. The announcement lasts as long as the connection. Send it to
+// DeclareArgs returns a HOLDFAST HELLO request that announces the sender's support for CapProgress and
+// CapMachines to a sentinel or to a node's control port. The announcement lasts as long as the connection. Send it to
 // a node only if the node has advertised CapProgress itself; sentinels of earlier releases ignore the
 // extra arguments.
-func DeclareArgs() []string { return append(HelloArgs(false, false), "CAPA", CapProgress) }
+func DeclareArgs() []string { return append(HelloArgs(false, false), "CAPA", CapProgress, CapMachines) }
 
 // Declares reports whether args, the arguments after HOLDFAST HELLO, announce that the sender has the
 // given capability.

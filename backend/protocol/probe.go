@@ -90,7 +90,7 @@ type ProbeReply struct {
 	ScriptWrote bool          // the script named in Script has written data, so it cannot be killed
 
 	// ClockSkewed means that the node's clock differs from its last master's by a second or more. If the node
-	// becomes the master, every time to live changes by that much. It requires CapProgress.
+	// becomes the master, every time to live changes by that much. It requires CapMachines.
 	ClockSkewed bool
 
 	Disk     Disk

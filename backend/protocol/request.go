@@ -45,6 +45,7 @@ type Request struct {
 	// failures. The field is not transmitted: the receiving node sets it if the sender has declared
 	// the capability CapProgress on this connection.
 	KnowsProgress bool
+	KnowsMachines bool // the same for CapMachines
 
 	Term      uint64 // for PROBE: the raft term of the sentinel leader that sends the request
 	Lease     *Lease // for PROBE: permission for the master to serve without replica acknowledgements; nil if not granted

@@ -31,6 +31,7 @@ type Master struct {
 	Lineage string // of the master's data (protocol.DataSet); "" if it does not report one
 
 	KnowsProgress bool   // the master supports progress reports and group membership checks (protocol.CapProgress)
+	KnowsMachines bool   // the master takes REPLCONF READING (protocol.CapMachines)
 	Group         string // ID of the master's group; "" if it has no group, or does not report it (KnowsProgress is false)
 }
 

@@ -62,7 +62,7 @@ func (u *upstream) introduction() step {
 	names := c.Names()
 	args := []string{"REPLCONF", "holdfast", "1", "run-id", c.RunID, "incarnation", names.Incarnation,
 		"data-epoch", strconv.FormatUint(u.from.Epoch, 10), "node-id", names.NodeID, "capa", protocol.CapProgress, "capa", protocol.CapAcked,
-		"capa", protocol.CapFieldExpiry, "capa", capClock}
+		"capa", protocol.CapFieldExpiry, "capa", capClock, "capa", protocol.CapMachines}
 	if c.Renew != nil {
 		args = append(args, "renews", "1")
 	}
@@ -185,6 +185,7 @@ func (u *upstream) introduced(reply string) error {
 			u.master.Epoch = epoch
 		case "capa":
 			u.master.KnowsProgress = u.master.KnowsProgress || words[i+1] == protocol.CapProgress
+			u.master.KnowsMachines = u.master.KnowsMachines || words[i+1] == protocol.CapMachines
 		case "clock":
 			u.clock = dataclock.Parse(words[i+1])
 		case "group":

@@ -43,6 +43,7 @@ type Hello struct {
 	KnowsAcked    bool // the replica understands the record that announces the offset all nodes have acknowledged (protocol.CapAcked)
 
 	KnowsFieldExpiry bool // the replica can store expiring hash fields (protocol.CapFieldExpiry)
+	KnowsMachines    bool // the replica advertised the capability protocol.CapMachines
 	KnowsClock       bool // the replica follows its master's clock (capClock)
 }
 
@@ -139,6 +140,7 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.KnowsSaves = next.KnowsSaves || value == protocol.CapSaves
 			next.KnowsAcked = next.KnowsAcked || value == protocol.CapAcked
 			next.KnowsFieldExpiry = next.KnowsFieldExpiry || value == protocol.CapFieldExpiry
+			next.KnowsMachines = next.KnowsMachines || value == protocol.CapMachines
 			next.KnowsClock = next.KnowsClock || value == capClock
 		case is(name, "setup"):
 			next.Setup = Setup(value)
@@ -161,7 +163,10 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 	if h.KnowsClock && h.MastersClock.Source != "" {
 		reply += " clock " + h.MastersClock.String()
 	}
-	if h.KnowsProgress && h.MastersLineage != "" {
+	if h.KnowsMachines {
+		reply += " capa " + protocol.CapMachines
+	}
+	if h.KnowsMachines && h.MastersLineage != "" {
 		reply += " lineage " + h.MastersLineage
 	}
 	return resp.AppendSimple(out, reply)

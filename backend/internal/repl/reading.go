@@ -9,8 +9,7 @@ import (
 )
 
 // A replica acknowledges nothing while a client's slow read holds its engine. It sends REPLCONF READING
-// instead, many times a second, so that its master can tell it from a replica that is gone. A master of
-// an older release ignores the message.
+// instead, many times a second, so that its master can tell it from a replica that is gone.
 
 // readingFor is how long a replica counts as reading after its last REPLCONF READING.
 const readingFor = 500 * time.Millisecond
@@ -27,7 +26,7 @@ func (l *Link) TellReading() {
 // Link.applyLock, whose holder is waiting for the engine. It ignores errors: the next read reports a
 // broken connection.
 func (l *Link) reportReading(ctx context.Context, u *upstream) {
-	for u.master.Native {
+	for u.master.KnowsMachines {
 		select {
 		case <-l.reading:
 			_ = u.write([]byte("*2\r\n$8\r\nREPLCONF\r\n$7\r\nREADING\r\n"))
