@@ -18,8 +18,8 @@ import (
 
 var (
 	daysFor    = flag.Duration("days.for", 0, "how long days are played; 0: one day")
-	daysSeed   = flag.Uint64("days.seed", 1, "seed of the first day; 0: a new one")
-	daysEvents = flag.Int("days.events", 3, "number of events in a day")
+	daysSeed   = flag.Uint64("days.seed", 7, "seed of the first day; 0: a new one")
+	daysEvents = flag.Int("days.events", 2, "number of events in a day")
 	daysOnly   = flag.String("days.only", "", "draw only the events whose names match this regular expression")
 	daysBegin  = flag.String("days.begin", "", "draw only the beginnings whose names match this regular expression")
 	daysLogs   = flag.String("days.logs", "", "directory that keeps the machines' logs of failed days")

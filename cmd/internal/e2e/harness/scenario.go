@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"holdfast/cmd/internal/load"
@@ -62,7 +63,7 @@ func NewScenario(c *Cluster, o load.VerifiedOptions, admins ...string) *Scenario
 	s := &Scenario{Cluster: c, admins: admins}
 	before, known := baselines.Load(c.Opts.Dir)
 	if !known {
-		before = sumLeakMetrics(c.T, admins)
+		before = leakBaseline(c.T, admins)
 		baselines.Store(c.Opts.Dir, before)
 	}
 	s.baseline = before.(map[string]float64)
@@ -84,6 +85,16 @@ func NewScenario(c *Cluster, o load.VerifiedOptions, admins ...string) *Scenario
 	c.T.Cleanup(func() { s.Thaw(); s.Load.Stop() })
 	s.AwaitWrites(50)
 	return s
+}
+
+// leakBaseline returns the metrics that the leak check compares against. A scrape connects to every node and
+// sentinel, for the verdicts, and may count the proxy's files before it has done so. One of two scrapes in a row
+// finds these connections open.
+func leakBaseline(t *testing.T, admins []string) map[string]float64 {
+	const files = "process_open_fds"
+	first, second := sumLeakMetrics(t, admins), sumLeakMetrics(t, admins)
+	second[files] = max(first[files], second[files])
+	return second
 }
 
 // AwaitWrites waits until n more writes are acknowledged.
