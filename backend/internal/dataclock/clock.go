@@ -75,7 +75,7 @@ func (c *Clock) Adopt(r Reading, roundTrip time.Duration, now Instant) {
 		c.master.Store(nil)
 		return
 	}
-	c.master.Store(&estimate{last: r, lead: r.Steady - now.Steady, since: now.Steady, delay: max(roundTrip.Milliseconds(), usualDelay)})
+	c.master.Store(&estimate{last: r, lead: r.Steady - now.Steady, since: now.Steady, delay: max(roundTrip.Milliseconds()+rounding, usualDelay)})
 }
 
 // Update takes a reading from the replication stream.
@@ -85,7 +85,9 @@ func (c *Clock) Update(r Reading, now Instant) {
 		return
 	}
 	drift := (now.Steady - e.since) / driftPeriod
-	c.master.Store(&estimate{last: r, lead: max(r.Steady-now.Steady, e.lead-drift), since: e.since + drift*driftPeriod, delay: usualDelay})
+	lead := max(r.Steady-now.Steady, e.lead-drift)
+	delay := max(e.delay-max(lead-e.lead, 0), usualDelay) // this reading may be as late as the handshake was
+	c.master.Store(&estimate{last: r, lead: lead, since: e.since + drift*driftPeriod, delay: delay})
 }
 
 // Lead returns to the node's own clock, because the node is a master.

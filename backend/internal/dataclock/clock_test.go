@@ -39,15 +39,16 @@ func TestReplicaHasTheTimeOfItsMaster(t *testing.T) {
 		story  func(p *pair)
 		within int64
 	}{
-		"right clocks, a slow handshake": {func(p *pair) { p.handshake(5 * second) }, 0},
-		"ahead at the start":             {func(p *pair) { p.replica.Wall += minute; p.handshake(1) }, 1},
-		"behind at the start":            {func(p *pair) { p.replica.Wall -= minute; p.handshake(1) }, 1},
-		"set ahead later":                {func(p *pair) { p.handshake(1); p.replica.Wall += minute }, 1},
-		"set back later":                 {func(p *pair) { p.handshake(1); p.replica.Wall -= minute }, 1},
-		"ahead, a slow handshake":        {func(p *pair) { p.replica.Wall += second; p.handshake(5 * second); p.heartbeat(1) }, 1},
-		"the master is set ahead":        {func(p *pair) { p.handshake(1); p.master.Wall += minute; p.heartbeat(second) }, 1},
-		"the master is set back":         {func(p *pair) { p.handshake(1); p.master.Wall -= minute; p.heartbeat(second) }, 1},
-		"lag":                            {func(p *pair) { p.handshake(1); p.heartbeat(30 * second) }, 0},
+		"right clocks, a slow handshake":          {func(p *pair) { p.handshake(5 * second) }, 0},
+		"right clocks, a slow handshake, and lag": {func(p *pair) { p.handshake(300); p.heartbeat(400); p.heartbeat(100) }, 0},
+		"ahead at the start":                      {func(p *pair) { p.replica.Wall += minute; p.handshake(1) }, 1},
+		"behind at the start":                     {func(p *pair) { p.replica.Wall -= minute; p.handshake(1) }, 1},
+		"set ahead later":                         {func(p *pair) { p.handshake(1); p.replica.Wall += minute }, 1},
+		"set back later":                          {func(p *pair) { p.handshake(1); p.replica.Wall -= minute }, 1},
+		"ahead, a slow handshake":                 {func(p *pair) { p.replica.Wall += second; p.handshake(5 * second); p.heartbeat(1) }, 1},
+		"the master is set ahead":                 {func(p *pair) { p.handshake(1); p.master.Wall += minute; p.heartbeat(second) }, 1},
+		"the master is set back":                  {func(p *pair) { p.handshake(1); p.master.Wall -= minute; p.heartbeat(second) }, 1},
+		"lag":                                     {func(p *pair) { p.handshake(1); p.heartbeat(30 * second) }, 0},
 		"a reading of a former master": {func(p *pair) {
 			p.handshake(1)
 			p.clock.Update(Reading{"former", Instant{noon + minute, p.master.Steady}}, p.replica)

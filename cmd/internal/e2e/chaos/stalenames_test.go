@@ -99,7 +99,7 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 		if got := harness.MustDo(t, sentinels[0], "HOLDFAST", "WATCH", "g"); strings.Contains(got, "redirects") {
 			t.Errorf("a watcher that has declared nothing got %s", got)
 		}
-		if epochs := awaitWhole("the group is whole") - before; epochs > 10 { // usually 1, and a few more on a loaded machine
+		if epochs := awaitWhole("the group is whole") - before; epochs > 30 { // usually 1, and up to a dozen on a loaded machine; without the backoff, hundreds
 			t.Errorf("%d new epochs", epochs)
 		}
 	})
