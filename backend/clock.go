@@ -37,10 +37,11 @@ func (c *dataClock) tick(own time.Time) {
 	c.now = c.read.Wall - c.Skew(c.read)
 }
 
-// reading returns the time for the handshake of a replica.
+// reading returns the time for the handshake of a replica. A sealed node gives its own, because it may be promoted
+// before that replica's PSYNC. The replica would otherwise keep the former master's time.
 func (c *dataClock) reading() dataclock.Reading {
 	now := dataclock.At(time.Now())
-	if c.role.Kind == role.Master {
+	if c.role.Kind != role.Replica {
 		return dataclock.Reading{Source: c.runID, Instant: now}
 	}
 	return c.Relayed(now)

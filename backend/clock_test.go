@@ -91,3 +91,15 @@ func (w *wire) readThrough(text string) (read string) {
 	}
 	return read
 }
+
+// A replica's handshake may begin just before its master is promoted.
+func TestSealedNodeTellsItsOwnTime(t *testing.T) {
+	t.Parallel()
+	sealed := found(t, 2, 1)[1]
+	sealed.group("", "SEAL g 2")
+	w := sealed.wire()
+	w.command("REPLCONF holdfast 1 capa clock")
+	if reply := w.readThrough("\r\n"); !strings.Contains(reply, " clock "+sealed.runID()) {
+		t.Errorf("the reply is %q, so the replica would ignore this node's later readings", reply)
+	}
+}
