@@ -56,9 +56,13 @@ func (ld leader) callAtOwnIP(name string, i *protocol.Introduction, tuning probe
 	host, _, _ := net.SplitHostPort(i.Addr)
 	ld.loop.do(func(l *loop) {
 		if m := l.groups[name]; m != nil && m.nodes[i.Addr] != nil {
-			w := m.nodes[i.Addr]
+			w, stale := m.nodes[i.Addr], resolver.Default.Known()[host]
+			// If the node has moved before the log had a location, this leader may know no other former address.
+			if w.location.IP == "" && m.answers != nil && len(stale) > 0 {
+				m.answers.Located(i.Addr, stale[0])
+			}
 			// An earlier redirect may have led the probe to an address that DNS does not have.
-			w.redirect(protocol.Redirect{Host: host, To: i.IP, From: slices.Concat(resolver.Default.Known()[host], []string{w.ip})})
+			w.redirect(protocol.Redirect{Host: host, To: i.IP, From: slices.Concat(stale, []string{w.ip})})
 		}
 	})
 	return hello
