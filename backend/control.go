@@ -184,7 +184,11 @@ func (s *controlSession) holdfast(args []string) {
 	case name == "hello" && len(args) > 1:
 		s.declare(protocol.Declares(args[1:], protocol.CapProgress))
 		s.knowsMachines = protocol.Declares(args[1:], protocol.CapMachines)
-		s.out = s.node.helloReply().AppendTo(s.out)
+		hello := s.node.helloReply()
+		if s.knowsMachines {
+			hello.Announced = s.node.joiner.AnnouncedAddr()
+		}
+		s.out = hello.AppendTo(s.out)
 	case name == "watch" && len(args) == 1:
 		s.watches = true
 		s.slot.Identify(admission.Proxy)

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/backend/netio/process"
@@ -98,8 +99,9 @@ func (l *loop) startProbes(state *group.State) {
 			m = &monitored{name: name, nodes: map[string]*node{}, newcomers: map[string]*newcomer{}}
 			l.groups[name] = m
 		}
-		tuning := l.tuning(g)
+		tuning, addrs := l.tuning(g), strings.Join(g.Addrs(), " ")
 		for addr, n := range g.Nodes {
+			tuning.Roster = probe.Roster{NodeID: n.ID, Addrs: addrs}
 			if m.nodes[addr] == nil {
 				m.nodes[addr] = l.watch(m, n, tuning)
 			}

@@ -65,6 +65,7 @@ type HelloReply struct {
 	Capabilities string // the node's capabilities (Cap constants), separated by spaces; may be empty
 	NodeID       string // ID of the node, which persists across restarts; empty while the node belongs to no group
 	ScanOrder    string // identifies the order in which SCAN visits keys; nodes with the same non-empty value have compatible cursors
+	Announced    string // host:port that the node announces; only for a caller that has declared CapMachines
 
 	UsableLevel FeatureLevel // the highest feature level that clients can use in the node's group
 }
@@ -87,6 +88,9 @@ func (h HelloReply) AppendTo(b []byte) []byte {
 	w.text("capa", h.Capabilities)
 	w.text("node-id", h.NodeID)
 	w.text("scan-order", h.ScanOrder)
+	if h.Announced != "" {
+		w.text("announced", h.Announced)
+	}
 	if h.UsableLevel > BaseLevel {
 		w.number("feature-level-usable", int64(h.UsableLevel))
 	}
@@ -106,6 +110,7 @@ func ParseHelloReply(v resp.Value) (HelloReply, error) {
 		Capabilities: r.optional("capa"),
 		NodeID:       r.optional("node-id"),
 		ScanOrder:    r.optional("scan-order"),
+		Announced:    r.optional("announced"),
 		UsableLevel:  r.level("feature-level-usable"),
 	}
 	return h, r.err

@@ -55,9 +55,9 @@ func (p *Probe) connectControl(ctx context.Context, addr string) error {
 	}
 	p.conn = conn
 	if hello.Can(protocol.CapProgress) {
-		if _, _, broken := p.do(ctx, protocol.DeclareArgs()); broken != nil {
+		if err := p.declare(ctx); err != nil {
 			conn.Close()
-			return broken
+			return err
 		}
 	}
 	p.native, p.control, p.runID = true, addr, hello.RunID
@@ -67,6 +67,19 @@ func (p *Probe) connectControl(ctx context.Context, addr string) error {
 	}
 	p.report(Report{Kind: Connected, Hello: hello, Control: addr, IP: p.resolved()})
 	return nil
+}
+
+// declare tells the node this sentinel's capabilities. The node then also says which address it announces.
+func (p *Probe) declare(ctx context.Context) error {
+	v, refused, broken := p.do(ctx, protocol.DeclareArgs())
+	if refused != nil || broken != nil {
+		return broken
+	}
+	hello, err := protocol.ParseHelloReply(v)
+	if err == nil && p.resolved() != "" && p.tuningInUse.Roster.isNeighbor(p.opt.Addr, hello) {
+		return errMisdirected
+	}
+	return err
 }
 
 func (p *Probe) connectData(ctx context.Context) (*protocol.HelloReply, error) {

@@ -36,7 +36,7 @@ type Report struct {
 	AuthRejected string // the error with which the node rejected the credentials, or ""
 	Control      string // host:port of the control port
 	IP           string // where the host name of a Holdfast node has led; "" if Addr has none
-	Refused      bool   // the port is closed, or belongs to a node of another group
+	Refused      bool   // the port is closed, or belongs to another node of this group or of another
 	Broken       bool   // the other end closed or reset the connection
 	Probe        *protocol.ProbeReply
 	Text         string
@@ -57,6 +57,7 @@ type Options struct {
 // Tuning holds the settings that can change while a probe runs.
 type Tuning struct {
 	Group    string        // expected group ID; a node that reports a different ID is rejected; "" accepts any
+	Roster   Roster        // what tells this node from the other nodes of the group
 	User     string        // user name with which the probe logs in to the node
 	Password string        // password with which the probe logs in; if empty, no AUTH is sent
 	Fallback Login         // tried if the node refuses User and Password
@@ -182,7 +183,7 @@ func (p *Probe) Run(ctx context.Context) {
 
 // notThere reports whether an attempt to connect has shown that the node is not at its address.
 func notThere(err error) bool {
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, new(*protocol.StrangerError))
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, errMisdirected) || errors.As(err, new(*protocol.StrangerError))
 }
 
 func timedOut(err error) bool {
