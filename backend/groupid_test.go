@@ -34,3 +34,26 @@ func TestReplicaRefusesAnotherGroup(t *testing.T) {
 		t.Errorf("the replica has owner=%q", got)
 	}
 }
+
+// The address of a replica's master leads to another replica of the group.
+func TestReplicaInAGroupFollowsNoReplica(t *testing.T) {
+	t.Parallel()
+	nodes := found(t, 3, 1)
+	master, neighbor, replica := nodes[0], nodes[1], nodes[2]
+	linkUp := func(p *process) bool { return strings.Contains(p.must("INFO replication").Text, "master_link_status:up") }
+	testkit.Eventually(t, "the neighbor could serve replicas", func() bool { return linkUp(neighbor) })
+
+	replica.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", neighbor.port))
+	testkit.Eventually(t, "the neighbor refuses the replica", func() bool {
+		return strings.Contains(neighbor.must("INFO errorstats").Text, "errorstat_NOTMASTER")
+	})
+	if linkUp(replica) {
+		t.Error("the replica follows its neighbor")
+	}
+	replica.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", master.port))
+	testkit.Eventually(t, "the replica is back", func() bool { return linkUp(replica) })
+
+	outsider := begin(t, t.TempDir())
+	outsider.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", neighbor.port))
+	testkit.Eventually(t, "a node without a group follows a replica", func() bool { return linkUp(outsider) })
+}

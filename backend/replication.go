@@ -74,6 +74,9 @@ func psync(s *session, x *commands.Ctx) {
 	} else if n.role.Kind == role.None || n.role.Kind == role.Replica && !n.upstream.connected() {
 		x.Err("NOMASTERLINK Can't SYNC while not connected with my master")
 		return
+	} else if n.role.Kind == role.Replica && s.replica.hello.Direct {
+		x.Err("NOTMASTER the master's address leads to another replica: if this persists, correct the address or its DNS record")
+		return
 	}
 	if len(x.Args) >= 3 {
 		q, ok := s.replica.hello.Request(x.Args[1], x.Args[2])

@@ -5,6 +5,10 @@ import (
 	"holdfast/backend/protocol"
 )
 
+// capDirect is declared by a replica in a group, which must replicate from the master itself. An outdated DNS
+// answer may lead it to another replica. It would stay there, and the master would never count it as a holder.
+const capDirect = "direct"
+
 // checkGroup returns a *protocol.StrangerError if a Holdfast master belongs to a different group than
 // this replica. It must run before the replication histories are compared: the epoch numbers of
 // different groups are unrelated, and the replica would discard its data in favor of a higher epoch.

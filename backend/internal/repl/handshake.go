@@ -63,6 +63,9 @@ func (u *upstream) introduction() step {
 	args := []string{"REPLCONF", "holdfast", "1", "run-id", c.RunID, "incarnation", names.Incarnation,
 		"data-epoch", strconv.FormatUint(u.from.Epoch, 10), "node-id", names.NodeID, "capa", protocol.CapProgress, "capa", protocol.CapAcked,
 		"capa", protocol.CapFieldExpiry, "capa", capClock, "capa", protocol.CapMachines}
+	if c.Group != "" {
+		args = append(args, "capa", capDirect)
+	}
 	if c.Renew != nil {
 		args = append(args, "renews", "1")
 	}

@@ -45,6 +45,7 @@ type Hello struct {
 	KnowsFieldExpiry bool // the replica can store expiring hash fields (protocol.CapFieldExpiry)
 	KnowsMachines    bool // the replica advertised the capability protocol.CapMachines
 	KnowsClock       bool // the replica follows its master's clock (capClock)
+	Direct           bool // the replica must not be served by another replica (capDirect)
 }
 
 // Setup says whether a Holdfast replica has the scripts, users and settings that the nodes of its
@@ -142,6 +143,7 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.KnowsFieldExpiry = next.KnowsFieldExpiry || value == protocol.CapFieldExpiry
 			next.KnowsMachines = next.KnowsMachines || value == protocol.CapMachines
 			next.KnowsClock = next.KnowsClock || value == capClock
+			next.Direct = next.Direct || value == capDirect
 		case is(name, "setup"):
 			next.Setup = Setup(value)
 		case is(name, "data-epoch"):

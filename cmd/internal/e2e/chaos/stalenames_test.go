@@ -69,6 +69,9 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 					return fmt.Errorf("the master says %q, %v", v.Text, err)
 				}
 				topo, err := view.AskTopology(t.Context(), sentinels, "g")
+				if err == nil && len(topo.Replicas) != 2 {
+					t.Fatalf("the group has lost or gained a node: %+v", topo)
+				}
 				if err == nil && !(topo.Serves() && topo.Replicas[0].Up && topo.Replicas[1].Up) {
 					return fmt.Errorf("the topology is %+v", topo)
 				}
@@ -99,7 +102,7 @@ func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 		if got := harness.MustDo(t, sentinels[0], "HOLDFAST", "WATCH", "g"); strings.Contains(got, "redirects") {
 			t.Errorf("a watcher that has declared nothing got %s", got)
 		}
-		if epochs := awaitWhole("the group is whole") - before; epochs > 30 { // usually 1, and up to a dozen on a loaded machine; without the backoff, hundreds
+		if epochs := awaitWhole("the group is whole") - before; epochs > 10 { // 2 or 3, because the master stops twice; without the backoff, hundreds
 			t.Errorf("%d new epochs", epochs)
 		}
 	})
