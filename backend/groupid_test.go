@@ -40,7 +40,9 @@ func TestReplicaInAGroupFollowsNoReplica(t *testing.T) {
 	t.Parallel()
 	nodes := found(t, 3, 1)
 	master, neighbor, replica := nodes[0], nodes[1], nodes[2]
-	linkUp := func(p *process) bool { return strings.Contains(p.must("INFO replication").Text, "master_link_status:up") }
+	linkUp := func(p *process) bool {
+		return strings.Contains(p.must("INFO replication").Text, "master_link_status:up")
+	}
 	testkit.Eventually(t, "the neighbor could serve replicas", func() bool { return linkUp(neighbor) })
 
 	replica.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", neighbor.port))
