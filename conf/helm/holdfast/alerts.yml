@@ -1,1 +1,178 @@
-../../prometheus/alerts.yml
+# Prometheus alerting rules. The job names match prometheus.yml in this directory.
+#
+# The rules take a group's state from the sentinels that were the leader within the last 5 minutes: an isolated sentinel
+# has stale state, and there is no leader during an election.
+# `holdfast status` shows what a group is waiting for and how to resolve it. alerts_test.yml tests each rule:
+#
+#     promtool test rules alerts_test.yml
+groups:
+  - name: holdfast
+    rules:
+      # ---- Clients are affected ----
+      - alert: HoldfastNoProxy
+        expr: sum(up{job="holdfast-proxy"}) == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: No proxy is responding; clients have no endpoint.
+
+      - alert: HoldfastNoMaster
+        expr: max by (group) (holdfast_sentinel_group_serving and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1) == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: Group {{ $labels.group }} has no master.
+
+      - alert: HoldfastRequestsHeld
+        expr: holdfast_proxy_held_requests > 0 or increase(holdfast_proxy_unavailable_total[1m]) > 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: Requests are waiting for a master at proxy {{ $labels.instance }}, or failed with -UNAVAILABLE.
+
+      - alert: HoldfastNotServing
+        expr: max by (instance) (holdfast_proxy_verdict{verdict="serving"}) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Writes through proxy {{ $labels.instance }} fail; its status page has the reason.
+
+      - alert: HoldfastPossibleLoss
+        expr: time() - max by (group) (holdfast_sentinel_last_possible_loss_timestamp_seconds) < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: A failover of group {{ $labels.group }} may have lost acknowledged writes.
+
+      # ---- Redundancy or capacity is reduced ----
+      - alert: HoldfastSentinelsWithoutMajority
+        expr: sum(up{job="holdfast-sentinel"}) <= count(up{job="holdfast-sentinel"}) / 2 or min(holdfast_sentinel_leaderless_seconds) > 5
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: The sentinels have no majority; no failover is possible.
+
+      # A group that is too small for a failover is whole nevertheless.
+      - alert: HoldfastNoFailover
+        expr: max by (instance) (holdfast_proxy_verdict{verdict=~"failover_possible|whole"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The group behind proxy {{ $labels.instance }} would not survive the loss of its master's machine.
+
+      - alert: HoldfastNotWhole
+        expr: max by (instance) (holdfast_proxy_verdict{verdict="whole"}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The group behind proxy {{ $labels.instance }} is not whole; restart none of its machines.
+
+      - alert: HoldfastNoSpareNode
+        expr: >-
+          sum by (group) (max by (group, node) (holdfast_sentinel_node_up and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1)) <= 1
+          and count by (group) (count by (group, node) (holdfast_sentinel_node_up)) > 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: At most one node is left in group {{ $labels.group }}; another failure will cause an outage.
+
+      - alert: HoldfastDiskFails
+        expr: holdfast_node_disk_fault == 1
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} cannot write to its disk.
+
+      - alert: HoldfastMemoryShort
+        expr: >-
+          holdfast_node_maxmemory_used_bytes > 0.9 * (holdfast_node_maxmemory_bytes > 0) and holdfast_node_maxmemory_evicts == 0
+          or holdfast_node_memory_left_bytes < 0.05 * holdfast_node_memory_limit_bytes
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} will soon refuse writes for lack of memory.
+
+      # A single machine has all the copies that it was given.
+      - alert: HoldfastWriteAcksDegraded
+        expr: >-
+          max by (group) (holdfast_sentinel_group_write_acks < holdfast_sentinel_group_write_acks_wanted
+          and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1
+          unless on (instance, group) (count by (instance, group) (holdfast_sentinel_node_up) == 1 and on (instance) holdfast_sentinel_members == 1))
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: Writes to group {{ $labels.group }} are acknowledged by fewer replicas than write-acks requires.
+
+      - alert: HoldfastReplicaLags
+        expr: max by (replica) (holdfast_node_replica_lag_seconds) > 10
+        for: 10s
+        labels: {severity: warning}
+        annotations:
+          summary: Replica {{ $labels.replica }} is {{ $value | humanizeDuration }} behind.
+
+      - alert: HoldfastNodeDown
+        expr: max by (group, node) (holdfast_sentinel_node_up and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1) == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of group {{ $labels.group }} is down, or does not follow the master.
+
+      - alert: HoldfastPartDown
+        expr: up{job=~"holdfast-.+"} == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} on {{ $labels.instance }} is not responding."
+
+      - alert: HoldfastSentinelsElect
+        expr: max(holdfast_sentinel_raft_term) - max(min_over_time(holdfast_sentinel_raft_term[5m])) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: The sentinels hold frequent leader elections, during which no failover is possible.
+
+      # ---- Behind a cluster or Redis Sentinel, only the proxies report on the nodes ----
+      - alert: HoldfastShardDown
+        expr: >-
+          holdfast_proxy_shard_serving == 0
+          and on (instance, shard) holdfast_proxy_shard_slots > 0
+          and on (instance) holdfast_proxy_backend{kind=~"cluster|redis-sentinel"}
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: Proxy {{ $labels.instance }} cannot use the master {{ $labels.master }}.
+
+      - alert: HoldfastSlotsUnassigned
+        expr: holdfast_proxy_unassigned_slots > 0 and on (instance) holdfast_proxy_backend{kind="cluster"}
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Proxy {{ $labels.instance }} knows no shard for {{ $value }} slots.
+
+      - alert: HoldfastMasterRestarted
+        expr: holdfast_proxy_master_restarted == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The master behind proxy {{ $labels.instance }} has restarted, and may have lost data.
+
+      - alert: HoldfastShardWithoutReplica
+        expr: >-
+          max by (master) (holdfast_proxy_shard_replicas
+          and on (instance, shard) holdfast_proxy_shard_slots > 0
+          and on (instance) holdfast_proxy_backend{kind=~"cluster|redis-sentinel"}) == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: No replica could replace the master {{ $labels.master }}.
+
+      - alert: HoldfastReshardingStuck
+        expr: sum by (instance) (holdfast_proxy_shard_moving_slots and changes(holdfast_proxy_shard_slots[1m]) == 0) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A resharding behind proxy {{ $labels.instance }} has completed no slot for 5 minutes.
+
+      # ---- The group has recovered ----
+      - alert: HoldfastFailover
+        expr: time() - max by (group, cause) (holdfast_sentinel_last_failover_timestamp_seconds{cause!~"asked|shutdown"}) < 300
+        labels: {severity: warning}
+        annotations:
+          summary: Group {{ $labels.group }} has a new master ({{ $labels.cause }}).
