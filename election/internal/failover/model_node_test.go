@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -323,17 +324,20 @@ func (n *modelNode) release() {
 // replicate moves the stream of a replica on by one message each way. What is
 // in progress belongs to the connection it was sent on.
 func (n *modelNode) replicate(r *rand.Rand) {
-	m := n.w.nodes[n.master]
-	if n.resyncing() || m != nil && (n.w.island[n.addr] != n.w.island[m.addr] || n.cannotFollow(m) || m.refusesOlder(n)) {
+	m := n.w.nodes[cmp.Or(n.w.misled[n.master], n.master)]
+	if n.resyncing() || m != nil && (m.addr == n.master && n.w.island[n.addr] != n.w.island[m.addr] || n.cannotFollow(m) || m.refusesOlder(n)) {
 		return
 	}
-	if !n.alive || n.frozen || n.sending || n.role != protocol.RoleReplica || m == nil || !m.alive || m.frozen || m.role != protocol.RoleMaster || m.acted != n.acted {
+	if !n.alive || n.frozen || n.sending || n.role != protocol.RoleReplica || m == nil || !m.alive || m.frozen || m.role != protocol.RoleMaster {
+		return
+	}
+	if m.acted != n.acted && n.w.fault != followsAnyEpoch {
 		return
 	}
 	if !n.streaming && !n.sending && n.w.fault != countsCopies && m.refuses(n) {
 		n.rename() // and comes again
 	}
-	link, run := n.link, m.run
+	link, run, epoch := n.link, m.run, m.acted
 	whole := slices.Clone(m.history[:min(len(m.history), len(n.history)+1+r.IntN(4))])
 	if len(whole) < len(n.history) || !slices.Equal(whole[:len(n.history)], n.history) {
 		whole = slices.Clone(m.history) // a full copy, swapped in whole
@@ -348,7 +352,7 @@ func (n *modelNode) replicate(r *rand.Rand) {
 		}
 		n.history, n.streaming, n.unfit, n.joined = whole, true, "", true
 		a := ack{addr: n.addr, link: link, offset: len(n.history), at: n.w.now}
-		incarnation, epoch := n.incarnation(), n.acted
+		incarnation := n.incarnation()
 		n.w.later(r.IntN(4), func() {
 			if m.run == run && m.acted == epoch && m.role == protocol.RoleMaster {
 				m.acknowledged(incarnation, a)

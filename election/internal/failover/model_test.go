@@ -41,6 +41,7 @@ type world struct {
 	alarm   map[string]bool    // nodes taken for dead that are not
 	island  map[string]bool    // nodes that only clients and a deposed leader reach
 	reused  []string           // addresses that lead the sentinels to nodes of another group
+	misled  map[string]string  // addresses that lead replicas to another node, also on an island
 	rates   map[string]float64 // of the nodes' clocks
 
 	kept   []record // answered writes, which every master must have
