@@ -85,16 +85,15 @@ func TestOnlyMembersCountThemselves(t *testing.T) {
 	t.Parallel()
 	m := begin(t, t.TempDir(), "--managed", "yes", "--repl-ping-replica-period", "3600")
 	r := begin(t, t.TempDir(), "--managed", "yes")
-	sub := begin(t, t.TempDir(), "--managed", "yes")
-	for _, p := range []*process{m, r, sub} {
+	sub := begin(t, t.TempDir())
+	for _, p := range []*process{m, r} {
 		testkit.Eventually(t, "it is loaded", func() bool { return p.fact("g 0 0 0", "loading") == "0" })
 		p.group("", "SEAL g 1")
 	}
 	m.group("", fmt.Sprintf("PROMOTE g 1 %s 1 1 mute", m.fact("g 1 1 0", "run-id")))
 	mute := newMuteAs(t, m, "mute")
 	r.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", m.port))
-	sub.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", r.port))
-	sub.inSync()
+	sub.follows(r)
 	mute.ack(m.offset())
 	testkit.Eventually(t, "the barrier is open", func() bool { mute.ack(m.offset()); return m.fact("g 1 1 1", "serving") == "1" })
 

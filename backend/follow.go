@@ -40,8 +40,9 @@ type upstream struct {
 
 // linkConfig returns the settings and callbacks that this node uses to replicate from a master.
 func (n *Node) linkConfig() repl.LinkConfig {
+	st := n.role.snapshot.Load()
 	return repl.LinkConfig{
-		Group: n.role.snapshot.Load().GroupID(), Follower: (*follower)(n), Clock: &n.clock.Clock,
+		Group: st.GroupID(), Epoch: st.ActedEpoch, Follower: (*follower)(n), Clock: &n.clock.Clock,
 		Login:    func() (string, string) { cfg := n.cfg(); return cfg.Login(cfg.MasterUser, cfg.MasterAuth) },
 		Announce: func() (string, int) { return n.cfg().ReplicaAnnounceIP, n.joiner.AnnouncedPort() },
 		RunID:    n.runID, Names: n.identity.Names, Renew: n.identity.Renew, Setup: n.setup.ReplicaState, Dial: n.dialMaster,

@@ -2,6 +2,7 @@ package backend_test
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -58,4 +59,28 @@ func TestReplicaInAGroupFollowsNoReplica(t *testing.T) {
 	outsider := begin(t, t.TempDir())
 	outsider.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", neighbor.port))
 	testkit.Eventually(t, "a node without a group follows a replica", func() bool { return linkUp(outsider) })
+}
+
+// After a failover, the new master's address leads a replica back to the old master, which has not heard of the
+// failover. The replica must not acknowledge writes that the new master will never have.
+func TestSealedReplicaFollowsNoEarlierMaster(t *testing.T) {
+	t.Parallel()
+	nodes := found(t, 2, 1)
+	old, replica := nodes[0], nodes[1]
+	old.must("SET a 1")
+	replica.group("", "SEAL g 2")
+	attempts := func() int {
+		count, _ := strconv.Atoi(old.info("total_connections_received"))
+		return count
+	}
+	before := attempts()
+	replica.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", old.port))
+
+	writer := old.wire()
+	writer.command("SET a 2")
+	testkit.Eventually(t, "the replica has tried several times", func() bool { return attempts() > before+5 })
+	writer.silent()
+	if got := old.info("connected_slaves"); got != "0" {
+		t.Errorf("the old master has %s replicas", got)
+	}
 }

@@ -1,7 +1,6 @@
 package backend_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -44,8 +43,9 @@ func TestPartsAreNotLockedOut(t *testing.T) {
 		p.fact("g 1 1 1", "role")
 	}
 	m.must(changes[0])
-	r.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", m.port)) // a new connection to the master
-	testkit.Eventually(t, "the replica has logged in", func() bool { return r.fact("g 1 2 1", "link") == "up" })
+	resyncs := m.info("sync_partial_ok")
+	m.must("CLIENT KILL TYPE replica")
+	testkit.Eventually(t, "the replica has logged in", func() bool { return m.info("sync_partial_ok") != resyncs && link() == "up" })
 	refused(t, r.dial(r.port), "NOAUTH Authentication required.", "PING")
 	refuses(nodes, "ACL SETUSER default <new >other")
 }

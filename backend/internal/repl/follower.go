@@ -95,6 +95,7 @@ type Loaded struct {
 type LinkConfig struct {
 	Addr  string // host:port of the master
 	Group string // ID of the group that a Holdfast master must belong to; "" accepts any
+	Epoch uint64 // epoch for which the sentinels have named the master; 0 without sentinels
 	// Login returns the credentials for the master. It is called on each connection attempt, so that
 	// CONFIG SET takes effect. An empty user means the default user. If the password is empty or Login
 	// is nil, no AUTH is sent.

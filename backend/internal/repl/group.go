@@ -1,6 +1,8 @@
 package repl
 
 import (
+	"fmt"
+
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
 )
@@ -27,6 +29,16 @@ func (u *upstream) checkGroup() error {
 	}
 	if got != want {
 		return &protocol.StrangerError{Addr: u.l.cfg.Addr, Component: "node", Got: got, Want: want}
+	}
+	return nil
+}
+
+// checkEpoch returns an error if a Holdfast master has not begun the epoch for which the sentinels have named
+// it. Usually its promotion is a moment away. But an outdated DNS answer may also lead to the replaced master,
+// which would count this replica's acknowledgements and confirm writes that the new master never gets.
+func (u *upstream) checkEpoch() error {
+	if got, want := u.master.Epoch, u.l.cfg.Epoch; got < want {
+		return fmt.Errorf("the node at this address is in epoch %d, and not yet the master of epoch %d: if this persists, correct the address or its DNS record", got, want)
 	}
 	return nil
 }

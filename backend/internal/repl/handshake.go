@@ -47,6 +47,9 @@ func (u *upstream) handshake() error {
 		if err := u.checkGroup(); err != nil {
 			return err
 		}
+		if err := u.checkEpoch(); err != nil {
+			return err
+		}
 	}
 	if err := u.adoptClock(asked); err != nil {
 		return err
