@@ -164,7 +164,7 @@ func (s *Sentinel) commitPending(ctx context.Context, p discovery.Pending) (done
 		s.log.Warn("Dropping a SENTINEL SET from before this sentinel joined, because its group was removed", "group", p.Name)
 		return true
 	}
-	conn, err := s.dialPeer(ctx, s.announced(), s.peerOptions())
+	conn, err := s.dialPeer(ctx, s.id, s.announced(), s.peerOptions())
 	if err != nil {
 		return false
 	}

@@ -9,8 +9,10 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/group"
+	"holdfast/election/internal/probe"
 )
 
 // foundings returns Group.Founding for each monitored group. That random ID distinguishes this
@@ -24,8 +26,9 @@ func (s *Sentinel) foundings() (ids []string) {
 }
 
 // dialPeer connects to another sentinel's client port. It rejects a sentinel of a different raft cluster,
-// which would apply reports and commands to its own group of the same name.
-func (s *Sentinel) dialPeer(ctx context.Context, addr string, o client.Options) (*client.Conn, error) {
+// which would apply reports and commands to its own group of the same name. Unless id is empty, it also rejects
+// every sentinel but the one with that ID.
+func (s *Sentinel) dialPeer(ctx context.Context, id, addr string, o client.Options) (*client.Conn, error) {
 	conn, err := client.Dial(ctx, addr, o)
 	if err != nil {
 		return nil, err
@@ -34,19 +37,25 @@ func (s *Sentinel) dialPeer(ctx context.Context, addr string, o client.Options) 
 	if conn.Broken() != nil {
 		return nil, err
 	}
-	identity, told := v.Pairs()["identity"]
-	if !told { // earlier releases send no identity
-		return conn, nil
-	}
-	var peer consensus.Identity
-	if err = json.Unmarshal([]byte(identity.Text), &peer); err == nil {
-		err = s.raft.Admit(addr, peer)
-	}
-	if err != nil {
+	if err := s.admitPeer(id, addr, v.Pairs()); err != nil {
 		conn.Close()
 		return nil, err
 	}
 	return conn, nil
+}
+
+// admitPeer checks a sentinel's reply to HELLO.
+func (s *Sentinel) admitPeer(id, addr string, hello map[string]resp.Value) error {
+	if identity, told := hello["identity"]; told { // earlier releases send no identity
+		var peer consensus.Identity
+		if err := json.Unmarshal([]byte(identity.Text), &peer); err != nil {
+			return err
+		}
+		if err := s.raft.Admit(addr, peer); err != nil {
+			return err
+		}
+	}
+	return s.raft.CheckPeer(addr, id, hello["id"].Text)
 }
 
 // settledID returns the group ID that the nodes of g must report. It returns "" until the sentinels
@@ -60,13 +69,16 @@ func settledID(g *group.Group) string {
 }
 
 // noteStranger records whether err, the result of connecting to addr, shows that the node there
-// belongs to a different group than m.
+// belongs to a different group than m, or under another address of m.
 func (l *loop) noteStranger(m *monitored, addr string, err error) {
-	if !errors.As(err, new(*protocol.StrangerError)) {
+	message := "Refused a node of another group: this sentinel will not use it. Check the node addresses configured for this group"
+	if errors.Is(err, probe.ErrMisdirected) {
+		message = "Refused a node that answers at the address of another"
+	} else if !errors.As(err, new(*protocol.StrangerError)) {
 		err = nil
 	}
 	if m.strangers.Note(addr, err, time.Now()) {
-		l.log.Warn("Refused a node of another group: this sentinel will not use it. Check the node addresses configured for this group", "group", m.name, "error", err.Error())
+		l.log.Warn(message, "group", m.name, "error", err.Error())
 	}
 }
 

@@ -35,6 +35,23 @@ func TestSentinelRefusesAnotherGroup(t *testing.T) {
 	}
 }
 
+// Reports that go to another sentinel than the leader would keep the leader from ever counting this one's vote.
+func TestSentinelRefusesAPeerAtAnothersAddress(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.whole(2)
+	s := c.leader()
+	for id := range s.machine.State().Sentinels {
+		conn, err := s.dialPeer(t.Context(), id, s.Addr(), s.peerOptions())
+		if err == nil {
+			conn.Close()
+		}
+		if (err == nil) != (id == s.id) {
+			t.Errorf("dialing %s at the address of %s: %v", id, s.id, err)
+		}
+	}
+}
+
 // A proxy of an earlier release gets only the fields that it knows.
 func TestWatchHasGroupIDOnlyIfDeclared(t *testing.T) {
 	t.Parallel()

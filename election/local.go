@@ -27,7 +27,7 @@ func (lc local) Shutdown() { lc.s.shutdown() }
 
 // DialPeer implements api.Local.
 func (lc local) DialPeer(ctx context.Context, addr string) (*client.Conn, error) {
-	return lc.s.dialPeer(ctx, addr, lc.s.peerOptions())
+	return lc.s.dialPeer(ctx, "", addr, lc.s.peerOptions())
 }
 
 // Verdict implements api.Local.

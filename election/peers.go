@@ -121,7 +121,7 @@ func (l *loop) runPeer(ctx context.Context, p *peer) {
 			if conn == nil || conn.Broken() != nil {
 				if as = l.s.peerOptions(); time.Since(failed) < peerRestart {
 					err = client.ErrClosed
-				} else if conn, err = l.s.dialPeer(wait, p.addr, as); err != nil {
+				} else if conn, err = l.s.dialPeer(wait, p.id, p.addr, as); err != nil {
 					failed = time.Now()
 				}
 			}

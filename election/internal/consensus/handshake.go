@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,8 +26,8 @@ var (
 	errOtherFounding  = errors.New("the sentinel has a raft log from a different bootstrap, so it belongs to another cluster of sentinels")
 )
 
-// dialMember connects to the member at addr, checks that it belongs to the same raft cluster, and
-// returns the connection for raft to use.
+// dialMember connects to the member at addr, checks that this very member has answered and that it belongs to
+// the same raft cluster, and returns the connection for raft to use.
 func (n *Node) dialMember(ctx context.Context, addr string) (net.Conn, error) {
 	if !n.opened.Load() {
 		return nil, errStarting
@@ -36,12 +37,16 @@ func (n *Node) dialMember(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	peer, err := askIdentity(conn, n.Identity())
+	own := n.Identity()
+	peer, err := askIdentity(conn, own)
 	if !stop() {
 		return nil, ctx.Err()
 	}
 	if err == nil {
 		err = n.Admit(addr, peer)
+	}
+	if err == nil || errors.Is(err, errEarlierRelease) {
+		err = cmp.Or(n.CheckPeer(addr, own.memberAt(addr), peer.Self.ID), err)
 	}
 	if err == nil {
 		return n.admitted(conn, peer), nil
@@ -63,7 +68,7 @@ func askIdentity(conn net.Conn, own Identity) (peer Identity, err error) {
 	case g.ID == "":
 		return peer, errStarting
 	case !g.Identifies:
-		return peer, errEarlierRelease
+		return Identity{Self: Member{ID: g.ID}}, errEarlierRelease
 	}
 	if err = writeLine(conn, own); err == nil {
 		err = readLine(conn, identityLimit, &peer)

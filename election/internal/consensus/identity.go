@@ -57,6 +57,14 @@ func (a Identity) mayLearnFrom(b Identity) bool {
 	})
 }
 
+// memberAt returns the ID that a's list has for a raft address, or "".
+func (a Identity) memberAt(addr string) string {
+	if i := slices.IndexFunc(a.Members, func(m Member) bool { return m.Addr == addr }); i >= 0 {
+		return a.Members[i].ID
+	}
+	return ""
+}
+
 func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(id string) bool { return slices.Contains(b, id) })
 }
@@ -91,8 +99,21 @@ func (n *Node) Admit(addr string, peer Identity) (err error) {
 	return err
 }
 
+// CheckPeer returns an error if addr, the address of the sentinel with the ID want, has led to the one with the ID
+// got. An empty ID is unknown, and passes. Raft counts replies by address: with an outdated DNS answer it would
+// count one sentinel as two members, and commit entries without a majority.
+func (n *Node) CheckPeer(addr, want, got string) (err error) {
+	if want != "" && got != "" && got != want {
+		err = fmt.Errorf("%s, the address of sentinel %s, leads to sentinel %s and is not used: if this persists, correct the address, its DNS record or raft.id", addr, want, got)
+	}
+	if n.strangers.Note(want+" at "+addr, err, time.Now()) {
+		n.log.Warn("Refused a sentinel that answers at the address of another", "error", err.Error())
+	}
+	return err
+}
+
 // ReportStrangers adds to cs the sentinels that were recently refused because they belong to a
-// different raft cluster, or have a later version of this one's log.
+// different raft cluster or answer at another's address, and those that have a later version of this one's log.
 func (n *Node) ReportStrangers(cs *protocol.Conditions) {
 	n.strangers.Report(cs, time.Now())
 	for _, c := range n.Claims() {

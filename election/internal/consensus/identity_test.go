@@ -98,6 +98,26 @@ func TestRaftRefusesAnotherFounding(t *testing.T) {
 	}
 }
 
+// The address of s2 leads to s1 itself, and that of s3 nowhere. Raft would count s1's vote twice.
+func TestRaftCountsNoMemberTwice(t *testing.T) {
+	t.Parallel()
+	c, base := emptyTrio(t), freeport.Range(t, 2)
+	c.members[0].Addr, c.members[1].Addr, c.members[2].Addr = fmt.Sprint("127.0.0.1:", base), fmt.Sprint("localhost:", base), fmt.Sprint("127.0.0.1:", base+1)
+	openOverTCP(c, "s1")
+	testkit.Eventually(t, "s1 names the wrong address", func() bool {
+		var cs protocol.Conditions
+		c.nodes["s1"].ReportStrangers(&cs)
+		return strings.Contains(cs.InfoLines(), "the address of sentinel s2, leads to sentinel s1")
+	})
+	if conn, err := c.nodes["s1"].dialMember(t.Context(), c.members[1].Addr); err == nil {
+		conn.Close()
+		t.Error("raft gets a connection to s1 in place of s2")
+	}
+	if leader := c.nodes["s1"].Leader(); leader != "" {
+		t.Errorf("%s leads", leader)
+	}
+}
+
 func TestConnectionEndsWhenAnotherLogIsBootstrapped(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()

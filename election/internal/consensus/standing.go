@@ -94,7 +94,7 @@ func (n *Node) WasRemoved(ctx context.Context) bool {
 	others := slices.DeleteFunc(n.Members(), func(m Member) bool { return m == own.Self })
 	answers := make(chan Identity, len(others))
 	for _, m := range others {
-		asking.Go(func() { answers <- n.askMember(ctx, m.Addr, own) })
+		asking.Go(func() { answers <- n.askMember(ctx, m, own) })
 	}
 	var peers []Identity
 	for range others {
@@ -121,16 +121,16 @@ func (a Identity) isRemovedBy(peers []Identity) bool {
 	return stored > len(a.Members)/2
 }
 
-// askMember returns the identity of the sentinel at addr, or the zero value if there is no reply.
-func (n *Node) askMember(ctx context.Context, addr string, own Identity) Identity {
-	conn, err := n.dial(ctx, addr)
+// askMember returns the identity of a member, or the zero value if there is no reply from it.
+func (n *Node) askMember(ctx context.Context, m Member, own Identity) Identity {
+	conn, err := n.dial(ctx, m.Addr)
 	if err != nil {
 		return Identity{}
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	peer, err := askIdentity(conn, own)
-	if err != nil {
+	if err != nil || peer.Self.ID != m.ID {
 		return Identity{}
 	}
 	return peer

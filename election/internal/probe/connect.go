@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"strings"
@@ -77,7 +78,7 @@ func (p *Probe) declare(ctx context.Context) error {
 	}
 	hello, err := protocol.ParseHelloReply(v)
 	if err == nil && p.resolved() != "" && p.tuningInUse.Roster.isNeighbor(p.opt.Addr, hello) {
-		return errMisdirected
+		return fmt.Errorf("%s %w, %s, and is not used: if this persists, correct its DNS record, or forget it with SENTINEL RESET", p.opt.Addr, ErrMisdirected, hello.Announced)
 	}
 	return err
 }

@@ -183,7 +183,7 @@ func (p *Probe) Run(ctx context.Context) {
 
 // notThere reports whether an attempt to connect has shown that the node is not at its address.
 func notThere(err error) bool {
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, errMisdirected) || errors.As(err, new(*protocol.StrangerError))
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, ErrMisdirected) || errors.As(err, new(*protocol.StrangerError))
 }
 
 func timedOut(err error) bool {

@@ -8,8 +8,8 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// errMisdirected closes a connection that an outdated DNS answer has led to the wrong node.
-var errMisdirected = errors.New("probe: the node's host name leads to another node of the group, so its DNS answer is out of date")
+// ErrMisdirected is wrapped in the error for a host name that has led to the wrong node.
+var ErrMisdirected = errors.New("leads to another node of the group")
 
 // Roster is what the raft log says about the probed node and its group.
 type Roster struct {

@@ -35,7 +35,7 @@ func TestNameThatLeadsToAnotherNode(t *testing.T) {
 			_, reports := run(t, Options{Addr: c.host + port, Tuning: Tuning{Roster: roster}})
 
 			r := <-reports // every attempt to connect ends in a report
-			if refused := r.Kind == Lost && r.Refused && errors.Is(r.Err, errMisdirected); refused != c.refused || !refused && r.Kind != Connected {
+			if refused := r.Kind == Lost && r.Refused && errors.Is(r.Err, ErrMisdirected); refused != c.refused || !refused && r.Kind != Connected {
 				t.Errorf("the first report is %+v", r)
 			}
 		})
