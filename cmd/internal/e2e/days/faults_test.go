@@ -173,12 +173,15 @@ func (d *day) wrongClock() {
 }
 
 // staleNames gives machines new addresses under their old names, one after the other, and then stops the master.
+// The second machine takes the address that the first has left, so a stale answer leads to the wrong member.
 func (d *day) staleNames() {
 	master := d.master()
 	d.clients.start([]*machine{master})
-	for _, m := range without(d.members, master)[:1+d.IntN(2)] {
+	free := d.net.newIP()
+	for _, m := range without(d.members, master)[:min(2, 1+d.IntN(4))] {
 		d.takeDown(m)
-		r := record{ip: d.net.newIP(), oldIP: m.ip, staleFor: map[string]bool{}, staleUntil: time.Now().Add(30 * time.Second)}
+		r := record{ip: free, oldIP: m.ip, staleFor: map[string]bool{}, staleUntil: time.Now().Add(30 * time.Second)}
+		free = m.ip
 		for _, other := range without(d.members, m) {
 			r.staleFor[other.ip] = !d.oneIn(3)
 		}
