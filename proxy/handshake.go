@@ -362,7 +362,7 @@ func (uc *upstreamConn) learnNode(hello protocol.HelloReply) {
 	uc.native, uc.node.native, uc.hello = true, true, hello
 	uc.lacksNewerReads = !hello.Can(protocol.CapFieldExpiry) // the same release added both
 	uc.node.noteProcess(uc.upstream.loop.proxy, hello.RunID)
-	uc.node.scanOrder = hello.ScanOrder
+	uc.progress, uc.node.scanOrder = uc.node.progress, hello.ScanOrder
 	uc.upstream.loop.proxy.version.noteHello(hello)
 	if hello.Can(protocol.CapWatch) {
 		uc.upstream.loop.proxy.watchLongRequests(uc.addr, controlAddr(uc.addr, hello.ControlPort))

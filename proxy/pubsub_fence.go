@@ -319,13 +319,14 @@ func (r *fenceRound) poll() {
 func (r *fenceRound) askReplica(u *upstream) {
 	r.asking = append(r.asking, u.node)
 	done := func() { r.asking = slices.DeleteFunc(r.asking, func(n *node) bool { return n == u.node }) }
+	progress := u.conn.progress
 	r.ask(u, func(at protocol.Position, known bool) {
 		done()
 		switch {
 		case !known:
-		case r.native:
-			u.node.progress.Advance(at)
-		case !at.Before(r.target):
+		case r.native && progress != nil:
+			progress.Advance(at)
+		case !r.native && !at.Before(r.target):
 			r.caughtUp = append(r.caughtUp, u.node.addr)
 		}
 		r.endIfDone()

@@ -14,7 +14,9 @@ func (uc *upstreamConn) takePush(frame []byte) bool {
 		return false
 	case protocol.NodePosition:
 		uc.position, uc.positionIsNew = f.Position, true
-		uc.node.progress.Advance(f.Position)
+		if uc.native { // otherwise the frame has come before the reply to HELLO, or from another kind of server
+			uc.progress.Advance(f.Position)
+		}
 	case protocol.ReplicaConfirmed:
 		uc.upstream.loop.replicaConfirmed(f.RunID, f.Position)
 	case protocol.StillBlocked:
@@ -61,7 +63,7 @@ func (uc *upstreamConn) askPosition() {
 		uc.positionAsked = false
 		v, _ := resp.Parse(frame)
 		if at, ok := protocol.ParseEpochReply(v); ok && uc.upstream != nil {
-			uc.node.progress.Advance(at)
+			uc.progress.Advance(at)
 			uc.upstream.loop.retryReads()
 		}
 		return nil, true

@@ -134,8 +134,8 @@ func (u *upstream) isFresh(r *readState, needs *freshness.Requirement) bool {
 	case p.eventual:
 		return u.node.isWithinMaxLag(p)
 	case u.conn.native && u.shard.redisTerm() == 0 && !p.plainMaster.Load():
-		return u.node.progress.Covers(needs.Position, u.shard.topology.Epoch)
-	case u.conn.native && u.shard.masterIsNative() && !u.node.progress.Covers(needs.Position, 0):
+		return u.conn.progress.Covers(needs.Position, u.shard.topology.Epoch)
+	case u.conn.native && u.shard.masterIsNative() && !u.conn.progress.Covers(needs.Position, 0):
 		return false
 	default:
 		lag := p.cfg.MaxReplicaLag + maxTurn
@@ -155,7 +155,7 @@ func (s *upstreamPool) learnAboutReplicas(needs *freshness.Requirement) {
 			if u.hasMastersRights() {
 				u.dialReplica()
 			}
-		case uc.takesRequests() && uc.native && !u.node.progress.Covers(needs.Position, s.shard.topology.Epoch):
+		case uc.takesRequests() && uc.native && !uc.progress.Covers(needs.Position, s.shard.topology.Epoch):
 			uc.askPosition()
 		}
 	}

@@ -75,6 +75,29 @@ func TestReplicaThatLagsIsNotRead(t *testing.T) {
 	})
 }
 
+// A replica's address leads to another replica from now on. The connections that remain with the first one must not
+// count as fresh because the second has confirmed a write.
+func TestConnectionIsAsFreshAsItsOwnProcess(t *testing.T) {
+	g := startGroup(t)
+	c := connect(t, g.addr)
+	awaitReadAtReplica(t, g.p, c, "nil")
+
+	g.b.set(func() { g.b.runID = "second" })
+	testkit.Eventually(t, "every loop has met the second replica", func() (met bool) {
+		other := connect(t, g.addr)
+		other.want("OK", "SELECT", "1")
+		other.want("nil", "GET", "k")
+		met = true
+		runOnLoops(g.p, func(l *loop) { met = met && l.nodeAt(g.b.addr).runID == "second" })
+		return met
+	})
+	g.a.set(func() { g.a.confirm = &fakeNode{runID: "second", data: map[string]string{}} })
+	for i := range 10 {
+		c.want("OK", "SET", "k", strconv.Itoa(i))
+		c.want(strconv.Itoa(i), "GET", "k")
+	}
+}
+
 func TestReplicaOfTheOldEpochIsNotRead(t *testing.T) {
 	g := startGroup(t)
 	g.b.set(func() { g.b.data["k"] = "old"; g.b.offset = 1 << 40 })

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -113,7 +114,8 @@ func (sh *shard) isMaster(uc *upstreamConn) bool {
 	if sh.topology == nil || uc.addr != sh.topology.Master.Addr {
 		return false
 	}
-	return sh.topology.Master.RunID == "" || uc.node.runID == "" || uc.node.runID == sh.topology.Master.RunID
+	runID := cmp.Or(uc.hello.RunID, uc.node.runID)
+	return sh.topology.Master.RunID == "" || runID == "" || runID == sh.topology.Master.RunID
 }
 
 // isReplaced reports whether the master process with the given run ID has been replaced, or is being

@@ -32,6 +32,7 @@ type upstreamConn struct {
 	lacksNewerReads bool   // the node runs a release of Holdfast that has only the reads of Redis 7.2
 	node            *node
 	hello           protocol.HelloReply // the reply to HOLDFAST HELLO; zero for a plain Redis
+	progress        *freshness.Progress // of the process at the other end, which need not be the one that addr leads to now; nil for a plain Redis
 	position        protocol.Position   // the node's replication position as of its latest replies
 	positionIsNew   bool                // no reply has arrived since the node last reported its replication position
 	// toResend collects the requests to send again on the next connection (refusal.go). It is normally
