@@ -130,7 +130,7 @@ func (n *Node) askMember(ctx context.Context, m Member, own Identity) Identity {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	peer, err := askIdentity(conn, own)
-	if err != nil || peer.Self.ID != m.ID {
+	if err != nil || peer.Self.ID != m.ID && !peer.Removed { // any sentinel can prove a removal, but no list may count twice
 		return Identity{}
 	}
 	return peer
