@@ -36,11 +36,17 @@ func readGroup(f Facts) *group {
 		g.Topology = &topology.Topology{Group: f.Group, Phase: topology.Failover, Reason: "no sentinel reports the group's topology"}
 	}
 	unlisted := slices.Clone(f.Nodes)
+	answeredAt := map[string]string{} // by run ID, so that an outdated DNS answer does not make one node count as two
 	take := func(listed topology.Node) node {
 		n := node{Node{Addr: listed.Addr, Err: errNotAsked}, listed}
 		if i := slices.IndexFunc(unlisted, func(x Node) bool { return x.Addr == listed.Addr }); i >= 0 {
 			n.Node = unlisted[i]
 			unlisted = slices.Delete(unlisted, i, i+1)
+		}
+		if id := n.Info["run_id"]; answeredAt[id] != "" {
+			n.Node = Node{Addr: n.Addr, Err: errors.New("its address leads to the same process as " + answeredAt[id])}
+		} else if id != "" {
+			answeredAt[id] = n.Addr
 		}
 		return n
 	}

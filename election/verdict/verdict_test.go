@@ -64,7 +64,7 @@ func (w *world) facts() Facts {
 	t := &topology.Topology{Group: "g", Phase: topology.Stable, Reason: w.reason, WriteAcks: w.acks, Degraded: w.acks < w.wanted}
 	f := Facts{Group: "g", Topology: t, Proxies: []Proxy{w.proxy}}
 	for i := range w.nodes {
-		listed := topology.Node{Addr: w.addr(i), RunID: "run", Up: !slices.Contains(w.deadNodes, i) || slices.Contains(w.holders, i)}
+		listed := topology.Node{Addr: w.addr(i), RunID: fmt.Sprint("run", i), Up: !slices.Contains(w.deadNodes, i) || slices.Contains(w.holders, i)}
 		if i == 0 {
 			t.Master = listed
 		} else {
@@ -92,7 +92,7 @@ func (w *world) node(i int) Node {
 			info[fmt.Sprint("slave", k)] = "state=online,lag=0"
 		}
 	}
-	info["holdfast_version"], info["run_id"], info["loading"] = "1", "run", "0"
+	info["holdfast_version"], info["run_id"], info["loading"] = "1", fmt.Sprint("run", i), "0"
 	for name, value := range w.nodeInfo[i] {
 		info[name] = value
 	}
@@ -215,6 +215,10 @@ func TestJudge(t *testing.T) {
 		{"write-acks 0", 3, func(w *world) { w.acks, w.wanted = 0, 0 }, "yyyy 0", "could be lost"},
 		{"not a holder yet", 3, func(w *world) { w.holders = []int{1} }, "yyyn 0", "only 1 of 2"},
 		{"the holders are changing", 3, func(w *world) { w.nodeInfo[0] = resp.Info{"holdfast_holders_pending": "2"} }, "yyyn 0", "changing"},
+		{"two addresses lead to one holder", 3, func(w *world) {
+			w.nodeInfo[2] = resp.Info{"run_id": "run1"}
+			w.edit = func(f *Facts) { f.Topology.Replicas[1].RunID = "run1" }
+		}, "yynn 1", "same process as m1:7001"},
 		{"a holder has restarted", 3, func(w *world) { w.nodeInfo[1] = resp.Info{"run_id": "new"} }, "yynn 1", "not caught up"},
 		{"a node has not registered", 3, func(w *world) {
 			w.holders, w.edit = []int{1}, func(f *Facts) { f.Topology.Replicas = f.Topology.Replicas[:1] }

@@ -24,5 +24,6 @@ type Roster struct {
 // A node whose disk has moved to the host at addr announces addr, and is accepted. So is the recorded node,
 // whatever it announces, because addr may be an alias.
 func (r Roster) isNeighbor(addr string, h protocol.HelloReply) bool {
-	return r.NodeID != "" && h.NodeID != r.NodeID && h.Announced != addr && slices.Contains(strings.Fields(r.Addrs), h.Announced)
+	recorded := r.NodeID != "" && h.NodeID == r.NodeID
+	return !recorded && h.Announced != addr && slices.Contains(strings.Fields(r.Addrs), h.Announced)
 }

@@ -23,7 +23,8 @@ func TestNameThatLeadsToAnotherNode(t *testing.T) {
 		{"a neighbor's disk on this host", "localhost", "a", "b", "localhost", false},
 		{"a node that announces an unknown name", "localhost", "a", "b", "c.test", false},
 		{"a node that announces no name", "localhost", "a", "b", "", false},
-		{"no recorded ID", "localhost", "", "b", "b.test", false},
+		{"a neighbor at the first start", "localhost", "", "", "b.test", true},
+		{"an alias at the first start", "localhost", "", "", "c.test", false},
 		{"dialed without a name", "127.0.0.1", "a", "b", "b.test", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
