@@ -21,6 +21,7 @@ type entrance struct {
 type answer struct {
 	host     string
 	err      error    // why there is no answer; if set, the fields below are unknown
+	self     string   // the name that a waiting machine gives itself; "" if unknown
 	machines []string // the raft members if the sentinel runs, otherwise the machine's peers
 	groups   []string // names of the monitored groups; empty if the sentinel knows none yet
 	running  bool     // the sentinel runs; otherwise the machine has no raft log and waits, too
@@ -86,6 +87,8 @@ func (p plan) admitToBootstrap(answers []answer) (entrance, error) {
 			silent = append(silent, fmt.Sprintf("%s (%v)", a.host, a.err))
 		case len(p.join) > 0:
 			silent = append(silent, a.host+" (it has no group yet)")
+		case a.self != a.host && slices.Contains(p.peers, a.self): // an outdated DNS answer must not let one peer speak for another
+			silent = append(silent, a.host+" (its name leads to "+a.self+")")
 		case list(a.machines) != list(p.peers):
 			different = append(different, a.host+" has "+list(a.machines))
 		}

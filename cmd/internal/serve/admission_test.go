@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
 )
 
@@ -15,6 +16,9 @@ func TestAdmit(t *testing.T) {
 	down := func(host string) answer { return answer{host: host, err: errors.New("down")} }
 	waits := func(host, peers string) answer {
 		return answer{host: host, machines: strings.Split(peers, ","), groups: []string{"mymaster"}}
+	}
+	says := func(host, end string) answer {
+		return answerOf(host, view.Sentinel{Err: resp.Error(fmt.Sprintf(waitingReply, "mymaster", end))})
 	}
 	starts := func(host, members string) answer { a := waits(host, members); a.running = true; return a }
 	follows := func(host, members string) answer { a := starts(host, members); a.elected = true; return a }
@@ -27,6 +31,10 @@ func TestAdmit(t *testing.T) {
 		{"alone", "--peers a", nil, "enter {[a] }"},
 		{"any order", "--peers a,b,c", []answer{waits("b", "c,b,a"), waits("c", "a,b,c")}, "enter {[a b c] }"},
 		{"a majority is not enough", "--peers a,b,c", []answer{waits("b", "a,b,c"), down("c")}, "waiting for c"},
+		{"peers that name themselves", "--peers a,b,c", []answer{says("b", "a,b,c as b"), says("c", "a,b,c as c")}, "enter {[a b c] }"},
+		{"a peer of an earlier release", "--peers a,b,c", []answer{says("b", "a,b,c"), says("c", "a,b,c as c")}, "enter {[a b c] }"},
+		{"a name leads to another peer", "--peers a,b,c", []answer{says("b", "a,b,c as c"), says("c", "a,b,c as c")}, "waiting for b (its name leads to c)"},
+		{"a name leads back here", "--peers a,b", []answer{says("b", "a,b as a")}, "waiting for b (its name leads to a)"},
 		{"a peer was faster", "--peers a,b,c", []answer{starts("b", "a,b,c"), down("c")}, "enter {[a b c] }"},
 		{"own list differs", "--peers a,b", []answer{waits("b", "a,b,c")}, "the lists of peers differ: this machine has a,b, but b has a,b,c"},
 		{"another list differs", "--peers a,b,c", []answer{waits("b", "a,b,c"), waits("c", "a,c")}, "waiting, because the lists"},

@@ -31,6 +31,8 @@ const (
 	// waitingReply is the format of the error with which a machine answers on its
 	// sentinel's port until it has entered a group.
 	waitingReply = "BOOTSTRAP this machine of group %s waits for the peers %s"
+	// signature ends a waitingReply. Machines of earlier releases neither send nor read it.
+	signature = " as %s"
 )
 
 // awaitEntrance asks the other machines until admit has decided. Meanwhile it answers their questions.
@@ -125,9 +127,9 @@ func askSentinel(ctx context.Context, addr string, args ...string) (v resp.Value
 
 func answerOf(host string, s view.Sentinel) answer {
 	reply, _ := errors.AsType[resp.Error](s.Err)
-	var group, peers string
-	if _, err := fmt.Sscanf(string(reply), waitingReply, &group, &peers); err == nil {
-		return answer{host: host, machines: strings.Split(peers, ","), groups: []string{group}}
+	var group, peers, self string
+	if n, _ := fmt.Sscanf(string(reply), waitingReply+signature, &group, &peers, &self); n >= 2 {
+		return answer{host: host, self: self, machines: strings.Split(peers, ","), groups: []string{group}}
 	}
 	if op, ok := errors.AsType[*net.OpError](s.Err); ok {
 		return answer{host: host, err: op.Err} // omit the local port, which would make each error a new one
@@ -164,7 +166,7 @@ func (p plan) announcePeers(cfg *conf.SentinelConfig) (stop func(), err error) {
 	}
 	var workers sync.WaitGroup
 	for range announcers {
-		workers.Go(func() { replyToAll(ln, fmt.Sprintf("-"+waitingReply+"\r\n", p.group, list(p.peers))) })
+		workers.Go(func() { replyToAll(ln, fmt.Sprintf("-"+waitingReply+signature+"\r\n", p.group, list(p.peers), p.self)) })
 	}
 	return func() {
 		ln.Close()
