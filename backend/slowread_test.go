@@ -3,6 +3,7 @@ package backend_test
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -10,23 +11,26 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// slowReads has a way to hold a replica's engine for each kind of slow read. Each lasts about 2.5 seconds.
+// slowReadLasts is long enough for a test to see a read although the process stalls for some seconds.
+const slowReadLasts = 5 * time.Second
+
+// slowReads has a way to hold a replica's engine for each kind of slow read. All but the script end after
+// slowReadLasts.
 var slowReads = map[string][]string{
-	"command":     {"DEBUG SLEEP 2.5"},
-	"transaction": {"MULTI", "DEBUG SLEEP 1.2", "DEBUG SLEEP 1.3", "EXEC"},
-	"pipeline":    strings.Split(strings.Repeat("DEBUG SLEEP 0.01,", 250)+"PING", ","),
+	"command":     {"DEBUG SLEEP 5"},
+	"transaction": {"MULTI", "DEBUG SLEEP 2.4", "DEBUG SLEEP 2.6", "EXEC"},
+	"pipeline":    strings.Split(strings.Repeat("DEBUG SLEEP 0.02,", 250)+"PING", ","),
 	"script":      {`EVAL_RO "` + endless + `" 0`},
 }
 
-// readSlowly sends one of slowReads. A script has no running clock, so it is killed when its time is over.
-func readSlowly(p *process, requests []string) {
+// readSlowly sends one of slowReads. A script has no running clock, so it runs until the caller has seen
+// it and calls endScript.
+func readSlowly(p *process, requests []string) (endScript func()) {
+	killer := p.dial(p.node.Config().EffectiveControlPort())
+	endScript = sync.OnceFunc(func() { reply(p.t, killer, "SCRIPT", "KILL") })
+	p.t.Cleanup(endScript)
 	p.wire().command(requests...)
-	killer, killed := p.dial(p.node.Config().EffectiveControlPort()), make(chan struct{})
-	time.AfterFunc(2500*time.Millisecond, func() {
-		defer close(killed)
-		reply(p.t, killer, "SCRIPT", "KILL")
-	})
-	p.t.Cleanup(func() { <-killed })
+	return endScript
 }
 
 // vitalsOf returns the node's reply to PROBE, as a current sentinel gets it.
@@ -62,11 +66,12 @@ func TestWritesWaitForASlowRead(t *testing.T) {
 	for name, requests := range slowReads {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes := found(t, 2, 1, "--enable-debug-command", "yes", "--write-acks-timeout", "1500ms", "--busy-reply-threshold", "200")
+			nodes := found(t, 2, 1, "--enable-debug-command", "yes", "--write-acks-timeout", "3500ms", "--busy-reply-threshold", "200",
+				"--busy-command-limit", "60s")
 			master, replica := nodes[0], nodes[1]
-			readSlowly(replica, requests)
 			written, done := make(chan string, 1), make(chan struct{})
 			writer := master.dial(master.port)
+			endScript, over := readSlowly(replica, requests), time.After(slowReadLasts)
 			go func() {
 				for {
 					select {
@@ -82,9 +87,12 @@ func TestWritesWaitForASlowRead(t *testing.T) {
 				}
 			}()
 			testkit.Eventually(t, "both nodes report the read", func() bool {
-				return vitalsOf(replica).Vitals.Reading && vitalsOf(master).Replicas[0].Reading
+				listed := vitalsOf(master).Replicas
+				return vitalsOf(replica).Vitals.Reading && len(listed) == 1 && listed[0].Reading
 			})
 			close(done)
+			<-over
+			endScript()
 			master.soon("OK", written)
 		})
 	}
@@ -99,7 +107,7 @@ func TestSealBehindASlowRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			replica := found(t, 2, 1, "--enable-debug-command", "yes")[1]
-			readSlowly(replica, requests)
+			endScript := readSlowly(replica, requests)
 			epoch := 1
 			seal := func() error {
 				_, err := ask(t, replica.ctl, "HOLDFAST", "SEAL", "g", fmt.Sprint(epoch))
@@ -110,6 +118,7 @@ func TestSealBehindASlowRead(t *testing.T) {
 				err := seal()
 				return err != nil && strings.Contains(err.Error(), "executing here")
 			})
+			endScript()
 			testkit.Eventually(t, "SEAL succeeds", func() bool { return seal() == nil })
 		})
 	}
