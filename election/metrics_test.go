@@ -74,13 +74,22 @@ func TestPauseIncludesDetection(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
-	old := c.whole(2).Master.Addr
 	leader := c.leader()
 	testkit.Eventually(t, "the log's format is raised", func() bool { return leader.machine.State().Level >= group.LevelMachines })
-	c.nodes.nodes[old].freeze()
-	defer c.nodes.nodes[old].thaw()
-	testkit.Eventually(t, "a failover in the history", func() bool { return len(leader.history.Failovers("mymaster")) > 0 })
-	if f := leader.history.Failovers("mymaster")[0]; f.Took() < testDownAfter/2 {
+	before := c.whole(2)
+	old := c.nodes.nodes[before.Master.Addr]
+	old.freeze()
+	defer old.thaw()
+	var f history.Failover
+	testkit.Eventually(t, "the frozen master's failover in the history", func() bool { // a stall may have caused an earlier one
+		for _, f = range leader.history.Failovers("mymaster") {
+			if f.Epoch > before.Epoch && f.From == before.Master.Addr && f.To != f.From {
+				return true
+			}
+		}
+		return false
+	})
+	if f.Took() < testDownAfter/2 {
 		t.Errorf("down-after is %v, and the failover took %v", testDownAfter, f.Took())
 	}
 }
