@@ -12,7 +12,7 @@ import (
 // "Serving" is true exactly while a write through the proxy succeeds, in `holdfast status` and in the metrics.
 func TestServingMeansThatAWriteSucceeds(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast)
+	c := harness.StartCluster(t, harness.Fast+"--down-after-milliseconds 10000") // the test talks to the master, so a stall must not replace it
 	awaitMetric := func(value string) {
 		t.Helper()
 		harness.Await(t, time.Minute, "the metric is "+value, func() error {
