@@ -18,6 +18,7 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/view"
+	"holdfast/election/topology"
 )
 
 // Three machines with the same command line form a group in any order of start.
@@ -271,9 +272,20 @@ func (all servers) awaitWhole() {
 	s.must(s.command("status", "--wait", "1m").Run())
 }
 
-func (all servers) master() *server {
-	t, err := view.AskTopology(all[0].ctx(), all.addrs(":26379"), "mymaster")
-	all[0].must(err)
+// serving waits until the sentinels report a master that serves, and returns their topology.
+func (all servers) serving() (t *topology.Topology) {
+	harness.Await(all[0].t, 30*time.Second, "a master serves", func() (err error) {
+		if t, err = view.AskTopology(all[0].ctx(), all.addrs(":26379"), "mymaster"); err == nil && !t.Serves() {
+			err = fmt.Errorf("the phase is %s: %s", t.Phase, t.Reason)
+		}
+		return err
+	})
+	return t
+}
+
+func (all servers) master() *server { return all.masterIn(all.serving()) }
+
+func (all servers) masterIn(t *topology.Topology) *server {
 	return all[slices.Index(all.addrs(":6379"), t.Master.Addr)]
 }
 

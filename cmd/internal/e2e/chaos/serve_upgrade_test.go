@@ -61,10 +61,8 @@ func (s *server) restartAs(program string) {
 
 // failOver kills the master's node, and waits for a master of a later epoch.
 func (all servers) failOver() {
-	s := all[0]
-	before, err := view.AskTopology(s.ctx(), all.addrs(":26379"), "mymaster")
-	s.must(err)
-	all.master().killNode()
+	s, before := all[0], all.serving()
+	all.masterIn(before).killNode()
 	harness.Await(s.t, time.Minute, "a later epoch", func() error {
 		now, err := view.AskTopology(s.ctx(), all.addrs(":26379"), "mymaster")
 		if err == nil && now.Epoch <= before.Epoch {
