@@ -95,10 +95,15 @@ func (d *day) checkHarmless(m *machine, said string) {
 }
 
 // writeAcks returns the number of replicas that must confirm a write now.
-func (d *day) writeAcks() int {
-	t, err := d.topology()
-	d.must(t, err)
-	return t.WriteAcks
+func (d *day) writeAcks() (acks int) {
+	d.await("the sentinels report write-acks", func() error {
+		t, err := d.topology()
+		if err == nil {
+			acks = t.WriteAcks
+		}
+		return err
+	})
+	return acks
 }
 
 // slowRead returns a read that keeps a node busy for about the given time.
