@@ -107,7 +107,10 @@ func TestSealBehindASlowRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			replica := found(t, 2, 1, "--enable-debug-command", "yes")[1]
+			busy := func() bool { return vitalsOf(replica).Vitals.Busy }
+			testkit.Eventually(t, "the replica is idle", func() bool { return !busy() })
 			endScript := readSlowly(replica, requests)
+			testkit.Eventually(t, "the read has begun", busy) // a script does not start after a SEAL
 			epoch := 1
 			seal := func() error {
 				_, err := ask(t, replica.ctl, "HOLDFAST", "SEAL", "g", fmt.Sprint(epoch))
