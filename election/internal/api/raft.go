@@ -58,6 +58,7 @@ func checkMember(id, addr string) error {
 func (c *conn) changeMembers(words []string, made func(Raft) bool) {
 	at, again := len(c.out), false
 	raft := c.server.Raft
+	wasDue := !made(raft)
 	args := append([]string{"RAFT"}, words...)
 	c.forwardWith(membership.AddWait+LeaderWait, args, func(ctx context.Context, leader group.Sentinel) (resp.Value, bool) {
 		if again && made(raft) {
@@ -72,6 +73,9 @@ func (c *conn) changeMembers(words []string, made func(Raft) bool) {
 	case strings.HasPrefix(reply, "-ERR unknown request"):
 		c.out = c.out[:at]
 		c.fail(fmt.Sprintf("ERR the leading sentinel, %s, runs an earlier release, which does not support membership changes: upgrade all sentinels first", raft.Leader()))
+	case wasDue && strings.HasPrefix(reply, "-"+membership.NoSuchMember): // an earlier attempt has removed it, and then lost its leader
+		c.out = resp.AppendSimple(c.out[:at], "OK")
+		fallthrough
 	case reply == "+OK\r\n":
 		for deadline := time.Now().Add(applyWait); !made(raft) && time.Now().Before(deadline); {
 			time.Sleep(health.Tick / 50)

@@ -23,6 +23,9 @@ import (
 // ErrChanging rejects a membership change while another is in progress.
 var ErrChanging = errors.New("TRYAGAIN another membership change is in progress: try again in a moment")
 
+// NoSuchMember begins the error for the removal of an ID that is not a member.
+const NoSuchMember = "ERR no sentinel "
+
 // View is what the leader knows about the members when a change begins.
 type View struct {
 	Voters   []consensus.Member
@@ -60,7 +63,7 @@ func (v *View) mayRemove(id string) error {
 	}
 	switch {
 	case len(left) == len(v.Voters):
-		return fmt.Errorf("ERR no sentinel %s: the sentinels are %s", id, Format(v.Voters))
+		return fmt.Errorf(NoSuchMember+"%s: the sentinels are %s", id, Format(v.Voters))
 	case len(left) == 0:
 		return fmt.Errorf("ERR %s is the only sentinel: without it there is no failover", id)
 	case len(left)-len(silent) < len(left)/2+1:
