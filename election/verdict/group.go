@@ -36,17 +36,11 @@ func readGroup(f Facts) *group {
 		g.Topology = &topology.Topology{Group: f.Group, Phase: topology.Failover, Reason: "no sentinel reports the group's topology"}
 	}
 	unlisted := slices.Clone(f.Nodes)
-	answeredAt := map[string]string{} // by run ID, so that an outdated DNS answer does not make one node count as two
 	take := func(listed topology.Node) node {
 		n := node{Node{Addr: listed.Addr, Err: errNotAsked}, listed}
 		if i := slices.IndexFunc(unlisted, func(x Node) bool { return x.Addr == listed.Addr }); i >= 0 {
 			n.Node = unlisted[i]
 			unlisted = slices.Delete(unlisted, i, i+1)
-		}
-		if id := n.Info["run_id"]; answeredAt[id] != "" {
-			n.Node = Node{Addr: n.Addr, Err: errors.New("its address leads to the same process as " + answeredAt[id])}
-		} else if id != "" {
-			answeredAt[id] = n.Addr
 		}
 		return n
 	}
@@ -54,10 +48,32 @@ func readGroup(f Facts) *group {
 	for _, r := range g.Topology.Replicas {
 		g.replicas = append(g.replicas, take(r))
 	}
+	g.dropRepeats()
 	for _, n := range unlisted {
 		g.outside = append(g.outside, node{Node: n})
 	}
 	return g
+}
+
+// dropRepeats discards the replies of a process that has also answered at another address, so that an outdated DNS
+// answer does not make one node count as two. The address under which the sentinels have the process keeps its reply.
+func (g *group) dropRepeats() {
+	listed := []*node{&g.master}
+	for i := range g.replicas {
+		listed = append(listed, &g.replicas[i])
+	}
+	answeredAt := map[string]string{} // by run ID
+	for _, misplaced := range []bool{false, true} {
+		for _, n := range listed {
+			switch id := n.Info["run_id"]; {
+			case id == "" || n.isAnotherProcess() != misplaced:
+			case answeredAt[id] == "":
+				answeredAt[id] = n.Addr
+			default:
+				n.Node = Node{Addr: n.Addr, Err: errors.New("its address leads to the same process as " + answeredAt[id])}
+			}
+		}
+	}
 }
 
 func (g *group) nodes() []node { return slices.Concat([]node{g.master}, g.replicas, g.outside) }

@@ -219,6 +219,9 @@ func TestJudge(t *testing.T) {
 			w.nodeInfo[2] = resp.Info{"run_id": "run1"}
 			w.edit = func(f *Facts) { f.Topology.Replicas[1].RunID = "run1" }
 		}, "yynn 1", "same process as m1:7001"},
+		{"a replica's address leads to a later one", 5, func(w *world) {
+			w.nodeInfo[1], w.acks, w.wanted = resp.Info{"run_id": "run2"}, 2, 2
+		}, "yyyn 0", "m1:7001: its address leads to the same process as m2:7002"},
 		{"a holder has restarted", 3, func(w *world) { w.nodeInfo[1] = resp.Info{"run_id": "new"} }, "yynn 1", "not caught up"},
 		{"a node has not registered", 3, func(w *world) {
 			w.holders, w.edit = []int{1}, func(f *Facts) { f.Topology.Replicas = f.Topology.Replicas[:1] }
