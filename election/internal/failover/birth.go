@@ -19,9 +19,9 @@ import (
 //  2. No node is told to reject earlier masters (sealed) while a different set of sentinels still
 //     controls and probes one of the nodes.
 //     If their probes stop, the cause could be a network partition, so rule 3 or 4 must hold as well.
-//  3. The selection may begin once every known node has replied, because no other node can have more
-//     data. The master and the replicas of a known node become known too (relatives.go), and the nodes
-//     must not have different data (firstmaster.go).
+//  3. The selection may begin once every known node has replied and loaded its files, because no other
+//     node can have more data. The master and the replicas of a known node become known too
+//     (relatives.go), and the nodes must not have different data (firstmaster.go).
 //  4. If the nodes remember that N of the replicas in the set H last had to acknowledge each write,
 //     replies from max(1, |H|-N+1) members of H are enough, because one of them has every acknowledged
 //     write. The leading sentinel first waits for nodes that may still reply.
@@ -53,13 +53,15 @@ func (s *step) born() {
 		return
 	}
 	last := s.lastHolders()
-	missing := s.silentNodes()
+	missing, loading := s.silentNodes(), s.loadingNodes()
 	if len(missing) == 0 && s.addsRelatives() {
 		return
 	}
 	switch obstacle := s.dataObstacle(last); {
 	case len(missing) > 0 && !s.enough(last, missing):
 		s.explain("the first master is chosen once every configured node has answered; no answer from " + strings.Join(missing, ", ") + recoveryAdvice(s.g, s.a, missing))
+	case len(loading) > 0 && !s.enough(last, slices.Concat(missing, loading)):
+		s.explain("the first master is chosen once " + loading[0] + " has loaded its files")
 	case obstacle != "":
 		s.explain(obstacle)
 	case last != nil && !s.g.Holders.Same(last.N, last.Members):
@@ -158,10 +160,16 @@ func (s *step) silentNodes() []string {
 	})
 }
 
+// loadingNodes returns the addresses of the nodes that are loading their files.
+func (s *step) loadingNodes() []string {
+	return slices.DeleteFunc(s.g.Addrs(), func(addr string) bool { return !s.a.node(addr).loadsFiles() })
+}
+
 // lastHolders returns which replicas, and how many of them, had to acknowledge writes, as remembered
 // by the node with the newest data. It returns nil if that node does not remember, or if the raft log
 // format is too old to store the result. A node that never had sentinels is skipped: its data is a backup,
-// whose holders are not among these nodes.
+// whose holders are not among these nodes. So is a node that was loading its files: it has reported the
+// holders of some earlier time.
 func (s *step) lastHolders() *group.Holders {
 	if s.a.Level < group.LevelFounding {
 		return nil
@@ -169,7 +177,10 @@ func (s *step) lastHolders() *group.Holders {
 	var newest *protocol.ProbeReply
 	for _, addr := range s.g.Addrs() {
 		p := s.a.node(addr).probe
-		if p != nil && p.Promised > 0 && p.DataEpoch > 0 && (newest == nil || p.DataEpoch > newest.DataEpoch || p.DataEpoch == newest.DataEpoch && p.Offset > newest.Offset) {
+		if p == nil || p.Loading && p.Link != protocol.LinkSync {
+			continue
+		}
+		if p.Promised > 0 && p.DataEpoch > 0 && (newest == nil || p.DataEpoch > newest.DataEpoch || p.DataEpoch == newest.DataEpoch && p.Offset > newest.Offset) {
 			newest = p
 		}
 	}

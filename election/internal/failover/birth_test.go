@@ -97,6 +97,26 @@ func TestFirstEpochOfNewSentinels(t *testing.T) {
 	}
 }
 
+// A node that is halfway through its files reports the holders of that time.
+func TestHoldersOfALoadingNodeAreNotTakenUp(t *testing.T) {
+	for loading, want := range map[string]string{
+		"abc": "once a has loaded its files",
+		"c":   "once c has loaded its files", // a holder
+		"a":   "holders 1 of [ib ic]",
+	} {
+		g, a, now := newborn(2)
+		for _, addr := range g.Addrs() {
+			a.answer(addr, "id", "9:1:ib,ic", nil, now)
+			if p := a.Probe(addr); strings.Contains(loading, addr) {
+				p.Loading, p.Holders = true, "3:2:ib,ic,id,ie"
+			}
+		}
+		if got := decided(Step(g, a, now)); !strings.Contains(got, want) {
+			t.Errorf("%s loading: decided %q, not %q", loading, got, want)
+		}
+	}
+}
+
 // The holders of the sentinels before these decide about the first master as those of
 // their own would.
 func TestFirstMasterBesideOldHolders(t *testing.T) {

@@ -119,19 +119,13 @@ func (n sealedNode) brought(g *group.Group) bool {
 // the same after SEAL; checking first lets a master that already has clients serve them meanwhile. last is
 // the holders that the nodes remember, or nil.
 func (s *step) dataObstacle(last *group.Holders) string {
-	f, loading := firstStart{g: s.g}, ""
+	f := firstStart{g: s.g}
 	for _, addr := range s.g.Addrs() {
 		n := s.a.node(addr)
 		if n.probe == nil || n.probe.Promised > 0 {
 			return ""
 		}
-		if n.loadsFiles() {
-			loading = addr
-		}
 		f.nodes = append(f.nodes, sealedNode{addr: addr, priority: n.probe.Priority, SealReply: n.probe.SealReply})
-	}
-	if loading != "" {
-		return "the first master is chosen once " + loading + " has loaded its files"
 	}
 	candidates := slices.DeleteFunc(slices.Clone(f.nodes), func(n sealedNode) bool { return !n.eligible() })
 	if len(candidates) == 0 || !f.applies(*cmp.Or(last, &s.g.Holders)) {
