@@ -197,12 +197,22 @@ func (m *machine) empty(elem ...string) {
 
 // paused calls f while the machine's processes are stopped.
 func (m *machine) paused(f func()) {
-	m.signal(syscall.SIGSTOP, "")
 	defer m.signal(syscall.SIGCONT, "")
-	for _, pid := range m.processes("") {
-		testkit.Eventually(m.t, "the process has stopped", func() bool { return isStopped(pid) })
-	}
+	testkit.Eventually(m.t, "the machine's processes have stopped", m.tryToPause)
 	f()
+}
+
+// tryToPause stops the machine's processes, or lets all continue. It fails while the supervisor starts a process:
+// that one may miss the signal, or stop before its exec, for which the supervisor then waits.
+func (m *machine) tryToPause() bool {
+	m.signal(syscall.SIGSTOP, "")
+	for deadline := time.Now().Add(time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if !slices.ContainsFunc(m.processes(""), func(pid int) bool { return !isStopped(pid) }) {
+			return true
+		}
+	}
+	m.signal(syscall.SIGCONT, "")
+	return false
 }
 
 func isStopped(pid int) bool {
