@@ -45,6 +45,7 @@ func (lc local) Snapshot(groups ...string) (snap *api.Snapshot) {
 	if !lc.s.loop.look(func(l *loop) { snap = l.snapshot(groups, time.Now()) }) {
 		return &api.Snapshot{At: time.Now(), Stopped: true}
 	}
+	reportSpace(&snap.Conditions, lc.s.settings.Config().Dir)
 	return snap
 }
 

@@ -1,9 +1,12 @@
 package election
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/consensus"
@@ -95,5 +98,17 @@ func reportDisk(cs *protocol.Conditions, d consensus.DiskState) {
 	case took >= slowWrite:
 		cs.Noticef("raft-disk-slow", "the disk is slow: the last write to raft.db took %v, and a failover needs up to five in a row: move dir to a disk with a faster fsync",
 			took.Round(10*time.Millisecond))
+	}
+}
+
+// failoverSpace is the free space that the commits of a failover may need.
+const failoverSpace = 256 << 10
+
+// reportSpace adds a notice to cs if the disk of dir is full. Writes to raft.db reuse its free pages, so they
+// may succeed until the middle of the next failover.
+func reportSpace(cs *protocol.Conditions, dir string) {
+	var fs unix.Statfs_t
+	if unix.Statfs(cmp.Or(dir, "."), &fs) == nil && fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < failoverSpace {
+		cs.Noticef(protocol.KindRaftDiskFull, "the disk of raft.db is full, so a failover cannot count on this sentinel: free some space")
 	}
 }

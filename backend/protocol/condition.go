@@ -37,6 +37,9 @@ const ProxySection = "proxy"
 // to disk.
 const KindRaftDiskFailed = "raft-disk-failed"
 
+// KindRaftDiskFull is the Condition.Kind that a sentinel reports when its raft log has no room to grow.
+const KindRaftDiskFull = "raft-disk-full"
+
 const (
 	problemField = "holdfast_problem"
 	noticeField  = "holdfast_notice"

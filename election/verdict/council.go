@@ -139,9 +139,14 @@ func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
 
 // unusable returns why a sentinel that has answered takes no part in a failover, or "".
 func (s *Sentinel) unusable(group string, heard bool) string {
+	reports := func(kind string) bool {
+		return slices.ContainsFunc(protocol.ParseConditions(s.Info), func(c protocol.Condition) bool { return c.Kind == kind })
+	}
 	switch {
-	case slices.ContainsFunc(protocol.ParseConditions(s.Info), func(c protocol.Condition) bool { return c.Kind == protocol.KindRaftDiskFailed }):
+	case reports(protocol.KindRaftDiskFailed):
 		return "cannot write its log"
+	case reports(protocol.KindRaftDiskFull):
+		return "has a full disk"
 	case !heard || s.trouble() != "":
 		return "has no contact with a leader"
 	case s.lineOf("holdfast_group", group) == nil:

@@ -178,6 +178,7 @@ func TestJudge(t *testing.T) {
 		{"no leader", 3, func(w *world) { w.edit = everySentinel(func(s *Sentinel) { s.Info["holdfast_raft_leader"] = "" }) }, "ynnn 1", "no sentinel leads"},
 		{"a quorum of all", 3, func(w *world) { w.quorum = 3 }, "yynn 1", "needs 3"},
 		{"a sentinel's disk fails", 3, func(w *world) { w.sentinelInfo[1] = resp.Info{"holdfast_notice0": "raft-disk-failed x"} }, "yynn 1", "cannot write its log"},
+		{"a sentinel's disk is full", 4, func(w *world) { w.sentinelInfo[1] = resp.Info{"holdfast_notice0": "raft-disk-full x"} }, "yynn 1", "has a full disk"},
 		{"a sentinel refuses the leader", 3, func(w *world) {
 			w.edit = everySentinel(func(s *Sentinel) { s.Replies[ckquorumReply].Text = "OK 2 usable Sentinels." })
 		}, "yynn 1", "cannot log in"},

@@ -29,6 +29,9 @@ func TestASentinelsDiskIsFull(t *testing.T) {
 			}
 		}
 		disks[at].Fill()
+		if info := harness.MustDo(t, s.State().Sentinels[at].Addr, "INFO"); !strings.Contains(info, "raft-disk-full") {
+			t.Errorf("the sentinel does not report its full disk before a write fails:\n%s", info)
+		}
 		e := s.Epoch()
 		s.Kill(s.Master())
 		s.AwaitEpochPast(e)
