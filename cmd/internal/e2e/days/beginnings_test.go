@@ -150,11 +150,11 @@ func (d *day) awaitReport(m *machine, text string) {
 // the directory.
 func (d *day) checkKept(m *machine, key string) {
 	d.Helper()
-	files := m.filesWith(key)
-	if len(files) == 0 {
-		d.Fatalf("%s has destroyed the only copy of %s", m, key)
-	}
 	d.await("status names the files that were kept", func() error {
+		files := m.filesWith(key) // the machine moves them once its group has reached it
+		if len(files) == 0 {
+			return fmt.Errorf("%s has destroyed the only copy of %s", m, key)
+		}
 		report, _ := m.run("status")
 		for _, file := range files {
 			for name := range strings.SplitSeq(file, "/") {
