@@ -33,6 +33,12 @@ func TestClassicalArrangement(t *testing.T) {
 		}
 		return nil
 	})
+	harness.Await(t, 20*time.Second, "both replicas are holders", func() error { // otherwise a new leader would wait for the old master
+		if info := harness.MustDo(t, harness.Local(old.sentinel.Port), "INFO", "sentinel"); !strings.Contains(info, ",holders=2,write_acks=1,") {
+			return errors.New(info)
+		}
+		return nil
+	})
 
 	old.node.Kill()
 	now := lab.successor(t, old)

@@ -151,7 +151,7 @@ func switchoverKeepsExpiryEvents(t *testing.T, c *harness.Cluster) {
 	subscriber, reader, old := dialMessageConn(t, c.Proxy()), dialMessageConn(t, c.Proxy()), c.Master().Addr
 	subscriber.run("SUBSCRIBE __keyevent@0__:expired")
 	harness.MustDo(t, c.Proxy(), "EVAL", "for i = 1, ARGV[1] do redis.call('set', i, 1, 'px', i) end", "0", strconv.Itoa(keys))
-	c.BeginSwitchover()
+	c.SwitchMaster()
 	harness.Await(t, time.Minute, "the master has changed and the keys have expired", func() error {
 		if left := reader.run("KEYS [0-9]*").Elems; len(left) > 0 || c.Master().Addr == old {
 			return fmt.Errorf("%d keys are left", len(left))

@@ -67,25 +67,19 @@ func TestLimitedUsersAcrossFailovers(t *testing.T) {
 	old := c.Master()
 	freeze(t, c.Cmd.Process.Pid) // a master that up restarts during a slow failover may be chosen again
 	c.Kill(old)
-	changed := func() {
-		t.Helper()
-		harness.Await(t, 20*time.Second, "another master", func() error {
-			if now := c.Master(); now.Addr == old.Addr {
-				return errors.New("still the old one")
-			}
-			return nil
-		})
-	}
-	changed()
+	harness.Await(t, 20*time.Second, "another master", func() error {
+		if now := c.Master(); now.Addr == old.Addr {
+			return errors.New("still the old one")
+		}
+		return nil
+	})
 	c.Cmd.Process.Signal(syscall.SIGCONT)
 	serves(2)
 	if log, err := harness.Do(t, 10*time.Second, c.Master().Addr, "INFO", "commandstats"); err != nil || !strings.Contains(log.Text, "cmdstat_holdfast|hello") {
 		t.Errorf("the proxy did not greet the new master as a native node: %v", err)
 	}
 	c.AwaitHealthy()
-	old = c.Master()
-	c.BeginSwitchover()
-	changed()
+	c.SwitchMaster()
 	serves(3)
 	if _, err := client.Dial(ctx, c.Proxy(), client.Options{User: "alice", Password: "wrong", Timeout: 30 * time.Second}); err == nil || !strings.Contains(err.Error(), "WRONGPASS") {
 		t.Errorf("a wrong password: %v", err)

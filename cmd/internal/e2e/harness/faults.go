@@ -71,6 +71,21 @@ func (c *Cluster) BeginSwitchover() {
 	})
 }
 
+// SwitchMaster repeats a switchover until another node is the master. On a busy machine the replicas may seal so
+// late that the old master is chosen again.
+func (c *Cluster) SwitchMaster() {
+	c.T.Helper()
+	old := c.Master().Addr
+	Await(c.T, time.Minute, "another master", func() error {
+		epoch := c.Epoch()
+		c.BeginSwitchover()
+		if c.AwaitEpochPast(epoch); c.Master().Addr == old {
+			return errors.New("the old one was chosen again")
+		}
+		return nil
+	})
+}
+
 // ForceFullResync makes a replica ask for a snapshot while it still has its old data, and returns
 // when the master has accepted the request.
 func (c *Cluster) ForceFullResync(replica up.Process) {
