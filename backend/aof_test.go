@@ -54,6 +54,36 @@ func (p *process) abandon() {
 	p.ctl.Close()
 }
 
+// noIncrDisk takes base files, but no incremental ones.
+type noIncrDisk struct{ aof.Disk }
+
+func (d noIncrDisk) Create(name string) (aof.File, error) {
+	if strings.Contains(filepath.Base(name), "incr") {
+		return nil, os.ErrPermission
+	}
+	return d.Disk.Create(name)
+}
+
+// The first rewrite waits for a log that cannot be written, and a shutdown waits for the first rewrite.
+func TestNodeExitsWhileItsFirstLogFails(t *testing.T) {
+	t.Parallel()
+	p := beginOn(t, noIncrDisk{aof.OS}, t.TempDir())
+	p.must("SET k v")
+	p.must("CONFIG SET appendonly yes")
+	p.end()
+	p.end = nil
+	defer p.data.Close()
+	defer p.ctl.Close()
+	select {
+	case err := <-p.done:
+		if err == nil {
+			t.Error("the node has exited without an error, although its data is not saved")
+		}
+	case <-time.After(patience):
+		t.Fatal("the node does not exit")
+	}
+}
+
 func TestLogSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string][]string{

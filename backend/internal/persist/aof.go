@@ -53,6 +53,7 @@ type AOF struct {
 	failed  error           // the current write error, or nil
 	loaded  uint64          // stream offset at the end of the loaded files
 	rewrite rewriteState
+	exiting atomic.Bool // a shutdown waits for the base file
 
 	failingSince time.Time // when the current write error began
 }
@@ -241,6 +242,8 @@ func closeLog(log *aof.Log) error {
 // EnsureBase writes the base file if it is still missing, so that a shutdown loses no data. The node has
 // already stopped executing commands.
 func (a *AOF) EnsureBase() error {
+	a.exiting.Store(true)
+	defer a.exiting.Store(false)
 	for !a.Tasks.Canceled() {
 		a.Mu.Lock()
 		lacking := a.log != nil && a.log.Fresh()

@@ -206,7 +206,7 @@ func (a *AOF) writeBase(ctx context.Context) (err error) {
 	var file int64
 	if log != nil {
 		log.Cover(rotated)
-		if err := awaitResult(ctx, rotated); err != nil {
+		if err := a.awaitRotation(ctx, log, rotated); err != nil {
 			return err
 		}
 		file = log.FileID()
@@ -220,12 +220,23 @@ func (a *AOF) writeBase(ctx context.Context) (err error) {
 	return nil
 }
 
-func awaitResult(ctx context.Context, done <-chan error) error {
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
+// exitGrace is how long a shutdown lets the log retry its writes.
+const exitGrace = 3 * time.Second
+
+// awaitRotation waits until the log has begun its new file. The log retries for as long as its disk fails, so
+// a shutdown gives up instead. Otherwise the process would never exit.
+func (a *AOF) awaitRotation(ctx context.Context, log *aof.Log, rotated <-chan error) error {
+	for {
+		select {
+		case err := <-rotated:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(exitGrace):
+			if err := log.Err(); err != nil && a.exiting.Load() {
+				return err
+			}
+		}
 	}
 }
 
