@@ -1,183 +1,102 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"os"
-	"runtime"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/memlimit"
 	"holdfast/conf"
 	"holdfast/election/topology"
-	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/discovery"
-	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/engine"
+	"holdfast/proxy/internal/monitor"
+	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/rehearsal"
+	"holdfast/proxy/internal/report"
 	"holdfast/proxy/internal/route"
-	"holdfast/proxy/internal/scripts"
-	"holdfast/proxy/internal/statuspage"
+	"holdfast/proxy/internal/settings"
+	"holdfast/proxy/internal/tasks"
 )
 
-// Proxy accepts client connections and routes their requests to the master and replicas of one group.
+// Proxy accepts client connections and routes their requests to the masters and replicas of its back end.
 type Proxy struct {
-	cfg    *conf.ProxyConfig
-	log    *slog.Logger
-	policy route.Policy
-	// eventual is set for "consistency eventual": any replica within max-replica-lag may serve a read.
-	eventual bool
-	// strong is set for "consistency strong": the master serves all reads, after confirming that it is
-	// still the only master.
-	strong   bool
-	settings settings    // cfg, overridden by the values that clients have set with CONFIG SET
-	own      credentials // the credentials with which the proxy logs in to the nodes for its own requests
-	clock    *clock
-	watch    topology.Watch
-	source   *discovery.Source // discovers the topology and publishes it to the watch field
-	hold     holdBudget        // counts the requests that wait for a master, over all loops
+	cfg   *conf.ProxyConfig
+	log   *slog.Logger
+	tasks *tasks.Group
 
+	watch    topology.Watch // the topology of a back end with one shard
+	source   *discovery.Source
+	nodes    nodeconn.Dialer
+	settings *settings.Settings
+	monitor  *monitor.Monitor
+	engine   *engine.Engine
+	report   *report.Report
+
+	server    *netio.Server
 	serverTLS *tls.Config // for the TLS listener; nil without one
-	clientTLS *tls.Config // for connections to nodes and sentinels; nil: plain TCP
+	memory    *memlimit.Limit
+	admin     net.Listener // the admin server's listener; may be nil
 
-	ready    func() // called once clients can connect; may be nil
-	server   *netio.Server
-	memory   *memlimit.Limit
-	counters clientCounters
-	clients  atomic.Int64
-
-	dedicated atomic.Int64
-	nextID    atomic.Int64
-
-	masterOnly     masterOnly
-	newSubscribers atomic.Int32 // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
-	plainMaster    atomic.Bool  // the master directive names a plain Redis, which reports no replication positions
-	lookups        lookupGate
-	scripts        scripts.Table // the scripts that clients have sent to a plain Redis
-	groupStats     groupStats    // the counters of all nodes
-	lastActivity   lastActivity  // when a client last sent a request
-	shards         []*sharedShard
-
-	polled        polls // the latest poll result of each node
-	version       groupVersion
-	layoutChanged chan struct{} // tells the shardMonitor that the cluster has a new layout
-	pollSignals
-
-	directFanouts   chan struct{} // has one element for each running fanout.askDirectly
-	scanOrder       scanOrderCache
-	publishedEvents cluster.RecentMessages // what clients have published on the keyspace channels of a cluster
-
-	history statuspage.History // what the charts of the status page show
-
-	rehearsed rehearsal.Tally // the requests that cluster-rehearsal has found
-
-	userChanges atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy
-
-	doubted atomic.Uint32 // clock time of the last sign that the master may reject commands (an OOM error or a configuration change); 0 if none
-
-	mu           sync.Mutex
-	loops        []*loop
-	progress     map[string]*freshness.Progress // replication progress by node address
-	watchedNodes map[string]string              // control port address of each node watched for long-running requests
-
+	ready       func() // called once clients can connect; may be nil
 	readiness   readiness
-	admin       net.Listener  // the admin server's listener; may be nil
 	predecessor *predecessor  // the process that this one takes the clients from; nil if there is none
 	established chan struct{} // closed when the proxy serves and has all clients of the previous process
-	clientsMove atomic.Bool   // clients are being transferred to the next process
-	handingOver atomic.Bool   // HandOver is running
 	replaced    chan struct{} // closed when another process has taken over
-
-	stop     chan struct{}
-	stopOnce sync.Once
-	done     sync.WaitGroup
-	started  time.Time
+	closeOnce   sync.Once
 }
 
 // New creates a proxy that does not listen yet. cfg must not change afterwards.
-func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Proxy, error) {
-	if log == nil {
-		log = slog.Default()
-	}
-	policy, err := policyOf(cfg)
-	if err != nil {
-		return nil, err
-	}
+func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 	if cfg.Master == "" && len(cfg.Sentinels) == 0 && len(cfg.Cluster) == 0 {
 		return nil, errors.New("a proxy needs either sentinels and group, or master, or cluster")
 	}
-	cfg = withLogins(*cfg)
-	p := &Proxy{
-		cfg: cfg, log: log, policy: policy, eventual: cfg.Consistency == "eventual", strong: cfg.Consistency == "strong", clock: newClock(),
-		watchedNodes: make(map[string]string), progress: make(map[string]*freshness.Progress),
-		pollSignals: newPollSignals(), layoutChanged: make(chan struct{}, 1),
-		directFanouts: make(chan struct{}, maxDirectFanouts),
-		established:   make(chan struct{}), replaced: make(chan struct{}), stop: make(chan struct{}), started: time.Now(),
-	}
-	group := &sharedShard{}
-	if policy != route.MasterOnly && !p.eventual {
-		group.fresh = freshness.NewTable()
-	}
-	p.shards = []*sharedShard{group}
-	p.groupStats = groupStats{p: p, links: nodeLinks{}, silent: map[string]bool{}}
-	p.own = credentials{cfg.AuthUser, cfg.AuthPass, cfg.AuthUser != "" || cfg.AuthPass != ""}
-	p.hold.maxBytes, p.hold.maxCommands = cfg.HoldMaxBytes, int64(cfg.HoldMaxCommands)
-	if err := p.settings.init(p); err != nil {
+	cfg, log = withLogins(*cfg), cmp.Or(log, slog.Default())
+	p = &Proxy{cfg: cfg, log: log, tasks: tasks.New(), established: make(chan struct{}), replaced: make(chan struct{})}
+	if p.settings, err = settings.New(cfg, log); err != nil {
 		return nil, err
 	}
 	if err := p.loadTLS(); err != nil {
 		return nil, err
 	}
-	p.source = discovery.New(cfg, p.clientTLS, log, &p.watch)
+	p.source = discovery.New(cfg, p.nodes.TLS, log, &p.watch)
+	p.nodes.Source, p.nodes.Own = p.source, nodeconn.Credentials{User: cfg.AuthUser, Pass: cfg.AuthPass, Login: cfg.AuthUser != "" || cfg.AuthPass != ""}
+	p.monitor = monitor.New(cfg, log, &p.watch, &p.nodes, p.tasks)
+	p.report = &report.Report{
+		Config: cfg, Policy: p.settings.Policy, Started: time.Now(), Source: p.source, Group: &p.watch, Nodes: &p.nodes,
+		Monitor: p.monitor, Rehearsed: new(rehearsal.Tally),
+	}
 	p.memory = memlimit.Open()
-	p.hold.maxBytes = min(p.hold.maxBytes, p.clientBudgets()[processBudget]/2) // requests that wait for a master get at most half of the client memory limit, so that they alone cannot cause evictions
 	p.server = netio.NewServer(netio.Options{
-		Addrs: listenAddrs(cfg), Loops: loopCount(cfg), Accept: p.accept,
+		Addrs: listenAddrs(cfg), Loops: p.settings.Loops, Accept: func(c *netio.Conn) netio.Session { return p.engine.Accept(c) },
 		UnixPerm: os.FileMode(cfg.UnixPerm), KeepAlive: cfg.TCPKeepalive, Log: log, TLS: p.listenerTLS,
 	})
+	p.engine = engine.New(engine.Shared{
+		Config: cfg, Log: log, Settings: p.settings, Nodes: &p.nodes, Monitor: p.monitor, Server: p.server, Memory: p.memory,
+		Tasks: p.tasks, Rehearsed: p.report.Rehearsed, Info: p.report.Info,
+	})
+	p.report.Loops = p.engine
 	return p, nil
 }
 
-func policyOf(cfg *conf.ProxyConfig) (route.Policy, error) {
-	if cfg.Consistency == "strong" {
-		return route.MasterOnly, nil
-	}
-	switch cfg.ReadPolicy {
-	case "", "prefer-replica":
-		return route.PreferReplica, nil
-	case "master":
-		return route.MasterOnly, nil
-	case "replica":
-		return route.ReplicaOnly, nil
-	case "nearest":
-		return route.Nearest, nil
-	}
-	return 0, fmt.Errorf("unknown read-policy %q", cfg.ReadPolicy)
-}
-
-// loopCount returns the number of event loops. The default leaves half of the CPUs to the kernel and
-// other processes.
-func loopCount(cfg *conf.ProxyConfig) int {
-	if cfg.EventLoops > 0 {
-		return cfg.EventLoops
-	}
-	return max(1, runtime.GOMAXPROCS(0)/2)
+// withLogins returns a copy of cfg in which the proxy's credentials for the nodes and for the
+// sentinels default to the password shared by the whole group.
+func withLogins(cfg conf.ProxyConfig) *conf.ProxyConfig {
+	cfg.AuthUser, cfg.AuthPass = cfg.Login(cfg.AuthUser, cfg.AuthPass)
+	cfg.SentinelUser, cfg.SentinelPass = cfg.Login(cfg.SentinelUser, cfg.SentinelPass)
+	return &cfg
 }
 
 // Start listens, and returns once clients can connect.
 func (p *Proxy) Start() error {
-	p.spawn(p.pollReplicas)
-	p.spawn(p.settings.run)
-	if p.countsReplicas() {
-		p.spawn(p.groupStats.run)
-	}
 	if err := p.open(); err != nil {
 		p.Close()
 		return err
@@ -196,8 +115,9 @@ func (p *Proxy) open() error {
 	if err := p.inherit(); err != nil {
 		return err
 	}
-	p.spawn(p.discover) // must follow p.inherit, which may supply the previous process's topology
-	p.spawn(p.watchMasterReach)
+	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
+	p.tasks.Go(p.discover) // must follow p.inherit, which may supply the previous process's topology
+	p.tasks.Go(func(ctx context.Context) { p.settings.Run(ctx, &p.watch, &p.nodes) })
 	if err := p.awaitReady(); err != nil {
 		return err
 	}
@@ -207,8 +127,21 @@ func (p *Proxy) open() error {
 	return p.server.Start()
 }
 
+// discover passes each new map of the shards to those who need it.
+func (p *Proxy) discover(ctx context.Context) {
+	p.source.Run(ctx, func(m discovery.Map) {
+		p.engine.Install(m)
+		p.monitor.Follow(m)
+		p.report.History.NoteMasters(m.Shards, time.Now())
+	})
+}
+
 // OnReady registers f to be called once clients can connect. It must be called before Run.
 func (p *Proxy) OnReady(f func()) { p.ready = f }
+
+// OnSentinels registers f to receive the current sentinels when the configured list is out of date. It
+// must be called before Run.
+func (p *Proxy) OnSentinels(f func(addrs []string)) { p.source.OnSentinels = f }
 
 // Run starts the proxy, and serves until ctx is done or the proxy cannot continue.
 func (p *Proxy) Run(ctx context.Context) error {
@@ -227,10 +160,10 @@ func (p *Proxy) serve(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		p.linger()
-		p.drain()
+		p.engine.Drain()
 		return p.Close()
 	case <-p.replaced:
-		p.drain()
+		p.engine.Drain()
 		return p.Close()
 	case <-p.server.Done():
 		err := p.server.Wait()
@@ -240,96 +173,14 @@ func (p *Proxy) serve(ctx context.Context) error {
 }
 
 // Close stops the proxy and waits for its goroutines.
-func (p *Proxy) Close() error {
-	var err error
-	p.stopOnce.Do(func() {
-		close(p.stop)
+func (p *Proxy) Close() (err error) {
+	p.closeOnce.Do(func() {
+		p.tasks.Stop()
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		err = p.server.Stop(ctx)
-		p.done.Wait()
+		p.tasks.Wait()
 		p.memory.Close()
 	})
 	return err
 }
-
-// spawn runs fn in a goroutine that Close waits for.
-func (p *Proxy) spawn(fn func()) {
-	p.done.Add(1)
-	go func() {
-		defer p.done.Done()
-		fn()
-	}()
-}
-
-// loopOf returns the loop of a connection, creating it if necessary.
-func (p *Proxy) loopOf(conn *netio.Conn) *loop {
-	l, _ := conn.Loop().Local.(*loop)
-	if l == nil {
-		l = newLoop(p, conn.Loop())
-		p.mu.Lock()
-		p.loops = append(p.loops, l)
-		p.mu.Unlock()
-		l.loadTopology() // the topology may have changed before l was added to p.loops
-	}
-	return l
-}
-
-// eachLoop runs fn asynchronously on every loop.
-func (p *Proxy) eachLoop(fn func(*loop)) {
-	for _, l := range p.allLoops() {
-		l.io.Post(func() { fn(l) })
-	}
-}
-
-// sumLoops runs fn on every loop, waits, and returns the sum of the results. The result is meaningless
-// once the proxy has stopped.
-func (p *Proxy) sumLoops(fn func(*loop) int) (sum int) {
-	loops := p.allLoops()
-	results := make(chan int, len(loops))
-	for _, l := range loops {
-		l.io.Post(func() { results <- fn(l) })
-	}
-	for range loops {
-		select {
-		case n := <-results:
-			sum += n
-		case <-p.server.Done():
-			return 0
-		}
-	}
-	return sum
-}
-
-func (p *Proxy) allLoops() []*loop {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return append([]*loop(nil), p.loops...)
-}
-
-// untilStop returns a context that is canceled when the proxy stops. The caller must call cancel.
-func (p *Proxy) untilStop() (ctx context.Context, cancel context.CancelFunc) {
-	ctx, cancel = context.WithCancel(context.Background())
-	go func() {
-		select {
-		case <-p.stop:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, cancel
-}
-
-// stopping reports whether the proxy is closed.
-func (p *Proxy) stopping() bool {
-	select {
-	case <-p.stop:
-		return true
-	default:
-		return false
-	}
-}
-
-// OnSentinels registers f to receive the current sentinels when the configured list is out of date. It
-// must be called before Run.
-func (p *Proxy) OnSentinels(f func(addrs []string)) { p.source.OnSentinels = f }

@@ -19,7 +19,7 @@ type readiness struct {
 
 // check returns nil if p is ready, or else the reason why it is not.
 func (r *readiness) check(p *Proxy) error {
-	switch stranded := p.stranded(); {
+	switch stranded := p.monitor.Stranded(); {
 	case stranded != nil:
 		return stranded
 	case r.leaving.Load():
@@ -36,20 +36,11 @@ func (r *readiness) check(p *Proxy) error {
 			return errors.New("the proxy is starting")
 		}
 	}
-	// Except in front of a cluster, a proxy needs no password of its own: each client logs in with its own.
-	if err := p.probeMaster(p.own); err != nil && (!hasCode(err, "NOAUTH") || len(p.cfg.Cluster) > 0) {
+	if err := p.monitor.Probe(); err != nil && !p.monitor.LacksOnlyPassword(err) {
 		return fmt.Errorf("the proxy has not reached a master yet: %w", err)
 	}
 	r.proven.Store(true)
 	return nil
-}
-
-// stranded returns an error if the proxy cannot serve again without a restart (/livez).
-func (p *Proxy) stranded() error {
-	return p.source.Stranded(func() bool {
-		err := p.probeMaster(p.own)
-		return err == nil || refusesLogin(err) && p.health() == nil // a proxy needs no password of its own
-	})
 }
 
 // linger fails /readyz and keeps serving for shutdown-delay, so that a load balancer stops sending

@@ -10,6 +10,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/protocol"
+	"holdfast/conf"
 )
 
 // Tally counts the requests that a cluster would refuse. It is safe for concurrent use, and has at most one
@@ -78,4 +79,9 @@ func (t *Tally) Report(cs *protocol.Conditions) {
 	for f := range t.all {
 		cs.Noticef("cluster-rehearsal", "clients send %s in a way that would fail in a cluster: %s", spell(f.command), f.reason.Advice())
 	}
+}
+
+// IsOn reports whether a proxy with this configuration looks for requests that a cluster would refuse.
+func IsOn(cfg *conf.ProxyConfig) bool {
+	return len(cfg.Cluster) == 0 && (cfg.ClusterRehearsal == "count" || cfg.ClusterRehearsal == "refuse")
 }

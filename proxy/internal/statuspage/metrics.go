@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"holdfast/election/verdict"
+	"holdfast/proxy/internal/nodeconn"
 )
 
 var verdictDesc = prometheus.NewDesc("holdfast_proxy_verdict",
@@ -54,9 +55,9 @@ func (p *Page) verdicts() *verdict.Verdicts {
 }
 
 const (
-	slowSurvey      = askTimeout / 2
-	standbyValidFor = sampleEvery + 2*askTimeout // until Record has had time to replace the verdicts
-	scrapersWithin  = 2 * time.Minute            // the longest scrape interval for which Record surveys
+	slowSurvey      = nodeconn.AskTimeout / 2
+	standbyValidFor = sampleEvery + 2*nodeconn.AskTimeout // until Record has had time to replace the verdicts
+	scrapersWithin  = 2 * time.Minute                     // the longest scrape interval for which Record surveys
 )
 
 // standby holds the verdicts of the last survey if it was slow, as each is while a component does not answer.

@@ -30,8 +30,8 @@ func (p *Page) Record(ctx context.Context) {
 		case <-ctx.Done():
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			p.survey.nodes.close()
-			p.survey.sentinels.close()
+			p.survey.nodes.Close()
+			p.survey.sentinels.Close()
 			return
 		}
 	}
@@ -83,7 +83,7 @@ func (r *recorder) refreshMasters(ctx context.Context, s *Snapshot, idle bool, n
 	case !idle || !slices.EqualFunc(r.masters, s.masters(), sameAndAnswered) || now.Sub(r.askedAt) >= idleUsageEvery:
 		r.masters, r.askedAt = s.masters(), now
 		p.survey.askNodes(ctx, s, r.masters)
-		p.survey.sentinels.disconnect()
+		p.survey.sentinels.Disconnect()
 	default:
 		for i, n := range s.masters() { // the proxy's own polls continue
 			r.masters[i].AnswersMS = cmp.Or(n.AnswersMS, r.masters[i].AnswersMS)

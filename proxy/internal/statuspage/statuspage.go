@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"holdfast/proxy/internal/nodeconn"
 )
 
 //go:embed assets
@@ -23,7 +25,7 @@ type Sources struct {
 	// Failovers returns the failover history of Holdfast's sentinels.
 	Failovers func(context.Context) json.RawMessage
 
-	DialNode, DialSentinel Dial
+	DialNode, DialSentinel nodeconn.Dial
 }
 
 // Page is the status page of one proxy.
@@ -43,7 +45,7 @@ const snapshotValidFor = 500 * time.Millisecond
 
 // New returns a page that shows history. The caller must run Record, which owns the page's connections.
 func New(from Sources, history *History) *Page {
-	return &Page{from: from, history: history, survey: survey{nodes: links{dial: from.DialNode}, sentinels: links{dial: from.DialSentinel}}}
+	return &Page{from: from, history: history, survey: survey{nodes: nodeconn.Pool{Dial: from.DialNode}, sentinels: nodeconn.Pool{Dial: from.DialSentinel}}}
 }
 
 // Routes returns the page's HTTP handlers by pattern.

@@ -11,11 +11,12 @@ import (
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/election/verdict"
+	"holdfast/proxy/internal/nodeconn"
 )
 
 // survey asks nodes and sentinels for what the page shows but the proxy does not need for routing.
 type survey struct {
-	nodes, sentinels links
+	nodes, sentinels nodeconn.Pool
 	connectedAt      time.Time
 }
 
@@ -26,25 +27,25 @@ const reconnectEvery = 5 * time.Second
 // complete adds the answers of all nodes and sentinels to s, and the verdicts if they are a Holdfast group.
 func (v *survey) complete(ctx context.Context, s *Snapshot) {
 	if time.Since(v.connectedAt) >= reconnectEvery {
-		v.nodes.disconnect()
-		v.sentinels.disconnect()
+		v.nodes.Disconnect()
+		v.sentinels.Disconnect()
 		v.connectedAt = time.Now()
 	}
 	var addrs []string
 	for _, x := range s.Sentinels {
 		addrs = append(addrs, x.Addr)
 	}
-	var answers []answer
+	var answers []nodeconn.Answer
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		answers = v.sentinels.ask(ctx, addrs, append([][]string{{"INFO"}}, verdict.SentinelQueries(s.Group)...)...)
+		answers = v.sentinels.Ask(ctx, addrs, append([][]string{{"INFO"}}, verdict.SentinelQueries(s.Group)...)...)
 	})
 	facts := verdict.Facts{Group: s.Group, Topology: s.Topology, Proxies: []verdict.Proxy{s.Proxy}, Nodes: v.askNodes(ctx, s, s.allNodes())}
 	asking.Wait()
 	for i, a := range answers {
 		s.Report("sentinel "+addrs[i], s.Sentinels[i].take(a))
-		if info, err := a.info(); err == nil { // a silent address may be a former member's; the leader lists the current ones
-			facts.Sentinels = append(facts.Sentinels, verdict.Sentinel{Addr: addrs[i], Info: info, Replies: a.replies[1:]})
+		if info, err := infoOf(a); err == nil { // a silent address may be a former member's; the leader lists the current ones
+			facts.Sentinels = append(facts.Sentinels, verdict.Sentinel{Addr: addrs[i], Info: info, Replies: a.Replies[1:]})
 		}
 	}
 	s.Sentinels = distinct(s.Sentinels)
@@ -59,9 +60,9 @@ func (v *survey) askNodes(ctx context.Context, s *Snapshot, nodes []*Node) (repl
 	for _, n := range nodes {
 		addrs = append(addrs, n.Addr)
 	}
-	for i, a := range v.nodes.ask(ctx, addrs, []string{"INFO"}) {
+	for i, a := range v.nodes.Ask(ctx, addrs, []string{"INFO"}) {
 		s.Report("node "+addrs[i], nodes[i].take(a))
-		info, err := a.info()
+		info, err := infoOf(a)
 		replies = append(replies, verdict.Node{Addr: addrs[i], Info: info, Err: err})
 	}
 	return replies
@@ -69,24 +70,24 @@ func (v *survey) askNodes(ctx context.Context, s *Snapshot, nodes []*Node) (repl
 
 var errSilent = errors.New("this proxy gets no reply")
 
-// info returns the first reply as the fields of INFO.
-func (a answer) info() (resp.Info, error) {
+// infoOf returns the first reply as the fields of INFO.
+func infoOf(a nodeconn.Answer) (resp.Info, error) {
 	switch {
-	case a.replies == nil:
+	case a.Replies == nil:
 		return nil, errSilent
-	case a.replies[0].Kind == '-':
-		return nil, resp.Error(a.replies[0].Text)
+	case a.Replies[0].Kind == '-':
+		return nil, resp.Error(a.Replies[0].Text)
 	}
-	return resp.ParseInfo(a.replies[0].Text), nil
+	return resp.ParseInfo(a.Replies[0].Text), nil
 }
 
 // take reads a node's reply to INFO, and returns the node's conditions.
-func (n *Node) take(a answer) protocol.Conditions {
-	if n.Silent = a.replies == nil; n.Silent {
+func (n *Node) take(a nodeconn.Answer) protocol.Conditions {
+	if n.Silent = a.Replies == nil; n.Silent {
 		return nil
 	}
-	info := resp.ParseInfo(a.replies[0].Text)
-	n.AnswersMS = cmp.Or(n.AnswersMS, float64(a.took.Microseconds())/1000) // the proxy does not poll a master without replicas
+	info := resp.ParseInfo(a.Replies[0].Text)
+	n.AnswersMS = cmp.Or(n.AnswersMS, float64(a.Took.Microseconds())/1000) // the proxy does not poll a master without replicas
 	n.Syncing = info["master_sync_in_progress"] == "1" || info["loading"] == "1"
 	n.NeverMaster = info["slave_priority"] == "0" && info["cluster_enabled"] != "1" // a cluster ignores the priority
 	if info["used_memory"] != "" {
@@ -96,13 +97,13 @@ func (n *Node) take(a answer) protocol.Conditions {
 }
 
 // take reads a sentinel's replies to INFO and SENTINEL CKQUORUM, and returns its conditions.
-func (s *Sentinel) take(a answer) protocol.Conditions {
-	if s.Up = a.replies != nil; !s.Up {
+func (s *Sentinel) take(a nodeconn.Answer) protocol.Conditions {
+	if s.Up = a.Replies != nil; !s.Up {
 		return nil
 	}
-	info := resp.ParseInfo(a.replies[0].Text)
+	info := resp.ParseInfo(a.Replies[0].Text)
 	s.Leader = info["holdfast_raft_id"] != "" && info["holdfast_raft_id"] == info["holdfast_raft_leader"]
-	s.runID, s.quorum = info["run_id"], a.replies[1].Text
+	s.runID, s.quorum = info["run_id"], a.Replies[1].Text
 	cs := protocol.ParseConditions(info)
 	if why := info["holdfast_trouble"]; why != "" {
 		cs.Noticef("leaderless", "%s", why)

@@ -1,0 +1,272 @@
+package engine
+
+import (
+	"bytes"
+	"crypto/rand"
+
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/nodeconn"
+)
+
+// access decides whether a client is logged in, and whether it may run a command that the proxy
+// answers itself. Only the master knows the ACLs, so a decision may take a round trip. In that case a
+// method of access returns known == false, and is called again for the same request when the master's
+// answer has arrived.
+type access struct {
+	session *session
+	order   *replyOrder
+	parser  *resp.Requests // the client's request parser, which applies stricter limits before login
+	asker   asker
+
+	refusal         []byte // the master's error for the current request; nil if it is allowed
+	permissionKnown bool   // the permission check for the current request is done; refusal holds the result
+	authenticated   bool   // the client has logged in, or needed no password
+	mustLogIn       bool   // the master has just reported that the default user needs a password
+	queryUnanswered bool   // the master did not answer the ACL query for the current request, so it is not asked again
+}
+
+// asker sends a query to a node and suspends the client's current request until the answer arrives.
+type asker interface {
+	ask(u *upstream, urgent bool, answer func(frame []byte), args ...string)
+}
+
+func (a *access) admit() {
+	a.authenticated = true
+	a.parser.Unauthenticated = false
+}
+
+// mayEnter reports whether a client may proceed without AUTH, which requires that the default user has no
+// password. known is false while the master is being queried.
+func (a *access) mayEnter(urgent bool) (in, known bool) {
+	set := a.session.upstreams
+	switch rights := &set.rights; {
+	case a.authenticated:
+		return true, true
+	case set.loop.engine.requiresLogin():
+		return false, true
+	case a.mustLogIn:
+		a.mustLogIn = false
+		return false, true
+	case a.queryUnanswered, cannotAskAboutLogin(set.anyMaster()): // whichever master executes the request will check the login
+		return true, true
+	case a.order.pending > 0:
+	case set.mayNotAsk() && set.rightsAsker() == set && !rights.notLoggedIn:
+		// The proxy has no login that may run ACL GETUSER. To find out whether the default user needs
+		// a password, try to log in as that user.
+		a.asker.ask(set.anyMaster(), urgent, func(frame []byte) {
+			if frame != nil {
+				a.applyLoginRule(frame[0] != '-')
+			}
+		}, nodeconn.Credentials{}.AuthArgs()...)
+	default:
+		a.askRights(urgent)
+	}
+	return false, false
+}
+
+// cannotAskAboutLogin reports whether the master is out of reach for clients that have not logged in. A
+// master that has turned their connection away for lack of a password is not. Nothing else may use that
+// connection, so a failure is also tested again, or it would outlast the outage.
+func cannotAskAboutLogin(master *upstream) bool {
+	switch {
+	case !master.shard.serves:
+		return !master.ready()
+	case !master.isDown(), master.downReason == noAuth:
+		return false
+	}
+	master.dial()
+	return true
+}
+
+// applyLoginRule records whether the master accepts clients without a password.
+func (a *access) applyLoginRule(open bool) {
+	switch {
+	case a.authenticated:
+	case open:
+		a.admit()
+	default:
+		a.mustLogIn, a.parser.Unauthenticated = true, true
+	}
+}
+
+// mayDoEverything reports whether the session's user has all permissions. known is false while the
+// master is being queried. If earlier requests of the client are still pending, the cached permissions
+// are used, however old they are, so that the pipeline does not have to wait.
+func (a *access) mayDoEverything(urgent bool) (yes, known bool) {
+	set := a.session.upstreams
+	rights := &set.rights
+	switch {
+	case rights.fresh(set.loop.engine):
+		return rights.all, true
+	case a.order.pending > 0, a.queryUnanswered, set.anyMaster().isDown():
+		return rights.all || rights.askedAt == 0, true
+	}
+	a.askRights(urgent)
+	return false, false
+}
+
+// askRights sends ACL GETUSER to the master and caches the permissions of the session's user.
+func (a *access) askRights(urgent bool) {
+	set := a.session.upstreams
+	eng := set.loop.engine
+	changes := eng.userChanges.Load()
+	by := set.rightsAsker()
+	a.asker.ask(by.anyMaster(), urgent, func(frame []byte) {
+		rights, answered := parseRights(frame)
+		switch rights.askedAt, rights.userChanges = eng.clock.now(), changes; {
+		case !answered:
+			a.queryUnanswered = true
+		case rights.known:
+			set.rights = rights
+			a.applyLoginRule(rights.needsNoPassword)
+		default:
+			by.rights = rights
+			if by == set && rights.notLoggedIn {
+				a.applyLoginRule(false)
+			}
+		}
+	}, "ACL", "GETUSER", set.key.cred.UserName())
+}
+
+// mayWait reports whether the session's user may run WAIT or WAITAOF: refusal is nil if so. known
+// is false while the master is being asked, which is not necessary for users that may do
+// everything.
+func (a *access) mayWait(cmd *command.Command) (refusal []byte, known bool) {
+	if a.permissionKnown {
+		return a.takePermission(), true
+	}
+	if free, known := a.mayDoEverything(false); free || !known {
+		return nil, known
+	}
+	if a.order.pending > 0 {
+		return nil, false
+	}
+	request := []string{"WAIT", "0", "0"} // returns immediately
+	if cmd.Name == "waitaof" {
+		request = []string{"WAITAOF", "0", "0", "0"}
+	}
+	a.askPermission(false, request...)
+	return nil, false
+}
+
+// unusedChannel is a random Pub/Sub channel name that no client subscribes to. Unsubscribing from it
+// tests a user's permissions without any effect.
+var unusedChannel = rand.Text()
+
+// mayUnsubscribe is like checkPermission, but for the UNSUBSCRIBE family of commands. It asks on the
+// shared subscriber connection b, because other connections cannot handle the replies to these
+// commands. The round trip also delivers the messages that were published before the client's request.
+func (a *access) mayUnsubscribe(b *broadcast, kind subKind) (refusal []byte, known bool) {
+	if a.permissionKnown {
+		a.queryUnanswered = false
+		return a.takePermission(), true
+	}
+	if !b.u.shard.serves {
+		return nil, true
+	}
+	a.asker.ask(b.u, true, func(frame []byte) {
+		if a.permissionKnown = true; refusesUser(frame) {
+			a.refusal = bytes.Clone(frame)
+		}
+	}, unsubscribeWords[kind], unusedChannel)
+	return nil, false
+}
+
+// permissionProbes are harmless substitutes for commands that would change a shared connection or be
+// expensive. The master checks the ACL before the syntax, so the error that it returns for a probe shows
+// whether the user may run the real command.
+var permissionProbes = map[string][]string{
+	"client": {"CLIENT", "?"}, "client|kill": {"CLIENT", "KILL", "ID", "0"}, "client|list": {"CLIENT", "LIST", "?"}, "client|unblock": {"CLIENT", "UNBLOCK", "?"},
+	"client|setname": {"CLIENT", "SETNAME", " "}, "client|setinfo": {"CLIENT", "SETINFO", "?", "?"}, "client|reply": {"CLIENT", "REPLY", "?"},
+	"client|no-evict": {"CLIENT", "NO-EVICT", "?"}, "client|no-touch": {"CLIENT", "NO-TOUCH", "?"}, "client|capa": {"CLIENT", "CAPA", "?"},
+}
+
+// concernsOthers reports whether a command inspects or affects other clients.
+func concernsOthers(cmd *command.Command) bool {
+	switch cmd.Full {
+	case "client|kill", "client|list", "client|unblock":
+		return true
+	}
+	return false
+}
+
+// checkedElsewhere reports whether the proxy can skip asking the master if the user may run a command,
+// because the command is always allowed or is sent to the master anyway.
+func checkedElsewhere(cmd *command.Command) bool {
+	return cmd.Has(command.NoAuth) || cmd.Name == "select" || cmd.Name == "watch" || cmd.Name == "multi"
+}
+
+// checkPermission checks that the user may run a command that the proxy answers itself. If not, refusal
+// is the error reply. known is false while the master is being queried.
+func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal []byte, known bool) {
+	others := concernsOthers(cmd)
+	switch {
+	case checkedElsewhere(cmd):
+		return nil, true
+	case a.permissionKnown:
+		return a.takePermission(), true
+	case !others && (a.queryUnanswered || a.session.upstreams.anyMaster().isDown()):
+		return nil, true
+	case !others:
+		if free, known := a.mayDoEverything(true); free || !known {
+			return nil, known
+		}
+	}
+	if a.order.pending > 0 {
+		return nil, false
+	}
+	form := permissionProbes[cmd.Full]
+	switch {
+	case form == nil:
+		for _, arg := range args {
+			form = append(form, string(arg))
+		}
+	case cmd.Full == "client|kill":
+		form = append(killedUsers(args), form[2:]...)
+	}
+	a.askPermission(!others, form...)
+	return nil, false
+}
+
+// askPermission finds out whether the session's user may make the current request, by sending a test
+// command to the master. The form argument holds that command's words. If the master does not answer,
+// the request is permitted only if urgent is true.
+func (a *access) askPermission(urgent bool, form ...string) {
+	a.asker.ask(a.session.upstreams.anyMaster(), urgent, func(frame []byte) {
+		a.permissionKnown = true
+		switch {
+		case refusesUser(frame), bytes.HasPrefix(frame, []byte("-ERR No such user ")):
+			a.refusal = bytes.Clone(frame)
+		case frame == nil && !urgent:
+			a.refusal = a.session.upstreams.anyMaster().unavailableReply()
+		}
+	}, form...)
+}
+
+// killedUsers returns a CLIENT KILL with only the USER filters of args, so that the master can check that
+// these users exist.
+func killedUsers(args [][]byte) []string {
+	form := []string{"CLIENT", "KILL"}
+	for i := 2; i+1 < len(args); i += 2 {
+		if is(args[i], "user") {
+			form = append(form, "USER", string(args[i+1]))
+		}
+	}
+	return form
+}
+
+// takePermission consumes the master's decision on the current request, and returns its error reply or
+// nil.
+func (a *access) takePermission() (refusal []byte) {
+	refusal = a.refusal
+	a.permissionKnown, a.refusal = false, nil
+	return refusal
+}
+
+// refusesUser reports whether a reply is a NOPERM or NOAUTH error.
+func refusesUser(frame []byte) bool {
+	frame = bytes.TrimPrefix(frame, []byte("-"))
+	frame = bytes.TrimPrefix(frame, []byte("EXECABORT Transaction discarded because of: "))
+	return bytes.HasPrefix(frame, []byte("NOPERM ")) || bytes.HasPrefix(frame, []byte("NOAUTH "))
+}

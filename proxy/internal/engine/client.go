@@ -1,0 +1,309 @@
+package engine
+
+import (
+	"holdfast/backend/command"
+	"holdfast/backend/netio"
+	"holdfast/backend/resp"
+)
+
+// client is one application connection.
+//
+// The Data method parses the requests, and dispatch chooses an upstream (a request queue for a node)
+// for each. The upstream keeps the request until the node replies, and the receive method forwards the
+// reply. Most of the state belongs to the types of the fields below, which client coordinates.
+type client struct {
+	loop     *loop
+	conn     *netio.Conn
+	requests resp.Requests
+
+	router    *router    // sends requests to the shards of a cluster; nil without a cluster
+	rehearser *rehearser // nil unless cluster-rehearsal is on
+	replyOrder
+	remoteState
+	reads  readState
+	access access
+	session
+	rate rateLimit
+
+	delayed     *delayedMessages // pub/sub messages held back until the replicas have the writes that preceded them; usually nil
+	completion  *execCompletion  // the EXEC reply that the proxy is assembling; usually nil
+	query       *query           // the proxy's query to a node that the current request waits for; usually nil
+	lookup      *streamLookup    // finds the stream IDs that $ stands for in the current XREAD; usually nil
+	reserved    *streamLookup    // early lookup of the stream IDs that "$" stands for, for an XREAD that still waits in the input buffer; usually nil
+	undescribed *undescribed     // the latest command that the master could not describe; usually nil
+	lastCommand *command.Command // the most recent command; nil if it was unknown or there was none
+
+	connectedAt        uint32
+	lastActive         uint32 // time of the last request, in ms since the proxy started
+	overflowSince      uint32 // since when hold-max-bytes or hold-max-commands has blocked the next request; 0 if not blocked
+	overSoftLimitSince uint32 // when the unsent output exceeded the soft limit of client-output-buffer-limit; 0 while it is below
+	unblocker          unblocker
+
+	stalled          bool // input processing is suspended until the loop wakes the client
+	awaitsAnswer     bool // the client's next requests cannot be processed until a node has answered an earlier request
+	willResume       bool // the client is in loop.toResume
+	halfClosed       bool // the peer has shut down its sending side
+	closed           bool
+	moving           moveState // how far this client's transfer to the new proxy process has progressed during a reload
+	isRedirectTarget bool      // named by another client's CLIENT TRACKING REDIRECT
+	monitors         bool      // the client has run MONITOR
+}
+
+func newClient(l *loop, conn *netio.Conn, connectedAt uint32) *client {
+	c := &client{loop: l, conn: conn, connectedAt: connectedAt, lastActive: connectedAt}
+	c.access = access{session: &c.session, order: &c.replyOrder, parser: &c.requests, asker: c}
+	c.rehearser = newRehearser(c)
+	if l.cluster != nil {
+		c.router = newRouter(c)
+	}
+	return c
+}
+
+// Data implements netio.Session. It dispatches the complete requests in the input and returns the number
+// of bytes consumed.
+func (c *client) Data(conn *netio.Conn, in []byte) int {
+	c.lastActive = c.loop.engine.clock.coarse()
+	c.loop.engine.lastActivity.note(c.lastActive)
+	c.loop.memory.spend(min(len(in), readSize))
+	if u := c.current; u != nil && u.queue.bytes() > maxBacklog && u.ready() {
+		c.stall(len(in))
+		return 0
+	}
+	c.stalled, c.reads.replicaChecked = false, false
+	c.requests.BulkLimit = int(c.loop.engine.settings.Current().ProtoMaxBulkLen)
+	limited := c.loop.engine.cfg.ClientRateLimit > 0
+	off := 0
+	for off < len(in) && !c.leaving {
+		args, n, err := c.requests.Next(in[off:])
+		if err != nil {
+			if handleParseError(c, err, len(in)-off) {
+				continue
+			}
+			break
+		}
+		if n == 0 {
+			c.checkRequestSize(len(in) - off)
+			expectRequest(c, len(in)-off)
+			break
+		}
+		if len(args) > 0 {
+			frame := in[off : off+n]
+			if !c.requests.Verbatim() {
+				c.loop.scratch = resp.AppendRequest(c.loop.scratch[:0], args)
+				frame = c.loop.scratch
+			}
+			if limited && c.overRate() || !c.dispatch(args, frame) {
+				c.stall(len(in) - off)
+				break
+			}
+			c.access.queryUnanswered = false
+			if c.lookup != nil { // the XREAD has been dispatched, so the lookup of the stream IDs for its "$" arguments is no longer needed
+				c.lookup.release()
+				c.lookup = nil
+			}
+			if limited {
+				c.rate.tokens--
+			}
+		}
+		off += n
+	}
+	if c.stalled || c.reserved != nil {
+		reserveLookup(c, in[off:])
+	}
+	c.requests.Release(in)
+	c.loop.memory.credit -= off // count the consumed request bytes against the event loop's memory budget; the budget is checked later, once the input buffer is freed
+	if c.loop.engine.settings.Current().LimitsOutput {
+		c.checkOutputLimit()
+	}
+	c.closeIfDone()
+	if c.leaving {
+		return len(in)
+	}
+	return off
+}
+
+// receive forwards b, which contains n replies from uc, to the client.
+func (c *client) receive(uc *upstreamConn, b []byte, n int) {
+	if len(b) >= directReply && takesDirectReplies(c) {
+		c.conn.Forward(uc.nc, b)
+		c.loop.memory.spend(len(b))
+	} else if len(b) > 0 {
+		c.write(b)
+		if c.loop.engine.settings.Current().LimitsOutput {
+			c.checkOutputLimit()
+		}
+	}
+	if uc.native {
+		c.reads.observe(uc.shard, uc.position)
+	}
+	c.countAnswered(n)
+}
+
+// countAnswered removes n requests from the pending count, and resumes or closes the client if it was
+// waiting for them.
+func (c *client) countAnswered(n int) {
+	if c.pending -= n; c.pending == 0 {
+		if c.reads.waitsForMove {
+			c.reads.noteWaitingMove(c.pinnedPool().shard, false)
+		}
+		u := c.current
+		c.current = nil
+		if u != nil && u.owner == c {
+			u.ownerAnswered()
+		}
+	}
+	c.closeIfDone()
+	if c.completion != nil || c.stalled && (c.pending == 0 || c.pending < c.loop.engine.cfg.ClientMaxPipeline/2) {
+		c.loop.wake(c)
+	}
+}
+
+// resume continues to process the input of a stalled client.
+func (c *client) resume() {
+	c.willResume = false
+	if c.router != nil {
+		c.router.advance()
+	}
+	if c.completion != nil {
+		c.completeExec()
+	}
+	c.closeIfDone()
+	if c.closed || !c.stalled {
+		return
+	}
+	if c.conn.Paused() {
+		c.conn.Resume()
+	} else {
+		c.conn.Redeliver()
+	}
+}
+
+// write sends replies to the client.
+func (c *client) write(b []byte) {
+	if c.delayed != nil {
+		c.loop.fence.release(c)
+	}
+	switch {
+	case c.closed:
+		return
+	case c.completion != nil:
+		c.completion.reply = append(c.completion.reply, b...)
+	default:
+		c.conn.Write(b)
+	}
+	c.loop.memory.spend(len(b))
+}
+
+// writeMessage sends an unsolicited message, such as a pub/sub message or an invalidation.
+func (c *client) writeMessage(b []byte) {
+	if c.leaving || c.loop.fence.intercept(c, b) {
+		return
+	}
+	if c.completion != nil {
+		c.completion.messages = append(c.completion.messages, b...)
+		c.loop.memory.spend(len(b))
+		return
+	}
+	c.write(b)
+}
+
+// reply sends a reply generated by the proxy, after all pending replies. It always returns true, so that
+// handlers can return its result.
+func (c *client) reply(b []byte) bool {
+	if c.muted() {
+		return true
+	}
+	if c.pending == 0 {
+		c.write(b)
+		return true
+	}
+	if c.router.isBusy() {
+		c.router.reply(b)
+		return true
+	}
+	c.enqueue(c.current, entry{client: c, kind: kindLocalReply, repliesLeft: 1, extra: &extra{reply: b}}, nil)
+	return true
+}
+
+// stall suspends input processing, and stops reading from the socket once too much input is buffered.
+// waiting is the number of unprocessed input bytes. A client in a blocking command is still read up to
+// client-query-buffer-limit, because the application may have to finish its write before it can
+// unblock that command from another connection.
+func (c *client) stall(waiting int) {
+	c.stalled = true
+	if c.router != nil {
+		c.router.waiting = waiting
+	}
+	if waiting <= int(c.loop.engine.cfg.ClientHighWater) && (waiting < readSize || !c.loop.memory.tight) {
+		return
+	}
+	if c.current != nil && c.current.dedicated && c.current.queue.hasBlocking() {
+		c.checkRequestSize(waiting)
+	} else {
+		c.conn.Pause()
+	}
+}
+
+// Closed implements netio.Session: the client has disconnected. Its unsent requests are dropped.
+func (c *client) Closed(*netio.Conn, error) {
+	c.closed = true
+	delete(c.loop.clients, c.id)
+	delete(c.loop.halfClosed, c)
+	c.reads.noteWaitingMove(c.pinnedPool().shard, false)
+	c.loop.engine.clients.Add(-1)
+	c.upstreams.key.tracker.close()
+	c.upstreams.sessions--
+	if c.router.isBusy() {
+		c.router.close()
+	} else if u := c.current; u != nil && !u.dedicated {
+		u.queue.forgetClient(c)
+		u.settleSoon()
+	}
+	c.shared.leaveAll(c)
+	c.shared = nil
+	c.discardDedicated()
+}
+
+// replyOrder keeps a client's replies in the order of its requests. All of the client's pending
+// requests are in a single upstream (a request queue for one node), which replies in order. A request
+// for another upstream waits until the pending requests have been answered. In a cluster, the
+// router lifts that restriction for most requests.
+type replyOrder struct {
+	current *upstream // the request queue that holds all of the client's unanswered requests; nil if there are none
+	pending int       // number of unanswered requests
+}
+
+// pendingOutside reports whether the client has unanswered requests in an upstream (request queue for
+// a node) other than u. A request for u must then wait, so that replies stay in order.
+func (o *replyOrder) pendingOutside(u *upstream) bool { return o.current != nil && o.current != u }
+
+// enqueue queues a request of this client in u and counts it as pending.
+func (o *replyOrder) enqueue(u *upstream, e entry, frame []byte) {
+	o.addPending(u)
+	u.push(e, frame)
+}
+
+// addPending counts a request that is being queued in u.
+func (o *replyOrder) addPending(u *upstream) { o.current, o.pending = u, o.pending+1 }
+
+// blocked reports whether the client's oldest unanswered request is a blocking command.
+func (o *replyOrder) blocked() bool {
+	return o.current != nil && o.current.dedicated && o.current.queue.len() > 0 && o.current.queue.peek().kind == kindBlocking
+}
+
+// hasOnlyBlocked reports whether nothing is pending, except possibly one blocking command on a dedicated
+// connection.
+func (o *replyOrder) hasOnlyBlocked() bool {
+	if o.pending == 0 {
+		return true
+	}
+	u := o.current
+	return o.pending == 1 && u.dedicated && u.queue.len() == 1 && u.queue.inFlight() == 1 && u.queue.peek().canMove()
+}
+
+// isBlocked reports whether the last request queued in u is a blocking command. u may be nil. As in
+// Redis, a blocked client's further requests stay in its input buffer, so they can be passed to the
+// new process with the client during a reload.
+func (u *upstream) isBlocked() bool {
+	return u != nil && u.dedicated && u.queue.len() > 0 && u.queue.at(u.queue.tail-1).kind == kindBlocking
+}

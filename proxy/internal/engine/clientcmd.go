@@ -1,0 +1,194 @@
+package engine
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+
+	"holdfast/backend/resp"
+)
+
+// clientUnknown handles CLIENT with a subcommand that the proxy does not know.
+func (s *session) clientUnknown(args [][]byte) []byte {
+	return appendError(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try CLIENT HELP.", args[1]))
+}
+
+func (s *session) clientID([][]byte) []byte { return resp.AppendInt(nil, s.id) }
+
+func (s *session) clientGetName([][]byte) []byte {
+	if s.name == "" {
+		return resp.AppendNull(nil, s.proto())
+	}
+	return resp.AppendBulkString(nil, s.name)
+}
+
+func (s *session) clientSetName(args [][]byte) []byte {
+	if !validName(args[2]) {
+		return errBadName
+	}
+	s.name = string(args[2])
+	return ok
+}
+
+func (s *session) clientSetInfo(args [][]byte) []byte {
+	isName := is(args[2], "lib-name")
+	switch {
+	case !isName && !is(args[2], "lib-ver"):
+		return appendError(fmt.Sprintf("ERR Unrecognized option '%s'", args[2]))
+	case !validName(args[3]):
+		return appendError(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.", args[2]))
+	case isName:
+		s.libName = string(args[3])
+	default:
+		s.libVersion = string(args[3])
+	}
+	return ok
+}
+
+func (c *client) clientInfo(args [][]byte) bool {
+	return c.reply(resp.AppendVerbatim(nil, c.proto(), "txt", c.describe(len(resp.AppendRequest(nil, args)))+"\n"))
+}
+
+func (s *session) clientNoEvict(args [][]byte) []byte {
+	if !is(args[2], "on") && !is(args[2], "off") {
+		return errSyntax
+	}
+	s.noEvict = is(args[2], "on")
+	return ok
+}
+
+// clientReply handles CLIENT REPLY ON|OFF|SKIP. Only ON is answered.
+func (s *session) clientReply(args [][]byte) []byte {
+	switch {
+	case is(args[2], "on"):
+		s.repliesOff, s.skipReplies = false, 0
+		return ok
+	case is(args[2], "off"):
+		s.repliesOff = true
+	case is(args[2], "skip"):
+		if !s.repliesOff {
+			s.skipReplies = 1
+		}
+	default:
+		return errSyntax
+	}
+	return nil
+}
+
+// muted reports whether CLIENT REPLY suppresses the current request's reply. A call uses up a pending
+// CLIENT REPLY SKIP.
+func (s *session) muted() bool {
+	if s.skipReplies > 0 {
+		s.skipReplies--
+		return true
+	}
+	return s.repliesOff
+}
+
+// clientCapa accepts and ignores CLIENT CAPA. The capability "redirect" must not reach a shared connection,
+// and the clients of a proxy never need a redirection to the master.
+func (s *session) clientCapa([][]byte) []byte { return ok }
+
+func (s *session) clientHelp([][]byte) []byte {
+	lines := []string{
+		"CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+		"CAPA <capability> ...", "    Accepted for Valkey clients; has no effect.",
+		"GETNAME", "    Return the name of the current connection.",
+		"ID", "    Return the ID of the current connection.",
+		"INFO", "    Return information about the current client connection.",
+		"KILL <option> ...", "    Kill connections made to this proxy. Options are ADDR, LADDR, ID, USER, TYPE, MAXAGE, SKIPME.",
+		"LIST [options ...]", "    Return information about the clients of this proxy. Options are TYPE and ID.",
+		"REPLY (ON|OFF|SKIP)", "    Control the replies sent to the current connection.",
+		"SETNAME <name>", "    Assign the name <name> to the current connection.",
+		"HELP", "    Print this help.",
+	}
+	b := resp.AppendArray(nil, len(lines))
+	for _, line := range lines {
+		b = resp.AppendSimple(b, line)
+	}
+	return b
+}
+
+func (s *session) echo(args [][]byte) []byte { return resp.AppendBulk(nil, args[1]) }
+
+// helloReply is the answer to HELLO.
+func (s *session) helloReply() []byte {
+	b := resp.AppendMap(nil, s.proto(), 7)
+	text := func(name, value string) {
+		b = resp.AppendBulkString(b, name)
+		b = resp.AppendBulkString(b, value)
+	}
+	server := s.upstreams.loop.identity()
+	text("server", server.name)
+	text("version", server.version)
+	b = resp.AppendInt(resp.AppendBulkString(b, "proto"), int64(s.proto()))
+	b = resp.AppendInt(resp.AppendBulkString(b, "id"), s.id)
+	text("mode", "standalone")
+	text("role", "master")
+	return server.appendModules(resp.AppendBulkString(b, "modules"), s.proto())
+}
+
+// describe returns the client's line for CLIENT LIST. The line has every field of Redis 7.2, since
+// programs look for them; fields that do not apply to a proxy are 0. If c is the client that sent the
+// CLIENT command, the parameter asking is the size of that request in bytes, which Redis reports as
+// qbuf. Otherwise it is 0.
+func (c *client) describe(asking int) string {
+	now := c.loop.engine.clock.now()
+	multi := -1
+	if c.tx.inMulti {
+		multi = c.tx.commands
+	}
+	var sub [3]int
+	redirection := -1
+	if c.shared != nil {
+		for kind, set := range c.shared {
+			sub[kind] = len(set)
+		}
+	}
+	if s := c.subscriptions(); s != nil {
+		for kind, set := range s.sets {
+			sub[kind] += len(set)
+		}
+	}
+	if s := trackingState(c); s != nil && s.tracking != nil {
+		redirection = 0 // tracking without REDIRECT
+		if s.redirect != nil {
+			redirection = int(s.redirect.id)
+		}
+	}
+	unread, unsent, list, events := c.conn.Unread(), c.conn.Unsent(), 0, "r"
+	if asking > 0 {
+		unread = asking
+	}
+	if unsent > 0 {
+		list, events = 1, "rw"
+	}
+	cmd := "NULL"
+	if c.lastCommand != nil {
+		cmd = c.lastCommand.Full
+	}
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
+		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
+		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.conn.Fd(), c.name, (now-c.connectedAt)/1000, (now-c.lastActive)/1000, c.flagLetters(),
+		c.upstreams.key.db, sub[channels], sub[patterns], sub[shardChannels], multi, c.tx.watchedKeys,
+		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.upstreams.key.cred.UserName(), redirection, c.proto(), c.libName, c.libVersion)
+}
+
+// flagLetters returns the flags field of CLIENT LIST.
+func (c *client) flagLetters() string {
+	s := trackingState(c)
+	var b strings.Builder
+	for _, f := range []struct {
+		letter byte
+		on     bool
+	}{{'O', s != nil && s.monitoring}, {'P', c.subscriptionCount() > 0}, {'x', c.tx.inMulti}, {'b', c.blocked()}, {'t', s != nil && s.tracking != nil},
+		{'B', s != nil && bytes.Contains(bytes.ToLower(s.tracking), []byte("\nbcast\r"))}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watchLost}, {'e', c.noEvict}, {'T', s != nil && s.noTouch}} {
+		if f.on {
+			b.WriteByte(f.letter)
+		}
+	}
+	if b.Len() == 0 {
+		return "N"
+	}
+	return b.String()
+}

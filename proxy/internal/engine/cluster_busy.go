@@ -1,0 +1,152 @@
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"time"
+)
+
+// scriptWatch keeps an endless script from blocking the other clients of a shared connection to a cluster
+// node, or to a master behind Redis Sentinel. Redis answers -BUSY on its other connections, but reads
+// nothing more from that of the script.
+//
+//  1. When a connection with a script in flight has been silent for scriptCheck, it is stalled: nothing more
+//     is sent on it until a reply arrives.
+//  2. Meanwhile the proxy sends PING on another connection. If the node answers -BUSY, so does the proxy,
+//     to the unsent requests.
+//  3. Requests that were sent will run when the script ends. Their clients keep waiting.
+//
+// Holdfast nodes report a slow script themselves; see leaveToSlowScript.
+type scriptWatch struct {
+	u        *upstream
+	conn     *upstreamConn // the connection that had a script in flight at the last check, or nil
+	answered uint64        // u.queue.answered at the last check
+	silent   bool          // no reply arrived between the last two checks
+	probing  bool
+	busyAddr string // the node that all event loops have been told is busy, or ""
+}
+
+const scriptCheck = 20 * time.Millisecond
+
+// watchScripts is called when a script is queued in u. The watch ends when the queue holds no script.
+func (u *upstream) watchScripts() {
+	if u.scriptWatch == nil && (u.loop.cluster != nil || u.shard.hasRedisMaster()) && u == u.pool.master {
+		u.scriptWatch = &scriptWatch{u: u}
+		u.loop.io.After(scriptCheck, u.scriptWatch.check)
+	}
+}
+
+// stalled reports whether requests must stay unsent. w may be nil.
+func (w *scriptWatch) stalled() bool { return w != nil && w.silent && w.stillSilent() }
+
+// bypassScript returns the upstream for the client's AUTH, HELLO or SELECT: u, or another one if a script has
+// stalled u. A busy Redis accepts these commands, and an operator has to log in before SCRIPT KILL.
+func bypassScript(c *client, u *upstream) *upstream {
+	if c.current != nil || !u.scriptWatch.stalled() {
+		return u
+	}
+	key := u.set.key
+	key.stripe = lookupStripe
+	return u.shard.poolFor(key).master
+}
+
+// stillSilent withdraws the announcement as soon as a reply has arrived. Otherwise a PING could be forwarded
+// behind the next script.
+func (w *scriptWatch) stillSilent() bool {
+	if w.silent = w.unchanged(); !w.silent {
+		w.announceBusy("")
+	}
+	return w.silent
+}
+
+func (w *scriptWatch) unchanged() bool {
+	return w.conn != nil && w.conn == w.u.conn && w.answered == w.u.queue.answered
+}
+
+func (w *scriptWatch) check() {
+	u := w.u
+	if w.silent = w.unchanged() && !u.closed; w.silent {
+		w.probe()
+	} else if !w.restart() {
+		u.scriptWatch = nil
+		return
+	}
+	u.loop.io.After(scriptCheck, w.check)
+}
+
+// restart ends a stall and begins the next period. It reports whether the queue still holds a script.
+func (w *scriptWatch) restart() (anyScript bool) {
+	u := w.u
+	w.announceBusy("")
+	w.conn, w.answered = nil, u.queue.answered
+	for i := u.queue.head; i != u.queue.tail && !anyScript; i++ {
+		anyScript = scriptUseOf(u.queue.at(i).cmd) != noScripts
+		if anyScript && int(i-u.queue.head) < u.queue.inFlight() {
+			w.conn = u.conn
+		}
+	}
+	u.settleSoon()
+	return anyScript && !u.closed
+}
+
+func (w *scriptWatch) probe() {
+	if w.probing {
+		return
+	}
+	w.probing = true
+	x := &extra{onFail: func() { w.probing = false }, onReply: func(reply []byte) ([]byte, bool) {
+		w.probing = false
+		if w.stalled() && bytes.HasPrefix(reply, []byte("-BUSY ")) {
+			w.announceBusy(w.conn.addr)
+			w.refuseUnsent(reply)
+		}
+		return nil, false
+	}}
+	w.u.pool.dryRunUpstream().push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, pingRequest)
+}
+
+// announceBusy tells all event loops which node is busy, so that they leave PING and MULTI to that node.
+func (w *scriptWatch) announceBusy(addr string) {
+	if was := w.busyAddr; was != addr {
+		w.busyAddr = addr
+		w.u.loop.engine.eachLoop(func(l *loop) { l.nodeAt(cmp.Or(addr, was)).executesLong = addr != "" })
+	}
+}
+
+// busyOrAnyShard returns a shard whose master is busy, if there is one.
+func (l *loop) busyOrAnyShard() *shard {
+	for _, sh := range l.shards {
+		if sh.busyMaster() != nil {
+			return sh
+		}
+	}
+	return l.anyShard()
+}
+
+// refuseUnsent gives the node's error to the unsent requests of clients that have none in flight here.
+func (w *scriptWatch) refuseUnsent(busy []byte) {
+	waiting := map[*client]bool{nil: true} // the proxy's own requests wait too
+	w.u.queue.each(func(e *entry, _ []byte, sent bool) {
+		if sent || e.maybeExecuted() {
+			waiting[e.client] = true
+		}
+	})
+	var refused []entry
+	w.u.queue.removeUnsent(func(e *entry, _ []byte) bool {
+		if !waiting[e.client] {
+			refused = append(refused, *e)
+		}
+		return !waiting[e.client]
+	})
+	for _, e := range refused {
+		switch {
+		case e.client.closed:
+		case e.kind == kindLocalReply:
+			e.answer(e.localReply())
+		case e.cmd == execCommand, e.cmd == multiCommand: // see execAborted
+			e.answer(append([]byte("-EXECABORT Transaction discarded because of: "), busy[1:]...))
+		default:
+			e.answer(busy)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package engine
+
+import (
+	"bytes"
+
+	"holdfast/backend/command"
+	"holdfast/backend/netio/bufpool"
+	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/route"
+)
+
+// clusterTransaction serves a client's MULTI and WATCH in a cluster, by these rules:
+//
+//  1. The first key, watched keys included, fixes the slot. A command for another slot is refused.
+//  2. Without WATCH, the block from MULTI to EXEC is routed like one request. A redirect aborts all of it,
+//     so it can be sent again.
+//  3. After WATCH, the block can run only on the connection that watches. If that node refuses it, EXEC
+//     answers nil, and the application repeats the transaction as it does after any conflict.
+//  4. A node does not notice when a watched key is created on another shard. So the block names every
+//     watched key, if need be in an EXISTS, and is refused unless the node still serves them all.
+type clusterTransaction struct{ *client }
+
+// slotPin is the part of a transaction's state that only a cluster needs.
+type slotPin struct {
+	slot         int
+	watched      keySet
+	watchedBytes int  // total size of the keys in watched
+	pinned       bool // slot is set
+	asking       bool // the WATCH has followed an ASK to the shard that imports the slot
+	unguarded    bool // the user may not run EXISTS, or too many keys are watched to keep them
+	renewed      bool // renewWatch has run
+}
+
+// maxWatchedBytes limits the size of the watched keys that the proxy keeps for one client.
+const maxWatchedBytes = 64 << 10
+
+// accepts reports whether a result of slotOf fits the transaction.
+func (p *slotPin) accepts(slot int) bool {
+	return slot == noSlot || slot != crossSlot && (!p.pinned || slot == p.slot)
+}
+
+func (p *slotPin) addWatched(keys [][]byte) {
+	if p.watched == nil {
+		p.watched = keySet{}
+	}
+	for _, key := range keys {
+		switch _, has := p.watched[string(key)]; {
+		case has:
+		case p.watchedBytes+len(key) > maxWatchedBytes:
+			p.unguarded = true
+		default:
+			p.watched[string(key)] = struct{}{}
+			p.watchedBytes += len(key)
+		}
+	}
+}
+
+var errCrossSlotTransaction = appendError("CROSSSLOT Keys in request don't hash to the same slot: give all keys of a transaction, " +
+	"including the watched ones, the same hash tag, as in {user1}:a and {user1}:b")
+
+// admit returns the error for a command that cannot join the transaction, or nil.
+func (t clusterTransaction) admit(cmd *command.Command, args [][]byte) []byte {
+	if cmd == nil {
+		return nil
+	}
+	if refusal := cluster.RefusalInMulti(cmd, args); refusal != "" {
+		return appendError(refusal)
+	}
+	switch slot := slotOf(cmd, args); {
+	case route.ClassOf(cmd) == route.Subscribe: // the proxy executes it after EXEC
+	case cmd == selectCommand && string(args[1]) != itoa(t.upstreams.key.db):
+		return appendError(cluster.NotInMulti(cmd))
+	case !t.tx.pin.accepts(slot):
+		return errCrossSlotTransaction
+	case slot != noSlot:
+		t.tx.pin.slot, t.tx.pin.pinned = slot, true
+	}
+	return nil
+}
+
+// objectsToSlot reports whether a node has refused to queue a command only because of where its keys are.
+// A node checks that after the permissions, so the command has passed its dry run.
+func objectsToSlot(reply []byte) bool {
+	_, redirected := cluster.ParseRedirect(reply)
+	return redirected || bytes.HasPrefix(reply, []byte("-CROSSSLOT "))
+}
+
+// transactionPool returns the upstreams to the shard that would run the client's transaction.
+func transactionPool(c *client) *upstreamPool {
+	switch v := c.loop.cluster; {
+	case v == nil:
+		return c.pinnedPool()
+	case c.tx.pin.pinned:
+		return c.upstreams.to(v.ownerOrAny(c.tx.pin.slot))
+	default:
+		return c.upstreams.to(v.reachableShard())
+	}
+}
+
+// exec sends the transaction. It returns false if the request has to wait.
+func (t clusterTransaction) exec() bool {
+	if t.tx.watching {
+		return t.execWatched()
+	}
+	q := routedRequest{cmd: execCommand, slot: t.tx.pin.slot, replies: int32(t.tx.frameCount) + 2, keys: t.tx.keys, read: !t.tx.writes}
+	if !t.tx.pin.pinned {
+		q.shard = t.loop.cluster.reachableShard()
+	}
+	if q.shard != nil && !t.router.barrier() || q.shard == nil && !t.router.admits(q.slot) {
+		return false
+	}
+	q.muted = t.muted()
+	if len(t.tx.parts) > 0 {
+		x := &extra{}
+		t.awaitExec(x, q.muted)
+		q.onReply = x.rewrite
+	}
+	q.frame = t.tx.block(t.loop.scratch)
+	t.router.send(q)
+	t.end(q.frame)
+	return true
+}
+
+// end resets the transaction after its block has been queued.
+func (t clusterTransaction) end(block []byte) {
+	t.loop.scratch = emptied(block)
+	bufpool.Put(t.tx.frames)
+	t.tx = transaction{}
+	t.giveBackDedicated()
+}
+
+// rewrite returns the reply as x.onReply leaves it.
+func (x *extra) rewrite(reply []byte) []byte {
+	if x.onReply != nil {
+		if other, replace := x.onReply(reply); replace {
+			return other
+		}
+	}
+	return reply
+}

@@ -1,0 +1,135 @@
+package engine
+
+import (
+	"holdfast/backend/command"
+	"holdfast/proxy/internal/cluster"
+)
+
+// Publish/subscribe in a cluster follows these rules:
+//
+//  1. Subscribers and PUBLISH all use one master, that of the home shard (loop.anyShard). Any master would
+//     deliver the messages, but only a single one keeps their order and counts their recipients.
+//  2. A shard channel is subscribed at the owner of its slot. When the slot moves, the old owner ends the
+//     subscription. The proxy hides that from the client and subscribes at the new owner.
+//  3. Keyspace events stay in their shard, so what may match them is subscribed at every master. From
+//     masters other than the home shard's, only keyspace events are forwarded.
+//  4. While a subscription moves to another master, this proxy's publishers wait for it.
+//
+// A subscriber may thus need several connections. A hub (cluster_pubsub_hub.go) manages them, and the
+// proxy writes the confirmations itself (cluster_pubsub_subscribe.go).
+
+func init() {
+	handleInCluster(func(c *client, cmd *command.Command, args [][]byte, _ []byte) bool {
+		return subscribeInCluster(c, cmd, args)
+	},
+		"subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe")
+	handleInCluster(publishToShard, "spublish")
+	handleInCluster(sendToHomeShard, "publish", "pubsub|channels", "pubsub|numsub", "pubsub|numpat")
+}
+
+// sendToHomeShard sends a request to the master that has the subscriptions. The request waits for the
+// client's requests to other shards, so a message never overtakes the write that it announces.
+func sendToHomeShard(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
+	if cmd.Name == "publish" && cluster.IsEventChannel(args[1]) {
+		c.loop.engine.publishedEvents.Add(args[1], args[2])
+	}
+	return c.router.direct(c.loop.anyShard(), cmd, args, frame)
+}
+
+// publishToShard forwards SPUBLISH once the client's other commands are answered. A node may redirect a write
+// and still publish the message that announces it. Consecutive messages do not wait for each other.
+func publishToShard(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
+	r := c.router
+	if r.isBusy() && r.ring.tail != r.published || !r.forward(cmd, args, frame) {
+		return false
+	}
+	r.published = r.ring.tail
+	return true
+}
+
+// topic is a channel, a pattern or a shard channel.
+type topic struct {
+	kind subKind
+	name string
+}
+
+// mainShard returns the shard at which messages for the topic are published.
+func (t topic) mainShard(h *hub) *shard {
+	if t.kind == shardChannels {
+		if owner := h.view.owner(cluster.Slot([]byte(t.name))); owner != nil {
+			return owner
+		}
+	}
+	return h.home
+}
+
+// hearsEvents reports whether the topic may deliver keyspace events.
+func (t topic) hearsEvents() bool {
+	return t.kind == channels && cluster.IsEventChannel([]byte(t.name)) || t.kind == patterns && cluster.MayMatchEvents(t.name)
+}
+
+// shards returns the shards at which the topic has to be subscribed.
+func (t topic) shards(h *hub) []*shard {
+	if t.hearsEvents() {
+		return h.view.eventSources()
+	}
+	return []*shard{t.mainShard(h)}
+}
+
+// eventSources returns the shards that may execute commands on keys, or the home shard if none is known.
+// That includes masters without slots, which get keys as soon as a migration begins.
+func (v *clusterView) eventSources() (all []*shard) {
+	if len(v.active) == 0 {
+		return []*shard{v.loop.anyShard()}
+	}
+	for _, i := range v.layout.Masters() {
+		all = append(all, v.shard(i))
+	}
+	return all
+}
+
+// clusterListeners holds an event loop's subscribers, monitors and tracking clients.
+type clusterListeners struct {
+	hubs     map[*upstreamSet]*hub
+	monitors map[*client]*monitorTaps
+	trackers map[*tracker]struct{}
+}
+
+func newClusterListeners() clusterListeners {
+	return clusterListeners{hubs: map[*upstreamSet]*hub{}, monitors: map[*client]*monitorTaps{}, trackers: map[*tracker]struct{}{}}
+}
+
+// followLayout moves the subscriptions and monitors to the masters of the current layout.
+func (s *clusterListeners) followLayout() {
+	for _, h := range s.hubs {
+		h.followLayout()
+	}
+	for t := range s.trackers {
+		t.flush()
+	}
+	for _, m := range s.monitors {
+		m.followLayout()
+	}
+}
+
+// hubFor returns the hub for a client's next subscription. The client keeps its hub, and so the order of
+// its messages, unless it has changed its user. A new subscriber gets a hub of its own, so that PUBLISH
+// counts it, until the loop's hubs could need maxOwnSubscribers connections.
+func (s *clusterListeners) hubFor(c *client) *hub {
+	l, key := c.loop, sessionKey{proto: 2, cred: c.upstreams.key.cred}
+	if b := c.shared.broadcastOfUser(key.cred); b != nil {
+		return b.hub
+	}
+	if len(s.hubs)*max(1, len(l.cluster.masters())) < maxOwnSubscribers && l.whyNoMoreDedicated() == "" {
+		key.stripe = l.engine.cfg.SharedConnections + int(c.id) // above the stripes that clients share
+	}
+	return s.hubOf(l.upstreamsFor(key))
+}
+
+// hubOf returns the hub that uses the connections of set, creating it if necessary.
+func (s *clusterListeners) hubOf(set *upstreamSet) *hub {
+	if s.hubs[set] == nil {
+		s.hubs[set] = newHub(set)
+	}
+	return s.hubs[set]
+}

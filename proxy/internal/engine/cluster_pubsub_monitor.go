@@ -1,0 +1,105 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+)
+
+func init() { handleInCluster(monitorCluster, "monitor") }
+
+// monitorTaps forwards the MONITOR output of all masters to one client.
+type monitorTaps struct {
+	client *client
+	taps   map[*shard]*upstream // a dedicated connection to each master, which carries no request of the client
+}
+
+var monitorRequest = resp.AppendCommand(nil, "MONITOR")
+
+// monitorCluster handles MONITOR. As in Redis, a second MONITOR has no reply.
+func monitorCluster(c *client, _ *command.Command, _ [][]byte, _ []byte) bool {
+	if c.pending > 0 || c.monitors {
+		return c.monitors
+	}
+	if why := c.loop.whyNoMoreDedicated(); why != "" {
+		return c.reply(appendError("ERR too many dedicated connections: see " + why))
+	}
+	m := newMonitorTaps(c)
+	for _, sh := range c.loop.cluster.eventSources() {
+		m.open(sh)
+	}
+	c.awaitsAnswer = true
+	c.loop.askEach(slices.Collect(maps.Values(m.taps)), monitorRequest, func(refusal []byte) {
+		c.awaitsAnswer = false
+		c.loop.wake(c)
+		if refusal != nil || c.closed {
+			m.close()
+			confirm(c, refusal)
+			return
+		}
+		confirm(c, ok)
+		m.start()
+	})
+	return true
+}
+
+func newMonitorTaps(c *client) *monitorTaps {
+	return &monitorTaps{client: c, taps: map[*shard]*upstream{}}
+}
+
+// open adds a connection to a shard's master. Its output is dropped until it has an owner.
+func (m *monitorTaps) open(sh *shard) *upstream {
+	u := m.client.upstreams.to(sh).newDedicated(nil)
+	u.takesMessages()
+	u.subscriptions.monitoring, m.taps[sh] = true, u
+	return u
+}
+
+// start begins to forward the output. A connection whose master has not answered yet is replaced by one
+// that keeps trying.
+func (m *monitorTaps) start() {
+	c := m.client
+	for sh, u := range m.taps {
+		if u.owner = c; !u.ready() || u.queue.len() > 0 {
+			u.discard()
+			delete(m.taps, sh)
+		}
+	}
+	c.noteMonitor(true)
+	c.loop.cluster.listeners.monitors[c] = m
+	m.followLayout()
+}
+
+// followLayout connects to added shards and disconnects from removed ones.
+func (m *monitorTaps) followLayout() {
+	shards := m.client.loop.cluster.eventSources()
+	for sh, u := range m.taps {
+		if u.closed || !slices.Contains(shards, sh) {
+			u.discard()
+			delete(m.taps, sh)
+		}
+	}
+	for _, sh := range shards {
+		if m.taps[sh] == nil {
+			u := m.open(sh)
+			u.owner, u.subscriptionsLost = m.client, true // subscriptions.restore sends MONITOR
+			u.settleSoon()
+		}
+	}
+}
+
+func (m *monitorTaps) close() {
+	for _, u := range m.taps {
+		u.discard()
+	}
+	delete(m.client.loop.cluster.listeners.monitors, m.client)
+}
+
+// endMonitor closes the connections of a client that has left MONITOR mode. v may be nil.
+func (v *clusterView) endMonitor(c *client) {
+	if v != nil && v.listeners.monitors[c] != nil {
+		v.listeners.monitors[c].close()
+	}
+}

@@ -1,0 +1,256 @@
+package engine
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/backend/command"
+	"holdfast/backend/netio"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/cluster"
+)
+
+// subscribeInCluster handles a command of the SUBSCRIBE family. It returns false if the request has to wait.
+func subscribeInCluster(c *client, cmd *command.Command, args [][]byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	s := &subscriptionChange{client: c, cmd: cmd, kind: subscribeKinds[cmd.Name].kind, hub: c.loop.cluster.listeners.hubFor(c), muted: c.muted()}
+	for _, name := range args[1:] {
+		s.names = append(s.names, string(name))
+	}
+	if c.shared == nil {
+		c.shared = new(sharedSubscriptions)
+	}
+	c.awaitsAnswer = true
+	if subscribeKinds[cmd.Name].add {
+		s.subscribe()
+	} else {
+		s.unsubscribe()
+	}
+	return true
+}
+
+// subscriptionChange is a command of the SUBSCRIBE family that is in progress. Its client waits for it.
+type subscriptionChange struct {
+	client *client
+	hub    *hub
+	cmd    *command.Command
+	kind   subKind
+	names  []string // the topics that have not been confirmed to the client yet
+	muted  bool     // CLIENT REPLY suppresses an error; confirmations count as messages
+
+	deadline   *netio.Timer   // fires after hold-timeout
+	publishers *newSubscriber // delays publishers while the first connection is opened; may be nil
+	refusal    string         // the last redirect, for the error after hold-timeout
+}
+
+// subscribe begins with the masters that only contribute keyspace events, so that no event is missed after
+// the confirmation. Each name in s.names counts as one subscriber of its topic.
+func (s *subscriptionChange) subscribe() {
+	h, l := s.hub, s.client.loop
+	var others []*upstream
+	for _, name := range s.names {
+		t := topic{s.kind, name}
+		h.topics.audience(t.kind, t.name).wanted++
+		for _, sh := range t.shards(h) {
+			if b := h.feed(sh); sh != t.mainShard(h) {
+				h.subscribe(b, t)
+				if !slices.Contains(others, b.u) {
+					others = append(others, b.u)
+				}
+			}
+		}
+	}
+	s.publishers = s.nextFeed().u.awaitNewSubscriber()
+	l.askEach(others, pingRequest, func([]byte) {
+		s.deadline = l.io.After(l.engine.cfg.HoldTimeout, s.expire)
+		s.send()
+	})
+}
+
+// nextFeed returns the connection to the main shard of the first unconfirmed topic.
+func (s *subscriptionChange) nextFeed() *broadcast {
+	return s.hub.feed(topic{s.kind, s.names[0]}.mainShard(s.hub))
+}
+
+// nextBatch returns the leading names that fit into one request. Shard channels must share a slot.
+func (s *subscriptionChange) nextBatch() []string {
+	if s.kind == shardChannels {
+		slot := cluster.Slot([]byte(s.names[0]))
+		if end := slices.IndexFunc(s.names, func(name string) bool { return cluster.Slot([]byte(name)) != slot }); end > 0 {
+			return s.names[:end]
+		}
+	}
+	return s.names
+}
+
+// send asks a master for the next topics, even if the hub has them, because the master checks the user's
+// permission. It finishes the command if there is nothing left to ask for.
+func (s *subscriptionChange) send() {
+	if len(s.names) == 0 || s.client.closed {
+		s.endSubscribe(nil)
+		return
+	}
+	b, batch := s.nextFeed(), s.nextBatch()
+	request := resp.AppendCommand(nil, append([]string{s.cmd.Name}, batch...)...)
+	b.u.pushOwn(request, len(batch), func(reply []byte) {
+		if reply[0] == '-' {
+			s.refused(reply)
+			return
+		}
+		s.confirmed(b, topic{s.kind, batch[0]})
+		if batch = batch[1:]; len(batch) == 0 {
+			s.send()
+		}
+	}, func() {
+		why := b.u.downReason
+		s.client.loop.io.After(subscribeRetry, func() { s.retry(why) })
+	})
+}
+
+func (s *subscriptionChange) refused(reply []byte) {
+	if !isRedirect(reply) {
+		s.endSubscribe(reply)
+		return
+	}
+	s.refusal = string(bytes.TrimSpace(reply[1:]))
+	s.hub.view.noteRedirect(noSlot)
+	s.client.loop.io.After(subscribeRetry, s.send)
+}
+
+// retry continues after the connection has failed for the given reason.
+func (s *subscriptionChange) retry(why string) {
+	if strings.HasPrefix(why, "WRONGPASS ") || strings.HasPrefix(why, "NOAUTH ") {
+		s.endSubscribe(appendError(why))
+	} else {
+		s.send()
+	}
+}
+
+// confirmed handles a master's confirmation, which may arrive after the client has stopped waiting.
+func (s *subscriptionChange) confirmed(b *broadcast, t topic) {
+	c, h := s.client, s.hub
+	if !h.topics.has(t) {
+		unsubscribeFeed(b, t)
+		return
+	}
+	h.record(b, t)
+	h.answered(b, t, ok)
+	h.place(t) // the layout may have changed meanwhile
+	if len(s.names) == 0 || c.closed {
+		return
+	}
+	if c.shared[t.kind][t.name] == nil {
+		h.topics.adopt(c, t.kind, t.name)
+	}
+	s.names = s.names[1:]
+	h.topics.release(t.kind, t.name)
+	c.write(c.subscriptionReply(s.cmd, &t.name, c.shared.countOf(t.kind)))
+}
+
+func (s *subscriptionChange) expire() {
+	why, l := s.refusal, s.client.loop
+	if why == "" {
+		why = s.nextFeed().u.whyNotReady()
+	}
+	l.stats.Unavailable++
+	s.endSubscribe(appendError(fmt.Sprintf("UNAVAILABLE no master took this request within %s: %s", l.engine.cfg.HoldTimeout, why)))
+}
+
+// endSubscribe gives up the unconfirmed topics and finishes the command. Only the first call has an effect.
+func (s *subscriptionChange) endSubscribe(failure []byte) {
+	if s.deadline == nil {
+		return
+	}
+	s.deadline.Stop()
+	s.publishers.end()
+	for _, name := range s.names {
+		s.hub.topics.release(s.kind, name)
+	}
+	s.deadline, s.names = nil, nil
+	s.finish(failure)
+}
+
+// unsubscribe has a master check the user's permission on an unused channel, and then leaves the topics.
+func (s *subscriptionChange) unsubscribe() {
+	asked := s.connectedFeeds()
+	if len(asked) == 0 {
+		asked = []*upstream{s.hub.feed(s.hub.view.reachableShard()).u}
+	}
+	s.client.loop.askEach(asked[:1], resp.AppendCommand(nil, unsubscribeWords[s.kind], unusedChannel), func(failure []byte) {
+		if s.client.closed || failure != nil && refusesUser(failure) {
+			s.finish(failure)
+		} else {
+			s.leave()
+		}
+	})
+}
+
+// leave confirms the command once the masters have ended the subscriptions, so that a later PUBLISH does
+// not count the client.
+func (s *subscriptionChange) leave() {
+	c := s.client
+	confirmations := c.shared.leaveNamed(c, s.cmd, s.kind, s.names)
+	busy := slices.DeleteFunc(s.connectedFeeds(), func(u *upstream) bool { return u.queue.len() == 0 })
+	c.loop.askEach(busy, pingRequest, func([]byte) {
+		c.write(confirmations)
+		s.finish(nil)
+	})
+}
+
+func (s *subscriptionChange) connectedFeeds() (connected []*upstream) {
+	for b := range s.hub.feeds {
+		if b.u.ready() {
+			connected = append(connected, b.u)
+		}
+	}
+	return connected
+}
+
+// finish sends the client an error, if there is one, and lets it continue with its next request.
+func (s *subscriptionChange) finish(failure []byte) {
+	c := s.client
+	if failure != nil && !s.muted {
+		c.write(failure)
+	}
+	c.shared, c.awaitsAnswer = c.shared.orNil(), false
+	c.loop.wake(c)
+}
+
+// askEach sends a request through each upstream, and calls then exactly once, with one of the error replies
+// or nil. It waits at most connect-timeout for the replies, so that a dead shard does not block the caller.
+func (l *loop) askEach(upstreams []*upstream, request []byte, then func(failure []byte)) {
+	left := len(upstreams)
+	if left == 0 {
+		then(nil)
+		return
+	}
+	var failure []byte
+	deadline := l.io.After(l.engine.cfg.ConnectTimeout, func() {
+		left = 0
+		then(failure)
+	})
+	answered := func(reply []byte) {
+		if reply[0] == '-' {
+			failure = bytes.Clone(reply)
+		}
+		if left--; left == 0 {
+			deadline.Stop()
+			then(failure)
+		}
+	}
+	var ask func(u *upstream)
+	ask = func(u *upstream) {
+		if u.closed {
+			answered(ok)
+		} else if left > 0 { // a lost connection drops the request, so it is repeated
+			u.pushOwn(request, 1, answered, func() { l.io.After(subscribeRetry, func() { ask(u) }) })
+		}
+	}
+	for _, u := range upstreams {
+		ask(u)
+	}
+}

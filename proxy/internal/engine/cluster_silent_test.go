@@ -1,0 +1,95 @@
+package engine
+
+import (
+	"testing"
+
+	"holdfast/backend/netio/clustertest"
+	"holdfast/backend/netio/testkit"
+	"holdfast/election/topology"
+)
+
+func TestClusterWithSilentMaster(t *testing.T) {
+	t.Parallel()
+	nodes := clustertest.Start(t, 2, 0)
+	nodes.Each("ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all")
+
+	for name, steps := range map[string][]string{
+		"without a login": {"MULTI => OK", "INCR # => QUEUED", "EXEC => [1]"},
+		"with a login":    {"AUTH app wrong => -WRONGPASS", "AUTH app pw => OK", "INCR # => 1"},
+	} {
+		t.Run("other shards serve a new client "+name, func(t *testing.T) {
+			r := newRouting(t, nodes, "--hold-timeout", "1m")
+			working, silent := r.tag(t, r.a), r.tag(t, r.b)
+			r.b.Freeze() // it owns the highest slot, so it is asked first
+			defer r.b.Thaw()
+			c := connect(t, r.addr)
+			c.wantPipeline(working, steps...)
+			r.b.Thaw()
+			c.wantPipeline(silent, "INCR # => 1", "PING => PONG")
+		})
+	}
+
+	t.Run("other shards serve commands without keys", func(t *testing.T) {
+		r := newRouting(t, nodes, "--hold-timeout", "1m")
+		c, silent := connect(t, r.addr), r.tag(t, r.b)
+		c.want("1", "INCR", silent)
+		r.b.Freeze()
+		defer r.b.Thaw()
+		c.wantPipeline("", "COMMAND GETKEYS GET a => [a]", "ECHO b => b", "COMMAND GETKEYS GET c => [c]")
+		c.wantPipeline("", "EVAL return(1) 0 => 1", "CONFIG GET maxmemory => [maxmemory 0]", "MULTI => OK", "PING => QUEUED", "EXEC => [PONG]")
+		r.b.Thaw()
+		c.want("2", "INCR", silent)
+	})
+
+	t.Run("requests in flight end if a failed master is not replaced", func(t *testing.T) {
+		r := &routing{Cluster: nodes, a: nodes.Masters()[0]}
+		r.proxy, r.addr = startProxy(t, "--cluster", nodes.Seeds(), "--event-loops", "1", "--hold-timeout", "1s")
+		c, tag := connect(t, r.addr), r.tag(t, r.a)
+		slot := r.Slot(tag)
+		testkit.Eventually(t, "the client is admitted", func() bool { return c.do("AUTH", "app", "pw") == "OK" && c.do("GET", tag) == "nil" })
+		blocked, watcher := connect(t, r.addr), connect(t, r.addr)
+		testkit.Eventually(t, "the key is watched", func() bool { return watcher.do("WATCH", tag) == "OK" })
+		sendTagged(blocked, tag, "BLPOP #l 1000")
+		awaitBlockedAt(t, r.a, 1)
+		r.freezeLayout()
+		r.a.Freeze()
+		defer r.a.Thaw()
+		sendTagged(watcher, tag, "WATCH #w")
+		sendTagged(c, tag, "INCR #a", "GET #b")
+		r.await(t, "both requests are sent", 2, func(r *router) int {
+			if r.ring.len() == 0 {
+				return 0
+			}
+			return r.client.upstreams.to(r.view.owner(slot)).master.queue.inFlight()
+		})
+		r.proxy.sumLoops(func(l *loop) int {
+			sh := l.cluster.owner(slot)
+			failed := *sh.topology
+			failed.Phase = topology.Failover
+			sh.setTopology(&failed)
+			return 0
+		})
+		wantInOrder(c, "-UNKNOWN", "-UNAVAILABLE")
+		wantInOrder(blocked, "-UNKNOWN")
+		wantInOrder(watcher, "-UNAVAILABLE")
+	})
+}
+
+func TestClusterLoginOutlivesItsMaster(t *testing.T) {
+	t.Parallel()
+	nodes := clustertest.Start(t, 2, 0)
+	nodes.Each("ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all")
+	p, addr := startProxy(t, "--cluster", nodes.Seeds(), "--event-loops", "1", "--hold-timeout", "1m")
+	c := connect(t, addr)
+	c.want("OK", "AUTH", "app", "pw")
+	c.want("0", "DBSIZE") // opens the user's connections
+	checks := func() int {
+		return p.sumLoops(func(l *loop) int { return int(l.cluster.lastCheck) })
+	}
+	before := p.sumLoops(func(l *loop) int { l.cluster.standIn = nil; return int(l.cluster.lastCheck) })
+	nodes.Nodes[1].Freeze()
+	sendTagged(c, "", "AUTH app pw")
+	testkit.Eventually(t, "AUTH is sent", func() bool { return checks() > before })
+	nodes.Nodes[1].Kill()
+	c.wantFrames("OK")
+}

@@ -1,0 +1,341 @@
+package engine
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"holdfast/backend/command"
+	"holdfast/backend/netio"
+	"holdfast/backend/resp"
+)
+
+// tracker serves one client's CLIENT TRACKING in a cluster, by these rules:
+//
+//  1. A node tracks keys per connection, so the client shares none: the tracker is part of its sessionKey.
+//     Its requests are routed as usual, but only to masters.
+//  2. A RESP2 connection cannot receive invalidations. So each master redirects them to one more
+//     connection, the feed, which uses RESP3.
+//  3. All keys are invalidated whenever an invalidation may be missing: after a change of the layout, a
+//     redirect or a lost connection, and at each review while a connection is not tracked.
+type tracker struct {
+	client  *client
+	state   subscriptions // only the fields for tracking are used
+	queue   invalidationQueue
+	home    *upstreamSet                    // the only connections that use BCAST; see followSession
+	feeds   *upstreamSet                    // its masters are the feeds
+	conns   map[*upstreamConn]*upstreamConn // the open connections for requests, each with its feed or nil
+	counted int                             // the number of connections that count toward dedicated-max
+	timer   *netio.Timer                    // the next review
+	closed  bool
+
+	configuring bool // the client waits for the reply to CLIENT TRACKING, so there is no review
+	overlapping bool // the previous home still uses BCAST, so no invalidation is missing
+}
+
+const trackingReview = 250 * time.Millisecond
+
+var (
+	clientIDRequest    = resp.AppendCommand(nil, "CLIENT", "ID")
+	trackingOffRequest = resp.AppendCommand(nil, "CLIENT", "TRACKING", "OFF")
+)
+
+func newTracker(c *client) *tracker {
+	l := c.loop
+	t := &tracker{client: c, conns: map[*upstreamConn]*upstreamConn{}, counted: 2 * len(l.cluster.eventSources())}
+	t.queue = invalidationQueue{client: c, state: &t.state}
+	setTracker(c, t)
+	key := c.upstreams.key
+	key.proto, key.stripe = 3, l.engine.cfg.SharedConnections+1
+	t.home, t.feeds = c.upstreams, l.upstreamsFor(key)
+	t.home.sessions++
+	t.feeds.sessions++
+	if u := c.dedicated; u != nil && u.ready() {
+		t.conns[u.conn] = nil
+	}
+	l.countDedicated(t.counted)
+	l.cluster.listeners.trackers[t] = struct{}{}
+	return t
+}
+
+// setTracker moves the client to the connections of t, or to the shared ones if t is nil.
+func setTracker(c *client, t *tracker) {
+	key := c.upstreams.key
+	key.tracker = t
+	c.moveTo(c.loop.upstreamsFor(key))
+	if u := c.dedicated; u != nil {
+		u.singleUse = true
+		u.join(c.upstreams)
+	}
+}
+
+// configure sends CLIENT TRACKING ON with the options to the masters, and calls done with the result.
+// Masters that are down get the options when they are back.
+func (t *tracker) configure(options []string, done func(reply []byte)) {
+	l := t.client.loop
+	t.timer.Stop()
+	t.configuring = true
+	finish := func(reply []byte) {
+		t.configuring = false
+		if !t.closed {
+			done(reply)
+			t.review()
+		}
+	}
+	l.askEach(t.required(), clientIDRequest, func(failure []byte) {
+		if failure != nil || t.closed {
+			finish(failure)
+			return
+		}
+		t.restoreAll() // the options add to those in force, which new connections lack
+		t.sendOptions(options, finish)
+	})
+}
+
+// sendOptions calls done with the first reply that a master gives to the options, once all have answered.
+func (t *tracker) sendOptions(options []string, done func(reply []byte)) {
+	var asked []*upstream
+	var result []byte
+	mode, isFirst := trackingMode{options: options}, t.state.tracking == nil
+	for uc, was := range t.conns {
+		u, feed := uc.upstream, t.feedOf(uc)
+		if feed == nil || !isFirst && was != feed || !t.needsTracking(u, parseTrackingMode(mode.request())) {
+			continue
+		}
+		asked = append(asked, u)
+		u.pushOwn(mode.requestOn(u, feed), 1, func(reply []byte) {
+			if result == nil && !u.dedicated {
+				result = bytes.Clone(reply)
+			}
+			if reply[0] != '-' {
+				t.setFeed(uc, feed)
+			} else if !bytes.HasPrefix(reply, []byte("-ERR ")) {
+				t.setFeed(uc, nil)
+			}
+		}, nil)
+	}
+	t.client.loop.askEach(asked, pingRequest, func([]byte) {
+		if result == nil {
+			result = appendError("UNAVAILABLE no master has answered CLIENT TRACKING: send it again")
+		}
+		for uc := range t.conns {
+			if result[0] != '-' && !slices.Contains(asked, uc.upstream) {
+				t.conns[uc] = nil
+			}
+		}
+		done(result)
+	})
+}
+
+// requestOn returns the CLIENT TRACKING for a connection. A dedicated one gets no CLIENT CACHING, so it
+// tracks every read.
+func (m trackingMode) requestOn(u *upstream, feed *upstreamConn) []byte {
+	m.options = append([]string{"REDIRECT", itoa(int(feed.clientID))}, m.options...)
+	if u.dedicated {
+		m.options = slices.DeleteFunc(m.options, func(option string) bool { return upper(option) == "OPTIN" })
+	}
+	return m.request()
+}
+
+// required returns the upstreams that stay connected even if the client sends nothing.
+func (t *tracker) required() (all []*upstream) {
+	for _, sh := range t.client.loop.cluster.eventSources() {
+		all = append(all, t.feeds.to(sh).master, t.home.to(sh).master)
+	}
+	return all
+}
+
+func (t *tracker) needsTracking(u *upstream, mode trackingMode) bool {
+	return !mode.has("BCAST") || u == t.home.to(u.shard).master
+}
+
+// feedOf returns the connection that receives the invalidations for keys read on uc, or nil if there is none.
+func (t *tracker) feedOf(uc *upstreamConn) *upstreamConn {
+	if feed := t.feeds.to(uc.shard).master.conn; feed != nil && feed.clientID != 0 && feed.addr == uc.addr {
+		return feed
+	}
+	return nil
+}
+
+func (t *tracker) setFeed(uc, feed *upstreamConn) {
+	if _, open := t.conns[uc]; open {
+		t.conns[uc] = feed
+	}
+}
+
+// connected prepares a new connection, ahead of the requests that wait for it. t may be nil.
+func (t *tracker) connected(uc *upstreamConn) {
+	u := uc.upstream
+	if t == nil || t.closed || u.dryRun || u.node != nil {
+		return
+	}
+	held := u.queue
+	u.queue = queue{}
+	if u.set == t.feeds {
+		u.pushOwn(clientIDRequest, 1, func(reply []byte) {
+			v, _ := resp.Parse(reply)
+			uc.clientID = v.Int
+			if !t.configuring {
+				t.review()
+			}
+		}, nil)
+	} else {
+		t.conns[uc] = nil
+		t.restore(uc, u == t.home.to(u.shard).master)
+	}
+	held.each(func(e *entry, frame []byte, _ bool) { u.queue.push(*e, frame) })
+}
+
+// restore turns tracking on for a connection that lacks it. afterGap is true if invalidations may be missing.
+func (t *tracker) restore(uc *upstreamConn, afterGap bool) {
+	u, feed := uc.upstream, t.feedOf(uc)
+	switch {
+	case feed != nil && t.conns[uc] == feed, t.state.tracking == nil, !t.needsTracking(u, parseTrackingMode(t.state.tracking)):
+		return
+	case feed == nil:
+		t.flush()
+		return
+	}
+	t.conns[uc] = feed
+	u.pushOwn(trackingOffRequest, 1, func([]byte) {}, nil)
+	for _, request := range t.state.trackingRequests() {
+		u.pushOwn(parseTrackingMode(request).requestOn(u, feed), 1, func(reply []byte) {
+			if reply[0] == '-' {
+				t.setFeed(uc, nil)
+			}
+			if reply[0] == '-' || afterGap && !t.overlapping {
+				t.flush()
+			}
+		}, func() { t.setFeed(uc, nil) })
+	}
+}
+
+// review opens the missing connections and restores tracking where it has ended.
+func (t *tracker) review() {
+	if t.closed {
+		return
+	}
+	for _, u := range t.required() {
+		u.dial()
+	}
+	t.restoreAll()
+	t.timer.Stop()
+	t.timer = t.client.loop.io.After(trackingReview, t.review)
+}
+
+func (t *tracker) restoreAll() {
+	for uc := range t.conns {
+		t.restore(uc, true)
+	}
+}
+
+// followSession moves BCAST with NOLOOP to the client's current connections, after it has changed its user,
+// protocol or database. A node hides only the writes of the tracking connection itself. It returns false
+// if the client's next request has to wait.
+func (t *tracker) followSession() bool {
+	c, old := t.client, t.home
+	if c.upstreams == old {
+		return true
+	}
+	if mode := parseTrackingMode(t.state.tracking); !mode.has("BCAST") || !mode.has("NOLOOP") {
+		return true
+	}
+	if c.pending > 0 {
+		return false
+	}
+	t.home, t.overlapping, c.awaitsAnswer = c.upstreams, true, true
+	t.home.sessions++
+	t.review()
+	c.loop.askEach(t.required(), pingRequest, func([]byte) {
+		for uc := range t.conns {
+			if uc.upstream.set == old {
+				uc.upstream.pushOwn(trackingOffRequest, 1, func([]byte) {}, nil)
+				t.conns[uc] = nil
+			}
+		}
+		old.sessions--
+		t.overlapping, c.awaitsAnswer = false, false
+		c.loop.wake(c)
+	})
+	return false
+}
+
+// lost records that a connection has ended, with all that the node has tracked for it. t may be nil.
+func (t *tracker) lost(u *upstream, uc *upstreamConn) {
+	if t == nil {
+		return
+	}
+	if _, known := t.conns[uc]; known || uc.open && (u.set == t.feeds || u.dedicated) {
+		delete(t.conns, uc)
+		t.flush()
+	}
+}
+
+// flush invalidates all keys, including those of the pending requests. t may be nil.
+func (t *tracker) flush() {
+	if t != nil {
+		t.queue.add(invalidateAll)
+	}
+}
+
+// takePush handles a push frame from one of the tracker's connections.
+func (t *tracker) takePush(frame []byte) {
+	if bytes.HasPrefix(frame, invalidation) {
+		t.queue.add(frame)
+		t.queue.release()
+	}
+}
+
+// sendCaching repeats the client's CLIENT CACHING ahead of a request that it applies to.
+func (t *tracker) sendCaching(u *upstream) {
+	switch request := t.state.cachingRequest(); {
+	case request == nil:
+	case u.isDown():
+		t.flush()
+	default:
+		u.pushOwn(request, 1, func(reply []byte) {
+			if reply[0] == '-' {
+				t.flush()
+			}
+		}, t.flush)
+	}
+}
+
+// noteServed runs after each request of the client has been dispatched.
+func (t *tracker) noteServed(cmd *command.Command) {
+	if !keepsCaching(cmd) && !t.client.tx.inMulti {
+		t.state.caching = false
+	}
+	if t.state.flushOwed && cmd != nil && (cmd.Name == "hello" || cmd == execCommand) { // the protocol may change
+		t.flush()
+	}
+}
+
+// close turns tracking off and closes its connections. t may be nil.
+func (t *tracker) close() {
+	if t == nil || t.closed {
+		return
+	}
+	l := t.client.loop
+	t.closed, t.state, t.queue.frames = true, subscriptions{}, nil
+	t.timer.Stop()
+	t.queue.timer.Stop()
+	setTracker(t.client, nil)
+	t.home.sessions--
+	t.feeds.sessions--
+	l.countDedicated(-t.counted)
+	delete(l.cluster.listeners.trackers, t)
+	l.io.Post(func() {
+		for key, set := range l.upstreamSets {
+			if key.tracker == t {
+				for _, pool := range set.pools {
+					for _, u := range pool.idle {
+						u.discard()
+					}
+					pool.idle = nil
+				}
+				set.forgetUnused()
+			}
+		}
+	})
+}

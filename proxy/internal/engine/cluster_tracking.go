@@ -1,0 +1,184 @@
+package engine
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"holdfast/backend/command"
+	"holdfast/backend/netio"
+	"holdfast/backend/resp"
+)
+
+func init() {
+	handleInCluster(trackInCluster, "client|tracking")
+	handleInCluster(askAboutTracking, "client|caching", "client|getredir", "client|trackinginfo")
+}
+
+// trackInCluster handles CLIENT TRACKING. The nodes check the options, except for REDIRECT.
+func trackInCluster(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	if !is(args[2], "on") {
+		if len(args) > 3 || !is(args[2], "off") {
+			return c.reply(errSyntax)
+		}
+		c.upstreams.key.tracker.close()
+		return c.router.forward(cmd, args, frame)
+	}
+	at := redirectArgument(args)
+	if at < 0 {
+		startTracking(c, copyArgs(args[3:]), nil)
+		return true
+	}
+	id, okay := integer(args[at])
+	switch {
+	case !okay:
+		return c.reply(appendError("ERR value is not an integer or out of range"))
+	case c.loop.mayBeInOtherProcess(id):
+		c.loop.io.After(arrivalRetry, func() { c.loop.wake(c) })
+		return false
+	}
+	options := slices.Delete(copyArgs(args), at-1, at+1)[3:]
+	return c.redirectTo(id, func(to *redirection) { startTracking(c, options, to) })
+}
+
+// startTracking turns tracking on, or changes its options.
+func startTracking(c *client, options []string, to *redirection) {
+	t := c.upstreams.key.tracker
+	if t == nil {
+		if why := c.loop.whyNoMoreDedicated(); why != "" {
+			c.reply(appendError("ERR too many dedicated connections: see " + why))
+			return
+		}
+		t = newTracker(c)
+	}
+	c.awaitsAnswer = true
+	t.configure(options, func(reply []byte) {
+		t.state.noteTracking(true, trackingMode{options: options}.request(), to, reply)
+		if t.state.tracking == nil {
+			t.close()
+		}
+		c.awaitsAnswer = false
+		c.loop.wake(c)
+		confirm(c, reply)
+	})
+}
+
+// askAboutTracking handles CLIENT CACHING, GETREDIR and TRACKINGINFO.
+func askAboutTracking(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
+	t := c.upstreams.key.tracker
+	if t == nil {
+		return c.router.forward(cmd, args, frame)
+	}
+	if refusal, known := c.access.checkPermission(cmd, args); refusal != nil || !known {
+		return known && c.reply(refusal)
+	}
+	to := t.state.redirect
+	if to == nil {
+		to = &redirection{}
+	}
+	switch cmd.Full {
+	case "client|caching":
+		return c.reply(t.state.setCaching(args[2]))
+	case "client|getredir":
+		return c.reply(resp.AppendInt(nil, to.id))
+	}
+	mode := parseTrackingMode(t.state.tracking)
+	if t.state.tracksAll {
+		mode.prefixes = append(mode.prefixes, "")
+	}
+	return c.reply(to.trackingInfo(c.proto(), mode.flags(t.state.caching), mode.prefixes))
+}
+
+// setCaching executes CLIENT CACHING and returns its reply.
+func (s *subscriptions) setCaching(choice []byte) []byte {
+	needs := map[string]string{"YES": "OPTIN", "NO": "OPTOUT"}[string(bytes.ToUpper(choice))]
+	switch {
+	case needs == "":
+		return errSyntax
+	case !parseTrackingMode(s.tracking).has(needs):
+		return appendError("ERR CLIENT CACHING " + upper(string(choice)) + " is only valid when tracking is enabled in " + needs + " mode.")
+	}
+	s.caching = true
+	return ok
+}
+
+// flags returns the flags that CLIENT TRACKINGINFO shows for the mode.
+func (m trackingMode) flags(caching bool) []string {
+	flags := []string{"on"}
+	for _, option := range []string{"bcast", "optin", "optout", "noloop"} {
+		if !m.has(upper(option)) {
+			continue
+		}
+		if flags = append(flags, option); caching && option == "optin" {
+			flags = append(flags, "caching-yes")
+		} else if caching && option == "optout" {
+			flags = append(flags, "caching-no")
+		}
+	}
+	return flags
+}
+
+// trackingState returns the record that holds the client's tracking mode, with any back end. It may be nil.
+func trackingState(c *client) *subscriptions {
+	if t := c.upstreams.key.tracker; t != nil {
+		return &t.state
+	}
+	return c.subscriptions()
+}
+
+// invalidationQueue keeps a client's invalidations until its pending requests are answered. Replies arrive
+// on other connections, and a client would permanently cache a value that came after its invalidation.
+// Further requests wait until the queue is empty.
+type invalidationQueue struct {
+	client *client
+	state  *subscriptions
+	frames [][]byte
+	bytes  int
+	timer  *netio.Timer
+}
+
+// maxQueuedInvalidations is the number of bytes above which one invalidation of all keys replaces the queue.
+const maxQueuedInvalidations = 256 << 10
+
+func (q *invalidationQueue) add(frame []byte) {
+	if q.state.tracking == nil {
+		return
+	}
+	if q.bytes > maxQueuedInvalidations || bytes.Equal(frame, invalidateAll) {
+		q.frames, q.bytes, frame = nil, 0, invalidateAll
+	}
+	q.frames, q.bytes = append(q.frames, bytes.Clone(frame)), q.bytes+len(frame)
+	q.releaseSoon()
+}
+
+func (q *invalidationQueue) releaseSoon() {
+	if c := q.client; q.timer == nil {
+		q.timer = c.loop.io.After(time.Millisecond, func() {
+			if q.timer = nil; !q.release() {
+				q.releaseSoon()
+			} else if !c.closed {
+				c.loop.wake(c)
+			}
+		})
+	}
+}
+
+// release delivers the invalidations if their turn has come, and reports whether the queue is empty. They
+// do not wait for a blocking command.
+func (q *invalidationQueue) release() bool {
+	c, frames := q.client, q.frames
+	if c.moving == offered || c.pending > 1 || c.pending == 1 && !c.blocked() {
+		return len(frames) == 0
+	}
+	q.frames, q.bytes = nil, 0
+	for _, frame := range frames {
+		if bytes.Equal(frame, invalidateAll) {
+			q.state.flushOwed = q.state.redirect == nil && c.proto() == 2
+		}
+		sendInvalidation(c, q.state.redirect, frame)
+	}
+	return true
+}

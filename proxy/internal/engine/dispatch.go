@@ -1,0 +1,235 @@
+package engine
+
+import (
+	"slices"
+
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/route"
+)
+
+// commandSpec holds what the request path needs to know about a command, so that one look-up suffices.
+type commandSpec struct {
+	cmd      *command.Command // nil for an unknown command
+	class    route.Class
+	scope    freshness.Scope
+	screened bool // the command needs the special-case checks in client.screen before it is routed
+	observed bool // the proxy inspects its reply or its script; see Engine.noticeFor and upstream.prepareScripts
+	late     bool // FLUSHALL or MIGRATE: the node may send the reply without the replication position of the write
+	slow     bool // a read whose duration can grow with the data (slowreads.go)
+
+	isNewerRead func(args [][]byte) bool // nil for most commands; see route.NewerReadTest
+}
+
+var (
+	specs       = buildSpecs() // by command ID
+	unknownSpec = commandSpec{class: route.Write}
+)
+
+func buildSpecs() []commandSpec {
+	all := make([]commandSpec, command.Count)
+	for _, parent := range command.All {
+		for _, c := range append([]*command.Command{parent}, parent.Subs...) {
+			k := route.ClassOf(c)
+			all[c.ID] = commandSpec{
+				cmd: c, class: k, scope: freshness.ScopeOf(c), isNewerRead: route.NewerReadTest(c),
+				screened: k == route.Block || groupAnswers[c.ID] != nil || killsScript(c),
+				observed: k == route.Users || slices.Contains(observedCommands, c) || scriptUseOf(c) != noScripts,
+				late:     c.Full == "flushall" || c.Full == "migrate", slow: mayBeSlow(c),
+			}
+		}
+	}
+	return all
+}
+
+// specOf returns the commandSpec for cmd. A nil cmd stands for an unknown command.
+func specOf(cmd *command.Command) *commandSpec {
+	if cmd == nil {
+		return &unknownSpec
+	}
+	spec := &specs[cmd.ID]
+	if spec.cmd != cmd { // a learned command has the ID of the built-in one that it is routed like
+		learned := *spec
+		learned.cmd = cmd
+		return &learned
+	}
+	return spec
+}
+
+// dispatch routes one request: it chooses the shard, then the target, such as the master, a replica or
+// the proxy itself. It returns false if the request has to wait, in which case the request stays in
+// the input and is dispatched again later.
+func (c *client) dispatch(args [][]byte, frame []byte) bool {
+	eng := c.loop.engine
+	if c.awaitsAnswer || c.completion != nil || c.pending >= eng.cfg.ClientMaxPipeline || c.current.isBlocked() {
+		return false
+	}
+	cmd := command.Lookup(args[0])
+	if cmd == nil {
+		if resp.IsHTTP(args[0]) {
+			dropClient(c, "closing client that sent an HTTP request to the Redis port")
+			return true
+		}
+		var pass, done bool
+		if cmd, pass, done = c.loop.learner.describe(c, args); !pass {
+			return done
+		}
+	} else if cmd.Subs != nil {
+		cmd = cmd.Resolve(args)
+	}
+	c.lastCommand = cmd
+	if c.router != nil {
+		return c.router.dispatch(cmd, args, frame)
+	}
+	if c.rehearser != nil {
+		return c.rehearser.dispatch(cmd, args, frame)
+	}
+	return c.dispatchTo(c.loop.shards[0], cmd, args, frame)
+}
+
+// dispatchTo chooses the target of a request within a shard. It returns false if the request has to wait.
+func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, frame []byte) bool {
+	eng, spec, pool := c.loop.engine, specOf(cmd), c.upstreams.to(sh)
+	k := spec.class
+	if spec.screened || !c.access.authenticated || c.shared != nil {
+		if k = route.ClassOfRequest(cmd, args); cmd == infoCommand && !c.tx.inMulti && asksForConditions(args) {
+			k = route.Session
+		}
+		if pass, done := c.screen(pool, cmd, k, args, frame); !pass {
+			return done
+		}
+	}
+	state := route.State{InMulti: c.tx.inMulti, HasDedicated: c.dedicated != nil, Policy: eng.policy}
+	if c.current != nil {
+		state.PendingAt = c.current.target()
+	} else if eng.masterOnly.active(eng) {
+		state.Policy = route.MasterOnly
+	}
+	switch route.Choose(k, state) {
+	case route.ToMaster:
+		return c.send(pool.master, spec, k, pool.shard.fresh.KeysOf(spec.scope, c.upstreams.key.db, cmd, args), frame)
+	case route.ToReplica:
+		return c.read(pool, spec, args, frame)
+	case route.ToDedicated:
+		return c.sendDedicated(pool, cmd, k, args, frame)
+	case route.ToProxy:
+		return c.serve(cmd, args)
+	case route.ToTransaction:
+		return c.queue(cmd, args, frame)
+	case route.Unsupported:
+		return c.reply(notThroughProxy(cmd))
+	}
+	return false
+}
+
+// screen handles the uncommon cases that precede routing: unauthenticated clients, subscribers,
+// commands about all nodes (such as INFO), and XREAD from $. It returns pass == true if routing should
+// continue. Otherwise, done reports whether the request has been handled (true) or has to wait
+// (false).
+func (c *client) screen(pool *upstreamPool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) (pass, done bool) {
+	local := k == route.Session || k == route.SessionControl
+	if killsScript(cmd) && killsDirectly(c, pool.shard, cmd, args) {
+		return false, killScript(c, pool.shard, cmd, args)
+	}
+	if pass, done := screenLogin(c, cmd, args, local); !pass {
+		return false, done
+	}
+	switch {
+	case local:
+	case c.shared != nil && k != route.Subscribe && c.onlySubscriber(c.proto()):
+		return false, !c.current.changesSubscriptions() && c.reply(onlySubscribersCommands(args))
+	case c.tx.inMulti:
+	case pool.shard.aggregates(cmd) && cmd.ArityOK(len(args)):
+		return false, c.askGroup(pool, cmd, args, frame)
+	case k == route.Block:
+		return lookUpStreams(c, pool, cmd, args), false
+	}
+	return true, false
+}
+
+// screenLogin stops the request of a client that has to log in first. local is true for a command that
+// the proxy answers itself. The results are those of client.screen.
+func screenLogin(c *client, cmd *command.Command, args [][]byte, local bool) (pass, done bool) {
+	if !c.access.authenticated && !(cmd != nil && cmd.Has(command.NoAuth)) {
+		if cmd != nil && !cmd.ArityOK(len(args)) {
+			return false, reject(c, cmd, wrongArity(cmd))
+		}
+		if in, known := c.access.mayEnter(local); !in {
+			return false, known && demandLogin(c)
+		}
+	}
+	return true, false
+}
+
+// read queues a read that a replica may serve. If the client already has reads pending on a replica,
+// the new read goes to the same replica. If that replica cannot serve it, read returns false, and the
+// request waits for the pending replies.
+func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, frame []byte) bool {
+	fresh, db := pool.shard.fresh, c.upstreams.key.db
+	keys := fresh.KeysOf(spec.scope, db, spec.cmd, args)
+	needs := freshness.Requirement{Position: *c.reads.token(pool.shard), HasCursor: spec.class == route.Scan, MayBeSlow: spec.slow}
+	needs.IsNewer = spec.isNewerRead != nil && spec.isNewerRead(args)
+	fresh.Require(&needs, keys, db, spec.cmd, args)
+	u := c.current
+	if u == nil {
+		c.reads.replicaChecked = false
+		if u = pool.chooseReader(&c.reads, &needs); spec.slow && u == pool.master {
+			u = pool.slowReader(&c.reads, &needs, spec.cmd, args)
+		}
+		if u == nil {
+			if spec.slow && pool.shard.awaitsLongRead(spec.cmd, args) {
+				c.reads.waitingSince = 0
+			}
+			return c.awaitReplica(pool)
+		}
+	} else {
+		if !c.reads.replicaChecked {
+			c.reads.replicaChecked = u.takesReads(c.loop.engine.policy == route.ReplicaOnly)
+		}
+		if !c.reads.replicaChecked || !u.isFresh(&c.reads, &needs) {
+			return false
+		}
+	}
+	c.reads.waitingSince = 0
+	return c.send(u, spec, route.Read, keys, frame)
+}
+
+// send queues the client's request for sending to a node through u, or through the upstream that the
+// client is already using. It returns false if the request has to wait.
+func (c *client) send(u *upstream, spec *commandSpec, k route.Class, keys freshness.Bucket, frame []byte) bool {
+	if c.current != nil {
+		u = c.current
+	}
+	ready := u.ready()
+	if !ready {
+		if ok, expired := c.fitsHold(u); expired {
+			c.loop.stats.Unavailable++
+			return c.reply(u.unavailableReply())
+		} else if !ok {
+			return false
+		}
+	}
+	e := entry{client: c, cmd: spec.cmd, repliesLeft: 1, kind: kindWrite, keys: keys, noReply: c.muted()}
+	if k.Repeatable() {
+		e.kind = kindRead
+	} else {
+		c.reads.lastWrite = c.loop.engine.clock.coarse()
+	}
+	if spec.observed {
+		u.prepareScripts(spec.cmd, frame)
+		e.extra = c.loop.engine.noticeFor(spec.cmd, k, frame)
+	} else if spec.class == route.Scan && u.shard.redisTerm() != 0 {
+		e.extra = tagCursorOfShard(u.shard, frame)
+	}
+	c.loop.stats.countRequest(u, k)
+	// The rest of this function does the work of c.enqueue. Calling c.enqueue would check u.ready
+	// again and copy e twice.
+	if !ready {
+		e.heldSince = u.countHeld(len(frame))
+	}
+	c.addPending(u)
+	u.queue.push(e, frame)
+	u.settleSoon()
+	return true
+}

@@ -1,0 +1,134 @@
+package engine
+
+import (
+	"bytes"
+	"time"
+
+	"holdfast/backend/netio"
+	"holdfast/backend/resp"
+)
+
+// drainInterval is how often the proxy checks, during shutdown, whether all clients have disconnected.
+const drainInterval = 5 * time.Millisecond
+
+// Drain waits up to drain-timeout for pending requests. It stops accepting and reading, unblocks blocked
+// clients, and closes each client after its last reply.
+func (eng *Engine) Drain() {
+	if err := eng.server.Listen(nil); err != nil { // the server has already stopped
+		return
+	}
+	enough := time.NewTimer(eng.cfg.DrainTimeout)
+	defer enough.Stop()
+	for eng.clients.Load() > 0 {
+		// Do this in every iteration, because a new client may have been accepted since the last one.
+		eng.eachLoop((*loop).closeAnswered)
+		select {
+		case <-enough.C:
+			eng.log.Warn("drain-timeout expired with replies still pending: closing the remaining clients to finish the shutdown", "clients", eng.clients.Load())
+			return
+		case <-eng.server.Done():
+			return
+		case <-time.After(drainInterval):
+		}
+	}
+}
+
+// closeAnswered closes every client after its last reply.
+func (l *loop) closeAnswered() {
+	for _, c := range l.clients {
+		if !c.leaving {
+			c.closeWhenAnswered()
+		}
+		if !c.closed {
+			c.unblocker.unblock(c.current)
+		}
+	}
+}
+
+// unblocker ends the blocking command of a client during shutdown.
+type unblocker struct {
+	askedAt uint32 // when CLIENT UNBLOCK was last sent, in ms since the proxy started; 0 if never
+}
+
+// unblockAgain is how long a node has to answer before it is asked again to unblock a client.
+const unblockAgain = 100 * time.Millisecond
+
+// unblock sends CLIENT UNBLOCK for the blocking command in u, if there is one. Closing the connection
+// instead could lose an element that the node is popping at that moment. The request is repeated until
+// the command returns, because the node may not have received the command yet.
+func (b *unblocker) unblock(u *upstream) {
+	if u == nil || !u.dedicated || !u.ready() || u.conn.clientID == 0 || u.queue.inFlight() == 0 || u.queue.peek().kind != kindBlocking {
+		return
+	}
+	if clock := u.loop.engine.clock; b.askedAt == 0 || clock.since(b.askedAt) >= unblockAgain {
+		b.askedAt = clock.now()
+		own := u.shard.ownPool().master
+		own.push(entry{repliesLeft: 1, kind: kindOwn}, resp.AppendCommand(nil, "CLIENT", "UNBLOCK", itoa(int(u.conn.clientID)), "ERROR"))
+	}
+}
+
+// isUnblocked reports whether frame is the error caused by the CLIENT UNBLOCK that the proxy sends
+// during shutdown. The client is closed without seeing the error, as if the server had shut down.
+func (b *unblocker) isUnblocked(frame []byte) bool {
+	return b.askedAt != 0 && bytes.HasPrefix(frame, []byte("-UNBLOCKED client unblocked "))
+}
+
+// A client that shuts down its sending side may have disconnected, or may be waiting for replies, as
+// `printf … | nc -N` does. The proxy cannot tell which, so it closes the client:
+//
+//  1. after the last reply, even with subscriptions or an open transaction;
+//  2. immediately if a command blocks or is about to, as Redis does, because an element popped later
+//     would be lost;
+//  3. as soon as its requests would have to wait for a master. The application has probably timed out
+//     and will retry elsewhere, so the unsent requests are dropped.
+
+// Ended is called by netio when the client has shut down its sending side. It reports whether the
+// connection should stay open for the outstanding replies.
+func (c *client) Ended(*netio.Conn) (stay bool) {
+	if c.hasAllReplies() || c.awaitsMoreThanReplies() {
+		return false
+	}
+	c.halfClosed = true
+	c.loop.halfClosed[c] = struct{}{}
+	return true
+}
+
+// hasAllReplies reports whether everything that the client has sent is answered.
+func (c *client) hasAllReplies() bool {
+	return c.pending == 0 && !c.stalled && !c.awaitsAnswer && c.completion == nil
+}
+
+// awaitsMoreThanReplies reports whether the client's requests are waiting for a master to become
+// available, or include a blocking command.
+func (c *client) awaitsMoreThanReplies() bool {
+	u := c.current
+	return c.overflowSince != 0 || c.router.awaitsMaster() || u != nil && (u.isDown() || u.dedicated && u.queue.hasBlocking())
+}
+
+// isDown reports whether the upstream has lost its connection or its master, or cannot get one. A
+// new upstream, which has not tried yet, is not down.
+func (u *upstream) isDown() bool {
+	return !u.ready() && (u.downReason != "" || !u.shard.serves)
+}
+
+// closeIfDone closes the connection if the client has all its replies and is either marked for closing
+// or has shut down its sending side.
+func (c *client) closeIfDone() {
+	if c.leaving && c.pending == 0 && !c.awaitsAnswer && c.completion == nil || c.halfClosed && c.hasAllReplies() {
+		c.loop.fence.release(c)
+		c.conn.CloseAfterWrite()
+	}
+}
+
+// closeHalfClosed closes the clients that have shut down their sending side and have requests in u, if
+// u is down and the requests would have to wait for a new connection.
+func (u *upstream) closeHalfClosed() {
+	if len(u.loop.halfClosed) == 0 || !u.isDown() {
+		return
+	}
+	for c := range u.loop.halfClosed {
+		if c.current == u || c.router.awaitsMaster() {
+			c.conn.Close()
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package engine
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"holdfast/backend/netio"
+	"holdfast/backend/netio/memlimit"
+	"holdfast/conf"
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/monitor"
+	"holdfast/proxy/internal/nodeconn"
+	"holdfast/proxy/internal/rehearsal"
+	"holdfast/proxy/internal/route"
+	"holdfast/proxy/internal/scripts"
+	"holdfast/proxy/internal/settings"
+	"holdfast/proxy/internal/tasks"
+)
+
+// Shared is what the process gives to the engine. The engine knows nothing else about the process.
+type Shared struct {
+	Config    *conf.ProxyConfig // as the process was started with; it must not change
+	Log       *slog.Logger
+	Settings  *settings.Settings
+	Nodes     *nodeconn.Dialer // its Source discovers the shards
+	Monitor   *monitor.Monitor
+	Server    *netio.Server // runs the event loops, and passes new connections to Accept
+	Memory    *memlimit.Limit
+	Tasks     *tasks.Group     // owns the goroutines that do blocking work for a client
+	Rehearsed *rehearsal.Tally // counts the requests that cluster-rehearsal finds
+	Info      func() string    // returns the text of INFO proxy without blocking
+}
+
+// Engine holds what all event loops share. Its exported methods are safe for concurrent use.
+type Engine struct {
+	cfg       *conf.ProxyConfig
+	log       *slog.Logger
+	settings  *settings.Settings
+	source    *discovery.Source
+	nodes     *nodeconn.Dialer
+	monitor   *monitor.Monitor
+	server    *netio.Server
+	memory    *memlimit.Limit
+	tasks     *tasks.Group
+	rehearsed *rehearsal.Tally
+	info      func() string
+
+	policy   route.Policy
+	sharded  bool                 // keys are spread over shards by slot
+	eventual bool                 // "consistency eventual": any replica within max-replica-lag may serve a read
+	strong   bool                 // "consistency strong": the master serves all reads, after confirming that it is still the only master
+	own      nodeconn.Credentials // with which the proxy logs in to the nodes for its own requests
+	clock    *clock
+	fresh    *freshness.Table // how far a replica must have replicated to serve each key; nil if replicas serve no reads or consistency is eventual
+	masters  masters
+	reload   reloadState
+
+	hold         holdBudget // counts the requests that wait for a master
+	counters     clientCounters
+	clients      atomic.Int64
+	dedicated    atomic.Int64
+	nextID       atomic.Int64
+	lastActivity lastActivity
+
+	masterOnly     masterOnly
+	newSubscribers atomic.Int32 // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
+	plainMaster    atomic.Bool  // the master directive names a plain Redis, which reports no replication positions
+	lookups        lookupGate
+	scripts        scripts.Table // the scripts that clients have sent to a plain Redis
+	userChanges    atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy
+	doubted        atomic.Uint32 // clock time of the last sign that the master may reject commands (an OOM error or a configuration change); 0 if none
+
+	directFanouts   chan struct{} // has one element for each running fanout.askDirectly
+	scanOrder       scanOrderCache
+	publishedEvents cluster.RecentMessages // what clients have published on the keyspace channels of a cluster
+
+	mu       sync.Mutex
+	loops    []*loop
+	progress map[string]*freshness.Progress // replication progress by node address
+}
+
+// New returns an engine without clients.
+func New(s Shared) *Engine {
+	cfg := s.Config
+	eng := &Engine{
+		cfg: cfg, log: s.Log, settings: s.Settings, source: s.Nodes.Source, nodes: s.Nodes, monitor: s.Monitor,
+		server: s.Server, memory: s.Memory, tasks: s.Tasks, rehearsed: s.Rehearsed, info: s.Info,
+		policy: s.Settings.Policy, sharded: len(cfg.Cluster) > 0, eventual: cfg.Consistency == "eventual", strong: cfg.Consistency == "strong",
+		own: s.Nodes.Own, clock: newClock(), directFanouts: make(chan struct{}, maxDirectFanouts), progress: map[string]*freshness.Progress{},
+	}
+	eng.masters.serving, eng.masters.changed = map[int]*topology.Topology{}, map[int]bool{}
+	if eng.policy != route.MasterOnly && !eng.eventual {
+		eng.fresh = freshness.NewTable()
+	}
+	// Requests that wait for a master get at most half of the clients' memory, so that they alone cannot cause evictions.
+	eng.hold.maxBytes, eng.hold.maxCommands = min(cfg.HoldMaxBytes, eng.clientBudgets()[processBudget]/2), int64(cfg.HoldMaxCommands)
+	s.Settings.OnChange = eng.applySettings
+	return eng
+}
+
+// loopOf returns the loop of a connection, creating it if necessary.
+func (eng *Engine) loopOf(conn *netio.Conn) *loop {
+	l, _ := conn.Loop().Local.(*loop)
+	if l == nil {
+		l = newLoop(eng, conn.Loop())
+		eng.mu.Lock()
+		eng.loops = append(eng.loops, l)
+		eng.mu.Unlock()
+		l.install(eng.source.Current()) // the topology may have changed before l was added to p.loops
+	}
+	return l
+}
+
+// eachLoop runs fn asynchronously on every loop.
+func (eng *Engine) eachLoop(fn func(*loop)) {
+	for _, l := range eng.allLoops() {
+		l.io.Post(func() { fn(l) })
+	}
+}
+
+// sumLoops runs fn on every loop, waits, and returns the sum of the results. The result is meaningless
+// once the proxy has stopped.
+func (eng *Engine) sumLoops(fn func(*loop) int) (sum int) {
+	loops := eng.allLoops()
+	results := make(chan int, len(loops))
+	for _, l := range loops {
+		l.io.Post(func() { results <- fn(l) })
+	}
+	for range loops {
+		select {
+		case n := <-results:
+			sum += n
+		case <-eng.server.Done():
+			return 0
+		}
+	}
+	return sum
+}
+
+func (eng *Engine) allLoops() []*loop {
+	eng.mu.Lock()
+	defer eng.mu.Unlock()
+	return append([]*loop(nil), eng.loops...)
+}

@@ -1,0 +1,253 @@
+package engine
+
+import (
+	"errors"
+	"net"
+
+	"holdfast/backend/command"
+	"holdfast/backend/netio"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/reload"
+	"holdfast/proxy/internal/route"
+)
+
+// arrival is the new process's state while it adopts a convoy, the batch of clients that move together
+// during a reload. Clients that shared an event loop in the previous process also share one here. I/O
+// on all connections stays suspended until the last one has been adopted.
+type arrival struct {
+	engine  *Engine
+	items   []*reload.ConvoyItem
+	stripes map[reload.Place]int // gives each transferred set of node connections a new sessionKey.stripe; the numbers are negative, to avoid clashes with existing sets
+	loops   map[int]*loop        // the local event loop for each loop index of the previous process
+	clients map[int64]*client
+	links   map[*reload.ConvoyItem]*upstream
+}
+
+// takeConvoy adopts the clients that move together with their shared connections, and returns their number.
+func (eng *Engine) takeConvoy(items []*reload.ConvoyItem) int {
+	a := &arrival{engine: eng, items: items, stripes: map[reload.Place]int{}, loops: map[int]*loop{}, clients: map[int64]*client{}, links: map[*reload.ConvoyItem]*upstream{}}
+	for i, item := range a.items {
+		if a.stripes[item.Set.Place] == 0 {
+			a.stripes[item.Set.Place] = -1 - i
+		}
+		if item.Member != nil {
+			a.placeClient(item)
+		}
+	}
+	for _, item := range a.items {
+		if item.Link != nil {
+			a.placeLink(item)
+		}
+	}
+	return eng.sumLoops(a.resume)
+}
+
+func (a *arrival) poolOf(l *loop, s reload.Set) *upstreamPool {
+	return l.anyShard().poolFor(a.engine.keyOf(s.Key, a.stripes[s.Place]))
+}
+
+// upstreamOf returns the upstream that takes over the shared connection in item.
+func (a *arrival) upstreamOf(l *loop, item *reload.ConvoyItem) *upstream {
+	return a.poolOf(l, item.Set).set.to(l.shardOf(item.Link.Upstream)).withRole(item.Link.Role)
+}
+
+// place registers the item's first connection with an event loop, with its I/O suspended. It waits
+// until the given callback has created the connection's handler on that loop.
+func (a *arrival) place(item *reload.ConvoyItem, m netio.Moved, session func(*loop, *netio.Conn) netio.Session) {
+	if l := a.loops[item.Set.Loop]; l != nil {
+		m.Loop = l.io
+	}
+	m.Conn, m.Session = item.Conns[0], func(nc *netio.Conn) netio.Session {
+		nc.Freeze()
+		a.loops[item.Set.Loop] = a.engine.loopOf(nc)
+		return session(a.loops[item.Set.Loop], nc)
+	}
+	if err := a.engine.server.Adopt(&m); err != nil && !errors.Is(err, net.ErrClosed) {
+		a.engine.log.Warn("cannot adopt a connection of the previous process during a proxy reload", "err", err)
+		reload.CloseConns(item.Conns)
+	}
+}
+
+func (a *arrival) placeClient(item *reload.ConvoyItem) {
+	s := item.Member.Client
+	a.place(item, netio.Moved{Unread: s.Unread, Unsent: s.Unsent}, func(l *loop, nc *netio.Conn) netio.Session {
+		a.clients[s.ID] = l.adoptSession(nc, s, a.stripes[item.Set.Place])
+		return a.clients[s.ID]
+	})
+}
+
+func (a *arrival) placeLink(item *reload.ConvoyItem) {
+	s := item.Link.Upstream
+	if s.Connection == nil {
+		return
+	}
+	a.place(item, netio.Moved{Unread: s.Connection.Unread, Dialled: true}, func(l *loop, nc *netio.Conn) netio.Session {
+		u := a.upstreamOf(l, item)
+		if u.conn != nil { // two connections that had different logins in the previous process have the same login here; keep only the first
+			return nil
+		}
+		a.links[item] = u
+		return u.adoptConn(nc, s)
+	})
+}
+
+// withRole returns the pool's upstream that has the role r, creating the upstream if necessary.
+func (pool *upstreamPool) withRole(r reload.LinkRole) *upstream {
+	switch r {
+	case reload.BroadcastLink:
+		return pool.sharedBroadcast().u
+	case reload.IdleLink:
+		u := pool.newDedicated(nil)
+		u.idleSince = pool.loop.engine.clock.coarse()
+		pool.idle = append(pool.idle, u)
+		return u
+	case reload.DryRunLink:
+		return pool.dryRunUpstream()
+	}
+	return pool.master
+}
+
+// resume finishes restoring the clients and shared connections that were assigned to the loop l, and
+// restarts their I/O. It returns the number of these clients.
+func (a *arrival) resume(l *loop) int {
+	var clients []*client
+	links := a.linksOn(l)
+	for _, item := range a.items {
+		m := item.Member
+		if m == nil {
+			continue
+		}
+		if c := a.clients[m.Redirect]; c != nil && c.loop == l {
+			c.isRedirectTarget = true
+		}
+		switch c := a.clients[m.Client.ID]; {
+		case c == nil || c.loop != l:
+		case c.closed:
+			reload.CloseConns(item.Conns[1:])
+		default:
+			a.complete(c, item, links)
+			clients = append(clients, c)
+		}
+	}
+	for u, link := range links {
+		u.resumeLink(link)
+	}
+	if l.cluster != nil {
+		l.cluster.listeners.followLayout()
+	}
+	for _, c := range clients {
+		c.conn.Thaw()
+	}
+	return len(clients)
+}
+
+// linksOn returns the shared upstreams (request queues to a node) that event loop l has taken over in
+// a reload, each with its state from the old process. It includes upstreams that were not connected.
+func (a *arrival) linksOn(l *loop) map[*upstream]*reload.Link {
+	links := map[*upstream]*reload.Link{}
+	for _, item := range a.items {
+		switch link := item.Link; {
+		case link == nil || a.loops[item.Set.Loop] != l:
+		case a.links[item] != nil:
+			links[a.links[item]] = link
+		case link.Upstream.Connection == nil:
+			if u := a.upstreamOf(l, item); u.conn == nil { // links of several shards may map to one upstream here
+				links[u] = link
+			}
+		}
+	}
+	return links
+}
+
+// complete restores the parts of a client's state that have to wait until all clients and connections
+// have arrived: its dedicated upstream, tracking redirection, shared subscriptions and open
+// transaction.
+func (a *arrival) complete(c *client, item *reload.ConvoyItem, links map[*upstream]*reload.Link) {
+	m := item.Member
+	if s := m.Client.Upstream; s != nil {
+		c.adoptUpstream(s, item.Conns[1:])
+	}
+	if m.Redirect != 0 && trackingState(c) != nil { // a cluster does not take over tracking from another back end
+		to := a.clients[m.Redirect]
+		if to == nil {
+			to = &client{loop: c.loop, closed: true}
+		}
+		trackingState(c).redirect = &redirection{id: m.Redirect, to: to, broken: m.RedirectBroken}
+	}
+	for _, s := range m.Shared {
+		pool := a.poolOf(c.loop, s.Set)
+		if v := c.loop.cluster; v != nil {
+			v.listeners.hubOf(pool.set).topics.adopt(c, subKind(s.Kind), string(s.Name))
+			continue
+		}
+		b := pool.sharedBroadcast()
+		if links[b.u] == nil { // the subscriber connection did not arrive, so the client would miss messages
+			c.conn.CloseAfterWrite()
+			return
+		}
+		b.adopt(c, subKind(s.Kind), string(s.Name))
+	}
+	if m.Replay != nil {
+		replayTransaction(c, m.Replay)
+	}
+}
+
+// resumeLink restarts I/O on u, a node connection taken over in a reload, or reconnects it. It also
+// unsubscribes from the channels whose subscribers have not moved to this process.
+func (u *upstream) resumeLink(s *reload.Link) {
+	if u.broadcast != nil {
+		u.broadcast.adoptTopics(s.Names)
+	}
+	if s.Upstream.Connection == nil {
+		u.reconnect(s.Upstream)
+	} else if u.conn != nil {
+		u.conn.nc.Thaw()
+	}
+	u.followMaster()
+}
+
+// adoptTopics takes over the subscriptions that the connection had in the previous process, and ends those
+// without a subscriber in this one.
+func (b *broadcast) adoptTopics(names [3][][]byte) {
+	if v := b.u.loop.cluster; v != nil {
+		v.listeners.adoptFeed(b, names)
+		return
+	}
+	for kind := range names {
+		for _, name := range names[kind] {
+			if b.audiences[kind][string(name)] == nil {
+				b.unsubscribe(subKind(kind), string(name))
+			}
+		}
+	}
+}
+
+// keepForReplay saves a request that was just queued after MULTI, so that a new process can rebuild
+// the transaction after a reload. It does nothing if t.frames, the requests buffered for the master,
+// is enough to rebuild it. The first argument is the length that t.frames had without the request.
+func (t *transaction) keepForReplay(before int, request []byte) {
+	if len(t.parts) == 0 && !t.changesConnection {
+		return
+	}
+	if t.replay == nil {
+		t.replay = append(t.replay, t.frames[:before]...)
+	}
+	t.replay = append(t.replay, request...)
+}
+
+// replayTransaction rebuilds an open MULTI from the previous process by queueing its requests again.
+// This restores c.tx.parts, the commands that the proxy has to process itself at EXEC, which a reload
+// does not transfer.
+func replayTransaction(c *client, requests []byte) {
+	c.tx.commands, c.tx.bytes, c.tx.frames, c.tx.frameCount, c.tx.replay = 0, 0, nil, 0, requests
+	var parser resp.Requests
+	for {
+		args, n, err := parser.Next(requests)
+		if n == 0 || err != nil {
+			return
+		}
+		cmd := command.Find(args)
+		c.add(cmd, route.ClassOfRequest(cmd, args), args, requests[:n])
+		requests = requests[n:]
+	}
+}

@@ -1,0 +1,239 @@
+package engine
+
+import (
+	"syscall"
+	"time"
+
+	"holdfast/proxy/internal/reload"
+)
+
+// moveState is a client's progress in moving to the new process during a reload.
+type moveState uint8
+
+const (
+	staying   moveState = iota // served normally; not yet ready to move
+	stopped                    // further requests are suspended; the client moves after its last pending reply
+	offered                    // the client's state is being sent to the new process, which may already have accepted it
+	immovable                  // the client cannot move, and is closed when the handover ends
+)
+
+// offerClients suspends the input of some clients so that their pending requests finish, and offers
+// the clients with nothing in flight to the new process. It returns the number of clients that the
+// handover still has to wait for.
+func (l *loop) offerClients(h *handover) (left int) {
+	waiting := 0
+	for _, c := range l.clients {
+		if c.moving == stopped && c.conn.Untaken() == 0 && !c.current.isBlocked() { // count the suspended clients, which maxStopped limits, except slow readers and those in a blocking command
+			waiting++
+		}
+	}
+	for _, c := range l.clients {
+		if c.moving < offered && (!c.canEverMove() || h.convoy == nil && c.redirection() != nil) { // a suspended client may have begun to close in the meantime
+			c.markImmovable()
+		}
+		if c.moving == immovable {
+			continue
+		}
+		if c.moving < offered && h.leavesToConvoy(c) {
+			if c.keep(); !h.canCarry(c) || c.conn.Untaken() > 0 { // this client moves later, together with others (moveConvoy); wait for its buffers to drain now, because that step waits only briefly
+				left++
+			}
+			continue
+		}
+		left++
+		if c.moving == staying && waiting < maxStopped && h.canStop(c) && !unknownToReleases(c) {
+			waiting++
+			c.moving, c.awaitsAnswer = stopped, true
+			if c.router != nil {
+				c.router.wait.cancel() // the request is still in the input, so the new process begins it again
+			}
+		}
+		if c.moving == stopped && c.hasOnlyBlocked() {
+			h.offerClient(c)
+		}
+	}
+	return left
+}
+
+// mayBeInOtherProcess reports whether, because a reload is in progress, the client with the given id
+// may be in the other proxy process. A request that refers to that id has to wait until both its
+// sender and that client are in the new process.
+func (l *loop) mayBeInOtherProcess(id int64) bool {
+	r := &l.engine.reload
+	if r.adopting.Load() {
+		return id <= r.lastID && l.clients[id] == nil
+	}
+	return r.clientsMove.Load() || r.handingOver.Load() && id > l.engine.nextID.Load()
+}
+
+func (h *handover) leavesToConvoy(c *client) bool { return h.convoy != nil && h.convoy.needs(c) }
+
+func (c *client) canEverMove() bool {
+	return c.conn.CanMove() && !c.leaving && !c.halfClosed
+}
+
+// canStop reports whether the client can be suspended in order to move to the new process: it is not
+// waiting for an internal query, and its buffers are small enough.
+func (h *handover) canStop(c *client) bool {
+	return !c.awaitsAnswer && c.completion == nil && c.query == nil && h.canCarry(c)
+}
+
+// canCarry reports whether the client's buffered input, output and transaction are small enough to
+// send to the new process.
+func (h *handover) canCarry(c *client) bool {
+	size := c.conn.UnreadBytes() + c.conn.Unsent() + c.tx.bytes
+	return size <= maxMoved || size <= maxMovedLate && time.Now().After(h.lateAt)
+}
+
+// canMove reports whether e is a blocking command whose reply the new process can receive in place of
+// this one after a reload.
+func (e *entry) canMove() bool {
+	return e.kind == kindBlocking && e.cmd != nil && e.repliesLeft == 1 && e.extra.onReply == nil && e.extra.lostNumber == 0
+}
+
+// offerClient offers a client to the new process. It does nothing if the client's connections cannot
+// be transferred yet.
+func (h *handover) offerClient(c *client) {
+	if !h.canCarry(c) { // the client's buffers have grown too large to transfer since it was suspended
+		c.keep()
+		return
+	}
+	settle := func(moved bool) {
+		if moved {
+			c.loop.io.Post(c.movedAway)
+		} else {
+			c.loop.io.Post(c.markImmovable)
+		}
+	}
+	if state, fds := c.pack(); state != nil && h.out.Offer(&reload.Offer{ID: c.id, Parcels: []reload.Parcel{{Message: state, FDs: fds}}, Settle: settle}) {
+		c.moving = offered
+	}
+}
+
+// pack suspends I/O on the client's connections, and returns the client's state and duplicates of the
+// file descriptors for the new process. The state is nil if a connection cannot be transferred yet.
+func (c *client) pack() (s *reload.Client, fds []int) {
+	if c.pending > 0 && c.dedicated != nil && c.current != c.dedicated { // it watches on one shard and is blocked on another
+		c.tx.loseWatch()
+		c.dedicated.discard()
+		c.dedicated = nil
+	}
+	u := c.ownUpstream()
+	if u != nil && !u.freeze(c.pending) {
+		return nil, nil
+	}
+	c.loop.fence.release(c)
+	c.conn.Freeze()
+	own, ok := c.conn.Share()
+	if !ok {
+		return nil, nil // some replies have not been written to the socket yet
+	}
+	if s = c.state(own); u != nil {
+		if s.Upstream, fds = u.share(c.pending); s.Upstream == nil {
+			syscall.Close(own.Fd)
+			return nil, nil
+		}
+	}
+	if c.monitors && c.router != nil {
+		addClusterMonitor(s)
+	}
+	if t := c.upstreams.key.tracker; t != nil {
+		t.addTo(s)
+	}
+	return s, append([]int{own.Fd}, fds...)
+}
+
+// ownUpstream returns the upstream that only this client uses: either the one that it keeps between
+// requests, or the one that runs its blocking command. It returns nil if there is neither.
+func (c *client) ownUpstream() *upstream {
+	if c.dedicated != nil {
+		return c.dedicated
+	}
+	return c.current // the upstream that runs the client's blocking command, or nil if there is none
+}
+
+// freeze suspends I/O on the upstream's connection so that it can move to the new process. The
+// parameter blocked is the number of blocking commands that may remain unanswered. freeze returns
+// false if the upstream cannot move yet, because its connection is being replaced or other replies are
+// outstanding.
+func (u *upstream) freeze(blocked int) bool {
+	uc := u.conn
+	if uc == nil {
+		return u.queue.len() == 0 && u.isDown()
+	}
+	idle := uc.takesRequests() && u.graceTimer == nil && u.lost == nil && !u.subscriptionsLost &&
+		u.queue.len() <= blocked && !uc.large.discarding && uc.nc.Unsent() == 0
+	if !idle || !u.loop.engine.server.Relay(uc.nc) {
+		uc.nc.Thaw()
+		return false
+	}
+	uc.nc.Freeze()
+	return true
+}
+
+// share suspends I/O on the upstream's connection to a node, so that the new proxy process can take it
+// over in a reload. It returns the upstream's state and, if it is connected, a duplicate of its file
+// descriptor. The state is nil if the upstream cannot move yet.
+func (u *upstream) share(blocked int) (s *reload.Upstream, fds []int) {
+	if !u.freeze(blocked) {
+		return nil, nil
+	}
+	if s = u.state(); u.conn == nil {
+		return s, nil
+	}
+	shared, ok := u.conn.nc.Share()
+	if !ok {
+		return nil, nil
+	}
+	s.Connection = u.conn.state(shared)
+	return s, []int{shared.Fd}
+}
+
+// offerNoMore stops moving clients one by one to the new proxy process during a reload. This process
+// resumes serving the clients that were to move that way but have not been offered to the new process
+// in time.
+func (l *loop) offerNoMore(h *handover) int {
+	for _, c := range l.clients {
+		if c.moving != offered && !h.leavesToConvoy(c) {
+			c.markImmovable()
+		}
+	}
+	return 0
+}
+
+// keepClients resumes serving all clients that the new proxy process has not taken over in a reload.
+func (l *loop) keepClients() int {
+	for _, c := range l.clients {
+		c.keep()
+	}
+	return 0
+}
+
+func (c *client) keep() {
+	if c.moving == stopped || c.moving == offered {
+		c.awaitsAnswer = false
+		c.conn.Thaw()
+		if u := c.ownUpstream(); u != nil {
+			if u.dedicated && u.conn != nil {
+				u.conn.nc.Thaw()
+			}
+			u.settleSoon() // the upstream may have to reconnect
+		}
+		c.loop.wake(c)
+	}
+	c.moving = staying
+}
+
+func (c *client) markImmovable() {
+	c.keep()
+	c.moving = immovable
+}
+
+// movedAway closes this process's copies of a client's connections after the new process has accepted
+// the client.
+func (c *client) movedAway() {
+	if !c.closed {
+		c.discardDedicated()
+		c.conn.Close()
+	}
+}

@@ -1,0 +1,288 @@
+package engine
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"holdfast/proxy/internal/nodeconn"
+	"holdfast/proxy/internal/reload"
+)
+
+// convoy is the batch of clients that move to the new process together during a reload, because they
+// cannot move individually:
+//
+//   - Subscribers that share a connection would miss or repeat messages on another connection.
+//   - A client whose password has changed is logged in only on the connections that it shares.
+//   - A client with CLIENT TRACKING REDIRECT must be in the same process as its target.
+//
+// These clients move to the new process last, together with their shared connections to the master
+// (called links). The batch also includes clients whose state an earlier Holdfast release could not
+// take over. The batch is prepared in three steps, and all event loops finish each step before the
+// next begins:
+//
+//  1. The proxy stops processing the clients' requests, and delivers their outstanding replies.
+//  2. I/O on their connections to the master is suspended. Further messages wait in the sockets.
+//  3. The clients' state is serialized, with all messages that were read until then.
+//
+// The new process accepts or rejects the whole batch of clients at once. A client that is not ready
+// for the transfer in time is disconnected.
+type convoy struct {
+	stale map[nodeconn.Credentials]bool // logins that the master now refuses
+	loops map[*loop]*convoyLoop
+}
+
+// convoyLoop is one event loop's part of the convoy, the batch of clients that move to the new process
+// together.
+type convoyLoop struct {
+	handover *handover
+	convoy   *convoy
+	loop     *loop
+	index    int
+	deadline time.Time                   // when the current step stops waiting for slow clients
+	links    map[*upstream]*upstreamConn // the shared request queues already serialized for the new process, each with its connection to the master or nil
+	frozen   map[*client]bool            // per client: true if I/O on its dedicated connection is suspended, or if it has no such connection
+	parcels  []reload.Parcel
+}
+
+// convoyStepTimeout is how long each step of preparing a batch of clients for a reload (convoy.assemble)
+// waits for a client that does not read its replies.
+const convoyStepTimeout = 3 * time.Second
+
+// needs reports whether c cannot move to the new process individually, and so has to be part of this
+// batch of clients that move together.
+func (v *convoy) needs(c *client) bool {
+	return c.shared != nil || c.redirection() != nil || c.isRedirectTarget || unknownToReleases(c) ||
+		c.access.authenticated && v.stale[c.upstreams.key.cred]
+}
+
+// unknownToReleases reports whether an earlier Holdfast release would be unable to take over c in a
+// reload. That is the case if c has an open MULTI with commands that the proxy must handle itself, or
+// has a WAIT pending on a plain Redis.
+func unknownToReleases(c *client) bool {
+	u := c.current
+	return c.tx.replay != nil || u.isBlocked() && u.queue.at(u.queue.tail-1).requests() > 1
+}
+
+// staleLogins returns the credentials of logged-in clients that the master now refuses.
+func (eng *Engine) staleLogins() map[nodeconn.Credentials]bool {
+	var mu sync.Mutex
+	inUse := map[nodeconn.Credentials]bool{}
+	eng.sumLoops(func(l *loop) int {
+		mu.Lock()
+		defer mu.Unlock()
+		for _, c := range l.clients {
+			if cred := c.upstreams.key.cred; c.access.authenticated && !(cred.Login && cred == eng.own) {
+				inUse[cred] = true
+			}
+		}
+		return 0
+	})
+	mu.Lock()
+	defer mu.Unlock()
+	return eng.monitor.RefusedLogins(maps.Keys(inUse))
+}
+
+// moveConvoy offers the remaining clients and their shared connections to the new process as one
+// batch.
+func (h *handover) moveConvoy() error {
+	v := h.convoy
+	v.loops = map[*loop]*convoyLoop{}
+	for i, l := range h.engine.allLoops() {
+		v.loops[l] = &convoyLoop{handover: h, convoy: v, loop: l, index: i, links: map[*upstream]*upstreamConn{}, frozen: map[*client]bool{}}
+	}
+	err := v.assemble(h)
+	if h.engine.tasks.Context().Err() != nil { // skip the cleanup: the event loops may still be serializing clients
+		return err
+	}
+	header := &reload.Client{ID: reload.ConvoyID}
+	o := &reload.Offer{ID: reload.ConvoyID, Parcels: []reload.Parcel{{Message: header}}, Settle: v.settle}
+	for _, share := range v.loops {
+		o.Parcels = append(o.Parcels, share.parcels...)
+	}
+	if header.ConvoySize = len(o.Parcels) - 1; err == nil && header.ConvoySize > 0 {
+		h.out.Offer(o)
+		return nil
+	}
+	o.Close()
+	v.settle(false)
+	return err
+}
+
+// assemble prepares the batch of clients for its transfer to the new process in three steps, each run
+// on all event loops: suspend the clients, suspend their connections to the master, and serialize the
+// clients.
+func (v *convoy) assemble(h *handover) error {
+	limit := time.Now().Add(h.timeout())
+	for _, step := range []func(*convoyLoop) int{(*convoyLoop).stop, (*convoyLoop).freeze, (*convoyLoop).pack} {
+		deadline := time.Now().Add(convoyStepTimeout)
+		if limit.Before(deadline) {
+			limit = deadline
+		}
+		err := h.repeat(limit, func(l *loop) int {
+			share := v.loops[l]
+			if share == nil { // the loop was started by a TLS client after v.loops was filled
+				return 0
+			}
+			share.deadline = deadline
+			return step(share)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stop suspends the processing of this loop's client requests. It is the first step in moving a batch
+// of clients to the new process during a reload. It returns the number of clients that are not ready
+// for the next step yet.
+func (s *convoyLoop) stop() (left int) {
+	for _, c := range s.loop.clients {
+		if c.moving == immovable || !c.canEverMove() {
+			c.markImmovable()
+			c.closeWhenAnswered() // this client cannot move to the new process, and its requests would keep a shared connection from moving
+			continue
+		}
+		if c.moving == staying && s.handover.canStop(c) {
+			c.moving, c.awaitsAnswer = stopped, true
+		}
+		if !c.hasOnlyBlocked() || c.moving == staying && time.Now().Before(s.deadline) {
+			left++
+		}
+	}
+	return left
+}
+
+// freeze suspends I/O on this loop's connections to the master, so that they can move to the new
+// process with their clients during a reload. It returns the number of connections that could not be
+// suspended yet.
+func (s *convoyLoop) freeze() (left int) {
+	for _, c := range s.loop.clients {
+		if c.moving != stopped || !c.hasOnlyBlocked() {
+			continue
+		}
+		u := c.ownUpstream()
+		if s.frozen[c] = u == nil || u.freeze(c.pending); !s.frozen[c] {
+			left++
+		}
+	}
+	for pool := range s.loop.pools {
+		for u, role := range s.convoy.linksOf(pool) {
+			if _, packed := s.links[u]; !packed && !s.packLink(u, role) {
+				left++
+			}
+		}
+	}
+	return left
+}
+
+// linksOf returns the upstreams of a pool that have to move to the new process: the shared subscriber
+// connection, and connections that cannot be reopened because the master no longer accepts their
+// password.
+func (v *convoy) linksOf(pool *upstreamPool) map[*upstream]reload.LinkRole {
+	links := map[*upstream]reload.LinkRole{}
+	if v.stale[pool.set.key.cred] && pool.set.sessions > 0 && pool.set.key.tracker == nil {
+		links[pool.master], links[pool.dryRun] = reload.MasterLink, reload.DryRunLink
+		for _, u := range pool.idle {
+			links[u] = reload.IdleLink
+		}
+		maps.DeleteFunc(links, func(u *upstream, _ reload.LinkRole) bool { return u == nil || u.conn == nil })
+	}
+	if pool.broadcast.any() {
+		links[pool.broadcast.u] = reload.BroadcastLink
+	}
+	return links
+}
+
+func (s *convoyLoop) packLink(u *upstream, role reload.LinkRole) bool {
+	state, fds := u.share(0)
+	if state == nil {
+		return false
+	}
+	link := &reload.Link{Role: role, Upstream: state}
+	if u.broadcast != nil {
+		for kind, audiences := range u.broadcast.audiences {
+			link.Names[kind] = sortedNames(audiences)
+		}
+	}
+	if s.links[u] = u.conn; u.conn != nil {
+		u.conn.open = false // the connection is moving to the new process, so send nothing more on it
+	}
+	s.parcels = append(s.parcels, reload.Parcel{Message: reload.ConvoyItem{Set: s.describe(u.set), Link: link}, FDs: fds})
+	return true
+}
+
+// pack serializes this loop's suspended clients for their transfer to the new process during a reload.
+// It returns the number of clients that could not be serialized yet and should be tried again.
+func (s *convoyLoop) pack() (left int) {
+	for c, frozen := range s.frozen {
+		if !frozen || c.moving != stopped || !c.canEverMove() {
+			continue
+		}
+		if state, fds := c.pack(); state != nil {
+			c.moving = offered
+			s.parcels = append(s.parcels, reload.Parcel{Message: s.itemOf(c, state), FDs: fds})
+		} else if time.Now().Before(s.deadline) {
+			left++
+		}
+	}
+	return left
+}
+
+func (s *convoyLoop) itemOf(c *client, state *reload.Client) reload.ConvoyItem {
+	m := &reload.Member{Client: state, Replay: c.tx.replay}
+	state.SharedSubscriptions = [3][][]byte{} // the shared subscriptions are sent in m.Shared instead
+	if r := c.redirection(); r != nil {
+		m.Redirect, m.RedirectBroken = r.id, r.broken
+	}
+	if c.shared != nil {
+		for kind, names := range c.shared {
+			for name, b := range names {
+				m.Shared = append(m.Shared, reload.Shared{Set: s.describe(b.u.set), Kind: kind, Name: []byte(name)})
+			}
+		}
+	}
+	return reload.ConvoyItem{Set: s.describe(c.upstreams), Member: m}
+}
+
+func (s *convoyLoop) describe(set *upstreamSet) reload.Set {
+	return reload.Set{Key: set.key.state(s.loop.engine), Place: reload.Place{Loop: s.index, Stripe: set.key.stripe}}
+}
+
+// settle tells each event loop whether the new process has accepted this batch of clients. If moved is
+// true, the loops close their copies of the connections. Otherwise they resume serving the clients.
+func (v *convoy) settle(moved bool) {
+	for l, share := range v.loops {
+		if moved {
+			l.io.Post(share.leave)
+		} else {
+			l.io.Post(share.resume)
+		}
+	}
+}
+
+func (s *convoyLoop) leave() {
+	for _, c := range s.loop.clients {
+		if c.moving == offered {
+			c.movedAway()
+		} else {
+			c.markImmovable()
+			c.closeWhenAnswered()
+		}
+	}
+	for u := range s.links {
+		u.disconnect("the connection has moved to the next process", false)
+	}
+}
+
+func (s *convoyLoop) resume() {
+	s.loop.keepClients()
+	for u, uc := range s.links {
+		if uc != nil && u.conn == uc {
+			uc.open = true
+			uc.nc.Thaw()
+			u.sendHeld()
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package engine
+
+import "holdfast/proxy/internal/reload"
+
+// In a reload, a hub's connections move to the new process like those of any shared subscriber
+// (handover_convoy.go), so no message is lost. A monitor's connections are opened again.
+
+// adoptFeed makes b, a subscriber connection of the previous process with the given topics, part of its
+// hub. The hub's clients must have been adopted.
+func (s *clusterListeners) adoptFeed(b *broadcast, names [3][][]byte) {
+	b.hub = s.hubOf(b.u.set)
+	for kind := range names {
+		for _, name := range names[kind] {
+			if t := (topic{subKind(kind), string(name)}); b.hub.topics.has(t) {
+				b.hub.record(b, t)
+			} else {
+				unsubscribeFeed(b, t)
+			}
+		}
+	}
+}
+
+// adoptListener takes over a monitor, or a client that had a dedicated connection for its subscriptions
+// because the previous process did not serve a cluster. It closes the client if that connection had other
+// state, which cannot be kept. A tracking client thereby learns that its cache is no longer valid.
+func (s *clusterListeners) adoptListener(c *client, from *reload.Upstream) {
+	subs := from.Subscriptions
+	if subs.Tracking != nil || subs.NoTouch || from.Blocked != nil || c.tx.watching {
+		c.leaving = true
+		c.loop.wake(c)
+		return
+	}
+	resubscribe(c, subs.Names)
+	if subs.Monitoring {
+		newMonitorTaps(c).start()
+	}
+}
+
+// addClusterMonitor marks the client as a monitor, in the form that a process with any back end accepts.
+func addClusterMonitor(s *reload.Client) {
+	if s.Upstream == nil {
+		s.Upstream = &reload.Upstream{Kept: true, SingleUse: true}
+	}
+	s.Upstream.Subscriptions = &reload.Subscriptions{Monitoring: true}
+}
+
+// In a reload, only a tracker's mode moves. The new process opens its own connections and invalidates all keys.
+
+// addTo records the client's tracking mode, in the form that a process with any back end accepts.
+func (t *tracker) addTo(s *reload.Client) {
+	if s.Upstream == nil {
+		s.Upstream = &reload.Upstream{}
+	}
+	s.Upstream.Kept, s.Upstream.SingleUse = true, true
+	s.Upstream.Subscriptions = &reload.Subscriptions{
+		Monitoring: t.client.monitors, Tracking: t.state.tracking, TracksAll: t.state.tracksAll, Caching: t.state.caching, HasTracker: true,
+	}
+}
+
+// adoptTracker restores what addTo has recorded, and removes it from s. A connection that has arrived for
+// WATCH or a blocking command is not tracked. It is closed after use, which invalidates all keys again.
+func adoptTracker(c *client, s *reload.Upstream) {
+	t, from := newTracker(c), s.Subscriptions
+	t.state = subscriptions{tracking: from.Tracking, tracksAll: from.TracksAll, caching: from.Caching}
+	t.flush()
+	t.review()
+	from.Tracking, s.Kept = nil, c.tx.watching
+}

@@ -1,0 +1,91 @@
+package engine
+
+import (
+	"net"
+
+	"holdfast/backend/netio"
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/reload"
+)
+
+// Inherit continues what the previous process has put into w with Bequeath. otherData tells that it served
+// another data set. Adopt must follow.
+func (eng *Engine) Inherit(w *reload.Welcome, otherData bool) {
+	eng.masterOnly.otherProcess.Store(true)
+	eng.reload.adopting.Store(true)
+	eng.reload.lastID, eng.reload.otherData, eng.reload.otherKind = w.NextID, otherData, (w.Cluster != nil) != eng.sharded
+	eng.nextID.Store(w.NextID)
+	eng.counters.store(w.Counters)
+	eng.scripts.Restore(w.Scripts)
+	if w.PausedMS > 0 {
+		eng.masterOnly.pausedUntil.Store(eng.clock.elapsed() + w.PausedMS)
+	}
+}
+
+// Adopt takes over the clients of the previous process, until that process exits.
+func (eng *Engine) Adopt(from reload.Inbox) {
+	n := 0
+	for a := range from.Arrivals {
+		if a.Client.ID == reload.ConvoyID {
+			n += eng.takeConvoy(a.Convoy)
+		} else if eng.takeClient(a.Client, a.Conns) {
+			n++
+		}
+	}
+	eng.awaitAdoptedSubscribers()
+	eng.log.Info("took over the clients of the previous process", "clients", n)
+	eng.resumeReplicaReads()
+	eng.reload.adopting.Store(false)
+}
+
+func (eng *Engine) takeClient(s *reload.Client, conns []net.Conn) bool {
+	if eng.reload.otherKind && restartBlocked(s) {
+		reload.CloseConns(conns[1:])
+	}
+	m := &netio.Moved{Conn: conns[0], Unread: s.Unread, Unsent: s.Unsent, Session: func(nc *netio.Conn) netio.Session { return eng.adopt(nc, s, conns[1:]) }}
+	err := eng.server.Adopt(m)
+	if err != nil {
+		eng.log.Warn("cannot adopt a client of the previous process: its connection could not be transferred during the reload", "client", s.ID, "err", err)
+		reload.CloseConns(conns)
+	}
+	return err == nil
+}
+
+// resumeReplicaReads allows reads from replicas again, once no other proxy process serves clients at
+// this address. This process does not know which writes the other process answered, but the master has
+// them all. So a replica must reach the master's current replication position before it serves reads.
+func (eng *Engine) resumeReplicaReads() {
+	loops := eng.allLoops()
+	if len(loops) == 0 || eng.fresh == nil {
+		eng.masterOnly.otherProcess.Store(false)
+		return
+	}
+	if eng.sharded { // its nodes report no positions, so every key counts as just written
+		eng.fresh.NoteWrite(freshness.AnyKey, eng.clock.elapsed())
+		eng.masterOnly.otherProcess.Store(eng.reload.handingOver.Load())
+		return
+	}
+	loops[0].io.Post(func() { loops[0].anyShard().resumeReplicaReads() })
+}
+
+func (sh *shard) resumeReplicaReads() {
+	l, a := sh.loop, sh.fresh
+	again := func() { l.io.After(positionRetry, sh.resumeReplicaReads) }
+	x := &extra{onFail: again, onReply: func(frame []byte) ([]byte, bool) {
+		v, _ := resp.Parse(frame)
+		at, ok := protocol.ParseEpochReply(v)
+		if !ok && sh.masterIsNative() { // the master did not report its replication position, for example because it is busy
+			again()
+			return nil, true
+		}
+		if ok {
+			a.Raise(freshness.AnyKey, at)
+		}
+		a.NoteWrite(freshness.AnyKey, l.engine.clock.elapsed())
+		l.engine.masterOnly.otherProcess.Store(l.engine.reload.handingOver.Load())
+		return nil, true
+	}}
+	sh.ownPool().master.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, epochRequest)
+}

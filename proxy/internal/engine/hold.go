@@ -1,0 +1,229 @@
+package engine
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"holdfast/backend/resp"
+)
+
+// While no master accepts requests, the proxy keeps ("holds") them in its queues, by these rules:
+//
+//  1. An upstream (a request queue for a node) that cannot send keeps its requests, in order, until it
+//     can.
+//  2. A request that has waited for hold-timeout is answered -UNAVAILABLE, which means that it
+//     was certainly not applied. A request that may have been sent to a master is never
+//     answered so.
+//  3. All held requests of the process together stay within hold-max-bytes and
+//     hold-max-commands. A client whose next request does not fit is not read from until there
+//     is room. Its hold-timeout runs anyway.
+//  4. When a client leaves, or sends no more, its unsent requests are dropped.
+//  5. In a cluster, one shard gets at most as much of those limits as is still free, so a shard that
+//     stays down leaves room for the others.
+
+// holdBudget counts and limits the requests that are waiting for a master, across all event loops.
+type holdBudget struct {
+	commands, bytes       atomic.Int64
+	maxCommands, maxBytes int64
+}
+
+func (b *holdBudget) full() bool {
+	return b.commands.Load() >= b.maxCommands || b.bytes.Load() >= b.maxBytes
+}
+
+// holdIsFull reports whether no more requests may wait for the shard. Each event loop has an equal part
+// of a shard's share.
+func (sh *shard) holdIsFull() bool {
+	b := &sh.loop.engine.hold
+	if sh.loop.cluster == nil {
+		return b.full()
+	}
+	loops := int64(sh.loop.engine.settings.Loops)
+	return sh.held.commands*loops >= b.maxCommands-b.commands.Load() || sh.held.bytes*loops >= b.maxBytes-b.bytes.Load()
+}
+
+// heldUsage counts the requests and bytes in one queue that are waiting for a master. They are
+// included in the process-wide total, holdBudget.
+type heldUsage struct{ commands, bytes int64 }
+
+func (h *heldUsage) set(sh *shard, commands, bytes int64) {
+	sh.held.commands += commands - h.commands
+	sh.held.bytes += bytes - h.bytes
+	b := &sh.loop.engine.hold
+	b.commands.Add(commands - h.commands)
+	b.bytes.Add(bytes - h.bytes)
+	h.commands, h.bytes = commands, bytes
+}
+
+func (h *heldUsage) release(u *upstream) {
+	if h.commands != 0 || h.bytes != 0 {
+		h.set(u.shard, 0, 0)
+	}
+	u.holdTimer.Stop()
+	u.holdTimer = nil
+}
+
+// countHeld counts a request of size bytes as waiting for a master, and returns the current time, from
+// which the request's hold-timeout runs.
+func (u *upstream) countHeld(size int) uint32 {
+	u.held.set(u.shard, u.held.commands+1, u.held.bytes+int64(size))
+	return u.loop.engine.clock.now()
+}
+
+// hold runs while requests cannot be sent to the node. It keeps them queued, fails those that have
+// waited for hold-timeout, and starts to reconnect.
+func (u *upstream) hold() {
+	u.closeHalfClosed()
+	u.startHoldTimes()
+	if v := u.loop.cluster; v != nil {
+		v.rehomeHeld(u)
+		v.rerouteHeld(u)
+		limitSilence(u)
+	}
+	u.expire()
+	u.held.set(u.shard, int64(u.queue.len()), int64(u.queue.bytes()))
+	if u.queue.len() > 0 || u.subscriptions != nil || u.broadcast.any() || u.userMayBeGone && u.set.sessions > 0 {
+		u.dial()
+	}
+	if first := u.queue.firstUnsent(); first != nil && u.holdTimer == nil {
+		left := u.loop.engine.cfg.HoldTimeout - u.loop.engine.clock.since(first.heldSince)
+		u.holdTimer = u.loop.io.After(max(left, 0)+time.Millisecond, func() {
+			u.holdTimer = nil
+			u.settleSoon()
+		})
+	}
+}
+
+// startHoldTimes starts the hold-timeout for each unsent request that has no start time yet. These
+// requests were queued while the node was still available.
+func (u *upstream) startHoldTimes() {
+	first := u.queue.firstUnsent()
+	if first == nil || first.heldSince != 0 {
+		return
+	}
+	now := u.loop.engine.clock.now()
+	for i := u.queue.sent; i != u.queue.tail; i++ {
+		if e := u.queue.at(i); e.heldSince == 0 {
+			e.heldSince = now
+		}
+	}
+}
+
+// expire fails the requests that have waited for hold-timeout. They are at the front of the queue.
+func (u *upstream) expire() {
+	for {
+		first := u.queue.firstUnsent()
+		if first == nil || u.loop.engine.clock.since(first.heldSince) < u.loop.engine.cfg.HoldTimeout {
+			return
+		}
+		if u.queue.inFlight() > 0 { // the master is unresponsive and has not been replaced
+			u.disconnect(fmt.Sprintf("%s did not answer within %s", u.conn.addr, u.loop.engine.cfg.HoldTimeout), false)
+			u.deliverLocalReplies()
+			continue
+		}
+		if u.conn != nil && first.endsWatch() {
+			u.disconnect("UNWATCH could not be sent in time", false)
+			u.deliverLocalReplies()
+			continue
+		}
+		if first.kind == kindLocalReply {
+			u.deliverLocalReplies()
+			continue
+		}
+		u.answerExpired(*first)
+	}
+}
+
+// answerExpired removes e, the oldest request in the queue, and answers it with an error because it
+// has waited for hold-timeout.
+func (u *upstream) answerExpired(e entry) {
+	u.queue.pop()
+	reply := u.unavailableReply()
+	if e.maybeExecuted() {
+		u.loop.stats.countOutcome(unknown)
+		reply = outcomeReply(unknown, &e, fmt.Sprintf("its connection was lost before it replied, and no master could be asked within %s: %s",
+			u.loop.engine.cfg.HoldTimeout, u.whyNotReady()))
+	} else {
+		u.loop.stats.Unavailable++
+	}
+	if e.client == nil {
+		e.giveUpOwn()
+	} else {
+		e.answer(reply)
+	}
+}
+
+// unavailableReply is the reply to a request that was certainly not applied.
+func (u *upstream) unavailableReply() []byte {
+	return resp.AppendError(nil, fmt.Sprintf("UNAVAILABLE no master took this request within %s: %s",
+		u.loop.engine.cfg.HoldTimeout, u.whyNotReady()))
+}
+
+// whyNotReady returns the reason why requests cannot be sent to the node, for error messages.
+func (u *upstream) whyNotReady() string {
+	t := u.shard.topology
+	switch {
+	case t == nil && u.loop.cluster != nil:
+		return u.loop.cluster.whyNoLayout()
+	case t == nil:
+		return "no sentinel has reported a master yet" + u.loop.engine.source.ErrorSummary()
+	case t.Reason != "":
+		return t.Reason
+	case !u.shard.serves:
+		return fmt.Sprintf("group %s is in phase %s", t.Group, t.Phase)
+	case u.downReason != "":
+		return u.downReason + u.loop.engine.source.NoFailoverReason()
+	}
+	return "the connection to " + u.addr() + " is not ready"
+}
+
+// fitsHold reports whether a request can be queued in u: either u can send, or hold-max-bytes and
+// hold-max-commands leave room for the request to wait. If not, the client is woken later to retry,
+// and expired is true once the client has waited for hold-timeout.
+func (c *client) fitsHold(u *upstream) (ok, expired bool) {
+	if u.ready() || !u.shard.holdIsFull() {
+		c.overflowSince = 0
+		return true, false
+	}
+	if c.halfClosed {
+		c.conn.Close()
+		return false, false
+	}
+	if c.overflowSince == 0 {
+		c.overflowSince = c.loop.engine.clock.now()
+		c.loop.overflow = append(c.loop.overflow, c)
+		c.loop.watchOverflow()
+	}
+	return false, c.loop.engine.clock.since(c.overflowSince) >= c.loop.engine.cfg.HoldTimeout
+}
+
+const overflowCheck = 50 * time.Millisecond
+
+func (l *loop) watchOverflow() {
+	if l.overflowTimer == nil && len(l.overflow) > 0 {
+		l.overflowTimer = l.io.After(overflowCheck, func() {
+			l.overflowTimer = nil
+			l.retryOverflow()
+		})
+	}
+}
+
+// retryOverflow wakes the clients whose next request was blocked by hold-max-bytes or
+// hold-max-commands, so that they try again.
+func (l *loop) retryOverflow() {
+	waiting := l.overflow
+	l.overflow = nil
+	for _, c := range waiting {
+		if c.closed || c.overflowSince == 0 {
+			continue
+		}
+		if !c.stalled { // no request is waiting any more
+			c.overflowSince = 0
+			continue
+		}
+		l.overflow = append(l.overflow, c)
+		l.wake(c)
+	}
+	l.watchOverflow()
+}

@@ -1,0 +1,149 @@
+package engine
+
+import (
+	"slices"
+	"time"
+)
+
+// closeIdleEvery is how often an event loop looks for idle clients and idle node connections to close.
+const closeIdleEvery = 5 * time.Second
+
+// closeIdle closes clients that have been idle for longer than the timeout directive allows. It also
+// closes the node connections that no client has used for dedicated-idle-timeout: pooled dedicated
+// connections, and those for a user and database that no session has any more.
+func (l *loop) closeIdle() {
+	cfg, now := l.engine.cfg, l.engine.clock.coarse()
+	idle := func(since uint32) time.Duration { return time.Duration(now-since) * time.Millisecond }
+	next := l.closeIdleClients()
+	for s := range l.pools {
+		for len(s.idle) > 0 && idle(s.idle[0].idleSince) > cfg.DedicatedIdleTimeout {
+			s.idle[0].discard()
+			s.idle = s.idle[1:]
+		}
+	}
+	for key, s := range l.upstreamSets {
+		switch {
+		case s.sessions > 0:
+			s.idleSince = 0
+		case s.idleSince == 0:
+			s.idleSince = max(1, now)
+		case idle(s.idleSince) > cfg.DedicatedIdleTimeout && s.close():
+			delete(l.upstreamSets, key)
+		}
+	}
+	l.idleTimer.Stop() // the timer is still pending if a change of the settings caused this call
+	l.idleTimer = l.io.After(next, l.closeIdle)
+}
+
+// closeIdleClients closes the clients that have been idle for longer than the timeout directive
+// allows, and returns the delay until the next check.
+func (l *loop) closeIdleClients() (next time.Duration) {
+	timeout, now := l.engine.settings.Current().Timeout, time.Now()
+	for _, c := range l.clients {
+		if idle := c.conn.SampleIdle(now); timeout > 0 && idle >= timeout && canTimeOut(c) {
+			l.engine.log.Debug("closing idle client", "addr", c.conn.RemoteAddr())
+			c.conn.Close()
+		}
+	}
+	if timeout > 0 {
+		return time.Second
+	}
+	return closeIdleEvery
+}
+
+// canTimeOut reports whether a client may be closed for being idle. As in Redis, subscribers, monitors
+// and clients that are waiting for a reply are exempt.
+func canTimeOut(c *client) bool {
+	waits := c.pending > 0 || c.stalled || c.awaitsAnswer || c.completion != nil || c.delayed != nil
+	return !waits && !c.monitors && c.subscriptionCount() == 0
+}
+
+// forgetUnused closes and removes this set of node connections immediately if no client session uses
+// it. Each combination of credentials and database has its own set, so a client could otherwise
+// accumulate sets by trying many combinations.
+func (s *upstreamSet) forgetUnused() {
+	if s.sessions == 0 && s.loop.upstreamSets[s.key] == s && s.close() {
+		delete(s.loop.upstreamSets, s.key)
+	}
+}
+
+// close closes all node connections of a set that no client session uses. It does nothing and returns
+// false if the set still has pending requests, single-client connections or subscriptions.
+func (s *upstreamSet) close() bool {
+	if slices.ContainsFunc(s.pools, (*upstreamPool).inUse) {
+		return false
+	}
+	for _, p := range s.pools {
+		p.close()
+	}
+	return true
+}
+
+func (s *upstreamPool) inUse() bool {
+	return len(s.dedicated) > 0 || s.master.queue.len() > 0 || s.dryRun != nil && s.dryRun.queue.len() > 0 || s.broadcast.any()
+}
+
+func (s *upstreamPool) close() {
+	s.master.close()
+	if s.dryRun != nil {
+		s.dryRun.close()
+	}
+	if s.broadcast != nil {
+		s.broadcast.u.close()
+	}
+	for _, u := range s.replicas {
+		u.close()
+	}
+}
+
+// A plain Redis closes connections that exceed its idle timeout. The proxy's connections can be idle
+// while their clients are active, because the proxy answers PING itself and buffers a transaction
+// until EXEC. The proxy therefore sends keep-alives: a closed connection would cost a client its WATCH
+// or its tracked keys, and the outcome of a write sent at that moment would be unknown.
+
+const (
+	keepAlivePeriod  = 800 * time.Millisecond // less than Redis's shortest idle timeout, one second
+	keepAliveSpacing = time.Millisecond       // keep-alives are sent less often if needed, so that on average they are at least this far apart
+)
+
+// emptyLine is the keep-alive that the proxy sends to a plain Redis to reset its idle timeout. Unlike
+// PING it has no reply, needs no permission, and appears neither in MONITOR nor in the command
+// statistics.
+var emptyLine = []byte("\r\n")
+
+// keepLinksAlive periodically sends an empty line on the idle connections to plain Redis servers.
+func (l *loop) keepLinksAlive() {
+	var spacing time.Duration
+	touch := func(upstreams ...*upstream) {
+		for _, u := range upstreams {
+			if u != nil && u.needsKeepAlive() {
+				u.conn.nc.Write(emptyLine)
+				spacing += keepAliveSpacing
+			}
+		}
+	}
+	if !l.engine.reload.handingOver.Load() { // skip during a reload, when the new process may be writing to the same sockets
+		for s := range l.pools {
+			touch(s.master, s.dryRun)
+			touch(s.replicas...)
+			touch(s.dedicated...)
+		}
+	}
+	l.keepAlive = l.io.After(max(keepAlivePeriod, spacing), l.keepLinksAlive)
+}
+
+// needsKeepAlive reports whether the connection is an idle one to a plain Redis.
+func (u *upstream) needsKeepAlive() bool {
+	if !u.ready() || u.conn.native || u.queue.len() > 0 || u.conn.nc.Unsent() > 0 {
+		return false
+	}
+	return u.subscriptions == nil || !u.subscriptions.caching // Redis would apply a pending CLIENT CACHING to the empty line instead of the next command
+}
+
+// startKeepAlive starts the event loop's keep-alive timer if uc is the loop's first connection to a
+// plain Redis.
+func (uc *upstreamConn) startKeepAlive() {
+	if l := uc.upstream.loop; !uc.native && l.keepAlive == nil {
+		l.keepAlive = l.io.After(keepAlivePeriod, l.keepLinksAlive)
+	}
+}

@@ -1,0 +1,150 @@
+package engine
+
+import (
+	"time"
+
+	"holdfast/backend/command"
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
+)
+
+// prepareFreshness runs when a connection to a node has opened. It updates the table that decides
+// whether a replica is recent enough to serve a read. An update is needed only if the node is a plain
+// Redis, or if no Holdfast sentinels manage it.
+func (uc *upstreamConn) prepareFreshness() {
+	u, a := uc.upstream, uc.shard.fresh
+	switch {
+	case a == nil:
+	case (!uc.native || u.shard.redisTerm() != 0) && !u.leadsToMaster():
+		a.ExpectPlain(u.loop.engine.clock.elapsed())
+	case uc.native && u.leadsToMaster() && u.shard.topology.Epoch == 0:
+		a.NoteMaster(uc.hello.RunID)
+		u.loop.engine.plainMaster.Store(false)
+	case !uc.node.native && u.loop.engine.cfg.Master != "" && len(u.pool.replicas) > 0:
+		a.ExpectPlain(u.loop.engine.clock.elapsed())
+		u.loop.engine.plainMaster.Store(true)
+	}
+}
+
+// noteAnswered records the node's replication position for the keys of the request e, so that later
+// reads of these keys avoid replicas that are further behind. It must be called before the reply is
+// forwarded.
+func (uc *upstreamConn) noteAnswered(e *entry, request []byte) {
+	a := uc.shard.fresh
+	if a == nil || e.keys == freshness.NoKeys {
+		return
+	}
+	k, writes := e.keys, e.mayHaveChanged()
+	if writes && a.WaitingMoves.Load() > 0 {
+		k = freshness.AnyKey
+	}
+	late := uc.native && !uc.positionIsNew && e.cmd != nil && (e.kind == kindBlocking || specs[e.cmd.ID].late)
+	if k != freshness.SeveralKeys && !late {
+		uc.raise(a, k, writes)
+		return
+	}
+	l := uc.upstream.loop
+	buckets := append(l.buckets[:0], k)
+	if k == freshness.SeveralKeys {
+		buckets = uc.bucketsIn(e.cmd, request)
+	}
+	l.buckets = buckets
+	for _, k := range buckets {
+		uc.raise(a, k, writes)
+	}
+	if late {
+		uc.askPositionOf(e.client, buckets)
+	}
+}
+
+// bucketsIn returns the buckets to which the keys of a request hash in freshness.Table, which records
+// per bucket how far a replica must have replicated to serve a read.
+func (uc *upstreamConn) bucketsIn(cmd *command.Command, request []byte) []freshness.Bucket {
+	l, db := uc.upstream.loop, uc.upstream.set.key.db
+	l.buckets = l.buckets[:0]
+	if !eachKey(&l.parser, cmd, request, func(key []byte) { l.buckets = append(l.buckets, uc.shard.fresh.BucketOf(db, key)) }) {
+		l.buckets = append(l.buckets, freshness.AnyKey)
+	}
+	l.parser.Release(request)
+	return l.buckets
+}
+
+func (uc *upstreamConn) raise(a *freshness.Table, k freshness.Bucket, writes bool) {
+	if uc.native {
+		a.Raise(k, uc.position)
+	}
+	if writes {
+		a.NoteWrite(k, uc.upstream.loop.engine.clock.elapsed())
+	}
+}
+
+// positionQuery asks the master for its replication position after a reply that did not report the
+// position. Until the answer arrives, only the master serves reads of the affected keys.
+type positionQuery struct {
+	shard  *shard
+	pin    *freshness.Pin
+	client *client // the client that received the original reply; may be nil
+}
+
+// positionRetry is the delay before a failed query for the master's replication position is repeated.
+const positionRetry = 100 * time.Millisecond
+
+func (uc *upstreamConn) askPositionOf(c *client, buckets []freshness.Bucket) {
+	u := uc.upstream
+	if pin := u.shard.fresh.Pin(uc.position.Epoch, buckets); pin != nil {
+		q := &positionQuery{u.shard, pin, c}
+		q.ask(u.pool.master)
+	}
+}
+
+func (q *positionQuery) ask(master *upstream) {
+	x := &extra{onFail: q.askAgain, onReply: func(frame []byte) ([]byte, bool) {
+		v, _ := resp.Parse(frame)
+		if at, ok := protocol.ParseEpochReply(v); ok {
+			q.answered(at)
+		} else {
+			q.askAgain()
+		}
+		return nil, true
+	}}
+	master.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, epochRequest)
+}
+
+// askAgain schedules another query for the master's replication position, as the proxy's own user. The
+// query is skipped if a newer master has taken over by then.
+func (q *positionQuery) askAgain() {
+	q.shard.loop.io.After(positionRetry, func() {
+		if !q.pin.Obsolete() {
+			q.ask(q.shard.ownPool().master)
+		}
+	})
+}
+
+func (q *positionQuery) answered(at protocol.Position) {
+	q.pin.Release(at)
+	if q.client != nil {
+		q.client.reads.observe(q.shard, at)
+	}
+}
+
+// noteWaitingMove records whether the client has a pending BLMOVE or BRPOPLPUSH. The flag is cleared when
+// all its requests are answered.
+func (r *readState) noteWaitingMove(sh *shard, waits bool) {
+	a := sh.fresh
+	if a == nil || r.waitsForMove == waits {
+		return
+	}
+	r.waitsForMove = waits
+	if waits {
+		a.WaitingMoves.Add(1)
+	} else {
+		a.WaitingMoves.Add(-1)
+	}
+}
+
+// keysOf returns the hash bucket of a request's keys in freshness.Table. For each bucket, that table
+// records the replication position that a replica must reach before it may serve reads of those keys.
+func (s *upstreamPool) keysOf(cmd *command.Command, args [][]byte) freshness.Bucket {
+	return s.shard.fresh.KeysOf(specOf(cmd).scope, s.set.key.db, cmd, args)
+}

@@ -1,0 +1,125 @@
+package engine
+
+import (
+	"time"
+
+	"holdfast/backend/netio"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/catalog"
+	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/freshness"
+)
+
+// loop holds the state of one event loop: its clients, its request queues for the nodes (upstreams),
+// and what it knows about the master and replicas. Only the event loop's goroutine accesses it.
+type loop struct {
+	engine  *Engine
+	io      *netio.Loop
+	shards  []*shard
+	cluster *clusterView // nil without a cluster
+
+	clients         map[int64]*client
+	halfClosed      map[*client]struct{} // the clients that have closed their sending side (drain.go)
+	upstreamSets    map[sessionKey]*upstreamSet
+	nodes           []*node
+	toSettle        []*upstream // upstreams with deferred work (upstream.settle), which runs when the current event handler returns
+	toSend          []*upstream // upstreams on which to call send at the end of the loop iteration
+	toResume        []*client   // stalled clients to resume when the handler ends
+	overflow        []*client   // clients blocked by hold-max-bytes or hold-max-commands
+	awaitingReplica []*client   // clients whose next read waits for a replica
+	urgentQueries   []*query    // the proxy's own queries to nodes that are abandoned after queryTimeout, oldest first
+	fence           messageFence
+	replicaWatch    replicaWatch
+	waitingHeads    map[*upstream]uint // queue position of each waiting upstream at the last call of stalledUpstreams; an unchanged position means no progress
+	keepAlive       *netio.Timer       // timer that keeps idle connections to plain Redis servers open; nil until the first such connection
+	idleTimer       *netio.Timer
+	overflowTimer   *netio.Timer
+	dedicated       int // number of upstreams (request queues for a node) that serve only one client at a time, including idle ones
+	ownSubscribers  int // number of single-client connections that carry pub/sub, MONITOR or tracking messages
+
+	learner learner
+	server  serverIdentity // empty until a master has answered HELLO
+
+	memory  memoryAudit
+	stats   stats
+	scratch []byte             // reusable buffer for requests that the proxy encodes
+	parser  resp.Requests      // parses a queued request again when its reply arrives
+	buckets []freshness.Bucket // reusable buffer in which bucketsIn collects the hash buckets of a request's keys
+
+	scriptParser resp.Requests // parses a request that may name scripts when it is queued
+}
+
+func newLoop(eng *Engine, io *netio.Loop) *loop {
+	l := &loop{engine: eng, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), upstreamSets: make(map[sessionKey]*upstreamSet)}
+	io.Local, l.replicaWatch.loop = l, l
+	l.learner = learner{l, catalog.Catalog{}}
+	l.memory.loop, l.memory.receiving = l, make(map[*upstreamConn]struct{})
+	l.shards = []*shard{{loop: l, fresh: eng.fresh}}
+	l.fence.loop, l.fence.shard = l, l.anyShard()
+	eng.clock.beginTurn(time.Now())
+	io.OnTurnBegin = eng.clock.beginTurn
+	io.OnHandled = l.settle
+	io.OnTurnEnd = l.sendQueued
+	if eng.sharded {
+		l.cluster = newClusterView(l)
+	}
+	l.install(eng.source.Current())
+	l.closeIdle()
+	return l
+}
+
+// install makes the loop route by m, unless m is empty.
+func (l *loop) install(m discovery.Map) {
+	if l.cluster != nil {
+		l.cluster.install(m.Layout)
+	} else if m.Shards != nil {
+		l.shards[0].setTopology(m.Shards[0])
+	}
+}
+
+// settle runs the work deferred by the current event handler, and repeats until that creates no more
+// work.
+func (l *loop) settle() {
+	for len(l.toSettle) > 0 || len(l.toResume) > 0 {
+		for i := 0; i < len(l.toSettle); i++ {
+			l.toSettle[i].settle()
+		}
+		clear(l.toSettle)
+		l.toSettle = l.toSettle[:0]
+		for i := 0; i < len(l.toResume); i++ {
+			l.toResume[i].resume()
+		}
+		clear(l.toResume)
+		l.toResume = l.toResume[:0]
+	}
+}
+
+// sendQueued sends the requests that were queued during this event loop iteration to the nodes.
+func (l *loop) sendQueued() {
+	for i := 0; i < len(l.toSend); i++ {
+		u := l.toSend[i]
+		u.willSend = false
+		u.send()
+	}
+	clear(l.toSend)
+	l.toSend = l.toSend[:0]
+}
+
+// wake schedules a stalled client to resume when the current event handler ends.
+func (l *loop) wake(c *client) {
+	if !c.willResume {
+		c.willResume = true
+		l.toResume = append(l.toResume, c)
+	}
+}
+
+// pools iterates over all upstream pools of the loop.
+func (l *loop) pools(yield func(*upstreamPool) bool) {
+	for _, s := range l.upstreamSets {
+		for _, p := range s.pools {
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package engine
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"strings"
+
+	"holdfast/backend/netio/admission"
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+)
+
+// A Holdfast master and the proxy both number the requests on a connection, and the master replicates
+// each write's reply together with the write (package backend). So after a connection is lost, the
+// next master can report the outcome of the requests that were in flight. The rules:
+//
+//  1. Unanswered requests keep their order and numbers until the next connection's handshake has asked
+//     the node for their outcomes. From then on, the node executes nothing more from the lost
+//     connection.
+//  2. A request that modified data gets the reply that the node stored.
+//  3. A request that modified nothing is resent if its command has no other side effects. The exception
+//     is a request whose client later wrote to the same keys successfully, because it would see that
+//     write. An EXEC after WATCH is reported as not executed.
+//  4. If the node has no information about a request, the outcome is unknown.
+//  5. The node's information must cover the whole time for which the requests were in flight. For a
+//     client in a blocking command, the node reports periodically that it is still blocked, so only the
+//     time since that report has to be covered.
+//  6. The number of requests in flight is limited to the number of replies that the node stores.
+
+// lostConn is a connection that was lost with requests in flight.
+type lostConn struct {
+	askNext     bool // the next connection's handshake must query the outcome of some requests
+	id          string
+	after       uint64            // number of requests that had been answered when the connection was lost
+	unchangedAt protocol.Position // a replication position at which no unanswered request had taken effect
+	runID       string            // run ID of the node process that reported the position in unchangedAt
+	addr        string
+	longRequest uint64 // sequence number of the request that the node reported as long-running; 0 if none
+}
+
+// requestsNumbered handles the reply to HOLDFAST LINK, which is the number of replies that the node
+// stores for the connection.
+func (uc *upstreamConn) requestsNumbered(v resp.Value) {
+	if v.Err() == nil && v.Kind == ':' && v.Int > 0 {
+		uc.numbersRequests, uc.window, uc.unchangedAt = true, int(v.Int), uc.position
+	}
+}
+
+// canNumberRequests reports whether the node should assign sequence numbers to the requests on this
+// connection. A master uses them to report outcomes after a lost connection; a replica only to
+// identify long-running requests.
+func (uc *upstreamConn) canNumberRequests() bool {
+	return uc.native && !uc.upstream.dryRun && (uc.upstream.leadsToMaster() || uc.hello.Can(protocol.CapShared))
+}
+
+// numberRequests adds two handshake steps: one asks for the outcomes of the requests that were in
+// flight on the previous connection, if necessary, and one makes the node number the requests on the
+// new connection.
+func (h *handshake) numberRequests(uc *upstreamConn) {
+	uc.id = newLinkID()
+	if lost := uc.upstream.lost; lost != nil && lost.askNext {
+		question := protocol.LinkPos{ID: lost.id, After: lost.after, At: lost.unchangedAt, RunID: lost.runID}
+		h.add(func(uc *upstreamConn, v resp.Value) string {
+			uc.outcomes = protocol.ParseLinkOutcomes(v)
+			if strings.HasPrefix(v.Text, "BUSY ") { // retry later: the script that keeps the node busy may be a request of the lost connection
+				return v.Text
+			}
+			return ""
+		}, question.Args()...)
+	}
+	shared := uc.hello.Can(protocol.CapShared) && !uc.upstream.dedicated
+	h.add(func(uc *upstreamConn, v resp.Value) string {
+		if v.Text == admission.Full {
+			uc.handshake.nodeFull = true
+			return v.Text
+		}
+		uc.requestsNumbered(v)
+		return ""
+	}, protocol.LinkArgs(uc.id, shared)...)
+}
+
+// setNumber records the sequence number that the request had on the lost connection. If e holds
+// several commands, as a transaction does, the number is that of the last command.
+func (e *entry) setNumber(number uint64) {
+	x := new(extra)
+	if e.extra != nil {
+		*x = *e.extra
+	}
+	x.lostNumber = number
+	e.extra = x
+}
+
+// number returns the sequence number that the request had on the lost connection, or 0 if it was not
+// in flight there.
+func (e *entry) number() uint64 {
+	if e.extra == nil {
+		return 0
+	}
+	return e.extra.lostNumber
+}
+
+// outcomeIn looks up a request by its sequence number in the outcomes that a node has reported. The
+// result is one of the constants executed (returned with the stored reply), replyTooLarge, unknown, or
+// sentAgain if the request changed nothing. known is nil if the node has no information.
+func outcomeIn(known *protocol.LinkOutcomes, number uint64) (outcome, []byte) {
+	if known == nil {
+		return unknown, nil
+	}
+	switch reply, found := known.Replies[number]; {
+	case found && len(reply) > 0:
+		return executed, reply
+	case found:
+		return replyTooLarge, nil
+	case number <= known.From:
+		return unknown, nil
+	}
+	return sentAgain, nil
+}
+
+// resolveLost handles the requests that were in flight when the previous connection was lost. The
+// newly connected node has reported which of them took effect. Based on that report, each request is
+// answered or queued again.
+func (u *upstream) resolveLost() {
+	lost, known := u.lost, u.conn.outcomes
+	if lost == nil {
+		return
+	}
+	u.lost, u.conn.outcomes = nil, nil
+	old := u.queue
+	u.queue = queue{}
+	later := laterWritesIn(&old, func(e *entry, _ bool) bool {
+		if e.number() == 0 {
+			return false
+		}
+		o, _ := outcomeIn(known, e.number())
+		return o != sentAgain
+	})
+	place := 0
+	old.each(func(e *entry, frame []byte, _ bool) {
+		place++
+		if e.number() == 0 {
+			u.queue.push(*e, frame)
+			return
+		}
+		if e.mayHaveKilled && lost.masterDied(u.conn) {
+			e.deadMasters++
+		}
+		e.mayHaveKilled = false
+		o, reply := lost.judge(u.conn, known, e, later.cover(e, frame, place))
+		if o == sentAgain {
+			e.extra.lostNumber = 0
+			u.queue.push(*e, frame)
+			return
+		}
+		u.loop.stats.countOutcome(o)
+		if c := e.client; c != nil { // later reads must see this request's effect
+			c.reads.observe(u.conn.shard, u.conn.position)
+		}
+		u.conn.noteAnswered(e, frame)
+		u.queue.push(newLocalReply(e, reply), nil)
+	})
+}
+
+// judge decides the outcome of the request e, which was in flight on the lost connection, and returns
+// the client's reply unless e is to be resent. The parameter next is the new connection. isOverwritten
+// is true if a later request of the same client may have written to the keys of e.
+func (lost *lostConn) judge(next *upstreamConn, known *protocol.LinkOutcomes, e *entry, isOverwritten bool) (o outcome, reply []byte) {
+	o, reply = outcomeIn(known, e.number())
+	repeatable := !e.mayHaveChanged() || o == sentAgain && changesDataAlone(e.cmd)
+	why := lostBeforeReply(lost.addr)
+	switch suspicion := lost.whySuspect(e, next); {
+	case o == executed:
+		return o, reply
+	case o == replyTooLarge:
+		why = connectionLost(lost.addr)
+	case suspicion != "" && repeatable:
+		o, why = suspected, suspicion
+	case isOverwritten:
+		o = overwritten
+	case o == sentAgain && e.extra.watched:
+		o = watchBroken
+	case repeatable:
+		return sentAgain, nil
+	default:
+		o = unknown
+	}
+	return o, outcomeReply(o, e, why)
+}
+
+// stillBlocked handles the node's report that the oldest request in flight is still blocked. It
+// records that none of the requests in flight had taken effect at the given replication position.
+func (uc *upstreamConn) stillBlocked(at protocol.Position) {
+	if q := &uc.upstream.queue; q.inFlight() > 0 && q.peek().kind == kindBlocking {
+		uc.unchangedAt = at
+	}
+}
+
+func newLinkID() string {
+	var id [16]byte
+	rand.Read(id[:]) // never fails
+	return hex.EncodeToString(id[:])
+}

@@ -1,0 +1,12 @@
+package engine
+
+import (
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+)
+
+func TestMain(m *testing.M) {
+	testkit.SetParallelism(4)
+	m.Run()
+}

@@ -1,0 +1,335 @@
+package engine
+
+import (
+	"bytes"
+	"slices"
+
+	"holdfast/backend/command"
+	"holdfast/backend/netio/bufpool"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/route"
+)
+
+// transaction is a session's MULTI and WATCH state. The proxy buffers the commands and sends them to the
+// master as one block at EXEC, so no transaction is ever left open on a shared connection. Only WATCH
+// needs a dedicated connection, because the node tracks watched keys per connection.
+type transaction struct {
+	commands   int        // number of commands queued since MULTI
+	bytes      int        // total bytes of the commands queued since MULTI
+	frames     []byte     // the RESP-encoded commands to send to the master at EXEC
+	frameCount int        // number of requests in frames
+	parts      []execPart // commands that the proxy must execute or observe at EXEC
+	replay     []byte     // the transaction's requests as received, to rebuild it after a reload; nil if the field "frames" is enough for that
+	pin        slotPin    // used only in a cluster
+
+	keys              freshness.Bucket // hash bucket of the keys that the commands read or write; AnyKey if they span several buckets
+	watchedKeys       int32            // number of keys given to WATCH, including repeated ones, for CLIENT LIST
+	inMulti           bool
+	checkedByMaster   bool // the master validates each command as it is queued after MULTI, before EXEC (dryrun.go)
+	aborted           bool // a command was rejected, so EXEC will fail
+	writes            bool // true if a command queued since MULTI may modify data
+	changesConnection bool // true if a command queued since MULTI changes connection state
+	watching          bool
+	watchPending      bool // the first WATCH is unanswered and may still fail
+	watchLost         bool // the connection with the WATCH was lost, so EXEC must return null
+}
+
+// block encodes the whole transaction (MULTI, the queued commands and EXEC) into buffer, overwriting
+// its contents, and returns the result.
+func (t *transaction) block(buffer []byte) []byte {
+	const multi, exec = "*1\r\n$5\r\nmulti\r\n", "*1\r\n$4\r\nexec\r\n" // lower case, so that MONITOR shows what most clients send
+	buffer = bufpool.Grow(buffer[:0], len(multi)+len(t.frames)+len(exec))
+	return append(append(append(buffer, multi...), t.frames...), exec...)
+}
+
+// abort records that a command of the transaction was refused.
+func (t *transaction) abort() {
+	if t.inMulti {
+		t.aborted = true
+	}
+}
+
+// reject sends an error reply for a command that the proxy refuses to execute. As in Redis, an open
+// transaction then fails at EXEC. If the rejected command is EXEC itself, the transaction is
+// discarded.
+func reject(c *client, cmd *command.Command, reply []byte) bool {
+	if cmd != execCommand {
+		c.tx.abort()
+		return c.reply(reply)
+	}
+	c.endWatch()
+	c.tx = transaction{}
+	if reason, ok := bytes.CutPrefix(reply, []byte("-ERR ")); ok {
+		reply = append([]byte(abortedBecause), reason...)
+	}
+	return c.reply(reply)
+}
+
+func (c *client) multiBegin([][]byte) bool {
+	if c.tx.inMulti {
+		return c.reply(appendError("ERR MULTI calls can not be nested"))
+	}
+	if free, known := c.access.mayDoEverything(false); !known {
+		return false
+	} else if !free {
+		return c.beginCheckedMulti()
+	}
+	c.tx.inMulti = true
+	return c.reply(ok)
+}
+
+// queue buffers a command that the client sent after MULTI, to be executed at EXEC.
+func (c *client) queue(cmd *command.Command, args [][]byte, frame []byte) bool {
+	refusal := c.tx.whyNotQueued(cmd, args, len(frame), int(c.loop.engine.settings.Current().ClientQueryBufferMax))
+	if refusal == nil && c.router != nil {
+		refusal = clusterTransaction{c}.admit(cmd, args)
+	}
+	checked := c.tx.checkedByMaster || transactionPool(c).shard.mayRejectCommands()
+	if checked {
+		tried := c.checkQueueing(cmd, frame, func(frame []byte) []byte {
+			if c.router != nil && objectsToSlot(frame) {
+				frame = queuedReply
+			}
+			if frame == nil || frame[0] == '-' {
+				c.tx.abort()
+			} else if refusal != nil {
+				return refusal
+			}
+			return frame
+		})
+		if !tried {
+			return false
+		}
+	}
+	if refusal != nil {
+		c.tx.abort()
+		return checked || c.reply(refusal)
+	}
+	k, before := route.ClassOfRequest(cmd, args), len(c.tx.frames)
+	c.add(cmd, k, args, frame)
+	c.tx.keepForReplay(before, frame)
+	if k := c.pinnedPool().keysOf(cmd, args); c.tx.keys == freshness.NoKeys && k != freshness.SeveralKeys {
+		c.tx.keys = k
+	} else if k != freshness.NoKeys && k != c.tx.keys {
+		c.tx.keys = freshness.AnyKey
+	}
+	c.tx.writes = c.tx.writes || !k.Repeatable()
+	return checked || c.reply(queuedReply)
+}
+
+// whyNotQueued returns the error for a command that cannot be part of a transaction; nil if it
+// can.
+func (t *transaction) whyNotQueued(cmd *command.Command, args [][]byte, size, limit int) []byte {
+	switch {
+	case cmd != nil && !cmd.ArityOK(len(args)):
+		return wrongArity(cmd)
+	case cmd != nil && cmd.Has(command.NoMulti):
+		return appendError("ERR Command not allowed inside a transaction")
+	case cmd != nil && route.ClassOf(cmd) == route.Sync:
+		return notThroughProxy(cmd)
+	case cmd != nil && cmd.Full == "client|tracking" && slices.ContainsFunc(args, func(a []byte) bool { return is(a, "redirect") }):
+		return appendError("ERR CLIENT TRACKING with REDIRECT is not possible inside a transaction through a proxy")
+	case t.bytes+size > limit:
+		return appendError("ERR the transaction is larger than client-query-buffer-limit")
+	}
+	return nil
+}
+
+func (c *client) exec([][]byte) bool {
+	switch {
+	case !c.tx.inMulti:
+		return c.reply(appendError("ERR EXEC without MULTI"))
+	case c.current != nil && c.current.dryRun: // wait: the master is still validating the commands sent after MULTI and may reject one
+		return false
+	case c.tx.aborted:
+		return c.execAborted()
+	case c.tx.watchLost:
+		c.endWatch()
+		c.tx = transaction{}
+		return c.reply(resp.AppendNullArray(nil, c.proto()))
+	case c.tx.commands == 0 && !c.tx.watching:
+		c.tx = transaction{}
+		return c.reply([]byte("*0\r\n"))
+	case c.router != nil:
+		return clusterTransaction{c}.exec()
+	}
+	if c.tx.changesConnection {
+		if c.pendingOutside(c.dedicated) {
+			return false
+		} else if !c.claim() {
+			c.tx = transaction{}
+			return true
+		}
+		c.dedicated.takesMessages()
+	}
+	u := c.pinnedPool().master
+	if c.dedicated != nil {
+		u = c.dedicated
+	}
+	if c.pendingOutside(u) {
+		return false
+	}
+	if ok, expired := c.fitsHold(u); expired {
+		c.endWatch()
+		c.tx = transaction{}
+		return c.reply(u.unavailableReply())
+	} else if !ok {
+		return false
+	}
+	block := c.tx.block(c.loop.scratch)
+	c.loop.scratch = block
+	n := int32(c.tx.frameCount) + 2
+	x, kind, muted := &extra{lastOnly: true, replies: n, watched: c.tx.watching}, kindWrite, c.muted()
+	if len(c.tx.parts) > 0 {
+		c.awaitExec(x, muted)
+	}
+	if !c.tx.writes && !c.tx.watching {
+		kind = kindRead
+	}
+	if x.watched {
+		x.reply = resp.AppendNullArray(nil, c.proto())
+	}
+	c.loop.stats.countRequest(u, route.Write)
+	c.reads.lastWrite = c.loop.engine.clock.coarse()
+	c.enqueue(u, entry{client: c, cmd: execCommand, repliesLeft: n, kind: kind, keys: c.tx.keys, extra: x, noReply: muted}, block)
+	c.loop.scratch = emptied(block)
+	bufpool.Put(c.tx.frames)
+	changed := c.tx.changesConnection
+	c.tx = transaction{}
+	if !changed { // if the transaction changes connection state, execAnswered releases the connection later
+		c.giveBackDedicated()
+	}
+	return true
+}
+
+// execAborted answers EXEC for a transaction in which a command was rejected. If the master is busy or
+// a client runs MONITOR, the proxy sends the master an empty MULTI/EXEC, so that the client sees the
+// BUSY error and monitors see the attempt.
+func (c *client) execAborted() bool {
+	u, asks := c.pinnedPool().master, c.pinnedPool().shard.busyMaster() != nil || c.loop.engine.masterOnly.active(c.loop.engine)
+	if asks && c.pendingOutside(u) {
+		return false
+	}
+	c.endWatch()
+	c.tx = transaction{}
+	if !asks {
+		return c.reply(errAborted)
+	}
+	x := &extra{replies: 2, lastOnly: true, onReply: func(frame []byte) ([]byte, bool) { return errAborted, frame[0] != '-' }}
+	c.enqueue(u, entry{client: c, cmd: multiCommand, repliesLeft: 2, kind: kindRead, extra: x, noReply: c.muted()}, emptyTransaction)
+	return true
+}
+
+// refusedBySteps is called with each of the node's replies to a transaction, and with the number of
+// replies still to come. It returns the reply to use instead. The proxy has already answered each
+// command with QUEUED, so if the node rejects one, the first such error is added to the EXEC reply. If
+// the ACL denied MULTI and the commands ran one by one, the EXEC reply says so. If the ACL denied only
+// EXEC, the second result is true: the transaction is still open on the node.
+func (x *extra) refusedBySteps(frame []byte, left int32) (reply []byte, stuck bool) {
+	switch {
+	case left == x.commands()-1:
+		x.multiRefused = frame[0] == '-'
+	case left > 0:
+		if x.reason == nil && frame[0] == '-' {
+			x.reason = bytes.Clone(bytes.TrimPrefix(frame, []byte("-")))
+		}
+		x.ranAlone = x.ranAlone || x.multiRefused && frame[0] != '-' && !bytes.Equal(frame, queuedReply)
+	case x.ranAlone:
+		return appendError("UNKNOWN outcome of EXEC: the user has lost the right to run MULTI, so the commands after it were executed one by one"), false
+	case x.reason != nil && bytes.Equal(frame, errAborted):
+		return append([]byte(abortedBecause), x.reason...), false
+	default:
+		return frame, bytes.HasPrefix(frame, []byte("-NOPERM ")) && !x.multiRefused
+	}
+	return frame, false
+}
+
+// abortedBecause begins a reply to EXEC that names the error which aborted the transaction.
+const abortedBecause = "-EXECABORT Transaction discarded because of: "
+
+var execCommand = command.Lookup([]byte("exec"))
+
+func (c *client) discard([][]byte) bool {
+	if !c.tx.inMulti {
+		return c.reply(appendError("ERR DISCARD without MULTI"))
+	}
+	if c.current != nil && c.current.dryRun { // wait: the master is still validating the commands sent after MULTI and may reject one
+		return false
+	}
+	c.endWatch()
+	c.tx = transaction{}
+	return c.reply(ok)
+}
+
+// watch sends WATCH on a dedicated connection, which the session keeps until the transaction is
+// over.
+func (c *client) watch(args [][]byte) bool {
+	if c.tx.checkedByMaster {
+		return c.checkQueueing(watchCommand, resp.AppendRequest(nil, args), func(frame []byte) []byte {
+			if refusesUser(frame) {
+				c.tx.abort()
+			} else if objectsToSlot(frame) {
+				return errWatchInMulti
+			}
+			return frame
+		})
+	}
+	if c.tx.inMulti {
+		return c.reply(errWatchInMulti)
+	}
+	if c.router != nil {
+		return clusterTransaction{c}.watch(args)
+	}
+	if c.pendingOutside(c.dedicated) {
+		return false
+	}
+	if !c.claim() {
+		return true
+	}
+	x := &extra{}
+	c.tx.watchedKeys += int32(len(args) - 1)
+	if !c.tx.watching {
+		c.tx.watching, c.tx.watchPending = true, true
+		answered := func(accepted bool) { // also clears watchLost, because a connection lost before this reply does not affect this WATCH
+			c.tx.watching, c.tx.watchPending, c.tx.watchLost = accepted, false, false
+			if !accepted {
+				c.tx.watchedKeys = 0
+			}
+			c.giveBackDedicated()
+		}
+		x.onFail = func() { answered(false) }
+		x.onReply = func(frame []byte) ([]byte, bool) {
+			answered(frame[0] != '-')
+			return nil, false
+		}
+	}
+	c.enqueue(c.dedicated, entry{client: c, cmd: watchCommand, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
+	return true
+}
+
+var errWatchInMulti = appendError("ERR WATCH inside MULTI is not allowed")
+
+var (
+	watchCommand   = command.Named("watch")
+	unwatchCommand = command.Named("unwatch")
+)
+
+// endsWatch reports whether the request clears a WATCH on the node: it is UNWATCH, or an EXEC after
+// WATCH.
+func (e *entry) endsWatch() bool { return e.cmd == unwatchCommand || e.extra != nil && e.extra.watched }
+
+func (c *client) unwatch([][]byte) bool {
+	c.endWatch()
+	return c.reply(ok)
+}
+
+// endWatch sends UNWATCH if the client is watching keys, and releases the dedicated connection if
+// nothing else needs it.
+func (c *client) endWatch() {
+	if c.tx.watching && c.dedicated != nil {
+		c.dedicated.push(entry{repliesLeft: 1, kind: kindOwn, cmd: unwatchCommand}, resp.AppendCommand(nil, "UNWATCH"))
+	}
+	c.tx.watching, c.tx.watchLost, c.tx.watchedKeys, c.tx.pin = false, false, 0, slotPin{}
+	c.giveBackDedicated()
+}

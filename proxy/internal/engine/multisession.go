@@ -1,0 +1,254 @@
+package engine
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"holdfast/backend/command"
+	"holdfast/backend/netio/bufpool"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/route"
+)
+
+// A transaction may contain commands that read or change the state of the client's connection. The
+// rules:
+//
+//  1. Commands that change state kept by the node (SELECT, SUBSCRIBE, CLIENT TRACKING …) run on the
+//     node, in order with the other commands, on a connection that the client has to itself. From the
+//     reply to EXEC the proxy learns what has changed.
+//  2. Commands that concern state kept by the proxy (CLIENT SETNAME, HELLO …) are not sent to the node.
+//     The proxy executes them after EXEC has succeeded, and inserts their replies into the EXEC reply.
+//  3. The client's next requests wait until the EXEC reply is complete.
+
+// execPart is a command in a transaction that needs work by the proxy when the reply to EXEC arrives:
+// the proxy either executes the command itself or inspects the node's reply to it.
+type execPart struct {
+	place   int // number of node replies that precede this command's reply
+	cmd     *command.Command
+	args    [][]byte
+	onReply func(frame []byte) (instead []byte, replace bool) // inspects or replaces the node's reply; nil if the proxy executes the command itself
+}
+
+// add puts a command into the transaction.
+func (c *client) add(cmd *command.Command, k route.Class, args [][]byte, frame []byte) {
+	c.tx.commands++
+	c.tx.bytes += len(frame)
+	if guard := slotGuardFor(c, cmd, args); guard != nil {
+		c.tx.addSlotGuard(guard)
+	}
+	p := execPart{place: c.tx.frameCount, cmd: cmd, onReply: standaloneInMulti(c, cmd, args, frame)}
+	switch {
+	case p.onReply != nil:
+	case k == route.Subscribe && c.shared == nil && c.router == nil:
+		c.tx.addSubscribe(&c.remoteState, cmd, args)
+		return
+	case k == route.Subscribe, k == route.Monitor, k == route.Session && !executedByNode(cmd):
+		for _, a := range args {
+			p.args = append(p.args, bytes.Clone(a))
+		}
+		c.tx.parts = append(c.tx.parts, p)
+		return
+	case cmd == selectCommand && c.router != nil: // in a cluster, it names the current database
+	case cmd == selectCommand:
+		p.onReply, c.tx.keys = c.databaseSelected(args), freshness.AnyKey
+	case k == route.Tracking:
+		p.onReply = c.trackingChanged(cmd, args)
+	case k == route.Caching && cmd != cachingCommand && c.redirection() == nil && c.upstreams.key.tracker != nil:
+		p.onReply = new(redirection).describe // hides the redirection to the tracker's feed
+	case k == route.Caching && cmd != cachingCommand && c.redirection() != nil:
+		p.onReply = trackingState(c).observe(cmd).onReply
+	case k == route.Block:
+		p.onReply = c.reads.terms.guard(c.loop.anyShard(), cmd)
+	default:
+		if x := c.loop.engine.noticeFor(cmd, k, frame); x != nil {
+			p.onReply = x.onReply
+		}
+	}
+	c.tx.changesConnection = c.tx.changesConnection || cmd == selectCommand && c.router == nil || k == route.Tracking
+	c.tx.addRequest(p, frame)
+}
+
+// addRequest appends frame to the requests that are sent to the node at EXEC. If p.onReply is set, it
+// also stores p, so that the callback receives this request's element of the EXEC reply.
+func (t *transaction) addRequest(p execPart, frame []byte) {
+	if p.onReply != nil {
+		t.parts = append(t.parts, p)
+	}
+	t.frames = append(bufpool.Grow(t.frames, len(frame)), frame...)
+	t.frameCount++
+}
+
+var selectCommand = command.Lookup([]byte("select"))
+
+// executedByNode reports whether cmd, which the proxy normally answers itself, is sent to the node
+// when it is part of a transaction.
+func executedByNode(cmd *command.Command) bool {
+	switch cmd.Name {
+	case "ping", "echo", "unwatch", "select":
+		return true
+	}
+	return false
+}
+
+func (c *client) databaseSelected(args [][]byte) func([]byte) ([]byte, bool) {
+	db, _ := integer(args[1])
+	return func(reply []byte) ([]byte, bool) {
+		if reply[0] == '+' {
+			key := c.upstreams.key
+			key.db = int(db)
+			c.dedicated.join(c.loop.upstreamsFor(key))
+			c.moveTo(c.loop.upstreamsFor(key))
+		}
+		return nil, false
+	}
+}
+
+// addSubscribe adds a command of the SUBSCRIBE family to the transaction. Redis sends one reply per
+// channel, so with several channels the EXEC reply would have more elements than its header announces.
+// The command is therefore split into one request per channel, which keeps the EXEC reply well-formed
+// for execAnswered to parse.
+func (t *transaction) addSubscribe(remote *remoteState, cmd *command.Command, args [][]byte) {
+	t.changesConnection = true
+	what, names := subscribeKinds[cmd.Name], args[1:]
+	if len(names) == 0 {
+		names = t.namesAfterMulti(remote, what.kind)
+	}
+	for _, name := range names {
+		name := string(name)
+		t.addRequest(execPart{place: t.frameCount, cmd: cmd, args: [][]byte{[]byte(name)}, onReply: func(reply []byte) ([]byte, bool) {
+			if reply[0] != '-' {
+				remote.subscriptions().change(what.kind, what.add, name)
+			}
+			return nil, false
+		}}, resp.AppendCommand(nil, cmd.Name, name))
+	}
+	if len(names) == 0 {
+		t.addRequest(execPart{}, resp.AppendCommand(nil, cmd.Name))
+	}
+}
+
+// namesAfterMulti returns the channels or patterns that the client will be subscribed to after the
+// commands queued so far have been executed.
+func (t *transaction) namesAfterMulti(remote *remoteState, kind subKind) (names [][]byte) {
+	after := subscriptions{}
+	if s := remote.subscriptions(); s != nil {
+		after.sets[kind] = maps.Clone(s.sets[kind])
+	}
+	for _, p := range t.parts {
+		if what, is := subscribeKinds[p.cmd.Name]; is && what.kind == kind {
+			after.change(kind, what.add, string(p.args[0]))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(after.sets[kind])) {
+		names = append(names, []byte(name))
+	}
+	return names
+}
+
+// awaitExec installs hooks in x that pass the reply to an EXEC request to execAnswered, and suspends
+// the client until that reply arrives.
+func (c *client) awaitExec(x *extra, muted bool) {
+	parts, commands := c.tx.parts, c.tx.commands
+	c.awaitsAnswer = true
+	x.changesConnection = c.tx.changesConnection
+	x.onReply = func(frame []byte) ([]byte, bool) { return c.execAnswered(parts, commands, frame, muted) }
+	x.onFail = func() { c.execAnswered(parts, commands, errAborted, muted) }
+}
+
+// execAnswered handles the node's reply to EXEC. If a command has a callback in the parts slice, the
+// callback receives that command's result. If the proxy must execute some of the commands itself,
+// execAnswered withholds the reply, and completeExec finishes it later.
+func (c *client) execAnswered(parts []execPart, commands int, frame []byte, muted bool) (instead []byte, replace bool) {
+	c.awaitsAnswer = false
+	c.loop.wake(c)
+	if c.closed {
+		return nil, false
+	}
+	defer c.giveBackDedicated()
+	if frame[0] != '*' || frame[1] == '-' { // nothing was executed, or the outcome is unknown
+		for _, p := range parts {
+			if p.onReply != nil {
+				p.onReply(errAborted)
+			}
+		}
+		return nil, false
+	}
+	x := &execCompletion{muted: muted}
+	reply := resp.AppendArray(nil, commands)
+	_, rest := cutLine(frame)
+	var replies resp.Replies
+	for place := 0; ; place++ {
+		for ; len(parts) > 0 && parts[0].place == place && parts[0].onReply == nil; parts = parts[1:] {
+			x.parts, x.before = append(x.parts, parts[0]), append(x.before, reply)
+			reply = nil
+		}
+		n, err := replies.Next(rest)
+		if n == 0 || err != nil {
+			break
+		}
+		one := rest[:n]
+		if rest = rest[n:]; len(parts) > 0 && parts[0].place == place {
+			if other, replace := parts[0].onReply(one); replace {
+				one = other
+			}
+			parts = parts[1:]
+		}
+		reply = append(reply, one...)
+	}
+	if len(x.parts) == 0 {
+		return reply, true
+	}
+	x.last = reply
+	c.completion = x
+	return nil, true
+}
+
+// execCompletion holds the partly assembled reply to EXEC while the proxy executes the commands of the
+// transaction that it handles itself, such as CLIENT SETNAME.
+type execCompletion struct {
+	parts    []execPart
+	before   [][]byte // before[i] holds the node's replies that go directly before the reply to parts[i]
+	last     []byte   // the node's replies that follow the last command that the proxy executes
+	reply    []byte   // the reply assembled so far
+	messages []byte   // Pub/Sub messages to deliver after the reply to EXEC
+	muted    bool
+}
+
+// completeExec runs the commands of a transaction that the proxy executes itself, such as CLIENT
+// SETNAME, in order. It returns early if a command has to wait. After the last command it sends the
+// reply to EXEC.
+func (c *client) completeExec() {
+	x := c.completion
+	for c.pending == 0 && !c.awaitsAnswer && !c.closed {
+		if len(x.parts) == 0 {
+			c.completion = nil
+			if !x.muted {
+				c.write(append(x.reply, x.last...))
+			}
+			c.write(x.messages)
+			return
+		}
+		p := x.parts[0]
+		x.reply = append(x.reply, x.before[0]...)
+		x.before[0] = nil // these replies must not be appended again if the command is retried
+		if done := c.executeOwn(p); !done {
+			return
+		}
+		x.parts, x.before = x.parts[1:], x.before[1:]
+	}
+}
+
+func (c *client) executeOwn(p execPart) bool {
+	switch route.ClassOf(p.cmd) {
+	case route.Subscribe:
+		if c.router != nil {
+			return subscribeInCluster(c, p.cmd, p.args)
+		}
+		return c.subscribeShared(p.cmd, p.args)
+	case route.Monitor:
+		return c.reply(appendError("ERR MONITOR isn't allowed for DENY BLOCKING client"))
+	}
+	return c.serve(p.cmd, p.args)
+}

@@ -1,0 +1,173 @@
+package engine
+
+import (
+	"time"
+
+	"holdfast/backend/netio"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/monitor"
+)
+
+// node is one loop's view of a master or replica.
+type node struct {
+	addr         string
+	runID        string // run ID seen on the latest connection; empty for plain Redis
+	native       bool
+	scanOrder    string              // identifies the order in which SCAN visits keys; cursors work across nodes with equal values; empty if not reported
+	wideCursors  string              // the scanOrder of the last process whose cursors left no room for a tag (cursortag.go)
+	executesLong bool                // the node has been executing one request for a long time (suspect.go)
+	answersBusy  bool                // the node answered the last PING with -BUSY
+	progress     *freshness.Progress // the replication position reached by the process with runID
+	retryAt      uint32              // earliest time to reconnect after a failure; 0 if none
+	failures     int                 // consecutive connection failures
+	dials        dialQueue
+
+	health    freshness.Health
+	checkedAt uint32        // when the poller last set the health field, in ms since the proxy started
+	lag       time.Duration // replication lag at the last poll
+	lagKnown  bool
+	rtt       time.Duration // smoothed round-trip time of polls; 0 if unknown
+
+	polled   bool // the poller has asked the node at least once, so hidden is known
+	hidden   bool // the replica has replica-announced no, and gets no reads
+	holder   bool // the replica's acknowledgements count toward write-acks
+	reserved bool // writes depend on this holder, so it gets no slow reads (slowreads.go)
+	longRead longRead
+}
+
+// nodeAt returns the node at an address, creating it if necessary.
+func (l *loop) nodeAt(addr string) *node {
+	for _, n := range l.nodes {
+		if n.addr == addr {
+			return n
+		}
+	}
+	n := &node{addr: addr, progress: new(freshness.Progress)}
+	l.nodes = append(l.nodes, n)
+	return n
+}
+
+// noteProcess records the run ID that the node reported on a new connection. A restarted node may have
+// lost data, so its known replication progress is reset when the run ID changes.
+func (n *node) noteProcess(eng *Engine, runID string) {
+	if n.runID != runID {
+		n.runID, n.progress = runID, eng.progressOf(n.addr, runID)
+	}
+}
+
+// noteFailure delays the next connection attempt, with exponential backoff.
+func (n *node) noteFailure(l *loop) {
+	wait := min(firstRetry<<min(n.failures, 10), time.Second)
+	n.failures++
+	n.retryAt = l.engine.clock.now() + uint32(wait.Milliseconds())
+}
+
+// progressOf returns the record of how far the node process with the given address and run ID has
+// replicated. All event loops share the record.
+func (eng *Engine) progressOf(addr, runID string) *freshness.Progress {
+	eng.mu.Lock()
+	defer eng.mu.Unlock()
+	r := eng.progress[addr]
+	if r == nil || r.RunID != runID {
+		r = &freshness.Progress{RunID: runID}
+		eng.progress[addr] = r
+	}
+	return r
+}
+
+// noteStanding records what a replica has said about itself in a poll.
+func (n *node) noteStanding(l *loop, r freshness.Replication) {
+	n.holder = r.Holder
+	if n.hidden == r.Hidden {
+		return
+	}
+	n.hidden = r.Hidden
+	for s := range l.pools {
+		if t := s.shard.topology; t != nil {
+			s.follow(t)
+		}
+	}
+}
+
+// isWithinMaxLag reports whether the node's data is no older than max-replica-lag.
+func (n *node) isWithinMaxLag(eng *Engine) bool { return n.lagKnown && n.lag <= eng.cfg.MaxReplicaLag }
+
+// maxDials is how many single-client connections one event loop may be opening to one node at the same
+// time. Further attempts wait in a dialQueue.
+const maxDials = 32
+
+// dialQueue limits how many single-client connections an event loop opens to one node at the same
+// time. After a failover, thousands of them must be reopened. If all their TLS handshakes ran at once,
+// none would finish within connect-timeout, and they would also delay the connections that clients
+// share.
+type dialQueue struct {
+	running int
+	waiting []func() (started bool)
+}
+
+// add calls dial as soon as fewer than maxDials connection attempts are running. If dial returns true,
+// the caller must call q.done when that attempt ends.
+func (q *dialQueue) add(dial func() (started bool)) {
+	q.waiting = append(q.waiting, dial)
+	q.advance()
+}
+
+// done records that a connection attempt has ended, and starts the next waiting attempt.
+func (q *dialQueue) done() {
+	q.running--
+	q.advance()
+}
+
+func (q *dialQueue) advance() {
+	for q.running < maxDials && len(q.waiting) > 0 {
+		dial := q.waiting[0]
+		q.waiting[0], q.waiting = nil, q.waiting[1:]
+		if dial() {
+			q.running++
+		}
+	}
+}
+
+// dialSlot represents one of the concurrent connection attempts that a dialQueue allows. A connection
+// keeps its slot until its handshake is done, so that connections become usable batch by batch,
+// instead of all advancing slowly together.
+type dialSlot struct {
+	done  func() // returns the slot to the dialQueue; nil once released
+	timer *netio.Timer
+}
+
+// maxSlotHold is how long a handshake counts toward maxDials, the limit on concurrent connection
+// attempts, so that hanging handshakes do not block other attempts.
+const maxSlotHold = 3 * time.Second
+
+// release frees the slot for the next connection attempt. Further calls do nothing.
+func (s *dialSlot) release() {
+	if done := s.done; done != nil {
+		s.timer.Stop()
+		*s = dialSlot{}
+		done()
+	}
+}
+
+// NotePoll implements monitor.Loops.
+func (eng *Engine) NotePoll(p monitor.Poll) {
+	eng.eachLoop(func(l *loop) { l.nodeAt(p.Addr).notePoll(l, p) })
+}
+
+// notePoll records the result of the monitor's periodic check of this node.
+func (n *node) notePoll(l *loop, p monitor.Poll) {
+	if n.lag, n.lagKnown = p.Lag, p.LagKnown; p.RTT > 0 {
+		n.rtt += (p.RTT - n.rtt) / 8
+	}
+	if !p.OfReplica {
+		return
+	}
+	n.health, n.checkedAt, n.polled = p.Health, l.engine.clock.coarse(), true
+	if p.Role == "slave" {
+		n.noteStanding(l, p.Replication)
+	}
+	l.reserveHolders()
+	if p.Recovered {
+		l.replicaWatch.returnTo(n)
+	}
+}

@@ -1,0 +1,182 @@
+package engine
+
+import (
+	"errors"
+	"io"
+	"strconv"
+	"testing"
+	"time"
+
+	"holdfast/backend/command"
+	"holdfast/backend/netio/testkit"
+	"holdfast/election/topology"
+)
+
+// switchover has requests wait for the next master, which several subscribers have to follow, and
+// returns the replies. inTime says that all came before anybody lost patience with the subscribers.
+func switchover(t *testing.T, subscribers int, channel string, requests ...[]string) (replies []string, inTime bool) {
+	t.Helper()
+	g := startGroup(t, "--event-loops", "2")
+	for range subscribers {
+		connect(t, g.addr).want("[subscribe "+channel+" 1]", "SUBSCRIBE", channel)
+	}
+	clients := make([]*conn, len(requests))
+	for i := range clients {
+		clients[i] = connect(t, g.addr)
+		clients[i].want("OK", "SET", "k", "v")
+	}
+	g.s.say(1, topology.Switching, g.a, g.b)
+	g.awaitView(t, "switchover known", noMaster)
+	for i, c := range clients {
+		c.Send(requests[i]...)
+		if err := c.Flush(c.ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testkit.Eventually(t, "held", func() bool { return g.p.hold.commands.Load() == int64(len(requests)) })
+	begin := time.Now()
+	g.promote()
+	for _, c := range clients {
+		replies = append(replies, c.receive())
+	}
+	return replies, time.Since(begin) < minResubscriptionWait
+}
+
+// A message that waited for the new master reaches all who were subscribed at the old one.
+func TestSubscribersMoveBeforeMessages(t *testing.T) {
+	publish := []string{"PUBLISH", "c", "hello"}
+	testkit.Eventually(t, "a switchover in time", func() bool {
+		replies, inTime := switchover(t, 8, "c", publish, publish, publish, publish)
+		for _, got := range replies {
+			if inTime && got != "8" {
+				t.Errorf("a message reached %s of 8 subscribers", got)
+			}
+		}
+		return inTime
+	})
+}
+
+// A subscriber that cannot be brought back is closed, and holds up nobody for long.
+func TestMissingSubscriberIsLeftBehind(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	g := startGroup(t, "--hold-timeout", "2s")
+	subscriber := connect(t, g.addr)
+	subscriber.want("[subscribe c 1]", "SUBSCRIBE", "c")
+	c := connect(t, g.addr)
+	c.want("1", "PUBLISH", "c", "one")
+	g.b.set(func() { g.b.ignores = "PING" })
+	g.promote()
+	g.awaitView(t, "b is master", epochTwo)
+	if got := c.do("PUBLISH", "c", "two"); got != "0" && got != "1" {
+		t.Errorf("PUBLISH is answered %q", got)
+	}
+	c.want("OK", "SET", "k", "v")
+	if v, err := subscriber.Receive(subscriber.ctx); !errors.Is(err, io.EOF) {
+		t.Errorf("the subscriber got %s, %v", text(v), err)
+	}
+}
+
+func TestWhatWaitsForSubscribers(t *testing.T) {
+	write := func(name string) *entry { return &entry{kind: kindWrite, cmd: command.Lookup([]byte(name))} }
+	for _, c := range []struct {
+		uncounted, missing int32
+		events             bool
+		e                  *entry
+		waits              bool
+	}{
+		{e: write("publish")},
+		{missing: 1, e: write("publish"), waits: true},
+		{missing: 1, e: write("evalsha"), waits: true},
+		{missing: 1, e: write("exec"), waits: true},
+		{missing: 1, e: write("nobody-knows"), waits: true},
+		{missing: 1, e: write("set")},
+		{missing: 1, events: true, e: write("set"), waits: true},
+		{missing: 1, events: true, e: &entry{kind: kindBlocking, cmd: command.Lookup([]byte("blpop"))}, waits: true},
+		{missing: 1, events: true, e: &entry{kind: kindRead, cmd: command.Lookup([]byte("get"))}},
+		{missing: 1, events: true, e: &entry{kind: kindOwn}},
+		{uncounted: 1, e: write("set"), waits: true},
+	} {
+		r := &resubscription{}
+		r.uncounted.Store(c.uncounted)
+		r.missing.Store(c.missing)
+		r.events.Store(c.events)
+		if got := r.holdsBack(c.e); got != c.waits {
+			t.Errorf("%+v: waits %t", c, got)
+		}
+	}
+}
+
+func TestChannelsOfEvents(t *testing.T) {
+	for _, c := range []struct {
+		kind subKind
+		name string
+		want bool
+	}{
+		{channels, "news", false}, {channels, "__keyevent@0__:del", true}, {shardChannels, "__keyevent@0__:del", false},
+		{patterns, "news*", false}, {patterns, "*", true}, {patterns, "__key*__:*", true}, {patterns, "_[_]key*", true}, {patterns, "__keyspace@0__:a", true},
+	} {
+		if got := c.kind.mayMatchEvents(c.name); got != c.want {
+			t.Errorf("%d %s: %t", c.kind, c.name, got)
+		}
+	}
+}
+
+// A switchover does not hide that the old master had dropped a subscriber, as it does at an output limit.
+func TestSubscriberDroppedBeforeASwitchoverIsClosed(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, "--event-loops", "1")
+	subscriber := connect(t, g.addr)
+	subscriber.want("[subscribe c 1]", "SUBSCRIBE", "c")
+	g.s.say(1, topology.Switching, g.a, g.b)
+	g.awaitView(t, "switchover known", noMaster)
+	g.a.set(func() { g.a.role = "replica" })
+	g.a.cut()
+	testkit.Eventually(t, "the proxy has noticed the loss", func() bool {
+		l, connected := g.p.allLoops()[0], make(chan bool, 1)
+		l.io.Post(func() {
+			open := false
+			for _, c := range l.clients {
+				open = open || c.dedicated != nil && !c.dedicated.subscriptionsLost
+			}
+			connected <- open
+		})
+		return !<-connected
+	})
+	g.promote()
+	if v, err := subscriber.Receive(subscriber.ctx); !errors.Is(err, io.EOF) {
+		t.Errorf("the subscriber got %s, %v", text(v), err)
+	}
+}
+
+// A message reaches a client that has subscribed on another connection before, and has not waited for the
+// confirmation.
+func TestMessageDoesNotOvertakeASubscription(t *testing.T) {
+	g := startGroup(t)
+	publisher := connect(t, g.addr)
+	publisher.want("0", "PUBLISH", "c", "none")
+	subscribed := 0
+	testkit.Eventually(t, "a subscription in time", func() bool {
+		subscriber := connect(t, g.addr)
+		subscriber.Send("SUBSCRIBE", "c")
+		begin := time.Now()
+		if err := subscriber.Flush(subscriber.ctx); err != nil {
+			t.Fatal(err)
+		}
+		subscribed++
+		audience := func() (n int) { g.a.set(func() { n = g.a.audience }); return n }
+		testkit.Eventually(t, "the proxy has read it", func() bool {
+			return g.p.newSubscribers.Load() > 0 || audience() == subscribed
+		})
+		got := publisher.do("PUBLISH", "c", "hello")
+		inTime := time.Since(begin) < newSubscriberLimit
+		if inTime && got != strconv.Itoa(subscribed) {
+			t.Errorf("the message reached %s of %d", got, subscribed)
+		}
+		subscriber.receive()
+		return inTime
+	})
+	if n := g.p.newSubscribers.Load(); n != 0 {
+		t.Errorf("%d subscribers are still awaited", n)
+	}
+}

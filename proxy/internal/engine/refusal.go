@@ -1,0 +1,184 @@
+package engine
+
+import (
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+)
+
+// A plain Redis refuses individual requests, with errors such as READONLY or LOADING, and may still
+// execute later requests on the same connection. So after a refusal the proxy sends nothing more on
+// that connection, and handles each request in flight according to its own reply:
+//
+//  1. A refused request was not executed, and is resent.
+//  2. If a client has a request that is to be resent, the replies to its later requests must not
+//     overtake the reply to that request. So a later read is resent too, and the reply to a later write
+//     waits.
+//  3. All other clients get their replies.
+
+// isScript reports whether a command runs a script or function. A script can return an error such as
+// READONLY after it has modified data.
+func isScript(c *command.Command) bool {
+	return c != nil && (c.Name == "eval" || c.Name == "evalsha" || c.Name == "fcall")
+}
+
+// takeRefusal handles an error such as READONLY by setting the oldest request aside to be resent. It
+// does nothing and returns false if the request is a script that may have modified data before the
+// error.
+func (uc *upstreamConn) takeRefusal(frame []byte) bool {
+	u := uc.upstream
+	e := u.queue.peek()
+	if isScript(e.cmd) && !uc.noteRefusedScript(e, frame) {
+		return false
+	}
+	if uc.toResend == nil {
+		line, _ := cutLine(frame)
+		uc.toResend = &queue{}
+		uc.refusal = uc.addr + " refuses: " + string(line[1:])
+		u.loop.stats.Refusals++
+	}
+	if e.extra != nil && e.extra.lastOnly {
+		e.extra.refused = true
+		uc.takeRefusedBlock()
+		return true
+	}
+	uc.resendHead(*e)
+	return true
+}
+
+// takeRefusedBlock consumes one reply to a transaction in which the node has refused a command. The
+// last reply, the one to EXEC, means that nothing was executed, so the whole transaction can then be
+// resent.
+func (uc *upstreamConn) takeRefusedBlock() {
+	e := uc.upstream.queue.peek()
+	if e.repliesLeft--; e.repliesLeft > 0 {
+		return
+	}
+	e.repliesLeft, e.extra.refused = e.extra.replies, false
+	if e.extra.watched { // the next connection would run the transaction without its WATCH
+		uc.toResend.push(newLocalReply(e, e.extra.reply), nil)
+		uc.upstream.queue.pop()
+	} else if !uc.answerIfOverwritten() {
+		uc.resendHead(*e)
+	}
+}
+
+// resendHead moves e, the oldest request in the queue, to uc.toResend, to be sent again on the next
+// connection.
+func (uc *upstreamConn) resendHead(e entry) {
+	u := uc.upstream
+	frame := u.queue.firstFrame()
+	now := u.loop.engine.clock.now()
+	if e.heldSince == 0 {
+		e.heldSince = now
+	}
+	if e.kind == kindBlocking {
+		frame = uc.reissue(u.loop, &e, frame)
+	}
+	uc.toResend.push(e, frame)
+	u.queue.pop()
+}
+
+// holdBackReply keeps a client's replies in order when one of its earlier requests has to be resent.
+// If the given reply answers a read, it is dropped and the read is resent too. If it answers a write,
+// it is queued behind the earlier request. Of a request with several replies, only the last reply is
+// treated this way. The result is false if the client has no request to resend.
+func (uc *upstreamConn) holdBackReply(frame []byte) bool {
+	u := uc.upstream
+	e := *u.queue.peek()
+	if e.client == nil || !uc.toResend.hasClient(e.client) {
+		return false
+	}
+	if e.repliesLeft > 1 {
+		u.queue.peek().repliesLeft--
+		return true
+	}
+	if e.kind == kindRead {
+		if uc.answerIfOverwritten() {
+			return true
+		}
+		if e.extra != nil {
+			e.repliesLeft = max(1, e.extra.replies)
+		}
+		uc.resendHead(e)
+	} else {
+		if uc.native { // a Holdfast node reports its replication position; record it so that the client's later reads see this write
+			e.client.reads.observe(uc.shard, uc.position)
+		}
+		uc.noteAnswered(&e, u.queue.firstFrame())
+		uc.toResend.push(newLocalReply(&e, append([]byte(nil), frame...)), nil)
+		u.queue.pop()
+	}
+	return true
+}
+
+// finishResend closes a connection on which a request was refused, once all outstanding replies have
+// arrived. The refused requests are resent after reconnecting.
+func (uc *upstreamConn) finishResend() {
+	u := uc.upstream
+	if u.queue.inFlight() == 0 {
+		u.disconnect(uc.refusal, false)
+		u.connectLater(uc.refusal)
+	}
+}
+
+// If replicas do not acknowledge writes in time, the data might be lost in a failover. A Holdfast
+// master then sends an "Unconfirmed" notice in place of each reply. For a write, the outcome is
+// unknown. A read is resent until a master answers it or hold-timeout expires. But a read fails if its
+// client has since written to the same keys, because the resent read would see that later write.
+
+// unconfirmed handles the master's notice that it withholds the reply to the oldest request, because
+// replicas have not acknowledged the data in time. text is the error message for the client.
+func (uc *upstreamConn) unconfirmed(text string) {
+	u := uc.upstream
+	if u.queue.inFlight() == 0 {
+		uc.fail(uc.addr + " sent a reply without a request")
+		return
+	}
+	e := u.queue.peek()
+	if e.client == nil || e.kind != kindRead {
+		if e.repliesLeft <= 1 { // count a transaction only once
+			u.loop.stats.NoAcks++
+			u.flushCache() // make a CLIENT TRACKING client flush its cache, because the node dropped invalidation messages along with the reply
+		}
+		if reply := resp.AppendError(nil, text); uc.toResend == nil || !uc.holdBackReply(reply) {
+			uc.deliverReply(reply)
+		}
+		return
+	}
+	u.loop.stats.Unconfirmed++
+	if uc.toResend == nil {
+		uc.toResend = &queue{}
+		uc.refusal = uc.addr + " did not get acknowledgements from its replicas in time"
+		uc.laterWrites, uc.laterWritesFrom = laterWritesIn(&u.queue, ifSent), u.queue.head
+		u.loop.stats.Refusals++
+	}
+	switch {
+	case e.extra != nil && e.extra.lastOnly: // a transaction, of which more replies may come
+		e.extra.refused = true
+		uc.takeRefusedBlock()
+	case !uc.answerIfOverwritten():
+		uc.resendHead(*e)
+	}
+}
+
+// answerIfOverwritten fails the read at the head of the queue if its client has sent a later write to
+// the same keys, because a resent read would see that write. It reports whether it did so. All of the
+// node's replies to the read must have arrived.
+func (uc *upstreamConn) answerIfOverwritten() bool {
+	u := uc.upstream
+	e := u.queue.peek()
+	place := int(u.queue.head-uc.laterWritesFrom) + 1
+	if !uc.laterWrites.cover(e, u.queue.firstFrame(), place) {
+		return false
+	}
+	u.loop.stats.countOutcome(overwritten)
+	reply := outcomeReply(overwritten, e, uc.refusal)
+	if uc.toResend.hasClient(e.client) {
+		uc.toResend.push(newLocalReply(e, reply), nil)
+		u.queue.pop()
+	} else {
+		e.repliesLeft = 1
+		uc.deliverReply(reply)
+	}
+	return true
+}

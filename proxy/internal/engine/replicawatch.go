@@ -1,0 +1,163 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"holdfast/backend/command"
+	"holdfast/proxy/internal/freshness"
+)
+
+// replicaWatch keeps one event loop's reads away from unresponsive replicas. New reads are routed by
+// the health that the poller reports. Reads in flight are resent to the master when their connection
+// has delivered nothing for stallChecks checks in a row. The exception is a long-running read that the
+// replica is executing: it would block the master, and so all writes, for just as long.
+type replicaWatch struct {
+	loop     *loop
+	armed    bool   // a check is scheduled
+	wantedAt uint32 // when this loop last told the poller that it needs replicas for reads, in ms since the proxy started
+}
+
+const (
+	// A replica is considered stalled after stallChecks checks without data, made stallCheck apart.
+	// Counting checks instead of elapsed time keeps the proxy from blaming replicas after its own
+	// process was paused.
+	stallCheck  = 200 * time.Millisecond
+	stallChecks = 3
+
+	wantEvery      = 1000 // minimum ms between signals to the poller that replica health is needed
+	healthValidFor = 1500 // how long the result of a replica's health check stays valid, in ms; it can expire while an idle proxy polls rarely
+)
+
+// admits reports whether a replica is healthy enough for a new read. If lastResort is set, because the
+// master cannot take the read, a slow replica is accepted too.
+func (w *replicaWatch) admits(u *upstream, lastResort bool) bool {
+	switch w.healthOf(u.node) {
+	case freshness.Healthy:
+		return u.conn.stall.idleChecks < stallChecks
+	case freshness.Slow:
+		return lastResort
+	case freshness.Unchecked:
+		return lastResort && u.node.polled && u.pool.master.isDown()
+	}
+	return false
+}
+
+// healthOf returns a replica's health. It also tells the goroutine that polls the replicas that their
+// health is still needed.
+func (w *replicaWatch) healthOf(n *node) freshness.Health {
+	eng := w.loop.engine
+	now := eng.clock.coarse()
+	if now-w.wantedAt > wantEvery || w.wantedAt == 0 {
+		w.wantedAt = now
+		eng.monitor.WantReads()
+	}
+	if now-n.checkedAt > healthValidFor && n.health <= freshness.Slow {
+		return freshness.Unchecked
+	}
+	return n.health
+}
+
+// arm schedules a check for stalled replica connections, unless one is scheduled. It is called
+// whenever something is sent to a replica.
+func (w *replicaWatch) arm() {
+	if !w.armed {
+		w.armed = true
+		w.loop.io.After(stallCheck, w.check)
+	}
+}
+
+// stallState tracks how long a replica connection has delivered nothing.
+type stallState struct {
+	idle       bool // a reply was outstanding at the last check, and nothing has arrived since
+	idleChecks int
+}
+
+func (w *replicaWatch) check() {
+	w.armed = false
+	for s := range w.loop.pools {
+		if s.keepsDownReplica {
+			s.follow(s.shard.topology)
+		}
+		for _, u := range s.replicas {
+			if uc := u.conn; uc != nil && (!uc.open || u.queue.len() > 0) {
+				w.checkConn(u, &uc.stall)
+				w.arm()
+			}
+		}
+	}
+}
+
+func (w *replicaWatch) checkConn(u *upstream, p *stallState) {
+	if p.idle {
+		p.idleChecks++
+	}
+	p.idle = true
+	if p.idleChecks < stallChecks {
+		return
+	}
+	if long, frame := u.longRead(); long != nil {
+		u.moveOthersToMaster(u.slowClients(long, frame))
+		return
+	}
+	u.node.health = freshness.Silent
+	w.loop.engine.monitor.NoteStall(u.node.addr)
+	u.conn.fail(u.node.addr + " does not answer")
+}
+
+// returnTo reconnects to the replica n after it has recovered. Clients keep reading from the replica
+// that they used last, so they would not return to n. returnTo therefore clears that preference once
+// the new connections have had time to open.
+func (w *replicaWatch) returnTo(n *node) {
+	for s := range w.loop.pools {
+		for _, u := range s.replicas {
+			if u.node == n && u.triedAddr != "" && s.set.sessions > 0 {
+				u.dial()
+			}
+		}
+	}
+	w.loop.io.After(stallCheck, func() {
+		for _, c := range w.loop.clients {
+			c.reads.lastReplica = 0
+		}
+	})
+}
+
+// longRead returns the client's read that the replica has been executing for a long time, or nil. A
+// plain Redis does not report long-running requests, so there the first command in flight of the @slow
+// category is assumed to be the cause.
+func (u *upstream) longRead() (long *entry, request []byte) {
+	uc, number := u.conn, u.queue.answered
+	if uc == nil || uc.native && !u.node.executesLong {
+		return nil, nil
+	}
+	u.queue.each(func(e *entry, frame []byte, sent bool) {
+		if !sent || e.kind == kindLocalReply || long != nil {
+			return
+		}
+		number += e.requests()
+		if e.client != nil && (number == uc.longRequest || !uc.native && e.cmd != nil && e.cmd.Cats&command.CatSlow != 0) {
+			long, request = e, frame
+		}
+	})
+	return long, request
+}
+
+// moveOthersToMaster resends this replica's pending reads to the master, except those of the given
+// clients. The replica's replies to the moved reads will be dropped. If the replica has refused one of
+// a client's reads, that client's reads are not moved either, because they would overtake the refused
+// read.
+func (u *upstream) moveOthersToMaster(stay []*client) {
+	to, refused := u.pool.master, u.conn.toResend
+	u.queue.each(func(e *entry, frame []byte, _ bool) {
+		if e.client == nil || slices.Contains(stay, e.client) || refused != nil && refused.hasClient(e.client) {
+			return
+		}
+		e.noteMove(to)
+		to.push(*e, frame)
+		e.client = nil
+		if e.extra != nil {
+			e.extra = new(extra) // drop the callbacks here; they run when the master replies
+		}
+	})
+}

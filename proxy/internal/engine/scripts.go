@@ -1,0 +1,201 @@
+package engine
+
+import (
+	"bytes"
+
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/scripts"
+)
+
+// A plain Redis keeps its scripts to itself, so a promoted replica or another shard would answer EVALSHA
+// with NOSCRIPT. The proxy remembers the scripts that it has seen, and loads them by these rules:
+//
+//  1. SCRIPT LOAD goes ahead of the first request on a connection that names the script. Waiting for
+//     NOSCRIPT would be too late for a pipeline or a transaction, whose later commands have run by then.
+//  2. It runs as the client's user, so that nobody can run a script that they could not have loaded.
+//  3. SCRIPT FLUSH makes the proxy forget all scripts, unless the node refuses it.
+//  4. If a node of a cluster answers NOSCRIPT all the same, the redirector sends the request once more.
+//
+// Holdfast nodes replicate their scripts, and need this only after a migration from Redis Sentinel.
+
+// scriptUse is what a command does with scripts.
+type scriptUse uint8
+
+const (
+	noScripts scriptUse = iota
+	evaluatesScript
+	loadsScript
+	callsScript
+	callsFunction
+	checksScripts
+	flushesScripts
+	mayContainScripts // a transaction
+)
+
+var scriptUses = byID(map[string]scriptUse{
+	"eval": evaluatesScript, "eval_ro": evaluatesScript, "evalsha": callsScript, "evalsha_ro": callsScript,
+	"script|load": loadsScript, "script|exists": checksScripts, "script|show": checksScripts, "script|flush": flushesScripts,
+	"fcall": callsFunction, "fcall_ro": callsFunction, "exec": mayContainScripts,
+})
+
+func scriptUseOf(cmd *command.Command) scriptUse {
+	if cmd == nil {
+		return noScripts
+	}
+	return scriptUses[cmd.ID]
+}
+
+// prepareScripts runs before a request is queued in u. It records the scripts that the request brings,
+// and queues SCRIPT LOAD for those that it needs. The frame may hold several commands.
+func (u *upstream) prepareScripts(cmd *command.Command, frame []byte) {
+	if scriptUseOf(cmd) == noScripts || u.dryRun || u.conn != nil && u.hasAllScripts() {
+		return
+	}
+	u.watchScripts()
+	parser := &u.loop.scriptParser
+	defer parser.Release(frame)
+	for {
+		args, n, err := parser.Next(frame)
+		if n == 0 || err != nil {
+			return
+		}
+		if cmd := command.Find(args); cmd != nil && cmd.ArityOK(len(args)) {
+			scriptLoader{u, &u.loop.engine.scripts}.prepare(scriptUseOf(cmd), args)
+		}
+		frame = frame[n:]
+	}
+}
+
+// hasAllScripts reports whether the connected node has received every script by replication. A Holdfast
+// master lacks the scripts of the Redis master that it has replaced.
+func (u *upstream) hasAllScripts() bool {
+	return u.conn.native && !(u.leadsToMaster() && u.loop.engine.source.RedisSentinel().WasFollowed())
+}
+
+// prepareHeldScripts inserts SCRIPT LOAD among the requests that have waited for u's new connection.
+func (u *upstream) prepareHeldScripts() {
+	if u.conn == nil || u.hasAllScripts() || u.queue.len() == 0 {
+		return
+	}
+	held := u.queue
+	u.queue = queue{answered: held.answered}
+	held.each(func(e *entry, frame []byte, _ bool) {
+		u.prepareScripts(e.cmd, frame)
+		u.queue.push(*e, frame)
+	})
+}
+
+// scriptLoader keeps the node of one upstream supplied with scripts.
+type scriptLoader struct {
+	u     *upstream
+	table *scripts.Table
+}
+
+func (s scriptLoader) prepare(use scriptUse, args [][]byte) {
+	switch use {
+	case evaluatesScript:
+		d := scripts.DigestOf(args[1])
+		if _, seen := s.sent()[d]; !seen {
+			s.table.Add(scripts.Evaluated, d, args[1])
+			s.noteSent(d, false) // the node may redirect the EVAL, or evict its script
+		}
+	case loadsScript:
+		d := scripts.DigestOf(args[2])
+		s.table.Add(scripts.Loaded, d, args[2])
+		s.noteSent(d, true)
+	case callsScript:
+		s.load(args[1])
+	case checksScripts:
+		for _, name := range args[2:] {
+			s.load(name)
+		}
+	case flushesScripts:
+		if len(args) == 2 || len(args) == 3 && (is(args[2], "sync") || is(args[2], "async")) {
+			s.flush()
+		}
+	}
+}
+
+// flushProbe gets a syntax error from a node that would accept SCRIPT FLUSH, and the refusal from any other.
+var flushProbe = resp.AppendCommand(nil, "SCRIPT", "FLUSH", "?")
+
+// flush empties the table at once, so that the requests behind SCRIPT FLUSH load nothing. It puts the
+// scripts back if the node refuses. It asks with flushProbe, because the reply to the command itself may
+// be part of a transaction's reply, or be merged with those of other shards.
+func (s scriptLoader) flush() {
+	before := s.table.Snapshot()
+	s.table.Flush()
+	if len(before[scripts.Loaded])+len(before[scripts.Evaluated]) == 0 {
+		return
+	}
+	s.u.queue.push(entry{repliesLeft: 1, kind: kindOwn, extra: &extra{onReply: func(reply []byte) ([]byte, bool) {
+		if !bytes.HasPrefix(reply, []byte("-ERR ")) {
+			s.table.Restore(before)
+		}
+		return nil, false
+	}}}, flushProbe)
+}
+
+// load queues SCRIPT LOAD if the named script is known and has not been sent on the connection.
+func (s scriptLoader) load(name []byte) {
+	d, valid := scripts.ParseDigest(name)
+	sent := s.sent()
+	if !valid || sent == nil || sent[d] {
+		return
+	}
+	if subs := s.u.subscriptions; subs != nil && subs.cachingSent { // CLIENT CACHING would apply to SCRIPT LOAD
+		return
+	}
+	text, known := s.table.Text(d)
+	if !known {
+		return
+	}
+	sent[d] = true
+	x := &extra{onReply: func(frame []byte) ([]byte, bool) {
+		if frame[0] == '-' && !bytes.HasPrefix(frame, []byte("-NOPERM ")) {
+			delete(sent, d)
+		}
+		return nil, false
+	}}
+	s.u.queue.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, resp.AppendCommand(nil, "SCRIPT", "LOAD", string(text)))
+}
+
+func (s scriptLoader) noteSent(d scripts.Digest, loaded bool) {
+	if sent := s.sent(); sent != nil {
+		sent[d] = loaded
+	}
+}
+
+// sent returns the set of scripts that have been sent on the connection; nil without an open one.
+func (s scriptLoader) sent() map[scripts.Digest]bool {
+	uc := s.u.conn
+	if uc == nil || !uc.open {
+		return nil
+	}
+	if now := s.table.Generation(); uc.scripts.digests == nil || uc.scripts.generation != now || len(uc.scripts.digests) > scripts.MaxScripts {
+		uc.scripts = sentScripts{map[scripts.Digest]bool{}, now}
+	}
+	return uc.scripts.digests
+}
+
+// sentScripts is the set of scripts whose text has been sent on one connection.
+type sentScripts struct {
+	digests    map[scripts.Digest]bool // true if it was sent with SCRIPT LOAD
+	generation uint64                  // the generation of the script table; SCRIPT FLUSH outdates the set
+}
+
+var noScriptError = []byte("NOSCRIPT")
+
+// hasLostScript reports whether a reply shows that the node no longer has a script that the proxy can
+// load. If so, the next request that names the script loads it again. A script that mentions NOSCRIPT may
+// have returned the error itself, after a write, so it does not count.
+func (uc *upstreamConn) hasLostScript(cmd *command.Command, request, reply []byte) bool {
+	if scriptUseOf(cmd) != callsScript || !bytes.HasPrefix(reply, []byte("-NOSCRIPT No matching script.")) {
+		return false
+	}
+	d, _ := scripts.ParseDigest(argumentsOf(request)[1])
+	text, known := uc.shard.loop.engine.scripts.Text(d)
+	delete(uc.scripts.digests, d)
+	return known && !bytes.Contains(text, noScriptError) && !bytes.Contains(request, noScriptError)
+}

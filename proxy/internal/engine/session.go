@@ -1,0 +1,371 @@
+package engine
+
+import (
+	"bytes"
+
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/route"
+)
+
+// session holds the connection settings that a client has chosen. RESET restores their defaults.
+type session struct {
+	id          int64
+	upstreams   *upstreamSet // the request queues to the nodes for the session's protocol, user and database
+	name        string
+	libName     string
+	libVersion  string
+	tx          transaction
+	skipReplies int  // replies still to suppress after CLIENT REPLY SKIP
+	repliesOff  bool // CLIENT REPLY OFF
+	noEvict     bool // CLIENT NO-EVICT: exempt from maxmemory-clients
+	leaving     bool // after QUIT or a fatal error: no more requests are read
+}
+
+// proto is the protocol version of the session.
+func (s *session) proto() int { return s.upstreams.key.proto }
+
+// handlers holds the functions for the commands that the proxy answers itself, indexed by command ID.
+// A handler returns false, without any effect, if the request has to wait for the replies to earlier
+// requests.
+var handlers = byID(map[string]func(c *client, args [][]byte) bool{
+	"ping": (*client).ping, "echo": onSession((*session).echo), "quit": (*client).quit, "reset": (*client).reset,
+	"hello": (*client).hello, "auth": (*client).auth, "select": (*client).selectDB,
+	"multi": (*client).multiBegin, "exec": (*client).exec, "discard": (*client).discard,
+	"watch": (*client).watch, "unwatch": (*client).unwatch, "info": answerConditions,
+
+	"client":    onSession((*session).clientUnknown),
+	"client|id": onSession((*session).clientID), "client|getname": onSession((*session).clientGetName),
+	"client|setname": onSession((*session).clientSetName), "client|setinfo": onSession((*session).clientSetInfo),
+	"client|info": (*client).clientInfo, "client|list": (*client).clientList, "client|kill": (*client).clientKill,
+	"client|reply": onSession((*session).clientReply), "client|no-evict": onSession((*session).clientNoEvict), "client|help": onSession((*session).clientHelp),
+	"client|unblock": (*client).clientUnblock, "client|capa": onSession((*session).clientCapa),
+})
+
+// onSession adapts a function that needs only the session to the signature used in the handlers table.
+// If that function returns nil, the client gets no reply.
+func onSession(run func(*session, [][]byte) []byte) func(*client, [][]byte) bool {
+	return func(c *client, args [][]byte) bool {
+		reply := run(&c.session, args)
+		return reply == nil || c.reply(reply)
+	}
+}
+
+// byID converts a map keyed by full command name into a slice indexed by command ID.
+func byID[F any](named map[string]F) []F {
+	all := make([]F, command.Count)
+	for _, c := range command.All {
+		all[c.ID] = named[c.Full]
+		for _, s := range c.Subs {
+			all[s.ID] = named[s.Full]
+		}
+	}
+	return all
+}
+
+// serve handles a command that the proxy answers itself, such as PING or SELECT. It returns false if
+// the request has to wait.
+func (c *client) serve(cmd *command.Command, args [][]byte) bool {
+	if c.current.changesSubscriptions() || c.tx.watchPending || !c.answer(cmd, args) {
+		return false
+	}
+	if c.dedicated != nil && !c.tx.inMulti {
+		c.dedicated.endCaching(cmd)
+	}
+	c.access.queryUnanswered = false
+	return true
+}
+
+func (c *client) answer(cmd *command.Command, args [][]byte) bool {
+	if !cmd.ArityOK(len(args)) {
+		return reject(c, cmd, wrongArity(cmd))
+	}
+	if refusal, known := c.access.checkPermission(cmd, args); refusal != nil {
+		return reject(c, cmd, refusal)
+	} else if !known {
+		return false
+	}
+	if c.completion == nil && c.onlySubscriber(c.proto()) {
+		if answer := c.whileSubscribed(cmd, args); answer {
+			return true
+		}
+	}
+	c.loop.stats.Local++
+	return handlers[cmd.ID](c, args)
+}
+
+// whileSubscribed answers a command from a subscribed RESP2 client, which may run only a few commands.
+// It returns false for QUIT and RESET, which are handled as usual.
+func (c *client) whileSubscribed(cmd *command.Command, args [][]byte) bool {
+	switch cmd.Name {
+	case "quit", "reset":
+		return false
+	case "ping": // a subscriber gets PING's reply as an array
+		if len(args) > 2 {
+			return c.reply(wrongArity(cmd))
+		}
+		if c.shared != nil {
+			pong := resp.AppendBulkString(resp.AppendArray(nil, 2), "pong")
+			return c.reply(resp.AppendBulk(pong, bytes.Join(args[1:], nil)))
+		}
+		return c.enqueueDedicated(c.dedicated, entry{repliesLeft: 1, cmd: cmd, kind: kindRead}, resp.AppendRequest(nil, args))
+	}
+	return c.reply(onlySubscribersCommands(args))
+}
+
+func onlySubscribersCommands(args [][]byte) []byte {
+	name := string(args[0])
+	if cmd := command.Find(args); cmd != nil {
+		name = cmd.Full
+	}
+	return appendError("ERR Can't execute '" + name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+}
+
+// ping answers PING in the proxy. During MONITOR, CLIENT PAUSE or a reload, and while the master is
+// busy, it forwards PING to the master instead, which may answer -BUSY.
+func (c *client) ping(args [][]byte) bool {
+	sh := c.loop.busyOrAnyShard()
+	if n := sh.busyMaster(); n == nil && c.current == nil && c.loop.engine.masterOnly.active(c.loop.engine) {
+		return c.send(c.upstreams.anyMaster(), specOf(pingCommand), route.MasterRead, freshness.NoKeys, resp.AppendRequest(nil, args))
+	} else if n != nil && c.current == nil {
+		x := &extra{onReply: func(frame []byte) ([]byte, bool) {
+			n.answersBusy = bytes.HasPrefix(frame, []byte("-BUSY "))
+			return nil, false
+		}}
+		c.enqueue(c.upstreams.to(sh).master, entry{client: c, repliesLeft: 1, cmd: pingCommand, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
+		return true
+	}
+	switch {
+	case len(args) > 2:
+		return c.reply(appendError("ERR wrong number of arguments for 'ping' command"))
+	case len(args) == 2:
+		return c.reply(resp.AppendBulk(nil, args[1]))
+	}
+	return c.reply(pong)
+}
+
+var pingCommand = command.Lookup([]byte("ping"))
+
+func (c *client) quit([][]byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	c.leaving = true
+	c.write(ok)
+	c.conn.CloseAfterWrite()
+	return true
+}
+
+// reset handles RESET, which restores the state of a new connection. As in Redis, the client must then
+// log in again if a password is required.
+func (c *client) reset([][]byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	c.shared.leaveAll(c)
+	c.shared = nil
+	c.discardDedicated()
+	c.upstreams.key.tracker.close()
+	c.upstreams.sessions--
+	c.session = session{id: c.id, libName: c.libName, libVersion: c.libVersion}
+	c.beginSession()
+	return c.reply([]byte("+RESET\r\n"))
+}
+
+// beginSession initializes the session of a new or reset connection.
+func (c *client) beginSession() {
+	c.access.authenticated, c.requests.Unauthenticated = false, true
+	c.moveTo(c.loop.upstreamsFor(sessionKey{proto: 2, stripe: c.loop.stripeOf(c.id)}))
+}
+
+// stripeOf returns which of the parallel connections to a node (see the shared-connections directive)
+// the client with the given ID uses.
+func (l *loop) stripeOf(client int64) int {
+	return int(client) % max(1, l.engine.cfg.SharedConnections)
+}
+
+// moveTo switches the session to another set of request queues (upstreams), after a change of its
+// protocol, user or database.
+func (s *session) moveTo(set *upstreamSet) {
+	if s.upstreams != nil {
+		s.upstreams.sessions--
+	}
+	s.upstreams = set
+	s.upstreams.sessions++
+}
+
+func (c *client) selectDB(args [][]byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	db, okay := integer(args[1])
+	switch {
+	case !okay:
+		return c.reply(appendError("ERR value is not an integer or out of range"))
+	case db < 0:
+		return c.reply(appendError("ERR DB index is out of range"))
+	}
+	key := c.upstreams.key
+	key.db = int(db)
+	return c.changeSession(key, []string{"SELECT", itoa(int(db))}, func() { confirm(c, ok) })
+}
+
+func (c *client) auth(args [][]byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	if len(args) > 3 {
+		return c.reply(appendError("ERR syntax error"))
+	}
+	user, pass := "", string(args[len(args)-1])
+	if len(args) == 3 {
+		user = string(args[1])
+	}
+	return c.login(user, pass, c.proto(), func() { confirm(c, ok) })
+}
+
+// login authenticates the client, and runs the callback on success. The proxy checks the passwords in
+// its own configuration itself; the master checks all others.
+func (c *client) login(user, pass string, proto int, then func()) bool {
+	key := c.upstreams.key
+	key.proto = proto
+	var verdict loginVerdict
+	switch key.cred, verdict = c.loop.engine.checkLogin(user, pass); verdict {
+	case loginRejected:
+		return c.reply(appendError("WRONGPASS invalid username-password pair or user is disabled."))
+	case loginAccepted:
+		if c.dedicated != nil && key.cred != c.upstreams.key.cred {
+			if key.cred.Login {
+				break // continue below: the client's dedicated connection must log in too
+			}
+			return c.reply(appendError("ERR the user cannot be changed back while the connection has a WATCH or subscriptions"))
+		}
+		return c.changeProtocol(key, func() {
+			c.access.admit()
+			then()
+		})
+	}
+	ask := key.cred.AuthArgs()
+	if c.dedicated != nil && proto != c.proto() {
+		ask = []string{"HELLO", itoa(proto), "AUTH", key.cred.UserName(), key.cred.Pass}
+	}
+	return c.changeSession(key, ask, func() {
+		c.access.admit()
+		then()
+	})
+}
+
+// changeProtocol switches the session to the protocol and credentials in key, which the master does
+// not have to verify. If the client has a dedicated connection, HELLO is sent on it; otherwise no node
+// is contacted.
+func (c *client) changeProtocol(key sessionKey, then func()) bool {
+	if c.dedicated != nil && key != c.upstreams.key {
+		return c.changeSession(key, []string{"HELLO", itoa(key.proto)}, then)
+	}
+	c.moveTo(c.loop.upstreamsFor(key))
+	then()
+	return true
+}
+
+// changeSession sends the master the command "ask" (AUTH, HELLO or SELECT). If the master accepts it,
+// the session switches to the protocol, user and database in "key", and the callback runs. The command
+// normally goes over a shared connection that has the new settings. A client with its own connection
+// to the master uses that connection instead, so that WATCH and subscriptions are kept.
+func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
+	u := c.dedicated
+	if u == nil {
+		u = bypassScript(c, bypassGate(c, c.loop.upstreamsFor(key).anyMaster()))
+	}
+	c.awaitsAnswer = true
+	finish := func() {
+		c.awaitsAnswer = false
+		c.loop.wake(c)
+	}
+	x := &extra{
+		showsNoData: true,
+		onFail: func() {
+			finish()
+			c.muted() // the failed request counts as the one whose reply CLIENT REPLY SKIP suppresses
+		},
+		onReply: func(frame []byte) ([]byte, bool) {
+			finish()
+			if frame[0] == '-' || c.closed {
+				return nil, c.muted()
+			}
+			if c.dedicated != nil {
+				c.dedicated.join(c.loop.upstreamsFor(key))
+			}
+			c.moveTo(c.loop.upstreamsFor(key))
+			then()
+			return nil, true
+		},
+	}
+	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.repliesOff || c.skipReplies > 0}
+	sessionCheck{e, resp.AppendCommand(nil, ask...)}.send(u)
+	return true
+}
+
+// confirm answers a request that has changed the session, unless CLIENT REPLY suppresses that.
+func confirm(c *client, reply []byte) {
+	if !c.muted() {
+		c.write(reply)
+	}
+}
+
+// hello handles HELLO [protover [AUTH user pass] [SETNAME name]].
+func (c *client) hello(args [][]byte) bool {
+	if c.pending > 0 || awaitsIdentity(c) {
+		return false
+	}
+	proto := c.proto()
+	if len(args) > 1 {
+		v, okay := integer(args[1])
+		switch {
+		case !okay:
+			return c.reply(appendError("ERR Protocol version is not an integer or out of range"))
+		case v != 2 && v != 3:
+			return c.reply(appendError("NOPROTO unsupported protocol version"))
+		}
+		proto = int(v)
+	}
+	var user, pass, name []byte
+	for i := 2; i < len(args); i++ {
+		switch left := len(args) - i - 1; {
+		case is(args[i], "auth") && left >= 2:
+			user, pass = args[i+1], args[i+2]
+			i += 2
+		case is(args[i], "setname") && left >= 1:
+			name = args[i+1]
+			if !validName(name) {
+				return c.reply(errBadName)
+			}
+			i++
+		default:
+			return c.reply(appendError("ERR Syntax error in HELLO option '" + string(args[i]) + "'"))
+		}
+	}
+	newName, hasName := string(name), name != nil
+	then := func() {
+		if hasName {
+			c.name = newName
+		}
+		confirm(c, c.helloReply())
+	}
+	if user != nil {
+		return c.login(string(user), string(pass), proto, then)
+	}
+	if in, known := c.access.mayEnter(true); !known {
+		return false
+	} else if !in {
+		return c.reply(appendError("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"))
+	}
+	key := c.upstreams.key
+	key.proto = proto
+	return c.changeProtocol(key, then)
+}
+
+// pinnedPool returns the request queues that the session uses for transactions, WATCH, subscriptions
+// and client tracking. These features keep state across requests, so their requests must all go to the
+// same master.
+func (s *session) pinnedPool() *upstreamPool { return s.upstreams.to(s.upstreams.loop.anyShard()) }

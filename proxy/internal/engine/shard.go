@@ -1,0 +1,134 @@
+package engine
+
+import (
+	"cmp"
+	"time"
+
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/freshness"
+)
+
+// shard is one loop's view of a master and its replicas. A sentinel group is a single shard.
+type shard struct {
+	loop  *loop
+	index int              // this shard's index in loop.shards and upstreamSet.pools
+	fresh *freshness.Table // how far a replica must have replicated to serve each key; shared by all event loops
+
+	topology       *topology.Topology // the latest known master and replicas; nil until they are known
+	master         *node              // the topology's master; nil without a topology
+	serves         bool               // the topology has a master that accepts requests
+	planned        bool               // the latest change of master began as a planned switchover, not as a failover
+	resubscription *resubscription    // after a change of master, delays publishing until subscribers have subscribed at the new master; usually nil
+	toRecall       map[string][]int64 // behind Redis Sentinel: by address, the IDs of the blocked connections that are about to be recalled
+
+	held        heldUsage // the loop's requests that wait for this shard
+	retired     bool      // the shard has left its cluster
+	unreachable bool      // in a cluster: the latest connection to the master has failed
+	term        uint32    // in a cluster: rises whenever the master is replaced or may have restarted
+
+	requests uint64 // how many requests the loop has sent to the shard
+}
+
+// anyShard returns the shard for work that involves no keys, such as AUTH, ACL checks and pub/sub.
+func (l *loop) anyShard() *shard {
+	if l.cluster != nil && l.cluster.home != nil {
+		return l.cluster.home
+	}
+	return l.shards[0]
+}
+
+// poolFor returns the request queues for this shard's master and replicas that use the protocol, user
+// and database in key.
+func (sh *shard) poolFor(key sessionKey) *upstreamPool { return sh.loop.upstreamsFor(key).to(sh) }
+
+// ownPool returns the upstreams to this shard that authenticate as the proxy's own user.
+func (sh *shard) ownPool() *upstreamPool {
+	return sh.poolFor(sessionKey{proto: 2, cred: sh.loop.engine.own})
+}
+
+// pools iterates over the loop's upstream pools to this shard.
+func (sh *shard) pools(yield func(*upstreamPool) bool) {
+	for _, s := range sh.loop.upstreamSets {
+		if !yield(s.to(sh)) {
+			return
+		}
+	}
+}
+
+// setTopology installs a new topology and updates all of the shard's upstreams.
+func (sh *shard) setTopology(t *topology.Topology) {
+	if t == nil {
+		return
+	}
+	if t.Phase == topology.Switching {
+		sh.planned = true
+	} else if old := sh.topology; old != nil && old.Phase == topology.Stable && (t.Phase != old.Phase || !discovery.SameMaster(t, old)) {
+		sh.planned = false
+	}
+	sh.topology, sh.master, sh.serves = t, sh.loop.nodeAt(t.Master.Addr), t.Serves()
+	sh.loop.reserveHolders()
+	for p := range sh.pools {
+		p.follow(t)
+	}
+}
+
+// isReachable reports whether the master of a cluster's shard is not known to be down.
+func (sh *shard) isReachable() bool { return sh.serves && !sh.unreachable }
+
+// masterIsNative reports whether the master is known to be a Holdfast node rather than a plain Redis.
+func (sh *shard) masterIsNative() bool {
+	return sh.topology != nil && sh.master.native
+}
+
+// busyMaster returns the master if it has been executing one request for a long time, or answered its
+// last PING with -BUSY; else nil.
+func (sh *shard) busyMaster() *node {
+	if !sh.serves {
+		return nil
+	}
+	if n := sh.master; n.executesLong || n.answersBusy {
+		return n
+	}
+	return nil
+}
+
+// isMaster reports whether a connection leads to the topology's master. A different run ID at the same
+// address is a restarted node, which is no longer the master.
+func (sh *shard) isMaster(uc *upstreamConn) bool {
+	if sh.topology == nil || uc.addr != sh.topology.Master.Addr {
+		return false
+	}
+	runID := cmp.Or(uc.hello.RunID, uc.node.runID)
+	return sh.topology.Master.RunID == "" || runID == "" || runID == sh.topology.Master.RunID
+}
+
+// isReplaced reports whether the master process with the given run ID has been replaced, or is being
+// replaced by a failover.
+func (sh *shard) isReplaced(runID string) bool {
+	t := sh.topology
+	return t != nil && (t.Phase == topology.Failover || t.Master.RunID != "" && t.Master.RunID != runID)
+}
+
+// grace returns how long a replaced master may take to send its last replies and messages.
+func (sh *shard) grace() time.Duration {
+	if sh.planned {
+		return plannedGrace
+	}
+	return switchGrace
+}
+
+// hasMastersOrder reports whether a replica scans keys in the same order as the master, so that SCAN
+// cursors are valid on both.
+func (sh *shard) hasMastersOrder(replica *node) bool {
+	return replica.scanOrder != "" && replica.scanOrder == sh.master.scanOrder
+}
+
+// masterIsNearer reports whether the master answers faster than a replica does.
+func (sh *shard) masterIsNearer(replica *node) bool {
+	if !sh.serves {
+		return false
+	}
+	m := sh.master
+	return m.rtt > 0 && m.rtt < replica.rtt
+}

@@ -1,0 +1,196 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/backend/resp"
+)
+
+// The ACLs are stored on the nodes, not in the proxy. The proxy enforces them as follows:
+//
+//  1. A forwarded request is checked by the node that executes it, on a connection that is logged in as
+//     the client's user.
+//  2. Before the proxy answers a request itself, it sends the master a harmless form of it (access.go,
+//     dryrun.go). So current ACLs apply, the client gets the node's error text, and denials appear in the
+//     master's ACL LOG.
+//  3. That check is skipped for a user who recently had all permissions, unless the command concerns
+//     other clients.
+//  4. While no master is reachable, requests that concern only the client's own connection are allowed.
+
+// userRights caches one user's permissions, as reported by the master's reply to ACL GETUSER.
+type userRights struct {
+	askedAt         uint32 // when the master answered, in ms on the proxy's clock; 0 if never
+	userChanges     uint64 // the value of Engine.userChanges before the query, to detect later ACL changes
+	known           bool   // the user's permissions are known; false if the master denied ACL GETUSER
+	notLoggedIn     bool   // ACL GETUSER was denied with NOAUTH
+	all             bool   // the user may do everything
+	needsNoPassword bool   // the user is enabled and has nopass
+	rules           string // the user's ACL rules, for comparison between nodes
+}
+
+const (
+	// rightsValidFor is how long the master's reply to ACL GETUSER is cached, in ms.
+	rightsValidFor = 100
+	// askAgainAfter is the pause in ms after a denied ACL GETUSER, to avoid flooding ACL LOG.
+	askAgainAfter = 60_000
+)
+
+func (a *userRights) fresh(eng *Engine) bool {
+	limit := uint32(rightsValidFor)
+	if !a.known {
+		limit = askAgainAfter
+	}
+	return a.askedAt != 0 && eng.clock.now()-a.askedAt <= limit && a.userChanges == eng.userChanges.Load()
+}
+
+// changesUsers returns a reply hook for a request that may change ACLs. When the reply arrives, the
+// hook invalidates the permissions that the event loops have cached.
+func (eng *Engine) changesUsers() *extra {
+	return &extra{onReply: func([]byte) ([]byte, bool) {
+		eng.userChanges.Add(1)
+		eng.doubtMaster()
+		return nil, false
+	}}
+}
+
+// parseRights parses a reply to ACL GETUSER. answered is false if the reply says nothing about
+// permissions, such as a BUSY error.
+func parseRights(frame []byte) (a userRights, answered bool) {
+	v, err := resp.Parse(frame)
+	switch {
+	case err != nil:
+		return a, false
+	case strings.HasPrefix(v.Text, "ERR unknown command"): // a server without ACLs
+		return userRights{known: true, all: true, needsNoPassword: true}, true
+	case v.Err() != nil:
+		a.notLoggedIn = strings.HasPrefix(v.Text, "NOAUTH ")
+		return a, isAuthError(v)
+	}
+	facts := v.Pairs()
+	flags := facts["flags"].Strings()
+	every := func(name, sign string) bool {
+		f := facts[name]
+		words := append(f.Strings(), f.Text) // Redis 6 returns the patterns as a list, and 6.0 has no channels field
+		return slices.Contains(words, "*") || slices.Contains(words, sign+"*") || name == "channels" && f.Kind == 0
+	}
+	a.known = true
+	for _, name := range []string{"commands", "keys", "channels", "selectors"} {
+		a.rules += fmt.Sprintln(facts[name])
+	}
+	a.needsNoPassword = slices.Contains(flags, "on") && slices.Contains(flags, "nopass")
+	a.all = strings.TrimSpace(facts["commands"].Text) == "+@all" && every("keys", "~") && every("channels", "&")
+	return a, true
+}
+
+// rightsAsker returns the connections on which to run ACL GETUSER to look up the user of s. It prefers
+// connections logged in as the proxy's own user, and returns s if that user was denied the command.
+func (s *upstreamSet) rightsAsker() *upstreamSet {
+	if own := s.loop.upstreamsFor(sessionKey{proto: 2, cred: s.loop.engine.own}); !own.mayNotAsk() {
+		return own
+	}
+	return s
+}
+
+// mayNotAsk reports whether the user that these connections log in as was recently denied ACL GETUSER.
+func (s *upstreamSet) mayNotAsk() bool { return !s.rights.known && s.rights.fresh(s.loop.engine) }
+
+// noteRefusedAsker records that this set's user may not run ACL GETUSER, if the parsed reply shows a
+// denial. The proxy then tries the command as another user.
+func (s *upstreamSet) noteRefusedAsker(a userRights) {
+	if !a.known {
+		a.askedAt, a.userChanges = s.loop.engine.clock.now(), s.loop.engine.userChanges.Load()
+		s.rights = a
+	}
+}
+
+// Redis does not replicate users: ACL SETUSER on the master changes nothing on its replicas. So a
+// replica serves a user's reads only while it gives that user the same permissions as the master. The
+// proxy compares the permissions every second while it has reads for the replica, and immediately
+// after an ACL change through this proxy. If no user may run ACL GETUSER, the operator has to keep the
+// nodes' users identical.
+
+// rightsComparison is the result of comparing a user's permissions at a replica with those at the
+// master.
+type rightsComparison uint8
+
+const (
+	unknownRights rightsComparison = iota
+	sameRights
+	otherRights
+)
+
+const (
+	compareEvery = 1000 // ms between comparisons of a user's permissions on master and replica
+	compareRetry = 100  // ms until an unanswered comparison of a user's permissions on master and replica is retried
+	// compareTimeout is how long, in milliseconds, reads avoid a replica whose ACLs could not be
+	// compared with the master's. After that the replica is used anyway, so that a hung master does
+	// not keep replicas from serving.
+	compareTimeout = 500
+)
+
+// hasMastersRights reports whether the replica gives the upstream's user the same ACL permissions as
+// the master does. It starts a new comparison if the last one is outdated.
+func (u *upstream) hasMastersRights() bool {
+	eng := u.loop.engine
+	now := eng.clock.coarse()
+	if changes := eng.userChanges.Load(); u.userChanges != changes || u.rightsWantedAt == 0 {
+		u.comparedRights, u.userChanges, u.rightsWantedAt, u.rightsComparedAt = unknownRights, changes, max(1, now), 0
+	}
+	switch age := now - u.rightsComparedAt; {
+	case u.rightsComparedAt == 0, age >= compareEvery, age >= compareRetry && u.comparedRights == unknownRights:
+		u.compareRights(max(1, now))
+	}
+	if u.comparedRights == unknownRights {
+		return now-u.rightsWantedAt >= compareTimeout || u.pool.master.isDown()
+	}
+	return u.comparedRights == sameRights
+}
+
+// compareRights sends ACL GETUSER to the master and to the replica, and records in u.comparedRights
+// whether the user's rules match.
+func (u *upstream) compareRights(now uint32) {
+	by := u.set.rightsAsker()
+	pool := by.to(u.shard)
+	here, there := pool.master, pool.replica(pool.replicas, u.node.addr)
+	switch {
+	case !there.ready():
+		there.dialReplica()
+		return
+	case !here.ready() && (here.isDown() || here.queue.len() > 0):
+		return
+	case by == u.set && by.mayNotAsk():
+		u.rightsComparedAt, u.comparedRights = now, sameRights
+		return
+	}
+	u.rightsComparedAt = now
+	var told []userRights
+	ask := func(at *upstream) {
+		x := &extra{onReply: func(frame []byte) ([]byte, bool) {
+			a, answered := parseRights(frame)
+			if answered {
+				told = append(told, a)
+				by.noteRefusedAsker(a)
+			}
+			if len(told) == 2 && u.rightsComparedAt == now {
+				u.comparedRights = otherRights
+				if told[0].rules == told[1].rules || !told[0].known || !told[1].known {
+					u.comparedRights = sameRights
+				}
+			}
+			return nil, true
+		}}
+		at.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, resp.AppendCommand(nil, "ACL", "GETUSER", u.set.key.cred.UserName()))
+	}
+	ask(here)
+	ask(there)
+}
+
+// dialReplica connects to the replica, unless a recent attempt to connect or log in has failed.
+func (u *upstream) dialReplica() {
+	now := u.loop.engine.clock.coarse()
+	if (u.node.retryAt == 0 || int32(now-u.node.retryAt) > 0) && (u.loginRefusedAt == 0 || now-u.loginRefusedAt > loginRefusedPause) {
+		u.dial()
+	}
+}

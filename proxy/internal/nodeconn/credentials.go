@@ -1,0 +1,53 @@
+package nodeconn
+
+import (
+	"crypto/rand"
+	"errors"
+	"strings"
+
+	"holdfast/backend/resp"
+)
+
+// Credentials identify the user of a connection. The zero value sends no AUTH, and works only while the
+// default user has no password.
+type Credentials struct {
+	User, Pass string // either may be empty; a nopass user accepts any password
+	Login      bool
+}
+
+// AuthArgs returns the AUTH command that switches a connection to these credentials.
+func (c Credentials) AuthArgs() []string {
+	switch {
+	case !c.Login:
+		return []string{"AUTH", "default", noPassword}
+	case c.User == "":
+		return []string{"AUTH", c.Pass}
+	}
+	return []string{"AUTH", c.User, c.Pass}
+}
+
+// noPassword is a random text that is nobody's password: only a user that needs none can log in
+// with it.
+var noPassword = rand.Text()
+
+// UserName returns the name under which the server knows the user.
+func (c Credentials) UserName() string {
+	if c.User == "" {
+		return "default"
+	}
+	return c.User
+}
+
+// RefusesLogin reports whether err is a server's demand for other credentials.
+func RefusesLogin(err error) bool { return HasCode(err, "NOAUTH", "WRONGPASS") }
+
+// HasCode reports whether err is an error reply that begins with one of the codes.
+func HasCode(err error, codes ...string) bool {
+	var reply resp.Error
+	for _, code := range codes {
+		if errors.As(err, &reply) && strings.HasPrefix(string(reply), code) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,125 @@
+package reload
+
+import (
+	"slices"
+
+	"holdfast/backend/protocol"
+)
+
+// Client is the serialized state of a client in a handover. Arbitrary client data is stored as
+// []byte, because JSON would alter a string that is not valid UTF-8.
+type Client struct {
+	ID         int64
+	ConvoySize int `json:",omitempty"` // set in the header of a batch of clients (ID == ConvoyID): the number of ConvoyItem messages that follow
+	Key
+	Authenticated             bool
+	Name, LibName, LibVersion string
+	RepliesOff, NoEvict       bool
+	SkipReplies               int
+	ConnectedMS, IdleMS       uint32 // connection age and idle time
+	LastCommand               string
+	Seen                      protocol.Position // the replication position that a replica must reach to serve this client
+	WriteTerms                WriteTerms        `json:",omitzero"`
+	Unread, Unsent            []byte
+	Transaction               *Transaction // the open MULTI; nil if there is none
+	Watching, WatchLost       bool
+	WatchedKeys               int32  `json:",omitempty"`
+	Slots                     *Slots `json:",omitempty"`
+	SharedSubscriptions       Names  // channels and patterns on shared connections
+	Upstream                  *Upstream
+}
+
+// Names lists channels, patterns and shard channels, in this order.
+type Names = [3][][]byte
+
+// WriteTerms holds the terms of the plain masters that got a client's oldest unconfirmed and latest writes, or 0.
+type WriteTerms struct{ Oldest, Latest uint32 }
+
+// Key is what clients have in common that share connections: the RESP version, database and credentials.
+type Key struct {
+	Proto, DB      int
+	User, Password []byte
+	LogsIn         bool // the session's connections to the nodes authenticate as User
+	IsProxysUser   bool // User is the account that the proxy itself logs in with; the new process uses its own configured credentials instead
+}
+
+// Transaction is the serialized state of a transaction between MULTI and EXEC.
+type Transaction struct {
+	CheckedByMaster, Aborted, Writes bool
+	Commands, Bytes, FrameCount      int
+	Frames                           []byte
+}
+
+// Upstream is the serialized state of a connection to the master that moves to the new process,
+// including its subscriptions and any blocked command.
+type Upstream struct {
+	Kept          bool // the client keeps the connection between requests, not just for one blocking command
+	AsProxy       bool // the connection is logged in as the proxy's own user, not as the client's
+	SingleUse     bool
+	Subscriptions *Subscriptions
+	Connection    *Connection // nil: the next process has to reconnect
+	Blocked       *Blocked
+
+	// These fields hold the address, run ID and epoch (term number) of the master at the time when the
+	// connection to it broke. They are used only if Connection is nil.
+	BrokeAddr, BrokeRunID string
+	BrokeEpoch            uint64
+}
+
+// Subscriptions is the state that a connection has apart from its login and database.
+type Subscriptions struct {
+	Names               Names // the subscribed channels and patterns
+	Monitoring, NoTouch bool
+	FlushOwed           bool
+	TracksAll, Caching  bool
+	Tracking            []byte
+	HasTracker          bool // the client tracks keys in a cluster
+}
+
+// Connection describes an open connection to a node, whose file descriptor is attached to the message.
+type Connection struct {
+	Addr        string
+	Native      bool
+	Hello       protocol.HelloReply
+	ClientID    int64
+	Position    protocol.Position
+	Link        string // ID by which the node knows this connection and counts its requests; empty if the node does not count them
+	Answered    uint64
+	Window      int
+	UnchangedAt protocol.Position
+	Unread      []byte
+}
+
+// Blocked describes a blocking command that is in flight.
+type Blocked struct {
+	Request  []byte
+	WaitedMS uint32
+	NoReply  bool
+	KeyAt    int `json:",omitempty"` // the index of one key, for a command that the next process has not learned yet
+}
+
+// Slots is the serialized state that WATCH and WAIT need in a cluster.
+type Slots struct {
+	Slot                      int // the slot of the transaction, if Pinned
+	Watched                   [][]byte
+	Pinned, Asking, Unguarded bool
+
+	Written       []string // the addresses of the masters that have answered the client's writes
+	Lost, Settled bool
+}
+
+// connections returns how many file descriptors are sent along with s. s may be nil.
+func (s *Upstream) connections() int {
+	if s == nil || s.Connection == nil {
+		return 0
+	}
+	return 1
+}
+
+// IsEmpty reports whether the connection is an ordinary one again, as after CLIENT TRACKING OFF.
+func (s *Subscriptions) IsEmpty() bool {
+	hasNames := slices.ContainsFunc(s.Names[:], func(names [][]byte) bool { return len(names) > 0 })
+	return !hasNames && !s.Monitoring && !s.NoTouch && s.Tracking == nil
+}
+
+func (s *Client) connections() int { return 1 + s.Upstream.connections() }

@@ -1,0 +1,71 @@
+package reload
+
+import "net"
+
+// ConvoyID is the ID of the Client message that announces a convoy, and of the answer to it. No client has it.
+const ConvoyID = -1
+
+// ConvoyItem is one message from the old proxy process to the new one during a reload. It describes
+// either a client (Member) or a connection to the master that clients share (Link), and has the file
+// descriptors attached. A convoy is a batch of clients that move together with their shared
+// connections.
+type ConvoyItem struct {
+	Set    Set
+	Member *Member
+	Link   *Link
+
+	Conns []net.Conn `json:"-"` // the attached connections; set only in the receiving process
+}
+
+func (i *ConvoyItem) connections() int {
+	if i.Link != nil {
+		return i.Link.Upstream.connections()
+	}
+	return i.Member.Client.connections()
+}
+
+// Set identifies, during a reload, one of the old process's sets of node connections.
+type Set struct {
+	Key
+	Place
+}
+
+// Place distinguishes the old process's upstream sets (groups of connections to the nodes) that have
+// the same user, protocol and database. Loop is the index of the event loop, and Stripe is the index
+// among that loop's parallel sets.
+type Place struct{ Loop, Stripe int }
+
+// Member is a client of a convoy.
+type Member struct {
+	Client         *Client
+	Shared         []Shared
+	Redirect       int64 // ID of the client's CLIENT TRACKING REDIRECT target; 0 if none
+	RedirectBroken bool
+	Replay         []byte // the requests of the open MULTI, to be queued again
+}
+
+// Shared describes, for a reload, one subscription that a client has on a connection shared with
+// other subscribers. Set identifies the set that owns the connection.
+type Shared struct {
+	Set  Set
+	Kind int // an index of Names
+	Name []byte
+}
+
+// Link is a connection to a master that clients share.
+type Link struct {
+	Role     LinkRole
+	Upstream *Upstream
+	Names    Names // the channels and patterns of a shared subscriber connection
+}
+
+// LinkRole is the purpose of a node connection that is passed to the new process in a reload.
+type LinkRole int
+
+// The roles of a Link.
+const (
+	MasterLink LinkRole = iota
+	DryRunLink
+	BroadcastLink
+	IdleLink // an idle dedicated connection in the pool
+)

@@ -1,0 +1,67 @@
+package report
+
+import (
+	"slices"
+
+	"holdfast/backend/protocol"
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/monitor"
+	"holdfast/proxy/internal/route"
+)
+
+// Conditions collects the problems and notices that `holdfast status` and /healthz report for this
+// proxy. It must not block, because any goroutine may call it, including an event loop.
+func (r *Report) Conditions() (cs protocol.Conditions) {
+	health := r.Monitor.Health()
+	if health != nil {
+		cs.Problemf("no-master", "%v", health)
+	}
+	if err := r.Source.Stranded(func() bool { return health == nil }); err != nil { // Monitor.Stranded would block
+		cs.Problemf("stranded", "%v", err)
+	}
+	r.Source.ReportGroup(&cs)
+	for t := range r.Source.Current().Active {
+		r.reportReplicas(&cs, t)
+	}
+	r.Source.ReportSentinels(&cs)
+	if r.Source.Layout() != nil {
+		reportSlots(&cs, r.Monitor.Shards())
+	}
+	r.Rehearsed.Report(&cs)
+	return cs
+}
+
+// reportReplicas adds a condition for each replica that is up according to t, but that this proxy avoids
+// for reads.
+func (r *Report) reportReplicas(cs *protocol.Conditions, t *topology.Topology) {
+	if r.Policy == route.MasterOnly {
+		return
+	}
+	var up []freshness.Health
+	for _, n := range t.Replicas {
+		if health := r.Monitor.LastPoll(n.Addr).Health; n.Up {
+			up = append(up, health)
+			health.Report(cs, n.Addr)
+		}
+	}
+	if r.Policy == route.ReplicaOnly && len(up) > 0 && slices.Min(up) > freshness.Slow {
+		cs.Problemf("no-replica", "reads are blocked because read-policy is replica and no replica is available: repair one, or use prefer-replica")
+	}
+}
+
+// reportSlots adds a notice for the slots of a cluster that are not served, or would not be after a failure.
+func reportSlots(cs *protocol.Conditions, shards monitor.Shards) {
+	for _, s := range shards {
+		switch {
+		case s.Slots == 0:
+		case s.Trouble != nil:
+			cs.Noticef("shard-down", "%d slots are not served: %v", s.Slots, s.Trouble)
+		case len(s.ReplicaAddrs(true)) == 0:
+			cs.Noticef("shard-without-replica", "no replica could replace the master %s: start or add one", s.Master.Addr)
+		}
+	}
+	if n := shards.Unassigned(); n > 0 {
+		cs.Noticef("slots-unassigned", "no shard owns %d of the slots: run redis-cli --cluster fix", n)
+	}
+}

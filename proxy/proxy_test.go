@@ -1,0 +1,101 @@
+package proxy
+
+// Most tests of a whole proxy are in internal/engine, where they can examine the event loops.
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
+	"holdfast/conf"
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/redissentinel"
+	"holdfast/proxy/internal/reload"
+)
+
+func startProxy(t *testing.T, flags ...string) (p *Proxy, addr string) {
+	t.Helper()
+	addr = freeport.Addr(t)
+	_, port, _ := net.SplitHostPort(addr)
+	given, err := conf.New[conf.ProxyConfig](append([]string{"--bind", "127.0.0.1", "--port", port}, flags...)...)
+	if err == nil {
+		p, err = New(given.Config(), slog.New(slog.DiscardHandler))
+	}
+	if err == nil {
+		err = p.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.Close() })
+	return p, addr
+}
+
+// A proxy is ready from its first contact with a master until it is told to stop, and serves old and new
+// clients during shutdown-delay.
+func TestReadinessAndShutdownDelay(t *testing.T) {
+	r := redistest.Start(t)
+	locked, _ := startProxy(t, "--master", r.Addr, "--auth-user", "nobody", "--auth-pass", "wrong")
+	testkit.Eventually(t, "a wrong password is the reason", func() bool {
+		err := locked.readiness.check(locked)
+		return err != nil && strings.Contains(err.Error(), "WRONGPASS")
+	})
+
+	p, addr := startProxy(t, "--master", r.Addr, "--shutdown-delay", "5m")
+	testkit.Eventually(t, "ready", func() bool { return p.readiness.check(p) == nil })
+	r.Freeze(t)
+	if err := p.readiness.check(p); err != nil {
+		t.Errorf("not ready while the master is away: %v", err)
+	}
+	r.Thaw(t)
+
+	connect := func() *client.Conn {
+		c, err := client.Dial(t.Context(), addr, client.Options{Timeout: time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	increments := func(c *client.Conn, to int64) {
+		t.Helper()
+		if v, err := c.Do(t.Context(), "INCR", "n"); err != nil || v.Int != to {
+			t.Errorf("INCR: %v, %v; want %d", v, err, to)
+		}
+	}
+	old := connect()
+	increments(old, 1)
+	stop, told := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- p.serve(stop) }()
+	told()
+	testkit.Eventually(t, "not ready", func() bool { return p.readiness.check(p) != nil })
+	increments(old, 2)
+	increments(connect(), 3)
+	p.Close()
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}
+
+// While the master is down, a reload may succeed without one, but only if it keeps the group.
+func TestOutageBehindRedisSentinelDoesNotExcuseAMistypedGroup(t *testing.T) {
+	sentinels := []string{"s:1"}
+	known := &redissentinel.State{Chosen: &redissentinel.Report{Master: topology.Node{Addr: "m:1"}}}
+	for group, want := range map[string]bool{"g": true, "mistyped": false} {
+		p := &Proxy{cfg: &conf.ProxyConfig{Sentinels: sentinels, Group: group}, predecessor: new(predecessor)}
+		p.source = discovery.New(p.cfg, nil, slog.New(slog.DiscardHandler), &p.watch)
+		p.inheritBackEnd(&reload.Welcome{Reach: new(reload.Reach), Group: discovery.State{Name: "g", Sentinels: sentinels, Redis: known}})
+		if got := p.sharesOutage(); got != want {
+			t.Errorf("group %s: sharesOutage is %v, want %v", group, got, want)
+		}
+	}
+}
