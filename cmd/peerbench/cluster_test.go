@@ -20,16 +20,13 @@ func TestClusterComparesTwoProxies(t *testing.T) {
 	if err := os.WriteFile(config, []byte("port {port}\ncluster {seed}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	o := clusterOptions{
-		options: options{client: "redis-benchmark", holdfast: program, rounds: 1, requests: 1000, deep: 1000, depths: []int{1}, conns: 2, size: 1, keyspace: 100},
-		shards:  []int{2}, server: "redis-server", peer: program + " proxy {config}", peerConfig: config,
-	}
-	var out strings.Builder
-	if err := o.run(t.Context(), &out); err != nil {
+	flags := strings.Fields("cluster --rounds 1 --requests 1000 --deep-requests 1000 --depth 1 --conns 2 --size 1 --shards 2")
+	out, err := peerbench(t, append(flags, "--holdfast", program, "--peer", program+" proxy {config}", "--peer-config", config)...)
+	if err != nil {
 		t.Fatal(err)
 	}
 	row := regexp.MustCompile(`(?m)^\| 2 \| 1 \| \S+ \|( [\d.]+ \|){4} [1-9]\d* \|$`)
-	if len(row.FindAllString(out.String(), -1)) != 2 {
-		t.Errorf("want a row for each proxy:\n%s", &out)
+	if len(row.FindAllString(out, -1)) != 2 {
+		t.Errorf("want a row for each proxy:\n%s", out)
 	}
 }

@@ -18,6 +18,20 @@ type trial struct {
 	cpu usage // CPU seconds per request
 }
 
+// runTrial calls send, and divides the CPU time that the deployments use meanwhile among its requests.
+func runTrial(send func() (*load.Result, error), ds ...*deployment) (t trial, _ error) {
+	used, err := usageDuring(ds, func() (err error) {
+		t.Result, err = send()
+		return err
+	})
+	for _, u := range used {
+		for r := range roleCount {
+			t.cpu[r] += u[r] / float64(t.Succeeded)
+		}
+	}
+	return t, err
+}
+
 // figure extracts one number from a trial.
 type figure func(trial) float64
 
@@ -58,7 +72,6 @@ type comparison struct {
 // its outcome, restarts the compared systems and continues with the next workload. It returns all
 // failures at the end.
 func (c *comparison) run(ctx context.Context, loads []workload) (map[string]outcome, error) {
-	defer progress("")
 	defer c.stop()
 	outcomes := map[string]outcome{}
 	var failures error
@@ -68,7 +81,7 @@ func (c *comparison) run(ctx context.Context, loads []workload) (map[string]outc
 		}
 		o, err := c.measure(ctx, w)
 		if err != nil {
-			failures = errors.Join(failures, fmt.Errorf("%s: %w", w.name, err))
+			failures = errors.Join(failures, err)
 			c.stop()
 			continue
 		}
@@ -103,23 +116,16 @@ func (c *comparison) measure(ctx context.Context, w workload) (o outcome, err er
 	requests := make([]int, len(c.running))
 	for i, d := range c.running {
 		if requests[i], err = d.warmUp(ctx, w, c.duration); err != nil {
-			return nil, fmt.Errorf("warm-up, %s, appendonly %s: %w", d.program, d.appendonly, err)
+			return nil, fmt.Errorf("%s, warm-up, %s: %w", w.name, d.title, err)
 		}
 	}
-	o = make(outcome, len(c.running))
-	for round := range c.rounds {
-		for turn := range c.running {
-			i := (round + turn) % len(c.running) // rotate the order, so that no system runs first in every round
-			d := c.running[i]
-			progress("%s, appendonly %s: round %d of %d", w.name, d.appendonly, round+1, c.rounds)
-			t, err := c.undisturbed(ctx, i, w, requests[i])
-			if err != nil {
-				return nil, fmt.Errorf("round %d, %s, appendonly %s: %w", round+1, d.program, d.appendonly, err)
-			}
-			o[i], requests[i] = append(o[i], t), w.requestsFor(c.duration, t)
+	return takeTurns(w.name, c.contenders, c.rounds, func(i int) (trial, error) {
+		t, err := c.undisturbed(ctx, i, w, requests[i])
+		if err == nil {
+			requests[i] = w.requestsFor(c.duration, t)
 		}
-	}
-	return o, nil
+		return t, err
+	})
 }
 
 // undisturbed measures the system with index i. It tries up to three times to get a trial during which
@@ -135,7 +141,7 @@ func (c *comparison) undisturbed(ctx context.Context, i int, w workload, request
 			return t, err
 		}
 	}
-	fmt.Fprintf(os.Stderr, "\nwarning: %s: another system was busy during a trial of %s\n", w.name, c.running[i].program)
+	fmt.Fprintf(os.Stderr, "\nwarning: %s: another system was busy during a trial of %s\n", w.name, c.running[i].title)
 	return t, nil
 }
 
@@ -167,24 +173,20 @@ func (d *deployment) measure(ctx context.Context, w workload, requests int) (t t
 	if err != nil {
 		return t, err
 	}
-	used, err := usageDuring([]*deployment{d}, func() (err error) {
-		if t.Result, err = w.send(ctx, d.port, w.data, requests); err != nil {
-			return err
+	return runTrial(func() (*load.Result, error) {
+		res, err := w.send(ctx, d.port, w.data, requests)
+		if err != nil {
+			return nil, err
 		}
 		after, err := d.info("default")
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if err := checkTrial(before, after); err != nil {
-			return err
+			return nil, err
 		}
-		return d.settle(ctx, w.writes)
-	})
-	if err != nil {
-		return t, err
-	}
-	t.cpu = used[0].per(float64(t.Succeeded))
-	return t, nil
+		return res, d.settle(ctx, w.writes)
+	}, d)
 }
 
 // checkTrial compares the nodes' INFO from before and after a trial. It returns an error if the trial

@@ -50,7 +50,7 @@ func TestGroupBesideItsPeer(t *testing.T) {
 	needPrograms(t, "redis-benchmark", "haproxy")
 	program := holdfastProgram(t)
 	checkLockSymbols(t, program)
-	o := compareOptions{server: redistest.Path(t), holdfast: program, appendonly: []string{"no"}, rounds: 1,
+	o := compareOptions{options: options{server: redistest.Path(t), holdfast: program, rounds: 1}, appendonly: []string{"no"},
 		duration: time.Millisecond, loads: tinyWorkloads(t, "set-1KB", "cache", fairness)}
 	var out bytes.Buffer
 	if err := o.runGroup(t.Context(), &out); err != nil {
@@ -80,7 +80,7 @@ func checkLockSymbols(t *testing.T, program string) {
 func TestMissesAndErrorsFailATrial(t *testing.T) {
 	t.Parallel()
 	needPrograms(t, "redis-benchmark")
-	d, err := deploy(t.Context(), contender{redistest.Path(t), "yes", (*deployment).serverAlone})
+	d, err := deploy(t.Context(), newContender(redistest.Path(t), "yes", (*deployment).serverAlone))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,9 +144,7 @@ func TestLockedShareAndCeiling(t *testing.T) {
 
 func TestBadFlagsAreNamed(t *testing.T) {
 	for flag, value := range map[string]string{"--loads": "set-3MB", "--appendonly": "always", "--rounds": "0", "--duration": "0s"} {
-		cmd := command()
-		cmd.SetArgs([]string{"group", flag, value})
-		if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), flag) {
+		if _, err := peerbench(t, "group", flag, value); err == nil || !strings.Contains(err.Error(), flag) {
 			t.Errorf("%s %s: error %v", flag, value, err)
 		}
 	}

@@ -1,14 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/load"
-	"holdfast/cmd/internal/up"
 )
 
 // role is what a process does in a deployment.
@@ -22,118 +30,133 @@ const (
 	roleCount
 )
 
-// contender describes one of the systems that are compared: its program, its persistence setting and
-// its processes.
+const (
+	startWait = 30 * time.Second // time limit for a new process to answer
+	stopWait  = 5 * time.Second  // time limit for a process to exit before it is killed
+)
+
+// contender describes one of the systems that are compared.
 type contender struct {
-	program    string // path of the server or of holdfast
+	title      string
+	program    string // path of the server or of holdfast, which runs the nodes
 	appendonly string // yes or no
 	layout     layout
 }
 
-// layout starts the processes of a deployment.
-type layout func(*deployment, context.Context) error
-
-// deployment holds the running processes of one of the compared systems.
+// deployment holds the running processes of a contender.
 type deployment struct {
 	contender
-	*stack
-	pids  [roleCount][]int
-	nodes []*load.Conn // a direct connection to each node; the master comes first
-	data  dataset      // the keys that the nodes currently store
+	dir   string // temporary directory for the processes' files
+	port  int    // port of the process started last, which clients connect to
+	procs []*child.Process
+	pids  [roleCount][]int // the processes whose CPU time counts
+	nodes []*load.Conn     // a direct connection to each node; the master comes first
+	data  dataset          // the keys that the nodes currently store
 }
 
 // deploy starts c and returns when its replicas are in sync.
 func deploy(ctx context.Context, c contender) (*deployment, error) {
-	st, err := newStack(map[string]string{"server": c.program, "holdfast": c.program, "haproxy": "haproxy"})
+	dir, err := os.MkdirTemp("", "peerbench-")
 	if err != nil {
 		return nil, err
 	}
-	d := &deployment{contender: c, stack: st}
-	if err = c.layout(d, ctx); err == nil {
+	d := &deployment{contender: c, dir: dir}
+	if err = c.layout(d, ctx); err == nil && len(d.nodes) > 1 {
 		err = await(ctx, d.replicated)
 	}
 	if err != nil {
 		d.close()
-		return nil, fmt.Errorf("start %s: %w", c.program, err)
+		return nil, fmt.Errorf("start %s: %w", c.title, err)
 	}
 	return d, nil
 }
 
-func (d *deployment) close() {
+// stop stops the processes in the reverse of their start order, so proxies before servers. Their files
+// remain, and the layout can start them again.
+func (d *deployment) stop() {
 	for _, c := range d.nodes {
 		c.Close()
 	}
+	for _, p := range slices.Backward(d.procs) {
+		p.Stop(context.Background(), stopWait)
+	}
+	*d = deployment{contender: d.contender, dir: d.dir}
+}
+
+func (d *deployment) close() {
 	d.stop()
+	os.RemoveAll(d.dir)
 }
 
-func (d *deployment) serverAlone(ctx context.Context) error { return d.startNode(ctx, "server") }
+func (d *deployment) addr() string { return loopback(d.port) }
 
-func (d *deployment) nodeAlone(ctx context.Context) error {
-	return d.startNode(ctx, "holdfast", "node", "--managed", "no")
-}
+func loopback(port int) string { return net.JoinHostPort("127.0.0.1", itoa(port)) }
 
-// serverGroup starts a Redis or Valkey master with two replicas behind HAProxy. It disables the output
-// buffer limit for replicas: the master does not wait for them, so a burst of large values would
-// exceed the limit and disconnect them.
-func (d *deployment) serverGroup(ctx context.Context) error {
-	err := d.startNode(ctx, "server", "--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0")
+// lastPID returns the ID of the process that was started last.
+func (d *deployment) lastPID() int { return d.procs[len(d.procs)-1].PID }
+
+// spawn starts a program, and waits until it answers a request on port.
+func (d *deployment) spawn(port int, program string, argv ...string) error {
+	d.port = port
+	logFile := filepath.Join(d.dir, fmt.Sprintf("%d-%s.log", len(d.procs), filepath.Base(program)))
+	log, err := os.Create(logFile)
 	if err != nil {
 		return err
 	}
-	master := d.port
-	for range 2 {
-		if err := d.startNode(ctx, "server", "--replicaof", "127.0.0.1", itoa(master)); err != nil {
-			return err
-		}
-	}
-	if err := d.haproxyTo(loopback(master)); err != nil {
-		return err
-	}
-	d.pids[proxyRole] = []int{d.lastPID()}
-	return nil
-}
-
-// holdfastGroup starts the default group of holdfast up.
-func (d *deployment) holdfastGroup(ctx context.Context) error {
-	port, err := freePorts(11)
+	defer log.Close()
+	cmd := exec.Command(program, argv...)
+	cmd.Stdout, cmd.Stderr = log, log
+	p, err := child.Start(cmd)
 	if err != nil {
 		return err
 	}
-	err = d.spawnAt(port, "holdfast", []string{"up", "--dir", d.dir, "--save", "", "--appendonly", d.appendonly,
-		"--proxy-port", itoa(port), "--admin-port", itoa(port + 1), "--node-port", itoa(port + 2),
-		"--sentinel-port", itoa(port + 5), "--raft-port", itoa(port + 8)})
-	if err != nil {
-		return err
-	}
-	var state *up.State
-	if err := await(ctx, func() (err error) { state, err = up.ReadState(d.dir); return err }); err != nil {
-		return err
-	}
-	d.pids[proxyRole] = []int{state.Proxies[0].PID}
-	for _, p := range state.Sentinels {
-		d.pids[sentinelRole] = append(d.pids[sentinelRole], p.PID)
-	}
-	for _, p := range state.Nodes {
-		if err := d.addNode(ctx, p.Addr, p.PID); err != nil {
-			return err
-		}
+	d.procs = append(d.procs, p)
+	if err := d.awaitAnswer(p); err != nil {
+		said, _ := os.ReadFile(logFile)
+		return fmt.Errorf("%s %v: %w; output:\n%s", program, argv, err, said)
 	}
 	return nil
 }
 
-func (d *deployment) startNode(ctx context.Context, program string, args ...string) error {
-	dir, err := os.MkdirTemp(d.dir, "node-")
-	if err != nil {
-		return err
+// awaitAnswer waits until process p answers a GET. PING would not do, because a proxy may answer PING
+// before it has connected to its server.
+func (d *deployment) awaitAnswer(p *child.Process) error {
+	for deadline := time.Now().Add(startWait); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		if !p.Running() {
+			return fmt.Errorf("the process exited: %v", p.Err())
+		}
+		// A new cluster node has no slots yet.
+		if err := asks(d.addr()); err == nil || strings.Contains(err.Error(), "Hash slot not served") {
+			return nil
+		}
 	}
-	err = d.spawn(program, func(port int) []string {
-		return append(args, "--bind", "127.0.0.1", "--port", itoa(port), "--dir", dir, "--save", "", "--appendonly", d.appendonly)
-	})
-	if err != nil {
-		return err
-	}
-	return d.addNode(ctx, d.addr(), d.lastPID())
+	return errors.New("the process started, but gave no answer in time to a test GET")
 }
+
+func asks(addr string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	c, err := load.Dial(ctx, addr, load.Login{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	c.SetDeadline(time.Now().Add(time.Second))
+	v, err := c.Do("GET", "peerbench")
+	return cmp.Or(err, v.Err())
+}
+
+// do sends a command, and treats an error reply as a failure.
+func do(c *load.Conn, args ...string) (resp.Value, error) {
+	c.SetDeadline(time.Now().Add(patience))
+	v, err := c.Do(args...)
+	if err := cmp.Or(err, v.Err()); err != nil {
+		return v, fmt.Errorf("%.40s: %w", strings.Join(args, " "), err)
+	}
+	return v, nil
+}
+
+func itoa(n int) string { return strconv.Itoa(n) }
 
 // addNode registers a running node. The first one is the master.
 func (d *deployment) addNode(ctx context.Context, addr string, pid int) error {
@@ -160,9 +183,8 @@ func (d *deployment) fill(ctx context.Context, data dataset) error {
 		return err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(patience))
-	if v, err := c.Do("FLUSHALL"); err != nil || v.Err() != nil {
-		return fmt.Errorf("FLUSHALL: %w", errors.Join(err, v.Err()))
+	if _, err := do(c, "FLUSHALL"); err != nil {
+		return err
 	}
 	if err := data.filling().write(ctx, c); err != nil {
 		return err

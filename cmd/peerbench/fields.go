@@ -6,35 +6,33 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os/exec"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/load"
 )
 
 // fieldsOptions is the command line of peerbench fields.
 type fieldsOptions struct {
-	fields           int
-	hashes           []int
-	ttl, spread      time.Duration
-	server, holdfast string
+	options
+	fields      int
+	hashes      []int
+	ttl, spread time.Duration
 }
 
 func fieldsCommand() *cobra.Command {
-	o := new(fieldsOptions)
-	cmd := pairCommand("fields", "Compare a node with a server on hash fields that expire together",
-		func(ctx context.Context, w io.Writer) error { return runFields(ctx, o, w) })
+	o := &fieldsOptions{options: options{server: "valkey-server"}}
+	cmd := o.command("fields", "Compare a node with a server on hash fields that expire together", o.run)
 	f := cmd.Flags()
+	f.Lookup("server").Usage += " and support HSETEX"
 	f.IntVar(&o.fields, "fields", 1_000_000, "fields in all hashes together")
 	f.IntSliceVar(&o.hashes, "hashes", []int{1, 1000, 100_000, 1_000_000}, "numbers of hashes to divide the fields among")
 	f.DurationVar(&o.ttl, "ttl", 10*time.Second, "time from the first write until the fields expire")
 	f.DurationVar(&o.spread, "spread", 0, "delay each field's expiry by a random time up to this")
-	f.StringVar(&o.server, "server", "valkey-server", "the server to compare with; it must support HSETEX")
-	f.StringVar(&o.holdfast, "holdfast", "", "the holdfast program (default: built from this module)")
 	return cmd
 }
 
@@ -45,14 +43,10 @@ type fieldsSample struct {
 	longest       time.Duration // slowest reply while the fields were being deleted
 }
 
-// runFields prints a Markdown table with one row for each number of hashes.
-func runFields(ctx context.Context, o *fieldsOptions, w io.Writer) error {
-	b, err := newPair(ctx, o.holdfast)
+// run prints a Markdown table with one row for each number of hashes.
+func (o *fieldsOptions) run(ctx context.Context, w io.Writer) error {
+	pair, err := o.pair(ctx)
 	if err != nil {
-		return err
-	}
-	defer b.close()
-	if b.programs["redis-server"], err = exec.LookPath(o.server); err != nil {
 		return err
 	}
 	fmt.Fprintf(w, "%s\n%d fields; each cell is node / server\n\n", machine(), o.fields)
@@ -61,11 +55,13 @@ func runFields(ctx context.Context, o *fieldsOptions, w io.Writer) error {
 		if hashes < 1 || hashes > o.fields || o.spread < 0 {
 			return errors.New("--hashes must be between 1 and --fields, and --spread must not be negative")
 		}
-		samples, err := sampled(b, 1, func(s system) (fieldsSample, error) { return o.measure(ctx, b, s, hashes) })
+		samples, err := takeFreshTurns(ctx, fmt.Sprint(hashes, " hashes"), pair, 1, func(ctx context.Context, d *deployment) (fieldsSample, error) {
+			return o.measure(ctx, d, hashes)
+		})
 		if err != nil {
 			return err
 		}
-		node, peer, n := samples["node"][0], samples[baseline][0], int64(o.fields)
+		node, peer, n := samples[holdfastSide][0], samples[peerSide][0], int64(o.fields)
 		fmt.Fprintf(w, "| %d | %d / %d | %d / %d | %d / %d | %d / %d |\n", hashes, node.resident/n, peer.resident/n,
 			node.write.Milliseconds(), peer.write.Milliseconds(), node.expire.Milliseconds(), peer.expire.Milliseconds(),
 			node.longest.Milliseconds(), peer.longest.Milliseconds())
@@ -73,29 +69,17 @@ func runFields(ctx context.Context, o *fieldsOptions, w io.Writer) error {
 	return nil
 }
 
-// measure starts a server, writes the fields, and waits until they have expired.
-func (o *fieldsOptions) measure(ctx context.Context, b *bench, s system, hashes int) (r fieldsSample, err error) {
-	st, err := newStack(b.programs)
-	if err != nil {
-		return r, err
-	}
-	defer st.stop()
-	if err := s.start(st); err != nil {
-		return r, err
-	}
-	c, err := load.Dial(ctx, st.addr(), load.Login{})
-	if err != nil {
-		return r, err
-	}
-	defer c.Close()
+// measure writes the fields, and waits until they have expired.
+func (o *fieldsOptions) measure(ctx context.Context, d *deployment, hashes int) (r fieldsSample, err error) {
+	c := d.nodes[0]
 	due := time.Now().Add(o.ttl)
 	if err := o.filling(hashes, due).write(ctx, c); err != nil {
 		return r, err
 	}
-	if r.resident, err = settled(ctx, st.lastPID()); err != nil {
+	if r.resident, err = settled(ctx, d.lastPID()); err != nil {
 		return r, err
 	}
-	if r.write, err = st.cpu(); err != nil {
+	if r.write, err = child.CPU(d.lastPID()); err != nil {
 		return r, err
 	}
 	if time.Now().After(due) {
@@ -104,7 +88,7 @@ func (o *fieldsOptions) measure(ctx context.Context, b *bench, s system, hashes 
 	if r.longest, err = slowestUntilEmpty(ctx, c, due); err != nil {
 		return r, err
 	}
-	total, err := st.cpu()
+	total, err := child.CPU(d.lastPID())
 	r.expire = total - r.write
 	return r, err
 }
@@ -123,10 +107,8 @@ func slowestUntilEmpty(ctx context.Context, c *load.Conn, from time.Time) (longe
 	const every, limit = 5 * time.Millisecond, 5 * time.Minute
 	c.SetDeadline(from.Add(limit))
 	for wait := time.Until(from); ; wait = every {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return 0, ctx.Err()
+		if err := sleep(ctx, wait); err != nil {
+			return 0, err
 		}
 		began := time.Now()
 		v, err := c.Do("DBSIZE")

@@ -9,16 +9,16 @@ import (
 )
 
 func idleCommand() *cobra.Command {
-	o := &compareOptions{rounds: 5, duration: 2 * time.Second, appendonly: []string{"yes"}}
+	o := &compareOptions{options: options{rounds: 5}, duration: 2 * time.Second, appendonly: []string{"yes"}}
 	cmd := o.command("idle", "Measure the CPU time of the default group without clients", o.runIdle)
 	cmd.Flags().StringVar(&o.released, "released", "", "another holdfast program, whose group runs at the same time")
 	return cmd
 }
 
 func (o *compareOptions) runIdle(ctx context.Context, w io.Writer) error {
-	c := comparison{contenders: []contender{{o.holdfast, o.appendonly[0], (*deployment).holdfastGroup}}}
+	c := comparison{contenders: []contender{newContender(o.holdfast, o.appendonly[0], (*deployment).holdfastGroup)}}
 	if o.released != "" {
-		c.contenders = append(c.contenders, contender{o.released, o.appendonly[0], (*deployment).holdfastGroup})
+		c.contenders = append(c.contenders, newContender(o.released, o.appendonly[0], (*deployment).holdfastGroup))
 	}
 	defer c.stop()
 	if err := c.start(ctx); err != nil {

@@ -25,7 +25,7 @@ var underLock = []string{
 }
 
 func lockCommand() *cobra.Command {
-	o := &compareOptions{rounds: 5, duration: 250 * time.Millisecond, patterns: []string{"*-64B", "*-P16", "*-1MB"}, appendonly: []string{"no"}}
+	o := &compareOptions{options: options{rounds: 5}, duration: 250 * time.Millisecond, patterns: []string{"*-64B", "*-P16", "*-1MB"}, appendonly: []string{"no"}}
 	var group bool
 	cmd := o.command("lock", "Measure with perf the share of a node's CPU time under the engine lock", func(ctx context.Context, w io.Writer) error {
 		if group {
@@ -40,7 +40,7 @@ func lockCommand() *cobra.Command {
 
 func (o *compareOptions) runLock(ctx context.Context, w io.Writer, l layout) error {
 	for _, appendonly := range o.appendonly {
-		t, err := o.lockTable(ctx, contender{o.holdfast, appendonly, l})
+		t, err := o.lockTable(ctx, newContender(o.holdfast, appendonly, l))
 		if err != nil {
 			return err
 		}

@@ -3,13 +3,14 @@ package main
 import (
 	"context"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 )
 
 var (
-	builder   = &bench{options: &options{holdfast: os.Getenv("HOLDFAST_TEST_PROGRAM")}}
-	buildOnce = sync.OnceValues(func() (string, error) { return builder.find(context.Background(), "holdfast") })
+	builder   = &options{holdfast: os.Getenv("HOLDFAST_TEST_PROGRAM")}
+	buildOnce = sync.OnceValue(func() error { return builder.need(context.Background(), "holdfast") })
 )
 
 func TestMain(m *testing.M) {
@@ -20,9 +21,18 @@ func TestMain(m *testing.M) {
 // holdfastProgram returns the path of a holdfast executable. All tests share it, because linking takes seconds.
 func holdfastProgram(t *testing.T) string {
 	t.Helper()
-	program, err := buildOnce()
-	if err != nil {
+	if err := buildOnce(); err != nil {
 		t.Fatal(err)
 	}
-	return program
+	return builder.holdfast
+}
+
+// peerbench runs a command line, and returns its report.
+func peerbench(t *testing.T, args ...string) (string, error) {
+	var out strings.Builder
+	cmd := command()
+	cmd.SetOut(&out)
+	cmd.SetArgs(args)
+	err := cmd.ExecuteContext(t.Context())
+	return out.String(), err
 }

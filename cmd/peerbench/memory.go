@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,20 +17,16 @@ import (
 
 // memoryOptions is the command line of peerbench memory.
 type memoryOptions struct {
-	keys, collections, elements, size int
-	holdfast                          string
+	options
+	collections, elements int
 }
 
 func memoryCommand() *cobra.Command {
-	o := new(memoryOptions)
-	cmd := pairCommand("memory", "Fill redis-server and a node with the same keys and compare their resident sizes",
-		func(ctx context.Context, w io.Writer) error { return runMemory(ctx, o, w) })
+	o := &memoryOptions{options: options{keys: 2_000_000, size: 64}}
+	cmd := o.command("memory", "Fill redis-server and a node with the same keys and compare their resident sizes", o.run)
 	f := cmd.Flags()
-	f.IntVar(&o.keys, "keys", 2_000_000, "string keys")
 	f.IntVar(&o.collections, "collections", 50_000, "hashes, lists, sets, sorted sets and streams, each")
 	f.IntVar(&o.elements, "elements", 100, "elements of a collection")
-	f.IntVar(&o.size, "size", 64, "bytes of a string value")
-	f.StringVar(&o.holdfast, "holdfast", "", "the holdfast program (default: built from this module)")
 	return cmd
 }
 
@@ -86,55 +81,37 @@ func (o *memoryOptions) collection(command string, words func(e int) []string) f
 	}
 }
 
-// runMemory measures the memory per key of each data set in redis-server and in a node. Each
+// run measures the memory per key of each data set in redis-server and in a node. Each
 // measurement uses a new server process.
-func runMemory(ctx context.Context, o *memoryOptions, w io.Writer) error {
-	b, err := newPair(ctx, o.holdfast)
+func (o *memoryOptions) run(ctx context.Context, w io.Writer) error {
+	pair, err := o.pair(ctx)
 	if err != nil {
 		return err
 	}
-	defer b.close()
 	fmt.Fprintf(w, "%s\nresident size of the whole process after the keys were written, per key\n\n", machine())
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	t := columns(w)
 	fmt.Fprintln(t, "keys\tkind\tredis-server B\tholdfast node B\tratio\t")
 	for _, f := range o.fillings() {
-		var perKey [2]float64
-		for i, s := range b.systems {
-			progress("%s, %s", f.name, s.title)
-			bytes, err := b.resident(ctx, s, f)
-			if err != nil {
-				return fmt.Errorf("%s, %s: %w", f.name, s.title, err)
-			}
-			perKey[i] = float64(bytes) / float64(f.count)
+		sizes, err := takeFreshTurns(ctx, f.name, pair, 1, f.resident)
+		if err != nil {
+			return err
 		}
-		fmt.Fprintf(t, "%d\t%s\t%.1f\t%.1f\t%.2f\t\n", f.count, f.name, perKey[0], perKey[1], perKey[1]/perKey[0])
+		peer, node := float64(sizes[peerSide][0])/float64(f.count), float64(sizes[holdfastSide][0])/float64(f.count)
+		fmt.Fprintf(t, "%d\t%s\t%.1f\t%.1f\t%.2f\t\n", f.count, f.name, peer, node, node/peer)
 	}
-	progress("")
 	return t.Flush()
 }
 
 // resident fills a fresh server and returns its resident size.
-func (b *bench) resident(ctx context.Context, s system, f filling) (int64, error) {
-	st, err := newStack(b.programs)
-	if err != nil {
-		return 0, err
-	}
-	defer st.stop()
-	if err := s.start(st); err != nil {
-		return 0, err
-	}
-	c, err := load.Dial(ctx, st.addr(), load.Login{})
-	if err != nil {
-		return 0, err
-	}
-	defer c.Close()
+func (f *filling) resident(ctx context.Context, d *deployment) (int64, error) {
+	c := d.nodes[0]
 	if err := f.write(ctx, c); err != nil {
 		return 0, err
 	}
-	if v, err := c.Do("DBSIZE"); err != nil || v.Int != int64(f.count) {
+	if v, err := do(c, "DBSIZE"); err != nil || v.Int != int64(f.count) {
 		return 0, fmt.Errorf("there are %d keys instead of %d (%v)", v.Int, f.count, err)
 	}
-	return settled(ctx, st.lastPID())
+	return settled(ctx, d.lastPID())
 }
 
 // fillBatch is the approximate number of request bytes that filling.write sends before it waits for
@@ -183,10 +160,8 @@ func settled(ctx context.Context, pid int) (int64, error) {
 		if n := len(seen); n >= still && slices.Max(seen[n-still:])-slices.Min(seen[n-still:]) < 64<<10 {
 			return now, nil
 		}
-		select {
-		case <-time.After(every):
-		case <-ctx.Done():
-			return 0, ctx.Err()
+		if err := sleep(ctx, every); err != nil {
+			return 0, err
 		}
 	}
 	return seen[len(seen)-1], nil

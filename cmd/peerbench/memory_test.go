@@ -14,8 +14,8 @@ func TestMemoryOfBothServers(t *testing.T) {
 	testkit.Slow(t)
 	redistest.Path(t)
 	var out bytes.Buffer
-	o := &memoryOptions{keys: 2000, collections: 50, elements: 10, size: 16, holdfast: holdfastProgram(t)}
-	if err := runMemory(t.Context(), o, &out); err != nil {
+	o := &memoryOptions{options: options{keys: 2000, size: 16, holdfast: holdfastProgram(t)}, collections: 50, elements: 10}
+	if err := o.run(t.Context(), &out); err != nil {
 		t.Fatal(err)
 	}
 	for _, kind := range []string{"string of 16 bytes", "hash of 10", "list of 10", "set of 10", "set of 10 integers", "sorted set of 10", "stream of 10"} {

@@ -27,14 +27,14 @@ type partialSample struct {
 // partial measures a partial resync. It disconnects a replica while writes continue at a fixed rate,
 // and counts the bytes that the master sends after the replica reconnects. The writes stop before the
 // reconnection, so the number of missed bytes is known exactly.
-func (o *replicationOptions) partial(ctx context.Context, master *stack, m, r *load.Conn, one *partialSample) error {
+func (o *replicationOptions) partial(ctx context.Context, master *deployment, m, r *load.Conn, one *partialSample) error {
 	way, err := newRelay(master.addr())
 	if err != nil {
 		return err
 	}
 	defer way.close()
-	if v, err := m.Do("CONFIG", "SET", "repl-backlog-size", "256mb"); err != nil || v.Err() != nil {
-		return fmt.Errorf("CONFIG SET repl-backlog-size: %v %v", v.Text, err)
+	if _, err := do(m, "CONFIG", "SET", "repl-backlog-size", "256mb"); err != nil {
+		return err
 	}
 	if _, err := o.attach(r, way.addr()); err != nil {
 		return err

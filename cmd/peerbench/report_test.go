@@ -3,10 +3,12 @@ package main
 import (
 	"bytes"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/load"
 )
 
 func TestMedian(t *testing.T) {
@@ -21,14 +23,14 @@ func TestMedian(t *testing.T) {
 }
 
 func TestReportPrintsRatiosOfMedians(t *testing.T) {
-	o := &options{rounds: 3, depths: []int{1}, conns: 50}
-	r := newReport([]system{systems[0], systems[3]})
-	for _, rate := range []float64{100, 300, 200} {
-		r.add(systems[0], []sample{{depth: 1, rate: rate, cpu: 10 * time.Microsecond}})
-		r.add(systems[3], []sample{{depth: 1, rate: rate / 2, cpu: 14 * time.Microsecond}})
+	o := &systemsOptions{options: options{rounds: 3, depths: []int{1}, conns: 50}}
+	turns := make([][][]trial, 2)
+	for _, rate := range []int64{100, 300, 200} {
+		turns[0] = append(turns[0], []trial{{&load.Result{Succeeded: rate, Elapsed: time.Second}, usage{masterRole: 10e-6}}})
+		turns[1] = append(turns[1], []trial{{&load.Result{Succeeded: rate / 2, Elapsed: time.Second}, usage{masterRole: 10e-6, proxyRole: 4e-6}}})
 	}
 	var out bytes.Buffer
-	r.printThroughput(&out, o)
+	o.printThroughput(&out, []contender{{title: baselineTitle}, {title: "holdfast proxy → redis-server"}}, turns)
 	for _, want := range []string{
 		`redis-server alone +200 +1\.00 +100 +300 +10\.00 +1\.00`,
 		`holdfast proxy → redis-server +100 +0\.50 +50 +150 +14\.00 +1\.40`,
@@ -45,18 +47,13 @@ func TestARoundOfWhatIsInstalled(t *testing.T) {
 	for _, program := range []string{"redis-server", "redis-benchmark"} {
 		testkit.RequireProgram(t, program)
 	}
-	for _, o := range []*options{
-		{client: "redis-benchmark"},
-		{client: "own"},
-		{client: "own", rate: 2000, duration: 300 * time.Millisecond},
-	} {
-		o.rounds, o.requests, o.deep, o.depths, o.conns, o.size, o.keyspace = 1, 1000, 4000, []int{1, 16}, 5, 16, 100
-		o.systems = []string{"redis", "nutcracker", "haproxy"}
-		if err := run(t.Context(), o); err != nil {
-			t.Errorf("client %s, rate %v: %v", o.client, o.rate, err)
+	const short = "--rounds 1 --requests 1000 --deep-requests 4000 --conns 5 --size 16 --keyspace 100 --systems redis,nutcracker,haproxy "
+	for _, flags := range []string{"", "--client own", "--rate 2000 --duration 300ms"} {
+		if out, err := peerbench(t, strings.Fields(short+flags)...); err != nil || !strings.Contains(out, baselineTitle) {
+			t.Errorf("%q: %v\n%s", flags, err, out)
 		}
 	}
-	if err := run(t.Context(), &options{systems: []string{"nonesuch"}}); err == nil {
+	if _, err := peerbench(t, "--systems", "nonesuch"); err == nil {
 		t.Error("an unknown system was accepted")
 	}
 }

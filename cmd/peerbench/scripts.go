@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,20 +14,16 @@ import (
 
 // scriptsOptions is the command line of peerbench scripts.
 type scriptsOptions struct {
-	rounds, requests, conns, depth int
-	holdfast                       string
+	options
+	depth int
 }
 
 func scriptsCommand() *cobra.Command {
-	o := new(scriptsOptions)
-	cmd := pairCommand("scripts", "Compare a node with redis-server on Lua scripts, called by EVALSHA",
-		func(ctx context.Context, w io.Writer) error { return runScripts(ctx, o, w) })
+	o := &scriptsOptions{options: options{rounds: 5, requests: 200_000, conns: 50}}
+	cmd := o.command("scripts", "Compare a node with redis-server on Lua scripts, called by EVALSHA", o.run)
 	f := cmd.Flags()
-	f.IntVar(&o.rounds, "rounds", 5, "rounds; every server is started and runs all scripts once in each")
-	f.IntVar(&o.requests, "requests", 200_000, "requests of one measurement; a tenth of it where a script is long")
-	f.IntVar(&o.conns, "conns", 50, "connections")
+	f.Lookup("requests").Usage += "; a tenth of it where a script is long"
 	f.IntVar(&o.depth, "depth", 16, "pipeline depth")
-	f.StringVar(&o.holdfast, "holdfast", "", "the holdfast program (default: built from this module)")
 	return cmd
 }
 
@@ -59,98 +53,62 @@ func jsonUsers(n int) string {
 	return "[" + strings.Join(items, ",") + "]"
 }
 
-// runScripts benchmarks each Lua script on the two servers being compared, and prints the cost per
+// run benchmarks each Lua script on the two servers being compared, and prints the cost per
 // call.
-func runScripts(ctx context.Context, o *scriptsOptions, w io.Writer) error {
-	b, err := newPair(ctx, o.holdfast)
+func (o *scriptsOptions) run(ctx context.Context, w io.Writer) error {
+	pair, err := o.pair(ctx)
 	if err != nil {
 		return err
 	}
-	defer b.close()
-	samples, err := sampled(b, o.rounds, func(s system) (map[string]sample, error) { return o.measure(ctx, b, s) })
+	turns, err := takeFreshTurns(ctx, "scripts", pair, o.rounds, o.measure)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(w, "%s\n%d connections, depth %d, medians of %d rounds\n\n", machine(), o.conns, o.depth, o.rounds)
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(tw, "script\tredis-server requests/s\tnode\tratio\tredis-server CPU µs/request\tnode\tratio\t")
-	for _, t := range scriptTests {
-		var rate, cpu [2]float64
-		for i, s := range b.systems {
-			rate[i] = medianOf(samples[s.name], func(m map[string]sample) float64 { return m[t.name].rate })
-			cpu[i] = medianOf(samples[s.name], func(m map[string]sample) float64 { return microseconds(m[t.name]) })
-		}
-		fmt.Fprintf(tw, "%s\t%.0f\t%.0f\t%.2f\t%.2f\t%.2f\t%.2f\t\n", t.name, rate[0], rate[1], rate[1]/rate[0], cpu[0], cpu[1], cpu[1]/cpu[0])
+	tw := columns(w)
+	fmt.Fprintln(tw, "script\t"+pairHeader)
+	for n, t := range scriptTests {
+		fmt.Fprintf(tw, "%s\t%s\n", t.name, nthTrials(turns, n).pairCells())
 	}
 	return tw.Flush()
 }
 
-// measure starts the server setup s and benchmarks each Lua script on it in turn.
-func (o *scriptsOptions) measure(ctx context.Context, b *bench, s system) (map[string]sample, error) {
-	st, err := newStack(b.programs)
-	if err != nil {
-		return nil, err
-	}
-	defer st.stop()
-	if err := s.start(st); err != nil {
-		return nil, err
-	}
-	samples := map[string]sample{}
-	for _, t := range scriptTests {
-		if samples[t.name], err = o.one(ctx, st, t); err != nil {
-			return nil, fmt.Errorf("%s: %w", t.name, err)
+// measure runs one trial for each script.
+func (o *scriptsOptions) measure(ctx context.Context, d *deployment) (trials []trial, _ error) {
+	for _, test := range scriptTests {
+		t, err := o.one(ctx, d, test)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", test.name, err)
 		}
+		trials = append(trials, t)
 	}
-	return samples, nil
+	return trials, nil
 }
 
 // one measures the throughput and CPU time of script t. It draws from four times as many keys as it
 // sends requests, so few keys are accessed twice.
-func (o *scriptsOptions) one(ctx context.Context, st *stack, t scriptTest) (sample, error) {
+func (o *scriptsOptions) one(ctx context.Context, d *deployment, t scriptTest) (trial, error) {
 	count := o.requests
 	if t.long {
 		count = max(count/10, 1)
 	}
 	keys := 4 * count
-	sha, err := o.prepare(ctx, st, t, keys)
+	sha, err := o.prepare(ctx, d.nodes[0], t, keys)
 	if err != nil {
-		return sample{}, err
+		return trial{}, err
 	}
-	call := load.Options{Addrs: []string{st.addr()}, Conns: o.conns, Pipeline: o.depth, Requests: int64(max(count/10, 1)), Keyspace: int64(keys),
+	call := load.Options{Conns: o.conns, Pipeline: o.depth, Requests: int64(max(count/10, 1)), Keyspace: int64(keys),
 		Ops: []load.Op{load.Custom([]string{"EVALSHA", sha, "1", "key:__rand_int__", t.arg})}}
-	if _, err := load.Run(ctx, call); err != nil { // an unmeasured warm-up, in which the server's heap and hash tables grow
-		return sample{}, err
-	}
-	before, err := st.cpu()
-	if err != nil {
-		return sample{}, err
+	if _, err := ownClient(ctx, d.port, call); err != nil { // an unmeasured warm-up, in which the server's heap and hash tables grow
+		return trial{}, err
 	}
 	call.Requests, call.Seed = int64(count), 1
-	res, err := load.Run(ctx, call)
-	if err != nil {
-		return sample{}, err
-	}
-	after, err := st.cpu()
-	switch {
-	case err != nil:
-		return sample{}, err
-	case ctx.Err() != nil:
-		return sample{}, ctx.Err()
-	case res.Failed() > 0:
-		return sample{}, fmt.Errorf("%d requests failed: %v", res.Failed(), res.Errors)
-	}
-	return sample{rate: res.Rate(), cpu: (after - before) / time.Duration(res.Succeeded)}, nil
+	return runTrial(func() (*load.Result, error) { return ownClient(ctx, d.port, call) }, d)
 }
 
 // prepare creates the keys and loads the script. It returns the script's SHA1.
-func (o *scriptsOptions) prepare(ctx context.Context, st *stack, t scriptTest, keys int) (sha string, err error) {
-	c, err := load.Dial(ctx, st.addr(), load.Login{})
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	c.SetDeadline(time.Now().Add(startWait))
-	if _, err := c.Do("FLUSHALL"); err != nil {
+func (o *scriptsOptions) prepare(ctx context.Context, c *load.Conn, t scriptTest, keys int) (sha string, err error) {
+	if _, err := do(c, "FLUSHALL"); err != nil {
 		return "", err
 	}
 	if t.held {
@@ -159,9 +117,6 @@ func (o *scriptsOptions) prepare(ctx context.Context, st *stack, t scriptTest, k
 			return "", err
 		}
 	}
-	v, err := c.Do("SCRIPT", "LOAD", t.source)
-	if err == nil {
-		err = v.Err()
-	}
+	v, err := do(c, "SCRIPT", "LOAD", t.source)
 	return v.Text, err
 }

@@ -14,8 +14,8 @@ func TestScriptsOfBothServers(t *testing.T) {
 	testkit.Slow(t)
 	redistest.Path(t)
 	var out bytes.Buffer
-	o := &scriptsOptions{rounds: 1, requests: 2000, conns: 2, depth: 16, holdfast: holdfastProgram(t)}
-	if err := runScripts(t.Context(), o, &out); err != nil {
+	o := &scriptsOptions{options: options{rounds: 1, requests: 2000, conns: 2, holdfast: holdfastProgram(t)}, depth: 16}
+	if err := o.run(t.Context(), &out); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range scriptTests {

@@ -118,7 +118,6 @@ func sumOf(infos []resp.Info, field string) (sum int64) {
 func (d *deployment) info(section string) ([]resp.Info, error) {
 	var infos []resp.Info
 	for _, c := range d.nodes {
-		c.SetDeadline(time.Now().Add(patience))
 		in, err := readInfo(c, section)
 		if err != nil {
 			return nil, err
@@ -129,9 +128,6 @@ func (d *deployment) info(section string) ([]resp.Info, error) {
 }
 
 func readInfo(c *load.Conn, section string) (resp.Info, error) {
-	v, err := c.Do("INFO", section)
-	if err != nil {
-		return nil, err
-	}
-	return resp.ParseInfo(v.Text), v.Err()
+	v, err := do(c, "INFO", section)
+	return resp.ParseInfo(v.Text), err
 }

@@ -2,39 +2,32 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"holdfast/backend/resp"
 	"holdfast/cmd/internal/load"
 )
 
 // snapshotOptions is the command line of peerbench snapshot.
 type snapshotOptions struct {
-	rounds, keys, size, conns, depth int
-	quiet                            time.Duration
-	holdfast                         string
+	options
+	depth int
+	quiet time.Duration
 }
 
 func snapshotCommand() *cobra.Command {
-	o := new(snapshotOptions)
-	cmd := pairCommand("snapshot", "Compare a snapshot under full write load, and loading it at start, with redis-server's",
-		func(ctx context.Context, w io.Writer) error { return runSnapshot(ctx, o, w) })
+	o := &snapshotOptions{options: options{rounds: 3, keys: 2_000_000, size: 64, conns: 50}}
+	cmd := o.command("snapshot", "Compare a snapshot under full write load, and loading it at start, with redis-server's", o.run)
 	f := cmd.Flags()
-	f.IntVar(&o.rounds, "rounds", 3, "rounds; both servers run once in each")
-	f.IntVar(&o.keys, "keys", 2_000_000, "keys")
-	f.IntVar(&o.size, "size", 64, "bytes of a value")
-	f.IntVar(&o.conns, "conns", 50, "connections that SET")
 	f.IntVar(&o.depth, "depth", 16, "pipeline depth")
 	f.DurationVar(&o.quiet, "quiet", 3*time.Second, "length of the measurement without a snapshot")
-	f.StringVar(&o.holdfast, "holdfast", "", "the holdfast program (default: built from this module)")
 	return cmd
 }
 
@@ -46,23 +39,22 @@ type snapshotSample struct {
 	loading     time.Duration // from the start of the process to the first answer
 }
 
-func runSnapshot(ctx context.Context, o *snapshotOptions, w io.Writer) error {
-	b, err := newPair(ctx, o.holdfast)
+func (o *snapshotOptions) run(ctx context.Context, w io.Writer) error {
+	pair, err := o.pair(ctx)
 	if err != nil {
 		return err
 	}
-	defer b.close()
-	samples, err := sampled(b, o.rounds, func(s system) (snapshotSample, error) { return o.measure(ctx, b, s) })
+	samples, err := takeFreshTurns(ctx, "snapshot", pair, o.rounds, o.measure)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(w, "%s\n%d keys of %d bytes, %d connections that SET at depth %d, medians of %d rounds\n\n",
 		machine(), o.keys, o.size, o.conns, o.depth, o.rounds)
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	t := columns(w)
 	fmt.Fprintln(t, "system\tquiet SET/s\tduring\tratio\tquiet p99.9 ms\tduring\tratio\tdata MB\textra MB\tsnapshot s\tloading s\t")
-	for _, s := range b.systems {
-		of := func(figure func(snapshotSample) float64) float64 { return medianOf(samples[s.name], figure) }
-		tail := func(r *load.Result) float64 { return float64(r.Percentile(99.9)) / float64(time.Millisecond) }
+	for i, s := range pair {
+		of := func(figure func(snapshotSample) float64) float64 { return medianOf(samples[i], figure) }
+		tail := func(r *load.Result) float64 { return millis(r, 99.9) }
 		fmt.Fprintf(t, "%s\t%.0f\t%.0f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t%.0f\t%.2f\t%.2f\t\n", s.title,
 			of(func(x snapshotSample) float64 { return x.quiet.Rate() }),
 			of(func(x snapshotSample) float64 { return x.busy.Rate() }),
@@ -80,35 +72,19 @@ func runSnapshot(ctx context.Context, o *snapshotOptions, w io.Writer) error {
 
 // measure fills a server with keys, measures writes first without and then with a snapshot in
 // progress, and times a restart from the snapshot file.
-func (o *snapshotOptions) measure(ctx context.Context, b *bench, s system) (one snapshotSample, err error) {
-	st, err := newStack(b.programs)
-	if err != nil {
+func (o *snapshotOptions) measure(ctx context.Context, d *deployment) (one snapshotSample, err error) {
+	if err := stringKeys(o.keys, o.size).filling().write(ctx, d.nodes[0]); err != nil {
 		return one, err
 	}
-	defer st.stop()
-	if err := s.start(st); err != nil {
+	if one.quiet, err = o.load(ctx, d, o.quiet); err != nil {
 		return one, err
 	}
-	c, err := load.Dial(ctx, st.addr(), load.Login{})
-	if err != nil {
+	if err := o.snapshot(ctx, d, &one); err != nil {
 		return one, err
 	}
-	defer c.Close()
-	f := (&memoryOptions{keys: o.keys, size: o.size}).fillings()[0]
-	if err := f.write(ctx, c); err != nil {
-		return one, err
-	}
-	if one.quiet, err = o.load(ctx, st, o.quiet); err != nil {
-		return one, err
-	}
-	c.SetDeadline(time.Now().Add(5 * time.Minute))
-	if err := o.snapshot(ctx, st, c, &one); err != nil {
-		return one, err
-	}
-	last := st.procs[len(st.procs)-1]
-	last.Stop(ctx, stopWait)
+	d.stop()
 	began := time.Now()
-	err = s.start(st) // returns only when the server has loaded the snapshot file
+	err = d.layout(d, ctx) // returns only when the server has loaded the snapshot file
 	one.loading = time.Since(began)
 	return one, err
 }
@@ -123,8 +99,8 @@ const settle = time.Second
 
 // snapshot runs BGSAVE under a write load. It stores the duration of the save, the server's peak extra
 // memory and the result of the load in *one.
-func (o *snapshotOptions) snapshot(ctx context.Context, st *stack, c *load.Conn, one *snapshotSample) error {
-	pid := st.procs[len(st.procs)-1].PID
+func (o *snapshotOptions) snapshot(ctx context.Context, d *deployment, one *snapshotSample) error {
+	c, pid := d.nodes[0], d.lastPID()
 	one.data = familySize(pid)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -134,20 +110,23 @@ func (o *snapshotOptions) snapshot(ctx context.Context, st *stack, c *load.Conn,
 	}
 	done := make(chan outcome, 1)
 	go func() {
-		res, err := o.load(ctx, st, 5*time.Minute)
+		res, err := o.load(ctx, d, 5*time.Minute)
 		done <- outcome{res, err}
 	}()
 	time.Sleep(settle)
-	if v, err := c.Do("BGSAVE"); err != nil || v.Err() != nil {
-		return fmt.Errorf("BGSAVE: %v %v", v.Text, err)
+	if _, err := do(c, "BGSAVE"); err != nil {
+		return err
 	}
 	began := time.Now()
 	for saving, look := true, began; saving; time.Sleep(20 * time.Millisecond) {
-		v, err := c.Do("INFO", "persistence")
+		in, err := readInfo(c, "persistence")
 		if err != nil {
 			return err
 		}
-		saving = resp.ParseInfo(v.Text)["rdb_bgsave_in_progress"] == "1"
+		if time.Since(began) > 5*time.Minute {
+			return errors.New("the snapshot did not finish in time")
+		}
+		saving = in["rdb_bgsave_in_progress"] == "1"
 		if now := time.Now(); now.After(look) {
 			one.extra = max(one.extra, familySize(pid)-one.data)
 			look = now.Add(samplePauseFactor * time.Since(now))
@@ -163,14 +142,10 @@ func (o *snapshotOptions) snapshot(ctx context.Context, st *stack, c *load.Conn,
 	return nil
 }
 
-// load sends SET for random existing keys for the duration d, or until ctx is done.
-func (o *snapshotOptions) load(ctx context.Context, st *stack, d time.Duration) (*load.Result, error) {
-	ops, err := load.FindOps([]string{"set"})
-	if err != nil {
-		return nil, err
-	}
-	return load.Run(ctx, load.Options{Addrs: []string{st.addr()}, Conns: o.conns, Pipeline: o.depth, Duration: d, Settle: settle,
-		Ops: ops, DataSize: o.size, Keyspace: int64(o.keys)})
+// load sends SET for random existing keys for the given time, or until ctx is done.
+func (o *snapshotOptions) load(ctx context.Context, d *deployment, length time.Duration) (*load.Result, error) {
+	return load.Run(ctx, load.Options{Addrs: []string{d.addr()}, Conns: o.conns, Pipeline: o.depth, Duration: length, Settle: settle,
+		Ops: []load.Op{opSet}, DataSize: o.size, Keyspace: int64(o.keys)})
 }
 
 // familySize returns the memory of a process and its children in bytes, counting shared pages once. It

@@ -5,6 +5,9 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"text/tabwriter"
+
+	"holdfast/cmd/internal/load"
 )
 
 // table is a Markdown table.
@@ -25,6 +28,26 @@ func (t *table) print(w io.Writer) {
 	for _, row := range t.rows {
 		fmt.Fprintf(w, "| %s |\n", strings.Join(row, " | "))
 	}
+}
+
+// columns returns a writer that aligns cells, each ended by a tab, to the right.
+func columns(w io.Writer) *tabwriter.Writer {
+	return tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+}
+
+// pairHeader names the cells that outcome.pairCells returns for columns.
+const pairHeader = "redis-server requests/s\tnode\tratio\tredis-server CPU µs/request\tnode\tratio\t"
+
+func (o outcome) pairCells() string {
+	cells := func(format string, f figure) string {
+		peer, node := medianOf(o[peerSide], f), medianOf(o[holdfastSide], f)
+		return fmt.Sprintf(format, peer, node, node/peer)
+	}
+	return cells("%.0f\t%.0f\t%.2f\t", trial.Rate) + cells("%.2f\t%.2f\t%.2f\t", cpuMicros)
+}
+
+func millis(r *load.Result, percentile float64) float64 {
+	return r.Percentile(percentile).Seconds() * 1e3
 }
 
 func decimal(x float64) string { return fmt.Sprintf("%.2f", x) }
@@ -112,7 +135,7 @@ func (r results) latency() *table {
 			continue
 		}
 		for _, percent := range []float64{50, 99} {
-			ms := func(t trial) float64 { return t.Percentile(percent).Seconds() * 1e3 }
+			ms := func(t trial) float64 { return millis(t.Result, percent) }
 			t.add(p.appendonly, fmt.Sprint("p", percent), decimal(medianOf(o[peerSide], ms)),
 				decimal(medianOf(o[holdfastSide], ms)), decimal(o.ratio(peerSide, ms)))
 		}

@@ -21,14 +21,6 @@ func (u usage) total() (sum float64) {
 	return sum
 }
 
-// per divides u by a number of requests or seconds.
-func (u usage) per(n float64) usage {
-	for r := range u {
-		u[r] /= n
-	}
-	return u
-}
-
 // usageDuring returns the CPU time that each deployment uses while f runs.
 func usageDuring(ds []*deployment, f func() error) ([]usage, error) {
 	before, err := usageOf(ds)

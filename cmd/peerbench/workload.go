@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/load"
@@ -63,7 +60,7 @@ const fairness = "fairness"
 // servers are filled with each dataset only once.
 func workloads() []workload {
 	small, medium := stringKeys(100_000, 64), stringKeys(20_000, 1024)
-	cache := append(slices.Repeat([]load.Op{op("GET key:__rand_int__")}, 9), op("SET key:__rand_int__ __data__ EX 3600"))
+	cache := append(slices.Repeat([]load.Op{opGet}, 9), op("SET key:__rand_int__ __data__ EX 3600"))
 	return slices.Concat(
 		setAndGet(workload{name: "1client", title: "64 B, one client", data: small, warmup: 500}, "-c", "1"),
 		setAndGet(workload{name: "P16", title: "64 B, depth 16", data: small, warmup: 40_000}, "-c", "50", "-P", "16"),
@@ -86,8 +83,6 @@ func workloads() []workload {
 				send: byOwnClient(load.Options{Conns: 8, Ops: []load.Op{op("HGETALL key:__rand_int__")}})},
 		})
 }
-
-func op(line string) load.Op { return load.Custom(strings.Fields(line)) }
 
 func ofSize(size string, data dataset, conns, warmup int) []workload {
 	w := workload{name: strings.ReplaceAll(size, " ", ""), title: size, data: data, sized: true, warmup: warmup}
@@ -130,42 +125,20 @@ func selectWorkloads(patterns []string) ([]workload, error) {
 	return slices.DeleteFunc(all, func(w workload) bool { return !selected[w.name] }), nil
 }
 
-// byRedisBenchmark returns a sender that runs one test of redis-benchmark. An error reply from the
-// server makes redis-benchmark exit, and the sender then returns an error.
+// byRedisBenchmark returns a sender that runs one test of redis-benchmark.
 func byRedisBenchmark(test string, flags ...string) sender {
 	return func(ctx context.Context, port int, data dataset, requests int) (*load.Result, error) {
-		args := append([]string{"-p", itoa(port), "-t", test, "-n", itoa(requests),
-			"-r", itoa(data.keys), "-d", itoa(data.size), "--csv"}, flags...)
-		out, err := exec.CommandContext(ctx, "redis-benchmark", args...).CombinedOutput()
-		if err != nil {
-			return nil, fmt.Errorf("redis-benchmark %v: %w: %s", args, err, out)
-		}
-		_, row, _ := strings.Cut(string(out), `"`+strings.ToUpper(test)+`","`)
-		field, _, _ := strings.Cut(row, `"`)
-		rate, err := strconv.ParseFloat(field, 64)
-		if err != nil || rate <= 0 {
-			return nil, fmt.Errorf("redis-benchmark %v printed no rate: %s", args, out)
-		}
-		elapsed := time.Duration(float64(requests) / rate * float64(time.Second))
-		return &load.Result{Succeeded: int64(requests), Elapsed: max(elapsed, time.Millisecond)}, nil // redis-benchmark measures in whole milliseconds
+		res, _, err := redisBenchmark(ctx, port, requests, append([]string{"-t", test, "-r", itoa(data.keys), "-d", itoa(data.size)}, flags...)...)
+		return res, err
 	}
 }
 
-// byOwnClient returns a sender that uses package load. Unlike redis-benchmark, that package can mix
-// commands and favor some keys, and it reads a large collection faster than a server can send it.
+// byOwnClient returns a sender that uses package load.
 func byOwnClient(base load.Options) sender {
 	return func(ctx context.Context, port int, data dataset, requests int) (*load.Result, error) {
 		o := base
-		o.Addrs, o.Pipeline, o.Requests = []string{loopback(port)}, 1, int64(requests)
-		o.Keyspace, o.DataSize = int64(data.keys), data.size
-		res, err := load.Run(ctx, o)
-		if err != nil {
-			return nil, err
-		}
-		if res.Failed() > 0 {
-			return nil, fmt.Errorf("%d requests failed: %v", res.Failed(), res.Errors)
-		}
-		return res, ctx.Err()
+		o.Pipeline, o.Requests, o.Keyspace, o.DataSize = 1, int64(requests), int64(data.keys), data.size
+		return ownClient(ctx, port, o)
 	}
 }
 
@@ -183,7 +156,7 @@ func besideLargeValues(ctx context.Context, port int, data dataset, requests int
 	// call, and so occupies one of the GOMAXPROCS processors. Add two processors, so that the
 	// goroutines that read replies are not delayed.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.NumCPU() + 2))
-	small := byOwnClient(load.Options{Conns: 10, Rate: fairnessRate, Ops: []load.Op{op("GET key:__rand_int__")}})
+	small := byOwnClient(load.Options{Conns: 10, Rate: fairnessRate, Ops: []load.Op{opGet}})
 	large := byOwnClient(load.Options{Conns: 1, Rate: largeRate, Ops: []load.Op{op("SET large __data__"), op("GET large")}})
 	var wg sync.WaitGroup
 	var largeErr error
