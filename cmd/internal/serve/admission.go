@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 )
 
@@ -73,7 +74,7 @@ func refusedLogin(answers []answer) error {
 		return nil
 	}
 	err := fmt.Errorf("this machine's login is refused by %s: give every machine the same password", strings.Join(refusing, " and "))
-	if len(refusing) < majority(len(answers)) {
+	if len(refusing) < supervise.Majority(len(answers)) {
 		err = fmt.Errorf("%w, because %w", errWaiting, err)
 	}
 	return err
@@ -100,7 +101,7 @@ func (p plan) admitToBootstrap(answers []answer) (entrance, error) {
 		return entrance{}, fmt.Errorf("this machine, %s, is not among the peers %s: give --address as it is written in --peers, or use --join", p.self, list(p.peers))
 	case len(different) > 0:
 		err := fmt.Errorf("the lists of peers differ: this machine has %s, but %s; give every machine the same --peers", list(p.peers), strings.Join(different, " and "))
-		if len(p.peers)-len(silent)-len(different) >= majority(len(p.peers)) {
+		if len(p.peers)-len(silent)-len(different) >= supervise.Majority(len(p.peers)) {
 			err = fmt.Errorf("%w, because %w", errWaiting, err)
 		}
 		return entrance{}, err

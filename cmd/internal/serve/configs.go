@@ -7,9 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"holdfast/backend/netio"
+	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -43,13 +43,22 @@ func (c *configs) checkExposure() error {
 	return nil
 }
 
-// listeners returns the TCP addresses on which a component must be able to listen.
-func (c *configs) listeners(kind conf.Part) []string {
-	return without(map[conf.Part][]string{
-		conf.Node:     append(listenAddrs(&c.node.Common, c.node.EffectiveControlPort()), c.node.Admin),
-		conf.Sentinel: append(listenAddrs(&c.sentinel.Common), c.sentinel.Admin, c.sentinel.Raft.Listen),
-		conf.Proxy:    append(listenAddrs(&c.proxy.Common), c.proxy.Admin),
-	}[kind], "")
+// listeners returns the TCP addresses on which the components must be able to listen. They may themselves
+// hold the ports in own, so those are replaced by 0, which leaves only the host to check.
+func (c *configs) listeners(own ...string) (all supervise.Listeners) {
+	add := func(kind conf.Part, addrs []string, more ...string) {
+		for _, addr := range without(append(addrs, more...), "") {
+			if host, port, _ := net.SplitHostPort(addr); slices.Contains(own, port) {
+				addr = net.JoinHostPort(host, "0")
+			}
+			all = append(all, supervise.Listener{Owner: "the " + kind.String(), Addr: addr,
+				Advice: "choose another port or --address, or move the ports of all machines with --port-offset"})
+		}
+	}
+	add(conf.Sentinel, listenAddrs(&c.sentinel.Common), c.sentinel.Admin, c.sentinel.Raft.Listen)
+	add(conf.Node, listenAddrs(&c.node.Common, c.node.EffectiveControlPort()), c.node.Admin)
+	add(conf.Proxy, listenAddrs(&c.proxy.Common), c.proxy.Admin)
+	return all
 }
 
 // listenAddrs combines a component's mandatory bind addresses with its client ports and further ports.
@@ -64,49 +73,15 @@ func listenAddrs(c *conf.Common, ports ...int) (addrs []string) {
 	return addrs
 }
 
-// checkDistinct returns an error if two listeners have the same address.
-func (c *configs) checkDistinct() error {
-	owners := map[string]conf.Part{}
-	for _, kind := range kinds {
-		for _, addr := range c.listeners(kind) {
-			if other, taken := owners[addr]; taken && !strings.HasSuffix(addr, ":0") {
-				return fmt.Errorf("the %s and the %s would share %s: choose another port, or move the default ports with --port-offset", other, kind, addr)
-			}
-			owners[addr] = kind
-		}
-	}
-	return nil
-}
-
 // ports returns the ports of all listeners, and more, without duplicates.
 func (c *configs) ports(more ...string) []string {
 	all := slices.Clone(more)
-	for _, kind := range kinds {
-		for _, addr := range c.listeners(kind) {
-			_, port, _ := net.SplitHostPort(addr)
-			all = append(all, port)
-		}
+	for _, l := range c.listeners() {
+		_, port, _ := net.SplitHostPort(l.Addr)
+		all = append(all, port)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
-}
-
-// checkPorts returns an error if a component would be unable to listen now. The components themselves may
-// hold the ports in own, so for those it checks only the host.
-func (c *configs) checkPorts(own ...string) error {
-	for _, kind := range kinds {
-		for _, addr := range c.listeners(kind) {
-			if host, port, _ := net.SplitHostPort(addr); slices.Contains(own, port) {
-				addr = net.JoinHostPort(host, "0")
-			}
-			ln, err := net.Listen("tcp", addr)
-			if err != nil {
-				return fmt.Errorf("the %s cannot start: %w; check --address, stop what uses the port, or move the ports of all machines with --port-offset", kind, err)
-			}
-			ln.Close()
-		}
-	}
-	return nil
 }
 
 // checkFiles returns an error if a component could not open its log or its ACL file.

@@ -7,36 +7,37 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
-// takeDirective passes a directive to every component that knows it, or only to the component that the
-// key names, as in node.loglevel.
+// takeDirective checks the value of a directive, and records it for the components that it applies to.
 func (o *options) takeDirective(e conf.Entry) error {
-	targets, key := targetsOf(e.Key)
-	known := false
-	for _, kind := range targets {
-		d := lookup(kind, key)
-		if d == nil {
-			continue
-		}
-		if err := checkAllowed(kind, d.Name, len(targets) > 1); err != nil {
-			return err
-		}
-		text, err := e.Text(d)
-		if err == nil && text != "" && slices.Contains(paths, d.Name) {
+	targets, err := supervise.Route(e.Key, checkAllowed)
+	if err != nil && !errors.Is(err, supervise.ErrDerived) && isMisplaced(e.Key) {
+		return errors.New("applies to the whole machine: write it above the first table, without a prefix")
+	}
+	if errors.Is(err, supervise.ErrUnknown) {
+		return fmt.Errorf("%w; see holdfast serve --help", err)
+	}
+	for _, t := range targets {
+		text, err := e.Text(t.Directive)
+		if err == nil && text != "" && slices.Contains(paths, t.Name) {
 			text, err = filepath.Abs(text)
 		}
 		if err != nil {
 			return err
 		}
-		o.add(kind, d, text, e.Place == conf.Place{})
-		known = true
+		o.add(t.Kind, t.Directive, text, e.Place == conf.Place{})
 	}
-	if !known {
-		return unknownKey(targets, key)
-	}
-	return nil
+	return err
+}
+
+// isMisplaced reports whether key is one of the machine's own keys with the prefix of a component.
+func isMisplaced(key string) bool {
+	prefix, key, _ := strings.Cut(key, ".")
+	_, own := ownTypes[key]
+	return own && slices.ContainsFunc(kinds, func(kind conf.Part) bool { return kind.String() == prefix })
 }
 
 // paths lists the directives whose file names are made absolute, because tools such as `holdfast status`
@@ -45,84 +46,33 @@ var paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-clie
 
 // add records a value. The values of a repeatable flag, such as --user, accumulate.
 func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag bool) {
-	if earlier := o.value(kind, d.Name); isFlag && d.Has(conf.Repeated) && d.Type != conf.Save && earlier != "" {
+	if earlier := o.settings.Value(kind, d.Name); isFlag && d.Has(conf.Repeated) && d.Type != conf.Save && earlier != "" {
 		separator := " "
 		if d.Type == conf.Lines {
 			separator = "\n"
 		}
 		text = earlier + separator + text
 	}
-	o.settings = append(o.settings, setting{kind, d.Name, text})
-}
-
-// value returns the user's value of a directive, or "".
-func (o *options) value(kind conf.Part, key string) (text string) {
-	for _, s := range o.settings {
-		if s.kind == kind && s.key == key {
-			text = s.text
-		}
-	}
-	return text
-}
-
-func targetsOf(key string) (_ []conf.Part, directive string) {
-	for _, kind := range kinds {
-		if directive, ok := strings.CutPrefix(key, kind.String()+"."); ok {
-			return []conf.Part{kind}, directive
-		}
-	}
-	if key == "admin" { // the proxy has the status page
-		return []conf.Part{conf.Proxy}, key
-	}
-	return kinds, key
-}
-
-// lookup finds a directive. The settings of the monitored group, such as quorum, need no prefix.
-func lookup(kind conf.Part, key string) *conf.Directive {
-	if d := conf.Lookup(kind, key); d != nil {
-		return d
-	}
-	return conf.Lookup(kind, monitorPrefix+key)
-}
-
-const monitorPrefix = "monitor."
-
-func unknownKey(targets []conf.Part, key string) error {
-	if _, own := ownTypes[key]; own {
-		return errors.New("applies to the whole machine: write it above the first table, without a prefix")
-	}
-	for _, kind := range targets {
-		for _, prefix := range []string{"", monitorPrefix} {
-			if near := conf.Nearest(kind, prefix+key); near != "" {
-				return fmt.Errorf("unknown key; did you mean %s?", strings.TrimPrefix(near, monitorPrefix))
-			}
-		}
-	}
-	return errors.New("unknown key; see holdfast serve --help")
+	o.settings.Add(kind, d.Name, text)
 }
 
 var (
-	// derived lists the directives that follow from the list of machines, or that would break supervision.
-	derived = []string{
-		"dir", "daemonize", "supervised", "managed", "replicaof", "join", "sentinels", "group", "master", "replicas", "cluster",
-		"monitor.name", "monitor.master", "monitor.replicas", "raft.id", "raft.advertise", "raft.members", "raft.single",
-		"announce-ip", "announce-port", "replica-announce-ip", "replica-announce-port",
-	}
+	// derived lists the directives that follow from this machine's address, or that only the supervisor needs.
+	derived = []string{"supervised", "announce-ip", "announce-port", "replica-announce-ip", "replica-announce-port"}
 	// exclusive lists the directives that name something which two processes cannot share.
 	exclusive = []string{"unixsocket", "pidfile", "aclfile"}
 )
 
-// checkAllowed returns an error if the user may not set a directive for a component. The argument shared
-// reports that the key names no component.
-func checkAllowed(kind conf.Part, name string, shared bool) error {
-	switch {
+// checkAllowed refuses the directives that a machine does not allow, in addition to those of supervise.Route.
+func checkAllowed(t supervise.Target) error {
+	switch name := t.Name; {
 	case slices.Contains(derived, name):
-		return errors.New("holdfast serve sets this directive itself: remove it")
+		return supervise.ErrDerived
 	case name == "requirepass":
 		return errors.New("would leave the raft port open: use password-file or password")
-	case (name == "port" || name == "tls-port") && kind != conf.Proxy:
+	case (name == "port" || name == "tls-port") && t.Kind != conf.Proxy:
 		return fmt.Errorf("use proxy.%s for the endpoint, or port-offset to move all ports", name)
-	case shared && slices.Contains(exclusive, name):
+	case t.Shared && slices.Contains(exclusive, name):
 		return fmt.Errorf("the components cannot share it: prefix the key with node., sentinel. or proxy., as in node.%s", name)
 	}
 	return nil

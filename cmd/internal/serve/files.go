@@ -12,13 +12,13 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/cmd/internal/up"
+	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
 // recordFile is the name of the file that holds a record.
-const recordFile = up.MachineFile
+const recordFile = supervise.MachineFile
 
 // record is what the supervisor remembers between starts.
 type record struct {
@@ -58,7 +58,7 @@ func (p plan) record() record {
 	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, Keys: map[string][]string{}}
 	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
 	for _, s := range p.directives() {
-		r.Keys[s.kind.String()] = append(r.Keys[s.kind.String()], s.key)
+		r.Keys[s.Kind.String()] = append(r.Keys[s.Kind.String()], s.Key)
 	}
 	return r
 }
@@ -90,7 +90,7 @@ func Sentinels(dir string) []string {
 
 // write updates the components' files. membership is nil unless the machine is entering a group. It writes
 // only files that change, so that a machine restarts and reloads on a full disk.
-func (p plan) write(membership []setting) error {
+func (p plan) write(membership supervise.Settings) error {
 	before, err := readRecord(p.dir)
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (p plan) write(membership []setting) error {
 
 // check returns the configuration that write would produce, or the reason why it is invalid. It changes none
 // of the files, so that a component can still restart after a failed reload.
-func (p plan) check(membership []setting) (*configs, error) {
+func (p plan) check(membership supervise.Settings) (*configs, error) {
 	before, err := readRecord(p.dir)
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (p plan) check(membership []setting) (*configs, error) {
 	}
 	c := &configs{node: node, sentinel: sentinel, proxy: proxy}
 	c.access, err = view.ProxyAccess(c.proxy)
-	return c, cmp.Or(err, c.checkExposure(), c.checkDistinct(), c.checkCertificates(), c.checkFiles())
+	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles())
 }
 
 const header = "# holdfast serve and the component update this file. Change settings in the file or flags of holdfast serve.\n"
@@ -149,24 +149,24 @@ func createMissing(file string) error {
 }
 
 // changes returns the edits to one component's file.
-func (p plan) changes(kind conf.Part, before record, membership []setting) (all []conf.Change) {
-	add := func(s setting, remove bool) {
-		c := conf.Change{Key: s.key, Text: s.text, Remove: remove}
-		if strings.HasPrefix(s.key, monitorPrefix) {
+func (p plan) changes(kind conf.Part, before record, membership supervise.Settings) (all []conf.Change) {
+	add := func(s supervise.Setting, remove bool) {
+		c := conf.Change{Key: s.Key, Text: s.Text, Remove: remove}
+		if strings.HasPrefix(s.Key, supervise.MonitorPrefix) {
 			c.Monitor = p.group
 		}
-		if s.kind == kind {
+		if s.Kind == kind {
 			all = append(all, c)
 		}
 	}
 	current := p.record().Keys[kind.String()]
 	for _, key := range before.Keys[kind.String()] {
 		if !slices.Contains(current, key) {
-			add(setting{kind: kind, key: key}, true)
+			add(supervise.Setting{Kind: kind, Key: key}, true)
 		}
 	}
 	for _, s := range membership {
-		add(s, s.text == "")
+		add(s, s.Text == "")
 	}
 	for _, s := range p.directives() {
 		add(s, false)

@@ -51,6 +51,7 @@ func TestInvalidConfigurations(t *testing.T) {
 		{"", "--peers a --password-file missing", "missing: no such file"},
 		{"", "--peers 127.0.0.1 --quorum 2", "exceeds the number"},
 		{"", "--peers 127.0.0.1 --proxy.port 6379", "would share"},
+		{"", "--peers a --protected-mode no --proxy.port 9131", "would share port 9131"},
 		{"", "--peers 127.0.0.1 --node.logfile missing/log", "the node cannot open its logfile"},
 		{"", "--peers 127.0.0.1 --sentinel.aclfile missing", "the sentinel cannot open its aclfile"},
 		{"peers = 3", "", "holdfast.toml:1: peers: the value has the wrong type"},
@@ -117,8 +118,8 @@ func TestOnlyNewPortsMustBeFree(t *testing.T) {
 	defer ln.Close()
 	_, next, err := checked(t, t.TempDir(), "", "--peers 127.0.0.1 --admin "+ln.Addr().String())
 	must(t, err)
-	if next.checkPorts(running.ports()...) == nil {
+	if next.listeners(running.ports()...).CheckFree() == nil {
 		t.Error("a port in use was accepted")
 	}
-	must(t, next.checkPorts(next.ports()...))
+	must(t, next.listeners(next.ports()...).CheckFree())
 }

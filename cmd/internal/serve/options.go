@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"holdfast/cmd/internal/up"
+	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
@@ -21,13 +21,7 @@ type options struct {
 	dir        string
 	group      string
 	portOffset int
-	settings   []setting // in the order given; the last value of a directive counts
-}
-
-// setting is the value of one directive for one component.
-type setting struct {
-	kind      conf.Part
-	key, text string
+	settings   supervise.Settings
 }
 
 // kinds lists the components in the order in which they start.
@@ -40,7 +34,7 @@ func Flags() []string {
 
 // parse reads the arguments: an optional TOML file, and then flags, which override the file.
 func parse(args []string) (*options, error) {
-	o := &options{dir: up.Defaults().Dir, group: up.Group}
+	o := &options{dir: supervise.DefaultDir, group: supervise.DefaultGroup}
 	entries, err := readEntries(args)
 	if err != nil {
 		return nil, err
@@ -67,7 +61,7 @@ func readEntries(args []string) (entries []conf.Entry, err error) {
 	}
 	for err == nil && len(flags) > 0 {
 		var key, value string
-		key, value, flags, err = up.NextFlag(flags)
+		key, value, flags, err = supervise.NextFlag(flags)
 		entries = append(entries, conf.Entry{Key: key, Value: value})
 	}
 	return entries, err

@@ -108,7 +108,7 @@ func (m *machine) reread(ctx context.Context) (p plan, _ *configs, err error) {
 	if err != nil {
 		return p, nil, err
 	}
-	return p, cfg, cfg.checkPorts(m.ports...)
+	return p, cfg, cfg.listeners(m.ports...).CheckFree()
 }
 
 // reloadComponent has a component read its file. A process that has exited is no failure, because the next

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
 )
@@ -105,7 +106,7 @@ func (r *removal) check(members []view.Member, t *topology.Topology) (id string,
 	switch {
 	case id == "" && !r.hasNode(t):
 		return "", nil, fmt.Errorf("%s is not in the group, whose machines are %s", r.host, list(remaining))
-	case len(remaining)-len(silent) < majority(len(remaining)):
+	case len(remaining)-len(silent) < supervise.Majority(len(remaining)):
 		return "", nil, fmt.Errorf("without %s, no majority of the machines would be reachable: start or remove %s first", r.host, list(silent))
 	}
 	return id, remaining, nil
@@ -132,7 +133,7 @@ func (r *removal) writeAcksAdvice(settings map[string]resp.Value, machines int) 
 		return ""
 	}
 	return fmt.Sprintf("write-acks %d needs %d machines, and one more for a failover: add machines, or run SENTINEL SET %s write-acks %d on any sentinel\n",
-		acks, acks+1, r.group, writeAcksFor(machines))
+		acks, acks+1, r.group, supervise.WriteAcks(machines))
 }
 
 func (r *removal) hasNode(t *topology.Topology) bool {
@@ -173,8 +174,8 @@ func needsOperator(t *topology.Topology, waited time.Duration) bool {
 // sentinels, so that they can still fail over when one of them is lost.
 func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) error {
 	v, err := r.do(ctx, "MASTER", r.group)
-	if quorum, _ := strconv.Atoi(v.Pairs()["quorum"].Text); err == nil && quorum > majority(remaining) {
-		_, err = r.do(ctx, "SET", r.group, "quorum", strconv.Itoa(majority(remaining)))
+	if quorum, _ := strconv.Atoi(v.Pairs()["quorum"].Text); err == nil && quorum > supervise.Majority(remaining) {
+		_, err = r.do(ctx, "SET", r.group, "quorum", strconv.Itoa(supervise.Majority(remaining)))
 	}
 	if err != nil {
 		return err

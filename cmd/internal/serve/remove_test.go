@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -58,7 +57,7 @@ func TestNewGroupSurvivesAMinority(t *testing.T) {
 	p := plan{options: &options{}, self: "a"}
 	for machines, want := range map[string]string{"a": "1", "abc": "1", "abcd": "1", "abcde": "2", "abcdef": "2", "abcdefg": "3"} {
 		got := p.membership(entrance{machines: strings.Split(machines, "")})
-		if !slices.Contains(got, setting{conf.Sentinel, "monitor.write-acks", want}) {
+		if got.Value(conf.Sentinel, "monitor.write-acks") != want {
 			t.Errorf("%d machines: got %v, want write-acks %s", len(machines), got, want)
 		}
 	}

@@ -133,7 +133,7 @@ func (m *machine) configure(ctx context.Context) (*configs, start, error) {
 	if !exists(File(p.dir, conf.Node)) {
 		s = nodeEmptied
 	}
-	lost := slices.DeleteFunc(p.membership(entrance{machines: members}), func(s setting) bool { return exists(File(p.dir, s.kind)) })
+	lost := slices.DeleteFunc(p.membership(entrance{machines: members}), func(s supervise.Setting) bool { return exists(File(p.dir, s.Kind)) })
 	cfg, err := m.preflight(ctx, lost)
 	if err != nil {
 		return nil, 0, err
@@ -178,17 +178,13 @@ func (m *machine) enter(ctx context.Context) (*configs, error) {
 }
 
 // preflight checks the configuration and the ports, and takes the supervisor's credentials from it.
-func (m *machine) preflight(ctx context.Context, membership []setting) (*configs, error) {
+func (m *machine) preflight(ctx context.Context, membership supervise.Settings) (*configs, error) {
 	cfg, err := m.plan.check(membership)
 	if err != nil {
 		return nil, err
 	}
 	m.access.Store(&cfg.access)
-	for deadline := time.Now().Add(portWait); ; {
-		if err := cfg.checkPorts(); err == nil || time.Now().After(deadline) || !pause(ctx) {
-			return cfg, err
-		}
-	}
+	return cfg, cfg.listeners().AwaitFree(ctx, portWait, m.out)
 }
 
 func (m *machine) loggedIn(ctx context.Context) context.Context {

@@ -82,16 +82,24 @@ func (s *Service) KeepRunning(ctx context.Context, r Restart) {
 			return
 		}
 		s.say("ended (%s); starting it again in %v", HowEnded(p), r.After)
-		select {
-		case <-ctx.Done():
+		if !Sleep(ctx, r.After) {
 			return
-		case <-time.After(r.After):
 		}
 		if err := r.Start(); err != nil {
 			s.say("%v", err) // the next iteration finds the same exited process and retries the start
 			continue
 		}
 		s.say("started again, process %d", s.Current().PID)
+	}
+}
+
+// Sleep returns true after d, or false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
 	}
 }
 

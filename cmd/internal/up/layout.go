@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
@@ -39,12 +40,9 @@ func (o *Options) checkLayout() error {
 	return nil
 }
 
-// MachineFile is the name of the file that marks a directory of `holdfast serve`.
-const MachineFile = "serve.json"
-
 // checkOwner returns an error if dir belongs to `holdfast serve`.
 func checkOwner(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, MachineFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, supervise.MachineFile)); err == nil {
 		return fmt.Errorf("the data in %s belongs to holdfast serve, not to holdfast up; use another --dir", dir)
 	}
 	return nil

@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"holdfast/cmd/internal/supervise"
 )
 
 func TestRefusesTheDirectoryOfAMachine(t *testing.T) {
 	o := Defaults()
 	o.Dir = t.TempDir()
-	if err := os.WriteFile(filepath.Join(o.Dir, MachineFile), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(o.Dir, supervise.MachineFile), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s, err := New(o, "missing", io.Discard)

@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"holdfast/conf"
+	"holdfast/cmd/internal/supervise"
 )
 
 // Options are the command line of `holdfast up`.
@@ -24,20 +23,13 @@ type Options struct {
 	PortOffset   int           // offset that Parse has already added to the ports above
 	RestartAfter time.Duration // delay before a component that exited is restarted; 0: never restart
 
-	Extra []Setting // directives for the components, in the order given
-}
-
-// Setting is a directive for some of the components.
-type Setting struct {
-	Part  conf.Part // the components that the setting applies to
-	Key   string
-	Value string
+	Extra supervise.Settings // directives for the components, in the order given
 }
 
 // Defaults returns the options of a bare `holdfast up`.
 func Defaults() Options {
 	return Options{
-		Dir: "data", Nodes: 3, Sentinels: 3, Proxies: 1,
+		Dir: supervise.DefaultDir, Nodes: 3, Sentinels: 3, Proxies: 1,
 		ProxyPort: 6380, NodePort: 7001, SentinelPort: 26379, RaftPort: 27379, AdminPort: 9121,
 		RestartAfter: 5 * time.Second,
 	}
@@ -66,10 +58,10 @@ func Flags() []string {
 // kind of component. Unknown keys are errors, as are directives that `holdfast up` must set itself.
 func Parse(args []string) (Options, error) {
 	o := Defaults()
-	o.Extra = secretsInEnvironment()
+	args = append(secretsInEnvironment(), args...)
 	own := o.own()
 	for len(args) > 0 {
-		key, value, rest, err := NextFlag(args)
+		key, value, rest, err := supervise.NextFlag(args)
 		if err != nil {
 			return o, err
 		}
@@ -87,21 +79,6 @@ func Parse(args []string) (Options, error) {
 		*port += o.PortOffset
 	}
 	return o, o.validate()
-}
-
-// NextFlag splits the first flag, --key value or --key=value, from args, which must not be empty.
-func NextFlag(args []string) (key, value string, rest []string, err error) {
-	key, ok := strings.CutPrefix(args[0], "--")
-	if !ok || key == "" {
-		return "", "", nil, fmt.Errorf("%q is not a flag; write --key value", args[0])
-	}
-	if key, value, ok := strings.Cut(key, "="); ok {
-		return strings.ToLower(key), value, args[1:], nil
-	}
-	if len(args) == 1 {
-		return "", "", nil, fmt.Errorf("--%s needs a value", key)
-	}
-	return strings.ToLower(key), args[1], args[2:], nil
 }
 
 func store(target any, value string) (err error) {
@@ -124,90 +101,40 @@ func store(target any, value string) (err error) {
 	return nil
 }
 
-// reserved lists the directives that the user cannot pass because `holdfast up` sets them. Each maps
-// to the flag to use instead, or to "" if there is none.
+// reserved lists directives that the user cannot pass because `holdfast up` sets them, in addition to those
+// that supervise.Route refuses. Each maps to the flag to use instead, or to "" if there is none.
 var reserved = map[string]string{
 	"port": "--node-port, --sentinel-port or --proxy-port", "bind": "", "dir": "--dir", "admin": "--admin-port",
-	"logfile": "", "daemonize": "", "pidfile": "", "managed": "", "replicaof": "", "slaveof": "",
-	"sentinels": "--sentinel-port", "group": "", "master": "", "replicas": "",
-	"raft.id": "", "raft.listen": "--raft-port", "raft.advertise": "--raft-port", "raft.members": "--raft-port",
-	"raft.single": "--sentinels",
+	"logfile": "", "pidfile": "", "sentinels": "--sentinel-port",
+	"raft.listen": "--raft-port", "raft.advertise": "--raft-port", "raft.members": "--raft-port", "raft.single": "--sentinels",
 }
 
-var partNames = map[string]conf.Part{"node": conf.Node, "sentinel": conf.Sentinel, "proxy": conf.Proxy}
-
-func (o *Options) addSetting(key, value string) error {
-	s := Setting{Part: conf.All, Key: key, Value: value}
-	if name, inner, ok := strings.Cut(key, "."); ok && partNames[name] != 0 {
-		s.Part, s.Key = partNames[name], inner
-	}
-	if instead, ok := reserved[s.Key]; ok {
-		if instead == "" {
-			return fmt.Errorf("holdfast up sets %s by itself; remove this flag", s.Key)
-		}
-		return fmt.Errorf("holdfast up sets %s by itself; use %s", s.Key, instead)
-	}
-	if s.knownTo() == 0 {
-		return fmt.Errorf("no component knows this key%s", near(s))
-	}
-	o.Extra = append(o.Extra, s)
-	return nil
-}
-
-// knownTo returns the kinds of component, among those in s.Part, that support the directive s.Key.
-func (s Setting) knownTo() conf.Part {
-	var known conf.Part
-	for _, part := range []conf.Part{conf.Node, conf.Sentinel, conf.Proxy} {
-		if s.Part&part != 0 && s.flag(part) != "" {
-			known |= part
-		}
-	}
-	return known
-}
-
-// flag returns the command-line flag that passes s to a component, or "" if the component does not
-// know the directive. A sentinel's per-group directive is set for Group, the only monitored group.
-func (s Setting) flag(part conf.Part) string {
+func checkAllowed(t supervise.Target) error {
+	instead, ok := reserved[t.Name]
 	switch {
-	case conf.Lookup(part, s.Key) != nil && !strings.HasPrefix(s.Key, "monitor."):
-		return "--" + s.Key
-	case part == conf.Sentinel && conf.Lookup(part, "monitor."+s.Key) != nil:
-		return "--monitor." + Group + "." + s.Key
+	case !ok:
+		return nil
+	case instead == "":
+		return supervise.ErrDerived
 	}
-	return ""
+	return fmt.Errorf("holdfast up sets %s by itself; use %s", t.Name, instead)
 }
 
-// value returns the last value that the user gave for directive key to the given kind of component, or
-// "".
-func (o *Options) value(part conf.Part, key string) (value string) {
-	for _, s := range o.Extra {
-		if s.Key == key && s.Part&part != 0 {
-			value = s.Value
-		}
+// addSetting leaves it to the components to check the value, because they accept more on their command line
+// than in a file.
+func (o *Options) addSetting(key, value string) error {
+	targets, err := supervise.Route(key, checkAllowed)
+	for _, t := range targets {
+		o.Extra.Add(t.Kind, t.Name, value)
 	}
-	return value
+	return err
 }
 
 // choosesPersistence reports whether the user has set appendonly or save for the nodes, which replaces
 // the default of "appendonly yes". Directives such as appendfsync do not count: they only tune the
 // file and must not turn it off.
 func (o *Options) choosesPersistence() bool {
-	return slices.ContainsFunc(o.Extra, func(s Setting) bool {
-		return s.Part&conf.Node != 0 && (s.Key == "appendonly" || s.Key == "save")
-	})
-}
-
-// near returns a "did you mean" suffix for the error about the unknown key s.Key, or "" if no
-// directive has a similar name.
-func near(s Setting) string {
-	for _, part := range []conf.Part{conf.Node, conf.Sentinel, conf.Proxy} {
-		for _, prefix := range []string{"", "monitor."} {
-			if name := conf.Nearest(part, prefix+s.Key); name != "" && s.Part&part != 0 {
-				return fmt.Sprintf("; did you mean %s?", strings.TrimPrefix(name, "monitor."))
-			}
-		}
-	}
-	return ""
+	return slices.ContainsFunc(o.Extra, func(s supervise.Setting) bool { return s.Key == "appendonly" || s.Key == "save" })
 }
 
 func (o *Options) validate() error {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
@@ -18,12 +19,13 @@ func TestParse(t *testing.T) {
 	if o.Dir != "d" || o.Nodes != 2 || o.Proxies != 2 || o.RestartAfter != 500*time.Millisecond {
 		t.Errorf("%+v", o)
 	}
-	want := []Setting{
-		{conf.All, "down-after-milliseconds", "1000"},
-		{conf.Node, "maxmemory", "1gb"},
-		{conf.All, "loglevel", "debug"},
-		{conf.Proxy, "read-policy", "master"},
+	var want supervise.Settings
+	want.Add(conf.Sentinel, "monitor.down-after-milliseconds", "1000")
+	want.Add(conf.Node, "maxmemory", "1gb")
+	for _, kind := range []conf.Part{conf.Node, conf.Sentinel, conf.Proxy} {
+		want.Add(kind, "loglevel", "debug")
 	}
+	want.Add(conf.Proxy, "read-policy", "master")
 	if !slices.Equal(o.Extra, want) {
 		t.Errorf("settings %v, want %v", o.Extra, want)
 	}
@@ -50,7 +52,10 @@ func TestParseRefuses(t *testing.T) {
 		"--nonesuch 1":               "no component knows this key",
 		"--proxy.maxmemory 1gb":      "no component knows this key",
 		"--port 7000":                "use --node-port, --sentinel-port or --proxy-port",
-		"--node.managed no":          "up sets managed by itself",
+		"--node.managed no":          "sets this directive itself",
+		"--slaveof x":                "sets this directive itself",
+		"--cluster h:1":              "sets this directive itself",
+		"--join h:1":                 "sets this directive itself",
 		"--raft.members s1=h:1":      "use --raft-port",
 	} {
 		if _, err := Parse(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
@@ -64,6 +69,7 @@ func TestPlanIsWhatThePartsAccept(t *testing.T) {
 	for _, args := range []string{
 		"",
 		"--nodes 1 --sentinels 1 --proxies 2",
+		"--monitor.quorum 3 --node.log-format logfmt --primaryauth x",
 		"--nodes 5 --sentinels 5 --write-acks 2 --down-after-milliseconds 1000 --hold-timeout 20s --maxmemory 100mb",
 	} {
 		o, err := Parse(strings.Fields(args))
@@ -166,6 +172,10 @@ func TestPlanRefusesPortsThatCannotBe(t *testing.T) {
 		"--admin-port 65535 --proxies 2":           "port 65536",
 		"--node-port 7001 --proxy-port 17003 ":     "would share port 17003",
 		"--sentinel-port 5000 --proxy-port 5003":   "",
+		"--tls-port 7443":                          "would share port 7443",
+		"--proxy.tls-port 7443":                    "",
+		"--control-port 7443":                      "would share port 7443",
+		"--nodes 1 --control-port 17001":           "",
 		"--node-port 0":                            "port 0",
 		"--nodes 1 --node-port 7001 --proxies 1  ": "",
 	} {

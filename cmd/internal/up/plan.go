@@ -4,29 +4,32 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
+	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
 // Group is the name under which the sentinels of `holdfast up` monitor their only group.
-const Group = "mymaster"
+const Group = supervise.DefaultGroup
 
 // Part is one process of the group, as planned.
 type Part struct {
-	Kind  conf.Part
-	Name  string // n1, s1, p1 …; names the process's directory and prefixes its output lines
-	Addr  string // host:port clients talk to
-	Dir   string
-	Args  []string // arguments of the holdfast program
-	Ports []Port   // all ports that it listens on
+	Kind conf.Part
+	Name string // n1, s1, p1 …; names the process's directory and prefixes its output lines
+	Addr string // host:port clients talk to
+	Dir  string
+	Args []string // arguments of the holdfast program
+
+	ports []port // all ports that it listens on
 }
 
 // Plan lays out the group: nodes, then sentinels, then proxies, which is the
 // order they are started in. The first node is the master at the first start.
 func Plan(o Options) ([]Part, error) {
-	p := planner{Options: o}
+	p := planner{o, o.group().Settings()}
 	var parts []Part
 	for i := range o.Nodes {
 		parts = append(parts, p.node(i))
@@ -40,98 +43,77 @@ func Plan(o Options) ([]Part, error) {
 	return parts, checkPorts(parts)
 }
 
-type planner struct{ Options }
+type planner struct {
+	Options
+	membership supervise.Settings
+}
+
+func (o *Options) group() supervise.Group {
+	g := supervise.Group{Nodes: addresses(o.NodePort, o.Nodes), Sentinels: addresses(o.SentinelPort, o.Sentinels), Voters: o.Sentinels, Fixed: true}
+	for i, addr := range addresses(o.RaftPort, o.Sentinels) {
+		g.Members = append(g.Members, fmt.Sprintf("s%d=%s", i+1, addr))
+	}
+	return g
+}
 
 func (p *planner) node(i int) Part {
-	port := p.NodePort + i
 	args := []string{"--managed", "yes", "--admin", local(0)}
 	if !p.choosesPersistence() {
 		args = append(args, "--appendonly", "yes")
 	}
-	return p.part(conf.Node, "n", i, port, []Port{{Number: port, Flag: "--node-port"}, {Number: port + controlOffset, Flag: "--node-port", Movable: true}}, args...)
+	return p.part(conf.Node, i, []port{{p.NodePort + i, "--node-port", false}, {p.NodePort + i + controlOffset, "--node-port", true}}, args...)
 }
 
 func (p *planner) sentinel(i int) Part {
-	port, raft := p.SentinelPort+i, p.RaftPort+i
-	monitor := "--monitor." + Group + "."
-	args := []string{"--admin", local(0), "--raft.id", fmt.Sprintf("s%d", i+1), "--raft.listen", local(raft), "--raft.members", p.members(),
-		monitor + "master", local(p.NodePort),
-		monitor + "quorum", strconv.Itoa(p.Sentinels/2 + 1),
-		monitor + "write-acks", strconv.Itoa(p.writeAcks())}
-	if p.Nodes > 1 {
-		args = append(args, monitor+"replicas", addresses(p.NodePort+1, p.Nodes-1))
-	}
-	if p.Sentinels == 1 {
-		args = append(args, "--raft.single", "yes")
-	}
-	return p.part(conf.Sentinel, "s", i, port, []Port{{Number: port, Flag: "--sentinel-port"}, {Number: raft, Flag: "--raft-port"}}, args...)
-}
-
-// writeAcks returns the write-acks with which the group survives the loss of as many nodes as it can
-// lose sentinels.
-func (p *planner) writeAcks() int {
-	return min(max(1, (min(p.Nodes, p.Sentinels)-1)/2), p.Nodes-1)
+	return p.part(conf.Sentinel, i, []port{{p.SentinelPort + i, "--sentinel-port", false}, {p.RaftPort + i, "--raft-port", false}},
+		"--admin", local(0), "--raft.id", fmt.Sprintf("s%d", i+1), "--raft.listen", local(p.RaftPort+i))
 }
 
 func (p *planner) proxy(i int) Part {
-	port, admin := p.ProxyPort+i, p.AdminPort+i
-	return p.part(conf.Proxy, "p", i, port, []Port{{Number: port, Flag: "--proxy-port"}, {Number: admin, Flag: "--admin-port"}},
-		"--sentinels", addresses(p.SentinelPort, p.Sentinels), "--group", Group, "--admin", local(admin),
+	return p.part(conf.Proxy, i, []port{{p.ProxyPort + i, "--proxy-port", false}, {p.AdminPort + i, "--admin-port", false}},
+		"--group", Group, "--admin", local(p.AdminPort+i),
 		"--drain-timeout", "1s") // short, because the user waits for it after Ctrl-C
 }
 
-// part builds a component from the common arguments and then the user's settings, which override them.
-func (p *planner) part(kind conf.Part, letter string, i, port int, ports []Port, args ...string) Part {
-	name := fmt.Sprintf("%s%d", letter, i+1)
+// part builds a component that serves clients at the first of ports. The user's settings come last, so that
+// they override the others.
+func (p *planner) part(kind conf.Part, i int, ports []port, args ...string) Part {
+	name := fmt.Sprintf("%.1s%d", kind, i+1)
 	dir := filepath.Join(p.Dir, name)
-	all := append([]string{kind.String(), "--bind", "127.0.0.1", "--port", strconv.Itoa(port), "--dir", dir}, args...)
-	all = append(all, p.passwords(kind)...)
-	for _, s := range p.Extra {
-		if flag := s.flag(kind); flag != "" && s.Part&kind != 0 {
-			all = append(all, flag, s.Value)
+	args = append([]string{kind.String(), "--bind", "127.0.0.1", "--port", strconv.Itoa(ports[0].number), "--dir", dir}, args...)
+	derived := slices.DeleteFunc(slices.Concat(p.membership, p.passwords()), func(s supervise.Setting) bool { return s.Text == "" })
+	for _, s := range append(derived, p.Extra...) {
+		if s.Kind == kind {
+			args = append(args, "--"+strings.Replace(s.Key, supervise.MonitorPrefix, supervise.MonitorPrefix+Group+".", 1), s.Text)
 		}
 	}
-	return Part{Kind: kind, Name: name, Addr: local(port), Dir: dir, Args: all, Ports: ports}
+	if n, _ := strconv.Atoi(p.Extra.Value(kind, "control-port")); n != 0 {
+		ports[1] = port{n, "--control-port", false}
+	}
+	if n, _ := strconv.Atoi(p.Extra.Value(kind, "tls-port")); n != 0 {
+		ports = append(ports, port{n, "--tls-port", false})
+	}
+	return Part{Kind: kind, Name: name, Addr: local(ports[0].number), Dir: dir, Args: args, ports: ports}
 }
 
-// passwords returns the flags that a component needs to authenticate to the nodes and sentinels, if
-// requirepass is set for them.
-func (p *planner) passwords(kind conf.Part) (args []string) {
-	add := func(password string, flags ...string) {
-		for _, flag := range flags {
-			if password != "" {
-				args = append(args, flag, password)
-			}
-		}
-	}
-	nodes, sentinels := p.value(conf.Node, "requirepass"), p.value(conf.Sentinel, "requirepass")
-	switch kind {
-	case conf.Node:
-		add(nodes, "--masterauth")
-	case conf.Sentinel:
-		add(nodes, "--monitor."+Group+".auth-pass")
-		add(sentinels, "--sentinel-pass", "--password") // --password protects the raft port
-	case conf.Proxy:
-		add(nodes, "--auth-pass")
-		add(sentinels, "--sentinel-pass")
-	}
-	return args
+// passwords returns the settings with which the components log in to the nodes and sentinels, if requirepass
+// is set for those.
+func (p *planner) passwords() (all supervise.Settings) {
+	nodes, sentinels := p.Extra.Value(conf.Node, "requirepass"), p.Extra.Value(conf.Sentinel, "requirepass")
+	all.Add(conf.Node, "masterauth", nodes)
+	all.Add(conf.Sentinel, "monitor.auth-pass", nodes)
+	all.Add(conf.Sentinel, "sentinel-pass", sentinels)
+	all.Add(conf.Sentinel, "password", sentinels) // protects the raft port
+	all.Add(conf.Proxy, "auth-pass", nodes)
+	all.Add(conf.Proxy, "sentinel-pass", sentinels)
+	return all
 }
 
-func (p *planner) members() string {
-	var all []string
-	for i := range p.Sentinels {
-		all = append(all, fmt.Sprintf("s%d=%s", i+1, local(p.RaftPort+i)))
-	}
-	return strings.Join(all, " ")
-}
-
-func addresses(port, n int) string {
-	var all []string
+func addresses(port, n int) (all []string) {
 	for i := range n {
 		all = append(all, local(port+i))
 	}
-	return strings.Join(all, " ")
+	return all
 }
 
 func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

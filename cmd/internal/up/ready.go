@@ -38,10 +38,8 @@ func (s *Supervisor) awaitReady(ctx context.Context) error {
 			if err == nil {
 				break
 			}
-			select {
-			case <-ctx.Done():
+			if !supervise.Sleep(ctx, 50*time.Millisecond) {
 				return fmt.Errorf("%s did not serve within %v: %w; see the logs below %s", r.Addr, readyWait, err, s.opts.Dir)
-			case <-time.After(50 * time.Millisecond):
 			}
 		}
 	}
@@ -53,12 +51,7 @@ func (s *Supervisor) awaitReady(ctx context.Context) error {
 // than any reasonable fixed limit.
 func (s *Supervisor) awaitIdle(ctx context.Context, limit time.Duration) {
 	notify := sync.OnceFunc(func() { fmt.Fprintln(s.out, "waiting for the nodes to load their data") })
-	for active := time.Now(); time.Since(active) < limit; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(limit / 20):
-		}
+	for active := time.Now(); time.Since(active) < limit && supervise.Sleep(ctx, limit/20); {
 		if slices.ContainsFunc(s.parts, func(r *running) bool { return r.Kind == conf.Node && isLoading(ctx, r.Addr) }) {
 			notify()
 			active = time.Now()
@@ -89,7 +82,7 @@ func (s *Supervisor) checkEnded(ctx context.Context) error {
 		}
 		problem := fmt.Errorf("%s ended before the group was ready (%s); the last lines of %s:\n%s",
 			r.Name, supervise.HowEnded(p), r.logFile(), r.logTail())
-		if !r.lostPort() || awaitFree(ctx, []Part{r.Part}, 0, s.out) != nil {
+		if !r.lostPort() || listeners([]Part{r.Part}, false).AwaitFree(ctx, 0, s.out) != nil {
 			return problem
 		}
 		if err := r.start(); err != nil {

@@ -28,6 +28,7 @@ type Supervisor struct {
 	opts    Options
 	program string    // path of the holdfast program
 	out     io.Writer // receives the messages for the user
+	plan    []Part
 	parts   []*running
 
 	componentsLock *os.File // the lock file that every component inherits; set before the first one starts
@@ -48,7 +49,7 @@ func New(o Options, program string, out io.Writer) (*Supervisor, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Supervisor{opts: o, program: program, out: &lines{out: out}}
+	s := &Supervisor{opts: o, plan: plan, program: program, out: &lines{out: out}}
 	for _, part := range plan {
 		s.parts = append(s.parts, newRunning(part, s))
 	}
@@ -110,18 +111,10 @@ func (s *Supervisor) prepare(ctx context.Context) (err error) {
 	if waited {
 		portWait = diesWait
 	}
-	if err := awaitFree(ctx, s.plan(), portWait, s.out); err != nil {
+	if err := listeners(s.plan, false).AwaitFree(ctx, portWait, s.out); err != nil {
 		return err
 	}
 	return s.opts.checkLayout()
-}
-
-func (s *Supervisor) plan() []Part {
-	var plan []Part
-	for _, r := range s.parts {
-		plan = append(plan, r.Part)
-	}
-	return plan
 }
 
 func (s *Supervisor) start() error {

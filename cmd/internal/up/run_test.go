@@ -24,7 +24,7 @@ import (
 // The test binary plays every component: called with a component's command line it answers SET, GET and DEL
 // at --port, or fails when its settings say so.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && partNames[os.Args[1]] != 0 {
+	if len(os.Args) > 1 && slices.Contains([]string{"node", "sentinel", "proxy"}, os.Args[1]) {
 		playPart(os.Args[1:])
 	}
 	os.Exit(m.Run())

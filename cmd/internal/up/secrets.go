@@ -9,15 +9,14 @@ import (
 	"holdfast/conf"
 )
 
-// secretsInEnvironment returns the passwords in this process's environment as settings, as if they had
-// been given as flags.
-func secretsInEnvironment() (all []Setting) {
+// secretsInEnvironment returns the passwords in this process's environment as flags.
+func secretsInEnvironment() (flags []string) {
 	for _, key := range []string{"requirepass", "password", "masterauth", "auth-pass", "sentinel-pass"} {
 		if value := os.Getenv(conf.Variable(key)); value != "" {
-			all = append(all, Setting{Part: conf.All, Key: key, Value: value})
+			flags = append(flags, "--"+key, value)
 		}
 	}
-	return all
+	return flags
 }
 
 // command returns the component's arguments without the secret ones, and the environment variables that replace those.
@@ -45,9 +44,9 @@ func (p *Part) command() (args, env []string) {
 // clientPassword returns the password with which `holdfast up` logs in to the nodes and proxies, or
 // "".
 func (o *Options) clientPassword() string {
-	passwords := strings.Split(strings.TrimSpace(o.value(conf.Node, "password")), "\n")
-	if file := o.value(conf.Node, "password-file"); file != "" {
+	passwords := strings.Split(strings.TrimSpace(o.Extra.Value(conf.Node, "password")), "\n")
+	if file := o.Extra.Value(conf.Node, "password-file"); file != "" {
 		passwords, _ = conf.ReadPasswords(file) // the nodes report the error
 	}
-	return cmp.Or(o.value(conf.Node, "requirepass"), strings.TrimSpace(cmp.Or(passwords...)))
+	return cmp.Or(o.Extra.Value(conf.Node, "requirepass"), strings.TrimSpace(cmp.Or(passwords...)))
 }

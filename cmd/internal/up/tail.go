@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/pace"
+	"holdfast/cmd/internal/supervise"
 )
 
 // lines serializes concurrent writers of complete lines.
@@ -52,10 +53,8 @@ func (s *Supervisor) tail(ctx context.Context, t *tailer) {
 				fmt.Fprintf(s.out, "%s: %s\n", r.Name, words)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !supervise.Sleep(ctx, pace.Until(tailEvery)) {
 			return
-		case <-time.After(pace.Until(tailEvery)):
 		}
 	}
 }

@@ -1,0 +1,118 @@
+package supervise
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/conf"
+)
+
+// MonitorPrefix begins the names of a sentinel's directives for the group that it monitors.
+const MonitorPrefix = "monitor."
+
+// Setting is the value of one directive for one kind of component.
+type Setting struct {
+	Kind      conf.Part
+	Key, Text string // Key is the directive's name, never an alias
+}
+
+// Settings lists values in the order in which they apply. The last value of a directive counts.
+type Settings []Setting
+
+// Add appends a value.
+func (all *Settings) Add(kind conf.Part, key, text string) {
+	*all = append(*all, Setting{kind, key, text})
+}
+
+// Value returns the value of a directive, or "".
+func (all Settings) Value(kind conf.Part, key string) (text string) {
+	for _, s := range all {
+		if s.Kind == kind && s.Key == key {
+			text = s.Text
+		}
+	}
+	return text
+}
+
+// NextFlag splits the first flag, --key value or --key=value, from args, which must not be empty.
+func NextFlag(args []string) (key, value string, rest []string, err error) {
+	key, ok := strings.CutPrefix(args[0], "--")
+	if !ok || key == "" {
+		return "", "", nil, fmt.Errorf("%q is not a flag; write --key value", args[0])
+	}
+	if key, value, ok := strings.Cut(key, "="); ok {
+		return strings.ToLower(key), value, args[1:], nil
+	}
+	if len(args) == 1 {
+		return "", "", nil, fmt.Errorf("--%s needs a value", key)
+	}
+	return strings.ToLower(key), args[1], args[2:], nil
+}
+
+// Target is a directive of one kind of component.
+type Target struct {
+	*conf.Directive
+	Kind   conf.Part
+	Shared bool // the user's key names no component
+}
+
+// derived lists the directives that follow from the plan of the group, or that would break supervision.
+var derived = []string{
+	"dir", "daemonize", "managed", "replicaof", "join", "sentinels", "group", "master", "replicas", "cluster",
+	"monitor.name", "monitor.master", "monitor.replicas", "raft.id", "raft.advertise", "raft.members", "raft.single",
+}
+
+// Errors for keys that the user may not set.
+var (
+	ErrDerived = errors.New("holdfast sets this directive itself: remove it")
+	ErrUnknown = errors.New("no component knows this key")
+)
+
+// Route returns the directives that a key sets: that of every component which knows it, or only that of the
+// component which the key names, as in node.loglevel. The settings of the monitored group, such as quorum,
+// need no prefix. With allow, a command refuses further directives, or says what to use instead.
+func Route(key string, allow func(Target) error) (targets []Target, _ error) {
+	kinds, key := kindsOf(key)
+	for _, kind := range kinds {
+		t := Target{cmp.Or(conf.Lookup(kind, key), conf.Lookup(kind, MonitorPrefix+key)), kind, len(kinds) > 1}
+		if t.Directive == nil {
+			continue
+		}
+		if err := allow(t); err != nil {
+			return nil, err
+		}
+		if slices.Contains(derived, t.Name) {
+			return nil, ErrDerived
+		}
+		targets = append(targets, t)
+	}
+	if len(targets) == 0 {
+		return nil, unknownKey(kinds, key)
+	}
+	return targets, nil
+}
+
+func kindsOf(key string) (_ []conf.Part, directive string) {
+	kinds := []conf.Part{conf.Node, conf.Sentinel, conf.Proxy}
+	for _, kind := range kinds {
+		if directive, ok := strings.CutPrefix(key, kind.String()+"."); ok {
+			return []conf.Part{kind}, directive
+		}
+	}
+	if key == "admin" { // the proxy has the status page
+		return []conf.Part{conf.Proxy}, key
+	}
+	return kinds, key
+}
+
+func unknownKey(kinds []conf.Part, key string) error {
+	for _, kind := range kinds {
+		if near := cmp.Or(conf.Nearest(kind, key), conf.Nearest(kind, MonitorPrefix+key)); near != "" {
+			return fmt.Errorf("unknown key; did you mean %s?", strings.TrimPrefix(near, MonitorPrefix))
+		}
+	}
+	return ErrUnknown
+}
