@@ -13,7 +13,6 @@ import (
 
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/successor"
-	"holdfast/cmd/internal/up"
 	"holdfast/conf"
 )
 
@@ -76,11 +75,8 @@ func runServe(ctx context.Context, args []string) error {
 	}
 	defer closer.Close()
 	signal.Ignore(syscall.SIGPIPE) // the machine must outlive the reader of its log
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := untilGoRunExits(ctx, program)
 	defer cancel()
-	if up.StartedByGoRun(program) {
-		go endWithParent(ctx, cancel)
-	}
 	if err = serve.Run(ctx, args, program, os.Stdout, log); errors.Is(err, serve.ErrRemoved) || errors.Is(err, serve.ErrClaimed) {
 		return exitForGood(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/successor"
 	"holdfast/cmd/internal/up"
 )
@@ -73,25 +74,23 @@ func runUp(ctx context.Context, args []string) error {
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := untilGoRunExits(ctx, program)
 	defer cancel()
-	if up.StartedByGoRun(program) {
-		go endWithParent(ctx, cancel)
-	}
 	return group.Run(ctx)
 }
 
-// endWithParent calls cancel when the parent process exits. `go run` does not forward SIGTERM, and would
-// otherwise leave the group running.
-func endWithParent(ctx context.Context, cancel func()) {
-	for parent := os.Getppid(); os.Getppid() == parent; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(200 * time.Millisecond):
-		}
+// untilGoRunExits returns a context that ends with the parent process, if that is `go run`. It does not
+// forward SIGTERM, and would otherwise leave the components running.
+func untilGoRunExits(ctx context.Context, program string) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	if parent := os.Getppid(); up.StartedByGoRun(program) {
+		go func() {
+			defer cancel()
+			for os.Getppid() == parent && poll.Sleep(ctx, 200*time.Millisecond) {
+			}
+		}()
 	}
-	cancel()
+	return ctx, cancel
 }
 
 // wantsHelp detects --help for subcommands that parse their own flags.

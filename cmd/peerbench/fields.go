@@ -14,6 +14,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/poll"
 )
 
 // fieldsOptions is the command line of peerbench fields.
@@ -107,8 +108,8 @@ func slowestUntilEmpty(ctx context.Context, c *load.Conn, from time.Time) (longe
 	const every, limit = 5 * time.Millisecond, 5 * time.Minute
 	c.SetDeadline(from.Add(limit))
 	for wait := time.Until(from); ; wait = every {
-		if err := sleep(ctx, wait); err != nil {
-			return 0, err
+		if !poll.Sleep(ctx, wait) {
+			return 0, ctx.Err()
 		}
 		began := time.Now()
 		v, err := c.Do("DBSIZE")

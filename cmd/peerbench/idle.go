@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"holdfast/cmd/internal/poll"
 )
 
 func idleCommand() *cobra.Command {
@@ -26,7 +28,7 @@ func (o *compareOptions) runIdle(ctx context.Context, w io.Writer) error {
 	}
 	var rounds [][]usage
 	for range 1 + o.rounds {
-		used, err := usageDuring(c.running, func() error { return sleep(ctx, o.duration) })
+		used, err := usageDuring(c.running, func() error { poll.Sleep(ctx, o.duration); return ctx.Err() })
 		if err != nil {
 			return err
 		}
@@ -43,13 +45,4 @@ func (o *compareOptions) runIdle(ctx context.Context, w io.Writer) error {
 	}
 	t.print(w)
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

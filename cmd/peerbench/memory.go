@@ -13,6 +13,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/poll"
 )
 
 // memoryOptions is the command line of peerbench memory.
@@ -160,8 +161,8 @@ func settled(ctx context.Context, pid int) (int64, error) {
 		if n := len(seen); n >= still && slices.Max(seen[n-still:])-slices.Min(seen[n-still:]) < 64<<10 {
 			return now, nil
 		}
-		if err := sleep(ctx, every); err != nil {
-			return 0, err
+		if !poll.Sleep(ctx, every) {
+			return 0, ctx.Err()
 		}
 	}
 	return seen[len(seen)-1], nil

@@ -12,6 +12,7 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/poll"
 )
 
 const (
@@ -34,10 +35,8 @@ func await(ctx context.Context, conditions ...func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for _, unmet := range conditions {
-		for err := unmet(); err != nil; err = unmet() {
-			if sleep(ctx, 2*quietWindow) != nil {
-				return fmt.Errorf("%w: %w", err, ctx.Err())
-			}
+		if err := poll.Until(ctx, 2*quietWindow, unmet); err != nil {
+			return fmt.Errorf("%w: %w", err, ctx.Err())
 		}
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/poll"
 )
 
 // Options holds the connection, authentication and output settings.
@@ -87,10 +88,7 @@ func (c *Client) Do(ctx context.Context, args ...string) error {
 		if i++; err != nil && !errors.Is(err, ErrReply) || ctx.Err() != nil || c.opts.Repeat >= 0 && i >= c.opts.Repeat {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(c.opts.Interval):
-		}
+		poll.Sleep(ctx, c.opts.Interval)
 	}
 }
 

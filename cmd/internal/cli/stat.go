@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/poll"
 )
 
 // Stat prints a line about the server's load at every interval until ctx is done.
@@ -29,10 +30,8 @@ func (c *Client) Stat(ctx context.Context, interval time.Duration) error {
 				"keys       mem      clients blocked requests            connections          ")
 		}
 		before = c.statLine(v.Text, before, line == 0)
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, interval) {
 			return nil
-		case <-time.After(interval):
 		}
 	}
 }

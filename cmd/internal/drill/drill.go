@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 )
 
@@ -112,15 +113,15 @@ func (d *run) run(ctx context.Context, number int) (*Outcome, error) {
 		return nil, err
 	}
 	defer d.load.Stop()
-	if err := pause(ctx, d.Duration); err != nil {
-		return nil, err
+	if !poll.Sleep(ctx, d.Duration) {
+		return nil, ctx.Err()
 	}
 	out := &Outcome{Run: number}
 	if err := d.strikeAndHeal(ctx, out); err != nil {
 		return nil, err
 	}
-	if err := pause(ctx, d.Duration); err != nil {
-		return nil, err
+	if !poll.Sleep(ctx, d.Duration) {
+		return nil, ctx.Err()
 	}
 	out.saw(d.load.Stop())
 	return out, d.audit(ctx, out)
@@ -202,24 +203,10 @@ func (d *run) await(ctx context.Context, check func(context.Context) error) erro
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, d.Deadline)
 	defer cancel()
-	for {
-		err := check(ctx)
-		if err == nil {
-			return nil
-		}
-		if pause(ctx, 50*time.Millisecond) != nil {
-			return fmt.Errorf("the group is not healthy after %v: %w", time.Since(began).Round(time.Second), err)
-		}
+	if err := poll.Until(ctx, 50*time.Millisecond, func() error { return check(ctx) }); err != nil {
+		return fmt.Errorf("the group is not healthy after %v: %w", time.Since(began).Round(time.Second), err)
 	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
+	return nil
 }
 
 func (d *run) audit(ctx context.Context, out *Outcome) error {

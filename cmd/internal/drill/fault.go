@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
@@ -113,10 +114,8 @@ func switchover(ctx context.Context, g *group) (*strike, error) {
 				return &strike{target: topo.Master.Addr, serving: g.servesPast(topo.Epoch), undo: func() {}}, nil
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 100*time.Millisecond) {
 			return nil, refused
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

@@ -21,15 +21,7 @@ func (g *group) proxies() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return addrs(s.Proxies), nil
-}
-
-func addrs(parts []up.Process) []string {
-	var all []string
-	for _, p := range parts {
-		all = append(all, p.Addr)
-	}
-	return all
+	return up.Addrs(s.Proxies), nil
 }
 
 func (g *group) topology(ctx context.Context) (*topology.Topology, error) {
@@ -37,7 +29,7 @@ func (g *group) topology(ctx context.Context) (*topology.Topology, error) {
 	if err != nil {
 		return nil, err
 	}
-	return view.AskTopology(ctx, addrs(s.Sentinels), up.Group)
+	return view.AskTopology(ctx, up.Addrs(s.Sentinels), up.Group)
 }
 
 // leader returns the status of the sentinel that is currently the raft leader.
@@ -46,7 +38,7 @@ func (g *group) leader(ctx context.Context) (*view.Sentinel, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, one := range view.All(addrs(s.Sentinels), func(addr string) view.Sentinel { return view.AskSentinel(ctx, addr) }) {
+	for _, one := range view.All(up.Addrs(s.Sentinels), func(addr string) view.Sentinel { return view.AskSentinel(ctx, addr) }) {
 		if one.Err == nil && one.ID == one.Leader {
 			return &one, nil
 		}
@@ -70,7 +62,7 @@ func (g *group) whole(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return view.Whole(ctx, up.Group, addrs(s.Nodes), addrs(s.Sentinels), addrs(s.Proxies))
+	return view.Whole(ctx, up.Group, up.Addrs(s.Nodes), up.Addrs(s.Sentinels), up.Addrs(s.Proxies))
 }
 
 // Whole returns nil if the group that `holdfast up` runs in dir is healthy, and otherwise an error

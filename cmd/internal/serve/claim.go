@@ -11,7 +11,7 @@ import (
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
-	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 )
 
@@ -90,7 +90,7 @@ func (m *machine) watchClaims(ctx context.Context, end func(error)) {
 		if m.plan.isOnlyMember() {
 			every = claimsEveryAlone
 		}
-		if !supervise.Sleep(ctx, every) {
+		if !poll.Sleep(ctx, every) {
 			return
 		}
 		if err := m.checkClaims(ctx); err != nil {

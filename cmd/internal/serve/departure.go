@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -45,7 +45,7 @@ func (p plan) dropRemovedSentinels() []conf.Change {
 // reportIsolation logs why the local sentinel has no leader, if the other members show it, until ctx is done.
 func (m *machine) reportIsolation(ctx context.Context) {
 	p := m.plan
-	for logged := ""; supervise.Sleep(ctx, isolationEvery); {
+	for logged := ""; poll.Sleep(ctx, isolationEvery); {
 		if view.AskSentinel(m.loggedIn(ctx), p.addr(p.self, sentinelPort)).Leader != "" {
 			logged = ""
 			continue

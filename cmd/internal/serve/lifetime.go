@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -92,7 +93,7 @@ func (m *machine) awaitSentinel(ctx context.Context, cfg *conf.SentinelConfig, s
 		m.awaitConfirmation(ctx)
 	case s == entered:
 	case m.plan.isOnlyMember():
-		supervise.Sleep(ctx, 3*cfg.Raft.Timeout) // a group that lists this machine calls it more often than that
+		poll.Sleep(ctx, 3*cfg.Raft.Timeout) // a group that lists this machine calls it more often than that
 		return m.checkClaims(ctx)
 	case s == nodeEmptied:
 		return m.introduceNode(m.awaitLeader(ctx, leaderWait))
@@ -106,7 +107,7 @@ func (m *machine) awaitSentinel(ctx context.Context, cfg *conf.SentinelConfig, s
 func (m *machine) awaitLeader(ctx context.Context, limit time.Duration) []view.Member {
 	ctx, cancel := context.WithTimeout(m.loggedIn(ctx), limit)
 	defer cancel()
-	for supervise.Sleep(ctx, pollEvery/5) {
+	for poll.Sleep(ctx, pollEvery/5) {
 		if s := view.AskSentinel(ctx, m.plan.addr(m.plan.self, sentinelPort)); s.Leader != "" {
 			return s.Members
 		}

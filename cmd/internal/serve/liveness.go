@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -21,12 +22,7 @@ const livenessEvery = 5 * time.Second
 // and node are part of a working group: if other machines have taken the peers' addresses, the proxy must not
 // send this machine's clients to them.
 func (m *machine) restartStrandedProxy(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(livenessEvery):
-		}
+	for poll.Sleep(ctx, livenessEvery) {
 		process, asked := m.services[conf.Proxy].Current(), m.loggedIn(ctx)
 		cfg, err := conf.Load[conf.ProxyConfig](File(m.plan.dir, conf.Proxy), nil) // a reload may have changed the address
 		if err != nil || cfg.Config().Admin == "" {

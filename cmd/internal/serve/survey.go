@@ -17,7 +17,7 @@ import (
 
 	"holdfast/backend/netio"
 	"holdfast/backend/resp"
-	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -73,7 +73,7 @@ func (p plan) awaitEntrance(ctx context.Context, m memory, cfg *conf.SentinelCon
 }
 
 // pause waits until the next poll is due. It returns false if ctx ends first.
-func pause(ctx context.Context) bool { return supervise.Sleep(ctx, pollEvery) }
+func pause(ctx context.Context) bool { return poll.Sleep(ctx, pollEvery) }
 
 // survey asks the other machines among hosts. The answer of the own group's raft leader is authoritative, so
 // it ends the wait for machines that are down.

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
 	"holdfast/election/verdict"
@@ -33,9 +34,9 @@ func askGroup(ctx context.Context, t target) *groupStatus {
 	var asked sync.WaitGroup
 	asked.Go(func() { own = askOwnProxy(view.WithAccess(ctx, t.proxyAccess), t) })
 	asked.Go(func() {
-		named = view.All(addrs(t.state.Proxies), func(addr string) view.Proxy { return tryProxy(ctx, addr) })
+		named = view.All(up.Addrs(t.state.Proxies), func(addr string) view.Proxy { return tryProxy(ctx, addr) })
 	})
-	g := view.AskGroup(ctx, t.group, addrs(t.state.Nodes), addrs(t.state.Sentinels))
+	g := view.AskGroup(ctx, t.group, up.Addrs(t.state.Nodes), up.Addrs(t.state.Sentinels))
 	asked.Wait()
 	g.Proxies = append(own, named...)
 	return &groupStatus{Group: g, verdicts: g.Judge()}
@@ -55,7 +56,7 @@ func tryProxy(ctx context.Context, addr string) view.Proxy {
 // askOwnProxy queries this machine's proxy, unless the user has named it. It leaves out a proxy that need not
 // run and does not, and one that admits only applications: that is no fault.
 func askOwnProxy(ctx context.Context, t target) []view.Proxy {
-	if t.ownProxy == "" || slices.Contains(addrs(t.state.Proxies), t.ownProxy) {
+	if t.ownProxy == "" || slices.Contains(up.Addrs(t.state.Proxies), t.ownProxy) {
 		return nil
 	}
 	p := tryProxy(ctx, t.ownProxy)

@@ -75,5 +75,5 @@ func (o *Options) FindGroup() (group string, sentinels []string, access view.Acc
 		return "", nil, access, err
 	}
 	access, err = o.Access(t.access)
-	return t.group, addrs(t.state.Sentinels), access, err
+	return t.group, up.Addrs(t.state.Sentinels), access, err
 }

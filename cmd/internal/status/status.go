@@ -12,6 +12,7 @@ import (
 	"io"
 	"time"
 
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 )
@@ -55,7 +56,7 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 		return err
 	}
 	proxyAccess.Sentinels = access.Sentinels
-	if ctx := view.WithAccess(ctx, proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, addrs(t.state.Sentinels)) {
+	if ctx := view.WithAccess(ctx, proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {
 		return reportEndpoint(ctx, t.proxies, o.Wait, w)
 	}
 	t.access, t.proxyAccess = access, proxyAccess
@@ -92,10 +93,8 @@ func await(ctx context.Context, timeout time.Duration, check func() error) (miss
 		if missing = check(); missing == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pollEvery) {
 			return ctx.Err()
-		case <-time.After(pollEvery):
 		}
 	}
 	return missing
@@ -119,14 +118,6 @@ func processes(addrs []string) []up.Process {
 	var all []up.Process
 	for _, addr := range addrs {
 		all = append(all, up.Process{Addr: addr})
-	}
-	return all
-}
-
-func addrs(components []up.Process) []string {
-	var all []string
-	for _, p := range components {
-		all = append(all, p.Addr)
 	}
 	return all
 }

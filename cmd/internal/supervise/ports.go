@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"holdfast/cmd/internal/poll"
 )
 
 // Listener is a TCP address on which a component must be able to listen.
@@ -86,7 +88,7 @@ func (all Listeners) AwaitFree(ctx context.Context, wait time.Duration, out io.W
 			fmt.Fprintf(out, "waiting for port %s: an outgoing connection on this machine is using it; ports below 32768 avoid this\n", port)
 			told = true
 		}
-		if !Sleep(ctx, 20*time.Millisecond) {
+		if !poll.Sleep(ctx, 20*time.Millisecond) {
 			return err
 		}
 	}

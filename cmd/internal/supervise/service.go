@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/poll"
 	"holdfast/conf"
 )
 
@@ -82,7 +83,7 @@ func (s *Service) KeepRunning(ctx context.Context, r Restart) {
 			return
 		}
 		s.say("ended (%s); starting it again in %v", HowEnded(p), r.After)
-		if !Sleep(ctx, r.After) {
+		if !poll.Sleep(ctx, r.After) {
 			return
 		}
 		if err := r.Start(); err != nil {
@@ -90,16 +91,6 @@ func (s *Service) KeepRunning(ctx context.Context, r Restart) {
 			continue
 		}
 		s.say("started again, process %d", s.Current().PID)
-	}
-}
-
-// Sleep returns true after d, or false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

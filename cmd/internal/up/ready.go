@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -38,7 +39,7 @@ func (s *Supervisor) awaitReady(ctx context.Context) error {
 			if err == nil {
 				break
 			}
-			if !supervise.Sleep(ctx, 50*time.Millisecond) {
+			if !poll.Sleep(ctx, 50*time.Millisecond) {
 				return fmt.Errorf("%s did not serve within %v: %w; see the logs below %s", r.Addr, readyWait, err, s.opts.Dir)
 			}
 		}
@@ -51,7 +52,7 @@ func (s *Supervisor) awaitReady(ctx context.Context) error {
 // than any reasonable fixed limit.
 func (s *Supervisor) awaitIdle(ctx context.Context, limit time.Duration) {
 	notify := sync.OnceFunc(func() { fmt.Fprintln(s.out, "waiting for the nodes to load their data") })
-	for active := time.Now(); time.Since(active) < limit && supervise.Sleep(ctx, limit/20); {
+	for active := time.Now(); time.Since(active) < limit && poll.Sleep(ctx, limit/20); {
 		if slices.ContainsFunc(s.parts, func(r *running) bool { return r.Kind == conf.Node && isLoading(ctx, r.Addr) }) {
 			notify()
 			active = time.Now()

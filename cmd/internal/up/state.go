@@ -30,6 +30,14 @@ type Process struct {
 	Dir  string `json:"dir,omitempty"` // the component's directory; set only for nodes and sentinels
 }
 
+// Addrs returns the addresses of processes.
+func Addrs(processes []Process) (all []string) {
+	for _, p := range processes {
+		all = append(all, p.Addr)
+	}
+	return all
+}
+
 // ReadState reads the state of the group that runs in dir.
 func ReadState(dir string) (*State, error) {
 	file := filepath.Join(dir, StateFile)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/pace"
-	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/poll"
 )
 
 // lines serializes concurrent writers of complete lines.
@@ -53,7 +53,7 @@ func (s *Supervisor) tail(ctx context.Context, t *tailer) {
 				fmt.Fprintf(s.out, "%s: %s\n", r.Name, words)
 			}
 		}
-		if !supervise.Sleep(ctx, pace.Until(tailEvery)) {
+		if !poll.Sleep(ctx, pace.Until(tailEvery)) {
 			return
 		}
 	}
