@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"time"
+
+	"holdfast/backend/command"
+	"holdfast/proxy/internal/cluster"
 )
 
 // scriptWatch keeps an endless script from blocking the other clients of a shared connection to a cluster
@@ -149,4 +152,25 @@ func (w *scriptWatch) refuseUnsent(busy []byte) {
 			e.answer(busy)
 		}
 	}
+}
+
+func killsScript(cmd *command.Command) bool {
+	return cmd != nil && (cmd.Full == "script|kill" || cmd.Full == "function|kill")
+}
+
+// killsDirectly reports whether SCRIPT KILL or FUNCTION KILL needs a connection of its own. On the shared
+// one it would wait behind the script that it is meant to end.
+func killsDirectly(c *client, sh *shard, cmd *command.Command, args [][]byte) bool {
+	return sh.hasRedisMaster() && sh.serves && cmd.ArityOK(len(args)) && !c.tx.inMulti && !c.onlySubscriber(c.proto()) &&
+		(c.access.authenticated || nodesCheckLogin(c, cmd, args))
+}
+
+// killScript sends the request to the master on a new connection. It returns false if the request has to wait.
+func killScript(c *client, sh *shard, cmd *command.Command, args [][]byte) bool {
+	if c.pending > 0 {
+		return false
+	}
+	f := &fanout{client: c, plan: cluster.PlanOf(cmd, args), muted: c.muted(), request: cluster.Request{Cmd: cmd, Args: copyArgs(args), Proto: c.proto()}}
+	f.askDirectly([]string{sh.topology.Master.Addr}, nil)
+	return true
 }

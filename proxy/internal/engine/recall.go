@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"holdfast/election/topology"
+)
+
+// recallBlocked asks a replaced master to end the command that is blocked on the connection, so that it can
+// be sent to the new master. Redis Sentinel demotes the old master only many seconds later. If the proxy
+// just closed the connection, it could not tell whether the command had taken an element.
+func (uc *upstreamConn) recallBlocked() {
+	sh := uc.shard
+	if sh.redisTerm() == 0 || uc.native || uc.clientID == 0 || !uc.upstream.queue.hasBlocking() {
+		return
+	}
+	if sh.toRecall == nil {
+		sh.toRecall = map[string][]int64{}
+		sh.loop.io.Post(sh.sendRecalls)
+	}
+	uc.recalled, sh.toRecall[uc.addr] = true, append(sh.toRecall[uc.addr], uc.clientID)
+}
+
+// sendRecalls sends CLIENT UNBLOCK for the collected connections. If that fails, their grace period ends them.
+func (sh *shard) sendRecalls() {
+	eng := sh.loop.engine
+	for addr, ids := range sh.toRecall {
+		eng.tasks.Go(func(context.Context) {
+			ctx, cancel := context.WithTimeout(context.Background(), plannedGrace)
+			defer cancel()
+			link := eng.nodes.To(addr, eng.own)
+			defer link.Close()
+			for _, id := range ids {
+				if v, err := link.Do(ctx, "CLIENT", "UNBLOCK", itoa(int(id)), "ERROR"); err != nil || v.Err() != nil {
+					return
+				}
+			}
+		})
+	}
+	sh.toRecall = nil
+}
+
+// awaitsRecall reports whether a recalled command is likely to return, because the sentinels see its node up.
+func (uc *upstreamConn) awaitsRecall() bool {
+	return uc.recalled && slices.ContainsFunc(uc.shard.topology.Replicas, func(n topology.Node) bool { return n.Addr == uc.addr && n.Up })
+}
+
+// isRecall reports whether a reply is the error that recallBlocked has caused.
+func (uc *upstreamConn) isRecall(reply []byte) bool {
+	return uc.recalled && bytes.HasPrefix(reply, []byte("-UNBLOCKED client unblocked "))
+}
