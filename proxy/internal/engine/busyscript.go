@@ -9,9 +9,8 @@ import (
 	"holdfast/proxy/internal/cluster"
 )
 
-// scriptWatch keeps an endless script from blocking the other clients of a shared connection to a cluster
-// node, or to a master behind Redis Sentinel. Redis answers -BUSY on its other connections, but reads
-// nothing more from that of the script.
+// scriptWatch keeps an endless script from blocking the other clients of a shared connection to a plain
+// master. Redis answers -BUSY on its other connections, but reads nothing more from that of the script.
 //
 //  1. When a connection with a script in flight has been silent for scriptCheck, it is stalled: nothing more
 //     is sent on it until a reply arrives.
@@ -33,7 +32,7 @@ const scriptCheck = 20 * time.Millisecond
 
 // watchScripts is called when a script is queued in u. The watch ends when the queue holds no script.
 func (u *upstream) watchScripts() {
-	if u.scriptWatch == nil && (u.loop.cluster != nil || u.shard.hasRedisMaster()) && u == u.pool.master {
+	if u.scriptWatch == nil && u.shard.hasPlainMaster() && u == u.pool.master {
 		u.scriptWatch = &scriptWatch{u: u}
 		u.loop.io.After(scriptCheck, u.scriptWatch.check)
 	}
@@ -42,10 +41,10 @@ func (u *upstream) watchScripts() {
 // stalled reports whether requests must stay unsent. w may be nil.
 func (w *scriptWatch) stalled() bool { return w != nil && w.silent && w.stillSilent() }
 
-// bypassScript returns the upstream for the client's AUTH, HELLO or SELECT: u, or another one if a script has
-// stalled u. A busy Redis accepts these commands, and an operator has to log in before SCRIPT KILL.
-func bypassScript(c *client, u *upstream) *upstream {
-	if c.current != nil || !u.scriptWatch.stalled() {
+// bypass returns the upstream for AUTH, HELLO or SELECT: u, or another one if a script has stalled u. A busy
+// Redis accepts these commands, and an operator has to log in before SCRIPT KILL. w may be nil.
+func (w *scriptWatch) bypass(u *upstream) *upstream {
+	if !w.stalled() {
 		return u
 	}
 	key := u.set.key
@@ -158,19 +157,29 @@ func killsScript(cmd *command.Command) bool {
 	return cmd != nil && (cmd.Full == "script|kill" || cmd.Full == "function|kill")
 }
 
-// killsDirectly reports whether SCRIPT KILL or FUNCTION KILL needs a connection of its own. On the shared
-// one it would wait behind the script that it is meant to end.
-func killsDirectly(c *client, sh *shard, cmd *command.Command, args [][]byte) bool {
-	return sh.hasRedisMaster() && sh.serves && cmd.ArityOK(len(args)) && !c.tx.inMulti && !c.onlySubscriber(c.proto()) &&
-		(c.access.authenticated || nodesCheckLogin(c, cmd, args))
+// scriptKill is a SCRIPT KILL or FUNCTION KILL for one shard. A plain master gets it on a new connection,
+// because on the shared one it would wait behind the script that it is meant to end.
+type scriptKill struct {
+	client *client
+	shard  *shard
+	cmd    *command.Command
+	args   [][]byte
 }
 
-// killScript sends the request to the master on a new connection. It returns false if the request has to wait.
-func killScript(c *client, sh *shard, cmd *command.Command, args [][]byte) bool {
+// needsConnection reports whether the request is to be passed to send, instead of being routed as usual.
+func (k scriptKill) needsConnection() bool {
+	c := k.client
+	return killsScript(k.cmd) && k.shard.hasPlainMaster() && k.shard.serves && k.cmd.ArityOK(len(k.args)) &&
+		!c.tx.inMulti && !c.onlySubscriber(c.proto()) && (c.access.authenticated || nodesCheckLogin(c, k.cmd, k.args))
+}
+
+// send returns false if the request has to wait.
+func (k scriptKill) send() bool {
+	c := k.client
 	if c.pending > 0 {
 		return false
 	}
-	f := &fanout{client: c, plan: cluster.PlanOf(cmd, args), muted: c.muted(), request: cluster.Request{Cmd: cmd, Args: copyArgs(args), Proto: c.proto()}}
-	f.askDirectly([]string{sh.topology.Master.Addr}, nil)
+	f := &fanout{client: c, plan: cluster.PlanOf(k.cmd, k.args), muted: c.muted(), request: cluster.Request{Cmd: k.cmd, Args: copyArgs(k.args), Proto: c.proto()}}
+	f.askDirectly([]string{k.shard.topology.Master.Addr}, nil)
 	return true
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"holdfast/proxy/internal/cluster"
-	"holdfast/proxy/internal/discovery"
 )
 
 // clusterView is one event loop's view of a Redis Cluster.
@@ -52,9 +51,6 @@ func (v *clusterView) install(layout *cluster.Layout) {
 	for i, t := range layout.Shards {
 		if sh := l.shards[i]; t != sh.topology {
 			sh.retired, sh.unreachable = t.Master.Addr == "", false
-			if sh.topology != nil && !discovery.SameMaster(t, sh.topology) {
-				sh.term++
-			}
 			sh.setTopology(t)
 		}
 	}
@@ -147,7 +143,6 @@ func (v *clusterView) noteRedirect(slot int) {
 // noteUnreachable records that the connection to a shard's master has failed, and asks for a new layout.
 func (v *clusterView) noteUnreachable(sh *shard) {
 	sh.unreachable = true
-	sh.term++
 	v.loop.engine.source.Refresh()
 }
 

@@ -10,8 +10,8 @@ import (
 
 // Each Redis process visits keys and members in an order of its own. A client keeps its connection through
 // a failover, so its scan would continue in another order and miss some of them. The proxy therefore puts a
-// tag of the process into each cursor, and starts the scan over if another process answers. This covers all
-// scans behind Redis Sentinel, and HSCAN, SSCAN and ZSCAN in a cluster.
+// tag of the process into each cursor, and starts the scan over if another process answers. This covers every
+// scan of a plain master except SCAN in a cluster, whose cursor also names the shard (cluster_scan.go).
 //
 // The tag takes bits 32 to 52, as in the cursors of a Holdfast node. Redis ignores those bits, so requests
 // are forwarded as they are. A cursor without a tag, such as one from a script, is trusted.
@@ -73,7 +73,7 @@ func (k cursorCheck) tag(sh *shard, reply []byte) []byte {
 	return append(resp.AppendBulkInt(resp.AppendArray(nil, 2), int64(next)), elements...)
 }
 
-// tagCursorOfShard returns the hook for the reply to a scan behind Redis Sentinel.
+// tagCursorOfShard returns the hook for the reply to a scan outside a cluster.
 func tagCursorOfShard(sh *shard, request []byte) *extra {
 	k := newCursorCheck(sh, argumentsOf(request))
 	return &extra{onReply: func(reply []byte) ([]byte, bool) { return k.tag(sh, reply), true }}

@@ -41,6 +41,8 @@ func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route
 	e.extra = c.loop.engine.noticeFor(cmd, k, frame)
 	if k == route.Caching {
 		e.extra = u.subscriptions.observe(cmd)
+	} else if k == route.Scan && u.shard.term != 0 {
+		e.extra = tagCursorOfShard(u.shard, frame)
 	}
 	return c.enqueueDedicated(u, e, frame)
 }

@@ -129,8 +129,8 @@ func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, fram
 // (false).
 func (c *client) screen(pool *upstreamPool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) (pass, done bool) {
 	local := k == route.Session || k == route.SessionControl
-	if killsScript(cmd) && killsDirectly(c, pool.shard, cmd, args) {
-		return false, killScript(c, pool.shard, cmd, args)
+	if kill := (scriptKill{c, pool.shard, cmd, args}); kill.needsConnection() {
+		return false, kill.send()
 	}
 	if pass, done := screenLogin(c, cmd, args, local); !pass {
 		return false, done
@@ -219,7 +219,7 @@ func (c *client) send(u *upstream, spec *commandSpec, k route.Class, keys freshn
 	if spec.observed {
 		u.prepareScripts(spec.cmd, frame)
 		e.extra = c.loop.engine.noticeFor(spec.cmd, k, frame)
-	} else if spec.class == route.Scan && u.shard.redisTerm() != 0 {
+	} else if spec.class == route.Scan && u.shard.term != 0 {
 		e.extra = tagCursorOfShard(u.shard, frame)
 	}
 	c.loop.stats.countRequest(u, k)

@@ -68,7 +68,6 @@ type Engine struct {
 
 	masterOnly     masterOnly
 	newSubscribers atomic.Int32 // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
-	plainMaster    atomic.Bool  // the master directive names a plain Redis, which reports no replication positions
 	lookups        lookupGate
 	scripts        scripts.Table // the scripts that clients have sent to a plain Redis
 	userChanges    atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy

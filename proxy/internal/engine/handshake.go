@@ -142,7 +142,8 @@ func (h *handshake) introduce(uc *upstreamConn) {
 			return reply(uc, v)
 		}, args...)
 	}
-	if uc.upstream.leadsToMaster() && uc.shard.redisTerm() != 0 {
+	redisSentinel := uc.shard.topology.RedisTerm != 0
+	if uc.upstream.leadsToMaster() && redisSentinel {
 		ask(takeMasterInfo, "INFO")
 	}
 	if uc.shard.loop.cluster == nil {
@@ -156,7 +157,7 @@ func (h *handshake) introduce(uc *upstreamConn) {
 	if uc.upstream.leadsToMaster() {
 		ask(takeRole, "ROLE")
 	}
-	if u := uc.upstream; u.loop.cluster != nil && u == u.pool.master {
+	if uc.upstream.leadsToMaster() && uc.shard.hasPlainMaster() && !redisSentinel {
 		ask(takeScanOrder, "INFO", "server")
 	}
 	if uc.upstream.owner != nil {
@@ -317,11 +318,12 @@ func errorText(v resp.Value) string {
 
 // takeRole checks the reply to ROLE, so that requests for the master are not sent to a plain Redis
 // that is a replica. If the user may not run ROLE, the node is assumed to be a master.
-func takeRole(_ *upstreamConn, v resp.Value) string {
+func takeRole(uc *upstreamConn, v resp.Value) string {
 	if v.Err() != nil && strings.HasPrefix(v.Text, "LOADING ") {
 		return v.Text
 	}
 	if len(v.Elems) > 0 && v.Elems[0].Text != "master" {
+		uc.shard.nextTerm()
 		return "the node is now a replica"
 	}
 	return ""
@@ -352,6 +354,7 @@ func takeHello(uc *upstreamConn, v resp.Value) string {
 	}
 	uc.learnNode(hello)
 	if role := uc.hello.Role; uc.upstream.leadsToMaster() && role != "" && role != protocol.RoleMaster {
+		uc.shard.nextTerm()
 		return "it does not serve as master (role " + role + ")"
 	}
 	return ""

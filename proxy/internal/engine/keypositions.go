@@ -16,15 +16,22 @@ func (uc *upstreamConn) prepareFreshness() {
 	u, a := uc.upstream, uc.shard.fresh
 	switch {
 	case a == nil:
-	case (!uc.native || u.shard.redisTerm() != 0) && !u.leadsToMaster():
-		a.ExpectPlain(u.loop.engine.clock.elapsed())
-	case uc.native && u.leadsToMaster() && u.shard.topology.Epoch == 0:
+	case !u.leadsToMaster():
+		if !uc.native || u.shard.lacksEpochs {
+			a.ExpectPlain(u.loop.engine.clock.elapsed())
+		}
+	case u.shard.term == 0:
+	case uc.native:
 		a.NoteMaster(uc.hello.RunID)
-		u.loop.engine.plainMaster.Store(false)
-	case !uc.node.native && u.loop.engine.cfg.Master != "" && len(u.pool.replicas) > 0:
-		a.ExpectPlain(u.loop.engine.clock.elapsed())
-		u.loop.engine.plainMaster.Store(true)
+	case !uc.node.native && len(u.pool.replicas) > 0:
+		a.NotePlainMaster(u.loop.engine.clock.elapsed())
 	}
+}
+
+// hasComparablePositions reports whether its position alone shows that a Holdfast replica is fresh enough.
+// It asks the shared table about the master, because this loop may not have connected to that yet.
+func (sh *shard) hasComparablePositions() bool {
+	return sh.term == 0 || !sh.lacksEpochs && !sh.fresh.HasPlainMaster()
 }
 
 // noteAnswered records the node's replication position for the keys of the request e, so that later

@@ -12,6 +12,8 @@ import (
 type node struct {
 	addr         string
 	runID        string // run ID seen on the latest connection; empty for plain Redis
+	process      string // run ID of the process that last served as the master here, native or not; empty if unknown (term.go)
+	hasClosed    bool   // the node has closed a connection since the last one was opened to it as the master
 	native       bool
 	scanOrder    string              // identifies the order in which SCAN visits keys; cursors work across nodes with equal values; empty if not reported
 	wideCursors  string              // the scanOrder of the last process whose cursors left no room for a tag (cursortag.go)

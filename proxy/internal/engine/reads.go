@@ -133,7 +133,7 @@ func (u *upstream) isFresh(r *readState, needs *freshness.Requirement) bool {
 	switch eng := u.loop.engine; {
 	case eng.eventual:
 		return u.node.isWithinMaxLag(eng)
-	case u.conn.native && u.shard.redisTerm() == 0 && !eng.plainMaster.Load():
+	case u.conn.native && u.shard.hasComparablePositions():
 		return u.conn.progress.Covers(needs.Position, u.shard.topology.Epoch)
 	case u.conn.native && u.shard.masterIsNative() && !u.conn.progress.Covers(needs.Position, 0):
 		return false

@@ -9,11 +9,11 @@ import (
 )
 
 // recallBlocked asks a replaced master to end the command that is blocked on the connection, so that it can
-// be sent to the new master. Redis Sentinel demotes the old master only many seconds later. If the proxy
+// be sent to the new master. The old master may be demoted only many seconds later. If the proxy
 // just closed the connection, it could not tell whether the command had taken an element.
 func (uc *upstreamConn) recallBlocked() {
 	sh := uc.shard
-	if sh.redisTerm() == 0 || uc.native || uc.clientID == 0 || !uc.upstream.queue.hasBlocking() {
+	if sh.term == 0 || sh.retired || uc.native || uc.clientID == 0 || !uc.upstream.queue.hasBlocking() {
 		return
 	}
 	if sh.toRecall == nil {
@@ -42,7 +42,7 @@ func (sh *shard) sendRecalls() {
 	sh.toRecall = nil
 }
 
-// awaitsRecall reports whether a recalled command is likely to return, because the sentinels see its node up.
+// awaitsRecall reports whether a recalled command is likely to return, because the topology shows its node as up.
 func (uc *upstreamConn) awaitsRecall() bool {
 	return uc.recalled && slices.ContainsFunc(uc.shard.topology.Replicas, func(n topology.Node) bool { return n.Addr == uc.addr && n.Up })
 }

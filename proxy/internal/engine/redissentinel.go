@@ -22,14 +22,11 @@ func takeMasterInfo(uc *upstreamConn, v resp.Value) (trouble string) {
 	if v.Err() != nil {
 		return ""
 	}
-	if err := uc.shard.loop.engine.source.RedisSentinel().CheckMaster(uc.addr, uc.shard.redisTerm(), v.Text, time.Now()); err != nil {
+	if err := uc.shard.loop.engine.source.RedisSentinel().CheckMaster(uc.addr, uc.shard.topology.RedisTerm, v.Text, time.Now()); err != nil {
 		return err.Error()
 	}
 	return takeScanOrder(uc, v)
 }
-
-// hasRedisMaster reports whether Redis Sentinel manages the shard and its master is a plain Redis.
-func (sh *shard) hasRedisMaster() bool { return sh.redisTerm() != 0 && !sh.masterIsNative() }
 
 // writeTerms records which masters got a client's writes, behind Redis Sentinel. The client's connection
 // outlives a master, and the next master would answer WAIT without knowing of the writes that it lacks.
@@ -49,7 +46,6 @@ type writeTerms struct {
 // noteWriteTerms records the master's term for the n requests that were last marked as sent.
 func (u *upstream) noteWriteTerms(n int) {
 	term := u.shard.redisTerm()
-	u.conn.redisTerm = term
 	for i := u.queue.sent - uint(n); i != u.queue.sent; i++ {
 		if e := u.queue.at(i); e.client != nil && e.mayHaveChanged() && (e.cmd == nil || changesDataAlone(e.cmd) || e.cmd.Has(command.Write)) {
 			e.client.reads.terms.note(term)

@@ -16,14 +16,14 @@ type refusedScript struct {
 func (uc *upstreamConn) noteRefusedScript(e *entry, reply []byte) bool {
 	fromServer := bytes.HasPrefix(reply, []byte("-READONLY You can't write against a read only replica.")) ||
 		bytes.HasPrefix(reply, []byte("-READONLY Can not run script with write flag on readonly replica"))
-	if uc.redisTerm == 0 || !fromServer {
+	if uc.term == 0 || !fromServer {
 		return false
 	}
 	x := new(extra)
 	if e.extra != nil {
 		*x = *e.extra
 	}
-	x.refusedScript = &refusedScript{uc.redisTerm, bytes.Clone(reply)}
+	x.refusedScript = &refusedScript{uc.term, bytes.Clone(reply)}
 	e.extra = x
 	return true
 }
@@ -31,7 +31,7 @@ func (uc *upstreamConn) noteRefusedScript(e *entry, reply []byte) bool {
 // resolveRefusedScripts runs when a new connection has opened. If the master is still the same, the
 // scripts that it answered with -READONLY get that reply instead of being resent.
 func (u *upstream) resolveRefusedScripts() {
-	term := u.shard.redisTerm()
+	term := u.shard.term
 	if term == 0 {
 		return
 	}

@@ -17,7 +17,7 @@ import (
 //  3. SCRIPT FLUSH makes the proxy forget all scripts, unless the node refuses it.
 //  4. If a node of a cluster answers NOSCRIPT all the same, the redirector sends the request once more.
 //
-// Holdfast nodes replicate their scripts, and need this only after a migration from Redis Sentinel.
+// Holdfast nodes replicate their scripts, and need this only after they have replaced a plain master.
 
 // scriptUse is what a command does with scripts.
 type scriptUse uint8
@@ -70,7 +70,7 @@ func (u *upstream) prepareScripts(cmd *command.Command, frame []byte) {
 // hasAllScripts reports whether the connected node has received every script by replication. A Holdfast
 // master lacks the scripts of the Redis master that it has replaced.
 func (u *upstream) hasAllScripts() bool {
-	return u.conn.native && !(u.leadsToMaster() && u.loop.engine.source.RedisSentinel().WasFollowed())
+	return u.conn.native && !(u.leadsToMaster() && u.shard.hadPlainMaster)
 }
 
 // prepareHeldScripts inserts SCRIPT LOAD among the requests that have waited for u's new connection.

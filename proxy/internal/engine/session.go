@@ -275,7 +275,8 @@ func (c *client) changeProtocol(key sessionKey, then func()) bool {
 func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 	u := c.dedicated
 	if u == nil {
-		u = bypassScript(c, bypassGate(c, c.loop.upstreamsFor(key).anyMaster()))
+		u = bypassGate(c, c.loop.upstreamsFor(key).anyMaster())
+		u = u.scriptWatch.bypass(u)
 	}
 	c.awaitsAnswer = true
 	finish := func() {

@@ -20,12 +20,15 @@ type shard struct {
 	serves         bool               // the topology has a master that accepts requests
 	planned        bool               // the latest change of master began as a planned switchover, not as a failover
 	resubscription *resubscription    // after a change of master, delays publishing until subscribers have subscribed at the new master; usually nil
-	toRecall       map[string][]int64 // behind Redis Sentinel: by address, the IDs of the blocked connections that are about to be recalled
+	toRecall       map[string][]int64 // by address, the IDs of the blocked connections that are about to be recalled
 
 	held        heldUsage // the loop's requests that wait for this shard
 	retired     bool      // the shard has left its cluster
 	unreachable bool      // in a cluster: the latest connection to the master has failed
-	term        uint32    // in a cluster: rises whenever the master is replaced or may have restarted
+
+	term           uint32 // rises whenever the master is replaced or may have restarted (term.go); 0 if Holdfast sentinels manage the shard, or without a topology
+	hadPlainMaster bool   // a plain Redis is or was the master, so a Holdfast node that replaces it lacks its scripts
+	lacksEpochs    bool   // masters replace each other without an epoch, so the positions of two masters cannot be told apart
 
 	requests uint64 // how many requests the loop has sent to the shard
 }
@@ -66,6 +69,7 @@ func (sh *shard) setTopology(t *topology.Topology) {
 	} else if old := sh.topology; old != nil && old.Phase == topology.Stable && (t.Phase != old.Phase || !discovery.SameMaster(t, old)) {
 		sh.planned = false
 	}
+	sh.followTerm(t)
 	sh.topology, sh.master, sh.serves = t, sh.loop.nodeAt(t.Master.Addr), t.Serves()
 	sh.loop.reserveHolders()
 	for p := range sh.pools {

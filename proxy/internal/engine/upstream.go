@@ -41,7 +41,7 @@ type upstream struct {
 	singleUse     bool      // no other client may reuse the connection, because MONITOR or CLIENT TRACKING has left state on the node
 	subscriptions *subscriptions
 	broadcast     *broadcast   // non-nil if subscribers share this upstream
-	scriptWatch   *scriptWatch // non-nil while a script is queued for a cluster node or a master behind Redis Sentinel
+	scriptWatch   *scriptWatch // non-nil while a script is queued for a plain master
 
 	subscriptionsLost bool            // the connection was lost, and the subscriptions are not yet restored
 	brokeDuring       masterTerm      // identifies the master that was connected when the subscriptions were lost; may be zero
@@ -148,6 +148,7 @@ func (u *upstream) send() {
 		u.loop.replicaWatch.arm()
 	}
 	uc := u.conn
+	uc.term = u.shard.term
 	most := min(uc.room(), u.sendable(), u.loop.engine.lookups.admits(u))
 	if most > 0 && u.queue.inFlight() == 0 { // all earlier requests are answered, so the replication position uc.position includes their writes
 		uc.unchangedAt = uc.position
@@ -172,6 +173,7 @@ func (u *upstream) connected() {
 	u.failures, u.downReason = 0, ""
 	if u.leadsToMaster() {
 		u.shard.unreachable = false
+		u.shard.noteMasterProcess(u.conn)
 	}
 	u.loop.engine.logReached(u.conn.addr)
 	u.resolveLost()

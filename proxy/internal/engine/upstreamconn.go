@@ -58,9 +58,10 @@ type upstreamConn struct {
 	outcomes        *protocol.LinkOutcomes // the node's report of what happened to the requests sent on the previous connection; may be nil
 	longRequest     uint64                 // sequence number of the request that the node has been executing for a long time; 0 if there is none
 
-	redisTerm uint32 // behind Redis Sentinel, the master's term when requests were last sent; otherwise 0
-	recalled  bool   // the proxy has asked the replaced master to end the blocked command
-	clientID  int64  // the CLIENT ID that the node gave this connection, if the connection is dedicated to one client
+	process  string // run ID of the master at the other end, if the shard has terms; empty if unknown
+	term     uint32 // shard.term when requests were last sent
+	recalled bool   // the proxy has asked the replaced master to end the blocked command
+	clientID int64  // the CLIENT ID that the node gave this connection, if the connection is dedicated to one client
 }
 
 func newUpstreamConn(u *upstream, conn *netio.Conn, addr string) *upstreamConn {
@@ -103,6 +104,7 @@ func (uc *upstreamConn) Closed(_ *netio.Conn, err error) {
 		why = "the connection to " + uc.addr + " was lost: " + err.Error()
 	}
 	uc.peerMayHaveDied = mayHaveDied(err)
+	uc.node.hasClosed = uc.node.hasClosed || uc.open
 	if u := uc.upstream; uc.open && !u.subscriptionsLost {
 		u.cutByMaster = u.shard.isMaster(uc)
 	}

@@ -33,6 +33,7 @@ type Table struct {
 	positions    atomic.Pointer[epochPositions] // the required position per bucket; nil until a Holdfast node has answered
 	times        bucketTable                    // time of the last write per bucket of keys; maintained only if some replica is a plain Redis
 	plain        atomic.Bool                    // some replica that serves reads is a plain Redis
+	plainMaster  atomic.Bool                    // the master is a plain Redis, which reports no positions
 	master       atomic.Pointer[string]         // without sentinels: the run id of the master's process
 	Fence        Fence                          // keeps reads from missing the writes that pub/sub messages have revealed
 	WaitingMoves atomic.Int64                   // clients that wait for a BLMOVE or BRPOPLPUSH
@@ -120,10 +121,20 @@ func (a *Table) Reset() { a.positions.Store(nil) }
 // restarted master may begin a new replication history under the same epoch number, which makes the
 // recorded offsets meaningless.
 func (a *Table) NoteMaster(runID string) {
+	a.plainMaster.Store(false)
 	if was := a.master.Swap(&runID); was != nil && *was != runID {
 		a.Reset()
 	}
 }
+
+// NotePlainMaster records that the master is a plain Redis, until the next call of NoteMaster.
+func (a *Table) NotePlainMaster(now uint64) {
+	a.ExpectPlain(now)
+	a.plainMaster.Store(true)
+}
+
+// HasPlainMaster reports whether the master is known to be a plain Redis.
+func (a *Table) HasPlainMaster() bool { return a.plainMaster.Load() }
 
 // Requirement describes how recent a replica must be to serve a read.
 type Requirement struct {

@@ -1,0 +1,66 @@
+package engine
+
+import (
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/discovery"
+)
+
+// Clients keep their connections when a master is replaced or restarts, so they cannot see that it may have
+// lost their writes, scripts and cursors. The proxy sees it in shard.term, which rises when:
+//
+//  1. the topology names another master, or reports that the master has restarted;
+//  2. a new connection finds another process at the master's address;
+//  3. a new connection cannot identify the process, and the master has closed a connection since the last one;
+//  4. a new connection finds that the master has become a replica.
+//
+// Each event loop counts for itself, and applies rules 2 and 3 before it sends a request on the connection.
+// The term is 0 in a group of Holdfast sentinels, whose epochs and acknowledgements make it unnecessary.
+
+// followTerm applies rule 1. It runs before the topology t is installed.
+func (sh *shard) followTerm(t *topology.Topology) {
+	l, old := sh.loop, sh.topology
+	switch {
+	case l.cluster == nil && l.engine.cfg.Master == "" && t.RedisTerm == 0:
+		if sh.term != 0 {
+			sh.nextTerm()
+			sh.term = 0
+		}
+	case sh.term == 0:
+		sh.term = 1
+	case !discovery.SameMaster(t, old) || t.RedisTerm != old.RedisTerm:
+		sh.nextTerm()
+	}
+	sh.lacksEpochs = t.RedisTerm != 0
+	sh.hadPlainMaster = sh.hadPlainMaster || l.engine.source.RedisSentinel().WasFollowed()
+}
+
+// noteMasterProcess applies rules 2 and 3 to a connection to the master that has just opened.
+func (sh *shard) noteMasterProcess(uc *upstreamConn) {
+	if sh.term == 0 {
+		return
+	}
+	n, restarted := uc.node, uc.node.hasClosed
+	if uc.native {
+		uc.process = uc.hello.RunID
+	}
+	if uc.process != "" {
+		if n.process != "" {
+			restarted = uc.process != n.process
+		}
+		n.process = uc.process
+	}
+	n.hasClosed, sh.hadPlainMaster = false, sh.hadPlainMaster || !n.native
+	if restarted {
+		sh.nextTerm()
+	}
+}
+
+// nextTerm raises the term, unless the shard has none.
+func (sh *shard) nextTerm() {
+	if sh.term != 0 {
+		sh.term++
+	}
+}
+
+// hasPlainMaster reports whether the master is known, and is not known to be a Holdfast node.
+func (sh *shard) hasPlainMaster() bool { return sh.term != 0 && !sh.master.native }
