@@ -37,9 +37,6 @@ func (r *router) dispatch(cmd *command.Command, args [][]byte, frame []byte) boo
 		return false
 	}
 	r.exclusive = false
-	if r.pause != nil || r.view.pause != nil {
-		r.followPause()
-	}
 	t := r.client.upstreams.key.tracker
 	if t != nil && (!t.queue.release() || !t.followSession()) || !r.serve(cmd, args, frame) {
 		return false

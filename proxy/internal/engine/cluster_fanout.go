@@ -167,9 +167,6 @@ func (f *fanout) mastersAnswered(replies []cluster.Reply) []byte {
 // reply for the client.
 func (f *fanout) observe(reply []byte) []byte {
 	cmd := f.request.Cmd
-	if bytes.HasPrefix(reply, []byte("+OK")) {
-		notePause(f.client.loop.engine, f.request)
-	}
 	if x := f.client.loop.engine.noticeFor(cmd, specOf(cmd).class, f.frame); x != nil && cmd != infoCommand {
 		if corrected, replace := x.onReply(reply); replace {
 			return corrected

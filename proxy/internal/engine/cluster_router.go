@@ -32,7 +32,6 @@ type router struct {
 	published uint32          // the tail of the ring after the latest SPUBLISH
 	written   writtenShards
 	wait      *clusterWait // the WAIT in progress; usually nil
-	pause     *writePause  // the pause for which the client has left the shared connections; usually nil
 
 	// overdue is the number of input bytes that were waiting behind a request when it reached
 	// hold-timeout. They are not held again, or a pipeline would wait that long for each of its requests.

@@ -78,6 +78,9 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 	} else if cmd.Subs != nil {
 		cmd = cmd.Resolve(args)
 	}
+	if pause := &eng.masterOnly.writePause; pause.affects(&c.session) && !pause.admits(cmd, c) {
+		return false
+	}
 	c.lastCommand = cmd
 	if c.router != nil {
 		return c.router.dispatch(cmd, args, frame)

@@ -21,6 +21,7 @@ func (eng *Engine) Inherit(w *reload.Welcome, otherData bool) {
 	eng.scripts.Restore(w.Scripts)
 	if w.PausedMS > 0 {
 		eng.masterOnly.pausedUntil.Store(eng.clock.elapsed() + w.PausedMS)
+		eng.masterOnly.writePause.until.Store(eng.clock.elapsed() + w.PausedMS)
 	}
 }
 

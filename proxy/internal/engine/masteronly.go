@@ -14,6 +14,7 @@ import (
 type masterOnly struct {
 	monitors    atomic.Int32
 	pausedUntil atomic.Uint64 // when CLIENT PAUSE ends, in ms on the proxy's clock; 0 if never paused or after UNPAUSE
+	writePause  writePause
 
 	otherProcess atomic.Bool // a reload is in progress, and the other proxy process also has clients
 }
@@ -58,7 +59,9 @@ func (eng *Engine) noticeFor(cmd *command.Command, k route.Class, request []byte
 // changesPause returns the hook that records a successful CLIENT PAUSE or UNPAUSE.
 func (eng *Engine) changesPause(cmd *command.Command, request []byte) *extra {
 	length := uint64(0) // pause duration in ms, counted from the master's reply (inside MULTI, the reply to EXEC)
+	writesOnly := false
 	if v, err := resp.Parse(request); err == nil && cmd == pauseCommand && len(v.Elems) > 2 {
+		writesOnly = len(v.Elems) > 3 && is([]byte(v.Elems[3].Text), "write")
 		if ms, ok := integer([]byte(v.Elems[2].Text)); ok && ms > 0 {
 			length = uint64(ms)
 		}
@@ -68,8 +71,12 @@ func (eng *Engine) changesPause(cmd *command.Command, request []byte) *extra {
 		case reply[0] != '+':
 		case cmd == unpauseCommand:
 			eng.masterOnly.pausedUntil.Store(0)
+			eng.masterOnly.writePause.until.Store(0)
 		default: // a second pause never shortens the first
 			raise(&eng.masterOnly.pausedUntil, eng.clock.elapsed()+length)
+			if writesOnly {
+				raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+length)
+			}
 		}
 		return nil, false
 	}}

@@ -1,65 +1,92 @@
 package engine
 
 import (
-	"strconv"
-	"strings"
-	"time"
+	"sync/atomic"
 
-	"holdfast/proxy/internal/cluster"
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
 )
 
+// The values of sessionKey.stripe during a writePause. Nothing else uses them.
 const (
-	// pauseStripes is over how many connections to a node an event loop spreads its clients during a writePause.
-	pauseStripes = 32
-	// firstPauseStripe is the lowest sessionKey.stripe of those connections. Nothing else uses that range.
-	firstPauseStripe = -1 << 30
+	pausedWrites = -1 << 30         // for the requests that the master holds
+	pausedReads  = pausedWrites - 1 // for all other requests
 )
 
-// writePause is an event loop's record of a CLIENT PAUSE WRITE that went through this proxy. A node stops
-// serving a connection at its first write, so a shared one would also stop the reads of other clients.
-// During the pause, the clients therefore use separate connections.
+// writePause records a CLIENT PAUSE WRITE that went through this proxy. A plain master stops serving a
+// connection at its first write, so a shared one would also stop other clients' reads and CLIENT UNPAUSE.
+// During the pause, writes and other requests therefore use separate connections. Both are new, because a
+// write may already have followed CLIENT PAUSE on the usual one.
+//
+// A Holdfast node reports a paused write itself; see leaveToSlowScript. All event loops share the record.
 type writePause struct {
-	until   time.Time
-	clients int // how many have been given a stripe
+	until atomic.Uint64 // in ms on the proxy's clock; 0 without a pause
 }
 
-// notePause tells all event loops if a request that the masters have accepted begins or ends a writePause.
-func notePause(eng *Engine, q cluster.Request) {
+// affects reports whether a request of the session s has to pass admits.
+func (p *writePause) affects(s *session) bool {
+	return p.until.Load() != 0 || s.upstreams.key.stripe <= pausedWrites
+}
+
+// admits moves c to the connections for its next command, or back to its usual ones after the pause. It
+// returns false if the command has to wait for the replies on the present connections.
+func (p *writePause) admits(cmd *command.Command, c *client) bool {
+	l, key, until := c.loop, c.upstreams.key, p.until.Load()
 	switch {
-	case q.Cmd.Full == "client|unpause":
-		eng.eachLoop(func(l *loop) { l.cluster.pause = nil })
-	case q.Cmd.Full == "client|pause" && len(q.Args) == 4 && strings.EqualFold(q.Args[3], "write"):
-		ms, _ := strconv.ParseInt(q.Args[2], 10, 32) // the masters have validated it; a larger value is clamped
-		until := time.Now().Add(time.Duration(ms) * time.Millisecond)
-		eng.eachLoop(func(l *loop) { l.cluster.pauseUntil(until) })
+	case key.tracker != nil: // the client shares no connection
+	case l.engine.clock.elapsed() >= until || !l.anyShard().hasPlainMaster():
+		if l.engine.clock.elapsed() >= until {
+			p.until.CompareAndSwap(until, 0)
+		}
+		if key.stripe <= pausedWrites {
+			key.stripe = l.stripeOf(c.id)
+		}
+	case isPaused(cmd) || cmd == execCommand && c.tx.isPaused():
+		key.stripe = pausedWrites
+	default:
+		key.stripe = pausedReads
 	}
+	if key == c.upstreams.key {
+		return true
+	}
+	if c.pending > 0 {
+		return false
+	}
+	set := l.upstreamsFor(key)
+	if c.dedicated != nil {
+		c.dedicated.join(set)
+	}
+	c.moveTo(set)
+	return true
 }
 
-// pauseUntil begins or extends the pause. As in Redis, a shorter one does not end it sooner.
-func (v *clusterView) pauseUntil(until time.Time) {
-	if v.pause == nil {
-		v.pause = &writePause{}
+// queryStripe returns the stripe for the proxy's queries on behalf of the sessions with this key.
+func (k sessionKey) queryStripe() int {
+	if k.stripe == pausedWrites || k.stripe == pausedReads {
+		return pausedReads
 	}
-	if until.After(v.pause.until) {
-		v.pause.until = until
-	}
+	return 0
 }
 
-// followPause moves the client to a separate connection during a pause, and back afterwards. A client
-// with pending requests stays where it is, so that they keep their order.
-func (r *router) followPause() {
-	c, v := r.client, r.view
-	if v.pause != nil && time.Now().After(v.pause.until) {
-		v.pause = nil
+// mayReplicate marks, by ID, the commands that a master pauses although they are not flagged as writes.
+var mayReplicate = byID(map[string]bool{"eval": true, "evalsha": true, "fcall": true, "publish": true, "spublish": true, "pfcount": true})
+
+// isPaused reports whether CLIENT PAUSE WRITE may hold a command. A nil cmd stands for an unknown one.
+func isPaused(cmd *command.Command) bool {
+	return cmd == nil || cmd.Has(command.Write) || mayReplicate[cmd.ID]
+}
+
+// isPaused reports whether CLIENT PAUSE WRITE may hold the transaction's EXEC.
+func (t *transaction) isPaused() bool {
+	var parser resp.Requests
+	for frames := t.frames; ; {
+		args, n, err := parser.Next(frames)
+		if n == 0 || err != nil {
+			return false
+		}
+		if isPaused(command.Find(args)) {
+			return true
+		}
+		frames = frames[n:]
 	}
-	if r.pause == v.pause || c.pending > 0 || c.dedicated != nil || c.upstreams.key.tracker != nil {
-		return
-	}
-	key := c.upstreams.key
-	key.stripe = c.loop.stripeOf(c.id)
-	if r.pause = v.pause; r.pause != nil {
-		key.stripe = firstPauseStripe + r.pause.clients%pauseStripes
-		r.pause.clients++
-	}
-	c.moveTo(c.loop.upstreamsFor(key))
 }
