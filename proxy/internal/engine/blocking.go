@@ -28,7 +28,7 @@ func withRemainingTimeout(e *entry, frame []byte, now uint32) []byte {
 	var r resp.Requests
 	args, n, err := r.Next(frame)
 	head := frame[:0]
-	if e.extra.replies > 1 && n < len(frame) { // skip the PUBLISH that the proxy itself sends ahead of a client's WAIT (see client.block)
+	if e.extra.replies > 1 && n < len(frame) { // skip the mark that the proxy sends ahead of a client's WAIT (see replicaWait)
 		head = frame[:n]
 		args, n, err = r.Next(frame[n:])
 	}

@@ -21,6 +21,7 @@ type client struct {
 	replyOrder
 	remoteState
 	reads  readState
+	wait   replicaWait
 	access access
 	session
 	rate rateLimit
@@ -52,6 +53,7 @@ type client struct {
 func newClient(l *loop, conn *netio.Conn, connectedAt uint32) *client {
 	c := &client{loop: l, conn: conn, connectedAt: connectedAt, lastActive: connectedAt}
 	c.access = access{session: &c.session, order: &c.replyOrder, parser: &c.requests, asker: c}
+	c.wait.client = c
 	c.rehearser = newRehearser(c)
 	if l.cluster != nil {
 		c.router = newRouter(c)

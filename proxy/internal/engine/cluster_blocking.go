@@ -218,7 +218,6 @@ func (v *clusterView) reviewDedicated() {
 	for pool := range v.loop.pools {
 		for _, u := range slices.Clone(pool.dedicated) {
 			if c := u.owner; c != nil && c.current == u && c.moving == staying && u.queue.len() > 0 {
-				c.router.wait.cancelIfLost()
 				v.reviewRequest(u)
 			}
 		}

@@ -45,7 +45,7 @@ func (uc *upstreamConn) deliverRouted(frame []byte) {
 	if e.keys != freshness.NoKeys {
 		uc.noteAnswered(e, q.firstFrame())
 	}
-	c, ticket, cmd := e.client, e.ticket, e.cmd
+	c, ticket := e.client, e.ticket
 	wanted, received := c != nil && !c.closed, uc
 	if wanted && isDoubtfulMiss(uc.upstream, frame) {
 		c.router.redirects.setAside(e, q.firstFrame()).why = "the master has not confirmed that the key is missing"
@@ -53,14 +53,15 @@ func (uc *upstreamConn) deliverRouted(frame []byte) {
 	} else if wanted && (frame[0] == '-' || c.router.redirects.any()) {
 		frame, received = c.router.redirects.examine(uc, e, q.firstFrame(), frame), nil
 	}
+	if wanted && e.kind == kindWrite && frame != nil {
+		uc.noteWrite(e)
+	}
 	if e.large != nil {
 		uc.recycle(e.large)
 	}
 	q.pop()
 	if wanted {
-		if c.router.dequeued(ticket).writes && frame != nil && changesDataAlone(cmd) {
-			c.router.written.note(uc)
-		}
+		c.router.dequeued(ticket)
 		c.router.complete(ticket, frame, received)
 	}
 	if stuck && uc.upstream != nil {

@@ -30,8 +30,6 @@ type router struct {
 	retained  int             // bytes that handlers keep for the client
 	exclusive bool            // no request is dispatched until the ring is empty
 	published uint32          // the tail of the ring after the latest SPUBLISH
-	written   writtenShards
-	wait      *clusterWait // the WAIT in progress; usually nil
 
 	// overdue is the number of input bytes that were waiting behind a request when it reached
 	// hold-timeout. They are not held again, or a pipeline would wait that long for each of its requests.

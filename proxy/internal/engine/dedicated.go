@@ -28,6 +28,9 @@ func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route
 		}
 		return c.tracking(args)
 	case route.Block:
+		if c.wait.handles(pool.shard, cmd) {
+			return c.wait.serve(cmd, args)
+		}
 		return c.block(pool, cmd, args, frame)
 	}
 	u := c.dedicated
@@ -191,8 +194,7 @@ func (t *transaction) loseWatch() {
 // anything, the command is resent with the remainder of its timeout (lostconn.go). A client's second
 // blocking command is not queued until the first has returned.
 func (c *client) block(pool *upstreamPool, cmd *command.Command, args [][]byte, frame []byte) bool {
-	u, by := c.dedicated, pool
-	marked := (cmd.Name == "wait" || cmd.Name == "waitaof") && !pool.shard.masterIsNative()
+	u := c.dedicated
 	switch {
 	case c.halfClosed:
 		c.closeWhenAnswered()
@@ -204,16 +206,6 @@ func (c *client) block(pool *upstreamPool, cmd *command.Command, args [][]byte, 
 		return c.reply(pool.master.unavailableReply())
 	case c.lookup != nil && c.lookup.overtaken.Load():
 		return c.reply(errLookupOvertaken)
-	case marked && u == nil:
-		refusal, known := c.access.mayWait(cmd)
-		if !known {
-			return false
-		} else if refusal != nil {
-			return c.reply(refusal)
-		}
-		if !c.upstreams.rights.all {
-			by = pool.shard.ownPool()
-		}
 	}
 	switch {
 	case u != nil && u.shard == pool.shard:
@@ -221,23 +213,13 @@ func (c *client) block(pool *upstreamPool, cmd *command.Command, args [][]byte, 
 		u = c.current
 	default:
 		var refusal []byte
-		if u, refusal = by.takeDedicated(c); u == nil {
+		if u, refusal = pool.takeDedicated(c); u == nil {
 			return c.reply(refusal)
 		}
 	}
 	e := entry{repliesLeft: 1, cmd: cmd, kind: kindBlocking, keys: pool.keysOf(cmd, args), extra: &extra{issuedAt: c.loop.engine.clock.now()}}
-	e.extra.onReply = c.reads.terms.guard(pool.shard, cmd)
 	if q := c.lookup; q != nil {
 		frame, e.extra.issuedAt = q.request(args), q.began
-	}
-	if marked {
-		// In plain Redis, WAIT covers only the writes of its own connection, and this dedicated
-		// connection has written nothing. So WAIT is preceded by a PUBLISH to an unused channel, which
-		// is replicated after all of the session's writes. (A Holdfast node needs no such marker.)
-		// After a reconnect both commands are resent. If the user may not run PUBLISH, the proxy's own
-		// user sends both.
-		frame = append(slices.Clone(markRequest), frame...) // copy, because frame may alias loop.scratch
-		e.repliesLeft, e.extra.replies, e.extra.lastOnly = 2, 2, true
 	}
 	done := c.enqueueDedicated(u, e, frame)
 	if c.current == u {
@@ -247,8 +229,6 @@ func (c *client) block(pool *upstreamPool, cmd *command.Command, args [][]byte, 
 	}
 	return done
 }
-
-var markRequest = resp.AppendCommand(nil, "PUBLISH", "__holdfast__:wait", "")
 
 // remoteState refers to the client's state that lives on connections to nodes: subscriptions, tracking,
 // MONITOR and WATCH.

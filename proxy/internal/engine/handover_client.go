@@ -44,9 +44,7 @@ func (l *loop) offerClients(h *handover) (left int) {
 		if c.moving == staying && waiting < maxStopped && h.canStop(c) && !unknownToReleases(c) {
 			waiting++
 			c.moving, c.awaitsAnswer = stopped, true
-			if c.router != nil {
-				c.router.wait.cancel() // the request is still in the input, so the new process begins it again
-			}
+			c.wait.cancel() // the request is still in the input, so the new process begins it again
 		}
 		if c.moving == stopped && c.hasOnlyBlocked() {
 			h.offerClient(c)

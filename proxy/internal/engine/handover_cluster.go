@@ -66,8 +66,8 @@ func (r *router) state() *reload.Slots {
 	}
 	c := r.client
 	pin := &c.tx.pin
-	written, lost := r.written.shards(c.loop)
-	s := &reload.Slots{Slot: pin.slot, Pinned: pin.pinned, Watched: sortedNames(pin.watched), Asking: pin.asking, Unguarded: pin.unguarded, Lost: lost, Settled: r.written.settled}
+	written, lost := c.wait.writes.shards(c.loop)
+	s := &reload.Slots{Slot: pin.slot, Pinned: pin.pinned, Watched: sortedNames(pin.watched), Asking: pin.asking, Unguarded: pin.unguarded, Lost: lost, Settled: c.wait.writes.settled}
 	for _, sh := range written {
 		s.Written = append(s.Written, sh.topology.Master.Addr)
 	}
@@ -84,7 +84,7 @@ func (r *router) restore(s *reload.Slots) {
 	if s == nil {
 		c.tx.loseWatch()
 	} else {
-		r.written.restore(s, c.loop.cluster)
+		c.wait.writes.restore(s, c.loop.cluster)
 		c.tx.pin = slotPin{slot: s.Slot, pinned: s.Pinned, asking: s.Asking, unguarded: s.Unguarded}
 		c.tx.pin.addWatched(s.Watched)
 	}
@@ -101,8 +101,8 @@ func (r *router) restore(s *reload.Slots) {
 	}
 }
 
-func (w *writtenShards) restore(s *reload.Slots, v *clusterView) {
-	w.lost, w.settled = s.Lost, s.Settled
+func (w *writeLog) restore(s *reload.Slots, v *clusterView) {
+	w.lost, w.settled = w.lost || s.Lost, s.Settled
 	for _, addr := range s.Written {
 		if v.layout == nil || v.shard(v.layout.ShardAt(addr)) == nil {
 			w.lost = true

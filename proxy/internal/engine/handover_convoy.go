@@ -58,10 +58,10 @@ func (v *convoy) needs(c *client) bool {
 
 // unknownToReleases reports whether an earlier Holdfast release would be unable to take over c in a
 // reload. That is the case if c has an open MULTI with commands that the proxy must handle itself, or
-// has a WAIT pending on a plain Redis.
+// has a WAIT that an earlier release has sent to a plain Redis.
 func unknownToReleases(c *client) bool {
 	u := c.current
-	return c.tx.replay != nil || u.isBlocked() && u.queue.at(u.queue.tail-1).requests() > 1
+	return c.tx.replay != nil || c.wait.round == nil && u.isBlocked() && u.queue.at(u.queue.tail-1).requests() > 1
 }
 
 // staleLogins returns the credentials of logged-in clients that the master now refuses.
@@ -146,6 +146,7 @@ func (s *convoyLoop) stop() (left int) {
 		}
 		if c.moving == staying && s.handover.canStop(c) {
 			c.moving, c.awaitsAnswer = stopped, true
+			c.wait.cancel()
 		}
 		if !c.hasOnlyBlocked() || c.moving == staying && time.Now().Before(s.deadline) {
 			left++

@@ -33,7 +33,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 		Authenticated: c.access.authenticated, Name: c.name, LibName: c.libName, LibVersion: c.libVersion,
 		RepliesOff: c.repliesOff, SkipReplies: c.skipReplies, NoEvict: c.noEvict,
 		ConnectedMS: now - c.connectedAt, IdleMS: now - c.lastActive, Seen: *c.reads.token(c.loop.anyShard()), Unread: own.Unread, Unsent: own.Unsent,
-		Watching: c.tx.watching, WatchLost: c.tx.watchLost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: reload.WriteTerms(c.reads.terms),
+		Watching: c.tx.watching, WatchLost: c.tx.watchLost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: c.wait.state(),
 	}
 	if c.lastCommand != nil {
 		s.LastCommand = c.lastCommand.Full
@@ -129,7 +129,7 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	if !eng.reload.otherData {
 		c.reads.observe(l.anyShard(), s.Seen)
 	}
-	c.reads.terms = writeTerms(s.WriteTerms)
+	c.wait.restore(s.WriteTerms)
 	c.session = session{
 		id: s.ID, name: s.Name, libName: s.LibName, libVersion: s.LibVersion,
 		repliesOff: s.RepliesOff, skipReplies: s.SkipReplies, noEvict: s.NoEvict,
@@ -275,8 +275,8 @@ func (u *upstream) adoptBlocked(b *reload.Blocked) {
 	}
 	cmd := catalog.Blocked(args, b.KeyAt)
 	e := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, keys: u.pool.keysOf(cmd, args), noReply: b.NoReply}
-	e.extra = &extra{issuedAt: l.engine.clock.now() - b.WaitedMS, onReply: c.reads.terms.guard(u.shard, cmd)}
-	if marked { // the request is a WAIT preceded by the proxy's own PUBLISH, which the node has already answered
+	e.extra = &extra{issuedAt: l.engine.clock.now() - b.WaitedMS}
+	if marked { // the request is a WAIT preceded by an earlier release's PUBLISH, which the node has already answered
 		e.extra.replies, e.extra.lastOnly = 2, true
 	}
 	l.parser.Release(request)

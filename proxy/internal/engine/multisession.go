@@ -60,7 +60,7 @@ func (c *client) add(cmd *command.Command, k route.Class, args [][]byte, frame [
 	case k == route.Caching && cmd != cachingCommand && c.redirection() != nil:
 		p.onReply = trackingState(c).observe(cmd).onReply
 	case k == route.Block:
-		p.onReply = c.reads.terms.guard(c.loop.anyShard(), cmd)
+		p.onReply = c.wait.guard(cmd)
 	default:
 		if x := c.loop.engine.noticeFor(cmd, k, frame); x != nil {
 			p.onReply = x.onReply

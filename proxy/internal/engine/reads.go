@@ -37,7 +37,6 @@ type readState struct {
 	others       map[int]*protocol.Position // the newest positions seen of the other shards, by shard index
 	lastReplica  int32                      // index in upstreamPool.replicas of the replica used last
 	lastWrite    uint32                     // time of the client's last write, in ms since the proxy started; 0 if none
-	terms        writeTerms                 // behind Redis Sentinel, which masters got the client's writes
 	waitingSince uint32                     // when the next read began to wait for a replica; 0 if it is not waiting
 	waiting      bool                       // the client is in loop.awaitingReplica
 

@@ -104,6 +104,9 @@ func (uc *upstreamConn) holdBackReply(frame []byte) bool {
 		if uc.native { // a Holdfast node reports its replication position; record it so that the client's later reads see this write
 			e.client.reads.observe(uc.shard, uc.position)
 		}
+		if uc.term != 0 {
+			uc.noteWrite(&e)
+		}
 		uc.noteAnswered(&e, u.queue.firstFrame())
 		uc.toResend.push(newLocalReply(&e, append([]byte(nil), frame...)), nil)
 		u.queue.pop()

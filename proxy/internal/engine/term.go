@@ -59,6 +59,7 @@ func (sh *shard) noteMasterProcess(uc *upstreamConn) {
 func (sh *shard) nextTerm() {
 	if sh.term != 0 {
 		sh.term++
+		sh.loop.io.Post(sh.loop.endLostWaits) // not at once: it may close the connection whose handshake is being handled
 	}
 }
 

@@ -155,9 +155,6 @@ func (u *upstream) send() {
 	}
 	for most > 0 && u.conn == uc && u.queue.hasUnsent() {
 		b := u.queue.markSent(most) // mark the requests as sent before writing, because a failed write handles the connection's loss at once
-		if u.shard.redisTerm() != 0 {
-			u.noteWriteTerms(b.entries)
-		}
 		if !uc.write(b) {
 			u.queue.unmarkSent(b) // upstreamConn.Drained retries when the socket accepts data again
 			return

@@ -211,6 +211,9 @@ func (uc *upstreamConn) deliverReplies(in []byte) (off int, err error) {
 			if e.keys != freshness.NoKeys {
 				uc.noteAnswered(e, u.queue.firstFrame())
 			}
+			if uc.term != 0 && e.kind == kindWrite {
+				uc.noteWrite(e)
+			}
 			if e.large != nil {
 				uc.recycle(e.large)
 			}
@@ -337,8 +340,8 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 		frame, stuck = x.refusedBySteps(frame, e.repliesLeft)
 	}
 	if done {
-		if c != nil && c.router != nil && e.mayHaveChanged() && changesDataAlone(e.cmd) {
-			c.router.written.note(uc)
+		if uc.term != 0 {
+			uc.noteWrite(e)
 		}
 		if u.subscriptions != nil && !u.subscriptionsLost {
 			u.subscriptions.noteCaching(e.cmd, frame)
@@ -348,6 +351,8 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 			uc.recycle(e.large)
 		}
 		u.queue.pop()
+	} else if x != nil && x.onMarkReply != nil {
+		x.onMarkReply(frame)
 	}
 	if x != nil && x.onReply != nil && (done || !x.lastOnly) {
 		if replacement, replace := x.onReply(frame); replace {

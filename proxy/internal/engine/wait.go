@@ -9,62 +9,136 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/route"
 )
 
-func init() { handleInCluster(waitInCluster, "wait", "waitaof") }
-
-// writtenShards records which masters have answered a client's writes.
-type writtenShards struct {
-	terms   []uint32 // by shard index, 1 + shard.term at the oldest write; 0 without a write
-	lost    bool     // a write was answered by a master that had already been replaced
-	settled bool     // a WAIT has confirmed the writes or reported their loss, so the next write starts afresh
+func init() {
+	handleInCluster(func(c *client, cmd *command.Command, args [][]byte, _ []byte) bool { return c.wait.serve(cmd, args) }, "wait", "waitaof")
 }
 
-// note records a write that the node of uc has answered.
-func (w *writtenShards) note(uc *upstreamConn) {
-	if w.settled {
-		clear(w.terms)
-		w.lost, w.settled = false, false
-	}
-	w.lost = w.lost || uc.node != uc.shard.master
-	w.add(uc.shard)
-}
-
-func (w *writtenShards) add(sh *shard) {
-	for len(w.terms) <= sh.index {
-		w.terms = append(w.terms, 0)
-	}
-	if w.terms[sh.index] == 0 {
-		w.terms[sh.index] = sh.term + 1
-	}
-}
-
-// shards returns the shards that got writes, and whether one of their masters may have lost them.
-func (w *writtenShards) shards(l *loop) (written []*shard, lost bool) {
-	for i, term := range w.terms {
-		if term != 0 {
-			written, lost = append(written, l.shards[i]), lost || term != l.shards[i].term+1
-		}
-	}
-	return written, lost || w.lost
-}
-
-// clusterWait is a WAIT or WAITAOF in progress in a cluster. The request stays in the client's input, and
-// each time it is dispatched, it goes to one more shard. The rules:
+// replicaWait serves a client's WAIT and WAITAOF. The request stays in the client's input, and each time it
+// is dispatched, it goes to one more shard. The rules:
 //
 //  1. It asks the shards that the client has written to, and answers the least of their counts.
-//  2. It answers 0 if one of those masters has been replaced or may have restarted since the write.
-//  3. It runs on dedicated connections, so that other clients do not wait. Redis waits only for the writes
-//     of the same connection, so clusterMark goes first, which is replicated after the client's writes.
-type clusterWait struct {
+//  2. It answers 0 if the term of one of them has changed since the write, until the client writes again.
+//  3. It answers 0 if one of them is in a failover, which may promote a replica that was not counted.
+//  4. It runs on dedicated connections, so that other clients do not wait. Redis waits only for the writes
+//     of the same connection, so a mark goes first, which is replicated after the client's writes.
+//
+// A group of Holdfast sentinels needs none of this. There, WAIT is an ordinary blocking command.
+type replicaWait struct {
+	client *client
+	writes writeLog
+	round  *waitRound // the request in progress; usually nil
+	waited uint32     // how long the next request has waited in the previous process, in ms
+}
+
+// waitRound is one WAIT or WAITAOF on its way through the shards.
+type waitRound struct {
 	client    *client
 	began     uint32   // on the proxy's clock
 	shards    []*shard // those that have not answered yet
 	least     []int64  // the least counts so far: one for WAIT, two for WAITAOF
 	failure   []byte   // the error for the client; nil if there is none
-	asOwnUser bool     // the client's user may not send the mark
+	asOwnUser bool     // the proxy's user sends the requests, because the client's may not send the mark
+	switched  bool     // a master has refused the user that was tried first
 	full      bool     // the next shard has refused clusterMark because it is over maxmemory
 }
+
+// unconfirmedReplies holds the replies that confirm nothing, by command ID. It is nil for other commands.
+var unconfirmedReplies = byID(map[string][]byte{"wait": []byte(":0\r\n"), "waitaof": []byte("*2\r\n:0\r\n:0\r\n")})
+
+// handles reports whether cmd is a WAIT or WAITAOF that has to go through serve or guard. Writes from before
+// Holdfast sentinels took over the shard are reported once.
+func (r *replicaWait) handles(sh *shard, cmd *command.Command) bool {
+	if cmd == nil || unconfirmedReplies[cmd.ID] == nil {
+		return false
+	}
+	if sh.term == 0 && r.writes.settled {
+		r.writes.clear()
+	}
+	return r.round != nil || sh.term != 0 || !sh.masterIsNative() || r.writes.lost || len(r.writes.terms) > 0
+}
+
+// serve begins or continues the request. It returns false until the client has its reply.
+func (r *replicaWait) serve(cmd *command.Command, args [][]byte) bool {
+	c := r.client
+	if c.pending > 0 {
+		return false
+	}
+	if c.halfClosed {
+		c.closeWhenAnswered()
+		return true
+	}
+	written, lost := r.writes.shards(c.loop)
+	if r.round == nil {
+		if refusal, known := c.access.mayWait(cmd); !known || refusal != nil {
+			return known && c.reply(refusal)
+		}
+		r.round = &waitRound{
+			client: c, began: c.loop.engine.clock.now() - r.waited, shards: written,
+			least: slices.Repeat([]int64{math.MaxInt64}, len(args)-2), asOwnUser: !c.upstreams.rights.all,
+		}
+		if len(written) == 0 {
+			r.round.shards = []*shard{c.upstreams.anyMaster().shard}
+		}
+	}
+	w := r.round
+	if !lost && w.failure == nil && len(w.shards) > 0 && w.askNext(cmd, args) {
+		return false
+	}
+	if lost = lost || w.failure == nil && anyInFailover(written); lost {
+		clear(w.least)
+		w.failure = nil
+	}
+	r.round, r.waited, r.writes.settled = nil, 0, r.writes.settled || lost || w.failure == nil && w.confirms(args)
+	if c.dedicated != nil {
+		c.dedicated.endCaching(cmd)
+	}
+	return c.reply(w.reply())
+}
+
+func anyInFailover(shards []*shard) bool {
+	return slices.ContainsFunc(shards, func(sh *shard) bool { return !sh.serves })
+}
+
+// guard returns the hook that applies rules 2 and 3 to cmd in a transaction, where it does not block. It
+// returns nil if cmd needs none.
+func (r *replicaWait) guard(cmd *command.Command) func([]byte) ([]byte, bool) {
+	if !r.handles(r.client.loop.anyShard(), cmd) {
+		return nil
+	}
+	return func(reply []byte) ([]byte, bool) {
+		written, lost := r.writes.shards(r.client.loop)
+		lost = reply[0] != '-' && (lost || anyInFailover(written))
+		r.writes.settled = r.writes.settled || lost
+		return unconfirmedReplies[cmd.ID], lost
+	}
+}
+
+// cancel drops the request that is pending at a shard, so that the client's request is dispatched again.
+func (r *replicaWait) cancel() {
+	if c := r.client; r.round != nil && c.pending > 0 && c.current.dedicated {
+		c.current.discard()
+		c.countAnswered(1)
+	}
+}
+
+// endLostWaits ends the pending requests whose answer will be 0 anyway.
+func (l *loop) endLostWaits() {
+	for pool := range l.pools {
+		for _, u := range slices.Clone(pool.dedicated) {
+			if c := u.owner; c != nil && c.wait.round != nil && c.moving == staying {
+				if _, lost := c.wait.writes.shards(l); lost {
+					c.wait.cancel()
+				}
+			}
+		}
+	}
+}
+
+// markRequest is the mark outside a cluster. Nobody subscribes to its channel.
+var markRequest = resp.AppendCommand(nil, "PUBLISH", "__holdfast__:wait", "")
 
 // clusterMark is a request that needs no key and changes nothing, but is replicated: it restores an empty
 // list of functions. PUBLISH would not do, because a cluster sends messages over its bus.
@@ -77,16 +151,21 @@ const emptyFunctionDump = "\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda"
 // causes keyspace events.
 const markScript = "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], '') return redis.call('DEL', KEYS[1])"
 
-// mark returns the request that marks the client's writes at the next shard. For markScript, it searches
-// for an unused key in a slot that the shard owns and that is not moving.
-func (w *clusterWait) mark() []byte {
-	if !w.full {
-		return clusterMark
+// mark returns the request that marks the client's writes at the next shard, or nil for a Holdfast node,
+// which needs none. For markScript, it searches for an unused key in a slot that the shard owns and that is
+// not moving.
+func (w *waitRound) mark() []byte {
+	sh := w.shards[0]
+	v := sh.loop.cluster
+	if v == nil {
+		if sh.masterIsNative() {
+			return nil
+		}
+		return markRequest
 	}
-	v := w.client.router.view
-	for i := range 8 * cluster.Slots {
+	for i := 0; w.full && i < 8*cluster.Slots; i++ {
 		tag := itoa(i)
-		if slot := cluster.Slot([]byte(tag)); v.owner(slot) == w.shards[0] && !v.isMoving(slot) {
+		if slot := cluster.Slot([]byte(tag)); v.owner(slot) == sh && !v.isMoving(slot) {
 			return resp.AppendCommand(nil, "EVAL", markScript, "1", "__holdfast__:wait:{"+tag+"}"+rand.Text())
 		}
 	}
@@ -94,42 +173,15 @@ func (w *clusterWait) mark() []byte {
 }
 
 // leastWait is the shortest timeout, in milliseconds, that remains for a shard after others have used up
-// the client's. Its replicas need some time to acknowledge clusterMark.
+// the client's. Its replicas need some time to acknowledge the mark.
 const leastWait = 100
 
-func waitInCluster(c *client, cmd *command.Command, args [][]byte, _ []byte) bool {
-	r := c.router
-	if c.pending > 0 {
-		return false
-	}
-	if c.halfClosed {
-		c.closeWhenAnswered()
-		return true
-	}
-	written, lost := r.written.shards(c.loop)
-	if r.wait == nil {
-		if len(written) == 0 {
-			written = append(written, r.view.reachableShard())
-		}
-		r.wait = &clusterWait{client: c, began: c.loop.engine.clock.now(), shards: written, least: slices.Repeat([]int64{math.MaxInt64}, len(args)-2)}
-	}
-	w := r.wait
-	switch {
-	case lost:
-		clear(w.least)
-		w.failure = nil
-	case w.failure == nil && len(w.shards) > 0 && w.askNext(cmd, args):
-		return false
-	}
-	r.wait, r.written.settled = nil, lost || w.failure == nil && w.confirms(args)
-	return c.reply(w.reply())
-}
-
 // askNext sends the request to the next shard. If that is not possible, it sets w.failure and returns false.
-func (w *clusterWait) askNext(cmd *command.Command, args [][]byte) bool {
+// The mark and the request are one entry, so that both are sent again after a lost connection.
+func (w *waitRound) askNext(cmd *command.Command, args [][]byte) bool {
 	c := w.client
 	pool := c.upstreams.to(w.shards[0])
-	if w.asOwnUser {
+	if w.asOwnUser && !pool.shard.masterIsNative() {
 		pool = pool.shard.ownPool()
 	}
 	var u *upstream
@@ -137,25 +189,27 @@ func (w *clusterWait) askNext(cmd *command.Command, args [][]byte) bool {
 		return false
 	}
 	var marked []byte
-	u.push(entry{repliesLeft: 1, kind: kindOwn, extra: &extra{onReply: func(reply []byte) ([]byte, bool) {
-		marked = bytes.Clone(reply)
-		return nil, false
-	}}}, w.mark())
 	x := &extra{
-		issuedAt: c.loop.engine.clock.now(),
-		onFail:   func() { w.failure = u.unavailableReply() },
+		issuedAt:    c.loop.engine.clock.now(),
+		onFail:      func() { w.failure = u.unavailableReply() },
+		onMarkReply: func(reply []byte) { marked = append(marked[:0], reply...) },
 		onReply: func(reply []byte) ([]byte, bool) {
 			w.take(marked, reply)
 			return nil, false
 		},
 	}
-	c.enqueue(u, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, extra: x, noReply: true}, w.request(args))
+	e, mark := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, extra: x, noReply: true}, w.mark()
+	if mark != nil {
+		e.repliesLeft, x.replies, x.lastOnly = 2, 2, true
+	}
+	c.loop.stats.countRequest(u, route.MasterRead)
+	c.enqueue(u, e, slices.Concat(mark, w.request(args)))
 	return true
 }
 
 // request returns the client's request with its remaining timeout. It asks for no more replicas than an
 // earlier shard has reported, because more could not change the answer.
-func (w *clusterWait) request(args [][]byte) []byte {
+func (w *waitRound) request(args [][]byte) []byte {
 	args = slices.Clone(args)
 	for i, least := range w.least {
 		if wanted, _ := integer(args[i+1]); least < wanted {
@@ -169,18 +223,17 @@ func (w *clusterWait) request(args [][]byte) []byte {
 	return resp.AppendRequest(nil, args)
 }
 
-// take handles a shard's replies to clusterMark and to the client's request.
-func (w *clusterWait) take(marked, reply []byte) {
+// take handles a shard's replies to the mark, if one was sent, and to the client's request.
+func (w *waitRound) take(marked, reply []byte) {
 	switch {
+	case !w.switched && (refusesUser(marked) || refusesUser(reply)):
+		w.asOwnUser, w.switched = !w.asOwnUser, true
 	case reply[0] == '-':
 		w.failure = bytes.Clone(reply)
-	case marked == nil: // the connection broke before the mark was answered, so the shard is asked again
-	case bytes.HasPrefix(marked, []byte("-NOPERM ")) && !w.asOwnUser:
-		w.asOwnUser = true
 	case bytes.HasPrefix(marked, []byte("-OOM ")) && !w.full:
 		w.full = true
-	case marked[0] == '-':
-		w.failure = append([]byte("-ERR cannot wait for replicas, because the master refuses the FUNCTION RESTORE or EVAL that marks the client's writes: "), marked[1:]...)
+	case bytes.HasPrefix(marked, []byte("-")):
+		w.failure = append([]byte("-ERR cannot wait for replicas, because the master refuses the command that marks the client's writes: "), marked[1:]...)
 	default:
 		v, _ := resp.Parse(reply)
 		for i := range w.least {
@@ -195,7 +248,7 @@ func (w *clusterWait) take(marked, reply []byte) {
 }
 
 // confirms reports whether the request has asked for a copy of the writes, and has got all that it asked for.
-func (w *clusterWait) confirms(args [][]byte) (asked bool) {
+func (w *waitRound) confirms(args [][]byte) (asked bool) {
 	for i, least := range w.least {
 		wanted, _ := integer(args[i+1])
 		if least < wanted {
@@ -206,7 +259,7 @@ func (w *clusterWait) confirms(args [][]byte) (asked bool) {
 	return asked
 }
 
-func (w *clusterWait) reply() (b []byte) {
+func (w *waitRound) reply() (b []byte) {
 	if w.failure != nil {
 		return w.failure
 	}
@@ -217,23 +270,4 @@ func (w *clusterWait) reply() (b []byte) {
 		b = resp.AppendInt(b, n)
 	}
 	return b
-}
-
-// cancelIfLost ends the pending request if the answer will be 0 anyway. w may be nil.
-func (w *clusterWait) cancelIfLost() {
-	if w == nil {
-		return
-	}
-	if _, lost := w.client.router.written.shards(w.client.loop); lost {
-		w.cancel()
-	}
-}
-
-// cancel drops the request that is pending at a shard, so that the client's request is dispatched again.
-// w may be nil.
-func (w *clusterWait) cancel() {
-	if w != nil && w.client.pending > 0 && w.client.current.dedicated {
-		w.client.current.discard()
-		w.client.countAnswered(1)
-	}
 }

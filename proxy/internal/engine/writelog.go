@@ -1,0 +1,119 @@
+package engine
+
+import (
+	"math"
+
+	"holdfast/backend/command"
+)
+
+// writeLog records in which terms the masters have answered a client's writes. The client's connection
+// outlives a master, and the next master would answer WAIT without knowing of the writes that it lacks.
+type writeLog struct {
+	terms   []uint32 // by shard index, shard.term at the oldest write; 0 without a write
+	lost    bool     // a write was answered by a master that had already been replaced
+	settled bool     // a WAIT has confirmed the writes or reported their loss, so the next write starts afresh
+}
+
+// noteWrite records the request e for its client, if it may have changed data. The node of uc has answered it.
+func (uc *upstreamConn) noteWrite(e *entry) {
+	if e.client == nil || !e.mayHaveChanged() || e.cmd != nil && !e.cmd.Has(command.Write) && !changesDataAlone(e.cmd) {
+		return
+	}
+	w := &e.client.wait.writes
+	if w.settled {
+		w.clear()
+	}
+	w.lost = w.lost || uc.node != uc.shard.master || uc.process != "" && uc.process != uc.node.process
+	w.add(uc.shard)
+}
+
+func (w *writeLog) clear() { *w = writeLog{terms: w.terms[:0]} }
+
+func (w *writeLog) add(sh *shard) {
+	for len(w.terms) <= sh.index {
+		w.terms = append(w.terms, 0)
+	}
+	if w.terms[sh.index] == 0 {
+		w.terms[sh.index] = sh.term
+	}
+}
+
+// shards returns the shards that got writes, and whether one of their masters may have lost them.
+func (w *writeLog) shards(l *loop) (written []*shard, lost bool) {
+	for i, term := range w.terms {
+		if term != 0 {
+			written, lost = append(written, l.shards[i]), lost || term != l.shards[i].term
+		}
+	}
+	return written, lost || w.lost
+}
+
+// writeTerms is the form of a writeLog in a reload, so its field names must not change. In a cluster,
+// slotState names the shards.
+type writeTerms struct {
+	// Behind Redis Sentinel, these fields hold values of topology.Topology.RedisTerm, or 0 if there is no such
+	// write. With any back end, lostTerm stands for a write that may be lost.
+	Oldest uint32 // the term of the oldest write that no WAIT has reported on
+	Latest uint32
+
+	// Earlier releases neither send nor read the following fields.
+	Unreported bool              `json:",omitempty"` // there is a write that no WAIT has reported on
+	Processes  map[string]string `json:",omitempty"` // by address, the run IDs of the masters that got the writes
+	WaitedMS   uint32            `json:",omitempty"` // how long the WAIT at the start of the unread input has waited
+}
+
+const lostTerm = math.MaxUint32
+
+// sharedTerm returns the number that another process has for the current term, or 0 if there is none.
+func (sh *shard) sharedTerm() uint32 {
+	if sh.topology == nil {
+		return 0
+	}
+	return sh.topology.RedisTerm
+}
+
+// state returns what the next process needs to answer the client's WAIT.
+func (r *replicaWait) state() (s writeTerms) {
+	l := r.client.loop
+	if r.round != nil {
+		s.WaitedMS = l.engine.clock.now() - r.round.began
+	}
+	written, lost := r.writes.shards(l)
+	for _, sh := range written {
+		s.Latest = sh.sharedTerm()
+		if n := sh.master; n.process == "" {
+			lost = lost || n.hasClosed // the next process could not apply rule 3 of the terms
+		} else if s.Processes == nil {
+			s.Processes = map[string]string{n.addr: n.process}
+		} else {
+			s.Processes[n.addr] = n.process
+		}
+	}
+	if lost {
+		s.Latest = lostTerm
+	}
+	if s.Unreported = !r.writes.settled && (lost || len(written) > 0); s.Unreported {
+		s.Oldest = s.Latest
+	}
+	return s
+}
+
+// restore continues from the state that the previous process has sent. Outside a cluster, every client
+// counts as having written, because earlier releases do not record the writes to a fixed master.
+func (r *replicaWait) restore(s writeTerms) {
+	l, w := r.client.loop, &r.writes
+	sh := l.anyShard()
+	r.waited = s.WaitedMS
+	w.settled = s.Oldest == 0 && !s.Unreported
+	w.lost = s.Latest != 0 && s.Latest != sh.sharedTerm() || s.Oldest != 0 && s.Oldest != s.Latest
+	for addr, process := range s.Processes {
+		if n := l.nodeAt(addr); n.process == "" {
+			n.process = process
+		} else if n.process != process {
+			w.lost = true
+		}
+	}
+	if l.cluster == nil && sh.term != 0 {
+		w.add(sh)
+	}
+}
