@@ -83,13 +83,20 @@ func TestClusterLoginOutlivesItsMaster(t *testing.T) {
 	c := connect(t, addr)
 	c.want("OK", "AUTH", "app", "pw")
 	c.want("0", "DBSIZE") // opens the user's connections
-	checks := func() int {
-		return p.sumLoops(func(l *loop) int { return int(l.cluster.lastCheck) })
-	}
-	before := p.sumLoops(func(l *loop) int { l.cluster.standIn = nil; return int(l.cluster.lastCheck) })
+	p.sumLoops(func(l *loop) int { l.cluster.standIn = nil; return 0 })
 	nodes.Nodes[1].Freeze()
 	sendTagged(c, "", "AUTH app pw")
-	testkit.Eventually(t, "AUTH is sent", func() bool { return checks() > before })
+	testkit.Eventually(t, "AUTH is sent", func() bool {
+		return p.sumLoops(func(l *loop) (pending int) {
+			for _, c := range l.clients {
+				pending += c.pending
+			}
+			if l.cluster.standIn != nil { // it has already moved
+				pending++
+			}
+			return pending
+		}) > 0
+	})
 	nodes.Nodes[1].Kill()
 	c.wantFrames("OK")
 }

@@ -14,7 +14,6 @@ type clusterView struct {
 	home      *shard             // the shard for work without keys; nil while no shard owns a slot
 	standIn   *shard             // takes the work without keys since another master left it unanswered; usually nil
 	watched   map[*upstream]bool // the upstreams that have a keylessWatch
-	lastCheck uint32             // the number of the latest sessionCheck
 	listeners clusterListeners
 
 	// placeholder is the value of client.current while the client's router has requests pending. It never

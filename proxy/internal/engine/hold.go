@@ -79,8 +79,8 @@ func (u *upstream) hold() {
 	if v := u.loop.cluster; v != nil {
 		v.rehomeHeld(u)
 		v.rerouteHeld(u)
-		limitSilence(u)
 	}
+	limitSilence(u)
 	u.expire()
 	u.held.set(u.shard, int64(u.queue.len()), int64(u.queue.bytes()))
 	if u.queue.len() > 0 || u.subscriptions != nil || u.broadcast.any() || u.userMayBeGone && u.set.sessions > 0 {
