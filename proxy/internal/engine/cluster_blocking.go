@@ -26,7 +26,7 @@ func blockInCluster(c *client, slot int, cmd *command.Command, args [][]byte, fr
 	} else if c.lookup.askAsOwnUser(sh) {
 		return false
 	}
-	return c.block(c.upstreams.to(sh), cmd, args, frame)
+	return blockingRequest{c, c.upstreams.to(sh), cmd, args, frame}.send()
 }
 
 var xrevrangeCommand = command.Named("xrevrange")

@@ -102,7 +102,7 @@ func (r *router) forward(cmd *command.Command, args [][]byte, frame []byte) bool
 	q := routedRequest{cmd: cmd, frame: frame, slot: slot, read: k != route.Write}
 	u, noReplica := r.upstreamFor(&q, k, args)
 	if noReplica != nil {
-		return c.awaitReplica(noReplica)
+		return c.loop.waitingReads.add(noReplica, c)
 	}
 	if k == route.Read {
 		c.reads.waitingSince = 0

@@ -36,7 +36,7 @@ func splitBySlot(c *client, cmd *command.Command, args [][]byte, frame []byte) b
 		requests[i] = routedRequest{cmd: cmd, slot: part.Slot, read: k != route.Write}
 		var noReplica *upstreamPool
 		if targets[i], noReplica = r.upstreamFor(&requests[i], k, part.Args); noReplica != nil {
-			return c.awaitReplica(noReplica)
+			return c.loop.waitingReads.add(noReplica, c)
 		}
 	}
 	c.reads.waitingSince = 0

@@ -31,7 +31,7 @@ func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route
 		if c.wait.handles(pool.shard, cmd) {
 			return c.wait.serve(cmd, args)
 		}
-		return c.block(pool, cmd, args, frame)
+		return blockingRequest{c, pool, cmd, args, frame}.send()
 	}
 	u := c.dedicated
 	if u == nil { // use the connection of the client's pending blocking command
@@ -47,12 +47,13 @@ func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route
 	} else if k == route.Scan && u.shard.term != 0 {
 		e.extra = tagCursorOfShard(u.shard, frame)
 	}
-	return c.enqueueDedicated(u, e, frame)
+	return u.pushForOwner(e, frame)
 }
 
-// enqueueDedicated queues the request e on u, a connection that only this client uses. It returns
-// false if the request has to wait because too many requests are already waiting for a master.
-func (c *client) enqueueDedicated(u *upstream, e entry, frame []byte) bool {
+// pushForOwner queues e, a request of the client that owns the dedicated upstream u. It returns false if
+// the request has to wait because too many requests are already waiting for a master.
+func (u *upstream) pushForOwner(e entry, frame []byte) bool {
+	c := u.owner
 	if ok, expired := c.fitsHold(u); expired {
 		c.loop.stats.Unavailable++
 		return c.reply(u.unavailableReply())
@@ -84,13 +85,13 @@ func (c *client) claim() bool {
 // giveBackDedicated returns the client's dedicated upstream to the pool, unless WATCH, subscriptions
 // or similar connection state still need it. If requests are pending, the upstream is returned after
 // their last reply.
-func (c *client) giveBackDedicated() {
-	u := c.dedicated
-	if u == nil || c.tx.watching || u.subscriptions.any() {
+func (r *remoteState) giveBackDedicated() {
+	u := r.dedicated
+	if u == nil || u.owner.tx.watching || u.subscriptions.any() {
 		return
 	}
-	c.dedicated = nil
-	if c.current != u {
+	r.dedicated = nil
+	if u.owner.current != u {
 		u.release()
 	}
 }
@@ -190,44 +191,59 @@ func (t *transaction) loseWatch() {
 	}
 }
 
-// block queues a command that may block. If the connection is lost before the command has changed
-// anything, the command is resent with the remainder of its timeout (lostconn.go). A client's second
-// blocking command is not queued until the first has returned.
-func (c *client) block(pool *upstreamPool, cmd *command.Command, args [][]byte, frame []byte) bool {
-	u := c.dedicated
+// blockingRequest is a client's command that may block at the master of a pool. If the connection is lost
+// before the command has changed anything, the command is resent with the remainder of its timeout
+// (lostconn.go).
+type blockingRequest struct {
+	client *client
+	pool   *upstreamPool
+	cmd    *command.Command
+	args   [][]byte
+	frame  []byte
+}
+
+// send queues the request. It returns false if the request has to wait, as it does until the client's
+// previous blocking command has returned.
+func (b blockingRequest) send() bool {
+	c := b.client
 	switch {
 	case c.halfClosed:
 		c.closeWhenAnswered()
 		return true
 	case c.current != nil && c.current.queue.hasBlocking():
 		return false
-	case c.lookup.expired():
-		c.loop.stats.Unavailable++
-		return c.reply(pool.master.unavailableReply())
-	case c.lookup != nil && c.lookup.overtaken.Load():
-		return c.reply(errLookupOvertaken)
 	}
-	switch {
-	case u != nil && u.shard == pool.shard:
-	case c.current != nil:
-		u = c.current
-	default:
-		var refusal []byte
-		if u, refusal = pool.takeDedicated(c); u == nil {
-			return c.reply(refusal)
-		}
+	u, refusal := b.upstream()
+	if u == nil {
+		return c.reply(refusal)
 	}
-	e := entry{repliesLeft: 1, cmd: cmd, kind: kindBlocking, keys: pool.keysOf(cmd, args), extra: &extra{issuedAt: c.loop.engine.clock.now()}}
+	e := entry{repliesLeft: 1, cmd: b.cmd, kind: kindBlocking, keys: b.pool.keysOf(b.cmd, b.args), extra: &extra{issuedAt: c.loop.engine.clock.now()}}
 	if q := c.lookup; q != nil {
-		frame, e.extra.issuedAt = q.request(args), q.began
+		b.frame, e.extra.issuedAt = q.request(b.args), q.began
 	}
-	done := c.enqueueDedicated(u, e, frame)
+	done := u.pushForOwner(e, b.frame)
 	if c.current == u {
-		c.reads.noteWaitingMove(u.shard, mayMoveElements(cmd))
+		c.reads.noteWaitingMove(u.shard, mayMoveElements(b.cmd))
 	} else if c.dedicated != u { // the request was not queued, because too many requests are already waiting for a master
 		u.discard()
 	}
 	return done
+}
+
+// upstream returns the dedicated upstream for the request, or the error that the client gets instead.
+func (b blockingRequest) upstream() (_ *upstream, refusal []byte) {
+	switch c := b.client; {
+	case c.lookup.expired():
+		c.loop.stats.Unavailable++
+		return nil, b.pool.master.unavailableReply()
+	case c.lookup != nil && c.lookup.overtaken.Load():
+		return nil, errLookupOvertaken
+	case c.dedicated != nil && c.dedicated.shard == b.pool.shard:
+		return c.dedicated, nil
+	case c.current != nil:
+		return c.current, nil
+	}
+	return b.pool.takeDedicated(b.client)
 }
 
 // remoteState refers to the client's state that lives on connections to nodes: subscriptions, tracking,

@@ -184,7 +184,7 @@ func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, fram
 			if spec.slow && pool.shard.awaitsLongRead(spec.cmd, args) {
 				c.reads.waitingSince = 0
 			}
-			return c.awaitReplica(pool)
+			return c.loop.waitingReads.add(pool, c)
 		}
 	} else {
 		if !c.reads.replicaChecked {

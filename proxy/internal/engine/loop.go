@@ -18,24 +18,24 @@ type loop struct {
 	shards  []*shard
 	cluster *clusterView // nil without a cluster
 
-	clients         map[int64]*client
-	halfClosed      map[*client]struct{} // the clients that have closed their sending side (drain.go)
-	upstreamSets    map[sessionKey]*upstreamSet
-	nodes           []*node
-	toSettle        []*upstream // upstreams with deferred work (upstream.settle), which runs when the current event handler returns
-	toSend          []*upstream // upstreams on which to call send at the end of the loop iteration
-	toResume        []*client   // stalled clients to resume when the handler ends
-	overflow        []*client   // clients blocked by hold-max-bytes or hold-max-commands
-	awaitingReplica []*client   // clients whose next read waits for a replica
-	urgentQueries   []*query    // the proxy's own queries to nodes that are abandoned after queryTimeout, oldest first
-	fence           messageFence
-	replicaWatch    replicaWatch
-	waitingHeads    map[*upstream]uint // queue position of each waiting upstream at the last call of stalledUpstreams; an unchanged position means no progress
-	keepAlive       *netio.Timer       // timer that keeps idle connections to plain Redis servers open; nil until the first such connection
-	idleTimer       *netio.Timer
-	overflowTimer   *netio.Timer
-	dedicated       int // number of upstreams (request queues for a node) that serve only one client at a time, including idle ones
-	ownSubscribers  int // number of single-client connections that carry pub/sub, MONITOR or tracking messages
+	clients        map[int64]*client
+	halfClosed     map[*client]struct{} // the clients that have closed their sending side (drain.go)
+	upstreamSets   map[sessionKey]*upstreamSet
+	nodes          []*node
+	toSettle       []*upstream // upstreams with deferred work (upstream.settle), which runs when the current event handler returns
+	toSend         []*upstream // upstreams on which to call send at the end of the loop iteration
+	toResume       []*client   // stalled clients to resume when the handler ends
+	overflow       []*client   // clients blocked by hold-max-bytes or hold-max-commands
+	waitingReads   waitingReads
+	urgentQueries  []*query // the proxy's own queries to nodes that are abandoned after queryTimeout, oldest first
+	fence          messageFence
+	replicaWatch   replicaWatch
+	waitingHeads   map[*upstream]uint // queue position of each waiting upstream at the last call of stalledUpstreams; an unchanged position means no progress
+	keepAlive      *netio.Timer       // timer that keeps idle connections to plain Redis servers open; nil until the first such connection
+	idleTimer      *netio.Timer
+	overflowTimer  *netio.Timer
+	dedicated      int // number of upstreams (request queues for a node) that serve only one client at a time, including idle ones
+	ownSubscribers int // number of single-client connections that carry pub/sub, MONITOR or tracking messages
 
 	learner learner
 	server  serverIdentity // empty until a master has answered HELLO

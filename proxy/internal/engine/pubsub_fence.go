@@ -197,7 +197,7 @@ func (f *messageFence) endRound() {
 	if f.closed && !(f.arrived && f.delivered) {
 		f.closed = false
 		f.shard.fresh.Fence.Closed.Add(-1)
-		f.loop.retryReads()
+		f.loop.waitingReads.retry()
 	}
 	if f.running = f.arrived; f.running {
 		f.beginRound()

@@ -64,7 +64,7 @@ func (uc *upstreamConn) askPosition() {
 		v, _ := resp.Parse(frame)
 		if at, ok := protocol.ParseEpochReply(v); ok && uc.upstream != nil {
 			uc.progress.Advance(at)
-			uc.upstream.loop.retryReads()
+			uc.upstream.loop.waitingReads.retry()
 		}
 		return nil, true
 	}}

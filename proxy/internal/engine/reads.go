@@ -38,7 +38,7 @@ type readState struct {
 	lastReplica  int32                      // index in upstreamPool.replicas of the replica used last
 	lastWrite    uint32                     // time of the client's last write, in ms since the proxy started; 0 if none
 	waitingSince uint32                     // when the next read began to wait for a replica; 0 if it is not waiting
-	waiting      bool                       // the client is in loop.awaitingReplica
+	waiting      bool                       // the client is in loop.waitingReads
 
 	// replicaChecked is true if takesReads has already approved the replica that is serving the
 	// client's pending reads. The result is reused only within one call of client.Data, because all
@@ -160,15 +160,20 @@ func (s *upstreamPool) learnAboutReplicas(needs *freshness.Requirement) {
 	}
 }
 
-// awaitReplica makes a read wait until a suitable replica is available. After hold-timeout the read
-// fails with an UNAVAILABLE error.
-func (c *client) awaitReplica(pool *upstreamPool) bool {
-	eng := c.loop.engine
-	if c.reads.waitingSince == 0 {
-		c.reads.waitingSince = eng.clock.now()
+// waitingReads holds an event loop's clients whose next read waits for a suitable replica.
+type waitingReads struct {
+	clients []*client
+}
+
+// add makes the next read of c wait for a replica of the pool, and returns false. After hold-timeout it
+// answers the read with an UNAVAILABLE error instead.
+func (w *waitingReads) add(pool *upstreamPool, c *client) bool {
+	eng, r := c.loop.engine, &c.reads
+	if r.waitingSince == 0 {
+		r.waitingSince = eng.clock.now()
 	}
-	if eng.clock.since(c.reads.waitingSince) >= eng.cfg.HoldTimeout {
-		c.reads.waitingSince = 0
+	if eng.clock.since(r.waitingSince) >= eng.cfg.HoldTimeout {
+		r.waitingSince = 0
 		c.loop.stats.Unavailable++
 		why := "was fresh enough for this read"
 		if slices.ContainsFunc(pool.replicas, func(u *upstream) bool { return u.comparedRights == otherRights }) {
@@ -176,10 +181,10 @@ func (c *client) awaitReplica(pool *upstreamPool) bool {
 		}
 		return c.reply(appendError("UNAVAILABLE no replica " + why + " within " + eng.cfg.HoldTimeout.String()))
 	}
-	if !c.reads.waiting {
-		c.reads.waiting = true
-		if c.loop.awaitingReplica = append(c.loop.awaitingReplica, c); len(c.loop.awaitingReplica) == 1 {
-			c.loop.io.After(replicaCheck, c.loop.retryReads)
+	if !r.waiting {
+		r.waiting = true
+		if w.clients = append(w.clients, c); len(w.clients) == 1 {
+			c.loop.io.After(replicaCheck, w.retry)
 		}
 	}
 	return false
@@ -191,13 +196,13 @@ const loginRefusedPause = 1000
 
 const replicaCheck = 5 * time.Millisecond
 
-// retryReads lets the reads that wait for a replica try again.
-func (l *loop) retryReads() {
-	waiting := l.awaitingReplica
-	l.awaitingReplica = nil
+// retry lets the reads try again.
+func (w *waitingReads) retry() {
+	waiting := w.clients
+	w.clients = nil
 	for _, c := range waiting {
 		c.reads.waiting = false
-		l.wake(c)
+		c.loop.wake(c)
 	}
 }
 

@@ -109,7 +109,7 @@ func (c *client) whileSubscribed(cmd *command.Command, args [][]byte) bool {
 			pong := resp.AppendBulkString(resp.AppendArray(nil, 2), "pong")
 			return c.reply(resp.AppendBulk(pong, bytes.Join(args[1:], nil)))
 		}
-		return c.enqueueDedicated(c.dedicated, entry{repliesLeft: 1, cmd: cmd, kind: kindRead}, resp.AppendRequest(nil, args))
+		return c.dedicated.pushForOwner(entry{repliesLeft: 1, cmd: cmd, kind: kindRead}, resp.AppendRequest(nil, args))
 	}
 	return c.reply(onlySubscribersCommands(args))
 }

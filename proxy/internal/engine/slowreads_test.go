@@ -89,15 +89,15 @@ func TestSlowReadsAvoidTheLastFreeHolder(t *testing.T) {
 	repeater.post("LRANGE huge 0 -1")
 	testkit.Eventually(t, "the free holder gets ordinary reads", func() bool { return other.do("GET", "who") == "replica" })
 	other.do("LRANGE", "huge", "0", "0")
-	awaitLoop(t, g, "the repetition waits", func(l *loop) bool { return len(l.awaitingReplica) == 1 })
+	awaitLoop(t, g, "the repetition waits", func(l *loop) bool { return len(l.waitingReads.clients) == 1 })
 	awaitLoop(t, g, "hold-timeout has passed", func(l *loop) bool {
-		for _, c := range l.awaitingReplica {
+		for _, c := range l.waitingReads.clients {
 			c.reads.waitingSince -= uint32(g.p.cfg.HoldTimeout.Milliseconds())
 		}
-		l.retryReads()
+		l.waitingReads.retry()
 		return true
 	})
-	awaitLoop(t, g, "the repetition still waits", func(l *loop) bool { return len(l.awaitingReplica) == 1 })
+	awaitLoop(t, g, "the repetition still waits", func(l *loop) bool { return len(l.waitingReads.clients) == 1 })
 	if !reached(g.a, "LRANGE huge 0 0") || reached(g.a, "LRANGE huge 0 -1") || reached(last, "LRANGE huge 0 0") || reached(last, "LRANGE huge 0 -1") {
 		t.Error("a slow read went to the last free holder, or the long one to the master")
 	}
