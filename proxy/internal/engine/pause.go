@@ -32,12 +32,13 @@ func (p *writePause) affects(s *session) bool {
 // returns false if the command has to wait for the replies on the present connections.
 func (p *writePause) admits(cmd *command.Command, c *client) bool {
 	l, key, until := c.loop, c.upstreams.key, p.until.Load()
+	over := l.engine.clock.elapsed() >= until
+	if over {
+		p.until.CompareAndSwap(until, 0)
+	}
 	switch {
 	case key.tracker != nil: // the client shares no connection
-	case l.engine.clock.elapsed() >= until || !l.anyShard().hasPlainMaster():
-		if l.engine.clock.elapsed() >= until {
-			p.until.CompareAndSwap(until, 0)
-		}
+	case over || !l.anyShard().hasPlainMaster():
 		if key.stripe <= pausedWrites {
 			key.stripe = l.stripeOf(c.id)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/clustertest"
+	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 )
 
@@ -32,4 +33,30 @@ func TestClusterServesReadsWhileWritesArePaused(t *testing.T) {
 		t.Errorf("the paused write got %q", got)
 	}
 	writer.want("3", "INCR", key)
+}
+
+func TestPausedWritesOfManyClientsStopNoRead(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t)
+	_, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
+	operator, direct := connect(t, addr), connect(t, r.Addr)
+	operator.want("OK", "SET", "k", "v")
+	var writers []*conn
+	for range 40 {
+		writers = append(writers, connect(t, addr))
+		writers[len(writers)-1].want("v", "GET", "k")
+	}
+	sendTagged(writers[0], "", "CLIENT PAUSE 600000 WRITE", "GET k", "SET w 1") // the write stops the usual connection
+	testkit.Eventually(t, "a write is paused", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:1") })
+	wantInOrder(writers[0], "OK")
+	for i, w := range writers[1:] {
+		sendTagged(w, "", "GET k", []string{"SET w 1", "PFCOUNT h", "PUBLISH c m", "EVAL return(1) 0"}[i%4])
+		wantInOrder(w, "v")
+	}
+	connect(t, addr).wantPipeline("", "GET k => v", "MULTI => OK", "GET k => QUEUED", "EXEC => [v]")
+	operator.want("OK", "CLIENT", "UNPAUSE")
+	for i, w := range writers[1:] {
+		wantInOrder(w, []string{"OK", "0", "0", "1"}[i%4])
+		w.want("1", "GET", "w")
+	}
 }

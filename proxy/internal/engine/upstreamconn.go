@@ -340,7 +340,7 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 		frame, stuck = x.refusedBySteps(frame, e.repliesLeft)
 	}
 	if done {
-		if uc.term != 0 {
+		if uc.shard.term != 0 {
 			uc.noteWrite(e)
 		}
 		if u.subscriptions != nil && !u.subscriptionsLost {

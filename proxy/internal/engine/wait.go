@@ -91,7 +91,7 @@ func (r *replicaWait) serve(cmd *command.Command, args [][]byte) bool {
 		clear(w.least)
 		w.failure = nil
 	}
-	r.round, r.waited, r.writes.settled = nil, 0, r.writes.settled || lost || w.failure == nil && w.confirms(args)
+	r.round, r.waited, r.writes.settled = nil, 0, lost || w.failure == nil && w.confirms(args)
 	if c.dedicated != nil {
 		c.dedicated.endCaching(cmd)
 	}
