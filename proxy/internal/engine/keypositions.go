@@ -17,7 +17,7 @@ func (uc *upstreamConn) prepareFreshness() {
 	switch {
 	case a == nil:
 	case !u.leadsToMaster():
-		if !uc.native || u.shard.lacksEpochs {
+		if !uc.native || u.shard.sharedTerm != 0 {
 			a.ExpectPlain(u.loop.engine.clock.elapsed())
 		}
 	case u.shard.term == 0:
@@ -29,9 +29,10 @@ func (uc *upstreamConn) prepareFreshness() {
 }
 
 // hasComparablePositions reports whether its position alone shows that a Holdfast replica is fresh enough.
-// It asks the shared table about the master, because this loop may not have connected to that yet.
+// Without epochs, the positions of two masters cannot be told apart. It asks the shared table about
+// the master, because this loop may not have connected to that yet.
 func (sh *shard) hasComparablePositions() bool {
-	return sh.term == 0 || !sh.lacksEpochs && !sh.fresh.HasPlainMaster()
+	return sh.term == 0 || sh.sharedTerm == 0 && !sh.fresh.HasPlainMaster()
 }
 
 // noteAnswered records the node's replication position for the keys of the request e, so that later

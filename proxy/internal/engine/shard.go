@@ -28,7 +28,7 @@ type shard struct {
 
 	term           uint32 // rises whenever the master is replaced or may have restarted (term.go); 0 if Holdfast sentinels manage the shard, or without a topology
 	hadPlainMaster bool   // a plain Redis is or was the master, so a Holdfast node that replaces it lacks its scripts
-	lacksEpochs    bool   // masters replace each other without an epoch, so the positions of two masters cannot be told apart
+	sharedTerm     uint32 // if masters replace each other without epochs: discovery's count of terms, which survives a reload; otherwise 0
 
 	requests uint64 // how many requests the loop has sent to the shard
 }

@@ -27,10 +27,10 @@ func (sh *shard) followTerm(t *topology.Topology) {
 		}
 	case sh.term == 0:
 		sh.term = 1
-	case !discovery.SameMaster(t, old) || t.RedisTerm != old.RedisTerm:
+	case !discovery.SameMaster(t, old) || t.RedisTerm != sh.sharedTerm:
 		sh.nextTerm()
 	}
-	sh.lacksEpochs = t.RedisTerm != 0
+	sh.sharedTerm = t.RedisTerm
 	sh.hadPlainMaster = sh.hadPlainMaster || l.engine.source.RedisSentinel().WasFollowed()
 }
 

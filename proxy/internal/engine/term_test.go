@@ -9,7 +9,6 @@ import (
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
-	"holdfast/election/topology"
 )
 
 func TestTermOfAFixedMaster(t *testing.T) {
@@ -96,7 +95,7 @@ func TestWriteTermsInAReload(t *testing.T) {
 		{0, `{"Unreported":true,"Processes":{"m":"before"}}`, lost},
 	} {
 		master := &node{addr: "m", process: "now"}
-		l := &loop{nodes: []*node{master}, shards: []*shard{{term: 2, master: master, topology: &topology.Topology{RedisTerm: test.redisTerm}}}}
+		l := &loop{nodes: []*node{master}, shards: []*shard{{term: 2, master: master, sharedTerm: test.redisTerm}}}
 		w := replicaWait{client: &client{loop: l}}
 		var s writeTerms
 		if err := json.Unmarshal([]byte(test.received), &s); err != nil {

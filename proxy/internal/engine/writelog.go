@@ -51,8 +51,8 @@ func (w *writeLog) shards(l *loop) (written []*shard, lost bool) {
 // writeTerms is the form of a writeLog in a reload, so its field names must not change. In a cluster,
 // slotState names the shards.
 type writeTerms struct {
-	// Behind Redis Sentinel, these fields hold values of topology.Topology.RedisTerm, or 0 if there is no such
-	// write. With any back end, lostTerm stands for a write that may be lost.
+	// Behind Redis Sentinel, these fields hold values of shard.sharedTerm, or 0 if there is no such write.
+	// With any back end, lostTerm stands for a write that may be lost.
 	Oldest uint32 // the term of the oldest write that no WAIT has reported on
 	Latest uint32
 
@@ -64,14 +64,6 @@ type writeTerms struct {
 
 const lostTerm = math.MaxUint32
 
-// sharedTerm returns the number that another process has for the current term, or 0 if there is none.
-func (sh *shard) sharedTerm() uint32 {
-	if sh.topology == nil {
-		return 0
-	}
-	return sh.topology.RedisTerm
-}
-
 // state returns what the next process needs to answer the client's WAIT.
 func (r *replicaWait) state() (s writeTerms) {
 	l := r.client.loop
@@ -80,7 +72,7 @@ func (r *replicaWait) state() (s writeTerms) {
 	}
 	written, lost := r.writes.shards(l)
 	for _, sh := range written {
-		s.Latest = sh.sharedTerm()
+		s.Latest = sh.sharedTerm
 		if n := sh.master; n.process == "" {
 			lost = lost || n.hasClosed // the next process could not apply rule 3 of the terms
 		} else if s.Processes == nil {
@@ -105,7 +97,7 @@ func (r *replicaWait) restore(s writeTerms) {
 	sh := l.anyShard()
 	r.waited = s.WaitedMS
 	w.settled = s.Oldest == 0 && !s.Unreported
-	w.lost = s.Latest != 0 && s.Latest != sh.sharedTerm() || s.Oldest != 0 && s.Oldest != s.Latest
+	w.lost = s.Latest != 0 && s.Latest != sh.sharedTerm || s.Oldest != 0 && s.Oldest != s.Latest
 	for addr, process := range s.Processes {
 		if n := l.nodeAt(addr); n.process == "" {
 			n.process = process
