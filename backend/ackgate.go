@@ -6,11 +6,8 @@ import (
 
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/identity"
-	"holdfast/backend/internal/nodeenv"
-	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/unit"
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -37,16 +34,10 @@ type ackGate struct {
 
 	lease lease
 
-	nodeenv.Env
-	role     *role.State
-	snapshot *role.Snapshot
-	stream   *repl.Stream
-	unit     *unit.Writer
-	confirm  *repl.Confirm
+	*engine.State
 	durable  *aof.DurableOffset
 	identity *identity.Identity
 	ports    *ports
-	shutdown *shutdownState
 }
 
 // hold queues the encoded replies in b until enough replicas have acknowledged the replication stream
@@ -164,7 +155,7 @@ func loopState(l *netio.Loop) *perLoop {
 func (p *perLoop) endTurn(n *Node) {
 	if p.published {
 		p.published = false
-		n.feeds.Flush()
+		n.Feeds.Flush()
 	}
 	n.clients.recount(p)
 }
@@ -194,7 +185,7 @@ func (p *perLoop) startTimer(g *ackGate, l *netio.Loop) {
 // expirePending enforces write-acks-timeout on the clients of a loop.
 func (g *ackGate) expirePending(p *perLoop) {
 	cfg := g.Config()
-	limit := ackgate.Patience(cfg.WriteAcksTimeout, cfg.BusyCommandLimit, g.confirm.SinceReading())
+	limit := ackgate.Patience(cfg.WriteAcksTimeout, cfg.BusyCommandLimit, g.Confirm.SinceReading())
 	if limit <= 0 {
 		return
 	}
@@ -231,7 +222,7 @@ func (p *perLoop) each(f func(*session)) {
 // task to every event loop to send the replies that waited for those writes, unless that task is
 // already posted.
 func (g *ackGate) onAckProgress() {
-	if g.confirm.NeedsAnnouncement() || g.masterDisk.Load() {
+	if g.Confirm.NeedsAnnouncement() || g.masterDisk.Load() {
 		g.announceSoon()
 	}
 	if g.waiting.Load() == 0 || g.releasing.Swap(true) {

@@ -7,8 +7,7 @@ import (
 	"holdfast/backend/acl/userconf"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/setup"
 )
 
@@ -92,7 +91,7 @@ func aclDelUser(s *session, x *commands.Ctx) {
 
 // killUser closes all connections of a deleted user.
 func (n *Node) killUser(caller *session, user *acl.User) {
-	n.feeds.DropUser(user.Name())
+	n.Feeds.DropUser(user.Name())
 	n.clients.kill(caller, func(c *session) bool { return c.user == user })
 }
 
@@ -147,7 +146,7 @@ func aclDryRun(s *session, x *commands.Ctx) {
 // subscribers that have lost a channel.
 func aclLoad(s *session, x *commands.Ctx) {
 	n := s.node
-	if n.cfg().ACLFile == "" {
+	if n.Config().ACLFile == "" {
 		x.Err(userconf.NoFile)
 		return
 	}
@@ -156,7 +155,7 @@ func aclLoad(s *session, x *commands.Ctx) {
 		return
 	}
 	before := n.setup.BeforeUsers(n.userNames()...)
-	err := n.locksOut(func(next *acl.Users) error { _, err := usersIn(n.cfg()).Load(next); return err })
+	err := n.locksOut(func(next *acl.Users) error { _, err := usersIn(n.Config()).Load(next); return err })
 	if err == nil {
 		err = n.allowACLFile()
 	}
@@ -164,7 +163,7 @@ func aclLoad(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
-	gone, err := usersIn(n.cfg()).Load(n.users)
+	gone, err := usersIn(n.Config()).Load(n.users)
 	if err != nil {
 		x.Err("ERR " + err.Error())
 		return
@@ -193,12 +192,12 @@ func (n *Node) userNames() (names []string) {
 
 func aclSave(s *session, x *commands.Ctx) {
 	n := s.node
-	if n.cfg().ACLFile == "" {
+	if n.Config().ACLFile == "" {
 		x.Err(userconf.NoFile)
 		return
 	}
-	if err := usersIn(n.cfg()).Save(n.users); err != nil {
-		n.log.Warn("Writing ACL file for ACL SAVE: " + err.Error())
+	if err := usersIn(n.Config()).Save(n.users); err != nil {
+		n.Log.Warn("Writing ACL file for ACL SAVE: " + err.Error())
 		x.Err(userconf.NotSaved)
 		return
 	}
@@ -210,9 +209,7 @@ func aclSave(s *session, x *commands.Ctx) {
 type denialLog struct {
 	entries acl.Log
 
-	nodeenv.Env
-	now   *int64 // the engine's clock, in Unix milliseconds
-	stats *info.Counters
+	*engine.State
 }
 
 // addRequest writes a refused request into the ACL log.
@@ -221,7 +218,7 @@ func (l *denialLog) addRequest(s *session, c *command.Command, args [][]byte, d 
 	if d.Reason != acl.DeniedCommand {
 		object = string(args[d.Arg])
 	}
-	l.add(acl.Entry{Reason: d.Reason, Context: where, Object: object, User: s.user.Name(), Client: s.describe(), Created: *l.now})
+	l.add(acl.Entry{Reason: d.Reason, Context: where, Object: object, User: s.user.Name(), Client: s.describe(), Created: l.Now})
 }
 
 func (l *denialLog) addLogin(s *session, command, name []byte) {
@@ -229,21 +226,21 @@ func (l *denialLog) addLogin(s *session, command, name []byte) {
 	if s.multi != nil {
 		where = acl.InMulti
 	}
-	l.add(acl.Entry{Reason: acl.DeniedAuth, Context: where, Object: string(command), User: string(name), Client: s.describe(), Created: *l.now})
+	l.add(acl.Entry{Reason: acl.DeniedAuth, Context: where, Object: string(command), User: string(name), Client: s.describe(), Created: l.Now})
 }
 
 // noteFailedLogin adds a failed login on the control port to the ACL log. The control port must not block,
 // so the entry is skipped if the engine lock is busy.
 func (s *controlSession) noteFailedLogin(command, name []byte) {
-	if n := s.node; n.mu.TryLock() {
-		defer n.mu.Unlock()
+	if n := s.node; n.Mu.TryLock() {
+		defer n.Mu.Unlock()
 		n.denials.add(acl.Entry{Reason: acl.DeniedAuth, Object: string(command), User: string(name), Client: "addr=" + s.addr + " control-port",
 			Created: time.Now().UnixMilli()})
 	}
 }
 
 func (l *denialLog) add(e acl.Entry) {
-	l.stats.Denied[e.Reason]++
+	l.Counters.Denied[e.Reason]++
 	l.entries.Add(e, l.Config().ACLLogMaxLen)
 }
 
@@ -255,6 +252,6 @@ func aclLog(s *session, x *commands.Ctx) {
 	case reset:
 		x.OK()
 	default:
-		x.Out = acl.AppendEntries(x.Out, x.Proto, entries, s.node.now)
+		x.Out = acl.AppendEntries(x.Out, x.Proto, entries, s.node.Now)
 	}
 }

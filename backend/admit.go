@@ -18,7 +18,7 @@ import (
 func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) bool {
 	c := n.scripts.facts(h, args)
 	switch {
-	case c.Name == "debug" && !s.isTrusted(n.cfg().EnableDebugCommand): // refused even inside MULTI
+	case c.Name == "debug" && !s.isTrusted(n.Config().EnableDebugCommand): // refused even inside MULTI
 		n.fail(s, x, debugRefused)
 	case !s.authed && !c.Has(command.NoAuth) && !n.users.Open():
 		n.fail(s, x, noAuth)
@@ -27,7 +27,7 @@ func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) boo
 	case !n.permits(s, x, h, args):
 	case s.subs != nil && s.proto < 3 && !allowedWhileSubscribed(c):
 		n.fail(s, x, "ERR Can't execute '"+c.Full+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
-	case n.mu.Yielded() && !c.Has(command.AllowBusy) && !s.opensLink(c) && (c.Has(command.Loading) || !n.loading.Active()): // while loading, the reply is LOADING
+	case n.Mu.Yielded() && !c.Has(command.AllowBusy) && !s.opensLink(c) && (c.Has(command.Loading) || !n.Loading.Load()): // while loading, the reply is LOADING
 		n.refuseBusy(s, x)
 	default:
 		if text := s.routing(h, c); text != "" {
@@ -75,12 +75,12 @@ var errLoading = errors.New(loadingText)
 // or "" otherwise. A proxy reacts by rerouting the command instead of forwarding the error.
 func (n *Node) routing(c *command.Command) string {
 	writes := c.Has(command.Write)
-	st := &n.role.State
+	st := &n.Role
 	switch {
-	case n.loading.Active() && !c.Has(command.Loading):
+	case n.Loading.Load() && !c.Has(command.Loading):
 		return loadingText
 	case st.Kind == role.Master && writes && (!st.Serving || n.gate.lease.over),
-		st.Kind == role.Replica && writes && n.cfg().ReplicaReadOnly,
+		st.Kind == role.Replica && writes && n.Config().ReplicaReadOnly,
 		st.Kind == role.None && writes:
 		return readOnlyText
 	case !c.Has(command.Stale) && n.stale():
@@ -93,12 +93,12 @@ const staleText = "MASTERDOWN Link with MASTER is down and replica-serve-stale-d
 
 // stale reports whether the node must refuse reads because its data may be out of date.
 func (n *Node) stale() bool {
-	switch n.role.Kind {
+	switch n.Role.Kind {
 	case role.Replica:
-		return !n.cfg().ReplicaServeStaleData && !n.upstream.connected()
+		return !n.Config().ReplicaServeStaleData && !n.upstream.connected()
 	case role.None:
-		if !n.role.Managed { // without sentinels, a node has no role only while it becomes a replica
-			return !n.cfg().ReplicaServeStaleData
+		if !n.Role.Managed { // without sentinels, a node has no role only while it becomes a replica
+			return !n.Config().ReplicaServeStaleData
 		}
 		// A node that has neither a role (master or replica) nor data has received nothing since it
 		// started. It refuses reads, like a Redis replica that may not serve stale data.
@@ -112,7 +112,7 @@ func (n *Node) stale() bool {
 // replicate data, such as a script, must run on the master, so that it cannot fail partway.
 // Linearizable reads must run on the master too.
 func (s *session) routing(h *handler, c *command.Command) string {
-	st := &s.node.role.State
+	st := &s.node.Role
 	if (s.native && (mayReplicate(c) || asksMaster(c) || st.Managed && changesSetup(c)) || s.strongReads && h.needsReadIndex()) && (st.Kind != role.Master || !st.Serving || s.node.gate.lease.over) {
 		return readOnlyText
 	}
@@ -143,7 +143,7 @@ const misconfText = "MISCONF Redis is configured to save RDB snapshots, but it's
 // unavailable returns an error text if a master must refuse command c because memory is full, writing
 // to disk has failed, or too few replicas are online. Otherwise it returns "".
 func (n *Node) unavailable(c *command.Command) string {
-	if n.role.Kind != role.Master { // a replica must apply every write of its master
+	if n.Role.Kind != role.Master { // a replica must apply every write of its master
 		return ""
 	}
 	if c.Has(command.DenyOOM) {
@@ -151,7 +151,7 @@ func (n *Node) unavailable(c *command.Command) string {
 			return text
 		}
 	}
-	cfg := n.cfg()
+	cfg := n.Config()
 	switch {
 	case n.saves.Failed() && cfg.StopWritesOnSaveError && len(cfg.Save) > 0 && (c.Has(command.Write) || c.Name == "ping"):
 		return misconfText
@@ -171,7 +171,7 @@ func wantsReplicas(cfg *conf.NodeConfig) bool {
 
 // goodReplicas counts the online replicas that have sent a message within maxLag.
 func (n *Node) goodReplicas(maxLag time.Duration) (good int) {
-	for _, r := range n.feeds.Replicas() {
+	for _, r := range n.Feeds.Replicas() {
 		if r.State == repl.FeedOnline && r.Lag <= maxLag {
 			good++
 		}
@@ -223,8 +223,8 @@ const unfitText = "MASTERDOWN This replica could not keep a copy of its master's
 // (see fitness.State). A proxy's reads also fail while replication is stalled.
 func (s *session) refusesReads() bool {
 	n := s.node
-	if fault := n.fitness.Fault(); fault != nil {
-		return s.native || n.role.Managed || fault.Dropped || fault.Torn
+	if fault := n.Fitness.Fault(); fault != nil {
+		return s.native || n.Role.Managed || fault.Dropped || fault.Torn
 	}
 	link := n.upstream.link.Load()
 	return s.native && link != nil && link.Stalled()
@@ -243,18 +243,18 @@ func changesSetup(c *command.Command) bool {
 // called whenever either changes. A master that is draining (preparing to hand over its role)
 // replicates nothing, not even the deletion of an expired key. The engine lock is held.
 func (n *Node) refreshFlags() {
-	leads := n.role.Kind == role.Master && !n.role.Draining && !n.loading.Active()
-	if begins := leads && !n.unit.Leads; begins {
+	leads := n.Role.Kind == role.Master && !n.Role.Draining && !n.Loading.Load()
+	if begins := leads && !n.Unit.Leads; begins {
 		defer n.gate.announceHolders()
 	}
-	n.unit.Leads = leads
-	n.fastPath = leads && n.role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.loading.Active() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.headroom.short && !n.mu.Yielded()
+	n.Unit.Leads = leads
+	n.fastPath = leads && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.headroom.short && !n.Mu.Yielded()
 	switch {
 	case n.applying:
-		n.store.SetExpiry(store.ExpiryIgnore)
+		n.Store.SetExpiry(store.ExpiryIgnore)
 	case leads && !n.pause.stopsExpiry():
-		n.store.SetExpiry(store.ExpiryDelete)
+		n.Store.SetExpiry(store.ExpiryDelete)
 	default:
-		n.store.SetExpiry(store.ExpiryHide)
+		n.Store.SetExpiry(store.ExpiryHide)
 	}
 }

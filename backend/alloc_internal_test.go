@@ -9,7 +9,7 @@ import (
 // records it.
 func TestGateDoesNotAllocate(t *testing.T) {
 	n := atRest(t)
-	n.stream.Activate()
+	n.Stream.Activate()
 	s := &session{node: n, proto: 2, authed: true}
 	for _, line := range []string{"SET key value", "GET key", "GET nosuch", "INCR counter", "HSET h f v", "PING", "EXISTS key"} {
 		var args [][]byte
@@ -19,7 +19,7 @@ func TestGateDoesNotAllocate(t *testing.T) {
 		run := func() {
 			n.ctx.client.Out, n.ctx.client.Proto = n.ctx.client.Out[:0], s.proto
 			n.exec(s, &n.ctx.client, args)
-			n.unit.Publish()
+			n.Unit.Publish()
 		}
 		for range 100 { // lets the buffers grow to their final size
 			run()

@@ -23,16 +23,16 @@ func (g *ackGate) heldOffset() uint64 {
 // many of them, if that has changed. A newly promoted master writes nothing until it starts serving
 // (see openBarrier). The engine lock is held.
 func (g *ackGate) announceHolders() {
-	if !g.unit.Leads {
+	if !g.Unit.Leads {
 		return
 	}
-	if pairs, ok := g.confirm.Pairs(); ok {
+	if pairs, ok := g.Confirm.Pairs(); ok {
 		diskCounts := g.identity.SurvivesCrash() && len(pairs) > 0 && pairs[0].N > 0
 		g.masterDisk.Store(diskCounts)
 		if diskCounts {
 			pairs = append(pairs, repl.MasterDisk)
 		}
-		g.unit.Record(func() bool { return g.stream.AnnounceHolders(pairs) })
+		g.Unit.Record(func() bool { return g.Stream.AnnounceHolders(pairs) })
 	}
 }
 
@@ -54,10 +54,10 @@ func (g *ackGate) announceNow() {
 	g.announcing.Store(false)
 	g.Mu.LockDuringScript()
 	g.announceCommits()
-	wake := g.unit.Publish()
+	wake := g.Unit.Publish()
 	g.Mu.Unlock()
 	if wake {
-		g.stream.Wake()
+		g.Stream.Wake()
 	}
 }
 
@@ -66,18 +66,18 @@ func (g *ackGate) announceNow() {
 // replica updates the offset up to which clients may read. The caller holds the engine lock.
 func (g *ackGate) announceCommits() {
 	switch {
-	case g.shutdown.stopped:
-	case !g.unit.Leads:
+	case g.Stopped:
+	case !g.Unit.Leads:
 		g.masterDisk.Store(false)
 		g.updateReadable()
 	default:
 		g.announceHolders()
-		confirmed, needed := g.confirm.Reached(), g.confirm.NeedsAnnouncement()
+		confirmed, needed := g.Confirm.Reached(), g.Confirm.NeedsAnnouncement()
 		if g.masterDisk.Load() {
 			confirmed, needed = min(confirmed, g.durable.Releasable()), true
 		}
 		if needed {
-			g.unit.Record(func() bool { return g.stream.AnnounceConfirmed(confirmed) })
+			g.Unit.Record(func() bool { return g.Stream.AnnounceConfirmed(confirmed) })
 		}
 	}
 }
@@ -85,7 +85,7 @@ func (g *ackGate) announceCommits() {
 // updateReadable updates the offset up to which a node that is not a master may serve reads, and releases
 // the replies that waited for it. The engine lock is held.
 func (g *ackGate) updateReadable() {
-	if now := g.stream.Readable(); now != g.readable.Load() {
+	if now := g.Stream.Readable(); now != g.readable.Load() {
 		g.readable.Store(now)
 		g.onAckProgress()
 	}
@@ -96,23 +96,23 @@ func (g *ackGate) updateReadable() {
 // have acknowledged the whole data set. The engine lock is held.
 func (g *ackGate) hideLoadedData() {
 	acks := 0
-	if g.role.Kind != role.Master && g.stream.CommitInfo().Needed() {
+	if g.Role.Kind != role.Master && g.Stream.CommitInfo().Needed() {
 		acks = 1
 	}
-	g.unit.Keys.Inherit(g.stream.Offset(), acks)
+	g.Unit.Keys.Inherit(g.Stream.Offset(), acks)
 	g.resetReadable()
 }
 
 // resetReadable updates the offset up to which this node may serve reads. Unlike updateReadable, it
 // does not send the replies that wait for that offset. The engine lock is held.
-func (g *ackGate) resetReadable() { g.readable.Store(g.stream.Readable()) }
+func (g *ackGate) resetReadable() { g.readable.Store(g.Stream.Readable()) }
 
 // requireAcks sets the number of replicas that must acknowledge each write; any replica counts. If
 // acks is positive, the replication stream is recorded even before a replica connects.
 func (g *ackGate) requireAcks(acks int) {
 	if acks > 0 {
-		g.stream.Activate()
+		g.Stream.Activate()
 	}
-	g.confirm.Standalone(acks)
+	g.Confirm.Standalone(acks)
 	g.announceHolders()
 }

@@ -26,9 +26,9 @@ func (n *Node) startFromLog(snapshot string, found bool) error {
 	}
 	useSnapshot := found
 	if found && n.aof.Dir().Exists() {
-		files := datafiles.Files{Snapshot: snapshot, Log: n.aof.Dir(), Promised: n.role.snapshot.Load().Promise.Epoch,
+		files := datafiles.Files{Snapshot: snapshot, Log: n.aof.Dir(), Promised: n.SharedRole.Load().Promise.Epoch,
 			Watch: n.loading.Reader}
-		if useSnapshot, err = files.Choose(n.log); err != nil {
+		if useSnapshot, err = files.Choose(n.Log); err != nil {
 			return err
 		}
 		n.loading.Expect(0)
@@ -56,26 +56,26 @@ func (n *Node) startFromLog(snapshot string, found bool) error {
 func (n *Node) loadLog() (head []byte, err error) {
 	began := time.Now()
 	s := &logSink{n: n, resume: true}
-	if err := n.readLog(n.tasks.Context(), s); err != nil {
+	if err := n.readLog(n.Tasks.Context(), s); err != nil {
 		return nil, err
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	keys := n.store.Len()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	keys := n.Store.Len()
 	n.saves.NoteLoaded(keys)
 	n.saves.MarkClean()
 	n.aof.MarkLoaded()
-	n.log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()), "keys", keys)
+	n.Log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()), "keys", keys)
 	defer n.gate.hideLoadedData()
 	if s.placed {
 		n.continueHistory()
-		if n.role.Kind != role.Master {
+		if n.Role.Kind != role.Master {
 			return nil, nil
 		}
 	} else {
 		n.lastCopy.nameFiles()
 	}
-	n.stream.Activate()
+	n.Stream.Activate()
 	return aof.AppendPlace(nil, n.aof.Place()), nil
 }
 
@@ -87,8 +87,8 @@ func (n *Node) readLog(ctx context.Context, s aof.Sink) error {
 }
 
 func (n *Node) setApplying(on bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	n.applying = on
 	n.refreshFlags()
 }
@@ -103,7 +103,7 @@ type logSink struct {
 // Snapshot loads a base file in RDB format.
 func (s *logSink) Snapshot(r *bufio.Reader) error {
 	n := s.n
-	n.log.Info("Reading RDB base file on AOF loading...")
+	n.Log.Info("Reading RDB base file on AOF loading...")
 	fresh, err := n.newStore()
 	if err != nil {
 		return err
@@ -114,21 +114,21 @@ func (s *logSink) Snapshot(r *bufio.Reader) error {
 		return fmt.Errorf("Error reading the RDB base file, AOF loading aborted: %w", err)
 	}
 	n.logDamaged(info)
-	n.mu.Lock()
+	n.Mu.Lock()
 	if err := n.replaceFunctions(info.Functions); err != nil {
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		fresh.Close()
 		return fmt.Errorf("Error reading the RDB base file, AOF loading aborted: %w", err)
 	}
 	old := n.replaceStore(fresh)
 	if info = info.AsLogBase(); s.resume && len(info.StreamID) == repl.IDLen {
 		s.placed = true
-		n.stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
-		n.stream.RestoreCommitInfo(info.CommitInfo, false)
+		n.Stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
+		n.Stream.RestoreCommitInfo(info.CommitInfo, false)
 		n.links.replies.Restore(info.ReplyCache)
 	}
 	n.setup.Adopt(info.Setup)
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	old.Close()
 	return nil
 }
@@ -137,8 +137,8 @@ func (s *logSink) Snapshot(r *bufio.Reader) error {
 // depend on it.
 func (s *logSink) Unit(u *aof.Unit) error {
 	n := s.n
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	if err := n.headroom.exhausted(); err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (s *logSink) Unit(u *aof.Unit) error {
 				mark = payload
 			}
 			if content, ok := repl.SetupContent(payload); ok {
-				n.setup.ApplyRecord(content, n.stream.Offset()+uint64(len(u.Raw)))
+				n.setup.ApplyRecord(content, n.Stream.Offset()+uint64(len(u.Raw)))
 			}
 		case "replconf":
 		default:
@@ -168,10 +168,10 @@ func (s *logSink) Unit(u *aof.Unit) error {
 		}
 	}
 	if s.placed {
-		n.stream.Replay(u.Raw, u.DB, records...)
+		n.Stream.Replay(u.Raw, u.DB, records...)
 	}
 	if executed {
-		n.links.replies.Replay(mark, n.ctx.replay.Out, n.stream.Position())
+		n.links.replies.Replay(mark, n.ctx.replay.Out, n.Stream.Position())
 	}
 	return nil
 }
@@ -183,14 +183,14 @@ func (s *logSink) Unit(u *aof.Unit) error {
 func (s *logSink) replay(db int, args [][]byte) error {
 	n := s.n
 	switch err := n.replay(db, args); {
-	case errors.Is(err, errUnknownCommand) && !ignoresReplayErrors(n.cfg()): // a replica's AOF also contains the commands that it skipped
+	case errors.Is(err, errUnknownCommand) && !ignoresReplayErrors(n.Config()): // a replica's AOF also contains the commands that it skipped
 		return fmt.Errorf("Unknown command '%s' reading the append only file%s", clip(args[0]), unsupportedAdvice(args))
-	case lacksFeature(err) && !s.placed && !ignoresReplayErrors(n.cfg()):
+	case lacksFeature(err) && !s.placed && !ignoresReplayErrors(n.Config()):
 		return fmt.Errorf("cannot apply '%s' of the append-only file: %w%s", clip(args[0]), err, unsupportedAdvice(args))
 	case errors.Is(err, errReplayMemory):
 		return fmt.Errorf("cannot apply '%s' of the append-only file: %w; give the node more memory", clip(args[0]), err)
 	case err != nil:
-		n.log.Error("== CRITICAL == A replayed command failed; the data sets may differ: loading of the append-only file continues, but this node's data may lack the command's changes", "command", clip(args[0]), "err", err)
+		n.Log.Error("== CRITICAL == A replayed command failed; the data sets may differ: loading of the append-only file continues, but this node's data may lack the command's changes", "command", clip(args[0]), "err", err)
 	}
 	return nil
 }
@@ -203,16 +203,16 @@ func (s *logSink) Place(p aof.Place) error {
 	if !s.resume || len(p.ID) != repl.IDLen {
 		return nil
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	h, at := n.stream.History(), n.stream.Offset()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	h, at := n.Stream.History(), n.Stream.Offset()
 	switch {
 	case s.placed && p.Offset > at:
 		return &aof.Gap{End: at, Begin: p.Offset}
 	case s.placed && p.Offset == at && h.DataEpoch() == p.Epoch:
-		n.stream.Continue(p.ID)
+		n.Stream.Continue(p.ID)
 	default:
-		n.stream.Reset(repl.NewHistory(p.ID, p.Epoch, p.Offset), p.Offset, n.stream.ResumePoint().DB)
+		n.Stream.Reset(repl.NewHistory(p.ID, p.Epoch, p.Offset), p.Offset, n.Stream.ResumePoint().DB)
 		n.links.replies.Forget()
 	}
 	s.placed = true
@@ -225,7 +225,7 @@ func debugLoadLog(s *session, x *commands.Ctx) {
 	n := s.node
 	n.blocking.waitFor(s, nil, func(func() bool) []byte {
 		if err := n.reloadLog(); err != nil {
-			n.log.Error(err.Error())
+			n.Log.Error(err.Error())
 			return []byte("-ERR Error trying to load the AOF files, check server logs.\r\n")
 		}
 		return okReply
@@ -237,11 +237,11 @@ func (n *Node) reloadLog() error {
 		return err
 	}
 	defer func() {
-		n.mu.Lock()
-		n.loading.SetActive(false)
+		n.Mu.Lock()
+		n.Loading.Store(false)
 		n.saves.MarkClean()
 		n.refreshFlags()
-		n.mu.Unlock()
+		n.Mu.Unlock()
 	}()
 	if err := n.aof.ReopenDir(); err != nil {
 		return err
@@ -250,18 +250,18 @@ func (n *Node) reloadLog() error {
 	if err != nil {
 		return err
 	}
-	n.mu.Lock()
+	n.Mu.Lock()
 	old, _ := n.replaceStore(fresh), n.replaceFunctions(nil) // cannot fail with an empty list
-	n.mu.Unlock()
-	if err := n.readLog(n.tasks.Context(), &logSink{n: n}); err != nil {
-		n.mu.Lock()
+	n.Mu.Unlock()
+	if err := n.readLog(n.Tasks.Context(), &logSink{n: n}); err != nil {
+		n.Mu.Lock()
 		fresh = n.replaceStore(old)
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		fresh.Close()
 		return err
 	}
 	old.Close()
-	n.log.Info("Append Only File loaded by DEBUG LOADAOF")
+	n.Log.Info("Append Only File loaded by DEBUG LOADAOF")
 	return nil
 }
 

@@ -41,16 +41,16 @@ func (f *follower) applyCommands(b *repl.Batch, from, to int) error {
 		}
 		c := &b.Commands[i]
 		if err := n.replay(c.DB, c.Args); err != nil {
-			n.log.Error("== CRITICAL == This replica cannot apply a command of its master", "command", clip(c.Args[0]), "err", err)
-			if !ignoresReplayErrors(n.cfg()) {
+			n.Log.Error("== CRITICAL == This replica cannot apply a command of its master", "command", clip(c.Args[0]), "err", err)
+			if !ignoresReplayErrors(n.Config()) {
 				err = fmt.Errorf("it could not apply the master's %q (%w). If this recurs, avoid the command or upgrade the node; "+
 					"propagation-error-behavior ignore skips such writes", clip(c.Args[0]), err)
 				return f.diverge(err, i > 0 && !b.EndsUnit(i-1))
 			}
 		}
-		n.unit.Keys.EndUnit(c.End)
+		n.Unit.Keys.EndUnit(c.End)
 		if b.EndsUnit(i) {
-			n.links.replies.Replay(c.Mark, n.ctx.replay.Out, protocol.Position{Epoch: n.stream.EpochAt(b, c.End), Offset: c.End})
+			n.links.replies.Replay(c.Mark, n.ctx.replay.Out, protocol.Position{Epoch: n.Stream.EpochAt(b, c.End), Offset: c.End})
 		}
 	}
 	return nil
@@ -62,8 +62,8 @@ func ignoresReplayErrors(cfg *conf.NodeConfig) bool { return cfg.PropagationErro
 // returns the error that it was given. torn means that a transaction was applied only in part. The
 // replication offset does not advance.
 func (f *follower) diverge(why error, torn bool) error {
-	f.fitness.SetFault(&fitness.Fault{Reason: why.Error(), Torn: torn})
-	f.feeds.DropAll("this node could not apply its master's stream")
+	f.Fitness.SetFault(&fitness.Fault{Reason: why.Error(), Torn: torn})
+	f.Feeds.DropAll("this node could not apply its master's stream")
 	return why
 }
 
@@ -86,13 +86,13 @@ func (n *Node) replay(db int, args [][]byte) error {
 	if h == nil || !h.cmd.ArityOK(len(args)) || h.session != nil && !fromMaster[h.cmd.Full] {
 		return errUnknownCommand
 	}
-	if !n.role.Managed && h.newer != nil && h.newer(args) { // only a node outside a group can follow Redis or Valkey
+	if !n.Role.Managed && h.newer != nil && h.newer(args) { // only a node outside a group can follow Redis or Valkey
 		n.features.NoteUse()
 	}
 	n.origin.db = db
-	hits, misses := n.store.Stats.Hits, n.store.Stats.Misses
+	hits, misses := n.Store.Stats.Hits, n.Store.Stats.Misses
 	n.run(&n.origin, x, h, args)
-	n.store.Stats.Hits, n.store.Stats.Misses = hits, misses
+	n.Store.Stats.Hits, n.Store.Stats.Misses = hits, misses
 	switch {
 	case len(x.Out) == 0 || x.Out[0] != '-':
 		return nil

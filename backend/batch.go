@@ -37,7 +37,7 @@ const deepPipeline = 8
 // consumed, and whether it stopped early with more requests to execute.
 func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
 	x := n.beginBatch(s, in)
-	start, began, calls := len(x.Out), n.timing.clock, n.stats.Commands
+	start, began, calls := len(x.Out), n.timing.clock, n.Counters.Commands
 	if s.tooLarge == "" {
 		took, more = n.runRequests(s, x, in)
 	}
@@ -52,9 +52,9 @@ func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
 	if s.unread > 0 || s.multi != nil {
 		s.limitRequest()
 	}
-	n.stats.NetIn += int64(took)
-	n.stats.NetOut += int64(len(x.Out) - start + x.Splices.Bytes())
-	n.timing.turns.Add(n.timing.clock-began, n.stats.Commands-calls)
+	n.Counters.NetIn += int64(took)
+	n.Counters.NetOut += int64(len(x.Out) - start + x.Splices.Bytes())
+	n.timing.turns.Add(n.timing.clock-began, n.Counters.Commands-calls)
 	if s.batch.replies >= deepPipeline && !s.native {
 		s.conn.Loop().AllowPolling(time.Duration(n.timing.clock - began))
 	}
@@ -70,22 +70,22 @@ func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
 // beginBatch prepares the node for a client's requests.
 func (n *Node) beginBatch(s *session, in []byte) *commands.Ctx {
 	n.current.loop, n.current.client = s.conn.Loop(), s
-	if !n.mu.Yielded() { // keep the cached time unchanged while a slow script is suspended so that other clients can be answered
+	if !n.Mu.Yielded() { // keep the cached time unchanged while a slow script is suspended so that other clients can be answered
 		n.tick()
 		n.clock.announceStep()
 	}
 	if s.linkID == "" {
-		n.mu.SetRequest(0)
+		n.Mu.SetRequest(0)
 	}
-	if n.gate.lease.over || n.confirm.NeedsLease() {
+	if n.gate.lease.over || n.Confirm.NeedsLease() {
 		n.checkLease()
 	}
-	s.lastActive, s.unread = n.now, len(in)
+	s.lastActive, s.unread = n.Now, len(in)
 	if n.clients.memoryLimit.Load() > 0 {
 		s.countMemory()
 		n.clients.evictOverLimit() // may evict this client before it uses more memory
 	}
-	if n.clients.memory.Load() > n.headroom.clients {
+	if n.ClientMemory.Load() > n.headroom.clients {
 		n.remeasure()
 	}
 	s.batch, s.parser.BulkLimit = batch{}, s.bulkLimit()
@@ -116,7 +116,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 			n.expectLarge(s, in[took:])
 			break
 		}
-		if n.pause.until != 0 && len(args) > 0 && !n.mu.Yielded() && !s.skipsRequest(args) && n.stallsFor(s, args) {
+		if n.PausedUntil != 0 && len(args) > 0 && !n.Mu.Yielded() && !s.skipsRequest(args) && n.stallsFor(s, args) {
 			n.pause.freePausedLink(s, x)
 			break
 		}
@@ -149,7 +149,7 @@ func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 		}
 		s.linkPaused = false
 	}
-	n.mu.Begin(enginelock.Command)
+	n.Mu.Begin(enginelock.Command)
 	s.countRequest()
 	n.exec(s, x, args)
 	if n.blocking.readyKeys() > 0 {
@@ -163,7 +163,7 @@ func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 func (s *session) countRequest() {
 	if s.linkID != "" {
 		s.request++
-		s.node.mu.SetRequest(s.request)
+		s.node.Mu.SetRequest(s.request)
 	}
 }
 
@@ -285,7 +285,7 @@ func (n *Node) prefetchRequests(s *session, in []byte) int {
 	}
 	var ahead [prefetchLimit][]byte
 	keys, looked := resp.Ahead(in, 1, ahead[:0])
-	db, useful := n.store.DB(s.db), false
+	db, useful := n.Store.DB(s.db), false
 	if len(keys) == 1 {
 		members, _ := resp.Ahead(in[:looked], 2, ahead[1:1])
 		useful = db.PrefetchMembers(keys[0], members)
@@ -308,5 +308,5 @@ func (n *Node) prefetchCommands(commands []repl.Command) {
 			keys = append(keys, c.Args[1])
 		}
 	}
-	n.store.DB(commands[0].DB).Prefetch(keys)
+	n.Store.DB(commands[0].DB).Prefetch(keys)
 }

@@ -65,7 +65,7 @@ func (c *benchClient) run(in []byte) []byte {
 		n.serve(s, x, args)
 	}
 	s.parser.Release(in)
-	n.unit.Publish()
+	n.Unit.Publish()
 	return x.Out
 }
 

@@ -7,8 +7,8 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/longrequest"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/replycache"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio"
@@ -21,8 +21,7 @@ type blocking struct {
 	queues map[dbKey][]*session // clients blocked on each key, longest waiting first
 	ready  []dbKey              // changed keys whose clients must be served
 
-	nodeenv.Env
-	now      *int64                  // the engine's clock, in Unix milliseconds
+	*engine.State
 	timedOut func(*session, *waiter) // replies to a client whose timeout has expired
 }
 
@@ -58,7 +57,7 @@ func (b *blocking) block(s *session, h *handler, args [][]byte, wait *commands.W
 		b.queues[k] = append(b.queues[k], s)
 	}
 	if wait.Until > 0 {
-		w.timer = s.conn.Loop().After(untilMilli(wait.Until, *b.now), func() { b.timedOut(s, w) })
+		w.timer = s.conn.Loop().After(untilMilli(wait.Until, b.DataNow), func() { b.timedOut(s, w) })
 	}
 }
 
@@ -111,8 +110,8 @@ func untilMilli(at, now int64) time.Duration {
 
 // endWait replies to a blocked client whose timeout has expired. It runs on the client's event loop.
 func (n *Node) endWait(s *session, w *waiter) {
-	n.mu.LockDuringScript()
-	defer n.mu.Unlock()
+	n.Mu.LockDuringScript()
+	defer n.Mu.Unlock()
 	if s.waiting != w {
 		return
 	}
@@ -124,8 +123,8 @@ func (n *Node) endWait(s *session, w *waiter) {
 	s.unblock()
 	s.reply(w.onTimeout(), gate)
 	s.conn.Loop().Post(s.resume)
-	if n.unit.Publish() {
-		n.stream.Wake()
+	if n.Unit.Publish() {
+		n.Stream.Wake()
 	}
 }
 
@@ -233,7 +232,7 @@ func (n *Node) serveReady() {
 	if n.blocking.readyKeys() == 0 {
 		return
 	}
-	if !n.mu.Yielded() {
+	if !n.Mu.Yielded() {
 		n.tick() // the keys may have expired while the command that changed them ran
 	}
 	for i := 0; i < n.blocking.readyKeys(); i++ {
@@ -275,9 +274,9 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 	w, x, began := s.waiting, &n.ctx.woken, n.timing.clock
 	n.current.woken = s
 	x.Out, x.Proto = x.Out[:0], s.proto
-	n.unit.Begin()
+	n.Unit.Begin()
 	x.Begin(w.args)
-	x.Store, x.DBNum, x.DB, x.User = n.store, w.db, n.store.DB(w.db), s.user
+	x.Store, x.DBNum, x.DB, x.User = n.Store, w.db, n.Store.DB(w.db), s.user
 	w.h.data(x)
 	n.current.woken = nil
 	if s.tracking != nil {
@@ -286,9 +285,9 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 	served := x.Waiting().Keys == nil
 	n.propagate(x) // replicate changes even if the client stays blocked, because XREADGROUP may have created a consumer
 	if served && s.linkID != "" {
-		n.unit.Sign(replycache.Request{Link: s.linkID, Seq: longrequest.Seq(s.request), Reply: x.Out}, false)
+		n.Unit.Sign(replycache.Request{Link: s.linkID, Seq: longrequest.Seq(s.request), Reply: x.Out}, false)
 	}
-	end := n.unit.End()
+	end := n.Unit.End()
 	w.spent += n.timing.elapsed(began)
 	if served {
 		if len(x.Out) > 0 && x.Out[0] == '-' {
@@ -325,9 +324,9 @@ func (b *blocking) countKeys() (all, orGone int) {
 // canServe reports whether a key has the type that a client waits for. It does not delete an
 // expired key; the next command does.
 func (n *Node) canServe(k dbKey, kind store.Type) bool {
-	n.store.SetExpiry(store.ExpiryHide)
+	n.Store.SetExpiry(store.ExpiryHide)
 	defer n.refreshFlags()
-	return n.store.DB(k.db).Holds([]byte(k.key), kind)
+	return n.Store.DB(k.db).Holds([]byte(k.key), kind)
 }
 
 // unblockAll ends the wait of every blocked client that can be interrupted, when the node's role

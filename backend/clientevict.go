@@ -38,7 +38,7 @@ func (s *session) countName(length int, sign int64) {
 // evictOverLimit closes the clients that use the most memory until the total is within
 // maxmemory-clients (Redis: networking.c, evictClients). The engine lock is held.
 func (t *clientTable) evictOverLimit() {
-	limit, total := t.memoryLimit.Load(), t.memory.Load()
+	limit, total := t.memoryLimit.Load(), t.ClientMemory.Load()
 	if limit == 0 || total <= limit {
 		return
 	}
@@ -64,8 +64,8 @@ func (t *clientTable) evictOverLimit() {
 func (t *clientTable) evict(c *session) (size int64) {
 	c.dropped.Store(true)
 	size = c.memory.Swap(0)
-	t.memory.Add(-size)
-	t.stats.Evicted++
+	t.ClientMemory.Add(-size)
+	t.Counters.Evicted++
 	c.forget()
 	c.conn.Loop().Post(c.conn.Close)
 	return size
@@ -119,7 +119,7 @@ func (t *clientTable) recount(p *perLoop) {
 	}
 	clear(p.recount)
 	p.recount = p.recount[:0]
-	if limit := t.memoryLimit.Load(); limit > 0 && t.memory.Load() > limit {
+	if limit := t.memoryLimit.Load(); limit > 0 && t.ClientMemory.Load() > limit {
 		t.Mu.LockDuringScript()
 		defer t.Mu.Unlock()
 		t.evictOverLimit()
@@ -142,7 +142,7 @@ func (s *session) countMemory() {
 		s.unsent.Store(unsent)
 	}
 	if was := s.memory.Load(); size != was && s.memory.CompareAndSwap(was, size) {
-		s.node.clients.memory.Add(size - was)
+		s.node.ClientMemory.Add(size - was)
 		if was-size > largeReply {
 			s.node.headroom.guard.Dropped()
 		}

@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/repl"
 )
@@ -22,13 +21,11 @@ type clientTable struct {
 	lastID   int64
 	monitors map[*session]struct{} // clients that have called MONITOR
 
-	memory      atomic.Int64 // bytes used by all clients
 	memoryLimit atomic.Int64 // maxmemory-clients in bytes; 0 means no limit
 
 	overOutputLimit atomic.Int64 // clients closed for exceeding client-output-buffer-limit
 
-	nodeenv.Env
-	stats *info.Counters
+	*engine.State
 }
 
 // nextID returns a new client ID.
@@ -246,7 +243,7 @@ func (f *filter) option(s *session, name, value string) (problem string) {
 		if age <= 0 {
 			return "ERR maxage should be greater than 0"
 		}
-		test = func(c *session) bool { return (s.node.now-c.created)/1000 >= age }
+		test = func(c *session) bool { return (s.node.Now-c.created)/1000 >= age }
 	case "skipme":
 		switch strings.ToLower(value) {
 		case "yes":
@@ -302,7 +299,7 @@ func (f *replConn) fd() int { return -1 }
 func (n *Node) replConns() []*session {
 	now := time.Now()
 	var all []*session
-	for _, r := range n.feeds.Replicas() {
+	for _, r := range n.Feeds.Replicas() {
 		s, ok := r.Client.(*session)
 		if !ok {
 			continue
@@ -316,7 +313,7 @@ func (n *Node) replConns() []*session {
 	}
 	if st := n.upstream.status(); st.State == repl.LinkConnected {
 		all = append(all, &session{node: n, id: n.upstream.clientID, addr: st.Master.Addr, localAddr: st.LocalAddr, created: st.Since.UnixMilli(),
-			lastActive: st.LastIO.UnixMilli(), proto: 2, replConn: &replConn{flags: masterFlag, cmd: "NULL", end: func() { n.tasks.Go(n.role.restartUpstream) }}})
+			lastActive: st.LastIO.UnixMilli(), proto: 2, replConn: &replConn{flags: masterFlag, cmd: "NULL", end: func() { n.Tasks.Go(n.roles.restartUpstream) }}})
 	}
 	return all
 }

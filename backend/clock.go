@@ -4,9 +4,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/dataclock"
-	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/unit"
 	"holdfast/backend/protocol"
 )
 
@@ -16,33 +15,27 @@ const reportedSkew = time.Second
 // dataClock connects a dataclock.Clock to the node's role and its replication stream. The engine lock is held,
 // except for notableSkew and report.
 type dataClock struct {
+	*engine.State
 	dataclock.Clock
-	now  int64             // Unix time in milliseconds by which the current commands judge expiries
 	read dataclock.Instant // the node's own time at the last tick
-
-	runID  string
-	role   *role.State
-	unit   *unit.Writer
-	stream *repl.Stream
-	feeds  *repl.Feeds
 }
 
 // tick sets the time for the commands that follow.
 func (c *dataClock) tick(own time.Time) {
-	if c.read = dataclock.At(own); c.role.Kind == role.Master {
+	if c.read = dataclock.At(own); c.Role.Kind == role.Master {
 		c.Lead()
 	} else {
 		c.Announced(c.read) // after a promotion, the replicas get the time in their handshakes
 	}
-	c.now = c.read.Wall - c.Skew(c.read)
+	c.DataNow = c.read.Wall - c.Skew(c.read)
 }
 
 // reading returns the time for the handshake of a replica. A sealed node gives its own, because it may be promoted
 // before that replica's PSYNC. The replica would otherwise keep the former master's time.
 func (c *dataClock) reading() dataclock.Reading {
 	now := dataclock.At(time.Now())
-	if c.role.Kind != role.Replica {
-		return dataclock.Reading{Source: c.runID, Instant: now}
+	if c.Role.Kind != role.Replica {
+		return dataclock.Reading{Source: c.RunID, Instant: now}
 	}
 	return c.Relayed(now)
 }
@@ -50,23 +43,23 @@ func (c *dataClock) reading() dataclock.Reading {
 // announceStep tells the replicas if the master's clock has been set. It runs before any write, because a
 // replica that had the old time could take a new key for expired.
 func (c *dataClock) announceStep() {
-	if c.unit.Leads && c.WasSet(c.read) {
-		c.unit.Record(c.announce)
+	if c.Unit.Leads && c.WasSet(c.read) {
+		c.Unit.Record(c.announce)
 	}
 }
 
 // heartbeat keeps the replicas from timing out, and tells them the time if they follow it.
 func (c *dataClock) heartbeat() {
 	if !c.announce() {
-		c.stream.Ping()
+		c.Stream.Ping()
 	}
-	c.unit.MarkDirty()
+	c.Unit.MarkDirty()
 }
 
 func (c *dataClock) announce() (written bool) {
 	c.Announced(c.read)
-	if written = c.feeds.FollowClock(); written {
-		c.stream.AnnounceClock(dataclock.Reading{Source: c.runID, Instant: c.read})
+	if written = c.Feeds.FollowClock(); written {
+		c.Stream.AnnounceClock(dataclock.Reading{Source: c.RunID, Instant: c.read})
 	}
 	return written
 }

@@ -5,8 +5,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/defrag"
-	"holdfast/backend/internal/nodeenv"
-	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/engine"
 )
 
 // compactor returns the memory of deleted data to the system. It runs on the cron goroutine, and
@@ -14,10 +13,7 @@ import (
 type compactor struct {
 	defrag.Scheduler
 
-	nodeenv.Env
-	store     *store.Store // set by Node.connectStore, because loading data replaces the store
-	timing    *timing
-	suspended func() bool // reports whether the node has stopped or DEBUG has paused the cron
+	*engine.State
 }
 
 // turn defragments for part of one cron period; the more fragmentation, the larger the part. Time
@@ -27,13 +23,13 @@ func (c *compactor) turn(period time.Duration) {
 	var spent time.Duration
 	c.inSteps(func() (more bool) {
 		now := time.Now()
-		budget := period * time.Duration(c.Plan(c.store, c.Config(), now)) / 100
+		budget := period * time.Duration(c.Plan(c.Store, c.Config(), now)) / 100
 		if budget == 0 {
 			return false
 		}
-		more = c.Step(c.store, now)
+		more = c.Step(c.Store, now)
 		took := time.Since(now)
-		c.timing.noteEvent("active-defrag-cycle", took)
+		c.NoteLatency("active-defrag-cycle", took)
 		spent += took
 		return more && spent < budget && now.Sub(began) < max(budget, period*3/4)
 	})
@@ -46,10 +42,10 @@ func (c *compactor) decay() {
 	const step = 1 << 20
 	var returned int64
 	c.inSteps(func() (more bool) {
-		if spare := c.store.SpareMemory(); spare <= step || 3*returned >= spare {
+		if spare := c.Store.SpareMemory(); spare <= step || 3*returned >= spare {
 			return false
 		}
-		returned += c.store.Trim(step)
+		returned += c.Store.Trim(step)
 		return true
 	})
 }
@@ -58,7 +54,7 @@ func (c *compactor) decay() {
 func (c *compactor) inSteps(step func() (more bool)) {
 	for ; ; runtime.Gosched() { // yield, so that a waiting command can take the lock
 		c.Mu.Lock()
-		more := !c.suspended() && step()
+		more := !c.Stopped && !c.CronPaused && step()
 		c.Mu.Unlock()
 		if !more {
 			return
@@ -69,8 +65,8 @@ func (c *compactor) inSteps(step func() (more bool)) {
 // purge is MEMORY PURGE: it returns the free pages at once, and compacts sparse ones in the background. The
 // engine lock is held.
 func (c *compactor) purge() {
-	c.store.Purge()
-	if c.store.FragmentedMemory() > 0 {
+	c.Store.Purge()
+	if c.Store.FragmentedMemory() > 0 {
 		c.Request()
 	}
 }

@@ -28,7 +28,7 @@ var configRows = []row{
 }
 
 func configGet(s *session, x *commands.Ctx) {
-	found := s.node.settings.GetBy(command.Match, texts(x.Args[2:])...)
+	found := s.node.Settings.GetBy(command.Match, texts(x.Args[2:])...)
 	x.Map(len(found))
 	for _, p := range found {
 		x.BulkString(p.Name)
@@ -46,11 +46,11 @@ func configSet(s *session, x *commands.Ctx) {
 		changes = append(changes, conf.Pair{Name: string(x.Args[i]), Value: string(x.Args[i+1])})
 	}
 	n := s.node
-	if n.loading.Active() && slices.ContainsFunc(changes, touchesFiles) {
+	if n.Loading.Load() && slices.ContainsFunc(changes, touchesFiles) {
 		x.Err(loadingText)
 		return
 	}
-	if err := n.changeSettings(changes, s.isTrusted(n.cfg().EnableProtectedConfigs)); err != nil {
+	if err := n.changeSettings(changes, s.isTrusted(n.Config().EnableProtectedConfigs)); err != nil {
 		x.Err("ERR " + err.Error())
 		return
 	}
@@ -66,7 +66,7 @@ func (n *Node) changeSettings(changes []conf.Pair, mayProtected bool) error {
 		return err
 	}
 	before := n.setup.BeforeSettings(changes)
-	if err := n.settings.Set(mayProtected, changes...); err != nil {
+	if err := n.Settings.Set(mayProtected, changes...); err != nil {
 		return err
 	}
 	n.setup.ShareChanges(before)
@@ -84,12 +84,12 @@ func touchesFiles(p conf.Pair) bool {
 func (n *Node) configChanged(next *conf.NodeConfig, changed []string) error {
 	// tryChange can fail, so it runs first, before any other setting has been applied.
 	if err := n.tryChange(next, changed); err != nil {
-		n.dirs.UnlockUnused(n.cfg().Dir, next)
+		n.dirs.UnlockUnused(n.Config().Dir, next)
 		return err
 	}
 	n.dirs.UnlockUnused(next.Dir, next)
-	n.store.SetLimits(limits(next))
-	n.store.SetEviction(eviction(next))
+	n.Store.SetLimits(limits(next))
+	n.Store.SetEviction(eviction(next))
 	n.setOptions(next)
 	n.guard(next)
 	n.timing.configure(next)
@@ -105,13 +105,13 @@ func (n *Node) configChanged(next *conf.NodeConfig, changed []string) error {
 		reportSettings(n)
 	}
 	if slices.Contains(changed, "repl-timeout") {
-		n.feeds.TimeoutChanged(next.ReplTimeout)
+		n.Feeds.TimeoutChanged(next.ReplTimeout)
 	}
 	if slices.Contains(changed, "repl-backlog-size") {
-		n.stream.Backlog().Resize(uint64(next.ReplBacklogSize))
+		n.Stream.Backlog().Resize(uint64(next.ReplBacklogSize))
 	}
 	if slices.Contains(changed, "client-output-buffer-limit") {
-		n.stream.Backlog().SetLimits(replicaLimits(next))
+		n.Stream.Backlog().SetLimits(replicaLimits(next))
 	}
 	if slices.Contains(changed, "notify-keyspace-events") {
 		n.setEvents(next.NotifyKeyspaceEvents)
@@ -128,9 +128,9 @@ func (n *Node) configChanged(next *conf.NodeConfig, changed []string) error {
 	}
 	if slices.Contains(changed, "write-acks") {
 		if next.WriteAcks > 0 {
-			n.stream.Activate()
+			n.Stream.Activate()
 		}
-		n.confirm.SetCount(next.WriteAcks)
+		n.Confirm.SetCount(next.WriteAcks)
 		n.gate.announceHolders()
 	}
 	return nil
@@ -144,7 +144,7 @@ func (n *Node) tryChange(next *conf.NodeConfig, changed []string) error {
 			return &conf.SetError{Name: "dir", Err: err}
 		}
 	}
-	if err := n.dirs.Change(next, changed, &n.role.State); err != nil {
+	if err := n.dirs.Change(next, changed, &n.Role); err != nil {
 		return err
 	}
 	if err := n.ports.fitMoreClients(next.MaxClients); err != nil {
@@ -170,7 +170,7 @@ func (n *Node) tryChange(next *conf.NodeConfig, changed []string) error {
 	if err != nil {
 		n.ports.tls.Store(before)
 		if scored {
-			_ = n.applyScore(n.cfg(), n.role.Kind)
+			_ = n.applyScore(n.Config(), n.Role.Kind)
 		}
 	}
 	return err
@@ -216,13 +216,13 @@ func configResetStat(s *session, x *commands.Ctx) {
 	n := s.node
 	now := n.generalStats()
 	n.beforeReset = n.totals(&now)
-	n.store.ResetStats()
+	n.Store.ResetStats()
 	n.compactor.ResetStats()
-	n.feeds.ResetStats()
+	n.Feeds.ResetStats()
 	n.gate.stats.Reset()
 	n.clients.overOutputLimit.Store(0)
 	n.scripts.Evicted = 0
-	n.stats, n.timing.turns = info.Counters{}, latency.Turns{}
+	n.Counters, n.timing.turns = info.Counters{}, latency.Turns{}
 	n.rates.begin(n.generalStats(), time.Now())
 	clear(n.errors)
 	for i := range n.commands.handlers {
@@ -236,22 +236,22 @@ func configRewrite(s *session, x *commands.Ctx) { s.node.rewriteFor(x, false) }
 
 // rewriteFor writes the settings to the configuration file and replies whether that worked.
 func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
-	next, err := n.settings.AfterRewrite()
+	next, err := n.Settings.AfterRewrite()
 	if err == nil {
-		err = userconf.Keep(n.settings, n.users, next, usersIn)
+		err = userconf.Keep(n.Settings, n.users, next, usersIn)
 	}
 	if err == nil {
-		err = n.settings.Rewrite(all)
+		err = n.Settings.Rewrite(all)
 	}
 	switch {
 	case errors.Is(err, conf.ErrNoFile):
 		x.Err("ERR " + err.Error())
 	case err != nil:
-		n.log.Warn("CONFIG REWRITE failed: " + err.Error())
+		n.Log.Warn("CONFIG REWRITE failed: " + err.Error())
 		x.Err("ERR Rewriting config file: " + err.Error())
 	default:
-		n.log.Info("CONFIG REWRITE executed with success.")
-		usersIn(n.cfg()).WarnOfUnsaved(n.users, n.log)
+		n.Log.Info("CONFIG REWRITE executed with success.")
+		usersIn(n.Config()).WarnOfUnsaved(n.users, n.Log)
 		n.setup.ShareSave(setup.SavedConfig, "")
 		x.OK()
 	}

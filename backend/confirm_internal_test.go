@@ -28,7 +28,7 @@ func atRest(t testing.TB, flags ...string) *Node {
 // whatever the new history confirms.
 func TestNothingIsConfirmedWhileClientsAreDropped(t *testing.T) {
 	n := atRest(t)
-	n.role.snapshot.Store(&role.State{Kind: role.Replica})
+	n.SharedRole.Store(&role.State{Kind: role.Replica})
 	n.gate.readable.Store(100)
 	n.gate.dropping.Store(1)
 	if got := n.gate.confirmed(); got != 0 {

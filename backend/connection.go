@@ -102,7 +102,7 @@ func hello(s *session, x *commands.Ctx) {
 
 func (s *session) greet(x *commands.Ctx) {
 	name := "replica"
-	if s.node.role.Kind == role.Master {
+	if s.node.Role.Kind == role.Master {
 		name = "master"
 	}
 	x.Map(7)
@@ -127,7 +127,7 @@ func selectDB(s *session, x *commands.Ctx) {
 	switch {
 	case !ok:
 		x.Err(errNotInt)
-	case v < 0 || v >= int64(s.node.cfg().Databases):
+	case v < 0 || v >= int64(s.node.Config().Databases):
 		x.Err("ERR DB index is out of range")
 	default:
 		s.db = int(v)

@@ -30,7 +30,7 @@ const (
 
 // listenControl opens the control port on every address on which the node serves clients.
 func (n *Node) listenControl() (*controlport.Server, error) {
-	cfg := n.cfg()
+	cfg := n.Config()
 	port := cfg.EffectiveControlPort()
 	if port > 65535 {
 		return nil, fmt.Errorf("control-port would be %d (port %d + 10000): set control-port to a free port below 65536", port, cfg.Port)
@@ -39,7 +39,7 @@ func (n *Node) listenControl() (*controlport.Server, error) {
 	for _, host := range bindable(cfg) {
 		addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(port)))
 	}
-	return controlport.Listen(addrs, controlport.Config{TLS: n.ports.controlTLS, Refuse: n.protected, Slots: &n.ports.slots, Serve: n.serveControl, Log: n.log})
+	return controlport.Listen(addrs, controlport.Config{TLS: n.ports.controlTLS, Refuse: n.protected, Slots: &n.ports.slots, Serve: n.serveControl, Log: n.Log})
 }
 
 // serveControl answers the requests on one connection to the control port until the peer closes it, is
@@ -49,7 +49,7 @@ func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
 	s := controlSession{node: n, slot: slot, addr: conn.RemoteAddr().String(), user: n.users.Default(), authed: n.users.Open()}
 	defer n.logins.forget(&s)
 	defer s.declare(false)
-	defer n.role.soleSentinel.Closed(&s)
+	defer n.roles.soleSentinel.Closed(&s)
 	buf := make([]byte, 0, 4096)
 	for {
 		_ = conn.SetReadDeadline(time.Now().Add(controlIdle))
@@ -140,9 +140,9 @@ func (s *controlSession) dispatch(args [][]byte) {
 	case name == "ping":
 		s.out = resp.AppendSimple(s.out, "PONG")
 	case name == "info":
-		if n := s.node; n.mu.TryLock() {
+		if n := s.node; n.Mu.TryLock() {
 			n.collectStatsFor(args[1:])
-			n.mu.Unlock()
+			n.Mu.Unlock()
 		}
 		s.out = resp.AppendBulkString(s.out, s.node.info(args[1:]))
 	case name == "script" && len(args) == 2 && strings.EqualFold(string(args[1]), "kill"):
@@ -252,15 +252,15 @@ func (s *controlSession) request(args []string, order member.Order) {
 // and that the node may accept the request.
 func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 	n := s.node
-	p := n.role.snapshot.Load().Promise
+	p := n.SharedRole.Load().Promise
 	if p.Group != "" && p.Group != r.Group {
 		return fmt.Errorf("%w: %s", role.ErrWrongGroup, p.Group)
 	}
-	if err := n.role.founding.Admit(order, p, time.Now()); err != nil {
+	if err := n.roles.founding.Admit(order, p, time.Now()); err != nil {
 		return err
 	}
 	if p.Founding != "" && order.Founding == p.Founding && !order.Force && r.Command != protocol.Release {
-		if err := n.role.soleSentinel.Admit(s, len(n.joiner.Sentinels().Addrs), time.Now()); err != nil {
+		if err := n.roles.soleSentinel.Admit(s, len(n.joiner.Sentinels().Addrs), time.Now()); err != nil {
 			return err
 		}
 	}
@@ -281,15 +281,15 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 		n.joiner.SetNodes(r.Addrs)
 		return s.ok(nil)
 	case protocol.Resyncs:
-		n.feeds.LimitResyncs(r.Limit)
+		n.Feeds.LimitResyncs(r.Limit)
 		return s.ok(nil)
 	case protocol.Features:
 		n.features.Learn(r.Features)
 		return s.ok(nil)
 	case protocol.Release:
-		return s.ok(n.role.release(order.Founding))
+		return s.ok(n.roles.release(order.Founding))
 	case protocol.Retain:
-		n.stream.Backlog().Retain(r.Needs)
+		n.Stream.Backlog().Retain(r.Needs)
 		n.observer.ready.catchUp.Report(r.Needs)
 		return s.ok(nil)
 	case protocol.EndScript:
@@ -306,7 +306,7 @@ func (s *controlSession) awaitRoleChange(r *protocol.Request) error {
 		n.observer.vitals.Waiters.NoteRefusal()
 		return err
 	}
-	err := n.observer.vitals.Waiters.Obey(func() error { return own.changeRole(r) }, n.tasks.Go, n.observer.vitals.Delays)
+	err := n.observer.vitals.Waiters.Obey(func() error { return own.changeRole(r) }, n.Tasks.Go, n.observer.vitals.Delays)
 	if err == nil {
 		s.out = append(s.out, own.out...)
 	}
@@ -321,8 +321,8 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 		return err
 	}
 	defer n.features.EndOrder()
-	if !n.fitness.ObeysWhileLoading(r.Command) && n.loading.Active() {
-		if r.Command == protocol.Seal && r.Epoch > n.role.snapshot.Load().Epoch {
+	if !n.Fitness.ObeysWhileLoading(r.Command) && n.Loading.Load() {
+		if r.Command == protocol.Seal && r.Epoch > n.SharedRole.Load().Epoch {
 			n.cancelRewind(r.Epoch)
 		}
 		// The node does not know its replication position until it has loaded its data. It returns an
@@ -334,16 +334,16 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 	case protocol.Seal:
 		return s.seal(r)
 	case protocol.Promote:
-		if n.shutdown.begun() && n.role.snapshot.Load().Kind != role.Master {
+		if n.shutdown.begun() && n.SharedRole.Load().Kind != role.Master {
 			return fmt.Errorf("%s %w", protocol.NotMaster, errEnding)
 		}
-		return s.ok(n.role.promote(r.Group, r.Epoch, r.RunID, holders))
+		return s.ok(n.roles.promote(r.Group, r.Epoch, r.RunID, holders))
 	case protocol.Follow:
-		return s.ok(n.role.follow(r.Group, r.Epoch, r.Host, r.Port))
+		return s.ok(n.roles.follow(r.Group, r.Epoch, r.Host, r.Port))
 	case protocol.Holders:
-		return s.ok(n.role.changeHolders(r.Group, r.Epoch, holders))
+		return s.ok(n.roles.changeHolders(r.Group, r.Epoch, holders))
 	}
-	offset, err := n.role.drain(r.Group, r.Epoch)
+	offset, err := n.roles.drain(r.Group, r.Epoch)
 	if err == nil {
 		s.out = resp.AppendInt(s.out, int64(offset))
 	}
@@ -352,14 +352,14 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 
 func (s *controlSession) seal(r *protocol.Request) error {
 	n := s.node
-	err := n.role.seal(r.Group, r.Epoch)
+	err := n.roles.seal(r.Group, r.Epoch)
 	if n.watchdog.RestartDue() {
 		return watchdog.ErrRestarting // the node is about to restart and lose its in-memory data, so it must not report that data's replication position
 	}
 	if err != nil {
 		return err
 	}
-	reply := n.role.sealReply()
+	reply := n.roles.sealReply()
 	if err := sealForReleased(reply); err != nil && !r.KnowsProgress {
 		return err
 	}

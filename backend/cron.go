@@ -31,7 +31,7 @@ func (n *Node) cron() {
 	var rested <-chan struct{}
 	for {
 		select {
-		case <-n.tasks.Context().Done():
+		case <-n.Tasks.Context().Done():
 			return
 		case <-n.memory.evictMore:
 			n.evictNow()
@@ -39,7 +39,7 @@ func (n *Node) cron() {
 		case <-timer.C:
 		case <-rested:
 		}
-		cfg, hz, now := n.cfg(), int(n.hz.Load()), time.Now()
+		cfg, hz, now := n.Config(), int(n.hz.Load()), time.Now()
 		period, e := time.Second/time.Duration(hz), effortOf(cfg.ActiveExpireEffort, hz)
 		if pace.Passed(turned, period) {
 			turned = now
@@ -68,8 +68,8 @@ const idlePeriod = time.Second
 // untilNext returns how long cron sleeps: until the next tick or the next fast expire cycle. If the node is
 // idle, it also returns a channel that the next command closes.
 func (n *Node) untilNext(period time.Duration, e effort) (wait time.Duration, rested <-chan struct{}) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	if rested = n.rest.turn(n.hasWork()); rested != nil {
 		return pace.Until(max(period, idlePeriod)), rested
 	}
@@ -83,31 +83,31 @@ func (n *Node) untilNext(period time.Duration, e effort) (wait time.Duration, re
 // hasWork reports whether the next cron tick may have work even if no command runs before it. The engine
 // lock is held.
 func (n *Node) hasWork() bool {
-	for i := range n.store.Databases() {
-		if db := n.store.DB(i); db.Expires() > 0 || db.ExpiringHashes() > 0 {
+	for i := range n.Store.Databases() {
+		if db := n.Store.DB(i); db.Expires() > 0 || db.ExpiringHashes() > 0 {
 			return true
 		}
 	}
-	return n.rest.untidy || n.compactor.Busy() || n.pause.until != 0 || len(n.expiry.ownKeys) > 0
+	return n.rest.untidy || n.compactor.Busy() || n.PausedUntil != 0 || len(n.expiry.ownKeys) > 0
 }
 
 func (n *Node) everySecond() {
-	n.ages.Note(n.stream.Published(), time.Now())
+	n.ages.Note(n.Stream.Published(), time.Now())
 	n.clients.sweep(n.ports.server)
 	n.compactor.decay()
-	n.stream.Backlog().Decay()
+	n.Stream.Backlog().Decay()
 	n.refreshMemory()
 	n.targets.Sweep(time.Now().Add(-migrate.Idle))
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.shutdown.stopped {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if n.Stopped {
 		return
 	}
 	n.limitTables()
 	n.forgetStreamIfDue()
 	n.refreshFeatures()
 	n.setup.AnnounceIfDue()
-	n.observer.ready.noteHolder(n.stream)
+	n.observer.ready.noteHolder(n.Stream)
 	n.saves.SaveIfDue()
 	n.aof.RewriteIfDue()
 	n.rates.take(n.generalStats())
@@ -123,51 +123,51 @@ const tidySlice = 1000
 func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 	cycle, expiring, tidying, first := e.cycle(), true, true, true
 	for began := time.Now(); expiring || tidying; {
-		n.mu.Lock()
-		if n.shutdown.stopped || n.debug.cronPaused {
-			n.mu.Unlock()
+		n.Mu.Lock()
+		if n.Stopped || n.CronPaused {
+			n.Mu.Unlock()
 			return
 		}
 		n.tick()
 		n.clock.announceStep()
 		n.pauseForDisk()
-		n.hz.Store(int32(cronFrequency(n.cfg(), len(n.clients.all))))
+		n.hz.Store(int32(cronFrequency(n.Config(), len(n.clients.all))))
 		took := time.Since(began)
 		if tidying {
 			n.rest.untidy = n.tidy()
 			tidying = n.rest.untidy && took < budget
 		}
-		if n.expiry.grace.endIfDue(&n.role.State) {
+		if n.expiry.grace.endIfDue(&n.Role) {
 			n.refreshFlags()
 		}
 		expiring = expiring && n.expireSlowly(cycle, took, e)
 		n.expireOwn()
-		n.reportedReads.Apply(n.store)
+		n.reportedReads.Apply(n.Store)
 		if n.memory.limited() {
 			n.makeRoom() // needed on a replica, where the master's commands use memory without triggering eviction
 		}
-		if ping && n.unit.Leads && n.feeds.Any() {
+		if ping && n.Unit.Leads && n.Feeds.Any() {
 			n.clock.heartbeat()
 			ping = false
 		}
 		n.serveReady()
-		n.tracker.limit(n.cfg().TrackingTableMaxKeys)
+		n.tracker.limit(n.Config().TrackingTableMaxKeys)
 		n.tracker.broadcast()
-		n.timing.turns.AddCron(n.timing.uptime()-n.timing.clock, first)
+		n.timing.turns.AddCron(n.Uptime()-n.timing.clock, first)
 		first = false
-		wake := n.unit.Publish()
-		n.mu.Unlock()
+		wake := n.Unit.Publish()
+		n.Mu.Unlock()
 		if wake {
-			n.stream.Wake()
+			n.Stream.Wake()
 		}
 	}
 }
 
 // tidy does one step of lazy freeing and rehashing. It reports whether work remains.
 func (n *Node) tidy() (more bool) {
-	more = n.store.Tidy(tidySlice)
-	if n.cfg().ActiveRehashing {
-		more = n.store.Rehash(tidySlice) || more
+	more = n.Store.Tidy(tidySlice)
+	if n.Config().ActiveRehashing {
+		more = n.Store.Rehash(tidySlice) || more
 	}
 	return more
 }

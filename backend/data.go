@@ -14,7 +14,7 @@ import (
 
 // newStore creates an empty store with this node's settings.
 func (n *Node) newStore() (*store.Store, error) {
-	cfg := n.cfg()
+	cfg := n.Config()
 	s, err := store.New(cfg.Databases)
 	if err != nil {
 		return nil, err
@@ -27,10 +27,8 @@ func (n *Node) newStore() (*store.Store, error) {
 	return s, nil
 }
 
-// connectStore installs the node's hooks in its current store, and passes the store to the subsystems
-// that use it.
+// connectStore installs the node's hooks in its current store.
 func (n *Node) connectStore(s *store.Store) {
-	n.pressure.store, n.compactor.store = s, s
 	n.useScanOrder(s.ScanOrder())
 	s.Hooks = store.Hooks{
 		Changed:  n.keyChanged,
@@ -63,9 +61,9 @@ func looksAtAny(c *command.Command) bool { return c.Name == "scan" || c.Name == 
 // keyChanged for the same key right afterward.
 func (n *Node) expired(db int, key []byte) {
 	n.expiry.reporting = true
-	n.unit.AddAlone(db, [][]byte{deletionWord(n.ctx.options.LazyExpire), key})
+	n.Unit.AddAlone(db, [][]byte{deletionWord(n.ctx.options.LazyExpire), key})
 	if s := n.current.client; s != nil && s.last != nil && looksAtAny(s.last.cmd) {
-		n.unit.Cut() // replicate each expired key that SCAN or RANDOMKEY finds separately, not as one transaction
+		n.Unit.Cut() // replicate each expired key that SCAN or RANDOMKEY finds separately, not as one transaction
 	}
 	if n.hub.events.keyspace || n.hub.events.keyevent {
 		n.hub.notify(commands.Expired, "expired", db, key)
@@ -78,7 +76,7 @@ func (n *Node) fieldsExpired(db int, key []byte, fields [][]byte, last bool) {
 	x := &n.expiry
 	x.reporting = true
 	x.hdel = append(append(x.hdel[:0], hdelWord, key), fields...)
-	n.unit.AddAlone(db, x.hdel)
+	n.Unit.AddAlone(db, x.hdel)
 	if clear(x.hdel); len(fields) > expireSlice {
 		x.hdel = nil
 	}
@@ -124,26 +122,26 @@ func (n *Node) keyChanged(db int, key []byte) {
 	n.blocking.keyChanged(db, key)
 	switch {
 	case n.applying: // the change comes from the master; its replication offset is recorded when the command ends
-		n.unit.Keys.Touch(db, key)
-	case n.unit.Leads: // a change that this node makes as the master
-		n.unit.Keys.Touch(db, key)
-		n.unit.EndWithout()
+		n.Unit.Keys.Touch(db, key)
+	case n.Unit.Leads: // a change that this node makes as the master
+		n.Unit.Keys.Touch(db, key)
+		n.Unit.EndWithout()
 	}
-	if n.role.Kind == role.Replica {
+	if n.Role.Kind == role.Replica {
 		n.rememberOwn(db, key)
 	}
 }
 
 // replaceStore replaces the current store by fresh and returns the old one. The engine lock is held.
 func (n *Node) replaceStore(fresh *store.Store) (old *store.Store) {
-	old = n.store
-	n.store, fresh.Stats = fresh, old.Stats
+	old = n.Store
+	n.Store, fresh.Stats = fresh, old.Stats
 	n.expiry.ownKeys = nil
 	n.links.replies.Forget()
 	n.connectStore(fresh)
 	n.refreshFeatures()
 	n.limitTables()
-	fresh.SetNow(n.clock.now)
+	fresh.SetNow(n.DataNow)
 	n.refreshFlags()
 	n.flushed(-1)
 	return old

@@ -26,7 +26,6 @@ const debugRefused = "ERR DEBUG command not allowed. If the enable-debug-command
 
 // debugState holds what subcommands of DEBUG have set. The engine lock guards it.
 type debugState struct {
-	cronPaused     bool // PAUSE-CRON 1: no periodic work
 	rigidTables    bool // DICT-RESIZING 0: hash tables grow only when they must
 	noActiveExpiry bool // SET-ACTIVE-EXPIRE 0: expired keys are deleted only when accessed
 	sessions       int  // number of Lua debugger sessions that run on a copy of the data
@@ -46,7 +45,7 @@ var debugCommands = map[string]debugCommand{
 	"reload":                     {-1, debugReload},
 	"change-repl-id":             {1, debugChangeReplID},
 	"set-active-expire":          {2, debugActiveExpire},
-	"pause-cron":                 {2, func(s *session, x *commands.Ctx) { s.node.debug.cronPaused = string(x.Args[2]) != "0"; x.OK() }},
+	"pause-cron":                 {2, func(s *session, x *commands.Ctx) { s.node.CronPaused = string(x.Args[2]) != "0"; x.OK() }},
 	"config-rewrite-force-all":   {1, func(s *session, x *commands.Ctx) { s.node.rewriteFor(x, true) }},
 	"segfault":                   {1, func(_ *session, x *commands.Ctx) { _ = unix.Kill(os.Getpid(), unix.SIGSEGV); x.OK() }},
 	"jmap":                       {1, debugNothing},
@@ -57,7 +56,7 @@ var debugCommands = map[string]debugCommand{
 	"stringmatch-len":            {3, debugMatch},
 	"replicate":                  {-2, debugReplicate},
 	"replybuffer":                {-2, debugNothing}, // nothing to tune: reply buffers belong to the event loops and have a fixed size
-	"log":                        {-2, func(s *session, x *commands.Ctx) { s.node.log.Warn("DEBUG LOG: " + clip(x.Args[2])); x.OK() }},
+	"log":                        {-2, func(s *session, x *commands.Ctx) { s.node.Log.Warn("DEBUG LOG: " + clip(x.Args[2])); x.OK() }},
 	"error":                      {2, func(_ *session, x *commands.Ctx) { x.Err(string(x.Args[2])) }},
 	"protocol":                   {2, debugProtocol},
 }
@@ -90,9 +89,9 @@ func debugProtocol(s *session, x *commands.Ctx) {
 
 // debugObject implements DEBUG OBJECT, also for an expired key.
 func debugObject(s *session, x *commands.Ctx) {
-	s.node.store.SetExpiry(store.ExpiryIgnore)
+	s.node.Store.SetExpiry(store.ExpiryIgnore)
 	defer s.node.refreshFlags()
-	debugcmd.Object(x, s.node.cfg().ListMaxListpackSize)
+	debugcmd.Object(x, s.node.Config().ListMaxListpackSize)
 }
 
 // debugResizing implements DEBUG DICT-RESIZING 0|1. With 0, hash tables grow only when they are full.
@@ -105,7 +104,7 @@ func debugResizing(s *session, x *commands.Ctx) {
 // debugListpack prints the elements of a compact value to the log.
 func debugListpack(s *session, x *commands.Ctx) {
 	if elements, dump, ok := debugcmd.Listpack(x); ok {
-		s.node.log.Info("DEBUG LISTPACK", "key", clip(x.Args[2]), "elements", elements, "dump", fmt.Sprintf("%q", dump))
+		s.node.Log.Info("DEBUG LISTPACK", "key", clip(x.Args[2]), "elements", elements, "dump", fmt.Sprintf("%q", dump))
 	}
 }
 
@@ -117,7 +116,7 @@ func (s *session) isTrusted(setting string) bool {
 // debug implements DEBUG. It checks that enable-debug-command permits this client, and runs the
 // subcommand.
 func debug(s *session, x *commands.Ctx) {
-	if !s.isTrusted(s.node.cfg().EnableDebugCommand) {
+	if !s.isTrusted(s.node.Config().EnableDebugCommand) {
 		x.Err(debugRefused)
 		return
 	}
@@ -136,8 +135,8 @@ func debug(s *session, x *commands.Ctx) {
 
 // debugReplicate sends a command to the replicas without executing it here.
 func debugReplicate(s *session, x *commands.Ctx) {
-	if n := s.node; n.unit.Leads {
-		n.unit.Add(s.db, x.Args[2:])
+	if n := s.node; n.Unit.Leads {
+		n.Unit.Add(s.db, x.Args[2:])
 	}
 	x.OK()
 }
@@ -157,9 +156,9 @@ func debugSleep(_ *session, x *commands.Ctx) {
 // debugChangeReplID makes every replica resync in full.
 func debugChangeReplID(s *session, x *commands.Ctx) {
 	n := s.node
-	n.log.Warn("Changing replication IDs after receiving change-repl-id")
-	h := n.stream.History()
-	n.stream.Reset(repl.NewHistory(repl.NewID(), h.DataEpoch(), n.stream.Offset()), n.stream.Offset(), -1)
+	n.Log.Warn("Changing replication IDs after receiving change-repl-id")
+	h := n.Stream.History()
+	n.Stream.Reset(repl.NewHistory(repl.NewID(), h.DataEpoch(), n.Stream.Offset()), n.Stream.Offset(), -1)
 	n.gate.announceHolders()
 	x.OK()
 }

@@ -39,21 +39,21 @@ func debugReload(s *session, x *commands.Ctx) {
 			return
 		}
 	}
-	if !x.Affords(2 * s.node.store.UsedMemory()) { // twice the data size: once for the snapshot, which is built in memory, and once for the reloaded copy
+	if !x.Affords(2 * s.node.Store.UsedMemory()) { // twice the data size: once for the snapshot, which is built in memory, and once for the reloaded copy
 		return
 	}
-	s.node.mu.Begin(enginelock.Upkeep)
+	s.node.Mu.Begin(enginelock.Upkeep)
 	if err := s.node.reload(how); err != nil {
-		s.node.log.Warn("DEBUG RELOAD failed", "err", err)
+		s.node.Log.Warn("DEBUG RELOAD failed", "err", err)
 		x.Err("ERR Error trying to load the RDB dump, check server logs.")
 		return
 	}
-	s.node.log.Warn("DB reloaded by DEBUG RELOAD")
+	s.node.Log.Warn("DB reloaded by DEBUG RELOAD")
 	x.OK()
 }
 
 func (n *Node) reload(how reloading) error {
-	name := filepath.Join(n.cfg().Dir, n.cfg().DBFilename)
+	name := filepath.Join(n.Config().Dir, n.Config().DBFilename)
 	if !how.noSave {
 		if err := n.saveAtOnce(name); err != nil {
 			return err
@@ -77,8 +77,8 @@ func (n *Node) reload(how reloading) error {
 
 // saveAtOnce writes the snapshot file without releasing the engine lock.
 func (n *Node) saveAtOnce(name string) error {
-	enc := persist.NewEncoder(n.cfg())
-	walk, err := n.store.StartWalk(enc.Entry)
+	enc := persist.NewEncoder(n.Config())
+	walk, err := n.Store.StartWalk(enc.Entry)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (n *Node) addData(fresh *store.Store, info rdb.Info, merge bool) error {
 	if merge {
 		policy = script.Replace
 	} else if err := walkAll(fresh, func(db int, key []byte, _ store.Value, _ int64) error {
-		if n.store.DB(db).Has(key) {
+		if n.Store.DB(db).Has(key) {
 			return errConflict
 		}
 		return nil
@@ -120,11 +120,11 @@ func (n *Node) addData(fresh *store.Store, info rdb.Info, merge bool) error {
 		if payload, err = rdb.AppendDump(payload[:0], v); err != nil {
 			return err
 		}
-		copied, err := rdb.Undump(n.store, payload, rdb.Undumping{})
+		copied, err := rdb.Undump(n.Store, payload, rdb.Undumping{})
 		if err != nil {
 			return err
 		}
-		return copied.Put(n.store.DB(db), bytes.Clone(key), expire)
+		return copied.Put(n.Store.DB(db), bytes.Clone(key), expire)
 	})
 }
 

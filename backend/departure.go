@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 )
@@ -41,7 +41,7 @@ func (d *departure) noteProbe(stopping bool) {
 // that is not the master of a group.
 func (d *departure) await(ctx context.Context, m *roleManager, limit time.Duration) {
 	m.Mu.Lock() // this waits for a running script, during which the node would refuse a switchover
-	leads := m.Managed && m.Kind == role.Master
+	leads := m.Role.Managed && m.Role.Kind == role.Master
 	m.Mu.Unlock()
 	if !leads || limit == 0 || !d.hasLeader() {
 		return
@@ -50,7 +50,7 @@ func (d *departure) await(ctx context.Context, m *roleManager, limit time.Durati
 	d.reported.Store(nil)
 	ctx, cancel := context.WithTimeout(ctx, min(limit, departureLimit))
 	defer cancel()
-	for m.snapshot.Load().Kind == role.Master || m.demotion.pending() {
+	for m.SharedRole.Load().Kind == role.Master || m.demotion.pending() {
 		if errors.Is(context.Cause(ctx), errAborted) {
 			return
 		}
@@ -58,14 +58,14 @@ func (d *departure) await(ctx context.Context, m *roleManager, limit time.Durati
 			m.Log.Warn("Shutting down without a switchover: " + obstacle)
 			return
 		}
-		_ = nodeenv.Sleep(ctx, 2*time.Millisecond)
+		_ = engine.Sleep(ctx, 2*time.Millisecond)
 	}
-	m.Log.Info("Another node has taken over as master", "master", m.snapshot.Load().Master)
+	m.Log.Info("Another node has taken over as master", "master", m.SharedRole.Load().Master)
 }
 
 // obstacle returns the reason to stop waiting for a switchover, or "" if one may still complete.
 func (d *departure) obstacle(ctx context.Context, m *roleManager) string {
-	st, reported := m.snapshot.Load(), d.reported.Load()
+	st, reported := m.SharedRole.Load(), d.reported.Load()
 	online := func(r repl.ReplicaInfo) bool { return r.State == repl.FeedOnline }
 	switch {
 	case ctx.Err() != nil:
@@ -74,7 +74,7 @@ func (d *departure) obstacle(ctx context.Context, m *roleManager) string {
 		return "the sentinels have no leader that reaches this node"
 	case reported == nil: // even without a replica, the leader must learn that this is not a crash
 	case !st.Serving: // a switchover is in progress
-	case !slices.ContainsFunc(m.feeds.Replicas(), online):
+	case !slices.ContainsFunc(m.Feeds.Replicas(), online):
 		return "no replica is connected"
 	case time.Since(*reported) > switchoverStart:
 		return "the sentinels have found no replica that can take over"

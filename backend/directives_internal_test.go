@@ -26,7 +26,7 @@ func TestDirectivesOfLFU(t *testing.T) {
 	for range 50 {
 		execute(n, "GET k")
 	}
-	n.store.SetNow(n.now + time.Hour.Milliseconds())
+	n.Store.SetNow(n.Now + time.Hour.Milliseconds())
 	if got, want := execute(n, "OBJECT FREQ k"), fmt.Sprint(":", 5+50-60/5); got != want {
 		t.Errorf("the counter is %s, want %s", got, want)
 	}
@@ -42,8 +42,8 @@ func TestMoreSamplesEvictTheBestKey(t *testing.T) {
 			for i := range 30 {
 				execute(n, "SET %d:%d v", round, i)
 			}
-			n.store.DB(0).SetIdle(fmt.Appendf(nil, "%d:0", round), 1000)
-			if n.store.Evict(); execute(n, "EXISTS %d:0", round) == ":0" {
+			n.Store.DB(0).SetIdle(fmt.Appendf(nil, "%d:0", round), 1000)
+			if n.Store.Evict(); execute(n, "EXISTS %d:0", round) == ":0" {
 				hits++
 			}
 		}
@@ -71,14 +71,14 @@ func TestTenacityBoundsEviction(t *testing.T) {
 func TestActiveRehashing(t *testing.T) {
 	t.Parallel()
 	n := atRest(t)
-	for i := 0; i < 1000 || !n.store.Rehash(1); i++ {
+	for i := 0; i < 1000 || !n.Store.Rehash(1); i++ {
 		execute(n, "SET %d v", i)
 	}
 	for _, value := range []string{"no", "yes"} {
 		execute(n, "CONFIG SET activerehashing %s", value)
 		for n.tidy() {
 		}
-		if unfinished := n.store.Rehash(1); unfinished != (value == "no") {
+		if unfinished := n.Store.Rehash(1); unfinished != (value == "no") {
 			t.Errorf("activerehashing %s: the table is still being moved: %v", value, unfinished)
 		}
 	}
@@ -93,7 +93,7 @@ func TestExpireEffortEnlargesTheSample(t *testing.T) {
 	}
 	looked := func(effort int) int {
 		execute(n, "CONFIG SET active-expire-effort %d", effort)
-		cycle := effortOf(n.cfg().ActiveExpireEffort, 10).cycle()
+		cycle := effortOf(n.Config().ActiveExpireEffort, 10).cycle()
 		n.expireSome(cycle)
 		return int(cycle.Looked)
 	}
@@ -104,7 +104,7 @@ func TestExpireEffortEnlargesTheSample(t *testing.T) {
 
 // LoopCount returns how many event loops have had a client.
 func (n *Node) LoopCount() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	return len(n.ports.server.Loops())
 }

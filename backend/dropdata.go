@@ -60,14 +60,14 @@ func (r *resync) dropInstead(ctx context.Context, noRoom error) (repl.Loaded, er
 // snapshot. In that case a new AOF base file would not fit beside the old files either.
 func (r *resync) makeRoomForLog() {
 	n := r.n
-	n.mu.Lock()
-	dir, stopped := n.aof.Dir(), n.cfg().AppendOnly && !n.aof.Enabled()
-	n.mu.Unlock()
+	n.Mu.Lock()
+	dir, stopped := n.aof.Dir(), n.Config().AppendOnly && !n.aof.Enabled()
+	n.Mu.Unlock()
 	if !stopped || !n.upstream.diskFull.Load() {
 		return
 	}
 	if err := dir.Discard(); err != nil {
-		n.log.Warn("Cannot remove the old append-only files after a full resync: the disk may have no room for the new ones", "err", err)
+		n.Log.Warn("Cannot remove the old append-only files after a full resync: the disk may have no room for the new ones", "err", err)
 	}
 }
 
@@ -102,17 +102,17 @@ func (r *resync) askSpare(ctx context.Context) error {
 func replconfSpare(s *session, x *commands.Ctx) {
 	n, asker := s.node, string(x.Args[3])
 	offset, err := strconv.ParseUint(string(x.Args[4]), 10, 64)
-	pairs, agreed := n.confirm.Pairs()
+	pairs, agreed := n.Confirm.Pairs()
 	switch {
 	case err != nil:
 		x.Err(errNotInt)
-	case string(x.Args[2]) != n.runID:
+	case string(x.Args[2]) != n.RunID:
 		x.Simple("the master was restarted")
-	case n.role.Kind == role.Replica && n.upstream.connected() && !n.role.Managed:
+	case n.Role.Kind == role.Replica && n.upstream.connected() && !n.Role.Managed:
 		x.OK() // the asking node may drop its data: this node is itself a replica, so both this node and its master have a copy
-	case !n.role.Serving || !agreed:
+	case !n.Role.Serving || !agreed:
 		x.Simple("the master does not serve")
-	case !slices.ContainsFunc(n.feeds.Replicas(), func(r repl.ReplicaInfo) bool { return r.Incarnation != asker && hasCopy(r, offset) }):
+	case !slices.ContainsFunc(n.Feeds.Replicas(), func(r repl.ReplicaInfo) bool { return r.Incarnation != asker && hasCopy(r, offset) }):
 		x.Simple("no other replica has a complete copy")
 	case slices.ContainsFunc(pairs, func(h repl.Holders) bool { return slices.Contains(h.Members, asker) }):
 		x.Simple("it is still one of the holders (the replicas that acknowledge writes)")
@@ -136,9 +136,9 @@ func nativeDropData(s *session, x *commands.Ctx) {
 		x.Err("ERR HOLDFAST DROPDATA is for a replica that refuses its master's snapshot; this node has not refused a snapshot")
 		return
 	}
-	n.log.Warn("An operator allows this node to drop its data for a full resync (HOLDFAST DROPDATA), even if no other replica has a complete copy", "client", s.addr)
+	n.Log.Warn("An operator allows this node to drop its data for a full resync (HOLDFAST DROPDATA), even if no other replica has a complete copy", "client", s.addr)
 	n.upstream.mayDrop.Store(true)
-	n.tasks.Go(n.role.restartUpstream) // reconnect to the master now instead of after the retry delay
+	n.Tasks.Go(n.roles.restartUpstream) // reconnect to the master now instead of after the retry delay
 	x.OK()
 }
 
@@ -153,10 +153,10 @@ var (
 // it saves to disk any writes that it has and the master lacks.
 func (r *resync) mayDiscard(at protocol.Position) error {
 	n, m := r.n, r.Master
-	n.mu.Lock()
-	own, managed := n.stream.Position(), n.role.Managed
-	n.mu.Unlock()
-	if had, dropped := n.fitness.Dropped(); dropped { // the data was dropped from memory but is still on disk, so its position still counts
+	n.Mu.Lock()
+	own, managed := n.Stream.Position(), n.Role.Managed
+	n.Mu.Unlock()
+	if had, dropped := n.Fitness.Dropped(); dropped { // the data was dropped from memory but is still on disk, so its position still counts
 		own = had
 	}
 	switch {
@@ -174,7 +174,7 @@ func (r *resync) mayDiscard(at protocol.Position) error {
 	switch {
 	case err == nil:
 	case n.upstream.mayDrop.Load():
-		n.log.Error("Discarding writes that the master lacks without saving them, as allowed by HOLDFAST DROPDATA", "err", err)
+		n.Log.Error("Discarding writes that the master lacks without saving them, as allowed by HOLDFAST DROPDATA", "err", err)
 	default:
 		return fmt.Errorf("%w. Make room on the disk, or send the node HOLDFAST DROPDATA", err)
 	}

@@ -62,11 +62,11 @@ func (n *Node) limitMemory(cfg *conf.NodeConfig) {
 func (n *Node) limitTables() {
 	switch {
 	case n.debug.rigidTables:
-		n.store.SetTableLimit(1)
+		n.Store.SetTableLimit(1)
 	case n.memory.limit == 0:
-		n.store.SetTableLimit(0)
+		n.Store.SetTableLimit(0)
 	default:
-		n.store.SetTableLimit(max(n.memory.limit-n.overhead(), 1))
+		n.Store.SetTableLimit(max(n.memory.limit-n.overhead(), 1))
 	}
 }
 
@@ -92,7 +92,7 @@ func (n *Node) overMaxMemory() int64 {
 // makeRoomFor evicts keys before a command and records whether enough memory was freed. Commands inside a
 // script or transaction reuse that result, because no eviction happens between them.
 func (n *Node) makeRoomFor(s *session, x *commands.Ctx) {
-	if !n.memory.limited() && !n.headroom.short || n.mu.Yielded() {
+	if !n.memory.limited() && !n.headroom.short || n.Mu.Yielded() {
 		return
 	}
 	n.pressure.beforeCommand(s)
@@ -112,16 +112,16 @@ const evictionSlice = 16
 // lock is held.
 func (n *Node) makeRoom() (ok bool) {
 	if n.excess() <= 0 {
-		n.memory.overLimit.note(false, n.began)
+		n.memory.overLimit.note(false, n.Began)
 		return true
 	}
-	cfg := n.cfg()
-	if n.role.Kind != role.Master && cfg.ReplicaIgnoreMaxMemory || n.evictionPaused() {
+	cfg := n.Config()
+	if n.Role.Kind != role.Master && cfg.ReplicaIgnoreMaxMemory || n.pressure.evictionPaused() {
 		return true
 	}
 	defer func(began int64) {
-		n.timing.noteEvent("eviction-cycle", time.Duration(n.timing.uptime()-began))
-	}(n.timing.uptime())
+		n.NoteLatency("eviction-cycle", time.Duration(n.Uptime()-began))
+	}(n.Uptime())
 	limit := tenacity(cfg.MaxMemoryTenacity)
 	for began := time.Now(); ; {
 		more, freed := n.evictSome()
@@ -143,23 +143,23 @@ func (n *Node) makeRoom() (ok bool) {
 
 // evictionPaused reports whether eviction is suspended because the data must not change: during CLIENT
 // PAUSE, or while the master hands over its role.
-func (n *Node) evictionPaused() bool { return n.role.Draining || n.pause.until != 0 }
+func (p *pressure) evictionPaused() bool { return p.Role.Draining || p.PausedUntil != 0 }
 
 // evictSome frees part of the lazily deleted values, or evicts a few keys if there are no such values.
 // The first result is false when nothing is left to free.
 func (n *Node) evictSome() (more, freed bool) {
-	if n.store.Reclaim(tidySlice) {
+	if n.Store.Reclaim(tidySlice) {
 		return true, true
 	}
 	if !n.memory.evicts {
 		return false, false
 	}
 	for range evictionSlice {
-		if n.excess() <= 0 || !n.store.Evict() {
+		if n.excess() <= 0 || !n.Store.Evict() {
 			return freed, freed
 		}
 		freed = true
-		if n.store.Reclaim(tidySlice) { // a large evicted value counts as used memory until it is freed, so stop evicting for now
+		if n.Store.Reclaim(tidySlice) { // a large evicted value counts as used memory until it is freed, so stop evicting for now
 			break
 		}
 	}
@@ -188,22 +188,22 @@ func (m *memoryState) evictLater() {
 
 // evictNow continues to evict between commands.
 func (n *Node) evictNow() {
-	n.mu.Lock()
-	if !n.shutdown.stopped && n.memory.limited() {
+	n.Mu.Lock()
+	if !n.Stopped && n.memory.limited() {
 		n.tick()
 		n.makeRoom()
 	}
-	wake := n.unit.Publish()
-	n.mu.Unlock()
+	wake := n.Unit.Publish()
+	n.Mu.Unlock()
 	if wake {
-		n.stream.Wake()
+		n.Stream.Wake()
 	}
 }
 
 // evicted replicates the eviction of a key as a separate DEL or UNLINK, and publishes its keyspace
 // event. The store calls keyChanged for the same key right afterward.
 func (n *Node) evicted(db int, key []byte) {
-	n.unit.AddAlone(db, [][]byte{deletionWord(n.cfg().LazyEviction), key})
+	n.Unit.AddAlone(db, [][]byte{deletionWord(n.Config().LazyEviction), key})
 	if n.hub.events.keyspace || n.hub.events.keyevent {
 		n.hub.notify(commands.Evicted, "evicted", db, key)
 	}

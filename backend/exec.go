@@ -73,7 +73,7 @@ func (n *Node) countError(text string) {
 	if _, known := n.errors[code]; known || len(n.errors) < errorKinds {
 		n.errors[code]++
 	}
-	n.stats.Errors++
+	n.Counters.Errors++
 }
 
 // call runs a command. All of the command's changes are replicated as one unit, which replicas apply
@@ -91,26 +91,26 @@ func (n *Node) call(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 
 func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	s.last = h
-	n.unit.Begin()
+	n.Unit.Begin()
 	began, before := n.timing.clock, len(x.Out)
 	link, seq := s.linkID, longrequest.Seq(s.request) // saved now, because the proxy's connection may end while a slow script runs
 	if s.noTouch && h.cmd.Name != "touch" {
-		n.store.SetTouch(false)
+		n.Store.SetTouch(false)
 		n.run(s, x, h, args)
-		n.store.SetTouch(true)
+		n.Store.SetTouch(true)
 	} else {
 		n.run(s, x, h, args)
 	}
 	n.timing.turns.Commands += n.timing.clock - began
 	if link != "" && x.Waiting().Keys == nil { // a blocked XREADGROUP may have created its consumer, but has no reply yet and can be sent again
-		if x.Splices.Bytes() > 0 && !n.unit.Empty() {
+		if x.Splices.Bytes() > 0 && !n.Unit.Empty() {
 			x.Inline(before) // copy large values into x.Out, because the reply cache needs the whole reply
 		}
-		n.unit.Sign(replycache.Request{Link: link, Seq: seq, Reply: x.Out[before:]}, h.data != nil)
+		n.Unit.Sign(replycache.Request{Link: link, Seq: seq, Reply: x.Out[before:]}, h.data != nil)
 	}
-	if end := n.unit.End(); end > 0 {
+	if end := n.Unit.End(); end > 0 {
 		s.batch.waitsFor, s.lastWrite = max(s.batch.waitsFor, end), end
-	} else if n.unit.Keys.Pending(s.batch.waitsFor) && s.waiting == nil {
+	} else if n.Unit.Keys.Pending(s.batch.waitsFor) && s.waiting == nil {
 		s.waitForShown(h, args)
 	}
 	if s.strongReads && s.waiting == nil {
@@ -129,9 +129,9 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 		}
 	}
 	began := n.timing.clock
-	before, counted := len(x.Out), n.stats.Errors
+	before, counted := len(x.Out), n.Counters.Errors
 	x.Begin(args)
-	x.Store, x.DBNum, x.DB, x.User = n.store, s.db, n.store.DB(s.db), s.user
+	x.Store, x.DBNum, x.DB, x.User = n.Store, s.db, n.Store.DB(s.db), s.user
 	if h.session != nil {
 		h.session(s, x)
 	} else {
@@ -152,11 +152,11 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 			return
 		}
 	}
-	if n.store.UsedMemory() > n.headroom.dataLimit || n.store.ActiveMemory() > n.headroom.pagesLimit {
+	if n.Store.UsedMemory() > n.headroom.dataLimit || n.Store.ActiveMemory() > n.headroom.pagesLimit {
 		n.remeasure()
 	}
 	if len(x.Out) > before && x.Out[before] == '-' {
-		n.countFailed(h, x.Out[before:], n.stats.Errors == counted)
+		n.countFailed(h, x.Out[before:], n.Counters.Errors == counted)
 	}
 	n.timing.countCall(s, h, args, n.timing.elapsed(began))
 }
@@ -178,12 +178,12 @@ var crlf = []byte("\r\n")
 func (n *Node) propagate(x *commands.Ctx) {
 	e := x.Effects()
 	n.saves.AddChanges(int64(x.Dirty()))
-	borrow := x == &n.ctx.client && !n.inExec // the arguments need no copy if no other command runs before they are replicated
+	borrow := x == &n.ctx.client && !n.InExec // the arguments need no copy if no other command runs before they are replicated
 	switch {
 	case n.muted:
 	case e.Replace():
-		e.Each(func(args [][]byte) { n.unit.AddEffect(x.DBNum, args, borrow) })
+		e.Each(func(args [][]byte) { n.Unit.AddEffect(x.DBNum, args, borrow) })
 	case x.Dirty() > 0:
-		n.unit.AddRequest(x.DBNum, x.Args, borrow)
+		n.Unit.AddRequest(x.DBNum, x.Args, borrow)
 	}
 }

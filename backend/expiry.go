@@ -68,11 +68,11 @@ const expireSlice = 400
 // expireSome continues an active expire cycle for expireSlice keys. It returns false when the cycle is
 // over. The engine lock is held.
 func (n *Node) expireSome(c *store.ExpireCycle) (more bool) {
-	began := n.timing.uptime()
-	more = n.store.ActiveExpire(c, expireSlice)
-	took := time.Duration(n.timing.uptime() - began)
+	began := n.Uptime()
+	more = n.Store.ActiveExpire(c, expireSlice)
+	took := time.Duration(n.Uptime() - began)
 	n.expiry.spent += took
-	n.timing.noteEvent("expire-cycle", took)
+	n.NoteLatency("expire-cycle", took)
 	return more
 }
 
@@ -93,13 +93,13 @@ func (n *Node) expireSlowly(c *store.ExpireCycle, took time.Duration, e effort) 
 
 // mayExpire reports whether the active expire cycle may run. The engine lock is held.
 func (n *Node) mayExpire() bool {
-	return n.unit.Leads && !n.expiry.grace.active && n.pause.until == 0 && !n.debug.noActiveExpiry && !n.shutdown.stopped && !n.debug.cronPaused
+	return n.Unit.Leads && !n.expiry.grace.active && n.PausedUntil == 0 && !n.debug.noActiveExpiry && !n.Stopped && !n.CronPaused
 }
 
 // expireFast runs a short active expire cycle between two cron ticks if too many expired keys remain.
 func (n *Node) expireFast(e effort) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	began := time.Now()
 	if !n.expiry.eager(e) || began.Sub(n.expiry.fast) < 2*e.fast {
 		return
@@ -113,8 +113,8 @@ func (n *Node) expireFast(e effort) {
 		}
 	}
 	n.expiry.looked(c)
-	if n.unit.Publish() {
-		n.stream.Wake()
+	if n.Unit.Publish() {
+		n.Stream.Wake()
 	}
 }
 
@@ -180,7 +180,7 @@ func (g *expiryGrace) covers(c *command.Command) bool { return g.active && c.Has
 
 // callHidingExpired runs a read that treats expired keys as missing without deleting them.
 func (s *session) callHidingExpired(x *commands.Ctx, h *handler, args [][]byte) {
-	s.node.store.SetExpiry(store.ExpiryHide)
+	s.node.Store.SetExpiry(store.ExpiryHide)
 	s.node.call(s, x, h, args)
 	s.node.refreshFlags()
 }
@@ -197,7 +197,7 @@ type volatileKeys map[dbKey]struct{}
 // rememberOwn records a key that a client has written directly to a writable replica. The master does
 // not know about that write, so the replica must expire the key itself.
 func (n *Node) rememberOwn(db int, key []byte) {
-	if n.applying || n.role.Kind != role.Replica {
+	if n.applying || n.Role.Kind != role.Replica {
 		return
 	}
 	if n.expiry.ownKeys == nil {
@@ -212,15 +212,15 @@ func (n *Node) expireOwn() {
 	if len(n.expiry.ownKeys) == 0 || n.debug.noActiveExpiry {
 		return
 	}
-	if n.role.Kind != role.Replica {
+	if n.Role.Kind != role.Replica {
 		n.expiry.ownKeys = nil // tracking is no longer needed, because a master deletes all expired keys itself
 		return
 	}
-	n.store.SetExpiry(store.ExpiryDelete)
+	n.Store.SetExpiry(store.ExpiryDelete)
 	defer n.refreshFlags()
 	looked := 0
 	for k := range n.expiry.ownKeys {
-		db, key := n.store.DB(k.db), []byte(k.key)
+		db, key := n.Store.DB(k.db), []byte(k.key)
 		looked += db.ExpireDueFields(key)
 		if o, ok := db.Inspect(key); !ok || o.Expire == store.NoExpire && !o.ExpiringFields {
 			delete(n.expiry.ownKeys, k)

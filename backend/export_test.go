@@ -10,14 +10,10 @@ import (
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/memory"
 	"holdfast/backend/internal/types"
-	"holdfast/conf"
 )
 
 // UseDisk replaces the disk under the append-only file. The node has not been started yet.
 func (n *Node) UseDisk(d aof.Disk) { n.disk.FS = d }
-
-// Config returns the configuration of a node.
-func (n *Node) Config() *conf.NodeConfig { return n.cfg() }
 
 // LimitMemory makes a node believe that its machine has room for large requests of so many bytes.
 // The node has not been started yet. dir gets the files from which the node reads that.
@@ -47,8 +43,8 @@ func (n *Node) LimitMemory(dir string, room int64) error {
 // AnnounceSetup replicates the group's setup now if that is due. Otherwise the master does so at some
 // moment within a second of a replica's first connection, which moves offsets that a test compares.
 func (n *Node) AnnounceSetup() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	n.setup.AnnounceIfDue()
 }
 
@@ -60,8 +56,8 @@ func (n *Node) LinkError() string { return n.upstream.status().LastError }
 
 // ReplayedReply returns the size of the reply to the last command from a master.
 func (n *Node) ReplayedReply() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	return len(n.ctx.replay.Out)
 }
 

@@ -28,7 +28,7 @@ func (h *scriptHost) AllowNewerLibrary() error {
 // apply. ACL LOAD reports a file that is not valid itself.
 func (n *Node) allowACLFile() error {
 	next := n.users.Blank()
-	_, _ = usersIn(n.cfg()).Load(next)
+	_, _ = usersIn(n.Config()).Load(next)
 	return n.features.AllowRules(next.File())
 }
 
@@ -48,6 +48,6 @@ func rulesAfter(users *acl.Users, name string, change []string) string {
 // refreshFeatures tells the feature gate what the data needs, and scripts which version to report. The
 // engine lock is held.
 func (n *Node) refreshFeatures() {
-	n.features.Observe(n.store.ExpiringHashes() > 0 || n.scripts.HasNewerLibrary())
+	n.features.Observe(n.Store.ExpiringHashes() > 0 || n.scripts.HasNewerLibrary())
 	n.scripts.SetVersion(n.features.RedisVersion())
 }

@@ -40,20 +40,20 @@ type upstream struct {
 
 // linkConfig returns the settings and callbacks that this node uses to replicate from a master.
 func (n *Node) linkConfig() repl.LinkConfig {
-	st := n.role.snapshot.Load()
+	st := n.SharedRole.Load()
 	return repl.LinkConfig{
 		Group: st.GroupID(), Epoch: st.ActedEpoch, Follower: (*follower)(n), Clock: &n.clock.Clock,
-		Login:    func() (string, string) { cfg := n.cfg(); return cfg.Login(cfg.MasterUser, cfg.MasterAuth) },
-		Announce: func() (string, int) { return n.cfg().ReplicaAnnounceIP, n.joiner.AnnouncedPort() },
-		RunID:    n.runID, Names: n.identity.Names, Renew: n.identity.Renew, Setup: n.setup.ReplicaState, Dial: n.dialMaster,
+		Login:    func() (string, string) { cfg := n.Config(); return cfg.Login(cfg.MasterUser, cfg.MasterAuth) },
+		Announce: func() (string, int) { return n.Config().ReplicaAnnounceIP, n.joiner.AnnouncedPort() },
+		RunID:    n.RunID, Names: n.identity.Names, Renew: n.identity.Renew, Setup: n.setup.ReplicaState, Dial: n.dialMaster,
 		Reads: n.readsToReport,
 		// In a failover, the replicas are redirected at the same moment as the new master is promoted,
 		// so they may connect before it is ready. They must retry soon, because writes wait for their
 		// acknowledgements.
 		RetryMin: 5 * time.Millisecond, RetryMax: time.Second,
-		Timeout: func() time.Duration { return n.cfg().ReplTimeout },
+		Timeout: func() time.Duration { return n.Config().ReplTimeout },
 		Memory:  n.pressure.demand,
-		Log:     n.log,
+		Log:     n.Log,
 	}
 }
 
@@ -115,8 +115,8 @@ func (u *upstream) connected() bool { return u.status().State == repl.LinkConnec
 
 // hasNoData reports whether the node has no data that a client could read.
 func (n *Node) hasNoData() bool {
-	for i := range n.store.Databases() {
-		if n.store.DB(i).Len() > 0 {
+	for i := range n.Store.Databases() {
+		if n.Store.DB(i).Len() > 0 {
 			return false
 		}
 	}
@@ -128,14 +128,14 @@ type follower Node
 
 // lockEngine takes the engine lock. If a slow read holds it, the master and the sentinels learn why the
 // replica lags.
-func (f *follower) lockEngine() { f.observer.vitals.Waiters.Lock(&f.mu) }
+func (f *follower) lockEngine() { f.observer.vitals.Waiters.Lock(&f.Mu) }
 
 // ResumePoint returns the point from which to continue the master's stream.
 func (f *follower) ResumePoint() repl.ResumePoint {
 	f.lockEngine()
-	defer f.mu.Unlock()
-	from := f.stream.ResumePoint()
-	from.Unfit = !f.fitness.Fit()
+	defer f.Mu.Unlock()
+	from := f.Stream.ResumePoint()
+	from.Unfit = !f.Fitness.Fit()
 	return from
 }
 
@@ -148,15 +148,15 @@ func (f *follower) Continue(m repl.Master, id string) error {
 		return errLowerEpoch
 	}
 	f.lockEngine()
-	defer n.mu.Unlock()
-	if n.stream.Continue(id) {
-		n.feeds.DropAll("the replication id changed")
+	defer n.Mu.Unlock()
+	if n.Stream.Continue(id) {
+		n.Feeds.DropAll("the replication id changed")
 	}
-	n.stream.LearnFormerID(m.History)
+	n.Stream.LearnFormerID(m.History)
 	n.upstream.asked.Store(false)
 	n.newUpstreamID()
 	if !m.Native {
-		n.stream.RestoreCommitInfo("", true) // a plain Redis master does not announce up to which offset its replicas have acknowledged writes
+		n.Stream.RestoreCommitInfo("", true) // a plain Redis master does not announce up to which offset its replicas have acknowledged writes
 	}
 	n.gate.updateReadable()
 	return nil
@@ -166,8 +166,8 @@ func (f *follower) Continue(m repl.Master, id string) error {
 // of a master) than master m. In that case m has been replaced by a failover, and must not overwrite
 // this node's data.
 func (n *Node) isNewerThan(m repl.Master) bool {
-	had, _ := n.fitness.Dropped()
-	return n.role.snapshot.Load().Managed && m.Native && m.Epoch < max(had.Epoch, n.stream.History().DataEpoch())
+	had, _ := n.Fitness.Dropped()
+	return n.SharedRole.Load().Managed && m.Native && m.Epoch < max(had.Epoch, n.Stream.History().DataEpoch())
 }
 
 // Apply executes a batch of the master's stream and passes it on to the node's own replicas.
@@ -176,7 +176,7 @@ func (f *follower) Apply(b *repl.Batch) error {
 	if err != nil {
 		return err
 	}
-	f.stream.Wake()
+	f.Stream.Wake()
 	if log != nil {
 		log.Prompt(b.End())
 	}
@@ -189,8 +189,8 @@ func (f *follower) Apply(b *repl.Batch) error {
 func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n := (*Node)(f)
 	f.lockEngine()
-	defer n.mu.Unlock() // must be deferred, because this goroutine exits in mid-call if the node abandons a running script (scriptRunner.onProgress)
-	if n.shutdown.stopped {
+	defer n.Mu.Unlock() // must be deferred, because this goroutine exits in mid-call if the node abandons a running script (scriptRunner.onProgress)
+	if n.Stopped {
 		return nil, fmt.Errorf("%w: %w", errEnding, repl.ErrAskAgain)
 	}
 	if err := n.headroom.exhausted(); err != nil {
@@ -203,7 +203,7 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	}
 	n.tick()
 	n.gate.updateConfirmed()
-	n.mu.Begin(enginelock.Stream)
+	n.Mu.Begin(enginelock.Stream)
 	n.applying = true
 	n.refreshFlags()
 	err := f.applyUnits(b)
@@ -214,15 +214,15 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	}
 	n.serveReady()
 	n.tracker.broadcast()
-	n.stream.Relay(b)
-	n.stream.Publish()
+	n.Stream.Relay(b)
+	n.Stream.Publish()
 	n.gate.updateReadable()
 	return n.aof.Writer(), nil
 }
 
 // checkDB returns an error if another server's data uses a database that this node does not have.
 func (n *Node) checkDB(db int) error {
-	if db >= n.store.Databases() {
+	if db >= n.Store.Databases() {
 		return fmt.Errorf("database %d does not exist here: set databases above it in this node's configuration", db)
 	}
 	return nil
@@ -240,7 +240,7 @@ func (f *follower) awaitDisk(log *aof.Log, end uint64) error {
 		select {
 		case <-log.Done():
 			return nil
-		case <-f.tasks.Context().Done():
+		case <-f.Tasks.Context().Done():
 			return errEnding
 		case <-time.After(10 * time.Millisecond):
 		}
@@ -249,12 +249,12 @@ func (f *follower) awaitDisk(log *aof.Log, end uint64) error {
 }
 
 // Followed reports whether this node has replicas.
-func (f *follower) Followed() bool { return f.feeds.Any() }
+func (f *follower) Followed() bool { return f.Feeds.Any() }
 
 // Durable returns the offset up to which the append-only file is on disk, whether there is such a
 // file, and whether only durable data may be acknowledged.
 func (f *follower) Durable() (pos uint64, ok, must bool) {
-	n, cfg := (*Node)(f), f.settings.Config()
+	n, cfg := (*Node)(f), f.Settings.Config()
 	return n.aof.Durable.Synced(), cfg.AppendOnly, cfg.WriteAcksDurable
 }
 
@@ -262,9 +262,9 @@ func (f *follower) Durable() (pos uint64, ok, must bool) {
 // were read on this replica, or nil. It does not wait for the engine lock, which would delay
 // acknowledgements.
 func (n *Node) readsToReport() [][]byte {
-	if !n.mu.TryLock() {
+	if !n.Mu.TryLock() {
 		return nil
 	}
-	defer n.mu.Unlock()
+	defer n.Mu.Unlock()
 	return n.replicaReads.Take()
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/persist"
 )
 
@@ -14,8 +14,8 @@ import (
 func TestStoppedLinkDoesNotWaitForTheDisk(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	f := &follower{tasks: nodeenv.NewTasks()}
-	context.AfterFunc(ctx, f.tasks.Cancel)
+	f := &follower{State: engine.State{Tasks: engine.NewTasks()}}
+	context.AfterFunc(ctx, f.Tasks.Cancel)
 	if err := f.awaitDisk(new(aof.Log), persist.LagLimit+1); err == nil || ctx.Err() != nil {
 		t.Errorf("the wait ended with %v; the deadline: %v", err, ctx.Err())
 	}

@@ -52,13 +52,13 @@ func (n *Node) writePromise(next member.Promise) error {
 	}
 	if err != nil {
 		if n.disk.LogRefusal(time.Now()) {
-			n.log.Error(err.Error())
+			n.Log.Error(err.Error())
 		}
 		return fmt.Errorf("ERR %w", err)
 	}
-	if dir := n.cfg().Dir; dir != n.dirs.Home() { // the dir setting has changed since the start, and the next start may use the new directory
+	if dir := n.Config().Dir; dir != n.dirs.Home() { // the dir setting has changed since the start, and the next start may use the new directory
 		if err := next.Write(dir); err != nil {
-			n.log.Warn(err.Error())
+			n.Log.Warn(err.Error())
 		}
 	}
 	return nil
@@ -69,9 +69,9 @@ func (n *Node) writePromise(next member.Promise) error {
 // its acknowledgements are recorded under them; the result is then false, and the other process must
 // change instead.
 func (n *Node) renewIdentity(why string) bool {
-	n.role.change.Lock()
-	defer n.role.change.Unlock()
-	if n.role.snapshot.Load().Kind != role.None || n.loading.Active() {
+	n.roles.change.Lock()
+	defer n.roles.change.Unlock()
+	if n.SharedRole.Load().Kind != role.None || n.Loading.Load() {
 		return false
 	}
 	n.identity.Renew(true, why)

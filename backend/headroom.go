@@ -69,7 +69,7 @@ func (n *Node) measureMemory(bytes int64) bool {
 	h := &n.headroom
 	h.memory.Ample = 0
 	for !h.guard.Fits(bytes - n.pressure.overdraft()) {
-		if !n.reclaim(bytes) && !h.yieldRetention(n.stream.Backlog(), bytes) {
+		if !n.reclaim(bytes) && !h.yieldRetention(n.Stream.Backlog(), bytes) {
 			return false
 		}
 	}
@@ -81,7 +81,7 @@ func (n *Node) measureMemory(bytes int64) bool {
 func (n *Node) reclaim(bytes int64) (freed bool) {
 	before := types.Occupied()
 	for more := true; more && before-types.Occupied() < bytes; {
-		more = n.store.Reclaim(tidySlice)
+		more = n.Store.Reclaim(tidySlice)
 	}
 	return types.Occupied() < before
 }
@@ -98,14 +98,14 @@ func (h *headroom) refusal(bytes int64) string {
 func (n *Node) remeasure() {
 	h := &n.headroom
 	room, limits := n.pressure.relieve(), h.guard.Limits()
-	if n.role.Managed {
-		h.boundRetention(n.stream.Backlog(), n.cfg().ReplBacklogMaxSize)
+	if n.Role.Managed {
+		h.boundRetention(n.Stream.Backlog(), n.Config().ReplBacklogMaxSize)
 	}
 	if room < 0 && (h.guard.Fits(0) || n.reclaim(-room)) { // garbage collection or lazy freeing has recovered memory
 		room = h.guard.Room()
 	}
 	if room < 0 { // shrink the backlog so that a replica can keep replicating; otherwise its master's writes would block
-		n.stream.Backlog().Shrink(uint64(limits.Everyday()))
+		n.Stream.Backlog().Shrink(uint64(limits.Everyday()))
 	}
 	if most := limits.Everyday() / 2; room < -most {
 		n.clients.evictReaders(-room - most)
@@ -119,14 +119,14 @@ func (n *Node) remeasure() {
 	}
 	step := max(room/8, 1<<20)
 	h.guard.MakeWay(step)
-	h.pagesLimit = n.store.ActiveMemory() + step
-	h.memory.Ample, h.dataLimit, h.clients = max(room, 0)/2, n.store.UsedMemory()+step, n.clients.memory.Load()+step
+	h.pagesLimit = n.Store.ActiveMemory() + step
+	h.memory.Ample, h.dataLimit, h.clients = max(room, 0)/2, n.Store.UsedMemory()+step, n.ClientMemory.Load()+step
 }
 
 // staysShort reports whether the node is still out of memory. It checks again before a command is
 // refused, because keys may have been deleted since the last measurement.
 func (n *Node) staysShort() bool {
-	n.store.Reclaim(tidySlice)
+	n.Store.Reclaim(tidySlice)
 	if n.headroom.guard.Room() > 0 {
 		n.remeasure()
 	}
@@ -143,11 +143,11 @@ func (h *headroom) exhausted() error {
 
 func (n *Node) logShort(limits memory.Limits) {
 	if n.headroom.short {
-		n.log.Warn("Low memory: commands that allocate are refused with -OOM. Delete keys or give the node more memory",
-			"limit", info.Human(limits.Most), "set-by", limits.Source, "left-by-others", info.Human(limits.Budget), "data", info.Human(n.store.UsedMemory()))
+		n.Log.Warn("Low memory: commands that allocate are refused with -OOM. Delete keys or give the node more memory",
+			"limit", info.Human(limits.Most), "set-by", limits.Source, "left-by-others", info.Human(limits.Budget), "data", info.Human(n.Store.UsedMemory()))
 		return
 	}
-	n.log.Info("Memory is no longer low: the node has stopped refusing commands for lack of system memory")
+	n.Log.Info("Memory is no longer low: the node has stopped refusing commands for lack of system memory")
 }
 
 const shortText = "OOM command not allowed: the node has used up the memory that the machine leaves it."
@@ -157,13 +157,13 @@ const shortText = "OOM command not allowed: the node has used up the memory that
 func (n *Node) refreshMemory() {
 	guard := n.headroom.guard
 	guard.Refresh()
-	n.mu.Lock()
-	ending, held := n.shutdown.stopped, n.overhead()
+	n.Mu.Lock()
+	ending, held := n.Stopped, n.overhead()
 	if !ending {
-		held += n.store.ActiveMemory() // the store's pages count too, because deleting a lot of data also leaves garbage on the Go heap
+		held += n.Store.ActiveMemory() // the store's pages count too, because deleting a lot of data also leaves garbage on the Go heap
 		n.remeasure()
 	}
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	if !ending {
 		guard.Tidy(held)
 	}

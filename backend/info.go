@@ -57,8 +57,8 @@ func (n *Node) collectStats() {
 		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info()},
 		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(),
 	}
-	for i := range n.store.Databases() {
-		if db := n.store.DB(i); db.Len() > 0 {
+	for i := range n.Store.Databases() {
+		if db := n.Store.DB(i); db.Len() > 0 {
 			f.keyspace = append(f.keyspace, info.Database{Index: i, Keys: db.Len(), Expires: db.Expires(), AvgTTL: db.AvgTTL(), ExpiringHashes: db.ExpiringHashes()})
 		}
 	}
@@ -79,7 +79,7 @@ func (n *Node) collectStats() {
 
 // writeRefusal returns why this master would not execute a SET now, or "". The engine lock is held.
 func (n *Node) writeRefusal() string {
-	if n.role.Kind == role.Master && n.pause.until != 0 {
+	if n.Role.Kind == role.Master && n.PausedUntil != 0 {
 		return "writes are paused"
 	}
 	return n.unavailable(command.Lookup([]byte("set")))
@@ -132,7 +132,7 @@ func (n *Node) generalStats() info.Stats {
 	now := time.Now()
 	defrag, defragNow := n.compactor.Times(now)
 	return info.Stats{
-		Counters: n.stats, Turns: n.timing.turns, Rates: n.rates.Rates, Store: n.store.Stats,
+		Counters: n.Counters, Turns: n.timing.turns, Rates: n.rates.Rates, Store: n.Store.Stats,
 		Channels: n.hub.Len(pubsub.Channels), Patterns: n.hub.Len(pubsub.Patterns), Shards: n.hub.Len(pubsub.Shards),
 		ExpiredStale: n.expiry.stale, ExpireCapReached: n.expiry.reached, ExpireTime: n.expiry.spent,
 		OverLimit: n.memory.overLimit.total(now), OverLimitNow: n.memory.overLimit.current(now), Defrag: defrag, DefragNow: defragNow,
@@ -143,7 +143,7 @@ func (n *Node) generalStats() info.Stats {
 
 // totals returns the cumulative counters, which CONFIG RESETSTAT does not reset.
 func (n *Node) totals(now *info.Stats) info.Totals {
-	return n.beforeReset.Plus(now, n.feeds.Stats(), n.gate.stats.Counts())
+	return n.beforeReset.Plus(now, n.Feeds.Stats(), n.gate.stats.Counts())
 }
 
 // infoSource combines the collected statistics with those that can be read without the engine lock.
@@ -152,11 +152,11 @@ type infoSource struct {
 	f *infoStats
 }
 
-func (s infoSource) cfg() *conf.NodeConfig { return s.n.cfg() }
+func (s infoSource) cfg() *conf.NodeConfig { return s.n.Config() }
 
 func (s infoSource) Server() info.Server {
 	n := s.n
-	return info.Server{Config: s.cfg(), ConfigFile: n.settings.File(), RunID: n.runID, Started: n.started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
+	return info.Server{Config: s.cfg(), ConfigFile: n.Settings.File(), RunID: n.RunID, Started: n.Started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
 		ShutdownAt: n.shutdown.waitsUntil.Load(), ControlPort: n.ports.control.Port(), Admin: n.ports.admin.Addr(), Supervisor: systemd.Supervisor(s.cfg().Supervised)}
 }
 
@@ -175,7 +175,7 @@ func (s infoSource) Memory() info.Memory {
 
 func (s infoSource) Persistence() info.Persistence {
 	n, f := s.n, s.f.persistence
-	f.Loading, f.Resyncing = n.loading.Active(), n.upstream.resyncing.Load()
+	f.Loading, f.Resyncing = n.Loading.Load(), n.upstream.resyncing.Load()
 	f.Load = n.loading.Info()
 	f.Snapshot, f.ToReplica = n.snapshots.Progress(), n.snapshots.ForReplicas()
 	return f
@@ -183,7 +183,7 @@ func (s infoSource) Persistence() info.Persistence {
 
 func (s infoSource) Stats() info.Stats {
 	f := s.f.stats
-	f.Syncs = s.n.feeds.Stats()
+	f.Syncs = s.n.Feeds.Stats()
 	return f
 }
 
@@ -194,27 +194,27 @@ func (s infoSource) Keyspace() []info.Database { return s.f.keyspace }
 
 func (s infoSource) Replication() info.Replication {
 	n, cfg := s.n, s.cfg()
-	st := n.role.snapshot.Load()
+	st := n.SharedRole.Load()
 	f := info.Replication{
 		Config: cfg, Role: st.Kind.String(), Serving: st.Serving, Master: st.Master, Link: n.upstream.status(),
-		Replicas: n.feeds.Replicas(), GoodReplicas: -1,
-		Failover: n.failover.Phase().String(), History: n.stream.History(), Offset: n.stream.Published(),
+		Replicas: n.Feeds.Replicas(), GoodReplicas: -1,
+		Failover: n.failover.Phase().String(), History: n.Stream.History(), Offset: n.Stream.Published(),
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.joiner.WaitsFor(),
-		WriteAcks: n.confirm.N(), LeaseLeft: n.gate.leaseLeft(),
+		WriteAcks: n.Confirm.N(), LeaseLeft: n.gate.leaseLeft(),
 		Discarded: n.discarded.Info(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
 		Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,
 	}
-	if n.fitness.Fit() && !f.Link.Stalled {
+	if n.Fitness.Fit() && !f.Link.Stalled {
 		f.Priority = cfg.ReplicaPriority
 	}
 	if wantsReplicas(cfg) {
 		f.GoodReplicas = n.goodReplicas(cfg.MinReplicasMaxLag)
 	}
-	log := n.stream.Backlog()
-	f.Backlog = info.Backlog{Active: n.stream.Active(), Size: uint64(log.Size())}
+	log := n.Stream.Backlog()
+	f.Backlog = info.Backlog{Active: n.Stream.Active(), Size: uint64(log.Size())}
 	f.Backlog.First, f.Backlog.End = log.Window()
-	f.HoldersVersion, f.HoldersPending, _ = n.confirm.Version()
+	f.HoldersVersion, f.HoldersPending, _ = n.Confirm.Version()
 	required, usable := n.features.Levels()
 	f.FeatureLevel, f.UsableLevel = int(required), int(usable)
 	return f
@@ -223,16 +223,16 @@ func (s infoSource) Replication() info.Replication {
 // memoryInfo returns the statistics of INFO memory that need the engine lock. The caller holds that
 // lock.
 func (n *Node) memoryInfo() info.Memory {
-	log := n.stream.Backlog()
+	log := n.Stream.Backlog()
 	m := info.Memory{
-		Used: n.usedMemory(), Dataset: n.store.UsedMemory(), Overhead: n.overhead(),
+		Used: n.usedMemory(), Dataset: n.Store.UsedMemory(), Overhead: n.overhead(),
 		Startup: n.memory.atStart, Uncounted: n.uncountedMemory(),
-		Clients: n.clients.memory.Load(), ReplBuffers: log.Memory(), Backlog: min(log.Memory(), int64(log.Size())),
-		Active: n.store.ActiveMemory(), Resident: n.store.ResidentMemory(),
-		RSS: n.headroom.guard.Resident(), Left: max(n.headroom.guard.Room(), 0), Pending: n.store.PendingObjects(),
-		Keys: n.store.Len(), Tables: n.store.TableStats(), Scripts: n.scripts.Stats(), DefragShare: n.compactor.Share(),
+		Clients: n.ClientMemory.Load(), ReplBuffers: log.Memory(), Backlog: min(log.Memory(), int64(log.Size())),
+		Active: n.Store.ActiveMemory(), Resident: n.Store.ResidentMemory(),
+		RSS: n.headroom.guard.Resident(), Left: max(n.headroom.guard.Room(), 0), Pending: n.Store.PendingObjects(),
+		Keys: n.Store.Len(), Tables: n.Store.TableStats(), Scripts: n.scripts.Stats(), DefragShare: n.compactor.Share(),
 	}
 	m.Peak = m.Used
-	m.Replicas = min(log.Memory()-m.Backlog, int64(n.feeds.Behind()))
+	m.Replicas = min(log.Memory()-m.Backlog, int64(n.Feeds.Behind()))
 	return m
 }

@@ -62,20 +62,20 @@ func (c *lastCopy) watched() bool {
 }
 
 // size returns the number of keys and function libraries. The engine lock is held.
-func (c *lastCopy) size() int { return c.n.store.Len() + len(c.n.scripts.Codes()) }
+func (c *lastCopy) size() int { return c.n.Store.Len() + len(c.n.scripts.Codes()) }
 
 // origin describes the node's data. The engine lock is held.
 func (c *lastCopy) origin() repl.Origin {
 	n := c.n
-	return repl.Origin{History: n.stream.History(), Offset: n.stream.Offset(), Lineage: n.store.ScanOrder().Lineage(), Managed: n.role.Managed}
+	return repl.Origin{History: n.Stream.History(), Offset: n.Stream.Offset(), Lineage: n.Store.ScanOrder().Lineage(), Managed: n.Role.Managed}
 }
 
 // unrelatedTo reports whether the node's data has another origin than that of m.
 func (c *lastCopy) unrelatedTo(m repl.Master) bool {
-	c.n.mu.Lock()
-	defer c.n.mu.Unlock()
+	c.n.Mu.Lock()
+	defer c.n.Mu.Unlock()
 	o := c.origin()
-	if _, dropped := c.n.fitness.Dropped(); dropped { // the files have the data, and only its lineage is left in memory
+	if _, dropped := c.n.Fitness.Dropped(); dropped { // the files have the data, and only its lineage is left in memory
 		return m.Lineage != "" && m.Lineage != o.Lineage
 	}
 	return o.UnrelatedTo(m)
@@ -84,13 +84,13 @@ func (c *lastCopy) unrelatedTo(m repl.Master) bool {
 // supersededBy reports whether the node's data is unrelated to that of the master which its sentinels
 // have named. A higher epoch or offset then does not make it newer.
 func (c *lastCopy) supersededBy(m repl.Master) bool {
-	st := c.n.role.snapshot.Load()
+	st := c.n.SharedRole.Load()
 	return st.Managed && m.Epoch >= st.ActedEpoch && c.unrelatedTo(m)
 }
 
 // protect returns nil when the snapshot may replace the node's data, after saving the data if necessary.
 func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
-	n, cfg := c.n, c.n.cfg()
+	n, cfg := c.n, c.n.Config()
 	o, atRisk := c.atRisk(sync)
 	waived := n.upstream.mayDrop.Load()
 	switch {
@@ -100,26 +100,26 @@ func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 	case c.watched() && sync.Master.Native && !waived:
 		return errBeforeFirstMaster
 	case n.upstream.joined.Load() && n.keeper.Count() >= maxUnused:
-		n.log.Warn("The master's history does not continue this node's data. Replacing that data without saving it, because earlier copies are still there. "+
+		n.Log.Warn("The master's history does not continue this node's data. Replacing that data without saving it, because earlier copies are still there. "+
 			"Move the directories unused-… elsewhere to have data saved again", "dir", cfg.Dir, "master", sync.Master.Addr)
 		return nil
 	}
 	dir := datafiles.ReplacedDir(cfg.Dir, o.History.ID, o.Offset)
 	var err error
-	if n.fitness.Fit() {
+	if n.Fitness.Fit() {
 		err = n.keeper.KeepData(ctx, dir)
 	}
-	if !n.fitness.Fit() || err != nil && waived {
+	if !n.Fitness.Fit() || err != nil && waived {
 		err = errors.Join(err, n.keeper.KeepFiles(dir))
 	}
 	switch {
 	case err == nil:
 		c.keptLineage = o.Lineage
-		n.log.Warn("The master's history does not continue this node's data. Keeping that data before the full resync replaces it", "dir", dir, "master", sync.Master.Addr)
+		n.Log.Warn("The master's history does not continue this node's data. Keeping that data before the full resync replaces it", "dir", dir, "master", sync.Master.Addr)
 	case waived:
-		n.log.Error("Replacing data that the master lacks without saving it, as allowed by HOLDFAST DROPDATA. The node's files are kept if possible", "dir", dir, "err", err)
+		n.Log.Error("Replacing data that the master lacks without saving it, as allowed by HOLDFAST DROPDATA. The node's files are kept if possible", "dir", dir, "err", err)
 	case !o.Managed && !cfg.AppendOnly && len(cfg.Save) == 0 && ctx.Err() == nil:
-		n.log.Error("Replacing data that the master lacks: it cannot be saved, and this node is configured to keep nothing on disk", "dir", dir, "err", err)
+		n.Log.Error("Replacing data that the master lacks: it cannot be saved, and this node is configured to keep nothing on disk", "dir", dir, "err", err)
 	default:
 		return fmt.Errorf("the master lacks this node's data, which cannot be saved in %s: %w. Make room on the disk, or send the node HOLDFAST DROPDATA", dir, err)
 	}
@@ -130,10 +130,10 @@ func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 func (c *lastCopy) atRisk(sync repl.Sync) (repl.Origin, bool) {
 	n := c.n
 	unrelated := c.unrelatedTo(sync.Master)
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	o := c.origin()
-	if _, dropped := n.fitness.Dropped(); dropped {
+	if _, dropped := n.Fitness.Dropped(); dropped {
 		return o, unrelated && o.Lineage != c.keptLineage
 	}
 	kinship, from := o.Kinship(sync)
@@ -147,7 +147,7 @@ func (c *lastCopy) atRisk(sync repl.Sync) (repl.Origin, bool) {
 	case o.History.DataEpoch() == 0:
 		return o, true
 	}
-	return o, n.stream.CommitInfo().ConfirmedAfter(from) && (from == 0 || !n.stream.HasTail(from))
+	return o, n.Stream.CommitInfo().ConfirmedAfter(from) && (from == 0 || !n.Stream.HasTail(from))
 }
 
 // nameFiles gives a replication ID to the data that was just loaded from files that have none. It is
@@ -155,8 +155,8 @@ func (c *lastCopy) atRisk(sync repl.Sync) (repl.Origin, bool) {
 // The engine lock is held.
 func (c *lastCopy) nameFiles() {
 	n, id := c.n, c.n.loading.Fingerprint()
-	if n.role.Managed {
-		n.stream.Reset(repl.NewHistory(id, 0, 0), 0, 0)
+	if n.Role.Managed {
+		n.Stream.Reset(repl.NewHistory(id, 0, 0), 0, 0)
 	} else { // a master without replicas records no stream
 		c.loadedID = id
 	}
@@ -167,7 +167,7 @@ func (c *lastCopy) nameFiles() {
 func (c *lastCopy) describe() protocol.DataSet {
 	n, o := c.n, c.origin()
 	d := protocol.DataSet{Known: true, Keys: int64(c.size()), Lineage: o.Lineage, ID: o.History.ID,
-		FormerID: o.History.ID2, FormerUntil: int64(o.History.Second), Holders: n.stream.CommitInfo().GroupString()}
+		FormerID: o.History.ID2, FormerUntil: int64(o.History.Second), Holders: n.Stream.CommitInfo().GroupString()}
 	if d.FormerID == "" && c.loadedID != "" && !n.saves.EverChanged() && !n.upstream.joined.Load() {
 		d.FormerID, d.FormerUntil = c.loadedID, int64(o.Offset)
 	}
@@ -176,17 +176,17 @@ func (c *lastCopy) describe() protocol.DataSet {
 
 // forSeal returns the description for the reply to SEAL.
 func (c *lastCopy) forSeal() protocol.DataSet {
-	c.n.mu.Lock()
-	defer c.n.mu.Unlock()
+	c.n.Mu.Lock()
+	defer c.n.Mu.Unlock()
 	return c.describe()
 }
 
 // forProbe returns the description for sentinels that have no epoch yet. It is unknown while the engine
 // lock is busy, because a probe must not wait.
 func (c *lastCopy) forProbe() protocol.DataSet {
-	if c.n.loading.Active() || !c.n.mu.TryLock() {
+	if c.n.Loading.Load() || !c.n.Mu.TryLock() {
 		return protocol.DataSet{}
 	}
-	defer c.n.mu.Unlock()
+	defer c.n.Mu.Unlock()
 	return c.describe()
 }

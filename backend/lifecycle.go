@@ -31,7 +31,7 @@ func (n *Node) OnReady(f func()) { n.life.ready = f }
 // clean shutdown.
 func (n *Node) Run(ctx context.Context) error {
 	if err := n.Start(); err != nil {
-		n.tasks.Cancel()
+		n.Tasks.Cancel()
 		n.dirs.Unlock()
 		return err
 	}
@@ -39,10 +39,10 @@ func (n *Node) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		defer n.endScripts()()
-		m := n.onSignal(n.cfg().ShutdownOnSigterm)
+		m := n.onSignal(n.Config().ShutdownOnSigterm)
 		m.closeFirst, m.force = true, true
 		_, err = n.endNode(m)
-	case <-n.tasks.Context().Done():
+	case <-n.Tasks.Context().Done():
 	case <-n.ports.server.Done():
 	case err = <-n.life.fatal:
 	}
@@ -51,12 +51,12 @@ func (n *Node) Run(ctx context.Context) error {
 
 // Start opens the listeners. Clients can connect when it returns.
 func (n *Node) Start() error {
-	cfg := n.cfg()
+	cfg := n.Config()
 	if err := n.ports.fitClients(cfg.MaxClients); err != nil {
 		return err
 	}
 	n.logStart(cfg)
-	snapshot.RemoveTempFiles(cfg.Dir, n.log)
+	snapshot.RemoveTempFiles(cfg.Dir, n.Log)
 	load := n.findData(cfg)
 	n.life.started.Store(true)
 	if load == nil {
@@ -67,14 +67,14 @@ func (n *Node) Start() error {
 	if err := n.listen(cfg); err != nil {
 		return err
 	}
-	n.log.Info("Server initialized", "run-id", n.runID)
+	n.Log.Info("Server initialized", "run-id", n.RunID)
 	n.warnOfEmptyRestart(cfg)
 	n.warnOfNothingDurable(cfg)
 	n.ports.control.Start()
-	n.tasks.Go(n.cron)
-	n.tasks.Go(n.observer.watchVitals)
-	n.tasks.Go(n.joiner.Run)
-	n.tasks.Go(func() {
+	n.Tasks.Go(n.cron)
+	n.Tasks.Go(n.observer.watchVitals)
+	n.Tasks.Go(n.joiner.Run)
+	n.Tasks.Go(func() {
 		if load != nil && !n.loadData(load) {
 			return
 		}
@@ -82,29 +82,29 @@ func (n *Node) Start() error {
 		if n.life.ready != nil {
 			n.life.ready()
 		}
-		n.role.startFollowing()
+		n.roles.startFollowing()
 	})
 	return nil
 }
 
 // logStart logs the same startup lines as Redis, because tools wait for them.
 func (n *Node) logStart(cfg *conf.NodeConfig) {
-	n.log.Info("oO0OoO0OoO0Oo Holdfast is starting oO0OoO0OoO0Oo")
-	n.log.Info(fmt.Sprintf("Redis version=%s, Holdfast version=%s, bits=%d, pid=%d, just started", n.features.RedisVersion(), Version, strconv.IntSize, os.Getpid()))
-	if n.settings.File() == "" {
-		n.log.Info("Warning: no config file specified, using the default config. In order to specify a config file use holdfast node /path/to/redis.conf")
+	n.Log.Info("oO0OoO0OoO0Oo Holdfast is starting oO0OoO0OoO0Oo")
+	n.Log.Info(fmt.Sprintf("Redis version=%s, Holdfast version=%s, bits=%d, pid=%d, just started", n.features.RedisVersion(), Version, strconv.IntSize, os.Getpid()))
+	if n.Settings.File() == "" {
+		n.Log.Info("Warning: no config file specified, using the default config. In order to specify a config file use holdfast node /path/to/redis.conf")
 	} else {
-		n.log.Info("Configuration loaded")
+		n.Log.Info("Configuration loaded")
 	}
-	n.log.Info(fmt.Sprintf("Running mode=standalone, port=%d. PID: %d", cfg.Port, os.Getpid()))
+	n.Log.Info(fmt.Sprintf("Running mode=standalone, port=%d. PID: %d", cfg.Port, os.Getpid()))
 }
 
 // warnOfEmptyRestart warns of a master that saves nothing. After a restart it is empty. Replicas
 // that follow it then become empty, too, even if they save their data. In a group this cannot
 // happen, because a restarted master has no role.
 func (n *Node) warnOfEmptyRestart(cfg *conf.NodeConfig) {
-	if st := n.role.snapshot.Load(); st.Kind == role.Master && !st.Managed && !cfg.AppendOnly && len(cfg.Save) == 0 {
-		n.log.Warn("WARNING: this master keeps nothing on disk. After a restart it will be empty, and its replicas will then delete their data too. " +
+	if st := n.SharedRole.Load(); st.Kind == role.Master && !st.Managed && !cfg.AppendOnly && len(cfg.Save) == 0 {
+		n.Log.Warn("WARNING: this master keeps nothing on disk. After a restart it will be empty, and its replicas will then delete their data too. " +
 			"Disable automatic restarts, set save or appendonly, or manage it with sentinels")
 	}
 }
@@ -113,7 +113,7 @@ func (n *Node) warnOfEmptyRestart(cfg *conf.NodeConfig) {
 // never acknowledge a write.
 func (n *Node) warnOfNothingDurable(cfg *conf.NodeConfig) {
 	if cfg.WriteAcksDurable && (!cfg.AppendOnly || cfg.AppendFsync == "no") {
-		n.log.Warn("WARNING: with write-acks-durable a replica confirms a write to its master only once the write is synced to its append-only file. " +
+		n.Log.Warn("WARNING: with write-acks-durable a replica confirms a write to its master only once the write is synced to its append-only file. " +
 			"This node syncs no such file, so it confirms nothing: set appendonly to yes, and appendfsync to always or everysec")
 	}
 }
@@ -125,7 +125,7 @@ func (n *Node) logReady(cfg *conf.NodeConfig) {
 		open bool
 	}{{"tcp", cfg.Port != 0}, {"unix", cfg.UnixSocket != ""}, {"tls", cfg.TLS.Port != 0}} {
 		if kind.open {
-			n.log.Info("Ready to accept connections " + kind.name)
+			n.Log.Info("Ready to accept connections " + kind.name)
 		}
 	}
 }
@@ -134,30 +134,30 @@ func (n *Node) logReady(cfg *conf.NodeConfig) {
 func (n *Node) Close() error {
 	defer n.dirs.Unlock()
 	n.shutdown.mu.Lock() // taking this lock waits for a shutdown that is still writing a file
-	n.tasks.Cancel()
+	n.Tasks.Cancel()
 	n.shutdown.mu.Unlock()
 	err := n.ports.close()
 	n.disk.Wait(persist.CloseTimeout)
-	n.mu.LockDuringScript()
+	n.Mu.LockDuringScript()
 	n.abandonScript() // the event loops have stopped, so a paused script could never resume
-	n.mu.Unlock()
-	n.tasks.Wait() // wait for the background tasks before locking role.change, because some of them need that lock
-	n.role.change.Lock()
-	defer n.role.change.Unlock()
+	n.Mu.Unlock()
+	n.Tasks.Wait() // wait for the background tasks before locking roles.change, because some of them need that lock
+	n.roles.change.Lock()
+	defer n.roles.change.Unlock()
 	n.upstream.stop()
 	n.upstream.awaitEnd()
-	n.feeds.Close()
+	n.Feeds.Close()
 	if end := n.aof.Close(); end != nil {
 		err = errors.Join(err, end)
 	} else {
 		err = errors.Join(err, n.identity.WriteFinalProof())
 	}
 	n.targets.Sweep(time.Now())
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.shutdown.stopped = true
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	n.Stopped = true
 	n.scripts.end()
-	n.store.Close()
+	n.Store.Close()
 	n.headroom.guard.Close()
 	return err
 }
@@ -173,10 +173,10 @@ func (n *Node) restartIfDue() {
 	if !n.watchdog.BeginRestart() {
 		return
 	}
-	n.tasks.Go(func() {
-		n.mu.LockDuringScript()
+	n.Tasks.Go(func() {
+		n.Mu.LockDuringScript()
 		n.abandonScript()
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		n.life.fail(ErrStartAnew)
 	})
 }
@@ -184,7 +184,7 @@ func (n *Node) restartIfDue() {
 // Anew creates a replacement for n after Run has returned ErrStartAnew. The new node has n's settings,
 // users and OnReady callback, and loads its data from disk.
 func (n *Node) Anew() (*Node, error) {
-	next, err := assemble(n.settings, n.log, n.users)
+	next, err := assemble(n.Settings, n.Log, n.users)
 	if err == nil {
 		next.OnReady(n.life.ready)
 	}
@@ -202,7 +202,7 @@ func (l *lifecycle) fail(err error) {
 // Letter returns the letter by which Redis's log lines show the role of a server: M for a master, S
 // for a replica, and S for a node without a role. It is safe for concurrent use.
 func (n *Node) Letter() byte {
-	if s := n.role.snapshot.Load(); s != nil && s.Kind == role.Master {
+	if s := n.SharedRole.Load(); s != nil && s.Kind == role.Master {
 		return 'M'
 	}
 	return 'S'

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/controlport"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admin"
 	"holdfast/backend/netio/admission"
@@ -23,7 +23,7 @@ import (
 
 // ports holds the listeners of the node.
 type ports struct {
-	nodeenv.Env
+	*engine.State
 
 	server  *netio.Server // for clients and replicas
 	control *controlport.Server
@@ -44,7 +44,7 @@ func (n *Node) listen(cfg *conf.NodeConfig) error {
 	}
 	n.ports.server = netio.NewServer(netio.Options{
 		Addrs: addrs, UnixPerm: os.FileMode(cfg.UnixPerm), Loops: max(cfg.EventLoops, 1), TLS: n.ports.serverTLS,
-		Accept: n.accept, KeepAlive: cfg.TCPKeepalive, Log: n.log,
+		Accept: n.accept, KeepAlive: cfg.TCPKeepalive, Log: n.Log,
 	})
 	err := n.startAdmin()
 	if err != nil {
@@ -55,7 +55,7 @@ func (n *Node) listen(cfg *conf.NodeConfig) error {
 		return err
 	}
 	if err = n.ports.server.Start(); err != nil {
-		n.log.Warn(fmt.Sprintf("Failed listening on port %d (tcp), aborting.", cfg.Port))
+		n.Log.Warn(fmt.Sprintf("Failed listening on port %d (tcp), aborting.", cfg.Port))
 		n.ports.control.Close()
 		n.ports.admin.Close()
 	}
@@ -164,12 +164,12 @@ func bindable(cfg *conf.NodeConfig) []string {
 
 // accept creates the session of a new client.
 func (n *Node) accept(c *netio.Conn) netio.Session {
-	n.mu.LockDuringScript()
-	defer n.mu.Unlock()
-	cfg := n.cfg()
-	n.stats.Connections++
+	n.Mu.LockDuringScript()
+	defer n.Mu.Unlock()
+	cfg := n.Config()
+	n.Counters.Connections++
 	if n.protected(c.RemoteAddr()) {
-		n.stats.Rejected++
+		n.Counters.Rejected++
 		c.Write([]byte(protectedText))
 		return nil
 	}
@@ -195,7 +195,7 @@ const protectedText = "-DENIED Redis is running in protected mode because protec
 
 // protected reports whether protected mode refuses a peer.
 func (n *Node) protected(peer net.Addr) bool {
-	return n.cfg().ProtectedMode && n.users.Default().NoPass() && !local(peer)
+	return n.Config().ProtectedMode && n.users.Default().NoPass() && !local(peer)
 }
 
 func local(a net.Addr) bool {
@@ -245,7 +245,7 @@ func classifyOpening(in []byte) opening {
 // there is now room for it.
 func (s *session) screen(in []byte) bool {
 	verdict := classifyOpening(in)
-	if verdict == openingClient && !s.slot.BecomeClient(s.node.cfg().MaxClients) {
+	if verdict == openingClient && !s.slot.BecomeClient(s.node.Config().MaxClients) {
 		s.reject()
 		return false
 	}
@@ -256,14 +256,14 @@ func (s *session) screen(in []byte) bool {
 // loop.
 func (s *session) reject() {
 	n := s.node
-	n.mu.LockDuringScript()
-	defer n.mu.Unlock()
+	n.Mu.LockDuringScript()
+	defer n.Mu.Unlock()
 	switch {
 	case s.slot.Class() != admission.Unidentified:
-		n.log.Warn("Out of file descriptors: closing a connection to keep the group connected (nodes and sentinels need descriptors to reach each other). Increase 'ulimit -n'", "addr", s.addr)
+		n.Log.Warn("Out of file descriptors: closing a connection to keep the group connected (nodes and sentinels need descriptors to reach each other). Increase 'ulimit -n'", "addr", s.addr)
 		s.conn.Close()
 	case !s.closing:
-		n.stats.Rejected++
+		n.Counters.Rejected++
 		s.sendHere(resp.AppendError(nil, admission.Full), 0, 0)
 		s.closeAfterReplies()
 	}

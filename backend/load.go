@@ -23,7 +23,7 @@ func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	n.keeper.Look()
 	err := n.aof.OpenDir(cfg)
 	if err == nil && !cfg.AppendOnly && n.aof.Dir().Exists() {
-		n.log.Warn("Not loading the append-only file, since appendonly is off. If the node crashed, that file may have writes that the snapshot lacks: "+
+		n.Log.Warn("Not loading the append-only file, since appendonly is off. If the node crashed, that file may have writes that the snapshot lacks: "+
 			"to load them, stop the node, move the snapshot away and set appendonly", "file", n.aof.Dir().ManifestName())
 	}
 	switch {
@@ -36,10 +36,10 @@ func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	default:
 		load = func() error { return n.loadFile(name) }
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.fitness.Expect(n.identity.Claimed())
-	n.loading.SetActive(true)
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	n.Fitness.Expect(n.identity.Claimed())
+	n.Loading.Store(true)
 	n.refreshFlags()
 	return load
 }
@@ -57,12 +57,12 @@ func (n *Node) loadData(load func() error) (ok bool) {
 		return false
 	}
 	n.keeper.Look()
-	n.mu.Lock()
-	n.loading.SetActive(false)
-	n.fitness.Restore()
+	n.Mu.Lock()
+	n.Loading.Store(false)
+	n.Fitness.Restore()
 	n.refreshFlags()
 	n.expireLoaded()
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	return true
 }
 
@@ -71,13 +71,13 @@ func (n *Node) loadData(load func() error) (ok bool) {
 // for its master's DELs instead. Expired keys from an append-only file are left to the active expire
 // cycle.
 func (n *Node) expireLoaded() {
-	if !n.unit.Leads || n.cfg().AppendOnly {
+	if !n.Unit.Leads || n.Config().AppendOnly {
 		return
 	}
 	n.tick()
-	n.saves.NoteExpired(n.store.ExpireAll())
-	if n.unit.Publish() {
-		n.stream.Wake()
+	n.saves.NoteExpired(n.Store.ExpireAll())
+	if n.Unit.Publish() {
+		n.Stream.Wake()
 	}
 }
 
@@ -86,13 +86,13 @@ func (n *Node) loadFile(name string) error {
 	began := time.Now()
 	fresh, info, err := n.loading.ReadSnapshot(name)
 	if err != nil {
-		n.log.Warn(err.Error())
-		n.log.Warn("Terminating server after rdb file reading failure.")
+		n.Log.Warn(err.Error())
+		n.Log.Warn("Terminating server after rdb file reading failure.")
 		return fmt.Errorf("cannot load %s: %w%s", name, err, remedy(err))
 	}
-	n.mu.Lock()
+	n.Mu.Lock()
 	if err := n.replaceFunctions(info.Functions); err != nil {
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		fresh.Close()
 		return fmt.Errorf("cannot load %s: %w", name, err)
 	}
@@ -101,16 +101,16 @@ func (n *Node) loadFile(name string) error {
 	old := n.replaceStore(fresh)
 	n.resumeHistory(info)
 	n.setup.Adopt(info.Setup)
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	old.Close()
 	for _, key := range info.Empty[:min(len(info.Empty), 100)] {
-		n.log.Warn("skipping empty key: " + key)
+		n.Log.Warn("skipping empty key: " + key)
 	}
 	if len(info.Empty) > 0 {
-		n.log.Warn(fmt.Sprintf("Done loading RDB, empty keys skipped: %d.", len(info.Empty)))
+		n.Log.Warn(fmt.Sprintf("Done loading RDB, empty keys skipped: %d.", len(info.Empty)))
 	}
 	n.logDamaged(info)
-	n.log.Info(fmt.Sprintf("DB loaded from disk: %.3f seconds", time.Since(began).Seconds()), "keys", keys)
+	n.Log.Info(fmt.Sprintf("DB loaded from disk: %.3f seconds", time.Since(began).Seconds()), "keys", keys)
 	return nil
 }
 
@@ -132,13 +132,13 @@ func remedy(err error) string {
 // left out.
 func (n *Node) logDamaged(info rdb.Info) {
 	for _, warning := range info.Warnings {
-		n.log.Warn(warning)
+		n.Log.Warn(warning)
 	}
 	for _, key := range info.Damaged[:min(len(info.Damaged), 100)] {
-		n.log.Warn("Loaded a damaged value: it is preserved but cannot be used; delete the key, or restore it from a backup", "key", clip([]byte(key)))
+		n.Log.Warn("Loaded a damaged value: it is preserved but cannot be used; delete the key, or restore it from a backup", "key", clip([]byte(key)))
 	}
 	if len(info.Damaged) > 0 {
-		n.log.Warn("The snapshot contains damaged values; list them with SCAN 0 TYPE damaged", "values", len(info.Damaged))
+		n.Log.Warn("The snapshot contains damaged values; list them with SCAN 0 TYPE damaged", "values", len(info.Damaged))
 	}
 }
 
@@ -150,8 +150,8 @@ func (n *Node) resumeHistory(info rdb.Info) {
 		n.lastCopy.nameFiles()
 		return
 	}
-	n.stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
-	n.stream.RestoreCommitInfo(info.CommitInfo, false)
+	n.Stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
+	n.Stream.RestoreCommitInfo(info.CommitInfo, false)
 	n.links.replies.Restore(info.ReplyCache)
 	n.continueHistory()
 	n.gate.hideLoadedData()
@@ -159,10 +159,10 @@ func (n *Node) resumeHistory(info rdb.Info) {
 
 // continueHistory resumes the replication stream, as master or replica, at the end of the loaded data.
 func (n *Node) continueHistory() {
-	switch n.role.Kind {
+	switch n.Role.Kind {
 	case role.Master:
-		n.stream.Lead()
+		n.Stream.Lead()
 	case role.Replica:
-		n.stream.Follow()
+		n.Stream.Follow()
 	}
 }

@@ -33,21 +33,21 @@ type memoryState struct {
 
 // usedMemory returns used_memory in bytes. The engine lock is held.
 func (n *Node) usedMemory() int64 {
-	return n.store.UsedMemory() + n.store.PendingMemory() + n.overhead()
+	return n.Store.UsedMemory() + n.Store.PendingMemory() + n.overhead()
 }
 
 // overhead returns the bytes used for everything but keys and values: the memory at startup, clients,
 // the replication backlog and cached scripts. The caller holds the engine lock.
 func (n *Node) overhead() int64 {
-	return n.memory.atStart + n.clients.memory.Load() + n.stream.Backlog().Memory() + n.scripts.cacheSize()
+	return n.memory.atStart + n.ClientMemory.Load() + n.Stream.Backlog().Memory() + n.scripts.cacheSize()
 }
 
 // uncountedMemory returns the bytes that do not count toward maxmemory: deleted values that are about
 // to be freed, and the extra backlog kept for slow replicas. Evicting keys would only enlarge that
 // backlog, because evictions are replicated too.
 func (n *Node) uncountedMemory() int64 {
-	log := n.stream.Backlog()
-	return max(log.Memory()-int64(log.Size()), 0) + n.store.PendingMemory()
+	log := n.Stream.Backlog()
+	return max(log.Memory()-int64(log.Size()), 0) + n.Store.PendingMemory()
 }
 
 // cacheSize returns the size of the cached scripts and functions in bytes.
@@ -104,7 +104,7 @@ func memoryStats(s *session, x *commands.Ctx) {
 	n := s.node
 	n.collectStats()
 	f := n.infoStats.Load()
-	f.memory.ReplyStats(x, f.keyspace, func(db int) (keys, expires int) { return n.store.DB(db).Overhead() })
+	f.memory.ReplyStats(x, f.keyspace, func(db int) (keys, expires int) { return n.Store.DB(db).Overhead() })
 }
 
 func (n *Node) diagnose() string {
@@ -117,8 +117,8 @@ func (n *Node) diagnose() string {
 func (n *Node) allocatorText() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "allocated: %d\nactive: %d\nresident: %d\n\n%8s %8s %10s %10s\n",
-		n.store.UsedMemory(), n.store.ActiveMemory(), n.store.ResidentMemory(), "size", "slabs", "blocks", "used")
-	n.store.MemoryClasses(func(size, slabs, blocks, used int) {
+		n.Store.UsedMemory(), n.Store.ActiveMemory(), n.Store.ResidentMemory(), "size", "slabs", "blocks", "used")
+	n.Store.MemoryClasses(func(size, slabs, blocks, used int) {
 		fmt.Fprintf(&b, "%8d %8d %10d %10d\n", size, slabs, blocks, used)
 	})
 	return b.String()
@@ -142,20 +142,20 @@ var errScore = errors.New("Failed to set current oom_score_adj. Check server log
 // changeScore updates oom_score_adj for CONFIG SET. On failure it restores the previous value and
 // returns the error for the client.
 func (n *Node) changeScore(next *conf.NodeConfig) error {
-	err := n.applyScore(next, n.role.Kind)
+	err := n.applyScore(next, n.Role.Kind)
 	if err == nil {
 		return nil
 	}
-	n.log.Warn("Unable to write oom_score_adj: " + err.Error())
-	_ = n.applyScore(n.cfg(), n.role.Kind) // restores the former score
+	n.Log.Warn("Unable to write oom_score_adj: " + err.Error())
+	_ = n.applyScore(n.Config(), n.Role.Kind) // restores the former score
 	return &conf.SetError{Name: "oom-score-adj", Err: errScore}
 }
 
 // scoreRole sets the process's oom_score_adj for the role that the node is about to take.
 func (n *Node) scoreRole(next role.Kind) {
-	if next != n.role.Kind || !n.memory.oomScore.Changed() {
-		if err := n.applyScore(n.cfg(), next); err != nil {
-			n.log.Warn("Unable to write oom_score_adj: " + err.Error())
+	if next != n.Role.Kind || !n.memory.oomScore.Changed() {
+		if err := n.applyScore(n.Config(), next); err != nil {
+			n.Log.Warn("Unable to write oom_score_adj: " + err.Error())
 		}
 	}
 }

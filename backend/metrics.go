@@ -16,17 +16,17 @@ import (
 
 // startAdmin serves /metrics and the health probes until Close.
 func (n *Node) startAdmin() (err error) {
-	n.ports.admin, err = admin.Start(admin.Options{Addr: n.cfg().Admin, Part: "node", Metrics: admin.Collect(n.writeMetrics), Health: n.health, Ready: n.observer.checkReady, Log: n.log})
+	n.ports.admin, err = admin.Start(admin.Options{Addr: n.Config().Admin, Part: "node", Metrics: admin.Collect(n.writeMetrics), Health: n.health, Ready: n.observer.checkReady, Log: n.Log})
 	return err
 }
 
 // health returns an error if the node cannot serve data. A node that is waiting for its group counts as
 // healthy, because restarting it could lose the only copy of some writes.
 func (n *Node) health() error {
-	if n.loading.Active() {
+	if n.Loading.Load() {
 		return errors.New(loadingText)
 	}
-	if v := n.observer.readVitals(); v.Stuck && n.role.snapshot.Load().Managed {
+	if v := n.observer.readVitals(); v.Stuck && n.SharedRole.Load().Managed {
 		return errors.New("one command has held the engine for " + v.Held.Round(time.Second).String())
 	}
 	return nil
@@ -42,11 +42,11 @@ func (n *Node) writeMetrics(m admin.Metrics) {
 
 // holders returns the number of replicas whose acknowledgements count toward confirming a write.
 func (n *Node) holders() int {
-	pairs, _ := n.confirm.Pairs()
+	pairs, _ := n.Confirm.Pairs()
 	switch {
 	case len(pairs) == 0:
 		return 0
-	case n.role.snapshot.Load().Managed:
+	case n.SharedRole.Load().Managed:
 		return len(pairs[0].Members)
 	}
 	return len(n.replicaLags()) // without sentinels, every online replica can confirm writes
@@ -55,8 +55,8 @@ func (n *Node) holders() int {
 // replicaLags returns the lag of each online replica, by address. If a replica has two connections,
 // the newer connection is used.
 func (n *Node) replicaLags() map[string]info.Lag {
-	lags, end, now := map[string]info.Lag{}, n.stream.Published(), time.Now()
-	for _, r := range n.feeds.Replicas() {
+	lags, end, now := map[string]info.Lag{}, n.Stream.Published(), time.Now()
+	for _, r := range n.Feeds.Replicas() {
 		if r.State == repl.FeedOnline {
 			acked := min(r.Offset, end)
 			lags[r.Addr()] = info.Lag{Bytes: end - acked, Age: n.ages.Age(acked, now)}

@@ -66,10 +66,10 @@ func migrateKeys(s *session, x *commands.Ctx) {
 	w := &waiter{}
 	s.waiting = w
 	s.batch.replies--
-	n.tasks.Go(func() {
+	n.Tasks.Go(func() {
 		reply := m.run()
-		n.mu.Lock()
-		defer n.mu.Unlock()
+		n.Mu.Lock()
+		defer n.Mu.Unlock()
 		for _, k := range m.keys {
 			k.guard.unwatch()
 		}
@@ -136,7 +136,7 @@ func (m *migration) take(k *migrant) {
 	}
 	k.guard = &session{node: m.n}
 	k.request = nil
-	db, key := m.n.store.DB(m.db), []byte(k.key)
+	db, key := m.n.Store.DB(m.db), []byte(k.key)
 	v, ok := db.Value(key)
 	if !ok {
 		if k.sent {
@@ -151,7 +151,7 @@ func (m *migration) take(k *migrant) {
 	}
 	ttl := int64(0)
 	if expire, _ := db.ExpireOf(key); expire != store.NoExpire {
-		ttl = max(expire-m.n.clock.now, 1)
+		ttl = max(expire-m.n.DataNow, 1)
 	}
 	k.request = []string{"RESTORE", k.key, strconv.FormatInt(ttl, 10), string(payload)}
 	if m.replace || k.sent {
@@ -202,7 +202,7 @@ func (m *migration) send() (acknowledged []*migrant, err error) {
 	for _, k := range m.keys {
 		m.batch.Requests = append(m.batch.Requests, k.request)
 	}
-	answer, err := m.n.targets.Send(m.n.tasks.Context(), &m.batch)
+	answer, err := m.n.targets.Send(m.n.Tasks.Context(), &m.batch)
 	for _, i := range answer.Acknowledged {
 		acknowledged = append(acknowledged, m.keys[i])
 	}
@@ -216,22 +216,22 @@ func (m *migration) send() (acknowledged []*migrant, err error) {
 // for those it builds new requests. It returns false if this node no longer accepts writes.
 func (m *migration) settle(acknowledged []*migrant) bool {
 	n := m.n
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if !n.unit.Leads || !n.role.Serving || n.shutdown.stopped {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if !n.Unit.Leads || !n.Role.Serving || n.Stopped {
 		return false
 	}
 	n.tick()
 	deleted := [][]byte{delWord}
-	n.unit.Begin()
+	n.Unit.Begin()
 	for _, k := range acknowledged {
 		k.sent = true
 		key := []byte(k.key)
 		switch {
-		case k.request[0] == "DEL" && !n.store.DB(m.db).Has(key), m.copies:
+		case k.request[0] == "DEL" && !n.Store.DB(m.db).Has(key), m.copies:
 			k.request = nil // nothing more to send for this key
 		case k.request[0] != "DEL" && !k.guard.watchBroken():
-			n.store.DB(m.db).Delete(key)
+			n.Store.DB(m.db).Delete(key)
 			n.hub.notify(commands.Generic, "del", m.db, key)
 			n.saves.AddChanges(1)
 			deleted = append(deleted, key)
@@ -241,13 +241,13 @@ func (m *migration) settle(acknowledged []*migrant) bool {
 		}
 	}
 	if len(deleted) > 1 {
-		n.unit.Add(m.db, deleted)
+		n.Unit.Add(m.db, deleted)
 	}
-	m.committed = max(m.committed, n.unit.End())
+	m.committed = max(m.committed, n.Unit.End())
 	n.serveReady()
 	n.tracker.broadcast()
-	if n.unit.Publish() {
-		n.stream.Wake()
+	if n.Unit.Publish() {
+		n.Stream.Wake()
 	}
 	m.drop(func(k *migrant) bool { return k.request == nil })
 	return true
@@ -256,10 +256,10 @@ func (m *migration) settle(acknowledged []*migrant) bool {
 // pauseWrites pauses writes, unless another caller has done so already.
 func (m *migration) pauseWrites() {
 	n := m.n
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if m.pauses = n.pause.until == 0; m.pauses {
-		n.pause.begin(n.now+m.batch.Timeout.Milliseconds(), false)
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if m.pauses = n.PausedUntil == 0; m.pauses {
+		n.pause.begin(n.Now+m.batch.Timeout.Milliseconds(), false)
 	}
 	for _, k := range m.keys {
 		m.take(k)
@@ -269,8 +269,8 @@ func (m *migration) pauseWrites() {
 
 func (m *migration) resumeWrites() {
 	if m.pauses {
-		m.n.mu.Lock()
-		defer m.n.mu.Unlock()
+		m.n.Mu.Lock()
+		defer m.n.Mu.Unlock()
 		m.n.pause.end()
 	}
 }

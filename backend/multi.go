@@ -112,7 +112,7 @@ func exec(s *session, x *commands.Ctx) {
 	}
 	canWait := x.CanWait
 	x.CanWait = false
-	n.inExec = true
+	n.InExec = true
 	x.Array(len(t.requests))
 	for _, q := range t.requests {
 		if text := s.refusesQueued(q); text != "" {
@@ -122,7 +122,7 @@ func exec(s *session, x *commands.Ctx) {
 			continue
 		}
 		n.run(s, x, q.h, q.args)
-		if n.unit.Keys.Pending(s.batch.waitsFor) {
+		if n.Unit.Keys.Pending(s.batch.waitsFor) {
 			s.waitForShown(q.h, q.args)
 		}
 		if s.strongReads {
@@ -134,7 +134,7 @@ func exec(s *session, x *commands.Ctx) {
 		s.waitForAll()
 		s.batch.needsReadIndex = s.strongReads
 	}
-	n.inExec = false
+	n.InExec = false
 	n.pause.endExec()
 	x.CanWait = canWait
 	x.Begin(nil) // clear the last command's changes, which are already queued for replication
@@ -250,9 +250,9 @@ func (s *session) watchBroken() bool {
 // alive reports whether a key exists. It does not delete an expired key, because it is called in
 // the middle of other commands.
 func (n *Node) alive(k dbKey) bool {
-	n.store.SetExpiry(store.ExpiryHide)
+	n.Store.SetExpiry(store.ExpiryHide)
 	defer n.refreshFlags()
-	return n.store.DB(k.db).Has([]byte(k.key))
+	return n.Store.DB(k.db).Has([]byte(k.key))
 }
 
 // touched marks the transactions that watch a key as failed. Deleting a key that had already expired at

@@ -36,37 +36,37 @@ func nativeHello(s *session, x *commands.Ctx) {
 		class = admission.Proxy
 		s.native, s.strongReads = true, strong
 		// The proxy relies on the role in this reply, which may change before HOLDFAST LINK arrives.
-		s.linkEpoch = s.node.stream.History().DataEpoch()
+		s.linkEpoch = s.node.Stream.History().DataEpoch()
 		s.batch.framesFrom = len(x.Out) // the proxy expects status messages only after the reply to HELLO
 	}
 	s.slot.Identify(class)
 }
 
 func (n *Node) helloReply() protocol.HelloReply {
-	st := n.role.snapshot.Load()
+	st := n.SharedRole.Load()
 	_, usable := n.features.Levels()
-	return protocol.HelloReply{RunID: n.runID, ControlPort: n.ports.control.Port(), Role: st.Kind.String(), Managed: st.Managed,
+	return protocol.HelloReply{RunID: n.RunID, ControlPort: n.ports.control.Port(), Role: st.Kind.String(), Managed: st.Managed,
 		Group: st.Group, Process: process.Name(), Capabilities: protocol.AllCapabilities(), NodeID: n.identity.NodeID(),
 		ScanOrder: n.scanOrder.Load().Name(), UsableLevel: usable}
 }
 
 func nativeEpoch(s *session, x *commands.Ctx) {
-	x.Out = protocol.AppendEpochReply(x.Out, s.node.stream.Position())
+	x.Out = protocol.AppendEpochReply(x.Out, s.node.Stream.Position())
 }
 
 // nativeLastID implements HOLDFAST LASTID key, which returns the last entry ID of a stream. The reply
 // waits until enough replicas have acknowledged the key's last change. Otherwise a failover could undo
 // that entry and give its ID to another entry.
 func nativeLastID(s *session, x *commands.Ctx) {
-	key, keys := x.Args[2], &s.node.unit.Keys
-	x.Bulk(s.node.store.DB(s.db).LastStreamID(key).Append(nil))
+	key, keys := x.Args[2], &s.node.Unit.Keys
+	x.Bulk(s.node.Store.DB(s.db).LastStreamID(key).Append(nil))
 	s.batch.waitsFor = max(s.batch.waitsFor, keys.Unconfirmed(keys.Of(s.db, key)))
 }
 
 // insertPosition inserts, before the replies in out[start:], a message that tells the proxy this
 // node's epoch and replication offset. It does nothing if the proxy already knows that position.
 func (n *Node) insertPosition(s *session, out []byte, start int) []byte {
-	now := n.stream.Position()
+	now := n.Stream.Position()
 	if now == s.reported || len(out) == start {
 		return out
 	}
@@ -82,8 +82,8 @@ func (n *Node) insertPosition(s *session, out []byte, start int) []byte {
 // appendAcknowledgements appends messages that tell a proxy which offset each replica has
 // acknowledged. They are sent ahead of the replies that waited for these acknowledgements.
 func (n *Node) appendAcknowledgements(out []byte) []byte {
-	epoch := n.stream.History().DataEpoch()
-	for runID, offset := range n.feeds.Acknowledged() {
+	epoch := n.Stream.History().DataEpoch()
+	for runID, offset := range n.Feeds.Acknowledged() {
 		out = protocol.AppendReplicaConfirmed(out, runID, protocol.Position{Epoch: epoch, Offset: offset})
 	}
 	return out
@@ -97,9 +97,9 @@ func (n *Node) appendAcknowledgements(out []byte) []byte {
 // and subscribes the connection to changes of these limits.
 func nativeSettings(s *session, x *commands.Ctx) {
 	switch n := s.node; {
-	case n.loading.Active():
+	case n.Loading.Load():
 		x.Err(loadingText)
-	case n.role.Managed && n.role.Kind != role.Master:
+	case n.Role.Managed && n.Role.Kind != role.Master:
 		x.Err("NOTMASTER only the master has the current settings of the endpoint")
 	default:
 		s.followsSettings = true

@@ -9,23 +9,20 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/failover"
 	"holdfast/backend/internal/features"
-	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/join"
 	"holdfast/backend/internal/migrate"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/rename"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/replicareads"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/unit"
 	"holdfast/backend/internal/watchdog"
 	"holdfast/backend/netio"
 	"holdfast/conf"
@@ -42,26 +39,21 @@ const Version = conf.Version
 //
 // Node executes commands and connects its subsystems; wiring.go lists what each of them can access.
 //
-// The lock order is role.change, mu, then the locks of other packages. A goroutine that holds mu never
+// The lock order is roles.change, Mu, then the locks of other packages. A goroutine that holds Mu never
 // waits for I/O or for another goroutine, except once in the life of a group (features.Gate.Allow).
 type Node struct {
-	settings *conf.Settings[conf.NodeConfig]
-	log      *slog.Logger
-	tasks    *nodeenv.Tasks
-	started  time.Time
-	runID    string
-	users    *acl.Users
+	engine.State
+	users *acl.Users
 
 	// These fields are safe for concurrent use, or their types document their locking.
 	life          lifecycle
 	shutdown      shutdownState
 	ports         ports
-	role          roleManager
+	roles         roleManager
 	identity      identity.Identity
 	joiner        join.Joiner
 	logins        componentLogins
 	upstream      upstream
-	fitness       fitness.State
 	features      *features.Gate
 	failover      failover.Coordinator
 	gate          ackGate
@@ -83,13 +75,7 @@ type Node struct {
 	hz            atomic.Int32                    // cron ticks per second
 	scanOrder     atomic.Pointer[store.ScanOrder] // identifies the order in which SCAN visits the keys of the current store
 
-	mu enginelock.Lock // the engine lock; guards all fields below
-
-	store      *store.Store
-	unit       unit.Writer
-	stream     *repl.Stream
-	confirm    *repl.Confirm
-	feeds      *repl.Feeds
+	// The engine lock guards all fields below.
 	scripts    scriptRunner
 	fastPath   bool // the node is a serving master with no reason to refuse commands, so most checks can be skipped
 	restricted bool // commands must be checked against a memory limit or min-replicas-to-write
@@ -97,14 +83,11 @@ type Node struct {
 	pressure   pressure
 	compactor  compactor
 
-	began    time.Time // when the node began to execute the current batch of requests
-	now      int64     // n.began in Unix milliseconds
-	clock    dataClock // the time that commands use, which on a replica is the master's
+	clock    dataClock // sets DataNow
 	ctx      contexts
 	current  current
 	origin   session // pseudo-client that replays commands from the master or the AOF
 	applying bool    // commands from the master or the AOF are being replayed
-	inExec   bool    // a transaction is running
 	muted    bool    // a script has disabled replication with redis.set_repl
 
 	commands commandTable
@@ -124,7 +107,6 @@ type Node struct {
 	expiry         expiry
 	replicaReads   replicareads.Sample
 	timing         timing
-	stats          info.Counters
 	rates          rates
 	beforeReset    info.Totals      // counter values at the last CONFIG RESETSTAT
 	errors         map[string]int64 // number of error replies by error code
@@ -179,11 +161,11 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 		return nil, err
 	}
 	if n.users = users; users == nil {
-		if n.users, err = usersIn(cfg).Start(n.log); err != nil {
+		if n.users, err = usersIn(cfg).Start(n.Log); err != nil {
 			return nil, err
 		}
 	}
-	if n.store, err = n.newStore(); err != nil {
+	if n.Store, err = n.newStore(); err != nil {
 		return nil, err
 	}
 	if n.commands.renames, err = rename.New(cfg.RenameCommands); err != nil {
@@ -193,9 +175,9 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 	if err := n.identity.Claim(cfg); err != nil {
 		return nil, err
 	}
-	n.stream.SetHolder(n.identity.Incarnation(), n.gate.heldOffset)
+	n.Stream.SetHolder(n.identity.Incarnation(), n.gate.heldOffset)
 	n.origin = session{node: n, proto: 2, authed: true}
-	n.connectStore(n.store)
+	n.connectStore(n.Store)
 	n.prepareContexts(cfg)
 	n.setEvents(cfg.NotifyKeyspaceEvents)
 	n.guard(cfg)
@@ -205,10 +187,10 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 	n.tick()
 	n.commands.register()
 	n.joiner.Load(cfg.Dir)
-	if err := n.role.init(cfg); err != nil {
+	if err := n.roles.init(cfg); err != nil {
 		return nil, err
 	}
-	n.memory.atStart = heapBytes() - n.stream.Backlog().Memory()
+	n.memory.atStart = heapBytes() - n.Stream.Backlog().Memory()
 	n.watchMemory()
 	n.collectStats()
 	settings.OnChange(n.configChanged)
@@ -218,8 +200,7 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 // blankNode creates a node that has neither a store nor a role yet.
 func blankNode(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) *Node {
 	return &Node{
-		settings: settings, log: log, started: time.Now(), runID: repl.NewID(),
-		tasks:    nodeenv.NewTasks(),
+		State:    engine.State{Settings: settings, Log: log, Tasks: engine.NewTasks(), Started: time.Now(), RunID: repl.NewID()},
 		life:     lifecycle{fatal: make(chan error, 1)},
 		memory:   memoryState{evictMore: make(chan struct{}, 1)},
 		links:    proxyLinks{conns: make(map[string]*session)},
@@ -232,7 +213,7 @@ func blankNode(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) *Node
 func (n *Node) prepareContexts(cfg *conf.NodeConfig) {
 	for _, x := range n.allContexts() {
 		x.Options = &n.ctx.options
-		x.SetWarn(func(text string) { n.log.Warn(text) })
+		x.SetWarn(func(text string) { n.Log.Warn(text) })
 		x.SetWake(n.blocking.keyChanged)
 	}
 	n.ctx.script.InScript = true
@@ -242,15 +223,13 @@ func (n *Node) prepareContexts(cfg *conf.NodeConfig) {
 	n.ctx.replay.Replaying, n.ctx.replay.Unread = true, true
 }
 
-func (n *Node) cfg() *conf.NodeConfig { return n.settings.Config() }
-
 // tick caches the current time for the commands that follow.
 func (n *Node) tick() {
-	n.began = time.Now()
-	n.now = n.began.UnixMilli()
-	n.timing.clock = int64(n.began.Sub(n.started))
-	n.clock.tick(n.began)
-	now := n.clock.now
-	n.store.SetNow(now)
+	n.Began = time.Now()
+	n.Now = n.Began.UnixMilli()
+	n.timing.clock = int64(n.Began.Sub(n.Started))
+	n.clock.tick(n.Began)
+	now := n.DataNow
+	n.Store.SetNow(now)
 	n.ctx.client.Now, n.ctx.woken.Now, n.ctx.replay.Now = now, now, now
 }

@@ -21,7 +21,7 @@ type observer struct {
 // or without the engine lock: the control port answers INFO while a command holds that lock.
 func (o *observer) conditions() (cs protocol.Conditions) {
 	n := o.n
-	reportVitals(&cs, o.readVitals(), n.role.snapshot.Load())
+	reportVitals(&cs, o.readVitals(), n.SharedRole.Load())
 	n.upstream.reportStranger(&cs)
 	o.reportRejoin(&cs)
 	n.keeper.Report(&cs)
@@ -33,18 +33,18 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 // when the node stops.
 func (o *observer) watchVitals() {
 	n := o.n
-	o.vitals.Run(n.tasks.Context(), vitals.Source{
-		Engine: &n.mu,
+	o.vitals.Run(n.Tasks.Context(), vitals.Source{
+		Engine: &n.Mu,
 		Script: func() time.Duration {
 			if script, running := n.scripts.Running(); running {
 				return time.Since(script.Started)
 			}
 			return 0
 		},
-		Loading: n.loading.Active,
+		Loading: n.Loading.Load,
 		Idle:    n.rest.Over,
 		Sampled: func() {
-			if link := n.upstream.link.Load(); link != nil && o.vitals.Read(n.cfg().BusyCommandLimit).Reading {
+			if link := n.upstream.link.Load(); link != nil && o.vitals.Read(n.Config().BusyCommandLimit).Reading {
 				link.TellReading()
 			}
 		},
@@ -55,7 +55,7 @@ func (o *observer) watchVitals() {
 // not wait for the engine lock.
 func (o *observer) readVitals() protocol.Vitals {
 	n := o.n
-	v, link := o.vitals.Read(n.cfg().BusyCommandLimit), n.upstream.status()
+	v, link := o.vitals.Read(n.Config().BusyCommandLimit), n.upstream.status()
 	v.Working = v.Working || link.State == repl.LinkConnected && time.Since(link.LastIO) < time.Second
 	return v
 }
@@ -85,9 +85,9 @@ func (o *observer) loadProgress() string {
 	switch {
 	case n.upstream.resyncing.Load():
 		return "receiving a snapshot for a full resync, " + n.loading.Progress()
-	case !n.loading.Active():
+	case !n.Loading.Load():
 		return ""
-	case n.fitness.Fit():
+	case n.Fitness.Fit():
 		return "loading its files, " + n.loading.Progress()
 	}
 	return "loading the snapshot of a full resync from disk, " + n.loading.Progress()
@@ -97,7 +97,7 @@ func (o *observer) loadProgress() string {
 // and the reason why the node cannot replicate from its master.
 func (o *observer) reportRejoin(cs *protocol.Conditions) {
 	n := o.n
-	link, fault, progress := n.upstream.status(), n.fitness.Fault(), o.loadProgress()
+	link, fault, progress := n.upstream.status(), n.Fitness.Fault(), o.loadProgress()
 	if progress != "" {
 		cs.Noticef("loading", "the node is %s", progress)
 	}

@@ -43,7 +43,7 @@ func (s *session) send(b []byte, gate uint64, replies int) {
 		s.sendPosted()
 		s.sendHere(b, gate, replies)
 	default:
-		n.stream.Publish() // publish the batch's writes now: the client's event loop may send b before the batch ends, and the writes must reach the append-only file first
+		n.Stream.Publish() // publish the batch's writes now: the client's event loop may send b before the batch ends, and the writes must reach the append-only file first
 		own := append([]byte(nil), b...)
 		s.posted.Add(int32(replies))
 		if s.mailbox.put(postedOutput{own, gate, replies}) {
@@ -138,7 +138,7 @@ func (s *session) limitOutput() {
 		over = over || now-s.softSince > limit.SoftFor.Milliseconds()
 	}
 	if over {
-		s.node.log.Warn("Client closed for overcoming of output buffer limits", "addr", s.addr, "bytes", size)
+		s.node.Log.Warn("Client closed for overcoming of output buffer limits", "addr", s.addr, "bytes", size)
 		s.countOverOutputLimit()
 		s.dropped.Store(true)
 		s.conn.Close()
@@ -196,7 +196,7 @@ func (s *session) outputLimit() conf.OutputLimit {
 
 // classLimit returns client-output-buffer-limit for the client's class.
 func (s *session) classLimit() conf.OutputLimit {
-	limits := &s.node.cfg().OutputLimits
+	limits := &s.node.Config().OutputLimits
 	if s.subscribed.Load() {
 		return limits.PubSub
 	}
@@ -208,13 +208,13 @@ func (s *session) bulkLimit() int {
 	if s.native {
 		return resp.MaxStored
 	}
-	return int(s.node.cfg().ProtoMaxBulkLen)
+	return int(s.node.Config().ProtoMaxBulkLen)
 }
 
 // argumentRefusal returns the error text for a proxy's request that has an argument of the given size,
 // or "" if the size is within the limits.
 func (s *session) argumentRefusal(size int) string {
-	switch cfg := s.node.cfg(); {
+	switch cfg := s.node.Config(); {
 	case !s.native:
 	case int64(size) > cfg.ProtoMaxBulkLen:
 		return "ERR Protocol error: invalid bulk length"

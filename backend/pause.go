@@ -7,7 +7,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/types"
 	"holdfast/backend/protocol"
 )
@@ -16,20 +16,16 @@ import (
 // input buffer, and no later request overtakes them. Keys neither expire nor are evicted meanwhile, so the
 // data does not change. The engine lock guards it.
 type pause struct {
+	*engine.State
 	pauseState
-
-	mu      *enginelock.Lock
-	now     *int64 // the engine's clock, in Unix milliseconds
-	changed func() // called when a pause begins or ends
 }
 
-// pauseState describes the current pause. The zero value means that there is none.
+// pauseState describes the pause that lasts until PausedUntil.
 type pauseState struct {
-	until   int64 // when the pause ends, in Unix milliseconds
-	all     bool  // all requests are paused, not only writes
-	asked   bool  // the pause comes from CLIENT PAUSE rather than from the node itself, so it may be long
-	inExec  bool  // the running transaction began the pause
-	freed   int   // number of shared proxy connections whose other clients were moved away from a paused write
+	all     bool // all requests are paused, not only writes
+	asked   bool // the pause comes from CLIENT PAUSE rather than from the node itself, so it may be long
+	inExec  bool // the running transaction began the pause
+	freed   int  // number of shared proxy connections whose other clients were moved away from a paused write
 	stalled map[*session]struct{}
 	timer   *time.Timer
 }
@@ -45,15 +41,15 @@ func clientPause(s *session, x *commands.Ctx) {
 		x.Err("ERR timeout is not an integer or out of range")
 	case ms < 0:
 		x.Err("ERR timeout is negative")
-	case ms > math.MaxInt64-s.node.now:
+	case ms > math.MaxInt64-s.node.Now:
 		x.Err("ERR timeout is out of range")
 	case len(x.Args) > 4:
 		x.Err(errUnknownSub("CLIENT", clip(x.Args[1])))
 	case mode != "all" && mode != "write":
 		x.Err("ERR CLIENT PAUSE mode must be WRITE or ALL")
 	default:
-		s.node.pause.inExec = s.node.inExec && !s.node.pause.stopsExpiry()
-		s.node.pause.begin(s.node.now+ms, mode == "all")
+		s.node.pause.inExec = s.node.InExec && !s.node.pause.stopsExpiry()
+		s.node.pause.begin(s.node.Now+ms, mode == "all")
 		s.node.pause.asked = true
 		x.OK()
 	}
@@ -62,15 +58,15 @@ func clientPause(s *session, x *commands.Ctx) {
 // begin starts or extends a pause. As in Redis, when pauses overlap, ALL takes precedence over WRITE
 // and the later end time applies.
 func (p *pause) begin(until int64, all bool) {
-	p.until, p.all = max(p.until, until), p.all || all
-	p.changed()
+	p.PausedUntil, p.all = max(p.PausedUntil, until), p.all || all
+	p.RefreshFlags()
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	p.timer = time.AfterFunc(untilMilli(p.until, *p.now), func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if p.until != 0 && time.Now().UnixMilli() >= p.until {
+	p.timer = time.AfterFunc(untilMilli(p.PausedUntil, p.Now), func() {
+		p.Mu.Lock()
+		defer p.Mu.Unlock()
+		if p.PausedUntil != 0 && time.Now().UnixMilli() >= p.PausedUntil {
 			p.end()
 		}
 	})
@@ -78,27 +74,27 @@ func (p *pause) begin(until int64, all bool) {
 
 // stopsExpiry reports whether expired keys and hash fields must not be deleted. A transaction that begins
 // a pause still deletes them, because replicas would otherwise apply its later writes to expired values.
-func (p *pause) stopsExpiry() bool { return p.until != 0 && !p.inExec }
+func (p *pause) stopsExpiry() bool { return p.PausedUntil != 0 && !p.inExec }
 
 // endExec is called after each transaction, so that a pause that it began takes full effect.
 func (p *pause) endExec() {
 	if p.inExec {
 		p.inExec = false
-		p.changed()
+		p.RefreshFlags()
 	}
 }
 
 // end ends the pause and runs the paused requests.
 func (p *pause) end() {
-	if p.until == 0 {
+	if p.PausedUntil == 0 {
 		return
 	}
 	p.timer.Stop()
 	for s := range p.stalled {
 		s.conn.Loop().Post(s.resume)
 	}
-	p.pauseState = pauseState{}
-	p.changed()
+	p.PausedUntil, p.pauseState = 0, pauseState{}
+	p.RefreshFlags()
 }
 
 // stallsFor reports whether a request must wait until the pause ends. If so, it records the session,

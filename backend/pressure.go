@@ -6,12 +6,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/enginelock"
-	"holdfast/backend/internal/persist"
-	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/unit"
 )
 
 // pressure frees memory when the node approaches what the machine can give it, so that commands are
@@ -34,24 +30,17 @@ type pressure struct {
 	wanted  int64 // size in bytes of the memory reservation that the last command was denied; 0 if none
 	tight   bool  // eviction has fallen behind: memory use exceeds the budget by more than margin()
 
-	mu        *enginelock.Lock
-	store     *store.Store // set by Node.connectStore, because loading data replaces the store
+	*engine.State
 	headroom  *headroom
 	memory    *memoryState
 	compactor *compactor
-	role      *role.State
-	loading   *persist.Loader
-	stream    *repl.Stream
-	unit      *unit.Writer
 	client    *commands.Ctx // the context in which the commands of clients run
 	current   *current
-	inExec    *bool // a transaction is running
 
 	// These functions are called only for large requests, when memory is low, or when it is measured.
 	grantMemory     func(bytes int64) bool
 	remeasure       func()
 	uncountedMemory func() int64
-	evictionPaused  func() bool
 }
 
 const (
@@ -69,20 +58,20 @@ func (p *pressure) maxOverdraft() int64 { return p.margin() * 3 / 2 }
 // overdraft returns how many bytes the node may use beyond its budget, because eviction or compaction can
 // recover them.
 func (p *pressure) overdraft() int64 {
-	if p.evicts() && p.store.Evictable() {
+	if p.evicts() && p.Store.Evictable() {
 		return p.maxOverdraft()
 	}
 	return min(p.holes(), p.maxOverdraft())
 }
 
 func (p *pressure) evicts() bool {
-	return p.memory.evicts && p.role.Kind == role.Master && !p.loading.Active()
+	return p.memory.evicts && p.Role.Kind == role.Master && !p.Loading.Load()
 }
 
 // holes returns how many bytes compaction would free, or 0 if that is too little to be worth
 // compacting.
 func (p *pressure) holes() int64 {
-	if holes := p.compactor.Expected(p.store, time.Now()); holes >= p.margin()/4 {
+	if holes := p.compactor.Expected(p.Store, time.Now()); holes >= p.margin()/4 {
 		return holes
 	}
 	return 0
@@ -93,7 +82,7 @@ func (p *pressure) excess() int64 {
 	if p.ceiling == 0 || !p.evicts() {
 		return 0
 	}
-	return p.store.UsedMemory() - p.ceiling
+	return p.Store.UsedMemory() - p.ceiling
 }
 
 // relieve releases free pages and compacts the store if memory is low. The further the node is over
@@ -102,13 +91,13 @@ func (p *pressure) relieve() (room int64) {
 	if room = p.headroom.guard.Room(); room >= p.margin()/2 {
 		return room
 	}
-	room += p.store.Trim(p.margin() - room)
+	room += p.Store.Trim(p.margin() - room)
 	if now := time.Now(); room < p.margin()/2 && p.holes() > 0 {
 		p.compactor.Hurry(now)
-		for steps := min(-room*maxAssist/max(p.maxOverdraft(), 1), maxAssist); steps > 0 && p.compactor.Step(p.store, now); {
+		for steps := min(-room*maxAssist/max(p.maxOverdraft(), 1), maxAssist); steps > 0 && p.compactor.Step(p.Store, now); {
 			steps--
 		}
-		p.store.Trim(p.margin() - room)
+		p.Store.Trim(p.margin() - room)
 	}
 	return p.headroom.guard.Room()
 }
@@ -123,14 +112,14 @@ func (p *pressure) setCeiling(room int64) {
 			room = guard.Room()
 		}
 		p.tight = room < -p.margin()
-		p.ceiling = max(p.store.UsedMemory()+room+p.returning()-p.margin(), 0)
+		p.ceiling = max(p.Store.UsedMemory()+room+p.returning()-p.margin(), 0)
 	}
 }
 
 // returning returns the bytes that can be recovered without evicting keys: fragmentation, cached free
 // pages, lazily deleted values and extra backlog.
 func (p *pressure) returning() int64 {
-	return p.store.FragmentedMemory() + p.store.SpareMemory() + p.uncountedMemory()
+	return p.Store.FragmentedMemory() + p.Store.SpareMemory() + p.uncountedMemory()
 }
 
 // beforeCommand frees memory in advance when it is low, and before a large transaction, because scripts and
@@ -179,7 +168,7 @@ func (p *pressure) retry(x *commands.Ctx, h *handler, before int) {
 		need := p.wanted
 		p.wanted = 0
 		switch {
-		case x != p.client || *p.inExec || x.Dirty() > 0:
+		case x != p.client || p.InExec || x.Dirty() > 0:
 			return
 		case x.CutShort(): // the reply ran out of memory and its full size is unknown: try twice as much, up to a cap, so that a huge reply cannot evict every key
 			if need *= 2; need > p.headroom.guard.Limits().Budget/2 {
@@ -188,8 +177,8 @@ func (p *pressure) retry(x *commands.Ctx, h *handler, before int) {
 		case !bytes.HasPrefix(x.Out[before:], []byte("-OOM ")):
 			return
 		}
-		occupied := p.store.ResidentMemory()
-		if !p.free(need) || p.store.ResidentMemory() >= occupied { // unless memory was freed, the command would fail again
+		occupied := p.Store.ResidentMemory()
+		if !p.free(need) || p.Store.ResidentMemory() >= occupied { // unless memory was freed, the command would fail again
 			return
 		}
 		x.Truncate(before)
@@ -203,10 +192,10 @@ func (p *pressure) retry(x *commands.Ctx, h *handler, before int) {
 // evicting does not help.
 func (p *pressure) free(need int64) bool {
 	missing := func() int64 { return need + p.margin()/8 - p.headroom.guard.Room() - p.overdraft() }
-	if p.mu.Yielded() || missing() > p.store.ResidentMemory()+p.store.PendingMemory() {
+	if p.Mu.Yielded() || missing() > p.Store.ResidentMemory()+p.Store.PendingMemory() {
 		return false
 	}
-	floor := p.store.UsedMemory() - 2*missing() - 4*p.margin()
+	floor := p.Store.UsedMemory() - 2*missing() - 4*p.margin()
 	for began := time.Now(); missing() > 0; {
 		if time.Since(began) > maxRelief || !p.freeSome(missing(), floor) {
 			return false
@@ -220,15 +209,15 @@ func (p *pressure) free(need int64) bool {
 // floor bytes.
 func (p *pressure) freeSome(missing, floor int64) bool {
 	switch {
-	case p.store.Reclaim(tidySlice), p.store.Trim(missing) > 0:
-	case p.headroom.releaseRetention(p.stream.Backlog()):
+	case p.Store.Reclaim(tidySlice), p.Store.Trim(missing) > 0:
+	case p.headroom.releaseRetention(p.Stream.Backlog()):
 		p.headroom.guard.Fits(p.headroom.guard.Room() + missing) // triggers a garbage collection
-	case p.store.PendingMemory() >= p.margin()/4 && p.store.ReleaseRetained():
-	case p.holes() < missing+p.margin()/2 && p.store.UsedMemory() > floor && p.evictSome():
+	case p.Store.PendingMemory() >= p.margin()/4 && p.Store.ReleaseRetained():
+	case p.holes() < missing+p.margin()/2 && p.Store.UsedMemory() > floor && p.evictSome():
 	case p.holes() >= missing:
 		now := time.Now()
 		p.compactor.Hurry(now)
-		p.compactor.Step(p.store, now)
+		p.compactor.Step(p.Store, now)
 	default:
 		return false
 	}
@@ -241,8 +230,8 @@ func (p *pressure) evictSome() (evicted bool) {
 	if !p.evicts() || p.evictionPaused() {
 		return false
 	}
-	for goal := p.store.UsedMemory() - enough; p.store.UsedMemory() > goal && !p.store.Reclaim(tidySlice) && p.store.Evict(); {
-		p.unit.Cut() // replicate the eviction on its own, even when pressure.retry evicts in the middle of a command
+	for goal := p.Store.UsedMemory() - enough; p.Store.UsedMemory() > goal && !p.Store.Reclaim(tidySlice) && p.Store.Evict(); {
+		p.Unit.Cut() // replicate the eviction on its own, even when pressure.retry evicts in the middle of a command
 		evicted = true
 	}
 	return evicted

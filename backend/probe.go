@@ -16,29 +16,29 @@ import (
 // and tell it that the sentinels have committed a new set of replicas whose acknowledgements count.
 // probe waits for the engine lock only when a promoted master can start serving.
 func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
-	st := n.role.snapshot.Load()
+	st := n.SharedRole.Load()
 	if r.Lease != nil && r.Epoch == st.ActedEpoch && st.Kind == role.Master {
 		n.grantLease(r.Lease.Nonce, r.Lease.For)
 	}
 	if r.HoldersVersion > 0 && r.Epoch == st.ActedEpoch {
-		if n.confirm.Commit(r.HoldersVersion) {
+		if n.Confirm.Commit(r.HoldersVersion) {
 			n.gate.announceSoon()
 		}
-		n.role.openBarrier()
-		if n.role.demotion.published(r.HoldersVersion) {
-			n.tasks.Go(n.closeClients)
+		n.roles.openBarrier()
+		if n.roles.demotion.published(r.HoldersVersion) {
+			n.Tasks.Go(n.closeClients)
 		}
-		st = n.role.snapshot.Load()
+		st = n.SharedRole.Load()
 	}
-	status, cfg := n.upstream.status(), n.cfg()
+	status, cfg := n.upstream.status(), n.Config()
 	p := &protocol.ProbeReply{
-		SealReply: n.role.sealReply(),
+		SealReply: n.roles.sealReply(),
 		Group:     st.Group, Role: st.Kind.String(), Serving: st.Serving,
-		ReplID: n.stream.History().ID, MasterAddr: st.Master, Link: linkWord(status), Priority: cfg.ReplicaPriority,
-		Loading: status.State == repl.LinkSync || n.loading.Active(), WriteAcks: cfg.WriteAcks,
-		Nonce: ackgate.NewNonce(n.runID), Addr: n.joiner.AnnouncedAddr(), NodeID: n.identity.NodeID(), Founding: n.role.founding.ID(),
+		ReplID: n.Stream.History().ID, MasterAddr: st.Master, Link: linkWord(status), Priority: cfg.ReplicaPriority,
+		Loading: status.State == repl.LinkSync || n.Loading.Load(), WriteAcks: cfg.WriteAcks,
+		Nonce: ackgate.NewNonce(n.RunID), Addr: n.joiner.AnnouncedAddr(), NodeID: n.identity.NodeID(), Founding: n.roles.founding.ID(),
 	}
-	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.confirm.Version()
+	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.Confirm.Version()
 	if r.Epoch == 0 { // the sentinels know of no master yet because their raft log is new, so tell them which replicas had to acknowledge writes
 		p.Holders, p.TellHolders = n.knownHolders(), true
 		n.lastCopy.noteWatched()
@@ -58,7 +58,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	}
 	disk := n.disk.Probe(r.ProveDisk)
 	p.Disk = protocol.Disk{Known: true, Fault: disk.Fault, Stops: disk.StopWrites, Proved: disk.Proved, Failed: disk.Failed}
-	for _, f := range n.feeds.Replicas() {
+	for _, f := range n.Feeds.Replicas() {
 		p.Replicas = append(p.Replicas, protocol.Replica{Addr: f.Addr(), RunID: f.RunID, Incarnation: f.Incarnation,
 			Acked: int64(f.Offset), State: string(f.State), Lag: f.Lag.Milliseconds(), Reading: f.Reading && r.KnowsMachines})
 	}
@@ -77,11 +77,11 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 // stream, in the format of repl.CommitInfo. Sentinels that have lost their raft log need this. The
 // result is empty if the engine lock is busy.
 func (n *Node) knownHolders() string {
-	if !n.mu.TryLock() {
+	if !n.Mu.TryLock() {
 		return ""
 	}
-	defer n.mu.Unlock()
-	return n.stream.CommitInfo().GroupString()
+	defer n.Mu.Unlock()
+	return n.Stream.CommitInfo().GroupString()
 }
 
 func linkWord(s repl.LinkStatus) string {

@@ -61,8 +61,8 @@ func nativeLink(s *session, x *commands.Ctx) {
 		x.Err("ERR HOLDFAST LINK id [SHARED], after HOLDFAST HELLO 1 PROXY")
 		return
 	}
-	if !shared && !s.slot.BecomeClient(n.cfg().MaxClients) {
-		n.stats.Rejected++
+	if !shared && !s.slot.BecomeClient(n.Config().MaxClients) {
+		n.Counters.Rejected++
 		x.Err(admission.Full)
 		return
 	}
@@ -132,7 +132,7 @@ func nativeLinkPos(s *session, x *commands.Ctx) {
 	if other := n.links.conns[l.ID]; other != nil && other != s {
 		other.closeProxyLink()
 	}
-	s.batch.waitsFor = max(s.batch.waitsFor, n.stream.Offset())
+	s.batch.waitsFor = max(s.batch.waitsFor, n.Stream.Offset())
 	replies, missing, known := n.links.replies.After(l.ID, l.After, l.At)
 	if !known || n.unrelated(l.At, l.RunID) {
 		x.Null()
@@ -148,7 +148,7 @@ func nativeLinkPos(s *session, x *commands.Ctx) {
 // a replication history other than this node's. Until sentinels have promoted a first master (epoch
 // 0), offsets from different processes cannot be compared.
 func (n *Node) unrelated(at protocol.Position, runID string) bool {
-	return (at.Epoch == 0 || n.stream.History().DataEpoch() == 0) && runID != n.runID
+	return (at.Epoch == 0 || n.Stream.History().DataEpoch() == 0) && runID != n.RunID
 }
 
 // endProxyLink unregisters the link ID that a proxy gave this connection with HOLDFAST LINK, if any.
@@ -169,10 +169,10 @@ func (s *session) endProxyLink() {
 // message. The engine lock is held.
 func (n *Node) assureWaiting() {
 	missing := n.links.replies.AckEviction()
-	if !n.stream.Active() || missing.Before(n.links.assured) {
+	if !n.Stream.Active() || missing.Before(n.links.assured) {
 		return
 	}
-	n.links.assured = n.stream.Position()
+	n.links.assured = n.Stream.Position()
 	frame := protocol.AppendStillBlocked(nil, n.links.assured)
 	for _, s := range n.links.conns {
 		if s.waiting != nil {
@@ -222,7 +222,7 @@ func observeLongRequests(n *Node, stop <-chan struct{}) {
 	look := time.NewTimer(pollInterval)
 	defer look.Stop()
 	for {
-		request, rested := n.mu.Executing(), n.rest.Over()
+		request, rested := n.Mu.Executing(), n.rest.Over()
 		if w.Look(request, &n.links.names) || time.Since(said) >= repeatEvery {
 			said = time.Now()
 			n.links.long.Publish(w.Message())

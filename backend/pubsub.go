@@ -33,7 +33,7 @@ var pubsubRows = []row{
 
 func subscribe(kind pubsub.Kind) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
-		if kind == pubsub.Shards && s.node.inExec {
+		if kind == pubsub.Shards && s.node.InExec {
 			x.Err("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")
 			return
 		}
@@ -114,7 +114,7 @@ func publish(shard bool) func(*session, *commands.Ctx) {
 		n := s.node
 		receivers := n.hub.deliver(shard, x.Args[1], x.Args[2])
 		if !n.muted {
-			n.unit.Add(x.DBNum, x.Args) // replicate the message, because replicas have subscribers of their own
+			n.Unit.Add(x.DBNum, x.Args) // replicate the message, because replicas have subscribers of their own
 		}
 		x.Int(int64(receivers))
 	}
@@ -177,8 +177,8 @@ func (n *Node) setEvents(flags string) {
 	for _, x := range n.allContexts() {
 		x.SetNotify(tell)
 	}
-	n.store.Hooks.Added = n.hub.eventHook(commands.NewKey, "new")
-	n.store.Hooks.Missed = n.hub.eventHook(commands.KeyMiss, "keymiss")
+	n.Store.Hooks.Added = n.hub.eventHook(commands.NewKey, "new")
+	n.Store.Hooks.Missed = n.hub.eventHook(commands.KeyMiss, "keymiss")
 }
 
 // eventHook returns a callback with which the store publishes a keyspace event that command handlers

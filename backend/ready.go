@@ -33,18 +33,18 @@ func (o *observer) checkReady() error {
 	if n.shutdown.signalled.Load() || n.shutdown.attempt.Load() != nil {
 		return errEnding
 	}
-	if fault := n.fitness.Fault(); fault != nil {
+	if fault := n.Fitness.Fault(); fault != nil {
 		return errors.New("this node needs a full resync: " + fault.Reason)
 	}
-	if n.mu.TryLock() { // otherwise the value that the cron recorded in the last second is used
-		o.ready.noteHolder(n.stream)
-		n.mu.Unlock()
+	if n.Mu.TryLock() { // otherwise the value that the cron recorded in the last second is used
+		o.ready.noteHolder(n.Stream)
+		n.Mu.Unlock()
 	}
-	st, link := n.role.snapshot.Load(), n.upstream.status()
+	st, link := n.SharedRole.Load(), n.upstream.status()
 	return readiness.Facts{
 		Role: *st, Monitored: n.joiner.InContact(), WaitsFor: n.joiner.WaitsFor(),
 		Linked: link.State == repl.LinkConnected, LinkError: link.LastError,
-		Behind:     o.ready.catchUp.Behind(st.Master, int64(n.stream.Published())),
-		Promotable: n.cfg().ReplicaPriority > 0, Holder: o.ready.holderIn.Load() == st.Epoch,
+		Behind:     o.ready.catchUp.Behind(st.Master, int64(n.Stream.Published())),
+		Promotable: n.Config().ReplicaPriority > 0, Holder: o.ready.holderIn.Load() == st.Epoch,
 	}.Check()
 }

@@ -12,7 +12,7 @@ import (
 func (m *roleManager) release(founding string) error {
 	m.change.Lock()
 	defer m.change.Unlock()
-	next := m.snapshot.Load().Promise
+	next := m.SharedRole.Load().Promise
 	if next.Group == "" || founding == "" || founding != m.founding.ID() {
 		return member.ErrOtherSentinels
 	}
@@ -20,7 +20,7 @@ func (m *roleManager) release(founding string) error {
 	if err := m.hooks.writePromise(next); err != nil {
 		return err
 	}
-	m.feeds.LimitResyncs(0)
+	m.Feeds.LimitResyncs(0)
 	m.setMembership(next)
 	return nil
 }
@@ -33,7 +33,7 @@ var errMonitoredAgain = errors.New("ERR REPLICAOF is not allowed: sentinels moni
 func (m *roleManager) leaveGroup() error {
 	m.change.Lock()
 	defer m.change.Unlock()
-	st := m.snapshot.Load()
+	st := m.SharedRole.Load()
 	switch {
 	case !st.Managed:
 		return nil
@@ -47,7 +47,7 @@ func (m *roleManager) leaveGroup() error {
 	m.upstream.stop()
 	m.resign()
 	m.setMembership(next)
-	m.feeds.DropAll("this node left its group")
+	m.Feeds.DropAll("this node left its group")
 	m.Log.Warn("REPLICAOF takes this node out of its group, which sentinels no longer monitor. Send REPLICAOF to the other nodes too", "group", st.Group)
 	return nil
 }
@@ -56,7 +56,7 @@ func (m *roleManager) leaveGroup() error {
 func (m *roleManager) setMembership(p member.Promise) {
 	m.Mu.Lock()
 	defer m.Mu.Unlock()
-	st := m.State
+	st := m.Role
 	st.Promise, st.Managed = p, !p.HasLeft()
 	m.set(st)
 }

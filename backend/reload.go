@@ -18,17 +18,17 @@ func (n *Node) Reread() { _ = Reload(n) }
 // addition to logging it.
 func Reload(n *Node) error {
 	var changed, fixed []string
-	err := n.settings.Reread(func(read *conf.NodeConfig, changes []conf.Pair, others []string) (err error) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
+	err := n.Settings.Reread(func(read *conf.NodeConfig, changes []conf.Pair, others []string) (err error) {
+		n.Mu.Lock()
+		defer n.Mu.Unlock()
 		changed, fixed, err = n.applyReload(read, changes, others)
 		return err
 	})
 	if err != nil {
-		n.log.Warn("The configuration file was read again, and nothing was changed: " + err.Error())
+		n.Log.Warn("The configuration file was read again, and nothing was changed: " + err.Error())
 		return err
 	}
-	n.log.Info("The configuration file was read again", "changed", strings.Join(changed, " "), "needs-restart", strings.Join(fixed, " "))
+	n.Log.Info("The configuration file was read again", "changed", strings.Join(changed, " "), "needs-restart", strings.Join(fixed, " "))
 	return nil
 }
 
@@ -39,14 +39,14 @@ var userSources = []string{"user", "aclfile", "password", "password-file", "pass
 // applyReload atomically applies a reloaded configuration. It returns the directives that it changed and
 // those that need a restart. The engine lock is held.
 func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []string) (changed, fixed []string, err error) {
-	next := *n.cfg()
+	next := *n.Config()
 	if slices.Contains(others, "user") {
 		next.Users = read.Users
 	}
 	if slices.Contains(others, "aclfile") {
 		next.ACLFile = read.ACLFile
 	}
-	from, to := usersIn(n.cfg()), usersIn(&next)
+	from, to := usersIn(n.Config()), usersIn(&next)
 	defined, err := to.All()
 	if err != nil {
 		return nil, nil, err
@@ -60,7 +60,7 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	// sentinels and proxies.
 	n.users.SetGroupPasswords(read.Passwords, read.PasswordRequired())
 	defer func() {
-		n.users.SetGroupPasswords(n.cfg().Passwords, n.cfg().PasswordRequired())
+		n.users.SetGroupPasswords(n.Config().Passwords, n.Config().PasswordRequired())
 		n.rulesChanged(n.users.Default())
 	}()
 	if err := n.locksOut(func(next *acl.Users) error { _, err := users.Apply(next); return err }); err != nil {
@@ -83,7 +83,7 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 		text, _ := conf.Of(*read).Value(name)
 		sources, changed = append(sources, conf.Pair{Name: name, Value: text}), append(changed, name)
 	}
-	if err := n.settings.Put(sources...); err != nil {
+	if err := n.Settings.Put(sources...); err != nil {
 		return nil, nil, err
 	}
 	if len(users.Names()) > 0 && to.File != "" && !slices.Contains(changed, "aclfile") {

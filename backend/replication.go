@@ -46,9 +46,9 @@ func replconf(s *session, x *commands.Ctx) {
 		return
 	}
 	n := s.node
-	s.replica.hello.MastersGroup, s.replica.hello.MastersClock = n.role.GroupID(), n.clock.reading()
+	s.replica.hello.MastersGroup, s.replica.hello.MastersClock = n.Role.GroupID(), n.clock.reading()
 	s.replica.hello.MastersLineage = n.lastCopy.origin().Lineage
-	x.Out = s.replica.hello.Replconf(x.Out, x.Args, n.runID, n.stream.History())
+	x.Out = s.replica.hello.Replconf(x.Out, x.Args, n.RunID, n.Stream.History())
 }
 
 // psync implements PSYNC and SYNC. After the earlier requests are answered, the connection moves from the
@@ -57,31 +57,31 @@ func psync(s *session, x *commands.Ctx) {
 	n := s.node
 	if len(x.Args) > 3 && equalFold(string(x.Args[3]), "failover") {
 		switch {
-		case n.role.Kind == role.Master:
+		case n.Role.Kind == role.Master:
 			x.Err("ERR PSYNC FAILOVER can't be sent to a master.")
 			return
-		case n.role.Managed:
+		case n.Role.Managed:
 			x.Err("ERR the sentinel group decides the role of this node")
 			return
-		case !n.fitness.Fit():
-			x.Err("ERR " + n.fitness.Err().Error())
+		case !n.Fitness.Fit():
+			x.Err("ERR " + n.Fitness.Err().Error())
 			return
-		case !strings.EqualFold(string(x.Args[1]), n.stream.History().ID):
+		case !strings.EqualFold(string(x.Args[1]), n.Stream.History().ID):
 			x.Err("ERR PSYNC FAILOVER replid must match my replid.")
 			return
 		}
 		s.replica.promotes = true
-	} else if n.role.Kind == role.None || n.role.Kind == role.Replica && !n.upstream.connected() {
+	} else if n.Role.Kind == role.None || n.Role.Kind == role.Replica && !n.upstream.connected() {
 		x.Err("NOMASTERLINK Can't SYNC while not connected with my master")
 		return
-	} else if n.role.Kind == role.Replica && s.replica.hello.Direct {
+	} else if n.Role.Kind == role.Replica && s.replica.hello.Direct {
 		x.Err("NOTMASTER the master's address leads to another replica: if this persists, correct the address or its DNS record")
 		return
 	}
 	if len(x.Args) >= 3 {
 		q, ok := s.replica.hello.Request(x.Args[1], x.Args[2])
 		if !ok {
-			n.log.Warn("Replica " + s.addr + " asks for synchronization but with a wrong offset")
+			n.Log.Warn("Replica " + s.addr + " asks for synchronization but with a wrong offset")
 			x.Err(errNotInt)
 			return
 		}
@@ -89,7 +89,7 @@ func psync(s *session, x *commands.Ctx) {
 	} else {
 		s.replica.hello.Old = true
 	}
-	n.stream.Activate()
+	n.Stream.Activate()
 	n.noReplicaSince = time.Time{} // reset the repl-backlog-ttl timer, because this client is about to become a replica
 	n.gate.announceHolders()
 	if h := &s.replica.hello; h.Setup == repl.LacksSetup && s.replica.request.ID != "?" { // the replica lacks the group's scripts, users and settings, and a partial resync would not bring them
@@ -104,16 +104,16 @@ func psync(s *session, x *commands.Ctx) {
 // (replication.c, replicationCron). A replica that comes back later gets a full resync. The stream keeps
 // being recorded if anything else needs it. The engine lock is held.
 func (n *Node) forgetStreamIfDue() {
-	cfg, now := n.cfg(), time.Now()
+	cfg, now := n.Config(), time.Now()
 	switch {
-	case !n.stream.Active(), n.role.Kind != role.Master, n.role.Managed, n.feeds.Any(),
+	case !n.Stream.Active(), n.Role.Kind != role.Master, n.Role.Managed, n.Feeds.Any(),
 		cfg.ReplBacklogTTL == 0, cfg.WriteAcks > 0, cfg.AppendOnly, n.aof.Enabled():
 		n.noReplicaSince = time.Time{}
 	case n.noReplicaSince.IsZero():
 		n.noReplicaSince = now
 	case now.Sub(n.noReplicaSince) > cfg.ReplBacklogTTL:
-		n.stream.Deactivate()
-		n.log.Info(fmt.Sprintf("Replication backlog freed after %d seconds without connected replicas.", int(cfg.ReplBacklogTTL.Seconds())))
+		n.Stream.Deactivate()
+		n.Log.Info(fmt.Sprintf("Replication backlog freed after %d seconds without connected replicas.", int(cfg.ReplBacklogTTL.Seconds())))
 	}
 }
 
@@ -124,18 +124,18 @@ func (s *session) handOver(rest []byte) {
 	rest = append([]byte(nil), rest...)
 	conn, _, err := s.conn.Detach()
 	if err != nil {
-		s.node.log.Warn("Cannot serve a replica: its connection could not be set up for replication and is being closed", "addr", s.addr, "err", err)
+		s.node.Log.Warn("Cannot serve a replica: its connection could not be set up for replication and is being closed", "addr", s.addr, "err", err)
 		s.conn.Close()
 		return
 	}
-	n, serve := s.node, func() { s.node.feeds.Serve(conn, rest, s.replica.hello, s.replica.request) }
+	n, serve := s.node, func() { s.node.Feeds.Serve(conn, rest, s.replica.hello, s.replica.request) }
 	if !s.replica.promotes {
 		serve()
 		return
 	}
-	n.tasks.Go(func() { // a goroutine, because changing the role waits for the replication link's goroutine
-		n.log.Info("Failover request received from the master, promoting myself.", "master", s.addr)
-		n.role.replicaOfNoOne()
+	n.Tasks.Go(func() { // a goroutine, because changing the role waits for the replication link's goroutine
+		n.Log.Info("Failover request received from the master, promoting myself.", "master", s.addr)
+		n.roles.replicaOfNoOne()
 		serve()
 	})
 }
@@ -143,17 +143,17 @@ func (s *session) handOver(rest []byte) {
 // newFeeds creates the master side of replication.
 func (n *Node) newFeeds() *repl.Feeds {
 	return repl.NewFeeds(repl.FeedsConfig{
-		Stream: n.stream, Confirm: n.confirm, Source: (*source)(n), Names: n.identity.Names, Dir: n.cfg().Dir, Log: n.log,
-		Timeout:   func() time.Duration { return n.cfg().ReplTimeout },
-		SyncDelay: func() (time.Duration, int) { c := n.cfg(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
+		Stream: n.Stream, Confirm: n.Confirm, Source: (*source)(n), Names: n.identity.Names, Dir: n.Config().Dir, Log: n.Log,
+		Timeout:   func() time.Duration { return n.Config().ReplTimeout },
+		SyncDelay: func() (time.Duration, int) { c := n.Config(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
 		Reads:     n.reportedReads.Add,
 	})
 }
 
 func replicaOf(s *session, x *commands.Ctx) {
 	n := s.node
-	if n.role.Managed && !n.role.Released {
-		x.Err("ERR REPLICAOF is not allowed: the sentinel group '" + n.role.Group + "' decides the role of this node; use SENTINEL FAILOVER there")
+	if n.Role.Managed && !n.Role.Released {
+		x.Err("ERR REPLICAOF is not allowed: the sentinel group '" + n.Role.Group + "' decides the role of this node; use SENTINEL FAILOVER there")
 		return
 	}
 	if n.failover.Active() {
@@ -171,20 +171,20 @@ func replicaOf(s *session, x *commands.Ctx) {
 		return
 	}
 	addr := net.JoinHostPort(host, port)
-	if st := n.role.State; !none && !st.Managed && st.Kind == role.Replica && st.Master == addr {
+	if st := n.Role; !none && !st.Managed && st.Kind == role.Replica && st.Master == addr {
 		x.Simple("OK Already connected to specified master")
 		return
 	}
 	// Changing the role waits for the replication goroutine, which may be waiting for the engine lock.
 	// This handler holds that lock, so another goroutine must make the change.
 	change := func(func() bool) []byte {
-		if err := n.role.leaveGroup(); err != nil {
+		if err := n.roles.leaveGroup(); err != nil {
 			return resp.AppendError(nil, err.Error())
 		}
 		if none {
-			n.role.replicaOfNoOne()
+			n.roles.replicaOfNoOne()
 		} else {
-			n.role.replicate(addr)
+			n.roles.replicate(addr)
 		}
 		return okReply
 	}
@@ -200,11 +200,11 @@ var okReply = []byte("+OK\r\n")
 
 func roleReply(s *session, x *commands.Ctx) {
 	n := s.node
-	if n.role.Kind == role.Master {
-		all := slices.DeleteFunc(n.feeds.Replicas(), func(r repl.ReplicaInfo) bool { return r.State != repl.FeedOnline })
+	if n.Role.Kind == role.Master {
+		all := slices.DeleteFunc(n.Feeds.Replicas(), func(r repl.ReplicaInfo) bool { return r.State != repl.FeedOnline })
 		x.Array(3)
 		x.BulkString("master")
-		x.Int(int64(n.stream.Offset()))
+		x.Int(int64(n.Stream.Offset()))
 		x.Array(len(all))
 		for _, r := range all {
 			x.Array(3)
@@ -214,7 +214,7 @@ func roleReply(s *session, x *commands.Ctx) {
 		}
 		return
 	}
-	host, port, _ := net.SplitHostPort(n.role.Master)
+	host, port, _ := net.SplitHostPort(n.Role.Master)
 	p, _ := strconv.Atoi(port)
 	st := n.upstream.status()
 	state := string(st.State)
@@ -227,7 +227,7 @@ func roleReply(s *session, x *commands.Ctx) {
 	x.Int(int64(p))
 	x.BulkString(state)
 	if st.State == repl.LinkConnected {
-		x.Int(int64(n.stream.Offset()))
+		x.Int(int64(n.Stream.Offset()))
 	} else {
 		x.Int(-1)
 	}
@@ -238,7 +238,7 @@ func roleReply(s *session, x *commands.Ctx) {
 // no group or does not know the group's sentinels.
 func replconfSentinels(s *session, x *commands.Ctx) {
 	l := s.node.joiner.Sentinels()
-	if id := s.node.role.Group; id == "" || l.Group != id || len(l.Addrs) == 0 {
+	if id := s.node.Role.Group; id == "" || l.Group != id || len(l.Addrs) == 0 {
 		x.Null()
 		return
 	}

@@ -60,7 +60,7 @@ func (n *Node) refusesPart(c *command.Command, args [][]byte) string {
 	if size <= largePart || !c.Has(command.DenyOOM) {
 		return ""
 	}
-	if need := int64(size) + n.stream.Grown(size); !n.grantMemory(need) {
+	if need := int64(size) + n.Stream.Grown(size); !n.grantMemory(need) {
 		return n.headroom.refusal(need)
 	}
 	return ""

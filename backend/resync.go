@@ -84,12 +84,12 @@ func (h *headroom) fitsCopy(size int64) bool { return h.guard.Bears(size + size/
 // oldSize returns about how much memory freeing the old data would release, or 0 if there is no data.
 func (r *resync) oldSize() int64 {
 	n := r.n
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	if n.hasNoData() {
 		return 0
 	}
-	return n.store.ActiveMemory() + n.store.PendingMemory() + n.stream.Backlog().Memory()
+	return n.Store.ActiveMemory() + n.Store.PendingMemory() + n.Stream.Backlog().Memory()
 }
 
 // fitsAlone returns an error if the snapshot would not fit in memory even after freeing the old data,
@@ -145,8 +145,8 @@ func (r *resync) loadBeside(ctx context.Context, in io.Reader) (repl.Loaded, err
 // receiveToDisk stores the snapshot on disk, so that the old data can be freed before the load.
 func (r *resync) receiveToDisk(in io.Reader) (repl.Loaded, error) {
 	n := r.n
-	n.log.Info("MASTER <-> REPLICA sync: old and new data do not fit in memory together, receiving the snapshot to disk")
-	spool, err := snapshot.NewSpool(n.disk.FS, n.cfg().Dir, n.headroom.guard.Room())
+	n.Log.Info("MASTER <-> REPLICA sync: old and new data do not fit in memory together, receiving the snapshot to disk")
+	spool, err := snapshot.NewSpool(n.disk.FS, n.Config().Dir, n.headroom.guard.Room())
 	if err != nil {
 		return repl.Loaded{}, err
 	}
@@ -193,22 +193,22 @@ func (r *resync) vacate(reason string, next *protocol.Position) (old *store.Stor
 	if err != nil {
 		return nil, err
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.shutdown.stopped || n.loading.Active() {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if n.Stopped || n.Loading.Load() {
 		empty.Close()
 		return nil, fmt.Errorf("the node is saving or loading its files, so its data cannot be replaced yet: %w", repl.ErrAskAgain)
 	}
-	n.log.Info("MASTER <-> REPLICA sync: Flushing old data")
-	n.fitness.SetRecoverable(next)
-	n.fitness.SetFault(&fitness.Fault{Reason: reason, Dropped: true, Had: n.stream.Position()})
-	n.loading.SetActive(next != nil)
+	n.Log.Info("MASTER <-> REPLICA sync: Flushing old data")
+	n.Fitness.SetRecoverable(next)
+	n.Fitness.SetFault(&fitness.Fault{Reason: reason, Dropped: true, Had: n.Stream.Position()})
+	n.Loading.Store(next != nil)
 	n.aof.Stop()
 	old = n.replaceStore(empty)
 	_ = n.replaceFunctions(nil) // cannot fail with an empty list
-	n.stream.Reset(repl.NewHistory(repl.NewID(), 0, 0), 0, 0)
+	n.Stream.Reset(repl.NewHistory(repl.NewID(), 0, 0), 0, 0)
 	n.gate.resetKeyOffsets()
-	n.feeds.DropAll("the data was freed for a full resync")
+	n.Feeds.DropAll("the data was freed for a full resync")
 	return old, nil
 }
 
@@ -217,7 +217,7 @@ func (r *resync) vacate(reason string, next *protocol.Position) (old *store.Stor
 func (r *resync) loadFromDisk(spool *snapshot.Spool) error {
 	n := r.n
 	n.loading.Begin(spool.Size())
-	fresh, about, err := r.load(n.tasks.Context(), n.loading.Reader(spool))
+	fresh, about, err := r.load(n.Tasks.Context(), n.loading.Reader(spool))
 	spool.Close()
 	if err != nil {
 		return r.failLoad(err)
@@ -236,17 +236,17 @@ func (r *resync) loadFromDisk(spool *snapshot.Spool) error {
 // err.
 func (r *resync) failLoad(err error) error {
 	n := r.n
-	if n.tasks.Canceled() { // the node is stopping, and the next start loads the old files
+	if n.Tasks.Canceled() { // the node is stopping, and the next start loads the old files
 		return err
 	}
 	reason := "it has freed its data and could not load the snapshot; a restart loads its old files"
 	n.identity.Renew(false, reason)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	had, _ := n.fitness.Dropped()
-	n.fitness.SetFault(&fitness.Fault{Reason: reason, Dropped: true, Had: had})
-	n.loading.SetActive(false)
-	n.fitness.SetRecoverable(nil)
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	had, _ := n.Fitness.Dropped()
+	n.Fitness.SetFault(&fitness.Fault{Reason: reason, Dropped: true, Had: had})
+	n.Loading.Store(false)
+	n.Fitness.SetRecoverable(nil)
 	n.refreshFlags()
 	return err
 }
@@ -254,26 +254,26 @@ func (r *resync) failLoad(err error) error {
 // install puts the loaded data in use and returns the store that it replaces.
 func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, err error) {
 	n := r.n
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	if err := n.replaceFunctions(about.Functions); err != nil {
 		return nil, fmt.Errorf("cannot load the master's snapshot: %w", err)
 	}
-	if n.fitness.Recovering() {
-		n.loading.SetActive(false)
+	if n.Fitness.Recovering() {
+		n.Loading.Store(false)
 	}
 	old = n.replaceStore(fresh)
-	n.stream.Reset(repl.NewHistory(r.ID, r.position(about).Epoch, r.Offset), r.Offset, about.StreamDB)
-	n.stream.RestoreCommitInfo(about.CommitInfo, true)
+	n.Stream.Reset(repl.NewHistory(r.ID, r.position(about).Epoch, r.Offset), r.Offset, about.StreamDB)
+	n.Stream.RestoreCommitInfo(about.CommitInfo, true)
 	n.links.replies.Restore(about.ReplyCache)
 	n.links.replies.ExpectMarks()
-	n.stream.Follow()
+	n.Stream.Follow()
 	n.setup.Adopt(about.Setup)
 	n.newUpstreamID()
 	n.gate.resetKeyOffsets()
 	n.gate.hideLoadedData()
-	n.fitness.Restore()
-	n.feeds.DropAll("the data was replaced by a full resync")
+	n.Fitness.Restore()
+	n.Feeds.DropAll("the data was replaced by a full resync")
 	return old, nil
 }
 
@@ -285,8 +285,8 @@ func (r *resync) finish(old *store.Store) {
 	old.Close()
 	r.makeRoomForLog()
 	n.upstream.rejoined()
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	n.remeasure()
 	n.aof.Resume()
 }

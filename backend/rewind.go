@@ -34,10 +34,10 @@ func (f *follower) Rewind(ctx context.Context, m repl.Master) error {
 // that counts as acknowledged by replicas. rewindRecords does nothing if the node has just loaded its
 // append-only file.
 func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
-	n.mu.Lock()
-	st, running := &n.role.State, !n.aof.JustLoaded()
+	n.Mu.Lock()
+	st, running := &n.Role, !n.aof.JustLoaded()
 	about := n.discarded.DescribeTail(m)
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	if !st.Managed || !running || m.History == nil || m.History.DataEpoch() < st.ActedEpoch || about == nil || about.Missing != "" {
 		return false, nil
 	}
@@ -49,20 +49,20 @@ func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 	if lost.Writes > 0 || lost.Missing != "" {
 		return false, nil
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	if n.setup.LastOffset() > about.From { // scripts, users or settings changed in the part of the stream that the master lacks; only a full resync can undo that
 		return false, nil
 	}
-	h := n.stream.History().Back(m.History.ID, about.From)
+	h := n.Stream.History().Back(m.History.ID, about.From)
 	if h == nil {
 		return false, nil
 	}
-	told := fmt.Sprintf("%d:barrier", min(about.From, n.stream.CommitInfo().Confirmed()))
-	n.stream.Reset(h, about.From, n.stream.ResumePoint().DB)
-	n.stream.RestoreCommitInfo(told, false)
+	told := fmt.Sprintf("%d:barrier", min(about.From, n.Stream.CommitInfo().Confirmed()))
+	n.Stream.Reset(h, about.From, n.Stream.ResumePoint().DB)
+	n.Stream.RestoreCommitInfo(told, false)
 	n.gate.hideLoadedData()
-	n.log.Info("Rewinding the replication stream to match the master; no data is affected",
+	n.Log.Info("Rewinding the replication stream to match the master; no data is affected",
 		"to", about.From, "from", about.To, "master", m.Addr)
 	return true, nil
 }
@@ -77,7 +77,7 @@ func (n *Node) rewindLog(ctx context.Context, m repl.Master) error {
 	if s == nil {
 		return nil
 	}
-	n.log.Warn("Truncating the append-only file: the master lacks its last writes", "at", s.about.From, "end", s.about.To, "master", m.Addr)
+	n.Log.Warn("Truncating the append-only file: the master lacks its last writes", "at", s.about.From, "end", s.about.To, "master", m.Addr)
 	err := s.run(ctx)
 	s.end()
 	switch {
@@ -87,7 +87,7 @@ func (n *Node) rewindLog(ctx context.Context, m repl.Master) error {
 	case ctx.Err() != nil:
 		return errors.New("truncation of the append-only file was canceled")
 	case err != nil:
-		n.log.Warn("Cannot truncate the append-only file; leaving it unchanged and requesting a full resync", "err", err)
+		n.Log.Warn("Cannot truncate the append-only file; leaving it unchanged and requesting a full resync", "err", err)
 	}
 	return nil
 }
@@ -115,15 +115,15 @@ type rewind struct {
 // if truncation is impossible: the append-only files must contain all the data, and nothing else may
 // write them meanwhile.
 func (n *Node) beginRewind(m repl.Master, cancel context.CancelFunc) *rewind {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	a, st := &n.aof, &n.role.State
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	a, st := &n.aof, &n.Role
 	switch {
 	case !st.Managed, m.History == nil, m.History.DataEpoch() < st.ActedEpoch:
 		return nil
 	case !a.Complete() || a.Err() != nil || !a.JustLoaded():
 		return nil
-	case n.saves.Busy() || a.Rewriting() || n.shutdown.stopped || n.loading.Active():
+	case n.saves.Busy() || a.Rewriting() || n.Stopped || n.Loading.Load():
 		return nil
 	}
 	about := n.discarded.DescribeTail(m)
@@ -132,28 +132,28 @@ func (n *Node) beginRewind(m repl.Master, cancel context.CancelFunc) *rewind {
 	}
 	n.saves.Reserve() // blocks both snapshots and rewrites of the append-only file
 	n.upstream.cancelRewind = cancel
-	n.loading.SetActive(true)
+	n.Loading.Store(true)
 	n.refreshFlags()
 	return &rewind{logSink: logSink{n: n, resume: true}, m: m, about: about, lost: n.discarded.NewFile(about, about.From),
-		history: n.stream.History(), db: n.stream.ResumePoint().DB, told: n.stream.Here().CommitInfo, codes: n.scripts.Codes(), setup: n.setup.EncodeAll()}
+		history: n.Stream.History(), db: n.Stream.ResumePoint().DB, told: n.Stream.Here().CommitInfo, codes: n.scripts.Codes(), setup: n.setup.EncodeAll()}
 }
 
 // end leaves the loading state, so that commands run again.
 func (s *rewind) end() {
 	n := s.n
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	n.saves.Release()
 	n.upstream.cancelRewind = nil
-	n.loading.SetActive(s.broken) // after a fatal error, stay in the loading state so that the exit does not save partial data
+	n.Loading.Store(s.broken) // after a fatal error, stay in the loading state so that the exit does not save partial data
 	n.refreshFlags()
 }
 
 // cancelRewind cancels a running truncation of the append-only file. The sentinels are choosing a new
 // master for the given epoch, and the writes at the end of the file may be needed after all.
 func (n *Node) cancelRewind(epoch uint64) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	if n.upstream.cancelRewind != nil {
 		n.upstream.sealDue = epoch
 		n.upstream.cancelRewind()
@@ -166,9 +166,9 @@ var errSealDue = errors.New("the group is choosing another master; replication w
 // truncation of the append-only file and has not been retried yet. No new truncation may begin until
 // then: a truncation reloads the data, and SEAL would fail again while the node is loading.
 func (f *follower) awaitsSeal() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.role.Epoch < f.upstream.sealDue
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	return f.Role.Epoch < f.upstream.sealDue
 }
 
 // run replays the append-only files, saves the writes after the truncation point to a separate file,
@@ -184,11 +184,11 @@ func (s *rewind) run(ctx context.Context) error {
 		fresh.Close()
 		return err
 	}
-	n.mu.Lock()
+	n.Mu.Lock()
 	s.before = n.replaceStore(fresh)
 	_ = n.replaceFunctions(nil) // cannot fail with an empty list
 	n.setup.Forget()
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	if !n.headroom.fitsCopy(s.before.UsedMemory()) {
 		s.freeBefore() // if the truncation fails, the old data can be reloaded from the files
 	}
@@ -230,11 +230,11 @@ func (s *rewind) cut() error {
 	n := s.n
 	err := n.aof.Dir().CutAt(s.file, s.offset)
 	if err == nil {
-		n.mu.Lock()
-		n.stream.Continue(s.m.History.ID)
+		n.Mu.Lock()
+		n.Stream.Continue(s.m.History.ID)
 		n.gate.hideLoadedData()
 		n.aof.MarkLoaded()
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		err = n.aof.Continue(aof.AppendPlace(nil, n.aof.Place()))
 	}
 	s.broken = err != nil
@@ -253,7 +253,7 @@ func (s *rewind) restore() {
 		err = s.n.aof.Continue(nil)
 	}
 	if err != nil {
-		s.n.log.Error(err.Error())
+		s.n.Log.Error(err.Error())
 		s.broken = true
 	}
 }
@@ -265,11 +265,11 @@ func (s *rewind) loadAgain() error {
 	if err != nil {
 		return err
 	}
-	n.mu.Lock()
+	n.Mu.Lock()
 	partial := n.replaceStore(empty)
 	_ = n.replaceFunctions(nil) // cannot fail with an empty list
 	n.setup.Forget()
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	partial.Close()
 	_, err = n.loadLog()
 	return err
@@ -279,13 +279,13 @@ func (s *rewind) loadAgain() error {
 // truncation began.
 func (s *rewind) putBack() error {
 	n := s.n
-	n.mu.Lock()
+	n.Mu.Lock()
 	fresh := n.replaceStore(s.before)
 	err := n.replaceFunctions(s.codes)
-	n.stream.Reset(s.history, s.about.To, s.db)
-	n.stream.RestoreCommitInfo(s.told, false)
+	n.Stream.Reset(s.history, s.about.To, s.db)
+	n.Stream.RestoreCommitInfo(s.told, false)
 	n.setup.Adopt(s.setup)
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	fresh.Close()
 	return err
 }
@@ -314,6 +314,6 @@ func (s *rewind) Place(p aof.Place) error {
 
 // pastCut reports whether the replay has reached the truncation point.
 func (s *rewind) pastCut() bool {
-	s.reached = s.reached || s.placed && s.n.stream.Offset() == s.about.From
+	s.reached = s.reached || s.placed && s.n.Stream.Offset() == s.about.From
 	return s.reached
 }

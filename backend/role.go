@@ -6,34 +6,25 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/member"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/unit"
 	"holdfast/conf"
 )
 
 // roleManager owns the node's role and performs every role change. The order of the steps in its methods
 // is what preserves acknowledged writes; see docs/safety.md.
 type roleManager struct {
-	role.State   // guarded by the engine lock; changed only by roleManager.set
-	snapshot     role.Snapshot
 	change       sync.Mutex // held during a role change; acquired before the engine lock
 	founding     member.Founding
 	soleSentinel member.SoleSentinel
 	demotion     demotion
 
-	nodeenv.Env
-	stream   *repl.Stream
-	confirm  *repl.Confirm
-	feeds    *repl.Feeds
-	unit     *unit.Writer
+	*engine.State
 	gate     *ackGate
 	upstream *upstream
-	fitness  *fitness.State
 	identity *identity.Identity
 	hooks    roleHooks
 }
@@ -43,7 +34,6 @@ type roleManager struct {
 type roleHooks struct {
 	writePromise     func(member.Promise) error
 	changing         func(next role.Kind)
-	changed          func()
 	setAnswered      func(offset uint64)
 	unblockClients   func(text string)
 	beginExpiryGrace func(epoch uint64)
@@ -55,10 +45,10 @@ type roleHooks struct {
 // set replaces the role state. The engine lock is held.
 func (m *roleManager) set(next role.State) {
 	m.hooks.changing(next.Kind)
-	m.State = next
+	m.Role = next
 	m.gate.resetReadable() // first update the offset up to which reads may be served, because other goroutines use it as soon as they see the new role
-	m.snapshot.Store(&next)
-	m.hooks.changed()
+	m.SharedRole.Store(&next)
+	m.RefreshFlags()
 }
 
 // init sets the role at startup. A node managed by sentinels starts without a role: a restarted master
@@ -74,7 +64,7 @@ func (m *roleManager) init(cfg *conf.NodeConfig) error {
 	case st.Managed:
 		m.identity.LoadNodeID(cfg.Dir)
 		st.Kind = role.None
-		m.stream.Activate()
+		m.Stream.Activate()
 	case cfg.ReplicaOf != "":
 		st.Kind, st.Master = role.Replica, cfg.ReplicaOf
 	default:
@@ -89,7 +79,7 @@ func (m *roleManager) init(cfg *conf.NodeConfig) error {
 func (m *roleManager) startFollowing() {
 	m.change.Lock()
 	defer m.change.Unlock()
-	if st := m.snapshot.Load(); st.Kind == role.Replica && m.upstream.link.Load() == nil && !m.Tasks.Canceled() {
+	if st := m.SharedRole.Load(); st.Kind == role.Replica && m.upstream.link.Load() == nil && !m.Tasks.Canceled() {
 		m.upstream.start(st.Master, nil)
 	}
 }
@@ -98,7 +88,7 @@ func (m *roleManager) startFollowing() {
 func (m *roleManager) restartUpstream() {
 	m.change.Lock()
 	defer m.change.Unlock()
-	if st := m.snapshot.Load(); st.Kind == role.Replica && !m.Tasks.Canceled() {
+	if st := m.SharedRole.Load(); st.Kind == role.Replica && !m.Tasks.Canceled() {
 		m.upstream.stop()
 		m.upstream.start(st.Master, nil)
 	}
@@ -110,7 +100,7 @@ func (m *roleManager) restartUpstream() {
 func (m *roleManager) replicate(addr string) {
 	m.change.Lock()
 	defer m.change.Unlock()
-	if m.snapshot.Load().Managed {
+	if m.SharedRole.Load().Managed {
 		return
 	}
 	m.becomeReplica(addr, 0)
@@ -120,7 +110,7 @@ func (m *roleManager) replicate(addr string) {
 func (m *roleManager) replicaOfNoOne() {
 	m.change.Lock()
 	defer m.change.Unlock()
-	if st := m.snapshot.Load(); st.Kind == role.Master || st.Managed {
+	if st := m.SharedRole.Load(); st.Kind == role.Master || st.Managed {
 		return
 	}
 	m.becomeStandaloneMaster()
@@ -135,28 +125,28 @@ func (m *roleManager) becomeStandaloneMaster() {
 	m.demotion.promoted("")
 	m.Mu.Lock()
 	m.acceptData()
-	m.stream.Lead()
+	m.Stream.Lead()
 	m.gate.resetKeyOffsets()
-	st := m.State
+	st := m.Role
 	st.Kind, st.Serving, st.Master = role.Master, true, ""
 	m.set(st)
 	m.recordMaster("")
 	m.gate.requireAcks(m.Config().WriteAcks)
-	m.feeds.DropAll("this node became a master")
-	m.stream.Publish()
+	m.Feeds.DropAll("this node became a master")
+	m.Stream.Publish()
 	m.Mu.Unlock()
-	m.stream.Wake()
+	m.Stream.Wake()
 }
 
 // acceptData handles REPLICAOF NO ONE on a replica whose data is known to differ from its master's. It
 // declares the data valid and gives it a new replication ID, so this node's replicas resync fully and
 // the AOF is rewritten. The caller holds the engine lock.
 func (m *roleManager) acceptData() {
-	if err := m.fitness.Err(); err != nil {
+	if err := m.Fitness.Err(); err != nil {
 		m.Log.Warn("Becoming a master with data that differs from the former master's; replicas of this node will need a full resync", "reason", err)
-		at := m.stream.Position()
-		m.stream.Reset(repl.NewHistory(repl.NewID(), at.Epoch, at.Offset), at.Offset, 0)
-		m.fitness.Restore()
+		at := m.Stream.Position()
+		m.Stream.Reset(repl.NewHistory(repl.NewID(), at.Epoch, at.Offset), at.Offset, 0)
+		m.Fitness.Restore()
 		m.hooks.resumeAOF()
 	}
 }
@@ -164,7 +154,7 @@ func (m *roleManager) acceptData() {
 // setDraining turns draining on or off. A draining master appends nothing to the replication stream,
 // not even pings or deletions of expired keys. The engine lock is held.
 func (m *roleManager) setDraining(quiet bool) {
-	st := m.State
+	st := m.Role
 	st.Draining = quiet
 	m.set(st)
 }
@@ -183,7 +173,7 @@ func (m *roleManager) recordMaster(master string) {
 	if err := m.Settings.Put(conf.Pair{Name: "replicaof", Value: text}); err != nil {
 		m.Log.Warn("Cannot update the replicaof setting after a role change; CONFIG GET replicaof still shows the old value", "err", err)
 	}
-	if !m.Managed || m.Settings.File() == "" || m.Tasks.Canceled() {
+	if !m.Role.Managed || m.Settings.File() == "" || m.Tasks.Canceled() {
 		return
 	}
 	m.Tasks.Go(func() {

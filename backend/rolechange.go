@@ -15,7 +15,7 @@ import (
 // storePromise durably records the node's group, the ID of the sentinels' raft log and the highest
 // epoch seen. From then on the node rejects sentinel commands from older epochs.
 func (m *roleManager) storePromise(group string, epoch uint64) error {
-	st := *m.snapshot.Load()
+	st := *m.SharedRole.Load()
 	next := member.Promise{Group: group, Epoch: max(st.Epoch, epoch), Founding: m.founding.ID(), Former: st.Former}
 	if next == st.Promise {
 		return nil
@@ -24,7 +24,7 @@ func (m *roleManager) storePromise(group string, epoch uint64) error {
 		return err
 	}
 	m.Mu.Lock()
-	st = m.State
+	st = m.Role
 	st.Promise, st.Managed = next, true
 	m.set(st)
 	m.Mu.Unlock()
@@ -33,9 +33,9 @@ func (m *roleManager) storePromise(group string, epoch uint64) error {
 
 // sealReply returns the node's identity and replication position.
 func (m *roleManager) sealReply() protocol.SealReply {
-	return m.fitness.Describe(func() protocol.SealReply {
-		return protocol.SealReply{RunID: m.identity.RunID, Incarnation: m.identity.Incarnation(), Promised: m.snapshot.Load().Epoch,
-			DataEpoch: m.stream.History().DataEpoch(), Offset: int64(m.stream.Published())}
+	return m.Fitness.Describe(func() protocol.SealReply {
+		return protocol.SealReply{RunID: m.identity.RunID, Incarnation: m.identity.Incarnation(), Promised: m.SharedRole.Load().Epoch,
+			DataEpoch: m.Stream.History().DataEpoch(), Offset: int64(m.Stream.Published())}
 	})
 }
 
@@ -45,7 +45,7 @@ func (m *roleManager) sealReply() protocol.SealReply {
 func (m *roleManager) seal(group string, epoch uint64) error {
 	m.change.Lock()
 	defer m.change.Unlock()
-	st := m.snapshot.Load()
+	st := m.SharedRole.Load()
 	if err := st.Accepts(group, epoch); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (m *roleManager) seal(group string, epoch uint64) error {
 	}
 	m.upstream.stop()
 	m.resign()
-	m.Log.Warn("Sealed: waiting for the master of a new epoch. The sentinels are choosing a master, and this node accepts no writes meanwhile", "epoch", epoch, "offset", m.stream.Published())
+	m.Log.Warn("Sealed: waiting for the master of a new epoch. The sentinels are choosing a master, and this node accepts no writes meanwhile", "epoch", epoch, "offset", m.Stream.Published())
 	return nil
 }
 
@@ -68,25 +68,25 @@ func (m *roleManager) seal(group string, epoch uint64) error {
 // from replicas are never sent, because the node cannot know whether their writes will survive.
 func (m *roleManager) resign() {
 	m.Mu.Lock()
-	wasMaster := m.Kind == role.Master
+	wasMaster := m.Role.Kind == role.Master
 	if wasMaster {
-		m.unit.Keys.Confirm(m.gate.highestConfirmed()) // record the final confirmed offset; later writes, which replicas have not acknowledged, stay hidden from readers
-		m.hooks.setAnswered(m.unit.Keys.Confirmed())
-		current, pending, _ := m.confirm.Version()
+		m.Unit.Keys.Confirm(m.gate.highestConfirmed()) // record the final confirmed offset; later writes, which replicas have not acknowledged, stay hidden from readers
+		m.hooks.setAnswered(m.Unit.Keys.Confirmed())
+		current, pending, _ := m.Confirm.Version()
 		m.demotion.demoted(max(current, pending), m.founding.ID())
 	}
-	st := m.State
+	st := m.Role
 	st.Kind, st.Serving, st.Draining, st.Master = role.None, false, false, ""
 	m.set(st)
 	if wasMaster {
 		m.hooks.unblockClients("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
-		m.stream.Publish()
+		m.Stream.Publish()
 	}
 	m.Mu.Unlock()
-	m.confirm.Close()
+	m.Confirm.Close()
 	m.gate.lease.End()
 	if wasMaster {
-		m.stream.Wake()
+		m.Stream.Wake()
 		m.gate.dropPending()
 	}
 }
@@ -97,7 +97,7 @@ func (m *roleManager) resign() {
 func (m *roleManager) promote(group string, epoch uint64, runID string, h repl.Holders) error {
 	m.change.Lock()
 	defer m.change.Unlock()
-	st := m.snapshot.Load()
+	st := m.SharedRole.Load()
 	switch err := st.Accepts(group, epoch); {
 	case err != nil:
 		return err
@@ -112,20 +112,20 @@ func (m *roleManager) promote(group string, epoch uint64, runID string, h repl.H
 		return err
 	}
 	m.upstream.stop()
-	if err := m.fitness.Err(); err != nil {
+	if err := m.Fitness.Err(); err != nil {
 		m.resign()
 		return fmt.Errorf("%s %w", protocol.NotMaster, err)
 	}
 	m.upstream.rejoined()
 	m.Mu.Lock()
-	m.hooks.fenceLinks(m.stream.History().DataEpoch(), epoch)
-	m.stream.Lead()
-	end := m.stream.BeginEpoch(epoch, m.identity.RunID)
+	m.hooks.fenceLinks(m.Stream.History().DataEpoch(), epoch)
+	m.Stream.Lead()
+	end := m.Stream.BeginEpoch(epoch, m.identity.RunID)
 	m.gate.lease.End()
-	m.confirm.Open(h, end)
+	m.Confirm.Open(h, end)
 	m.demotion.promoted(m.founding.ID())
-	m.unit.Keys.Inherit(end, h.N)
-	st2 := m.State
+	m.Unit.Keys.Inherit(end, h.N)
+	st2 := m.Role
 	st2.Kind, st2.Serving, st2.ActedEpoch, st2.Master, st2.Draining = role.Master, false, epoch, "", false
 	m.hooks.beginExpiryGrace(epoch)
 	m.set(st2)
@@ -135,10 +135,10 @@ func (m *roleManager) promote(group string, epoch uint64, runID string, h repl.H
 	// count, and the replicas must learn the new replication ID. They are dropped under the engine
 	// lock, so a replica that reconnects at once waits until the promotion is complete. Otherwise a
 	// Redis replica would be disconnected twice, and then pause before retrying.
-	m.feeds.DropAll("this node was promoted")
-	m.stream.Publish()
+	m.Feeds.DropAll("this node was promoted")
+	m.Stream.Publish()
 	m.Mu.Unlock()
-	m.stream.Wake()
+	m.Stream.Wake()
 	m.Log.Info("Promoted: master of a new epoch, waiting for replicas and sentinels to confirm the promotion before this node serves clients", "epoch", epoch, "offset", end)
 	return nil
 }
@@ -149,13 +149,13 @@ func (m *roleManager) promote(group string, epoch uint64, runID string, h repl.H
 // Every sentinel probe calls openBarrier. A probe must not wait for a long command, so openBarrier
 // first checks, without the engine lock, whether there is anything to do.
 func (m *roleManager) openBarrier() {
-	if st := m.snapshot.Load(); st.Kind != role.Master || st.Serving {
+	if st := m.SharedRole.Load(); st.Kind != role.Master || st.Serving {
 		return
 	}
 	m.Mu.Lock()
 	defer m.Mu.Unlock()
-	st := m.State
-	current, _, _ := m.confirm.Version()
+	st := m.Role
+	current, _, _ := m.Confirm.Version()
 	if st.Kind != role.Master || st.Serving || st.Draining || !st.Managed || current == 0 {
 		return
 	}
@@ -163,7 +163,7 @@ func (m *roleManager) openBarrier() {
 	m.hooks.beginExpiryGrace(st.ActedEpoch)
 	m.set(st)
 	m.gate.announceHolders()
-	m.stream.Publish()
+	m.Stream.Publish()
 	m.Log.Info("Serving as master", "epoch", st.Epoch, "holders-version", current)
 }
 
@@ -173,7 +173,7 @@ func (m *roleManager) follow(group string, epoch uint64, host, port string) erro
 	m.change.Lock()
 	defer m.change.Unlock()
 	addr := net.JoinHostPort(host, port)
-	st := m.snapshot.Load()
+	st := m.SharedRole.Load()
 	switch err := st.Accepts(group, epoch); {
 	case err != nil:
 		return err
@@ -203,8 +203,8 @@ func (m *roleManager) becomeReplicaAsking(addr string, epoch uint64, answered fu
 	m.upstream.asked.Store(epoch == 0)
 	m.resign()
 	m.Mu.Lock()
-	m.stream.Follow()
-	st := m.State
+	m.Stream.Follow()
+	st := m.Role
 	st.Kind, st.Master, st.ActedEpoch = role.Replica, addr, epoch
 	m.set(st)
 	m.recordMaster(addr)
@@ -219,7 +219,7 @@ func (m *roleManager) drain(group string, epoch uint64) (uint64, error) {
 	defer m.change.Unlock()
 	m.Mu.Lock()
 	defer m.Mu.Unlock()
-	st := m.State
+	st := m.Role
 	switch err := st.Accepts(group, epoch); {
 	case err != nil:
 		return 0, err
@@ -228,23 +228,23 @@ func (m *roleManager) drain(group string, epoch uint64) (uint64, error) {
 	}
 	st.Serving, st.Draining = false, true
 	m.set(st)
-	m.stream.Publish()
-	return m.stream.Offset(), nil
+	m.Stream.Publish()
+	return m.Stream.Offset(), nil
 }
 
 // changeHolders starts a change of the holder set: which replicas acknowledge writes, and how many must.
 func (m *roleManager) changeHolders(group string, epoch uint64, h repl.Holders) error {
 	m.Mu.Lock()
 	defer m.Mu.Unlock()
-	switch err := m.Accepts(group, epoch); {
+	switch err := m.Role.Accepts(group, epoch); {
 	case err != nil:
 		return err
-	case m.Kind != role.Master || m.ActedEpoch != epoch || m.Draining:
+	case m.Role.Kind != role.Master || m.Role.ActedEpoch != epoch || m.Role.Draining:
 		return role.ErrNotMaster
 	}
-	if m.confirm.Change(h, m.stream.Offset()) { // Change needs the offset from before the new replica set is announced, because the set applies from that offset
+	if m.Confirm.Change(h, m.Stream.Offset()) { // Change needs the offset from before the new replica set is announced, because the set applies from that offset
 		m.gate.announceHolders()
-		m.stream.Publish()
+		m.Stream.Publish()
 	}
 	return nil
 }
@@ -302,17 +302,17 @@ const sentinelPropagation = 200 * time.Millisecond
 // the new master. It first waits for the news to reach all sentinels.
 func (n *Node) closeClients() {
 	select {
-	case <-n.tasks.Context().Done():
+	case <-n.Tasks.Context().Done():
 		return
 	case <-time.After(sentinelPropagation):
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.role.Kind == role.Master {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if n.Role.Kind == role.Master {
 		return
 	}
 	closed := n.clients.kill(nil, func(c *session) bool { return !c.native })
 	if closed > 0 {
-		n.log.Info("Disconnected clients so that they reconnect to the new master", "clients", closed, "master", n.role.Master)
+		n.Log.Info("Disconnected clients so that they reconnect to the new master", "clients", closed, "master", n.Role.Master)
 	}
 }

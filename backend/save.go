@@ -23,7 +23,7 @@ func save(s *session, x *commands.Ctx) {
 	}
 	n.saves.Reserve()
 	n.blocking.waitFor(s, nil, func(func() bool) []byte {
-		if err := n.saves.Save(n.tasks.Context(), false); err != nil {
+		if err := n.saves.Save(n.Tasks.Context(), false); err != nil {
 			return []byte("-ERR\r\n")
 		}
 		return okReply
@@ -70,7 +70,7 @@ func rewriteLog(s *session, x *commands.Ctx) {
 // for it.
 func (n *Node) synced() {
 	n.gate.onAckProgress()
-	if link := n.upstream.link.Load(); link != nil && n.cfg().WriteAcksDurable {
+	if link := n.upstream.link.Load(); link != nil && n.Config().WriteAcksDurable {
 		n.gate.announceSoon()
 		link.AckNow()
 	}
@@ -87,11 +87,11 @@ const slowPause = 1100 * time.Millisecond
 // file that it cannot write instead, because write-acks would be lowered if it stopped acknowledging. The
 // engine lock is held.
 func (n *Node) pauseForDisk() {
-	if n.aof.Lagging() && n.aof.Err() != nil && n.role.Managed && !n.unit.Leads && !n.loading.Active() && !n.cfg().WriteAcksDurable {
+	if n.aof.Lagging() && n.aof.Err() != nil && n.Role.Managed && !n.Unit.Leads && !n.Loading.Load() && !n.Config().WriteAcksDurable {
 		n.aof.StartOver()
 	}
 	if n.aof.Lagging() {
-		n.pause.begin(n.now+slowPause.Milliseconds(), false)
+		n.pause.begin(n.Now+slowPause.Milliseconds(), false)
 	}
 }
 
@@ -107,7 +107,7 @@ func flushAll(s *session, x *commands.Ctx) {
 	n.commands.handlers[flushAllID].data(x) // look the handler up by ID, because the command may have been renamed
 	n.propagate(x)
 	switch {
-	case x.Dirty() == 0 || len(n.cfg().Save) == 0 || n.loading.Active(): // the command was refused, or the node saves nothing
+	case x.Dirty() == 0 || len(n.Config().Save) == 0 || n.Loading.Load(): // the command was refused, or the node saves nothing
 	case n.saves.Busy():
 		n.saves.Schedule()
 	case !x.CanWait:
@@ -125,10 +125,10 @@ func (n *Node) replyAfterSave(s *session, reply []byte) {
 	w := &waiter{}
 	s.waiting = w
 	s.batch.replies--
-	n.tasks.Go(func() {
-		_ = n.saves.Save(n.tasks.Context(), false) // Saver.Save logs the error
-		n.mu.Lock()
-		defer n.mu.Unlock()
+	n.Tasks.Go(func() {
+		_ = n.saves.Save(n.Tasks.Context(), false) // Saver.Save logs the error
+		n.Mu.Lock()
+		defer n.Mu.Unlock()
 		if s.waiting == w {
 			s.unblock()
 			s.reply(reply, s.lastWrite)

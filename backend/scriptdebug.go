@@ -75,7 +75,7 @@ func (s *session) refusesDebug(mode debugMode) string {
 		return ""
 	case s.native:
 		return "ERR SCRIPT DEBUG needs a connection to the node itself"
-	case mode == debugSync && s.node.role.Managed:
+	case mode == debugSync && s.node.Role.Managed:
 		return "ERR SCRIPT DEBUG SYNC would stop a node that a group relies on: use SCRIPT DEBUG YES"
 	}
 	return ""
@@ -85,7 +85,7 @@ func (s *session) refusesDebug(mode debugMode) string {
 func (s *session) evalDebugged(x *commands.Ctx, h *scriptHost, req script.Request) {
 	n := s.node
 	switch {
-	case n.inExec:
+	case n.InExec:
 		x.Err("ERR a script cannot be debugged inside a transaction")
 	case req.BySHA:
 		x.Err("ERR Please use EVAL instead of EVALSHA for debugging")
@@ -95,9 +95,9 @@ func (s *session) evalDebugged(x *commands.Ctx, h *scriptHost, req script.Reques
 		s.console = &console{s: s}
 		req.Debug = n.scripts.debugger(s.console)
 		s.console.stallsUntil = time.Now().Add(req.Debug.Patience)
-		n.log.Info("Redis synchronous debugging eval session started")
+		n.Log.Info("Redis synchronous debugging eval session started")
 		x.Out = n.scripts.Eval(h, req, x.Out)
-		n.log.Info("Redis synchronous debugging eval session ended")
+		n.Log.Info("Redis synchronous debugging eval session ended")
 		s.console.stopClock()
 		x.Out = append(s.console.out, x.Out...)
 		s.console, s.closing = nil, true
@@ -147,9 +147,9 @@ func (c *console) watchClock() {
 	c.stopClock()
 	c.idle = c.s.conn.Loop().After(debugIdleTimeout, func() {
 		n := c.s.node
-		n.mu.LockDuringScript()
+		n.Mu.LockDuringScript()
 		c.leave()
-		n.mu.Unlock()
+		n.Mu.Unlock()
 	})
 }
 
@@ -254,10 +254,10 @@ func (t *clientTable) endDebugging() {
 // endScripts prepares for a shutdown: it kills long-running scripts that have not written, and ends
 // debugging sessions. Short scripts finish normally. The caller calls resume if the shutdown is aborted.
 func (n *Node) endScripts() (resume func()) {
-	ctx, resume := context.WithCancel(n.tasks.Context())
-	n.tasks.Go(func() { n.watchdog.KillSlow(ctx) })
-	n.mu.LockDuringScript()
-	defer n.mu.Unlock()
+	ctx, resume := context.WithCancel(n.Tasks.Context())
+	n.Tasks.Go(func() { n.watchdog.KillSlow(ctx) })
+	n.Mu.LockDuringScript()
+	defer n.Mu.Unlock()
 	n.clients.endDebugging()
 	return resume
 }

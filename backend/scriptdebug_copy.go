@@ -69,13 +69,13 @@ func (n *Node) debugCopy(s *session, x *commands.Ctx, req script.Request) {
 	req.Debug = h.debugger
 	engine := script.New(n.features.RedisVersion())
 	engine.AllowAll = n.scripts.AllowAll
-	n.log.Info("Debugging an eval on copies of its keys (SCRIPT DEBUG YES): the script cannot change the real data")
-	n.tasks.Go(func() {
+	n.Log.Info("Debugging an eval on copies of its keys (SCRIPT DEBUG YES): the script cannot change the real data")
+	n.Tasks.Go(func() {
 		defer own.Close()
 		reply := engine.Eval(h, req, nil)
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.log.Info("Lua debugging session ended")
+		n.Mu.Lock()
+		defer n.Mu.Unlock()
+		n.Log.Info("Lua debugging session ended")
 		n.debug.sessions--
 		c.end(reply)
 	})
@@ -90,9 +90,9 @@ func (n *Node) debugHost(c *console, own *store.Store) *debugCopies {
 	}
 	h.debugger.Console, h.debugger.Discards = copyConsole{c}, true
 	h.options.FieldExpiry = nil // the copies are not replicated
-	own.SetNow(n.clock.now)
-	h.x.Options, h.x.InScript, h.x.Now, h.x.User = &h.options, true, n.clock.now, c.s.user
-	h.x.SetWarn(func(text string) { n.log.Warn(text) })
+	own.SetNow(n.DataNow)
+	h.x.Options, h.x.InScript, h.x.Now, h.x.User = &h.options, true, n.DataNow, c.s.user
+	h.x.SetWarn(func(text string) { n.Log.Warn(text) })
 	return h
 }
 
@@ -120,8 +120,8 @@ type copyConsole struct{ *console }
 // Write sends a reply of the debugger to the client.
 func (c copyConsole) Write(reply []byte) {
 	n := c.s.node
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	c.s.push(reply)
 }
 
@@ -131,16 +131,16 @@ func (c copyConsole) Read() ([]byte, bool) {
 	patience := time.NewTimer(debugIdleTimeout)
 	defer patience.Stop()
 	for {
-		n.mu.Lock()
+		n.Mu.Lock()
 		in, ok := c.take()
 		gone := c.left
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		if ok || gone {
 			return in, ok
 		}
 		select {
 		case <-c.news:
-		case <-n.tasks.Context().Done():
+		case <-n.Tasks.Context().Done():
 			return nil, false
 		case <-patience.C:
 			return nil, false
@@ -151,8 +151,8 @@ func (c copyConsole) Read() ([]byte, bool) {
 // Find returns the command that args names, taking rename-command into account.
 func (h *debugCopies) Find(args [][]byte) *command.Command {
 	n := h.s.node
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	return h.scriptHost.Find(args)
 }
 
@@ -161,8 +161,8 @@ func (h *debugCopies) Find(args [][]byte) *command.Command {
 // debugger's limits.
 func (h *debugCopies) Refuses(c *command.Command, args [][]byte, readOnly bool) string {
 	n := h.s.node
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	if text := h.scriptHost.Refuses(c, args, readOnly); text != "" {
 		return text
 	}
@@ -179,8 +179,8 @@ func (h *debugCopies) Refused(*command.Command, string) {}
 // Allowed reports whether the user may run a command.
 func (h *debugCopies) Allowed(args [][]byte) bool {
 	n := h.s.node
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	return h.scriptHost.Allowed(args)
 }
 
@@ -190,9 +190,9 @@ func (h *debugCopies) SetRepl(bool, bool) {}
 // Interrupt ends the script if its client is gone or the node stops.
 func (h *debugCopies) Interrupt(time.Duration) {
 	n := h.s.node
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if h.console.left || n.tasks.Canceled() {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if h.console.left || n.Tasks.Canceled() {
 		h.debugger.Leave()
 	}
 }
@@ -214,8 +214,8 @@ func (h *debugCopies) Call(args [][]byte, proto int, _ bool) []byte {
 	case run.cmd.Name == "publish" || run.cmd.Name == "spublish":
 		x.Int(0)
 	default:
-		n.mu.Lock()
-		defer n.mu.Unlock()
+		n.Mu.Lock()
+		defer n.Mu.Unlock()
 		run.session(h.s, x)
 	}
 	return x.Out
@@ -271,7 +271,7 @@ func (h *debugCopies) copyKeys(c *command.Command, args [][]byte) string {
 
 // copyDatabase copies a whole database.
 func (h *debugCopies) copyDatabase(db int) (problem string) {
-	from := h.s.node.store.DB(db)
+	from := h.s.node.Store.DB(db)
 	if h.whole[db] {
 		return ""
 	}
@@ -300,7 +300,7 @@ func (h *debugCopies) copyKey(db int, key []byte) string {
 	if _, had := h.had[id]; had || h.whole[db] {
 		return ""
 	}
-	from := h.s.node.store.DB(db)
+	from := h.s.node.Store.DB(db)
 	v, ok := from.Look(key)
 	if !ok {
 		h.had[id] = struct{}{}

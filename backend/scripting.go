@@ -114,12 +114,12 @@ func (h *scriptHost) Find(args [][]byte) *command.Command {
 // Call runs the command that Find has found.
 func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
 	n, x := h.s.node, &h.s.node.ctx.script
-	x.Out, x.Proto, x.Now, x.Replaying = x.Out[:0], proto, n.clock.now, h.obeys()
+	x.Out, x.Proto, x.Now, x.Replaying = x.Out[:0], proto, n.DataNow, h.obeys()
 	h.wrote = h.wrote || h.found.cmd.Has(command.Write)
 	outer := h.s.db
 	h.s.db = h.db
 	if !atOnce {
-		n.timing.clock = n.timing.uptime() // restart the clock, so that the command's duration excludes time spent in Lua
+		n.timing.clock = n.Uptime() // restart the clock, so that the command's duration excludes time spent in Lua
 	}
 	n.run(h.s, x, h.found, args)
 	h.db, h.s.db = h.s.db, outer
@@ -184,16 +184,16 @@ func (h *scriptHost) Allowed(args [][]byte) bool {
 // lose acknowledged writes.
 func (h *scriptHost) SetRepl(_, replicas bool) {
 	n := h.s.node
-	n.muted = !replicas && !n.role.Managed
+	n.muted = !replicas && !n.Role.Managed
 }
 
 // Log writes a line of a script to the log.
 func (h *scriptHost) Log(level int, text string) {
 	if level >= 3 {
-		h.s.node.log.Warn(text)
+		h.s.node.Log.Warn(text)
 		return
 	}
-	h.s.node.log.Info(text)
+	h.s.node.Log.Info(text)
 }
 
 // Interrupt is called regularly while a script runs.

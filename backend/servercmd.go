@@ -28,7 +28,7 @@ func emptyArray(_ *session, x *commands.Ctx) { x.Array(0) }
 func serverTime(s *session, x *commands.Ctx) {
 	now := time.Now()
 	if n := s.node; !x.CanWait {
-		now = n.began.Add(time.Duration(n.clock.now-n.now) * time.Millisecond)
+		now = n.Began.Add(time.Duration(n.DataNow-n.Now) * time.Millisecond)
 	}
 	x.Array(2)
 	x.BulkInt(now.Unix())
@@ -36,7 +36,7 @@ func serverTime(s *session, x *commands.Ctx) {
 }
 
 func monitor(s *session, x *commands.Ctx) {
-	if s.node.inExec {
+	if s.node.InExec {
 		x.Err("ERR MONITOR isn't allowed for DENY BLOCKING client")
 		return
 	}

@@ -80,7 +80,7 @@ type session struct {
 
 	pending         ackgate.PendingReplies
 	closeWhenSent   bool         // close the connection once the replies in s.pending have been sent
-	memory          atomic.Int64 // bytes that this client contributes to clientTable.memory; written by its event loop
+	memory          atomic.Int64 // bytes that this client contributes to ClientMemory; written by its event loop
 	unsent          atomic.Int64 // bytes of s.memory that are unsent replies; written by the client's event loop
 	bufferedBytes   atomic.Int64 // bytes used by commands queued in MULTI, watched keys, subscriptions and tracking prefixes
 	subscribed      atomic.Bool  // the client has subscriptions; lets limitOutput check without the engine lock
@@ -112,26 +112,26 @@ func (s *session) Data(_ *netio.Conn, in []byte) int {
 		return 0
 	}
 	n := s.node
-	n.mu.LockDuringScript()
+	n.Mu.LockDuringScript()
 	if s.console != nil && !s.closing {
 		took := s.console.feed(in)
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		return took
 	}
-	if n.mu.Yielded() && n.scripts.stalls(s) || s.waiting != nil || s.posted.Load() > 0 || s.closing || n.shutdown.stopped {
-		n.mu.Unlock()
+	if n.Mu.Yielded() && n.scripts.stalls(s) || s.waiting != nil || s.posted.Load() > 0 || s.closing || n.Stopped {
+		n.Mu.Unlock()
 		s.countMemory()
 		s.limitInput(len(in))
 		return 0
 	}
 	s.sendPosted()
 	took, more := n.runBatch(s, in)
-	wake := n.unit.Publish()
+	wake := n.Unit.Publish()
 	closing := s.closing
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	if wake {
 		loopState(s.conn.Loop()).published = true
-		n.feeds.ExpectFlush()
+		n.Feeds.ExpectFlush()
 	}
 	switch {
 	case s.replica.detached:
@@ -171,13 +171,13 @@ const bufferBeforeLogin = 1 << 20
 // limitRequest closes a client whose incomplete request and open transaction together exceed
 // client-query-buffer-limit. The limit is lower before the login (networking.c, readQueryFromClient).
 func (s *session) limitRequest() {
-	limit := s.node.cfg().ClientQueryBufferMax
+	limit := s.node.Config().ClientQueryBufferMax
 	if s.parser.Unauthenticated {
 		limit = min(limit, bufferBeforeLogin)
 	}
 	if int64(s.unread+s.queuedBytes()) > limit && !s.native && !s.closing {
-		s.node.stats.QueryLimit++
-		s.node.log.Warn("Closing client that reached max query buffer length: " + s.describe())
+		s.node.Counters.QueryLimit++
+		s.node.Log.Warn("Closing client that reached max query buffer length: " + s.describe())
 		s.closing = true
 	}
 }
@@ -204,8 +204,8 @@ func (s *session) Ended(*netio.Conn) (stay bool) {
 // Closed is called by netio when the connection is closed.
 func (s *session) Closed(*netio.Conn, error) {
 	n := s.node
-	n.mu.LockDuringScript()
-	defer n.mu.Unlock()
+	n.Mu.LockDuringScript()
+	defer n.Mu.Unlock()
 	s.forget()
 	s.pending.Drop()
 	s.countMemory()
@@ -234,9 +234,9 @@ func (s *session) forget() {
 // closeIfIdle closes a client that has been idle for as long as the timeout directive allows. It runs
 // once a second on the client's event loop, with the engine lock held.
 func (s *session) closeIfIdle(now time.Time) {
-	idle, timeout := s.conn.SampleIdle(now), s.node.cfg().Timeout
+	idle, timeout := s.conn.SampleIdle(now), s.node.Config().Timeout
 	if timeout > 0 && idle >= timeout && s.canTimeOut() {
-		s.node.log.Debug("Closing idle client", "addr", s.addr)
+		s.node.Log.Debug("Closing idle client", "addr", s.addr)
 		s.forget()
 		s.conn.Loop().Post(s.conn.Close)
 	}
@@ -249,6 +249,6 @@ func (s *session) canTimeOut() bool {
 	n := s.node
 	_, monitors := n.clients.monitors[s]
 	_, paused := n.pause.stalled[s]
-	waits := s.waiting != nil || paused || !s.pending.Empty() || s.posted.Load() > 0 || n.mu.Yielded()
+	waits := s.waiting != nil || paused || !s.pending.Empty() || s.posted.Load() > 0 || n.Mu.Yielded()
 	return !waits && !monitors && s.subs == nil && !s.native && !s.replica.detached && s.console == nil
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/member"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/resp"
@@ -43,9 +43,8 @@ type shutdownState struct {
 	waitsUntil atomic.Int64                    // Unix milliseconds until which the shutdown waits for replicas, or 0
 	departure  departure
 
-	// The engine lock guards the rest.
-	stopped bool   // the node executes no more commands
-	abort   func() // cancels the wait for a switchover or replicas, for SHUTDOWN ABORT; nil while there is nothing to abort
+	// The engine lock guards abort.
+	abort func() // cancels the wait for a switchover or replicas, for SHUTDOWN ABORT; nil while there is nothing to abort
 }
 
 // begun reports whether the node is shutting down.
@@ -57,29 +56,29 @@ func (s *shutdownState) begun() bool { return s.attempt.Load() != nil }
 // while the data is still loading, stops the node without saving (Redis: server.c,
 // sigShutdownHandler).
 func (n *Node) Signal(sig os.Signal) {
-	cfg := n.cfg()
+	cfg := n.Config()
 	name, words := "SIGTERM", cfg.ShutdownOnSigterm
 	if sig == os.Interrupt {
 		name, words = "SIGINT", cfg.ShutdownOnSigint
 	}
 	switch {
-	case !n.life.started.Load(), n.loading.Active():
-		n.log.Warn("Received shutdown signal during loading, exiting now.")
-		n.tasks.Cancel()
+	case !n.life.started.Load(), n.Loading.Load():
+		n.Log.Warn("Received shutdown signal during loading, exiting now.")
+		n.Tasks.Cancel()
 		return
 	case n.shutdown.signalled.Swap(true):
 		if sig == os.Interrupt {
-			n.log.Warn("You insist... exiting now.")
-			n.tasks.Cancel()
+			n.Log.Warn("You insist... exiting now.")
+			n.Tasks.Cancel()
 		}
 		return
 	}
-	n.log.Warn("Received " + name + " scheduling shutdown...")
-	n.tasks.Go(func() {
+	n.Log.Warn("Received " + name + " scheduling shutdown...")
+	n.Tasks.Go(func() {
 		defer n.shutdown.signalled.Store(false)
 		resume := n.endScripts()
 		if ended, _ := n.endNode(n.onSignal(words)); ended {
-			n.tasks.Cancel()
+			n.Tasks.Cancel()
 		}
 		resume()
 	})
@@ -89,8 +88,8 @@ func (n *Node) Signal(sig os.Signal) {
 // down even if saving fails, and closes its connections before it saves, so that the rest of the group
 // notices at once.
 func (n *Node) onSignal(words []string) shutdownOptions {
-	managed := n.role.snapshot.Load().Managed
-	m := shutdownOptions{save: len(n.cfg().Save) > 0, closeFirst: managed, force: managed}
+	managed := n.SharedRole.Load().Managed
+	m := shutdownOptions{save: len(n.Config().Save) > 0, closeFirst: managed, force: managed}
 	for _, word := range words {
 		m.set(word)
 	}
@@ -119,7 +118,7 @@ func shutdown(s *session, x *commands.Ctx) {
 	n := s.node
 	// In a group, close the connections before saving, so that the sentinels, replicas and proxies
 	// notice at once that this node is gone.
-	m := shutdownOptions{save: len(n.cfg().Save) > 0, closeFirst: n.role.Managed}
+	m := shutdownOptions{save: len(n.Config().Save) > 0, closeFirst: n.Role.Managed}
 	var words []string
 	for _, option := range x.Args[1:] {
 		words = append(words, strings.ToLower(string(option)))
@@ -139,12 +138,12 @@ func shutdown(s *session, x *commands.Ctx) {
 	case abort:
 		n.shutdown.abort()
 		x.OK()
-	case n.mu.Yielded() && !slices.Contains(words, "nosave"):
+	case n.Mu.Yielded() && !slices.Contains(words, "nosave"):
 		what, _ := n.scripts.Running()
 		x.Err(what.Kind.Busy())
 	default:
-		n.log.Warn("User requested shutdown...")
-		if n.mu.Yielded() {
+		n.Log.Warn("User requested shutdown...")
+		if n.Mu.Yielded() {
 			m.skipReplicas = true
 			n.abandonScript()
 		}
@@ -152,7 +151,7 @@ func shutdown(s *session, x *commands.Ctx) {
 			if ended, _ := n.endNode(m); !ended {
 				return resp.AppendError(nil, "ERR Errors trying to SHUTDOWN. Check logs.")
 			}
-			n.tasks.Cancel()
+			n.Tasks.Cancel()
 			return nil
 		})
 	}
@@ -189,7 +188,7 @@ func (n *Node) endNode(m shutdownOptions) (ended bool, err error) {
 // attempt makes one attempt to shut down: it waits for a switchover and for the replicas, stops
 // executing commands and saves the data.
 func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
-	if n.tasks.Canceled() {
+	if n.Tasks.Canceled() {
 		return true, nil
 	}
 	if !m.skipReplicas {
@@ -197,16 +196,16 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 			return false, err
 		}
 	}
-	n.mu.Lock()
-	n.shutdown.stopped = true
+	n.Mu.Lock()
+	n.Stopped = true
 	if n.scripts.dead { // an abandoned script left the data half-changed, so it must be neither saved nor served again
 		m.save, m.force = false, true
 	}
-	fit := n.fitness.Fit() // false if this replica's data is inconsistent, in which case it must not overwrite the data files
+	fit := n.Fitness.Fit() // false if this replica's data is inconsistent, in which case it must not overwrite the data files
 	first := n.aof.LacksBase() && fit
-	n.mu.Unlock()
+	n.Mu.Unlock()
 	if first && !m.closeFirst && !m.force {
-		n.log.Error("Writing initial AOF, can't exit.")
+		n.Log.Error("Writing initial AOF, can't exit.")
 		return n.abandonShutdown(errFirstLog)
 	}
 	if m.closeFirst {
@@ -214,20 +213,20 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	}
 	switch {
 	case first && m.force && !m.closeFirst:
-		n.log.Warn("Writing initial AOF. Exit anyway.")
-	case fit && !n.loading.Active():
+		n.Log.Warn("Writing initial AOF. Exit anyway.")
+	case fit && !n.Loading.Load():
 		err = errors.Join(err, n.aof.EnsureBase())
 	}
 	var saved *member.Proof
-	if m.save && fit && !n.loading.Active() {
-		n.log.Info("Saving the final RDB snapshot before exiting.")
-		n.mu.Lock()
+	if m.save && fit && !n.Loading.Load() {
+		n.Log.Info("Saving the final RDB snapshot before exiting.")
+		n.Mu.Lock()
 		saved = n.identity.CurrentProof(member.ByEnd)
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		err = errors.Join(err, n.saves.SaveWhenFree())
 	}
 	if err != nil && !m.closeFirst && !m.force {
-		n.log.Error("Error trying to save the DB, can't exit.", "err", err)
+		n.Log.Error("Error trying to save the DB, can't exit.", "err", err)
 		return n.abandonShutdown(err)
 	}
 	if err == nil {
@@ -245,35 +244,35 @@ const lastAckTimeout = 500 * time.Millisecond
 // sentinels replace it at once, since they require that the replicas have lost it. If it is a replica,
 // its master stops waiting for its acknowledgements.
 func (n *Node) disconnect() error {
-	if !n.role.snapshot.Load().Managed {
+	if !n.SharedRole.Load().Managed {
 		return n.ports.close()
 	}
 	// Give the replicas a moment to catch up. Writes that only this node has would have to be undone
 	// after its restart.
-	n.stream.Wake()
+	n.Stream.Wake()
 	for began := time.Now(); n.hasLaggingReplica() && time.Since(began) < lastAckTimeout; {
 		time.Sleep(time.Millisecond)
 	}
 	err := n.ports.close()
-	n.feeds.DropAll("this node is shutting down")
-	n.role.change.Lock()
-	defer n.role.change.Unlock()
+	n.Feeds.DropAll("this node is shutting down")
+	n.roles.change.Lock()
+	defer n.roles.change.Unlock()
 	n.upstream.stop()
 	return err
 }
 
 // abandonShutdown ends a failed shutdown: the node continues.
 func (n *Node) abandonShutdown(why error) (ended bool, err error) {
-	n.log.Error("Errors trying to shut down the server. Check the logs for more information.")
+	n.Log.Error("Errors trying to shut down the server. Check the logs for more information.")
 	n.resumeWork()
 	return false, why
 }
 
 // resumeWork makes the node execute commands again.
 func (n *Node) resumeWork() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.shutdown.stopped = false
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	n.Stopped = false
 	n.pause.end()
 	for _, s := range n.clients.all {
 		s.conn.Loop().Post(s.resume)
@@ -283,15 +282,15 @@ func (n *Node) resumeWork() {
 // awaitGroup waits for a switchover and then for the replicas. It returns errAborted after SHUTDOWN
 // ABORT. A switchover that the sentinels have already begun still completes.
 func (n *Node) awaitGroup() error {
-	ctx, cancel := context.WithCancelCause(n.tasks.Context())
+	ctx, cancel := context.WithCancelCause(n.Tasks.Context())
 	defer cancel(nil)
-	n.mu.Lock()
+	n.Mu.Lock()
 	n.shutdown.abort = func() { cancel(errAborted) }
-	n.mu.Unlock()
-	n.shutdown.departure.await(ctx, &n.role, n.cfg().ShutdownTimeout)
+	n.Mu.Unlock()
+	n.shutdown.departure.await(ctx, &n.roles, n.Config().ShutdownTimeout)
 	paused := ctx.Err() == nil && n.awaitReplicas(ctx)
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	n.shutdown.abort = nil
 	if !errors.Is(context.Cause(ctx), errAborted) {
 		return nil
@@ -299,20 +298,20 @@ func (n *Node) awaitGroup() error {
 	if paused {
 		n.pause.end()
 	}
-	n.log.Warn("Shutdown manually aborted.")
+	n.Log.Warn("Shutdown manually aborted.")
 	return errAborted
 }
 
 // awaitReplicas pauses writes until the replicas have the whole stream, for shutdown-timeout at
 // most. It reports whether it had to pause them.
 func (n *Node) awaitReplicas(ctx context.Context) (paused bool) {
-	limit := n.cfg().ShutdownTimeout
+	limit := n.Config().ShutdownTimeout
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	n.mu.Lock()
-	waits := limit != 0 && n.role.Kind == role.Master && n.hasLaggingReplica()
-	if !waits && !n.debug.cronPaused {
-		n.mu.Unlock()
+	n.Mu.Lock()
+	waits := limit != 0 && n.Role.Kind == role.Master && n.hasLaggingReplica()
+	if !waits && !n.CronPaused {
+		n.Mu.Unlock()
 		n.logInSync()
 		return false
 	}
@@ -320,14 +319,14 @@ func (n *Node) awaitReplicas(ctx context.Context) (paused bool) {
 	n.shutdown.waitsUntil.Store(until.UnixMilli())
 	defer n.shutdown.waitsUntil.Store(0)
 	n.pause.begin(until.UnixMilli()+1000, false)
-	if n.unit.Leads {
-		n.stream.GetAck()
-		n.stream.Publish()
+	if n.Unit.Leads {
+		n.Stream.GetAck()
+		n.Stream.Publish()
 	}
-	n.mu.Unlock()
-	n.stream.Wake()
+	n.Mu.Unlock()
+	n.Stream.Wake()
 	for ctx.Err() == nil && (n.hasLaggingReplica() || n.cronIsPaused()) {
-		_ = nodeenv.Sleep(ctx, time.Millisecond)
+		_ = engine.Sleep(ctx, time.Millisecond)
 	}
 	n.logInSync()
 	return true
@@ -335,24 +334,24 @@ func (n *Node) awaitReplicas(ctx context.Context) (paused bool) {
 
 // cronIsPaused reports whether DEBUG PAUSE-CRON is on, which delays the shutdown, too.
 func (n *Node) cronIsPaused() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.debug.cronPaused
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	return n.CronPaused
 }
 
 // logInSync logs which replicas are up to date at shutdown, to help an operator choose the next master.
 func (n *Node) logInSync() {
-	all, end, inSync := n.feeds.Replicas(), n.stream.Published(), 0
+	all, end, inSync := n.Feeds.Replicas(), n.Stream.Published(), 0
 	for _, r := range all {
 		if r.Offset >= end {
 			inSync++
 			continue
 		}
-		n.log.Warn(fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=%s.",
+		n.Log.Warn(fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=%s.",
 			r.Addr(), end-r.Offset, int(r.Lag.Seconds()), r.State))
 	}
 	if len(all) > 0 {
-		n.log.Info(fmt.Sprintf("%d of %d replicas are in sync when shutting down.", inSync, len(all)))
+		n.Log.Info(fmt.Sprintf("%d of %d replicas are in sync when shutting down.", inSync, len(all)))
 	}
 }
 
@@ -361,9 +360,9 @@ func (n *Node) logInSync() {
 // writes, because the sentinels then choose a master that has them. An operator who promotes a Redis replica
 // has no such certainty.
 func (n *Node) hasLaggingReplica() bool {
-	end := n.stream.Published()
-	confirmed := n.role.snapshot.Load().Managed && n.confirm.Reached() >= end
-	return slices.ContainsFunc(n.feeds.Replicas(), func(r repl.ReplicaInfo) bool {
+	end := n.Stream.Published()
+	confirmed := n.SharedRole.Load().Managed && n.Confirm.Reached() >= end
+	return slices.ContainsFunc(n.Feeds.Replicas(), func(r repl.ReplicaInfo) bool {
 		return r.State == repl.FeedOnline && r.Offset < end && !(confirmed && r.Native)
 	})
 }

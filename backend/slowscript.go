@@ -8,7 +8,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/watchdog"
 	"holdfast/backend/netio/bufpool"
@@ -34,13 +34,12 @@ import (
 //     script's changes reach neither replicas nor a file.
 type scriptRunner struct {
 	*script.Engine
-	nodeenv.Env
-	watchdog     *watchdog.Watchdog
-	current      *current
-	blocking     *blocking
-	coroutine    iter.Seq[bool] // executes one request after another, and yields true after each
-	runSlice     func()         // continues a paused script on its client's event loop
-	yieldChanged func()         // called after a script pauses or resumes
+	*engine.State
+	watchdog  *watchdog.Watchdog
+	current   *current
+	blocking  *blocking
+	coroutine iter.Seq[bool] // executes one request after another, and yields true after each
+	runSlice  func()         // continues a paused script on its client's event loop
 
 	logged time.Time              // start time of the last replayed script (from the master or the AOF) that was logged as slow
 	next   func() (done, ok bool) // resumes the coroutine; nil until the first script runs
@@ -171,7 +170,7 @@ func (r *scriptRunner) yieldEngine() {
 	r.afterReply, r.current.afterReply = r.current.afterReply, nil
 	r.ready = r.blocking.swapReady(nil)
 	r.Mu.Yield()
-	r.yieldChanged()
+	r.RefreshFlags()
 }
 
 // resumeEngine restores the state that yieldEngine set aside, so that a paused script can continue.
@@ -181,7 +180,7 @@ func (r *scriptRunner) resumeEngine() {
 	r.blocking.swapReady(r.ready)
 	r.ready = nil
 	r.Mu.Resume()
-	r.yieldChanged()
+	r.RefreshFlags()
 }
 
 // resumeLater schedules the paused script to continue after the event loop has served other clients.
@@ -199,10 +198,10 @@ func (r *scriptRunner) resumeLater() {
 // resumeScript continues a paused script for one time slice. It runs on the event loop of the script's
 // client.
 func (n *Node) resumeScript() {
-	n.mu.LockDuringScript()
+	n.Mu.LockDuringScript()
 	r := &n.scripts
 	if r.dead {
-		n.mu.Unlock()
+		n.Mu.Unlock()
 		return
 	}
 	s := r.s
@@ -220,10 +219,10 @@ func (n *Node) resumeScript() {
 	}
 	n.tracker.broadcast()
 	n.current.loop = nil
-	wake, closing := n.unit.Publish(), s.closing
-	n.mu.Unlock()
+	wake, closing := n.Unit.Publish(), s.closing
+	n.Mu.Unlock()
 	if wake {
-		n.stream.Wake()
+		n.Stream.Wake()
 	}
 	if done && closing && !s.conn.Closed() {
 		s.closeAfterReplies()
@@ -244,7 +243,7 @@ func (n *Node) finishScript() {
 		s.conn.Loop().Post(s.resume)
 	}
 	if n.clients.all[s.id] == s {
-		n.stats.NetOut += int64(len(r.x.Out))
+		n.Counters.NetOut += int64(len(r.x.Out))
 		s.reply(r.x.Out, max(s.batch.waitsFor, n.gate.readIndexFor(&s.batch)))
 		s.push(pushed)
 	}
@@ -293,9 +292,9 @@ func (r *scriptRunner) logSlow(ran time.Duration) {
 // abandonScript abandons a paused script during shutdown. No further commands run, because the script's
 // changes are only partly applied. The engine lock is held.
 func (n *Node) abandonScript() {
-	if n.mu.Yielded() {
-		n.shutdown.stopped, n.scripts.dead = true, true
-		n.mu.Resume()
+	if n.Mu.Yielded() {
+		n.Stopped, n.scripts.dead = true, true
+		n.Mu.Resume()
 	}
 }
 

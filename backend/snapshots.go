@@ -14,8 +14,8 @@ import (
 // snapshotEngine adapts Node to the interface that package snapshot needs.
 type snapshotEngine Node
 
-func (e *snapshotEngine) Lock()   { e.mu.Lock() }
-func (e *snapshotEngine) Unlock() { e.mu.Unlock() }
+func (e *snapshotEngine) Lock()   { e.Mu.Lock() }
+func (e *snapshotEngine) Unlock() { e.Mu.Unlock() }
 
 // Store returns the data to snapshot. It fails if the data is inconsistent: a shutdown interrupted a
 // script, or the node needs a full resync.
@@ -23,10 +23,10 @@ func (e *snapshotEngine) Store() (*store.Store, error) {
 	if e.scripts.dead {
 		return nil, errEnding
 	}
-	if err := e.fitness.Err(); err != nil {
+	if err := e.Fitness.Err(); err != nil {
 		return nil, err
 	}
-	return e.store, nil
+	return e.State.Store, nil
 }
 
 func (e *snapshotEngine) CommandTime() int64 { return e.timing.turns.Total }
@@ -35,14 +35,14 @@ func (e *snapshotEngine) Room() int {
 	return int(max(e.headroom.memory.Ample, e.headroom.guard.Limits().Everyday()) / 4)
 }
 
-func (e *snapshotEngine) Dir() string { return e.settings.Config().Dir }
+func (e *snapshotEngine) Dir() string { return e.Settings.Config().Dir }
 
 func (e *snapshotEngine) KeyDelay() time.Duration {
-	return time.Duration(e.settings.Config().KeySaveDelay) * time.Microsecond
+	return time.Duration(e.Settings.Config().KeySaveDelay) * time.Microsecond
 }
 
 func (e *snapshotEngine) Pressure() float64 {
-	limits := e.settings.Config().OutputLimits.Replica
+	limits := e.Settings.Config().OutputLimits.Replica
 	limit := limits.Hard
 	if limits.Soft > 0 && (limit == 0 || limits.Soft < limit) {
 		limit = limits.Soft
@@ -50,7 +50,7 @@ func (e *snapshotEngine) Pressure() float64 {
 	if limit == 0 || !e.snapshots.ForReplicas() {
 		return 0
 	}
-	return min(float64(e.feeds.Behind())/float64(limit), 1)
+	return min(float64(e.Feeds.Behind())/float64(limit), 1)
 }
 
 // source takes the snapshots for full resyncs of replicas (repl.Source).
@@ -62,7 +62,7 @@ func (f *source) Snapshot(ctx context.Context, part repl.Part, begin func() repl
 	n := (*Node)(f)
 	cut := func() rdb.Info { return n.snapshotHeader(begin()) }
 	if part == repl.Whole {
-		return n.snapshots.TakeForReplica(ctx, persist.NewEncoder(n.cfg()), cut, w)
+		return n.snapshots.TakeForReplica(ctx, persist.NewEncoder(n.Config()), cut, w)
 	}
 	_, err := w.Write(n.withoutKeys(part, cut))
 	return err
@@ -71,15 +71,15 @@ func (f *source) Snapshot(ctx context.Context, part repl.Part, begin func() repl
 // withoutKeys returns an RDB snapshot that contains only the function libraries or, for repl.Nothing,
 // no data at all.
 func (n *Node) withoutKeys(part repl.Part, cut func() rdb.Info) []byte {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	about := cut()
 	about.ScanOrder = ""
 	about.Setup = ""
 	if part == repl.Nothing {
 		about.Functions = nil
 	}
-	enc := persist.NewEncoder(n.cfg())
+	enc := persist.NewEncoder(n.Config())
 	enc.Header(about)
 	return enc.Seal(enc.Take(rdb.Piece{}), true)
 }
@@ -88,11 +88,11 @@ func (n *Node) withoutKeys(part repl.Part, cut func() rdb.Info) []byte {
 // is held.
 func (n *Node) snapshotHeader(at repl.Cut) rdb.Info {
 	return rdb.Info{
-		RedisVersion: RedisVersion, Created: n.now / 1000, UsedMemory: n.store.UsedMemory(), Keys: rdb.CountKeys(n.store),
+		RedisVersion: RedisVersion, Created: n.Now / 1000, UsedMemory: n.Store.UsedMemory(), Keys: rdb.CountKeys(n.Store),
 		StreamID: at.ID, StreamOffset: at.Offset, StreamDB: at.DB, DataEpoch: at.Epoch, CommitInfo: at.CommitInfo,
 		ReplyCache: n.links.replies.String(),
 		Functions:  n.scripts.Codes(),
-		ScanOrder:  n.store.ScanOrder().Secret(),
+		ScanOrder:  n.Store.ScanOrder().Secret(),
 		Setup:      n.setup.ForSnapshot(),
 	}
 }

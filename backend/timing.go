@@ -6,9 +6,9 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/redact"
 	"holdfast/conf"
 )
@@ -23,12 +23,8 @@ type timing struct {
 	tracks  bool  // the latency-tracking setting is enabled
 	turns   latency.Turns
 	slowlog latency.Log
-	latency latency.Monitor
 
-	nodeenv.Env
-	started time.Time
-	now     *int64 // the engine's clock, in Unix milliseconds
-	stats   *info.Counters
+	*engine.State
 }
 
 // configure applies the settings of the slow log, the latency monitor and latency-tracking.
@@ -50,18 +46,15 @@ func (h *handler) setFacts(c *command.Command) {
 	h.observes = observers[c.Full]
 }
 
-// uptime reads the clock: ns since the node's start.
-func (t *timing) uptime() int64 { return int64(time.Since(t.started)) }
-
 // elapsed updates t.clock and returns the nanoseconds since the given earlier value of t.clock.
 func (t *timing) elapsed(from int64) (ns int64) {
-	t.clock = t.uptime()
+	t.clock = t.Uptime()
 	return t.clock - from
 }
 
 // countCall records a completed command that took ns nanoseconds.
 func (t *timing) countCall(s *session, h *handler, args [][]byte, ns int64) {
-	t.stats.Commands++
+	t.Counters.Commands++
 	h.calls++
 	h.nanos += ns
 	h.ofKind.Add(ns)
@@ -79,31 +72,23 @@ func (t *timing) logSlowCall(s *session, h *handler, args [][]byte, ns int64) {
 	if h.fast {
 		event = "fast-command"
 	}
-	t.noteEvent(event, time.Duration(ns))
+	t.NoteLatency(event, time.Duration(ns))
 	if limit := t.Config().SlowlogSlowerThan; limit >= 0 && ns >= int64(limit) && !h.unlogged {
 		t.noteSlow(s, h.cmd, args, time.Duration(ns))
-	}
-}
-
-// noteEvent passes an event to the latency monitor if it took at least latency-monitor-threshold
-// (0: the monitor is off).
-func (t *timing) noteEvent(event string, took time.Duration) {
-	if at := t.Config().LatencyMonitorThreshold; at > 0 && took >= at {
-		t.latency.Add(event, *t.now, took)
 	}
 }
 
 // noteSlow adds a request to the slow log.
 func (t *timing) noteSlow(s *session, c *command.Command, args [][]byte, took time.Duration) {
 	t.slowlog.Add(t.Config().SlowlogMaxLen, latency.Entry{
-		At: *t.now / 1000, Took: took, Addr: s.addr, Name: s.name,
+		At: t.Now / 1000, Took: took, Addr: s.addr, Name: s.name,
 		Args: latency.Clip(len(args), func(i int) []byte { return redact.Word(c, args, i) }),
 	})
 }
 
 var latencyRows = []row{
-	{"latency|latest", func(s *session, x *commands.Ctx) { info.ReplyLatest(x, &s.node.timing.latency) }},
-	{"latency|history", func(s *session, x *commands.Ctx) { info.ReplyHistory(x, &s.node.timing.latency) }},
+	{"latency|latest", func(s *session, x *commands.Ctx) { info.ReplyLatest(x, &s.node.Latency) }},
+	{"latency|history", func(s *session, x *commands.Ctx) { info.ReplyHistory(x, &s.node.Latency) }},
 	{"latency|reset", latencyReset},
 	{"latency|graph", latencyGraph},
 	{"latency|doctor", latencyDoctor},
@@ -113,11 +98,11 @@ var latencyRows = []row{
 func latencyReset(s *session, x *commands.Ctx) {
 	names := texts(x.Args[2:])
 	if len(names) == 0 {
-		names = s.node.timing.latency.Events()
+		names = s.node.Latency.Events()
 	}
 	forgotten := int64(0)
 	for _, name := range names {
-		if s.node.timing.latency.Forget(name) {
+		if s.node.Latency.Forget(name) {
 			forgotten++
 		}
 	}
@@ -126,20 +111,20 @@ func latencyReset(s *session, x *commands.Ctx) {
 
 func latencyGraph(s *session, x *commands.Ctx) {
 	event := string(x.Args[2])
-	series := s.node.timing.latency.Series(event)
+	series := s.node.Latency.Series(event)
 	if series == nil {
 		x.Err("ERR No samples available for event '" + event + "'")
 		return
 	}
-	x.Out = appendText(x, series.Graph(event, s.node.now/1000))
+	x.Out = appendText(x, series.Graph(event, s.node.Now/1000))
 }
 
 func latencyDoctor(s *session, x *commands.Ctx) {
 	n := s.node
-	text := n.timing.latency.Doctor(n.now / 1000)
+	text := n.Latency.Doctor(n.Now / 1000)
 	switch {
 	case text != "":
-	case n.cfg().LatencyMonitorThreshold == 0:
+	case n.Config().LatencyMonitorThreshold == 0:
 		text = "The latency monitor is off and has nothing to report. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n"
 	default:
 		text = "No event has taken as long as latency-monitor-threshold.\n"
@@ -184,7 +169,7 @@ func latencyHistogram(s *session, x *commands.Ctx) {
 func (n *Node) latencyLines() (out []string) {
 	for i := range n.commands.handlers {
 		if h := &n.commands.handlers[i]; h.times.Len() > 0 {
-			out = append(out, "latency_percentiles_usec_"+h.cmd.Full+":"+h.times.Percentiles(n.cfg().LatencyPercentiles...))
+			out = append(out, "latency_percentiles_usec_"+h.cmd.Full+":"+h.times.Percentiles(n.Config().LatencyPercentiles...))
 		}
 	}
 	return out

@@ -59,14 +59,14 @@ const masterSilence = 5 * time.Second
 // dialMaster connects to a master: from bind-source-addr, and with TLS if tls-replication asks for
 // it. A node that is shutting down does not connect again.
 func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
-	if n.shutdown.attempt.Load() != nil || n.tasks.Canceled() {
+	if n.shutdown.attempt.Load() != nil || n.Tasks.Canceled() {
 		return nil, errEnding
 	}
 	var d net.Dialer
-	if n.role.snapshot.Load().Managed {
+	if n.SharedRole.Load().Managed {
 		d.Control = netio.UserTimeout(masterSilence)
 	}
-	if from := n.cfg().BindSourceAddr; from != "" {
+	if from := n.Config().BindSourceAddr; from != "" {
 		ip := net.ParseIP(from)
 		if ip == nil {
 			return nil, fmt.Errorf("bind-source-addr %s is not an IP address", from)

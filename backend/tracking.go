@@ -5,7 +5,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/tracking"
 	"holdfast/backend/internal/types"
@@ -16,7 +16,7 @@ import (
 type tracker struct {
 	table *tracking.Table // which client has read which key; nil while no client uses tracking
 
-	nodeenv.Env
+	*engine.State
 	clients *clientTable
 	current *current
 }

@@ -196,12 +196,12 @@ func (n *Node) locksOut(change func(*acl.Users) error) error {
 // nodeLogins returns the credentials that this master would use as a replica, and those that its replicas
 // have used.
 func (n *Node) nodeLogins() []componentLogin {
-	own, cfg := acl.Login{}, n.cfg()
+	own, cfg := acl.Login{}, n.Config()
 	if user, password := cfg.Login(cfg.MasterUser, cfg.MasterAuth); password != "" {
 		own = acl.LoginOf(orDefault(user), password)
 	}
 	all := []componentLogin{nodeLogin("this node, once it is a replica,", own)}
-	for _, r := range n.feeds.Replicas() {
+	for _, r := range n.Feeds.Replicas() {
 		if s, ok := r.Client.(*session); ok && r.Native {
 			all = append(all, nodeLogin("the replica "+r.Addr(), s.login))
 		}
@@ -216,8 +216,8 @@ func (n *Node) logInAgain(changes []conf.Pair) {
 		d := conf.Lookup(conf.Node, p.Name)
 		return d != nil && (d.Name == "masterauth" || d.Name == "masteruser")
 	}
-	if n.role.Managed && n.role.Kind == role.Replica && slices.ContainsFunc(changes, changed) {
-		n.tasks.Go(n.role.restartUpstream)
+	if n.Role.Managed && n.Role.Kind == role.Replica && slices.ContainsFunc(changes, changed) {
+		n.Tasks.Go(n.roles.restartUpstream)
 	}
 }
 

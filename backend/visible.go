@@ -49,7 +49,7 @@ func scopeOf(c *command.Command) scope {
 // and that replicas have not confirmed yet. It returns 0 if there is no such write. The request's own
 // writes are not included.
 func (g *ackGate) offsetShown(db int, h *handler, args [][]byte) uint64 {
-	k := &g.unit.Keys
+	k := &g.Unit.Keys
 	offset := uint64(0)
 	switch h.shows {
 	case showsAll:
@@ -69,7 +69,7 @@ func (s *session) waitForShown(h *handler, args [][]byte) {
 // waitForAll delays the replies of the current batch until enough replicas have acknowledged the
 // latest write to any key.
 func (s *session) waitForAll() {
-	k := &s.node.unit.Keys
+	k := &s.node.Unit.Keys
 	s.batch.waitsFor = max(s.batch.waitsFor, k.Unconfirmed(k.Latest()))
 }
 
@@ -78,27 +78,27 @@ func (s *session) waitForAll() {
 // held.
 func (w *waiter) offsetShown(n *Node) (offset uint64) {
 	for _, k := range w.keys {
-		offset = max(offset, n.unit.Keys.Of(k.db, []byte(k.key)))
+		offset = max(offset, n.Unit.Keys.Of(k.db, []byte(k.key)))
 	}
-	return n.unit.Keys.Unconfirmed(offset)
+	return n.Unit.Keys.Unconfirmed(offset)
 }
 
 // updateConfirmed caches, at the start of a batch, the offset up to which writes are acknowledged by
 // enough replicas and, with appendfsync always, synced to disk.
 func (g *ackGate) updateConfirmed() {
 	offset := min(g.highestConfirmed(), g.durable.Releasable())
-	g.unit.Keys.Confirm(offset)
-	g.unit.Keys.Track(offset != repl.Everything)
+	g.Unit.Keys.Confirm(offset)
+	g.Unit.Keys.Track(offset != repl.Everything)
 }
 
 // highestConfirmed returns the highest replication offset that enough replicas have acknowledged since
 // this node became the master. On other nodes it returns the offset up to which data may be read. The
 // engine lock is held.
 func (g *ackGate) highestConfirmed() uint64 {
-	if g.role.Kind != role.Master {
+	if g.Role.Kind != role.Master {
 		return g.readable.Load()
 	}
-	return max(g.confirm.Confirmed(), g.confirm.Reached())
+	return max(g.Confirm.Confirmed(), g.Confirm.Reached())
 }
 
 // confirmed returns the offset up to which replies may be sent: enough replicas have acknowledged the
@@ -114,10 +114,10 @@ func (g *ackGate) confirmed() uint64 {
 }
 
 func (g *ackGate) confirmedNow() uint64 {
-	if g.snapshot.Load().Kind != role.Master {
+	if g.SharedRole.Load().Kind != role.Master {
 		return min(g.readable.Load(), g.durable.Releasable())
 	}
-	confirmed, leased := g.confirm.Releasable()
+	confirmed, leased := g.Confirm.Releasable()
 	if leased && !g.lease.valid() {
 		return 0
 	}
@@ -127,18 +127,18 @@ func (g *ackGate) confirmedNow() uint64 {
 // touchAllKeys records that all keys have changed: a database was flushed or exchanged, or the
 // data was replaced.
 func (n *Node) touchAllKeys() {
-	if n.applying || n.unit.Leads {
-		n.unit.Keys.TouchAll()
+	if n.applying || n.Unit.Leads {
+		n.Unit.Keys.TouchAll()
 	}
-	if !n.applying && n.unit.Leads {
-		n.unit.EndWithout()
+	if !n.applying && n.Unit.Leads {
+		n.Unit.EndWithout()
 	}
 }
 
 // resetKeyOffsets stops tracking unconfirmed writes after a former master's data has been replaced. Delayed
 // replies about the old data are never sent.
 func (g *ackGate) resetKeyOffsets() {
-	if k := &g.unit.Keys; k.Latest() > 0 {
+	if k := &g.Unit.Keys; k.Latest() > 0 {
 		*k = ackgate.KeyOffsets{}
 		g.dropPending()
 	}
@@ -186,13 +186,13 @@ func (g *ackGate) readIndexFor(b *batch) uint64 {
 // confirmation proves that this node is still the master. It may append a ping to the replication
 // stream, which is published at the end of the batch or by the caller. The engine lock is held.
 func (g *ackGate) readIndex() uint64 {
-	if !g.unit.Leads || g.confirm.Confirmed() == repl.Everything {
+	if !g.Unit.Leads || g.Confirm.Confirmed() == repl.Everything {
 		return 1 // no acknowledgement to wait for: offset 1 always counts as confirmed, unless the master's lease (permission to serve) has expired
 	}
-	if g.stream.Published() == g.stream.Offset() {
-		g.unit.Record(func() bool { g.stream.Ping(); return true })
+	if g.Stream.Published() == g.Stream.Offset() {
+		g.Unit.Record(func() bool { g.Stream.Ping(); return true })
 	}
-	return g.stream.Offset()
+	return g.Stream.Offset()
 }
 
 // lease is the time for which the sentinels allow a master to serve without replica acknowledgements.
@@ -209,13 +209,13 @@ type lease struct {
 func (n *Node) grantLease(nonce string, length time.Duration) {
 	now, until := ackgate.Now(), int64(ackgate.Endless)
 	if length > 0 {
-		issued, ok := ackgate.ParseNonce(nonce, n.runID)
+		issued, ok := ackgate.ParseNonce(nonce, n.RunID)
 		if !ok || issued > now {
 			return
 		}
 		until = ackgate.EndOf(issued, length)
 	}
-	if n.gate.lease.Extend(until, now, n.timing.uptime()) {
+	if n.gate.lease.Extend(until, now, n.Uptime()) {
 		n.gate.onAckProgress() // send the replies that were waiting for the sentinels to renew this master's permission to serve
 	}
 }
@@ -226,16 +226,16 @@ func (l *lease) valid() bool { return l.Valid(ackgate.Now()) }
 // permission from the sentinels), it makes the node stop serving when the lease has expired, and
 // resume when it is renewed. The engine lock is held.
 func (n *Node) checkLease() {
-	lapsed := n.confirm.NeedsLease() && n.gate.lease.Over(n.timing.clock)
+	lapsed := n.Confirm.NeedsLease() && n.gate.lease.Over(n.timing.clock)
 	if lapsed == n.gate.lease.over {
 		return
 	}
 	n.gate.lease.over = lapsed
 	n.refreshFlags()
 	if lapsed {
-		n.log.Warn("Not serving: this master has no valid lease from the sentinels (their time-limited permission to serve). Check that they can reach its control port")
+		n.Log.Warn("Not serving: this master has no valid lease from the sentinels (their time-limited permission to serve). Check that they can reach its control port")
 	} else {
-		n.log.Info("Serving: the sentinels have granted a lease")
+		n.Log.Info("Serving: the sentinels have granted a lease")
 	}
 }
 
@@ -243,7 +243,7 @@ func (n *Node) checkLease() {
 // sentinels to serve. It returns -1 if the master needs no lease or the lease never expires.
 func (g *ackGate) leaseLeft() int64 {
 	until := g.lease.Until()
-	if !g.confirm.NeedsLease() || until == ackgate.Endless {
+	if !g.Confirm.NeedsLease() || until == ackgate.Endless {
 		return -1
 	}
 	return max(0, (until-ackgate.Now())/int64(time.Millisecond))

@@ -52,7 +52,7 @@ func TestVisibilityDoesNotAllocate(t *testing.T) {
 			n.ctx.client.Out, n.ctx.client.Proto, s.batch = n.ctx.client.Out[:0], s.proto, batch{}
 			n.gate.updateConfirmed()
 			n.exec(s, &n.ctx.client, args)
-			n.unit.Publish()
+			n.Unit.Publish()
 		}
 		for range 100 { // lets the buffers grow to their final size
 			run()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/types"
 	"holdfast/backend/resp"
@@ -16,16 +16,16 @@ import (
 func wait(s *session, x *commands.Ctx) {
 	n := s.node
 	want, wantOK := types.ParseInt(x.Args[1])
-	ms, wrong := waitingTime(x.Args[2], n.now)
+	ms, wrong := waitingTime(x.Args[2], n.Now)
 	switch {
-	case n.role.Kind != role.Master:
+	case n.Role.Kind != role.Master:
 		x.Err("ERR WAIT cannot be used with replica instances. Please also note that writes to replicas are just local and are not propagated.")
 	case !wantOK:
 		x.Err(errNotInt)
 	case wrong != "":
 		x.Err(wrong)
 	default:
-		have := n.confirm.Count(s.written())
+		have := n.Confirm.Count(s.written())
 		if int64(have) >= want || !x.CanWait {
 			x.Int(int64(have))
 			return
@@ -39,7 +39,7 @@ func wait(s *session, x *commands.Ctx) {
 // client's writes over another connection.
 func (s *session) written() uint64 {
 	if s.native {
-		return s.node.stream.Offset()
+		return s.node.Stream.Offset()
 	}
 	return s.lastWrite
 }
@@ -63,14 +63,14 @@ func waitingTime(arg []byte, now int64) (ms int64, wrong string) {
 // A goroutine polls the number of such replicas, which is acceptable because WAIT is rare.
 func (n *Node) waitForReplicas(s *session, want int, ms int64) {
 	upTo, began, limit := s.written(), time.Now(), untilMilli(ms, 0)
-	if n.unit.Leads {
-		n.stream.GetAck()
-		n.unit.MarkDirty()
+	if n.Unit.Leads {
+		n.Stream.GetAck()
+		n.Unit.MarkDirty()
 	}
-	reply := func() []byte { return resp.AppendInt(nil, int64(n.confirm.Count(upTo))) }
+	reply := func() []byte { return resp.AppendInt(nil, int64(n.Confirm.Count(upTo))) }
 	n.blocking.waitFor(s, reply, func(over func() bool) []byte {
-		for n.confirm.Count(upTo) < want && (ms == 0 || time.Since(began) < limit) && !over() {
-			if nodeenv.Sleep(n.tasks.Context(), time.Millisecond) != nil {
+		for n.Confirm.Count(upTo) < want && (ms == 0 || time.Since(began) < limit) && !over() {
+			if engine.Sleep(n.Tasks.Context(), time.Millisecond) != nil {
 				return nil
 			}
 		}
@@ -86,7 +86,7 @@ func waitLog(s *session, x *commands.Ctx) {
 	n := s.node
 	local, localOK := types.ParseInt(x.Args[1])
 	want, wantOK := types.ParseInt(x.Args[2])
-	ms, wrong := waitingTime(x.Args[3], n.now)
+	ms, wrong := waitingTime(x.Args[3], n.Now)
 	switch {
 	case !localOK:
 		x.Err(errNotInt)
@@ -96,7 +96,7 @@ func waitLog(s *session, x *commands.Ctx) {
 		x.Err("ERR value is out of range, must be positive")
 	case wrong != "":
 		x.Err(wrong)
-	case n.role.Kind != role.Master:
+	case n.Role.Kind != role.Master:
 		x.Err("ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just local and are not propagated.")
 	case local > 0 && !n.aof.Enabled():
 		x.Err(waitLogOff)
@@ -131,16 +131,16 @@ func (n *Node) countDisks(q waitAOFRequest) (here, there int) {
 	if q.logged && n.aof.Durable.Synced() >= q.upTo {
 		here = 1
 	}
-	return here, n.confirm.CountDurable(q.upTo)
+	return here, n.Confirm.CountDurable(q.upTo)
 }
 
 // waitForDisks blocks the session until its WAITAOF is satisfied or times out. If it waits for the
 // local append-only file and that is disabled meanwhile, the client gets an error.
 func (n *Node) waitForDisks(s *session, q waitAOFRequest, ms int64) {
 	began, limit := time.Now(), untilMilli(ms, 0)
-	if n.unit.Leads && q.want > 0 {
-		n.stream.GetAck()
-		n.unit.MarkDirty()
+	if n.Unit.Leads && q.want > 0 {
+		n.Stream.GetAck()
+		n.Unit.MarkDirty()
 	}
 	reply := func() []byte {
 		here, there := n.countDisks(q)
@@ -154,7 +154,7 @@ func (n *Node) waitForDisks(s *session, q waitAOFRequest, ms int64) {
 				return appendPair(nil, here, there)
 			case q.local > 0 && !n.logsCommands():
 				return resp.AppendError(nil, waitLogOff)
-			case over() || nodeenv.Sleep(n.tasks.Context(), time.Millisecond) != nil:
+			case over() || engine.Sleep(n.Tasks.Context(), time.Millisecond) != nil:
 				return nil
 			}
 		}
@@ -162,7 +162,7 @@ func (n *Node) waitForDisks(s *session, q waitAOFRequest, ms int64) {
 }
 
 func (n *Node) logsCommands() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	return n.aof.Enabled()
 }

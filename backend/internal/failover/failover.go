@@ -21,18 +21,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 )
 
 // Deps is what a Coordinator needs from its node.
 type Deps struct {
-	nodeenv.Env
-	Role       *role.State
+	*engine.State
 	RoleChange sync.Locker // serializes role changes
-	Stream     *repl.Stream
-	Feeds      *repl.Feeds
 
 	PauseWrites   func()                                          // stops everything that appends to the stream; called with the engine lock held
 	ResumeWrites  func()                                          // undoes PauseWrites; called with the engine lock held
@@ -176,7 +173,7 @@ func (c *Coordinator) awaitTarget(ctx context.Context, t *takeover) (addr, probl
 		case late:
 			return "", "Replica never caught up before timeout"
 		}
-		if nodeenv.Sleep(ctx, time.Millisecond) != nil {
+		if engine.Sleep(ctx, time.Millisecond) != nil {
 			return "", "Failover manually aborted"
 		}
 	}
@@ -216,7 +213,7 @@ func (c *Coordinator) end(t *takeover, problem string) {
 // Wait waits until no failover is in progress.
 func (c *Coordinator) Wait() {
 	for c.Phase() != noFailover {
-		if nodeenv.Sleep(c.Tasks.Context(), time.Millisecond) != nil {
+		if engine.Sleep(c.Tasks.Context(), time.Millisecond) != nil {
 			return
 		}
 	}

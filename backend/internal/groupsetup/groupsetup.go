@@ -22,24 +22,18 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/acl/userconf"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/setup"
-	"holdfast/backend/internal/unit"
 	"holdfast/conf"
 )
 
 // Deps holds the parts of the node that Setup needs to replicate scripts, ACL users and settings.
 type Deps struct {
-	nodeenv.Env
-	Role    *role.State
+	*engine.State
 	Users   *acl.Users
 	Scripts *script.Engine
-	Unit    *unit.Writer
-	Stream  *repl.Stream
-	Feeds   *repl.Feeds
 
 	UsersIn     func(*conf.NodeConfig) userconf.Source
 	UserChanged func(*acl.User)     // applies new rules to the user's connections

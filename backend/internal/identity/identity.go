@@ -24,23 +24,19 @@ import (
 	"io/fs"
 	"sync/atomic"
 
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/member"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
 // Deps is what an Identity needs from its node. Its functions are called with the engine lock held.
 type Deps struct {
-	nodeenv.Env
-	RunID  string
-	Home   string // the directory that stores the node ID
-	Role   *role.State
-	Stream *repl.Stream
-	AOF    *persist.AOF
+	*engine.State
+	Home string // the directory that stores the node ID
+	AOF  *persist.AOF
 
 	HeldOffset func() uint64 // returns the replication offset that this node may acknowledge to its master; passed to Stream.SetHolder
 	Intact     func() bool   // reports whether the data is fully loaded and no script was abandoned midway

@@ -27,8 +27,8 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/member"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/protocol"
@@ -37,10 +37,8 @@ import (
 
 // Deps is what a Joiner needs from its node.
 type Deps struct {
-	nodeenv.Env
-	Role        *role.Snapshot
+	*engine.State
 	Users       *acl.Users
-	RunID       string
 	NodeID      func() string
 	ControlPort func() int
 	Dial        func(ctx context.Context, addr string) (net.Conn, error)
@@ -96,7 +94,7 @@ func (j *Joiner) Run() {
 		}
 		j.saveSentinels()
 		j.prefetchPeers()
-		st := j.Role.Load()
+		st := j.SharedRole.Load()
 		if st.Kind != role.None {
 			idle = time.Now()
 		}
@@ -138,7 +136,7 @@ func (j *Joiner) introduceOnce() {
 		j.setWaitsFor("the sentinels know this node, but it has received no valid command from their leader: run `holdfast status` to see what the group is waiting for")
 	case err == nil, errorCode(err) == "NOTYET":
 	case errorCode(err) == "COPY" && j.Rename("another process uses the same node ID"):
-	case j.Role.Load().Kind == role.None:
+	case j.SharedRole.Load().Kind == role.None:
 		j.setWaitsFor(err.Error())
 	default:
 		j.setWaitsFor(err.Error() + ". Automatic failover is unavailable until then")
@@ -167,7 +165,7 @@ func (j *Joiner) WaitsFor() string {
 
 // introduce sends this node's address to the sentinels. An error explains the failure and how to fix it.
 func (j *Joiner) introduce() error {
-	own, known := j.Role.Load().Group, j.sentinels.Load()
+	own, known := j.SharedRole.Load().Group, j.sentinels.Load()
 	if own != "" && own != known.Group {
 		known = new(member.Sentinels)
 	}

@@ -9,11 +9,9 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/diskhealth"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/unit"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -28,14 +26,9 @@ import (
 type AOFDeps struct {
 	Deps
 	Saves   *Saver
-	Role    *role.State
-	Unit    *unit.Writer
 	Durable *aof.DurableOffset // replication offset up to which the AOF is on disk; may be read without a lock
 
-	// These functions are called with the engine lock held.
-	InExec   func() bool // reports whether a transaction is running
-	Stopped  func() bool // reports whether the node has stopped executing commands
-	Released func()      // called when the AOF is turned off, so that replies to clients stop waiting for an fsync
+	Released func() // called with the engine lock held when the AOF is turned off, so that replies to clients stop waiting for an fsync
 
 	// These functions are called by the file's writer, without the engine lock.
 	Synced func()      // called when more of the stream is on disk (see Durable)
@@ -138,7 +131,7 @@ func (a *AOF) writerChanged() {
 	}
 	a.failed = err
 	a.Disk.Set(diskhealth.Log, err)
-	a.StatusChanged()
+	a.RefreshFlags()
 	a.Mu.Unlock()
 	if err != nil {
 		a.Failed(err)
@@ -150,7 +143,7 @@ func (a *AOF) writerChanged() {
 // held.
 func (a *AOF) HistoryMoved(replaced bool) {
 	switch log := a.log; {
-	case log == nil || a.Loading.Active():
+	case log == nil || a.Loading.Load():
 	case replaced:
 		a.start(a.Config(), nil, 0, nil)
 		a.rewriteWhenPossible()
@@ -223,7 +216,7 @@ func (a *AOF) Stop() {
 	a.Disk.Set(diskhealth.Log, nil)
 	a.Durable.Release()
 	a.Released()
-	a.StatusChanged()
+	a.RefreshFlags()
 	a.Tasks.Go(func() {
 		_ = closeLog(log)
 		dir.DropTemp(log.FileID())
@@ -256,7 +249,7 @@ func (a *AOF) EnsureBase() error {
 			a.Log.Info("Writing the initial AOF before exiting.")
 			return a.writeBase(a.Tasks.Context())
 		}
-		_ = nodeenv.Sleep(a.Tasks.Context(), 10*time.Millisecond)
+		_ = engine.Sleep(a.Tasks.Context(), 10*time.Millisecond)
 	}
 	return a.Tasks.Context().Err()
 }

@@ -89,8 +89,8 @@ func (a *AOF) BeginReload() error {
 		a.Mu.Lock()
 		log, at := a.log, a.Stream.Offset()
 		if log == nil || a.Durable.Synced() == at || log.Fresh() && log.Pos() == at {
-			a.Loading.SetActive(true)
-			a.StatusChanged()
+			a.Loading.Store(true)
+			a.RefreshFlags()
 			a.Mu.Unlock()
 			return nil
 		}

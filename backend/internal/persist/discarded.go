@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/repl"
 )
 
@@ -18,10 +18,9 @@ import (
 
 // Discarded saves and counts the writes that the node rolls back because its new master lacks them.
 type Discarded struct {
-	nodeenv.Env
-	Disk   *Disk
-	AOF    *AOF
-	Stream *repl.Stream
+	*engine.State
+	Disk *Disk
+	AOF  *AOF
 
 	writes   atomic.Int64 // number of discarded commands and transactions that had changed data
 	answered atomic.Int64 // number of discarded writes that had been acknowledged to clients

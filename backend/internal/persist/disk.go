@@ -8,13 +8,13 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/diskhealth"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/conf"
 )
 
 // Disk monitors the health of the disk that holds the node's files. It is safe for concurrent use.
 type Disk struct {
-	nodeenv.Env
+	*engine.State
 	diskhealth.Monitor
 	FS aof.Disk // nil means the operating system's file system
 }

@@ -14,7 +14,7 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/datafiles"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/protocol"
@@ -125,7 +125,7 @@ func (k *Keeper) Look() {
 	}
 	k.watching = true
 	k.Tasks.Go(func() {
-		if nodeenv.Sleep(k.Tasks.Context(), lookInterval) != nil {
+		if engine.Sleep(k.Tasks.Context(), lookInterval) != nil {
 			return
 		}
 		k.mu.Lock()

@@ -11,8 +11,8 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
@@ -21,21 +21,14 @@ import (
 // Loader reads snapshots and append-only files, at startup or in a full resync, and tracks the progress
 // for INFO. It is safe for concurrent use.
 type Loader struct {
-	nodeenv.Env
+	*engine.State
 	NewStore func() (*store.Store, error)
 	Demand   func(bytes int64) error // fails if that much memory is not available
 
-	active      atomic.Bool
 	began       atomic.Int64 // start of the current load, in Unix nanoseconds
 	total, read atomic.Int64 // bytes to load (0 if unknown) and bytes read so far
 	fingerprint atomic.Pointer[string]
 }
-
-// Active reports whether the node is loading a file and therefore has no data to serve.
-func (l *Loader) Active() bool { return l.active.Load() }
-
-// SetActive sets the value of Active. The caller holds the engine lock.
-func (l *Loader) SetActive(active bool) { l.active.Store(active) }
 
 // Begin starts timing a load of total bytes.
 func (l *Loader) Begin(total int64) {
@@ -116,7 +109,7 @@ func (l *Loader) Watch(ctx context.Context) rdb.Watch {
 // delay waits for key-load-delay after each loaded key.
 func (l *Loader) delay(ctx context.Context) error {
 	if delay := l.Config().KeyLoadDelay; delay > 0 {
-		return nodeenv.Sleep(ctx, time.Duration(delay)*time.Microsecond)
+		return engine.Sleep(ctx, time.Duration(delay)*time.Microsecond)
 	}
 	return nil
 }

@@ -12,9 +12,7 @@
 package persist
 
 import (
-	"holdfast/backend/internal/fitness"
-	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/snapshot"
@@ -23,16 +21,11 @@ import (
 
 // Deps is what Saver and AOF both need from their node. Its functions are called with the engine lock held.
 type Deps struct {
-	nodeenv.Env
+	*engine.State
 	Disk      *Disk
-	Loading   *Loader
-	Fitness   *fitness.State
-	Stream    *repl.Stream
 	Snapshots *snapshot.Snapshotter
-	Stats     *info.Counters
 
-	Describe      func(repl.Cut) rdb.Info // returns the header of a snapshot taken now
-	StatusChanged func()                  // called when a write error may have been set or cleared
+	Describe func(repl.Cut) rdb.Info // returns the header of a snapshot taken now
 }
 
 // NewEncoder returns an RDB encoder with the configured compression.

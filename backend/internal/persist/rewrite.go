@@ -52,7 +52,7 @@ func (a *AOF) ScheduleRewrite() {
 func (a *AOF) rewriteWhenPossible() {
 	r := &a.rewrite
 	r.forgetFailures() // the AOF starts from scratch, so earlier rewrite failures must not delay this rewrite
-	if a.InExec() {
+	if a.InExec {
 		a.Log.Info("AOF was enabled during a transaction. An AOF background was scheduled to start when possible.")
 		r.scheduled = true
 		return
@@ -69,7 +69,7 @@ func (a *AOF) rewriteWhenPossible() {
 // enough. The engine lock is held.
 func (a *AOF) RewriteIfDue() {
 	r := &a.rewrite
-	if r.cancel != nil || a.Saves.Busy() || a.Loading.Active() || a.Stopped() || !a.Fitness.Fit() {
+	if r.cancel != nil || a.Saves.Busy() || a.Loading.Load() || a.Stopped || !a.Fitness.Fit() {
 		return
 	}
 	if r.scheduled {
@@ -133,7 +133,7 @@ func (a *AOF) RewriteInBackground() {
 	ctx, cancel := context.WithCancel(a.Tasks.Context())
 	r := &a.rewrite
 	r.cancel, r.scheduled, r.began = cancel, false, time.Now()
-	a.Stats.Forks++
+	a.Counters.Forks++
 	a.Log.Info("Background append only file rewriting started")
 	a.Tasks.Go(func() {
 		defer cancel()

@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"holdfast/backend/internal/diskhealth"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/member"
-	"holdfast/backend/internal/nodeenv"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/conf"
 )
@@ -24,7 +23,6 @@ import (
 type Saver struct {
 	Deps
 	Keeper *Keeper
-	Role   *role.Snapshot
 
 	dirty   int64              // changes since startup
 	busy    bool               // a snapshot is being written
@@ -46,8 +44,8 @@ type Saver struct {
 const saveRetry = 5 * time.Second
 
 // Init prepares the saver. Until the first save, the intervals of the save directive are measured from
-// the given start time.
-func (s *Saver) Init(deps Deps, started time.Time) { s.Deps, s.last = deps, started }
+// the node's start.
+func (s *Saver) Init(deps Deps) { s.Deps, s.last = deps, deps.Started }
 
 // AddChanges adds to the count of data changes that triggers automatic saves (the "save" directive).
 func (s *Saver) AddChanges(count int64) { s.dirty += count }
@@ -87,7 +85,7 @@ func (s *Saver) Last() time.Time { return s.last }
 // is held.
 func (s *Saver) SaveIfDue() {
 	now := time.Now()
-	if s.busy || s.Loading.Active() || !s.Fitness.Fit() {
+	if s.busy || s.Loading.Load() || !s.Fitness.Fit() {
 		return
 	}
 	if s.again {
@@ -114,7 +112,7 @@ func (s *Saver) SaveIfDue() {
 // SaveInBackground writes the snapshot file on a goroutine. The engine lock is held.
 func (s *Saver) SaveInBackground() {
 	s.busy = true
-	s.Stats.Forks++
+	s.Counters.Forks++
 	ctx, cancel := context.WithCancel(s.Tasks.Context())
 	s.abandon = cancel
 	s.Tasks.Go(func() {
@@ -141,7 +139,7 @@ func (s *Saver) Save(ctx context.Context, background bool) error {
 	if stopped := errors.Is(err, context.Canceled) || errors.Is(err, fitness.ErrUnfit); !stopped && (background || err == nil) {
 		s.failed, s.noRoom = err != nil, conf.Unwritable(err)
 		s.Disk.Set(diskhealth.Snapshot, snapshotFault(err))
-		s.StatusChanged()
+		s.RefreshFlags()
 	}
 	if err == nil {
 		s.last, s.dirtyAt = time.Now(), dirty
@@ -168,7 +166,7 @@ func (s *Saver) SaveWhenFree() error {
 		if free {
 			return s.Save(s.Tasks.Context(), false)
 		}
-		if err := nodeenv.Sleep(s.Tasks.Context(), 10*time.Millisecond); err != nil {
+		if err := engine.Sleep(s.Tasks.Context(), 10*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -185,7 +183,7 @@ func (s *Saver) write(ctx context.Context) (dirty int64, err error) {
 		s.began = time.Now()
 		return s.Header()
 	})
-	if err == nil && s.Role.Load().Managed {
+	if err == nil && s.SharedRole.Load().Managed {
 		err = s.Keeper.keepBrought(name)
 	}
 	if err == nil {

@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/nodeenv"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/protocol"
@@ -26,9 +26,8 @@ import (
 
 // Deps is what a Watchdog needs from its node.
 type Deps struct {
-	nodeenv.Env
+	*engine.State
 	Scripts *script.Engine
-	Role    *role.Snapshot
 	Vitals  func() protocol.Vitals
 }
 
@@ -86,7 +85,7 @@ func (w *Watchdog) Runaway() (what script.Running, found bool) {
 // If the script cannot be killed, the node discards its in-memory data and restarts. It does not
 // restart if it is still the master in the given epoch (the number of the sentinels' latest failover).
 func (w *Watchdog) EndScript(epoch uint64) error {
-	if promised := w.Role.Load().Epoch; epoch < promised {
+	if promised := w.SharedRole.Load().Epoch; epoch < promised {
 		return role.Stale(promised)
 	}
 	what, found := w.Runaway()
@@ -99,7 +98,7 @@ func (w *Watchdog) EndScript(epoch uint64) error {
 		}
 		return nil
 	}
-	if st := w.Role.Load(); st.Kind == role.Master && st.ActedEpoch >= epoch {
+	if st := w.SharedRole.Load(); st.Kind == role.Master && st.ActedEpoch >= epoch {
 		return errEndlessScript
 	}
 	w.scheduleRestart(what)

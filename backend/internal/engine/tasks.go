@@ -1,28 +1,10 @@
-// Package nodeenv provides the services that all subsystems of a node share: the configuration, the
-// logger, the engine lock and background goroutines. It gives no access to data or to clients.
-package nodeenv
+package engine
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"time"
-
-	"holdfast/backend/internal/enginelock"
-	"holdfast/conf"
 )
-
-// Env holds the configuration, logger, data lock and background tasks of a node. Each of the node's
-// subsystems embeds it.
-type Env struct {
-	Settings *conf.Settings[conf.NodeConfig]
-	Log      *slog.Logger
-	Mu       *enginelock.Lock
-	Tasks    *Tasks
-}
-
-// Config returns the current configuration. It is safe for concurrent use.
-func (e *Env) Config() *conf.NodeConfig { return e.Settings.Config() }
 
 // Tasks owns the background goroutines of a node.
 type Tasks struct {

@@ -1,0 +1,75 @@
+// Package engine holds the state that all subsystems of a node share: the data, the replication stream,
+// the role, the time, and the lock that guards them. It knows neither clients nor commands.
+package engine
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/latency"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/unit"
+	"holdfast/conf"
+)
+
+// State is the shared state of one node. The node embeds it, and each subsystem embeds a pointer to it.
+// A field that only one subsystem uses belongs to that subsystem instead.
+type State struct {
+	// These fields are set before the node starts, and never change.
+	Settings *conf.Settings[conf.NodeConfig]
+	Log      *slog.Logger
+	Tasks    *Tasks
+	Started  time.Time
+	RunID    string
+	Stream   *repl.Stream
+	Confirm  *repl.Confirm // how much of the stream the replicas have acknowledged
+	Feeds    *repl.Feeds   // the connections of the replicas
+
+	// RefreshFlags makes the node recompute which commands it accepts. A subsystem calls it, with Mu held,
+	// after it has changed a reason to refuse commands.
+	RefreshFlags func()
+
+	// Any goroutine may read these fields.
+	SharedRole role.Snapshot // a copy of Role
+	Fitness    fitness.State
+	Loading    atomic.Bool // a file is being loaded, so there is no data to serve; written with Mu held
+
+	Mu enginelock.Lock // the engine lock; guards all fields below, except ClientMemory
+
+	Store *store.Store // loading data replaces the store, so do not keep this pointer
+	Unit  unit.Writer
+	Role  role.State // only a role change writes it
+
+	Began   time.Time // when the node began to execute the current batch of requests
+	Now     int64     // Began in Unix milliseconds
+	DataNow int64     // Unix milliseconds by which the current commands judge expiries; on a replica, the master's time
+
+	InExec      bool  // a transaction is running
+	Stopped     bool  // the node executes no more commands
+	CronPaused  bool  // DEBUG PAUSE-CRON 1: no periodic work
+	PausedUntil int64 // Unix milliseconds until which writes, expiry and eviction are paused; 0 if they are not
+
+	Counters     info.Counters
+	Latency      latency.Monitor
+	ClientMemory atomic.Int64 // bytes used by all clients
+}
+
+// Config returns the current configuration. It is safe for concurrent use.
+func (s *State) Config() *conf.NodeConfig { return s.Settings.Config() }
+
+// Uptime reads the clock, and returns the nanoseconds since the node's start.
+func (s *State) Uptime() int64 { return int64(time.Since(s.Started)) }
+
+// NoteLatency passes an event to the latency monitor if it took at least latency-monitor-threshold
+// (0: the monitor is off). The engine lock is held.
+func (s *State) NoteLatency(event string, took time.Duration) {
+	if at := s.Config().LatencyMonitorThreshold; at > 0 && took >= at {
+		s.Latency.Add(event, s.Now, took)
+	}
+}
