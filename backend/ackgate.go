@@ -30,7 +30,7 @@ type ackGate struct {
 	announcing atomic.Bool   // a call of announceNow, which tells the replicas the confirmed offset, is scheduled
 	masterDisk atomic.Bool   // true if this master has told its replicas that a write is confirmed only once it is on the master's disk too
 	readable   atomic.Uint64 // replication offset up to which this node may show data to readers while it is not a master
-	dropping   atomic.Int32  // number of event loops that have yet to close their waiting clients (see dropPending)
+	dropping   atomic.Int32  // number of event loops that have yet to close their waiting clients (see DropPending)
 
 	lease lease
 
@@ -236,11 +236,11 @@ func (g *ackGate) onAckProgress() {
 	}
 }
 
-// dropPending disconnects all clients with delayed replies, because the writes that they wait for can
+// DropPending disconnects all clients with delayed replies, because the writes that they wait for can
 // no longer be confirmed. Until every event loop has done so, g.confirmed() returns 0. Otherwise an
 // offset in the new replication history could release a reply that waits for the same offset in the
 // old history.
-func (g *ackGate) dropPending() {
+func (g *ackGate) DropPending() {
 	loops := g.ports.server.Loops()
 	g.dropping.Add(int32(len(loops)))
 	for _, l := range loops {

@@ -95,7 +95,7 @@ const staleText = "MASTERDOWN Link with MASTER is down and replica-serve-stale-d
 func (n *Node) stale() bool {
 	switch n.Role.Kind {
 	case role.Replica:
-		return !n.Config().ReplicaServeStaleData && !n.upstream.connected()
+		return !n.Config().ReplicaServeStaleData && !n.upstream.Connected()
 	case role.None:
 		if !n.Role.Managed { // without sentinels, a node has no role only while it becomes a replica
 			return !n.Config().ReplicaServeStaleData
@@ -226,7 +226,7 @@ func (s *session) refusesReads() bool {
 	if fault := n.Fitness.Fault(); fault != nil {
 		return s.native || n.Role.Managed || fault.Dropped || fault.Torn
 	}
-	link := n.upstream.link.Load()
+	link := n.upstream.Link()
 	return s.native && link != nil && link.Stalled()
 }
 
@@ -245,7 +245,7 @@ func changesSetup(c *command.Command) bool {
 func (n *Node) refreshFlags() {
 	leads := n.Role.Kind == role.Master && !n.Role.Draining && !n.Loading.Load()
 	if begins := leads && !n.Unit.Leads; begins {
-		defer n.gate.announceHolders()
+		defer n.gate.AnnounceHolders()
 	}
 	n.Unit.Leads = leads
 	n.fastPath = leads && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.headroom.short && !n.Mu.Yielded()

@@ -19,10 +19,10 @@ func (g *ackGate) heldOffset() uint64 {
 	return repl.Everything
 }
 
-// announceHolders writes to the replication stream which replicas must acknowledge writes, and how
+// AnnounceHolders writes to the replication stream which replicas must acknowledge writes, and how
 // many of them, if that has changed. A newly promoted master writes nothing until it starts serving
-// (see openBarrier). The engine lock is held.
-func (g *ackGate) announceHolders() {
+// (see OpenBarrier). The engine lock is held.
+func (g *ackGate) AnnounceHolders() {
 	if !g.Unit.Leads {
 		return
 	}
@@ -71,7 +71,7 @@ func (g *ackGate) announceCommits() {
 		g.masterDisk.Store(false)
 		g.updateReadable()
 	default:
-		g.announceHolders()
+		g.AnnounceHolders()
 		confirmed, needed := g.Confirm.Reached(), g.Confirm.NeedsAnnouncement()
 		if g.masterDisk.Load() {
 			confirmed, needed = min(confirmed, g.durable.Releasable()), true
@@ -100,19 +100,19 @@ func (g *ackGate) hideLoadedData() {
 		acks = 1
 	}
 	g.Unit.Keys.Inherit(g.Stream.Offset(), acks)
-	g.resetReadable()
+	g.ResetReadable()
 }
 
-// resetReadable updates the offset up to which this node may serve reads. Unlike updateReadable, it
+// ResetReadable updates the offset up to which this node may serve reads. Unlike updateReadable, it
 // does not send the replies that wait for that offset. The engine lock is held.
-func (g *ackGate) resetReadable() { g.readable.Store(g.Stream.Readable()) }
+func (g *ackGate) ResetReadable() { g.readable.Store(g.Stream.Readable()) }
 
-// requireAcks sets the number of replicas that must acknowledge each write; any replica counts. If
+// RequireAcks sets the number of replicas that must acknowledge each write; any replica counts. If
 // acks is positive, the replication stream is recorded even before a replica connects.
-func (g *ackGate) requireAcks(acks int) {
+func (g *ackGate) RequireAcks(acks int) {
 	if acks > 0 {
 		g.Stream.Activate()
 	}
 	g.Confirm.Standalone(acks)
-	g.announceHolders()
+	g.AnnounceHolders()
 }

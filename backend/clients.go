@@ -311,9 +311,9 @@ func (n *Node) replConns() []*session {
 		all = append(all, &session{node: n, id: s.id, addr: s.addr, localAddr: s.localAddr, created: s.created, name: s.name,
 			lastActive: now.Add(-r.Lag).UnixMilli(), proto: s.proto, db: s.db, libs: s.libs, user: s.user, replConn: f})
 	}
-	if st := n.upstream.status(); st.State == repl.LinkConnected {
+	if st := n.upstream.Status(); st.State == repl.LinkConnected {
 		all = append(all, &session{node: n, id: n.upstream.clientID, addr: st.Master.Addr, localAddr: st.LocalAddr, created: st.Since.UnixMilli(),
-			lastActive: st.LastIO.UnixMilli(), proto: 2, replConn: &replConn{flags: masterFlag, cmd: "NULL", end: func() { n.Tasks.Go(n.roles.restartUpstream) }}})
+			lastActive: st.LastIO.UnixMilli(), proto: 2, replConn: &replConn{flags: masterFlag, cmd: "NULL", end: func() { n.Tasks.Go(n.roles.Reconnect) }}})
 	}
 	return all
 }

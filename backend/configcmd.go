@@ -131,7 +131,7 @@ func (n *Node) configChanged(next *conf.NodeConfig, changed []string) error {
 			n.Stream.Activate()
 		}
 		n.Confirm.SetCount(next.WriteAcks)
-		n.gate.announceHolders()
+		n.gate.AnnounceHolders()
 	}
 	return nil
 }

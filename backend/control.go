@@ -49,7 +49,7 @@ func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
 	s := controlSession{node: n, slot: slot, addr: conn.RemoteAddr().String(), user: n.users.Default(), authed: n.users.Open()}
 	defer n.logins.forget(&s)
 	defer s.declare(false)
-	defer n.roles.soleSentinel.Closed(&s)
+	defer n.roles.SoleSentinel.Closed(&s)
 	buf := make([]byte, 0, 4096)
 	for {
 		_ = conn.SetReadDeadline(time.Now().Add(controlIdle))
@@ -256,11 +256,11 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 	if p.Group != "" && p.Group != r.Group {
 		return fmt.Errorf("%w: %s", role.ErrWrongGroup, p.Group)
 	}
-	if err := n.roles.founding.Admit(order, p, time.Now()); err != nil {
+	if err := n.roles.Founding.Admit(order, p, time.Now()); err != nil {
 		return err
 	}
 	if p.Founding != "" && order.Founding == p.Founding && !order.Force && r.Command != protocol.Release {
-		if err := n.roles.soleSentinel.Admit(s, len(n.joiner.Sentinels().Addrs), time.Now()); err != nil {
+		if err := n.roles.SoleSentinel.Admit(s, len(n.joiner.Sentinels().Addrs), time.Now()); err != nil {
 			return err
 		}
 	}
@@ -287,7 +287,7 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 		n.features.Learn(r.Features)
 		return s.ok(nil)
 	case protocol.Release:
-		return s.ok(n.roles.release(order.Founding))
+		return s.ok(n.roles.Release(order.Founding))
 	case protocol.Retain:
 		n.Stream.Backlog().Retain(r.Needs)
 		n.observer.ready.catchUp.Report(r.Needs)
@@ -337,13 +337,13 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 		if n.shutdown.begun() && n.SharedRole.Load().Kind != role.Master {
 			return fmt.Errorf("%s %w", protocol.NotMaster, errEnding)
 		}
-		return s.ok(n.roles.promote(r.Group, r.Epoch, r.RunID, holders))
+		return s.ok(n.roles.Promote(r.Group, r.Epoch, r.RunID, holders))
 	case protocol.Follow:
-		return s.ok(n.roles.follow(r.Group, r.Epoch, r.Host, r.Port))
+		return s.ok(n.roles.Follow(r.Group, r.Epoch, r.Host, r.Port))
 	case protocol.Holders:
-		return s.ok(n.roles.changeHolders(r.Group, r.Epoch, holders))
+		return s.ok(n.roles.ChangeHolders(r.Group, r.Epoch, holders))
 	}
-	offset, err := n.roles.drain(r.Group, r.Epoch)
+	offset, err := n.roles.Drain(r.Group, r.Epoch)
 	if err == nil {
 		s.out = resp.AppendInt(s.out, int64(offset))
 	}
@@ -352,24 +352,24 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 
 func (s *controlSession) seal(r *protocol.Request) error {
 	n := s.node
-	err := n.roles.seal(r.Group, r.Epoch)
+	err := n.roles.Seal(r.Group, r.Epoch)
 	if n.watchdog.RestartDue() {
 		return watchdog.ErrRestarting // the node is about to restart and lose its in-memory data, so it must not report that data's replication position
 	}
 	if err != nil {
 		return err
 	}
-	reply := n.roles.sealReply()
+	reply := n.roles.SealReply()
 	if err := sealForReleased(reply); err != nil && !r.KnowsProgress {
 		return err
 	}
 	if r.Rename {
-		n.renewIdentity("another node answered SEAL with the same incarnation (data ID), possibly because a data directory was copied")
+		n.roles.RenewIdentity("another node answered SEAL with the same incarnation (data ID), possibly because a data directory was copied")
 		reply.Incarnation = n.identity.Incarnation()
 	}
 	if r.KnowsProgress {
 		reply.Predecessors = n.identity.Predecessors()
-		reply.Stopping, reply.Restarted = n.shutdown.begun(), !n.upstream.joined.Load()
+		reply.Stopping, reply.Restarted = n.shutdown.begun(), !n.upstream.Joined.Load()
 	}
 	if r.KnowsMachines {
 		reply.Data = n.lastCopy.forSeal()

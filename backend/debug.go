@@ -159,7 +159,7 @@ func debugChangeReplID(s *session, x *commands.Ctx) {
 	n.Log.Warn("Changing replication IDs after receiving change-repl-id")
 	h := n.Stream.History()
 	n.Stream.Reset(repl.NewHistory(repl.NewID(), h.DataEpoch(), n.Stream.Offset()), n.Stream.Offset(), -1)
-	n.gate.announceHolders()
+	n.gate.AnnounceHolders()
 	x.OK()
 }
 

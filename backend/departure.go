@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/rolechange"
 )
 
 // Limits on how long a master that shuts down waits for the sentinels.
@@ -39,7 +40,7 @@ func (d *departure) noteProbe(stopping bool) {
 
 // await waits until another node serves as the master, for at most limit. It returns at once on a node
 // that is not the master of a group.
-func (d *departure) await(ctx context.Context, m *roleManager, limit time.Duration) {
+func (d *departure) await(ctx context.Context, m *rolechange.Manager, limit time.Duration) {
 	m.Mu.Lock() // this waits for a running script, during which the node would refuse a switchover
 	leads := m.Role.Managed && m.Role.Kind == role.Master
 	m.Mu.Unlock()
@@ -50,7 +51,7 @@ func (d *departure) await(ctx context.Context, m *roleManager, limit time.Durati
 	d.reported.Store(nil)
 	ctx, cancel := context.WithTimeout(ctx, min(limit, departureLimit))
 	defer cancel()
-	for m.SharedRole.Load().Kind == role.Master || m.demotion.pending() {
+	for m.SharedRole.Load().Kind == role.Master || m.Demotion.Pending() {
 		if errors.Is(context.Cause(ctx), errAborted) {
 			return
 		}
@@ -64,7 +65,7 @@ func (d *departure) await(ctx context.Context, m *roleManager, limit time.Durati
 }
 
 // obstacle returns the reason to stop waiting for a switchover, or "" if one may still complete.
-func (d *departure) obstacle(ctx context.Context, m *roleManager) string {
+func (d *departure) obstacle(ctx context.Context, m *rolechange.Manager) string {
 	st, reported := m.SharedRole.Load(), d.reported.Load()
 	online := func(r repl.ReplicaInfo) bool { return r.State == repl.FeedOnline }
 	switch {

@@ -36,7 +36,7 @@
 //   - Clients: clientTable, blocking, pause, broker (Pub/Sub) and tracker (client-side caching).
 //   - Scripting: scriptRunner and internal/watchdog.
 //   - Persistence: internal/persist.
-//   - Replication: roleManager, upstream, ackGate, internal/fitness and internal/failover.
+//   - Replication: internal/rolechange, ackGate, internal/fitness and internal/failover.
 //   - Group membership: internal/identity, internal/join, internal/groupsetup and internal/features.
 //
 // Data commands are in internal/commands. Session and server commands are registered in a table of rows in

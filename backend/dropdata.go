@@ -31,7 +31,7 @@ import (
 // then to request the snapshot again. noRoom is the reason why the snapshot could not be stored on
 // disk.
 func (r *resync) dropInstead(ctx context.Context, noRoom error) (repl.Loaded, error) {
-	if !r.n.upstream.mayDrop.Load() {
+	if !r.n.upstream.MayDrop.Load() {
 		if err := r.askSpare(ctx); err != nil {
 			return repl.Loaded{}, fmt.Errorf("old and new data do not fit in memory together, and there is %w. The node keeps its data, because %w. "+
 				"Give it more memory or disk space, or send it HOLDFAST DROPDATA", noRoom, err)
@@ -49,7 +49,7 @@ func (r *resync) dropInstead(ctx context.Context, noRoom error) (repl.Loaded, er
 	}
 	finish := func() error {
 		old.Close()
-		r.n.upstream.diskFull.Store(true)
+		r.n.upstream.DiskFull.Store(true)
 		return fmt.Errorf("%w: the old data was dropped from this replica's memory to make room for the master's snapshot, %w", noRoom, repl.ErrAskAgain)
 	}
 	return repl.Loaded{Incomplete: true, Adopt: drop, Discard: func() {}, Finish: finish}, nil
@@ -63,7 +63,7 @@ func (r *resync) makeRoomForLog() {
 	n.Mu.Lock()
 	dir, stopped := n.aof.Dir(), n.Config().AppendOnly && !n.aof.Enabled()
 	n.Mu.Unlock()
-	if !stopped || !n.upstream.diskFull.Load() {
+	if !stopped || !n.upstream.DiskFull.Load() {
 		return
 	}
 	if err := dir.Discard(); err != nil {
@@ -108,7 +108,7 @@ func replconfSpare(s *session, x *commands.Ctx) {
 		x.Err(errNotInt)
 	case string(x.Args[2]) != n.RunID:
 		x.Simple("the master was restarted")
-	case n.Role.Kind == role.Replica && n.upstream.connected() && !n.Role.Managed:
+	case n.Role.Kind == role.Replica && n.upstream.Connected() && !n.Role.Managed:
 		x.OK() // the asking node may drop its data: this node is itself a replica, so both this node and its master have a copy
 	case !n.Role.Serving || !agreed:
 		x.Simple("the master does not serve")
@@ -132,13 +132,13 @@ func hasCopy(r repl.ReplicaInfo, offset uint64) bool {
 // again, or becomes one.
 func nativeDropData(s *session, x *commands.Ctx) {
 	n := s.node
-	if n.upstream.status().Refusal == "" {
+	if n.upstream.Status().Refusal == "" {
 		x.Err("ERR HOLDFAST DROPDATA is for a replica that refuses its master's snapshot; this node has not refused a snapshot")
 		return
 	}
 	n.Log.Warn("An operator allows this node to drop its data for a full resync (HOLDFAST DROPDATA), even if no other replica has a complete copy", "client", s.addr)
-	n.upstream.mayDrop.Store(true)
-	n.Tasks.Go(n.roles.restartUpstream) // reconnect to the master now instead of after the retry delay
+	n.upstream.MayDrop.Store(true)
+	n.Tasks.Go(n.roles.Reconnect) // reconnect to the master now instead of after the retry delay
 	x.OK()
 }
 
@@ -173,7 +173,7 @@ func (r *resync) mayDiscard(at protocol.Position) error {
 	}
 	switch {
 	case err == nil:
-	case n.upstream.mayDrop.Load():
+	case n.upstream.MayDrop.Load():
 		n.Log.Error("Discarding writes that the master lacks without saving them, as allowed by HOLDFAST DROPDATA", "err", err)
 	default:
 		return fmt.Errorf("%w. Make room on the disk, or send the node HOLDFAST DROPDATA", err)

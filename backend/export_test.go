@@ -52,7 +52,7 @@ func (n *Node) AnnounceSetup() {
 func (n *Node) AwaitsReplicaAtShutdown() bool { return n.hasLaggingReplica() }
 
 // LinkError returns why the last attempt to follow a master ended.
-func (n *Node) LinkError() string { return n.upstream.status().LastError }
+func (n *Node) LinkError() string { return n.upstream.Status().LastError }
 
 // ReplayedReply returns the size of the reply to the last command from a master.
 func (n *Node) ReplayedReply() int {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -12,25 +11,13 @@ import (
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/rolechange"
 )
 
-// upstream manages the replication link to this node's master.
+// upstream is the replication link to this node's master, with the state of what arrives over it.
 type upstream struct {
-	config func() repl.LinkConfig
-	log    *slog.Logger
-
-	link      atomic.Pointer[repl.Link] // connection to the master; nil if the node has no master
-	resyncing atomic.Bool               // the snapshot of a full resync is being received; the old data is still in use
-	joined    atomic.Bool               // this process has replicated from a master, or has been one
-
-	// Results of earlier full resync attempts.
-	crowded  atomic.Bool // a snapshot did not fit in memory beside the old data
-	diskFull atomic.Bool // a snapshot fit neither in memory nor on disk, so the old data was dropped
-	mayDrop  atomic.Bool // an operator has allowed dropping the data (HOLDFAST DROPDATA)
-
-	asked atomic.Bool // REPLICAOF has named the master, and the node has not replicated from it yet
-
-	ended <-chan struct{} // closed when the latest connection to a master has ended; nil if there was none. Guarded by roleManager.change.
+	rolechange.Upstream
+	resyncing atomic.Bool // the snapshot of a full resync is being received; the old data is still in use
 
 	// The engine lock guards the rest.
 	clientID     int64              // ID of the master connection in CLIENT LIST
@@ -56,62 +43,6 @@ func (n *Node) linkConfig() repl.LinkConfig {
 		Log:     n.Log,
 	}
 }
-
-// start begins replicating from the master at addr. For the FAILOVER command, the answered callback is
-// not nil: the server at addr is then first asked to become the master, and the callback receives its
-// decision. The caller holds roleManager.change.
-func (u *upstream) start(addr string, answered func(accepted bool)) {
-	cfg := u.config()
-	cfg.Addr, cfg.After, cfg.TakeOver = addr, u.ended, answered
-	link := repl.StartLink(cfg)
-	u.link.Store(link)
-	u.ended = link.Done()
-}
-
-// awaitEnd waits until the latest connection to a master has ended completely. It may still be loading
-// a snapshot after upstream.stop has returned. The caller holds roleManager.change.
-func (u *upstream) awaitEnd() {
-	if u.ended != nil {
-		<-u.ended
-	}
-}
-
-// rejoined clears the state left by failed full resyncs. It is called when the node replicates from
-// its master again, or becomes a master.
-func (u *upstream) rejoined() {
-	u.joined.Store(true)
-	u.crowded.Store(false)
-	u.diskFull.Store(false)
-	u.mayDrop.Store(false)
-	u.asked.Store(false)
-}
-
-// stop disconnects from the master. When it returns, nothing more is applied or acknowledged.
-// The caller holds roleManager.change, but not the engine lock.
-func (u *upstream) stop() {
-	link := u.link.Swap(nil)
-	if link == nil {
-		return
-	}
-	for {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		err := link.Stop(ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-		u.log.Warn("Still waiting for the replication link to end: this replica has not finished applying data from its master", "err", err)
-	}
-}
-
-func (u *upstream) status() repl.LinkStatus {
-	if l := u.link.Load(); l != nil {
-		return l.Status()
-	}
-	return repl.LinkStatus{}
-}
-
-func (u *upstream) connected() bool { return u.status().State == repl.LinkConnected }
 
 // hasNoData reports whether the node has no data that a client could read.
 func (n *Node) hasNoData() bool {
@@ -153,7 +84,7 @@ func (f *follower) Continue(m repl.Master, id string) error {
 		n.Feeds.DropAll("the replication id changed")
 	}
 	n.Stream.LearnFormerID(m.History)
-	n.upstream.asked.Store(false)
+	n.upstream.Asked.Store(false)
 	n.newUpstreamID()
 	if !m.Native {
 		n.Stream.RestoreCommitInfo("", true) // a plain Redis master does not announce up to which offset its replicas have acknowledged writes
@@ -180,7 +111,7 @@ func (f *follower) Apply(b *repl.Batch) error {
 	if log != nil {
 		log.Prompt(b.End())
 	}
-	f.upstream.rejoined() // forget earlier failed resyncs only now, not on connecting: the master's first command could have failed and required another full resync
+	f.upstream.Rejoined() // forget earlier failed resyncs only now, not on connecting: the master's first command could have failed and required another full resync
 	return f.awaitDisk(log, b.End())
 }
 
@@ -230,11 +161,11 @@ func (n *Node) checkDB(db int) error {
 
 // awaitDisk waits while the append-only file is more than persist.LagLimit bytes behind the
 // replication offset end. This bounds the data that waits to be written. With a full disk the file
-// never catches up, so disconnecting from the master (upstream.stop) also ends the wait; otherwise a
+// never catches up, so disconnecting from the master (Upstream.Stop) also ends the wait; otherwise a
 // shutdown or a failover would hang.
 func (f *follower) awaitDisk(log *aof.Log, end uint64) error {
 	for log != nil && end > log.Pos()+persist.LagLimit {
-		if f.upstream.link.Load() == nil {
+		if f.upstream.Link() == nil {
 			return fmt.Errorf("the append-only file lags behind the data received from the master: %w", repl.ErrAskAgain)
 		}
 		select {

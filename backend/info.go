@@ -196,7 +196,7 @@ func (s infoSource) Replication() info.Replication {
 	n, cfg := s.n, s.cfg()
 	st := n.SharedRole.Load()
 	f := info.Replication{
-		Config: cfg, Role: st.Kind.String(), Serving: st.Serving, Master: st.Master, Link: n.upstream.status(),
+		Config: cfg, Role: st.Kind.String(), Serving: st.Serving, Master: st.Master, Link: n.upstream.Status(),
 		Replicas: n.Feeds.Replicas(), GoodReplicas: -1,
 		Failover: n.failover.Phase().String(), History: n.Stream.History(), Offset: n.Stream.Published(),
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.joiner.WaitsFor(),

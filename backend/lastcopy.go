@@ -92,14 +92,14 @@ func (c *lastCopy) supersededBy(m repl.Master) bool {
 func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 	n, cfg := c.n, c.n.Config()
 	o, atRisk := c.atRisk(sync)
-	waived := n.upstream.mayDrop.Load()
+	waived := n.upstream.MayDrop.Load()
 	switch {
 	case !atRisk:
 		return nil
-	case o.Managed || n.upstream.asked.Load():
+	case o.Managed || n.upstream.Asked.Load():
 	case c.watched() && sync.Master.Native && !waived:
 		return errBeforeFirstMaster
-	case n.upstream.joined.Load() && n.keeper.Count() >= maxUnused:
+	case n.upstream.Joined.Load() && n.keeper.Count() >= maxUnused:
 		n.Log.Warn("The master's history does not continue this node's data. Replacing that data without saving it, because earlier copies are still there. "+
 			"Move the directories unused-… elsewhere to have data saved again", "dir", cfg.Dir, "master", sync.Master.Addr)
 		return nil
@@ -143,7 +143,7 @@ func (c *lastCopy) atRisk(sync repl.Sync) (repl.Origin, bool) {
 	case kinship == repl.Unrelated:
 		return o, true
 	case !o.Managed:
-		return o, !n.upstream.asked.Load()
+		return o, !n.upstream.Asked.Load()
 	case o.History.DataEpoch() == 0:
 		return o, true
 	}
@@ -168,7 +168,7 @@ func (c *lastCopy) describe() protocol.DataSet {
 	n, o := c.n, c.origin()
 	d := protocol.DataSet{Known: true, Keys: int64(c.size()), Lineage: o.Lineage, ID: o.History.ID,
 		FormerID: o.History.ID2, FormerUntil: int64(o.History.Second), Holders: n.Stream.CommitInfo().GroupString()}
-	if d.FormerID == "" && c.loadedID != "" && !n.saves.EverChanged() && !n.upstream.joined.Load() {
+	if d.FormerID == "" && c.loadedID != "" && !n.saves.EverChanged() && !n.upstream.Joined.Load() {
 		d.FormerID, d.FormerUntil = c.loadedID, int64(o.Offset)
 	}
 	return d

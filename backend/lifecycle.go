@@ -82,7 +82,7 @@ func (n *Node) Start() error {
 		if n.life.ready != nil {
 			n.life.ready()
 		}
-		n.roles.startFollowing()
+		n.roles.StartFollowing()
 	})
 	return nil
 }
@@ -141,11 +141,11 @@ func (n *Node) Close() error {
 	n.Mu.LockDuringScript()
 	n.abandonScript() // the event loops have stopped, so a paused script could never resume
 	n.Mu.Unlock()
-	n.Tasks.Wait() // wait for the background tasks before locking roles.change, because some of them need that lock
-	n.roles.change.Lock()
-	defer n.roles.change.Unlock()
-	n.upstream.stop()
-	n.upstream.awaitEnd()
+	n.Tasks.Wait() // wait for the background tasks before locking roles.Changing, because some of them need that lock
+	n.roles.Changing.Lock()
+	defer n.roles.Changing.Unlock()
+	n.upstream.Stop()
+	n.upstream.AwaitEnd()
 	n.Feeds.Close()
 	if end := n.aof.Close(); end != nil {
 		err = errors.Join(err, end)

@@ -21,6 +21,7 @@ import (
 	"holdfast/backend/internal/rename"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/replicareads"
+	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/watchdog"
@@ -39,7 +40,7 @@ const Version = conf.Version
 //
 // Node executes commands and connects its subsystems; wiring.go lists what each of them can access.
 //
-// The lock order is roles.change, Mu, then the locks of other packages. A goroutine that holds Mu never
+// The lock order is roles.Changing, Mu, then the locks of other packages. A goroutine that holds Mu never
 // waits for I/O or for another goroutine, except once in the life of a group (features.Gate.Allow).
 type Node struct {
 	engine.State
@@ -49,7 +50,7 @@ type Node struct {
 	life          lifecycle
 	shutdown      shutdownState
 	ports         ports
-	roles         roleManager
+	roles         rolechange.Manager
 	identity      identity.Identity
 	joiner        join.Joiner
 	logins        componentLogins
@@ -187,7 +188,7 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 	n.tick()
 	n.commands.register()
 	n.joiner.Load(cfg.Dir)
-	if err := n.roles.init(cfg); err != nil {
+	if err := n.roles.Init(cfg); err != nil {
 		return nil, err
 	}
 	n.memory.atStart = heapBytes() - n.Stream.Backlog().Memory()

@@ -22,7 +22,7 @@ type observer struct {
 func (o *observer) conditions() (cs protocol.Conditions) {
 	n := o.n
 	reportVitals(&cs, o.readVitals(), n.SharedRole.Load())
-	n.upstream.reportStranger(&cs)
+	n.upstream.Report(&cs)
 	o.reportRejoin(&cs)
 	n.keeper.Report(&cs)
 	n.clock.report(&cs)
@@ -44,7 +44,7 @@ func (o *observer) watchVitals() {
 		Loading: n.Loading.Load,
 		Idle:    n.rest.Over,
 		Sampled: func() {
-			if link := n.upstream.link.Load(); link != nil && o.vitals.Read(n.Config().BusyCommandLimit).Reading {
+			if link := n.upstream.Link(); link != nil && o.vitals.Read(n.Config().BusyCommandLimit).Reading {
 				link.TellReading()
 			}
 		},
@@ -55,7 +55,7 @@ func (o *observer) watchVitals() {
 // not wait for the engine lock.
 func (o *observer) readVitals() protocol.Vitals {
 	n := o.n
-	v, link := o.vitals.Read(n.Config().BusyCommandLimit), n.upstream.status()
+	v, link := o.vitals.Read(n.Config().BusyCommandLimit), n.upstream.Status()
 	v.Working = v.Working || link.State == repl.LinkConnected && time.Since(link.LastIO) < time.Second
 	return v
 }
@@ -97,7 +97,7 @@ func (o *observer) loadProgress() string {
 // and the reason why the node cannot replicate from its master.
 func (o *observer) reportRejoin(cs *protocol.Conditions) {
 	n := o.n
-	link, fault, progress := n.upstream.status(), n.Fitness.Fault(), o.loadProgress()
+	link, fault, progress := n.upstream.Status(), n.Fitness.Fault(), o.loadProgress()
 	if progress != "" {
 		cs.Noticef("loading", "the node is %s", progress)
 	}

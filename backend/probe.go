@@ -24,19 +24,19 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		if n.Confirm.Commit(r.HoldersVersion) {
 			n.gate.announceSoon()
 		}
-		n.roles.openBarrier()
-		if n.roles.demotion.published(r.HoldersVersion) {
+		n.roles.OpenBarrier()
+		if n.roles.Demotion.Published(r.HoldersVersion) {
 			n.Tasks.Go(n.closeClients)
 		}
 		st = n.SharedRole.Load()
 	}
-	status, cfg := n.upstream.status(), n.Config()
+	status, cfg := n.upstream.Status(), n.Config()
 	p := &protocol.ProbeReply{
-		SealReply: n.roles.sealReply(),
+		SealReply: n.roles.SealReply(),
 		Group:     st.Group, Role: st.Kind.String(), Serving: st.Serving,
 		ReplID: n.Stream.History().ID, MasterAddr: st.Master, Link: linkWord(status), Priority: cfg.ReplicaPriority,
 		Loading: status.State == repl.LinkSync || n.Loading.Load(), WriteAcks: cfg.WriteAcks,
-		Nonce: ackgate.NewNonce(n.RunID), Addr: n.joiner.AnnouncedAddr(), NodeID: n.identity.NodeID(), Founding: n.roles.founding.ID(),
+		Nonce: ackgate.NewNonce(n.RunID), Addr: n.joiner.AnnouncedAddr(), NodeID: n.identity.NodeID(), Founding: n.roles.Founding.ID(),
 	}
 	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.Confirm.Version()
 	if r.Epoch == 0 { // the sentinels know of no master yet because their raft log is new, so tell them which replicas had to acknowledge writes
@@ -118,4 +118,27 @@ func probeForReleased(p *protocol.ProbeReply) {
 		p.Priority = 0
 	}
 	p.Recovering, p.Unfit, p.Progress = false, "", ""
+}
+
+// sentinelPropagation is the time allowed for the sentinel leader's decision to reach the other sentinels, any of which
+// a client may query.
+const sentinelPropagation = 200 * time.Millisecond
+
+// closeClients disconnects all clients except proxies from a demoted master, so that they reconnect to
+// the new master. It first waits for the news to reach all sentinels.
+func (n *Node) closeClients() {
+	select {
+	case <-n.Tasks.Context().Done():
+		return
+	case <-time.After(sentinelPropagation):
+	}
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if n.Role.Kind == role.Master {
+		return
+	}
+	closed := n.clients.kill(nil, func(c *session) bool { return !c.native })
+	if closed > 0 {
+		n.Log.Info("Disconnected clients so that they reconnect to the new master", "clients", closed, "master", n.Role.Master)
+	}
 }

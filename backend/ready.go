@@ -40,7 +40,7 @@ func (o *observer) checkReady() error {
 		o.ready.noteHolder(n.Stream)
 		n.Mu.Unlock()
 	}
-	st, link := n.SharedRole.Load(), n.upstream.status()
+	st, link := n.SharedRole.Load(), n.upstream.Status()
 	return readiness.Facts{
 		Role: *st, Monitored: n.joiner.InContact(), WaitsFor: n.joiner.WaitsFor(),
 		Linked: link.State == repl.LinkConnected, LinkError: link.LastError,

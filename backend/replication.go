@@ -71,7 +71,7 @@ func psync(s *session, x *commands.Ctx) {
 			return
 		}
 		s.replica.promotes = true
-	} else if n.Role.Kind == role.None || n.Role.Kind == role.Replica && !n.upstream.connected() {
+	} else if n.Role.Kind == role.None || n.Role.Kind == role.Replica && !n.upstream.Connected() {
 		x.Err("NOMASTERLINK Can't SYNC while not connected with my master")
 		return
 	} else if n.Role.Kind == role.Replica && s.replica.hello.Direct {
@@ -91,7 +91,7 @@ func psync(s *session, x *commands.Ctx) {
 	}
 	n.Stream.Activate()
 	n.noReplicaSince = time.Time{} // reset the repl-backlog-ttl timer, because this client is about to become a replica
-	n.gate.announceHolders()
+	n.gate.AnnounceHolders()
 	if h := &s.replica.hello; h.Setup == repl.LacksSetup && s.replica.request.ID != "?" { // the replica lacks the group's scripts, users and settings, and a partial resync would not bring them
 		n.setup.ScheduleResend()
 	}
@@ -135,7 +135,7 @@ func (s *session) handOver(rest []byte) {
 	}
 	n.Tasks.Go(func() { // a goroutine, because changing the role waits for the replication link's goroutine
 		n.Log.Info("Failover request received from the master, promoting myself.", "master", s.addr)
-		n.roles.replicaOfNoOne()
+		n.roles.ReplicaOfNoOne()
 		serve()
 	})
 }
@@ -178,13 +178,13 @@ func replicaOf(s *session, x *commands.Ctx) {
 	// Changing the role waits for the replication goroutine, which may be waiting for the engine lock.
 	// This handler holds that lock, so another goroutine must make the change.
 	change := func(func() bool) []byte {
-		if err := n.roles.leaveGroup(); err != nil {
+		if err := n.roles.LeaveGroup(); err != nil {
 			return resp.AppendError(nil, err.Error())
 		}
 		if none {
-			n.roles.replicaOfNoOne()
+			n.roles.ReplicaOfNoOne()
 		} else {
-			n.roles.replicate(addr)
+			n.roles.ReplicaOf(addr)
 		}
 		return okReply
 	}
@@ -216,7 +216,7 @@ func roleReply(s *session, x *commands.Ctx) {
 	}
 	host, port, _ := net.SplitHostPort(n.Role.Master)
 	p, _ := strconv.Atoi(port)
-	st := n.upstream.status()
+	st := n.upstream.Status()
 	state := string(st.State)
 	if state == "" {
 		state = "none"

@@ -59,10 +59,10 @@ func (f *follower) Load(ctx context.Context, sync repl.Sync, from io.Reader) (re
 // receive picks the resync strategy that fits the available memory and disk space.
 func (r *resync) receive(ctx context.Context, in io.Reader) (repl.Loaded, error) {
 	n, old := r.n, r.oldSize()
-	if old == 0 || !n.upstream.crowded.Load() && n.headroom.fitsCopy(r.need) {
+	if old == 0 || !n.upstream.Crowded.Load() && n.headroom.fitsCopy(r.need) {
 		loaded, err := r.loadBeside(ctx, in)
 		if old > 0 && errors.As(err, new(*memory.Shortage)) {
-			n.upstream.crowded.Store(true)
+			n.upstream.Crowded.Store(true)
 			err = fmt.Errorf("the snapshot does not fit in memory beside the old data of this replica: %w", repl.ErrAskAgain)
 		}
 		return loaded, err
@@ -96,7 +96,7 @@ func (r *resync) oldSize() int64 {
 // in which case the old data should be kept. The check is skipped for a Redis master, whose memory use
 // is not comparable.
 func (r *resync) fitsAlone(old int64) error {
-	if !r.Master.Native || r.n.upstream.mayDrop.Load() {
+	if !r.Master.Native || r.n.upstream.MayDrop.Load() {
 		return nil
 	}
 	least := r.need - r.need/16 // freshly loaded data takes less memory than it does on the master
@@ -207,7 +207,7 @@ func (r *resync) vacate(reason string, next *protocol.Position) (old *store.Stor
 	old = n.replaceStore(empty)
 	_ = n.replaceFunctions(nil) // cannot fail with an empty list
 	n.Stream.Reset(repl.NewHistory(repl.NewID(), 0, 0), 0, 0)
-	n.gate.resetKeyOffsets()
+	n.gate.ResetKeyOffsets()
 	n.Feeds.DropAll("the data was freed for a full resync")
 	return old, nil
 }
@@ -270,7 +270,7 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	n.Stream.Follow()
 	n.setup.Adopt(about.Setup)
 	n.newUpstreamID()
-	n.gate.resetKeyOffsets()
+	n.gate.ResetKeyOffsets()
 	n.gate.hideLoadedData()
 	n.Fitness.Restore()
 	n.Feeds.DropAll("the data was replaced by a full resync")
@@ -284,7 +284,7 @@ func (r *resync) finish(old *store.Store) {
 	n := r.n
 	old.Close()
 	r.makeRoomForLog()
-	n.upstream.rejoined()
+	n.upstream.Rejoined()
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
 	n.remeasure()

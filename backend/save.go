@@ -70,7 +70,7 @@ func rewriteLog(s *session, x *commands.Ctx) {
 // for it.
 func (n *Node) synced() {
 	n.gate.onAckProgress()
-	if link := n.upstream.link.Load(); link != nil && n.Config().WriteAcksDurable {
+	if link := n.upstream.Link(); link != nil && n.Config().WriteAcksDurable {
 		n.gate.announceSoon()
 		link.AckNow()
 	}

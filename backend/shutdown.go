@@ -255,9 +255,9 @@ func (n *Node) disconnect() error {
 	}
 	err := n.ports.close()
 	n.Feeds.DropAll("this node is shutting down")
-	n.roles.change.Lock()
-	defer n.roles.change.Unlock()
-	n.upstream.stop()
+	n.roles.Changing.Lock()
+	defer n.roles.Changing.Unlock()
+	n.upstream.Stop()
 	return err
 }
 

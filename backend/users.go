@@ -217,7 +217,7 @@ func (n *Node) logInAgain(changes []conf.Pair) {
 		return d != nil && (d.Name == "masterauth" || d.Name == "masteruser")
 	}
 	if n.Role.Managed && n.Role.Kind == role.Replica && slices.ContainsFunc(changes, changed) {
-		n.Tasks.Go(n.roles.restartUpstream)
+		n.Tasks.Go(n.roles.Reconnect)
 	}
 }
 

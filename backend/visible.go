@@ -86,15 +86,15 @@ func (w *waiter) offsetShown(n *Node) (offset uint64) {
 // updateConfirmed caches, at the start of a batch, the offset up to which writes are acknowledged by
 // enough replicas and, with appendfsync always, synced to disk.
 func (g *ackGate) updateConfirmed() {
-	offset := min(g.highestConfirmed(), g.durable.Releasable())
+	offset := min(g.HighestConfirmed(), g.durable.Releasable())
 	g.Unit.Keys.Confirm(offset)
 	g.Unit.Keys.Track(offset != repl.Everything)
 }
 
-// highestConfirmed returns the highest replication offset that enough replicas have acknowledged since
+// HighestConfirmed returns the highest replication offset that enough replicas have acknowledged since
 // this node became the master. On other nodes it returns the offset up to which data may be read. The
 // engine lock is held.
-func (g *ackGate) highestConfirmed() uint64 {
+func (g *ackGate) HighestConfirmed() uint64 {
 	if g.Role.Kind != role.Master {
 		return g.readable.Load()
 	}
@@ -135,12 +135,12 @@ func (n *Node) touchAllKeys() {
 	}
 }
 
-// resetKeyOffsets stops tracking unconfirmed writes after a former master's data has been replaced. Delayed
+// ResetKeyOffsets stops tracking unconfirmed writes after a former master's data has been replaced. Delayed
 // replies about the old data are never sent.
-func (g *ackGate) resetKeyOffsets() {
+func (g *ackGate) ResetKeyOffsets() {
 	if k := &g.Unit.Keys; k.Latest() > 0 {
 		*k = ackgate.KeyOffsets{}
-		g.dropPending()
+		g.DropPending()
 	}
 }
 
@@ -219,6 +219,9 @@ func (n *Node) grantLease(nonce string, length time.Duration) {
 		n.gate.onAckProgress() // send the replies that were waiting for the sentinels to renew this master's permission to serve
 	}
 }
+
+// EndLease ends the lease.
+func (g *ackGate) EndLease() { g.lease.End() }
 
 func (l *lease) valid() bool { return l.Valid(ackgate.Now()) }
 

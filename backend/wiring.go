@@ -12,6 +12,7 @@ import (
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/watchdog"
@@ -82,11 +83,11 @@ func (n *Node) wirePersistence(state *engine.State) {
 
 func (n *Node) wireGroup(state *engine.State) {
 	n.identity.Deps = identity.Deps{
-		State: state, Home: n.dirs.Home(), AOF: &n.aof, HeldOffset: n.gate.heldOffset, Renewed: n.gate.resetReadable,
+		State: state, Home: n.dirs.Home(), AOF: &n.aof, HeldOffset: n.gate.heldOffset, Renewed: n.gate.ResetReadable,
 		Intact: func() bool { return !n.scripts.dead && !n.Loading.Load() },
 	}
 	n.joiner.Deps = join.Deps{
-		State: state, Users: n.users, NodeID: n.identity.NodeID, Dial: n.dialMaster, Rename: n.renewIdentity,
+		State: state, Users: n.users, NodeID: n.identity.NodeID, Dial: n.dialMaster, Rename: n.roles.RenewIdentity,
 		ControlPort: func() int { return n.ports.control.Port() },
 	}
 	n.setup = groupsetup.New(groupsetup.Deps{
@@ -98,22 +99,16 @@ func (n *Node) wireGroup(state *engine.State) {
 }
 
 func (n *Node) wireReplication(state *engine.State) {
-	n.upstream = upstream{config: n.linkConfig, log: n.Log}
+	n.upstream.Upstream = rolechange.Upstream{LinkConfig: n.linkConfig, Log: n.Log}
 	n.clock.State = state
 	n.gate = ackGate{State: state, durable: n.aof.Durable, identity: &n.identity, ports: &n.ports}
-	n.roles = roleManager{
-		State: state, gate: &n.gate, upstream: &n.upstream, identity: &n.identity,
-		hooks: roleHooks{
-			writePromise: n.writePromise, changing: n.scoreRole, fenceLinks: n.links.fence,
-			setAnswered: n.discarded.SetAnswered, unblockClients: n.clients.unblockAll, leadSetup: n.setup.Lead, resumeAOF: n.aof.Resume,
-			beginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
-		},
+	n.roles.Deps = rolechange.Deps{
+		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
+		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
+		BeforeChange: n.scoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
+		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
 	n.failover.Deps = failover.Deps{
-		State: state, RoleChange: &n.roles.change,
-		PauseWrites:   func() { n.pause.begin(indefinitely, false); n.roles.setDraining(true) },
-		ResumeWrites:  func() { n.roles.setDraining(false); n.pause.end() },
-		BecomeReplica: func(addr string, answered func(bool)) { n.roles.becomeReplicaAsking(addr, 0, answered) },
-		BecomeMaster:  n.roles.replicaOfNoOne,
+		State: state, Roles: &n.roles, PauseWrites: func() { n.pause.begin(indefinitely, false) }, ResumeWrites: n.pause.end,
 	}
 }

@@ -17,24 +17,22 @@ package failover
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/rolechange"
 )
 
 // Deps is what a Coordinator needs from its node.
 type Deps struct {
 	*engine.State
-	RoleChange sync.Locker // serializes role changes
+	Roles *rolechange.Manager
 
-	PauseWrites   func()                                          // stops everything that appends to the stream; called with the engine lock held
-	ResumeWrites  func()                                          // undoes PauseWrites; called with the engine lock held
-	BecomeReplica func(addr string, answered func(accepted bool)) // makes this node a replica of addr, and tells the callback whether addr took over as master; called with RoleChange held
-	BecomeMaster  func()                                          // makes this node the master again; called without locks
+	PauseWrites  func() // delays the writes of clients; called with the engine lock held
+	ResumeWrites func() // undoes PauseWrites; called with the engine lock held
 }
 
 // Coordinator runs at most one FAILOVER at a time.
@@ -119,6 +117,7 @@ func (c *Coordinator) Begin(o Options) {
 	c.takeover = t
 	c.phase.Store(int32(waitingForSync))
 	c.PauseWrites()
+	c.Roles.SetDraining(true)
 	c.Tasks.Go(func() {
 		defer abort()
 		c.run(ctx, t)
@@ -181,10 +180,10 @@ func (c *Coordinator) awaitTarget(ctx context.Context, t *takeover) (addr, probl
 
 // followTarget makes this node a replica of the target.
 func (c *Coordinator) followTarget(addr string, answers chan bool) {
-	c.RoleChange.Lock()
-	defer c.RoleChange.Unlock()
+	c.Roles.Changing.Lock()
+	defer c.Roles.Changing.Unlock()
 	c.phase.Store(int32(failoverInProgress))
-	c.BecomeReplica(addr, func(accepted bool) {
+	c.Roles.BecomeReplica(addr, 0, func(accepted bool) {
 		select {
 		case answers <- accepted:
 		default: // only the first answer is needed
@@ -200,13 +199,14 @@ func (c *Coordinator) end(t *takeover, problem string) {
 	if problem != "" {
 		c.Log.Info(fmt.Sprintf("FAILOVER to %s aborted: %s", t.describeTarget(), problem))
 		if c.Phase() == failoverInProgress {
-			c.BecomeMaster()
+			c.Roles.ReplicaOfNoOne()
 		}
 	}
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	c.takeover = nil
 	c.phase.Store(int32(noFailover))
+	c.Roles.SetDraining(false)
 	c.ResumeWrites()
 }
 

@@ -1,4 +1,4 @@
-package backend
+package rolechange
 
 import (
 	"errors"
@@ -6,18 +6,18 @@ import (
 	"holdfast/backend/internal/member"
 )
 
-// release implements HOLDFAST RELEASE, which the sentinels send after SENTINEL REMOVE. The node keeps
+// Release implements HOLDFAST RELEASE, which the sentinels send after SENTINEL REMOVE. The node keeps
 // its role and its group, so proxies and replicas notice nothing. From now on it accepts REPLICAOF, and
 // other sentinels without a wait. founding identifies the sender's raft log.
-func (m *roleManager) release(founding string) error {
-	m.change.Lock()
-	defer m.change.Unlock()
+func (m *Manager) Release(founding string) error {
+	m.Changing.Lock()
+	defer m.Changing.Unlock()
 	next := m.SharedRole.Load().Promise
-	if next.Group == "" || founding == "" || founding != m.founding.ID() {
+	if next.Group == "" || founding == "" || founding != m.Founding.ID() {
 		return member.ErrOtherSentinels
 	}
 	next.Founding, next.Released = founding, true
-	if err := m.hooks.writePromise(next); err != nil {
+	if err := m.writePromise(next); err != nil {
 		return err
 	}
 	m.Feeds.LimitResyncs(0)
@@ -27,12 +27,12 @@ func (m *roleManager) release(founding string) error {
 
 var errMonitoredAgain = errors.New("ERR REPLICAOF is not allowed: sentinels monitor this node again; use SENTINEL FAILOVER there")
 
-// leaveGroup prepares a released node for REPLICAOF, and does nothing on a node without sentinels. The
+// LeaveGroup prepares a released node for REPLICAOF, and does nothing on a node without sentinels. The
 // node gives up the group's ID, because its data may now diverge from that of the other members
 // within one epoch. A later failover must not compare their offsets.
-func (m *roleManager) leaveGroup() error {
-	m.change.Lock()
-	defer m.change.Unlock()
+func (m *Manager) LeaveGroup() error {
+	m.Changing.Lock()
+	defer m.Changing.Unlock()
 	st := m.SharedRole.Load()
 	switch {
 	case !st.Managed:
@@ -41,10 +41,10 @@ func (m *roleManager) leaveGroup() error {
 		return errMonitoredAgain
 	}
 	next := st.Leave()
-	if err := m.hooks.writePromise(next); err != nil {
+	if err := m.writePromise(next); err != nil {
 		return err
 	}
-	m.upstream.stop()
+	m.Upstream.Stop()
 	m.resign()
 	m.setMembership(next)
 	m.Feeds.DropAll("this node left its group")
@@ -53,7 +53,7 @@ func (m *roleManager) leaveGroup() error {
 }
 
 // setMembership puts a membership into effect that is already on disk.
-func (m *roleManager) setMembership(p member.Promise) {
+func (m *Manager) setMembership(p member.Promise) {
 	m.Mu.Lock()
 	defer m.Mu.Unlock()
 	st := m.Role
