@@ -6,6 +6,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
@@ -36,8 +37,8 @@ func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) boo
 		}
 		n.makeRoomFor(s, x)
 		text := n.unavailable(c)
-		if text == "" && s.multi != nil && s.linkID == "" && !endsQueue(c) && n.headroom.short && n.staysShort() {
-			text = shortText // queuing a command in MULTI takes memory too; a proxy is exempt because it sends EXEC right after the commands
+		if text == "" && s.multi != nil && s.linkID == "" && !endsQueue(c) && n.memory.Short && n.memory.StaysShort() {
+			text = governor.ShortText // queuing a command in MULTI takes memory too; a proxy is exempt because it sends EXEC right after the commands
 		}
 		if text != "" {
 			n.fail(s, x, text)
@@ -182,9 +183,9 @@ func (n *Node) goodReplicas(maxLag time.Duration) (good int) {
 // outOfMemory returns an error text if no command may take more memory, or "".
 func (n *Node) outOfMemory() string {
 	switch {
-	case n.headroom.short && n.staysShort():
-		return shortText
-	case n.memory.full:
+	case n.memory.Short && n.memory.StaysShort():
+		return governor.ShortText
+	case n.memory.Full:
 		return oomText
 	}
 	return ""
@@ -248,7 +249,7 @@ func (n *Node) refreshFlags() {
 		defer n.gate.AnnounceHolders()
 	}
 	n.Unit.Leads = leads
-	n.fastPath = leads && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.headroom.short && !n.Mu.Yielded()
+	n.fastPath = leads && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.memory.Short && !n.Mu.Yielded()
 	switch {
 	case n.applying:
 		n.Store.SetExpiry(store.ExpiryIgnore)

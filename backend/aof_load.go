@@ -108,7 +108,7 @@ func (s *logSink) Snapshot(r *bufio.Reader) error {
 	if err != nil {
 		return err
 	}
-	info, err := rdb.LoadUnder(r, fresh, rdb.Watch{Take: n.headroom.guard.Demand})
+	info, err := rdb.LoadUnder(r, fresh, rdb.Watch{Take: n.memory.Guard.Demand})
 	if err != nil {
 		fresh.Close()
 		return fmt.Errorf("Error reading the RDB base file, AOF loading aborted: %w", err)
@@ -139,7 +139,7 @@ func (s *logSink) Unit(u *aof.Unit) error {
 	n := s.n
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
-	if err := n.headroom.exhausted(); err != nil {
+	if err := n.memory.Exhausted(); err != nil {
 		return err
 	}
 	n.tick()

@@ -85,8 +85,8 @@ func (n *Node) beginBatch(s *session, in []byte) *commands.Ctx {
 		s.countMemory()
 		n.clients.evictOverLimit() // may evict this client before it uses more memory
 	}
-	if n.ClientMemory.Load() > n.headroom.clients {
-		n.remeasure()
+	if n.ClientMemory.Load() > n.memory.ClientsLimit {
+		n.memory.Remeasure()
 	}
 	s.batch, s.parser.BulkLimit = batch{}, s.bulkLimit()
 	n.gate.updateConfirmed()
@@ -129,8 +129,8 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		case len(args) == 0:
 		case size > largeRequest && s.argumentRefusal(longest(args)) != "":
 			n.refuseRequest(s, x, s.argumentRefusal(longest(args)))
-		case size > largeRequest && !n.pressure.grant(n.commands.requestCost(s, args, size)):
-			n.refuseRequest(s, x, n.headroom.refusal(int64(size)))
+		case size > largeRequest && !s.reserve(n.commands.requestCost(s, args, size)):
+			n.refuseRequest(s, x, n.memory.Refusal(int64(size)))
 		default:
 			n.serve(s, x, args)
 		}
@@ -239,10 +239,6 @@ func (s *session) holdFrom(x *commands.Ctx, at int) {
 // uncopiedReply is the size in bytes above which replies that wait for confirmation are not copied.
 // They stay in the buffer in which they were built, and are written from there.
 const uncopiedReply = 64 << 10
-
-// largeReply is a size in bytes. When memory is low, releasing a reply buffer of this size or more is
-// worth a garbage collection.
-const largeReply = 1 << 20
 
 // promptOutput is the size in bytes above which a client's replies are written immediately, instead of
 // at the end of the event loop iteration.

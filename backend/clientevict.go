@@ -6,6 +6,7 @@ import (
 	"time"
 	"unsafe"
 
+	"holdfast/backend/internal/governor"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
@@ -77,7 +78,7 @@ func (t *clientTable) evict(c *session) (size int64) {
 func (t *clientTable) evictReaders(bytes int64) {
 	var slow []*session
 	for _, c := range t.all {
-		if c.unsent.Load() > largeReply && !c.closing {
+		if c.unsent.Load() > governor.LargeBuffer && !c.closing {
 			slow = append(slow, c)
 		}
 	}
@@ -143,8 +144,8 @@ func (s *session) countMemory() {
 	}
 	if was := s.memory.Load(); size != was && s.memory.CompareAndSwap(was, size) {
 		s.node.ClientMemory.Add(size - was)
-		if was-size > largeReply {
-			s.node.headroom.guard.Dropped()
+		if was-size > governor.LargeBuffer {
+			s.node.memory.Guard.Dropped()
 		}
 	}
 }

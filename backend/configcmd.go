@@ -162,7 +162,7 @@ func (n *Node) tryChange(next *conf.NodeConfig, changed []string) error {
 	scored := slices.Contains(changed, "oom-score-adj") || slices.Contains(changed, "oom-score-adj-values")
 	var err error
 	if scored {
-		err = n.changeScore(next)
+		err = n.memory.ChangeScore(next)
 	}
 	if err == nil {
 		err = n.ports.rebind(next, changed)
@@ -170,7 +170,7 @@ func (n *Node) tryChange(next *conf.NodeConfig, changed []string) error {
 	if err != nil {
 		n.ports.tls.Store(before)
 		if scored {
-			_ = n.applyScore(n.Config(), n.Role.Kind)
+			_ = n.memory.ApplyScore(n.Config(), n.Role.Kind)
 		}
 	}
 	return err
@@ -208,8 +208,8 @@ func (n *Node) allContexts() []*commands.Ctx {
 // guard applies maxmemory, and sets n.restricted if commands must be checked against a memory limit or
 // min-replicas-to-write.
 func (n *Node) guard(cfg *conf.NodeConfig) {
-	n.limitMemory(cfg)
-	n.restricted = n.memory.limited() || wantsReplicas(cfg)
+	n.memory.Configure(cfg)
+	n.restricted = n.memory.Limited() || wantsReplicas(cfg)
 }
 
 func configResetStat(s *session, x *commands.Ctx) {
@@ -217,7 +217,7 @@ func configResetStat(s *session, x *commands.Ctx) {
 	now := n.generalStats()
 	n.beforeReset = n.totals(&now)
 	n.Store.ResetStats()
-	n.compactor.ResetStats()
+	n.memory.Compactor.ResetStats()
 	n.Feeds.ResetStats()
 	n.gate.stats.Reset()
 	n.clients.overOutputLimit.Store(0)

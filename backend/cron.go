@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/migrate"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/netio/pace"
@@ -33,7 +34,7 @@ func (n *Node) cron() {
 		select {
 		case <-n.Tasks.Context().Done():
 			return
-		case <-n.memory.evictMore:
+		case <-n.memory.EvictMore:
 			n.evictNow()
 			continue
 		case <-timer.C:
@@ -48,7 +49,7 @@ func (n *Node) cron() {
 				ping = now
 			}
 			n.cronTick(due, period/4, e)
-			n.compactor.turn(period)
+			n.memory.Compactor.Turn(period)
 		} else {
 			n.expireFast(e)
 		}
@@ -59,6 +60,20 @@ func (n *Node) cron() {
 		var wait time.Duration
 		wait, rested = n.untilNext(period, e)
 		timer.Reset(wait)
+	}
+}
+
+// evictNow continues to evict between commands.
+func (n *Node) evictNow() {
+	n.Mu.Lock()
+	if !n.Stopped && n.memory.Limited() {
+		n.tick()
+		n.memory.MakeRoom()
+	}
+	wake := n.Unit.Publish()
+	n.Mu.Unlock()
+	if wake {
+		n.Stream.Wake()
 	}
 }
 
@@ -88,22 +103,20 @@ func (n *Node) hasWork() bool {
 			return true
 		}
 	}
-	return n.rest.untidy || n.compactor.Busy() || n.PausedUntil != 0 || len(n.expiry.ownKeys) > 0
+	return n.rest.untidy || n.memory.Compactor.Busy() || n.PausedUntil != 0 || len(n.expiry.ownKeys) > 0
 }
 
 func (n *Node) everySecond() {
 	n.ages.Note(n.Stream.Published(), time.Now())
 	n.clients.sweep(n.ports.server)
-	n.compactor.decay()
-	n.Stream.Backlog().Decay()
-	n.refreshMemory()
+	n.memory.Tick()
 	n.targets.Sweep(time.Now().Add(-migrate.Idle))
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
 	if n.Stopped {
 		return
 	}
-	n.limitTables()
+	n.memory.LimitTables()
 	n.forgetStreamIfDue()
 	n.refreshFeatures()
 	n.setup.AnnounceIfDue()
@@ -113,10 +126,6 @@ func (n *Node) everySecond() {
 	n.rates.take(n.generalStats())
 	n.collectStats()
 }
-
-// tidySlice is the number of elements that lazy freeing releases, or of hash buckets that rehashing
-// moves, in one step under the engine lock.
-const tidySlice = 1000
 
 // cronTick runs the periodic work once: an active expire cycle, plus lazy freeing and rehashing within
 // the given time budget. It releases the engine lock between steps, so that commands can run.
@@ -143,8 +152,8 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		expiring = expiring && n.expireSlowly(cycle, took, e)
 		n.expireOwn()
 		n.reportedReads.Apply(n.Store)
-		if n.memory.limited() {
-			n.makeRoom() // needed on a replica, where the master's commands use memory without triggering eviction
+		if n.memory.Limited() {
+			n.memory.MakeRoom() // needed on a replica, where the master's commands use memory without triggering eviction
 		}
 		if ping && n.Unit.Leads && n.Feeds.Any() {
 			n.clock.heartbeat()
@@ -165,9 +174,9 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 
 // tidy does one step of lazy freeing and rehashing. It reports whether work remains.
 func (n *Node) tidy() (more bool) {
-	more = n.Store.Tidy(tidySlice)
+	more = n.Store.Tidy(governor.TidySlice)
 	if n.Config().ActiveRehashing {
-		more = n.Store.Rehash(tidySlice) || more
+		more = n.Store.Rehash(governor.TidySlice) || more
 	}
 	return more
 }

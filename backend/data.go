@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"strings"
+
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/role"
@@ -140,7 +142,7 @@ func (n *Node) replaceStore(fresh *store.Store) (old *store.Store) {
 	n.links.replies.Forget()
 	n.connectStore(fresh)
 	n.refreshFeatures()
-	n.limitTables()
+	n.memory.LimitTables()
 	fresh.SetNow(n.DataNow)
 	n.refreshFlags()
 	n.flushed(-1)
@@ -156,4 +158,23 @@ func (n *Node) useScanOrder(o store.ScanOrder) {
 		return
 	}
 	n.clients.kill(n.current.client, func(c *session) bool { return c.native })
+}
+
+// eviction returns how the store chooses the keys to evict.
+func eviction(cfg *conf.NodeConfig) store.Eviction {
+	scope, order, _ := strings.Cut(cfg.MaxMemoryPolicy, "-")
+	orders := map[string]store.Order{"lru": store.LRU, "lfu": store.LFU, "ttl": store.TTL, "random": store.Random}
+	return store.Eviction{
+		Order: orders[order], Volatile: scope == "volatile", Samples: cfg.MaxMemorySamples,
+		LogFactor: cfg.LFULogFactor, DecayTime: cfg.LFUDecayTime,
+	}
+}
+
+// evicted replicates the eviction of a key as a separate DEL or UNLINK, and publishes its keyspace
+// event. The store calls keyChanged for the same key right afterward.
+func (n *Node) evicted(db int, key []byte) {
+	n.Unit.AddAlone(db, [][]byte{deletionWord(n.Config().LazyEviction), key})
+	if n.hub.events.keyspace || n.hub.events.keyevent {
+		n.hub.notify(commands.Evicted, "evicted", db, key)
+	}
 }

@@ -26,7 +26,6 @@ const debugRefused = "ERR DEBUG command not allowed. If the enable-debug-command
 
 // debugState holds what subcommands of DEBUG have set. The engine lock guards it.
 type debugState struct {
-	rigidTables    bool // DICT-RESIZING 0: hash tables grow only when they must
 	noActiveExpiry bool // SET-ACTIVE-EXPIRE 0: expired keys are deleted only when accessed
 	sessions       int  // number of Lua debugger sessions that run on a copy of the data
 }
@@ -96,8 +95,8 @@ func debugObject(s *session, x *commands.Ctx) {
 
 // debugResizing implements DEBUG DICT-RESIZING 0|1. With 0, hash tables grow only when they are full.
 func debugResizing(s *session, x *commands.Ctx) {
-	s.node.debug.rigidTables = string(x.Args[2]) == "0"
-	s.node.limitTables()
+	s.node.memory.RigidTables = string(x.Args[2]) == "0"
+	s.node.memory.LimitTables()
 	x.OK()
 }
 

@@ -136,8 +136,8 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 		h.session(s, x)
 	} else {
 		h.data(x)
-		if n.pressure.wanted > 0 {
-			n.pressure.retry(x, h, before)
+		if n.memory.Wanted > 0 {
+			n.memory.Retry(x, h.data, before, x == &n.ctx.client)
 		}
 		if x.CutShort() {
 			x.RefuseReply(before)
@@ -152,8 +152,8 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 			return
 		}
 	}
-	if n.Store.UsedMemory() > n.headroom.dataLimit || n.Store.ActiveMemory() > n.headroom.pagesLimit {
-		n.remeasure()
+	if n.Store.UsedMemory() > n.memory.DataLimit || n.Store.ActiveMemory() > n.memory.PagesLimit {
+		n.memory.Remeasure()
 	}
 	if len(x.Out) > before && x.Out[before] == '-' {
 		n.countFailed(h, x.Out[before:], n.Counters.Errors == counted)

@@ -36,7 +36,7 @@ func (n *Node) LimitMemory(dir string, room int64) error {
 	}
 	// Of each additional byte a fixed part stays free.
 	kept := float64(probe-g.Limits().Reserved()-g.Limits().Everyday()) / probe
-	n.headroom.guard, err = limited(probe + int64(float64(room-g.Room())/kept))
+	n.memory.Guard, err = limited(probe + int64(float64(room-g.Room())/kept))
 	return err
 }
 

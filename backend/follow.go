@@ -39,7 +39,7 @@ func (n *Node) linkConfig() repl.LinkConfig {
 		// acknowledgements.
 		RetryMin: 5 * time.Millisecond, RetryMax: time.Second,
 		Timeout: func() time.Duration { return n.Config().ReplTimeout },
-		Memory:  n.pressure.demand,
+		Memory:  n.memory.Demand,
 		Log:     n.Log,
 	}
 }
@@ -124,7 +124,7 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	if n.Stopped {
 		return nil, fmt.Errorf("%w: %w", errEnding, repl.ErrAskAgain)
 	}
-	if err := n.headroom.exhausted(); err != nil {
+	if err := n.memory.Exhausted(); err != nil {
 		return nil, err
 	}
 	for i := range b.Commands {

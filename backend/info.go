@@ -130,12 +130,12 @@ func (n *Node) clientStats() info.Clients {
 
 func (n *Node) generalStats() info.Stats {
 	now := time.Now()
-	defrag, defragNow := n.compactor.Times(now)
+	defrag, defragNow := n.memory.Compactor.Times(now)
 	return info.Stats{
 		Counters: n.Counters, Turns: n.timing.turns, Rates: n.rates.Rates, Store: n.Store.Stats,
 		Channels: n.hub.Len(pubsub.Channels), Patterns: n.hub.Len(pubsub.Patterns), Shards: n.hub.Len(pubsub.Shards),
 		ExpiredStale: n.expiry.stale, ExpireCapReached: n.expiry.reached, ExpireTime: n.expiry.spent,
-		OverLimit: n.memory.overLimit.total(now), OverLimitNow: n.memory.overLimit.current(now), Defrag: defrag, DefragNow: defragNow,
+		OverLimit: n.memory.OverLimit.Total(now), OverLimitNow: n.memory.OverLimit.Current(now), Defrag: defrag, DefragNow: defragNow,
 		OutputLimit: n.clients.overOutputLimit.Load(), EvictedScripts: n.scripts.Evicted,
 		MigrateSockets: n.targets.Len(), OwnKeys: len(n.expiry.ownKeys), Tracking: n.tracker.table.Stats(),
 	}
@@ -169,7 +169,7 @@ func (s infoSource) Clients() info.Clients {
 func (s infoSource) Memory() info.Memory {
 	f, cfg := s.f.memory, s.cfg()
 	f.AOFBuffer, f.LazyFreed = s.f.persistence.AOF.Lag, s.f.stats.Store.LazyFreed
-	f.MaxMemory, f.Policy, f.Limits = cfg.MaxMemory, cfg.MaxMemoryPolicy, s.n.headroom.guard.Limits()
+	f.MaxMemory, f.Policy, f.Limits = cfg.MaxMemory, cfg.MaxMemoryPolicy, s.n.memory.Guard.Limits()
 	return f
 }
 
@@ -225,12 +225,12 @@ func (s infoSource) Replication() info.Replication {
 func (n *Node) memoryInfo() info.Memory {
 	log := n.Stream.Backlog()
 	m := info.Memory{
-		Used: n.usedMemory(), Dataset: n.Store.UsedMemory(), Overhead: n.overhead(),
-		Startup: n.memory.atStart, Uncounted: n.uncountedMemory(),
+		Used: n.memory.Used(), Dataset: n.Store.UsedMemory(), Overhead: n.memory.Overhead(),
+		Startup: n.memory.AtStart, Uncounted: n.memory.Uncounted(),
 		Clients: n.ClientMemory.Load(), ReplBuffers: log.Memory(), Backlog: min(log.Memory(), int64(log.Size())),
 		Active: n.Store.ActiveMemory(), Resident: n.Store.ResidentMemory(),
-		RSS: n.headroom.guard.Resident(), Left: max(n.headroom.guard.Room(), 0), Pending: n.Store.PendingObjects(),
-		Keys: n.Store.Len(), Tables: n.Store.TableStats(), Scripts: n.scripts.Stats(), DefragShare: n.compactor.Share(),
+		RSS: n.memory.Guard.Resident(), Left: max(n.memory.Guard.Room(), 0), Pending: n.Store.PendingObjects(),
+		Keys: n.Store.Len(), Tables: n.Store.TableStats(), Scripts: n.scripts.Stats(), DefragShare: n.memory.Compactor.Share(),
 	}
 	m.Peak = m.Used
 	m.Replicas = min(log.Memory()-m.Backlog, int64(n.Feeds.Behind()))

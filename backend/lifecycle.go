@@ -158,7 +158,7 @@ func (n *Node) Close() error {
 	n.Stopped = true
 	n.scripts.end()
 	n.Store.Close()
-	n.headroom.guard.Close()
+	n.memory.Guard.Close()
 	return err
 }
 

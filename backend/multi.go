@@ -3,6 +3,7 @@ package backend
 import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio/bufpool"
 )
@@ -150,8 +151,8 @@ func (s *session) refusesQueued(q queued) string {
 	if text := n.forbidsQueued(s, q); text != "" {
 		return text
 	}
-	if n.headroom.short && q.facts.Has(command.DenyOOM) {
-		return shortText
+	if n.memory.Short && q.facts.Has(command.DenyOOM) {
+		return governor.ShortText
 	}
 	return n.refusesPart(q.facts, q.args)
 }

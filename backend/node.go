@@ -12,6 +12,7 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/failover"
 	"holdfast/backend/internal/features"
+	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/info"
@@ -58,7 +59,6 @@ type Node struct {
 	features      *features.Gate
 	failover      failover.Coordinator
 	gate          ackGate
-	memory        memoryState
 	dirs          persist.Dirs
 	disk          persist.Disk
 	loading       persist.Loader
@@ -80,9 +80,7 @@ type Node struct {
 	scripts    scriptRunner
 	fastPath   bool // the node is a serving master with no reason to refuse commands, so most checks can be skipped
 	restricted bool // commands must be checked against a memory limit or min-replicas-to-write
-	headroom   headroom
-	pressure   pressure
-	compactor  compactor
+	memory     governor.Governor
 
 	clock    dataClock // sets DataNow
 	ctx      contexts
@@ -191,8 +189,7 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 	if err := n.roles.Init(cfg); err != nil {
 		return nil, err
 	}
-	n.memory.atStart = heapBytes() - n.Stream.Backlog().Memory()
-	n.watchMemory()
+	n.memory.Watch()
 	n.collectStats()
 	settings.OnChange(n.configChanged)
 	return n, nil
@@ -203,7 +200,6 @@ func blankNode(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) *Node
 	return &Node{
 		State:    engine.State{Settings: settings, Log: log, Tasks: engine.NewTasks(), Started: time.Now(), RunID: repl.NewID()},
 		life:     lifecycle{fatal: make(chan error, 1)},
-		memory:   memoryState{evictMore: make(chan struct{}, 1)},
 		links:    proxyLinks{conns: make(map[string]*session)},
 		watchers: make(map[dbKey]map[*session]struct{}),
 		errors:   make(map[string]int64),
@@ -216,6 +212,9 @@ func (n *Node) prepareContexts(cfg *conf.NodeConfig) {
 		x.Options = &n.ctx.options
 		x.SetWarn(func(text string) { n.Log.Warn(text) })
 		x.SetWake(n.blocking.keyChanged)
+		if x != &n.ctx.replay { // replayed commands get no memory limit, because a replica must apply every write of its master
+			x.Memory = &n.memory.Allowance
+		}
 	}
 	n.ctx.script.InScript = true
 	n.setOptions(cfg)

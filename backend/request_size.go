@@ -28,13 +28,13 @@ func (n *Node) expectLarge(s *session, in []byte) {
 	case size <= largePart || size <= s.conn.Unread():
 		s.conn.Expect(size)
 	case size <= largeRequest: // a medium-sized request is never refused; if memory cannot be reserved, the input buffer grows as bytes arrive
-		if !n.headroom.short && n.grantMemory(int64(size)) {
+		if !n.memory.Short && n.memory.Grant(int64(size)) {
 			s.conn.Expect(size)
 		}
 	case s.argumentRefusal(missing-len(crlf)) != "":
 		s.tooLarge = s.argumentRefusal(missing - len(crlf))
-	case !n.pressure.grant(need):
-		s.tooLarge = n.headroom.refusal(need)
+	case !s.reserve(need):
+		s.tooLarge = n.memory.Refusal(need)
 	default:
 		s.conn.Expect(size)
 	}
@@ -60,8 +60,8 @@ func (n *Node) refusesPart(c *command.Command, args [][]byte) string {
 	if size <= largePart || !c.Has(command.DenyOOM) {
 		return ""
 	}
-	if need := int64(size) + n.Stream.Grown(size); !n.grantMemory(need) {
-		return n.headroom.refusal(need)
+	if need := int64(size) + n.Stream.Grown(size); !n.memory.Grant(need) {
+		return n.memory.Refusal(need)
 	}
 	return ""
 }

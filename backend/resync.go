@@ -59,7 +59,7 @@ func (f *follower) Load(ctx context.Context, sync repl.Sync, from io.Reader) (re
 // receive picks the resync strategy that fits the available memory and disk space.
 func (r *resync) receive(ctx context.Context, in io.Reader) (repl.Loaded, error) {
 	n, old := r.n, r.oldSize()
-	if old == 0 || !n.upstream.Crowded.Load() && n.headroom.fitsCopy(r.need) {
+	if old == 0 || !n.upstream.Crowded.Load() && n.memory.FitsCopy(r.need) {
 		loaded, err := r.loadBeside(ctx, in)
 		if old > 0 && errors.As(err, new(*memory.Shortage)) {
 			n.upstream.Crowded.Store(true)
@@ -76,10 +76,6 @@ func (r *resync) receive(ctx context.Context, in io.Reader) (repl.Loaded, error)
 	}
 	return loaded, err
 }
-
-// fitsCopy reports whether there is enough memory to load a data set that takes the given number of
-// bytes on the master.
-func (h *headroom) fitsCopy(size int64) bool { return h.guard.Bears(size + size/8) }
 
 // oldSize returns about how much memory freeing the old data would release, or 0 if there is no data.
 func (r *resync) oldSize() int64 {
@@ -100,7 +96,7 @@ func (r *resync) fitsAlone(old int64) error {
 		return nil
 	}
 	least := r.need - r.need/16 // freshly loaded data takes less memory than it does on the master
-	if err := r.n.headroom.guard.Demand(least - old); err != nil && least > old {
+	if err := r.n.memory.Guard.Demand(least - old); err != nil && least > old {
 		return fmt.Errorf("the master has %s of data: %w", info.Human(r.need), err)
 	}
 	return nil
@@ -146,7 +142,7 @@ func (r *resync) loadBeside(ctx context.Context, in io.Reader) (repl.Loaded, err
 func (r *resync) receiveToDisk(in io.Reader) (repl.Loaded, error) {
 	n := r.n
 	n.Log.Info("MASTER <-> REPLICA sync: old and new data do not fit in memory together, receiving the snapshot to disk")
-	spool, err := snapshot.NewSpool(n.disk.FS, n.Config().Dir, n.headroom.guard.Room())
+	spool, err := snapshot.NewSpool(n.disk.FS, n.Config().Dir, n.memory.Guard.Room())
 	if err != nil {
 		return repl.Loaded{}, err
 	}
@@ -177,7 +173,7 @@ func (r *resync) verifyInto(spool *snapshot.Spool, in io.Reader) (rdb.Info, erro
 		return rdb.Info{}, err
 	}
 	defer scratch.Close()
-	about, err := rdb.Verify(io.TeeReader(in, spool), scratch, rdb.Watch{Take: r.n.headroom.guard.Demand})
+	about, err := rdb.Verify(io.TeeReader(in, spool), scratch, rdb.Watch{Take: r.n.memory.Guard.Demand})
 	if err != nil {
 		return about, cmp.Or(spool.Err(), fmt.Errorf("cannot load the master's snapshot: %w", err))
 	}
@@ -287,6 +283,6 @@ func (r *resync) finish(old *store.Store) {
 	n.upstream.Rejoined()
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
-	n.remeasure()
+	n.memory.Remeasure()
 	n.aof.Resume()
 }

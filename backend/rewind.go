@@ -189,7 +189,7 @@ func (s *rewind) run(ctx context.Context) error {
 	_ = n.replaceFunctions(nil) // cannot fail with an empty list
 	n.setup.Forget()
 	n.Mu.Unlock()
-	if !n.headroom.fitsCopy(s.before.UsedMemory()) {
+	if !n.memory.FitsCopy(s.before.UsedMemory()) {
 		s.freeBefore() // if the truncation fails, the old data can be reloaded from the files
 	}
 	err = n.readLog(ctx, s)

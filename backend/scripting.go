@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/setup"
 )
@@ -153,7 +154,7 @@ func (h *scriptHost) Refuses(c *command.Command, args [][]byte, readOnly bool) s
 		return text
 	}
 	text := n.unavailable(c)
-	if text == shortText || text != "" && !h.wrote && !(text == oomText && h.free) {
+	if text == governor.ShortText || text != "" && !h.wrote && !(text == oomText && h.free) {
 		return text
 	}
 	return ""

@@ -32,7 +32,7 @@ func (e *snapshotEngine) Store() (*store.Store, error) {
 func (e *snapshotEngine) CommandTime() int64 { return e.timing.turns.Total }
 
 func (e *snapshotEngine) Room() int {
-	return int(max(e.headroom.memory.Ample, e.headroom.guard.Limits().Everyday()) / 4)
+	return int(max(e.memory.Allowance.Ample, e.memory.Guard.Limits().Everyday()) / 4)
 }
 
 func (e *snapshotEngine) Dir() string { return e.Settings.Config().Dir }

@@ -6,6 +6,7 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/failover"
 	"holdfast/backend/internal/features"
+	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/join"
@@ -35,10 +36,10 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 
 	state := &n.State
 	n.wireClients(state)
-	n.wireScripting(state)
-	n.wireMemory(state)
+	n.wireScripting(state) // creates the script engine, which the following steps use
+	n.memory.Init(governor.Deps{State: state, Scripts: n.scripts.Engine, EvictReaders: n.clients.evictReaders})
 	n.wirePersistence(state)
-	n.wireGroup(state)       // must follow wireScripting, which creates the script engine
+	n.wireGroup(state)
 	n.wireReplication(state) // must come last, because it uses n.aof and n.setup
 }
 
@@ -59,17 +60,9 @@ func (n *Node) wireScripting(state *engine.State) {
 	}
 }
 
-func (n *Node) wireMemory(state *engine.State) {
-	n.compactor.State = state
-	n.pressure = pressure{
-		State: state, headroom: &n.headroom, memory: &n.memory, compactor: &n.compactor, client: &n.ctx.client, current: &n.current,
-		grantMemory: n.grantMemory, remeasure: n.remeasure, uncountedMemory: n.uncountedMemory,
-	}
-}
-
 func (n *Node) wirePersistence(state *engine.State) {
 	n.disk.State = state
-	n.loading = persist.Loader{State: state, NewStore: n.newStore, Demand: func(bytes int64) error { return n.headroom.guard.Demand(bytes) }}
+	n.loading = persist.Loader{State: state, NewStore: n.newStore, Demand: func(bytes int64) error { return n.memory.Guard.Demand(bytes) }}
 	n.discarded = persist.Discarded{State: state, Disk: &n.disk, AOF: &n.aof}
 	deps := persist.Deps{State: state, Disk: &n.disk, Snapshots: n.snapshots, Describe: n.snapshotHeader}
 	n.keeper.Deps, n.keeper.AOF, n.lastCopy.n = deps, &n.aof, n
@@ -105,7 +98,7 @@ func (n *Node) wireReplication(state *engine.State) {
 	n.roles.Deps = rolechange.Deps{
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
-		BeforeChange: n.scoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
+		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
 	n.failover.Deps = failover.Deps{

@@ -1,4 +1,4 @@
-package defrag
+package governor
 
 import (
 	"testing"
