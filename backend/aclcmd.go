@@ -8,7 +8,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/setup"
+	"holdfast/backend/internal/groupsetup"
 )
 
 var aclRows = []row{
@@ -179,7 +179,7 @@ func aclLoad(s *session, x *commands.Ctx) {
 		}
 	}
 	n.setup.ShareChanges(before)
-	n.setup.ShareSave(setup.SavedUsers, n.users.File())
+	n.setup.ShareSave(groupsetup.SavedUsers, n.users.File())
 	x.OK()
 }
 
@@ -201,7 +201,7 @@ func aclSave(s *session, x *commands.Ctx) {
 		x.Err(userconf.NotSaved)
 		return
 	}
-	n.setup.ShareSave(setup.SavedUsers, n.users.File())
+	n.setup.ShareSave(groupsetup.SavedUsers, n.users.File())
 	x.OK()
 }
 

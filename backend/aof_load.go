@@ -11,7 +11,7 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/datafiles"
+	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
@@ -26,7 +26,7 @@ func (n *Node) startFromLog(snapshot string, found bool) error {
 	}
 	useSnapshot := found
 	if found && n.aof.Dir().Exists() {
-		files := datafiles.Files{Snapshot: snapshot, Log: n.aof.Dir(), Promised: n.SharedRole.Load().Promise.Epoch,
+		files := persist.Files{Snapshot: snapshot, Log: n.aof.Dir(), Promised: n.SharedRole.Load().Promise.Epoch,
 			Watch: n.loading.Reader}
 		if useSnapshot, err = files.Choose(n.Log); err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/longrequest"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/replycache"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio"
@@ -285,7 +285,7 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 	served := x.Waiting().Keys == nil
 	n.propagate(x) // replicate changes even if the client stays blocked, because XREADGROUP may have created a consumer
 	if served && s.linkID != "" {
-		n.Unit.Sign(replycache.Request{Link: s.linkID, Seq: longrequest.Seq(s.request), Reply: x.Out}, false)
+		n.Unit.Sign(replycache.Request{Link: s.linkID, Seq: health.RequestSeq(s.request), Reply: x.Out}, false)
 	}
 	end := n.Unit.End()
 	w.spent += n.timing.elapsed(began)

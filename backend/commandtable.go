@@ -4,10 +4,10 @@ import (
 	"strings"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/commanddocs"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/features"
 	"holdfast/backend/internal/latency"
-	"holdfast/backend/internal/manual"
 	"holdfast/backend/internal/rename"
 )
 
@@ -160,33 +160,33 @@ func (t *commandTable) endsPause(args [][]byte) bool {
 }
 
 var commandRows = []row{
-	{"command", byManual(manual.Manual.All)},
-	{"command|count", byManual(manual.Manual.Count)},
-	{"command|list", byManual(manual.Manual.List)},
-	{"command|info", byManual(manual.Manual.Info)},
-	{"command|docs", byManual(manual.Manual.Docs)},
-	{"command|getkeys", byManual(func(m manual.Manual, x *commands.Ctx) { m.Keys(x, false) })},
-	{"command|getkeysandflags", byManual(func(m manual.Manual, x *commands.Ctx) { m.Keys(x, true) })},
+	{"command", byManual(commanddocs.Manual.All)},
+	{"command|count", byManual(commanddocs.Manual.Count)},
+	{"command|list", byManual(commanddocs.Manual.List)},
+	{"command|info", byManual(commanddocs.Manual.Info)},
+	{"command|docs", byManual(commanddocs.Manual.Docs)},
+	{"command|getkeys", byManual(func(m commanddocs.Manual, x *commands.Ctx) { m.Keys(x, false) })},
+	{"command|getkeysandflags", byManual(func(m commanddocs.Manual, x *commands.Ctx) { m.Keys(x, true) })},
 }
 
 // helpRows registers the HELP subcommands of container commands such as CLIENT. DEBUG HELP is
 // registered separately, in debugDataCommands.
 var helpRows = func() (all []row) {
-	for _, container := range manual.Helped() {
+	for _, container := range commanddocs.Helped() {
 		if c := command.Named(container + "|help"); c != nil {
-			all = append(all, row{c.Full, onData(manual.Help(container))})
+			all = append(all, row{c.Full, onData(commanddocs.Help(container))})
 		}
 	}
 	return all
 }()
 
 // byManual adapts a method of the command documentation to a command handler.
-func byManual(tell func(manual.Manual, *commands.Ctx)) func(*session, *commands.Ctx) {
+func byManual(tell func(commanddocs.Manual, *commands.Ctx)) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) { tell(s.node.commands.manual(), x) }
 }
 
-func (t *commandTable) manual() manual.Manual {
-	return manual.Manual{Runs: t.runs, Find: func(request [][]byte) *command.Command {
+func (t *commandTable) manual() commanddocs.Manual {
+	return commanddocs.Manual{Runs: t.runs, Find: func(request [][]byte) *command.Command {
 		if h := t.lookup(request); h != nil {
 			return h.cmd
 		}

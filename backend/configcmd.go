@@ -11,10 +11,10 @@ import (
 	"holdfast/backend/acl/userconf"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
 	"holdfast/backend/internal/persist"
-	"holdfast/backend/internal/setup"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"
 	"holdfast/conf"
@@ -252,7 +252,7 @@ func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
 	default:
 		n.Log.Info("CONFIG REWRITE executed with success.")
 		usersIn(n.Config()).WarnOfUnsaved(n.users, n.Log)
-		n.setup.ShareSave(setup.SavedConfig, "")
+		n.setup.ShareSave(groupsetup.SavedConfig, "")
 		x.OK()
 	}
 }

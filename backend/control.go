@@ -12,11 +12,11 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/controlport"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/script"
-	"holdfast/backend/internal/watchdog"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -354,7 +354,7 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	n := s.node
 	err := n.roles.Seal(r.Group, r.Epoch)
 	if n.watchdog.RestartDue() {
-		return watchdog.ErrRestarting // the node is about to restart and lose its in-memory data, so it must not report that data's replication position
+		return health.ErrRestarting // the node is about to restart and lose its in-memory data, so it must not report that data's replication position
 	}
 	if err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/commanddocs"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/debugcmd"
-	"holdfast/backend/internal/manual"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"
@@ -71,7 +71,7 @@ var debugDataCommands = map[string]debugCommand{
 	"structsize":                   {1, onData(debugcmd.StructSize)},
 	"replybuffer":                  {3, debugNothing},
 	"set-skip-checksum-validation": {2, debugSkipChecksum},
-	"help":                         {1, onData(manual.Help("debug"))},
+	"help":                         {1, onData(commanddocs.Help("debug"))},
 }
 
 func onData(run commands.Handler) func(*session, *commands.Ctx) {

@@ -30,14 +30,17 @@
 //
 // # Subsystems
 //
-// Node executes commands. The following subsystems own their state, and wiring.go gives each one its
-// dependencies:
+// Node executes commands. It embeds engine.State, which holds what all subsystems share: the engine lock, the
+// store, the replication stream, the role and the time. Each subsystem owns the rest of its state, and wiring.go
+// gives it its dependencies:
 //
 //   - Clients: clientTable, blocking, pause, broker (Pub/Sub) and tracker (client-side caching).
-//   - Scripting: scriptRunner and internal/watchdog.
+//   - Scripting: scriptRunner.
+//   - Memory: internal/governor.
 //   - Persistence: internal/persist.
-//   - Replication: internal/rolechange, ackGate, internal/fitness and internal/failover.
+//   - Replication: internal/rolechange, ackGate and internal/failovercmd.
 //   - Group membership: internal/identity, internal/join, internal/groupsetup and internal/features.
+//   - Self-monitoring: internal/health.
 //
 // Data commands are in internal/commands. Session and server commands are registered in a table of rows in
 // the file for their topic. docs/compatibility.md lists the differences from Redis, and

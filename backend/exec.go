@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/longrequest"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/replycache"
 	"holdfast/backend/resp"
 )
@@ -93,7 +93,7 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 	s.last = h
 	n.Unit.Begin()
 	began, before := n.timing.clock, len(x.Out)
-	link, seq := s.linkID, longrequest.Seq(s.request) // saved now, because the proxy's connection may end while a slow script runs
+	link, seq := s.linkID, health.RequestSeq(s.request) // saved now, because the proxy's connection may end while a slow script runs
 	if s.noTouch && h.cmd.Name != "touch" {
 		n.Store.SetTouch(false)
 		n.run(s, x, h, args)

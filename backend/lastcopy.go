@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/datafiles"
+	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/protocol"
 )
@@ -104,7 +104,7 @@ func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 			"Move the directories unused-… elsewhere to have data saved again", "dir", cfg.Dir, "master", sync.Master.Addr)
 		return nil
 	}
-	dir := datafiles.ReplacedDir(cfg.Dir, o.History.ID, o.Offset)
+	dir := persist.ReplacedDir(cfg.Dir, o.History.ID, o.Offset)
 	var err error
 	if n.Fitness.Fit() {
 		err = n.keeper.KeepData(ctx, dir)

@@ -10,10 +10,11 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/failover"
+	"holdfast/backend/internal/failovercmd"
 	"holdfast/backend/internal/features"
 	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/join"
@@ -25,7 +26,6 @@ import (
 	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/watchdog"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
@@ -57,7 +57,7 @@ type Node struct {
 	logins        componentLogins
 	upstream      upstream
 	features      *features.Gate
-	failover      failover.Coordinator
+	failover      failovercmd.Coordinator
 	gate          ackGate
 	dirs          persist.Dirs
 	disk          persist.Disk
@@ -65,7 +65,7 @@ type Node struct {
 	discarded     persist.Discarded
 	keeper        persist.Keeper
 	lastCopy      lastCopy
-	watchdog      watchdog.Watchdog
+	watchdog      health.Watchdog
 	reportedReads replicareads.Inbox
 	observer      observer
 	snapshots     *snapshot.Snapshotter

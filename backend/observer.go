@@ -3,9 +3,9 @@ package backend
 import (
 	"time"
 
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/vitals"
 	"holdfast/backend/protocol"
 )
 
@@ -13,7 +13,7 @@ import (
 // engine lock, under which commands execute, so a slow command cannot block it.
 type observer struct {
 	n      *Node
-	vitals vitals.Monitor
+	vitals health.Vitals
 	ready  readyState
 }
 
@@ -33,7 +33,7 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 // when the node stops.
 func (o *observer) watchVitals() {
 	n := o.n
-	o.vitals.Run(n.Tasks.Context(), vitals.Source{
+	o.vitals.Run(n.Tasks.Context(), health.VitalsSource{
 		Engine: &n.Mu,
 		Script: func() time.Duration {
 			if script, running := n.scripts.Running(); running {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/longrequest"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/replycache"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/netio/pace"
@@ -28,8 +28,8 @@ import (
 // guards all fields except "names" and "long".
 type proxyLinks struct {
 	conns   map[string]*session // proxy connections, by the ID that each was given with HOLDFAST LINK
-	names   longrequest.Links
-	long    longrequest.Feed
+	names   health.RequestLinks
+	long    health.RequestFeed
 	replies replycache.Cache
 	assured protocol.Position // position at which proxies were last told that their blocked requests had not run (assureWaiting)
 
@@ -217,7 +217,7 @@ func (s *controlSession) watch(conn net.Conn) {
 // observeLongRequests polls for a proxy request that has been executing for a long time, and reports
 // it to the proxies that have sent HOLDFAST WATCH. It returns when stop is closed.
 func observeLongRequests(n *Node, stop <-chan struct{}) {
-	var w longrequest.Watcher
+	var w health.RequestWatcher
 	said := time.Now()
 	look := time.NewTimer(pollInterval)
 	defer look.Stop()

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"holdfast/backend/internal/readiness"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/repl"
 )
 
 // readyState holds what /readyz must know without waiting for the engine lock.
 type readyState struct {
-	catchUp  readiness.CatchUp
+	catchUp  health.CatchUp
 	holderIn atomic.Uint64 // the epoch in which this replica's acknowledgements count; 0 if they do not
 }
 
@@ -23,8 +23,8 @@ func (r *readyState) noteHolder(stream *repl.Stream) {
 	r.holderIn.Store(epoch)
 }
 
-// checkReady returns nil if the group can rely on this node while another one restarts. Package
-// readiness has the rules.
+// checkReady returns nil if the group can rely on this node while another one restarts. The rules
+// are in health.Readiness.Check.
 func (o *observer) checkReady() error {
 	n := o.n
 	if err := n.health(); err != nil {
@@ -41,7 +41,7 @@ func (o *observer) checkReady() error {
 		n.Mu.Unlock()
 	}
 	st, link := n.SharedRole.Load(), n.upstream.Status()
-	return readiness.Facts{
+	return health.Readiness{
 		Role: *st, Monitored: n.joiner.InContact(), WaitsFor: n.joiner.WaitsFor(),
 		Linked: link.State == repl.LinkConnected, LinkError: link.LastError,
 		Behind:     o.ready.catchUp.Behind(st.Master, int64(n.Stream.Published())),

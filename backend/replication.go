@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/failover"
+	"holdfast/backend/internal/failovercmd"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/netio/admission"
@@ -271,7 +271,7 @@ func failoverCommand(s *session, x *commands.Ctx) {
 	x.OK()
 }
 
-func parseFailover(words []string) (o failover.Options, problem string) {
+func parseFailover(words []string) (o failovercmd.Options, problem string) {
 	for len(words) > 0 {
 		switch word := strings.ToLower(words[0]); {
 		case word == "timeout" && len(words) > 1 && o.Timeout == 0:

@@ -9,8 +9,8 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/governor"
+	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/script"
-	"holdfast/backend/internal/setup"
 )
 
 var scriptRows = []row{
@@ -209,7 +209,7 @@ func scriptFlush(s *session, x *commands.Ctx) {
 	n, before := s.node, len(x.Out)
 	scriptCommand(s, x)
 	if n.setup.Leads() && x.Out[before] != '-' {
-		n.setup.Announce(setup.Change{Key: setup.Key{Kind: setup.Flush}})
+		n.setup.Announce(groupsetup.Change{Key: groupsetup.Key{Kind: groupsetup.Flush}})
 	}
 }
 

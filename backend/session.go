@@ -63,7 +63,7 @@ type session struct {
 	replConn  *replConn         // set if the session only represents a replication connection in CLIENT LIST
 	reported  protocol.Position // epoch and replication offset last reported to the proxy on this connection
 	lastWrite uint64            // offset just after the session's last write, for WAIT
-	request   uint64            // identifies the latest request on a proxy connection (see longrequest.Links)
+	request   uint64            // identifies the latest request on a proxy connection (see health.RequestLinks)
 
 	// posted is the number of replies that other goroutines have queued for this client and that its
 	// event loop has not sent yet. Later requests of this client must not be answered before these

@@ -9,8 +9,8 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/script"
-	"holdfast/backend/internal/watchdog"
 	"holdfast/backend/netio/bufpool"
 )
 
@@ -35,7 +35,7 @@ import (
 type scriptRunner struct {
 	*script.Engine
 	*engine.State
-	watchdog  *watchdog.Watchdog
+	watchdog  *health.Watchdog
 	current   *current
 	blocking  *blocking
 	coroutine iter.Seq[bool] // executes one request after another, and yields true after each

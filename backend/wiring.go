@@ -4,10 +4,11 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/failover"
+	"holdfast/backend/internal/failovercmd"
 	"holdfast/backend/internal/features"
 	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/join"
 	"holdfast/backend/internal/persist"
@@ -16,7 +17,6 @@ import (
 	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/snapshot"
-	"holdfast/backend/internal/watchdog"
 	"holdfast/conf"
 )
 
@@ -53,7 +53,7 @@ func (n *Node) wireClients(state *engine.State) {
 
 func (n *Node) wireScripting(state *engine.State) {
 	scripts := script.New(conf.NewestRedisVersion)
-	n.watchdog.Deps = watchdog.Deps{State: state, Scripts: scripts, Vitals: n.observer.readVitals}
+	n.watchdog.WatchdogDeps = health.WatchdogDeps{State: state, Scripts: scripts, Vitals: n.observer.readVitals}
 	n.scripts = scriptRunner{
 		State: state, Engine: scripts, watchdog: &n.watchdog, current: &n.current, blocking: &n.blocking,
 		coroutine: n.scriptCoroutine, runSlice: n.resumeScript,
@@ -101,7 +101,7 @@ func (n *Node) wireReplication(state *engine.State) {
 		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
-	n.failover.Deps = failover.Deps{
+	n.failover.Deps = failovercmd.Deps{
 		State: state, Roles: &n.roles, PauseWrites: func() { n.pause.begin(indefinitely, false) }, ResumeWrites: n.pause.end,
 	}
 }

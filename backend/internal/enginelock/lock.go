@@ -76,15 +76,15 @@ func (l *Lock) Resume() { l.yielded = false }
 // Yielded reports whether a script is suspended. The caller holds the lock.
 func (l *Lock) Yielded() bool { return l.yielded }
 
-// SetRequest records which request from a proxy holds the lock, as a token from longrequest.Links. 0
+// SetRequest records which request from a proxy holds the lock, as a token from health.RequestLinks. 0
 // means any other work. Unlock does not clear the value.
 func (l *Lock) SetRequest(request uint64) { l.request.Store(request) }
 
 // SetScript records which request from a proxy has a suspended script, by its identifying number from
-// longrequest.Links. 0 means none.
+// health.RequestLinks. 0 means none.
 func (l *Lock) SetScript(request uint64) { l.script.Store(request) }
 
-// Executing returns the number (from longrequest.Links) that identifies the proxy request that the
+// Executing returns the number (from health.RequestLinks) that identifies the proxy request that the
 // node is executing, or 0 if there is none. Any goroutine may call it, and it never waits.
 func (l *Lock) Executing() uint64 {
 	if r := l.script.Load(); r != 0 {

@@ -3,7 +3,6 @@ package groupsetup
 import (
 	"strings"
 
-	"holdfast/backend/internal/setup"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
@@ -17,7 +16,7 @@ const endpointPrefix = "proxy."
 func (g *Setup) EndpointSettings() protocol.EndpointSettings {
 	settings := protocol.EndpointSettings{}
 	for c := range g.values.All() {
-		if name, ok := strings.CutPrefix(c.Name, endpointPrefix); ok && c.Kind == setup.Setting {
+		if name, ok := strings.CutPrefix(c.Name, endpointPrefix); ok && c.Kind == Setting {
 			settings[name] = c.Text
 		}
 	}
@@ -31,9 +30,9 @@ func (g *Setup) SetEndpointSettings(pairs []conf.Pair) bool {
 	for _, p := range pairs {
 		settings.Set(p.Name, p.Value)
 	}
-	var changes []setup.Change
+	var changes []Change
 	for name, text := range settings {
-		c := setup.Change{Key: setup.Key{Kind: setup.Setting, Name: endpointPrefix + name}, Text: text}
+		c := Change{Key: Key{Kind: Setting, Name: endpointPrefix + name}, Text: text}
 		if g.values.Put(c, "") {
 			changes = append(changes, c)
 		}

@@ -13,7 +13,7 @@
 //  5. The master replicates no setup while a replica runs a release without this feature. When the
 //     last such replica leaves or is upgraded, the master sends the whole setup.
 //
-// Package setup defines how these changes are encoded in the replication stream.
+// Change defines how these changes are encoded in the replication stream.
 package groupsetup
 
 import (
@@ -25,7 +25,6 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/script"
-	"holdfast/backend/internal/setup"
 	"holdfast/conf"
 )
 
@@ -46,15 +45,15 @@ type Deps struct {
 type Setup struct {
 	Deps
 
-	values setup.State // the ACL users and settings shared by the group; the shared scripts are in the script engine's cache instead
-	saves  groupSaves  // the master's last ACL SAVE and CONFIG REWRITE, which every node repeats on its own files
-	whole  bool        // the node has all shared scripts, users and settings as of its replication offset
-	due    bool        // the master must resend all shared scripts, users and settings, because a replica may lack some
-	last   uint64      // replication offset just after the last change to scripts, users or settings
+	values valueTable // the ACL users and settings shared by the group; the shared scripts are in the script engine's cache instead
+	saves  groupSaves // the master's last ACL SAVE and CONFIG REWRITE, which every node repeats on its own files
+	whole  bool       // the node has all shared scripts, users and settings as of its replication offset
+	due    bool       // the master must resend all shared scripts, users and settings, because a replica may lack some
+	last   uint64     // replication offset just after the last change to scripts, users or settings
 }
 
 // New returns a Setup that has no shared scripts, users or settings yet.
-func New(deps Deps) *Setup { return &Setup{Deps: deps, values: make(setup.State)} }
+func New(deps Deps) *Setup { return &Setup{Deps: deps, values: make(valueTable)} }
 
 // LastOffset returns the replication offset just after the last change to the shared scripts, users or
 // settings.
@@ -76,8 +75,8 @@ func (g *Setup) Leads() bool { return g.Role.Managed && g.Unit.Leads }
 
 // currentText returns the current value of a setting or the ACL rules of a user. It returns "" if
 // there is no such user.
-func (g *Setup) currentText(k setup.Key) string {
-	if k.Kind == setup.Setting {
+func (g *Setup) currentText(k Key) string {
+	if k.Kind == Setting {
 		text, _ := g.Settings.Value(k.Name)
 		return text
 	}
@@ -88,13 +87,13 @@ func (g *Setup) currentText(k setup.Key) string {
 }
 
 // Before holds the values of users and settings before a change, for ShareChanges.
-type Before map[setup.Key]string
+type Before map[Key]string
 
 // BeforeUsers captures the current rules of the named users.
 func (g *Setup) BeforeUsers(names ...string) Before {
 	before := make(Before)
 	for _, name := range names {
-		k := setup.Key{Kind: setup.User, Name: name}
+		k := Key{Kind: User, Name: name}
 		before[k] = g.currentText(k)
 	}
 	return before
@@ -112,7 +111,7 @@ func (g *Setup) BeforeSettings(changes []conf.Pair) Before {
 		case d.Name == "requirepass":
 			maps.Copy(before, g.BeforeUsers(acl.DefaultName))
 		case d.OfGroup:
-			k := setup.Key{Kind: setup.Setting, Name: d.Name}
+			k := Key{Kind: Setting, Name: d.Name}
 			before[k] = g.currentText(k)
 		}
 	}
@@ -125,9 +124,9 @@ func (g *Setup) ShareChanges(before Before) {
 	if !g.Leads() {
 		return
 	}
-	var changes []setup.Change
+	var changes []Change
 	for k, own := range before {
-		if c := (setup.Change{Key: k, Text: g.currentText(k)}); g.values.Put(c, own) {
+		if c := (Change{Key: k, Text: g.currentText(k)}); g.values.Put(c, own) {
 			changes = append(changes, c)
 		}
 	}
@@ -144,18 +143,18 @@ func (g *Setup) ShareScript(text string, stays bool) {
 	}
 }
 
-func scriptChange(text string, stays bool) setup.Change {
+func scriptChange(text string, stays bool) Change {
 	if stays {
-		return setup.Change{Key: setup.Key{Kind: setup.Loaded}, Text: text}
+		return Change{Key: Key{Kind: Loaded}, Text: text}
 	}
-	return setup.Change{Key: setup.Key{Kind: setup.Evaluated}, Text: text}
+	return Change{Key: Key{Kind: Evaluated}, Text: text}
 }
 
 // Announce appends changes of scripts, users or settings to the replication stream. If g.due is set,
 // it appends all shared scripts, users and settings instead of only the changes. The current command's
 // reply waits until replicas have acknowledged the appended data. If a replica runs a Holdfast release
 // that cannot read this data, Announce appends nothing and sets g.due.
-func (g *Setup) Announce(changes ...setup.Change) {
+func (g *Setup) Announce(changes ...Change) {
 	if !g.Feeds.KnowSetup() {
 		g.due = true
 		return
@@ -181,7 +180,7 @@ func (g *Setup) AnnounceIfDue() {
 }
 
 // encode serializes changes, prefixed with the group ID, for a stream record or a snapshot.
-func (g *Setup) encode(changes []setup.Change) string {
+func (g *Setup) encode(changes []Change) string {
 	b := []byte(g.Role.NewestID() + ":")
 	for _, c := range changes {
 		b = c.AppendTo(b)
@@ -192,7 +191,7 @@ func (g *Setup) encode(changes []setup.Change) string {
 // EncodeAll serializes all shared scripts, users and settings, and the group's last ACL SAVE and
 // CONFIG REWRITE.
 func (g *Setup) EncodeAll() string {
-	all := []setup.Change{{Key: setup.Key{Kind: setup.Whole}}}
+	all := []Change{{Key: Key{Kind: Whole}}}
 	g.Scripts.Scripts(func(text string, stays bool) { all = append(all, scriptChange(text, stays)) })
 	for c := range g.values.All() {
 		all = append(all, c)
@@ -266,7 +265,7 @@ func (g *Setup) apply(content []byte) {
 	if !g.Role.Managed || !g.Role.HasHad(string(group)) {
 		return
 	}
-	changes, err := setup.Parse(text)
+	changes, err := Parse(text)
 	if err != nil {
 		g.Log.Error(err.Error())
 	}
@@ -277,19 +276,19 @@ func (g *Setup) apply(content []byte) {
 	g.applySaves(changes)
 }
 
-func (g *Setup) applyChange(c setup.Change) {
+func (g *Setup) applyChange(c Change) {
 	switch c.Kind {
-	case setup.Whole:
+	case Whole:
 		g.whole = true
 		g.values.Void()
 		g.Scripts.Forget()
-	case setup.Flush:
+	case Flush:
 		g.Scripts.Forget()
-	case setup.Loaded, setup.Evaluated:
-		if fail := g.Scripts.Learn(c.Text, c.Kind == setup.Loaded); fail != "" {
+	case Loaded, Evaluated:
+		if fail := g.Scripts.Learn(c.Text, c.Kind == Loaded); fail != "" {
 			g.Log.Warn("Cannot load a script replicated from the master: " + fail)
 		}
-	case setup.Setting, setup.User:
+	case Setting, User:
 		own := g.currentText(c.Key)
 		g.put(c)
 		g.values.Put(c, own)
@@ -297,13 +296,13 @@ func (g *Setup) applyChange(c setup.Change) {
 }
 
 // put sets a user or setting on this node to the value in c.
-func (g *Setup) put(c setup.Change) {
+func (g *Setup) put(c Change) {
 	if g.currentText(c.Key) == c.Text {
 		return
 	}
 	var err error
 	switch d := conf.Lookup(conf.Node, c.Name); {
-	case c.Kind == setup.User:
+	case c.Kind == User:
 		err = g.putUser(c.Name, c.Text)
 	case d != nil && d.OfGroup: // apply only settings known to be group-wide; a master of a later release may send others
 		err = g.Settings.Put(conf.Pair{Name: c.Name, Value: c.Text})

@@ -10,7 +10,6 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/acl/userconf"
 	"holdfast/backend/internal/member"
-	"holdfast/backend/internal/setup"
 	"holdfast/conf"
 )
 
@@ -27,23 +26,23 @@ import (
 //  5. The master replicates no saves while any replica runs a release that does not support them
 //     (protocol.CapSaves).
 type groupSaves struct {
-	last      []setup.Change // the master's most recent ACL SAVE (or ACL LOAD) and CONFIG REWRITE; at most one entry for each of the two
-	withheld  bool           // an ACL SAVE or CONFIG REWRITE was not replicated because a replica does not support that, so it must be sent later
-	unwritten *setup.Change  // users that the master saved but this node could not write to its ACL file; otherwise nil
+	last      []Change // the master's most recent ACL SAVE (or ACL LOAD) and CONFIG REWRITE; at most one entry for each of the two
+	withheld  bool     // an ACL SAVE or CONFIG REWRITE was not replicated because a replica does not support that, so it must be sent later
+	unwritten *Change  // users that the master saved but this node could not write to its ACL file; otherwise nil
 }
 
 // ShareSave replicates an ACL SAVE, ACL LOAD or CONFIG REWRITE that has succeeded on this node.
-func (g *Setup) ShareSave(kind setup.Kind, text string) {
-	if kind == setup.SavedUsers {
+func (g *Setup) ShareSave(kind Kind, text string) {
+	if kind == SavedUsers {
 		g.saves.unwritten = nil
 	}
 	if !g.Leads() {
 		return
 	}
 	serial := max(time.Now().UnixMilli(), g.saves.lastSerial(kind)+1, g.executedSaves().Serials[string(kind)]+1)
-	c := setup.Change{Key: setup.Key{Kind: kind, Name: strconv.FormatInt(serial, 10)}, Text: text}
+	c := Change{Key: Key{Kind: kind, Name: strconv.FormatInt(serial, 10)}, Text: text}
 	g.saves.remember(c)
-	if kind == setup.SavedUsers || g.Config().ACLFile == "" {
+	if kind == SavedUsers || g.Config().ACLFile == "" {
 		g.markUsersSaved()
 	}
 	g.recordSave(c)
@@ -54,7 +53,7 @@ func (g *Setup) ShareSave(kind setup.Kind, text string) {
 
 // shareableSaves returns the last ACL SAVE and CONFIG REWRITE, for replication. While any replica does
 // not support them, it returns nil and marks them as withheld.
-func (g *Setup) shareableSaves() []setup.Change {
+func (g *Setup) shareableSaves() []Change {
 	if len(g.saves.last) > 0 && !g.Feeds.KnowSaves() {
 		g.saves.withheld = true
 		return nil
@@ -75,9 +74,9 @@ func (g *Setup) savesBecameDue() bool {
 // applySaves repeats on this node each ACL SAVE and CONFIG REWRITE among the given changes from the
 // master, unless the node has already executed it. The other changes in the slice must already be
 // applied.
-func (g *Setup) applySaves(record []setup.Change) {
+func (g *Setup) applySaves(record []Change) {
 	for _, c := range record {
-		if c.Kind != setup.SavedUsers && c.Kind != setup.SavedConfig || serialOf(c) < g.saves.lastSerial(c.Kind) {
+		if c.Kind != SavedUsers && c.Kind != SavedConfig || serialOf(c) < g.saves.lastSerial(c.Kind) {
 			continue
 		}
 		g.saves.remember(c)
@@ -85,7 +84,7 @@ func (g *Setup) applySaves(record []setup.Change) {
 			continue
 		}
 		var err error
-		if c.Kind == setup.SavedUsers {
+		if c.Kind == SavedUsers {
 			err = g.applySavedUsers(c, record)
 		} else {
 			err = g.rewriteGroupSettings()
@@ -100,7 +99,7 @@ func (g *Setup) applySaves(record []setup.Change) {
 
 // applySavedUsers replaces the local users with those that the master saved, in memory and in the ACL file.
 // It does nothing without an ACL file.
-func (g *Setup) applySavedUsers(c setup.Change, record []setup.Change) error {
+func (g *Setup) applySavedUsers(c Change, record []Change) error {
 	if g.Config().ACLFile == "" {
 		return nil
 	}
@@ -136,7 +135,7 @@ func (g *Setup) CatchUpACLFile() error {
 	return nil
 }
 
-func serialOf(save setup.Change) int64 {
+func serialOf(save Change) int64 {
 	serial, _ := strconv.ParseInt(save.Name, 10, 64)
 	return serial
 }
@@ -151,7 +150,7 @@ func (g *Setup) executedSaves() member.Saves {
 	return s
 }
 
-func (g *Setup) recordSave(c setup.Change) {
+func (g *Setup) recordSave(c Change) {
 	s := g.executedSaves()
 	s.Group, s.Serials[string(c.Kind)] = g.Role.NewestID(), serialOf(c)
 	if err := s.Write(g.Config().Dir); err != nil {
@@ -159,7 +158,7 @@ func (g *Setup) recordSave(c setup.Change) {
 	}
 }
 
-func savedUsers(c setup.Change) (*acl.Users, error) {
+func savedUsers(c Change) (*acl.Users, error) {
 	users := acl.NewUsers()
 	_, err := users.Load("the master's ACL file", c.Text)
 	return users, err
@@ -185,13 +184,13 @@ func (g *Setup) writeUsers(saved *acl.Users) error {
 // "record" holds the changes that were replicated together with the saved users. It is needed to find
 // users that were deleted since, because the node does not remember the deletion of a user that it
 // never had.
-func (g *Setup) replaceOwnUsers(saved *acl.Users, record []setup.Change) {
+func (g *Setup) replaceOwnUsers(saved *acl.Users, record []Change) {
 	for _, user := range slices.Concat(g.Users.All(), saved.All()) {
-		own := setup.Change{Key: setup.Key{Kind: setup.User, Name: user.Name()}}
+		own := Change{Key: Key{Kind: User, Name: user.Name()}}
 		if u := saved.Find(own.Name); u != nil {
 			own.Text = u.Rules()
 		}
-		switch deletion := (setup.Change{Key: own.Key}); {
+		switch deletion := (Change{Key: own.Key}); {
 		case g.values.SetOwn(own.Key, own.Text):
 		case slices.Contains(record, deletion):
 			g.values.Put(deletion, own.Text)
@@ -200,7 +199,7 @@ func (g *Setup) replaceOwnUsers(saved *acl.Users, record []setup.Change) {
 		}
 	}
 	for c := range g.values.All() {
-		if c.Kind == setup.User && saved.Find(c.Name) == nil {
+		if c.Kind == User && saved.Find(c.Name) == nil {
 			g.values.SetOwn(c.Key, "")
 		}
 	}
@@ -211,7 +210,7 @@ func (g *Setup) replaceOwnUsers(saved *acl.Users, record []setup.Change) {
 // user from the file.
 func (g *Setup) markUsersSaved() {
 	for c := range g.values.All() {
-		if c.Kind == setup.User {
+		if c.Kind == User {
 			g.values.SetOwn(c.Key, c.Text)
 		}
 	}
@@ -229,8 +228,8 @@ func (g *Setup) rewriteGroupSettings() error {
 	}
 	hasUsers := false
 	for c := range g.values.All() {
-		hasUsers = hasUsers || c.Kind == setup.User
-		if d := conf.Lookup(conf.Node, c.Name); c.Kind == setup.Setting && d != nil && d.OfGroup {
+		hasUsers = hasUsers || c.Kind == User
+		if d := conf.Lookup(conf.Node, c.Name); c.Kind == Setting && d != nil && d.OfGroup {
 			err = errors.Join(err, g.Settings.RewriteOnly(d.Name))
 		}
 	}
@@ -244,11 +243,11 @@ func (g *Setup) rewriteGroupSettings() error {
 	return errors.Join(g.Settings.RewriteOnly("requirepass"), g.Settings.RewriteOnly("user"))
 }
 
-func (g *groupSaves) remember(c setup.Change) {
-	g.last = append(slices.DeleteFunc(g.last, func(old setup.Change) bool { return old.Kind == c.Kind }), c)
+func (g *groupSaves) remember(c Change) {
+	g.last = append(slices.DeleteFunc(g.last, func(old Change) bool { return old.Kind == c.Kind }), c)
 }
 
-func (g *groupSaves) lastSerial(kind setup.Kind) int64 {
+func (g *groupSaves) lastSerial(kind Kind) int64 {
 	for _, c := range g.last {
 		if c.Kind == kind {
 			return serialOf(c)

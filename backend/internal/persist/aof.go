@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/diskhealth"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/repl"
@@ -130,7 +129,7 @@ func (a *AOF) writerChanged() {
 		a.failingSince = time.Now()
 	}
 	a.failed = err
-	a.Disk.Set(diskhealth.Log, err)
+	a.Disk.Set(byLog, err)
 	a.RefreshFlags()
 	a.Mu.Unlock()
 	if err != nil {
@@ -213,7 +212,7 @@ func (a *AOF) Stop() {
 	a.Stream.Publish()
 	log.StopAt(a.Stream.Offset())
 	a.log, a.failed, a.rewrite.scheduled = nil, nil, false
-	a.Disk.Set(diskhealth.Log, nil)
+	a.Disk.Set(byLog, nil)
 	a.Durable.Release()
 	a.Released()
 	a.RefreshFlags()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/diskhealth"
 	"holdfast/backend/internal/engine"
 	"holdfast/conf"
 )
@@ -15,14 +14,14 @@ import (
 // Disk monitors the health of the disk that holds the node's files. It is safe for concurrent use.
 type Disk struct {
 	*engine.State
-	diskhealth.Monitor
+	diskMonitor
 	FS aof.Disk // nil means the operating system's file system
 }
 
 // Probe returns the status of this node's disk for the reply to a sentinel's PROBE command, and starts
 // a test write if one is due. asked is true if the sentinel leader requested a test, because it is
 // looking for a node with a working disk.
-func (d *Disk) Probe(asked bool) diskhealth.Report {
+func (d *Disk) Probe(asked bool) DiskReport {
 	cfg := d.Config()
 	if !d.Tasks.Canceled() {
 		if size := d.Begin(asked, time.Now()); size > 0 {
@@ -41,9 +40,9 @@ func (d *Disk) Probe(asked bool) diskhealth.Report {
 }
 
 // Needs returns which files the configuration requires the node to write.
-func (d *Disk) Needs() diskhealth.Needs {
+func (d *Disk) Needs() DiskNeeds {
 	cfg := d.Config()
-	return diskhealth.Needs{Dir: cfg.Dir, Snapshots: len(cfg.Save) > 0 && cfg.StopWritesOnSaveError, Log: cfg.AppendOnly}
+	return DiskNeeds{Dir: cfg.Dir, Snapshots: len(cfg.Save) > 0 && cfg.StopWritesOnSaveError, Log: cfg.AppendOnly}
 }
 
 // check tests the disk by writing and syncing size bytes in the data directory and, if appendonly is
@@ -53,9 +52,9 @@ func (d *Disk) check(cfg *conf.NodeConfig, size int) error {
 	if disk == nil {
 		disk = aof.OS
 	}
-	err := diskhealth.WriteDurably(disk, cfg.Dir, size)
+	err := writeDurably(disk, cfg.Dir, size)
 	if err == nil && cfg.AppendOnly {
-		err = diskhealth.WriteDurably(disk, filepath.Join(cfg.Dir, cfg.AppendDirname), size)
+		err = writeDurably(disk, filepath.Join(cfg.Dir, cfg.AppendDirname), size)
 		if errors.Is(err, fs.ErrNotExist) { // the append-only file is about to be created
 			err = nil
 		}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/datafiles"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/snapshot"
@@ -84,7 +83,7 @@ func (k *Keeper) KeepFiles(dir string) error {
 	if len(files) == 0 {
 		return nil
 	}
-	return datafiles.Preserve(dir, files...)
+	return preserve(dir, files...)
 }
 
 // NoteSnapshot records that the snapshot file, as it is now, is known: the node is starting with it, or
@@ -106,7 +105,7 @@ func (k *Keeper) keepBrought(path string) error {
 		return nil
 	}
 	defer k.Look()
-	dir, err := datafiles.PreserveSnapshot(path, is.ModTime())
+	dir, err := preserveSnapshot(path, is.ModTime())
 	if err == nil {
 		k.Log.Warn(fmt.Sprintf("This node did not write %s, and is about to save over it. Keeping it in %s", path, dir))
 	}
@@ -118,7 +117,7 @@ func (k *Keeper) keepBrought(path string) error {
 func (k *Keeper) Look() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	found := datafiles.Unused(k.Config().Dir)
+	found := unusedDirs(k.Config().Dir)
 	k.found.Store(&found)
 	if len(found) == 0 || k.watching || k.Tasks.Canceled() {
 		return
@@ -136,7 +135,7 @@ func (k *Keeper) Look() {
 }
 
 // Count returns the number of directories with preserved files.
-func (k *Keeper) Count() int { return len(datafiles.Unused(k.Config().Dir)) }
+func (k *Keeper) Count() int { return len(unusedDirs(k.Config().Dir)) }
 
 // Report adds a notice that names the preserved files, if there are any.
 func (k *Keeper) Report(cs *protocol.Conditions) {

@@ -3,6 +3,7 @@
 //
 //   - Saver writes the snapshot file.
 //   - AOF writes and rewrites the append-only file.
+//   - Files chooses between the two at startup.
 //   - Loader reads files and reports the progress.
 //   - Discarded saves the writes that a failover rolls back.
 //   - Keeper preserves data that may be the last copy.

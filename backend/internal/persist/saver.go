@@ -7,7 +7,6 @@ import (
 	"os"
 	"time"
 
-	"holdfast/backend/internal/diskhealth"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/info"
@@ -138,7 +137,7 @@ func (s *Saver) Save(ctx context.Context, background bool) error {
 	s.busy, s.abandon, s.began, s.took = false, nil, began, time.Since(began)
 	if stopped := errors.Is(err, context.Canceled) || errors.Is(err, fitness.ErrUnfit); !stopped && (background || err == nil) {
 		s.failed, s.noRoom = err != nil, conf.Unwritable(err)
-		s.Disk.Set(diskhealth.Snapshot, snapshotFault(err))
+		s.Disk.Set(bySnapshot, snapshotFault(err))
 		s.RefreshFlags()
 	}
 	if err == nil {

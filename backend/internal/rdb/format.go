@@ -92,7 +92,7 @@ type Info struct {
 	OwnPosition  bool     // set by Load: Holdfast wrote the replication position
 	CommitInfo   string   // encoded repl.CommitInfo: how much of the stream the replicas have confirmed
 	ReplyCache   string   // encoded replies to recent writes, which proxies may not have received yet (package replycache)
-	Setup        string   // "<group ID>:<the group's shared scripts, users and settings>" (package setup); "" if unknown
+	Setup        string   // "<group ID>:<the group's shared scripts, users and settings>" (package groupsetup); "" if unknown
 	Empty        []string // keys that were skipped: collections without elements
 	Damaged      []string // keys with corrupt values, which are preserved as raw bytes that commands cannot read
 	Warnings     []string // sentences for the operator about what Load has left out or changed

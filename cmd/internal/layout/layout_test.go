@@ -22,6 +22,17 @@ var testHelpers = []string{"backend/netio/testkit", "backend/netio/freeport"}
 // bufferPool only manages memory, so any package may import it.
 const bufferPool = "backend/netio/bufpool"
 
+// engineState lists the packages that a node's shared state consists of. None of them is a subsystem.
+var engineState = []string{
+	"backend/internal/enginelock", "backend/internal/fitness", "backend/internal/info", "backend/internal/latency",
+	"backend/internal/repl", "backend/internal/role", "backend/internal/store", "backend/internal/unit", "conf",
+}
+
+// subsystem returns what every subsystem of a node may import, and the given packages.
+func subsystem(more ...string) []string {
+	return slices.Concat(engineState, []string{"backend/internal/engine", "backend/protocol"}, more)
+}
+
 // directions lists the packages of this module that a package and its tests may import. The first
 // matching row applies; "x/..." is x and everything below it.
 var directions = []struct {
@@ -44,22 +55,23 @@ var directions = []struct {
 	// The store depends on no networking or protocol code.
 	{"backend/internal/store", []string{"backend/internal/types"}},
 	// Subsystems of a node, which do not depend on the node itself.
+	{"backend/internal/engine", engineState},
+	{"backend/internal/governor", subsystem("backend/internal/commands", "backend/internal/memory", "backend/internal/script", "backend/internal/types")},
+	{"backend/internal/health", subsystem("backend/internal/script", "backend/netio/pace")},
+	{"backend/internal/persist", subsystem("backend/internal/aof/...", "backend/internal/member", "backend/internal/rdb", "backend/internal/snapshot", "backend/resp")},
+	{"backend/internal/groupsetup", subsystem("backend/acl/...", "backend/internal/member", "backend/internal/script", "backend/resp")},
+	{"backend/internal/rolechange", subsystem("backend/internal/identity", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/replycache", []string{"backend/resp", "backend/protocol", "backend/internal/repl"}},
 	{"backend/internal/ackgate", []string{"backend/internal/latency"}},
 	{"backend/internal/tracking", nil},
 	{"backend/internal/pubsub", []string{"backend/resp", "backend/command"}},
 	{"backend/internal/snapshot", []string{"backend/resp", "backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/types"}},
-	{"backend/internal/datafiles", []string{"backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/protocol", "conf"}},
 	{"backend/internal/member", []string{"conf"}},
-	{"backend/internal/diskhealth", []string{"backend/internal/aof/..."}},
-	{"backend/internal/longrequest", []string{"backend/protocol"}},
 	{"backend/internal/info", []string{"backend/acl", "backend/internal/ackgate", "backend/internal/commands", "backend/internal/latency", "backend/internal/memory", "backend/internal/repl", "backend/internal/script", "backend/internal/snapshot", "backend/internal/store", "backend/internal/tracking", "backend/internal/types", "backend/netio/admin", "conf"}},
 	{"backend/internal/controlport", []string{"backend/netio", "backend/netio/admission"}},
 	{"backend/internal/redact", []string{"backend/command", "conf"}},
 	{"backend/internal/debugcmd", []string{"backend/resp", "backend/internal/commands", "backend/internal/rdb", "backend/internal/store", "backend/internal/types"}},
 	{"backend/internal/enginelock", nil},
-	{"backend/internal/vitals", []string{"backend/internal/enginelock", "backend/netio/pace", "backend/protocol"}},
-	{"backend/internal/setup", []string{"backend/resp"}},
 	{"backend/internal/unit", []string{"backend/internal/ackgate", "backend/internal/repl", "backend/internal/replycache"}},
 	{"backend/client", []string{"backend/netio/resolver", "backend/resp"}},
 	{"backend/protocol", []string{"backend/resp"}},

@@ -1,0 +1,122 @@
+package health
+
+import (
+	"context"
+	"sync"
+	"syscall"
+	"time"
+
+	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/netio/pace"
+	"holdfast/backend/protocol"
+)
+
+// The vitals show whether a node makes progress. A node answers the sentinels' probes on a
+// separate port even while command execution is stuck, so an answer alone does not show that clients
+// are served.
+//
+// One goroutine regularly samples the engine lock, which is held while a command runs. If several
+// samples find the same command, that command is blocking all others. If the goroutine's timer fires
+// late although the process has used little CPU time, the system is not running the process: it is
+// throttled, or its machine is swapping.
+//
+// Vitals only measures. The sentinels compare the measurements of all nodes and decide what to do.
+
+// Sampling intervals.
+const (
+	lookEvery     = 50 * time.Millisecond
+	lookEveryIdle = time.Second
+	lookAgain     = 20 * time.Millisecond // sampling interval after the timer fired late; short, in order to measure how long the system lets the process run
+)
+
+// Vitals measures whether a node is making progress, or is held up by a long command or a lack of CPU
+// time. The zero value is ready to use, and is safe for concurrent use.
+type Vitals struct {
+	Waiters Waiters
+
+	mu    sync.Mutex
+	gauge gauge
+}
+
+// VitalsSource gives Vitals access to the node that it observes. Its functions must not wait for the
+// engine lock, which is held while a command runs.
+type VitalsSource struct {
+	Engine *enginelock.Lock
+	// Script returns how long the current script has been running, or 0 if there is none. Scripts have a
+	// limit of their own, and never make the node count as stuck.
+	Script func() time.Duration
+	// Loading reports whether the node is loading data, which may take any time.
+	Loading func() bool
+	// Sampled is called after each sample.
+	Sampled func()
+	// Idle returns nil if the node has work, and otherwise a channel that is closed when it gets some.
+	Idle func() <-chan struct{}
+}
+
+// Run observes the node until ctx ends.
+func (m *Vitals) Run(ctx context.Context, s VitalsSource) {
+	timer := time.NewTimer(lookEvery)
+	defer timer.Stop()
+	var l look
+	for last, used := time.Now(), cpuTime(); ; {
+		idle := s.Idle()
+		wait := pause(l, idle != nil)
+		timer.Reset(wait)
+		select {
+		case <-ctx.Done():
+			return
+		case <-idle:
+		case <-timer.C:
+		}
+		l = look{gap: time.Since(last), cpu: cpuTime() - used}
+		l.late = l.gap - wait
+		last, used = last.Add(l.gap), used+l.cpu
+		s.observe(&l)
+		l.waiters = m.Waiters.Any()
+		m.mu.Lock()
+		m.gauge.add(l)
+		m.mu.Unlock()
+		s.Sampled()
+	}
+}
+
+// observe records in l what the engine is doing.
+func (s VitalsSource) observe(l *look) {
+	var sameTurn bool
+	if l.work, l.same, sameTurn = s.Engine.Look(); s.Loading() {
+		l.work = enginelock.Upkeep
+		return
+	}
+	l.clientTurn = sameTurn && l.work == enginelock.Command
+	if l.script = s.Script(); l.script > 0 {
+		l.work = enginelock.Upkeep
+	}
+}
+
+// pause returns how long Vitals.Run sleeps before it samples the node again. l is the latest sample.
+func pause(l look, idle bool) time.Duration {
+	switch {
+	case l.starved():
+		return lookAgain
+	case idle && l.work == enginelock.None:
+		return pace.Until(lookEveryIdle)
+	}
+	return pace.Until(lookEvery)
+}
+
+func cpuTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for invalid arguments
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// Read returns the node's current measurements. limit is how long a command may run before the node is
+// reported as stuck (busy-command-limit).
+func (m *Vitals) Read(limit time.Duration) protocol.Vitals {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.gauge.vitals(limit)
+}
+
+// Delays reports whether clients keep the Waiters from the engine, for however long.
+func (m *Vitals) Delays() bool { return m.Read(0).Reading }

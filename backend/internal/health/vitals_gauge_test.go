@@ -1,0 +1,76 @@
+package health
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"holdfast/backend/internal/enginelock"
+)
+
+func TestGauge(t *testing.T) {
+	const ms, limit = time.Millisecond, 10 * time.Second
+	for name, c := range map[string]struct {
+		look                   look
+		times                  int
+		limit                  time.Duration
+		stuck, busy, throttled bool
+	}{
+		"idle":                     {look: look{gap: time.Second, work: enginelock.None}, times: 20, limit: limit},
+		"one command to the limit": {look: look{gap: 50 * ms, same: true}, times: 200, limit: limit, busy: true},
+		"one command past it":      {look: look{gap: 50 * ms, same: true}, times: 201, limit: limit, busy: true, stuck: true},
+		"no limit":                 {look: look{gap: 50 * ms, same: true}, times: 999, busy: true},
+		"many commands":            {look: look{gap: 50 * ms}, times: 999, limit: limit, busy: true},
+		"saving or loading":        {look: look{gap: 50 * ms, same: true, work: enginelock.Upkeep}, times: 999, limit: limit, busy: true},
+		"frozen once in a command": {look: look{gap: time.Hour, late: time.Hour, same: true}, times: 1, limit: limit},
+		"runs 10 ms in 500":        {look: look{gap: 500 * ms, late: 480 * ms, cpu: 10 * ms, work: enginelock.None}, times: 3, throttled: true},
+		"runs 5 ms in 100":         {look: look{gap: 100 * ms, late: 80 * ms, cpu: 5 * ms, work: enginelock.None}, times: 15, throttled: true},
+		"late from its own load":   {look: look{gap: 100 * ms, late: 80 * ms, cpu: 90 * ms}, times: 999, busy: true},
+	} {
+		var g gauge
+		for range c.times {
+			g.add(c.look)
+		}
+		if v := g.vitals(c.limit); v.Stuck != c.stuck || v.Busy != c.busy || v.Throttled() != c.throttled {
+			t.Errorf("%s: %+v", name, v)
+		}
+		for range 5 {
+			g.add(look{gap: time.Second, work: enginelock.None})
+		}
+		if v := g.vitals(c.limit); !v.Healthy() || v.Busy {
+			t.Errorf("%s, five seconds later: %+v", name, v)
+		}
+	}
+}
+
+func TestReading(t *testing.T) {
+	const ms, limit = time.Millisecond, 10 * time.Second
+	free := look{gap: 50 * ms, work: enginelock.None}
+	slow := look{gap: 50 * ms, clientTurn: true, waiters: true}
+	script := func(ran time.Duration) look { return look{gap: 50 * ms, script: ran, waiters: true} }
+	times := func(n int, l ...look) []look { return slices.Repeat(l, n) }
+	for name, c := range map[string]struct {
+		looks []look
+		limit time.Duration
+		want  bool
+	}{
+		"a command or pipeline to the limit": {times(200, slow), limit, true},
+		"past the limit":                     {times(201, slow), limit, false},
+		"no limit":                           {times(999, slow), 0, true},
+		"a series, between two reads":        {times(9, append(times(60, slow), free)...), limit, true},
+		"a second after the last read":       {append(times(60, slow), times(20, free)...), limit, false},
+		"a slow script":                      {times(1, script(9*time.Second)), limit, true},
+		"a script past the limit":            {times(1, script(11*time.Second)), limit, false},
+		"many short scripts":                 {times(99, script(ms)), limit, false},
+		"many short commands":                {times(99, look{gap: 50 * ms, waiters: true}), limit, false},
+		"a slow read that delays nothing":    {times(99, look{gap: 50 * ms, clientTurn: true}), limit, false},
+	} {
+		var g gauge
+		for _, l := range c.looks {
+			g.add(l)
+		}
+		if got := g.vitals(c.limit).Reading; got != c.want {
+			t.Errorf("%s: reading is %v", name, got)
+		}
+	}
+}
