@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/fsync"
 	"holdfast/conf"
 )
 
@@ -94,11 +95,7 @@ func disprove(file string) error {
 	if err := os.Remove(proof); err != nil {
 		return err
 	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return fsync.Dir(dir)
 }
 
 // Line returns the number of the first invalid line, counted from the start of the commands in the file.

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"holdfast/backend/internal/fsync"
 )
 
 // Proof records that the data in a node's directory is complete, so that the node may keep its
@@ -95,19 +97,10 @@ func (p *Proof) Write(dir string) error {
 func RemoveProof(dir string) error {
 	err := os.Remove(filepath.Join(dir, ProofFile))
 	if err == nil {
-		err = SyncDir(dir)
+		err = fsync.Dir(dir)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot remove the incarnation file, which marks this node's data as complete: %w", err)
 	}
 	return nil
-}
-
-// SyncDir makes file creations, renames and removals in dir durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -14,6 +14,7 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/fsync"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/protocol"
@@ -59,7 +60,7 @@ func (k *Keeper) KeepData(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(aof.OS.SyncDir(dir), aof.OS.SyncDir(cfg.Dir))
+	return errors.Join(fsync.Dir(dir), fsync.Dir(cfg.Dir))
 }
 
 // keptTemp is the file that KeepData writes before it is complete. It differs from that of Saver, which

@@ -9,8 +9,8 @@ import (
 
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/fsync"
 	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/snapshot"
@@ -192,7 +192,7 @@ func (s *Saver) write(ctx context.Context) (dirty int64, err error) {
 		return 0, err
 	}
 	s.Keeper.NoteSnapshot(name)
-	return dirty, member.SyncDir(cfg.Dir)
+	return dirty, fsync.Dir(cfg.Dir)
 }
 
 // Header returns the metadata for a snapshot of the current data. It includes the replication ID and

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/fsync"
 	"holdfast/conf"
 )
 
@@ -60,7 +61,7 @@ func preserve(dir string, files ...string) error {
 		}
 	}
 	if err == nil {
-		err = errors.Join(aof.OS.SyncDir(dir), aof.OS.SyncDir(filepath.Dir(dir)))
+		err = errors.Join(fsync.Dir(dir), fsync.Dir(filepath.Dir(dir)))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot preserve the unused files in %s: %w. Free some disk space, or move %v away", dir, err, files)
