@@ -16,6 +16,13 @@ import (
 // wire lists the protocol and networking packages that all components share.
 var wire = []string{"backend/resp", "backend/command", "backend/acl", "backend/netio/...", "backend/client"}
 
+// netioPackages lists the packages below backend/netio. They are public and released, so they stay, but the list
+// is closed: a new package belongs in an internal directory.
+var netioPackages = []string{
+	"admin", "admission", "bufpool", "clustertest", "freeport", "memlimit", "pace", "portcheck", "process", "redistest",
+	"resolver", "selfsigned", "systemd", "testkit", "unixmsg",
+}
+
 // testHelpers may be imported by the tests of any package.
 var testHelpers = []string{"backend/netio/testkit", "backend/netio/freeport"}
 
@@ -137,6 +144,18 @@ func TestImportsPointInOneDirection(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestNetioGainsNoPublicPackage(t *testing.T) {
+	var found []string
+	for _, p := range listPackages(t) {
+		if name, ok := strings.CutPrefix(p.ImportPath, module+"backend/netio/"); ok && !slices.Contains(strings.Split(name, "/"), "internal") {
+			found = append(found, name)
+		}
+	}
+	if slices.Sort(found); !slices.Equal(found, netioPackages) {
+		t.Errorf("the public packages below backend/netio are %v, want %v; put a new one in an internal directory", found, netioPackages)
 	}
 }
 
