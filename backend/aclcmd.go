@@ -155,7 +155,7 @@ func aclLoad(s *session, x *commands.Ctx) {
 		return
 	}
 	before := n.setup.BeforeUsers(n.userNames()...)
-	err := n.locksOut(func(next *acl.Users) error { _, err := usersIn(n.Config()).Load(next); return err })
+	err := n.locksOut(func(next *acl.Users) error { _, err := groupsetup.UsersIn(n.Config()).Load(next); return err })
 	if err == nil {
 		err = n.allowACLFile()
 	}
@@ -163,7 +163,7 @@ func aclLoad(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
-	gone, err := usersIn(n.Config()).Load(n.users)
+	gone, err := groupsetup.UsersIn(n.Config()).Load(n.users)
 	if err != nil {
 		x.Err("ERR " + err.Error())
 		return
@@ -196,7 +196,7 @@ func aclSave(s *session, x *commands.Ctx) {
 		x.Err(userconf.NoFile)
 		return
 	}
-	if err := usersIn(n.Config()).Save(n.users); err != nil {
+	if err := groupsetup.UsersIn(n.Config()).Save(n.users); err != nil {
 		n.Log.Warn("Writing ACL file for ACL SAVE: " + err.Error())
 		x.Err(userconf.NotSaved)
 		return

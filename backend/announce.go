@@ -54,11 +54,7 @@ func (g *ackGate) announceNow() {
 	g.announcing.Store(false)
 	g.Mu.LockDuringScript()
 	g.announceCommits()
-	wake := g.Unit.Publish()
-	g.Mu.Unlock()
-	if wake {
-		g.Stream.Wake()
-	}
+	g.PublishAndUnlock()
 }
 
 // announceCommits passes on the offset up to which enough replicas have acknowledged writes. A master

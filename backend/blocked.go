@@ -123,9 +123,7 @@ func (n *Node) endWait(s *session, w *waiter) {
 	s.unblock()
 	s.reply(w.onTimeout(), gate)
 	s.conn.Loop().Post(s.resume)
-	if n.Unit.Publish() {
-		n.Stream.Wake()
-	}
+	n.Publish()
 }
 
 // countEnd updates the command statistics for a wait that timed out or was interrupted.

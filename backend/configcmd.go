@@ -238,7 +238,7 @@ func configRewrite(s *session, x *commands.Ctx) { s.node.rewriteFor(x, false) }
 func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
 	next, err := n.Settings.AfterRewrite()
 	if err == nil {
-		err = userconf.Keep(n.Settings, n.users, next, usersIn)
+		err = userconf.Keep(n.Settings, n.users, next, groupsetup.UsersIn)
 	}
 	if err == nil {
 		err = n.Settings.Rewrite(all)
@@ -251,7 +251,7 @@ func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
 		x.Err("ERR Rewriting config file: " + err.Error())
 	default:
 		n.Log.Info("CONFIG REWRITE executed with success.")
-		usersIn(n.Config()).WarnOfUnsaved(n.users, n.Log)
+		groupsetup.UsersIn(n.Config()).WarnOfUnsaved(n.users, n.Log)
 		n.setup.ShareSave(groupsetup.SavedConfig, "")
 		x.OK()
 	}

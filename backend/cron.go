@@ -70,11 +70,7 @@ func (n *Node) evictNow() {
 		n.tick()
 		n.memory.MakeRoom()
 	}
-	wake := n.Unit.Publish()
-	n.Mu.Unlock()
-	if wake {
-		n.Stream.Wake()
-	}
+	n.PublishAndUnlock()
 }
 
 // idlePeriod is the cron interval of an idle node.
@@ -164,11 +160,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		n.tracker.broadcast()
 		n.timing.turns.AddCron(n.Uptime()-n.timing.clock, first)
 		first = false
-		wake := n.Unit.Publish()
-		n.Mu.Unlock()
-		if wake {
-			n.Stream.Wake()
-		}
+		n.PublishAndUnlock()
 	}
 }
 

@@ -113,9 +113,7 @@ func (n *Node) expireFast(e effort) {
 		}
 	}
 	n.expiry.looked(c)
-	if n.Unit.Publish() {
-		n.Stream.Wake()
-	}
+	n.Publish()
 }
 
 // expiryGrace postpones the deletion of expired keys at a new master that publishes expiry events. Only

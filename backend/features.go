@@ -28,7 +28,7 @@ func (h *scriptHost) AllowNewerLibrary() error {
 // apply. ACL LOAD reports a file that is not valid itself.
 func (n *Node) allowACLFile() error {
 	next := n.users.Blank()
-	_, _ = usersIn(n.Config()).Load(next)
+	_, _ = groupsetup.UsersIn(n.Config()).Load(next)
 	return n.features.AllowRules(next.File())
 }
 

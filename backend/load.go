@@ -76,9 +76,7 @@ func (n *Node) expireLoaded() {
 	}
 	n.tick()
 	n.saves.NoteExpired(n.Store.ExpireAll())
-	if n.Unit.Publish() {
-		n.Stream.Wake()
-	}
+	n.Publish()
 }
 
 // loadFile loads the snapshot file.

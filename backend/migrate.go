@@ -246,9 +246,7 @@ func (m *migration) settle(acknowledged []*migrant) bool {
 	m.committed = max(m.committed, n.Unit.End())
 	n.serveReady()
 	n.tracker.broadcast()
-	if n.Unit.Publish() {
-		n.Stream.Wake()
-	}
+	n.Publish()
 	m.drop(func(k *migrant) bool { return k.request == nil })
 	return true
 }

@@ -160,7 +160,7 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 		return nil, err
 	}
 	if n.users = users; users == nil {
-		if n.users, err = usersIn(cfg).Start(n.Log); err != nil {
+		if n.users, err = groupsetup.UsersIn(cfg).Start(n.Log); err != nil {
 			return nil, err
 		}
 	}

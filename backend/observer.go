@@ -33,16 +33,15 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 // when the node stops.
 func (o *observer) watchVitals() {
 	n := o.n
-	o.vitals.Run(n.Tasks.Context(), health.VitalsSource{
-		Engine: &n.Mu,
+	o.vitals.Run(health.VitalsSource{
+		State: &n.State,
 		Script: func() time.Duration {
 			if script, running := n.scripts.Running(); running {
 				return time.Since(script.Started)
 			}
 			return 0
 		},
-		Loading: n.Loading.Load,
-		Idle:    n.rest.Over,
+		Idle: n.rest.Over,
 		Sampled: func() {
 			if link := n.upstream.Link(); link != nil && o.vitals.Read(n.Config().BusyCommandLimit).Reading {
 				link.TellReading()

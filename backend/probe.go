@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/ackgate"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
@@ -127,10 +128,8 @@ const sentinelPropagation = 200 * time.Millisecond
 // closeClients disconnects all clients except proxies from a demoted master, so that they reconnect to
 // the new master. It first waits for the news to reach all sentinels.
 func (n *Node) closeClients() {
-	select {
-	case <-n.Tasks.Context().Done():
+	if engine.Sleep(n.Tasks.Context(), sentinelPropagation) != nil {
 		return
-	case <-time.After(sentinelPropagation):
 	}
 	n.Mu.Lock()
 	defer n.Mu.Unlock()

@@ -6,6 +6,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/acl/userconf"
+	"holdfast/backend/internal/groupsetup"
 	"holdfast/conf"
 )
 
@@ -46,7 +47,7 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	if slices.Contains(others, "aclfile") {
 		next.ACLFile = read.ACLFile
 	}
-	from, to := usersIn(n.Config()), usersIn(&next)
+	from, to := groupsetup.UsersIn(n.Config()), groupsetup.UsersIn(&next)
 	defined, err := to.All()
 	if err != nil {
 		return nil, nil, err

@@ -219,11 +219,8 @@ func (n *Node) resumeScript() {
 	}
 	n.tracker.broadcast()
 	n.current.loop = nil
-	wake, closing := n.Unit.Publish(), s.closing
-	n.Mu.Unlock()
-	if wake {
-		n.Stream.Wake()
-	}
+	closing := s.closing
+	n.PublishAndUnlock()
 	if done && closing && !s.conn.Closed() {
 		s.closeAfterReplies()
 	}

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"holdfast/backend/acl"
-	"holdfast/backend/acl/userconf"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/groupsetup"
@@ -16,11 +15,6 @@ import (
 	"holdfast/backend/internal/role"
 	"holdfast/conf"
 )
-
-// usersIn returns the directives of cfg that define ACL users and passwords.
-func usersIn(cfg *conf.NodeConfig) userconf.Source {
-	return userconf.Source{Group: cfg.GroupPassword, RequirePass: cfg.RequirePass, Lines: cfg.Users, File: cfg.ACLFile, Dir: cfg.Dir, AllChannels: cfg.ACLPubSub == "allchannels"}
-}
 
 // logIn logs the session in as a user. If the password is wrong, it replies with an error and changes
 // nothing.

@@ -85,7 +85,7 @@ func (n *Node) wireGroup(state *engine.State) {
 	}
 	n.setup = groupsetup.New(groupsetup.Deps{
 		State: state, Users: n.users, Scripts: n.scripts.Engine,
-		UsersIn: usersIn, HoldReply: n.current.holdReply, UserChanged: n.rulesChanged,
+		HoldReply: n.current.holdReply, UserChanged: n.rulesChanged,
 		UserDeleted: func(user *acl.User) { n.killUser(nil, user) },
 	})
 	n.scripts.Learned = n.setup.ShareScript

@@ -66,6 +66,22 @@ func (s *State) Config() *conf.NodeConfig { return s.Settings.Config() }
 // Uptime reads the clock, and returns the nanoseconds since the node's start.
 func (s *State) Uptime() int64 { return int64(time.Since(s.Started)) }
 
+// Publish releases the units written so far to the replicas and the append-only file. The engine lock is held.
+func (s *State) Publish() {
+	if s.Unit.Publish() {
+		s.Stream.Wake()
+	}
+}
+
+// PublishAndUnlock is like Publish, but releases the engine lock before it wakes the stream's readers.
+func (s *State) PublishAndUnlock() {
+	wake := s.Unit.Publish()
+	s.Mu.Unlock()
+	if wake {
+		s.Stream.Wake()
+	}
+}
+
 // NoteLatency passes an event to the latency monitor if it took at least latency-monitor-threshold
 // (0: the monitor is off). The engine lock is held.
 func (s *State) NoteLatency(event string, took time.Duration) {

@@ -21,7 +21,6 @@ import (
 	"maps"
 
 	"holdfast/backend/acl"
-	"holdfast/backend/acl/userconf"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/script"
@@ -34,7 +33,6 @@ type Deps struct {
 	Users   *acl.Users
 	Scripts *script.Engine
 
-	UsersIn     func(*conf.NodeConfig) userconf.Source
 	UserChanged func(*acl.User)     // applies new rules to the user's connections
 	UserDeleted func(*acl.User)     // closes the user's connections
 	HoldReply   func(offset uint64) // delays the current command's reply until replicas have acknowledged offset

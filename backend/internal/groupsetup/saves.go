@@ -122,7 +122,7 @@ func (g *Setup) CatchUpACLFile() error {
 	if g.saves.unwritten == nil {
 		return nil
 	}
-	if inFile, err := g.UsersIn(g.Config()).All(); err == nil && inFile.FileText() != g.Users.FileText() {
+	if inFile, err := UsersIn(g.Config()).All(); err == nil && inFile.FileText() != g.Users.FileText() {
 		return nil
 	}
 	saved, err := savedUsers(*g.saves.unwritten)
@@ -166,7 +166,7 @@ func savedUsers(c Change) (*acl.Users, error) {
 
 // writeUsers writes the ACL file, unless it already defines the same users.
 func (g *Setup) writeUsers(saved *acl.Users) error {
-	source := g.UsersIn(g.Config())
+	source := UsersIn(g.Config())
 	inFile, err := source.All()
 	if err != nil || inFile.File() != saved.File() {
 		if err := source.Save(saved); err != nil {
@@ -236,7 +236,7 @@ func (g *Setup) rewriteGroupSettings() error {
 	if err != nil || !hasUsers || g.Config().ACLFile != "" {
 		return err
 	}
-	if err := userconf.Keep(g.Settings, g.Users, next, g.UsersIn); err != nil {
+	if err := userconf.Keep(g.Settings, g.Users, next, UsersIn); err != nil {
 		return err
 	}
 	g.markUsersSaved()
@@ -254,4 +254,9 @@ func (g *groupSaves) lastSerial(kind Kind) int64 {
 		}
 	}
 	return 0
+}
+
+// UsersIn returns the directives of cfg that define ACL users and passwords.
+func UsersIn(cfg *conf.NodeConfig) userconf.Source {
+	return userconf.Source{Group: cfg.GroupPassword, RequirePass: cfg.RequirePass, Lines: cfg.Users, File: cfg.ACLFile, Dir: cfg.Dir, AllChannels: cfg.ACLPubSub == "allchannels"}
 }

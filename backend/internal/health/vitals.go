@@ -1,11 +1,11 @@
 package health
 
 import (
-	"context"
 	"sync"
 	"syscall"
 	"time"
 
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/protocol"
@@ -41,20 +41,18 @@ type Vitals struct {
 // VitalsSource gives Vitals access to the node that it observes. Its functions must not wait for the
 // engine lock, which is held while a command runs.
 type VitalsSource struct {
-	Engine *enginelock.Lock
+	*engine.State
 	// Script returns how long the current script has been running, or 0 if there is none. Scripts have a
 	// limit of their own, and never make the node count as stuck.
 	Script func() time.Duration
-	// Loading reports whether the node is loading data, which may take any time.
-	Loading func() bool
 	// Sampled is called after each sample.
 	Sampled func()
 	// Idle returns nil if the node has work, and otherwise a channel that is closed when it gets some.
 	Idle func() <-chan struct{}
 }
 
-// Run observes the node until ctx ends.
-func (m *Vitals) Run(ctx context.Context, s VitalsSource) {
+// Run observes the node until it stops.
+func (m *Vitals) Run(s VitalsSource) {
 	timer := time.NewTimer(lookEvery)
 	defer timer.Stop()
 	var l look
@@ -63,7 +61,7 @@ func (m *Vitals) Run(ctx context.Context, s VitalsSource) {
 		wait := pause(l, idle != nil)
 		timer.Reset(wait)
 		select {
-		case <-ctx.Done():
+		case <-s.Tasks.Context().Done():
 			return
 		case <-idle:
 		case <-timer.C:
@@ -83,7 +81,7 @@ func (m *Vitals) Run(ctx context.Context, s VitalsSource) {
 // observe records in l what the engine is doing.
 func (s VitalsSource) observe(l *look) {
 	var sameTurn bool
-	if l.work, l.same, sameTurn = s.Engine.Look(); s.Loading() {
+	if l.work, l.same, sameTurn = s.Mu.Look(); s.Loading.Load() { // loading may take any time
 		l.work = enginelock.Upkeep
 		return
 	}

@@ -153,9 +153,6 @@ func (w *Watchdog) KillSlow(ctx context.Context) {
 		if what, running := w.Scripts.Running(); running && time.Since(what.Started) > long {
 			w.Scripts.Kill(script.AnyKind)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		_ = engine.Sleep(ctx, pause)
 	}
 }
