@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
+	"holdfast/proxy/internal/reload"
 )
 
 func TestTermOfAFixedMaster(t *testing.T) {
@@ -97,7 +98,7 @@ func TestWriteTermsInAReload(t *testing.T) {
 		master := &node{addr: "m", process: "now"}
 		l := &loop{nodes: []*node{master}, shards: []*shard{{term: 2, master: master, sharedTerm: test.redisTerm}}}
 		w := replicaWait{client: &client{loop: l}}
-		var s writeTerms
+		var s reload.WriteTerms
 		if err := json.Unmarshal([]byte(test.received), &s); err != nil {
 			t.Fatal(err)
 		}

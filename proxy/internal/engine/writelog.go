@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"holdfast/backend/command"
+	"holdfast/proxy/internal/reload"
 )
 
 // writeLog records in which terms the masters have answered a client's writes. The client's connection
@@ -48,24 +49,10 @@ func (w *writeLog) shards(l *loop) (written []*shard, lost bool) {
 	return written, lost || w.lost
 }
 
-// writeTerms is the form of a writeLog in a reload, so its field names must not change. In a cluster,
-// slotState names the shards.
-type writeTerms struct {
-	// Behind Redis Sentinel, these fields hold values of shard.sharedTerm, or 0 if there is no such write.
-	// With any back end, lostTerm stands for a write that may be lost.
-	Oldest uint32 // the term of the oldest write that no WAIT has reported on
-	Latest uint32
-
-	// Earlier releases neither send nor read the following fields.
-	Unreported bool              `json:",omitempty"` // there is a write that no WAIT has reported on
-	Processes  map[string]string `json:",omitempty"` // by address, the run IDs of the masters that got the writes
-	WaitedMS   uint32            `json:",omitempty"` // how long the WAIT at the start of the unread input has waited
-}
-
 const lostTerm = math.MaxUint32
 
 // state returns what the next process needs to answer the client's WAIT.
-func (r *replicaWait) state() (s writeTerms) {
+func (r *replicaWait) state() (s reload.WriteTerms) {
 	l := r.client.loop
 	if r.round != nil {
 		s.WaitedMS = l.engine.clock.now() - r.round.began
@@ -92,7 +79,7 @@ func (r *replicaWait) state() (s writeTerms) {
 
 // restore continues from the state that the previous process has sent. Outside a cluster, every client
 // counts as having written, because earlier releases do not record the writes to a fixed master.
-func (r *replicaWait) restore(s writeTerms) {
+func (r *replicaWait) restore(s reload.WriteTerms) {
 	l, w := r.client.loop, &r.writes
 	sh := l.anyShard()
 	r.waited = s.WaitedMS

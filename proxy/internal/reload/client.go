@@ -32,8 +32,18 @@ type Client struct {
 // Names lists channels, patterns and shard channels, in this order.
 type Names = [3][][]byte
 
-// WriteTerms holds the terms of the plain masters that got a client's oldest unconfirmed and latest writes, or 0.
-type WriteTerms struct{ Oldest, Latest uint32 }
+// WriteTerms tells WAIT which masters got a client's writes. In a cluster, Slots names the shards.
+type WriteTerms struct {
+	// Behind Redis Sentinel, these fields hold values of shard.sharedTerm, or 0 if there is no such write.
+	// With any back end, lostTerm stands for a write that may be lost.
+	Oldest uint32 // the term of the oldest write that no WAIT has reported on
+	Latest uint32
+
+	// Earlier releases neither send nor read the following fields.
+	Unreported bool              `json:",omitempty"` // there is a write that no WAIT has reported on
+	Processes  map[string]string `json:",omitempty"` // by address, the run IDs of the masters that got the writes
+	WaitedMS   uint32            `json:",omitempty"` // how long the WAIT at the start of the unread input has waited
+}
 
 // Key is what clients have in common that share connections: the RESP version, database and credentials.
 type Key struct {
