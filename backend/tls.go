@@ -75,7 +75,7 @@ func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	conn, err := resolver.Default.Dial(ctx, &d, addr)
 	if s := n.ports.tls.Load(); err == nil && s.client != nil {
-		secret := tls.Client(conn, s.client)
+		secret := resolver.TLSClient(conn, addr, s.client)
 		if err = secret.HandshakeContext(ctx); err != nil {
 			conn.Close()
 		}

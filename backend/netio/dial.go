@@ -64,7 +64,7 @@ func (l *Loop) Dial(addr string, opts DialOptions, done func(*Conn, error) Sessi
 		var hidden *tlsState
 		if opts.TLS != nil {
 			life, cancel := context.WithTimeout(context.Background(), opts.Timeout)
-			hidden, err = tlsHandshake(life, conn, func(c net.Conn) *tls.Conn { return tls.Client(c, opts.TLS) })
+			hidden, err = tlsHandshake(life, conn, func(c net.Conn) *tls.Conn { return resolver.TLSClient(c, addr, opts.TLS) })
 			cancel()
 			if err != nil {
 				conn.Close()

@@ -87,7 +87,7 @@ func (f *cliFlags) register(s *pflag.FlagSet) {
 
 func (f *cliFlags) registerTLS(s *pflag.FlagSet) {
 	s.BoolVar(&f.tls, "tls", false, "connect with TLS")
-	s.StringVar(&f.sni, "sni", "", "server name to request in the TLS handshake")
+	s.StringVar(&f.sni, "sni", "", "server name to request in the TLS handshake, instead of the host")
 	s.StringVar(&f.ca, "cacert", "", "CA certificates for verifying the server; default: the system's")
 	s.StringVar(&f.caDir, "cacertdir", "", "directory of CA certificates")
 	s.BoolVar(&f.insecure, "insecure", false, "do not verify the server's certificate")

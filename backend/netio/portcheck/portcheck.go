@@ -78,7 +78,7 @@ func try(ctx context.Context, addr string, secure *tls.Config) (connects, answer
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
 			connected.Store(true)
-			if ask(conn, secure) {
+			if ask(conn, addr, secure) {
 				answered.Store(true)
 				cancel()
 			}
@@ -89,9 +89,9 @@ func try(ctx context.Context, addr string, secure *tls.Config) (connects, answer
 }
 
 // ask sends the test request on conn and reports whether any reply arrives.
-func ask(conn net.Conn, secure *tls.Config) bool {
+func ask(conn net.Conn, addr string, secure *tls.Config) bool {
 	if secure != nil {
-		conn = tls.Client(conn, secure)
+		conn = resolver.TLSClient(conn, addr, secure)
 	}
 	if _, err := conn.Write([]byte(question)); err != nil {
 		return false

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -39,7 +39,7 @@ func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Val
 		return nil, nil, o.unreachable(err)
 	}
 	if o.TLS != nil {
-		hidden := tls.Client(raw, o.TLS)
+		hidden := resolver.TLSClient(raw, o.Addr, o.TLS)
 		if err := hidden.HandshakeContext(ctx); err != nil {
 			raw.Close()
 			return nil, nil, o.unreachable(err)

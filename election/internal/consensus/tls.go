@@ -43,8 +43,8 @@ func (t *TLS) accept(conn net.Conn) (net.Conn, error) {
 }
 
 // connect does the handshake of a new connection, and waits until the other side accepts it.
-func (t *TLS) connect(ctx context.Context, conn net.Conn) (net.Conn, error) {
-	secured := tls.Client(conn, t.Outward)
+func (t *TLS) connect(ctx context.Context, conn net.Conn, addr string) (net.Conn, error) {
+	secured := resolver.TLSClient(conn, addr, t.Outward)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil || n.cfg.TLS == nil {
 		return conn, err
 	}
-	secured, err := n.cfg.TLS.connect(ctx, conn)
+	secured, err := n.cfg.TLS.connect(ctx, conn, addr)
 	if err == nil {
 		return secured, nil
 	}
