@@ -5,6 +5,19 @@ import (
 	"testing"
 )
 
+func TestAddressMapIsCheckedForEveryBackEnd(t *testing.T) {
+	for _, backEnd := range []string{"--cluster a:1", "--master a:1", "--sentinels a:1 --group g"} {
+		for _, flag := range []string{" --address-map ", " --cluster-address-map "} {
+			if s, err := New[ProxyConfig](strings.Fields(backEnd + flag + "a=b")...); err != nil || len(s.Config().ClusterAddressMap) != 1 {
+				t.Errorf("%s%s: the entry was not taken: %v", backEnd, flag, err)
+			}
+			if _, err := New[ProxyConfig](strings.Fields(backEnd + flag + "a:1=b")...); err == nil {
+				t.Errorf("%s%s: a malformed entry was accepted", backEnd, flag)
+			}
+		}
+	}
+}
+
 func TestClusterDirectives(t *testing.T) {
 	for flags, want := range map[string]string{
 		"":                              "reads: master",

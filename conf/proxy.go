@@ -18,11 +18,13 @@ type ProxyConfig struct {
 	Master       string   `conf:"master"` // host:port of a fixed master, for use without sentinels
 	Replicas     []string `conf:"replicas"`
 
+	// ClusterAddressMap has entries of the form ANNOUNCED=REACHABLE. Despite its name, it applies to every back end.
+	ClusterAddressMap []string `conf:"address-map"`
+
 	// Settings for a Redis or Valkey Cluster.
-	Cluster           []string `conf:"cluster"`             // host:port of some of its nodes
-	ClusterAddressMap []string `conf:"cluster-address-map"` // entries of the form ANNOUNCED=REACHABLE
-	ClusterSplit      bool     `conf:"cluster-split"`       // split MGET, MSET and similar commands by slot
-	ClusterRehearsal  string   `conf:"cluster-rehearsal"`   // off | count | refuse
+	Cluster          []string `conf:"cluster"`           // host:port of some of its nodes
+	ClusterSplit     bool     `conf:"cluster-split"`     // split MGET, MSET and similar commands by slot
+	ClusterRehearsal string   `conf:"cluster-rehearsal"` // off | count | refuse
 
 	// Which nodes serve reads, and how stale their data may be.
 	ReadPolicy    string        `conf:"read-policy"` // master | prefer-replica | replica | nearest

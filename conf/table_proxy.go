@@ -8,9 +8,9 @@ var proxyTable = []Directive{
 	{Name: "sentinel-kind", Type: Enum, Default: "auto", Enum: []string{"auto", "holdfast", "redis"}, In: Proxy, Doc: "which sentinels to follow: holdfast, redis (also Valkey's), or auto (either, but never back from Holdfast's to Redis's)"},
 	{Name: "master", Type: Addr, Min: 1, In: Proxy, Doc: "without sentinels: address of the master"},
 	{Name: "replicas", Type: Addrs, Min: 1, In: Proxy, Doc: "without sentinels: addresses of its replicas"},
+	{Name: "address-map", Alias: "cluster-address-map", Type: List, In: Proxy, Doc: "where to reach nodes and sentinels that announce unreachable addresses: ANNOUNCED=REACHABLE, both host:port or both a host"},
 
 	{Name: "cluster", Type: Addrs, Min: 1, In: Proxy, Doc: "addresses (host:port) of some nodes of a Redis or Valkey Cluster. The proxy discovers the others"},
-	{Name: "cluster-address-map", Type: List, In: Proxy, Doc: "where to reach cluster nodes that announce unreachable addresses: ANNOUNCED=REACHABLE, both host:port or both a host"},
 	{Name: "cluster-split", Type: Bool, Default: "yes", In: Proxy, Doc: "split MGET, MSET, DEL, UNLINK, EXISTS and TOUCH by slot, which is not atomic. Otherwise their keys must share a slot"},
 	{Name: "cluster-rehearsal", Type: Enum, Default: "off", Enum: []string{"off", "count", "refuse"}, In: Proxy, Doc: "before a move to a cluster, what to do with requests that a cluster would refuse: count them, refuse them, or nothing (off)"},
 

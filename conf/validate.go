@@ -252,6 +252,12 @@ func (v validator) proxy(c *ProxyConfig) {
 	case dynamic && len(c.Replicas) > 0:
 		v.fault("replicas", "can only be used with master: with sentinels, replicas are discovered")
 	}
+	for _, entry := range c.ClusterAddressMap {
+		from, to, _ := strings.Cut(entry, "=")
+		if !(isHost(from) && isHost(to)) && !(isHostPort(from) && isHostPort(to)) {
+			v.fault("address-map", "an entry must be HOST:PORT=HOST:PORT or HOST=HOST, got %q", HideURLPasswords(entry))
+		}
+	}
 }
 
 // cluster validates a proxy in front of a Redis or Valkey Cluster. Reads go to the masters unless the
@@ -264,12 +270,6 @@ func (v validator) cluster(c *ProxyConfig) {
 		v.fault("cluster", "cannot be combined with master: remove one of them")
 	case len(c.Replicas) > 0:
 		v.fault("replicas", "can only be used with master: with cluster, replicas are discovered")
-	}
-	for _, entry := range c.ClusterAddressMap {
-		from, to, _ := strings.Cut(entry, "=")
-		if !(isHost(from) && isHost(to)) && !(isHostPort(from) && isHostPort(to)) {
-			v.fault("cluster-address-map", "an entry must be HOST:PORT=HOST:PORT or HOST=HOST, got %q", HideURLPasswords(entry))
-		}
 	}
 	if v.find(Lookup(Proxy, "read-policy"), "") == nil {
 		c.ReadPolicy = "master"

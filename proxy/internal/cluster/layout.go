@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/address"
 )
 
 // NoShard stands for a shard index where there is no such shard.
@@ -26,7 +27,7 @@ type Layout struct {
 	moving          [Slots / 64]uint64 // one bit for each slot
 	active, masters []int
 	addresses       map[string]string // the address to dial, by each address that a redirect may name
-	addressMap      AddressMap
+	addressMap      address.Map
 	toPoll          []string
 	view            *View
 }
@@ -54,13 +55,16 @@ func (l *Layout) ShardAt(addr string) int {
 func (l *Layout) Resolve(announced, from string) string {
 	host, port := splitAnnounced(announced)
 	if host == "" || host == "?" {
+		if only := l.addresses[":"+port]; only != "" {
+			return only
+		}
 		host = l.announcedHost(from, port)
 	}
 	addr := net.JoinHostPort(host, port)
 	if known, ok := l.addresses[addr]; ok {
 		return known
 	}
-	return l.addressMap.apply(addr)
+	return l.addressMap.ToDial(addr)
 }
 
 // announcedHost returns a host under which the cluster knows both the node dialed at from and a node with
@@ -78,29 +82,4 @@ func (l *Layout) announcedHost(from, port string) string {
 func splitAnnounced(addr string) (host, port string) {
 	colon := strings.LastIndexByte(addr, ':')
 	return strings.Trim(addr[:max(colon, 0)], "[]"), addr[colon+1:]
-}
-
-// AddressMap translates the addresses that nodes announce into those at which the proxy reaches them.
-// An entry maps either a host:port or a host.
-type AddressMap map[string]string
-
-// NewAddressMap returns the map for entries of the form ANNOUNCED=REACHABLE.
-func NewAddressMap(entries []string) AddressMap {
-	m := AddressMap{}
-	for _, entry := range entries {
-		from, to, _ := strings.Cut(entry, "=")
-		m[from] = to
-	}
-	return m
-}
-
-func (m AddressMap) apply(addr string) string {
-	if to, ok := m[addr]; ok {
-		return to
-	}
-	host, port := splitAnnounced(addr)
-	if to, ok := m[host]; ok {
-		return net.JoinHostPort(to, port)
-	}
-	return addr
 }

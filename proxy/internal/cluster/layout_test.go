@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/proxy/internal/address"
 )
 
 func TestSlot(t *testing.T) {
@@ -169,8 +171,29 @@ func TestLayoutAddresses(t *testing.T) {
 	} {
 		v := mustParseNodes(t, "a "+c.field+" myself,master,newflag - 0 0 1 connected 0\nx :0@0 handshake - 0 0 0 connected\n")
 		v.Hostnames = c.hostnames
-		l := NewLayout(NewAddressMap(strings.Fields(c.entry))).Update(map[string]*View{"seed:9": v})
+		l := NewLayout(address.NewMap(strings.Fields(c.entry))).Update(map[string]*View{"seed:9": v})
 		if got, resolved := l.Shards[0].Master.Addr, l.Resolve(c.redirect, c.want); got != c.want || resolved != c.want {
+			t.Errorf("%+v: dials %s, and %s after the redirect", c, got, resolved)
+		}
+	}
+}
+
+// The nodes do not know their endpoint. Node a answers at gate:1, and redirects to the port of b.
+func TestUnknownEndpoint(t *testing.T) {
+	for _, c := range []struct{ b, c, entry, want string }{
+		{b: "b:2", c: "c:3 master", want: "gate:2"},
+		{b: "b:2", c: "c:3 master", entry: "b=nat", want: "nat:2"},
+		{b: "b:2", c: "c:3 master", entry: "b:2=nat:7", want: "nat:7"},
+		{b: "b:2", c: "c:2 master,fail", want: "gate:2"},
+		{b: "a:2", c: "c:2 master", want: "a:2"}, // one port of the gateway cannot lead to both
+	} {
+		v := mustParseNodes(t, "a a:1 myself,master - 0 0 1 connected 0\nb "+c.b+" master - 0 0 2 connected 1\nc "+c.c+" - 0 0 3 connected")
+		v.Gateway = "gate"
+		l := NewLayout(address.NewMap(strings.Fields(c.entry))).Update(map[string]*View{"gate:1": v})
+		second := *v
+		second.Gateway = "another"
+		l = l.Update(map[string]*View{"another:1": &second, "gate:1": v})
+		if got, resolved := l.Shards[1].Master.Addr, l.Resolve(":2", "gate:1"); got != c.want || resolved != c.want {
 			t.Errorf("%+v: dials %s, and %s after the redirect", c, got, resolved)
 		}
 	}

@@ -53,6 +53,9 @@ func (s *survey) merged() *View {
 	}
 	for _, v := range s.views {
 		all.Moving = append(all.Moving, v.Moving...)
+		if v.Gateway != "" && (all.Gateway == "" || v.Gateway == s.last.view.Gateway) {
+			all.Gateway = v.Gateway
+		}
 	}
 	return all
 }
@@ -159,11 +162,15 @@ func (s *survey) isEmptyMaster(id string) bool {
 // addrOf returns the address at which to dial a node, or "" if none is known.
 func (l *Layout) addrOf(id string) string {
 	m := l.view.Members[id]
-	switch {
-	case m.IP == "":
+	if m.IP == "" {
 		return ""
-	case l.view.Hostnames && m.Hostname != "":
-		return l.addressMap.apply(net.JoinHostPort(m.Hostname, m.Port))
 	}
-	return l.addressMap.apply(net.JoinHostPort(m.IP, m.Port))
+	host, via := m.IP, ""
+	if l.view.Hostnames && m.Hostname != "" {
+		host = m.Hostname
+	}
+	if l.view.Gateway != "" && l.view.hasOwnPort(id) {
+		via = l.view.Gateway
+	}
+	return l.addressMap.ToDialVia(net.JoinHostPort(host, m.Port), via)
 }

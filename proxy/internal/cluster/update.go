@@ -8,10 +8,13 @@ import (
 	"slices"
 
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/address"
 )
 
 // NewLayout returns a layout without shards, from which Update derives the first real one.
-func NewLayout(m AddressMap) *Layout { return &Layout{owner: *unowned(), view: &View{}, addressMap: m} }
+func NewLayout(m address.Map) *Layout {
+	return &Layout{owner: *unowned(), view: &View{}, addressMap: m}
+}
 
 // Update returns the layout that follows l, given the latest views of the nodes that answer, by the
 // address at which each was dialed. The Version stays the same if requests are routed as before.
@@ -44,6 +47,9 @@ func (l *Layout) listAddresses(s *survey) {
 		addr := l.addrOf(id)
 		l.addresses[net.JoinHostPort(m.IP, m.Port)] = addr
 		l.addresses[net.JoinHostPort(cmp.Or(m.Hostname, m.IP), m.Port)] = addr
+		if addr != "" && l.view.hasOwnPort(id) {
+			l.addresses[":"+m.Port] = addr
+		}
 		if addr != "" && (m.Master == "" || s.isDisputed(id, m.Master)) {
 			l.toPoll = append(l.toPoll, addr)
 		}

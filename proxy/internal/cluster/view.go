@@ -16,6 +16,10 @@ type View struct {
 	Members   map[string]Member // by node ID
 	Moving    []int             // the slots that the reporting node migrates or imports
 	Hostnames bool              // the cluster wants clients to use host names rather than IP addresses
+
+	// Gateway is the host at which every node is dialed, each at its own port. It is empty unless the nodes
+	// do not know where clients reach them (cluster-preferred-endpoint-type unknown-endpoint).
+	Gateway string `json:",omitempty"`
 }
 
 // Member describes one node in a View.
@@ -106,6 +110,17 @@ func parseSlotField(field string) (span [2]int, moving bool, err error) {
 		return span, false, fmt.Errorf("invalid slots %q", field)
 	}
 	return [2]int{first, last}, moving, nil
+}
+
+// hasOwnPort reports whether a member's port tells it from all other members that have not failed.
+func (v *View) hasOwnPort(id string) bool {
+	port := v.Members[id].Port
+	for other, m := range v.Members {
+		if other != id && m.Port == port && !m.Failed {
+			return false
+		}
+	}
+	return true
 }
 
 // HasSlots reports whether any member owns a slot.

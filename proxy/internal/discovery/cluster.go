@@ -221,7 +221,7 @@ func (w *clusterWatch) update() {
 }
 
 func (w *clusterWatch) begin(views map[string]*cluster.View) {
-	w.layout.Store(cluster.NewLayout(cluster.NewAddressMap(w.source.cfg.ClusterAddressMap)).Update(views))
+	w.layout.Store(cluster.NewLayout(w.source.addresses).Update(views))
 }
 
 // choose reports whether most seeds belong to one cluster, and then drops the views of the others. A seed

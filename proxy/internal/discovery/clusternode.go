@@ -42,7 +42,7 @@ type clusterLink struct {
 	stateDue time.Time // when to send the next CLUSTER INFO
 
 	// These settings of the node are read once per connection.
-	hostnames    bool // cluster-preferred-endpoint-type is hostname
+	endpoint     endpointType
 	fullCoverage bool // cluster-require-full-coverage is yes
 }
 
@@ -64,7 +64,9 @@ func (l *clusterLink) view(ctx context.Context) (*cluster.View, error) {
 	if !v.HasSlots() {
 		return nil, errors.New("the node knows no master with slots: create the cluster, or add the node to it")
 	}
-	v.Hostnames = l.hostnames
+	if v.Hostnames = l.endpoint.isHostname; l.endpoint.isUnknown {
+		v.Gateway = gateway(l.addr, l.source.cfg.Cluster)
+	}
 	l.checkState(ctx)
 	return v, nil
 }
@@ -87,31 +89,41 @@ func (l *clusterLink) connect(ctx context.Context) (err error) {
 	if l.conn != nil {
 		return nil
 	}
-	cfg := l.source.cfg
-	if l.conn, err = dial.Dial(ctx, l.addr, dial.Options{User: cfg.AuthUser, Password: cfg.AuthPass, TLS: l.source.tls}); err != nil {
+	if l.conn, err = l.source.dialNode(ctx, l.addr); err != nil {
 		return err
-	}
-	if cfg.AuthUser != "" && cfg.AuthPass == "" { // Dial skips AUTH for an empty password
-		if _, err := l.conn.Do(ctx, "AUTH", cfg.AuthUser, ""); err != nil {
-			return err
-		}
 	}
 	// Error replies are ignored. Managed services disable CONFIG, so the preferred kind of address is
 	// taken from CLUSTER SLOTS.
 	slots, _ := l.conn.Do(ctx, "CLUSTER", "SLOTS")
-	l.hostnames = slices.ContainsFunc(slots.Elems, namesHost)
+	l.endpoint = endpointTypeOf(slots)
 	coverage, _ := l.conn.Do(ctx, "CONFIG", "GET", "cluster-require-full-coverage")
 	l.fullCoverage = len(coverage.Elems) == 2 && coverage.Elems[1].Text == "yes"
 	return nil
 }
 
-// namesHost reports whether an entry of CLUSTER SLOTS gives a host name for its master.
-func namesHost(entry resp.Value) bool {
-	if len(entry.Elems) < 3 || len(entry.Elems[2].Elems) == 0 {
-		return false
+// endpointType is a node's cluster-preferred-endpoint-type. The zero value stands for ip.
+type endpointType struct{ isHostname, isUnknown bool }
+
+// endpointTypeOf derives the type from how the reply to CLUSTER SLOTS names the masters.
+func endpointTypeOf(slots resp.Value) (t endpointType) {
+	for _, entry := range slots.Elems {
+		if len(entry.Elems) >= 3 && len(entry.Elems[2].Elems) > 0 {
+			host := entry.Elems[2].Elems[0]
+			t.isUnknown = t.isUnknown || host.Null
+			t.isHostname = t.isHostname || host.Text != "" && net.ParseIP(host.Text) == nil
+		}
 	}
-	host := entry.Elems[2].Elems[0].Text
-	return host != "" && net.ParseIP(host) == nil
+	return t
+}
+
+// gateway returns the host that leads to the nodes of unknown endpoint, given that one of them has answered
+// at addr. It is always that of a seed: a host from the address map may lead to a single node.
+func gateway(addr string, seeds []string) string {
+	hostOf := func(addr string) string {
+		host, _, _ := net.SplitHostPort(addr)
+		return host
+	}
+	return hostOf(seeds[max(0, slices.IndexFunc(seeds, func(seed string) bool { return hostOf(seed) == hostOf(addr) }))])
 }
 
 func (l *clusterLink) close() {

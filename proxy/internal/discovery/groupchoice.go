@@ -9,6 +9,7 @@ import (
 
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/address"
 	"holdfast/proxy/internal/redissentinel"
 )
 
@@ -28,19 +29,20 @@ import (
 //     choice must have a node in common with the group that Redis Sentinel reports.
 type groupChoice struct {
 	configured []string
+	addresses  address.Map
 	watch      *topology.Watch
 	redis      *redissentinel.Follower
 	stranded   evidence
 
 	mu        sync.Mutex
 	reports   map[string]*topology.Topology // latest topology from each reachable configured sentinel
-	chosen    *topology.Topology            // latest topology of the chosen group; nil before the choice
+	chosen    *topology.Topology            // latest topology of the chosen group, as announced; nil before the choice
 	confirmed bool                          // a majority of the configured sentinels has reported the chosen group
 	waited    bool                          // MajorityWait has passed, so a group may be chosen without a majority
 }
 
-func newGroupChoice(configured []string, watch *topology.Watch, redis *redissentinel.Follower) *groupChoice {
-	return &groupChoice{configured: slices.Compact(slices.Sorted(slices.Values(configured))), watch: watch, redis: redis, reports: map[string]*topology.Topology{}}
+func newGroupChoice(configured []string, addresses address.Map, watch *topology.Watch, redis *redissentinel.Follower) *groupChoice {
+	return &groupChoice{configured: slices.Compact(slices.Sorted(slices.Values(configured))), addresses: addresses, watch: watch, redis: redis, reports: map[string]*topology.Topology{}}
 }
 
 // hear records a topology from the sentinel at addr. It returns an error if it belongs to another group
@@ -117,9 +119,9 @@ func (g *groupChoice) publish(t *topology.Topology) {
 	}
 	next.GroupID = cmp.Or(was.GroupID, t.GroupID)
 	if g.chosen == nil || next.GroupID != was.GroupID {
-		g.watch.Replace(&next)
+		g.watch.Replace(g.addresses.Topology(&next))
 	} else {
-		g.watch.Offer(&next)
+		g.watch.Offer(g.addresses.Topology(&next))
 	}
 	g.chosen = &next
 }
@@ -154,7 +156,7 @@ func (g *groupChoice) inherit(k State, name string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	isConfigured := func(addr string) bool { return slices.Contains(g.configured, addr) }
-	if t := k.Topology; t != nil && t.Group == name && slices.ContainsFunc(slices.Concat(k.Sentinels, t.Sentinels), isConfigured) {
+	if t := k.Topology; t != nil && t.Group == name && slices.ContainsFunc(slices.Concat(k.Sentinels, t.Sentinels, g.addresses.Each(t.Sentinels)), isConfigured) {
 		g.confirmed = k.Confirmed
 		g.publish(t)
 	}

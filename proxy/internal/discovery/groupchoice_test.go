@@ -56,7 +56,7 @@ func TestGroupChoice(t *testing.T) {
 
 func choiceAmong(sentinels ...string) *groupChoice {
 	watch := new(topology.Watch)
-	return newGroupChoice(sentinels, watch, redissentinel.NewFollower("g", sentinels, watch, slog.New(slog.DiscardHandler)))
+	return newGroupChoice(sentinels, nil, watch, redissentinel.NewFollower("g", sentinels, nil, watch, slog.New(slog.DiscardHandler)))
 }
 
 func reportOf(text string) *topology.Topology {

@@ -96,6 +96,7 @@ func (w *redisWatcher) poll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.Peers = s.addresses.Each(r.Peers)
 	served, err := s.group.redis.Hear(w.addr, r, asked)
 	switch {
 	case errors.Is(err, redissentinel.ErrRetired):

@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/address"
 	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/redissentinel"
 )
@@ -34,9 +36,11 @@ type Source struct {
 	cfg       *conf.ProxyConfig
 	tls       *tls.Config // nil for plain TCP
 	log       *slog.Logger
+	addresses address.Map
 	watch     *topology.Watch
-	group     *groupChoice  // decides which group to serve, and publishes its topology to the watch field
-	cluster   *clusterWatch // nil unless the back end is a cluster
+	fixed     *topology.Topology // the master and replicas as configured; nil without a fixed master
+	group     *groupChoice       // decides which group to serve, and publishes its topology to the watch field
+	cluster   *clusterWatch      // nil unless the back end is a cluster
 	sentinels sentinelSet
 	strangers protocol.Strangers // addresses at which a member of a different group answered
 	history   failoverCache
@@ -50,9 +54,10 @@ type Source struct {
 // New returns a Source that publishes each new topology to the given Watch. If the configuration names
 // a fixed master, that topology is published immediately.
 func New(cfg *conf.ProxyConfig, tlsConfig *tls.Config, log *slog.Logger, watch *topology.Watch) *Source {
-	redis := redissentinel.NewFollower(cfg.Group, cfg.Sentinels, watch, log)
+	addresses := address.NewMap(cfg.ClusterAddressMap)
+	redis := redissentinel.NewFollower(cfg.Group, cfg.Sentinels, addresses, watch, log)
 	s := &Source{
-		cfg: cfg, tls: tlsConfig, log: log, watch: watch, group: newGroupChoice(cfg.Sentinels, watch, redis),
+		cfg: cfg, tls: tlsConfig, log: log, addresses: addresses, watch: watch, group: newGroupChoice(cfg.Sentinels, addresses, watch, redis),
 		failures: map[string]string{}, leaderless: map[string]string{},
 	}
 	s.sentinels.configure(cfg.Sentinels)
@@ -60,7 +65,8 @@ func New(cfg *conf.ProxyConfig, tlsConfig *tls.Config, log *slog.Logger, watch *
 		s.cluster = newClusterWatch(s)
 	}
 	if cfg.Master != "" {
-		watch.Offer(staticTopology(cfg))
+		s.fixed = staticTopology(cfg)
+		watch.Offer(addresses.Topology(s.fixed))
 	}
 	return s
 }
@@ -237,11 +243,11 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 		if group.has(t) && !group.Topology.Newer(t) {
 			for _, text := range t.Redirects {
 				r, _ := protocol.ParseRedirect(text)
-				resolver.Default.Redirect(r.Host, r.To, r.From)
+				resolver.Default.Redirect(r.Host, cmp.Or(s.addresses[r.To], r.To), r.From)
 			}
 		}
 		if group.has(t) {
-			s.learnSentinels(ctx, addr, t.Sentinels)
+			s.learnSentinels(ctx, addr, s.addresses.Each(t.Sentinels))
 		} else {
 			s.sentinels.heard(addr, nil)
 		}

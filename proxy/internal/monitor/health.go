@@ -85,7 +85,7 @@ func (m *Monitor) shardTrouble(t *topology.Topology) error {
 	}
 	if err := m.source.PollError(t.Master.Addr); err != nil {
 		return fmt.Errorf("the proxy cannot use the master %s (%w): check the node and the network, "+
-			"or set cluster-address-map if the node announces an unreachable address", t.Master.Addr, err)
+			"or set address-map if the node announces an unreachable address", t.Master.Addr, err)
 	}
 	if m.source.ReportsClusterDown(t.Master.Addr) {
 		return fmt.Errorf("the master %s reports that the cluster is down: it needs a majority of the masters, "+

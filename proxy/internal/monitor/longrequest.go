@@ -2,9 +2,7 @@ package monitor
 
 import (
 	"context"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	"holdfast/backend/client"
@@ -27,8 +25,7 @@ type LongRequest struct {
 // WatchLongRequests starts a goroutine that receives reports of long-running requests from the node at
 // addr, for as long as the node is in the group. It does nothing if the node is already watched.
 func (m *Monitor) WatchLongRequests(addr string, controlPort int) {
-	host, _, _ := net.SplitHostPort(addr)
-	control := net.JoinHostPort(host, strconv.Itoa(controlPort))
+	control := m.source.ControlAddr(addr, controlPort)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.watched[addr] == control {

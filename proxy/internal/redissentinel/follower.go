@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/address"
 )
 
 // Follower publishes the topology of a group that Redis Sentinel manages. It is safe for concurrent use.
@@ -21,9 +22,10 @@ import (
 //  2. The node of the group that the sentinels' master now replicates from, as after FAILOVER.
 //  3. The master that the sentinels name.
 type Follower struct {
-	group string
-	watch *topology.Watch
-	log   *slog.Logger
+	group     string
+	addresses address.Map
+	watch     *topology.Watch
+	log       *slog.Logger
 
 	followed atomic.Bool
 
@@ -36,7 +38,7 @@ type Follower struct {
 }
 
 // State is what a Follower has concluded. It is sent to the new process in a reload, so its field names
-// must not change.
+// must not change. It holds the addresses of nodes as they are announced.
 type State struct {
 	Chosen    *Report // nil until the sentinels have named a master
 	Successor string  // the node to which Chosen's master has handed its role; usually empty
@@ -47,9 +49,9 @@ type State struct {
 
 // NewFollower returns a Follower that publishes to watch. Only the configured sentinels count toward a
 // majority.
-func NewFollower(group string, configured []string, watch *topology.Watch, log *slog.Logger) *Follower {
+func NewFollower(group string, configured []string, addresses address.Map, watch *topology.Watch, log *slog.Logger) *Follower {
 	configured = slices.Compact(slices.Sorted(slices.Values(configured)))
-	return &Follower{group: group, watch: watch, log: log, views: views{configured: configured, reports: map[string]view{}}}
+	return &Follower{group: group, addresses: addresses, watch: watch, log: log, views: views{configured: configured, reports: map[string]view{}}}
 }
 
 // Hear records a report that was requested from a sentinel at the given time. It reports whether the
@@ -98,6 +100,14 @@ func (f *Follower) State() *State {
 	return new(f.state)
 }
 
+// Nodes returns the nodes of the group with their announced addresses, or nil if no Redis Sentinel is followed.
+func (f *Follower) Nodes() *topology.Topology {
+	if s := f.State(); s != nil {
+		return &topology.Topology{Master: s.Chosen.Master, Replicas: s.Chosen.Replicas}
+	}
+	return nil
+}
+
 // Inherit continues from the State of the previous process.
 func (f *Follower) Inherit(s State, now time.Time) {
 	f.mu.Lock()
@@ -137,7 +147,7 @@ func (f *Follower) update(now time.Time) {
 	if s.Master.RunID == "" && master == chosen.Master.Addr {
 		s.Master.RunID = chosen.Master.RunID
 	}
-	f.publish(f.topology())
+	f.publish(f.addresses.Topology(f.topology()))
 }
 
 func (f *Follower) topology() *topology.Topology {

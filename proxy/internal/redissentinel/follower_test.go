@@ -60,7 +60,7 @@ func TestFollower(t *testing.T) {
 		"retired":                          {"1a0 2a0 retire 1b9 2b9 a>b", "a stable 1"},
 	} {
 		watch, now := new(topology.Watch), time.Now()
-		f := NewFollower("g", []string{"1", "2", "3"}, watch, slog.New(slog.DiscardHandler))
+		f := NewFollower("g", []string{"1", "2", "3"}, nil, watch, slog.New(slog.DiscardHandler))
 		for step := range strings.FieldsSeq(c.steps) {
 			switch now = now.Add(time.Millisecond); {
 			case step == "wait":

@@ -41,7 +41,7 @@ func (f *Follower) CheckMaster(addr string, term uint32, info string, now time.T
 	if !f.active() {
 		return nil
 	}
-	if addr == f.state.Master.Addr {
+	if addr == f.addresses.ToDial(f.state.Master.Addr) {
 		f.noteInfo(info, now)
 	}
 	switch {
@@ -60,9 +60,9 @@ func (f *Follower) NotePoll(addr, info string, asked time.Time) {
 	defer f.mu.Unlock()
 	switch s := &f.state; {
 	case !f.active() || !asked.After(s.Master.Since):
-	case addr == s.Master.Addr:
+	case addr == f.addresses.ToDial(s.Master.Addr):
 		f.noteInfo(info, asked)
-	case addr == s.Chosen.Master.Addr && infoField(info, "role") == "master" && s.successorIsDown():
+	case addr == f.addresses.ToDial(s.Chosen.Master.Addr) && infoField(info, "role") == "master" && s.successorIsDown():
 		// The sentinels have never stopped naming this node, so they will announce no change.
 		f.log.Warn("the node that took over the master's role is down, and the sentinels' master has the role again", "from", s.Successor, "to", addr)
 		s.Successor = ""

@@ -1,0 +1,35 @@
+package discovery
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	dial "holdfast/backend/client"
+)
+
+// Announced returns the addresses by which the sentinels know the nodes that the proxy dials at addrs.
+func (s *Source) Announced(addrs ...string) (announced []string) {
+	t := cmp.Or(s.fixed, s.group.known().Topology, s.group.redis.Nodes())
+	for _, addr := range addrs {
+		announced = append(announced, s.addresses.Announced(t, addr))
+	}
+	return announced
+}
+
+// ControlAddr returns the address to dial for the control port of the Holdfast node that is dialed at addr.
+func (s *Source) ControlAddr(addr string, port int) string {
+	return s.addresses.OtherPort(s.Announced(addr)[0], strconv.Itoa(port))
+}
+
+// dialNode connects to a node and logs in as the proxy's own user.
+func (s *Source) dialNode(ctx context.Context, addr string) (*dial.Conn, error) {
+	c, err := dial.Dial(ctx, addr, dial.Options{User: s.cfg.AuthUser, Password: s.cfg.AuthPass, TLS: s.tls})
+	if err == nil && s.cfg.AuthUser != "" && s.cfg.AuthPass == "" { // Dial skips AUTH for an empty password
+		if _, err = c.Do(ctx, "AUTH", s.cfg.AuthUser, ""); err != nil {
+			c.Close()
+			return nil, err
+		}
+	}
+	return c, err
+}
