@@ -44,6 +44,7 @@ type Source struct {
 	sentinels sentinelSet
 	strangers protocol.Strangers // addresses at which a member of a different group answered
 	history   failoverCache
+	roles     *roleChecks
 	watchers  sync.WaitGroup // one goroutine per sentinel
 
 	mu         sync.Mutex
@@ -58,7 +59,7 @@ func New(cfg *conf.ProxyConfig, tlsConfig *tls.Config, log *slog.Logger, watch *
 	redis := redissentinel.NewFollower(cfg.Group, cfg.Sentinels, addresses, watch, log)
 	s := &Source{
 		cfg: cfg, tls: tlsConfig, log: log, addresses: addresses, watch: watch, group: newGroupChoice(cfg.Sentinels, addresses, watch, redis),
-		failures: map[string]string{}, leaderless: map[string]string{},
+		failures: map[string]string{}, leaderless: map[string]string{}, roles: newRoleChecks(),
 	}
 	s.sentinels.configure(cfg.Sentinels)
 	if len(cfg.Cluster) > 0 {
@@ -78,6 +79,7 @@ func (s *Source) Run(ctx context.Context, publish func(Map)) {
 		s.cluster.run(ctx, publish)
 		return
 	}
+	defer s.roles.stop()
 	defer s.watchers.Wait()
 	defer time.AfterFunc(MajorityWait, s.group.endWait).Stop()
 	for _, addr := range s.sentinels.addrs() {

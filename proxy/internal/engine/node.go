@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/monitor"
 )
@@ -23,6 +24,8 @@ type node struct {
 	retryAt      uint32              // earliest time to reconnect after a failure; 0 if none
 	failures     int                 // consecutive connection failures
 	dials        dialQueue
+
+	role *discovery.RoleCheck // nil unless the node has been the master as a plain Redis outside a cluster
 
 	health    freshness.Health
 	checkedAt uint32        // when the poller last set the health field, in ms since the proxy started

@@ -24,6 +24,7 @@ type upstreamConn struct {
 	dialSlot        dialSlot
 	messages        messageStream
 	stall           stallState
+	gate            roleGate
 	scripts         sentScripts
 	open            bool   // the handshake is over
 	openedAt        uint32 // when the handshake ended, on the proxy's clock
@@ -131,6 +132,14 @@ func (uc *upstreamConn) fail(why string) {
 func (uc *upstreamConn) Data(_ *netio.Conn, in []byte) int {
 	uc.stall, uc.messages.quiet = stallState{}, false
 	uc.large.recipients = nil
+	if uc.gate.applies(uc.node.role) {
+		return uc.gate.pass(uc, in)
+	}
+	return uc.consume(in)
+}
+
+// consume processes the complete replies in the input, and returns their size.
+func (uc *upstreamConn) consume(in []byte) int {
 	off := 0
 	if uc.large.discarding && uc.upstream != nil {
 		if off = uc.discardReply(in); uc.large.discarding {

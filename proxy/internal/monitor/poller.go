@@ -192,7 +192,7 @@ func (m *Monitor) askReplication(ctx context.Context, node *nodeconn.Conn) (a po
 	defer cancel()
 	began := time.Now()
 	v, err := node.Do(asking, "INFO", "replication")
-	m.source.RedisSentinel().NotePoll(node.Addr, v.Text, began)
+	m.source.NotePoll(node.Addr, v.Text, began)
 	m.nodes.Version.NotePoll(v.Text)
 	a = pollAnswer{freshness.ParseReplication(v.Text), err}
 	a.Addr, a.At, a.RTT = node.Addr, began, time.Since(began)

@@ -69,7 +69,7 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
 		}
 		for _, addr := range m.source.Connected() {
 			o := protocol.Outage{Witness: r.name, Via: addr, RunID: t.Master.RunID, Epoch: t.Epoch,
-				For: time.Since(began), Connects: found.Connects, Reached: eng.source.Announced(found.Reached...)}
+				For: time.Since(began), Connects: found.Connects, Reached: m.source.Announced(found.Reached...)}
 			r.reports.Go(func() { r.report(ctx, o) })
 		}
 	}
