@@ -19,6 +19,7 @@ import (
 //
 //  1. The replica that an elected sentinel has told to become the master. That sentinel needs up to a
 //     second to see the result, whereas the proxy checks the role whenever it connects.
+//     This does not apply to a coordinated failover (Report.Coordinated).
 //  2. The node of the group that the sentinels' master now replicates from, as after FAILOVER.
 //  3. The master that the sentinels name.
 type Follower struct {
@@ -147,10 +148,14 @@ func (f *Follower) update(now time.Time) {
 	if s.Master.RunID == "" && master == chosen.Master.Addr {
 		s.Master.RunID = chosen.Master.RunID
 	}
-	f.publish(f.addresses.Topology(f.topology()))
+	f.publish(f.addresses.Topology(f.topology(now)))
 }
 
-func (f *Follower) topology() *topology.Topology {
+// cutDelay is how long requests wait after a coordinated promotion was announced. The sentinel's order to
+// disconnect the new master's clients is then on its way, and would leave writes without a reply.
+const cutDelay = 100 * time.Millisecond
+
+func (f *Follower) topology(now time.Time) *topology.Topology {
 	s := &f.state
 	t := &topology.Topology{Group: f.group, RedisTerm: s.Term, Phase: topology.Stable, Master: topology.Node{Addr: s.Master.Addr}}
 	switch {
@@ -159,6 +164,8 @@ func (f *Follower) topology() *topology.Topology {
 		if f.failover.masterDown {
 			t.Phase = topology.Failover
 		}
+	case s.Chosen.Coordinated && s.Chosen.Stage == Idle && now.Sub(s.Master.Since) < cutDelay:
+		t.Phase, t.Reason = topology.Switching, "the sentinel is disconnecting the clients of the new master "+s.Master.Addr
 	case s.Master.Unconfirmed:
 		t.Phase, t.Reason = topology.Failover, "the master "+s.Master.Addr+" has restarted, and no sentinel has confirmed since that it is still the master"
 	default:

@@ -13,11 +13,13 @@ import (
 // Sentinels 1 to 3 are configured. The nodes a, b and c form one group, and x another. The steps are:
 //
 //	1a5    sentinel 1 reports the master a in config epoch 5; a suffix adds:
-//	       ! the master is down, E electing, S selecting, Pb promoting b, ~b the replica b is down, #r the run ID r
+//	       ! the master is down, E electing, S selecting, Pb promoting b, ~b the replica b is down, #r the run ID r,
+//	       * the failover is coordinated
 //	1-     sentinel 1 is lost
 //	a#r    a connection to a finds the run ID r
 //	a>b    a connection to a finds that it replicates from b
 //	a=     a poll of a finds that it is a master
+//	a|     a poll of a finds that FAILOVER has paused its writes
 //
 // The result is the master, the phase and the term.
 func TestFollower(t *testing.T) {
@@ -57,6 +59,12 @@ func TestFollower(t *testing.T) {
 		"a restart":                        {"1a0#r 2a0#r a#s 1a0!#r", "a failover 2"},
 		"a restart counts once":            {"1a0#r 2a0#r a#s 1a0#r 2a0#s 1a0#r 1a0#s", "a stable 2"},
 		"a restart while idle":             {"1a0#r 2a0#r 1a0#s 2a0#r a#s", "a stable 2"},
+		"a coordinated election":           {"1a0 2a0 1a0!E*", "a switching 1"},
+		"its candidate has to wait":        {"1a0 2a0 1a0Pb* a>b", "a switching 1"},
+		"until its clients are cut":        {"1a0 2a0 1a0Pb* 1b1*", "b switching 2"},
+		"and no longer":                    {"1a0 2a0 1a0Pb* 1b1* later 1b1*", "b stable 2"},
+		"a master that refuses to yield":   {"1a0 2a0 1a0Pb* a= later 1a0Pb*", "a stable 1"},
+		"one that waits for its replica":   {"1a0 2a0 1a0Pb* a| later 1a0Pb*", "a switching 1"},
 		"retired":                          {"1a0 2a0 retire 1b9 2b9 a>b", "a stable 1"},
 	} {
 		watch, now := new(topology.Watch), time.Now()
@@ -75,6 +83,8 @@ func TestFollower(t *testing.T) {
 				_ = f.CheckMaster(step[:1]+":1", 0, "\nrole:master\r\nrun_id:"+step[2:], now)
 			case step[1] == '=':
 				f.NotePoll(step[:1]+":1", "\nrole:master", now)
+			case step[1] == '|':
+				f.NotePoll(step[:1]+":1", "\nrole:master\r\nmaster_failover_state:waiting-for-sync", now)
 			case step[1] == '>':
 				_ = f.CheckMaster(step[:1]+":1", 0, "\nmaster_link_status:up\r\nmaster_port:1\r\nmaster_host:"+step[2:], now)
 			default:
@@ -92,9 +102,10 @@ func TestFollower(t *testing.T) {
 }
 
 func reportOf(text string) *Report {
+	text, coordinated := strings.CutSuffix(text, "*")
 	text, runID, _ := strings.Cut(text, "#")
 	text, down, _ := strings.Cut(text, "~")
-	r := &Report{ConfigEpoch: uint64(text[1] - '0'), Master: topology.Node{Addr: text[:1] + ":1", RunID: runID, Up: !strings.Contains(text, "!")}}
+	r := &Report{Coordinated: coordinated, ConfigEpoch: uint64(text[1] - '0'), Master: topology.Node{Addr: text[:1] + ":1", RunID: runID, Up: !strings.Contains(text, "!")}}
 	if stage := strings.TrimPrefix(text[2:], "!"); stage != "" {
 		r.Stage, r.Candidate = Stage(strings.Index(" ESP", stage[:1])), stage[1:]+":1"
 	}

@@ -18,6 +18,7 @@ type process struct {
 	FormerRunID string    // the run ID before the last restart, which sentinels report for up to 10 more seconds
 	Since       time.Time // when the proxy chose it; a reply to an earlier query may show it as a replica
 	HasRole     bool      // the server itself has said that it is a master
+	Yields      bool      `json:",omitempty"` // the server has said that it is a replica, or that FAILOVER has paused its writes
 	Unconfirmed bool      // the master has restarted, and no sentinel has named it since
 }
 
@@ -86,6 +87,7 @@ func (s *State) mayFollowHandover(now time.Time) bool {
 func (f *Follower) noteInfo(info string, now time.Time) {
 	isMaster := infoField(info, "role") == "master"
 	f.state.Master.HasRole = f.state.Master.HasRole || isMaster
+	f.state.Master.Yields = infoField(info, "role") == "slave" || infoField(info, "master_failover_state") == "waiting-for-sync"
 	source := net.JoinHostPort(infoField(info, "master_host"), infoField(info, "master_port"))
 	replicates := infoField(info, "master_link_status") == "up" || infoField(info, "master_sync_in_progress") == "1" || infoField(info, "loading") == "1"
 	switch runID := infoField(info, "run_id"); {

@@ -31,7 +31,11 @@ type Report struct {
 	Replicas    []topology.Node
 	Stage       Stage
 	Candidate   string   // address of the replica that is being promoted
-	Peers       []string // addresses of the other sentinels
+	Peers       []string // addresses of the other sentinels, as the proxy dials them
+
+	// Coordinated is set while the sentinel leads a SENTINEL FAILOVER COORDINATED. When it sees the promotion,
+	// it raises the config epoch and disconnects all clients of the old master and of the new one.
+	Coordinated bool `json:",omitempty"`
 }
 
 // Queries lists the SENTINEL subcommands whose replies make a Report. Each takes the group's name. The
@@ -45,7 +49,7 @@ func ParseReport(replies [len(Queries)]resp.Value) (*Report, error) {
 	if err != nil || len(addr) != 2 {
 		return nil, errors.New("its replies to SENTINEL lack the master's address or config-epoch")
 	}
-	r := &Report{ConfigEpoch: epoch, Master: master.node(), Stage: master.stage()}
+	r := &Report{ConfigEpoch: epoch, Master: master.node(), Stage: master.stage(), Coordinated: master.hasFlag("coordinated_failover")}
 	// From the promotion to the end of the failover, the leader's SENTINEL MASTER shows the new epoch
 	// with the old master.
 	if promoted := net.JoinHostPort(addr[0], addr[1]); promoted != r.Master.Addr {

@@ -17,7 +17,7 @@ import (
 //     them is promoted. The exception is a sentinel that has not been elected and considers the master
 //     down while a peer reaches it. That sentinel may itself be isolated.
 //  5. A failover of a healthy master stops counting after stuckAfter, unless its candidate has become
-//     a master.
+//     a master, or the master is handing its role over.
 type views struct {
 	configured []string
 	reports    map[string]view // by the sentinel's address
@@ -117,7 +117,7 @@ func (v *views) chooseGroup(previous *Report) *Report {
 type failover struct {
 	running    bool
 	masterDown bool
-	candidates []string // the replicas that were told to become the master
+	candidates []string // the replicas that were told to become the master, and may serve at once
 }
 
 // failoverOf returns what the sentinels are doing to replace the master of the chosen report. The
@@ -126,14 +126,15 @@ func (v *views) failoverOf(chosen *Report, current process, now time.Time) (f fa
 	all := v.matching(chosen.sameConfig)
 	reached := slices.ContainsFunc(all, func(r view) bool { return r.Master.Up })
 	for _, r := range all {
-		isolated := r.Stage == Electing && !r.Master.Up && reached
-		promoted := r.Candidate == current.Addr && current.HasRole
-		stuck := r.Master.Up && !promoted && now.Sub(r.began) > stuckAfter
+		up := r.Master.Up || r.Coordinated && reached // the order marks the master as down for a moment
+		isolated := r.Stage == Electing && !up && reached
+		advances := r.Candidate == current.Addr && current.HasRole || r.Coordinated && current.Yields
+		stuck := up && !advances && now.Sub(r.began) > stuckAfter
 		if r.Stage == Idle || isolated || stuck {
 			continue
 		}
-		f.running, f.masterDown = true, f.masterDown || !r.Master.Up
-		if r.Stage == Promoting && !slices.Contains(f.candidates, r.Candidate) {
+		f.running, f.masterDown = true, f.masterDown || !up
+		if r.Stage == Promoting && !r.Coordinated && !slices.Contains(f.candidates, r.Candidate) {
 			f.candidates = append(f.candidates, r.Candidate)
 		}
 	}
