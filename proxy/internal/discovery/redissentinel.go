@@ -59,6 +59,7 @@ func (s *Source) followRedis(ctx context.Context, addr string, conn *dial.Conn) 
 		return errHoldfastOnly
 	}
 	w := &redisWatcher{source: s, addr: addr, conn: conn, prompt: make(chan struct{}, 1)}
+	defer s.weighRedis()
 	defer func() { s.group.redis.Lose(addr, time.Now()) }()
 	if err := w.poll(ctx); err != nil {
 		return err
@@ -98,6 +99,7 @@ func (w *redisWatcher) poll(ctx context.Context) error {
 	}
 	r.Peers = s.addresses.Each(r.Peers)
 	served, err := s.group.redis.Hear(w.addr, r, asked)
+	s.weighRedis()
 	switch {
 	case errors.Is(err, redissentinel.ErrRetired):
 		return err

@@ -44,6 +44,7 @@ type Source struct {
 	sentinels sentinelSet
 	strangers protocol.Strangers // addresses at which a member of a different group answered
 	history   failoverCache
+	disowned  evidence // that Redis Sentinels have left the proxy stranded
 	roles     *roleChecks
 	watchers  sync.WaitGroup // one goroutine per sentinel
 

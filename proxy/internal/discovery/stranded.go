@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -18,6 +19,8 @@ import (
 //  2. Most configured sentinels report a serving master in an older topology. All machines were restored
 //     from a backup.
 //  3. Most seeds belong to another cluster, and no node of the proxy's cluster answers.
+//  4. Most configured Redis Sentinels name another master without the evidence that the proxy needs to
+//     follow them, and no sentinel names the proxy's master.
 //
 // The evidence must last for strandedAfter, and a single sentinel that has a leader and reports the proxy's
 // topology refutes it. Otherwise addresses that lead to another group for a while would move the proxy's
@@ -27,6 +30,7 @@ const strandedAfter = 10 * time.Second
 var (
 	errOtherGroup = errors.New("most of the proxy's sentinels report another group than it serves, so its group was rebuilt or its id was reset: restart the proxy")
 	errRolledBack = errors.New("most of the proxy's sentinels report an older topology than it knows, so its group was restored from a backup: restart the proxy")
+	errDisowned   = errors.New("most of the proxy's sentinels name another master than it serves, and no failover has led there: correct them or, if the group was rebuilt, restart the proxy")
 	errRebuilt    = errors.New("most of the proxy's seeds belong to another cluster than it serves, so its cluster was rebuilt: restart the proxy")
 )
 
@@ -64,7 +68,16 @@ func (s *Source) Stranded(reachesMaster func() bool) error {
 	if s.cluster != nil {
 		return s.cluster.stranded.verdict(reachesMaster)
 	}
-	return s.group.stranded.verdict(reachesMaster)
+	return cmp.Or(s.group.stranded.verdict(reachesMaster), s.disowned.verdict(reachesMaster))
+}
+
+// weighRedis updates the evidence after a Redis Sentinel has reported, or has been lost.
+func (s *Source) weighRedis() {
+	if s.group.redis.Disowned() {
+		s.disowned.note(errDisowned, false)
+	} else {
+		s.disowned.note(nil, false)
+	}
 }
 
 // weigh updates the evidence after a sentinel has reported latest, or has been lost (nil). The caller holds

@@ -46,10 +46,11 @@ type State struct {
 	Master    process
 	Term      uint32 // see topology.Topology.RedisTerm
 	Restart   restart
+
+	Provisional bool `json:",omitempty"` // no majority of the configured sentinels has reported the group yet
 }
 
-// NewFollower returns a Follower that publishes to watch. Only the configured sentinels count toward a
-// majority.
+// NewFollower returns a Follower that publishes to watch.
 func NewFollower(group string, configured []string, addresses address.Map, watch *topology.Watch, log *slog.Logger) *Follower {
 	configured = slices.Compact(slices.Sorted(slices.Values(configured)))
 	return &Follower{group: group, addresses: addresses, watch: watch, log: log, views: views{configured: configured, reports: map[string]view{}}}
@@ -70,7 +71,8 @@ func (f *Follower) Hear(sentinel string, r *Report, asked time.Time) (served boo
 	f.update(asked)
 	chosen := f.state.Chosen
 	if chosen != nil && !chosen.sameGroup(r) {
-		return false, fmt.Errorf("its group %q, with the master %s, has no node in common with the group that the proxy serves", f.group, r.Master.Addr)
+		return false, fmt.Errorf("its group %q, with the master %s, has no node in common with the group that the proxy serves: "+
+			"correct the sentinel or, if the group was rebuilt, restart the proxy", f.group, r.Master.Addr)
 	}
 	return chosen != nil, nil
 }
@@ -101,6 +103,18 @@ func (f *Follower) State() *State {
 	return new(f.state)
 }
 
+// Disowned reports whether most configured sentinels name a master that the proxy does not follow, and no
+// sentinel names the one that it has chosen.
+func (f *Follower) Disowned() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.active() {
+		return false
+	}
+	namesOther := func(r *Report) bool { return r.Master.Addr != f.state.Chosen.Master.Addr }
+	return f.views.majority(namesOther) && len(f.views.matching(namesOther)) == len(f.views.reports)
+}
+
 // Nodes returns the nodes of the group with their announced addresses, or nil if no Redis Sentinel is followed.
 func (f *Follower) Nodes() *topology.Topology {
 	if s := f.State(); s != nil {
@@ -128,10 +142,12 @@ func (f *Follower) active() bool { return !f.retired && f.state.Chosen != nil }
 // update chooses the master, and publishes the topology if it has changed.
 func (f *Follower) update(now time.Time) {
 	s := &f.state
-	chosen := f.views.choose(s.Chosen)
+	provisional := s.Chosen == nil || s.Provisional
+	chosen := f.views.choose(s.Chosen, provisional)
 	if f.retired || chosen == nil {
 		return
 	}
+	s.Provisional = provisional && !f.views.majority(chosen.sameGroup)
 	if s.Chosen == nil || !chosen.sameConfig(s.Chosen) {
 		s.Successor = ""
 		f.log.Info("following Redis Sentinel", "master", chosen.Master.Addr, "config-epoch", chosen.ConfigEpoch)

@@ -1,6 +1,7 @@
 package redissentinel
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -9,10 +10,12 @@ import (
 // views holds the latest report of each connected sentinel, and decides which of them counts. The rules:
 //
 //  1. The group is the one that a majority of the configured sentinels report. If there is no majority
-//     shortly after the start, it is that of the sentinels that answer, provided that they agree.
-//  2. Within the group, the highest config epoch wins.
-//  3. Without a higher epoch, only a majority of the configured sentinels can change the master or lower
-//     the epoch. SENTINEL REMOVE and MONITOR do both.
+//     shortly after the start, it is provisionally that of the sentinels that answer, provided that they agree.
+//  2. Within the group, the highest config epoch wins, if there is evidence that it comes from a failover
+//     of this group (view.succeeds).
+//  3. Any other change of the master needs a majority (views.overrule). SENTINEL REMOVE and MONITOR make
+//     such a change. A group with no node in common also needs a second witness, and is ignored while any
+//     sentinel reaches the proxy's master. Silence is no evidence, so a restart of the proxy may be needed.
 //  4. A failover counts from its first stage, so that the last writes reach the replicas before one of
 //     them is promoted. The exception is a sentinel that has not been elected and considers the master
 //     down while a peer reaches it. That sentinel may itself be isolated.
@@ -26,7 +29,8 @@ type views struct {
 
 type view struct {
 	*Report
-	began time.Time // when the sentinel first reported its current failover
+	began  time.Time // when the sentinel first reported its current failover
+	former *Report   // its last report of another configuration on this connection; may be nil
 }
 
 // stuckAfter is well above the second or two that a promotion takes, and well below the default
@@ -34,10 +38,25 @@ type view struct {
 const stuckAfter = 5 * time.Second
 
 func (v *views) add(sentinel string, r *Report, now time.Time) {
-	if old, ok := v.reports[sentinel]; ok && old.Stage != Idle && old.ConfigEpoch == r.ConfigEpoch {
-		now = old.began
+	next := view{Report: r, began: now}
+	if old, ok := v.reports[sentinel]; ok {
+		if old.Stage != Idle && old.ConfigEpoch == r.ConfigEpoch {
+			next.began = old.began
+		}
+		if next.former = old.former; !old.sameConfig(r) {
+			next.former = old.Report
+		}
 	}
-	v.reports[sentinel] = view{r, now}
+	v.reports[sentinel] = next
+}
+
+// succeeds reports whether r shows a failover of the configuration in base. A higher epoch does not prove
+// that, because a sentinel with a wrong or foreign file can have any epoch. The sentinel must have reported
+// base before, or else name one of its nodes and know its sentinels. Among three or more sentinels, any two
+// have a peer in common.
+func (r view) succeeds(base *Report) bool {
+	isMember := len(base.Peers) < 2 || slices.ContainsFunc(r.Peers, func(addr string) bool { return slices.Contains(base.Peers, addr) })
+	return r.ConfigEpoch > base.ConfigEpoch && (r.former != nil && r.former.sameConfig(base) || isMember && base.lists(r.Master.Addr))
 }
 
 // matching returns the reports that satisfy a condition, ordered by the sentinels' addresses.
@@ -50,15 +69,27 @@ func (v *views) matching(match func(*Report) bool) (all []view) {
 	return all
 }
 
-// majority reports whether more than half of the configured sentinels have a matching report.
-func (v *views) majority(match func(*Report) bool) bool {
-	votes := 0
-	for _, addr := range v.configured {
+// votes counts the given sentinels that have a matching report.
+func (v *views) votes(sentinels []string, match func(*Report) bool) (n int) {
+	for _, addr := range sentinels {
 		if r, ok := v.reports[addr]; ok && match(r.Report) {
-			votes++
+			n++
 		}
 	}
-	return votes > len(v.configured)/2
+	return n
+}
+
+// majority reports whether more than half of the configured sentinels have a matching report.
+func (v *views) majority(match func(*Report) bool) bool {
+	return v.votes(v.configured, match) > len(v.configured)/2
+}
+
+// overrule reports whether enough sentinels have a matching report to set previous aside. One configured
+// address is no majority of a group with several sentinels. The configured and the announced addresses are
+// counted separately, because a sentinel may be followed at one of each.
+func (v *views) overrule(previous *Report, match func(*Report) bool) bool {
+	return v.majority(match) && (len(v.configured) > 1 || len(previous.Peers) == 0) ||
+		v.votes(previous.Peers, match) > (len(previous.Peers)+1)/2
 }
 
 func (r *Report) sameConfig(other *Report) bool {
@@ -66,32 +97,29 @@ func (r *Report) sameConfig(other *Report) bool {
 }
 
 // choose returns the report to follow. The previous choice and the result are nil until a group is chosen.
-func (v *views) choose(previous *Report) *Report {
-	previous = v.chooseGroup(previous)
+func (v *views) choose(previous *Report, provisional bool) *Report {
+	previous = v.chooseGroup(previous, provisional)
 	if previous == nil {
 		return nil
 	}
-	var best *Report
-	for _, r := range v.matching(previous.sameGroup) {
-		valid := r.ConfigEpoch > previous.ConfigEpoch || r.sameConfig(previous) || v.majority(r.sameConfig)
-		if valid && (best == nil || v.isBetter(r.Report, best)) {
-			best = r.Report
-		}
-	}
-	if best == nil {
-		return previous
-	}
-	return best
+	group := v.matching(previous.sameGroup)
+	base := cmp.Or(
+		best(group, func(r view) bool { return v.overrule(previous, r.sameConfig) }),
+		best(group, func(r view) bool { return r.sameConfig(previous) }),
+		best(group, func(r view) bool { return r.Master.Addr == previous.Master.Addr && v.majority(r.sameConfig) }), // only the epoch was reset
+		previous)
+	return cmp.Or(best(group, func(r view) bool { return r.succeeds(base) }), base)
 }
 
-func (v *views) isBetter(r, than *Report) bool {
-	switch {
-	case r.ConfigEpoch != than.ConfigEpoch:
-		return r.ConfigEpoch > than.ConfigEpoch
-	case !r.sameConfig(than):
-		return v.majority(r.sameConfig)
+// best returns the eligible report with the highest epoch, or nil. Of equal ones it takes the most complete:
+// a sentinel that has just started, or is isolated, sees fewer nodes and peers.
+func best(all []view, eligible func(view) bool) (b *Report) {
+	for _, r := range all {
+		if eligible(r) && (b == nil || cmp.Or(cmp.Compare(r.ConfigEpoch, b.ConfigEpoch), r.countUp()-b.countUp(), len(r.Peers)-len(b.Peers)) > 0) {
+			b = r.Report
+		}
 	}
-	return r.countUp() > than.countUp() // a sentinel that has just started, or is isolated, sees fewer nodes
+	return b
 }
 
 func (r *Report) countUp() (up int) {
@@ -104,9 +132,14 @@ func (r *Report) countUp() (up int) {
 }
 
 // chooseGroup returns previous, or a report of another group that has to be followed instead.
-func (v *views) chooseGroup(previous *Report) *Report {
+func (v *views) chooseGroup(previous *Report, provisional bool) *Report {
+	upholds := func(r *Report) bool { return previous.sameGroup(r) && r.Master.Up }
 	for _, r := range v.matching(func(r *Report) bool { return previous == nil || !previous.sameGroup(r) }) {
-		if v.majority(r.sameGroup) || previous == nil && v.waited && len(v.matching(r.sameGroup)) == len(v.reports) {
+		witnesses := len(v.matching(r.sameGroup))
+		switch {
+		case previous == nil && v.waited && witnesses == len(v.reports),
+			provisional && v.majority(r.sameGroup),
+			!provisional && witnesses > 1 && v.overrule(previous, r.sameGroup) && len(v.matching(upholds)) == 0:
 			return r.Report
 		}
 	}
