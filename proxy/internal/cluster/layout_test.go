@@ -216,6 +216,25 @@ func TestLayoutIgnoresOutdatedOwnAddress(t *testing.T) {
 	}
 }
 
+func TestResetMasterHasLeft(t *testing.T) {
+	const a, b = "a master - 2 0-9", "b master - 1 10-16383"
+	for view, want := range map[string]bool{
+		a + ";" + b:                      false,
+		"r master - 3 0-9;" + b:          false,
+		"a master - 2 0-16383":           true,
+		"a master - 2 0; x master - 3 1": true,
+	} {
+		for _, v := range viewsOf(t, view) {
+			if got := v.HasLeft(viewsOf(t, a+";"+b, b+";"+a)); got != want {
+				t.Errorf("%s: got %v", view, got)
+			}
+			if v.HasLeft(viewsOf(t, view, "e master - 0")) {
+				t.Errorf("%s has left a cluster in which it alone has slots", view)
+			}
+		}
+	}
+}
+
 func TestParseNodesRejectsDamage(t *testing.T) {
 	const line = "a a:1@2 myself,master - 0 0 1 connected "
 	for _, text := range []string{"", "OK", line + "16384", line + "-1", line + "5-4", line + "[", strings.Replace(line, "myself,", "", 1)} {

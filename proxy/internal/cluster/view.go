@@ -140,6 +140,21 @@ func (v *View) SameCluster(other *View) bool {
 	return false
 }
 
+// HasLeft reports whether the node behind v knows none of the other owners of slots among the given views. After
+// CLUSTER RESET it keeps its ID and its epoch, so as a cluster of its own it could outbid them for their slots.
+func (v *View) HasLeft(views map[string]*View) (left bool) {
+	for _, other := range views {
+		if other.Self == v.Self || len(other.Members[other.Self].Slots) == 0 {
+			continue
+		}
+		if _, known := v.Members[other.Self]; known {
+			return false
+		}
+		left = true
+	}
+	return left
+}
+
 // Majority returns a view of the cluster that more than half of the given number of voters have reported,
 // or nil.
 func Majority(views map[string]*View, voters int) *View {

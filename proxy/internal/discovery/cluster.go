@@ -180,7 +180,7 @@ func (w *clusterWatch) poll(ctx context.Context, n *clusterNode) {
 // take records the result of a poll.
 func (w *clusterWatch) take(a clusterAnswer) {
 	n, log := a.node, w.source.log
-	if l := w.layout.Load(); a.err == nil && l != nil && !l.View().SameCluster(a.view) {
+	if l := w.layout.Load(); a.err == nil && l != nil && (!l.View().SameCluster(a.view) || a.view.HasLeft(w.views)) {
 		a.view, a.err = nil, errOtherCluster
 	}
 	if a.err == nil {
