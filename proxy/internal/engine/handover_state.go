@@ -257,6 +257,7 @@ func (u *upstream) adoptConn(nc *netio.Conn, s *reload.Upstream) netio.Session {
 	if uc.native {
 		uc.learnNode(from.Hello)
 	}
+	uc.startRoleCheck()
 	u.conn, u.queue.answered = uc, from.Answered
 	uc.startKeepAlive()
 	if s.Blocked != nil {

@@ -350,9 +350,7 @@ func takeHello(uc *upstreamConn, v resp.Value) string {
 		if !uc.native && !isAuthError(v) {
 			uc.node.native = false
 		}
-		if !uc.node.native && uc.upstream.leadsToMaster() {
-			uc.node.role = uc.shard.loop.engine.source.RoleCheck(uc.addr)
-		}
+		uc.startRoleCheck()
 		return ""
 	}
 	uc.learnNode(hello)

@@ -17,6 +17,14 @@ type roleGate struct {
 	asking    bool // a check is pending
 }
 
+// startRoleCheck gives the node a RoleCheck if it needs one. Holdfast nodes and cluster nodes refuse the
+// proxy's writes as replicas, whatever their settings.
+func (uc *upstreamConn) startRoleCheck() {
+	if u := uc.upstream; u.leadsToMaster() && !uc.node.native && u.loop.cluster == nil {
+		uc.node.role = u.loop.engine.source.RoleCheck(uc.addr)
+	}
+}
+
 // applies reports whether the input must go through pass.
 func (g *roleGate) applies(check *discovery.RoleCheck) bool {
 	return check.Needed() || *g != roleGate{}
