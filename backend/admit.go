@@ -117,6 +117,9 @@ func (s *session) routing(h *handler, c *command.Command) string {
 	if (s.native && (mayReplicate(c) || asksMaster(c) || st.Managed && changesSetup(c)) || s.strongReads && h.needsReadIndex()) && (st.Kind != role.Master || !st.Serving || s.node.gate.lease.over) {
 		return readOnlyText
 	}
+	if s.native && st.Kind == role.Replica && c.Has(command.Write) { // even a writable one: the proxy takes it for the master
+		return readOnlyText
+	}
 	text := s.node.routing(c)
 	if text == "" && !c.Has(command.Stale) && s.refusesReads() {
 		return unfitText
