@@ -167,7 +167,7 @@ func (c *client) resume() {
 		c.router.advance()
 	}
 	if c.completion != nil {
-		c.completeExec()
+		c.tx.complete()
 	}
 	c.closeIfDone()
 	if c.closed || !c.stalled {

@@ -80,7 +80,7 @@ const (
 
 // detourSlot returns the slot of a request that follows redirects by a detour, and noSlot for any other.
 func detourSlot(e *entry, request []byte) int {
-	if e.client == nil || e.kind != kindBlocking && (e.cmd != watchCommand || e.kind != kindRead || e.client.tx.watching) {
+	if e.client == nil || e.kind != kindBlocking && (e.cmd != watchCommand || e.kind != kindRead || !e.client.tx.watchPending) {
 		return noSlot
 	}
 	return slotOf(e.cmd, argumentsOf(request))

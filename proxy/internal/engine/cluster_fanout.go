@@ -195,9 +195,10 @@ func (f *fanout) resume(reply []byte) {
 	c.loop.wake(c)
 }
 
-// standaloneInMulti returns the callback that makes one master's reply inside a transaction look like that
+// standaloneReply returns the callback that makes one master's reply inside a transaction look like that
 // of a standalone server, as fanOut does outside one. It returns nil if the request needs none.
-func standaloneInMulti(c *client, cmd *command.Command, args [][]byte, frame []byte) func([]byte) ([]byte, bool) {
+func (t *transaction) standaloneReply(cmd *command.Command, args [][]byte, frame []byte) func([]byte) ([]byte, bool) {
+	c := t.client
 	if c.router == nil {
 		return nil
 	}

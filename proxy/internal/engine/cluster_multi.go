@@ -4,12 +4,11 @@ import (
 	"bytes"
 
 	"holdfast/backend/command"
-	"holdfast/backend/netio/bufpool"
 	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/route"
 )
 
-// clusterTransaction serves a client's MULTI and WATCH in a cluster, by these rules:
+// In a cluster, MULTI and WATCH follow these rules:
 //
 //  1. The first key, watched keys included, fixes the slot. A command for another slot is refused.
 //  2. Without WATCH, the block from MULTI to EXEC is routed like one request. A redirect aborts all of it,
@@ -18,7 +17,6 @@ import (
 //     answers nil, and the application repeats the transaction as it does after any conflict.
 //  4. A node does not notice when a watched key is created on another shard. So the block names every
 //     watched key, if need be in an EXISTS, and is refused unless the node still serves them all.
-type clusterTransaction struct{ *client }
 
 // slotPin is the part of a transaction's state that only a cluster needs.
 type slotPin struct {
@@ -59,7 +57,7 @@ var errCrossSlotTransaction = appendError("CROSSSLOT Keys in request don't hash 
 	"including the watched ones, the same hash tag, as in {user1}:a and {user1}:b")
 
 // admit returns the error for a command that cannot join the transaction, or nil.
-func (t clusterTransaction) admit(cmd *command.Command, args [][]byte) []byte {
+func (t *transaction) admit(cmd *command.Command, args [][]byte) []byte {
 	if cmd == nil {
 		return nil
 	}
@@ -68,12 +66,12 @@ func (t clusterTransaction) admit(cmd *command.Command, args [][]byte) []byte {
 	}
 	switch slot := slotOf(cmd, args); {
 	case route.ClassOf(cmd) == route.Subscribe: // the proxy executes it after EXEC
-	case cmd == selectCommand && string(args[1]) != itoa(t.upstreams.key.db):
+	case cmd == selectCommand && string(args[1]) != itoa(t.client.upstreams.key.db):
 		return appendError(cluster.NotInMulti(cmd))
-	case !t.tx.pin.accepts(slot):
+	case !t.pin.accepts(slot):
 		return errCrossSlotTransaction
 	case slot != noSlot:
-		t.tx.pin.slot, t.tx.pin.pinned = slot, true
+		t.pin.slot, t.pin.pinned = slot, true
 	}
 	return nil
 }
@@ -85,48 +83,28 @@ func objectsToSlot(reply []byte) bool {
 	return redirected || bytes.HasPrefix(reply, []byte("-CROSSSLOT "))
 }
 
-// transactionPool returns the upstreams to the shard that would run the client's transaction.
-func transactionPool(c *client) *upstreamPool {
-	switch v := c.loop.cluster; {
+// pool returns the upstreams to the shard that would run the transaction.
+func (t *transaction) pool() *upstreamPool {
+	switch c, v := t.client, t.client.loop.cluster; {
 	case v == nil:
 		return c.pinnedPool()
-	case c.tx.pin.pinned:
-		return c.upstreams.to(v.ownerOrAny(c.tx.pin.slot))
+	case t.pin.pinned:
+		return c.upstreams.to(v.ownerOrAny(t.pin.slot))
 	default:
 		return c.upstreams.to(v.reachableShard())
 	}
 }
 
-// exec sends the transaction. It returns false if the request has to wait.
-func (t clusterTransaction) exec() bool {
-	if t.tx.watching {
+// execInCluster sends the transaction. It returns false if the request has to wait.
+func (t *transaction) execInCluster() bool {
+	switch r := t.client.router; {
+	case t.watching:
 		return t.execWatched()
+	case t.pin.pinned && r.admits(t.pin.slot), !t.pin.pinned && r.barrier():
+		t.send(nil)
+		return true
 	}
-	q := routedRequest{cmd: execCommand, slot: t.tx.pin.slot, replies: int32(t.tx.frameCount) + 2, keys: t.tx.keys, read: !t.tx.writes}
-	if !t.tx.pin.pinned {
-		q.shard = t.loop.cluster.reachableShard()
-	}
-	if q.shard != nil && !t.router.barrier() || q.shard == nil && !t.router.admits(q.slot) {
-		return false
-	}
-	q.muted = t.muted()
-	if len(t.tx.parts) > 0 {
-		x := &extra{}
-		t.awaitExec(x, q.muted)
-		q.onReply = x.rewrite
-	}
-	q.frame = t.tx.block(t.loop.scratch)
-	t.router.send(q)
-	t.end(q.frame)
-	return true
-}
-
-// end resets the transaction after its block has been queued.
-func (t clusterTransaction) end(block []byte) {
-	t.loop.scratch = emptied(block)
-	bufpool.Put(t.tx.frames)
-	t.tx = transaction{}
-	t.giveBackDedicated()
+	return false
 }
 
 // rewrite returns the reply as x.onReply leaves it.

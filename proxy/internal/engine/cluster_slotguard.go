@@ -19,8 +19,8 @@ var (
 func init() { handleInCluster(forwardGuarded, msetexCommand.Full) }
 
 // slotGuardFor returns the EXISTS that has to precede a request in its transaction, or nil if it needs none.
-func slotGuardFor(c *client, cmd *command.Command, args [][]byte) []byte {
-	if cmd != msetexCommand || c.router == nil || c.loop.server.name == "redis" || slotOf(cmd, args) < 0 {
+func (t *transaction) slotGuardFor(cmd *command.Command, args [][]byte) []byte {
+	if c := t.client; cmd != msetexCommand || c.router == nil || c.loop.server.name == "redis" || slotOf(cmd, args) < 0 {
 		return nil
 	}
 	var keys [][]byte
@@ -30,7 +30,7 @@ func slotGuardFor(c *client, cmd *command.Command, args [][]byte) []byte {
 
 // forwardGuarded is the clusterHandler of MSETEX.
 func forwardGuarded(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
-	r, slot, guard := c.router, slotOf(cmd, args), slotGuardFor(c, cmd, args)
+	r, slot, guard := c.router, slotOf(cmd, args), c.tx.slotGuardFor(cmd, args)
 	if guard == nil {
 		return r.forward(cmd, args, frame)
 	}

@@ -119,7 +119,7 @@ func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, fram
 	case route.ToProxy:
 		return c.serve(cmd, args)
 	case route.ToTransaction:
-		return c.queue(cmd, args, frame)
+		return c.tx.queue(cmd, args, frame)
 	case route.Unsupported:
 		return c.reply(notThroughProxy(cmd))
 	}
@@ -156,7 +156,7 @@ func (c *client) screen(pool *upstreamPool, cmd *command.Command, k route.Class,
 func screenLogin(c *client, cmd *command.Command, args [][]byte, local bool) (pass, done bool) {
 	if !c.access.authenticated && !(cmd != nil && cmd.Has(command.NoAuth)) {
 		if cmd != nil && !cmd.ArityOK(len(args)) {
-			return false, reject(c, cmd, wrongArity(cmd))
+			return false, c.tx.reject(cmd, wrongArity(cmd))
 		}
 		if in, known := c.access.mayEnter(local); !in {
 			return false, known && demandLogin(c)

@@ -48,7 +48,7 @@ const maxDryRunBytes = 1 << 20
 // connection, on which nothing is executed. The callback answer receives the master's reply, or nil on
 // failure, and returns the reply for the client.
 func (c *client) checkQueueing(cmd *command.Command, frame []byte, answer func(frame []byte) []byte) bool {
-	u := transactionPool(c).dryRunUpstream()
+	u := c.tx.pool().dryRunUpstream()
 	if c.pendingOutside(u) {
 		return false
 	}

@@ -247,7 +247,7 @@ func replayTransaction(c *client, requests []byte) {
 			return
 		}
 		cmd := command.Find(args)
-		c.add(cmd, route.ClassOfRequest(cmd, args), args, requests[:n])
+		c.tx.add(cmd, route.ClassOfRequest(cmd, args), args, requests[:n])
 		requests = requests[n:]
 	}
 }

@@ -94,7 +94,7 @@ func (r *router) restore(s *reload.Slots) {
 		if n == 0 || err != nil {
 			return
 		}
-		if (clusterTransaction{c}).admit(command.Find(args), args) != nil {
+		if c.tx.admit(command.Find(args), args) != nil {
 			c.tx.abort()
 		}
 		frames = frames[n:]

@@ -137,21 +137,21 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	c.lastCommand = command.Named(s.LastCommand)
 	c.access.authenticated, c.requests.Unauthenticated = s.Authenticated, !s.Authenticated
 	c.moveTo(c.loop.upstreamsFor(eng.keyOf(s.Key, stripe)))
-	c.tx.restore(s)
+	c.tx.restore(s, c)
 	c.router.restore(s.Slots)
 	eng.clients.Add(1)
 	l.clients[c.id] = c
 	return c
 }
 
-func (t *transaction) restore(s *reload.Client) {
+func (t *transaction) restore(s *reload.Client, c *client) {
 	if m := s.Transaction; m != nil {
 		*t = transaction{
 			inMulti: true, checkedByMaster: m.CheckedByMaster, aborted: m.Aborted, writes: m.Writes,
 			commands: m.Commands, bytes: m.Bytes, frames: m.Frames, frameCount: m.FrameCount, keys: freshness.AnyKey,
 		}
 	}
-	t.watching, t.watchLost, t.watchedKeys = s.Watching, s.WatchLost, s.WatchedKeys
+	t.client, t.watching, t.watchLost, t.watchedKeys = c, s.Watching, s.WatchLost, s.WatchedKeys
 }
 
 // adopt registers a client of the previous process as a subscriber to the named channel or pattern on

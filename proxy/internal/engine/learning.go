@@ -56,16 +56,16 @@ func (n *learner) describe(c *client, args [][]byte) (cmd *command.Command, pass
 		}
 		c.undescribed = nil
 		n.loop.stats.Unavailable++
-		return nil, false, reject(c, nil, u.refusal)
+		return nil, false, c.tx.reject(nil, u.refusal)
 	}
 	if in, known := c.access.mayEnter(false); !in {
 		return nil, false, known && demandLogin(c)
 	}
 	switch by := n.askerFor(c.upstreams); {
 	case is(args[0], "himport"):
-		return nil, false, reject(c, nil, errHimport)
+		return nil, false, c.tx.reject(nil, errHimport)
 	case by == nil && eng.sharded:
-		return nil, false, reject(c, nil, errNotDescribed)
+		return nil, false, c.tx.reject(nil, errNotDescribed)
 	case by == nil:
 		return nil, true, false
 	case c.pending == 0:

@@ -15,6 +15,8 @@ import (
 // master as one block at EXEC, so no transaction is ever left open on a shared connection. Only WATCH
 // needs a dedicated connection, because the node tracks watched keys per connection.
 type transaction struct {
+	client *client
+
 	commands   int        // number of commands queued since MULTI
 	bytes      int        // total bytes of the commands queued since MULTI
 	frames     []byte     // the RESP-encoded commands to send to the master at EXEC
@@ -53,21 +55,27 @@ func (t *transaction) abort() {
 // reject sends an error reply for a command that the proxy refuses to execute. As in Redis, an open
 // transaction then fails at EXEC. If the rejected command is EXEC itself, the transaction is
 // discarded.
-func reject(c *client, cmd *command.Command, reply []byte) bool {
+func (t *transaction) reject(cmd *command.Command, reply []byte) bool {
+	c := t.client
 	if cmd != execCommand {
-		c.tx.abort()
+		t.abort()
 		return c.reply(reply)
 	}
-	c.endWatch()
-	c.tx = transaction{}
+	t.end()
 	if reason, ok := bytes.CutPrefix(reply, []byte("-ERR ")); ok {
 		reply = append([]byte(abortedBecause), reason...)
 	}
 	return c.reply(reply)
 }
 
-func (c *client) multiBegin([][]byte) bool {
-	if c.tx.inMulti {
+// onTransaction adapts a method of transaction to the signature used in the handlers table.
+func onTransaction(run func(*transaction, [][]byte) bool) func(*client, [][]byte) bool {
+	return func(c *client, args [][]byte) bool { return run(&c.tx, args) }
+}
+
+func (t *transaction) begin([][]byte) bool {
+	c := t.client
+	if t.inMulti {
 		return c.reply(appendError("ERR MULTI calls can not be nested"))
 	}
 	if free, known := c.access.mayDoEverything(false); !known {
@@ -75,24 +83,25 @@ func (c *client) multiBegin([][]byte) bool {
 	} else if !free {
 		return c.beginCheckedMulti()
 	}
-	c.tx.inMulti = true
+	t.inMulti = true
 	return c.reply(ok)
 }
 
 // queue buffers a command that the client sent after MULTI, to be executed at EXEC.
-func (c *client) queue(cmd *command.Command, args [][]byte, frame []byte) bool {
-	refusal := c.tx.whyNotQueued(cmd, args, len(frame), int(c.loop.engine.settings.Current().ClientQueryBufferMax))
+func (t *transaction) queue(cmd *command.Command, args [][]byte, frame []byte) bool {
+	c := t.client
+	refusal := t.whyNotQueued(cmd, args, len(frame), int(c.loop.engine.settings.Current().ClientQueryBufferMax))
 	if refusal == nil && c.router != nil {
-		refusal = clusterTransaction{c}.admit(cmd, args)
+		refusal = t.admit(cmd, args)
 	}
-	checked := c.tx.checkedByMaster || transactionPool(c).shard.mayRejectCommands()
+	checked := t.checkedByMaster || t.pool().shard.mayRejectCommands()
 	if checked {
 		tried := c.checkQueueing(cmd, frame, func(frame []byte) []byte {
 			if c.router != nil && objectsToSlot(frame) {
 				frame = queuedReply
 			}
 			if frame == nil || frame[0] == '-' {
-				c.tx.abort()
+				t.abort()
 			} else if refusal != nil {
 				return refusal
 			}
@@ -103,18 +112,18 @@ func (c *client) queue(cmd *command.Command, args [][]byte, frame []byte) bool {
 		}
 	}
 	if refusal != nil {
-		c.tx.abort()
+		t.abort()
 		return checked || c.reply(refusal)
 	}
-	k, before := route.ClassOfRequest(cmd, args), len(c.tx.frames)
-	c.add(cmd, k, args, frame)
-	c.tx.keepForReplay(before, frame)
-	if k := c.pinnedPool().keysOf(cmd, args); c.tx.keys == freshness.NoKeys && k != freshness.SeveralKeys {
-		c.tx.keys = k
-	} else if k != freshness.NoKeys && k != c.tx.keys {
-		c.tx.keys = freshness.AnyKey
+	k, before := route.ClassOfRequest(cmd, args), len(t.frames)
+	t.add(cmd, k, args, frame)
+	t.keepForReplay(before, frame)
+	if k := c.pinnedPool().keysOf(cmd, args); t.keys == freshness.NoKeys && k != freshness.SeveralKeys {
+		t.keys = k
+	} else if k != freshness.NoKeys && k != t.keys {
+		t.keys = freshness.AnyKey
 	}
-	c.tx.writes = c.tx.writes || !k.Repeatable()
+	t.writes = t.writes || !k.Repeatable()
 	return checked || c.reply(queuedReply)
 }
 
@@ -136,29 +145,29 @@ func (t *transaction) whyNotQueued(cmd *command.Command, args [][]byte, size, li
 	return nil
 }
 
-func (c *client) exec([][]byte) bool {
+func (t *transaction) exec([][]byte) bool {
+	c := t.client
 	switch {
-	case !c.tx.inMulti:
+	case !t.inMulti:
 		return c.reply(appendError("ERR EXEC without MULTI"))
 	case c.current != nil && c.current.dryRun: // wait: the master is still validating the commands sent after MULTI and may reject one
 		return false
-	case c.tx.aborted:
-		return c.execAborted()
-	case c.tx.watchLost:
-		c.endWatch()
-		c.tx = transaction{}
+	case t.aborted:
+		return t.execAborted()
+	case t.watchLost:
+		t.end()
 		return c.reply(resp.AppendNullArray(nil, c.proto()))
-	case c.tx.commands == 0 && !c.tx.watching:
-		c.tx = transaction{}
+	case t.commands == 0 && !t.watching:
+		t.end()
 		return c.reply([]byte("*0\r\n"))
 	case c.router != nil:
-		return clusterTransaction{c}.exec()
+		return t.execInCluster()
 	}
-	if c.tx.changesConnection {
+	if t.changesConnection {
 		if c.pendingOutside(c.dedicated) {
 			return false
 		} else if !c.claim() {
-			c.tx = transaction{}
+			t.end()
 			return true
 		}
 		c.dedicated.takesMessages()
@@ -171,48 +180,85 @@ func (c *client) exec([][]byte) bool {
 		return false
 	}
 	if ok, expired := c.fitsHold(u); expired {
-		c.endWatch()
-		c.tx = transaction{}
+		t.end()
 		return c.reply(u.unavailableReply())
 	} else if !ok {
 		return false
 	}
-	block := c.tx.block(c.loop.scratch)
-	c.loop.scratch = block
-	n := int32(c.tx.frameCount) + 2
-	x, kind, muted := &extra{lastOnly: true, replies: n, watched: c.tx.watching}, kindWrite, c.muted()
-	if len(c.tx.parts) > 0 {
-		c.awaitExec(x, muted)
+	t.send(u)
+	return true
+}
+
+// send queues the block from MULTI to EXEC in u, and ends the transaction. In a cluster u may be nil: the
+// block is then routed like one request.
+func (t *transaction) send(u *upstream) {
+	c := t.client
+	muted, read, replies := c.muted(), !t.writes && !t.watching, int32(t.frameCount)+2
+	var onReply func(reply []byte) []byte
+	if len(t.parts) > 0 {
+		onReply = t.awaitExec(muted)
 	}
-	if !c.tx.writes && !c.tx.watching {
-		kind = kindRead
+	block := t.block(c.loop.scratch)
+	if u == nil {
+		q := routedRequest{cmd: execCommand, frame: block, slot: t.pin.slot, replies: replies, keys: t.keys, read: read, muted: muted, onReply: onReply}
+		if !t.pin.pinned {
+			q.shard = c.loop.cluster.reachableShard()
+		}
+		c.router.send(q)
+	} else {
+		x := &extra{lastOnly: true, replies: replies, watched: t.watching, changesConnection: t.changesConnection}
+		e := entry{client: c, cmd: execCommand, repliesLeft: replies, kind: kindWrite, keys: t.keys, extra: x, noReply: muted}
+		if read {
+			e.kind = kindRead
+		} else if t.watching {
+			x.reply = resp.AppendNullArray(nil, c.proto())
+		}
+		if c.router != nil {
+			onReply = t.conflictIfRedirected(x.reply, onReply)
+		}
+		x.rewriteWith(onReply)
+		if t.pin.asking {
+			u.prepareScripts(execCommand, block) // nothing may come between ASKING and MULTI
+			u.push(entry{repliesLeft: 1, kind: kindOwn}, askingRequest)
+		}
+		c.loop.stats.countRequest(u, route.Write)
+		c.reads.lastWrite = c.loop.engine.clock.coarse()
+		c.enqueue(u, e, block)
 	}
-	if x.watched {
-		x.reply = resp.AppendNullArray(nil, c.proto())
-	}
-	c.loop.stats.countRequest(u, route.Write)
-	c.reads.lastWrite = c.loop.engine.clock.coarse()
-	c.enqueue(u, entry{client: c, cmd: execCommand, repliesLeft: n, kind: kind, keys: c.tx.keys, extra: x, noReply: muted}, block)
 	c.loop.scratch = emptied(block)
-	bufpool.Put(c.tx.frames)
-	changed := c.tx.changesConnection
-	c.tx = transaction{}
-	if !changed { // if the transaction changes connection state, execAnswered releases the connection later
+	bufpool.Put(t.frames)
+	changed := t.changesConnection
+	*t = transaction{client: c}
+	if !changed { // otherwise execAnswered releases the connection
 		c.giveBackDedicated()
 	}
-	return true
+}
+
+// rewriteWith passes the reply to x's request through onReply, which may be nil. If the request is abandoned,
+// onReply gets an error.
+func (x *extra) rewriteWith(onReply func(reply []byte) []byte) {
+	if onReply != nil {
+		x.onReply = func(reply []byte) ([]byte, bool) { return onReply(reply), true }
+		x.onFail = func() { onReply(errAborted) }
+	}
+}
+
+// end discards the queued commands and the watched keys.
+func (t *transaction) end() {
+	t.endWatch()
+	*t = transaction{client: t.client}
 }
 
 // execAborted answers EXEC for a transaction in which a command was rejected. If the master is busy or
 // a client runs MONITOR, the proxy sends the master an empty MULTI/EXEC, so that the client sees the
 // BUSY error and monitors see the attempt.
-func (c *client) execAborted() bool {
+func (t *transaction) execAborted() bool {
+	c := t.client
 	u, asks := c.pinnedPool().master, c.pinnedPool().shard.busyMaster() != nil || c.loop.engine.masterOnly.active(c.loop.engine)
 	if asks && c.pendingOutside(u) {
 		return false
 	}
-	c.endWatch()
-	c.tx = transaction{}
+	t.end()
 	if !asks {
 		return c.reply(errAborted)
 	}
@@ -250,62 +296,62 @@ const abortedBecause = "-EXECABORT Transaction discarded because of: "
 
 var execCommand = command.Lookup([]byte("exec"))
 
-func (c *client) discard([][]byte) bool {
-	if !c.tx.inMulti {
+func (t *transaction) discard([][]byte) bool {
+	c := t.client
+	if !t.inMulti {
 		return c.reply(appendError("ERR DISCARD without MULTI"))
 	}
 	if c.current != nil && c.current.dryRun { // wait: the master is still validating the commands sent after MULTI and may reject one
 		return false
 	}
-	c.endWatch()
-	c.tx = transaction{}
+	t.end()
 	return c.reply(ok)
 }
 
 // watch sends WATCH on a dedicated connection, which the session keeps until the transaction is
-// over.
-func (c *client) watch(args [][]byte) bool {
-	if c.tx.checkedByMaster {
+// over. It returns false if the request has to wait.
+func (t *transaction) watch(args [][]byte) bool {
+	c := t.client
+	if t.checkedByMaster {
 		return c.checkQueueing(watchCommand, resp.AppendRequest(nil, args), func(frame []byte) []byte {
 			if refusesUser(frame) {
-				c.tx.abort()
+				t.abort()
 			} else if objectsToSlot(frame) {
 				return errWatchInMulti
 			}
 			return frame
 		})
 	}
-	if c.tx.inMulti {
+	switch {
+	case t.inMulti:
 		return c.reply(errWatchInMulti)
-	}
-	if c.router != nil {
-		return clusterTransaction{c}.watch(args)
-	}
-	if c.pendingOutside(c.dedicated) {
+	case c.router != nil:
+		return t.watchInCluster(args)
+	case c.pendingOutside(c.dedicated):
 		return false
+	case c.claim():
+		t.sendWatch(c.dedicated, args, new(extra), func(reply []byte) []byte { return reply })
 	}
-	if !c.claim() {
-		return true
-	}
-	x := &extra{}
-	c.tx.watchedKeys += int32(len(args) - 1)
-	if !c.tx.watching {
-		c.tx.watching, c.tx.watchPending = true, true
-		answered := func(accepted bool) { // also clears watchLost, because a connection lost before this reply does not affect this WATCH
-			c.tx.watching, c.tx.watchPending, c.tx.watchLost = accepted, false, false
-			if !accepted {
-				c.tx.watchedKeys = 0
-			}
+	return true
+}
+
+// sendWatch queues WATCH with x in u, the client's dedicated upstream. The client gets what onReply makes of
+// the reply.
+func (t *transaction) sendWatch(u *upstream, args [][]byte, x *extra, onReply func(reply []byte) []byte) {
+	c, first := t.client, !t.watching
+	t.watchedKeys += int32(len(args) - 1)
+	t.watching, t.watchPending = true, t.watchPending || first
+	x.rewriteWith(func(reply []byte) []byte {
+		if reply = onReply(reply); first { // a connection that was lost before this reply does not affect the WATCH
+			t.watching, t.watchPending, t.watchLost = reply[0] != '-', false, false
+		}
+		if first && !t.watching {
+			t.watchedKeys = 0
 			c.giveBackDedicated()
 		}
-		x.onFail = func() { answered(false) }
-		x.onReply = func(frame []byte) ([]byte, bool) {
-			answered(frame[0] != '-')
-			return nil, false
-		}
-	}
-	c.enqueue(c.dedicated, entry{client: c, cmd: watchCommand, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
-	return true
+		return reply
+	})
+	c.enqueue(u, entry{client: c, cmd: watchCommand, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
 }
 
 var errWatchInMulti = appendError("ERR WATCH inside MULTI is not allowed")
@@ -319,17 +365,18 @@ var (
 // WATCH.
 func (e *entry) endsWatch() bool { return e.cmd == unwatchCommand || e.extra != nil && e.extra.watched }
 
-func (c *client) unwatch([][]byte) bool {
-	c.endWatch()
-	return c.reply(ok)
+func (t *transaction) unwatch([][]byte) bool {
+	t.endWatch()
+	return t.client.reply(ok)
 }
 
 // endWatch sends UNWATCH if the client is watching keys, and releases the dedicated connection if
 // nothing else needs it.
-func (c *client) endWatch() {
-	if c.tx.watching && c.dedicated != nil {
+func (t *transaction) endWatch() {
+	c := t.client
+	if t.watching && c.dedicated != nil {
 		c.dedicated.push(entry{repliesLeft: 1, kind: kindOwn, cmd: unwatchCommand}, resp.AppendCommand(nil, "UNWATCH"))
 	}
-	c.tx.watching, c.tx.watchLost, c.tx.watchedKeys, c.tx.pin = false, false, 0, slotPin{}
+	t.watching, t.watchLost, t.watchedKeys, t.pin = false, false, 0, slotPin{}
 	c.giveBackDedicated()
 }

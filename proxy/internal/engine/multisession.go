@@ -32,27 +32,28 @@ type execPart struct {
 }
 
 // add puts a command into the transaction.
-func (c *client) add(cmd *command.Command, k route.Class, args [][]byte, frame []byte) {
-	c.tx.commands++
-	c.tx.bytes += len(frame)
-	if guard := slotGuardFor(c, cmd, args); guard != nil {
-		c.tx.addSlotGuard(guard)
+func (t *transaction) add(cmd *command.Command, k route.Class, args [][]byte, frame []byte) {
+	c := t.client
+	t.commands++
+	t.bytes += len(frame)
+	if guard := t.slotGuardFor(cmd, args); guard != nil {
+		t.addSlotGuard(guard)
 	}
-	p := execPart{place: c.tx.frameCount, cmd: cmd, onReply: standaloneInMulti(c, cmd, args, frame)}
+	p := execPart{place: t.frameCount, cmd: cmd, onReply: t.standaloneReply(cmd, args, frame)}
 	switch {
 	case p.onReply != nil:
 	case k == route.Subscribe && c.shared == nil && c.router == nil:
-		c.tx.addSubscribe(&c.remoteState, cmd, args)
+		t.addSubscribe(&c.remoteState, cmd, args)
 		return
 	case k == route.Subscribe, k == route.Monitor, k == route.Session && !executedByNode(cmd):
 		for _, a := range args {
 			p.args = append(p.args, bytes.Clone(a))
 		}
-		c.tx.parts = append(c.tx.parts, p)
+		t.parts = append(t.parts, p)
 		return
 	case cmd == selectCommand && c.router != nil: // in a cluster, it names the current database
 	case cmd == selectCommand:
-		p.onReply, c.tx.keys = c.databaseSelected(args), freshness.AnyKey
+		p.onReply, t.keys = t.databaseSelected(args), freshness.AnyKey
 	case k == route.Tracking:
 		p.onReply = c.trackingChanged(cmd, args)
 	case k == route.Caching && cmd != cachingCommand && c.redirection() == nil && c.upstreams.key.tracker != nil:
@@ -66,8 +67,8 @@ func (c *client) add(cmd *command.Command, k route.Class, args [][]byte, frame [
 			p.onReply = x.onReply
 		}
 	}
-	c.tx.changesConnection = c.tx.changesConnection || cmd == selectCommand && c.router == nil || k == route.Tracking
-	c.tx.addRequest(p, frame)
+	t.changesConnection = t.changesConnection || cmd == selectCommand && c.router == nil || k == route.Tracking
+	t.addRequest(p, frame)
 }
 
 // addRequest appends frame to the requests that are sent to the node at EXEC. If p.onReply is set, it
@@ -92,7 +93,8 @@ func executedByNode(cmd *command.Command) bool {
 	return false
 }
 
-func (c *client) databaseSelected(args [][]byte) func([]byte) ([]byte, bool) {
+func (t *transaction) databaseSelected(args [][]byte) func([]byte) ([]byte, bool) {
+	c := t.client
 	db, _ := integer(args[1])
 	return func(reply []byte) ([]byte, bool) {
 		if reply[0] == '+' {
@@ -147,24 +149,22 @@ func (t *transaction) namesAfterMulti(remote *remoteState, kind subKind) (names 
 	return names
 }
 
-// awaitExec installs hooks in x that pass the reply to an EXEC request to execAnswered, and suspends
-// the client until that reply arrives.
-func (c *client) awaitExec(x *extra, muted bool) {
-	parts, commands := c.tx.parts, c.tx.commands
-	c.awaitsAnswer = true
-	x.changesConnection = c.tx.changesConnection
-	x.onReply = func(frame []byte) ([]byte, bool) { return c.execAnswered(parts, commands, frame, muted) }
-	x.onFail = func() { c.execAnswered(parts, commands, errAborted, muted) }
+// awaitExec suspends the client until the function that it returns has been given the reply to EXEC.
+func (t *transaction) awaitExec(muted bool) func(reply []byte) []byte {
+	parts, commands := t.parts, t.commands
+	t.client.awaitsAnswer = true
+	return func(reply []byte) []byte { return t.execAnswered(parts, commands, reply, muted) }
 }
 
 // execAnswered handles the node's reply to EXEC. If a command has a callback in the parts slice, the
 // callback receives that command's result. If the proxy must execute some of the commands itself,
-// execAnswered withholds the reply, and completeExec finishes it later.
-func (c *client) execAnswered(parts []execPart, commands int, frame []byte, muted bool) (instead []byte, replace bool) {
+// execAnswered withholds the reply, and complete finishes it later.
+func (t *transaction) execAnswered(parts []execPart, commands int, frame []byte, muted bool) []byte {
+	c := t.client
 	c.awaitsAnswer = false
 	c.loop.wake(c)
 	if c.closed {
-		return nil, false
+		return frame
 	}
 	defer c.giveBackDedicated()
 	if frame[0] != '*' || frame[1] == '-' { // nothing was executed, or the outcome is unknown
@@ -173,7 +173,7 @@ func (c *client) execAnswered(parts []execPart, commands int, frame []byte, mute
 				p.onReply(errAborted)
 			}
 		}
-		return nil, false
+		return frame
 	}
 	x := &execCompletion{muted: muted}
 	reply := resp.AppendArray(nil, commands)
@@ -198,11 +198,11 @@ func (c *client) execAnswered(parts []execPart, commands int, frame []byte, mute
 		reply = append(reply, one...)
 	}
 	if len(x.parts) == 0 {
-		return reply, true
+		return reply
 	}
 	x.last = reply
 	c.completion = x
-	return nil, true
+	return nil
 }
 
 // execCompletion holds the partly assembled reply to EXEC while the proxy executes the commands of the
@@ -216,11 +216,11 @@ type execCompletion struct {
 	muted    bool
 }
 
-// completeExec runs the commands of a transaction that the proxy executes itself, such as CLIENT
+// complete runs the commands of a transaction that the proxy executes itself, such as CLIENT
 // SETNAME, in order. It returns early if a command has to wait. After the last command it sends the
 // reply to EXEC.
-func (c *client) completeExec() {
-	x := c.completion
+func (t *transaction) complete() {
+	c, x := t.client, t.client.completion
 	for c.pending == 0 && !c.awaitsAnswer && !c.closed {
 		if len(x.parts) == 0 {
 			c.completion = nil
@@ -233,14 +233,15 @@ func (c *client) completeExec() {
 		p := x.parts[0]
 		x.reply = append(x.reply, x.before[0]...)
 		x.before[0] = nil // these replies must not be appended again if the command is retried
-		if done := c.executeOwn(p); !done {
+		if done := t.executeOwn(p); !done {
 			return
 		}
 		x.parts, x.before = x.parts[1:], x.before[1:]
 	}
 }
 
-func (c *client) executeOwn(p execPart) bool {
+func (t *transaction) executeOwn(p execPart) bool {
+	c := t.client
 	switch route.ClassOf(p.cmd) {
 	case route.Subscribe:
 		if c.router != nil {

@@ -31,7 +31,7 @@ func (r *rehearser) dispatch(cmd *command.Command, args [][]byte, frame []byte) 
 		return known && demandLogin(c)
 	}
 	if eng.cfg.ClusterRehearsal == "refuse" {
-		reject(c, cmd, appendError(reason.Refusal(cmd)))
+		c.tx.reject(cmd, appendError(reason.Refusal(cmd)))
 	} else if !c.dispatchTo(c.loop.shards[0], cmd, args, frame) {
 		return false
 	}

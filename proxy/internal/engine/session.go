@@ -32,8 +32,8 @@ func (s *session) proto() int { return s.upstreams.key.proto }
 var handlers = byID(map[string]func(c *client, args [][]byte) bool{
 	"ping": (*client).ping, "echo": onSession((*session).echo), "quit": (*client).quit, "reset": (*client).reset,
 	"hello": (*client).hello, "auth": (*client).auth, "select": (*client).selectDB,
-	"multi": (*client).multiBegin, "exec": (*client).exec, "discard": (*client).discard,
-	"watch": (*client).watch, "unwatch": (*client).unwatch, "info": answerConditions,
+	"multi": onTransaction((*transaction).begin), "exec": onTransaction((*transaction).exec), "discard": onTransaction((*transaction).discard),
+	"watch": onTransaction((*transaction).watch), "unwatch": onTransaction((*transaction).unwatch), "info": answerConditions,
 
 	"client":    onSession((*session).clientUnknown),
 	"client|id": onSession((*session).clientID), "client|getname": onSession((*session).clientGetName),
@@ -79,10 +79,10 @@ func (c *client) serve(cmd *command.Command, args [][]byte) bool {
 
 func (c *client) answer(cmd *command.Command, args [][]byte) bool {
 	if !cmd.ArityOK(len(args)) {
-		return reject(c, cmd, wrongArity(cmd))
+		return c.tx.reject(cmd, wrongArity(cmd))
 	}
 	if refusal, known := c.access.checkPermission(cmd, args); refusal != nil {
-		return reject(c, cmd, refusal)
+		return c.tx.reject(cmd, refusal)
 	} else if !known {
 		return false
 	}
@@ -175,6 +175,7 @@ func (c *client) reset([][]byte) bool {
 
 // beginSession initializes the session of a new or reset connection.
 func (c *client) beginSession() {
+	c.tx.client = c
 	c.access.authenticated, c.requests.Unauthenticated = false, true
 	c.moveTo(c.loop.upstreamsFor(sessionKey{proto: 2, stripe: c.loop.stripeOf(c.id)}))
 }
