@@ -74,7 +74,7 @@ func (c Catalog) add(prefix, name string, description resp.Value) bool {
 
 var routingFlags = map[string]command.Flags{
 	"write": command.Write, "readonly": command.ReadOnly, "blocking": command.Blocking,
-	"movablekeys": command.MovableKeys, "no_multi": command.NoMulti,
+	"movablekeys": command.MovableKeys, "no_multi": command.NoMulti, "pubsub": command.PubSub,
 }
 
 // parseCommand builds a command from its description. Even a subcommand gets its full name as Name, so that

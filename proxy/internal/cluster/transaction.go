@@ -19,6 +19,8 @@ func RefusalInMulti(cmd *command.Command, args [][]byte) string {
 		return "ERR " + Spelled(cmd) + " needs other shards of the cluster, but a transaction runs on one: send it outside MULTI"
 	case route.ClassOf(cmd) == route.Tracking, cmd.Full == "wait", cmd.Full == "waitaof":
 		return NotInMulti(cmd)
+	case cmd.Has(command.PubSub) && cmd.HasKeys() && command.Named(cmd.Full) == nil: // Valkey would not look for its migrated keys
+		return NotInMulti(cmd)
 	}
 	return ""
 }

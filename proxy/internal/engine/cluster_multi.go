@@ -27,6 +27,7 @@ type slotPin struct {
 	asking       bool // the WATCH has followed an ASK to the shard that imports the slot
 	unguarded    bool // the user may not run EXISTS, or too many keys are watched to keep them
 	renewed      bool // renewWatch has run
+	hasMessages  bool // PUBLISH or SPUBLISH is queued
 }
 
 // maxWatchedBytes limits the size of the watched keys that the proxy keeps for one client.
@@ -73,6 +74,7 @@ func (t *transaction) admit(cmd *command.Command, args [][]byte) []byte {
 	case slot != noSlot:
 		t.pin.slot, t.pin.pinned = slot, true
 	}
+	t.pin.hasMessages = t.pin.hasMessages || sendsMessage(cmd)
 	return nil
 }
 

@@ -36,6 +36,20 @@ func sendToHomeShard(c *client, cmd *command.Command, args [][]byte, frame []byt
 	return c.router.direct(c.loop.anyShard(), cmd, args, frame)
 }
 
+// routePubSub sends a request to the owner of its shard channel, or else to the home shard. Unlike
+// sendToHomeShard, it also serves a transaction that has just subscribed.
+func routePubSub(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
+	if !c.router.barrier() {
+		return false
+	}
+	q := routedRequest{cmd: cmd, frame: frame, slot: slotOf(cmd, args), read: specOf(cmd).class.Repeatable(), muted: c.muted()}
+	if q.slot == noSlot {
+		q.shard = c.loop.anyShard()
+	}
+	c.router.send(q)
+	return true
+}
+
 // publishToShard forwards SPUBLISH once the client's other commands are answered. A node may redirect a write
 // and still publish the message that announces it. Consecutive messages do not wait for each other.
 func publishToShard(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {

@@ -2,14 +2,25 @@ package engine
 
 import (
 	"bytes"
+	"strings"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/bufpool"
+	"holdfast/backend/resp"
 )
 
-// Valkey 9.1 does not check the slot of MSETEX, so a master that has given the slot away would accept the
-// write, and it would be lost. The proxy therefore runs MSETEX in a transaction behind an EXISTS of its
-// keys, the slot guard. The node redirects that, which aborts the transaction.
+// A node must redirect a request whose keys it no longer has, or a write is lost. Some servers skip that
+// check, and a server's name does not tell which: it is a setting in Valkey. So the proxy rewrites these
+// requests for every server:
+//
+//  1. Valkey 9.1 does not check the slot of MSETEX. The proxy runs it in a transaction behind an EXISTS of
+//     its keys, the slot guard. The node redirects that, which aborts the transaction. A restricted user may
+//     lack the permissions for this, and gets no guard at a master that has shown that it checks.
+//  2. Valkey does not look for migrated keys in a transaction that has any command with the flag pubsub. It
+//     also runs such a transaction while the cluster is down and, if it only reads, on a replica. So no such
+//     command is sent in a transaction with keys. PUBLISH and SPUBLISH become scripts, which keeps them
+//     atomic with the writes. The proxy executes the others after EXEC, and also these two if the user
+//     cannot run scripts.
 
 var (
 	msetexCommand = command.Named("msetex")
@@ -18,9 +29,74 @@ var (
 
 func init() { handleInCluster(forwardGuarded, msetexCommand.Full) }
 
+// finding is what a server has answered to a question about its behavior.
+type finding struct {
+	known, yes bool
+}
+
+// scriptingRight records whether the nodes accept EVAL from a user.
+type scriptingRight struct {
+	denied      bool
+	askedAt     uint32 // 0 if never
+	userChanges uint64
+}
+
+func (s scriptingRight) isFresh(eng *Engine) bool {
+	return s.askedAt != 0 && eng.clock.now()-s.askedAt < askAgainAfter && s.userChanges == eng.userChanges.Load()
+}
+
+// awaitsProbe reports whether a request has to wait until a node has shown which rewrite it needs.
+func (t *transaction) awaitsProbe(cmd *command.Command, args [][]byte) bool {
+	c, set, eng := t.client, t.client.upstreams, t.client.loop.engine
+	switch {
+	case c.access.queryUnanswered:
+		return false
+	case sendsMessage(cmd) && !set.scripting.isFresh(eng) && !t.pool().master.isDown():
+		if changes := eng.userChanges.Load(); c.pending == 0 {
+			c.ask(t.pool().dryRunUpstream(), true, func(reply []byte) {
+				if reply != nil {
+					set.scripting = scriptingRight{refusesUser(reply) || bytes.HasPrefix(reply, []byte("-ERR ")), max(1, eng.clock.now()), changes}
+				}
+			}, "EVAL", relayScript, "0")
+		}
+		return true
+	case cmd == msetexCommand && !set.rights.all && slotOf(cmd, args) >= 0:
+		return t.probeMsetex(t.masterOf(slotOf(cmd, args)), string(args[2]))
+	}
+	return false
+}
+
+// probeMsetex sends u's master an invalid MSETEX for two slots, unless its reply is known. A server that checks
+// the slots objects to them first. probeMsetex reports whether the client has to wait.
+func (t *transaction) probeMsetex(u *upstream, key string) bool {
+	c := t.client
+	if u.isDown() || u.ready() && u.conn.checksMsetex.known {
+		return false
+	}
+	if c.pending == 0 {
+		otherKey := strings.Replace(key, "{", "{0", 1) + "0" // similar, so that the user's key patterns are likely to allow it
+		c.ask(u, false, func(reply []byte) {
+			if reply == nil || c.current != u || !u.ready() { // another master may have answered
+				c.access.queryUnanswered = true
+				return
+			}
+			u.conn.checksMsetex = finding{known: true, yes: bytes.HasPrefix(reply, []byte("-CROSSSLOT "))}
+		}, "MSETEX", "2", key, "", otherKey, "", "?")
+	}
+	return true
+}
+
+// masterOf returns the client's shared upstream to the owner of a slot.
+func (t *transaction) masterOf(slot int) *upstream {
+	return t.client.upstreams.to(t.client.loop.cluster.ownerOrAny(slot)).master
+}
+
 // slotGuardFor returns the EXISTS that has to precede a request in its transaction, or nil if it needs none.
 func (t *transaction) slotGuardFor(cmd *command.Command, args [][]byte) []byte {
-	if c := t.client; cmd != msetexCommand || c.router == nil || c.loop.server.name == "redis" || slotOf(cmd, args) < 0 {
+	if cmd != msetexCommand || t.client.router == nil || slotOf(cmd, args) < 0 {
+		return nil
+	}
+	if u := t.masterOf(slotOf(cmd, args)); !u.set.rights.all && u.ready() && u.conn.checksMsetex.yes {
 		return nil
 	}
 	var keys [][]byte
@@ -30,6 +106,9 @@ func (t *transaction) slotGuardFor(cmd *command.Command, args [][]byte) []byte {
 
 // forwardGuarded is the clusterHandler of MSETEX.
 func forwardGuarded(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
+	if c.tx.awaitsProbe(cmd, args) {
+		return false
+	}
 	r, slot, guard := c.router, slotOf(cmd, args), c.tx.slotGuardFor(cmd, args)
 	if guard == nil {
 		return r.forward(cmd, args, frame)
@@ -62,4 +141,45 @@ func unguardedReply(reply []byte) []byte {
 func (t *transaction) addSlotGuard(guard []byte) {
 	hide := func([]byte) ([]byte, bool) { return nil, true }
 	t.addRequest(execPart{place: t.frameCount, cmd: existsCommand, onReply: hide}, guard)
+}
+
+// sendsMessage reports whether cmd is PUBLISH or SPUBLISH. cmd may be nil.
+func sendsMessage(cmd *command.Command) bool {
+	return cmd != nil && (cmd.Full == "publish" || cmd.Full == "spublish")
+}
+
+// runsAfterExec reports whether rule 2 leaves a queued command to the proxy. cmd may be nil.
+func (t *transaction) runsAfterExec(cmd *command.Command) bool {
+	if t.client.router == nil || cmd == nil || !cmd.Has(command.PubSub) {
+		return false
+	}
+	right := t.client.upstreams.scripting
+	return !sendsMessage(cmd) || right.denied || right.askedAt == 0 && t.checkedByMaster
+}
+
+// relayScript runs the command in its arguments.
+const relayScript = "return redis.pcall(unpack(ARGV))"
+
+// hideMessages turns the transaction's PUBLISH and SPUBLISH into scripts, if it has keys. Without keys,
+// an SPUBLISH has to stay visible so that the node can redirect it.
+func (t *transaction) hideMessages() {
+	var parser resp.Requests
+	hidden, hasKeys := bufpool.Get(len(t.frames)), false
+	for rest := t.frames; ; {
+		args, n, err := parser.Next(rest)
+		if n == 0 || err != nil {
+			break
+		}
+		if cmd := command.Find(args); sendsMessage(cmd) {
+			hidden = resp.AppendRequest(hidden, append([][]byte{[]byte("EVAL"), []byte(relayScript), []byte("0")}, args...))
+		} else {
+			hidden = append(hidden, rest[:n]...)
+			hasKeys = hasKeys || cmd == nil || slotOf(cmd, args) != noSlot // a learned command may have keys
+		}
+		rest = rest[n:]
+	}
+	if hasKeys {
+		t.frames, hidden = hidden, t.frames
+	}
+	bufpool.Put(hidden)
 }

@@ -92,6 +92,9 @@ func (t *transaction) queue(cmd *command.Command, args [][]byte, frame []byte) b
 	c := t.client
 	refusal := t.whyNotQueued(cmd, args, len(frame), int(c.loop.engine.settings.Current().ClientQueryBufferMax))
 	if refusal == nil && c.router != nil {
+		if t.awaitsProbe(cmd, args) {
+			return false
+		}
 		refusal = t.admit(cmd, args)
 	}
 	checked := t.checkedByMaster || t.pool().shard.mayRejectCommands()
@@ -194,6 +197,9 @@ func (t *transaction) exec([][]byte) bool {
 func (t *transaction) send(u *upstream) {
 	c := t.client
 	muted, read, replies := c.muted(), !t.writes && !t.watching, int32(t.frameCount)+2
+	if t.pin.hasMessages {
+		t.hideMessages()
+	}
 	var onReply func(reply []byte) []byte
 	if len(t.parts) > 0 {
 		onReply = t.awaitExec(muted)

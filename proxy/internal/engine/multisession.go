@@ -45,7 +45,7 @@ func (t *transaction) add(cmd *command.Command, k route.Class, args [][]byte, fr
 	case k == route.Subscribe && c.shared == nil && c.router == nil:
 		t.addSubscribe(&c.remoteState, cmd, args)
 		return
-	case k == route.Subscribe, k == route.Monitor, k == route.Session && !executedByNode(cmd):
+	case k == route.Subscribe, k == route.Monitor, k == route.Session && !executedByNode(cmd), t.runsAfterExec(cmd):
 		for _, a := range args {
 			p.args = append(p.args, bytes.Clone(a))
 		}
@@ -250,6 +250,9 @@ func (t *transaction) executeOwn(p execPart) bool {
 		return c.subscribeShared(p.cmd, p.args)
 	case route.Monitor:
 		return c.reply(appendError("ERR MONITOR isn't allowed for DENY BLOCKING client"))
+	}
+	if p.cmd.Has(command.PubSub) {
+		return routePubSub(c, p.cmd, p.args, resp.AppendRequest(nil, p.args))
 	}
 	return c.serve(p.cmd, p.args)
 }

@@ -26,6 +26,7 @@ type upstreamConn struct {
 	stall           stallState
 	gate            roleGate
 	scripts         sentScripts
+	checksMsetex    finding
 	open            bool   // the handshake is over
 	openedAt        uint32 // when the handshake ended, on the proxy's clock
 	peerMayHaveDied bool   // the connection error is consistent with a crash of the node
