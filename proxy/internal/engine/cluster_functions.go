@@ -1,0 +1,165 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/nodeconn"
+	"holdfast/proxy/internal/scripts"
+)
+
+// functionCopier gives a master that joins a cluster the functions of the others. Redis replicates functions
+// only within a shard.
+//
+//  1. The masters that own slots are the only source. The proxy keeps no copy, which could be out of date.
+//  2. A new master is made to match them when it appears, and again when it gets its first slot. It also loses
+//     the libraries that they lack.
+//  3. A master may have joined while no proxy ran. So at the start, one without any library counts as new.
+//  4. The copy is repeated until it changes nothing, because a client may have changed a library meanwhile.
+//  5. The event loops learn of the master after the first copy, or after copyPatience. Until then they retry
+//     the requests that are redirected to it.
+type functionCopier struct {
+	engine *Engine
+	last   *cluster.Layout
+}
+
+const (
+	copyPatience = 500 * time.Millisecond
+	copyPause    = 250 * time.Millisecond
+	maxCopies    = 120
+)
+
+var listFunctions = []string{"FUNCTION", "LIST", "WITHCODE"}
+
+// prepare is called with each layout before the event loops get it.
+func (f *functionCopier) prepare(ctx context.Context, layout *cluster.Layout) {
+	job := functionCopy{engine: f.engine, atStart: f.last == nil}
+	for _, i := range layout.Masters() {
+		active := slices.Contains(layout.Active(), i)
+		wasKnown := !job.atStart && slices.Contains(f.last.Masters(), i)
+		wasActive := !job.atStart && slices.Contains(f.last.Active(), i)
+		switch {
+		case active && (wasActive || job.atStart):
+			job.models = append(job.models, i)
+		case active && !wasKnown:
+			job.targets = append(job.targets, copyTarget{shard: i})
+		case active || !wasKnown:
+			job.targets = append(job.targets, copyTarget{shard: i, hadNoSlots: true})
+		}
+	}
+	f.last = layout
+	if len(job.models) == 0 || len(job.targets) == 0 && !job.atStart {
+		return
+	}
+	copied, done := context.WithTimeout(ctx, copyPatience)
+	f.engine.tasks.Go(func(context.Context) { job.run(ctx, done) })
+	if !job.atStart {
+		<-copied.Done()
+	}
+}
+
+// functionCopy is the work that one layout causes.
+type functionCopy struct {
+	engine  *Engine
+	models  []int // shard indexes
+	targets []copyTarget
+	atStart bool // rule 3 has yet to be applied
+}
+
+type copyTarget struct {
+	shard      int
+	hadNoSlots bool // otherwise it may have the cluster's only libraries, which must not be deleted
+}
+
+// run copies until rule 4 is met. It calls copied after each attempt.
+func (j *functionCopy) run(ctx context.Context, copied func()) {
+	links := nodeLinks{}
+	defer links.close()
+	var err error
+	for range maxCopies {
+		var changed bool
+		changed, err = j.attempt(ctx, links)
+		copied()
+		if err == nil && !changed || nodeconn.HasCode(err, "NOPERM", "ERR unknown command") {
+			break
+		}
+		select {
+		case <-time.After(copyPause):
+		case <-ctx.Done():
+			return
+		}
+	}
+	if err != nil && len(j.targets) > 0 && !nodeconn.HasCode(err, "ERR unknown command") {
+		j.engine.log.Warn("a new master may lack functions: load them again, and check that auth-user has +function|list +function|load +function|delete", "err", err)
+	}
+}
+
+// attempt reads the libraries of all masters, and corrects those of the targets.
+func (j *functionCopy) attempt(ctx context.Context, links nodeLinks) (changed bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
+	defer cancel()
+	layout := j.engine.source.Layout()
+	linkTo := func(shard int) *nodeconn.Conn { return links.at(j.engine, layout.Shards[shard].Master.Addr) }
+	libraries, errs := make([]scripts.Libraries, len(layout.Shards)), make([]error, len(layout.Shards))
+	var listing sync.WaitGroup
+	for _, i := range layout.Masters() {
+		if link := linkTo(i); layout.Shards[i].Serves() && layout.ShardAt(link.Addr) == i {
+			listing.Go(func() { libraries[i], errs[i] = listLibraries(ctx, link, layout.Shards[i].Master.RunID) })
+		}
+	}
+	listing.Wait()
+
+	var models []scripts.Libraries
+	for _, i := range j.models {
+		if libraries[i] != nil {
+			models = append(models, libraries[i])
+		}
+	}
+	if models == nil {
+		return false, errors.Join(append(errs, errors.New("no master with slots has listed its functions"))...)
+	}
+	hasAny := slices.ContainsFunc(models, func(m scripts.Libraries) bool { return len(m) > 0 })
+	if j.atStart && hasAny {
+		j.models = slices.DeleteFunc(j.models, func(i int) bool {
+			isNew := libraries[i] != nil && len(libraries[i]) == 0
+			if isNew {
+				j.targets = append(j.targets, copyTarget{shard: i, hadNoSlots: true})
+			}
+			return isNew
+		})
+	}
+	j.atStart = false
+	for _, t := range j.targets {
+		if err = errors.Join(err, errs[t.shard]); libraries[t.shard] == nil || !hasAny && !t.hadNoSlots {
+			continue
+		}
+		link, commands := linkTo(t.shard), libraries[t.shard].CommandsToMatch(models)
+		for _, args := range commands {
+			_, failure := link.Do(ctx, args...)
+			err = errors.Join(err, failure)
+		}
+		if len(commands) > 0 && err == nil {
+			changed = true
+			j.engine.log.Info("a new master has been given the cluster's functions", "node", link.Addr, "changes", len(commands))
+		}
+	}
+	return changed, err
+}
+
+// listLibraries returns the libraries of the node with the given ID. Another server may have taken its address.
+func listLibraries(ctx context.Context, link *nodeconn.Conn, id string) (scripts.Libraries, error) {
+	ctx, cancel := context.WithTimeout(ctx, controlTimeout/3) // a silent master must leave time for the copy
+	defer cancel()
+	if v, err := link.Do(ctx, "CLUSTER", "MYID"); err != nil || v.Text != id {
+		return nil, errors.Join(err, errors.New(link.Addr+" has not confirmed that it is node "+id))
+	}
+	v, err := link.Do(ctx, listFunctions...)
+	if err != nil {
+		return nil, err
+	}
+	return scripts.ParseLibraries(v), nil
+}
