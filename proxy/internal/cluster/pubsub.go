@@ -28,6 +28,22 @@ func MayMatchEvents(pattern string) bool {
 	return IsEventChannel(literal) || slices.ContainsFunc(eventPrefixes, func(prefix []byte) bool { return bytes.HasPrefix(prefix, literal) })
 }
 
+// MarkPrefix begins the names of the channels on which a proxy follows messages across the cluster bus. Clients
+// must not see them.
+const MarkPrefix = "__holdfast__:order:"
+
+// IsMark reports whether a channel's name begins with MarkPrefix.
+func IsMark(channel []byte) bool { return bytes.HasPrefix(channel, []byte(MarkPrefix)) }
+
+// WithoutMarks removes the channels that begin with MarkPrefix from a reply to PUBSUB CHANNELS.
+func WithoutMarks(reply []byte) []byte {
+	v, err := resp.Parse(reply)
+	if err != nil || v.Err() != nil {
+		return reply
+	}
+	return resp.AppendCommand(nil, slices.DeleteFunc(v.Strings(), func(name string) bool { return IsMark([]byte(name)) })...)
+}
+
 // channelUnion merges replies to PUBSUB SHARDCHANNELS. Two masters may list a channel whose slot is moving.
 func channelUnion(_ Request, replies []Reply) []byte {
 	var names []string

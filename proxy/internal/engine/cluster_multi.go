@@ -28,6 +28,7 @@ type slotPin struct {
 	unguarded    bool // the user may not run EXISTS, or too many keys are watched to keep them
 	renewed      bool // renewWatch has run
 	hasMessages  bool // PUBLISH or SPUBLISH is queued
+	publishes    bool // PUBLISH is queued, or a script that may run it
 }
 
 // maxWatchedBytes limits the size of the watched keys that the proxy keeps for one client.
@@ -36,6 +37,14 @@ const maxWatchedBytes = 64 << 10
 // accepts reports whether a result of slotOf fits the transaction.
 func (p *slotPin) accepts(slot int) bool {
 	return slot == noSlot || slot != crossSlot && (!p.pinned || slot == p.slot)
+}
+
+// slotOrNone returns the transaction's slot, or noSlot.
+func (p *slotPin) slotOrNone() int {
+	if !p.pinned {
+		return noSlot
+	}
+	return p.slot
 }
 
 func (p *slotPin) addWatched(keys [][]byte) {
@@ -75,6 +84,7 @@ func (t *transaction) admit(cmd *command.Command, args [][]byte) []byte {
 		t.pin.slot, t.pin.pinned = slot, true
 	}
 	t.pin.hasMessages = t.pin.hasMessages || sendsMessage(cmd)
+	t.pin.publishes = t.pin.publishes || t.client.loop.cluster.order.mayPublish(cmd, args)
 	return nil
 }
 
@@ -102,11 +112,13 @@ func (t *transaction) execInCluster() bool {
 	switch r := t.client.router; {
 	case t.watching:
 		return t.execWatched()
-	case t.pin.pinned && r.admits(t.pin.slot), !t.pin.pinned && r.barrier():
-		t.send(nil)
-		return true
+	case (!t.pin.pinned || t.pin.publishes || t.pin.hasMessages) && !r.barrier(): // a message must not overtake an earlier request
+		return false
+	case t.pin.pinned && !r.admits(t.pin.slot):
+		return false
 	}
-	return false
+	t.send(nil)
+	return true
 }
 
 // rewrite returns the reply as x.onReply leaves it.

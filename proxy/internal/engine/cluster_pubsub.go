@@ -24,7 +24,8 @@ func init() {
 	},
 		"subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe")
 	handleInCluster(publishToShard, "spublish")
-	handleInCluster(sendToHomeShard, "publish", "pubsub|channels", "pubsub|numsub", "pubsub|numpat")
+	handleInCluster(sendToHomeShard, "publish", "pubsub|numsub", "pubsub|numpat")
+	handleInCluster(routePubSub, "pubsub|channels")
 }
 
 // sendToHomeShard sends a request to the master that has the subscriptions. The request waits for the
@@ -32,6 +33,9 @@ func init() {
 func sendToHomeShard(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
 	if cmd.Name == "publish" && cluster.IsEventChannel(args[1]) {
 		c.loop.engine.publishedEvents.Add(args[1], args[2])
+	}
+	if c.dedicated != nil { // direct would use the connection of the WATCH, which may lead to any shard
+		return routePubSub(c, cmd, args, frame)
 	}
 	return c.router.direct(c.loop.anyShard(), cmd, args, frame)
 }
@@ -45,6 +49,9 @@ func routePubSub(c *client, cmd *command.Command, args [][]byte, frame []byte) b
 	q := routedRequest{cmd: cmd, frame: frame, slot: slotOf(cmd, args), read: specOf(cmd).class.Repeatable(), muted: c.muted()}
 	if q.slot == noSlot {
 		q.shard = c.loop.anyShard()
+	}
+	if cmd.Full == "pubsub|channels" {
+		q.onReply = cluster.WithoutMarks
 	}
 	c.router.send(q)
 	return true

@@ -248,7 +248,7 @@ func (h *hub) takeMessage(b *broadcast, frame []byte) bool {
 		}
 	case "pmessage":
 		channel, rest := cutBulk(rest)
-		if h.isCopy(b, channel, rest) {
+		if cluster.IsMark(channel) || h.isCopy(b, channel, rest) {
 			return true
 		}
 		if b.u.shard != h.home && !cluster.IsEventChannel(channel) && cluster.MayMatchEvents(string(name)) {

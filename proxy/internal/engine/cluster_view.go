@@ -15,6 +15,7 @@ type clusterView struct {
 	standIn   *shard             // takes the work without keys since another master left it unanswered; usually nil
 	watched   map[*upstream]bool // the upstreams that have a keylessWatch
 	listeners clusterListeners
+	order     messageOrder
 
 	// placeholder is the value of client.current while the client's router has requests pending. It never
 	// holds a request. Code that needs a real upstream sees that the client is busy elsewhere, and waits.
@@ -29,7 +30,9 @@ type clusterView struct {
 const unsettledFor = 500 * time.Millisecond
 
 func newClusterView(l *loop) *clusterView {
-	return &clusterView{loop: l, watched: map[*upstream]bool{}, listeners: newClusterListeners(), placeholder: &upstream{loop: l, shard: &shard{loop: l, serves: true}}}
+	v := &clusterView{loop: l, watched: map[*upstream]bool{}, listeners: newClusterListeners(), placeholder: &upstream{loop: l, shard: &shard{loop: l, serves: true}}}
+	v.order.view = v
+	return v
 }
 
 // install makes the loop route by the given layout, unless it has a newer one. layout may be nil.

@@ -201,8 +201,11 @@ func (t *transaction) send(u *upstream) {
 		t.hideMessages()
 	}
 	var onReply func(reply []byte) []byte
-	if len(t.parts) > 0 {
+	if len(t.parts) > 0 || t.pin.publishes {
 		onReply = t.awaitExec(muted)
+	}
+	if t.pin.publishes {
+		onReply = c.loop.cluster.order.hold(c, t.pin.slotOrNone(), muted, onReply)
 	}
 	block := t.block(c.loop.scratch)
 	if u == nil {

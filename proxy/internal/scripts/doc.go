@@ -3,4 +3,7 @@
 //
 // The table is a bounded cache. A client that names a script which is not in it gets the server's own
 // answer, which may be NOSCRIPT.
+//
+// The package also tells which scripts and functions may publish messages, and compares the function
+// libraries of servers.
 package scripts
