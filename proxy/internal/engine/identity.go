@@ -37,7 +37,9 @@ func takeIdentity(uc *upstreamConn, v resp.Value) (trouble string) {
 		id.modules = append(id.modules, resp.Value{Kind: '%', Elems: m.Elems}) // RESP2 sends a map as an array
 	}
 	slices.SortFunc(id.modules, func(a, b resp.Value) int { return cmp.Compare(a.Pairs()["name"].Text, b.Pairs()["name"].Text) })
-	if id.version != "" && uc.upstream.leadsToMaster() && !reflect.DeepEqual(id, l.server) {
+	u := uc.upstream
+	reconnects := u == u.pool.master && u.downReason != "" // an upgraded Valkey may report the same version as before
+	if id.version != "" && u.leadsToMaster() && (reconnects || !reflect.DeepEqual(id, l.server)) {
 		l.server = id
 		clear(l.learner.commands)
 	}

@@ -14,7 +14,7 @@ import (
 //
 //  1. The first request for such a command waits while the proxy sends COMMAND INFO to a master. A
 //     Holdfast node is not asked, because it has the same commands as the proxy.
-//  2. A description is kept until a master reports another version or other modules.
+//  2. A description is kept until the proxy reconnects to a master, or one reports another version or modules.
 //  3. That the master lacks a command is remembered only briefly, since a module can be loaded at any time.
 //  4. A command without a description is treated as a write to any key.
 //  5. HIMPORT is refused. It keeps state in its connection, which its description does not show.

@@ -47,6 +47,14 @@ func TestLearnedCommandsAtOneMaster(t *testing.T) {
 	awaitInfo(atMaster, "commandstats", "cmdstat_command|info:calls=3,")
 	c.want(atMaster.do("NOSUCH", "k"), "NOSUCH", "k")
 
+	// After a lost connection the server may be another one with the same name and version.
+	atMaster.want("OK", "CONFIG", "RESETSTAT")
+	atMaster.do("CLIENT", "KILL", "TYPE", "normal")
+	testkit.Eventually(t, "the command is learned again", func() bool {
+		c.do("M.ADD", "k", "")
+		return strings.Contains(atMaster.do("INFO", "commandstats"), "cmdstat_command|info")
+	})
+
 	c.want("OK", "ACL", "SETUSER", "default", "-command")
 	c.want("0", "M.CARD", "1", "set")
 }
