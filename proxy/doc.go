@@ -7,6 +7,7 @@
 //   - internal/discovery finds the shards. It leaves the decisions about Redis Sentinel and clusters to
 //     internal/redissentinel and internal/cluster.
 //   - internal/monitor polls the nodes, and judges whether the masters can be used.
+//   - internal/functions gives the new masters of a cluster the functions of the others.
 //   - internal/settings keeps the configuration, with the values that clients have set.
 //   - internal/report serves metrics, conditions and the status page (internal/statuspage).
 //   - internal/reload carries listeners and clients from one process to the next.

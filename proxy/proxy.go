@@ -18,6 +18,7 @@ import (
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/engine"
+	"holdfast/proxy/internal/functions"
 	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/rehearsal"
@@ -129,7 +130,11 @@ func (p *Proxy) open() error {
 
 // discover passes each new map of the shards to those who need it.
 func (p *Proxy) discover(ctx context.Context) {
+	copier := functions.Copier{Nodes: &p.nodes, Tasks: p.tasks, Log: p.log}
 	p.source.Run(ctx, func(m discovery.Map) {
+		if m.Layout != nil {
+			copier.Prepare(ctx, m.Layout)
+		}
 		p.engine.Install(m)
 		p.monitor.Follow(m)
 		p.report.History.NoteMasters(m.Shards, time.Now())

@@ -92,7 +92,7 @@ func (o *messageOrder) knowsFunctions() bool {
 	within := func(at uint32, d time.Duration) bool { return at != 0 && int64(now-at) < d.Milliseconds() }
 	if !within(o.askedAt, relistAfter) && !(o.listDenied && within(o.askedAt, askAgainAfter*time.Millisecond)) {
 		o.askedAt = now
-		o.view.reachableShard().ownPool().master.pushOwn(resp.AppendCommand(nil, listFunctions...), 1, func(reply []byte) {
+		o.view.reachableShard().ownPool().master.pushOwn(resp.AppendCommand(nil, "FUNCTION", "LIST", "WITHCODE"), 1, func(reply []byte) {
 			if v, _ := resp.Parse(reply); o.askedAt == now {
 				o.publishers.SetLibraries(scripts.ParseLibraries(v))
 				o.listedAt, o.listDenied = now, isAuthError(v)
@@ -180,7 +180,7 @@ type busPath struct {
 
 func newBusPath(l *loop, ends [2]string, forget func()) *busPath {
 	b, eng := &busPath{loop: l, marks: make(chan struct{}, 1), forget: forget}, l.engine
-	eng.tasks.Go(func(context.Context) { b.run(eng.nodes.To(ends[0], eng.own), eng.nodes.To(ends[1], eng.own)) })
+	eng.tasks.Go(func(ctx context.Context) { b.run(ctx, eng.nodes.To(ends[0], eng.own), eng.nodes.To(ends[1], eng.own)) })
 	return b
 }
 
@@ -221,44 +221,43 @@ func (b *busPath) markEnded(err error) {
 }
 
 // run sends a mark for each request in b.marks, until that is closed or the proxy stops.
-func (b *busPath) run(from, home *nodeconn.Conn) {
-	defer from.close()
-	defer home.close()
+func (b *busPath) run(stop context.Context, from, home *nodeconn.Conn) {
+	defer from.Close()
+	defer home.Close()
 	eng, channel := b.loop.engine, ""
 	cross := func(ctx context.Context) error {
-		if home.conn == nil || home.conn.Broken() != nil {
+		if !home.IsOpen() {
 			channel = cluster.MarkPrefix + rand.Text() // a new one, so that a late mark is not taken for the next
-			if _, err := home.do(ctx, "SUBSCRIBE", channel); err != nil {
+			if _, err := home.Do(ctx, "SUBSCRIBE", channel); err != nil {
 				return err
 			}
 		}
-		if _, err := from.do(ctx, "PUBLISH", channel, ""); err != nil {
+		if _, err := from.Do(ctx, "PUBLISH", channel, ""); err != nil {
 			return err
 		}
-		_, err := home.conn.Receive(ctx)
+		_, err := home.Receive(ctx)
 		return err
 	}
 	for {
 		select {
-		case <-eng.stop:
+		case <-stop.Done():
 			return
 		case _, wanted := <-b.marks:
 			if !wanted {
 				return
 			}
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), markTimeout)
+		ctx, cancel := context.WithTimeout(stop, markTimeout)
 		err := cross(ctx)
 		if err != nil && ctx.Err() == nil && !nodeconn.HasCode(err, "NOPERM") { // a node may have closed an idle connection
-			home.close()
-			from.close()
-			home.conn, from.conn = nil, nil
+			home.Close()
+			from.Close()
 			err = cross(ctx)
 		}
 		cancel()
-		if err != nil && eng.source.SetError("marks from "+from.addr, err.Error()) {
+		if err != nil && stop.Err() == nil && eng.source.SetError("marks from "+from.Addr, err.Error()) {
 			eng.log.Warn("messages from transactions and scripts may lose their order: check the nodes, and that auth-user has +publish +subscribe &*",
-				"from", from.addr, "to", home.addr, "err", err)
+				"from", from.Addr, "to", home.Addr, "err", err)
 		}
 		b.loop.io.Post(func() { b.markEnded(err) })
 	}

@@ -101,9 +101,10 @@ func (c *Conn) checkGroup(ctx context.Context, conn *client.Conn) error {
 	return nil
 }
 
-// Close closes the connection, if there is one.
+// Close closes the connection, if there is one. The next request opens another.
 func (c *Conn) Close() {
 	if c.conn != nil {
 		c.conn.Close()
+		c.conn = nil
 	}
 }

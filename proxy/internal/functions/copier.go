@@ -1,18 +1,4 @@
-package engine
-
-import (
-	"context"
-	"errors"
-	"slices"
-	"sync"
-	"time"
-
-	"holdfast/proxy/internal/cluster"
-	"holdfast/proxy/internal/nodeconn"
-	"holdfast/proxy/internal/scripts"
-)
-
-// functionCopier gives a master that joins a cluster the functions of the others. Redis replicates functions
+// Package functions gives a master that joins a cluster the functions of the others. Redis replicates functions
 // only within a shard.
 //
 //  1. The masters that own slots are the only source. The proxy keeps no copy, which could be out of date.
@@ -22,22 +8,41 @@ import (
 //  4. The copy is repeated until it changes nothing, because a client may have changed a library meanwhile.
 //  5. The event loops learn of the master after the first copy, or after copyPatience. Until then they retry
 //     the requests that are redirected to it.
-type functionCopier struct {
-	engine *Engine
-	last   *cluster.Layout
+package functions
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/nodeconn"
+	"holdfast/proxy/internal/scripts"
+	"holdfast/proxy/internal/tasks"
+)
+
+// Copier follows the layouts of a cluster. It is not safe for concurrent use.
+type Copier struct {
+	Nodes *nodeconn.Dialer
+	Tasks *tasks.Group
+	Log   *slog.Logger
+
+	last *cluster.Layout
 }
 
 const (
 	copyPatience = 500 * time.Millisecond
 	copyPause    = 250 * time.Millisecond
+	copyTimeout  = 3 * time.Second
 	maxCopies    = 120
 )
 
-var listFunctions = []string{"FUNCTION", "LIST", "WITHCODE"}
-
-// prepare is called with each layout before the event loops get it.
-func (f *functionCopier) prepare(ctx context.Context, layout *cluster.Layout) {
-	job := functionCopy{engine: f.engine, atStart: f.last == nil}
+// Prepare must be called with each layout before the event loops get it.
+func (f *Copier) Prepare(ctx context.Context, layout *cluster.Layout) {
+	job := functionCopy{Copier: f, links: map[string]*nodeconn.Conn{}, atStart: f.last == nil}
 	for _, i := range layout.Masters() {
 		active := slices.Contains(layout.Active(), i)
 		wasKnown := !job.atStart && slices.Contains(f.last.Masters(), i)
@@ -56,7 +61,7 @@ func (f *functionCopier) prepare(ctx context.Context, layout *cluster.Layout) {
 		return
 	}
 	copied, done := context.WithTimeout(ctx, copyPatience)
-	f.engine.tasks.Go(func(context.Context) { job.run(ctx, done) })
+	f.Tasks.Go(func(context.Context) { job.run(ctx, done) })
 	if !job.atStart {
 		<-copied.Done()
 	}
@@ -64,8 +69,9 @@ func (f *functionCopier) prepare(ctx context.Context, layout *cluster.Layout) {
 
 // functionCopy is the work that one layout causes.
 type functionCopy struct {
-	engine  *Engine
-	models  []int // shard indexes
+	*Copier
+	links   map[string]*nodeconn.Conn // by address
+	models  []int                     // shard indexes
 	targets []copyTarget
 	atStart bool // rule 3 has yet to be applied
 }
@@ -77,12 +83,15 @@ type copyTarget struct {
 
 // run copies until rule 4 is met. It calls copied after each attempt.
 func (j *functionCopy) run(ctx context.Context, copied func()) {
-	links := nodeLinks{}
-	defer links.close()
+	defer func() {
+		for _, link := range j.links {
+			link.Close()
+		}
+	}()
 	var err error
 	for range maxCopies {
 		var changed bool
-		changed, err = j.attempt(ctx, links)
+		changed, err = j.attempt(ctx)
 		copied()
 		if err == nil && !changed || nodeconn.HasCode(err, "NOPERM", "ERR unknown command") {
 			break
@@ -94,16 +103,22 @@ func (j *functionCopy) run(ctx context.Context, copied func()) {
 		}
 	}
 	if err != nil && len(j.targets) > 0 && !nodeconn.HasCode(err, "ERR unknown command") {
-		j.engine.log.Warn("a new master may lack functions: load them again, and check that auth-user has +function|list +function|load +function|delete", "err", err)
+		j.Log.Warn("a new master may lack functions: load them again, and check that auth-user has +function|list +function|load +function|delete", "err", err)
 	}
 }
 
 // attempt reads the libraries of all masters, and corrects those of the targets.
-func (j *functionCopy) attempt(ctx context.Context, links nodeLinks) (changed bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
+func (j *functionCopy) attempt(ctx context.Context) (changed bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	layout := j.engine.source.Layout()
-	linkTo := func(shard int) *nodeconn.Conn { return links.at(j.engine, layout.Shards[shard].Master.Addr) }
+	layout := j.Nodes.Source.Layout()
+	linkTo := func(shard int) *nodeconn.Conn {
+		addr := layout.Shards[shard].Master.Addr
+		if j.links[addr] == nil {
+			j.links[addr] = j.Nodes.To(addr, j.Nodes.Own)
+		}
+		return j.links[addr]
+	}
 	libraries, errs := make([]scripts.Libraries, len(layout.Shards)), make([]error, len(layout.Shards))
 	var listing sync.WaitGroup
 	for _, i := range layout.Masters() {
@@ -144,7 +159,7 @@ func (j *functionCopy) attempt(ctx context.Context, links nodeLinks) (changed bo
 		}
 		if len(commands) > 0 && err == nil {
 			changed = true
-			j.engine.log.Info("a new master has been given the cluster's functions", "node", link.Addr, "changes", len(commands))
+			j.Log.Info("a new master has been given the cluster's functions", "node", link.Addr, "changes", len(commands))
 		}
 	}
 	return changed, err
@@ -152,12 +167,12 @@ func (j *functionCopy) attempt(ctx context.Context, links nodeLinks) (changed bo
 
 // listLibraries returns the libraries of the node with the given ID. Another server may have taken its address.
 func listLibraries(ctx context.Context, link *nodeconn.Conn, id string) (scripts.Libraries, error) {
-	ctx, cancel := context.WithTimeout(ctx, controlTimeout/3) // a silent master must leave time for the copy
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout/3) // a silent master must leave time for the copy
 	defer cancel()
 	if v, err := link.Do(ctx, "CLUSTER", "MYID"); err != nil || v.Text != id {
 		return nil, errors.Join(err, errors.New(link.Addr+" has not confirmed that it is node "+id))
 	}
-	v, err := link.Do(ctx, listFunctions...)
+	v, err := link.Do(ctx, "FUNCTION", "LIST", "WITHCODE")
 	if err != nil {
 		return nil, err
 	}
