@@ -154,25 +154,6 @@ func (a *access) mayWait(cmd *command.Command) (refusal []byte, known bool) {
 // tests a user's permissions without any effect.
 var unusedChannel = rand.Text()
 
-// mayUnsubscribe is like checkPermission, but for the UNSUBSCRIBE family of commands. It asks on the
-// shared subscriber connection b, because other connections cannot handle the replies to these
-// commands. The round trip also delivers the messages that were published before the client's request.
-func (a *access) mayUnsubscribe(b *broadcast, kind subKind) (refusal []byte, known bool) {
-	if a.permissionKnown {
-		a.queryUnanswered = false
-		return a.takePermission(), true
-	}
-	if !b.u.shard.serves {
-		return nil, true
-	}
-	a.asker.ask(b.u, true, func(frame []byte) {
-		if a.permissionKnown = true; refusesUser(frame) {
-			a.refusal = bytes.Clone(frame)
-		}
-	}, unsubscribeWords[kind], unusedChannel)
-	return nil, false
-}
-
 // permissionProbes are harmless substitutes for commands that would change a shared connection or be
 // expensive. The master checks the ACL before the syntax, so the error that it returns for a probe shows
 // whether the user may run the real command.

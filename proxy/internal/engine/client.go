@@ -261,7 +261,7 @@ func (c *client) Closed(*netio.Conn, error) {
 		u.queue.forgetClient(c)
 		u.settleSoon()
 	}
-	c.shared.leaveAll(c)
+	c.shared.leaveAll()
 	c.shared = nil
 	c.discardDedicated()
 }

@@ -141,7 +141,7 @@ func (c *client) describe(asking int) string {
 	var sub [3]int
 	redirection := -1
 	if c.shared != nil {
-		for kind, set := range c.shared {
+		for kind, set := range c.shared.names {
 			sub[kind] = len(set)
 		}
 	}

@@ -15,12 +15,12 @@ import (
 //     masters other than the home shard's, only keyspace events are forwarded.
 //  4. While a subscription moves to another master, this proxy's publishers wait for it.
 //
-// A subscriber may thus need several connections. A hub (cluster_pubsub_hub.go) manages them, and the
-// proxy writes the confirmations itself (cluster_pubsub_subscribe.go).
+// A subscriber may thus need several connections. A hub (pubsub_hub.go) manages them, and the
+// proxy writes the confirmations itself (pubsub_subscribe.go).
 
 func init() {
 	handleInCluster(func(c *client, cmd *command.Command, args [][]byte, _ []byte) bool {
-		return subscribeInCluster(c, cmd, args)
+		return c.shared.orNew(c).change(cmd, args)
 	},
 		"subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe")
 	handleInCluster(publishToShard, "spublish")
@@ -68,35 +68,6 @@ func publishToShard(c *client, cmd *command.Command, args [][]byte, frame []byte
 	return true
 }
 
-// topic is a channel, a pattern or a shard channel.
-type topic struct {
-	kind subKind
-	name string
-}
-
-// mainShard returns the shard at which messages for the topic are published.
-func (t topic) mainShard(h *hub) *shard {
-	if t.kind == shardChannels {
-		if owner := h.view.owner(cluster.Slot([]byte(t.name))); owner != nil {
-			return owner
-		}
-	}
-	return h.home
-}
-
-// hearsEvents reports whether the topic may deliver keyspace events.
-func (t topic) hearsEvents() bool {
-	return t.kind == channels && cluster.IsEventChannel([]byte(t.name)) || t.kind == patterns && cluster.MayMatchEvents(t.name)
-}
-
-// shards returns the shards at which the topic has to be subscribed.
-func (t topic) shards(h *hub) []*shard {
-	if t.hearsEvents() {
-		return h.view.eventSources()
-	}
-	return []*shard{t.mainShard(h)}
-}
-
 // eventSources returns the shards that may execute commands on keys, or the home shard if none is known.
 // That includes masters without slots, which get keys as soon as a migration begins.
 func (v *clusterView) eventSources() (all []*shard) {
@@ -109,48 +80,22 @@ func (v *clusterView) eventSources() (all []*shard) {
 	return all
 }
 
-// clusterListeners holds an event loop's subscribers, monitors and tracking clients.
+// clusterListeners holds an event loop's monitors and tracking clients.
 type clusterListeners struct {
-	hubs     map[*upstreamSet]*hub
 	monitors map[*client]*monitorTaps
 	trackers map[*tracker]struct{}
 }
 
 func newClusterListeners() clusterListeners {
-	return clusterListeners{hubs: map[*upstreamSet]*hub{}, monitors: map[*client]*monitorTaps{}, trackers: map[*tracker]struct{}{}}
+	return clusterListeners{monitors: map[*client]*monitorTaps{}, trackers: map[*tracker]struct{}{}}
 }
 
-// followLayout moves the subscriptions and monitors to the masters of the current layout.
+// followLayout moves the monitors to the masters of the current layout.
 func (s *clusterListeners) followLayout() {
-	for _, h := range s.hubs {
-		h.followLayout()
-	}
 	for t := range s.trackers {
 		t.flush()
 	}
 	for _, m := range s.monitors {
 		m.followLayout()
 	}
-}
-
-// hubFor returns the hub for a client's next subscription. The client keeps its hub, and so the order of
-// its messages, unless it has changed its user. A new subscriber gets a hub of its own, so that PUBLISH
-// counts it, until the loop's hubs could need maxOwnSubscribers connections.
-func (s *clusterListeners) hubFor(c *client) *hub {
-	l, key := c.loop, sessionKey{proto: 2, cred: c.upstreams.key.cred}
-	if b := c.shared.broadcastOfUser(key.cred); b != nil {
-		return b.hub
-	}
-	if len(s.hubs)*max(1, len(l.cluster.masters())) < maxOwnSubscribers && l.whyNoMoreDedicated() == "" {
-		key.stripe = l.engine.cfg.SharedConnections + int(c.id) // above the stripes that clients share
-	}
-	return s.hubOf(l.upstreamsFor(key))
-}
-
-// hubOf returns the hub that uses the connections of set, creating it if necessary.
-func (s *clusterListeners) hubOf(set *upstreamSet) *hub {
-	if s.hubs[set] == nil {
-		s.hubs[set] = newHub(set)
-	}
-	return s.hubs[set]
 }

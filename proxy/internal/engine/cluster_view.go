@@ -55,6 +55,7 @@ func (v *clusterView) install(layout *cluster.Layout) {
 			sh.setTopology(t)
 		}
 	}
+	l.hubs.followLayout()
 	v.listeners.followLayout()
 	v.reviewDedicated()
 }

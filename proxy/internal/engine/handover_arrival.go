@@ -132,6 +132,7 @@ func (a *arrival) resume(l *loop) int {
 	for u, link := range links {
 		u.resumeLink(link)
 	}
+	l.hubs.followLayout()
 	if l.cluster != nil {
 		l.cluster.listeners.followLayout()
 	}
@@ -176,16 +177,12 @@ func (a *arrival) complete(c *client, item *reload.ConvoyItem, links map[*upstre
 	}
 	for _, s := range m.Shared {
 		pool := a.poolOf(c.loop, s.Set)
-		if v := c.loop.cluster; v != nil {
-			v.listeners.hubOf(pool.set).topics.adopt(c, subKind(s.Kind), string(s.Name))
-			continue
-		}
-		b := pool.sharedBroadcast()
-		if links[b.u] == nil { // the subscriber connection did not arrive, so the client would miss messages
+		if c.loop.cluster == nil && (pool.broadcast == nil || links[pool.broadcast.u] == nil) { // the subscriber connection did not arrive, so the client would miss messages
 			c.conn.CloseAfterWrite()
 			return
 		}
-		b.adopt(c, subKind(s.Kind), string(s.Name))
+		c.shared = c.shared.orNew(c)
+		c.shared.join(pool.set.hub(), topic{subKind(s.Kind), string(s.Name)})
 	}
 	if m.Replay != nil {
 		replayTransaction(c, m.Replay)
@@ -204,22 +201,6 @@ func (u *upstream) resumeLink(s *reload.Link) {
 		u.conn.nc.Thaw()
 	}
 	u.followMaster()
-}
-
-// adoptTopics takes over the subscriptions that the connection had in the previous process, and ends those
-// without a subscriber in this one.
-func (b *broadcast) adoptTopics(names [3][][]byte) {
-	if v := b.u.loop.cluster; v != nil {
-		v.listeners.adoptFeed(b, names)
-		return
-	}
-	for kind := range names {
-		for _, name := range names[kind] {
-			if b.audiences[kind][string(name)] == nil {
-				b.unsubscribe(subKind(kind), string(name))
-			}
-		}
-	}
 }
 
 // keepForReplay saves a request that was just queued after MULTI, so that a new process can rebuild

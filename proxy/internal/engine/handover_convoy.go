@@ -237,12 +237,8 @@ func (s *convoyLoop) itemOf(c *client, state *reload.Client) reload.ConvoyItem {
 	if r := c.redirection(); r != nil {
 		m.Redirect, m.RedirectBroken = r.id, r.broken
 	}
-	if c.shared != nil {
-		for kind, names := range c.shared {
-			for name, b := range names {
-				m.Shared = append(m.Shared, reload.Shared{Set: s.describe(b.u.set), Kind: kind, Name: []byte(name)})
-			}
-		}
+	for t, h := range c.shared.all {
+		m.Shared = append(m.Shared, reload.Shared{Set: s.describe(h.set), Kind: int(t.kind), Name: []byte(t.name)})
 	}
 	return reload.ConvoyItem{Set: s.describe(c.upstreams), Member: m}
 }

@@ -2,22 +2,35 @@ package engine
 
 import "holdfast/proxy/internal/reload"
 
-// In a reload, a hub's connections move to the new process like those of any shared subscriber
+// In a reload, a hub's connections move to the new process together with its clients
 // (handover_convoy.go), so no message is lost. A monitor's connections are opened again.
 
-// adoptFeed makes b, a subscriber connection of the previous process with the given topics, part of its
-// hub. The hub's clients must have been adopted.
-func (s *clusterListeners) adoptFeed(b *broadcast, names [3][][]byte) {
-	b.hub = s.hubOf(b.u.set)
+// adoptTopics makes b, a subscriber connection of the previous process with the given topics, part of its
+// hub, and ends the topics without a subscriber in this process. The hub's clients must have been adopted.
+func (b *broadcast) adoptTopics(names [3][][]byte) {
+	b.hub = b.u.set.hub()
 	for kind := range names {
 		for _, name := range names[kind] {
 			if t := (topic{subKind(kind), string(name)}); b.hub.topics.has(t) {
 				b.hub.record(b, t)
 			} else {
-				unsubscribeFeed(b, t)
+				b.unsubscribe(t)
 			}
 		}
 	}
+}
+
+// restore subscribes a client that has arrived without its subscriber connection. It returns s, or nil if the
+// client has no subscription.
+func (s *sharedSubscriptions) restore(names [3][][]byte) *sharedSubscriptions {
+	for kind := range names {
+		for _, name := range names[kind] {
+			h, t := s.nextHub(), topic{subKind(kind), string(name)}
+			s.join(h, t)
+			h.place(t)
+		}
+	}
+	return s.orNil()
 }
 
 // adoptListener takes over a monitor, or a client that had a dedicated connection for its subscriptions
@@ -30,7 +43,7 @@ func (s *clusterListeners) adoptListener(c *client, from *reload.Upstream) {
 		c.loop.wake(c)
 		return
 	}
-	resubscribe(c, subs.Names)
+	c.shared = c.shared.orNew(c).restore(subs.Names)
 	if subs.Monitoring {
 		newMonitorTaps(c).start()
 	}

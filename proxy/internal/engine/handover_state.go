@@ -45,7 +45,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 		}
 	}
 	if c.shared != nil {
-		for kind, names := range c.shared {
+		for kind, names := range c.shared.names {
 			s.SharedSubscriptions[kind] = sortedNames(names)
 		}
 	}
@@ -95,29 +95,11 @@ func (uc *upstreamConn) state(shared netio.Shared) *reload.Connection {
 func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio.Session {
 	l := eng.loopOf(nc)
 	c := l.adoptSession(nc, s, l.stripeOf(s.ID))
-	resubscribe(c, s.SharedSubscriptions) // only earlier releases fill this field
+	c.shared = c.shared.orNew(c).restore(s.SharedSubscriptions) // only earlier releases fill this field
 	if s.Upstream != nil {
 		c.adoptUpstream(s.Upstream, own)
 	}
 	return c
-}
-
-// resubscribe restores the subscriptions of a client that has arrived without its subscriber connection.
-func resubscribe(c *client, names [3][][]byte) {
-	for kind := range names {
-		for _, name := range names[kind] {
-			t := topic{subKind(kind), string(name)}
-			if v := c.loop.cluster; v != nil {
-				h := v.listeners.hubFor(c)
-				h.topics.adopt(c, t.kind, t.name)
-				h.place(t)
-				continue
-			}
-			b := c.pinnedPool().sharedBroadcast()
-			b.adopt(c, t.kind, t.name)
-			b.u.push(entry{repliesLeft: 1, kind: kindOwn}, t.subscribeRequest())
-		}
-	}
 }
 
 // adoptSession creates a client from the state sent by the previous process. The caller restores the
@@ -152,21 +134,6 @@ func (t *transaction) restore(s *reload.Client, c *client) {
 		}
 	}
 	t.client, t.watching, t.watchLost, t.watchedKeys = c, s.Watching, s.WatchLost, s.WatchedKeys
-}
-
-// adopt registers a client of the previous process as a subscriber to the named channel or pattern on
-// this shared connection.
-func (b *broadcast) adopt(c *client, kind subKind, name string) {
-	if c.shared == nil {
-		c.shared = new(sharedSubscriptions)
-	}
-	if c.shared[kind] == nil {
-		c.shared[kind] = make(map[string]*broadcast)
-	}
-	c.shared[kind][name] = b
-	a := b.audience(kind, name)
-	a.wanted++
-	a.clients[c] = struct{}{}
 }
 
 // adoptUpstream restores the client's private connection to the master, which the previous proxy

@@ -21,6 +21,7 @@ type loop struct {
 	clients        map[int64]*client
 	halfClosed     map[*client]struct{} // the clients that have closed their sending side (drain.go)
 	upstreamSets   map[sessionKey]*upstreamSet
+	hubs           hubs
 	nodes          []*node
 	toSettle       []*upstream // upstreams with deferred work (upstream.settle), which runs when the current event handler returns
 	toSend         []*upstream // upstreams on which to call send at the end of the loop iteration
@@ -52,6 +53,7 @@ type loop struct {
 func newLoop(eng *Engine, io *netio.Loop) *loop {
 	l := &loop{engine: eng, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), upstreamSets: make(map[sessionKey]*upstreamSet)}
 	io.Local, l.replicaWatch.loop = l, l
+	l.hubs = hubs{}
 	l.learner = learner{l, catalog.Catalog{}}
 	l.memory.loop, l.memory.receiving = l, make(map[*upstreamConn]struct{})
 	l.shards = []*shard{{loop: l, fresh: eng.fresh}}

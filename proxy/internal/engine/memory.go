@@ -316,7 +316,7 @@ func sessionBytes(c *client) int {
 		}
 	}
 	if c.shared != nil {
-		for _, set := range c.shared {
+		for _, set := range c.shared.names {
 			size += namesBytes(set)
 		}
 	}

@@ -244,10 +244,7 @@ func (t *transaction) executeOwn(p execPart) bool {
 	c := t.client
 	switch route.ClassOf(p.cmd) {
 	case route.Subscribe:
-		if c.router != nil {
-			return subscribeInCluster(c, p.cmd, p.args)
-		}
-		return c.subscribeShared(p.cmd, p.args)
+		return c.shared.orNew(c).change(p.cmd, p.args)
 	case route.Monitor:
 		return c.reply(appendError("ERR MONITOR isn't allowed for DENY BLOCKING client"))
 	}

@@ -96,7 +96,7 @@ func (s *subscriptions) change(kind subKind, add bool, name string) bool {
 // errors, since the confirmations count as pub/sub messages.
 func (c *client) subscribe(cmd *command.Command, args [][]byte) bool {
 	if c.sharesSubscriptions(c.loop.ownSubscribers) {
-		return c.subscribeShared(cmd, args)
+		return c.shared.orNew(c).change(cmd, args)
 	}
 	if c.pendingOutside(c.dedicated) || len(args) == 1 && c.current.changesSubscriptions() {
 		return false
@@ -133,7 +133,7 @@ func (u *upstream) beginChange() *subscriptions {
 // may be nil. Replies that the proxy generates itself can depend on the subscriptions, so they have to
 // wait in that case.
 func (u *upstream) changesSubscriptions() bool {
-	return u != nil && (u.broadcast != nil || u.subscriptions != nil && u.subscriptions.changing)
+	return u != nil && u.subscriptions != nil && u.subscriptions.changing
 }
 
 // ownerAnswered is called when the client that owns this dedicated upstream has received all its

@@ -6,281 +6,57 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
-	"holdfast/proxy/internal/nodeconn"
 )
 
-// maxOwnSubscribers is how many subscribers per event loop get their own connection to the master, so
-// that PUBLISH and PUBSUB NUMSUB count each of them. That does not scale: each subscriber uses one of
-// the node's maxclients, one file descriptor on the node and two in the proxy. Further subscribers of
-// the same user therefore share a connection, called a broadcast, and PUBLISH counts them as one. The
-// rules:
-//
-//  1. Every SUBSCRIBE goes to the node, even if the shared connection already has the channel. The
-//     node checks the user's permission, and the client gets the messages that follow the reply.
-//  2. The shared connection unsubscribes from a channel when the channel's last subscriber does.
-//  3. After a lost connection, either all subscriptions are restored or the clients are closed
-//     (pubsub_restore.go).
-const maxOwnSubscribers = 1000
-
-// broadcast fans out the messages of one shared connection to its subscribers.
-type broadcast struct {
-	u         *upstream
-	audiences [3]map[string]*audience // the subscribers of each channel or pattern, indexed by subKind
-	hub       *hub                    // in a cluster, coordinates this connection with those to other shards; otherwise nil
+// topic is a channel, a pattern or a shard channel.
+type topic struct {
+	kind subKind
+	name string
 }
 
-// audience is the set of clients subscribed to one channel or pattern.
+func (t topic) subscribeRequest() []byte {
+	return resp.AppendCommand(nil, subscribeWords[t.kind], t.name)
+}
+
+// audience is the set of clients subscribed to one topic.
 type audience struct {
 	wanted  int // number of clients that are subscribed or have a SUBSCRIBE pending
 	clients map[*client]struct{}
 }
 
-// sharedSubscriptions maps each of a client's channels and patterns to the shared connection that
-// delivers its messages. It is indexed by subKind.
-type sharedSubscriptions [3]map[string]*broadcast
+// audiences lists topics with their subscribers. It is indexed by subKind.
+type audiences [3]map[string]*audience
 
-func (s *sharedSubscriptions) count() int {
-	if s == nil {
-		return 0
+// of returns the audience of a topic, or nil if the topic is not listed.
+func (s *audiences) of(t topic) *audience { return s[t.kind][t.name] }
+
+func (s *audiences) has(t topic) bool { return s.of(t) != nil }
+
+func (s *audiences) any() bool { return len(s[channels])+len(s[patterns])+len(s[shardChannels]) > 0 }
+
+func (s *audiences) put(t topic, a *audience) {
+	if s[t.kind] == nil {
+		s[t.kind] = map[string]*audience{}
 	}
-	return len(s[channels]) + len(s[patterns]) + len(s[shardChannels])
+	s[t.kind][t.name] = a
 }
 
-// countOf returns the subscription count to report in the reply to a subscribe or unsubscribe command
-// of the given kind. Shard channels are counted separately from channels and patterns.
-func (s *sharedSubscriptions) countOf(kind subKind) int {
-	if kind == shardChannels {
-		return len(s[shardChannels])
-	}
-	return len(s[channels]) + len(s[patterns])
-}
+func (s *audiences) remove(t topic) { delete(s[t.kind], t.name) }
 
-// orNil returns nil if there is no subscription.
-func (s *sharedSubscriptions) orNil() *sharedSubscriptions {
-	if s.count() == 0 {
-		return nil
-	}
-	return s
-}
-
-// broadcastFor returns the shared subscriber connection for a session that uses the given upstream
-// set. The session keeps the connection that it already uses, so that its messages stay in order. If
-// it has since logged in as another user, it gets that user's connection, so that the node checks the
-// right permissions.
-func (s *sharedSubscriptions) broadcastFor(set *upstreamSet) *broadcast {
-	if b := s.broadcastOfUser(set.key.cred); b != nil {
-		return b
-	}
-	return set.to(set.loop.anyShard()).sharedBroadcast()
-}
-
-// broadcastOfUser returns the broadcast of a subscription that was made as the given user, or nil. s may be nil.
-func (s *sharedSubscriptions) broadcastOfUser(cred nodeconn.Credentials) *broadcast {
-	if s == nil {
-		return nil
-	}
-	for _, names := range s {
-		for _, b := range names {
-			if b.u.set.key.cred.UserName() == cred.UserName() {
-				return b
+// all iterates over the topics.
+func (s *audiences) all(yield func(topic) bool) {
+	for kind, names := range s {
+		for name := range names {
+			if !yield(topic{subKind(kind), name}) {
+				return
 			}
 		}
 	}
-	return nil
-}
-
-// sharedBroadcast returns the pool's shared subscriber connection, creating it if necessary.
-func (s *upstreamPool) sharedBroadcast() *broadcast {
-	if s.broadcast == nil {
-		u := s.newUpstream()
-		s.broadcast = &broadcast{u: u}
-		u.broadcast = s.broadcast
-	}
-	return s.broadcast
-}
-
-// any reports whether anybody is subscribed.
-func (b *broadcast) any() bool {
-	return b != nil && len(b.audiences[channels])+len(b.audiences[patterns])+len(b.audiences[shardChannels]) > 0
-}
-
-// subscribeShared handles a command of the SUBSCRIBE family for a client that shares a connection to
-// the master with other subscribers.
-func (c *client) subscribeShared(cmd *command.Command, args [][]byte) bool {
-	if c.pending > 0 {
-		return false
-	}
-	if c.shared == nil {
-		c.shared = new(sharedSubscriptions)
-	}
-	defer func() { c.shared = c.shared.orNil() }()
-	what := subscribeKinds[cmd.Name]
-	if what.add {
-		return c.joinBroadcast(cmd, what.kind, args)
-	}
-	if refusal, known := c.access.mayUnsubscribe(c.shared.broadcastFor(c.upstreams), what.kind); !known {
-		return false
-	} else if refusal != nil {
-		return c.reply(refusal)
-	}
-	return c.unsubscribeShared(cmd, what.kind, args)
-}
-
-// joinBroadcast sends the client's SUBSCRIBE on a shared subscriber connection. The client starts to
-// receive a channel's messages when the node has confirmed that channel.
-func (c *client) joinBroadcast(cmd *command.Command, kind subKind, args [][]byte) bool {
-	b, count := c.shared.broadcastFor(c.upstreams), c.shared.countOf(kind)
-	if ok, expired := c.fitsHold(b.u); expired {
-		return c.reply(b.u.unavailableReply())
-	} else if !ok {
-		return false
-	}
-	if c.shared[kind] == nil {
-		c.shared[kind] = make(map[string]*broadcast)
-	}
-	fresh := make(map[string]bool) // the channels or patterns that are new for this client; true once the node has confirmed the subscription
-	for _, a := range args[1:] {
-		name := string(a)
-		if _, has := c.shared[kind][name]; !has {
-			fresh[name] = false
-			c.shared[kind][name] = b
-			b.audience(kind, name).wanted++
-		}
-	}
-	refused := func() {
-		for name, answered := range fresh {
-			if !answered && !c.closed {
-				c.shared.leave(c, kind, name)
-			}
-		}
-		c.shared = c.shared.orNil()
-	}
-	replies, muted := int32(len(args)-1), c.muted()
-	x := &extra{replies: replies, onFail: refused, onReply: func(frame []byte) ([]byte, bool) {
-		if frame[0] == '-' { // the user lacks the permission to subscribe
-			refused()
-			return nil, muted
-		}
-		v, err := resp.Parse(frame)
-		if err != nil || len(v.Elems) < 2 || c.closed {
-			return nil, false
-		}
-		name := v.Elems[1].Text
-		if answered, isFresh := fresh[name]; isFresh && !answered {
-			fresh[name] = true
-			count++
-			b.audience(kind, name).clients[c] = struct{}{}
-		} else if b.audiences[kind][name] == nil { // the client already gets this channel on another user's shared connection
-			b.unsubscribe(kind, name)
-		}
-		return c.subscriptionReply(cmd, &name, count), true
-	}}
-	c.enqueue(b.u, entry{client: c, cmd: cmd, repliesLeft: replies, kind: kindRead, extra: x}, resp.AppendRequest(nil, args))
-	return true
-}
-
-// unsubscribeShared removes the client's shared subscriptions. The proxy generates the replies itself.
-func (c *client) unsubscribeShared(cmd *command.Command, kind subKind, args [][]byte) bool {
-	var names []string
-	for _, a := range args[1:] {
-		names = append(names, string(a))
-	}
-	c.muted() // use up a pending CLIENT REPLY SKIP, although unsubscribe confirmations are never suppressed
-	c.write(c.shared.leaveNamed(c, cmd, kind, names))
-	return true
-}
-
-// leaveNamed ends the named subscriptions of a client, or all of the kind if there are no names. It returns
-// the confirmations.
-func (s *sharedSubscriptions) leaveNamed(member *client, cmd *command.Command, kind subKind, names []string) (out []byte) {
-	if len(names) == 0 {
-		names = slices.Sorted(maps.Keys(s[kind]))
-	}
-	if len(names) == 0 {
-		return member.subscriptionReply(cmd, nil, s.countOf(kind))
-	}
-	for _, name := range names {
-		s.leave(member, kind, name)
-		out = append(out, member.subscriptionReply(cmd, &name, s.countOf(kind))...)
-	}
-	return out
-}
-
-// subscriptionReply builds the confirmation for one channel or pattern of a command of the SUBSCRIBE
-// family.
-func (s *session) subscriptionReply(cmd *command.Command, name *string, count int) []byte {
-	b := resp.AppendBulkString(resp.AppendPush(nil, s.proto(), 3), cmd.Name)
-	if name == nil {
-		b = resp.AppendNull(b, s.proto())
-	} else {
-		b = resp.AppendBulkString(b, *name)
-	}
-	return resp.AppendInt(b, int64(count))
-}
-
-// leave ends one subscription of the client.
-func (s *sharedSubscriptions) leave(member *client, kind subKind, name string) {
-	b := s[kind][name]
-	if b == nil {
-		return
-	}
-	delete(s[kind], name)
-	delete(b.audiences[kind][name].clients, member)
-	b.release(kind, name)
-}
-
-// release counts one subscriber less for a channel or pattern, and unsubscribes after the last one.
-func (b *broadcast) release(kind subKind, name string) {
-	a := b.audiences[kind][name]
-	if a.wanted--; a.wanted == 0 {
-		delete(b.audiences[kind], name)
-		b.unsubscribe(kind, name)
-	}
-}
-
-func (b *broadcast) unsubscribe(kind subKind, name string) {
-	if b.hub != nil {
-		b.hub.unsubscribe(topic{kind, name})
-		return
-	}
-	b.u.push(entry{repliesLeft: 1, kind: kindOwn}, resp.AppendCommand(nil, unsubscribeWords[kind], name))
-}
-
-// leaveAll ends all shared subscriptions of the client.
-func (s *sharedSubscriptions) leaveAll(member *client) {
-	if s == nil {
-		return
-	}
-	for kind, set := range s {
-		for name := range set {
-			s.leave(member, subKind(kind), name)
-		}
-	}
-}
-
-func (b *broadcast) audience(kind subKind, name string) *audience {
-	a := b.audiences[kind][name]
-	if a == nil {
-		if b.audiences[kind] == nil {
-			b.audiences[kind] = make(map[string]*audience)
-		}
-		a = &audience{clients: make(map[*client]struct{})}
-		b.audiences[kind][name] = a
-	}
-	return a
-}
-
-// takeMessage handles a frame from the connection. It returns false if the frame is the reply to a request.
-func (b *broadcast) takeMessage(frame []byte) bool {
-	if b.hub != nil {
-		return b.hub.takeMessage(b, frame)
-	}
-	return b.deliver(frame)
 }
 
 // deliver forwards a pub/sub message to the clients subscribed to its channel or pattern. It
 // returns false if frame is not a message.
-func (b *broadcast) deliver(frame []byte) bool {
+func (s *audiences) deliver(frame []byte) bool {
 	if frame[0] != '>' && frame[0] != '*' {
 		return false
 	}
@@ -295,7 +71,7 @@ func (b *broadcast) deliver(frame []byte) bool {
 	default:
 		return false
 	}
-	a := b.audiences[kind][string(name)] // the string conversion in a map lookup does not allocate
+	a := s[kind][string(name)] // the string conversion in a map lookup does not allocate
 	if a == nil {
 		return true
 	}
@@ -309,4 +85,171 @@ func (b *broadcast) deliver(frame []byte) bool {
 		c.checkOutputLimit()
 	}
 	return true
+}
+
+// broadcast is a hub's connection to one master, also called a feed. It follows a failover of its shard by
+// itself (pubsub_restore.go).
+type broadcast struct {
+	u         *upstream
+	hub       *hub // nil only while the connection arrives from the previous process
+	audiences      // those of the hub's topics that the master has been asked for
+}
+
+// sharedBroadcast returns the pool's subscriber connection, creating it if necessary.
+func (s *upstreamPool) sharedBroadcast() *broadcast {
+	if s.broadcast == nil {
+		u := s.newUpstream()
+		s.broadcast = &broadcast{u: u}
+		u.broadcast = s.broadcast
+	}
+	return s.broadcast
+}
+
+// any reports whether anybody is subscribed. b may be nil.
+func (b *broadcast) any() bool { return b != nil && b.audiences.any() }
+
+// unsubscribe ends a topic at the master.
+//
+// A master that loses a slot sends a notice that looks exactly like the reply to SUNSUBSCRIBE. If the
+// notice crosses the request, there seem to be two replies. So a PING follows, to mark their end.
+func (b *broadcast) unsubscribe(t topic) {
+	b.remove(t)
+	e, request := entry{repliesLeft: 1, kind: kindOwn}, resp.AppendCommand(nil, unsubscribeWords[t.kind], t.name)
+	if t.kind == shardChannels {
+		e.repliesLeft, e.extra, request = 2, &extra{replies: 2, lastOnly: true}, append(request, pingRequest...)
+	}
+	b.u.push(e, request)
+}
+
+// takeMessage handles a frame from the connection. It returns false if the frame is the reply to a request.
+func (b *broadcast) takeMessage(frame []byte) bool {
+	return b.hub.view != nil && b.hub.withholds(b, frame) || b.hub.topics.deliver(frame)
+}
+
+// close closes the connection, and abandons the requests in its queue.
+func (b *broadcast) close() {
+	abandoned := b.u.queue
+	b.u.close()
+	b.u.pool.broadcast, b.audiences = nil, audiences{}
+	abandoned.each(func(e *entry, _ []byte, _ bool) { e.giveUpOwn() })
+}
+
+// sharedSubscriptions holds the subscriptions that a client has at hubs.
+type sharedSubscriptions struct {
+	client *client
+	names  [3]map[string]*hub // the hub that delivers each topic, indexed by subKind
+}
+
+// orNew returns s, or an empty record for the client if s is nil.
+func (s *sharedSubscriptions) orNew(member *client) *sharedSubscriptions {
+	if s == nil {
+		return &sharedSubscriptions{client: member, names: [3]map[string]*hub{{}, {}, {}}}
+	}
+	return s
+}
+
+// orNil returns nil if there is no subscription.
+func (s *sharedSubscriptions) orNil() *sharedSubscriptions {
+	if s.count() == 0 {
+		return nil
+	}
+	return s
+}
+
+func (s *sharedSubscriptions) count() int {
+	if s == nil {
+		return 0
+	}
+	return s.countOf(channels) + s.countOf(shardChannels)
+}
+
+// countOf returns the subscription count to report in the reply to a subscribe or unsubscribe command
+// of the given kind. Shard channels are counted separately from channels and patterns.
+func (s *sharedSubscriptions) countOf(kind subKind) int {
+	if kind == shardChannels {
+		return len(s.names[shardChannels])
+	}
+	return len(s.names[channels]) + len(s.names[patterns])
+}
+
+// all iterates over the topics and their hubs. s may be nil.
+func (s *sharedSubscriptions) all(yield func(topic, *hub) bool) {
+	if s == nil {
+		return
+	}
+	for kind, names := range s.names {
+		for name, h := range names {
+			if !yield(topic{subKind(kind), name}, h) {
+				return
+			}
+		}
+	}
+}
+
+// nextHub returns the hub for the client's next subscription. The client keeps its hub, and so the order
+// of its messages, unless that hub is logged in as another user: the master has to check the right
+// permissions.
+func (s *sharedSubscriptions) nextHub() *hub {
+	c := s.client
+	for _, h := range s.all {
+		if h.set.key.cred.UserName() == c.upstreams.key.cred.UserName() {
+			return h
+		}
+	}
+	if v := c.loop.cluster; v != nil {
+		return v.subscriberSet(&c.session).hub()
+	}
+	return c.upstreams.hub()
+}
+
+// join makes h deliver a topic to the client, unless a hub does so already.
+func (s *sharedSubscriptions) join(h *hub, t topic) {
+	if s.names[t.kind][t.name] == nil {
+		s.names[t.kind][t.name] = h
+		h.want(t).clients[s.client] = struct{}{}
+	}
+}
+
+// leave ends one subscription.
+func (s *sharedSubscriptions) leave(t topic) {
+	if h := s.names[t.kind][t.name]; h != nil {
+		delete(s.names[t.kind], t.name)
+		delete(h.topics.of(t).clients, s.client)
+		h.release(t)
+	}
+}
+
+// leaveAll ends all subscriptions. s may be nil.
+func (s *sharedSubscriptions) leaveAll() {
+	for t := range s.all {
+		s.leave(t)
+	}
+}
+
+// leaveNamed ends the named subscriptions, or all of the kind if there are no names. It returns the
+// confirmations.
+func (s *sharedSubscriptions) leaveNamed(cmd *command.Command, kind subKind, names []string) (out []byte) {
+	if len(names) == 0 {
+		names = slices.Sorted(maps.Keys(s.names[kind]))
+	}
+	if len(names) == 0 {
+		return s.client.subscriptionReply(cmd, nil, s.countOf(kind))
+	}
+	for _, name := range names {
+		s.leave(topic{kind, name})
+		out = append(out, s.client.subscriptionReply(cmd, &name, s.countOf(kind))...)
+	}
+	return out
+}
+
+// subscriptionReply builds the confirmation for one channel or pattern of a command of the SUBSCRIBE
+// family.
+func (s *session) subscriptionReply(cmd *command.Command, name *string, count int) []byte {
+	b := resp.AppendBulkString(resp.AppendPush(nil, s.proto(), 3), cmd.Name)
+	if name == nil {
+		b = resp.AppendNull(b, s.proto())
+	} else {
+		b = resp.AppendBulkString(b, *name)
+	}
+	return resp.AppendInt(b, int64(count))
 }

@@ -139,10 +139,8 @@ func (u *upstream) closeSubscribers(reason string) {
 		clients[u.owner] = struct{}{}
 	}
 	if u.broadcast != nil {
-		for _, all := range u.broadcast.audiences {
-			for _, a := range all {
-				maps.Copy(clients, a.clients)
-			}
+		for t := range u.broadcast.all {
+			maps.Copy(clients, u.broadcast.of(t).clients)
 		}
 	}
 	for c := range clients {
@@ -170,7 +168,7 @@ func (u *upstream) restoreSubscriptions() {
 	if u.subscriptions != nil {
 		u.subscriptions.restore(u)
 	} else if u.broadcast != nil {
-		u.broadcast.restore()
+		u.broadcast.hub.restore(u.broadcast)
 	}
 	held.each(func(e *entry, frame []byte, _ bool) { u.queue.push(*e, frame) })
 }
@@ -250,22 +248,4 @@ func (s *subscriptions) restore(u *upstream) {
 	} else {
 		u.endRestore(pingRequest)
 	}
-}
-
-// restore queues the subscriptions of a shared connection.
-func (b *broadcast) restore() {
-	if b.hub != nil {
-		b.hub.restore(b)
-		return
-	}
-	for kind, all := range b.audiences {
-		for name, a := range all {
-			b.u.queueRestore(resp.AppendCommand(nil, subscribeWords[kind], name), 1, func() {
-				for c := range a.clients {
-					c.closeWhenAnswered()
-				}
-			})
-		}
-	}
-	b.u.endRestore(pingRequest)
 }

@@ -206,11 +206,9 @@ func (s *subscriptions) hearsEvents() bool {
 }
 
 func (b *broadcast) hearsEvents() bool {
-	for kind, all := range b.audiences {
-		for name := range all {
-			if subKind(kind).mayMatchEvents(name) {
-				return true
-			}
+	for t := range b.all {
+		if t.kind.mayMatchEvents(t.name) {
+			return true
 		}
 	}
 	return false

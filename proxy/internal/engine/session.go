@@ -163,7 +163,7 @@ func (c *client) reset([][]byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	c.shared.leaveAll(c)
+	c.shared.leaveAll()
 	c.shared = nil
 	c.discardDedicated()
 	c.upstreams.key.tracker.close()

@@ -84,13 +84,11 @@ func (u *upstream) ready() bool {
 func (u *upstream) leadsToMaster() bool { return u.node == nil }
 
 // target returns which kind of destination this upstream is: a connection dedicated to one client, a
-// connection that subscribers share, a replica, or the master.
+// replica, or the master.
 func (u *upstream) target() route.Target {
 	switch {
 	case u.dedicated:
 		return route.ToDedicated
-	case u.broadcast != nil:
-		return route.ToBroadcast
 	case u.node != nil:
 		return route.ToReplica
 	}

@@ -133,7 +133,6 @@ const (
 	ToMaster                    // the connection to the master that clients share
 	ToReplica                   // a connection to a replica that clients share
 	ToDedicated                 // the client's private connection to the master
-	ToBroadcast                 // a connection that subscribers share; only used in State.PendingAt
 	Unsupported                 // the request cannot be proxied
 	Later                       // the request must wait for the session's pending replies
 )
@@ -178,10 +177,10 @@ func Choose(k Class, s State) Target {
 	case Caching:
 		return unlessBusy(ToMaster, s)
 	case Read, Scan:
-		if s.PendingAt != Nowhere && s.PendingAt != ToBroadcast {
+		if s.PendingAt != Nowhere {
 			return s.PendingAt
 		}
-		if s.PendingAt == Nowhere && s.Policy != MasterOnly {
+		if s.Policy != MasterOnly {
 			return ToReplica
 		}
 	}

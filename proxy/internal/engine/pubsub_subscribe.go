@@ -12,24 +12,26 @@ import (
 	"holdfast/proxy/internal/cluster"
 )
 
-// subscribeInCluster handles a command of the SUBSCRIBE family. It returns false if the request has to wait.
-func subscribeInCluster(c *client, cmd *command.Command, args [][]byte) bool {
+// change handles a command of the SUBSCRIBE family. It returns false if the request has to wait.
+func (s *sharedSubscriptions) change(cmd *command.Command, args [][]byte) bool {
+	c, what := s.client, subscribeKinds[cmd.Name]
 	if c.pending > 0 {
 		return false
 	}
-	s := &subscriptionChange{client: c, cmd: cmd, kind: subscribeKinds[cmd.Name].kind, hub: c.loop.cluster.listeners.hubFor(c), muted: c.muted()}
+	x := &subscriptionChange{client: c, cmd: cmd, kind: what.kind, hub: s.nextHub()}
 	for _, name := range args[1:] {
-		s.names = append(s.names, string(name))
+		x.names = append(x.names, string(name))
 	}
-	if c.shared == nil {
-		c.shared = new(sharedSubscriptions)
+	begin := x.unsubscribe
+	if what.add {
+		u := x.nextFeed().u
+		if fits, expired := c.fitsHold(u); !fits {
+			return expired && c.reply(u.unavailableReply())
+		}
+		begin = x.subscribe
 	}
-	c.awaitsAnswer = true
-	if subscribeKinds[cmd.Name].add {
-		s.subscribe()
-	} else {
-		s.unsubscribe()
-	}
+	c.shared, c.awaitsAnswer, x.muted = s, true, c.muted()
+	begin()
 	return true
 }
 
@@ -54,7 +56,7 @@ func (s *subscriptionChange) subscribe() {
 	var others []*upstream
 	for _, name := range s.names {
 		t := topic{s.kind, name}
-		h.topics.audience(t.kind, t.name).wanted++
+		h.want(t)
 		for _, sh := range t.shards(h) {
 			if b := h.feed(sh); sh != t.mainShard(h) {
 				h.subscribe(b, t)
@@ -95,6 +97,11 @@ func (s *subscriptionChange) send() {
 		return
 	}
 	b, batch := s.nextFeed(), s.nextBatch()
+	if s.hub.view == nil { // no redirect is possible, so the next master can get the topics ahead of waiting publishers
+		for _, name := range batch {
+			s.hub.record(b, topic{s.kind, name})
+		}
+	}
 	request := resp.AppendCommand(nil, append([]string{s.cmd.Name}, batch...)...)
 	b.u.pushOwn(request, len(batch), func(reply []byte) {
 		if reply[0] == '-' {
@@ -105,14 +112,11 @@ func (s *subscriptionChange) send() {
 		if batch = batch[1:]; len(batch) == 0 {
 			s.send()
 		}
-	}, func() {
-		why := b.u.downReason
-		s.client.loop.io.After(subscribeRetry, func() { s.retry(why) })
-	})
+	}, func() { s.retry(b.u.downReason) })
 }
 
 func (s *subscriptionChange) refused(reply []byte) {
-	if !isRedirect(reply) {
+	if s.hub.view == nil || !isRedirect(reply) {
 		s.endSubscribe(reply)
 		return
 	}
@@ -121,20 +125,27 @@ func (s *subscriptionChange) refused(reply []byte) {
 	s.client.loop.io.After(subscribeRetry, s.send)
 }
 
-// retry continues after the connection has failed for the given reason.
+// retry continues later, after the connection has failed for the given reason. It closes the client if the master
+// no longer accepts its login.
 func (s *subscriptionChange) retry(why string) {
-	if strings.HasPrefix(why, "WRONGPASS ") || strings.HasPrefix(why, "NOAUTH ") {
-		s.endSubscribe(appendError(why))
-	} else {
-		s.send()
+	c := s.client
+	if !strings.HasPrefix(why, "WRONGPASS ") && !strings.HasPrefix(why, "NOAUTH ") {
+		c.loop.io.After(subscribeRetry, s.send)
+		return
 	}
+	c.loop.io.Post(func() {
+		if s.deadline != nil {
+			s.endSubscribe(appendError(why))
+			c.logOut()
+		}
+	})
 }
 
 // confirmed handles a master's confirmation, which may arrive after the client has stopped waiting.
 func (s *subscriptionChange) confirmed(b *broadcast, t topic) {
 	c, h := s.client, s.hub
 	if !h.topics.has(t) {
-		unsubscribeFeed(b, t)
+		b.unsubscribe(t)
 		return
 	}
 	h.record(b, t)
@@ -143,16 +154,19 @@ func (s *subscriptionChange) confirmed(b *broadcast, t topic) {
 	if len(s.names) == 0 || c.closed {
 		return
 	}
-	if c.shared[t.kind][t.name] == nil {
-		h.topics.adopt(c, t.kind, t.name)
-	}
+	c.shared.join(h, t)
 	s.names = s.names[1:]
-	h.topics.release(t.kind, t.name)
+	h.release(t)
 	c.write(c.subscriptionReply(s.cmd, &t.name, c.shared.countOf(t.kind)))
 }
 
+// expire runs after hold-timeout. Outside a cluster, a master that is merely slow gets as long as for any request.
 func (s *subscriptionChange) expire() {
 	why, l := s.refusal, s.client.loop
+	if s.hub.view == nil && s.nextFeed().u.ready() {
+		s.deadline = l.io.After(max(l.engine.cfg.HoldTimeout, subscribeRetry), s.expire)
+		return
+	}
 	if why == "" {
 		why = s.nextFeed().u.whyNotReady()
 	}
@@ -168,19 +182,20 @@ func (s *subscriptionChange) endSubscribe(failure []byte) {
 	s.deadline.Stop()
 	s.publishers.end()
 	for _, name := range s.names {
-		s.hub.topics.release(s.kind, name)
+		s.hub.release(topic{s.kind, name})
 	}
 	s.deadline, s.names = nil, nil
 	s.finish(failure)
 }
 
-// unsubscribe has a master check the user's permission on an unused channel, and then leaves the topics.
+// unsubscribe has a master check the user's permission on an unused channel, and then leaves the topics. The
+// round trip also delivers the messages that were published before the request. Without a master, any user may leave.
 func (s *subscriptionChange) unsubscribe() {
 	asked := s.connectedFeeds()
-	if len(asked) == 0 {
-		asked = []*upstream{s.hub.feed(s.hub.view.reachableShard()).u}
+	if sh := s.hub.set.anyMaster().shard; len(asked) == 0 && sh.serves {
+		asked = append(asked, s.hub.feed(sh).u)
 	}
-	s.client.loop.askEach(asked[:1], resp.AppendCommand(nil, unsubscribeWords[s.kind], unusedChannel), func(failure []byte) {
+	s.client.loop.askEach(asked[:min(1, len(asked))], resp.AppendCommand(nil, unsubscribeWords[s.kind], unusedChannel), func(failure []byte) {
 		if s.client.closed || failure != nil && refusesUser(failure) {
 			s.finish(failure)
 		} else {
@@ -193,7 +208,7 @@ func (s *subscriptionChange) unsubscribe() {
 // not count the client.
 func (s *subscriptionChange) leave() {
 	c := s.client
-	confirmations := c.shared.leaveNamed(c, s.cmd, s.kind, s.names)
+	confirmations := c.shared.leaveNamed(s.cmd, s.kind, s.names)
 	busy := slices.DeleteFunc(s.connectedFeeds(), func(u *upstream) bool { return u.queue.len() == 0 })
 	c.loop.askEach(busy, pingRequest, func([]byte) {
 		c.write(confirmations)
@@ -217,6 +232,7 @@ func (s *subscriptionChange) finish(failure []byte) {
 		c.write(failure)
 	}
 	c.shared, c.awaitsAnswer = c.shared.orNil(), false
+	c.checkOutputLimit()
 	c.loop.wake(c)
 }
 

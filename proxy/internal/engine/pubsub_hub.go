@@ -1,0 +1,221 @@
+package engine
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"holdfast/backend/netio"
+)
+
+// maxOwnSubscribers is how many connections an event loop gives to single subscribers, so that PUBLISH and
+// PUBSUB NUMSUB count each of them. That does not scale: each connection uses one of the node's maxclients
+// and a file descriptor on both sides. Further subscribers of the same user therefore share a hub, and
+// PUBLISH counts them as one.
+const maxOwnSubscribers = 1000
+
+// hub keeps the topics of one subscriber, or of many with the same user, subscribed at the right masters. It
+// has one feed (a broadcast) for each of them, so only one outside a cluster. The rules:
+//
+//  1. Every SUBSCRIBE goes to a master, even if the hub already has the topic. The master checks the user's
+//     permission, and the client gets the messages that follow the reply (pubsub_subscribe.go).
+//  2. The hub unsubscribes from a topic when the topic's last subscriber does.
+//  3. After a lost connection, either all subscriptions are restored or the clients are closed
+//     (pubsub_restore.go).
+type hub struct {
+	view   *clusterView // nil without a cluster
+	set    *upstreamSet // its pools hold the feeds
+	topics audiences    // what the clients want
+
+	home    *shard // where channels and patterns are subscribed; it follows loop.anyShard after busDelay
+	leaving bool   // home is about to change
+
+	moving     map[topic]struct{} // topics that have left their main shard and are not confirmed at the new one
+	publishers *newSubscriber     // delays publishers while topics are moving
+	review     *netio.Timer       // the next call of followLayout; nil if none is due
+}
+
+const (
+	// subscribeRetry is the pause before the proxy repeats a subscription that a master has not accepted.
+	subscribeRetry = 50 * time.Millisecond
+	// maxMoveWait is the longest time that publishers wait for a topic that moves to another shard.
+	maxMoveWait = 500 * time.Millisecond
+)
+
+// hubs holds an event loop's hubs, by the set of connections that each uses.
+type hubs map[*upstreamSet]*hub
+
+func (all hubs) followLayout() {
+	for _, h := range all {
+		h.followLayout()
+	}
+}
+
+// hub returns the hub that uses the set's connections, creating it if necessary.
+func (s *upstreamSet) hub() *hub {
+	l := s.loop
+	if l.hubs[s] == nil {
+		l.hubs[s] = &hub{view: l.cluster, set: s, home: l.anyShard(), moving: map[topic]struct{}{}}
+		l.hubs[s].reviewSoon()
+		s.sessions++ // keeps the set open
+	}
+	return l.hubs[s]
+}
+
+// want counts one more subscriber of a topic, and returns the topic's audience.
+func (h *hub) want(t topic) *audience {
+	if !h.topics.has(t) {
+		h.topics.put(t, &audience{clients: map[*client]struct{}{}})
+	}
+	a := h.topics.of(t)
+	a.wanted++
+	return a
+}
+
+// release undoes want. After the last subscriber it ends the topic at all masters.
+func (h *hub) release(t topic) {
+	a := h.topics.of(t)
+	if a.wanted--; a.wanted > 0 {
+		return
+	}
+	h.topics.remove(t)
+	for b := range h.feeds {
+		if b.has(t) {
+			b.unsubscribe(t)
+		}
+	}
+	h.noteSettled(t)
+	if !h.topics.any() {
+		h.reviewSoon()
+	}
+}
+
+// feed returns the hub's connection to a shard, creating it if necessary.
+func (h *hub) feed(sh *shard) *broadcast {
+	b := h.set.to(sh).sharedBroadcast()
+	b.hub = h
+	if !b.any() { // nobody has missed a message if the connection broke while it was unused
+		b.u.brokeDuring, b.u.cutByMaster = masterTerm{}, false
+	}
+	return b
+}
+
+// feeds iterates over the hub's connections.
+func (h *hub) feeds(yield func(*broadcast) bool) {
+	for _, pool := range h.set.pools {
+		if b := pool.broadcast; b != nil && b.hub == h && !yield(b) {
+			return
+		}
+	}
+}
+
+func (h *hub) reviewSoon() {
+	if h.review == nil {
+		h.review = h.set.loop.io.After(subscribeRetry, h.followLayout)
+	}
+}
+
+// followLayout subscribes each topic where the current layout requires it, and closes what is no longer
+// needed, including the hub itself.
+func (h *hub) followLayout() {
+	h.review.Stop()
+	h.review = nil
+	h.followHome()
+	for t := range h.topics.all {
+		h.place(t)
+	}
+	inUse := h.topics.any()
+	for b := range h.feeds {
+		if b.u.shard.retired || !h.topics.any() && b.u.queue.len() == 0 {
+			b.close()
+		} else if !h.topics.any() {
+			inUse = true
+			h.reviewSoon()
+		}
+	}
+	if hubs := h.set.loop.hubs; !inUse && hubs[h.set] == h {
+		delete(hubs, h.set)
+		h.set.sessions--
+		h.set.forgetUnused()
+	}
+}
+
+// place subscribes a topic at the masters that lack it, and unsubscribes it at those that should not have
+// it. A shard channel is left for its old owner to end, which may still have messages to deliver.
+func (h *hub) place(t topic) {
+	shards := t.shards(h)
+	for b := range h.feeds {
+		if t.kind != shardChannels && b.has(t) && !slices.Contains(shards, b.u.shard) {
+			b.unsubscribe(t)
+		}
+	}
+	for _, sh := range shards {
+		if b := h.feed(sh); !b.has(t) {
+			h.noteMoving(b, t)
+			h.subscribe(b, t)
+		}
+	}
+}
+
+// subscribe asks the master of feed b for one of the hub's topics, until the master answers.
+func (h *hub) subscribe(b *broadcast, t topic) {
+	h.record(b, t)
+	b.u.pushOwn(t.subscribeRequest(), 1, func(reply []byte) { h.answered(b, t, reply) }, func() {
+		h.set.loop.io.After(subscribeRetry, func() {
+			if b.has(t) {
+				h.subscribe(b, t)
+			}
+		})
+	})
+}
+
+// restore queues the subscriptions of feed b for a new connection.
+func (h *hub) restore(b *broadcast) {
+	for t := range b.all {
+		b.u.pushOwn(t.subscribeRequest(), 1, func(reply []byte) { h.answered(b, t, reply) }, nil)
+	}
+	b.u.endRestore(pingRequest)
+}
+
+// record notes that the master of feed b has been asked for one of the hub's topics.
+func (h *hub) record(b *broadcast, t topic) { b.put(t, h.topics.of(t)) }
+
+// answered handles a master's reply to a subscription that no client is waiting for.
+func (h *hub) answered(b *broadcast, t topic, reply []byte) {
+	switch {
+	case !b.has(t):
+	case reply[0] != '-':
+		if b.u.shard == t.mainShard(h) {
+			h.noteSettled(t)
+		}
+	case h.view != nil && (isRedirect(reply) || bytes.HasPrefix(reply, []byte("-BUSY "))):
+		h.lose(b, t)
+	default: // usually the user lacks the permission on this node; the clients would miss messages
+		clients := b.of(t).clients
+		b.remove(t)
+		for c := range clients {
+			c.loop.engine.log.Warn("closing a subscriber because a master refuses its subscription: give its user the same permissions on all nodes",
+				"node", b.u.addr(), "err", string(bytes.TrimSpace(reply[1:])))
+			c.closeWhenAnswered()
+		}
+	}
+}
+
+// noteMoving makes publishers wait if feed b, which lacks the topic, leads to the topic's main shard.
+// They do not wait for a topic that no client has been promised yet, whose shard may be down.
+func (h *hub) noteMoving(b *broadcast, t topic) {
+	if _, known := h.moving[t]; known || b.u.shard != t.mainShard(h) || len(h.topics.of(t).clients) == 0 {
+		return
+	}
+	h.moving[t] = struct{}{}
+	if h.publishers == nil || h.publishers.over {
+		h.publishers = h.set.loop.delayPublishers(maxMoveWait)
+	}
+}
+
+// noteSettled lets publishers continue if t was the last topic that they were waiting for.
+func (h *hub) noteSettled(t topic) {
+	if delete(h.moving, t); len(h.moving) == 0 {
+		h.publishers.end()
+	}
+}
