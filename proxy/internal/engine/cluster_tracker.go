@@ -44,7 +44,7 @@ func newTracker(c *client) *tracker {
 	l := c.loop
 	t := &tracker{client: c, conns: map[*upstreamConn]*upstreamConn{}, counted: 2 * len(l.cluster.eventSources())}
 	t.queue = invalidationQueue{client: c, state: &t.state}
-	setTracker(c, t)
+	t.moveClient()
 	key := c.upstreams.key
 	key.proto, key.stripe = 3, l.engine.cfg.SharedConnections+1
 	t.home, t.feeds = c.upstreams, l.upstreamsFor(key)
@@ -58,10 +58,12 @@ func newTracker(c *client) *tracker {
 	return t
 }
 
-// setTracker moves the client to the connections of t, or to the shared ones if t is nil.
-func setTracker(c *client, t *tracker) {
-	key := c.upstreams.key
-	key.tracker = t
+// moveClient moves the client to the tracker's connections, or back to the shared ones once the tracker is closed.
+func (t *tracker) moveClient() {
+	c, key := t.client, t.client.upstreams.key
+	if key.tracker = t; t.closed {
+		key.tracker = nil
+	}
 	c.moveTo(c.loop.upstreamsFor(key))
 	if u := c.dedicated; u != nil {
 		u.singleUse = true
@@ -320,7 +322,7 @@ func (t *tracker) close() {
 	t.closed, t.state, t.queue.frames = true, subscriptions{}, nil
 	t.timer.Stop()
 	t.queue.timer.Stop()
-	setTracker(t.client, nil)
+	t.moveClient()
 	t.home.sessions--
 	t.feeds.sessions--
 	l.countDedicated(-t.counted)

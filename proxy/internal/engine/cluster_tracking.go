@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"holdfast/backend/command"
@@ -27,25 +26,17 @@ func trackInCluster(c *client, cmd *command.Command, args [][]byte, frame []byte
 		c.upstreams.key.tracker.close()
 		return c.router.forward(cmd, args, frame)
 	}
-	at := redirectArgument(args)
-	if at < 0 {
-		startTracking(c, copyArgs(args[3:]), nil)
-		return true
+	x := &trackingChange{client: c}
+	if pass, done := x.parse(args); !pass {
+		return done
 	}
-	id, okay := integer(args[at])
-	switch {
-	case !okay:
-		return c.reply(appendError("ERR value is not an integer or out of range"))
-	case c.loop.mayBeInOtherProcess(id):
-		c.loop.io.After(arrivalRetry, func() { c.loop.wake(c) })
-		return false
-	}
-	options := slices.Delete(copyArgs(args), at-1, at+1)[3:]
-	return c.redirectTo(id, func(to *redirection) { startTracking(c, options, to) })
+	x.dropRedirect()
+	return x.findTarget(x.configureTracker)
 }
 
-// startTracking turns tracking on, or changes its options.
-func startTracking(c *client, options []string, to *redirection) {
+// configureTracker turns tracking on in a cluster, or changes its options.
+func (x *trackingChange) configureTracker() {
+	c, options := x.client, x.words[3:]
 	t := c.upstreams.key.tracker
 	if t == nil {
 		if why := c.loop.whyNoMoreDedicated(); why != "" {
@@ -56,7 +47,7 @@ func startTracking(c *client, options []string, to *redirection) {
 	}
 	c.awaitsAnswer = true
 	t.configure(options, func(reply []byte) {
-		t.state.noteTracking(true, trackingMode{options: options}.request(), to, reply)
+		t.state.noteTracking(true, trackingMode{options: options}.request(), x.to, reply)
 		if t.state.tracking == nil {
 			t.close()
 		}

@@ -26,7 +26,7 @@ func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route
 		if cmd.Full == "client|no-touch" {
 			return c.noTouch(args)
 		}
-		return c.tracking(args)
+		return (&trackingChange{client: c}).serveDedicated(args)
 	case route.Block:
 		if c.wait.handles(pool.shard, cmd) {
 			return c.wait.serve(cmd, args)

@@ -173,7 +173,7 @@ func (a *arrival) complete(c *client, item *reload.ConvoyItem, links map[*upstre
 		if to == nil {
 			to = &client{loop: c.loop, closed: true}
 		}
-		trackingState(c).redirect = &redirection{id: m.Redirect, to: to, broken: m.RedirectBroken}
+		trackingState(c).redirect = &redirection{id: m.Redirect, target: to, broken: m.RedirectBroken}
 	}
 	for _, s := range m.Shared {
 		pool := a.poolOf(c.loop, s.Set)

@@ -70,12 +70,12 @@ func (t *tracker) addTo(s *reload.Client) {
 	}
 }
 
-// adoptTracker restores what addTo has recorded, and removes it from s. A connection that has arrived for
+// adopt restores what addTo has recorded, and removes it from s. A connection that has arrived for
 // WATCH or a blocking command is not tracked. It is closed after use, which invalidates all keys again.
-func adoptTracker(c *client, s *reload.Upstream) {
-	t, from := newTracker(c), s.Subscriptions
+func (t *tracker) adopt(s *reload.Upstream) {
+	from := s.Subscriptions
 	t.state = subscriptions{tracking: from.Tracking, tracksAll: from.TracksAll, caching: from.Caching}
 	t.flush()
 	t.review()
-	from.Tracking, s.Kept = nil, c.tx.watching
+	from.Tracking, s.Kept = nil, t.client.tx.watching
 }

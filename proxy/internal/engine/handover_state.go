@@ -142,7 +142,7 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 	l := c.loop
 	if subs := s.Subscriptions; l.cluster != nil && subs != nil {
 		if subs.HasTracker {
-			adoptTracker(c, s)
+			newTracker(c).adopt(s)
 		}
 		if !subs.IsEmpty() || s.Blocked == nil && !c.tx.watching {
 			reload.CloseConns(own)

@@ -19,39 +19,65 @@ import (
 // redirection is the target of CLIENT TRACKING REDIRECT.
 type redirection struct {
 	id     int64
-	to     *client // the target client, which may belong to another event loop
+	target *client // the target client, which may belong to another event loop
 	broken bool    // the target has disconnected
 }
 
-// tracking handles CLIENT TRACKING.
-func (c *client) tracking(args [][]byte) bool {
+// trackingChange is a CLIENT TRACKING that is in progress.
+type trackingChange struct {
+	client   *client
+	on       bool
+	words    []string     // the request for the nodes
+	to       *redirection // nil without REDIRECT
+	targetAt int          // the index of the REDIRECT target's ID in words
+}
+
+// parse reads the request. The results are those of client.screen.
+func (x *trackingChange) parse(args [][]byte) (pass, done bool) {
+	c := x.client
+	if x.on, x.words, x.targetAt = is(args[2], "on"), copyArgs(args), redirectArgument(args); x.targetAt < 0 {
+		return true, false
+	}
+	id, okay := integer(args[x.targetAt])
+	switch {
+	case !okay:
+		return false, c.reply(appendError("ERR value is not an integer or out of range"))
+	case c.loop.mayBeInOtherProcess(id):
+		c.loop.io.After(arrivalRetry, func() { c.loop.wake(c) })
+		return false, false
+	}
+	x.to = &redirection{id: id}
+	return true, false
+}
+
+// dropRedirect removes REDIRECT from the request for the nodes.
+func (x *trackingChange) dropRedirect() {
+	if x.to != nil {
+		x.words = slices.Delete(x.words, x.targetAt-1, x.targetAt+1)
+	}
+}
+
+// serveDedicated handles the request outside a cluster. It returns false if the request has to wait.
+func (x *trackingChange) serveDedicated(args [][]byte) bool {
+	c := x.client
 	if c.pendingOutside(c.dedicated) {
 		return false
 	}
-	request, redirects := args, redirectArgument(args)
-	if redirects < 0 {
-		return c.track(is(args[2], "on"), resp.AppendRequest(nil, request), nil)
-	}
-	id, okay := integer(args[redirects])
-	switch {
-	case !okay:
-		return c.reply(appendError("ERR value is not an integer or out of range"))
-	case c.loop.mayBeInOtherProcess(id):
-		c.loop.io.After(arrivalRetry, func() { c.loop.wake(c) })
-		return false
+	switch pass, done := x.parse(args); {
+	case !pass:
+		return done
+	case x.to == nil:
 	case c.pinnedPool().shard.masterIsNative(), c.loop.engine.source.GroupID() != "": // the master, even one not reached yet, is a Holdfast node: given REDIRECT 0, it sends invalidations on this connection even in RESP2
-		request = append([][]byte(nil), args...)
-		request[redirects] = []byte("0")
+		x.words[x.targetAt] = "0"
 	case c.pending == 0 && !c.access.queryUnanswered && !c.upstreams.anyMaster().ready(): // connect first, to learn whether the master is a Holdfast node
 		c.ask(c.upstreams.anyMaster(), true, func([]byte) {}, "PING")
 		return false
 	case c.proto() == 3:
-		request = append(append([][]byte(nil), args[:redirects-1]...), args[redirects+1:]...)
+		x.dropRedirect()
 	default:
 		return c.reply(appendError("ERR CLIENT TRACKING with REDIRECT needs RESP3, because the master is not a Holdfast node"))
 	}
-	on, frame := is(args[2], "on"), resp.AppendRequest(nil, request)
-	return c.redirectTo(id, func(to *redirection) { c.track(on, frame, to) })
+	return x.findTarget(x.send)
 }
 
 // redirectArgument returns the index of the client ID in CLIENT TRACKING, or -1 if there is no REDIRECT.
@@ -66,9 +92,14 @@ func redirectArgument(args [][]byte) int {
 	return -1
 }
 
-// redirectTo finds the target client on any loop, then enables tracking.
-func (c *client) redirectTo(id int64, enable func(*redirection)) bool {
+// findTarget looks for the REDIRECT target, if there is one, on all loops, and then calls apply.
+func (x *trackingChange) findTarget(apply func()) bool {
+	if x.to == nil {
+		apply()
+		return true
+	}
 	var found atomic.Pointer[client]
+	c, id := x.client, x.to.id
 	find := func(l *loop) []string {
 		if to := l.clients[id]; to != nil {
 			to.isRedirectTarget = true
@@ -77,26 +108,25 @@ func (c *client) redirectTo(id int64, enable func(*redirection)) bool {
 		return nil
 	}
 	return c.askLoops(find, func([]string) {
-		to := found.Load()
-		switch {
+		switch x.to.target = found.Load(); {
 		case c.closed:
-		case to == nil:
+		case x.to.target == nil:
 			c.reply(appendError("ERR The client ID you want redirect to does not exist"))
 		default:
-			enable(&redirection{id: id, to: to})
+			apply()
 		}
 	})
 }
 
-// track sends CLIENT TRACKING on the client's dedicated connection.
-func (c *client) track(on bool, request []byte, to *redirection) bool {
-	if !c.claim() {
-		return true
+// send queues the request on the client's dedicated connection.
+func (x *trackingChange) send() {
+	if !x.client.claim() {
+		return
 	}
-	c.dedicated.singleUse = c.dedicated.singleUse || on
-	s := c.dedicated.beginChange()
-	c.dedicated.sendSetting(trackingCommand, request, func(reply []byte) { s.noteTracking(on, request, to, reply) })
-	return true
+	u, request := x.client.dedicated, resp.AppendCommand(nil, x.words...)
+	u.singleUse = u.singleUse || x.on
+	s := u.beginChange()
+	u.sendSetting(trackingCommand, request, func(reply []byte) { s.noteTracking(x.on, request, x.to, reply) })
 }
 
 // sendSetting queues a request that changes a setting of this dedicated connection, on behalf of the
@@ -130,23 +160,17 @@ func sendInvalidation(c *client, r *redirection, frame []byte) {
 		c.writeMessage(frame)
 		c.checkOutputLimit()
 	case r == nil: // drop the message: a RESP2 client gets invalidations only through REDIRECT
-	case r.to.loop == c.loop:
-		r.deliver(c, frame[len(invalidation):])
+	case r.target.loop == c.loop:
+		if !r.deliver(frame[len(invalidation):]) {
+			r.breaks(c)
+		}
 	default:
 		keys := bytes.Clone(frame[len(invalidation):])
-		r.to.loop.io.Post(func() {
-			if !r.to.takeInvalidation(keys) {
+		r.target.loop.io.Post(func() {
+			if !r.deliver(keys) {
 				c.loop.io.Post(func() { r.breaks(c) })
 			}
 		})
-	}
-}
-
-// deliver sends an invalidation of keys to the REDIRECT target of c. Both clients must belong to the
-// same event loop.
-func (r *redirection) deliver(c *client, keys []byte) {
-	if !r.to.takeInvalidation(keys) {
-		r.breaks(c)
 	}
 }
 
@@ -158,9 +182,10 @@ func (r *redirection) breaks(c *client) {
 	}
 }
 
-// takeInvalidation delivers a redirected invalidation. In RESP2 only a subscriber can receive it. It
-// returns false if the client has disconnected.
-func (c *client) takeInvalidation(keys []byte) bool {
+// deliver sends an invalidation to the target, on the target's event loop. In RESP2 only a subscriber can
+// receive it. It returns false if the target has disconnected.
+func (r *redirection) deliver(keys []byte) bool {
+	c := r.target
 	if c.closed || c.leaving {
 		return false
 	}
