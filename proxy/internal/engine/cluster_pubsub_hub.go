@@ -9,11 +9,12 @@ import (
 )
 
 // subscriberSet returns the connections for the hub of a new subscriber. It gets its own, so that PUBLISH
-// counts it, until the loop's hubs could need maxOwnSubscribers connections.
+// counts it, until the loop's hubs could need maxOwnSubscribers connections. Its own connections speak its
+// protocol, because only a subscriber with RESP3 can change its user (followUser).
 func (v *clusterView) subscriberSet(s *session) *upstreamSet {
 	l, key := v.loop, sessionKey{proto: 2, cred: s.upstreams.key.cred}
 	if len(l.hubs)*max(1, len(v.masters())) < maxOwnSubscribers && l.whyNoMoreDedicated() == "" {
-		key.stripe = l.engine.cfg.SharedConnections + int(s.id) // above the stripes that clients share
+		key.proto, key.stripe = s.proto(), l.engine.cfg.SharedConnections+int(s.id) // above the stripes that clients share
 	}
 	return l.upstreamsFor(key)
 }
@@ -74,7 +75,7 @@ func (h *hub) withholds(b *broadcast, frame []byte) bool {
 		return h.isCopy(b, name, rest)
 	case "pmessage":
 		channel, rest := cutBulk(rest)
-		return cluster.IsMark(channel) || h.isCopy(b, channel, rest) || b.u.shard != h.home && !cluster.IsEventChannel(channel) && cluster.MayMatchEvents(string(name))
+		return cluster.IsMark(channel) || h.isCopy(b, channel, rest) || b.u.shard != h.patternSource() && !cluster.IsEventChannel(channel) && cluster.MayMatchEvents(string(name))
 	}
 	return false
 }
@@ -113,18 +114,31 @@ func (h *hub) followHome() {
 	}
 	h.leaving = true
 	publishers := l.delayPublishers(busDelay + maxMoveWait)
-	l.io.After(busDelay, func() {
-		old := h.home
-		h.home, h.leaving = l.anyShard(), false
-		h.followLayout()
-		for b := range h.feeds {
-			if b.u.shard == old && b.u.ready() {
-				b.u.pushOwn(pingRequest, 1, func([]byte) { publishers.end() }, nil)
-				return
-			}
+	l.io.After(busDelay, func() { h.moveHome(publishers) })
+}
+
+// moveHome subscribes at the new home shard, and ends the publishers' wait when the previous one has sent its
+// last message.
+func (h *hub) moveHome(publishers *newSubscriber) {
+	h.previous, h.draining = h.home, publishers
+	h.home, h.leaving = h.set.loop.anyShard(), false
+	h.followLayout()
+	for b := range h.feeds {
+		if b.u.shard == h.previous && b.u.ready() {
+			b.u.pushOwn(pingRequest, 1, func([]byte) { publishers.end() }, publishers.end)
+			return
 		}
-		publishers.end()
-	})
+	}
+	publishers.end()
+}
+
+// patternSource returns the shard that delivers published messages to the patterns that all masters have. It
+// changes only when the channels have moved too, or a pmessage could overtake its message.
+func (h *hub) patternSource() *shard {
+	if h.draining != nil && !h.draining.over {
+		return h.previous
+	}
+	return h.home
 }
 
 // isCopy reports whether a message from feed b is a surplus copy of one that a client has published on a

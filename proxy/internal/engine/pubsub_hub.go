@@ -27,8 +27,10 @@ type hub struct {
 	set    *upstreamSet // its pools hold the feeds
 	topics audiences    // what the clients want
 
-	home    *shard // where channels and patterns are subscribed; it follows loop.anyShard after busDelay
-	leaving bool   // home is about to change
+	home     *shard         // where channels and patterns are subscribed; it follows loop.anyShard after busDelay
+	leaving  bool           // home is about to change
+	previous *shard         // the home before the latest change
+	draining *newSubscriber // delays publishers until previous has sent its last message; may be nil
 
 	moving     map[topic]struct{} // topics that have left their main shard and are not confirmed at the new one
 	publishers *newSubscriber     // delays publishers while topics are moving

@@ -231,6 +231,11 @@ func (c *client) auth(args [][]byte) bool {
 func (c *client) login(user, pass string, proto int, then func()) bool {
 	key := c.upstreams.key
 	key.proto = proto
+	loggedIn := func() {
+		c.access.admit()
+		c.shared.followUser()
+		then()
+	}
 	var verdict loginVerdict
 	switch key.cred, verdict = c.loop.engine.checkLogin(user, pass); verdict {
 	case loginRejected:
@@ -242,19 +247,13 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 			}
 			return c.reply(appendError("ERR the user cannot be changed back while the connection has a WATCH or subscriptions"))
 		}
-		return c.changeProtocol(key, func() {
-			c.access.admit()
-			then()
-		})
+		return c.changeProtocol(key, loggedIn)
 	}
 	ask := key.cred.AuthArgs()
 	if c.dedicated != nil && proto != c.proto() {
 		ask = []string{"HELLO", itoa(proto), "AUTH", key.cred.UserName(), key.cred.Pass}
 	}
-	return c.changeSession(key, ask, func() {
-		c.access.admit()
-		then()
-	})
+	return c.changeSession(key, ask, loggedIn)
 }
 
 // changeProtocol switches the session to the protocol and credentials in key, which the master does

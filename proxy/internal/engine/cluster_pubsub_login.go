@@ -1,0 +1,74 @@
+package engine
+
+import (
+	"bytes"
+
+	"holdfast/backend/resp"
+)
+
+// followUser runs after the client has logged in. If the client has a hub to itself, that hub logs in as the
+// same user. Otherwise the next subscription would need a second hub, and two connections keep no order of
+// messages. s may be nil.
+func (s *sharedSubscriptions) followUser() {
+	for _, h := range s.all {
+		key, cred := h.set.key, s.client.upstreams.key.cred
+		if h.view != nil && key.proto == 3 && key.cred.UserName() != cred.UserName() && h.servesOnly(s.client) {
+			key.cred = cred
+			h.logIn(h.set.loop.upstreamsFor(key))
+		}
+		return
+	}
+}
+
+func (h *hub) servesOnly(c *client) bool {
+	for t := range h.topics.all {
+		if _, listens := h.topics.of(t).clients[c]; !listens || h.topics.of(t).wanted > 1 {
+			return false
+		}
+	}
+	return true
+}
+
+// logIn moves the hub and its feeds to a set that differs in its credentials, unless subscribers use that set.
+func (h *hub) logIn(set *upstreamSet) {
+	old, hubs := h.set, set.loop.hubs
+	if other := hubs[set]; other != nil {
+		if other.topics.any() {
+			return
+		}
+		for b := range other.feeds {
+			b.close()
+		}
+		set.sessions--
+	}
+	for b := range h.feeds {
+		b.logIn(set)
+	}
+	delete(hubs, old)
+	h.set, hubs[set] = set, h
+	set.sessions++
+	old.sessions--
+	old.forgetUnused()
+}
+
+// logIn moves the feed to another set. A connection that cannot log in as that set's user is dropped, because
+// the master would go on checking the previous user's permissions.
+func (b *broadcast) logIn(set *upstreamSet) {
+	u, uc, cred := b.u, b.u.conn, set.key.cred
+	u.pool.broadcast = nil
+	u.set, u.pool = set, set.to(u.shard)
+	if u.pool.broadcast = b; uc == nil {
+		return
+	}
+	u.pushOwn(resp.AppendCommand(nil, "AUTH", cred.UserName(), cred.Pass), 1, func(reply []byte) {
+		if reply[0] == '-' {
+			u.conn.loginFailed(string(bytes.TrimSpace(reply[1:])))
+		}
+	}, func() {
+		u.loop.io.Post(func() {
+			if u.conn == uc {
+				u.disconnect("AUTH could not be sent in time", false)
+			}
+		})
+	})
+}
