@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio"
@@ -97,12 +96,13 @@ func (s *subscriptionChange) send() {
 		return
 	}
 	b, batch := s.nextFeed(), s.nextBatch()
-	if s.hub.view == nil { // no redirect is possible, so the next master can get the topics ahead of waiting publishers
+	if s.hub.view == nil { // no redirect is possible, so the feed can list the topics now, which makes publishers wait for it at a failover
 		for _, name := range batch {
 			s.hub.record(b, topic{s.kind, name})
 		}
 	}
 	request := resp.AppendCommand(nil, append([]string{s.cmd.Name}, batch...)...)
+	lastRefusal := b.u.loginRefusedAt
 	b.u.pushOwn(request, len(batch), func(reply []byte) {
 		if reply[0] == '-' {
 			s.refused(reply)
@@ -112,7 +112,9 @@ func (s *subscriptionChange) send() {
 		if batch = batch[1:]; len(batch) == 0 {
 			s.send()
 		}
-	}, func() { s.retry(b.u.downReason) })
+	}, func() {
+		s.client.loop.io.Post(func() { s.retry(b.u, lastRefusal) })
+	})
 }
 
 func (s *subscriptionChange) refused(reply []byte) {
@@ -125,20 +127,17 @@ func (s *subscriptionChange) refused(reply []byte) {
 	s.client.loop.io.After(subscribeRetry, s.send)
 }
 
-// retry continues later, after the connection has failed for the given reason. It closes the client if the master
-// no longer accepts its login.
-func (s *subscriptionChange) retry(why string) {
-	c := s.client
-	if !strings.HasPrefix(why, "WRONGPASS ") && !strings.HasPrefix(why, "NOAUTH ") {
-		c.loop.io.After(subscribeRetry, s.send)
+// retry continues after u has dropped the request. It queues the request again at once, so that the next master
+// gets it before publishers continue. lastRefusal is the value that u.loginRefusedAt had when the request was queued.
+func (s *subscriptionChange) retry(u *upstream, lastRefusal uint32) {
+	if u.loginRefusedAt == lastRefusal || s.deadline == nil {
+		s.send()
 		return
 	}
-	c.loop.io.Post(func() {
-		if s.deadline != nil {
-			s.endSubscribe(appendError(why))
-			c.logOut()
-		}
-	})
+	s.endSubscribe(u.loginError)
+	if bytes.HasPrefix(u.loginError, []byte("-WRONGPASS ")) || bytes.HasPrefix(u.loginError, []byte("-NOAUTH ")) {
+		s.client.logOut()
+	}
 }
 
 // confirmed handles a master's confirmation, which may arrive after the client has stopped waiting.

@@ -1,0 +1,67 @@
+package engine
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/election/topology"
+)
+
+// hold-timeout limits the wait for a master, not the time that a master takes.
+func TestSubscriptionWaitsForASlowMaster(t *testing.T) {
+	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
+		g := startMasterPair(t, "--hold-timeout", "100ms")
+		prepare(g.p)
+		c := connect(t, g.addr)
+		testkit.Eventually(t, "the connection opens in time", func() bool { return c.do("SUBSCRIBE", "a") == "[subscribe a 1]" })
+		connect(t, g.a.addr).want("OK", "CLIENT", "PAUSE", "300")
+		c.want("[subscribe b 2]", "SUBSCRIBE", "b")
+	})
+}
+
+func TestSubscriberWithAnOldPasswordIsClosed(t *testing.T) {
+	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
+		g := startMasterPair(t)
+		prepare(g.p)
+		c := connect(t, g.addr)
+		c.want("OK", "AUTH", "bob", "old")
+		connect(t, g.a.addr).want("OK", "ACL", "SETUSER", "bob", ">new")
+		if got := c.do("SUBSCRIBE", "ok"); !strings.HasPrefix(got, "-WRONGPASS ") {
+			t.Errorf("got %s", got)
+		}
+		if v, err := c.Receive(c.ctx); !errors.Is(err, io.EOF) {
+			t.Errorf("the client got %s, %v", text(v), err)
+		}
+	})
+}
+
+// A subscription that the replaced master has not confirmed reaches the next one before the waiting messages.
+func TestUnconfirmedSubscriptionMovesBeforeMessages(t *testing.T) {
+	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
+		g := startMasterPair(t, "--hold-timeout", "60s")
+		prepare(g.p)
+		c, publisher := connect(t, g.addr), connect(t, g.addr)
+		c.want("[subscribe a 1]", "SUBSCRIBE", "a")
+		connect(t, g.a.addr).want("OK", "CLIENT", "PAUSE", "60000")
+		c.Send("SUBSCRIBE", "b")
+		if err := c.Flush(c.ctx); err != nil {
+			t.Fatal(err)
+		}
+		testkit.Eventually(t, "SUBSCRIBE is in flight", func() (sent bool) {
+			runOnLoops(g.p, func(l *loop) {
+				for pool := range l.pools {
+					sent = sent || pool.broadcast != nil && pool.broadcast.u.queue.inFlight() > 0 ||
+						len(pool.dedicated) > 0 && pool.dedicated[0].queue.inFlight() > 0
+				}
+			})
+			return sent
+		})
+		g.s.say(g.epoch+1, topology.Stable, g.b)
+		g.awaitView(t, "the new master is known", func(now *topology.Topology) bool { return now.Epoch > g.epoch })
+		publisher.want("1", "PUBLISH", "b", "x")
+		c.wantFrames("[subscribe b 2]", "[message b x]")
+	})
+}
