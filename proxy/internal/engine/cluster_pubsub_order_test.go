@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -19,12 +18,12 @@ func TestClusterSubscriptionsFollowTheUser(t *testing.T) {
 	flags := []string{"--cluster", servers.Seeds(), "--drain-timeout", "60s"}
 	p, addr := startProxy(t, flags...)
 	app, home := connect(t, addr), servers.Nodes[1]
-	subscriber := func(t *testing.T, steps string) *raw {
+	subscriber := func(steps string) *raw {
 		c := rawConnect(t, addr)
 		c.send("HELLO 3")
 		for step := range strings.SplitSeq(steps, "|") {
 			if c.skipReply(); step == "reload" {
-				p = replace(app.t.(*testing.T), p, addr, flags...)
+				p = replace(t, p, addr, flags...)
 			} else {
 				c.send(step)
 			}
@@ -42,25 +41,23 @@ func TestClusterSubscriptionsFollowTheUser(t *testing.T) {
 		"SUBSCRIBE c|reload|AUTH ann pw|PSUBSCRIBE c*",
 		"SUBSCRIBE c|AUTH ann pw|reload|PSUBSCRIBE c*",
 	} {
-		t.Run(steps, func(t *testing.T) {
-			c := subscriber(t, steps)
-			defer c.Close()
-			testkit.Eventually(t, "one connection has both subscriptions", func() bool {
-				list := home.Do("CLIENT", "LIST", "TYPE", "pubsub").Text
-				return strings.Count(list, "\n") == 1 && strings.Contains(list, " sub=1 psub=1 ") && strings.Contains(list, " user=ann ")
-			})
-			app.want("2", "PUBLISH", "c", "x")
-			c.expect(">3|$7|message|$1|c|$1|x|>4|$8|pmessage|$2|c*|$1|c|$1|x|")
-			c.send("SUBSCRIBE forbidden")
-			c.expectPrefix("-NOPERM")
+		c := subscriber(steps)
+		testkit.Eventually(t, "one connection has both subscriptions after "+steps, func() bool {
+			list := home.Do("CLIENT", "LIST", "TYPE", "pubsub").Text
+			return strings.Count(list, "\n") == 1 && strings.Contains(list, " sub=1 psub=1 ") && strings.Contains(list, " user=ann ")
 		})
+		app.want("2", "PUBLISH", "c", "x")
+		c.expect(">3|$7|message|$1|c|$1|x|>4|$8|pmessage|$2|c*|$1|c|$1|x|")
+		c.send("SUBSCRIBE forbidden")
+		c.expectPrefix("-NOPERM")
+		c.Close()
 	}
 
 	// A subscription must not go on with the permissions of the previous user.
 	servers.Nodes[0].Do("ACL", "DELUSER", "ann")
-	c := subscriber(t, "SSUBSCRIBE b")
+	c := subscriber("SSUBSCRIBE b")
 	c.send("AUTH ann pw")
-	if _, err := io.Copy(io.Discard, c.r); err != nil && !errors.Is(err, io.EOF) {
+	if _, err := io.Copy(io.Discard, c.r); err != nil {
 		t.Errorf("a master has refused the new user, and the subscriber is not closed: %v", err)
 	}
 }
@@ -70,6 +67,7 @@ func TestClusterPatternMessageWaitsForThePreviousHome(t *testing.T) {
 	t.Parallel()
 	p, addr := startProxy(t, "--cluster", clustertest.Start(t, 2, 0).Seeds(), "--event-loops", "1")
 	c := connect(t, addr)
+	c.want("nil", "GET", "a") // waits for the layout
 	c.want("[subscribe c 1]", "SUBSCRIBE", "c")
 	c.want("[psubscribe * 2]", "PSUBSCRIBE", "*")
 	runOnLoops(p, func(l *loop) {
