@@ -93,7 +93,7 @@ func newClusterListeners() clusterListeners {
 // followLayout moves the monitors to the masters of the current layout.
 func (s *clusterListeners) followLayout() {
 	for t := range s.trackers {
-		t.flush()
+		t.followLayout()
 	}
 	for _, m := range s.monitors {
 		m.followLayout()

@@ -22,6 +22,7 @@ type tracker struct {
 	client  *client
 	state   subscriptions // only the fields for tracking are used
 	queue   invalidationQueue
+	filter  migrationFilter
 	home    *upstreamSet                    // the only connections that use BCAST; see followSession
 	feeds   *upstreamSet                    // its masters are the feeds
 	conns   map[*upstreamConn]*upstreamConn // the open connections for requests, each with its feed or nil
@@ -44,6 +45,7 @@ func newTracker(c *client) *tracker {
 	l := c.loop
 	t := &tracker{client: c, conns: map[*upstreamConn]*upstreamConn{}, counted: 2 * len(l.cluster.eventSources())}
 	t.queue = invalidationQueue{client: c, state: &t.state}
+	t.filter = migrationFilter{view: l.cluster, queue: &t.queue, behind: map[*upstream]int{}}
 	t.moveClient()
 	key := c.upstreams.key
 	key.proto, key.stripe = 3, l.engine.cfg.SharedConnections+1
@@ -281,10 +283,17 @@ func (t *tracker) flush() {
 }
 
 // takePush handles a push frame from one of the tracker's connections.
-func (t *tracker) takePush(frame []byte) {
+func (t *tracker) takePush(u *upstream, frame []byte) {
 	if bytes.HasPrefix(frame, invalidation) {
-		t.queue.add(frame)
-		t.queue.release()
+		t.filter.take(u, frame)
+	}
+}
+
+// followLayout invalidates all keys, because a slot's new owner does not track them.
+func (t *tracker) followLayout() {
+	t.flush()
+	for _, pool := range t.feeds.pools {
+		t.filter.noteLayout(pool.master)
 	}
 }
 

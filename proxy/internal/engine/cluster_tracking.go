@@ -129,6 +129,8 @@ type invalidationQueue struct {
 	frames [][]byte
 	bytes  int
 	timer  *netio.Timer
+
+	reserved int // the number of invalidations that have arrived before the client's next request but are not added yet
 }
 
 // maxQueuedInvalidations is the number of bytes above which one invalidation of all keys replaces the queue.
@@ -143,6 +145,20 @@ func (q *invalidationQueue) add(frame []byte) {
 	}
 	q.frames, q.bytes = append(q.frames, bytes.Clone(frame)), q.bytes+len(frame)
 	q.releaseSoon()
+}
+
+// reserve makes the client's next requests wait for an invalidation, which the caller must pass to fill once.
+// Requests that wait already are older than the invalidation, and a steady flow must not starve them.
+func (q *invalidationQueue) reserve() (fill func(frame []byte)) {
+	if q.client.stalled {
+		return q.add
+	}
+	q.reserved++
+	return func(frame []byte) {
+		q.reserved--
+		q.add(frame)
+		q.client.loop.wake(q.client)
+	}
 }
 
 func (q *invalidationQueue) releaseSoon() {
@@ -162,7 +178,7 @@ func (q *invalidationQueue) releaseSoon() {
 func (q *invalidationQueue) release() bool {
 	c, frames := q.client, q.frames
 	if c.moving == offered || c.pending > 1 || c.pending == 1 && !c.blocked() {
-		return len(frames) == 0
+		return len(frames) == 0 && q.reserved == 0
 	}
 	q.frames, q.bytes = nil, 0
 	for _, frame := range frames {
@@ -171,5 +187,5 @@ func (q *invalidationQueue) release() bool {
 		}
 		sendInvalidation(c, q.state.redirect, frame)
 	}
-	return true
+	return q.reserved == 0
 }

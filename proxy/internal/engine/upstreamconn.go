@@ -298,7 +298,7 @@ func (uc *upstreamConn) deliverSpecial(frame []byte) {
 	case u.broadcast != nil && u.broadcast.takeMessage(frame):
 		return
 	case frame[0] == '>' && u.set.key.tracker != nil:
-		u.set.key.tracker.takePush(frame)
+		u.set.key.tracker.takePush(u, frame)
 		return
 	case frame[0] == '>' && u.broadcast == nil:
 		if u.owner != nil {

@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"holdfast/backend/netio/clustertest"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
+)
+
+const allKeys = "[message __redis__:invalidate nil]"
+
+// trackInto turns tracking on for reader, and returns the connection that receives its invalidations.
+func trackInto(t *testing.T, addr string, reader *conn, options string) (target *conn) {
+	t.Helper()
+	target = connect(t, addr)
+	id := target.do("CLIENT", "ID")
+	target.do("SUBSCRIBE", "__redis__:invalidate")
+	reader.want("OK", strings.Fields("CLIENT TRACKING ON REDIRECT "+id+" "+options)...)
+	return target
+}
+
+// awaitInvalidationOf reads and writes a key until that key alone is invalidated. Only invalidations of all keys
+// may come first.
+func awaitInvalidationOf(t *testing.T, key string, app, reader, target *conn) {
+	t.Helper()
+	testkit.Eventually(t, key+" is invalidated", func() bool {
+		reader.do("GET", key)
+		app.want("OK", "SET", key, "v")
+		got := target.receive()
+		if got != allKeys && got != "[message __redis__:invalidate ["+key+"]]" {
+			t.Fatalf("got %s for a write to %s", got, key)
+		}
+		return got != allKeys
+	})
+}
+
+func TestClusterMigrationInvalidatesNoSingleKey(t *testing.T) {
+	t.Parallel()
+	servers := clustertest.Start(t, 2, 0)
+	p, addr := startProxy(t, "--cluster", servers.Seeds(), "--event-loops", "1")
+	app, slot := connect(t, addr), servers.Slot("a")
+	for _, mode := range []string{"", "OPTOUT", "BCAST", "BCAST NOLOOP PREFIX {a}"} {
+		for _, finished := range []bool{false, true} { // whether the slot has moved when the proxy reads the invalidation
+			app.want("OK", "SET", "{a}cached", "v")
+			reader := connect(t, addr)
+			target := trackInto(t, addr, reader, mode)
+			reader.want("v", "GET", "{a}cached")
+			to := servers.Nodes[0]
+			if servers.Owner(slot) == to {
+				to = servers.Nodes[1]
+			}
+			var move *clustertest.Move
+			runOnLoops(p, func(*loop) {
+				move = servers.BeginMove(slot, to)
+				if move.Keys("{a}cached"); finished {
+					move.Finish()
+				}
+			})
+			if got := target.receive(); got != allKeys {
+				t.Errorf("mode %q, finished %v: got %s", mode, finished, got)
+			}
+			if !finished {
+				move.Finish()
+			}
+			awaitInvalidationOf(t, "{a}written", app, reader, target)
+			reader.want("OK", "CLIENT", "TRACKING", "OFF")
+			app.want("1", "DEL", "{a}written")
+		}
+	}
+}
+
+// The event loop may learn of a slot's new owner before it reads what that node has sent during the import.
+func TestClusterInvalidationOlderThanTheLayout(t *testing.T) {
+	t.Parallel()
+	p, addr := startProxy(t, "--cluster", clustertest.Start(t, 2, 0).Seeds(), "--event-loops", "1")
+	app, reader := connect(t, addr), connect(t, addr)
+	target := trackInto(t, addr, reader, "BCAST")
+	runOnLoops(p, func(l *loop) {
+		l.cluster.listeners.followLayout()
+		for tracker := range l.cluster.listeners.trackers {
+			tracker.takePush(tracker.feeds.to(l.anyShard()).master, resp.AppendCommand(bytes.Clone(invalidation), "a"))
+		}
+	})
+	awaitInvalidationOf(t, "{a}written", app, reader, target)
+}
+
+func TestClusterTrackingWithoutPermissionForExists(t *testing.T) {
+	t.Parallel()
+	servers := clustertest.Start(t, 2, 0)
+	servers.Each("ACL", "SETUSER", "ann", "on", "nopass", "~*", "+@all", "-exists")
+	_, addr := startProxy(t, "--cluster", servers.Seeds())
+	app, reader := connect(t, addr), connect(t, addr)
+	reader.want("OK", "AUTH", "ann", "x")
+	target := trackInto(t, addr, reader, "")
+	for range 3 {
+		awaitInvalidationOf(t, "a", app, reader, target)
+	}
+	if log := text(servers.Nodes[1].Do("ACL", "LOG")); !strings.HasPrefix(log, "[[count 1 ") {
+		t.Errorf("the proxy should ask once: %s", log)
+	}
+}
