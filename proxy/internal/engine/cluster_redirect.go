@@ -221,7 +221,11 @@ func (d *redirector) nextUpstream(q *refusedRequest) (u *upstream, whyNot string
 	if sh == nil {
 		return nil, d.router.view.whyUnowned(q.slot)
 	}
-	if u = d.router.client.upstreams.to(sh).master; u.isDown() {
+	set := d.router.client.upstreams
+	if d.router.ring.at(q.entry.ticket).untracked {
+		set = set.untracked()
+	}
+	if u = set.to(sh).master; u.isDown() {
 		if u.loginError != nil && int32(u.loginRefusedAt-q.since) > 0 {
 			q.loginError = u.loginError
 		}

@@ -25,6 +25,8 @@ type replyPlace struct {
 	muted    bool
 	writes   bool
 	overdue  bool // see router.overdue
+
+	untracked bool // see tracker.sendCaching
 }
 
 const (

@@ -172,7 +172,7 @@ func (r *router) enqueue(u *upstream, p *replyPlace, e *entry, frame []byte) {
 		u.prepareScripts(e.cmd, frame)
 	}
 	if t := u.set.key.tracker; t != nil && t.state.caching {
-		t.sendCaching(u)
+		t.sendCaching(u, p)
 	}
 	if !u.ready() {
 		e.heldSince = u.countHeld(len(frame))

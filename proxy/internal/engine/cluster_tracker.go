@@ -297,19 +297,44 @@ func (t *tracker) followLayout() {
 	}
 }
 
-// sendCaching repeats the client's CLIENT CACHING ahead of a request that it applies to.
-func (t *tracker) sendCaching(u *upstream) {
-	switch request := t.state.cachingRequest(); {
-	case request == nil:
-	case u.isDown():
-		t.flush()
-	default:
-		u.pushOwn(request, 1, func(reply []byte) {
-			if reply[0] == '-' {
-				t.flush()
-			}
-		}, t.flush)
+// sendCaching repeats the client's CLIENT CACHING ahead of the request of place p, to which it applies.
+//
+// That works only for the first attempt, because ASKING or a lost connection cancels CLIENT CACHING. After YES,
+// the invalidation of all keys makes up for that. After NO, the redirector sends the request again on a
+// connection that is not tracked, unless NOLOOP has to hide its writes.
+func (t *tracker) sendCaching(u *upstream, p *replyPlace) {
+	request, mode, c := t.state.cachingRequest(), parseTrackingMode(t.state.tracking), t.client
+	if request == nil || p.refused != nil {
+		return
 	}
+	p.untracked = mode.has("OPTOUT") && !(p.writes && mode.has("NOLOOP"))
+	cancelled := t.flush
+	if p.untracked {
+		cancelled = func() {
+			c.loop.io.Post(func() {
+				if !c.closed && !u.ready() {
+					c.router.redirects.withdraw(u, u.whyNotReady())
+					c.loop.wake(c)
+				}
+			})
+		}
+	}
+	if u.isDown() {
+		cancelled()
+		return
+	}
+	u.pushOwn(request, 1, func(reply []byte) {
+		if reply[0] == '-' {
+			t.flush()
+		}
+	}, cancelled)
+}
+
+// untracked returns the connections that the clients without tracking share, for the same session.
+func (s *upstreamSet) untracked() *upstreamSet {
+	key := s.key
+	key.tracker = nil
+	return s.loop.upstreamsFor(key)
 }
 
 // noteServed runs after each request of the client has been dispatched.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"crypto/rand"
 	"strings"
 	"testing"
 
@@ -22,19 +23,24 @@ func trackInto(t *testing.T, addr string, reader *conn, options string) (target 
 	return target
 }
 
-// awaitInvalidationOf reads and writes a key until that key alone is invalidated. Only invalidations of all keys
-// may come first.
-func awaitInvalidationOf(t *testing.T, key string, app, reader, target *conn) {
+// awaitInvalidation reads and writes a new key in the slot of "a" until that key alone is invalidated. Only all
+// keys, and those of earlier calls, may be invalidated first.
+func awaitInvalidation(t *testing.T, app, reader, target *conn) {
 	t.Helper()
+	key := "{a}written" + rand.Text()
 	testkit.Eventually(t, key+" is invalidated", func() bool {
 		reader.do("GET", key)
 		app.want("OK", "SET", key, "v")
 		got := target.receive()
+		for strings.Contains(got, "{a}written") && !strings.Contains(got, key) {
+			got = target.receive()
+		}
 		if got != allKeys && got != "[message __redis__:invalidate ["+key+"]]" {
 			t.Fatalf("got %s for a write to %s", got, key)
 		}
 		return got != allKeys
 	})
+	app.want("1", "DEL", key)
 }
 
 func TestClusterMigrationInvalidatesNoSingleKey(t *testing.T) {
@@ -65,9 +71,8 @@ func TestClusterMigrationInvalidatesNoSingleKey(t *testing.T) {
 			if !finished {
 				move.Finish()
 			}
-			awaitInvalidationOf(t, "{a}written", app, reader, target)
+			awaitInvalidation(t, app, reader, target)
 			reader.want("OK", "CLIENT", "TRACKING", "OFF")
-			app.want("1", "DEL", "{a}written")
 		}
 	}
 }
@@ -84,7 +89,7 @@ func TestClusterInvalidationOlderThanTheLayout(t *testing.T) {
 			tracker.takePush(tracker.feeds.to(l.anyShard()).master, resp.AppendCommand(bytes.Clone(invalidation), "a"))
 		}
 	})
-	awaitInvalidationOf(t, "{a}written", app, reader, target)
+	awaitInvalidation(t, app, reader, target)
 }
 
 func TestClusterTrackingWithoutPermissionForExists(t *testing.T) {
@@ -96,9 +101,49 @@ func TestClusterTrackingWithoutPermissionForExists(t *testing.T) {
 	reader.want("OK", "AUTH", "ann", "x")
 	target := trackInto(t, addr, reader, "")
 	for range 3 {
-		awaitInvalidationOf(t, "a", app, reader, target)
+		awaitInvalidation(t, app, reader, target)
 	}
 	if log := text(servers.Nodes[1].Do("ACL", "LOG")); !strings.HasPrefix(log, "[[count 1 ") {
 		t.Errorf("the proxy should ask once: %s", log)
+	}
+}
+
+// CLIENT CACHING NO also holds for a read that the proxy has to send again.
+func TestClusterReadStaysUntrackedWhenSentAgain(t *testing.T) {
+	t.Parallel()
+	servers := clustertest.Start(t, 2, 0)
+	p, addr := startProxy(t, "--cluster", servers.Seeds(), "--event-loops", "1")
+	app, reader, slot := connect(t, addr), connect(t, addr), servers.Slot("a")
+	target := trackInto(t, addr, reader, "OPTOUT")
+	var move *clustertest.Move
+	for _, cause := range []struct {
+		name          string
+		before, after func()
+	}{
+		{"lost connection", func() {
+			for line := range strings.Lines(servers.Nodes[1].Do("CLIENT", "LIST").Text) {
+				if strings.Contains(line, " flags=t") {
+					servers.Nodes[1].Do("CLIENT", "KILL", "ID", strings.Fields(line)[0][len("id="):])
+				}
+			}
+		}, func() {}},
+		{"ASK", func() { move = servers.BeginMove(slot, servers.Nodes[0]) }, func() { move.Finish() }},
+		{"MOVED", func() { servers.MoveSlots(slot, slot, servers.Nodes[1]) }, func() {}},
+	} {
+		key, id := "{a}"+cause.name, reader.do("CLIENT", "ID")
+		reader.want("OK", "CLIENT", "CACHING", "NO")
+		runOnLoops(p, func(l *loop) { // the loop routes the read before it can notice the change
+			cause.before()
+			for _, c := range l.clients {
+				if itoa(int(c.id)) == id {
+					c.Data(c.conn, resp.AppendCommand(nil, "GET", key))
+				}
+			}
+		})
+		reader.wantFrames("nil")
+		cause.after()
+		awaitInvalidation(t, app, reader, target)
+		app.want("OK", "SET", key, "v")
+		awaitInvalidation(t, app, reader, target)
 	}
 }
