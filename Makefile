@@ -1,6 +1,6 @@
 # Shortcuts for common tasks. See docs/development.md.
 
-.PHONY: build test-short test lint chart ci clean
+.PHONY: build test-short test test-long lint chart ci clean
 
 build:
 	go build -o holdfast ./cmd/holdfast
@@ -11,6 +11,10 @@ test-short:
 
 test:
 	go test ./...
+
+# Also runs the long end-to-end tests.
+test-long:
+	HOLDFAST_REQUIRE=long go test -timeout 20m ./...
 
 lint:
 	.ci/run lint

@@ -16,7 +16,7 @@ func Require(t testing.TB, feature string, missing error) {
 	t.Helper()
 	switch {
 	case missing == nil:
-	case required(feature):
+	case Required(feature):
 		t.Fatalf("HOLDFAST_REQUIRE lists %s, which is not available: %v", feature, missing)
 	default:
 		t.Skipf("%s is not available: %v", feature, missing)
@@ -51,11 +51,12 @@ func RequireProgram(t testing.TB, name string) string {
 // lists "slow", because it uses -short only to make tests smaller, not to skip them.
 func Slow(t testing.TB) {
 	t.Helper()
-	if testing.Short() && !required("slow") {
+	if testing.Short() && !Required("slow") {
 		t.Skip("slow test, skipped by -short")
 	}
 }
 
-func required(feature string) bool {
+// Required reports whether HOLDFAST_REQUIRE lists the feature.
+func Required(feature string) bool {
 	return slices.Contains(strings.Split(os.Getenv("HOLDFAST_REQUIRE"), ","), feature)
 }

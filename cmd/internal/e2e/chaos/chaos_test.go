@@ -96,6 +96,7 @@ var stories = []story{
 }
 
 func TestChaos(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	for _, story := range stories {

@@ -34,6 +34,7 @@ var (
 // data, and the partialFaults. One node fails at a time. After each day the group must be healthy
 // and have every acknowledged write.
 func TestBadDays(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	harness.Sandboxed(t, playBadDays)
 }

@@ -196,6 +196,7 @@ var linkStories = []struct {
 // TestBadLinks runs a group over links of varying quality. The group keeps its master until that
 // host is isolated, and loses no acknowledged write.
 func TestBadLinks(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		l := startLinks(t, hub)

@@ -417,6 +417,7 @@ func (m *mixed) messages() {
 // because otherwise writes acknowledged while all replicas are frozen would be lost with the
 // master.
 func TestChaosOfClients(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2 --write-acks-policy strict")
 	for n := range *chaosScene {

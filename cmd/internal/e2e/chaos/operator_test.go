@@ -219,6 +219,7 @@ var operations = []episode{
 var allOperations = flag.Bool("chaos.all", false, "play all operations, not every fourth")
 
 func TestOperations(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2")
 	c.Fill(20_000)

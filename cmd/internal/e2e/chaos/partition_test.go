@@ -30,6 +30,7 @@ const inHub = "HOLDFAST_TEST_HUB"
 // of every cut. The hosts are network namespaces; nothing of the machine's own
 // network is touched.
 func TestPartitions(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	inNetwork(t, playPartitions)
 }
@@ -46,7 +47,7 @@ func inNetwork(t *testing.T, play func(t *testing.T, hub string)) {
 	hub := fmt.Sprintf("hf%d-%d", os.Getpid(), hubs.Add(1))
 	t.Cleanup(func() { removeNetwork(hub) })
 	testkit.Require(t, "netns", makeNetwork(hub))
-	args := []string{"netns", "exec", hub, os.Args[0], "-test.run", "^" + t.Name() + "$", "-test.v",
+	args := []string{"netns", "exec", hub, os.Args[0], "-test.run", "^" + t.Name() + "$", "-test.v", "-long=" + strconv.FormatBool(*harness.RunLong),
 		"-chaos.runs", strconv.Itoa(*harness.ChaosRuns), "-chaos.scenes", strconv.Itoa(*chaosScene), "-chaos.seed", strconv.FormatUint(*chaosSeed, 10)}
 	cmd := exec.CommandContext(t.Context(), "ip", args...)
 	cmd.Env = append(os.Environ(), inHub+"="+hub, harness.ProgramEnv+"="+harness.Program())

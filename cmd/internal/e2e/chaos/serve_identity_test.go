@@ -13,6 +13,7 @@ import (
 // while the other machine is down, it waits, and even after a confirmation the group's data wins. The operator
 // days also empty it, and let its group reach it before a confirmation.
 func TestServeFounderReturnsToItsGroup(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		three := newServers(t, hub)

@@ -17,6 +17,7 @@ import (
 // A machine starts and serves on a disk that accepts no writes, even with changed settings. Once the disk
 // works again, the machine applies them and the group becomes whole.
 func TestServeStartsOnAnUnwritableDisk(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		all := newServers(t, hub)
@@ -58,6 +59,7 @@ func TestServeStartsOnAnUnwritableDisk(t *testing.T) {
 // The node and the sentinel of a machine get a new group id while its proxy runs. The supervisor replaces the
 // proxy, which would refuse the new group for ever.
 func TestServeRestartsAStrandedProxy(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		s := newServers(t, hub)[0]

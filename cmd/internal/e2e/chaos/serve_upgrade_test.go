@@ -14,6 +14,7 @@ import (
 // Three machines go from the newest release to this build one at a time, and back. The master is killed in
 // every mixture. While all run this build a fourth joins and is removed, which must not prevent the way back.
 func TestServeUpgradeAndDowngrade(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	releases := harness.ReleasesWith(t, harness.Serve)
 	released := releases[len(releases)-1]

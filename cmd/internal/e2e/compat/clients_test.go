@@ -49,6 +49,7 @@ func TestRedisCli(t *testing.T) {
 }
 
 func TestRedisBenchmark(t *testing.T) {
+	harness.Long(t)
 	testkit.RequireProgram(t, "redis-benchmark")
 	c := harness.StartCluster(t, "")
 	for _, args := range []string{"-n 640", "-n 1920 -P 16"} {

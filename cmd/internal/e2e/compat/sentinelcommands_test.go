@@ -26,6 +26,7 @@ func awaitReply(t *testing.T, addr, want string, args ...string) {
 // An operator removes a group, picks another master with REPLICAOF, and sends the same SENTINEL MONITOR
 // to each sentinel, as with Redis.
 func TestRearrangeARemovedGroup(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--enable-debug-command yes --down-after-milliseconds 5000")
 	c.AwaitHolders(2)
@@ -56,6 +57,7 @@ func TestRearrangeARemovedGroup(t *testing.T) {
 
 // With the default of parallel-syncs, a second full resync waits until the first has been loaded.
 func TestParallelSyncs(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--enable-debug-command yes --down-after-milliseconds 5000")
 	c.AwaitHolders(2)

@@ -27,6 +27,7 @@ var (
 
 // TestOperatorDays plays random days. A day that fails ends there, and the next one begins.
 func TestOperatorDays(t *testing.T) {
+	harness.Long(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		seed := *daysSeed
 		if seed == 0 {

@@ -17,6 +17,7 @@ import (
 // Masters are killed while clients push to and pop from queues. Every acknowledged element is
 // delivered once, to one client, and a client that blocks on an empty queue notices nothing.
 func TestPopsTakeEffectOnceAcrossKills(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 60s --write-acks-timeout 60000 ")
 	c.AwaitHealthy()

@@ -61,6 +61,7 @@ func obeysOthers(t *topology.Topology) bool {
 // A second group of sentinels cannot take over nodes that already have sentinels, and reports
 // why. An operator can transfer the nodes; the first group then reports that.
 func TestSecondGroupOfSentinels(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	epoch := c.Epoch()
@@ -80,6 +81,7 @@ func TestSecondGroupOfSentinels(t *testing.T) {
 // Sentinels that are bootstrapped again after the raft log was lost take over automatically once
 // the old ones are silent, and keep every acknowledged write.
 func TestSentinelsFoundedAnew(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--restart-after 0s")
 	harness.MustDo(t, c.Proxy(), "SET", "k", "v")

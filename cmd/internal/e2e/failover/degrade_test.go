@@ -30,6 +30,7 @@ func killReplicas(c *harness.Cluster) (addrs []string) {
 // Without replicas, writes continue after a short pause. Once a replica returns they are
 // confirmed again, so killing the master then loses nothing.
 func TestWritesGoOnWithoutReplicas(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	for _, nodes := range []int{2, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
@@ -63,6 +64,7 @@ func TestWritesGoOnWithoutReplicas(t *testing.T) {
 
 // With write-acks-policy strict, no write is acknowledged before a replica has it.
 func TestWritesWaitForReplicasWhenStrict(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--nodes 3 --down-after-milliseconds 1000 --restart-after 6s --write-acks-policy strict "+
 		"--write-acks-timeout 2m --hold-timeout 2m")

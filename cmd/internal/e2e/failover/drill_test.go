@@ -62,6 +62,7 @@ func TestKillLeadingSentinel(t *testing.T) {
 
 // Two proxies share the load, and half of it are reads.
 func TestKillMasterBehindTwoProxies(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2")
 	judgment{pause: 1500}.check(t,

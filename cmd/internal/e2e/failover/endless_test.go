@@ -12,6 +12,7 @@ import (
 // An infinite script blocks a group for at most busy-script-limit. Then it is killed or, if it
 // has written, another node is promoted.
 func TestEndlessScripts(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--busy-script-limit 500ms --busy-reply-threshold 100")
 	c.AwaitHealthy()

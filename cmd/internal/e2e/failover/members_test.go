@@ -69,6 +69,7 @@ func (s *newSentinel) start(c *harness.Cluster, flags ...string) (stop func()) {
 // clients and their proxy notice nothing, though no sentinel is left that the proxy was started
 // with.
 func TestSentinelsAreReplaced(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--restart-after 200ms")
 	c.AwaitHealthy()

@@ -15,6 +15,7 @@ import (
 )
 
 func TestMessagesInAGroup(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--down-after-milliseconds 5000")
 	c.AwaitHealthy()

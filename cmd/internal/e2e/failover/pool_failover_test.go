@@ -19,6 +19,7 @@ import (
 // on the connection that comes next, while masters die and hand over. Each INCR must answer one
 // more than the last, and no read may show less than was answered before it began.
 func TestPoolsSeeOneServerThroughFailovers(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxy.event-loops 2")
 	for range *harness.ChaosRuns {

@@ -19,6 +19,7 @@ import (
 // failover and a switchover they work as on one server: a lock has one holder, which can read its
 // own lock, and each job runs once.
 func TestPooledLocksAndJobsAcrossFailovers(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()

@@ -21,6 +21,7 @@ func groupID(c *harness.Cluster) string {
 
 // One command gives a stopped group a new id. Its data and its users stay.
 func TestResetGroupID(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := harness.StartClusterIn(t, dir, harness.ClusterPorts(t), harness.Fast)

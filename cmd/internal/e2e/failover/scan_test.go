@@ -14,6 +14,7 @@ import (
 // A scan returns every member that exists throughout, even if the master dies during the scan.
 // All nodes iterate in the same order, so the cursor stays valid.
 func TestScanGoesOnAfterAFailover(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--down-after-milliseconds 1000 --hold-timeout 60s")
 	c.AwaitHealthy()

@@ -13,6 +13,7 @@ import (
 // State that a client set through the proxy survives a failover: loaded scripts, keyspace
 // notifications and the memory limit.
 func TestSetupOutlivesTheMaster(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()

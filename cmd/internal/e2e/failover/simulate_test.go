@@ -14,6 +14,7 @@ import (
 // A sentinel simulates a crash at a given step of a failover, and the others complete the
 // failover.
 func TestSimulatedFailures(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	for _, step := range []string{"crash-after-election", "crash-after-promotion"} {

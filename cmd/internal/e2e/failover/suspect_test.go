@@ -9,6 +9,7 @@ import (
 // A request can bring down at most one master. Its client gets an error, and the next master
 // serves all other clients.
 func TestLongRequestEndsOneMaster(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--read-policy master ")
 	for _, story := range []struct {

@@ -16,6 +16,7 @@ import (
 // This includes a user who may not query a node's role. A user without a password is not mistaken
 // for the default user, and a user without @dangerous cannot list or kill other connections.
 func TestLimitedUsersAcrossFailovers(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()

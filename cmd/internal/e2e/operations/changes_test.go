@@ -16,6 +16,7 @@ import (
 // A group of the released program is upgraded, gets another password and a fourth node, and talks by TLS at the
 // end, by the commands of maintenance.md.
 func TestManualForChanges(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.files = withRequirepass
@@ -78,6 +79,7 @@ func TestManualForChanges(t *testing.T) {
 
 // A group moves to three other machines by the commands of maintenance.md, and nothing of it is left on the old ones.
 func TestManualForMoving(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.begin(harness.Program())

@@ -38,6 +38,7 @@ func okIf(valid bool) string {
 
 // A node refuses an address, or writes it so that the next start reads the same.
 func TestNodeAddressesSurviveARewrite(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	for _, name := range []string{"redis.conf", "node.toml"} {
 		file := fileForm{}.write(t, t.TempDir(), name, "")
@@ -58,6 +59,7 @@ func TestNodeAddressesSurviveARewrite(t *testing.T) {
 
 // A sentinel refuses a value, or has the same one after a restart.
 func TestSentinelValuesSurviveARestart(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	for _, name := range []string{"sentinel.conf", "sentinel.toml"} {
 		file := fileForm{}.write(t, t.TempDir(), name, "")

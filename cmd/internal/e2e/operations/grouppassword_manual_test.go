@@ -30,6 +30,7 @@ func withRequirepass(name, text string) string {
 
 // An open group is closed and its password is changed, by the manual and under load. One machine misses the change.
 func TestGroupPasswordByTheManual(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.files, s.password = withoutPassword, ""

@@ -34,6 +34,7 @@ func promtool(t *testing.T, in io.Reader, args ...string) {
 }
 
 func TestAlertRules(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	promtool(t, nil, "check", "config", "prometheus.yml")
 	promtool(t, nil, "test", "rules", "alerts_test.yml")

@@ -66,6 +66,7 @@ func awaitBothHolders(t *testing.T, sentinel, password string) {
 }
 
 func TestTooManyNodesLost(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 2s --restart-after 0")
 	c.AwaitHealthy()
@@ -135,6 +136,7 @@ func TestNodeLostInAPowerCut(t *testing.T) {
 }
 
 func TestTooManySentinelsLost(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 2s --restart-after 0")
 	c.AwaitHealthy()

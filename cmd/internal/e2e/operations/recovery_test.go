@@ -74,6 +74,7 @@ func wants(t *testing.T, said string, words ...string) {
 // A night with a group of three machines, by the manual: every command of recovery.md is typed in the situation
 // that it is for.
 func TestManualForTheNight(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.begin(harness.Program())

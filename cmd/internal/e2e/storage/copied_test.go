@@ -19,6 +19,7 @@ import (
 // holders: a write that only the copy confirmed survives the master, and no node is promoted
 // before the copy was asked.
 func TestCopiedDiskIsAnotherHolder(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	// The master must not be considered down during the burst of writes.
 	patience := []string{"sentinel down-after-milliseconds mymaster 10000"}

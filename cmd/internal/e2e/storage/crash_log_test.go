@@ -54,6 +54,7 @@ var closedChannel = func() <-chan struct{} { c := make(chan struct{}); close(c);
 // What is acknowledged while no sync runs is in the file: with appendfsync no, and
 // with everysec in the first second after a start, nothing is lost by a kill.
 func TestKilledNodesHaveWrittenWhatTheyAcknowledged(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	for _, args := range []string{"--appendfsync no", "--appendfsync no --event-loops 3", "--appendfsync everysec"} {
 		t.Run(args, func(t *testing.T) {
@@ -134,6 +135,7 @@ func TestKilledNodesLoseAtMostASecond(t *testing.T) {
 // A node that uses only snapshots restarts with a consistent state, from the last completed
 // snapshot or a newer one.
 func TestKilledNodesLoadTheirSnapshot(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	rnd := crashRandom(t)
 	k := newKillable(t, slowSnapshots)

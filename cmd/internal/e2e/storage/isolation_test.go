@@ -128,6 +128,7 @@ func startConfinedProxy(t *testing.T, bytes int64, master string) (plain, secure
 
 // Each load asks for more memory than the proxy has.
 func TestProxyClosesTheClientsThatTakeItsMemory(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	plain, secure := startConfinedProxy(t, 48<<20, startAfter(t, "true", "--save", "").addr)
 	served := startBystander(t, plain)

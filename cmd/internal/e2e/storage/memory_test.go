@@ -59,6 +59,7 @@ func startAfter(t *testing.T, command string, flags ...string) *confined {
 // The kernel kills a process that exceeds its cgroup's limit. No request may push a node or its
 // replica that far, or change their data.
 func TestNoRequestTakesMoreMemoryThanThereIs(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	const limit = 160 << 20
 	m := startConfined(t, limit)
@@ -99,6 +100,7 @@ func TestNoRequestTakesMoreMemoryThanThereIs(t *testing.T) {
 
 // The memory of unread replies is released within seconds after their clients disconnect.
 func TestMemoryOfUnreadRepliesIsGivenBack(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	n := startConfined(t, 500<<20, "--save", "")
 	resident := func() int64 { return nodeNumber(t, n.addr, "used_memory_rss") }

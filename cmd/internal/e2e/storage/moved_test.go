@@ -163,6 +163,7 @@ func (g *nomads) reads(key, want string) {
 // All nodes restart in their old directories at new addresses. The group keeps its identity and
 // data.
 func TestGroupAtNewAddresses(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	file := selfsigned.File(t, "group")
 	cfg, err := netio.ClientTLS(&conf.TLS{CertFile: file, KeyFile: file, CACertFile: file})
@@ -218,6 +219,7 @@ func TestGroupAtNewAddresses(t *testing.T) {
 // The master dies and returns at another address, a replica is removed while it is down, and a
 // node is added the way the systemd unit starts it.
 func TestNodesFindTheirGroup(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	g := newNomads(t, client.Options{Password: "secret"}, []string{"requirepass secret", "masterauth secret"},
 		[]string{"requirepass secret", "sentinel auth-pass mymaster secret"})

@@ -56,6 +56,7 @@ func TestStoppingMasterHandsOver(t *testing.T) {
 // Each master is stopped after a write, so the last one has a write that no other node has. The orders
 // list the nodes by when they stopped.
 func TestStaggeredStops(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	if !*allStops {
 		staggeredStops(t, []int{1, 0, 2}, true)
