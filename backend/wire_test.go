@@ -19,7 +19,7 @@ import (
 // TestMain makes sure that no goroutine is left at the end, except for the pool that gnet creates
 // when it is linked.
 func TestMain(m *testing.M) {
-	testkit.SetParallelism(4)
+	testkit.SetParallelism(8)
 	const pool = "github.com/panjf2000/ants/v2.(*poolCommon)."
 	const idle = "github.com/panjf2000/ants/v2.(*goWorker).run.func1" // a worker that works has another function on top
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction(pool+"purgeStaleWorkers"), goleak.IgnoreTopFunction(pool+"ticktock"),

@@ -23,7 +23,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallelism(6)
+	testkit.SetParallelism(10)
 	// Raft never answers an entry that was queued in the moment it shut down; the
 	// goroutine that waits for it ends with the process.
 	const pool = "github.com/panjf2000/ants/v2.(*poolCommon)." // of gnet, for as long as the process lives

@@ -41,6 +41,7 @@ func stranger(t *testing.T) (addr string, came <-chan string) {
 // Introductions need no login, and give nothing away: without the proofs that a node of
 // the group can make nobody is called, and nobody is told a password.
 func TestStrangersAreNotCalled(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2, func(c *cluster) { c.adjust = func(cfg *conf.SentinelConfig) { cfg.RequirePass = "secret" } })
 	c.whole(1)
 	group := c.leader().group().ID

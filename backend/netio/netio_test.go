@@ -16,6 +16,11 @@ import (
 	"holdfast/backend/netio/testkit"
 )
 
+func TestMain(m *testing.M) {
+	testkit.SetParallelism(6)
+	m.Run()
+}
+
 const patience = time.Minute
 
 // lines is a session that answers every line with the same line, and obeys a
@@ -87,6 +92,7 @@ func TestFramesArriveInPieces(t *testing.T) {
 
 func TestPause(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	var paused *Conn
 	ready := make(chan *Loop, 1)
 	addr := serve(t, func(*Conn) Session {

@@ -40,6 +40,7 @@ func TestSilence(t *testing.T) {
 // connection and gets everything.
 func TestBusyPeerIsNotSilent(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	// The limit is longer than the kernel delays an acknowledgement, and shorter than its pauses between probes.
 	const limit, size = 300 * time.Millisecond, 32 << 20
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

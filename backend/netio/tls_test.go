@@ -231,6 +231,7 @@ func (c *goodbye) CloseWrite() error {
 // Stalled handshakes do not lock other clients out for long.
 func TestSilentHandshakesGiveWay(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	addr, cfg := serveTLS(t, certificates(t), func(*Conn) Session { return &lines{} })
 	for range maxHandshakes {
 		dial(t, addr)

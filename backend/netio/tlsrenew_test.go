@@ -16,6 +16,7 @@ import (
 // New connections use renewed files once the certificate and key match. Existing connections are not affected.
 func TestCertificatesAreRenewed(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	files, next := certificates(t), certificates(t)
 	addr, client := serveTLS(t, files, func(*Conn) Session { return &lines{} })
 	nextClient, err := ClientTLS(&next)
@@ -74,6 +75,7 @@ func letsIn(t *testing.T, addr string, cfg *tls.Config) bool {
 // Changed directives apply to new connections, in servers and in clients.
 func TestOtherCertificatesAreNamed(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	first, second := certificates(t), certificates(t)
 	var now atomic.Pointer[conf.TLS]
 	now.Store(&first)

@@ -120,8 +120,10 @@ func TestDropTempOfAnother(t *testing.T) {
 // as soon as the disk lets it, and nothing before it: else a restart would
 // take what follows for a part of another history, or of another database.
 func TestAnnotationsOutliveAFullDisk(t *testing.T) {
-	testkit.Slow(t)
-	t.Parallel()
+	synctest.Test(t, testAnnotationsOutliveAFullDisk)
+}
+
+func testAnnotationsOutliveAFullDisk(t *testing.T) {
 	place := aof.Place{ID: "the-new-name", Offset: 7, Epoch: 2}
 	for name, say := range map[string]func(l *logged){
 		"note":   func(l *logged) { l.Note(l.stream.Written(), aof.AppendPlace(nil, place)) },
@@ -184,8 +186,9 @@ func TestDurableOffsetOfAReplacedLog(t *testing.T) {
 
 // While the disk takes its time for the sync of a second, the file is written: a
 // process that is killed meanwhile loses no more than at other times.
-func TestWritesGoOnDuringASync(t *testing.T) {
-	t.Parallel()
+func TestWritesGoOnDuringASync(t *testing.T) { synctest.Test(t, testWritesGoOnDuringASync) }
+
+func testWritesGoOnDuringASync(t *testing.T) {
 	d := disktest.New()
 	l := newLogged(t, open(t, d), d, false)
 	l.SetPolicy(aof.EverySecond)

@@ -447,6 +447,7 @@ func TestLongValuesAreFollowed(t *testing.T) {
 
 func TestAFollowerMayRefuseAFullResync(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	master, replica := newNode(t), newNode(t)
 	master.mu.Lock()
 	master.stream.Activate()

@@ -21,7 +21,10 @@ import (
 	"holdfast/backend/resp"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testkit.SetParallelism(6)
+	goleak.VerifyTestMain(m)
+}
 
 // testNode is a node whose data is the list of the commands it executed, and
 // whose snapshots are that list.

@@ -85,6 +85,7 @@ func (n *testNode) followRedis(addr string) *Link {
 
 func TestRedisIsOurMaster(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	for _, diskless := range []string{"yes", "no"} {
 		t.Run("diskless "+diskless, func(t *testing.T) {
 			addr := redisServer(t, "--repl-diskless-sync", diskless)
@@ -139,6 +140,7 @@ func (a asRedis) Snapshot(_ context.Context, _ Part, begin func() Cut, w io.Writ
 
 func TestRedisIsOurReplica(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	for _, load := range []string{"disabled", "swapdb"} {
 		t.Run("diskless load "+load, func(t *testing.T) {
 			n := newNode(t)

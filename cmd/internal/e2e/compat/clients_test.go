@@ -50,8 +50,9 @@ func TestRedisCli(t *testing.T) {
 
 func TestRedisBenchmark(t *testing.T) {
 	harness.Long(t)
+	t.Parallel()
 	testkit.RequireProgram(t, "redis-benchmark")
-	c := harness.StartCluster(t, "")
+	c := harness.StartCluster(t, noFailover)
 	for _, args := range []string{"-n 640", "-n 1920 -P 16"} {
 		all := append([]string{"-p", strconv.Itoa(c.Opts.ProxyPort), "-q", "-c", "20"}, strings.Fields(args)...)
 		out, stderr, status := harness.ExecuteProgram(t, 3*time.Minute, "redis-benchmark", all...)

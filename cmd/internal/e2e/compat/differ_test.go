@@ -32,6 +32,7 @@ const mostUnequal = 0.0005
 // own COMMAND DOCS, to a redis-server and to a node, and compares every reply
 // and, after each round, the whole data set by its digest.
 func TestAnswersAsRedis(t *testing.T) {
+	t.Parallel()
 	redistest.Path(t)
 	target := *differTarget
 	if target == "" {
@@ -43,6 +44,7 @@ func TestAnswersAsRedis(t *testing.T) {
 // TestAnswersAsRedisThroughAProxy does the same with a proxy before the node: what
 // it answers itself, routes or queues has to read like the server's own reply.
 func TestAnswersAsRedisThroughAProxy(t *testing.T) {
+	t.Parallel()
 	redistest.Path(t)
 	newDiffer(t, startComparedProxy(t)).run(*differCommands)
 }

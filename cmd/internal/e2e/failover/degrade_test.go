@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -32,34 +33,41 @@ func killReplicas(c *harness.Cluster) (addrs []string) {
 func TestWritesGoOnWithoutReplicas(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
+	// Both groups mostly wait for up to start something again. With t.Parallel they would queue behind all
+	// other tests, and the package would end with only these two running.
+	var groups sync.WaitGroup
 	for _, nodes := range []int{2, 3} {
-		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
-			t.Parallel() // mostly it waits for up to start something again
-			c := harness.StartCluster(t, fmt.Sprintf("--nodes %d --down-after-milliseconds 1000 --restart-after 6s --hold-timeout 60s", nodes))
-			c.AwaitHealthy()
-			v := startLoad(t, c, 8)
-			awaitWrites(t, v, 100)
-			for round := range 2 {
-				killReplicas(c)
-				c.AwaitTopology("fewer confirmations", degraded)
-				awaitWrites(t, v, 100)
-				c.AwaitHealthy() // up has started them again
-				c.AwaitTopology("confirmations again", restored)
-				awaitWrites(t, v, 100)
-				before := c.Master()
-				c.Kill(before)
-				c.AwaitTopology("the next master", func(t *topology.Topology) bool { return t.Serves() && t.Master.Addr != before.Addr })
-				awaitWrites(t, v, 100)
-				c.AwaitHealthy()
-				c.AwaitTopology("confirmations with the old master", restored)
-				t.Logf("round %d: %s after %s", round, c.Master().Addr, before.Addr)
-			}
-			if res := v.Stop(); res.Errors["UNAVAILABLE"] > 0 {
-				t.Errorf("clients saw %v", res.Errors)
-			}
-			checkAudit(t, v)
+		groups.Go(func() {
+			t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) { writesGoOnWithoutReplicas(t, nodes) })
 		})
 	}
+	groups.Wait()
+}
+
+func writesGoOnWithoutReplicas(t *testing.T, nodes int) {
+	c := harness.StartCluster(t, fmt.Sprintf("--nodes %d --down-after-milliseconds 1000 --restart-after 6s --hold-timeout 60s", nodes))
+	c.AwaitHealthy()
+	v := startLoad(t, c, 8)
+	awaitWrites(t, v, 100)
+	for round := range 2 {
+		killReplicas(c)
+		c.AwaitTopology("fewer confirmations", degraded)
+		awaitWrites(t, v, 100)
+		c.AwaitHealthy() // up has started them again
+		c.AwaitTopology("confirmations again", restored)
+		awaitWrites(t, v, 100)
+		before := c.Master()
+		c.Kill(before)
+		c.AwaitTopology("the next master", func(t *topology.Topology) bool { return t.Serves() && t.Master.Addr != before.Addr })
+		awaitWrites(t, v, 100)
+		c.AwaitHealthy()
+		c.AwaitTopology("confirmations with the old master", restored)
+		t.Logf("round %d: %s after %s", round, c.Master().Addr, before.Addr)
+	}
+	if res := v.Stop(); res.Errors["UNAVAILABLE"] > 0 {
+		t.Errorf("clients saw %v", res.Errors)
+	}
+	checkAudit(t, v)
 }
 
 // With write-acks-policy strict, no write is acknowledged before a replica has it.

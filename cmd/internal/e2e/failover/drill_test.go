@@ -56,6 +56,7 @@ func TestSwitchover(t *testing.T) {
 }
 
 func TestKillLeadingSentinel(t *testing.T) {
+	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	judgment{pause: 300}.check(t, c.Drill("kill-sentinel", runs()))
 }
