@@ -38,8 +38,12 @@ func TestWhatAnOperatorSees(t *testing.T) {
 
 	browser := testkit.RequireProgram(t, "chromium")
 	at := "http://" + harness.Local(c.Opts.AdminPort) + "/"
-	harness.Await(t, time.Minute, "the page shows the group", func() error {
-		page, _, _ := harness.ExecuteProgram(t, time.Minute, browser, "--headless=new", "--no-sandbox", "--disable-gpu", "--window-size=390,844",
+	// The browser's clock stands still during each of the page's requests, so on a busy machine one visit can
+	// take as long as the whole wait may.
+	const limit = time.Minute
+	harness.Await(t, limit, "the page shows the group", func() error {
+		page, _, _ := harness.ExecuteProgram(t, limit*harness.Patience, browser, "--headless=new", "--no-sandbox", "--disable-gpu",
+			"--no-first-run", "--disable-background-networking", "--window-size=390,844",
 			"--user-data-dir="+t.TempDir(), "--virtual-time-budget=4000", "--dump-dom", at)
 		_, shown, _ := strings.Cut(page, "<header>")
 		for _, want := range []string{">Serving<", ">Possible now<", c.Master().Addr, ">Leader<", "no lag", "Requests per second", reason} {

@@ -31,10 +31,19 @@ func (k *killable) born() {
 	})
 }
 
-// told sends a leader's command to a node's control port and returns the reply as a map.
+// told sends a leader's command to a node's control port and returns the reply as a map. Like a
+// sentinel, it repeats an order that the node could not finish yet.
 func (k *killable) told(words string) map[string]string {
 	k.t.Helper()
-	v, err := harness.Do(k.t, 20*time.Second, harness.Local(k.port+10000), strings.Fields("HOLDFAST "+words)...)
+	var v resp.Value
+	var err error
+	harness.Await(k.t, 20*time.Second, "the node finishes "+words, func() error {
+		v, err = harness.Do(k.t, 20*time.Second, harness.Local(k.port+10000), strings.Fields("HOLDFAST "+words)...)
+		if err != nil && strings.Contains(err.Error(), "slow commands are executing here") {
+			return err
+		}
+		return nil
+	})
 	if err != nil {
 		k.t.Fatalf("%s at %s: %v", words, k.addr(), err)
 	}
