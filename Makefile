@@ -1,6 +1,6 @@
 # Shortcuts for common tasks. See docs/development.md.
 
-.PHONY: build test-short test test-long lint chart ci clean
+.PHONY: build test-short test test-long lint drills chart ci clean
 
 build:
 	go build -o holdfast ./cmd/holdfast
@@ -18,6 +18,10 @@ test-long:
 
 lint:
 	.ci/run lint
+
+# Holds the drills to the promised pauses. It needs an idle machine.
+drills:
+	.ci/run drills
 
 # Checks the Helm chart. As root with Docker, this also runs its pods.
 chart:

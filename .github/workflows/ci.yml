@@ -24,6 +24,20 @@ jobs:
       # Root is needed to install packages and to create namespaces, mounts and cgroups.
       - run: sudo env "PATH=$PATH" .ci/run
 
+  # A runner of its own, because other tests would lengthen the pauses.
+  drills:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: sudo env "PATH=$PATH" .ci/run drills
+
   chart:
     runs-on: ubuntu-latest
     timeout-minutes: 40
