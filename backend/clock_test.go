@@ -70,26 +70,15 @@ func TestMasterTellsItsTimeOnlyWhileAllReplicasKnowTheRecord(t *testing.T) {
 	attach := func(options string, told bool) *wire {
 		w := m.wire()
 		w.command("REPLCONF holdfast 1 " + options)
-		if reply := w.readThrough("\r\n"); strings.Contains(reply, " clock "+m.runID()) != told {
+		if reply := w.Through("\r\n"); strings.Contains(reply, " clock "+m.runID()) != told {
 			t.Errorf("a replica with %q gets %q", options, reply)
 		}
 		w.command("PSYNC ? -1")
-		w.readThrough("+FULLRESYNC")
+		w.Through("+FULLRESYNC")
 		return w
 	}
-	attach("run-id new capa clock", true).readThrough("hf:clock:" + m.runID())
-	attach("run-id old capa fieldexpiry", false).readThrough("*1\r\n$4\r\nPING\r\n")
-}
-
-// readThrough returns the input up to and including text.
-func (w *wire) readThrough(text string) (read string) {
-	w.t.Helper()
-	for b := make([]byte, 1); !strings.HasSuffix(read, text); read += string(b) {
-		if _, err := w.Read(b); err != nil {
-			w.t.Fatalf("waiting for %q: %v after %q", text, err, read)
-		}
-	}
-	return read
+	attach("run-id new capa clock", true).Through("hf:clock:" + m.runID())
+	attach("run-id old capa fieldexpiry", false).Through("*1\r\n$4\r\nPING\r\n")
 }
 
 // A replica's handshake may begin just before its master is promoted.
@@ -99,7 +88,7 @@ func TestSealedNodeTellsItsOwnTime(t *testing.T) {
 	sealed.group("", "SEAL g 2")
 	w := sealed.wire()
 	w.command("REPLCONF holdfast 1 capa clock")
-	if reply := w.readThrough("\r\n"); !strings.Contains(reply, " clock "+sealed.runID()) {
+	if reply := w.Through("\r\n"); !strings.Contains(reply, " clock "+sealed.runID()) {
 		t.Errorf("the reply is %q, so the replica would ignore this node's later readings", reply)
 	}
 }

@@ -1,89 +1,62 @@
 package backend_test
 
 import (
-	"net"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
-	"time"
 
 	"holdfast/backend/netio/testkit"
-	"holdfast/backend/resp"
 )
 
 // debugging is a client that debugs a script on a connection of its own.
-type debugging struct {
-	net.Conn
-	t  *testing.T
-	in []byte
-}
+type debugging struct{ *testkit.Raw }
 
 // debug begins to debug a script.
 func (p *process) debug(mode, source string, args ...string) *debugging {
 	p.t.Helper()
-	conn, err := net.DialTimeout("tcp", p.addr(), patience)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(patience))
-	d := &debugging{Conn: conn, t: p.t}
+	d := &debugging{testkit.DialRaw(p.t, p.addr())}
 	if got := d.do("SCRIPT", "DEBUG", mode); got != "+OK\r\n" {
 		p.t.Fatalf("SCRIPT DEBUG %s: %q", mode, got)
 	}
-	d.send(append([]string{"EVAL", source}, args...)...)
+	d.Request(append([]string{"EVAL", source}, args...)...)
 	return d
-}
-
-func (d *debugging) send(words ...string) {
-	d.t.Helper()
-	if _, err := d.Write(resp.AppendCommand(nil, words...)); err != nil {
-		d.t.Fatal(err)
-	}
 }
 
 // hear returns the next reply, "" when the connection has ended.
 func (d *debugging) hear() string {
-	d.t.Helper()
-	var replies resp.Replies
-	for buf := make([]byte, 4096); ; {
-		if n, err := replies.Next(d.in); err != nil {
-			d.t.Fatal(err)
-		} else if n > 0 {
-			out := string(d.in[:n])
-			d.in = d.in[n:]
-			return out
-		}
-		n, err := d.Read(buf)
-		if ne, ok := err.(net.Error); ok && ne.Timeout() {
-			d.t.Fatal("no answer")
-		} else if err != nil {
-			return ""
-		}
-		d.in = append(d.in, buf[:n]...)
+	d.T.Helper()
+	reply, err := d.ReadReply()
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		return ""
+	} else if err != nil {
+		d.T.Fatal(err)
 	}
+	return reply
 }
 
 func (d *debugging) do(words ...string) string {
-	d.t.Helper()
-	d.send(words...)
+	d.T.Helper()
+	d.Request(words...)
 	return d.hear()
 }
 
 // talk sends commands to the debugger until the session ends, and repeats the last one. It returns
 // all replies.
 func (d *debugging) talk(commands ...string) (heard []string) {
-	d.t.Helper()
+	d.T.Helper()
 	for at := d.hear(); ; {
 		heard = append(heard, at)
 		if strings.HasSuffix(at, "+<endsession>\r\n") {
 			return append(heard, d.hear(), d.hear())
 		}
 		if len(heard) > 200 {
-			d.t.Fatal("the session does not end")
+			d.T.Fatal("the session does not end")
 		}
 		at = d.do(strings.Fields(commands[0])...)
 		commands = commands[min(1, len(commands)-1):]

@@ -59,7 +59,7 @@ func TestLazyFreeDirectivesReplicateUnlink(t *testing.T) {
 	p := begin(t, t.TempDir(), "--maxmemory-policy", "allkeys-random")
 	replica := p.wire()
 	replica.command("SYNC")
-	replica.through("REDIS")
+	replica.Through("REDIS")
 	for name, commands := range map[string]string{
 		"lazyfree-lazy-expire":     "SET k v; PEXPIREAT k 1",
 		"lazyfree-lazy-server-del": "SADD k a; SPOP k 2",
@@ -67,7 +67,7 @@ func TestLazyFreeDirectivesReplicateUnlink(t *testing.T) {
 	} {
 		for _, value := range []string{"yes", "no"} {
 			p.lastReply("CONFIG SET " + name + " " + value + ";" + commands + "; PUBLISH c end-of-case")
-			if got := replica.through("end-of-case"); strings.Contains(strings.ToUpper(got), "UNLINK") != (value == "yes") {
+			if got := replica.Through("end-of-case"); strings.Contains(strings.ToUpper(got), "UNLINK") != (value == "yes") {
 				t.Errorf("%s %s: the replica gets %q", name, value, got)
 			}
 		}

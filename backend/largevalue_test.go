@@ -25,15 +25,6 @@ func asBulk(value string) string { return string(resp.AppendBulkString(nil, valu
 
 func asRequest(words ...string) string { return string(resp.AppendCommand(nil, words...)) }
 
-// expectLong is expect with a short message.
-func (w *wire) expectLong(want string) {
-	w.t.Helper()
-	got := make([]byte, len(want))
-	if n, err := io.ReadFull(w, got); err != nil || string(got) != want {
-		w.t.Fatalf("got %d bytes %.40q (%v), want %d bytes %.40q", n, got, err, len(want), want)
-	}
-}
-
 // Replies that are sent from the store keep their place and content among all others, whether they
 // leave at once or wait for a replica.
 func TestLargeRepliesInPipelines(t *testing.T) {
@@ -55,7 +46,7 @@ func TestLargeRepliesInPipelines(t *testing.T) {
 				w.send(asRequest("SET", "k", v, "EX", "1000") + asRequest("HMSET", "h", "f", v))
 				w.expect("+OK\r\n+OK\r\n")
 				w.command(strings.Split(c.requests, ";")...)
-				w.expectLong(c.replies)
+				w.expect(c.replies)
 			}
 		}
 	}
@@ -73,7 +64,7 @@ func TestSlowReaderGetsTheValueItAskedFor(t *testing.T) {
 	writer.send(asRequest("SET", "k", noise(500_001)) + asRequest("SET", "other", noise(500_002)) + "FLUSHALL\r\n")
 	writer.expect("+OK\r\n+OK\r\n+OK\r\n")
 	for range 24 {
-		reader.expectLong(asBulk(v))
+		reader.expect(asBulk(v))
 	}
 }
 

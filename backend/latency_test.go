@@ -36,7 +36,7 @@ func TestSlowlog(t *testing.T) {
 		_, _ = ask(t, p.data, "HELLO", "2", "AUTH", "default", "secret", "SETNAME", "me")
 		w.command("MULTI", "GET a", "EXEC")
 		w.expect("+OK\r\n+QUEUED\r\n*1\r\n$130\r\n")
-		w.skipTo("\r\n")
+		w.Through("\r\n")
 		got := strings.Join(p.slow(), "\n")
 		for _, want := range []string{
 			"BLPOP l 0\nRPUSH l x\n", "SADD s " + strings.Repeat("x ", 29) + "... (11 more arguments)",

@@ -241,5 +241,5 @@ func TestPositionThatNobodyKnows(t *testing.T) {
 	all := found(t, 2, 1)
 	w := all[1].wire()
 	w.command("HOLDFAST HELLO 1 PROXY", "HOLDFAST LINKPOS aa 0 0 0 x")
-	w.through(">3\r\n+hfx\r\n+READONLY\r\n")
+	w.Through(">3\r\n+hfx\r\n+READONLY\r\n")
 }

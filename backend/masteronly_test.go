@@ -9,6 +9,6 @@ func TestReplicaRefusesQuestionsForTheMaster(t *testing.T) {
 	for _, request := range []string{"WAIT 1 0", "WAITAOF 0 1 0", "HOLDFAST LASTID s", "ACL SAVE", "CONFIG REWRITE"} {
 		w := replica.wire()
 		w.command("HOLDFAST HELLO 1 PROXY", request)
-		w.through("+hfx\r\n+READONLY\r\n")
+		w.Through("+hfx\r\n+READONLY\r\n")
 	}
 }

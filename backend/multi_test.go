@@ -41,7 +41,7 @@ func TestTransactions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := p.wire()
-			w.t = t
+			w.T = t
 			w.send(c.send)
 			w.expect(c.want)
 		})

@@ -2,7 +2,6 @@ package backend_test
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"strconv"
 	"strings"
@@ -12,28 +11,13 @@ import (
 	"holdfast/backend/resp"
 )
 
-// through reads up to the end of text.
-func (w *wire) through(text string) (seen string) {
-	w.t.Helper()
-	for !strings.HasSuffix(seen, text) {
-		var b [1]byte
-		if _, err := io.ReadFull(w, b[:]); err != nil {
-			w.t.Fatalf("%v behind %q, want %q", err, seen, text)
-		}
-		seen += string(b[:])
-	}
-	return seen
-}
-
 func (p *process) runID() string { return field(p.must("INFO server").Text, "run_id") }
 
 // counting is the connection of a link that counts its requests.
 type counting struct {
 	*wire
-	frames resp.Replies
-	in     []byte
-	sent   uint64
-	at     [2]uint64 // the last position that the node has sent
+	sent uint64
+	at   [2]uint64 // the last position that the node has sent
 }
 
 // counted opens a link that counts its requests.
@@ -56,23 +40,9 @@ func (p *process) counted(id string, proto int) *counting {
 
 // next returns the next reply. On the way it records frames that are no replies.
 func (c *counting) next() string {
-	c.t.Helper()
+	c.T.Helper()
 	for {
-		n, err := c.frames.Next(c.in)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		if n == 0 {
-			var b [4096]byte
-			n, err := c.Read(b[:])
-			if err != nil {
-				c.t.Fatalf("%v behind %q", err, c.in)
-			}
-			c.in = append(c.in, b[:n]...)
-			continue
-		}
-		frame := string(c.in[:n])
-		c.in = c.in[n:]
+		frame := c.Reply()
 		if frame[0] != '>' {
 			return frame
 		}
@@ -84,26 +54,26 @@ func (c *counting) next() string {
 
 // post sends a request and returns its number.
 func (c *counting) post(words ...string) (seq uint64) {
-	c.t.Helper()
-	c.send(string(resp.AppendCommand(nil, words...)))
+	c.T.Helper()
+	c.Request(words...)
 	c.sent++
 	return c.sent
 }
 
 // ask is post, but also returns the reply.
 func (c *counting) ask(words ...string) (seq uint64, reply string) {
-	c.t.Helper()
+	c.T.Helper()
 	return c.post(words...), c.next()
 }
 
 // position asks for the result of the requests of another link.
 func (c *counting) position(id string, after uint64, at [2]uint64, runID string) (from uint64, replies map[uint64]string, known bool) {
-	c.t.Helper()
+	c.T.Helper()
 	_, text := c.ask("HOLDFAST", "LINKPOS", id, strconv.FormatUint(after, 10),
 		strconv.FormatUint(at[0], 10), strconv.FormatUint(at[1], 10), runID)
 	v, err := resp.Parse([]byte(text))
 	if err != nil || v.Err() != nil {
-		c.t.Fatalf("HOLDFAST LINKPOS is answered %q", text)
+		c.T.Fatalf("HOLDFAST LINKPOS is answered %q", text)
 	}
 	if len(v.Elems) == 0 {
 		return 0, nil, false
@@ -207,7 +177,7 @@ func TestLinkHasOneConnection(t *testing.T) {
 		}
 		w := p.wire()
 		w.command("HOLDFAST LINK aa")
-		w.through("after HOLDFAST HELLO 1 PROXY\r\n")
+		w.Through("after HOLDFAST HELLO 1 PROXY\r\n")
 	})
 }
 
@@ -227,7 +197,7 @@ func TestWaitingLinksAreTold(t *testing.T) {
 		busy.next()
 		busy.next()
 	}
-	told := waits.through(">3\r\n+hfw\r\n:") + waits.through("\n") + waits.through("\n")
+	told := waits.Through(">3\r\n+hfw\r\n:") + waits.Through("\n") + waits.Through("\n")
 	var at [2]uint64
 	if _, err := fmt.Sscanf(told[strings.Index(told, ">3\r\n+hfw"):], ">3\r\n+hfw\r\n:%d\r\n:%d\r\n", &at[0], &at[1]); err != nil {
 		t.Fatal(err)
@@ -305,7 +275,7 @@ func TestSharedLinkLeavesASlowScriptBehind(t *testing.T) {
 		c.post("INCR", "behind")
 		p.busy()
 		if shared {
-			c.through(">1\r\n+hfs\r\n")
+			c.Through(">1\r\n+hfs\r\n")
 		}
 		p.must("SCRIPT KILL")
 		if got := c.next(); !strings.HasPrefix(got, "-"+killed) {
@@ -339,7 +309,7 @@ func TestSharedLinkLeavesAPausedWriteBehind(t *testing.T) {
 	c.post("GET", "n")
 	c.post("INCR", "n")
 	c.post("INCR", "behind")
-	if seen := c.through(">1\r\n+hfs\r\n"); !strings.Contains(seen, "$-1\r\n") {
+	if seen := c.Through(">1\r\n+hfs\r\n"); !strings.Contains(seen, "$-1\r\n") {
 		t.Errorf("GET is answered %q", seen)
 	}
 	p.must("CLIENT UNPAUSE")

@@ -28,12 +28,12 @@ var frames = regexp.MustCompile(`>3\r\n\+hfp\r\n:\d+\r\n:\d+\r\n|>4\r\n\+hfa\r\n
 
 // expectReplies is expect for the replies between the frames of a native link.
 func (w *wire) expectReplies(want string) {
-	w.t.Helper()
+	w.T.Helper()
 	var got string
 	var b [1]byte
 	for frames.ReplaceAllString(got, "") != want {
 		if _, err := io.ReadFull(w, b[:]); err != nil {
-			w.t.Fatalf("got %q (%v), want %q", got, err, want)
+			w.T.Fatalf("got %q (%v), want %q", got, err, want)
 		}
 		got += string(b[:])
 	}

@@ -54,7 +54,7 @@ func TestWire(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := p.wire()
-			w.t = t
+			w.T = t
 			w.send(c.send)
 			w.expect(c.want)
 			if c.ends {

@@ -143,8 +143,7 @@ func TestUnixSocket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
-	w := &wire{conn, t}
+	w := &wire{testkit.NewRaw(t, conn)}
 	w.command("PING")
 	w.expect("+PONG\r\n")
 }
@@ -163,12 +162,7 @@ func TestProtectedMode(t *testing.T) {
 		testkit.Require(t, "network", errors.New("this machine has only loopback addresses"))
 	}
 	dial := func(port string) *wire {
-		conn, err := net.Dial("tcp", net.JoinHostPort(outside.String(), port))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { conn.Close() })
-		return &wire{conn, t}
+		return &wire{testkit.DialRaw(t, net.JoinHostPort(outside.String(), port))}
 	}
 	p := begin(t, t.TempDir(), "--bind", "127.0.0.1 "+outside.String())
 	p.must("PING")

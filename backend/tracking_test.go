@@ -20,19 +20,8 @@ func (p *process) resp3() *wire {
 	p.t.Helper()
 	w := p.wire()
 	w.command("HELLO 3")
-	w.skipTo("*0\r\n") // the end of the reply, which is the list of modules
+	w.Through("*0\r\n") // the end of the reply, which is the list of modules
 	return w
-}
-
-// skipTo reads up to the end of text and not further.
-func (w *wire) skipTo(text string) {
-	w.t.Helper()
-	var got []byte
-	for b := []byte{0}; !strings.HasSuffix(string(got), text); got = append(got, b[0]) {
-		if _, err := w.Read(b); err != nil {
-			w.t.Fatalf("got %q (%v), want it to end in %q", got, err, text)
-		}
-	}
 }
 
 // invalid returns the invalidation message for keys.
@@ -190,13 +179,13 @@ func TestTrackingTable(t *testing.T) {
 		w.expect("_\r\n")
 	}
 	w.expect(">2\r\n$10\r\ninvalidate\r\n*1\r\n$")
-	w.skipTo("key:")
-	w.skipTo("\r\n")
+	w.Through("key:")
+	w.Through("\r\n")
 	p.must("CONFIG SET tracking-table-max-keys 7")
 	for range 3 {
 		w.expect(">2\r\n$10\r\ninvalidate\r\n*1\r\n$")
-		w.skipTo("key:")
-		w.skipTo("\r\n")
+		w.Through("key:")
+		w.Through("\r\n")
 	}
 	for _, want := range []string{"tracking_total_keys:7", "tracking_total_items:7", "tracking_total_prefixes:0", "tracking_clients:1"} {
 		if info := p.must("INFO everything").Text; !strings.Contains(info, want+"\r\n") {

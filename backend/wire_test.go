@@ -2,9 +2,6 @@ package backend_test
 
 import (
 	"fmt"
-	"io"
-	"net"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -26,74 +23,19 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreTopFunction(idle))
 }
 
-// wire is a connection that sends and expects exact bytes.
-type wire struct {
-	net.Conn
-	t *testing.T
-}
+// wire is a testkit.Raw with the helpers of this package.
+type wire struct{ *testkit.Raw }
 
 func (p *process) wire() *wire {
 	p.t.Helper()
-	conn, err := net.DialTimeout("tcp", p.addr(), patience)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(patience))
-	return &wire{conn, p.t}
+	return &wire{testkit.DialRaw(p.t, p.addr())}
 }
 
-func (w *wire) send(text string) {
-	w.t.Helper()
-	if _, err := io.WriteString(w, text); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-// command sends inline requests, one on each line.
-func (w *wire) command(lines ...string) {
-	w.t.Helper()
-	w.send(strings.Join(lines, "\r\n") + "\r\n")
-}
-
-func (w *wire) expect(want string) {
-	w.t.Helper()
-	got := make([]byte, len(want))
-	n, err := io.ReadFull(w, got)
-	if err != nil || string(got) != want {
-		w.t.Fatalf("got %q (%v), want %q", got[:n], err, want)
-	}
-}
-
-// endLine reads the rest of a line.
-func (w *wire) endLine() {
-	w.t.Helper()
-	for b := []byte{0}; b[0] != '\n'; {
-		if _, err := w.Read(b); err != nil {
-			w.t.Fatal(err)
-		}
-	}
-}
-
-// silent makes sure that nothing arrives for a moment.
-func (w *wire) silent() {
-	w.t.Helper()
-	_ = w.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-	var b [64]byte
-	if n, err := w.Read(b[:]); n > 0 || !os.IsTimeout(err) {
-		w.t.Fatalf("got %q (%v), want silence", b[:n], err)
-	}
-	_ = w.SetReadDeadline(time.Now().Add(patience))
-}
-
-// ended makes sure that the other side closes the connection.
-func (w *wire) ended() {
-	w.t.Helper()
-	rest, err := io.ReadAll(w)
-	if len(rest) > 0 || err != nil && os.IsTimeout(err) {
-		w.t.Fatalf("got %q (%v), want the connection's end", rest, err)
-	}
-}
+func (w *wire) send(text string)        { w.T.Helper(); w.Send(text) }
+func (w *wire) command(lines ...string) { w.T.Helper(); w.Inline(lines...) }
+func (w *wire) expect(want string)      { w.T.Helper(); w.Expect(want) }
+func (w *wire) silent()                 { w.T.Helper(); w.ExpectSilence() }
+func (w *wire) ended()                  { w.T.Helper(); w.ExpectEnd() }
 
 // redisServer starts the redis-server on PATH and returns its port.
 func redisServer(t *testing.T, args ...string) int {

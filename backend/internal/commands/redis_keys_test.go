@@ -186,15 +186,14 @@ func (g *generator) word() string {
 
 // any runs a request, where it must not wait if it might: in a transaction.
 func (r *realRedis) any(words []string) []byte {
-	r.t.Helper()
+	r.T.Helper()
 	if !command.Find([][]byte{[]byte(words[0])}).Has(command.Blocking) {
 		return r.do(words...)
 	}
 	r.do("MULTI")
 	if queued := r.do(words...); queued[0] == '-' {
-		reply := slices.Clone(queued)
 		r.do("DISCARD")
-		return reply
+		return queued
 	}
 	reply := r.do("EXEC")
 	_, body, _ := strings.Cut(string(reply), "\r\n")

@@ -4,63 +4,34 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
 var requests = flag.Int("requests", 8000, "random requests to compare with redis-server")
 
 // realRedis is a redis-server to compare with.
-type realRedis struct {
-	t    *testing.T
-	conn net.Conn
-	in   []byte
-}
+type realRedis struct{ *testkit.Raw }
 
 // startRedis starts one for the test, or skips where there is none to start.
 func startRedis(t *testing.T) *realRedis {
 	t.Helper()
 	server := redistest.Start(t, "--enable-debug-command", "yes", "--databases", "2")
-	conn, err := net.Dial("tcp", server.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	r := &realRedis{t: t, conn: conn}
+	r := &realRedis{testkit.DialRaw(t, server.Addr)}
 	r.do("DEBUG", "SET-ACTIVE-EXPIRE", "0") // keeps the digests stable
 	return r
 }
 
-// do sends a request and returns its reply's bytes, valid until the next one.
+// do sends a request and returns its reply's bytes.
 func (r *realRedis) do(words ...string) []byte {
-	r.t.Helper()
-	out := resp.AppendArray(nil, len(words))
-	for _, w := range words {
-		out = resp.AppendBulkString(out, w)
-	}
-	r.conn.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := r.conn.Write(out); err != nil {
-		r.t.Fatal(err)
-	}
-	r.in = r.in[:0]
-	var whole resp.Replies
-	for {
-		r.in = slices.Grow(r.in, 64<<10)
-		n, err := r.conn.Read(r.in[len(r.in):cap(r.in)])
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		r.in = r.in[:len(r.in)+n]
-		if n, err := whole.Next(r.in); n > 0 || err != nil {
-			return r.in[:n]
-		}
-	}
+	r.T.Helper()
+	return []byte(r.Do(words...))
 }
 
 // generator makes requests over few keys, members and numbers, so that they meet.

@@ -1,12 +1,10 @@
 package repl
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"net"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -27,27 +25,12 @@ func redisServer(t *testing.T, args ...string) string {
 // redis sends one request and returns the reply: a line, or a bulk string.
 func redis(t *testing.T, addr, line string) string {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := testkit.DialRaw(t, addr)
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := conn.Write(encode(line)); err != nil {
-		t.Fatal(err)
-	}
-	in := bufio.NewReader(conn)
-	head, err := in.ReadString('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
-	head = strings.TrimRight(head, "\r\n")
-	if n, err := strconv.Atoi(strings.TrimPrefix(head, "$")); head[0] == '$' && err == nil && n >= 0 {
-		p := make([]byte, n)
-		if _, err := io.ReadFull(in, p); err != nil {
-			t.Fatal(err)
-		}
-		return string(p)
+	conn.Send(string(encode(line)))
+	head, rest, _ := strings.Cut(conn.Reply(), "\r\n")
+	if head[0] == '$' && rest != "" {
+		return strings.TrimSuffix(rest, "\r\n")
 	}
 	return head
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/lua/luatest"
+	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 )
 
@@ -39,7 +40,7 @@ const crash = "-ERR script raised a table without an err field"
 // TestRandomPrograms sends random programs by EVAL to a redis-server, and runs them here.
 func TestRandomPrograms(t *testing.T) {
 	testkit.Slow(t)
-	conn := startRedis(t)
+	conn := testkit.DialRaw(t, redistest.Start(t).Addr)
 	const batch = 500
 	for from := 0; from < *programs; from += batch {
 		e, h := New("7.0.15"), newHost()
@@ -57,7 +58,7 @@ func TestRandomPrograms(t *testing.T) {
 			}
 			requests, got = append(requests, []string{"EVAL", script, "0"}), append(got, reply)
 		}
-		for i, want := range askAll(t, conn, requests) {
+		for i, want := range conn.Pipeline(requests) {
 			if part := luatest.Difference(got[i], want); part != "" {
 				t.Errorf("-seed %d -programs %d, the last one:\n%s\n%s", *seed, from+i, requests[i][1], part)
 			}

@@ -1,7 +1,6 @@
 package script
 
 import (
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -9,7 +8,7 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio/redistest"
-	"holdfast/backend/resp"
+	"holdfast/backend/netio/testkit"
 )
 
 // storeHost is a host with all handlers over a real store.
@@ -43,44 +42,6 @@ func (h *storeHost) Call(args [][]byte, proto int, _ bool) []byte {
 	h.ctx.Begin(args)
 	run(&h.ctx)
 	return h.ctx.Out
-}
-
-// startRedis starts a redis-server to compare with, or skips where there is none.
-func startRedis(t *testing.T) net.Conn {
-	conn, err := net.Dial("tcp", redistest.Start(t).Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
-}
-
-func ask(t *testing.T, conn net.Conn, words ...string) string {
-	return askAll(t, conn, [][]string{words})[0]
-}
-
-// askAll sends requests without waiting for the reply to each.
-func askAll(t *testing.T, conn net.Conn, requests [][]string) (replies []string) {
-	conn.SetDeadline(time.Now().Add(5 * time.Minute))
-	var out []byte
-	for _, words := range requests {
-		out = resp.AppendCommand(out, words...)
-	}
-	go conn.Write(out) // a failure shows below
-	var whole resp.Replies
-	var in []byte
-	for buf := make([]byte, 64<<10); len(replies) < len(requests); {
-		n, err := whole.Next(in)
-		if n > 0 || err != nil {
-			replies, in = append(replies, string(in[:n])), in[n:]
-			continue
-		}
-		if n, err = conn.Read(buf); err != nil {
-			t.Fatal(err)
-		}
-		in = append(in, buf[:n]...)
-	}
-	return replies
 }
 
 // alike are scripts that must reply the same bytes as in Redis, errors included.
@@ -337,12 +298,12 @@ return select(2, loadstring('this text is longer than errors of running scripts 
 
 // TestScriptsAlike runs scripts here and in a redis-server and compares the replies.
 func TestScriptsAlike(t *testing.T) {
-	conn := startRedis(t)
+	conn := testkit.DialRaw(t, redistest.Start(t).Addr)
 	e := New("7.0.15")
 	h := newStoreHost(t)
 	for _, line := range strings.Split(strings.TrimSpace(alike), "\n") {
 		for _, extra := range [][]string{{"0"}, {"1", "key", "argument"}} {
-			want := ask(t, conn, append([]string{"EVAL", line}, extra...)...)
+			want := conn.Do(append([]string{"EVAL", line}, extra...)...)
 			got := string(e.Eval(h, request(2, "eval", append([]string{line}, extra...)...), nil))
 			if got != want {
 				t.Errorf("%s\n got %.400q\nwant %.400q", line, got, want)

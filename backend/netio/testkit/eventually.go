@@ -1,6 +1,6 @@
 // Package testkit holds the helpers that the tests of every component share:
-// waiting for a condition, and deciding whether a test runs. Only tests and
-// other test helpers import it.
+// waiting for a condition or a reply, exchanging exact bytes with a server, and
+// deciding whether a test runs. Only tests and other test helpers import it.
 package testkit
 
 import (

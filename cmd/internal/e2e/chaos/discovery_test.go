@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -55,22 +56,11 @@ func (f *fleet) kill() {
 	}
 }
 
-func awaitReply(t *testing.T, addr, request, want string) {
-	t.Helper()
-	harness.Await(t, time.Minute, addr+" answers "+request+" with "+want, func() error {
-		v, err := harness.Do(t, 15*time.Second, addr, strings.Fields(request)...)
-		if got := fmt.Sprint(v.Text, harness.Joined(v), err); !strings.Contains(got, want) {
-			return errors.New(got)
-		}
-		return nil
-	})
-}
-
 // awaitCluster waits until the first n sentinels form a cluster.
 func (f *fleet) awaitCluster(t *testing.T, n int) {
 	t.Helper()
 	for _, addr := range f.addrs[:n] {
-		awaitReply(t, addr, "SENTINEL CKQUORUM m", fmt.Sprintf("OK %d usable", n))
+		testkit.AwaitReply(t, addr, fmt.Sprintf("OK %d usable", n), "SENTINEL CKQUORUM m")
 	}
 }
 
@@ -86,8 +76,8 @@ func TestDiscoveryNeedsThePasswordOfTheMaster(t *testing.T) {
 		f.awaitCluster(t, 2)
 		late.Start(t)
 		f.awaitCluster(t, 3)
-		awaitReply(t, f.addrs[3], "INFO", "the same auth-pass")
-		awaitReply(t, f.addrs[0], "SENTINEL RAFT ADD "+f.addrs[3]+" "+hostIP(3)+":27003", "the same auth-pass")
+		testkit.AwaitReply(t, f.addrs[3], "the same auth-pass", "INFO")
+		testkit.AwaitReply(t, f.addrs[0], "the same auth-pass", "SENTINEL RAFT ADD "+f.addrs[3]+" "+hostIP(3)+":27003")
 
 		emptied := f.sentinels[0]
 		emptied.Kill()
@@ -112,8 +102,8 @@ func TestDiscoveryFromRewrittenFiles(t *testing.T) {
 			f.add(t, i, file).Start(t)
 		}
 		for i, addr := range f.addrs {
-			awaitReply(t, addr, "SENTINEL MASTER m", "num-other-sentinels 2")
-			awaitReply(t, addr, "SENTINEL MYID", fmt.Sprintf("%040d", i+1))
+			testkit.AwaitReply(t, addr, "num-other-sentinels 2", "SENTINEL MASTER m")
+			testkit.AwaitReply(t, addr, fmt.Sprintf("%040d", i+1), "SENTINEL MYID")
 		}
 	})
 }
@@ -125,14 +115,14 @@ func TestDiscoveryAfterSentinelMonitor(t *testing.T) {
 		for i := range hosts {
 			s := f.add(t, i+1, "")
 			s.Start(t)
-			awaitReply(t, f.addrs[i], "PING", "PONG")
+			testkit.AwaitReply(t, f.addrs[i], "PONG", "PING")
 			harness.MustDo(t, f.addrs[i], strings.Fields(f.monitor())...)
 			harness.MustDo(t, f.addrs[i], "SENTINEL", "SET", "m", "auth-pass", "secret", "failover-timeout", "12345")
 			s.Kill()
 			s.Start(t)
 		}
 		f.awaitCluster(t, hosts)
-		awaitReply(t, f.addrs[0], "SENTINEL MASTER m", "failover-timeout 12345")
+		testkit.AwaitReply(t, f.addrs[0], "failover-timeout 12345", "SENTINEL MASTER m")
 	})
 }
 
@@ -172,7 +162,7 @@ func (n *network) playBootstraps(r *rand.Rand, count int) {
 		}
 	}
 	for _, f := range fleets {
-		awaitReply(t, fmt.Sprint(hostIP(1), ":", f.port), "INFO replication", "connected_slaves:2")
+		testkit.AwaitReply(t, fmt.Sprint(hostIP(1), ":", f.port), "connected_slaves:2", "INFO replication")
 	}
 	n.cut(2, 3)
 	for _, events := range script {

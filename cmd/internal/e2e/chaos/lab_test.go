@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -48,7 +49,7 @@ func TestThreeMachinesWithTheFilesOfRedis(t *testing.T) {
 			m.sentinel.AwaitLog(t, "+sdown master mymaster "+old, "+odown master mymaster "+old+" #quorum 2/2",
 				"+failover-end master mymaster "+old, "+switch-master mymaster "+old+" "+strings.Replace(now, ":", " ", 1))
 		}
-		awaitReply(t, now, "INFO replication", "holdfast_serving:1") // the sentinels name it before it serves
+		testkit.AwaitReply(t, now, "holdfast_serving:1", "INFO replication") // the sentinels name it before it serves
 		harness.MustDo(t, now, "SET", "def", "second")
 
 		master.node.Start(t)
@@ -111,7 +112,7 @@ func (l lab) startSentinels(t *testing.T) {
 		return err
 	})
 	for _, m := range l { // two sentinels can do all this before the third has joined them
-		awaitReply(t, m.ip+":26379", "SENTINEL CKQUORUM mymaster", "OK 3 usable")
+		testkit.AwaitReply(t, m.ip+":26379", "OK 3 usable", "SENTINEL CKQUORUM mymaster")
 	}
 }
 

@@ -1,19 +1,17 @@
 package compat
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"maps"
-	"net"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -230,60 +228,32 @@ func (d *differ) report() {
 	}
 }
 
-// rawConn is a connection that keeps replies as they came.
+// rawConn is a testkit.Raw with the helpers of this package.
 type rawConn struct {
-	t      *testing.T
-	addr   string
-	nc     net.Conn
-	frames resp.Replies
-	in     []byte
-	chunk  [64 << 10]byte // read buffer
+	*testkit.Raw
+	t    *testing.T
+	addr string
 }
 
 func dialRaw(t *testing.T, addr string) *rawConn {
 	t.Helper()
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { nc.Close() })
-	return &rawConn{t: t, addr: addr, nc: nc}
+	return &rawConn{testkit.DialRaw(t, addr), t, addr}
 }
 
 func (w *rawConn) ask(words ...string) resp.Value {
 	w.t.Helper()
-	v, err := resp.Parse(w.pipeline([][]string{words})[0])
+	v, err := resp.Parse([]byte(w.Do(words...)))
 	if err != nil {
 		w.t.Fatalf("%s: %q: %v", w.addr, words, err)
 	}
 	return v
 }
 
-// pipeline sends all requests and returns one reply to each.
+// pipeline is Pipeline for replies that are parsed afterwards.
 func (w *rawConn) pipeline(requests [][]string) (replies [][]byte) {
 	w.t.Helper()
-	var out []byte
-	for _, r := range requests {
-		out = resp.AppendCommand(out, r...)
-	}
-	w.nc.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := w.nc.Write(out); err != nil {
-		w.t.Fatalf("%s: %q: %v", w.addr, requests, err)
-	}
-	for len(replies) < len(requests) {
-		n, err := w.frames.Next(w.in)
-		if err != nil {
-			w.t.Fatalf("%s: behind %q: %v", w.addr, requests[len(replies)], err)
-		}
-		if n > 0 {
-			replies = append(replies, bytes.Clone(w.in[:n]))
-			w.in = w.in[n:]
-			continue
-		}
-		if n, err = w.nc.Read(w.chunk[:]); err != nil {
-			w.t.Fatalf("%s: waiting for the reply to %q: %v", w.addr, requests[len(replies)], err)
-		}
-		w.in = append(w.in, w.chunk[:n]...)
+	for _, reply := range w.Pipeline(requests) {
+		replies = append(replies, []byte(reply))
 	}
 	return replies
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -41,7 +42,7 @@ func TestNewerStringsAndValkeyNames(t *testing.T) {
 		const script = "return tostring(server == redis)"
 		wantAnswer(t, proxy, "true", "EVAL", script, "0")
 		wantAnswer(t, proxy, script, "SCRIPT", "SHOW", answerOf(t, proxy, "SCRIPT", "LOAD", script))
-		awaitReply(t, proxy, "lib <nil>", "FUNCTION", "LOAD", "#!lua name=lib\nserver.register_function('f', function() return server.call('PING') end)")
+		testkit.AwaitReply(t, proxy, "lib ", `FUNCTION LOAD "#!lua name=lib\nserver.register_function('f', function() return server.call('PING') end)"`)
 		wantAnswer(t, proxy, "PONG", "FCALL", "f", "0")
 		if _, err := harness.Do(t, time.Minute, proxy, "SCRIPT", "SHOW", "none"); err == nil || !strings.HasPrefix(err.Error(), "NOSCRIPT") {
 			t.Errorf("SCRIPT SHOW of an unknown script: %v", err)

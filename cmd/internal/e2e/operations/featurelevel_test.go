@@ -11,28 +11,17 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/conf"
 )
 
 const expireField = "HEXPIRE h 1000 FIELDS 1 f"
 
-// awaitReplyWith repeats a request until its reply or error contains want.
-func awaitReplyWith(t *testing.T, addr, request, want string) {
-	t.Helper()
-	harness.Await(t, 30*time.Second, request+" gives "+want, func() error {
-		v, err := harness.Do(t, 10*time.Second, addr, strings.Fields(request)...)
-		if got := fmt.Sprint(harness.Flatten(v), " ", err); !strings.Contains(got, want) {
-			return fmt.Errorf("it gives %s", got)
-		}
-		return nil
-	})
-}
-
 func awaitRedisVersion(t *testing.T, addr, version string) {
 	t.Helper()
 	for _, request := range []string{"HELLO", "INFO server", "EVAL return(redis.REDIS_VERSION) 0"} {
-		awaitReplyWith(t, addr, request, version)
+		testkit.AwaitReply(t, addr, version, request)
 	}
 }
 
@@ -63,17 +52,17 @@ func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
 	c := harness.StartCluster(t, harness.Fast)
 	sentinel := c.State().Sentinels[0].Addr
 	awaitRedisVersion(t, c.Proxy(), conf.NewestRedisVersion)
-	awaitReplyWith(t, sentinel, "SENTINEL MASTER mymaster", "feature-level 0")
+	testkit.AwaitReply(t, sentinel, "feature-level 0", "SENTINEL MASTER mymaster")
 	harness.MustDo(t, c.Proxy(), "EVAL", "redis.call('HSET', KEYS[1], 'f', 'v') return redis.call('HEXPIRE', KEYS[1], 1000, 'FIELDS', 1, 'f')", "1", "h")
-	awaitReplyWith(t, sentinel, "SENTINEL MASTER mymaster", "feature-level 1")
+	testkit.AwaitReply(t, sentinel, "feature-level 1", "SENTINEL MASTER mymaster")
 	if err := psyncAsOlder(t, c.Master().Addr); err == nil || !strings.Contains(err.Error(), "feature level 1") {
 		t.Errorf("an older replica got %v", err)
 	}
-	awaitReplyWith(t, sentinel, "SENTINEL SET mymaster feature-level 2", "must be 0 or 1")
-	awaitReplyWith(t, sentinel, "SENTINEL SET mymaster feature-level 0 quorum 2", "cannot be combined")
+	testkit.AwaitReply(t, sentinel, "must be 0 or 1", "SENTINEL SET mymaster feature-level 2")
+	testkit.AwaitReply(t, sentinel, "cannot be combined", "SENTINEL SET mymaster feature-level 0 quorum 2")
 	harness.MustDo(t, c.Proxy(), "DEL", "h")
-	awaitReplyWith(t, sentinel, "SENTINEL SET mymaster feature-level 0", "OK")
-	awaitReplyWith(t, c.Master().Addr, "INFO replication", "holdfast_feature_level:0")
+	testkit.AwaitReply(t, sentinel, "OK", "SENTINEL SET mymaster feature-level 0")
+	testkit.AwaitReply(t, c.Master().Addr, "holdfast_feature_level:0", "INFO replication")
 	if err := psyncAsOlder(t, c.Master().Addr); err != nil {
 		t.Errorf("at level 0, an older replica got %v", err)
 	}
@@ -98,29 +87,29 @@ func TestFeatureLevelWithReleases(t *testing.T) {
 			}
 			harness.MustDo(t, u.Proxy(), "HSET", "h", "f", "v")
 			move(harness.Program(), "n1 n2 n3")
-			awaitReplyWith(t, u.Proxy(), expireField, "the leading sentinel runs an earlier release")
+			testkit.AwaitReply(t, u.Proxy(), "the leading sentinel runs an earlier release", expireField)
 			move(harness.Program(), "p1 s1 s2")
 			awaitRedisVersion(t, u.Proxy(), conf.RedisVersion)
-			awaitReplyWith(t, u.Proxy(), expireField, "sentinel runs an earlier release")
+			testkit.AwaitReply(t, u.Proxy(), "sentinel runs an earlier release", expireField)
 			move(harness.Program(), "s3")
 			awaitRedisVersion(t, u.Proxy(), conf.NewestRedisVersion)
 			harness.MustDo(t, u.Proxy(), strings.Fields(expireField)...)
 
 			harness.MustDo(t, u.Proxy(), "HPERSIST", "h", "FIELDS", "1", "f")
 			for _, n := range u.State().Nodes {
-				awaitReplyWith(t, n.Addr, "HTTL h FIELDS 1 f", "-1")
-				awaitReplyWith(t, n.Addr, "BGREWRITEAOF", "started")
-				awaitReplyWith(t, n.Addr, "INFO persistence", "aof_rewrite_in_progress:0")
+				testkit.AwaitReply(t, n.Addr, "-1", "HTTL h FIELDS 1 f")
+				testkit.AwaitReply(t, n.Addr, "started", "BGREWRITEAOF")
+				testkit.AwaitReply(t, n.Addr, "aof_rewrite_in_progress:0", "INFO persistence")
 			}
 			older := u.Replicas()[0]
 			u.upgraded[older.Addr] = false
 			u.signal(older, syscall.SIGTERM)
 			u.AwaitRestart(older)
 			u.AwaitProblem("feature level")
-			awaitReplyWith(t, older.Addr, "INFO replication", "master_link_status:down")
-			awaitReplyWith(t, u.State().Sentinels[0].Addr, "SENTINEL SET mymaster feature-level 0", "OK")
+			testkit.AwaitReply(t, older.Addr, "master_link_status:down", "INFO replication")
+			testkit.AwaitReply(t, u.State().Sentinels[0].Addr, "OK", "SENTINEL SET mymaster feature-level 0")
 			u.settle()
-			awaitReplyWith(t, u.Proxy(), expireField, older.Addr+" runs an earlier release")
+			testkit.AwaitReply(t, u.Proxy(), older.Addr+" runs an earlier release", expireField)
 			move(released, "s1 s2 s3 n1 n2 n3 p1")
 			u.OnlyErrors(u.Verify(), nil)
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -62,7 +63,7 @@ func TestGroupPasswordByTheManual(t *testing.T) {
 	s.wantClosed("SECRET", "NEW")
 
 	s.shell(1, "systemctl stop holdfast-sentinel holdfast-node") // the failover needs the third machine
-	awaitReply(t, s.proxy(3), "NEW", "SET after failover", "OK")
+	testkit.AwaitReply(t, s.proxy(3), "OK", "AUTH NEW", "SET after failover")
 	stop()
 }
 

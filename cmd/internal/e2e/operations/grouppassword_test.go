@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -47,22 +47,6 @@ func raftGreets(t *testing.T, addr string) bool {
 	return n > 0
 }
 
-// awaitReply repeats a request until its reply contains want.
-func awaitReply(t *testing.T, addr, password, request, want string) {
-	t.Helper()
-	harness.Await(t, 20*time.Second, request+" returns "+want, func() error {
-		c, err := client.Dial(t.Context(), addr, client.Options{Password: password})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		if v, err := c.Do(t.Context(), strings.Fields(request)...); !strings.Contains(v.Text, want) {
-			return fmt.Errorf("%q, %v", v.Text, err)
-		}
-		return nil
-	})
-}
-
 // A password of `holdfast up` closes all ports, and appears neither in ps nor in a world-readable file.
 func TestGroupPasswordOfUp(t *testing.T) {
 	harness.Long(t)
@@ -89,12 +73,12 @@ func TestGroupPasswordOfUp(t *testing.T) {
 					t.Errorf("ps shows %q (%v)", args, err)
 				}
 			}
-			awaitReply(t, harness.Local(c.Opts.SentinelPort), password, "SENTINEL SET mymaster auth-pass "+password, "OK")
-			awaitReply(t, c.Proxy(), password, "ACL SETUSER app on >"+password, "OK")
-			awaitReply(t, harness.Local(c.Opts.NodePort), password, "SAVE", "OK")
+			testkit.AwaitReply(t, harness.Local(c.Opts.SentinelPort), "OK", "AUTH "+password, "SENTINEL SET mymaster auth-pass "+password)
+			testkit.AwaitReply(t, c.Proxy(), "OK", "AUTH "+password, "ACL SETUSER app on >"+password)
+			testkit.AwaitReply(t, harness.Local(c.Opts.NodePort), "OK", "AUTH "+password, "SAVE")
 			wantPrivate(t, c.Opts.Dir, password)
 			if value == file {
-				awaitReply(t, c.Proxy(), password, "ACL SETUSER default nopass", "OK")
+				testkit.AwaitReply(t, c.Proxy(), "OK", "AUTH "+password, "ACL SETUSER default nopass")
 				wantClosed(t, harness.Local(c.Opts.NodePort), "wrong", password)
 				wantToolsToLogIn(t, c, password, file)
 			}
@@ -156,15 +140,15 @@ func TestStoredPasswordsOfASentinel(t *testing.T) {
 	node.Start(t)
 	sentinel.Start(t)
 	sentinel.AwaitLog(t, "client port or raft port can change its groups without a password", "refuses this sentinel's login")
-	awaitReply(t, addr, "", "SENTINEL SET mymaster auth-pass hush-outdated write-acks 0", "OK")
-	awaitReply(t, harness.Local(port), "first", "CONFIG SET requirepass hush-file", "OK")
-	awaitReply(t, addr, "", "INFO sentinel", "phase=stable")
+	testkit.AwaitReply(t, addr, "OK", "SENTINEL SET mymaster auth-pass hush-outdated write-acks 0")
+	testkit.AwaitReply(t, harness.Local(port), "OK", "AUTH first", "CONFIG SET requirepass hush-file")
+	testkit.AwaitReply(t, addr, "phase=stable", "INFO sentinel")
 
 	other, received := recordingServer(t)
-	awaitReply(t, addr, "", "SENTINEL REMOVE mymaster", "OK")
-	awaitReply(t, addr, "", "SENTINEL MONITOR mymaster "+strings.Replace(other, ":", " ", 1)+" 1", "OK")
+	testkit.AwaitReply(t, addr, "OK", "SENTINEL REMOVE mymaster")
+	testkit.AwaitReply(t, addr, "OK", "SENTINEL MONITOR mymaster "+strings.Replace(other, ":", " ", 1)+" 1")
 	for _, given := range []string{"before-restart", "after-restart"} {
-		awaitReply(t, addr, "", "SENTINEL SET mymaster auth-pass "+given, "OK")
+		testkit.AwaitReply(t, addr, "OK", "SENTINEL SET mymaster auth-pass "+given)
 		harness.Await(t, 20*time.Second, "the sentinel has tried its logins", func() error {
 			if _, rest, _ := strings.Cut(received.String(), given); !strings.Contains(rest, "HELLO") {
 				return fmt.Errorf("it sent %q", received)
@@ -174,7 +158,7 @@ func TestStoredPasswordsOfASentinel(t *testing.T) {
 		if given == "before-restart" {
 			proxy.Start(t)
 			proxy.AwaitLog(t, "connected to sentinel")
-			awaitReply(t, harness.Local(proxy.Port), "", "GET k", "UNAVAILABLE")
+			testkit.AwaitReply(t, harness.Local(proxy.Port), "UNAVAILABLE", "GET k")
 			sentinel.Process.Signal(syscall.SIGTERM)
 			<-sentinel.Process.Done()
 			sentinel.Start(t)

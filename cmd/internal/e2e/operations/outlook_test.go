@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
@@ -62,7 +63,11 @@ func awaitRefusal(c *harness.Cluster, reason string) {
 // do, and until then a failover does not wait for it.
 func awaitBothHolders(t *testing.T, sentinel, password string) {
 	t.Helper()
-	awaitReply(t, sentinel, password, "INFO sentinel", ",holders=2,write_acks=1,")
+	requests := []string{"INFO sentinel"}
+	if password != "" {
+		requests = []string{"AUTH " + password, "INFO sentinel"}
+	}
+	testkit.AwaitReply(t, sentinel, ",holders=2,write_acks=1,", requests...)
 }
 
 func TestTooManyNodesLost(t *testing.T) {

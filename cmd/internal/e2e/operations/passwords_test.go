@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -68,7 +69,7 @@ func TestSentinelWithoutThePassword(t *testing.T) {
 	sentinel.Start(t)
 	why := fmt.Sprintf("127.0.0.1:%d refuses the sentinels' login (NOAUTH Authentication required.): set auth-pass", port)
 	sentinel.AwaitLog(t, "+waiting master mymaster", why)
-	awaitReply(t, harness.Local(sentinel.Port), "", "INFO sentinel", why)
+	testkit.AwaitReply(t, harness.Local(sentinel.Port), why, "INFO sentinel")
 	harness.MustDo(t, harness.Local(sentinel.Port), "SENTINEL", "SET", "mymaster", "auth-pass", "secret")
 	harness.Await(t, 20*time.Second, "the group begins", func() error {
 		if info := harness.MustDo(t, harness.Local(sentinel.Port), "INFO", "sentinel"); !strings.Contains(info, "phase=stable") {

@@ -16,6 +16,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -148,7 +149,7 @@ func TestProxyIsReplacedWithAnotherFile(t *testing.T) {
 	// A reload cannot end while the old process owes a client a reply, so the master withholds one.
 	harness.MustDo(t, master, "CLIENT", "PAUSE", "600000", "WRITE")
 	answered := harness.Pipelined(t, at, []string{"SET", "k", "v"})
-	awaitReply(t, master, "", "INFO clients", "blocked_clients:1\r")
+	testkit.AwaitReply(t, master, "blocked_clients:1\r", "INFO clients")
 	write("requirepass = \"early\"")
 	harness.HangUpUntil(t, p.PID, log, "proxy ready")
 	write("")
