@@ -91,6 +91,8 @@ func (m *scriptedMaster) answer(conn net.Conn, args [][]byte) {
 	case len(args) > 2 && string(args[1]) == "ACK":
 		offset, _ := strconv.Atoi(string(args[2]))
 		m.acked = max(m.acked, offset)
+	case len(args) > 1 && (string(args[1]) == "READS" || string(args[1]) == "READING"):
+		// The replica sends these beside its acknowledgements. A reply would end up in its stream.
 	default:
 		fmt.Fprint(conn, "+OK\r\n")
 	}
