@@ -55,10 +55,7 @@ func TestMonitorAndRemove(t *testing.T) {
 	for id := range c.sentinels {
 		testkit.Eventually(t, id+" has a master for it", func() bool { top := c.sentinels[id].Topology("second"); return top != nil && top.Serves() })
 	}
-	testkit.Eventually(t, "it is removed", func() bool {
-		v, err := c.do(ask, "SENTINEL", "REMOVE", "second")
-		return err == nil && v.Text == "OK"
-	})
+	c.removeGroup(ask, "second")
 	c.refused(ask, "ERR No such master with that name", "SENTINEL", "REMOVE", "second")
 	inFiles("the file forgets it", func(text string) bool { return !strings.Contains(text, "second") })
 	if _, err := conf.Load[conf.SentinelConfig](file(ask), nil); err != nil {
@@ -76,14 +73,31 @@ func TestRemovedGroupKeepsServing(t *testing.T) {
 	top := c.whole(2)
 	c.mustWrite("with sentinels")
 	ask := c.other()
-	testkit.Eventually(t, "it is removed", func() bool {
-		v, err := c.do(ask, "SENTINEL", "REMOVE", "mymaster")
-		return err == nil && v.Text == "OK"
-	})
+	c.removeGroup(ask, "mymaster")
 	c.nodes.mu.Lock()
 	left := time.Until(c.nodes.nodes[top.Master.Addr].lease)
 	c.nodes.mu.Unlock()
 	if left < 30*time.Minute { // the fake's lease without an end is an hour
 		t.Errorf("the master serves for another %v", left)
 	}
+}
+
+// removeGroup repeats SENTINEL REMOVE until the group is gone. An attempt that ends with an error, such as a
+// timeout, may still take effect, and the next one then finds no group.
+func (c *cluster) removeGroup(id, name string) {
+	c.t.Helper()
+	repeated := false
+	testkit.Within(c.t, testkit.Timeout, name+" is removed", func() error {
+		v, err := c.do(id, "SENTINEL", "REMOVE", name)
+		switch {
+		case err == nil && v.Text != "OK":
+			c.t.Fatalf("SENTINEL REMOVE answers %q", v.Text)
+		case err == nil:
+		case !strings.Contains(err.Error(), "No such master"):
+			repeated = true
+		case repeated:
+			return nil
+		}
+		return err
+	})
 }
