@@ -135,25 +135,3 @@ func (u *upstream) updateHeld() {
 		return nil
 	})
 }
-
-// rewriteUnsent calls change for each unsent request. A non-nil result replaces the request's bytes in
-// the queue.
-func (q *queue) rewriteUnsent(change func(e *entry, frame []byte) []byte) {
-	var log []byte
-	copied, at := 0, q.unsentAt
-	for i := q.sent; i != q.tail; i++ {
-		e := q.at(i)
-		end := at + int(e.size)
-		if frame := change(e, q.frame(e, at)); frame != nil {
-			if e.large != nil {
-				q.dropLarge(e, false)
-			}
-			log = append(append(log, q.log[copied:at]...), frame...)
-			copied, e.size = end, uint32(len(frame))
-		}
-		at = end
-	}
-	if log != nil {
-		q.log = append(log, q.log[copied:]...)
-	}
-}

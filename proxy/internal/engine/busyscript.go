@@ -81,14 +81,12 @@ func (w *scriptWatch) restart() (anyScript bool) {
 	u := w.u
 	w.announceBusy("")
 	w.conn, w.answered = nil, u.queue.answered
-	for i := u.queue.head; i != u.queue.tail && !anyScript; i++ {
-		anyScript = scriptUseOf(u.queue.at(i).cmd) != noScripts
-		if anyScript && int(i-u.queue.head) < u.queue.inFlight() {
-			w.conn = u.conn
-		}
+	first := u.queue.find(func(e *entry) bool { return scriptUseOf(e.cmd) != noScripts })
+	if first >= 0 && first < u.queue.inFlight() {
+		w.conn = u.conn
 	}
 	u.settleSoon()
-	return anyScript && !u.closed
+	return first >= 0 && !u.closed
 }
 
 func (w *scriptWatch) probe() {
@@ -96,15 +94,13 @@ func (w *scriptWatch) probe() {
 		return
 	}
 	w.probing = true
-	x := &extra{onFail: func() { w.probing = false }, onReply: func(reply []byte) ([]byte, bool) {
+	w.u.pool.dryRunUpstream().pushOwn(pingRequest, 1, func(reply []byte) {
 		w.probing = false
 		if w.stalled() && bytes.HasPrefix(reply, []byte("-BUSY ")) {
 			w.announceBusy(w.conn.addr)
 			w.refuseUnsent(reply)
 		}
-		return nil, false
-	}}
-	w.u.pool.dryRunUpstream().push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, pingRequest)
+	}, func() { w.probing = false })
 }
 
 // announceBusy tells all event loops which node is busy, so that they leave PING and MULTI to that node.

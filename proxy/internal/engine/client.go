@@ -41,7 +41,7 @@ type client struct {
 	unblocker          unblocker
 
 	stalled          bool // input processing is suspended until the loop wakes the client
-	awaitsAnswer     bool // the client's next requests cannot be processed until a node has answered an earlier request
+	awaitsAnswer     bool // between suspend and proceed
 	willResume       bool // the client is in loop.toResume
 	halfClosed       bool // the peer has shut down its sending side
 	closed           bool
@@ -158,6 +158,15 @@ func (c *client) countAnswered(n int) {
 	if c.completion != nil || c.stalled && (c.pending == 0 || c.pending < c.loop.engine.cfg.ClientMaxPipeline/2) {
 		c.loop.wake(c)
 	}
+}
+
+// suspend keeps the client's further requests in its input until proceed is called.
+func (c *client) suspend() { c.awaitsAnswer = true }
+
+// proceed undoes suspend. The requests are dispatched when the current event handler ends.
+func (c *client) proceed() {
+	c.awaitsAnswer = false
+	c.loop.wake(c)
 }
 
 // resume continues to process the input of a stalled client.
@@ -307,5 +316,5 @@ func (o *replyOrder) hasOnlyBlocked() bool {
 // Redis, a blocked client's further requests stay in its input buffer, so they can be passed to the
 // new process with the client during a reload.
 func (u *upstream) isBlocked() bool {
-	return u != nil && u.dedicated && u.queue.len() > 0 && u.queue.at(u.queue.tail-1).kind == kindBlocking
+	return u != nil && u.dedicated && u.queue.len() > 0 && u.queue.last().kind == kindBlocking
 }

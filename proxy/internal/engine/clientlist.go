@@ -19,7 +19,7 @@ func (c *client) askLoops(part func(l *loop) []string, answer func(all []string)
 	for _, l := range loops {
 		l.io.Post(func() { parts <- part(l) })
 	}
-	c.awaitsAnswer = true
+	c.suspend()
 	c.loop.engine.tasks.Go(func(ctx context.Context) {
 		var all []string
 		for range loops {
@@ -31,9 +31,8 @@ func (c *client) askLoops(part func(l *loop) []string, answer func(all []string)
 			}
 		}
 		c.loop.io.Post(func() {
-			c.awaitsAnswer = false
+			c.proceed()
 			answer(all)
-			c.loop.wake(c)
 		})
 	})
 	return true

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"holdfast/backend/command"
-	"holdfast/backend/resp"
 	"holdfast/proxy/internal/cluster"
 )
 
@@ -38,7 +37,7 @@ func lookUpStreamsInSlot(c *client, slot int, ends []streamEnd) {
 		return
 	}
 	c.lookup = &streamLookup{client: c, began: c.loop.engine.clock.now(), ends: ends, waiting: len(ends)}
-	c.awaitsAnswer = true
+	c.suspend()
 	for i := range ends {
 		end := &ends[i]
 		end.lookup = c.lookup
@@ -195,7 +194,7 @@ func (d *detour) move(from *upstream, sh *shard, why string) {
 		})
 	}
 	if d.asking {
-		to.push(entry{repliesLeft: 1, kind: kindOwn, extra: &extra{onReply: d.takeAskingReply}}, askingRequest)
+		to.pushOwn(askingRequest, 1, func(reply []byte) { d.askingDenied = bytes.HasPrefix(reply, []byte("-NOPERM ")) }, nil)
 	}
 	e.heldSince = 0
 	to.push(e, request)
@@ -205,11 +204,6 @@ func (d *detour) move(from *upstream, sh *shard, why string) {
 	if c.dedicated != from {
 		from.release()
 	}
-}
-
-func (d *detour) takeAskingReply(reply []byte) ([]byte, bool) {
-	d.askingDenied = bytes.HasPrefix(reply, []byte("-NOPERM "))
-	return nil, false
 }
 
 // reviewDedicated looks, after a change of layout, for requests on dedicated connections that would
@@ -257,5 +251,5 @@ func (d *detour) wake(u *upstream) {
 		return
 	}
 	d.woken, u.singleUse = true, true // a late CLIENT UNBLOCK must not hit the connection's next command
-	u.shard.ownPool().master.push(entry{repliesLeft: 1, kind: kindOwn}, resp.AppendCommand(nil, "CLIENT", "UNBLOCK", itoa(int(u.conn.clientID)), "ERROR"))
+	u.askToUnblock()
 }

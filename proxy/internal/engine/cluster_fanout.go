@@ -182,7 +182,7 @@ func (f *fanout) observe(reply []byte) []byte {
 // finishInBackground suspends the client until work, which may block, has returned the merged reply.
 func (f *fanout) finishInBackground(work func() []byte) {
 	c := f.client
-	c.awaitsAnswer = true
+	c.suspend()
 	c.loop.engine.tasks.Go(func(context.Context) {
 		merged := work()
 		c.loop.io.Post(func() { f.resume(f.observe(merged)) })
@@ -195,8 +195,7 @@ func (f *fanout) resume(reply []byte) {
 	if !f.muted {
 		c.write(reply)
 	}
-	c.awaitsAnswer = false
-	c.loop.wake(c)
+	c.proceed()
 }
 
 // standaloneReply returns the callback that makes one master's reply inside a transaction look like that

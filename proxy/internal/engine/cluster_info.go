@@ -25,7 +25,8 @@ type infoRound struct {
 func startInfoRound(f *fanout) {
 	c := f.client
 	r := &infoRound{fanout: f, replies: make([]cluster.Reply, len(f.shards)), deadline: time.Now().Add(c.loop.engine.cfg.ConnectTimeout)}
-	c.awaitsAnswer, r.timer = true, c.loop.io.After(reconnectWait, r.review)
+	c.suspend()
+	r.timer = c.loop.io.After(reconnectWait, r.review)
 	for i, sh := range f.shards {
 		if sh.serves {
 			r.awaited = append(r.awaited, sh)
@@ -67,10 +68,10 @@ func (r *infoRound) end() {
 	switch replies := slices.DeleteFunc(r.replies, func(r cluster.Reply) bool { return r.Frame == nil }); {
 	case c.closed:
 	case len(replies) == 0:
-		c.awaitsAnswer, f.plan.Partial = false, false
+		c.proceed()
+		f.plan.Partial = false
 		c.router.barrier()
 		f.start()
-		c.loop.wake(c)
 	default:
 		f.request.Missing = len(f.shards) - len(replies)
 		if failure := f.mastersAnswered(replies); failure != nil {

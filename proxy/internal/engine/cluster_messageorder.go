@@ -128,8 +128,7 @@ func (o *messageOrder) hold(c *client, slot int, muted bool, finish func(reply [
 			if marks--; marks == 0 {
 				c.router.retain(-len(held))
 				c.write(held)
-				c.awaitsAnswer = false
-				c.loop.wake(c)
+				c.proceed()
 			}
 		}
 		for _, sh := range sources {
@@ -140,7 +139,7 @@ func (o *messageOrder) hold(c *client, slot int, muted bool, finish func(reply [
 		if marks == 0 {
 			return reply
 		}
-		c.awaitsAnswer = true
+		c.suspend()
 		if muted || c.upstreams.key.tracker != nil { // an invalidation must not overtake the reply, so only the next request waits
 			return reply
 		}

@@ -85,17 +85,6 @@ func isRedirect(reply []byte) bool {
 	return ok
 }
 
-// pushOwn queues a request of the proxy itself. onReply gets each of its replies. If the connection is
-// lost or hold-timeout passes first, the request is dropped and onFail, which may be nil, runs. onFail must
-// not use the queue.
-func (u *upstream) pushOwn(request []byte, replies int, onReply func(reply []byte), onFail func()) {
-	x := &extra{onFail: onFail, onReply: func(reply []byte) ([]byte, bool) {
-		onReply(reply)
-		return nil, false
-	}}
-	u.push(entry{repliesLeft: int32(replies), kind: kindOwn, extra: x}, request)
-}
-
 // The cluster bus copies each published message to every master. A hub that listens at several masters, or
 // moves from one to another, must forward only one of the copies.
 

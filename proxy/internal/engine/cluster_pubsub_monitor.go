@@ -30,10 +30,9 @@ func monitorCluster(c *client, _ *command.Command, _ [][]byte, _ []byte) bool {
 	for _, sh := range c.loop.cluster.eventSources() {
 		m.open(sh)
 	}
-	c.awaitsAnswer = true
+	c.suspend()
 	c.loop.askEach(slices.Collect(maps.Values(m.taps)), monitorRequest, func(refusal []byte) {
-		c.awaitsAnswer = false
-		c.loop.wake(c)
+		c.proceed()
 		if refusal != nil || c.closed {
 			m.close()
 			confirm(c, refusal)

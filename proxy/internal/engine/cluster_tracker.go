@@ -247,7 +247,8 @@ func (t *tracker) followSession() bool {
 	if c.pending > 0 {
 		return false
 	}
-	t.home, t.overlapping, c.awaitsAnswer = c.upstreams, true, true
+	c.suspend()
+	t.home, t.overlapping = c.upstreams, true
 	t.home.sessions++
 	t.review()
 	c.loop.askEach(t.required(), pingRequest, func([]byte) {
@@ -258,8 +259,8 @@ func (t *tracker) followSession() bool {
 			}
 		}
 		old.sessions--
-		t.overlapping, c.awaitsAnswer = false, false
-		c.loop.wake(c)
+		t.overlapping = false
+		c.proceed()
 	})
 	return false
 }

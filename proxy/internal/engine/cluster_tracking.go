@@ -45,14 +45,13 @@ func (x *trackingChange) configureTracker() {
 		}
 		t = newTracker(c)
 	}
-	c.awaitsAnswer = true
+	c.suspend()
 	t.configure(options, func(reply []byte) {
 		t.state.noteTracking(true, trackingMode{options: options}.request(), x.to, reply)
 		if t.state.tracking == nil {
 			t.close()
 		}
-		c.awaitsAnswer = false
-		c.loop.wake(c)
+		c.proceed()
 		confirm(c, reply)
 	})
 }

@@ -25,14 +25,13 @@ func (t *transaction) watchInCluster(args [][]byte) bool {
 			return c.reply(refusal)
 		}
 	}
-	c.awaitsAnswer = true
+	c.suspend()
 	x, exists, mayCheck := new(extra), existsRequest(args[1:]), c.upstreams.rights.all
 	if !mayCheck {
 		c.dedicated.pushOwn(exists, 1, func(reply []byte) { mayCheck = reply[0] == ':' || isRedirect(reply) }, nil)
 	}
 	t.sendWatch(c.dedicated, args, x, func(reply []byte) []byte {
-		c.awaitsAnswer = false
-		c.loop.wake(c)
+		c.proceed()
 		if isRedirect(reply) { // only a second WATCH, which cannot leave the connection of the first
 			t.loseWatch()
 			return ok

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
-	"holdfast/backend/resp"
 )
 
 // drainInterval is how often the proxy checks, during shutdown, whether all clients have disconnected.
@@ -62,8 +61,7 @@ func (b *unblocker) unblock(u *upstream) {
 	}
 	if clock := u.loop.engine.clock; b.askedAt == 0 || clock.since(b.askedAt) >= unblockAgain {
 		b.askedAt = clock.now()
-		own := u.shard.ownPool().master
-		own.push(entry{repliesLeft: 1, kind: kindOwn}, resp.AppendCommand(nil, "CLIENT", "UNBLOCK", itoa(int(u.conn.clientID)), "ERROR"))
+		u.askToUnblock()
 	}
 }
 

@@ -72,17 +72,19 @@ func (c *client) checkQueueing(cmd *command.Command, frame []byte, answer func(f
 
 // beginCheckedMulti begins a transaction if the master lets the session's user do so.
 func (c *client) beginCheckedMulti() bool {
-	c.awaitsAnswer = true
+	answered := false
 	tried := c.checkQueueing(multiCommand, multiRequest, func(frame []byte) []byte {
-		c.awaitsAnswer = false
-		c.loop.wake(c)
+		answered = true
+		c.proceed()
 		if !refusesNestedMulti(frame) {
 			return frame
 		}
 		c.tx.inMulti, c.tx.checkedByMaster = true, true
 		return ok
 	})
-	c.awaitsAnswer = c.awaitsAnswer && tried
+	if tried && !answered {
+		c.suspend()
+	}
 	return tried
 }
 

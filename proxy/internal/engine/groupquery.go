@@ -75,16 +75,12 @@ func (c *client) askGroup(pool *upstreamPool, cmd *command.Command, args [][]byt
 	for _, a := range args {
 		q.args = append(q.args, string(a))
 	}
-	c.awaitsAnswer = true
-	resume := func() {
-		c.awaitsAnswer = false
-		c.loop.wake(c)
-	}
-	x := &extra{showsNoData: true, onFail: resume, onReply: func(frame []byte) ([]byte, bool) {
+	c.suspend()
+	x := &extra{showsNoData: true, onFail: c.proceed, onReply: func(frame []byte) ([]byte, bool) {
 		var err error
 		q.group = pool.shard.topology
 		if q.master, err = resp.Parse(frame); err != nil || q.master.Err() != nil || c.closed {
-			resume()
+			c.proceed()
 			return nil, false
 		}
 		eng.tasks.Go(func(context.Context) {
@@ -93,7 +89,7 @@ func (c *client) askGroup(pool *upstreamPool, cmd *command.Command, args [][]byt
 				if !muted {
 					c.write(reply)
 				}
-				resume()
+				c.proceed()
 			})
 		})
 		return nil, true

@@ -43,8 +43,7 @@ func (l *loop) offerClients(h *handover) (left int) {
 		left++
 		if c.moving == staying && waiting < maxStopped && h.canStop(c) && !unknownToReleases(c) {
 			waiting++
-			c.moving, c.awaitsAnswer = stopped, true
-			c.wait.cancel() // the request is still in the input, so the new process begins it again
+			c.stopToMove()
 		}
 		if c.moving == stopped && c.hasOnlyBlocked() {
 			h.offerClient(c)
@@ -207,9 +206,16 @@ func (l *loop) keepClients() int {
 	return 0
 }
 
+// stopToMove suspends the client, so that it can move after its last pending reply.
+func (c *client) stopToMove() {
+	c.moving = stopped
+	c.suspend()
+	c.wait.cancel() // the request is still in the input, so the new process begins it again
+}
+
 func (c *client) keep() {
 	if c.moving == stopped || c.moving == offered {
-		c.awaitsAnswer = false
+		c.proceed()
 		c.conn.Thaw()
 		if u := c.ownUpstream(); u != nil {
 			if u.dedicated && u.conn != nil {
@@ -217,7 +223,6 @@ func (c *client) keep() {
 			}
 			u.settleSoon() // the upstream may have to reconnect
 		}
-		c.loop.wake(c)
 	}
 	c.moving = staying
 }

@@ -61,7 +61,7 @@ func (v *convoy) needs(c *client) bool {
 // has a WAIT that an earlier release has sent to a plain Redis.
 func unknownToReleases(c *client) bool {
 	u := c.current
-	return c.tx.replay != nil || c.wait.round == nil && u.isBlocked() && u.queue.at(u.queue.tail-1).requests() > 1
+	return c.tx.replay != nil || c.wait.round == nil && u.isBlocked() && u.queue.last().requests() > 1
 }
 
 // staleLogins returns the credentials of logged-in clients that the master now refuses.
@@ -145,8 +145,7 @@ func (s *convoyLoop) stop() (left int) {
 			continue
 		}
 		if c.moving == staying && s.handover.canStop(c) {
-			c.moving, c.awaitsAnswer = stopped, true
-			c.wait.cancel()
+			c.stopToMove()
 		}
 		if !c.hasOnlyBlocked() || c.moving == staying && time.Now().Before(s.deadline) {
 			left++

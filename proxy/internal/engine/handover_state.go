@@ -183,10 +183,11 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 		u.reconnect(s)
 		return
 	}
-	c.awaitsAnswer, u.arriving = true, true
+	c.suspend()
+	u.arriving = true
 	m := &netio.Moved{Conn: own[0], Unread: s.Connection.Unread, Dialled: true, Session: func(nc *netio.Conn) netio.Session {
-		c.awaitsAnswer, u.arriving = false, false
-		l.wake(c)
+		c.proceed()
+		u.arriving = false
 		if u.closed { // the client has disconnected
 			return nil
 		}
@@ -194,7 +195,8 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 		return u.adoptConn(nc, s)
 	}}
 	if err := l.io.Adopt(m); err != nil {
-		c.awaitsAnswer, u.arriving = false, false
+		c.proceed()
+		u.arriving = false
 		own[0].Close()
 		u.reconnect(s)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
-	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/reload"
 )
@@ -74,19 +73,14 @@ func (eng *Engine) resumeReplicaReads() {
 func (sh *shard) resumeReplicaReads() {
 	l, a := sh.loop, sh.fresh
 	again := func() { l.io.After(positionRetry, sh.resumeReplicaReads) }
-	x := &extra{onFail: again, onReply: func(frame []byte) ([]byte, bool) {
-		v, _ := resp.Parse(frame)
-		at, ok := protocol.ParseEpochReply(v)
-		if !ok && sh.masterIsNative() { // the master did not report its replication position, for example because it is busy
-			again()
-			return nil, true
-		}
-		if ok {
+	sh.ownPool().master.askPosition(func(at protocol.Position, known bool) {
+		if known {
 			a.Raise(freshness.AnyKey, at)
+		} else if sh.masterIsNative() { // the master did not report its replication position, for example because it is busy
+			again()
+			return
 		}
 		a.NoteWrite(freshness.AnyKey, l.engine.clock.elapsed())
 		l.engine.masterOnly.otherProcess.Store(l.engine.reload.handingOver.Load())
-		return nil, true
-	}}
-	sh.ownPool().master.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, epochRequest)
+	}, again)
 }

@@ -103,8 +103,8 @@ func (u *upstream) startHoldTimes() {
 		return
 	}
 	now := u.loop.engine.clock.now()
-	for i := u.queue.sent; i != u.queue.tail; i++ {
-		if e := u.queue.at(i); e.heldSince == 0 {
+	for _, e := range u.queue.unsentEntries {
+		if e.heldSince == 0 {
 			e.heldSince = now
 		}
 	}

@@ -5,7 +5,6 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/protocol"
-	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
 )
 
@@ -107,16 +106,13 @@ func (uc *upstreamConn) askPositionOf(c *client, buckets []freshness.Bucket) {
 }
 
 func (q *positionQuery) ask(master *upstream) {
-	x := &extra{onFail: q.askAgain, onReply: func(frame []byte) ([]byte, bool) {
-		v, _ := resp.Parse(frame)
-		if at, ok := protocol.ParseEpochReply(v); ok {
+	master.askPosition(func(at protocol.Position, known bool) {
+		if known {
 			q.answered(at)
 		} else {
 			q.askAgain()
 		}
-		return nil, true
-	}}
-	master.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, epochRequest)
+	}, q.askAgain)
 }
 
 // askAgain schedules another query for the master's replication position, as the proxy's own user. The

@@ -132,8 +132,8 @@ func (g *lookupGate) admits(u *upstream) int {
 		return math.MaxInt
 	}
 	n := beforeLaterWrite(&u.queue, g.held[0])
-	for i := u.queue.sent; i != u.queue.tail && int(i-u.queue.sent) < n; i++ {
-		if q := u.queue.at(i).lookup(); q != nil {
+	for i, e := range u.queue.unsentEntries {
+		if q := e.lookup(); q != nil && i < n {
 			q.sent.Store(true)
 		}
 	}
@@ -155,11 +155,11 @@ func (g *lookupGate) admits(u *upstream) int {
 // lookup unless it is queued ahead of it in q. The result is math.MaxInt if there is no such write.
 func beforeLaterWrite(q *queue, oldest *streamLookup) int {
 	n := math.MaxInt
-	for i := q.sent; i != q.tail; i++ {
-		if e := q.at(i); e.client == oldest.client { // e is the query for XREAD's $, or an earlier request of the same client
+	for i, e := range q.unsentEntries {
+		if e.client == oldest.client { // e is the query for XREAD's $, or an earlier request of the same client
 			n = math.MaxInt
 		} else if e.kind == kindWrite {
-			n = min(n, int(i-q.sent))
+			n = min(n, i)
 		}
 	}
 	return n

@@ -244,18 +244,6 @@ func (m *memoryAudit) trimBuffers() {
 	}
 }
 
-// trim frees the queue's spare capacity. It leaves all indexes valid, because a memory check may call
-// it in the middle of any queue operation.
-func (q *queue) trim() {
-	const slack = 4 << 10
-	if cap(q.log) > 4*len(q.log)+slack {
-		q.log = append([]byte(nil), q.log...)
-	}
-	if q.len() == 0 && len(q.ring) > minRing {
-		q.ring = make([]entry, minRing)
-	}
-}
-
 // queuedBytes returns the size of each client's unanswered requests, and of the proxy's own replies
 // that wait behind them.
 func queuedBytes(clients map[int64]*client) map[*client]int {
@@ -269,8 +257,7 @@ func queuedBytes(clients map[int64]*client) map[*client]int {
 		}
 	}
 	for u := range inUse {
-		for q, i := &u.queue, u.queue.head; i != q.tail; i++ {
-			e := q.at(i)
+		for _, e := range u.queue.entries {
 			if sizes[e.client] += entryOverhead + int(e.size); e.extra != nil {
 				sizes[e.client] += len(e.extra.reply)
 			}

@@ -228,7 +228,7 @@ func (t *transaction) send(u *upstream) {
 		x.rewriteWith(onReply)
 		if t.pin.asking {
 			u.prepareScripts(execCommand, block) // nothing may come between ASKING and MULTI
-			u.push(entry{repliesLeft: 1, kind: kindOwn}, askingRequest)
+			u.pushOwn(askingRequest, 1, nil, nil)
 		}
 		c.loop.stats.countRequest(u, route.Write)
 		c.reads.lastWrite = c.loop.engine.clock.coarse()
@@ -384,7 +384,7 @@ func (t *transaction) unwatch([][]byte) bool {
 func (t *transaction) endWatch() {
 	c := t.client
 	if t.watching && c.dedicated != nil {
-		c.dedicated.push(entry{repliesLeft: 1, kind: kindOwn, cmd: unwatchCommand}, resp.AppendCommand(nil, "UNWATCH"))
+		c.dedicated.push(ownEntry(1, nil, nil).as(unwatchCommand), resp.AppendCommand(nil, "UNWATCH"))
 	}
 	t.watching, t.watchLost, t.watchedKeys, t.pin = false, false, 0, slotPin{}
 	c.giveBackDedicated()

@@ -152,7 +152,7 @@ func (t *transaction) namesAfterMulti(remote *remoteState, kind subKind) (names 
 // awaitExec suspends the client until the function that it returns has been given the reply to EXEC.
 func (t *transaction) awaitExec(muted bool) func(reply []byte) []byte {
 	parts, commands := t.parts, t.commands
-	t.client.awaitsAnswer = true
+	t.client.suspend()
 	return func(reply []byte) []byte { return t.execAnswered(parts, commands, reply, muted) }
 }
 
@@ -161,8 +161,7 @@ func (t *transaction) awaitExec(muted bool) func(reply []byte) []byte {
 // execAnswered withholds the reply, and complete finishes it later.
 func (t *transaction) execAnswered(parts []execPart, commands int, frame []byte, muted bool) []byte {
 	c := t.client
-	c.awaitsAnswer = false
-	c.loop.wake(c)
+	c.proceed()
 	if c.closed {
 		return frame
 	}

@@ -114,7 +114,7 @@ func (b *broadcast) any() bool { return b != nil && b.audiences.any() }
 // notice crosses the request, there seem to be two replies. So a PING follows, to mark their end.
 func (b *broadcast) unsubscribe(t topic) {
 	b.remove(t)
-	e, request := entry{repliesLeft: 1, kind: kindOwn}, resp.AppendCommand(nil, unsubscribeWords[t.kind], t.name)
+	e, request := ownEntry(1, nil, nil), resp.AppendCommand(nil, unsubscribeWords[t.kind], t.name)
 	if t.kind == shardChannels {
 		e.repliesLeft, e.extra, request = 2, &extra{replies: 2, lastOnly: true}, append(request, pingRequest...)
 	}

@@ -246,15 +246,14 @@ var roleRequest = resp.AppendCommand(nil, "ROLE")
 // ask queries the replication position of the node that u connects to, and passes it to the answer
 // callback. The callback's second argument is false if the reply contains no position.
 func (r *fenceRound) ask(u *upstream, answer func(at protocol.Position, known bool), onFail func()) {
-	request, parse := roleRequest, parseRoleOffset
 	if r.native {
-		request, parse = epochRequest, protocol.ParseEpochReply
+		u.askPosition(answer, onFail)
+		return
 	}
-	u.push(entry{repliesLeft: 1, kind: kindOwn, extra: &extra{onFail: onFail, onReply: func(frame []byte) ([]byte, bool) {
-		v, _ := resp.Parse(frame)
-		answer(parse(v))
-		return nil, true
-	}}}, request)
+	u.pushOwn(roleRequest, 1, func(reply []byte) {
+		v, _ := resp.Parse(reply)
+		answer(parseRoleOffset(v))
+	}, onFail)
 }
 
 // parseRoleOffset reads the replication offset from a reply to ROLE.

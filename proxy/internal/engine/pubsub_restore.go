@@ -180,33 +180,29 @@ func (u *upstream) restoreSubscriptions() {
 // subscribers are closed.
 func (u *upstream) queueServingProbe() {
 	uc := u.conn
-	x := &extra{onReply: func([]byte) ([]byte, bool) {
+	probe := protocol.LinkPos{ID: newLinkID(), RunID: uc.hello.RunID}
+	u.queue.push(ownEntry(1, func([]byte) {
 		if u.conn == uc {
 			u.brokeDuring.refusing = false
 			u.closeAfterGap("the master refused a request and then served again")
 		}
-		return nil, false
-	}}
-	probe := protocol.LinkPos{ID: newLinkID(), RunID: uc.hello.RunID}
-	u.queue.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, resp.AppendCommand(nil, probe.Args()...))
+	}, nil), resp.AppendCommand(nil, probe.Args()...))
 }
 
 // queueRestore queues one request that restores subscriptions or other state on a new connection.
 // onRefusal runs if the node answers with an error.
 func (u *upstream) queueRestore(request []byte, replies int, onRefusal func()) {
-	x := &extra{onReply: func(frame []byte) ([]byte, bool) {
+	u.queue.push(ownEntry(replies, func(frame []byte) {
 		if frame[0] == '-' {
 			onRefusal()
 		}
-		return nil, false
-	}}
-	u.queue.push(entry{repliesLeft: int32(replies), kind: kindOwn, extra: x}, request)
+	}, nil), request)
 }
 
 // endRestore queues the last of the requests that restore a connection's subscriptions. Its reply
 // shows that the node has executed the earlier ones.
 func (u *upstream) endRestore(request []byte) {
-	x := &extra{onReply: func([]byte) ([]byte, bool) {
+	u.queue.push(ownEntry(1, func([]byte) {
 		u.subscriptionsLost = false
 		u.flushTimer.Stop()
 		u.flushCache()
@@ -214,9 +210,7 @@ func (u *upstream) endRestore(request []byte) {
 			r.progress.Add(1)
 		}
 		u.endAwaited()
-		return nil, false
-	}}
-	u.queue.push(entry{repliesLeft: 1, kind: kindOwn, cmd: pingCommand, extra: x}, request)
+	}, nil).as(pingCommand), request)
 }
 
 // restore queues the requests that recreate the state of a client's dedicated connection. The

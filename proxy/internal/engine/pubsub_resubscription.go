@@ -171,9 +171,9 @@ func (u *upstream) sendable() int {
 	if u.dryRun || r == nil && newOnes.Load() == 0 { // a dry-run connection only validates commands, so it cannot publish
 		return math.MaxInt
 	}
-	for i := u.queue.sent; i != u.queue.tail; i++ {
-		if e := u.queue.at(i); r != nil && r.holdsBack(e) || e.waitsForSubscribers(newOnes) {
-			return int(i - u.queue.sent)
+	for i, e := range u.queue.unsentEntries {
+		if r != nil && r.holdsBack(e) || e.waitsForSubscribers(newOnes) {
+			return i
 		}
 	}
 	return math.MaxInt

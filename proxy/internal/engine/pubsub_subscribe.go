@@ -29,7 +29,8 @@ func (s *sharedSubscriptions) change(cmd *command.Command, args [][]byte) bool {
 		}
 		begin = x.subscribe
 	}
-	c.shared, c.awaitsAnswer, x.muted = s, true, c.muted()
+	c.suspend()
+	c.shared, x.muted = s, c.muted()
 	begin()
 	return true
 }
@@ -230,9 +231,9 @@ func (s *subscriptionChange) finish(failure []byte) {
 	if failure != nil && !s.muted {
 		c.write(failure)
 	}
-	c.shared, c.awaitsAnswer = c.shared.orNil(), false
+	c.shared = c.shared.orNil()
+	c.proceed()
 	c.checkOutputLimit()
-	c.loop.wake(c)
 }
 
 // askEach sends a request through each upstream, and calls then exactly once, with one of the error replies

@@ -339,9 +339,8 @@ func (u *upstream) endCaching(cmd *command.Command) {
 		return
 	}
 	s.cachingSent = false
-	if forwarded := q.len() > 0 && q.at(q.tail-1).cmd == cmd; !forwarded {
-		x := &extra{onFail: func() { s.caching = false }}
-		u.push(entry{repliesLeft: 1, kind: kindOwn, cmd: pingCommand, extra: x}, pingRequest)
+	if forwarded := q.len() > 0 && q.last().cmd == cmd; !forwarded {
+		u.push(ownEntry(1, nil, func() { s.caching = false }).as(pingCommand), pingRequest)
 	}
 }
 

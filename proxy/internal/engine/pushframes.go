@@ -59,19 +59,13 @@ func (uc *upstreamConn) askPosition() {
 		return
 	}
 	uc.positionAsked = true
-	x := &extra{onReply: func(frame []byte) ([]byte, bool) {
-		uc.positionAsked = false
-		v, _ := resp.Parse(frame)
-		if at, ok := protocol.ParseEpochReply(v); ok && uc.upstream != nil {
+	uc.upstream.askPosition(func(at protocol.Position, known bool) {
+		if uc.positionAsked = false; known && uc.upstream != nil {
 			uc.progress.Advance(at)
 			uc.upstream.loop.waitingReads.retry()
 		}
-		return nil, true
-	}}
-	uc.upstream.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, epochRequest)
+	}, nil)
 }
-
-var epochRequest = resp.AppendCommand(nil, protocol.EpochArgs()...)
 
 // On a shared connection, a script that never ends blocks all requests behind it, including the SCRIPT
 // KILL that would stop it. So when a script exceeds busy-reply-threshold, the node reports this in a
@@ -103,7 +97,7 @@ func (uc *upstreamConn) leaveToSlowScript() {
 		case first:
 			mine.queue.push(*e, frame)
 			mine.queue.markSent(1)
-			mine.queue.push(entry{repliesLeft: 1, kind: kindOwn}, aloneRequest)
+			mine.queue.push(ownEntry(1, nil, nil), aloneRequest)
 			first = false
 		case e.client == nil && (sent || e.kind == kindOwn): // nobody waits for the reply
 			e.giveUpOwn()
@@ -126,20 +120,6 @@ func (uc *upstreamConn) leaveToSlowScript() {
 	uc.upstream, c.current = mine, mine
 	mine.followMaster()
 	mine.settleSoon()
-}
-
-// takeClient splits q, whose entries must all be unsent. It returns a new queue with the entries of
-// the client c, and appends the remaining entries to the queue others.
-func (q *queue) takeClient(c *client, others *queue) (mine *queue) {
-	mine = &queue{}
-	q.each(func(e *entry, frame []byte, _ bool) {
-		if e.client == c {
-			mine.push(*e, frame)
-		} else {
-			others.push(*e, frame)
-		}
-	})
-	return mine
 }
 
 var aloneRequest = resp.AppendCommand(nil, protocol.AloneArgs()...)

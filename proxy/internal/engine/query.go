@@ -23,7 +23,8 @@ const queryTimeout = 500 * time.Millisecond
 // urgent is true, it is processed after queryTimeout even without a reply.
 func (c *client) ask(u *upstream, urgent bool, answer func(frame []byte), args ...string) {
 	q := &query{c, c.loop.engine.clock.now(), answer}
-	c.query, c.awaitsAnswer = q, true
+	c.query = q
+	c.suspend()
 	x := &extra{
 		showsNoData: true,
 		onFail:      func() { q.answered(nil) },
@@ -49,9 +50,9 @@ func (q *query) answered(frame []byte) {
 	if c.query != q {
 		return
 	}
-	c.query, c.awaitsAnswer, c.access.queryUnanswered = nil, false, frame == nil
+	c.query, c.access.queryUnanswered = nil, frame == nil
+	c.proceed()
 	q.answer(frame)
-	c.loop.wake(c)
 }
 
 // expireQueries resumes the clients that have waited longer than queryTimeout for a node to answer a

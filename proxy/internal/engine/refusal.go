@@ -152,7 +152,7 @@ func (uc *upstreamConn) unconfirmed(text string) {
 	if uc.toResend == nil {
 		uc.toResend = &queue{}
 		uc.refusal = uc.addr + " did not get acknowledgements from its replicas in time"
-		uc.laterWrites, uc.laterWritesFrom = laterWritesIn(&u.queue, ifSent), u.queue.head
+		uc.laterWrites, uc.laterWritesFrom = laterWritesIn(&u.queue, ifSent), u.queue.popped()
 		u.loop.stats.Refusals++
 	}
 	switch {
@@ -170,7 +170,7 @@ func (uc *upstreamConn) unconfirmed(text string) {
 func (uc *upstreamConn) answerIfOverwritten() bool {
 	u := uc.upstream
 	e := u.queue.peek()
-	place := int(u.queue.head-uc.laterWritesFrom) + 1
+	place := int(u.queue.popped()-uc.laterWritesFrom) + 1
 	if !uc.laterWrites.cover(e, u.queue.firstFrame(), place) {
 		return false
 	}

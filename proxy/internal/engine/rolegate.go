@@ -68,10 +68,6 @@ func (g *roleGate) answered(uc *upstreamConn, err error) {
 }
 
 func hasWriteInFlight(q *queue) bool {
-	for i := q.head; i != q.sent; i++ {
-		if q.at(i).mayHaveChanged() {
-			return true
-		}
-	}
-	return false
+	first := q.find((*entry).mayHaveChanged)
+	return first >= 0 && first < q.inFlight()
 }

@@ -129,12 +129,11 @@ func (s scriptLoader) flush() {
 	if len(before[scripts.Loaded])+len(before[scripts.Evaluated]) == 0 {
 		return
 	}
-	s.u.queue.push(entry{repliesLeft: 1, kind: kindOwn, extra: &extra{onReply: func(reply []byte) ([]byte, bool) {
+	s.u.queue.push(ownEntry(1, func(reply []byte) {
 		if !bytes.HasPrefix(reply, []byte("-ERR ")) {
 			s.table.Restore(before)
 		}
-		return nil, false
-	}}}, flushProbe)
+	}, nil), flushProbe)
 }
 
 // load queues SCRIPT LOAD if the named script is known and has not been sent on the connection.
@@ -152,13 +151,11 @@ func (s scriptLoader) load(name []byte) {
 		return
 	}
 	sent[d] = true
-	x := &extra{onReply: func(frame []byte) ([]byte, bool) {
+	s.u.queue.push(ownEntry(1, func(frame []byte) {
 		if frame[0] == '-' && !bytes.HasPrefix(frame, []byte("-NOPERM ")) {
 			delete(sent, d)
 		}
-		return nil, false
-	}}
-	s.u.queue.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, resp.AppendCommand(nil, "SCRIPT", "LOAD", string(text)))
+	}, nil), resp.AppendCommand(nil, "SCRIPT", "LOAD", string(text)))
 }
 
 func (s scriptLoader) noteSent(d scripts.Digest, loaded bool) {

@@ -278,19 +278,15 @@ func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 		u = bypassGate(c, c.loop.upstreamsFor(key).anyMaster())
 		u = u.scriptWatch.bypass(u)
 	}
-	c.awaitsAnswer = true
-	finish := func() {
-		c.awaitsAnswer = false
-		c.loop.wake(c)
-	}
+	c.suspend()
 	x := &extra{
 		showsNoData: true,
 		onFail: func() {
-			finish()
+			c.proceed()
 			c.muted() // the failed request counts as the one whose reply CLIENT REPLY SKIP suppresses
 		},
 		onReply: func(frame []byte) ([]byte, bool) {
-			finish()
+			c.proceed()
 			if frame[0] == '-' || c.closed {
 				return nil, c.muted()
 			}

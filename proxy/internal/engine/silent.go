@@ -12,7 +12,7 @@ func limitSilence(u *upstream) {
 	switch {
 	case u.shard.term == 0 || u.shard.topology.Phase != topology.Failover || u.queue.inFlight() == 0 || u.queue.firstUnsent() != nil:
 	case u == u.pool.master:
-		u.push(entry{repliesLeft: 1, kind: kindOwn}, pingRequest)
+		u.pushOwn(pingRequest, 1, nil, nil)
 	case u.dedicated && u.holdTimer == nil:
 		uc, limit := u.conn, u.loop.engine.cfg.HoldTimeout
 		u.holdTimer = u.loop.io.After(limit, func() {

@@ -19,10 +19,10 @@ func (l *loop) stalledUpstreams() (stalled int) {
 			if !u.leadsToMaster() || u.queue.len() == 0 || u.queue.peek().kind == kindBlocking && u.ready() {
 				continue
 			}
-			if head, waited := before[u]; waited && head == u.queue.head {
+			if head, waited := before[u]; waited && head == u.queue.popped() {
 				stalled++
 			}
-			l.waitingHeads[u] = u.queue.head
+			l.waitingHeads[u] = u.queue.popped()
 		}
 	}
 	return stalled

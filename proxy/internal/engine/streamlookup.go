@@ -98,7 +98,7 @@ func lookUpStreams(c *client, pool *upstreamPool, cmd *command.Command, args [][
 // ask queues in u a query for the last ID of each stream whose ID is still unknown. The client waits
 // for the answers.
 func (q *streamLookup) ask(u *upstream) {
-	q.client.awaitsAnswer = true
+	q.client.suspend()
 	q.sent.Store(false)
 	for i := range q.ends {
 		if end := &q.ends[i]; end.id == "" {
@@ -124,8 +124,7 @@ func (q *streamLookup) askAsOwnUser(sh *shard) bool {
 
 func (q *streamLookup) countAnswered() {
 	if q.waiting--; q.waiting == 0 {
-		q.client.awaitsAnswer = false
-		q.client.loop.wake(q.client)
+		q.client.proceed()
 	}
 }
 

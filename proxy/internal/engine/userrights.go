@@ -167,7 +167,7 @@ func (u *upstream) compareRights(now uint32) {
 	u.rightsComparedAt = now
 	var told []userRights
 	ask := func(at *upstream) {
-		x := &extra{onReply: func(frame []byte) ([]byte, bool) {
+		at.pushOwn(resp.AppendCommand(nil, "ACL", "GETUSER", u.set.key.cred.UserName()), 1, func(frame []byte) {
 			a, answered := parseRights(frame)
 			if answered {
 				told = append(told, a)
@@ -179,9 +179,7 @@ func (u *upstream) compareRights(now uint32) {
 					u.comparedRights = sameRights
 				}
 			}
-			return nil, true
-		}}
-		at.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, resp.AppendCommand(nil, "ACL", "GETUSER", u.set.key.cred.UserName()))
+		}, nil)
 	}
 	ask(here)
 	ask(there)

@@ -1,0 +1,113 @@
+package layout
+
+import (
+	"cmp"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"iter"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// proxyBase lists the packages under proxy/internal that know nothing of a running proxy.
+var proxyBase = []string{"address", "aggregate", "catalog", "cluster", "freshness", "rehearsal", "route", "scripts", "tasks", "traffic"}
+
+// proxyArrows lists what the other packages under proxy/internal may import from there, besides proxyBase. Only
+// package proxy imports the engine or the report, so the request path cannot see the process around it.
+var proxyArrows = map[string][]string{
+	"redissentinel": nil,
+	"discovery":     {"redissentinel"},
+	"nodeconn":      {"discovery"},
+	"settings":      {"nodeconn", "discovery"},
+	"monitor":       {"nodeconn", "discovery"},
+	"functions":     {"nodeconn"},
+	"statuspage":    {"nodeconn"},
+	"report":        {"monitor", "statuspage", "nodeconn", "discovery"},
+	"reload":        {"statuspage", "discovery"},
+	"engine":        {"reload", "settings", "monitor", "nodeconn", "discovery"},
+}
+
+func TestProxyPackagesPointInOneDirection(t *testing.T) {
+	const internal = module + "proxy/internal/"
+	for _, p := range listPackages(t) {
+		name, ok := strings.CutPrefix(p.ImportPath, internal)
+		if !ok {
+			continue
+		}
+		may, known := proxyArrows[name]
+		if !known && !slices.Contains(proxyBase, name) {
+			t.Errorf("%s is neither in proxyArrows nor in proxyBase; add it where it belongs", name)
+		}
+		for _, imported := range p.Imports {
+			if other, ok := strings.CutPrefix(imported, internal); ok && !slices.Contains(may, other) && !slices.Contains(proxyBase, other) {
+				t.Errorf("%s imports %s; it may import %v and %v", name, other, may, proxyBase)
+			}
+		}
+	}
+}
+
+func TestProxyHoldsOnlyTheProcess(t *testing.T) {
+	if files, _ := filepath.Glob(root + "/proxy/*.go"); len(files) == 0 || len(files) >= 10 {
+		t.Errorf("package proxy has %d files: a new job needs a package under proxy/internal", len(files))
+	}
+}
+
+// A feature that asks for the kind of back end exists once for each answer, or has gaps.
+func TestEngineServesShards(t *testing.T) {
+	mayAsk := []string{"New", "shard.followTerm", "takeMasterInfo"}
+	for name, f := range engineFunctions(t) {
+		ast.Inspect(f, func(n ast.Node) bool {
+			if s, ok := n.(*ast.SelectorExpr); ok && !slices.Contains(mayAsk, name) {
+				if text := types.ExprString(s); s.Sel.Name == "RedisTerm" || strings.HasSuffix(text, "cfg.Master") || strings.HasSuffix(text, "cfg.Cluster") {
+					t.Errorf("%s uses %s: ask the shard whether its master is native, or for its term", name, text)
+				}
+			}
+			return true
+		})
+	}
+}
+
+func TestClientDoesNotGrow(t *testing.T) {
+	n := 0
+	for _, f := range engineFunctions(t) {
+		if first := cmp.Or(f.Recv, f.Type.Params).List; len(first) > 0 && types.ExprString(first[0].Type) == "*client" {
+			n++
+		}
+	}
+	if n == 0 || n >= 120 {
+		t.Errorf("client is the receiver or first parameter of %d functions: give a new concept its own type", n)
+	}
+}
+
+// engineFunctions iterates over the functions of the engine, without those of its tests. A method is named Type.name.
+func engineFunctions(t *testing.T) iter.Seq2[string, *ast.FuncDecl] {
+	files, _ := filepath.Glob(root + "/proxy/internal/engine/*.go")
+	return func(yield func(string, *ast.FuncDecl) bool) {
+		for _, file := range files {
+			if strings.HasSuffix(file, "_test.go") {
+				continue
+			}
+			parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, d := range parsed.Decls {
+				f, ok := d.(*ast.FuncDecl)
+				if !ok {
+					continue
+				}
+				name := f.Name.Name
+				if f.Recv != nil {
+					name = strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*") + "." + name
+				}
+				if !yield(name, f) {
+					return
+				}
+			}
+		}
+	}
+}

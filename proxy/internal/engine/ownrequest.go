@@ -1,0 +1,42 @@
+package engine
+
+import (
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+)
+
+// ownEntry returns the entry for a request of the proxy itself, which no client waits for. onReply gets each of
+// its replies. If the connection is lost or hold-timeout passes first, the request is dropped and onFail runs,
+// which must not use the queue. Both functions may be nil.
+func ownEntry(replies int, onReply func(reply []byte), onFail func()) entry {
+	e := entry{repliesLeft: int32(replies), kind: kindOwn}
+	if onReply != nil {
+		e.extra = &extra{onFail: onFail, onReply: func(reply []byte) ([]byte, bool) {
+			onReply(reply)
+			return nil, false
+		}}
+	} else if onFail != nil {
+		e.extra = &extra{onFail: onFail}
+	}
+	return e
+}
+
+// pushOwn queues a request of the proxy itself; see ownEntry.
+func (u *upstream) pushOwn(request []byte, replies int, onReply func(reply []byte), onFail func()) {
+	u.push(ownEntry(replies, onReply, onFail), request)
+}
+
+var epochRequest = resp.AppendCommand(nil, protocol.EpochArgs()...)
+
+// askPosition asks a Holdfast node for its replication position. known is false if the reply has none.
+func (u *upstream) askPosition(answer func(at protocol.Position, known bool), onFail func()) {
+	u.pushOwn(epochRequest, 1, func(reply []byte) {
+		v, _ := resp.Parse(reply)
+		answer(protocol.ParseEpochReply(v))
+	}, onFail)
+}
+
+// askToUnblock has the node end the command that is blocked on u's connection, with an error.
+func (u *upstream) askToUnblock() {
+	u.shard.ownPool().master.pushOwn(resp.AppendCommand(nil, "CLIENT", "UNBLOCK", itoa(int(u.conn.clientID)), "ERROR"), 1, nil, nil)
+}
