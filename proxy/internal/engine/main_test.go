@@ -7,6 +7,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallelism(4)
+	testkit.SetParallelism(8)
 	m.Run()
 }
