@@ -3,6 +3,7 @@ package sessions
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // action is one operation that mixedSession can choose at random and add to a session's script.
@@ -87,7 +88,7 @@ func (g *generator) readFromPool() {
 }
 
 func (g *generator) selectDatabase() {
-	if !g.script.cluster {
+	if g.script.kind != Cluster {
 		g.db = g.IntN(3)
 	}
 	g.send(subject, "SELECT", fmt.Sprint(g.db))
@@ -107,7 +108,7 @@ func (g *generator) logIn() {
 }
 
 func (g *generator) switchProtocol() {
-	if g.resp3 = !g.resp3; g.resp3 {
+	if g.resp3 = !g.resp3 || g.redirected && g.script.kind == Plain; g.resp3 { // see track
 		g.send(subject, "HELLO 3")
 	} else {
 		g.send(subject, "HELLO 2")
@@ -132,8 +133,11 @@ func (g *generator) invalidRequest() {
 		"SELECT 99", "AUTH app wrong", "HELLO 4", "HELLO 3 AUTH app wrong", "DISCARD", "SUBSCRIBE",
 		"CLIENT TRACKING ON PREFIX x", "CLIENT TRACKING ON REDIRECT 999999999", "BLPOP #own:q never",
 	}
-	if g.script.cluster { // a cluster refuses this for another reason
+	if g.script.kind == Cluster { // a cluster refuses this for another reason
 		requests = slices.DeleteFunc(requests, func(r string) bool { return r == "SELECT 99" })
+	}
+	if g.script.kind == Plain && !g.resp3 { // so does the proxy here: see track
+		requests = slices.DeleteFunc(requests, func(r string) bool { return strings.Contains(r, "REDIRECT") })
 	}
 	if g.user != "" && g.chance(50) {
 		requests = []string{"GET forbidden", "WATCH forbidden", "BLPOP forbidden 0"}

@@ -34,7 +34,7 @@ var waits = []wait{
 func (w *wait) expand(request string) string { return strings.ReplaceAll(request, "KEY", w.key) }
 
 func (g *generator) block() {
-	unknown := func(w wait) bool { return g.script.cluster && w.older != "" } // its nodes run Redis 7.0
+	unknown := func(w wait) bool { return g.script.kind != Group && w.older != "" } // the servers may run Redis 7.0
 	g.beginWait(pick(g, slices.DeleteFunc(slices.Clone(waits), unknown)...))
 }
 

@@ -99,7 +99,7 @@ func (g *generator) publishTo(kind int, name string) {
 		traits |= afterUnsubscribe
 	}
 	// A script's message may have to cross the cluster bus, which drops messages while nodes reconnect.
-	overUnreliableBus := g.script.cluster && g.event != "" && kind != shardChannels
+	overUnreliableBus := g.script.kind == Cluster && g.event != "" && kind != shardChannels
 	switch {
 	case name == keyspacePattern:
 		key = g.unique("#event:")

@@ -9,6 +9,9 @@ type cachedKey struct {
 func (g *generator) track() {
 	g.tracking = pick(g, "default", "OPTIN", "OPTOUT", "BCAST")
 	g.noLoop, g.redirected = g.chance(30), g.chance(20) || !g.resp3 && g.chance(70)
+	if g.script.kind == Plain && !g.resp3 { // the proxy refuses REDIRECT then
+		g.redirected = false
+	}
 	g.cached = nil
 	if g.redirected {
 		g.connectListener()

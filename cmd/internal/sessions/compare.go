@@ -22,7 +22,7 @@ type difference struct {
 	overtaken bool      // the connection sent further requests before it received this reply
 	shared    bool      // subscribers share the proxy's connections to the node; see Round.Shared
 	twoUsers  bool      // the session's main connection changed its ACL user while subscribed
-	cluster   bool      // the endpoint serves a cluster
+	servers   Kind      // what is behind the endpoint
 }
 
 func (d *difference) String() string {
@@ -43,7 +43,7 @@ func compare(s *Script, shared bool, want, got transcript) Result {
 		return r
 	}
 	for _, d := range append(r.unexpected(), r.missing()...) {
-		d.shared, d.twoUsers, d.cluster = shared, s.twoUsers, s.cluster
+		d.shared, d.twoUsers, d.servers = shared, s.twoUsers, s.kind
 		x := exceptionFor(&d)
 		if x == nil {
 			r.failure = &d

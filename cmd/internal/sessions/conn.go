@@ -8,35 +8,38 @@ import (
 	"holdfast/backend/resp"
 )
 
-// conn reads single frames. Unlike client.Conn, it returns push frames and remains usable after a timeout.
-type conn struct {
+// Conn reads single frames. Unlike client.Conn, it returns push frames and remains usable after a timeout.
+type Conn struct {
 	*net.TCPConn
 	parser  resp.Replies
 	buf     []byte
 	pending []*request // sent and not answered
 }
 
-func dial(addr string, timeout time.Duration) (*conn, error) {
+// Dial connects to a server.
+func Dial(addr string, timeout time.Duration) (*Conn, error) {
 	nc, err := net.DialTimeout("tcp", addr, timeout)
 	if err != nil {
 		return nil, err
 	}
-	return &conn{TCPConn: nc.(*net.TCPConn)}, nil
+	return &Conn{TCPConn: nc.(*net.TCPConn)}, nil
 }
 
-// abort closes the connection without TIME_WAIT, which would use up the machine's ports in a long run.
-func (c *conn) abort() {
+// Abort closes the connection without TIME_WAIT, which would use up the machine's ports in a long run.
+func (c *Conn) Abort() {
 	_ = c.SetLinger(0)
 	c.Close()
 }
 
-func (c *conn) write(b []byte, timeout time.Duration) error {
+// Send writes encoded requests.
+func (c *Conn) Send(b []byte, timeout time.Duration) error {
 	c.SetWriteDeadline(time.Now().Add(timeout))
 	_, err := c.Write(b)
 	return err
 }
 
-func (c *conn) readFrame(timeout time.Duration) (resp.Value, error) {
+// ReadFrame returns the next reply or message.
+func (c *Conn) ReadFrame(timeout time.Duration) (resp.Value, error) {
 	for {
 		n, err := c.parser.Next(c.buf)
 		if err != nil {

@@ -46,7 +46,7 @@ func abortedTransaction(d *difference) bool {
 }
 
 func flushedCache(d *difference) bool {
-	return (d.events.masterChanged() || d.cluster) && (d.kind == flush || d.flushed)
+	return (d.events.masterChanged() || d.servers == Cluster) && (d.kind == flush || d.flushed)
 }
 
 func rejectedPassword(d *difference) bool {
@@ -81,20 +81,20 @@ func sharedSubscriptions(d *difference) bool {
 func deliveredOverLimit(d *difference) bool { return d.kind == ending && d.text == delivered }
 
 func writeAtLostMaster(d *difference) bool {
-	return d.cluster && d.events.masterDied() && strings.HasPrefix(d.text, "-UNKNOWN") && (!d.answers(readOnly) || d.overtaken)
+	return d.servers != Group && d.events.masterDied() && strings.HasPrefix(d.text, "-UNKNOWN") && (!d.answers(readOnly) || d.overtaken)
 }
 
 func overtakenByWrite(d *difference) bool {
-	return d.cluster && d.events.masterChanged() && d.overtaken && strings.HasPrefix(d.text, "-NOTAPPLIED")
+	return d.servers == Cluster && d.events.masterChanged() && d.overtaken && strings.HasPrefix(d.text, "-NOTAPPLIED")
 }
 
 func messageAtMove(d *difference) bool {
 	lost := (d.kind == message || d.kind == expiry) && d.text == ""
-	return d.cluster && d.events.masterChanged() && (lost || d.repeated || d.miscount() < 0)
+	return d.servers == Cluster && d.events.masterChanged() && (lost || d.repeated || d.miscount() < 0)
 }
 
 func countedAtOneNode(d *difference) bool {
-	return d.cluster && d.miscount() < 0 && d.request.args[0] == "EVAL" && slices.Contains(d.request.args, "PUBLISH")
+	return d.servers == Cluster && d.miscount() < 0 && d.request.args[0] == "EVAL" && slices.Contains(d.request.args, "PUBLISH")
 }
 
 // timedOut reports whether text is one of the errors that the proxy returns when it gives up waiting

@@ -7,16 +7,10 @@ import (
 	"time"
 )
 
-// Generate returns the script of a random session during which the given events occur. Scripts with
-// different seeds never write to the same key or channel.
-func Generate(seed uint64, events []Event) *Script { return newGenerator(seed).session(events) }
-
-// GenerateForCluster is Generate for a proxy in front of a cluster. The session uses only database 0.
-// Its hash tag is the seed, in decimal.
-func GenerateForCluster(seed uint64, events []Event) *Script {
-	g := newGenerator(seed)
-	g.script.cluster = true
-	return g.session(events)
+// Generate returns the script of a random session during which the given events occur. Its hash tag is the
+// seed, in decimal, so scripts with different seeds never write to the same key or channel.
+func Generate(kind Kind, seed uint64, events []Event) *Script {
+	return newGenerator(kind, seed).session(events)
 }
 
 func (g *generator) session(events []Event) *Script {
@@ -48,10 +42,10 @@ type generator struct {
 	listens   bool             // the session's extra subscriber connection (the listener role) is open
 }
 
-func newGenerator(seed uint64) *generator {
+func newGenerator(kind Kind, seed uint64) *generator {
 	return &generator{
 		Rand:      rand.New(rand.NewPCG(seed, 0)),
-		script:    &Script{seed: seed, covered: map[cell]bool{}},
+		script:    &Script{kind: kind, seed: seed, covered: map[cell]bool{}},
 		sequences: map[int]sequence{},
 		tag:       fmt.Sprintf("{%d}", seed),
 	}
@@ -62,7 +56,7 @@ func newGenerator(seed uint64) *generator {
 // more likely.
 func (g *generator) mixedSession(events []Event) {
 	for i, a := range actions {
-		if i == newerAction && g.script.cluster { // the nodes of the cluster run Redis 7.0
+		if i == newerAction && g.script.kind != Group { // the servers may run Redis 7.0
 			continue
 		}
 		if g.chance(a.share) {

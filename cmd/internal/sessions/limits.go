@@ -84,15 +84,19 @@ func (g *generator) changedPassword(events []Event) {
 // GenerateIdle returns the script of a session for a server configured with [IdleTimeout]. The server
 // must close an idle connection, whatever its state, but must keep a blocked or subscribed connection
 // that has been silent even longer.
-func GenerateIdle(seed uint64, events []Event) *Script {
-	g := newGenerator(seed)
+func GenerateIdle(kind Kind, seed uint64, events []Event) *Script {
+	g := newGenerator(kind, seed)
 	if g.chance(50) {
 		g.block()
 	} else {
 		g.subscribe()
 	}
 	g.settle()
-	g.call(offender, pick(g, "PING", "SELECT 1", "MULTI", "WATCH #own:w", "CLIENT TRACKING ON"))
+	selection := "SELECT 1"
+	if kind == Cluster {
+		selection = "SELECT 0"
+	}
+	g.call(offender, pick(g, "PING", selection, "MULTI", "WATCH #own:w", "CLIENT TRACKING ON"))
 	for _, e := range events {
 		g.during(e, func() { g.cover("idle timeout") })
 	}

@@ -27,7 +27,7 @@ type player struct {
 	seat     seat
 
 	step  int
-	conns [roles]*conn
+	conns [roles]*Conn
 	id    string // the CLIENT ID of the session's listener connection
 	got   transcript
 }
@@ -53,7 +53,7 @@ func (p *player) play(ctx context.Context) transcript {
 func (p *player) leave() {
 	for _, c := range p.conns {
 		if c != nil {
-			c.abort()
+			c.Abort()
 		}
 	}
 	p.seat.leave()
@@ -91,7 +91,7 @@ func (p *player) record(r role, e entry) {
 
 func (p *player) send(r role, requests []*request) (err error) {
 	if p.conns[r] == nil {
-		if p.conns[r], err = dial(p.addr, p.patience); err != nil {
+		if p.conns[r], err = Dial(p.addr, p.patience); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (p *player) send(r role, requests []*request) (err error) {
 			c.pending = append(c.pending, req)
 		}
 	}
-	return c.write(out, p.patience)
+	return c.Send(out, p.patience)
 }
 
 func (p *player) appendRequest(out []byte, req *request) []byte {
@@ -160,7 +160,7 @@ func (p *player) receiveOne(r role) error {
 // readReply returns the next reply, and records the messages before it.
 func (p *player) readReply(r role) (resp.Value, error) {
 	for {
-		v, err := p.conns[r].readFrame(p.patience)
+		v, err := p.conns[r].ReadFrame(p.patience)
 		if err != nil || !p.recordMessage(r, v) {
 			return v, err
 		}
@@ -168,9 +168,9 @@ func (p *player) readReply(r role) (resp.Value, error) {
 }
 
 func (p *player) readMessage(r role, timeout time.Duration) error {
-	v, err := p.conns[r].readFrame(timeout)
+	v, err := p.conns[r].ReadFrame(timeout)
 	if err == nil && !p.recordMessage(r, v) {
-		return fmt.Errorf("reply without a request: %s", format(v))
+		return fmt.Errorf("reply without a request: %s", Format(v))
 	}
 	return err
 }
@@ -195,7 +195,7 @@ func (p *player) discover(s step) error {
 			return err
 		}
 	}
-	if err := p.conns[s.role].write(resp.AppendCommand(nil, "PING"), p.patience); err != nil {
+	if err := p.conns[s.role].Send(resp.AppendCommand(nil, "PING"), p.patience); err != nil {
 		return err
 	}
 	_, err := p.readReply(s.role)
@@ -227,7 +227,7 @@ func (p *player) collect(s step) error {
 
 // losesMessages reports whether the session may miss a message during the events.
 func (s *Script) losesMessages(events eventList) bool {
-	return events.masterDied() || s.cluster && events.masterChanged()
+	return events.masterDied() || s.kind == Cluster && events.masterChanged()
 }
 
 // awaitMessage waits for message e. It also returns nil if e may have been lost in a crash of the
@@ -239,7 +239,7 @@ func (p *player) awaitMessage(e entry, since int) error {
 		timeout = lossWait
 	}
 	for p.got.index(e) < 0 {
-		if e.kind == invalidation && (events.masterChanged() || p.script.cluster) && p.got.flushedAfter(e.role, since) {
+		if e.kind == invalidation && (events.masterChanged() || p.script.kind == Cluster) && p.got.flushedAfter(e.role, since) {
 			return nil
 		}
 		unanswered := p.awaitsReply(writer)
@@ -259,7 +259,7 @@ func (p *player) awaitMessage(e entry, since int) error {
 
 func (p *player) awaitClose(s step) error {
 	for n := 0; s.messages == 0 || n < s.messages; n++ {
-		v, err := p.conns[s.role].readFrame(p.patience + IdleTimeout)
+		v, err := p.conns[s.role].ReadFrame(p.patience + IdleTimeout)
 		switch {
 		case isClosed(err):
 			p.record(s.role, entry{kind: ending, text: closed})

@@ -6,13 +6,23 @@ import (
 	"time"
 )
 
+// Kind says what is behind the endpoint. It determines the requests of a session and the permitted differences.
+type Kind int
+
+// The kinds of servers.
+const (
+	Group   Kind = iota // a Holdfast group
+	Plain               // one Redis or Valkey master, fixed or behind Redis Sentinel
+	Cluster             // a Redis or Valkey Cluster; sessions use only database 0
+)
+
 // Event is a disruption, such as a crash or a reload, that the test causes in the nodes or the proxy
 // while sessions run.
 type Event string
 
 // The kinds of events.
 const (
-	Switchover  Event = "switchover"   // SENTINEL FAILOVER
+	Switchover  Event = "switchover"   // a planned change of master
 	KillMaster  Event = "kill-master"  // SIGKILL, then a restart
 	KillReplica Event = "kill-replica" // SIGKILL, then a restart
 	Reload      Event = "reload"       // a new proxy process takes over
@@ -20,11 +30,12 @@ const (
 	ReloadKill  Event = "reload+kill"  // the master dies during a reload
 	NoMaster    Event = "no-master"    // the master dies, and the next one comes within hold-timeout
 	Outage      Event = "outage"       // the master dies, and the next one comes after hold-timeout
+	Stall       Event = "stall"        // the master stops for a moment, and is not replaced
 	Reshard     Event = "reshard"      // slots of a cluster move to another master
 )
 
 // Events lists the kinds of events that can happen to a group.
-var Events = []Event{Switchover, KillMaster, KillReplica, Reload, ReloadAlone, ReloadKill, NoMaster, Outage}
+var Events = []Event{Switchover, KillMaster, KillReplica, Reload, ReloadAlone, ReloadKill, NoMaster, Outage, Stall}
 
 type eventList []Event
 
@@ -113,7 +124,7 @@ type Script struct {
 	seed     uint64
 	steps    []step
 	covered  map[cell]bool
-	cluster  bool // the session runs against a cluster
+	kind     Kind
 	twoUsers bool // the main connection changes its ACL user while it is subscribed
 }
 

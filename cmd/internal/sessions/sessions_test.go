@@ -30,7 +30,7 @@ func TestManualListsTheExceptions(t *testing.T) {
 
 func TestSeedDeterminesTheScript(t *testing.T) {
 	for seed := range uint64(50) {
-		if !reflect.DeepEqual(Generate(seed, Events), Generate(seed, Events)) {
+		if !reflect.DeepEqual(Generate(Group, seed, Events), Generate(Group, seed, Events)) {
 			t.Errorf("seed %d gives two different scripts", seed)
 		}
 	}
@@ -41,7 +41,7 @@ func TestEveryFeatureMeetsEveryEvent(t *testing.T) {
 	events := slices.DeleteFunc(slices.Clone(Events), func(e Event) bool { return e == Outage })
 	report := NewReport()
 	for seed := range uint64(1000) {
-		report.Add("none", events, []Result{{script: Generate(seed, events)}})
+		report.Add("none", events, []Result{{script: Generate(Group, seed, events)}})
 	}
 	for feature, sessions := range report.coverage {
 		if len(sessions) != len(events) {

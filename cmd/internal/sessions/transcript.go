@@ -77,15 +77,15 @@ func unsolicited(v resp.Value) (entries []entry, ok bool) {
 		}
 		return entries, true
 	case name == "pmessage" && payload.Text == "expired":
-		return []entry{{kind: expiry, text: format(v)[1:]}}, true // omit the type byte: the RESP version may change before the key expires
+		return []entry{{kind: expiry, text: Format(v)[1:]}}, true // omit the type byte: the RESP version may change before the key expires
 	case name == "message", name == "pmessage", name == "smessage", name == "tracking-redir-broken":
-		return []entry{{kind: message, text: format(v)}}, true
+		return []entry{{kind: message, text: Format(v)}}, true
 	}
 	return nil, false
 }
 
-// format prints a frame with its RESP types.
-func format(v resp.Value) string {
+// Format prints a frame with its RESP types.
+func Format(v resp.Value) string {
 	kind := string(v.Kind)
 	switch {
 	case v.Null:
@@ -97,7 +97,7 @@ func format(v resp.Value) string {
 	}
 	elems := make([]string, len(v.Elems))
 	for i, e := range v.Elems {
-		elems[i] = format(e)
+		elems[i] = Format(e)
 	}
 	return kind + "[" + strings.Join(elems, " ") + "]"
 }
@@ -114,9 +114,9 @@ func formatReply(req *request, v resp.Value, id string) string {
 		return "-NOPERM"
 	case v.Kind == '-':
 	case req.args[0] == "HELLO":
-		return string(v.Kind) + "proto" + format(v.Pairs()["proto"])
+		return string(v.Kind) + "proto" + Format(v.Pairs()["proto"])
 	case id != "" && (command == "CLIENT ID" || command == "CLIENT GETREDIR" || command == "CLIENT TRACKINGINFO"):
-		return strings.TrimSpace(strings.Replace(format(v)+" ", ":"+id+" ", ":"+listenerID+" ", 1))
+		return strings.TrimSpace(strings.Replace(Format(v)+" ", ":"+id+" ", ":"+listenerID+" ", 1))
 	case command == "CLIENT INFO":
 		v.Text = strings.Join(slices.DeleteFunc(strings.Fields(v.Text), func(field string) bool {
 			name, _, _ := strings.Cut(field, "=")
@@ -125,7 +125,7 @@ func formatReply(req *request, v resp.Value, id string) string {
 	case strings.HasSuffix(command, "UNSUBSCRIBE") && req.frames > 1 && len(v.Elems) == 3:
 		v.Elems[1].Text = "(any)"
 	}
-	return format(v)
+	return Format(v)
 }
 
 // answersAt reports whether a connection received a reply in a step.

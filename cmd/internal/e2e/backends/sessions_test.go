@@ -1,0 +1,190 @@
+package backends
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/redistest"
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/sessions"
+)
+
+// The full run: go test ./cmd/internal/e2e/backends -v -timeout 1h -run TestSessions -sessions.events 100
+var (
+	sessionEvents   = flag.Int("sessions.events", 0, "number of random events for each variant of each back end; 0: a short fixed plan")
+	sessionsAtEvent = flag.Int("sessions.per-event", 40, "sessions for each event")
+	sessionKinds    = flag.String("sessions.kinds", "", "draw only the events with these names, separated by commas")
+	sessionSeed     = flag.Uint64("sessions.seed", 1, "seed of the events and the sessions")
+	sessionFailures = flag.Int("sessions.failures", 5, "number of failed sessions after which a back end stops")
+)
+
+// variant is a configuration in which the sessions meet a back end.
+type variant struct {
+	name   string
+	tls    bool // between the components; only for a group
+	shared bool // subscribers share connections to the master
+	// short has the rounds of the short plan, by column. A round lists events, and "idle" for an idle timeout.
+	short map[string][]string
+}
+
+// variants run side by side, since a back end mostly waits during an event.
+var variants = []variant{
+	{name: "default", short: map[string][]string{
+		groupColumn:    {"kill-replica", "outage", "reload idle"},
+		fixedColumn:    {"reload", "kill", "freeze", "outage"},
+		sentinelColumn: {"reload switchover", "kill", "failover"},
+		clusterColumn:  {"reload", "reshard", "switchover", "kill-replica", "kill"},
+	}},
+	{name: "TLS", tls: true, short: map[string][]string{groupColumn: {"reload switchover", "no-master"}}},
+	{name: "shared", shared: true, short: map[string][]string{groupColumn: {"switchover reload-alone", "kill-in-flight"}}},
+	{name: "shared+TLS", tls: true, shared: true},
+}
+
+// Random sessions receive the same from the endpoint, while events disturb its back end, as from an undisturbed
+// server, except for the differences that docs/guarantees.md lists.
+func TestSessions(t *testing.T) {
+	t.Parallel()
+	report := sessions.NewReport()
+	var running sync.WaitGroup
+	for i, s := range setups(t) {
+		for j, v := range variants {
+			if v.tls && s.kind != sessions.Group || *sessionEvents == 0 && v.short[s.column] == nil {
+				continue
+			}
+			running.Go(func() {
+				t.Run(s.name+"/"+v.name, func(t *testing.T) {
+					playSessions(t, s, v, rand.New(rand.NewPCG(*sessionSeed, uint64(i*len(variants)+j))), report)
+				})
+			})
+		}
+	}
+	running.Wait()
+	t.Logf("-sessions.seed %d -sessions.events %d:\n%v", *sessionSeed, *sessionEvents, report)
+}
+
+func playSessions(t *testing.T, s setup, v variant, random *rand.Rand, report *sessions.Report) {
+	s.tls = v.tls
+	reference := undisturbed{t, redistest.StartProgram(t, s.program, "--hz", "50", "--logfile", "log").Addr}
+	e := startEndpoint(t, s)
+	e.addProxy(v.shared)
+	events, rounds := e.events(), v.short[s.column]
+	if *sessionEvents > 0 {
+		rounds = drawRounds(t, random, events)
+	}
+	failures := 0
+	for _, plan := range rounds {
+		target := &disturbed{endpoint: e}
+		round := sessions.Round{Shared: v.shared, Patience: *patience}
+		names, idle := strings.CutSuffix(plan, " idle")
+		for name := range strings.FieldsSeq(names) {
+			ev := events[slices.IndexFunc(events, func(ev event) bool { return ev.name == name })]
+			target.coming, round.Events = append(target.coming, ev), append(round.Events, ev.kind)
+		}
+		generate, timeout := sessions.Generate, time.Duration(0)
+		if idle {
+			generate, timeout = sessions.GenerateIdle, sessions.IdleTimeout
+		}
+		e.tags = nil
+		for range *sessionsAtEvent * len(round.Events) {
+			seed := random.Uint64N(1e12)
+			round.Scripts, e.tags = append(round.Scripts, generate(s.kind, seed, round.Events)), append(e.tags, fmt.Sprint(seed))
+		}
+		prepareServer(t, reference.addr, timeout)
+		target.prepare(timeout)
+		results := round.Play(t.Context(), reference, target)
+		report.Add(s.name+"/"+v.name, round.Events, results)
+		for _, r := range results {
+			if !r.Failed() {
+				continue
+			}
+			t.Errorf("%s: %s\n%s", plan, r.Summary(), r.Transcript())
+			if failures++; failures == *sessionFailures {
+				return
+			}
+		}
+	}
+}
+
+// drawRounds distributes random events over rounds. The events that take seconds are rarer.
+func drawRounds(t *testing.T, random *rand.Rand, events []event) (rounds []string) {
+	var names []string
+	for _, ev := range events {
+		switch {
+		case ev.kind == "" || *sessionKinds != "" && !slices.Contains(strings.Split(*sessionKinds, ","), ev.name):
+		case ev.traits&(planned|moved) != 0 || ev.name == "reload" || ev.name == "kill-in-flight":
+			names = append(names, ev.name, ev.name, ev.name)
+		default:
+			names = append(names, ev.name)
+		}
+	}
+	if len(names) == 0 {
+		t.Skip("the back end has none of the events in -sessions.kinds")
+	}
+	draw := func() string { return names[random.IntN(len(names))] }
+	for n := 0; n < *sessionEvents; n++ {
+		round, next := draw(), draw()
+		switch p := random.IntN(100); {
+		case round == "outage" || next == "outage": // its short hold-timeout would expire in another event
+		case p < 4:
+			round += " idle"
+		case p < 55 && n+1 < *sessionEvents:
+			round += " " + next
+			n++
+		}
+		rounds = append(rounds, round)
+	}
+	return rounds
+}
+
+func prepareServer(t *testing.T, addr string, idleTimeout time.Duration) {
+	harness.MustDo(t, addr, "CONFIG", "SET", "timeout", fmt.Sprint(idleTimeout.Seconds()))
+	for _, command := range sessions.Setup {
+		harness.MustDo(t, addr, command...)
+	}
+}
+
+// undisturbed is the sessions.Target to which no event happens.
+type undisturbed struct {
+	t    *testing.T
+	addr string
+}
+
+func (r undisturbed) Addr() string                              { return r.addr }
+func (r undisturbed) AwaitBlocked(n int)                        { awaitBlocked(r.t.Context(), r.t, n, r.addr) }
+func (r undisturbed) Disturb(_ sessions.Event, start, _ func()) { start() }
+
+// disturbed is the sessions.Target under test.
+type disturbed struct {
+	*endpoint
+	coming []event // the events of the round that have not happened yet
+}
+
+func (d *disturbed) Addr() string       { return d.proxies[0].addr }
+func (d *disturbed) AwaitBlocked(n int) { awaitBlocked(d.ctx, d.t, n, d.masters()...) }
+
+func (d *disturbed) Disturb(_ sessions.Event, start, wait func()) {
+	d.cause(d.coming[0], start, wait)
+	d.coming = d.coming[1:]
+}
+
+// prepare configures the endpoint for a round. Its hold-timeout expires in an outage, and in no other event.
+func (d *disturbed) prepare(idleTimeout time.Duration) {
+	hold := *patience
+	if d.coming[0].kind == sessions.Outage {
+		hold = 2 * time.Second
+	}
+	d.reconfigure(holdTimeout(hold))
+	prepareServer(d.t, d.Addr(), idleTimeout)
+	if d.kind != sessions.Group {
+		for _, addr := range d.nodes() {
+			d.do(addr, append([]string{"CONFIG", "SET"}, noOutputLimit...)...)
+			d.do(addr, "CONFIG", "SET", "timeout", "0") // the test's own connections are idle too
+		}
+	}
+}
