@@ -60,8 +60,15 @@ func (e *endpoint) commonEvents() []event {
 			master.freeze()
 			inFlight(start)
 			e.replace(master, func() {
-				e.awaitNotice("master=" + master.addr + ",") // otherwise a plain master would acknowledge writes that are lost
-				master.thaw()
+				// A plain master that continues too early acknowledges writes that are then lost. In a cluster, the
+				// proxy still reads its replies for a while, since it cannot tell TAKEOVER from a planned failover.
+				e.awaitNotice("master=" + master.addr + ",")
+				if e.kind == sessions.Cluster {
+					e.do(e.proxies[0].addr, "DEL", "{"+e.tags[0]+"}recovery") // the proxy leaves the frozen master by itself
+					master.restart()
+				} else {
+					master.thaw()
+				}
 			})
 		}},
 		{name: "stall", traits: steady | frozen | extra, kind: sessions.Stall, run: func(start, _ func()) {
