@@ -59,8 +59,6 @@ func (c *cell) during(act func()) {
 // awaitEvent returns when the event has happened.
 func (c *cell) awaitEvent() { c.during(func() {}) }
 
-func (c *cell) is(t trait) bool { return c.event.traits&t != 0 }
-
 // expand replaces each # with a prefix that is unique to the cell and belongs to the shard which the event disturbs.
 func (c *cell) expand(text string) string { return strings.ReplaceAll(text, "#", "{"+homeTag+"}"+c.id) }
 

@@ -20,6 +20,8 @@ type event struct {
 	run func(start, wait func())
 }
 
+func (ev event) is(t trait) bool { return ev.traits&t != 0 }
+
 // trait is a set of facts about an event. The rows of the table select their events by them.
 type trait uint
 

@@ -1,12 +1,14 @@
 package backends
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/sessions"
 )
 
@@ -47,7 +49,13 @@ func (p *pair) swapRoles() { p.master, p.replica = p.replica, p.master }
 
 func (p *pair) settle() {
 	p.e.await("the replica follows the master", func() error {
-		master, replica := p.e.info(p.master.Addr, "replication"), p.e.info(p.replica.Addr, "replication")
+		// A sentinel closes all connections to a server whose role it changes, so errors are expected.
+		m, masterErr := p.e.try(p.master.Addr, "INFO", "replication")
+		r, replicaErr := p.e.try(p.replica.Addr, "INFO", "replication")
+		if err := errors.Join(masterErr, replicaErr); err != nil {
+			return err
+		}
+		master, replica := resp.ParseInfo(m.Text), resp.ParseInfo(r.Text)
 		if master["role"] != "master" || master.Sub("slave0")["state"] != "online" || replica["master_link_status"] != "up" {
 			return fmt.Errorf("the master reports %v, the replica %v", master, replica)
 		}

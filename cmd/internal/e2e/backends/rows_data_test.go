@@ -10,7 +10,7 @@ import (
 // newRequestsWait sends requests on an old and a new connection during the event.
 func newRequestsWait(c *cell) {
 	old := c.connect().call("+OK", "SET #k before").call(":1", "INCR #n")
-	writes := !c.is(hung) // see writeInFlight
+	writes := !c.event.is(hung) // see writeInFlight
 	var fresh *caller
 	c.during(func() {
 		if writes {

@@ -52,7 +52,7 @@ func subscribers(c *cell, p proxy) {
 	}
 	c.awaitEvent()
 	for i, s := range subscriptions {
-		if !c.is(steady) {
+		if !c.event.is(steady) {
 			s.awaitMove(publisher, clients[i])
 		}
 		deliver(i, "first", "second")

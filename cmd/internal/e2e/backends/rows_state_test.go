@@ -24,7 +24,7 @@ func watchedKey(c *cell) {
 	other.call("+OK", "SET #late changed")
 	exec(early, "*nil")
 	exec(late, "*nil")
-	if !c.is(steady) {
+	if !c.event.is(steady) {
 		exec(quiet, "*nil")
 		quiet.call("+OK", "WATCH #quiet")
 	}

@@ -47,7 +47,7 @@ var variants = []variant{
 }
 
 // Random sessions receive the same from the endpoint, while events disturb its back end, as from an undisturbed
-// server, except for the differences that docs/guarantees.md lists.
+// redis-server, except for the differences that docs/guarantees.md lists.
 func TestSessions(t *testing.T) {
 	t.Parallel()
 	report := sessions.NewReport()
@@ -70,12 +70,12 @@ func TestSessions(t *testing.T) {
 
 func playSessions(t *testing.T, s setup, v variant, random *rand.Rand, report *sessions.Report) {
 	s.tls = v.tls
-	reference := undisturbed{t, redistest.StartProgram(t, s.program, "--hz", "50", "--logfile", "log").Addr}
+	reference := undisturbed{t, redistest.Start(t, "--hz", "50", "--logfile", "log").Addr}
 	e := startEndpoint(t, s)
 	e.addProxy(v.shared)
 	events, rounds := e.events(), v.short[s.column]
 	if *sessionEvents > 0 {
-		rounds = drawRounds(t, random, events)
+		rounds = drawRounds(t, random, s.kind, events)
 	}
 	failures := 0
 	for _, plan := range rounds {
@@ -112,29 +112,31 @@ func playSessions(t *testing.T, s setup, v variant, random *rand.Rand, report *s
 }
 
 // drawRounds distributes random events over rounds. The events that take seconds are rarer.
-func drawRounds(t *testing.T, random *rand.Rand, events []event) (rounds []string) {
-	var names []string
+func drawRounds(t *testing.T, random *rand.Rand, kind sessions.Kind, events []event) (rounds []string) {
+	var pool []event
 	for _, ev := range events {
 		switch {
 		case ev.kind == "" || *sessionKinds != "" && !slices.Contains(strings.Split(*sessionKinds, ","), ev.name):
-		case ev.traits&(planned|moved) != 0 || ev.name == "reload" || ev.name == "kill-in-flight":
-			names = append(names, ev.name, ev.name, ev.name)
+		case ev.is(planned|moved) || ev.name == "reload" || ev.name == "kill-in-flight":
+			pool = append(pool, ev, ev, ev)
 		default:
-			names = append(names, ev.name)
+			pool = append(pool, ev)
 		}
 	}
-	if len(names) == 0 {
+	if len(pool) == 0 {
 		t.Skip("the back end has none of the events in -sessions.kinds")
 	}
-	draw := func() string { return names[random.IntN(len(names))] }
+	draw := func() event { return pool[random.IntN(len(pool))] }
 	for n := 0; n < *sessionEvents; n++ {
-		round, next := draw(), draw()
+		first, next := draw(), draw()
+		round := first.name
 		switch p := random.IntN(100); {
-		case round == "outage" || next == "outage": // its short hold-timeout would expire in another event
+		case first.kind == sessions.Outage || next.kind == sessions.Outage: // its short hold-timeout would expire in another event
 		case p < 4:
 			round += " idle"
+		case kind != sessions.Group && first.is(crashed): // after -UNKNOWN, a session is not in the state that its script assumes
 		case p < 55 && n+1 < *sessionEvents:
-			round += " " + next
+			round += " " + next.name
 			n++
 		}
 		rounds = append(rounds, round)

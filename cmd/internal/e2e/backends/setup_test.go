@@ -23,7 +23,7 @@ type setup struct {
 	name    string
 	column  string
 	kind    sessions.Kind
-	program string // the Redis or Valkey server; for a group, the one to compare with
+	program string // the Redis or Valkey server; empty for a group
 	tls     bool   // between the components of a group
 	start   func(*endpoint) backEnd
 }
@@ -34,7 +34,7 @@ func setups(t *testing.T) []setup {
 	if os.Getenv("HOLDFAST_NEWER") != "" {
 		programs = append(programs, redistest.Newer(t)...)
 	}
-	all := []setup{{name: "group", column: groupColumn, kind: sessions.Group, program: programs[0], start: startGroup}}
+	all := []setup{{name: "group", column: groupColumn, kind: sessions.Group, start: startGroup}}
 	for i, program := range programs {
 		suffix := ""
 		if i > 0 {
@@ -94,4 +94,4 @@ func plainSettings() (directives [][]string) {
 }
 
 // noOutputLimit leaves that limit to the proxy, as docs/limits.md advises: to a node, a shared connection is one client.
-var noOutputLimit = []string{"client-output-buffer-limit", "normal 0 0 0"}
+var noOutputLimit = []string{"client-output-buffer-limit", "normal 0 0 0 pubsub 0 0 0"}

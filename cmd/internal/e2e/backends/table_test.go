@@ -46,7 +46,7 @@ func playColumn(t *testing.T, s setup, manual map[string]map[string]string) {
 	harness.MustDo(t, c.own.addr, "CONFIG", "SET", "notify-keyspace-events", "K$x")
 	c.playAlone("at-rest")
 	for _, ev := range e.events() {
-		if ev.traits == 0 || ev.traits&extra != 0 && !*allEvents {
+		if ev.traits == 0 || ev.is(extra) && !*allEvents {
 			continue
 		}
 		c.playAcross(ev)
@@ -87,7 +87,7 @@ func (c column) playAcross(ev event) {
 		ev.before()
 	}
 	for _, r := range features {
-		if r.across&ev.traits != 0 && r.except&ev.traits == 0 {
+		if ev.is(r.across) && !ev.is(r.except) {
 			s.prepared.Add(1)
 			s.acted.Add(1)
 			running.Go(func() { c.play(ev.name, r, s) })
