@@ -20,7 +20,8 @@ import (
 // stage is what the rows of one event share.
 type stage struct {
 	event           event
-	master, replica node // replaced before over is closed
+	shared          *proxy // for a crowded event, a second proxy, whose subscribers share connections
+	master, replica node   // replaced before over is closed
 
 	prepared, acted  sync.WaitGroup // the rows that have yet to build their state, and to finish their part in the event
 	waiting, blocked atomic.Int32   // the number of rows that wait for the event, and of their blocked clients
@@ -31,11 +32,11 @@ type stage struct {
 type cell struct {
 	*testing.T
 	*stage
-	own, shared proxy  // subscribers of the second share connections
-	id          string // unique in this process
-	documented  string // the outcome that the manual promises; empty if the row has no line
-	outcome     string // set by a row that has a line
-	met         bool   // the row has called during
+	own        *proxy
+	id         string // unique in this process
+	documented string // the outcome that the manual promises; empty if the row has no line
+	outcome    string // set by a row that has a line
+	met        bool   // the row has called during
 }
 
 var lastID atomic.Int64

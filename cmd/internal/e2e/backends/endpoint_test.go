@@ -25,13 +25,14 @@ type endpoint struct {
 	backEnd
 	t       *testing.T
 	ctx     context.Context // has the access to the nodes and sentinels
-	proxies []proxy
+	proxies []*proxy
 	tags    []string // hash tags of the keys in use; events disturb the shard of the first
 }
 
 type proxy struct {
 	*harness.Service
 	addr, admin string
+	idle        []*client.Conn // the subscribers that use up the connections of their own
 }
 
 func startEndpoint(t *testing.T, s setup) *endpoint {
@@ -42,16 +43,17 @@ func startEndpoint(t *testing.T, s setup) *endpoint {
 }
 
 // addProxy starts a proxy. With shared, its subscribers share connections to the masters.
-func (e *endpoint) addProxy(shared bool) proxy {
+func (e *endpoint) addProxy(shared bool) *proxy {
 	loops := "event-loops 2"
 	if shared {
 		loops = "event-loops 1"
 	}
 	port := freeport.Range(e.t, 2)
-	p := proxy{addr: harness.Local(port), admin: harness.Local(port + 1)}
+	p := &proxy{addr: harness.Local(port), admin: harness.Local(port + 1)}
 	p.Service = e.startComponent("proxy", port, append(e.directives(),
 		"admin "+p.admin, "connect-timeout 10s", "drain-timeout 2s", holdTimeout(*patience), loops)...)
 	e.proxies = append(e.proxies, p)
+	e.t.Cleanup(p.stop)
 	e.awaitRecovery()
 	if shared {
 		e.useUpOwnConnections(p)
@@ -59,10 +61,24 @@ func (e *endpoint) addProxy(shared bool) proxy {
 	return p
 }
 
+// removeProxy stops the proxy that was added last.
+func (e *endpoint) removeProxy() {
+	last := len(e.proxies) - 1
+	e.proxies[last].stop()
+	e.proxies = e.proxies[:last]
+}
+
+func (p *proxy) stop() {
+	p.Process.Stop(context.Background(), 10*time.Second)
+	for _, c := range p.idle {
+		c.Close()
+	}
+}
+
 func holdTimeout(d time.Duration) string { return fmt.Sprint("hold-timeout ", d.Milliseconds()) }
 
 // useUpOwnConnections adds idle subscribers until further ones share a connection.
-func (e *endpoint) useUpOwnConnections(p proxy) {
+func (e *endpoint) useUpOwnConnections(p *proxy) {
 	const batch = 50
 	shards := len(e.masters())
 	own := (1000 + shards - 1) / shards // subscribers of an event loop that get a connection of their own
@@ -71,7 +87,7 @@ func (e *endpoint) useUpOwnConnections(p proxy) {
 		for i := range conns {
 			c, err := client.Dial(e.ctx, p.addr, client.Options{Timeout: *patience})
 			e.must(err)
-			e.t.Cleanup(func() { c.Close() })
+			p.idle = append(p.idle, c)
 			c.Send("SUBSCRIBE", "idle")
 			e.must(c.Flush(e.ctx))
 			conns[i] = c

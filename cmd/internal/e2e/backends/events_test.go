@@ -34,11 +34,12 @@ const (
 	lossy                     // the master fails with writes that its replica and its disk lack
 	emptied                   // the master restarts without its data before anyone replaces it
 
-	down   // the master is dead when the clients start
-	frozen // the master is frozen when the clients start
-	hung   // the master is frozen when the clients start, and is then replaced
-	quiet  // the clients start after the change, and none is blocked
-	extra  // TestFeatures causes the event only with -backends.all
+	down    // the master is dead when the clients start
+	frozen  // the master is frozen when the clients start
+	hung    // the master is frozen when the clients start, and is then replaced
+	quiet   // the clients start after the change, and none is blocked
+	crowded // TestFeatures has added a proxy with so many subscribers that they share connections
+	extra   // TestFeatures causes the event only with -backends.all
 
 	intact = steady | planned | moved | crashed // no data is lost
 )

@@ -31,8 +31,8 @@ var features = []row{
 	{name: "script-cache", across: planned, line: "scripts after a failover", play: scriptCache},
 
 	// rows_messages_test.go
-	{name: "subscribers", across: intact, play: func(c *cell) { subscribers(c, c.own) }},
-	{name: "shared-subscribers", across: intact, play: func(c *cell) { subscribers(c, c.shared) }},
+	{name: "subscribers", across: intact | lossy | emptied, play: func(c *cell) { subscribers(c, c.own) }},
+	{name: "shared-subscribers", across: crowded, play: func(c *cell) { subscribers(c, c.shared) }},
 	{name: "tracking", across: intact, play: trackedKey},
 	{name: "tracking-redirect", line: "CLIENT TRACKING with REDIRECT in RESP2", play: redirectedTracking},
 

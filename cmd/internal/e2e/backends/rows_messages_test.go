@@ -23,7 +23,7 @@ var subscriptions = []subscription{
 }
 
 // subscribers checks that every kind of subscription continues, and delivers each message once and in order.
-func subscribers(c *cell, p proxy) {
+func subscribers(c *cell, p *proxy) {
 	publisher := c.dial(p.addr)
 	var clients []*caller
 	deliver := func(i int, names ...string) {

@@ -11,9 +11,10 @@ import (
 	"testing"
 
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/sessions"
 )
 
-var allEvents = flag.Bool("backends.all", false, "cause every event, and repeat the rows without an event after each")
+var allEvents = flag.Bool("backends.all", false, "cause every event, each with shared subscribers, and repeat the rows without an event after each")
 
 // row is one feature. It holds on every back end, unless it has a line in the manual.
 type row struct {
@@ -41,13 +42,17 @@ func TestFeatures(t *testing.T) {
 
 func playColumn(t *testing.T, s setup, manual map[string]map[string]string) {
 	e := startEndpoint(t, s)
-	c := column{endpoint: e, manual: manual, own: e.addProxy(false), shared: e.addProxy(true)}
-	harness.MustDo(t, c.own.addr, "ACL", "SETUSER", "app", "on", ">secret", "~{*", "&*", "+@all")
-	harness.MustDo(t, c.own.addr, "CONFIG", "SET", "notify-keyspace-events", "K$x")
+	c := column{endpoint: e, manual: manual, own: e.addProxy(false)}
+	if s.kind == sessions.Group { // the other servers have them from plainSettings
+		prepareServer(t, c.own.addr, 0)
+	}
 	c.playAlone("at-rest")
 	for _, ev := range e.events() {
 		if ev.traits == 0 || ev.is(extra) && !*allEvents {
 			continue
+		}
+		if *allEvents || ev.is(down) { // a thousand subscribers make an event expensive
+			ev.traits |= crowded
 		}
 		c.playAcross(ev)
 		if *allEvents {
@@ -59,8 +64,8 @@ func playColumn(t *testing.T, s setup, manual map[string]map[string]string) {
 // column plays the rows against one back end.
 type column struct {
 	*endpoint
-	manual      map[string]map[string]string
-	own, shared proxy
+	manual map[string]map[string]string
+	own    *proxy
 }
 
 // playAlone plays the rows without an event, one after another.
@@ -78,6 +83,10 @@ func (c column) playAlone(name string) {
 func (c column) playAcross(ev event) {
 	s := &stage{event: ev, begun: make(chan struct{}), over: make(chan struct{})}
 	s.master, s.replica = c.shard()
+	if ev.is(crowded) {
+		s.shared = c.addProxy(true)
+		defer c.removeProxy()
+	}
 	var running sync.WaitGroup
 	defer running.Wait()
 	begin := sync.OnceFunc(func() { close(s.begun) })
@@ -103,7 +112,7 @@ func (c column) playAcross(ev event) {
 }
 
 func (c column) play(name string, r row, s *stage) {
-	cell := &cell{stage: s, own: c.own, shared: c.shared, id: nextID(), documented: c.manual[r.line][c.column]}
+	cell := &cell{stage: s, own: c.own, id: nextID(), documented: c.manual[r.line][c.column]}
 	defer func() {
 		if r.across != 0 && !cell.met { // the row has failed early, or -run has left it out
 			s.prepared.Done()
