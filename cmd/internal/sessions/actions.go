@@ -121,6 +121,10 @@ func (g *generator) setName() {
 }
 
 func (g *generator) muteReplies() {
+	if g.script.kind != Group && (g.event == KillMaster || g.blocked()) { // the write could end in an -UNKNOWN that nobody sees
+		g.data()
+		return
+	}
 	g.send(subject, "CLIENT REPLY", pick(g, "OFF", "SKIP")).frames = 0
 	g.send(subject, "INCR #own:n").frames = 0
 	g.send(subject, "CLIENT REPLY ON")
@@ -141,6 +145,9 @@ func (g *generator) invalidRequest() {
 	}
 	if g.user != "" && g.chance(50) {
 		requests = []string{"GET forbidden", "WATCH forbidden", "BLPOP forbidden 0"}
+		if g.script.kind == Cluster && g.watching { // a second slot is refused first
+			requests = slices.Delete(requests, 1, 2)
+		}
 	}
 	g.send(subject, pick(g, requests...))
 	g.cover("invalid request")

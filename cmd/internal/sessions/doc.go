@@ -14,7 +14,8 @@
 //     permit. A [Report] adds up failures, exceptions and coverage.
 //
 // To cover another command, add it to dataCommands, or to exchanges if Redis 7.0 lacks it, or add a row to actions.
-// To test another kind of endpoint, implement [Target].
+// To test another kind of endpoint, implement [Target]; package backends of the end-to-end tests has one for
+// every back end.
 // All keys and channels of a session have the same hash tag.
 //
 // # What it does not guarantee
