@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -40,7 +41,7 @@ type masterTerm struct {
 }
 
 func (u *upstream) termOf(uc *upstreamConn) masterTerm {
-	term := masterTerm{addr: uc.addr, runID: uc.hello.RunID}
+	term := masterTerm{addr: uc.addr, runID: cmp.Or(uc.hello.RunID, uc.process)}
 	if t := u.shard.topology; t != nil {
 		term.epoch = t.Epoch
 	}

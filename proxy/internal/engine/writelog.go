@@ -91,6 +91,7 @@ func (r *replicaWait) restore(s reload.WriteTerms) {
 		} else if n.process != process {
 			w.lost = true
 		}
+		w.lost = w.lost || l.cluster == nil && sh.master != nil && sh.master.addr != addr
 	}
 	if l.cluster == nil && sh.term != 0 {
 		w.add(sh)
