@@ -57,8 +57,11 @@ func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag boo
 }
 
 var (
-	// derived lists the directives that follow from this machine's address, or that only the supervisor needs.
-	derived = []string{"supervised", "announce-ip", "announce-port", "replica-announce-ip", "replica-announce-port"}
+	// derived lists the directives that follow from the list of machines, or that only the supervisor needs.
+	derived = []string{
+		"supervised", "join", "cluster", "monitor.name", "raft.id", "raft.advertise", "raft.members", "raft.single",
+		"announce-ip", "announce-port", "replica-announce-ip", "replica-announce-port",
+	}
 	// exclusive lists the directives that name something which two processes cannot share.
 	exclusive = []string{"unixsocket", "pidfile", "aclfile"}
 )

@@ -56,14 +56,12 @@ func NextFlag(args []string) (key, value string, rest []string, err error) {
 type Target struct {
 	*conf.Directive
 	Kind   conf.Part
-	Shared bool // the user's key names no component
+	Key    string // the name or alias that the user has written, without the component
+	Shared bool   // the user's key names no component
 }
 
 // derived lists the directives that follow from the plan of the group, or that would break supervision.
-var derived = []string{
-	"dir", "daemonize", "managed", "replicaof", "join", "sentinels", "group", "master", "replicas", "cluster",
-	"monitor.name", "monitor.master", "monitor.replicas", "raft.id", "raft.advertise", "raft.members", "raft.single",
-}
+var derived = []string{"dir", "daemonize", "managed", "replicaof", "sentinels", "group", "master", "replicas", "monitor.master", "monitor.replicas"}
 
 // Errors for keys that the user may not set.
 var (
@@ -77,7 +75,7 @@ var (
 func Route(key string, allow func(Target) error) (targets []Target, _ error) {
 	kinds, key := kindsOf(key)
 	for _, kind := range kinds {
-		t := Target{cmp.Or(conf.Lookup(kind, key), conf.Lookup(kind, MonitorPrefix+key)), kind, len(kinds) > 1}
+		t := Target{cmp.Or(conf.Lookup(kind, key), conf.Lookup(kind, MonitorPrefix+key)), kind, key, len(kinds) > 1}
 		if t.Directive == nil {
 			continue
 		}

@@ -19,7 +19,7 @@ func TestRoute(t *testing.T) {
 		"node.admin":      "node admin",
 		"slave-priority":  "node replica-priority",
 		"slaveof":         ErrDerived.Error(),
-		"sentinel.name":   ErrDerived.Error(),
+		"sentinel.master": ErrDerived.Error(),
 		"proxy.maxmemory": ErrUnknown.Error(),
 		"quorun":          "unknown key; did you mean quorum?",
 	} {

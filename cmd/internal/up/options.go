@@ -103,14 +103,15 @@ func store(target any, value string) (err error) {
 
 // reserved lists directives that the user cannot pass because `holdfast up` sets them, in addition to those
 // that supervise.Route refuses. Each maps to the flag to use instead, or to "" if there is none.
+// Their aliases, such as raft-listen, are not listed, because released command lines may contain them.
 var reserved = map[string]string{
 	"port": "--node-port, --sentinel-port or --proxy-port", "bind": "", "dir": "--dir", "admin": "--admin-port",
-	"logfile": "", "pidfile": "", "sentinels": "--sentinel-port",
+	"logfile": "", "pidfile": "", "sentinels": "--sentinel-port", "raft.id": "",
 	"raft.listen": "--raft-port", "raft.advertise": "--raft-port", "raft.members": "--raft-port", "raft.single": "--sentinels",
 }
 
 func checkAllowed(t supervise.Target) error {
-	instead, ok := reserved[t.Name]
+	instead, ok := reserved[t.Key]
 	switch {
 	case !ok:
 		return nil

@@ -54,8 +54,7 @@ func TestParseRefuses(t *testing.T) {
 		"--port 7000":                "use --node-port, --sentinel-port or --proxy-port",
 		"--node.managed no":          "sets this directive itself",
 		"--slaveof x":                "sets this directive itself",
-		"--cluster h:1":              "sets this directive itself",
-		"--join h:1":                 "sets this directive itself",
+		"--raft.id s1":               "sets this directive itself",
 		"--raft.members s1=h:1":      "use --raft-port",
 	} {
 		if _, err := Parse(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
@@ -69,6 +68,8 @@ func TestPlanIsWhatThePartsAccept(t *testing.T) {
 	for _, args := range []string{
 		"",
 		"--nodes 1 --sentinels 1 --proxies 2",
+		"--sentinels 1 --raft-single yes --raft-id s1 --raft-listen 127.0.0.1:27379 --raft-advertise 127.0.0.1:27379 --raft-members s1=127.0.0.1:27379",
+		"--join 127.0.0.1:26379 --name mymaster --cluster=",
 		"--monitor.quorum 3 --node.log-format logfmt --primaryauth x",
 		"--nodes 5 --sentinels 5 --write-acks 2 --down-after-milliseconds 1000 --hold-timeout 20s --maxmemory 100mb",
 	} {
