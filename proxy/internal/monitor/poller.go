@@ -87,6 +87,7 @@ func (o *poller) run(ctx context.Context) {
 	ticker := pace.NewTimer(o.fastPeriod)
 	defer ticker.Stop()
 	t, changed := o.shard.Next()
+	o.beginRound(ctx, t) // Follow may have set the first topology already, and reads may be waiting for the result
 	for {
 		select {
 		case <-ticker.C:
