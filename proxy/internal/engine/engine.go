@@ -109,7 +109,7 @@ func (eng *Engine) loopOf(conn *netio.Conn) *loop {
 		eng.mu.Lock()
 		eng.loops = append(eng.loops, l)
 		eng.mu.Unlock()
-		l.install(eng.source.Current()) // the topology may have changed before l was added to p.loops
+		l.install(eng.source.Current()) // the topology may have changed before l was added to eng.loops
 	}
 	return l
 }

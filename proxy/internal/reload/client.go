@@ -34,8 +34,8 @@ type Names = [3][][]byte
 
 // WriteTerms tells WAIT which masters got a client's writes. In a cluster, Slots names the shards.
 type WriteTerms struct {
-	// Behind Redis Sentinel, these fields hold values of shard.sharedTerm, or 0 if there is no such write.
-	// With any back end, lostTerm stands for a write that may be lost.
+	// Behind Redis Sentinel, these fields hold values of topology.Topology.RedisTerm, or 0 if there is no such
+	// write. With any back end, math.MaxUint32 stands for a write that may be lost.
 	Oldest uint32 // the term of the oldest write that no WAIT has reported on
 	Latest uint32
 
