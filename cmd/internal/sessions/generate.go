@@ -76,7 +76,7 @@ func (g *generator) mixedSession(events []Event) {
 				g.refusedRequest()
 				return
 			}
-			if e == NoMaster && g.free() && g.chance(20) && g.script.kind != Cluster { // the table of back ends has this exception
+			if e == NoMaster && g.free() && g.chance(20) {
 				g.blockWithoutMaster()
 			}
 			for range 3 {

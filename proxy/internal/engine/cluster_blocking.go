@@ -30,14 +30,17 @@ func blockInCluster(c *client, slot int, cmd *command.Command, args [][]byte, fr
 
 var xrevrangeCommand = command.Named("xrevrange")
 
-// lookUpStreamsInSlot asks for the IDs that $ stands for in an XREAD. It does not use the lookupGate,
-// which would delay the writes to all shards for the sake of one.
+// lookUpStreamsInSlot asks for the IDs that $ stands for in an XREAD. While the slot's shard does not serve,
+// its lookupGate keeps later writes behind the queries.
 func lookUpStreamsInSlot(c *client, slot int, ends []streamEnd) {
 	if !c.router.admits(slot) {
 		return
 	}
 	c.lookup = &streamLookup{client: c, began: c.loop.engine.clock.now(), ends: ends, waiting: len(ends)}
 	c.suspend()
+	if u := c.upstreams.to(c.loop.cluster.ownerOrAny(slot)).master; u.isDown() || u.shard.unreachable {
+		u.shard.lookups.add(c.lookup)
+	}
 	for i := range ends {
 		end := &ends[i]
 		end.lookup = c.lookup

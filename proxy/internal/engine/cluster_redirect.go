@@ -57,6 +57,9 @@ func (d *redirector) examine(uc *upstreamConn, e *entry, request, reply []byte) 
 		}
 		uc.shard.loop.stats.Redirects[to.Kind]++
 		d.router.view.noteRedirect(slot)
+		if lookup := d.router.client.lookup; lookup != nil && to.Kind == cluster.Retry {
+			uc.shard.lookups.add(lookup)
+		}
 		q = d.setAside(e, request)
 		q.noteRefusal(uc, to, reply)
 		if d.refusedBy != uc.upstream {
@@ -225,7 +228,7 @@ func (d *redirector) nextUpstream(q *refusedRequest) (u *upstream, whyNot string
 	if d.router.ring.at(q.entry.ticket).untracked {
 		set = set.untracked()
 	}
-	if u = set.to(sh).master; u.isDown() {
+	if u = bypassGate(d.router.client, set.to(sh).master); u.isDown() {
 		if u.loginError != nil && int32(u.loginRefusedAt-q.since) > 0 {
 			q.loginError = u.loginError
 		}

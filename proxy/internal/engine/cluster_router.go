@@ -125,7 +125,7 @@ func (r *router) masterFor(q *routedRequest) *upstream {
 			return nil
 		}
 	}
-	return r.client.upstreams.to(sh).master
+	return bypassGate(r.client, r.client.upstreams.to(sh).master)
 }
 
 // sendThrough gives a request of class k a place in the ring and queues it in u. If u is nil, the request

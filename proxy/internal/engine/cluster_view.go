@@ -74,7 +74,7 @@ func (v *clusterView) ownerOfHighestSlot() *shard {
 // addShard adds a shard without a topology. All shards share one freshness table: for plain Redis it
 // records only when keys were written, which stays true when they move to another shard.
 func (l *loop) addShard() {
-	sh := &shard{loop: l, index: len(l.shards), fresh: l.shards[0].fresh}
+	sh := &shard{loop: l, index: len(l.shards), fresh: l.shards[0].fresh, lookups: l.engine.lookupGateOf(len(l.shards))}
 	l.shards = append(l.shards, sh)
 	for _, s := range l.upstreamSets {
 		s.addPool(sh)

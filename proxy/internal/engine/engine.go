@@ -67,8 +67,8 @@ type Engine struct {
 	lastActivity lastActivity
 
 	masterOnly     masterOnly
-	newSubscribers atomic.Int32 // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
-	lookups        lookupGate
+	newSubscribers atomic.Int32  // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
+	lookupGates    sync.Map      // *lookupGate by shard index
 	scripts        scripts.Table // the scripts that clients have sent to a plain Redis
 	userChanges    atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy
 	doubted        atomic.Uint32 // clock time of the last sign that the master may reject commands (an OOM error or a configuration change); 0 if none

@@ -42,8 +42,9 @@ var NewProcess func(*conf.ProxyConfig, *slog.Logger) (Process, error)
 type Proxy struct {
 	Process
 	*Engine
-	watch  *topology.Watch
-	report *report.Report
+	watch   *topology.Watch
+	report  *report.Report
+	lookups *lookupGate // of the first shard
 
 	shutDown context.CancelFunc // as a signal does
 	ended    chan error         // receives the result of Run
@@ -88,6 +89,7 @@ func startProxyWithLog(t testing.TB, out io.Writer, addr string, previous *unixm
 		t.Fatal(err)
 	}
 	p := &Proxy{Process: process, Engine: fieldOf[Engine](process, "engine"), watch: fieldOf[topology.Watch](process, "watch"), report: fieldOf[report.Report](process, "report")}
+	p.lookups = p.lookupGateOf(0)
 	if previous != nil {
 		p.TakeOver(previous)
 	}

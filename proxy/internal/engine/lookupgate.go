@@ -18,7 +18,7 @@ import (
 // a write is sent only if it is queued ahead of the oldest waiting lookup. After lookupWait all writes
 // are sent, and each XREAD that they overtake fails with an error.
 //
-// All event loops share the lookupGate. While it delays no writes, they only read its atomic flag and
+// Each shard has a lookupGate, which all event loops share. While it delays no writes, they only read its atomic flag and
 // take no lock.
 type lookupGate struct {
 	closed atomic.Bool // true while the held slice is not empty, so that writes may have to wait
@@ -37,14 +37,20 @@ const lookupWait = 5 * time.Second
 var errLookupOvertaken = appendError("UNBLOCKED force unblock from blocking operation, later writes reached the new master " +
 	"before the proxy could ask for the ID that $ stood for: read from an ID")
 
+// lookupGateOf returns the gate of the shard with the given index.
+func (eng *Engine) lookupGateOf(shard int) *lookupGate {
+	gate, _ := eng.lookupGates.LoadOrStore(shard, new(lookupGate))
+	return gate.(*lookupGate)
+}
+
 // add makes later writes wait for q, a query for the stream IDs that $ stands for in an XREAD, until q
 // is removed from the gate.
 func (g *lookupGate) add(q *streamLookup) {
 	q.sent.Store(false)
-	if q.gated {
+	if q.gate != nil {
 		return
 	}
-	q.gated = true
+	q.gate = g
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := len(g.held)
@@ -60,9 +66,9 @@ func (g *lookupGate) add(q *streamLookup) {
 func (g *lookupGate) addQueued(u *upstream) {
 	g.stopTiming(u)
 	u.queue.each(func(e *entry, _ []byte, _ bool) {
-		if q := e.lookup(); q != nil && e.client != nil {
-			g.add(q)
-		} else if c := e.client; c != nil && c.stalled && c.awaitsAnswer {
+		if c := e.client; c != nil && c.lookup != nil && (e.routed || e.lookup() != nil) { // a client with a lookup has no other routed request
+			g.add(c.lookup)
+		} else if c != nil && c.stalled && c.awaitsAnswer {
 			u.loop.wake(c) // so that client.Data checks its input for a waiting XREAD (reserveLookup)
 		}
 	})
@@ -84,7 +90,7 @@ func (g *lookupGate) stopTiming(u *upstream) {
 }
 
 func (g *lookupGate) remove(q *streamLookup) {
-	q.gated = false
+	q.gate = nil
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch i := slices.Index(g.held, q); {
@@ -183,15 +189,15 @@ const maxSetupRequests = 16
 // SELECT that is waiting for a master. The query that resolves $ to a stream ID cannot be queued until
 // the user and the database are known.
 func reserveLookup(c *client, input []byte) {
-	switch eng := c.loop.engine; {
+	switch {
 	case c.reserved != nil:
 		if !c.stalled || !leadsToLookup(input) { // the XREAD has been rejected, so writes no longer need to wait for it
 			c.reserved.release()
 			c.reserved = nil
 		}
 	case c.awaitsAnswer && c.lookup == nil && c.current != nil && c.current.isDown() && leadsToLookup(input):
-		c.reserved = &streamLookup{client: c, began: eng.clock.now()}
-		eng.lookups.add(c.reserved)
+		c.reserved = &streamLookup{client: c, began: c.loop.engine.clock.now()}
+		c.current.shard.lookups.add(c.reserved)
 	}
 }
 
@@ -217,8 +223,8 @@ func leadsToLookup(input []byte) bool {
 // held back until the $ in this client's XREAD has been resolved, it returns a separate upstream,
 // because the query would be stuck behind those writes in u.
 func bypassGate(c *client, u *upstream) *upstream {
-	closesGate := c.reserved != nil || c.lookup != nil && c.lookup.gated
-	if !closesGate || c.current != nil || u != u.pool.master {
+	closesGate := c.reserved != nil || c.lookup != nil && c.lookup.gate != nil
+	if !closesGate || c.current != nil && !c.router.isBusy() || u != u.pool.master || u.set.key.tracker != nil {
 		return u
 	}
 	key := u.set.key

@@ -56,7 +56,7 @@ func newLoop(eng *Engine, io *netio.Loop) *loop {
 	l.hubs = hubs{}
 	l.learner = learner{l, catalog.Catalog{}}
 	l.memory.loop, l.memory.receiving = l, make(map[*upstreamConn]struct{})
-	l.shards = []*shard{{loop: l, fresh: eng.fresh}}
+	l.shards = []*shard{{loop: l, fresh: eng.fresh, lookups: eng.lookupGateOf(0)}}
 	l.fence.loop, l.fence.shard = l, l.anyShard()
 	eng.clock.beginTurn(time.Now())
 	io.OnTurnBegin = eng.clock.beginTurn

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
@@ -163,7 +164,7 @@ func TestOutageDoesNotCountAsWaitingForALookup(t *testing.T) {
 	g := startOutageGroup(t, "--hold-timeout", "1m")
 	writer := connect(t, g.addr)
 	writer.want("OK", "SET", "k", "1")
-	gate, lookup := &g.p.lookups, &streamLookup{client: new(client)}
+	gate, lookup := g.p.lookups, &streamLookup{client: new(client)}
 	timed := func() bool {
 		gate.mu.Lock()
 		defer gate.mu.Unlock()
@@ -219,5 +220,32 @@ func TestRemainingTimeoutOfEveryBlockingCommand(t *testing.T) {
 		if route.ClassOf(cmd) == route.Block && !covered[cmd] {
 			t.Errorf("%s blocks and has no row", cmd.Name)
 		}
+	}
+}
+
+// In a cluster, only the writes to the XREAD's shard wait for it.
+func TestHeldXReadPrecedesLaterWritesInACluster(t *testing.T) {
+	t.Parallel()
+	r := newRouting(t, clustertest.Start(t, 2, 0), "--hold-timeout", "1m")
+	tag, elsewhere, gate := r.tag(t, r.a), r.tag(t, r.b), r.proxy.lookupGateOf(r.proxy.source.Layout().ShardAt(r.a.Addr))
+	slot := itoa(r.Slot(tag))
+	for name, outage := range map[string]struct{ begin, end func() }{
+		"no-connection": {r.a.Kill, r.a.Restart},
+		"refusals":      {func() { r.a.Do("CLUSTER", "DELSLOTS", slot) }, func() { r.a.Do("CLUSTER", "ADDSLOTS", slot) }},
+	} {
+		reader, writer, other := connect(t, r.addr), connect(t, r.addr), connect(t, r.addr)
+		reader.want("OK", "SET", tag, "v")
+		outage.begin()
+		sendTagged(reader, tag+name, "XREAD BLOCK 30000 STREAMS # $")
+		testkit.Eventually(t, "the XREAD is held", gate.closed.Load)
+		sendTagged(writer, tag+name, "XADD # 1 f v")
+		r.await(t, "the XADD is held", 2, func(r *router) int { return r.ring.len() })
+		other.want("OK", "SET", elsewhere, "v")
+		outage.end()
+		wantInOrder(writer, "1-0")
+		if got := reader.receive(); got != "[["+tag+name+" [[1-0 [f v]]]]]" && !strings.HasPrefix(got, "-UNBLOCKED ") { // the error follows an outage of more than lookupWait
+			t.Errorf("%s: XREAD answered %s", name, got)
+		}
+		r.Settle()
 	}
 }

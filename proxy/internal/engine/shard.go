@@ -11,9 +11,10 @@ import (
 
 // shard is one loop's view of a master and its replicas. A sentinel group is a single shard.
 type shard struct {
-	loop  *loop
-	index int              // this shard's index in loop.shards and upstreamSet.pools
-	fresh *freshness.Table // how far a replica must have replicated to serve each key; shared by all event loops
+	loop    *loop
+	index   int              // this shard's index in loop.shards and upstreamSet.pools
+	fresh   *freshness.Table // how far a replica must have replicated to serve each key; shared by all event loops
+	lookups *lookupGate      // shared by all event loops
 
 	topology       *topology.Topology // the latest known master and replicas; nil until they are known
 	master         *node              // the topology's master; nil without a topology

@@ -24,7 +24,7 @@ type streamLookup struct {
 	ends      []streamEnd // one query for each stream that the XREAD reads from the ID $
 	asOwnUser bool        // the failed queries have been retried as the proxy's own user
 	waiting   int         // number of unanswered queries
-	gated     bool        // true if the proxy holds back later writes for these stream ID queries (see lookupGate)
+	gate      *lookupGate // holds back later writes for these queries; usually nil
 
 	sent      atomic.Bool // the queries for the stream IDs have been cleared for sending, ahead of the writes that wait for them
 	overtaken atomic.Bool // later writes stopped waiting and were sent before the queries, so the XREAD has to fail
@@ -90,7 +90,7 @@ func lookUpStreams(c *client, pool *upstreamPool, cmd *command.Command, args [][
 	c.lookup.ends = ends
 	c.lookup.ask(u)
 	if u.isDown() {
-		c.loop.engine.lookups.add(c.lookup)
+		u.shard.lookups.add(c.lookup)
 	}
 	return false
 }
@@ -151,8 +151,8 @@ func (q *streamLookup) request(args [][]byte) []byte {
 // release lets the writes proceed that were held back while q looked up the last stream IDs for an
 // XREAD. q may be nil.
 func (q *streamLookup) release() {
-	if q != nil && q.gated {
-		q.client.loop.engine.lookups.remove(q)
+	if q != nil && q.gate != nil {
+		q.gate.remove(q)
 	}
 }
 

@@ -147,7 +147,7 @@ func (u *upstream) send() {
 	}
 	uc := u.conn
 	uc.term = u.shard.term
-	most := min(uc.room(), u.sendable(), u.loop.engine.lookups.admits(u))
+	most := min(uc.room(), u.sendable(), u.shard.lookups.admits(u))
 	if most > 0 && u.queue.inFlight() == 0 { // all earlier requests are answered, so the replication position uc.position includes their writes
 		uc.unchangedAt = uc.position
 	}
@@ -206,7 +206,7 @@ func (u *upstream) disconnect(why string, refused bool) {
 	u.downReason = why
 	u.set.key.tracker.lost(u, uc)
 	u.requeue(uc, refused)
-	u.loop.engine.lookups.addQueued(u)
+	u.shard.lookups.addQueued(u)
 	if u.owner != nil {
 		u.owner.tx.loseWatch()
 	}
@@ -245,7 +245,7 @@ func (u *upstream) followMaster() {
 	uc := u.conn
 	if u.addr() != u.triedAddr {
 		u.forgetAttempts()
-		u.loop.engine.lookups.addQueued(u)
+		u.shard.lookups.addQueued(u)
 	}
 	switch {
 	case uc == nil || u.shard.isMaster(uc):
@@ -362,7 +362,7 @@ func (u *upstream) connectLater(why string) {
 		u.moveToMaster()
 		return
 	}
-	u.loop.engine.lookups.addQueued(u)
+	u.shard.lookups.addQueued(u)
 	if v := u.loop.cluster; v != nil {
 		v.noteUnreachable(u.shard)
 	}

@@ -158,9 +158,8 @@ func readManual(t *testing.T) map[string]map[string]string {
 
 // linesWithoutRow are the lines of the manual's table that TestFeatures cannot observe.
 var linesWithoutRow = []string{
-	"a master that is cut off from the other nodes",           // needs a partition: see package chaos
-	"the requests of a pipeline take effect",                  // an order that is not promised cannot be observed on demand
-	"`XREAD BLOCK … $` that is sent while there is no master", // a race; TestSessions checks the back ends that prevent it
+	"a master that is cut off from the other nodes", // needs a partition: see package chaos
+	"the requests of a pipeline take effect",        // an order that is not promised cannot be observed on demand
 	"size of the data",
 }
 
