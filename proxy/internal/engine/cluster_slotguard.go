@@ -80,7 +80,8 @@ func (t *transaction) probeMsetex(u *upstream, key string) bool {
 				c.access.queryUnanswered = true
 				return
 			}
-			u.conn.checksMsetex = finding{known: true, yes: bytes.HasPrefix(reply, []byte("-CROSSSLOT "))}
+			lacksIt := bytes.HasPrefix(reply, []byte("-ERR unknown command ")) // a guard would only hide this error
+			u.conn.checksMsetex = finding{known: true, yes: lacksIt || bytes.HasPrefix(reply, []byte("-CROSSSLOT "))}
 		}, "MSETEX", "2", key, "", otherKey, "", "?")
 	}
 	return true

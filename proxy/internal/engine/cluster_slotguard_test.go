@@ -43,6 +43,18 @@ func TestTransactionsWithMessagesFollowTheirKeys(t *testing.T) {
 	c.want("OK", "MSETEX", "1", "{1}k", "1", "v")
 }
 
+func TestUnknownMsetexIsReportedToRestrictedUsers(t *testing.T) {
+	t.Parallel()
+	nodes := clustertest.Start(t, 1, 0)
+	nodes.Each("ACL", "SETUSER", "writer", "on", "nopass", "~*", "+@write")
+	_, addr := startProxy(t, "--cluster", nodes.Seeds())
+	c, node := connect(t, addr), connect(t, nodes.Nodes[0].Addr)
+	c.want("OK", "AUTH", "writer", "any")
+	if want := node.do("MSETEX", "1", "k", "v"); strings.HasPrefix(want, "-ERR unknown command") {
+		c.want(want, "MSETEX", "1", "k", "v")
+	}
+}
+
 func TestNewerServersRedirectGuardedRequests(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
