@@ -23,25 +23,27 @@ func TestNewShardGetsTheFunctions(t *testing.T) {
 	t.Parallel()
 	r := newRouting(t, clustertest.Start(t, 2, 0))
 	c, tag := connect(t, r.addr), r.tag(t, r.a)
-	for _, name := range []string{"kept", "replaced", "deleted"} {
+	for _, name := range []string{"kept", "replaced", "deleted", "early"} {
 		c.want(name, "FUNCTION", "LOAD", library(name, "return 1"))
 	}
-	c.want("OK", "FUNCTION", "DELETE", "deleted")
+	c.want("OK", "FUNCTION", "DELETE", "early")
 	joined := r.AddMaster()
 	awaitLibraries := func(n int) {
 		t.Helper()
 		testkit.Eventually(t, "the new master has the libraries", func() bool { return len(joined.Do("FUNCTION", "LIST").Elems) == n })
 	}
-	awaitLibraries(2)
+	awaitLibraries(3)
 
 	// The master misses two changes, as if they came through a proxy that does not know it yet.
-	joined.Do("FUNCTION", "LOAD", library("deleted", "return 1"))
+	r.a.Do("FUNCTION", "DELETE", "deleted")
+	r.b.Do("FUNCTION", "DELETE", "deleted")
+	joined.Do("FUNCTION", "LOAD", library("own", "return 3")) // the only copy, which must stay
 	r.a.Do("FUNCTION", "LOAD", "REPLACE", library("replaced", "return 2"))
 	r.b.Do("FUNCTION", "LOAD", "REPLACE", library("replaced", "return 2"))
 	r.BeginMove(r.Slot(tag), joined).Finish()
-	awaitLibraries(2)
 	awaitReplyOf(t, joined, "2", "FCALL", "replaced", "0")
-	c.wantPipeline(tag, "FCALL kept 1 # => 1", "FCALL_RO replaced 1 # => 2", "FCALL deleted 1 # => -ERR Function not found",
+	awaitLibraries(3)
+	c.wantPipeline(tag, "FCALL own 1 # => 3", "FCALL kept 1 # => 1", "FCALL_RO replaced 1 # => 2", "FCALL deleted 1 # => -ERR Function not found",
 		"MULTI => OK", "FCALL kept 1 # => QUEUED", "EXEC => [1]")
 
 	// A proxy that starts later finds a master without libraries.

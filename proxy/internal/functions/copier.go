@@ -2,12 +2,12 @@
 // only within a shard.
 //
 //  1. The masters that own slots are the only source. The proxy keeps no copy, which could be out of date.
-//  2. A new master is made to match them when it appears, and again when it gets its first slot. It also loses
-//     the libraries that they lack.
+//  2. A new master is made to match them when it appears, and again when it gets its first slot. It loses a
+//     library only if the proxy has seen them with it before. Any other may be a user's only copy.
 //  3. A master may have joined while no proxy ran. So at the start, one without any library counts as new.
 //  4. The copy is repeated until it changes nothing, because a client may have changed a library meanwhile.
 //  5. The event loops learn of the master after the first copy, or after copyPatience. Until then they retry
-//     the requests that are redirected to it.
+//     the requests that are redirected to it. A layout that also brings a failover does not wait.
 package functions
 
 import (
@@ -31,6 +31,7 @@ type Copier struct {
 	Log   *slog.Logger
 
 	last *cluster.Layout
+	seen sync.Map // the names of the libraries that masters with slots have had; shared by the copies
 }
 
 const (
@@ -43,6 +44,7 @@ const (
 // Prepare must be called with each layout before the event loops get it.
 func (f *Copier) Prepare(ctx context.Context, layout *cluster.Layout) {
 	job := functionCopy{Copier: f, links: map[string]*nodeconn.Conn{}, atStart: f.last == nil}
+	urgent := job.atStart
 	for _, i := range layout.Masters() {
 		active := slices.Contains(layout.Active(), i)
 		wasKnown := !job.atStart && slices.Contains(f.last.Masters(), i)
@@ -50,10 +52,9 @@ func (f *Copier) Prepare(ctx context.Context, layout *cluster.Layout) {
 		switch {
 		case active && (wasActive || job.atStart):
 			job.models = append(job.models, i)
-		case active && !wasKnown:
-			job.targets = append(job.targets, copyTarget{shard: i})
+			urgent = urgent || layout.Shards[i].Master != f.last.Shards[i].Master
 		case active || !wasKnown:
-			job.targets = append(job.targets, copyTarget{shard: i, hadNoSlots: true})
+			job.targets = append(job.targets, i)
 		}
 	}
 	f.last = layout
@@ -62,7 +63,7 @@ func (f *Copier) Prepare(ctx context.Context, layout *cluster.Layout) {
 	}
 	copied, done := context.WithTimeout(ctx, copyPatience)
 	f.Tasks.Go(func(context.Context) { job.run(ctx, done) })
-	if !job.atStart {
+	if !urgent {
 		<-copied.Done()
 	}
 }
@@ -72,13 +73,8 @@ type functionCopy struct {
 	*Copier
 	links   map[string]*nodeconn.Conn // by address
 	models  []int                     // shard indexes
-	targets []copyTarget
-	atStart bool // rule 3 has yet to be applied
-}
-
-type copyTarget struct {
-	shard      int
-	hadNoSlots bool // otherwise it may have the cluster's only libraries, which must not be deleted
+	targets []int                     // shard indexes
+	atStart bool                      // rule 3 has yet to be applied
 }
 
 // run copies until rule 4 is met. It calls copied after each attempt.
@@ -133,6 +129,9 @@ func (j *functionCopy) attempt(ctx context.Context) (changed bool, err error) {
 		if libraries[i] != nil {
 			models = append(models, libraries[i])
 		}
+		for name := range libraries[i] {
+			j.seen.Store(name, nil)
+		}
 	}
 	if models == nil {
 		return false, errors.Join(append(errs, errors.New("no master with slots has listed its functions"))...)
@@ -142,17 +141,17 @@ func (j *functionCopy) attempt(ctx context.Context) (changed bool, err error) {
 		j.models = slices.DeleteFunc(j.models, func(i int) bool {
 			isNew := libraries[i] != nil && len(libraries[i]) == 0
 			if isNew {
-				j.targets = append(j.targets, copyTarget{shard: i, hadNoSlots: true})
+				j.targets = append(j.targets, i)
 			}
 			return isNew
 		})
 	}
 	j.atStart = false
 	for _, t := range j.targets {
-		if err = errors.Join(err, errs[t.shard]); libraries[t.shard] == nil || !hasAny && !t.hadNoSlots {
+		if err = errors.Join(err, errs[t]); libraries[t] == nil {
 			continue
 		}
-		link, commands := linkTo(t.shard), libraries[t.shard].CommandsToMatch(models)
+		link, commands := linkTo(t), libraries[t].CommandsToMatch(models, j.hasSeen)
 		for _, args := range commands {
 			_, failure := link.Do(ctx, args...)
 			err = errors.Join(err, failure)
@@ -163,6 +162,11 @@ func (j *functionCopy) attempt(ctx context.Context) (changed bool, err error) {
 		}
 	}
 	return changed, err
+}
+
+func (f *Copier) hasSeen(library string) bool {
+	_, seen := f.seen.Load(library)
+	return seen
 }
 
 // listLibraries returns the libraries of the node with the given ID. Another server may have taken its address.

@@ -32,8 +32,9 @@ func ParseLibraries(reply resp.Value) Libraries {
 
 // CommandsToMatch returns the commands that give a server with the libraries l those of the models. It leaves a
 // library alone if the models disagree on it, because a change is then under way. A model without any library
-// counts only if all are empty, since it may have lost them in a restart.
-func (l Libraries) CommandsToMatch(models []Libraries) (commands [][]string) {
+// counts only if all are empty, since it may have lost them in a restart. A library that the models lack is
+// deleted only if they once had it, since l may be its only copy.
+func (l Libraries) CommandsToMatch(models []Libraries, onceHad func(name string) bool) (commands [][]string) {
 	if len(models) == 0 {
 		return nil
 	}
@@ -42,7 +43,7 @@ func (l Libraries) CommandsToMatch(models []Libraries) (commands [][]string) {
 		return !slices.ContainsFunc(models, func(m Libraries) bool { return m[name].Code != code })
 	}
 	for _, name := range slices.Sorted(maps.Keys(l)) { // first, because another library may need the names of its functions
-		if agreeOn(name, "") {
+		if agreeOn(name, "") && onceHad(name) {
 			commands = append(commands, []string{"FUNCTION", "DELETE", name})
 		}
 	}

@@ -20,6 +20,8 @@ func TestCommandsToMatch(t *testing.T) {
 		{"", "a1 b1|a1 b1", "[[FUNCTION LOAD REPLACE a1] [FUNCTION LOAD REPLACE b1]]"},
 		{"a1 b1 c1", "a1 b2|a1 b2", "[[FUNCTION DELETE c] [FUNCTION LOAD REPLACE b2]]"},
 		{"a1", "|", "[[FUNCTION DELETE a]]"},
+		{"z1", "|", "[]"}, // the models have never had z
+		{"z1", "a1", "[[FUNCTION LOAD REPLACE a1]]"},
 		{"", "|a1", "[[FUNCTION LOAD REPLACE a1]]"},
 		{"a1", "a1 b1|a1", "[]"},    // b is being deleted
 		{"a1 b1", "a1|a1 b1", "[]"}, // b is being loaded
@@ -29,7 +31,7 @@ func TestCommandsToMatch(t *testing.T) {
 		for m := range strings.SplitSeq(test.models, "|") {
 			models = append(models, libraries(m))
 		}
-		if got := fmt.Sprint(libraries(test.target).CommandsToMatch(models)); got != test.want {
+		if got := fmt.Sprint(libraries(test.target).CommandsToMatch(models, func(name string) bool { return name != "z" })); got != test.want {
 			t.Errorf("%q to match %q: got %s, want %s", test.target, test.models, got, test.want)
 		}
 	}
