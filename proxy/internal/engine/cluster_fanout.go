@@ -168,8 +168,8 @@ func (f *fanout) mastersAnswered(replies []cluster.Reply) []byte {
 func (f *fanout) observe(reply []byte) []byte {
 	cmd := f.request.Cmd
 	if f.plan.Changes && cmd.Parent != nil && cmd.Parent.Name == "function" {
-		f.client.loop.cluster.order.forgetFunctions() // at once, for the requests that are pipelined behind this one
-		f.client.loop.engine.eachLoop(func(l *loop) { l.cluster.order.forgetFunctions() })
+		f.client.loop.cluster.order.publishers.forgetFunctions() // at once, for the requests that are pipelined behind this one
+		f.client.loop.engine.eachLoop(func(l *loop) { l.cluster.order.publishers.forgetFunctions() })
 	}
 	if x := f.client.loop.engine.noticeFor(cmd, specOf(cmd).class, f.frame); x != nil && cmd != infoCommand {
 		if corrected, replace := x.onReply(reply); replace {

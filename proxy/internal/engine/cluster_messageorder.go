@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"slices"
 	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio"
-	"holdfast/backend/resp"
 	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/nodeconn"
-	"holdfast/proxy/internal/scripts"
 )
 
 // messageOrder keeps the messages of transactions and scripts in order. Each loop has one.
@@ -28,22 +25,13 @@ import (
 type messageOrder struct {
 	view       *clusterView
 	paths      map[[2]string]*busPath // by the addresses of a master and of the home shard's master
-	publishers scripts.Publishers
-
-	// The times, on the proxy's clock, when the functions were last asked for and when they were last listed;
-	// 0 if not since they changed.
-	askedAt, listedAt uint32
-	listDenied        bool // the latest FUNCTION LIST got an error
+	publishers publishers
 }
 
 const (
 	markTimeout = time.Second
 	markPause   = 3 * time.Second // see rule 4
 	pathIdle    = 5 * time.Second // how long an unused busPath keeps its connections
-
-	// relistAfter is how often the functions are listed while clients call them, since another proxy may
-	// replace them. A list is trusted for twice as long.
-	relistAfter = time.Second
 )
 
 func init() { handleInCluster(forwardScript, "eval", "evalsha", "fcall") } // their read-only forms cannot publish
@@ -51,7 +39,7 @@ func init() { handleInCluster(forwardScript, "eval", "evalsha", "fcall") } // th
 // forwardScript is the clusterHandler of the commands that run a script or function.
 func forwardScript(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
 	r, order := c.router, &c.router.view.order
-	if !order.mayPublish(cmd, args) {
+	if !order.publishers.include(r.view, cmd, args) {
 		return r.forward(cmd, args, frame)
 	}
 	switch {
@@ -68,42 +56,6 @@ func forwardScript(c *client, cmd *command.Command, args [][]byte, frame []byte)
 	}
 	return true
 }
-
-// mayPublish reports whether a request may run PUBLISH. Some libraries pass their scripts the command as an
-// argument.
-func (o *messageOrder) mayPublish(cmd *command.Command, args [][]byte) bool {
-	var byCode bool
-	switch cmd.Full {
-	case "eval":
-		byCode = scripts.NamesPublish(args[1])
-	case "evalsha":
-		byCode = o.publishers.Script(&o.view.loop.engine.scripts, args[1])
-	case "fcall":
-		byCode = !o.knowsFunctions() || o.publishers.Function(args[1])
-	default:
-		return cmd.Full == "publish"
-	}
-	return byCode || slices.ContainsFunc(args[2:], func(arg []byte) bool { return is(arg, "publish") })
-}
-
-// knowsFunctions reports whether the list of functions is recent, and asks for the next one when that is due.
-func (o *messageOrder) knowsFunctions() bool {
-	now := max(1, o.view.loop.engine.clock.coarse())
-	within := func(at uint32, d time.Duration) bool { return at != 0 && int64(now-at) < d.Milliseconds() }
-	if !within(o.askedAt, relistAfter) && !(o.listDenied && within(o.askedAt, askAgainAfter*time.Millisecond)) {
-		o.askedAt = now
-		o.view.reachableShard().ownPool().master.pushOwn(resp.AppendCommand(nil, "FUNCTION", "LIST", "WITHCODE"), 1, func(reply []byte) {
-			if v, _ := resp.Parse(reply); o.askedAt == now {
-				o.publishers.SetLibraries(scripts.ParseLibraries(v))
-				o.listedAt, o.listDenied = now, isAuthError(v)
-			}
-		}, nil)
-	}
-	return within(o.listedAt, 2*relistAfter)
-}
-
-// forgetFunctions is called when a client has changed the functions.
-func (o *messageOrder) forgetFunctions() { o.askedAt, o.listedAt = 0, 0 }
 
 // hold returns the callback for the reply to a request that may publish, and that is being sent for slot, which
 // may be noSlot. The client gets what finish makes of the reply, by rules 2 and 3.

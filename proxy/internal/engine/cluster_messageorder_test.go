@@ -2,11 +2,16 @@ package engine
 
 import (
 	"cmp"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"holdfast/backend/command"
 	"holdfast/backend/netio/clustertest"
+	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/cluster"
 )
 
 func TestClusterMessagesKeepTheirOrder(t *testing.T) {
@@ -28,7 +33,7 @@ func TestClusterMessagesKeepTheirOrder(t *testing.T) {
 		c.want("1", "FCALL", "f", "0")
 		testkit.Eventually(t, "the functions are listed", func() bool {
 			return 1 == r.proxy.sumLoops(func(l *loop) int {
-				if l.cluster.order.knowsFunctions() {
+				if l.cluster.order.publishers.knowsFunctions(l.cluster) {
 					return 1
 				}
 				return 0
@@ -92,4 +97,67 @@ func TestClusterMessagesKeepTheirOrder(t *testing.T) {
 			c.want("0", "EVAL", "redis.call('publish', 'ch', 'x') return 0", "1", tag)
 		}
 	})
+}
+
+// countsAsPublishing reports whether the proxy would keep the order of a request's messages.
+func (r *routing) countsAsPublishing(request ...string) bool {
+	args := argumentsOf(resp.AppendCommand(nil, request...))
+	return 0 < r.proxy.sumLoops(func(l *loop) int {
+		if l.cluster.order.publishers.include(l.cluster, command.Find(args), args) {
+			return 1
+		}
+		return 0
+	})
+}
+
+func TestUnknownCodeWaitsOnlyWhileThereAreSubscribers(t *testing.T) {
+	t.Parallel()
+	nodes := clustertest.Start(t, 2, 0)
+	home := nodes.Owner(16383)
+	connect(t, home.Addr).do("SUBSCRIBE", cluster.MarkPrefix+"of another proxy")
+	for _, subscribe := range []string{"SUBSCRIBE", "PSUBSCRIBE"} {
+		for _, where := range []string{"this proxy", "elsewhere"} {
+			t.Run(subscribe+" "+where, func(t *testing.T) {
+				r := newRouting(t, nodes)
+				await := func(want bool) {
+					t.Helper()
+					testkit.Eventually(t, "the proxy knows of the subscribers", func() bool {
+						return r.countsAsPublishing("EVALSHA", incrDigest, "1", "k") == want && r.countsAsPublishing("FCALL", "unknown", "0") == want
+					})
+				}
+				await(false)
+				if !r.countsAsPublishing("EVAL", "redis.call('publish', 'ch', 'x')", "1", "k") {
+					t.Error("a known publisher does not count")
+				}
+				sub := connect(t, map[string]string{"this proxy": r.addr, "elsewhere": home.Addr}[where])
+				sub.do(subscribe, "ch")
+				if where == "this proxy" && !r.countsAsPublishing("EVALSHA", incrDigest, "1", "k") {
+					t.Error("the proxy overlooks its own subscriber")
+				}
+				await(true)
+				sub.do(strings.Replace(subscribe, "SUB", "UNSUB", 1))
+				if where == "this proxy" {
+					await(false)
+				}
+			})
+		}
+	}
+}
+
+func TestNewerServersShowUnknownScripts(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	for _, program := range redistest.Newer(t) {
+		t.Run(filepath.Base(program), func(t *testing.T) {
+			r := newRouting(t, clustertest.StartProgram(t, program, 2, 0))
+			connect(t, r.addr).do("SUBSCRIBE", "ch")
+			tag, shows := r.tag(t, r.a), !r.a.Do("COMMAND", "INFO", "script|show").Elems[0].Null
+			quiet, loud := r.a.Do("SCRIPT", "LOAD", "return 1").Text, r.a.Do("SCRIPT", "LOAD", "redis.call('publish', 'ch', 'x')").Text
+			r.countsAsPublishing("EVALSHA", loud, "1", tag)
+			testkit.Eventually(t, "the proxy knows what the server can show", func() bool { return r.countsAsPublishing("EVALSHA", quiet, "1", tag) != shows })
+			if !r.countsAsPublishing("EVALSHA", loud, "1", tag) {
+				t.Error("a script that publishes does not count")
+			}
+		})
+	}
 }

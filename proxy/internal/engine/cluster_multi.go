@@ -84,7 +84,8 @@ func (t *transaction) admit(cmd *command.Command, args [][]byte) []byte {
 		t.pin.slot, t.pin.pinned = slot, true
 	}
 	t.pin.hasMessages = t.pin.hasMessages || sendsMessage(cmd)
-	t.pin.publishes = t.pin.publishes || t.client.loop.cluster.order.mayPublish(cmd, args)
+	v := t.client.loop.cluster
+	t.pin.publishes = t.pin.publishes || v.order.publishers.include(v, cmd, args)
 	return nil
 }
 

@@ -68,6 +68,7 @@ type Engine struct {
 
 	masterOnly     masterOnly
 	newSubscribers atomic.Int32  // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
+	hubs           atomic.Int32  // number of hubs in all loops
 	lookupGates    sync.Map      // *lookupGate by shard index
 	scripts        scripts.Table // the scripts that clients have sent to a plain Redis
 	userChanges    atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy

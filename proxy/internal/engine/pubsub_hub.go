@@ -59,6 +59,7 @@ func (s *upstreamSet) hub() *hub {
 	if l.hubs[s] == nil {
 		l.hubs[s] = &hub{view: l.cluster, set: s, home: l.anyShard(), moving: map[topic]struct{}{}}
 		l.hubs[s].reviewSoon()
+		l.engine.hubs.Add(1)
 		s.sessions++ // keeps the set open
 	}
 	return l.hubs[s]
@@ -137,6 +138,7 @@ func (h *hub) followLayout() {
 	}
 	if hubs := h.set.loop.hubs; !inUse && hubs[h.set] == h {
 		delete(hubs, h.set)
+		h.set.loop.engine.hubs.Add(-1)
 		h.set.sessions--
 		h.set.forgetUnused()
 	}

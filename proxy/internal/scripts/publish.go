@@ -19,42 +19,64 @@ func NamesPublish(text []byte) bool {
 
 func isLetter(b byte) bool { return 'a' <= b|0x20 && b|0x20 <= 'z' }
 
-// Publishers tells which scripts and functions may publish a message: those whose code names PUBLISH, and those
-// whose code is unknown. It is not safe for concurrent use. Its zero value knows nothing.
+// Publishers tells which scripts and functions may publish a message: those whose code names PUBLISH. It is not
+// safe for concurrent use. Its zero value knows nothing.
 type Publishers struct {
-	scripts map[Digest]bool // spares the callers the lock of the Table
-	quiet   map[string]bool // the functions that do not publish, in lower case
+	scripts   map[Digest]bool // spares the callers the lock of the Table
+	missed    map[Digest]bool
+	functions map[string]bool // by name in lower case
 }
 
-// Script reports whether the script that an EVALSHA names may publish.
-func (p *Publishers) Script(table *Table, name []byte) bool {
+// Script reports whether the script that an EVALSHA names may publish, and whether its code is known.
+func (p *Publishers) Script(table *Table, name []byte) (publishes, known bool) {
 	d, valid := ParseDigest(name)
-	if publishes, seen := p.scripts[d]; seen || !valid {
-		return valid && publishes
+	if !valid {
+		return false, true
 	}
-	text, known := table.Text(d)
-	if !known {
-		return true
+	if _, seen := p.scripts[d]; !seen {
+		if text, found := table.Text(d); found {
+			p.SetScript(d, text)
+		}
 	}
+	publishes, known = p.scripts[d]
+	return publishes, known
+}
+
+// SetScript records whether the script with the digest d may publish.
+func (p *Publishers) SetScript(d Digest, text []byte) {
 	if p.scripts == nil || len(p.scripts) >= MaxScripts {
-		p.scripts = map[Digest]bool{}
+		p.scripts, p.missed = map[Digest]bool{}, nil
 	}
 	p.scripts[d] = NamesPublish(text)
-	return p.scripts[d]
 }
 
-// Function reports whether the named function may publish.
-func (p *Publishers) Function(name []byte) bool {
-	return !p.quiet[string(name)] && !p.quiet[strings.ToLower(string(name))]
+// FirstMiss records that the code of a script was needed, and reports whether that was the first time.
+func (p *Publishers) FirstMiss(d Digest) bool {
+	if p.missed[d] {
+		return false
+	}
+	if p.missed == nil || len(p.missed) >= MaxScripts {
+		p.missed = map[Digest]bool{}
+	}
+	p.missed[d] = true
+	return true
+}
+
+// Function reports whether the named function may publish, and whether its code is known.
+func (p *Publishers) Function(name []byte) (publishes, known bool) {
+	if publishes, known = p.functions[string(name)]; !known {
+		publishes, known = p.functions[strings.ToLower(string(name))]
+	}
+	return publishes, known
 }
 
 // SetLibraries replaces what is known about functions.
 func (p *Publishers) SetLibraries(all Libraries) {
-	p.quiet = map[string]bool{}
+	p.functions = map[string]bool{}
 	for _, lib := range all {
-		quiet := !NamesPublish([]byte(lib.Code))
+		publishes := NamesPublish([]byte(lib.Code))
 		for _, name := range lib.Functions {
-			p.quiet[strings.ToLower(name)] = quiet
+			p.functions[strings.ToLower(name)] = publishes
 		}
 	}
 }
