@@ -99,7 +99,9 @@ func (w *redisWatcher) poll(ctx context.Context) error {
 	}
 	r.Peers = s.addresses.Each(r.Peers)
 	served, err := s.group.redis.Hear(w.addr, r, asked)
-	s.weighRedis()
+	if s.weighRedis(); s.disowned.lasted() > sentinelSilence && !s.masterAnswers(ctx) {
+		s.group.redis.GiveUpMaster(time.Now())
+	}
 	switch {
 	case errors.Is(err, redissentinel.ErrRetired):
 		return err
@@ -114,6 +116,20 @@ func (w *redisWatcher) poll(ctx context.Context) error {
 		s.learnSentinels(ctx, w.addr, append(slices.Clone(r.Peers), w.addr))
 	}
 	return nil
+}
+
+// masterAnswers reports whether a server answers at the master's address, and does not call itself a replica.
+func (s *Source) masterAnswers(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, sentinelSilence)
+	defer cancel()
+	c, err := s.dialNode(ctx, s.watch.Current().Master.Addr)
+	if err != nil {
+		_, refused := errors.AsType[resp.Error](err)
+		return refused
+	}
+	defer c.Close()
+	v, _ := c.Do(ctx, "HELLO", "2")
+	return c.Broken() == nil && v.Pairs()["role"].Text != "replica"
 }
 
 func (w *redisWatcher) query(ctx context.Context) (*redissentinel.Report, error) {

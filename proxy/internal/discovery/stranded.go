@@ -51,6 +51,16 @@ func (e *evidence) note(why error, replaced bool) {
 	e.replaced = replaced
 }
 
+// lasted returns for how long there has been evidence, or 0.
+func (e *evidence) lasted() time.Duration {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.why == nil {
+		return 0
+	}
+	return time.Since(e.since)
+}
+
 // verdict returns the evidence if it has lasted long enough, and the proxy has no usable master.
 func (e *evidence) verdict(reachesMaster func() bool) error {
 	e.mu.Lock()

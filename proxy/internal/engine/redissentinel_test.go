@@ -287,3 +287,16 @@ func TestUnusableSentinelsAreExplained(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlySentinelMovesTheProxyOnceTheMasterIsGone(t *testing.T) {
+	g := startSentinelGroup(t, 1)
+	p, c := g.client("--read-policy", "master")
+	c.want("1", "INCR", "n")
+	rebuilt := redistest.Start(t)
+	g.await(g.sentinels[0], "OK", "SENTINEL", "REMOVE", "g")
+	g.await(g.sentinels[0], "OK", "SENTINEL", "MONITOR", "g", rebuilt.Host, rebuilt.Port, "1")
+	testkit.Eventually(t, "the proxy hears of the other master", p.source.RedisSentinel().Disowned)
+	c.want("2", "INCR", "n")
+	g.master.Kill()
+	c.want("nil", "GET", "n")
+}

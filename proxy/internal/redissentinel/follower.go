@@ -108,11 +108,30 @@ func (f *Follower) State() *State {
 func (f *Follower) Disowned() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.active() {
-		return false
-	}
+	return f.disowned()
+}
+
+func (f *Follower) disowned() bool {
 	namesOther := func(r *Report) bool { return r.Master.Addr != f.state.Chosen.Master.Addr }
-	return f.views.majority(namesOther) && len(f.views.matching(namesOther)) == len(f.views.reports)
+	return f.active() && f.views.majority(namesOther) && len(f.views.matching(namesOther)) == len(f.views.reports)
+}
+
+// GiveUpMaster makes a disowned Follower, whose master the caller has found to be gone, follow most configured
+// sentinels. No other evidence exists when all members have changed their addresses, as pods do. A sentinel that is
+// alone still cannot replace several.
+func (f *Follower) GiveUpMaster(now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.disowned() {
+		return
+	}
+	s := &f.state
+	if r := best(f.views.matching(func(r *Report) bool { return f.views.majority(r.sameConfig) }),
+		func(r view) bool { return r.HearsPeer || len(s.Chosen.Peers) == 0 }); r != nil {
+		f.log.Warn("the master is gone, and the sentinels name another without a failover: following them", "from", s.Master.Addr, "to", r.Master.Addr)
+		s.Chosen, s.Successor = r, ""
+		f.update(now)
+	}
 }
 
 // Nodes returns the nodes of the group with their announced addresses, or nil if no Redis Sentinel is followed.

@@ -32,6 +32,7 @@ type Report struct {
 	Stage       Stage
 	Candidate   string   // address of the replica that is being promoted
 	Peers       []string // addresses of the other sentinels, as the proxy dials them
+	HearsPeer   bool     `json:",omitempty"` // one of them answers this sentinel
 
 	// Coordinated is set while the sentinel leads a SENTINEL FAILOVER COORDINATED. When it sees the promotion,
 	// it raises the config epoch and disconnects all clients of the old master and of the new one.
@@ -63,7 +64,9 @@ func ParseReport(replies [len(Queries)]resp.Value) (*Report, error) {
 		r.Stage = Selecting
 	}
 	for _, v := range replies[3].Elems {
-		r.Peers = append(r.Peers, instance(v.Pairs()).node().Addr)
+		peer := instance(v.Pairs())
+		r.Peers = append(r.Peers, peer.node().Addr)
+		r.HearsPeer = r.HearsPeer || !peer.hasFlag("s_down") && !peer.hasFlag("disconnected")
 	}
 	return r, nil
 }

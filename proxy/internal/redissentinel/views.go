@@ -15,7 +15,7 @@ import (
 //     of this group (view.succeeds).
 //  3. Any other change of the master needs a majority (views.overrule). SENTINEL REMOVE and MONITOR make
 //     such a change. A group with no node in common also needs a second witness, and is ignored while any
-//     sentinel reaches the proxy's master. Silence is no evidence, so a restart of the proxy may be needed.
+//     sentinel reaches the proxy's master. Silence is no evidence, unless the master is gone too (Follower.GiveUpMaster).
 //  4. A failover counts from its first stage, so that the last writes reach the replicas before one of
 //     them is promoted. The exception is a sentinel that has not been elected and considers the master
 //     down while a peer reaches it. That sentinel may itself be isolated.
@@ -85,11 +85,13 @@ func (v *views) majority(match func(*Report) bool) bool {
 }
 
 // overrule reports whether enough sentinels have a matching report to set previous aside. One configured
-// address is no majority of a group with several sentinels. The configured and the announced addresses are
-// counted separately, because a sentinel may be followed at one of each.
+// address is no majority of a group with several sentinels, so it needs the support of its peers. The configured
+// and the announced addresses are counted separately, because a sentinel may be followed at one of each.
 func (v *views) overrule(previous *Report, match func(*Report) bool) bool {
-	return v.majority(match) && (len(v.configured) > 1 || len(previous.Peers) == 0) ||
-		v.votes(previous.Peers, match) > (len(previous.Peers)+1)/2
+	half := (len(previous.Peers) + 1) / 2
+	supported := func(r view) bool { return 1+v.votes(r.Peers, match) > half }
+	return v.majority(match) && (len(v.configured) > 1 || slices.ContainsFunc(v.matching(match), supported)) ||
+		v.votes(previous.Peers, match) > half
 }
 
 func (r *Report) sameConfig(other *Report) bool {
@@ -131,7 +133,8 @@ func (r *Report) countUp() (up int) {
 	return up
 }
 
-// chooseGroup returns previous, or a report of another group that has to be followed instead.
+// chooseGroup returns previous, or a report of another group that has to be followed instead. After a reload,
+// the sentinels that uphold previous have until the end of the initial wait to answer.
 func (v *views) chooseGroup(previous *Report, provisional bool) *Report {
 	upholds := func(r *Report) bool { return previous.sameGroup(r) && r.Master.Up }
 	for _, r := range v.matching(func(r *Report) bool { return previous == nil || !previous.sameGroup(r) }) {
@@ -139,7 +142,7 @@ func (v *views) chooseGroup(previous *Report, provisional bool) *Report {
 		switch {
 		case previous == nil && v.waited && witnesses == len(v.reports),
 			provisional && v.majority(r.sameGroup),
-			!provisional && witnesses > 1 && v.overrule(previous, r.sameGroup) && len(v.matching(upholds)) == 0:
+			!provisional && v.waited && witnesses > 1 && v.overrule(previous, r.sameGroup) && len(v.matching(upholds)) == 0:
 			return r.Report
 		}
 	}

@@ -17,9 +17,9 @@ import (
 //	?   the sentinel knows no peer and no replica
 //	+   it knows no peer, and has c among its replicas
 //
-// A result that ends with ! means that the follower is disowned.
+// The step "gone" finds that the master is gone. A result that ends with ! means that the follower is disowned.
 func TestNewMasterNeedsEvidence(t *testing.T) {
-	const met = "1a0 2a0 3a0 "
+	const met = "1a0 2a0 3a0 wait "
 	for name, c := range map[string]struct{ configured, steps, want string }{
 		"the only address turns stray":     {"3", met + "3- 3x0?", "a"},
 		"with a higher epoch":              {"3", met + "3- 3x9?", "a"},
@@ -41,6 +41,13 @@ func TestNewMasterNeedsEvidence(t *testing.T) {
 		"a replica is monitored instead":   {"v", "va5 v- 1b0 2b0 3b0", "b"},
 		"only the epoch is reset":          {"3", "3a5 3- 3a0 3b1", "b"},
 		"a rebuilt group after a restart":  {"3", met + "1- 2- 3- 3x0? restart 3x0?", "x"},
+		"strays answer first in a reload":  {"123", met + "reload 2x0? 3x0? 1a0 wait", "a"},
+		"monitored again without one":      {"3", met + "1- 3b0 2b0", "b"},
+		"all addresses change":             {"v", "va0 wait v- vx0", "a!"},
+		"and the master is gone":           {"v", "va0 wait v- vx0 gone", "x"},
+		"a lone stray in an outage":        {"v", "va0 wait v- vx0? gone", "a!"},
+		"another group in a failover":      {"v", "va0 " + met + "v- vx0 1a0! gone", "a"},
+		"the only sentinel's master moves": {"v", "va0? wait v- vx0? gone", "x"},
 		"a provisional choice is reloaded": {"123", "3x9? wait reload 3x9? 1a0 2a0", "a"},
 	} {
 		var f *Follower
@@ -53,6 +60,8 @@ func TestNewMasterNeedsEvidence(t *testing.T) {
 			switch sentinel := step[:1]; {
 			case step == "wait":
 				f.EndWait(now)
+			case step == "gone":
+				f.GiveUpMaster(now)
 			case step == "restart":
 				start()
 			case step == "reload":
@@ -72,6 +81,7 @@ func TestNewMasterNeedsEvidence(t *testing.T) {
 				case '+':
 					r.Replicas = []topology.Node{{Addr: "c:1"}}
 				default:
+					r.HearsPeer = true
 					r.Peers = slices.DeleteFunc([]string{"1", "2", "3"}, func(s string) bool { return s == strings.ReplaceAll(sentinel, "v", "1") })
 				}
 				_, _ = f.Hear(sentinel, r, now)
