@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -128,17 +129,20 @@ func (c *RoleCheck) run(ctx context.Context) {
 	}
 }
 
-// readSetting updates Needed. A server that does not tell is assumed to be configured like its replicas.
+// readSetting updates Needed. A server that refuses to tell is assumed to be configured like its replicas. One that
+// is down, busy or at maxclients is asked again.
 func (c *RoleCheck) readSetting(ctx context.Context) {
-	needed := c.needed.Load() || c.source.roles.writableReplica.Load()
+	needed := c.needed.Load()
 	if time.Since(c.refusedAt) > refusedSettingPoll {
-		v, err := c.do(ctx, "CONFIG", "GET", "replica-read-only")
-		if reply, refused := errors.AsType[resp.Error](err); refused && !strings.HasPrefix(string(reply), "BUSY ") {
-			c.refusedAt = time.Now()
-			c.disconnect()
-		} else if len(v.Elems) == 2 {
+		switch v, err := c.do(ctx, "CONFIG", "GET", "replica-read-only"); {
+		case len(v.Elems) == 2:
 			needed = v.Elems[1].Text == "no"
+		case err == nil, isRefusal(err):
+			c.refusedAt = time.Now()
 		}
+	}
+	if time.Since(c.refusedAt) <= refusedSettingPoll {
+		needed = needed || c.source.roles.writableReplica.Load()
 	}
 	if !c.needed.Swap(needed) && needed {
 		c.source.log.Warn("the master would accept writes as a replica, so each write waits for a check of its role: set replica-read-only yes on every server", "master", c.addr)
@@ -159,7 +163,7 @@ func (c *RoleCheck) answer(ctx context.Context) {
 		v, err = c.do(ctx, "HELLO", "2")
 	}
 	switch {
-	case isUnknownCommand(v): // nothing can be proved, and refusing every write would be worse
+	case isRefusal(err): // no HELLO, or no login: nothing can be proved, and refusing every write would be worse
 		err = nil
 	case err != nil:
 		err = fmt.Errorf("cannot check that %s is still a master: %w", c.addr, err)
@@ -171,6 +175,14 @@ func (c *RoleCheck) answer(ctx context.Context) {
 	}
 }
 
+// isRefusal reports whether err is an error reply that the server would repeat until it is configured otherwise.
+func isRefusal(err error) bool {
+	reply, replied := errors.AsType[resp.Error](err)
+	return replied && !slices.ContainsFunc([]string{"BUSY ", "LOADING ", "ERR max number of clients"}, func(passing string) bool {
+		return strings.HasPrefix(string(reply), passing)
+	})
+}
+
 func (c *RoleCheck) do(ctx context.Context, args ...string) (v resp.Value, err error) {
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
@@ -179,7 +191,10 @@ func (c *RoleCheck) do(ctx context.Context, args ...string) (v resp.Value, err e
 			return v, err
 		}
 	}
-	return c.conn.Do(ctx, args...)
+	if v, err = c.conn.Do(ctx, args...); err != nil { // a full server closes the connection after its error reply
+		c.disconnect()
+	}
+	return v, err
 }
 
 func (c *RoleCheck) disconnect() {

@@ -73,3 +73,17 @@ func TestFailoverWithWritableReplicasKeepsAcknowledgedWrites(t *testing.T) {
 	c.want("1", "RPUSH", "jobs", "a")
 	wantInOrder(worker, "[jobs a]")
 }
+
+func TestWritesContinueIfTheRoleCheckMayNotLogIn(t *testing.T) {
+	t.Parallel()
+	master := redistest.Start(t, "--replica-read-only", "no")
+	direct := connect(t, master.Addr)
+	direct.want("OK", "ACL", "SETUSER", "proxy", "on", ">p", "~*", "&*", "+@all")
+	direct.want("OK", "ACL", "SETUSER", "app", "on", ">a", "~*", "&*", "+@all")
+	p, addr := startProxy(t, "--master", master.Addr, "--auth-user", "proxy", "--auth-pass", "p")
+	client := connect(t, addr)
+	client.want("OK", "AUTH", "app", "a")
+	awaitRoleCheck(t, p, master.Addr)
+	direct.want("1", "ACL", "DELUSER", "proxy")
+	client.want("1", "INCR", "n")
+}
