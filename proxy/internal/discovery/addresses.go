@@ -6,11 +6,18 @@ import (
 	"strconv"
 
 	dial "holdfast/backend/client"
+	"holdfast/election/topology"
 )
+
+// AnnouncedTopology returns the group with the addresses by which its members know each other. It is nil until a
+// group is chosen, and for a cluster.
+func (s *Source) AnnouncedTopology() *topology.Topology {
+	return cmp.Or(s.fixed, s.group.known().Topology, s.group.redis.Nodes())
+}
 
 // Announced returns the addresses by which the sentinels know the nodes that the proxy dials at addrs.
 func (s *Source) Announced(addrs ...string) (announced []string) {
-	t := cmp.Or(s.fixed, s.group.known().Topology, s.group.redis.Nodes())
+	t := s.AnnouncedTopology()
 	for _, addr := range addrs {
 		announced = append(announced, s.addresses.Announced(t, addr))
 	}

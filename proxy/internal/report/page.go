@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"time"
 
 	"holdfast/conf"
@@ -34,7 +35,7 @@ func (r *Report) snapshot() statuspage.Snapshot {
 		v.Trouble = err.Error()
 	}
 	if t := r.Group.Current(); t != nil {
-		v.Topology = t
+		v.Topology = cmp.Or(r.Source.AnnouncedTopology(), t)
 		v.Group, v.Epoch, v.WriteAcks, v.Degraded, v.Waits = t.Group, t.Epoch, t.WriteAcks, t.Degraded, t.Reason
 		if v.Waits == "" {
 			v.Waits = t.Leaderless
@@ -74,7 +75,7 @@ func (r *Report) pageNodes(t *topology.Topology) (all []statuspage.Node) {
 		}
 		all = append(all, statuspage.Node{
 			Addr: n.Addr, Role: role, Up: n.Up, LagKnown: x.LagKnown, LagMS: x.Lag.Milliseconds(), LagBytes: max(0, master.Offset-x.Offset),
-			AnswersMS: float64(x.RTT.Microseconds()) / 1000,
+			AnswersMS: float64(x.RTT.Microseconds()) / 1000, Announced: r.Source.Announced(n.Addr)[0],
 		})
 	}
 	if t.Master.Addr != "" {

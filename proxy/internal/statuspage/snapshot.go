@@ -33,7 +33,7 @@ type Snapshot struct {
 	Usage     *Usage            `json:"usage,omitempty"`     // the sum over the masters; nil unless all have reported
 	Failovers json.RawMessage   `json:"failovers,omitempty"` // the sentinels' failover history, newest first
 
-	// The verdicts also rest on these.
+	// The verdicts also rest on these. Topology has the announced addresses, as do the replies of the members.
 	Topology *topology.Topology `json:"-"`
 	Proxy    verdict.Proxy      `json:"-"`
 }
@@ -56,6 +56,7 @@ type Node struct {
 	LagMS     int64   `json:"lagMs"`
 	LagBytes  int64   `json:"lagBytes"`
 	AnswersMS float64 `json:"answersMs"` // round-trip time of the last poll; 0 if unknown
+	Announced string  `json:"-"`         // the address in Snapshot.Topology, if address-map makes it differ from Addr
 
 	// The survey sets the remaining fields.
 	Silent      bool   `json:"silent,omitempty"`      // the node has not answered the proxy

@@ -63,7 +63,7 @@ func (v *survey) askNodes(ctx context.Context, s *Snapshot, nodes []*Node) (repl
 	for i, a := range v.nodes.Ask(ctx, addrs, []string{"INFO"}) {
 		s.Report("node "+addrs[i], nodes[i].take(a))
 		info, err := infoOf(a)
-		replies = append(replies, verdict.Node{Addr: addrs[i], Info: info, Err: err})
+		replies = append(replies, verdict.Node{Addr: cmp.Or(nodes[i].Announced, addrs[i]), Info: info, Err: err})
 	}
 	return replies
 }
