@@ -218,6 +218,9 @@ func TestLayoutIgnoresOutdatedOwnAddress(t *testing.T) {
 
 func TestResetMasterHasLeft(t *testing.T) {
 	const a, b = "a master - 2 0-9", "b master - 1 10-16383"
+	if l := NewLayout(nil).Update(viewsOf(t, "a master - 2 0-16383", b+";"+a)); l.SlotCount(l.ShardAt("b:1")) != Slots-10 || l.SlotCount(NoShard) != 0 {
+		t.Error("a reset master has outbid the others in the first layout")
+	}
 	for view, want := range map[string]bool{
 		a + ";" + b:                      false,
 		"r master - 3 0-9;" + b:          false,

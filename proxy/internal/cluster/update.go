@@ -22,6 +22,10 @@ func (l *Layout) Update(views map[string]*View) *Layout {
 	if len(views) == 0 {
 		return l
 	}
+	staying := maps.Clone(views) // after a start or a reload, a node that has left may have answered before the others
+	if maps.DeleteFunc(staying, func(_ string, v *View) bool { return v.HasLeft(views) }); len(staying) > 0 {
+		views = staying
+	}
 	s := newSurvey(l, views)
 	next := &Layout{Version: l.Version, view: s.merged(), addressMap: l.addressMap, addresses: map[string]string{}}
 	for i, id := range next.assignShards(s) {
