@@ -40,6 +40,7 @@ func (h *hub) logIn(set *upstreamSet) {
 			b.close()
 		}
 		set.sessions--
+		set.loop.engine.hubs.Add(-1)
 	}
 	for b := range h.feeds {
 		b.logIn(set)
