@@ -5,7 +5,8 @@
 //
 //   - internal/engine is the request path: all that an event loop owns.
 //   - internal/discovery finds the shards. It leaves the decisions about Redis Sentinel and clusters to
-//     internal/redissentinel and internal/cluster.
+//     internal/redissentinel and internal/cluster, and turns announced addresses into those to dial
+//     (internal/address).
 //   - internal/monitor polls the nodes, and judges whether the masters can be used.
 //   - internal/functions gives the new masters of a cluster the functions of the others.
 //   - internal/settings keeps the configuration, with the values that clients have set.

@@ -8,8 +8,8 @@
 //
 // An event loop reads from a client (client.go). For each request, dispatch (dispatch.go) chooses a
 // shard, and then a target: the proxy itself, the master, a sufficiently fresh replica, or a dedicated
-// connection. The request is copied once, into the queue of an upstream.
-// A large request is not copied: the queue takes over its buffer (large.go).
+// connection. The request is copied once, into the queue of an upstream. A large request is not copied: the
+// queue takes over its buffer (large.go).
 //
 // An upstream is a FIFO queue of requests for the current master or for one replica. All clients of an
 // event loop with the same protocol, user and database share it. It sends its requests at the end of
@@ -41,8 +41,7 @@
 // Each event loop owns its clients, request queues, node connections and its view of the nodes. No
 // other goroutine touches them, so handling a request takes no lock. The loops share the replication
 // positions of writes and replicas through atomics (freshness.Table and freshness.Progress). A read
-// therefore sees writes that were answered on any loop. Other goroutines pass work to the
-// loops with Post.
+// therefore sees writes that were answered on any loop. Other goroutines pass work to the loops with Post.
 //
 // # Authentication
 //
@@ -58,5 +57,6 @@
 // # Terms
 //
 // A native node is a Holdfast node, as opposed to a plain Redis. A position is an epoch and a replication
-// offset. A refusal is a node's notice that it is not serving and has not executed a request.
+// offset. A refusal is a node's notice that it is not serving and has not executed a request. A shard's term
+// tells when a master without epochs may have lost its state (term.go).
 package engine
