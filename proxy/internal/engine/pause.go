@@ -13,10 +13,10 @@ const (
 	pausedReads  = pausedWrites - 1 // for all other requests
 )
 
-// writePause records a CLIENT PAUSE WRITE that went through this proxy. A plain master stops serving a
-// connection at its first write, so a shared one would also stop other clients' reads and CLIENT UNPAUSE.
-// During the pause, writes and other requests therefore use separate connections. Both are new, because a
-// write may already have followed CLIENT PAUSE on the usual one.
+// writePause records a CLIENT PAUSE WRITE that went through this proxy, or that a pauseWatch has found. A plain
+// master stops serving a connection at its first write, so a shared one would also stop other clients' reads
+// and CLIENT UNPAUSE. During the pause, writes and other requests therefore use separate connections. Both are
+// new, because a write may already have stopped the usual one.
 //
 // A Holdfast node reports a paused write itself; see leaveToSlowScript. All event loops share the record.
 type writePause struct {
@@ -42,7 +42,7 @@ func (p *writePause) admits(cmd *command.Command, c *client) bool {
 		if key.stripe <= pausedWrites {
 			key.stripe = l.stripeOf(c.id)
 		}
-	case isPaused(cmd) || cmd == execCommand && c.tx.isPaused():
+	case isPaused(cmd) || cmd == execCommand && anyPaused(c.tx.frames):
 		key.stripe = pausedWrites
 	default:
 		key.stripe = pausedReads
@@ -77,10 +77,10 @@ func isPaused(cmd *command.Command) bool {
 	return cmd == nil || cmd.Has(command.Write) || mayReplicate[cmd.ID]
 }
 
-// isPaused reports whether CLIENT PAUSE WRITE may hold the transaction's EXEC.
-func (t *transaction) isPaused() bool {
+// anyPaused reports whether CLIENT PAUSE WRITE may hold one of the requests in frames.
+func anyPaused(frames []byte) bool {
 	var parser resp.Requests
-	for frames := t.frames; ; {
+	for {
 		args, n, err := parser.Next(frames)
 		if n == 0 || err != nil {
 			return false

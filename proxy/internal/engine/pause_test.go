@@ -60,3 +60,33 @@ func TestPausedWritesOfManyClientsStopNoRead(t *testing.T) {
 		w.want("1", "GET", "w")
 	}
 }
+
+func TestPauseThatWasSentToTheMasterStopsNoRead(t *testing.T) {
+	t.Parallel()
+	for _, user := range []string{"default", "limited"} { // the master validates each command in a limited user's transaction
+		t.Run(user, func(t *testing.T) {
+			t.Parallel()
+			r := redistest.Start(t)
+			_, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
+			direct := connect(t, r.Addr)
+			direct.wantPipeline("", "ACL SETUSER limited on nopass ~* +@all -append => OK", "SET k v => OK")
+			login := func() *conn {
+				c := connect(t, addr)
+				c.want("OK", "AUTH", user, "any")
+				return c
+			}
+			writer, txWriter, reader, txReader := login(), login(), login(), login()
+			direct.want("OK", "CLIENT", "PAUSE", "600000", "WRITE")
+			sendTagged(txWriter, "", "MULTI", "INCR m", "EXEC")
+			sendTagged(writer, "", "INCR n", "GET n")
+			testkit.Eventually(t, "a write is paused", func() bool { return !strings.Contains(direct.do("INFO", "clients"), "blocked_clients:0") })
+			sendTagged(txReader, "", "MULTI", "GET k", "EXEC")
+			reader.wantPipeline("", "GET k => v", "PING => PONG", "SCAN 0 => [0 [k]]")
+			wantInOrder(txReader, "OK", "QUEUED", "[v]")
+			login().wantPipeline("", "SELECT 1 => OK", "DBSIZE => 0", "SELECT 0 => OK", "CLIENT UNPAUSE => OK")
+			wantInOrder(writer, "1", "1")
+			wantInOrder(txWriter, "OK", "QUEUED", "[1]")
+			reader.wantPipeline("", "INCR n => 2", "GET k => v")
+		})
+	}
+}

@@ -144,6 +144,8 @@ func (u *upstream) send() {
 	}
 	if u.node != nil {
 		u.loop.replicaWatch.arm()
+	} else if !u.conn.native {
+		u.loop.pauseWatch.arm()
 	}
 	uc := u.conn
 	uc.term = u.shard.term

@@ -1,0 +1,111 @@
+package engine
+
+import (
+	"bytes"
+	"time"
+)
+
+// pauseWatch finds the shared connections that a plain master has stopped at a write. The pause may have been
+// sent to the master directly or through another proxy, or be part of FAILOVER or SHUTDOWN.
+//
+//  1. If a connection has waited for the reply to a write for a whole period, the proxy sends PING on another one.
+//  2. If the master answers that, and the write is still unanswered at the next check, writes count as paused
+//     (writePause) for as long as it stays so.
+//  3. The reads behind the write are sent again, on the connection for reads.
+type pauseWatch struct {
+	loop  *loop
+	armed bool
+	heads map[*upstreamConn]*waitingWrite // the connections whose oldest request was a write at the last check
+}
+
+// waitingWrite is a write at the head of a shared connection.
+type waitingWrite struct {
+	answered  uint64 // the queue's count of answered requests; it identifies the write
+	probing   bool
+	overtaken bool // the master has answered a later request on another connection
+}
+
+const (
+	pauseCheck  = 50 * time.Millisecond
+	pauseLinger = 250 // how long a pause that was found outlasts the last check, in ms
+)
+
+// arm schedules a check, unless one is due. It is called when requests are sent to a plain master.
+func (w *pauseWatch) arm() {
+	if !w.armed {
+		w.armed = true
+		w.loop.io.After(pauseCheck, w.check)
+	}
+}
+
+func (w *pauseWatch) check() {
+	before := w.heads
+	w.armed, w.heads = false, map[*upstreamConn]*waitingWrite{}
+	var waiting []*upstream // collected first, because inspect adds pools
+	for s := range w.loop.pools {
+		for _, u := range []*upstream{s.master, s.dryRun} {
+			if u != nil && u.conn != nil && u.queue.inFlight() > 0 && s.shard.hasPlainMaster() && s.set.key.tracker == nil && s.set.key.stripe != pausedReads {
+				waiting = append(waiting, u)
+			}
+		}
+	}
+	for _, u := range waiting {
+		w.arm()
+		switch head, cmd := before[u.conn], u.queue.peek().cmd; {
+		case !u.ready() || cmd == nil && u.queue.peek().kind != kindWrite || !isPaused(cmd) && cmd != execCommand:
+		case head == nil || head.answered != u.queue.answered:
+			w.heads[u.conn] = &waitingWrite{answered: u.queue.answered}
+		default:
+			w.heads[u.conn] = head
+			head.inspect(u)
+		}
+	}
+}
+
+// inspect takes the next step for a write that is still unanswered in u.
+func (h *waitingWrite) inspect(u *upstream) {
+	eng, key := u.loop.engine, u.set.key
+	key.stripe = pausedReads
+	switch reads := u.shard.poolFor(key); {
+	case h.overtaken:
+		raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+pauseLinger)
+		if u.dryRun {
+			u.moveUnpaused(reads.dryRunUpstream())
+		} else {
+			u.moveUnpaused(reads.master)
+		}
+	case !h.probing:
+		h.probing = true
+		x := &extra{onFail: func() { h.probing = false }, onReply: func(reply []byte) ([]byte, bool) {
+			h.probing, h.overtaken = false, !bytes.HasPrefix(reply, []byte("-BUSY "))
+			return nil, false
+		}}
+		reads.master.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, pingRequest)
+	}
+}
+
+// moveUnpaused passes on the requests of the clients that wait for nothing in u but reads and CLIENT UNPAUSE.
+// Those that were sent will run a second time, and nobody gets these replies.
+func (u *upstream) moveUnpaused(to *upstream) {
+	stays := map[*client]bool{nil: true}
+	u.queue.each(func(e *entry, frame []byte, _ bool) {
+		repeatable := e.kind == kindRead || e.kind == kindLocalReply || e.cmd == unpauseCommand
+		stays[e.client] = stays[e.client] || !repeatable || e.large != nil || anyPaused(frame)
+	})
+	u.queue.each(func(e *entry, frame []byte, _ bool) {
+		if stays[e.client] {
+			return
+		}
+		e.noteMove(to)
+		to.push(*e, frame)
+		if e.extra != nil {
+			x := *e.extra
+			x.onReply, x.onFail, e.extra = nil, nil, &x
+		}
+	})
+	for c, stay := range stays {
+		if !stay {
+			u.queue.forgetClient(c)
+		}
+	}
+}
