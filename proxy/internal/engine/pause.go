@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"bytes"
+	"hash/crc32"
 	"sync/atomic"
 
 	"holdfast/backend/command"
@@ -11,6 +13,7 @@ import (
 const (
 	pausedWrites = -1 << 30         // for the requests that the master holds
 	pausedReads  = pausedWrites - 1 // for all other requests
+	pausedScript = pausedReads - 1  // and 65,535 below it: for the scripts that the master may or may not hold
 )
 
 // writePause records a CLIENT PAUSE WRITE that went through this proxy, or that a pauseWatch has found. A plain
@@ -30,7 +33,7 @@ func (p *writePause) affects(s *session) bool {
 
 // admits moves c to the connections for its next command, or back to its usual ones after the pause. It
 // returns false if the command has to wait for the replies on the present connections.
-func (p *writePause) admits(cmd *command.Command, c *client) bool {
+func (p *writePause) admits(cmd *command.Command, args [][]byte, c *client) bool {
 	l, key, until := c.loop, c.upstreams.key, p.until.Load()
 	over := l.engine.clock.elapsed() >= until
 	if over {
@@ -42,6 +45,9 @@ func (p *writePause) admits(cmd *command.Command, c *client) bool {
 		if key.stripe <= pausedWrites {
 			key.stripe = l.stripeOf(c.id)
 		}
+	case isScript(cmd) && len(args) > 1 && (cmd.Name != "eval" || bytes.HasPrefix(args[1], []byte("#!"))):
+		// A script with the flag no-writes runs. The proxy does not know the flags, so each script gets a connection.
+		key.stripe = pausedScript - int(uint16(crc32.ChecksumIEEE(args[1])))
 	case isPaused(cmd) || cmd == execCommand && anyPaused(c.tx.frames):
 		key.stripe = pausedWrites
 	default:
@@ -63,7 +69,7 @@ func (p *writePause) admits(cmd *command.Command, c *client) bool {
 
 // queryStripe returns the stripe for the proxy's queries on behalf of the sessions with this key.
 func (k sessionKey) queryStripe() int {
-	if k.stripe == pausedWrites || k.stripe == pausedReads {
+	if k.stripe <= pausedWrites {
 		return pausedReads
 	}
 	return 0

@@ -41,6 +41,8 @@ func TestPausedWritesOfManyClientsStopNoRead(t *testing.T) {
 	_, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
 	operator, direct := connect(t, addr), connect(t, r.Addr)
 	operator.want("OK", "SET", "k", "v")
+	operator.want("l", "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('w', function() return 1 end) "+
+		"redis.register_function{function_name='r', callback=function() return 2 end, flags={'no-writes'}}")
 	var writers []*conn
 	for range 40 {
 		writers = append(writers, connect(t, addr))
@@ -50,13 +52,15 @@ func TestPausedWritesOfManyClientsStopNoRead(t *testing.T) {
 	testkit.Eventually(t, "a write is paused", func() bool { return strings.Contains(direct.do("INFO", "clients"), "blocked_clients:1") })
 	wantInOrder(writers[0], "OK")
 	for i, w := range writers[1:] {
-		sendTagged(w, "", "GET k", []string{"SET w 1", "PFCOUNT h", "PUBLISH c m", "EVAL return(1) 0"}[i%4])
+		sendTagged(w, "", "GET k", []string{"SET w 1", "PFCOUNT h", "PUBLISH c m", "EVAL return(1) 0", "FCALL w 0"}[i%5])
 		wantInOrder(w, "v")
 	}
 	connect(t, addr).wantPipeline("", "GET k => v", "MULTI => OK", "GET k => QUEUED", "EXEC => [v]")
+	operator.want("2", "FCALL", "r", "0")
+	operator.want("3", "EVAL", "#!lua flags=no-writes\nreturn 3", "0")
 	operator.want("OK", "CLIENT", "UNPAUSE")
 	for i, w := range writers[1:] {
-		wantInOrder(w, []string{"OK", "0", "0", "1"}[i%4])
+		wantInOrder(w, []string{"OK", "0", "0", "1", "1"}[i%5])
 		w.want("1", "GET", "w")
 	}
 }
