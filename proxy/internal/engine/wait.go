@@ -2,13 +2,11 @@ package engine
 
 import (
 	"bytes"
-	"crypto/rand"
 	"math"
 	"slices"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
-	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/route"
 )
 
@@ -23,7 +21,7 @@ func init() {
 //  2. It answers 0 if the term of one of them has changed since the write, until the client writes again.
 //  3. It answers 0 if one of them is in a failover, which may promote a replica that was not counted.
 //  4. It runs on dedicated connections, so that other clients do not wait. Redis waits only for the writes
-//     of the same connection, so a mark goes first, which is replicated after the client's writes.
+//     of the same connection, so a waitMark goes first.
 //
 // A group of Holdfast sentinels needs none of this. There, WAIT is an ordinary blocking command.
 type replicaWait struct {
@@ -36,13 +34,13 @@ type replicaWait struct {
 // waitRound is one WAIT or WAITAOF on its way through the shards.
 type waitRound struct {
 	client    *client
-	began     uint32   // on the proxy's clock
-	shards    []*shard // those that have not answered yet
-	least     []int64  // the least counts so far: one for WAIT, two for WAITAOF
-	failure   []byte   // the error for the client; nil if there is none
-	asOwnUser bool     // the proxy's user sends the requests, because the client's may not send the mark
-	switched  bool     // a master has refused the user that was tried first
-	full      bool     // the next shard has refused clusterMark because it is over maxmemory
+	began     uint32     // on the proxy's clock
+	shards    []*shard   // those that have not answered yet
+	least     []int64    // the least counts so far: one for WAIT, two for WAITAOF
+	failure   []byte     // the error for the client; nil if there is none
+	asOwnUser bool       // the proxy's user sends the requests, because the client's may not send the mark
+	switched  bool       // a master has refused the user that was tried first
+	search    markSearch // for the next shard
 }
 
 // unconfirmedReplies holds the replies that confirm nothing, by command ID. It is nil for other commands.
@@ -78,6 +76,7 @@ func (r *replicaWait) serve(cmd *command.Command, args [][]byte) bool {
 		r.round = &waitRound{
 			client: c, began: c.loop.engine.clock.now() - r.waited, shards: written,
 			least: slices.Repeat([]int64{math.MaxInt64}, len(args)-2), asOwnUser: !c.upstreams.rights.all,
+			search: newMarkSearch(c.loop),
 		}
 		if len(written) == 0 {
 			r.round.shards = []*shard{c.upstreams.anyMaster().shard}
@@ -137,41 +136,6 @@ func (l *loop) endLostWaits() {
 	}
 }
 
-// markRequest is the mark outside a cluster. Nobody subscribes to its channel.
-var markRequest = resp.AppendCommand(nil, "PUBLISH", "__holdfast__:wait", "")
-
-// clusterMark is a request that needs no key and changes nothing, but is replicated: it restores an empty
-// list of functions. PUBLISH would not do, because a cluster sends messages over its bus.
-var clusterMark = resp.AppendCommand(nil, "FUNCTION", "RESTORE", emptyFunctionDump, "APPEND")
-
-// emptyFunctionDump consists of RDB version 10 and its checksum.
-const emptyFunctionDump = "\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda"
-
-// markScript replaces clusterMark at a master that is over maxmemory. It is the second choice, because it
-// causes keyspace events.
-const markScript = "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], '') return redis.call('DEL', KEYS[1])"
-
-// mark returns the request that marks the client's writes at the next shard, or nil for a Holdfast node,
-// which needs none. For markScript, it searches for an unused key in a slot that the shard owns and that is
-// not moving.
-func (w *waitRound) mark() []byte {
-	sh := w.shards[0]
-	v := sh.loop.cluster
-	if v == nil {
-		if sh.masterIsNative() {
-			return nil
-		}
-		return markRequest
-	}
-	for i := 0; w.full && i < 8*cluster.Slots; i++ {
-		tag := itoa(i)
-		if slot := cluster.Slot([]byte(tag)); v.owner(slot) == sh && !v.isMoving(slot) {
-			return resp.AppendCommand(nil, "EVAL", markScript, "1", "__holdfast__:wait:{"+tag+"}"+rand.Text())
-		}
-	}
-	return clusterMark
-}
-
 // leastWait is the shortest timeout, in milliseconds, that remains for a shard after others have used up
 // the client's. Its replicas need some time to acknowledge the mark.
 const leastWait = 100
@@ -189,26 +153,46 @@ func (w *waitRound) askNext(cmd *command.Command, args [][]byte) bool {
 		return false
 	}
 	var marked []byte
+	wanted, _ := integer(args[1])
+	timeout, _ := integer(args[2])
 	x := &extra{
 		issuedAt:    c.loop.engine.clock.now(),
 		onFail:      func() { w.failure = u.unavailableReply() },
 		onMarkReply: func(reply []byte) { marked = append(marked[:0], reply...) },
 		onReply: func(reply []byte) ([]byte, bool) {
-			w.take(marked, reply)
+			w.take(marked, reply, wanted, timeout)
 			return nil, false
 		},
 	}
-	e, mark := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, extra: x, noReply: true}, w.mark()
+	e, mark := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, extra: x, noReply: true}, w.search.mark.request(w.shards[0])
 	if mark != nil {
 		e.repliesLeft, x.replies, x.lastOnly = 2, 2, true
+	}
+	if mark != nil && cmd.Name == "wait" && w.search.mark != byOffsets && !w.search.paused {
+		w.watchMark(u, x)
 	}
 	c.loop.stats.countRequest(u, route.MasterRead)
 	c.enqueue(u, e, slices.Concat(mark, w.request(args)))
 	return true
 }
 
+// watchMark changes to byOffsets if the master holds the mark of the entry with x, which is being queued in u.
+func (w *waitRound) watchMark(u *upstream, x *extra) {
+	u.loop.io.After(markPatience, func() {
+		switch {
+		case u.queue.len() == 0 || u.queue.peek().extra != x || u.queue.peek().repliesLeft < 2:
+		case !u.ready():
+			w.watchMark(u, x)
+		default:
+			w.search.mark, w.search.paused = byOffsets, true
+			w.client.wait.cancel()
+		}
+	})
+}
+
 // request returns the client's request with its remaining timeout. It asks for no more replicas than an
-// earlier shard has reported, because more could not change the answer.
+// earlier shard has reported, because more could not change the answer. For byOffsets, the request only
+// makes the master ask its replicas for their offsets, and lets some time pass.
 func (w *waitRound) request(args [][]byte) []byte {
 	args = slices.Clone(args)
 	for i, least := range w.least {
@@ -216,35 +200,55 @@ func (w *waitRound) request(args [][]byte) []byte {
 			args[i+1] = []byte(itoa(int(least)))
 		}
 	}
-	if timeout, ok := integer(args[len(args)-1]); ok && timeout > leastWait {
+	timeout, ok := integer(args[len(args)-1])
+	if _, valid := integer(args[1]); valid && ok && timeout >= 0 && w.search.mark == byOffsets && !w.shards[0].masterIsNative() {
+		return resp.AppendCommand(nil, "WAIT", itoa(math.MaxInt32), offsetsEvery)
+	}
+	if ok && timeout > leastWait {
 		left := timeout - w.client.loop.engine.clock.since(w.began).Milliseconds()
 		args[len(args)-1] = []byte(itoa(int(max(left, leastWait))))
 	}
 	return resp.AppendRequest(nil, args)
 }
 
-// take handles a shard's replies to the mark, if one was sent, and to the client's request.
-func (w *waitRound) take(marked, reply []byte) {
+// take handles a shard's replies to the mark, if one was sent, and to the client's request. wanted and
+// timeout are the arguments of a WAIT.
+func (w *waitRound) take(marked, reply []byte, wanted, timeout int64) {
+	l := w.client.loop
+	if refusesUser(reply) && len(marked) > 0 && marked[0] != '-' { // the user may send the mark, but not the request
+		marked = reply
+	}
 	switch {
 	case !w.switched && (refusesUser(marked) || refusesUser(reply)):
 		w.asOwnUser, w.switched = !w.asOwnUser, true
-	case reply[0] == '-':
+	case reply[0] == '-' && (len(marked) == 0 || !refusesUser(reply)):
 		w.failure = bytes.Clone(reply)
-	case bytes.HasPrefix(marked, []byte("-OOM ")) && !w.full:
-		w.full = true
 	case bytes.HasPrefix(marked, []byte("-")):
-		w.failure = append([]byte("-ERR cannot wait for replicas, because the master refuses the command that marks the client's writes: "), marked[1:]...)
+		if w.switched = false; !w.search.next(l, marked, len(w.least) == 1) {
+			w.failure = append([]byte("-ERR cannot wait for replicas, because the master refuses the command that marks the client's writes: "), w.search.refusal[1:]...)
+		}
+	case w.search.mark == byOffsets && len(marked) > 0:
+		// The first reply comes before the replicas have been asked, so it does not end the request by timeout.
+		timedOut := w.search.offset != 0 && timeout > 0 && l.engine.clock.since(w.began).Milliseconds() >= timeout
+		if count := w.search.countReplicas(marked); timedOut || count >= min(wanted, w.least[0]) {
+			w.finishShard(resp.Value{Int: count})
+		}
 	default:
 		v, _ := resp.Parse(reply)
-		for i := range w.least {
-			count := v.Int
-			if i < len(v.Elems) {
-				count = v.Elems[i].Int
-			}
-			w.least[i] = min(w.least[i], count)
-		}
-		w.shards, w.full = w.shards[1:], false
+		w.finishShard(v)
 	}
+}
+
+// finishShard takes the counts of the next shard.
+func (w *waitRound) finishShard(counts resp.Value) {
+	for i := range w.least {
+		count := counts.Int
+		if i < len(counts.Elems) {
+			count = counts.Elems[i].Int
+		}
+		w.least[i] = min(w.least[i], count)
+	}
+	w.shards, w.search = w.shards[1:], newMarkSearch(w.client.loop)
 }
 
 // confirms reports whether the request has asked for a copy of the writes, and has got all that it asked for.

@@ -1,0 +1,40 @@
+package engine
+
+import (
+	"strings"
+	"testing"
+
+	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
+)
+
+func TestWaitWhenTheUsualMarkFails(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		rights string
+		pause  bool
+	}{
+		"no channels":              {rights: "resetchannels -role"},
+		"no channels or functions": {rights: "resetchannels -function"},
+		"paused writes":            {pause: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			master := redistest.Start(t, "--repl-diskless-sync-delay", "0")
+			host, port := hostPort(master.Addr)
+			replica := redistest.Start(t, "--replicaof", host, port)
+			_, addr := startProxy(t, "--master", master.Addr)
+			direct, c := connect(t, master.Addr), connect(t, addr)
+			direct.want("OK", strings.Fields("ACL SETUSER default on "+test.rights)...)
+			testkit.Eventually(t, "the replica follows", func() bool { return direct.do("SET", "k", "0") == "OK" && direct.do("WAIT", "1", "100") == "1" })
+			replica.Freeze(t)
+			c.want("1", "INCR", "k")
+			if test.pause {
+				direct.want("OK", "CLIENT", "PAUSE", "600000", "WRITE")
+			}
+			c.want("0", "WAIT", "1", "50")
+			replica.Thaw(t)
+			c.wantPipeline("", "WAIT 1 0 => 1", "WAIT 2 20 => 1", "WAIT 1 -1 => -ERR timeout is negative", "GET k => 1")
+		})
+	}
+}
