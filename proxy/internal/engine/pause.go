@@ -13,7 +13,7 @@ import (
 const (
 	pausedWrites = -1 << 30         // for the requests that the master holds
 	pausedReads  = pausedWrites - 1 // for all other requests
-	pausedScript = pausedReads - 1  // and 65,535 below it: for the scripts that the master may or may not hold
+	pausedMaybe  = pausedReads - 1  // and 65,535 below it; see stripeByName
 )
 
 // writePause records a CLIENT PAUSE WRITE that went through this proxy, or that a pauseWatch has found. A plain
@@ -45,9 +45,10 @@ func (p *writePause) admits(cmd *command.Command, args [][]byte, c *client) bool
 		if key.stripe <= pausedWrites {
 			key.stripe = l.stripeOf(c.id)
 		}
+	case cmd == nil:
+		key.stripe = stripeByName(args[0])
 	case isScript(cmd) && len(args) > 1 && (cmd.Name != "eval" || bytes.HasPrefix(args[1], []byte("#!"))):
-		// A script with the flag no-writes runs. The proxy does not know the flags, so each script gets a connection.
-		key.stripe = pausedScript - int(uint16(crc32.ChecksumIEEE(args[1])))
+		key.stripe = stripeByName(args[1]) // it runs if it has the flag no-writes
 	case isPaused(cmd) || cmd == execCommand && anyPaused(c.tx.frames):
 		key.stripe = pausedWrites
 	default:
@@ -66,6 +67,10 @@ func (p *writePause) admits(cmd *command.Command, args [][]byte, c *client) bool
 	c.moveTo(set)
 	return true
 }
+
+// stripeByName returns the stripe for a script or an unknown command, of which only the master knows whether it
+// is held. Requests with the same name fare alike, so they can share a connection.
+func stripeByName(name []byte) int { return pausedMaybe - int(uint16(crc32.ChecksumIEEE(name))) }
 
 // queryStripe returns the stripe for the proxy's queries on behalf of the sessions with this key.
 func (k sessionKey) queryStripe() int {

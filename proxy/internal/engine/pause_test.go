@@ -56,6 +56,7 @@ func TestPausedWritesOfManyClientsStopNoRead(t *testing.T) {
 		wantInOrder(w, "v")
 	}
 	connect(t, addr).wantPipeline("", "GET k => v", "MULTI => OK", "GET k => QUEUED", "EXEC => [v]")
+	operator.wantPipeline("", "NOSUCH => -ERR unknown command")
 	operator.want("2", "FCALL", "r", "0")
 	operator.want("3", "EVAL", "#!lua flags=no-writes\nreturn 3", "0")
 	operator.want("OK", "CLIENT", "UNPAUSE")
