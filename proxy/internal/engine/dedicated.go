@@ -28,7 +28,7 @@ func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route
 		}
 		return (&trackingChange{client: c}).serveDedicated(args)
 	case route.Block:
-		if c.wait.handles(pool.shard, cmd) {
+		if c.wait.handles(pool.shard, cmd) && !c.onlySubscriber(c.proto()) { // the master refuses a subscriber's WAIT
 			return c.wait.serve(cmd, args)
 		}
 		return blockingRequest{c, pool, cmd, args, frame}.send()

@@ -38,3 +38,9 @@ func TestWaitWhenTheUsualMarkFails(t *testing.T) {
 		})
 	}
 }
+
+func TestSubscriberMayNotWait(t *testing.T) {
+	t.Parallel()
+	_, addr := startProxy(t, "--master", redistest.Start(t).Addr)
+	connect(t, addr).wantPipeline("", "SUBSCRIBE c => [subscribe c 1]", "WAIT 0 0 => -ERR Can't execute 'wait'")
+}
