@@ -48,6 +48,8 @@ func (sh *shard) noteMasterProcess(uc *upstreamConn) {
 			restarted = uc.process != n.process
 		}
 		n.process = uc.process
+	} else if restarted {
+		n.process = "" // or the next connection that identifies the process would count the restart again
 	}
 	n.hasClosed, sh.hadPlainMaster = false, sh.hadPlainMaster || !n.native
 	if restarted {

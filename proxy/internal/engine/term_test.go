@@ -108,3 +108,20 @@ func TestWriteTermsInAReload(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartCountsOnceIfOnlySomeUsersHaveInfo(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t, strings.Fields("--user default on nopass ~* &* +@all -info --user admin on nopass ~* &* +@all")...)
+	p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
+	c, admin := connect(t, addr), connect(t, addr)
+	admin.want("OK", "AUTH", "admin", "any")
+	c.want("OK", "SET", "k", "v")
+	r.Restart(t)
+	c.do("GET", "k")
+	term := func() int { return p.sumLoops(func(l *loop) int { return int(l.anyShard().term) }) }
+	before := term()
+	admin.do("GET", "k")
+	if after := term(); before != 2 || after != 2 {
+		t.Errorf("the term is %d after the restart, and %d once the process is known", before, after)
+	}
+}

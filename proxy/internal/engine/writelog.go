@@ -24,7 +24,7 @@ func (uc *upstreamConn) noteWrite(e *entry) {
 	if w.settled {
 		w.clear()
 	}
-	w.lost = w.lost || uc.node != uc.shard.master || uc.process != "" && uc.process != uc.node.process
+	w.lost = w.lost || uc.node != uc.shard.master || uc.process != uc.node.process && uc.process != "" && uc.node.process != ""
 	w.add(uc.shard)
 }
 
