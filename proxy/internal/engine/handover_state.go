@@ -121,6 +121,7 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	c.moveTo(c.loop.upstreamsFor(eng.keyOf(s.Key, stripe)))
 	c.tx.restore(s, c)
 	c.router.restore(s.Slots)
+	c.wait.watchMasters()
 	eng.clients.Add(1)
 	l.clients[c.id] = c
 	return c

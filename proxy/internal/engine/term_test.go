@@ -125,3 +125,24 @@ func TestRestartCountsOnceIfOnlySomeUsersHaveInfo(t *testing.T) {
 		t.Errorf("the term is %d after the restart, and %d once the process is known", before, after)
 	}
 }
+
+func TestRestartWithoutInfoAfterAWriteOnADedicatedConnection(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t, "--rename-command", "INFO", "")
+	p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1", "--requirepass", "secret", "--dedicated-idle", "0")
+	connect(t, r.Addr).want("1", "RPUSH", "l", "v")
+	c := connect(t, addr)
+	c.wantPipeline("", "AUTH secret => OK", "BLPOP l 0 => [l v]")
+	testkit.Eventually(t, "a shared connection is open", func() bool {
+		return p.sumLoops(func(l *loop) (n int) {
+			for s := range l.pools {
+				if s.master.ready() {
+					n++
+				}
+			}
+			return n
+		}) > 0
+	})
+	r.Restart(t)
+	c.want("0", "WAIT", "1", "0") // there is no replica, so only the proxy can answer
+}

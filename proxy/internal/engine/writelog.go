@@ -26,6 +26,20 @@ func (uc *upstreamConn) noteWrite(e *entry) {
 	}
 	w.lost = w.lost || uc.node != uc.shard.master || uc.process != uc.node.process && uc.process != "" && uc.node.process != ""
 	w.add(uc.shard)
+	if uc.process == "" && uc.upstream.dedicated {
+		e.client.wait.watchMasters()
+	}
+}
+
+// watchMasters opens the client's shared connection to each master that has its writes and cannot be
+// identified. Without an open connection, rule 3 of the terms would miss a restart.
+func (r *replicaWait) watchMasters() {
+	written, _ := r.writes.shards(r.client.loop)
+	for _, sh := range written {
+		if sh.master.process == "" && !r.writes.settled {
+			r.client.upstreams.to(sh).master.dial()
+		}
+	}
 }
 
 func (w *writeLog) clear() { *w = writeLog{terms: w.terms[:0]} }
