@@ -58,7 +58,7 @@ func TestProxyHoldsOnlyTheProcess(t *testing.T) {
 
 // A feature that asks for the kind of back end exists once for each answer, or has gaps.
 func TestEngineServesShards(t *testing.T) {
-	mayAsk := []string{"New", "shard.followTerm", "takeMasterInfo"}
+	mayAsk := []string{"New", "handshake.introduce", "takeMasterInfo"}
 	for name, f := range engineFunctions(t) {
 		ast.Inspect(f, func(n ast.Node) bool {
 			if s, ok := n.(*ast.SelectorExpr); ok && !slices.Contains(mayAsk, name) {

@@ -26,6 +26,12 @@ func (m Map) Active(yield func(*topology.Topology) bool) {
 	}
 }
 
+// TermOf tells how the masters of t's shard can be told apart. Holdfast sentinels give them epochs. Behind Redis
+// Sentinel, term rises with each new or restarted master, and continues after a reload. Otherwise it is 0.
+func (s *Source) TermOf(t *topology.Topology) (term uint32, hasEpochs bool) {
+	return t.RedisTerm, s.cluster == nil && s.cfg.Master == "" && t.RedisTerm == 0
+}
+
 // SameMaster reports whether the topologies a and b name the same master process.
 func SameMaster(a, b *topology.Topology) bool {
 	return a.Master.Addr == b.Master.Addr && a.Master.RunID == b.Master.RunID

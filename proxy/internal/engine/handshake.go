@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"strings"
+	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -83,7 +84,7 @@ func (uc *upstreamConn) logInAsSessionUser() {
 // the default user's password was removed after the client logged in. Redis then rejects the first
 // form, but accepts any password in the second.
 func (uc *upstreamConn) logInAsDefaultUser() {
-	cred := nodeconn.Credentials{"default", uc.upstream.set.key.cred.Pass, true}
+	cred := nodeconn.Credentials{User: "default", Pass: uc.upstream.set.key.cred.Pass, Login: true}
 	uc.handshake.add(func(uc *upstreamConn, v resp.Value) string { return uc.loginTrouble(cred, v) }, cred.AuthArgs()...)
 	uc.handshake.send(uc)
 }
@@ -377,4 +378,16 @@ func (uc *upstreamConn) learnNode(hello protocol.HelloReply) {
 // isAuthError reports whether v is a NOAUTH or NOPERM error.
 func isAuthError(v resp.Value) bool {
 	return v.Err() != nil && (strings.HasPrefix(v.Text, "NOAUTH ") || strings.HasPrefix(v.Text, "NOPERM "))
+}
+
+// takeMasterInfo handles the reply to INFO in the handshake with a master that Redis Sentinel manages.
+// The reply reveals a restart or a demotion long before the sentinels report it.
+func takeMasterInfo(uc *upstreamConn, v resp.Value) (trouble string) {
+	if v.Err() != nil {
+		return ""
+	}
+	if err := uc.shard.loop.engine.source.RedisSentinel().CheckMaster(uc.addr, uc.shard.topology.RedisTerm, v.Text, time.Now()); err != nil {
+		return err.Error()
+	}
+	return takeScanOrder(uc, v)
 }

@@ -76,11 +76,9 @@ func (h *waitingWrite) inspect(u *upstream) {
 		}
 	case !h.probing:
 		h.probing = true
-		x := &extra{onFail: func() { h.probing = false }, onReply: func(reply []byte) ([]byte, bool) {
+		reads.master.pushOwn(pingRequest, 1, func(reply []byte) {
 			h.probing, h.overtaken = false, !bytes.HasPrefix(reply, []byte("-BUSY "))
-			return nil, false
-		}}
-		reads.master.push(entry{repliesLeft: 1, kind: kindOwn, extra: x}, pingRequest)
+		}, func() { h.probing = false })
 	}
 }
 

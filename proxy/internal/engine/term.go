@@ -19,18 +19,19 @@ import (
 // followTerm applies rule 1. It runs before the topology t is installed.
 func (sh *shard) followTerm(t *topology.Topology) {
 	l, old := sh.loop, sh.topology
+	shared, hasEpochs := l.engine.source.TermOf(t)
 	switch {
-	case l.cluster == nil && l.engine.cfg.Master == "" && t.RedisTerm == 0:
+	case hasEpochs:
 		if sh.term != 0 {
 			sh.nextTerm()
 			sh.term = 0
 		}
 	case sh.term == 0:
 		sh.term = 1
-	case !discovery.SameMaster(t, old) || t.RedisTerm != sh.sharedTerm:
+	case !discovery.SameMaster(t, old) || shared != sh.sharedTerm:
 		sh.nextTerm()
 	}
-	sh.sharedTerm = t.RedisTerm
+	sh.sharedTerm = shared
 	sh.hadPlainMaster = sh.hadPlainMaster || l.engine.source.RedisSentinel().WasFollowed()
 }
 
