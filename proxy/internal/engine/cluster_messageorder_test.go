@@ -32,12 +32,12 @@ func TestClusterMessagesKeepTheirOrder(t *testing.T) {
 	t.Run("other scripts send no marks", func(t *testing.T) {
 		c.want("1", "FCALL", "f", "0")
 		testkit.Eventually(t, "the functions are listed", func() bool {
-			return 1 == r.proxy.sumLoops(func(l *loop) int {
+			return r.proxy.sumLoops(func(l *loop) int {
 				if l.cluster.order.publishers.knowsFunctions(l.cluster) {
 					return 1
 				}
 				return 0
-			})
+			}) == 1
 		})
 		c.wantPipeline(r.tag(t, r.a), "FCALL F 1 # => 1", "EVAL "+incrScript+" 1 # => 1", "EVALSHA "+incrDigest+" 1 # => 2",
 			"MULTI => OK", "SPUBLISH # x => QUEUED", "EXEC => [0]")
