@@ -144,14 +144,29 @@ func (s *convoyLoop) stop() (left int) {
 			c.closeWhenAnswered() // this client cannot move to the new process, and its requests would keep a shared connection from moving
 			continue
 		}
-		if c.moving == staying && s.handover.canStop(c) {
-			c.stopToMove()
-		}
+		s.tryToStop(c)
 		if !c.hasOnlyBlocked() || c.moving == staying && time.Now().Before(s.deadline) {
 			left++
 		}
 	}
 	return left
+}
+
+// tryToStop suspends a client's requests if it can. A shared subscriber that pipelines SUBSCRIBE is never found
+// between two requests, and would keep the connection of all others from moving. So it stops after its current one.
+func (s *convoyLoop) tryToStop(c *client) {
+	switch {
+	case c.moving != staying:
+	case s.handover.canStop(c):
+		c.stopToMove()
+	case c.shared != nil:
+		shared := c.shared
+		shared.afterChange = func() {
+			if shared.afterChange = nil; time.Now().Before(s.deadline) {
+				s.tryToStop(c)
+			}
+		}
+	}
 }
 
 // freeze suspends I/O on this loop's connections to the master, so that they can move to the new
@@ -273,6 +288,7 @@ func (s *convoyLoop) leave() {
 }
 
 func (s *convoyLoop) resume() {
+	s.deadline = time.Time{} // stop no more clients; see tryToStop
 	s.loop.keepClients()
 	for u, uc := range s.links {
 		if uc != nil && u.conn == uc {

@@ -138,6 +138,8 @@ func (b *broadcast) close() {
 type sharedSubscriptions struct {
 	client *client
 	names  [3]map[string]*hub // the hub that delivers each topic, indexed by subKind
+
+	afterChange func() // lets a reload stop the client between two pipelined commands of the SUBSCRIBE family; usually nil
 }
 
 // orNew returns s, or an empty record for the client if s is nil.

@@ -231,8 +231,12 @@ func (s *subscriptionChange) finish(failure []byte) {
 	if failure != nil && !s.muted {
 		c.write(failure)
 	}
-	c.shared = c.shared.orNil()
+	shared := c.shared
+	c.shared = shared.orNil()
 	c.proceed()
+	if shared != nil && shared.afterChange != nil {
+		shared.afterChange()
+	}
 	c.checkOutputLimit()
 }
 

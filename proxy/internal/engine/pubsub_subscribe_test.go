@@ -4,8 +4,10 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
 )
@@ -64,4 +66,36 @@ func TestUnconfirmedSubscriptionMovesBeforeMessages(t *testing.T) {
 		publisher.want("1", "PUBLISH", "b", "x")
 		c.wantFrames("[subscribe b 2]", "[message b x]")
 	})
+}
+
+func TestReloadMovesASharedSubscriberThatPipelines(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--master", redistest.Start(t).Addr, "--event-loops", "1"}
+	p, addr := startProxy(t, flags...)
+	quiet, busy := connect(t, addr), connect(t, addr)
+	quiet.want("PONG", "PING")
+	runOnLoops(p, func(l *loop) { l.ownSubscribers += maxOwnSubscribers })
+	quiet.want("[subscribe a 1]", "SUBSCRIBE", "a")
+	busy.want("[subscribe b 1]", "SUBSCRIBE", "b")
+	var stop atomic.Bool
+	failure := make(chan error)
+	go func() {
+		var err error
+		for waiting := 0; err == nil && !stop.Load(); waiting-- {
+			for ; waiting < 2000; waiting++ {
+				busy.Send("SUBSCRIBE", "b")
+			}
+			if err = busy.Flush(busy.ctx); err == nil {
+				_, err = busy.Receive(busy.ctx)
+			}
+		}
+		failure <- err
+	}()
+	replace(t, p, addr, flags...)
+	stop.Store(true)
+	if err := <-failure; err != nil {
+		t.Error(err)
+	}
+	connect(t, addr).want("1", "PUBLISH", "a", "x")
+	quiet.hears("[message a x]")
 }
