@@ -97,6 +97,7 @@ func TestSubscriptionsAreThoseOfRedisAcrossASwitchover(t *testing.T) {
 			"SUBSCRIBE a|UNSUBSCRIBE|PING|GET k",
 			"AUTH bob p|SUBSCRIBE no|PING|GET k|SUBSCRIBE ok no|SELECT 1",
 			"AUTH bob p|SUBSCRIBE ok no|SUBSCRIBE ok",
+			"AUTH bob p|SSUBSCRIBE ok no|PING",
 			"AUTH bob p|PSUBSCRIBE ok|PUNSUBSCRIBE ok|PING",
 			"CLIENT TRACKING ON|SUBSCRIBE a",
 			"SUBSCRIBE a|PING x y|RESET",

@@ -78,9 +78,9 @@ func (s *subscriptionChange) nextFeed() *broadcast {
 	return s.hub.feed(topic{s.kind, s.names[0]}.mainShard(s.hub))
 }
 
-// nextBatch returns the leading names that fit into one request. Shard channels must share a slot.
+// nextBatch returns the leading names that fit into one request. In a cluster, shard channels must share a slot.
 func (s *subscriptionChange) nextBatch() []string {
-	if s.kind == shardChannels {
+	if s.kind == shardChannels && s.hub.view != nil {
 		slot := cluster.Slot([]byte(s.names[0]))
 		if end := slices.IndexFunc(s.names, func(name string) bool { return cluster.Slot([]byte(name)) != slot }); end > 0 {
 			return s.names[:end]
