@@ -115,7 +115,7 @@ func (b *broadcast) any() bool { return b != nil && b.audiences.any() }
 func (b *broadcast) unsubscribe(t topic) {
 	b.remove(t)
 	e, request := ownEntry(1, nil, nil), resp.AppendCommand(nil, unsubscribeWords[t.kind], t.name)
-	if t.kind == shardChannels {
+	if t.kind == shardChannels && b.hub.view != nil {
 		e.repliesLeft, e.extra, request = 2, &extra{replies: 2, lastOnly: true}, append(request, pingRequest...)
 	}
 	b.u.push(e, request)

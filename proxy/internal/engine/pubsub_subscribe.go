@@ -195,7 +195,7 @@ func (s *subscriptionChange) unsubscribe() {
 	if sh := s.hub.set.anyMaster().shard; len(asked) == 0 && sh.serves {
 		asked = append(asked, s.hub.feed(sh).u)
 	}
-	s.client.loop.askEach(asked[:min(1, len(asked))], resp.AppendCommand(nil, unsubscribeWords[s.kind], unusedChannel), func(failure []byte) {
+	s.client.loop.askEach(asked[:min(1, len(asked))], s.probe(), func(failure []byte) {
 		if s.client.closed || failure != nil && refusesUser(failure) {
 			s.finish(failure)
 		} else {
@@ -204,13 +204,18 @@ func (s *subscriptionChange) unsubscribe() {
 	})
 }
 
+// probe returns a request without effect that needs the same permission as the client's command.
+func (s *subscriptionChange) probe() []byte {
+	return resp.AppendCommand(nil, unsubscribeWords[s.kind], unusedChannel)
+}
+
 // leave confirms the command once the masters have ended the subscriptions, so that a later PUBLISH does
 // not count the client.
 func (s *subscriptionChange) leave() {
 	c := s.client
 	confirmations := c.shared.leaveNamed(s.cmd, s.kind, s.names)
 	busy := slices.DeleteFunc(s.connectedFeeds(), func(u *upstream) bool { return u.queue.len() == 0 })
-	c.loop.askEach(busy, pingRequest, func([]byte) {
+	c.loop.askEach(busy, s.probe(), func([]byte) {
 		c.write(confirmations)
 		s.finish(nil)
 	})

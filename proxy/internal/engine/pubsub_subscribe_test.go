@@ -99,3 +99,17 @@ func TestReloadMovesASharedSubscriberThatPipelines(t *testing.T) {
 	connect(t, addr).want("1", "PUBLISH", "a", "x")
 	quiet.hears("[message a x]")
 }
+
+func TestUnsubscribingNeedsNoOtherPermission(t *testing.T) {
+	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
+		g := startMasterPair(t)
+		prepare(g.p)
+		c, master := connect(t, g.addr), connect(t, g.a.addr)
+		master.want("OK", "ACL", "SETUSER", "bob", "-ping")
+		c.want("OK", "AUTH", "bob", "p")
+		c.pipeline("SUBSCRIBE ok|SSUBSCRIBE ok|SUNSUBSCRIBE|UNSUBSCRIBE")
+		if log := master.do("ACL", "LOG"); strings.Contains(log, "object ping") {
+			t.Errorf("ACL LOG has %s", log)
+		}
+	})
+}
