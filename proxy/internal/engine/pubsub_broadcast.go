@@ -93,6 +93,8 @@ type broadcast struct {
 	u         *upstream
 	hub       *hub // nil only while the connection arrives from the previous process
 	audiences      // those of the hub's topics that the master has been asked for
+
+	hasLeftovers bool // the master has refused to end a topic, so only closing the connection ends it
 }
 
 // sharedBroadcast returns the pool's subscriber connection, creating it if necessary.
@@ -114,7 +116,8 @@ func (b *broadcast) any() bool { return b != nil && b.audiences.any() }
 // notice crosses the request, there seem to be two replies. So a PING follows, to mark their end.
 func (b *broadcast) unsubscribe(t topic) {
 	b.remove(t)
-	e, request := ownEntry(1, nil, nil), resp.AppendCommand(nil, unsubscribeWords[t.kind], t.name)
+	answered := func(reply []byte) { b.hasLeftovers = b.hasLeftovers || reply[0] == '-' }
+	e, request := ownEntry(1, answered, nil), resp.AppendCommand(nil, unsubscribeWords[t.kind], t.name)
 	if t.kind == shardChannels && b.hub.view != nil {
 		e.repliesLeft, e.extra, request = 2, &extra{replies: 2, lastOnly: true}, append(request, pingRequest...)
 	}

@@ -119,7 +119,8 @@ func (h *hub) reviewSoon() {
 }
 
 // followLayout subscribes each topic where the current layout requires it, and closes what is no longer
-// needed, including the hub itself.
+// needed, including the hub itself. Outside a cluster, an unused feed stays with its set for the next hub: the
+// set's clients could not log in again after a change of their password.
 func (h *hub) followLayout() {
 	h.review.Stop()
 	h.review = nil
@@ -129,11 +130,15 @@ func (h *hub) followLayout() {
 	}
 	inUse := h.topics.any()
 	for b := range h.feeds {
-		if b.u.shard.retired || !h.topics.any() && b.u.queue.len() == 0 {
+		switch {
+		case b.u.shard.retired:
 			b.close()
-		} else if !h.topics.any() {
+		case h.topics.any():
+		case b.u.queue.len() > 0:
 			inUse = true
 			h.reviewSoon()
+		case h.view != nil, b.hasLeftovers:
+			b.close()
 		}
 	}
 	if hubs := h.set.loop.hubs; !inUse && hubs[h.set] == h {

@@ -113,3 +113,21 @@ func TestUnsubscribingNeedsNoOtherPermission(t *testing.T) {
 		}
 	})
 }
+
+func TestSharedSubscriberReturnsAfterAChangeOfItsPassword(t *testing.T) {
+	t.Parallel()
+	g := startMasterPair(t)
+	runOnLoops(g.p, func(l *loop) { l.ownSubscribers += maxOwnSubscribers })
+	awaitNoHub := func() {
+		testkit.Eventually(t, "the hub is gone", func() bool { return g.p.sumLoops(func(l *loop) int { return len(l.hubs) }) == 0 })
+	}
+	c, master := connect(t, g.addr), connect(t, g.a.addr)
+	c.pipeline("AUTH bob old|SUBSCRIBE ok|UNSUBSCRIBE")
+	awaitNoHub()
+	master.want("OK", "ACL", "SETUSER", "bob", ">new")
+	c.want("[psubscribe ok 1]", "PSUBSCRIBE", "ok")
+	master.want("1", "PUBLISH", "ok", "x")
+	c.hears("[pmessage ok ok x]")
+	c.want("RESET", "RESET") // bob may not run PUNSUBSCRIBE
+	testkit.Eventually(t, "the pattern has ended", func() bool { return master.do("PUBSUB", "NUMPAT") == "0" })
+}
