@@ -136,7 +136,7 @@ func (u *upstream) recipientsOf(partial []byte) (recipients []*client, isMessage
 		if kind < 0 || name == nil {
 			return nil, false, false
 		}
-		if a := u.broadcast.audiences[kind][string(name)]; a != nil {
+		if a := u.broadcast.hub.topics[kind][string(name)]; a != nil {
 			recipients = slices.Collect(maps.Keys(a.clients))
 		}
 		return recipients, true, true

@@ -131,3 +131,13 @@ func TestSharedSubscriberReturnsAfterAChangeOfItsPassword(t *testing.T) {
 	c.want("RESET", "RESET") // bob may not run PUNSUBSCRIBE
 	testkit.Eventually(t, "the pattern has ended", func() bool { return master.do("PUBSUB", "NUMPAT") == "0" })
 }
+
+// A hub that moves to another shard still delivers what the previous one has sent, whatever its size.
+func TestLargeMessageHasTheRecipientsOfASmallOne(t *testing.T) {
+	h, c := &hub{}, &client{}
+	h.want(topic{channels, "a"}).clients[c] = struct{}{}
+	u := &upstream{broadcast: &broadcast{hub: h}}
+	if got, _, _ := u.recipientsOf([]byte("*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$999999\r\n")); len(got) != 1 {
+		t.Errorf("got %d recipients", len(got))
+	}
+}
