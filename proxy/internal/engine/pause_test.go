@@ -1,8 +1,11 @@
 package engine
 
 import (
+	"io"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/redistest"
@@ -94,4 +97,51 @@ func TestPauseThatWasSentToTheMasterStopsNoRead(t *testing.T) {
 			reader.wantPipeline("", "INCR n => 2", "GET k => v")
 		})
 	}
+}
+
+// A transaction that only reads is not paused, however long its reply takes. Part of the reply has been
+// consumed, so the proxy would lose count of the replies if it sent the transaction again.
+func TestSlowReplyToAReadingTransactionIsNoPause(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t)
+	_, addr := startProxy(t, "--master", delayLastByte(t, r.Addr, "$4\r\nslow\r\n", 8*pauseCheck), "--event-loops", "1")
+	c := connect(t, addr)
+	c.wantPipeline("", "MSET k slow other v => OK")
+	c.wantPipeline("", "MULTI => OK", "GET k => QUEUED", "EXEC => [slow]", "GET other => v")
+}
+
+// delayLastByte relays connections to the server at addr, and delays the last byte of text in its replies.
+func delayLastByte(t *testing.T, addr, text string, delay time.Duration) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	relay := func(client net.Conn) {
+		defer client.Close()
+		server, err := net.Dial("tcp", addr)
+		if err != nil {
+			return
+		}
+		go func() {
+			io.Copy(server, client)
+			server.Close()
+		}()
+		for buffer := make([]byte, 64<<10); err == nil; {
+			var n, first int
+			n, err = server.Read(buffer)
+			if at := strings.Index(string(buffer[:n]), text); at >= 0 {
+				first = at + len(text) - 1
+				client.Write(buffer[:first])
+				time.Sleep(delay)
+			}
+			client.Write(buffer[first:n])
+		}
+	}
+	go func() {
+		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+			go relay(client)
+		}
+	}()
+	return listener.Addr().String()
 }

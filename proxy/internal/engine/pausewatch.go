@@ -53,6 +53,7 @@ func (w *pauseWatch) check() {
 		w.arm()
 		switch head, cmd := before[u.conn], u.queue.peek().cmd; {
 		case !u.ready() || cmd == nil && u.queue.peek().kind != kindWrite || !isPaused(cmd) && cmd != execCommand:
+		case !anyPaused(u.queue.firstFrame()): // a transaction that only reads; it cannot move, since its replies may have begun
 		case head == nil || head.answered != u.queue.answered:
 			w.heads[u.conn] = &waitingWrite{answered: u.queue.answered}
 		default:
