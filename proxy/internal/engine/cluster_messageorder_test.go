@@ -161,3 +161,15 @@ func TestNewerServersShowUnknownScripts(t *testing.T) {
 		})
 	}
 }
+
+// The proxy's queries share a connection with the clients of its user.
+func TestRefusedCountOfSubscribersShiftsNoReply(t *testing.T) {
+	t.Parallel()
+	nodes := clustertest.Start(t, 1, 0)
+	_, addr := startProxy(t, "--cluster", nodes.Seeds(), "--event-loops", "1")
+	c := connect(t, addr)
+	c.want("OK", "SET", "k", "v")
+	nodes.Each("ACL", "SETUSER", "default", "-info")
+	digest := nodes.Nodes[0].Do("SCRIPT", "LOAD", "return 7").Text
+	c.wantPipeline("", "EVALSHA "+digest+" 1 k => 7", "GET k => v")
+}

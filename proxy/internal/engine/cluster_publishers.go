@@ -64,10 +64,6 @@ func (p *publishers) knowsFunctions(v *clusterView) bool {
 // forgetFunctions is called when a client has changed the functions.
 func (p *publishers) forgetFunctions() { p.functions = standingQuery{} }
 
-// countSubscriptions asks for the number of all channels and patterns, and for the channels of marks. A list of
-// all channels could be huge.
-var countSubscriptions = resp.AppendCommand(resp.AppendCommand(nil, "INFO", "stats"), "PUBSUB", "CHANNELS", cluster.MarkPrefix+"*")
-
 // mayHaveSubscribers reports false if this proxy has no subscriber, and the home shard has just had none.
 func (p *publishers) mayHaveSubscribers(v *clusterView) bool {
 	if v.loop.engine.hubs.Load() > 0 {
@@ -75,15 +71,17 @@ func (p *publishers) mayHaveSubscribers(v *clusterView) bool {
 	}
 	q, now := &p.subscribers, max(1, v.loop.engine.clock.coarse())
 	if v.home != nil && v.home.isReachable() && q.begin(now) {
+		// A list of all channels could be huge, so compare their number with that of the marks' channels.
 		var stats resp.Info
-		v.home.ownPool().master.pushOwn(countSubscriptions, 2, func(reply []byte) {
-			answer, _ := resp.Parse(reply)
-			switch {
-			case stats == nil:
-				stats = resp.ParseInfo(answer.Text)
-			case stats["pubsub_channels"] == itoa(len(answer.Elems)) && stats["pubsub_patterns"] == "0":
+		home := v.home.ownPool().master
+		home.pushOwn(resp.AppendCommand(nil, "INFO", "stats"), 1, func(reply []byte) {
+			info, _ := resp.Parse(reply)
+			stats = resp.ParseInfo(info.Text)
+		}, nil)
+		home.pushOwn(resp.AppendCommand(nil, "PUBSUB", "CHANNELS", cluster.MarkPrefix+"*"), 1, func(reply []byte) {
+			if marks, _ := resp.Parse(reply); stats["pubsub_channels"] == itoa(len(marks.Elems)) && stats["pubsub_patterns"] == "0" {
 				q.answeredAt, q.rests = now, false
-			default:
+			} else {
 				q.answeredAt, q.rests = 0, true
 			}
 		}, nil)

@@ -7,7 +7,8 @@ import (
 
 // ownEntry returns the entry for a request of the proxy itself, which no client waits for. onReply gets each of
 // its replies. If the connection is lost or hold-timeout passes first, the request is dropped and onFail runs,
-// which must not use the queue. Both functions may be nil.
+// which must not use the queue. Both functions may be nil. The request must be a single command, because an
+// error reply ends the entry, and further replies would go to the entries behind it.
 func ownEntry(replies int, onReply func(reply []byte), onFail func()) entry {
 	e := entry{repliesLeft: int32(replies), kind: kindOwn}
 	if onReply != nil {
