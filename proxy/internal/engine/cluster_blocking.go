@@ -36,7 +36,8 @@ func lookUpStreamsInSlot(c *client, slot int, ends []streamEnd) {
 	if !c.router.admits(slot) {
 		return
 	}
-	c.lookup = &streamLookup{client: c, began: c.loop.engine.clock.now(), ends: ends, waiting: len(ends)}
+	beginLookup(c, ends)
+	c.lookup.waiting = len(ends)
 	c.suspend()
 	if u := c.upstreams.to(c.loop.cluster.ownerOrAny(slot)).master; u.isDown() || u.shard.unreachable {
 		u.shard.lookups.add(c.lookup)

@@ -18,8 +18,8 @@ import (
 // a write is sent only if it is queued ahead of the oldest waiting lookup. After lookupWait all writes
 // are sent, and each XREAD that they overtake fails with an error.
 //
-// Each shard has a lookupGate, which all event loops share. While it delays no writes, they only read its atomic flag and
-// take no lock.
+// Each shard has a lookupGate, which all event loops share. While it delays no writes, they only read its
+// atomic flag and take no lock.
 type lookupGate struct {
 	closed atomic.Bool // true while the held slice is not empty, so that writes may have to wait
 
@@ -44,12 +44,13 @@ func (eng *Engine) lookupGateOf(shard int) *lookupGate {
 }
 
 // add makes later writes wait for q, a query for the stream IDs that $ stands for in an XREAD, until q
-// is removed from the gate.
+// is removed from the gate. q leaves the gate of any other shard.
 func (g *lookupGate) add(q *streamLookup) {
 	q.sent.Store(false)
-	if q.gate != nil {
+	if q.gate == g {
 		return
 	}
+	q.release()
 	q.gate = g
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -249,3 +249,31 @@ func TestHeldXReadPrecedesLaterWritesInACluster(t *testing.T) {
 		r.Settle()
 	}
 }
+
+// A lookup whose slot has gone to another shard delays only the writes to that shard.
+func TestLookupLeavesItsGateForAnother(t *testing.T) {
+	var from, to lookupGate
+	lookup := new(streamLookup)
+	from.add(lookup)
+	to.add(lookup)
+	if from.closed.Load() || !to.closed.Load() {
+		t.Errorf("the old gate is closed: %t; the new one: %t", from.closed.Load(), to.closed.Load())
+	}
+}
+
+// The place that an XREAD has reserved behind a login must not pass to the next XREAD, which waits for the first.
+func TestPipelinedXReadsKeepNoGateClosedInACluster(t *testing.T) {
+	t.Parallel()
+	nodes := clustertest.Start(t, 1, 0)
+	p, addr := startProxy(t, "--cluster", nodes.Seeds(), "--hold-timeout", "1m", "--event-loops", "1")
+	reader := connect(t, addr)
+	reader.want("OK", "SET", "k", "v")
+	nodes.Nodes[0].Kill()
+	sendTagged(reader, "", "HELLO 3 AUTH default any", "XREAD BLOCK 0 STREAMS s $", "XREAD BLOCK 0 STREAMS s $")
+	testkit.Eventually(t, "the XREAD is held", func() bool {
+		sendTagged(reader, "", "PING") // the proxy examines the input when more arrives
+		return p.lookups.closed.Load()
+	})
+	nodes.Nodes[0].Restart()
+	testkit.Eventually(t, "the gate opens", func() bool { return !p.lookups.closed.Load() })
+}

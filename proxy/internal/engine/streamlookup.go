@@ -84,15 +84,20 @@ func lookUpStreams(c *client, pool *upstreamPool, cmd *command.Command, args [][
 	if ok, expired := c.fitsHold(u); !ok && c.reserved == nil {
 		return expired
 	}
-	if c.lookup, c.reserved = c.reserved, nil; c.lookup == nil {
-		c.lookup = &streamLookup{client: c, began: c.loop.engine.clock.now()}
-	}
-	c.lookup.ends = ends
+	beginLookup(c, ends)
 	c.lookup.ask(u)
 	if u.isDown() {
 		u.shard.lookups.add(c.lookup)
 	}
 	return false
+}
+
+// beginLookup sets c.lookup. It takes over the place at a lookupGate that the client may have reserved.
+func beginLookup(c *client, ends []streamEnd) {
+	if c.lookup, c.reserved = c.reserved, nil; c.lookup == nil {
+		c.lookup = &streamLookup{client: c, began: c.loop.engine.clock.now()}
+	}
+	c.lookup.ends = ends
 }
 
 // ask queues in u a query for the last ID of each stream whose ID is still unknown. The client waits
