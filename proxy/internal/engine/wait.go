@@ -102,7 +102,8 @@ func anyInFailover(shards []*shard) bool {
 }
 
 // guard returns the hook that applies rules 2 and 3 to cmd in a transaction, where it does not block. It
-// returns nil if cmd needs none.
+// returns nil if cmd needs none. No mark can help there, since no replica would have acknowledged it yet. So
+// a plain master's count holds only if all writes were made on the connection of EXEC, which is the latest.
 func (r *replicaWait) guard(cmd *command.Command) func([]byte) ([]byte, bool) {
 	if !r.handles(r.client.loop.anyShard(), cmd) {
 		return nil
@@ -111,7 +112,8 @@ func (r *replicaWait) guard(cmd *command.Command) func([]byte) ([]byte, bool) {
 		written, lost := r.writes.shards(r.client.loop)
 		lost = reply[0] != '-' && (lost || anyInFailover(written))
 		r.writes.settled = r.writes.settled || lost
-		return unconfirmedReplies[cmd.ID], lost
+		uncovered := reply[0] != '-' && r.writes.scattered && r.client.loop.anyShard().hasPlainMaster()
+		return unconfirmedReplies[cmd.ID], lost || uncovered
 	}
 }
 

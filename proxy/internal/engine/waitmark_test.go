@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -43,4 +44,45 @@ func TestSubscriberMayNotWait(t *testing.T) {
 	t.Parallel()
 	_, addr := startProxy(t, "--master", redistest.Start(t).Addr)
 	connect(t, addr).wantPipeline("", "SUBSCRIBE c => [subscribe c 1]", "WAIT 0 0 => -ERR Can't execute 'wait'")
+}
+
+func TestWaitInATransactionConfirmsNoWriteOfAnotherConnection(t *testing.T) {
+	t.Parallel()
+	checkWaitInTransactions(t, redistest.Path(t))
+}
+
+// Since Redis 7.2, WAIT covers only the writes of its own connection.
+func TestNewerServersConfirmNoWriteOfAnotherConnection(t *testing.T) {
+	t.Parallel()
+	for _, program := range redistest.Newer(t) {
+		t.Run(filepath.Base(program), func(t *testing.T) { checkWaitInTransactions(t, program) })
+	}
+}
+
+func checkWaitInTransactions(t *testing.T, program string) {
+	master := redistest.StartProgram(t, program, "--repl-diskless-sync-delay", "0")
+	host, port := hostPort(master.Addr)
+	replica := redistest.StartProgram(t, program, "--replicaof", host, port)
+	_, addr := startProxy(t, "--master", master.Addr)
+	c := connect(t, addr)
+	waitInTransaction := func() string {
+		c.wantPipeline("", "MULTI => OK", "WAIT 1 0 => QUEUED")
+		return c.do("EXEC")
+	}
+	for _, elsewhere := range [][]string{
+		{"BLPOP list 0 => [list a]"},
+		{"SELECT 1 => OK", "SET k v => OK", "SELECT 0 => OK"},
+		{"SET k v => OK", "WATCH k => OK"},
+	} {
+		c.do("RPUSH", "list", "a")
+		c.want("1", "WAIT", "1", "0")
+		replica.Freeze(t)
+		c.wantPipeline("", elsewhere...)
+		if got := waitInTransaction(); got != "[0]" {
+			t.Errorf("after %q, EXEC answered %s", elsewhere, got)
+		}
+		replica.Thaw(t)
+	}
+	c.wantPipeline("", "WAIT 1 0 => 1", "SET k v => OK")
+	testkit.Eventually(t, "a write of the same connection is confirmed", func() bool { return waitInTransaction() == "[1]" })
 }

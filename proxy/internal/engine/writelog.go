@@ -13,6 +13,9 @@ type writeLog struct {
 	terms   []uint32 // by shard index, shard.term at the oldest write; 0 without a write
 	lost    bool     // a write was answered by a master that had already been replaced
 	settled bool     // a WAIT has confirmed the writes or reported their loss, so the next write starts afresh
+
+	via       *upstreamConn // the connection of the latest write
+	scattered bool          // the writes were made on several connections
 }
 
 // noteWrite records the request e for its client, if it may have changed data. The node of uc has answered it.
@@ -25,6 +28,9 @@ func (uc *upstreamConn) noteWrite(e *entry) {
 		w.clear()
 	}
 	w.lost = w.lost || uc.node != uc.shard.master || uc.process != uc.node.process && uc.process != "" && uc.node.process != ""
+	if w.via != uc {
+		w.via, w.scattered = uc, len(w.terms) > 0
+	}
 	w.add(uc.shard)
 	if uc.process == "" && uc.upstream.dedicated {
 		e.client.wait.watchMasters()
