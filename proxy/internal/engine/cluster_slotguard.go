@@ -15,7 +15,8 @@ import (
 //
 //  1. Valkey 9.1 does not check the slot of MSETEX. The proxy runs it in a transaction behind an EXISTS of
 //     its keys, the slot guard. The node redirects that, which aborts the transaction. A restricted user may
-//     lack the permissions for this, and gets no guard at a master that has shown that it checks.
+//     lack the permissions for this, and gets no guard at a master that has shown that it checks. Elsewhere
+//     an empty transaction goes first, because a node that denies MULTI would execute the request unguarded.
 //  2. Valkey does not look for migrated keys in a transaction that has any command with the flag pubsub. It
 //     also runs such a transaction while the cluster is down and, if it only reads, on a replica. So no such
 //     command is sent in a transaction with keys. PUBLISH and SPUBLISH become scripts, which keeps them
@@ -34,14 +35,14 @@ type finding struct {
 	known, yes bool
 }
 
-// scriptingRight records whether the nodes accept EVAL from a user.
-type scriptingRight struct {
+// probedRight records whether the nodes accept a command from a user.
+type probedRight struct {
 	denied      bool
 	askedAt     uint32 // 0 if never
 	userChanges uint64
 }
 
-func (s scriptingRight) isFresh(eng *Engine) bool {
+func (s probedRight) isFresh(eng *Engine) bool {
 	return s.askedAt != 0 && eng.clock.now()-s.askedAt < askAgainAfter && s.userChanges == eng.userChanges.Load()
 }
 
@@ -55,7 +56,7 @@ func (t *transaction) awaitsProbe(cmd *command.Command, args [][]byte) bool {
 		if changes := eng.userChanges.Load(); c.pending == 0 {
 			c.ask(t.pool().dryRunUpstream(), true, func(reply []byte) {
 				if reply != nil {
-					set.scripting = scriptingRight{refusesUser(reply) || bytes.HasPrefix(reply, []byte("-ERR ")), max(1, eng.clock.now()), changes}
+					set.scripting = probedRight{refusesUser(reply) || bytes.HasPrefix(reply, []byte("-ERR ")), max(1, eng.clock.now()), changes}
 				}
 			}, "EVAL", relayScript, "0")
 		}
@@ -114,17 +115,46 @@ func forwardGuarded(c *client, cmd *command.Command, args [][]byte, frame []byte
 	if guard == nil {
 		return r.forward(cmd, args, frame)
 	}
-	if !r.admits(slot) {
+	mayTransact := c.upstreams.rights.all || c.upstreams.transactions.isFresh(c.loop.engine)
+	if !r.admits(slot) || !mayTransact && !r.barrier() {
 		return false
 	}
 	tx := transaction{}
 	tx.addRequest(execPart{}, guard)
 	tx.addRequest(execPart{}, frame)
 	block := tx.block(c.loop.scratch)
-	r.send(routedRequest{cmd: execCommand, frame: block, slot: slot, replies: int32(tx.frameCount) + 2, muted: c.muted(), onReply: unguardedReply})
+	q := routedRequest{cmd: execCommand, frame: block, slot: slot, replies: int32(tx.frameCount) + 2, muted: c.muted(), onReply: unguardedReply}
+	if !mayTransact {
+		q = afterEmptyTransaction(r, q)
+	}
+	r.send(q)
 	c.loop.scratch = emptied(block)
 	bufpool.Put(tx.frames)
 	return true
+}
+
+var errGuardDenied = appendError("NOPERM the proxy has to send MSETEX to this server in a transaction: " +
+	"add +multi +exec +exists to the user's ACL rules")
+
+// afterEmptyTransaction returns a request that sends the guarded one if the user may run transactions. The caller
+// must have passed r.barrier.
+func afterEmptyTransaction(r *router, guarded routedRequest) routedRequest {
+	set, eng := r.client.upstreams, r.view.loop.engine
+	changes, probe := eng.userChanges.Load(), guarded
+	guarded.frame = bytes.Clone(guarded.frame)
+	probe.frame, probe.replies, probe.read = emptyTransaction, 2, true
+	probe.onReply = func(reply []byte) []byte {
+		switch {
+		case refusesUser(reply), bytes.HasPrefix(reply, []byte("-ERR EXEC without MULTI")):
+			return errGuardDenied
+		case reply[0] == '-':
+			return unguardedReply(reply)
+		}
+		set.transactions = probedRight{askedAt: max(1, eng.clock.now()), userChanges: changes}
+		r.send(guarded)
+		return nil
+	}
+	return probe
 }
 
 // unguardedReply returns the reply to the guarded request, given the reply to its transaction.

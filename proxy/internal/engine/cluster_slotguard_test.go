@@ -111,3 +111,21 @@ func checkTransactionsWithMessages(t *testing.T, nodes *clustertest.Cluster) {
 		})
 	}
 }
+
+func TestMsetexIsRefusedIfItsGuardIsDenied(t *testing.T) {
+	t.Parallel()
+	nodes := clustertest.Start(t, 1, 0, "--rename-command", "RPUSH", "MSETEX") // checks no slots, and appends to the list "1"
+	_, addr := startProxy(t, "--cluster", nodes.Seeds())
+	c := connect(t, addr)
+	nodes.Each("ACL", "SETUSER", "writer", "on", "nopass", "~*")
+	c.want("OK", "AUTH", "writer", "any")
+	for _, rights := range []string{"", "+exec +exists", "+multi +exists", "+multi +exec"} {
+		nodes.Each(strings.Fields("ACL SETUSER writer -@all +@write " + rights)...)
+		c.wantPipeline("", "MSETEX 1 {1}k v => -NOPERM ", "DEL 1 => 0")
+	}
+	nodes.Each("ACL", "SETUSER", "writer", "+exists")
+	c.wantPipeline("", "MSETEX 1 {1}k v => 2", "DEL 1 => 1")
+
+	nodes.Each("ACL", "SETUSER", "other", "on", "nopass", "~*", "+@write", "+multi", "+exec", "+exists")
+	c.wantPipeline("", "AUTH other any => OK", "MSETEX 1 {1}k v => 2", "MSETEX 1 {1}k v => 4", "DEL 1 => 1")
+}

@@ -28,7 +28,8 @@ type upstreamSet struct {
 	idleSince uint32 // when the set was first found to have no sessions, in ms since the proxy started; 0 while it has some
 
 	commandDenial commandDenial
-	scripting     scriptingRight
+	scripting     probedRight // for EVAL
+	transactions  probedRight // for MULTI and EXEC; a denial is not recorded
 }
 
 // to returns the set's connections to the master and replicas of shard sh.
