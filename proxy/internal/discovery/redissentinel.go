@@ -99,7 +99,7 @@ func (w *redisWatcher) poll(ctx context.Context) error {
 	}
 	r.Peers = s.addresses.Each(r.Peers)
 	served, err := s.group.redis.Hear(w.addr, r, asked)
-	if s.weighRedis(); s.disowned.lasted() > sentinelSilence && !s.masterAnswers(ctx) {
+	if s.weighRedis(); s.disowned.lasted() > sentinelSilence && !s.masterAnswers(ctx) && ctx.Err() == nil {
 		s.group.redis.GiveUpMaster(time.Now())
 	}
 	switch {
