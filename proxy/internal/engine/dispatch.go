@@ -34,7 +34,7 @@ func buildSpecs() []commandSpec {
 			k := route.ClassOf(c)
 			all[c.ID] = commandSpec{
 				cmd: c, class: k, scope: freshness.ScopeOf(c), isNewerRead: route.NewerReadTest(c),
-				screened: k == route.Block || groupAnswers[c.ID] != nil || killsScript(c),
+				screened: k == route.Block || groupAnswers[c.ID] != nil || killsScript(c) || sendsMessage(c),
 				observed: k == route.Users || slices.Contains(observedCommands, c) || scriptUseOf(c) != noScripts,
 				late:     c.Full == "flushall" || c.Full == "migrate", slow: mayBeSlow(c),
 			}
@@ -145,8 +145,10 @@ func (c *client) screen(pool *upstreamPool, cmd *command.Command, k route.Class,
 	case c.tx.inMulti:
 	case pool.shard.aggregates(cmd) && cmd.ArityOK(len(args)):
 		return false, c.askGroup(pool, cmd, args, frame)
-	case k == route.Block:
-		return lookUpStreams(c, pool, cmd, args), false
+	case k == route.Block: // a demoted master would let XREAD block, and so keep the refused write from being resent
+		return lookUpStreams(c, pool, cmd, args) && !(cmd == xreadCommand && c.current.mayRefuseWriteOf(c)), false
+	case sendsMessage(cmd) && c.current.mayRefuseWriteOf(c):
+		return false, publication{c, pool, cmd, args}.sendGuarded(len(frame))
 	}
 	return true, false
 }

@@ -31,6 +31,7 @@ type transaction struct {
 	checkedByMaster   bool // the master validates each command as it is queued after MULTI, before EXEC (dryrun.go)
 	aborted           bool // a command was rejected, so EXEC will fail
 	writes            bool // true if a command queued since MULTI may modify data
+	publishes, stores bool // a queued command is PUBLISH or SPUBLISH; one is a write that a replica refuses
 	changesConnection bool // true if a command queued since MULTI changes connection state
 	watching          bool
 	watchPending      bool // the first WATCH is unanswered and may still fail
@@ -127,6 +128,7 @@ func (t *transaction) queue(cmd *command.Command, args [][]byte, frame []byte) b
 		t.keys = freshness.AnyKey
 	}
 	t.writes = t.writes || !k.Repeatable()
+	t.publishes, t.stores = t.publishes || sendsMessage(cmd), t.stores || cmd != nil && cmd.Has(command.Write)
 	return checked || c.reply(queuedReply)
 }
 
@@ -165,6 +167,8 @@ func (t *transaction) exec([][]byte) bool {
 		return c.reply([]byte("*0\r\n"))
 	case c.router != nil:
 		return t.execInCluster()
+	case t.publishes && !t.stores && c.current.mayRefuseWriteOf(c):
+		return false
 	}
 	if t.changesConnection {
 		if c.pendingOutside(c.dedicated) {

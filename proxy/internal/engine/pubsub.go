@@ -98,7 +98,7 @@ func (c *client) subscribe(cmd *command.Command, args [][]byte) bool {
 	if c.sharesSubscriptions(c.loop.ownSubscribers) {
 		return c.shared.orNew(c).change(cmd, args)
 	}
-	if c.pendingOutside(c.dedicated) || len(args) == 1 && c.current.changesSubscriptions() {
+	if c.pendingOutside(c.dedicated) || len(args) == 1 && c.current.changesSubscriptions() || c.pending > 0 && !c.current.endsWithSubscribe() {
 		return false
 	}
 	if !c.claim() {
@@ -118,6 +118,13 @@ func (c *client) subscribe(cmd *command.Command, args [][]byte) bool {
 	}}
 	c.enqueue(c.dedicated, entry{client: c, cmd: cmd, repliesLeft: want, kind: kindRead, extra: x}, resp.AppendRequest(nil, args))
 	return true
+}
+
+// endsWithSubscribe reports whether the last request in u is of the SUBSCRIBE family. Such a request waits for
+// the replies to all other requests of its client. A node may refuse one of those and still subscribe, and
+// the confirmation and the messages would then overtake the reply to the resent request.
+func (u *upstream) endsWithSubscribe() bool {
+	return u.queue.len() > 0 && specOf(u.queue.last().cmd).class == route.Subscribe
 }
 
 // beginChange marks the subscriptions as changing and returns them. Call it before queuing a request

@@ -161,6 +161,12 @@ func (q *queue) entries(yield func(int, *entry) bool) { q.walk(q.head, yield) }
 // unsentEntries iterates over the entries that have not been sent, counting from 0.
 func (q *queue) unsentEntries(yield func(int, *entry) bool) { q.walk(q.sent, yield) }
 
+// newestFirst iterates over all entries in reverse order.
+func (q *queue) newestFirst(yield func(*entry) bool) {
+	for i := q.tail; i != q.head && yield(q.at(i-1)); i-- {
+	}
+}
+
 func (q *queue) walk(from uint, yield func(int, *entry) bool) {
 	for i := from; i != q.tail && yield(int(i-from), q.at(i)); i++ {
 	}

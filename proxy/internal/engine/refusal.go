@@ -14,6 +14,9 @@ import (
 //     overtake the reply to that request. So a later read is resent too, and the reply to a later write
 //     waits.
 //  3. All other clients get their replies.
+//
+// What a node sends besides replies cannot be put back in order. So subscriptions (endsWithSubscribe) and
+// messages (pubsub_publish.go) do not take effect behind a request that the node may refuse.
 
 // isScript reports whether a command runs a script or function. A script can return an error such as
 // READONLY after it has modified data.

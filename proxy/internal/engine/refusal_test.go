@@ -55,3 +55,45 @@ func TestBlockedClientOutlivesItsMastersRole(t *testing.T) {
 		t.Errorf("the blocked client got %q", got)
 	}
 }
+
+// demotion is a proxy in front of a plain master that becomes a replica for a while.
+type demotion struct {
+	reloadScene
+}
+
+func startDemotion(t *testing.T) *demotion {
+	t.Parallel()
+	r := redistest.Start(t)
+	p, addr := startProxy(t, "--master", r.Addr, "--hold-timeout", "60s")
+	return &demotion{reloadScene{t, p, addr, connect(t, r.Addr)}}
+}
+
+// refuse sends a pipeline while the server is a replica. It calls meanwhile after the first refusal.
+func (d *demotion) refuse(c *conn, requests []string, meanwhile func()) {
+	d.direct.want("OK", "REPLICAOF", "127.0.0.1", "1")
+	c.post(requests...)
+	testkit.Eventually(d.t, "refused", func() bool { return d.p.Counts().Refusals > 0 })
+	meanwhile()
+	d.direct.want("OK", "REPLICAOF", "NO", "ONE")
+}
+
+// No request that a replica executes answers before the refused write ahead of it, or misses that write.
+func TestRequestsBehindARefusedWrite(t *testing.T) {
+	t.Parallel()
+	for requests, replies := range map[string]string{
+		"INCR n|SUBSCRIBE a b|UNSUBSCRIBE":                   "1|[subscribe a 1]|[subscribe b 2]|[unsubscribe a 1]|[unsubscribe b 0]",
+		"INCR n|PSUBSCRIBE a|PING":                           "1|[psubscribe a 1]|[pong ]",
+		"INCR n|SSUBSCRIBE a":                                "1|[ssubscribe a 1]",
+		"INCR n|UNSUBSCRIBE|INCR n":                          "1|[unsubscribe nil 0]|2",
+		"INCR n|PUNSUBSCRIBE a|SUNSUBSCRIBE a|GET n":         "1|[punsubscribe a 0]|[sunsubscribe a 0]|1",
+		"XADD s 2-0 f v|XREAD BLOCK 0 STREAMS s 1-0":         "2-0|[[s [[2-0 [f v]]]]]",
+		"XADD s 2-0 f v|XREAD COUNT 2 BLOCK 0 STREAMS s 0-0": "2-0|[[s [[1-0 [f v]] [2-0 [f v]]]]]",
+	} {
+		t.Run(requests, func(t *testing.T) {
+			d := startDemotion(t)
+			c := d.client("XADD s 1-0 f v", "CLIENT TRACKING ON") // all requests use the client's own connection
+			d.refuse(c, strings.Split(requests, "|"), func() {})
+			d.expect(c, strings.Split(replies, "|")...)
+		})
+	}
+}

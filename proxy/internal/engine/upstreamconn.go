@@ -388,7 +388,7 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 // isRefusal reports whether an error reply of a plain Redis says that this node does not serve
 // the request now. The proxy then finds a node that does; the client must not see the error.
 func isRefusal(frame []byte) bool {
-	return bytes.HasPrefix(frame, []byte("-READONLY ")) || bytes.HasPrefix(frame, []byte("-LOADING ")) ||
-		bytes.HasPrefix(frame, []byte("-MASTERDOWN ")) || bytes.HasPrefix(frame, []byte("-UNBLOCKED force unblock ")) ||
+	return bytes.HasPrefix(frame, []byte("-READONLY ")) || bytes.HasPrefix(frame, []byte(abortedBecause+"READONLY ")) ||
+		bytes.HasPrefix(frame, []byte("-LOADING ")) || bytes.HasPrefix(frame, []byte("-MASTERDOWN ")) || bytes.HasPrefix(frame, []byte("-UNBLOCKED force unblock ")) ||
 		bytes.HasPrefix(frame, []byte("-ERR WAIT cannot be used with replica ")) || bytes.HasPrefix(frame, []byte("-ERR WAITAOF cannot be used with replica "))
 }

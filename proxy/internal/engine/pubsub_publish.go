@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/route"
+)
+
+// A demoted plain master refuses a write, but executes the PUBLISH that is pipelined behind it. Subscribers
+// would then get the message before the proxy has resent the write. So while a plain master has not answered
+// a client's write:
+//
+//  1. The client's PUBLISH or SPUBLISH waits, as does a transaction that publishes without writing.
+//  2. In a long pipeline that would cost a round trip for each message. There the command is sent at once,
+//     inside a script that a replica refuses (the guard), and is resent with the write.
+//  3. Rule 1 still applies if the master or the user cannot run the guard, or if a client would notice it.
+//
+// A Holdfast node executes nothing after a refusal, and a cluster promises no order between slots.
+
+const (
+	// guardHeader declares that a script may write, so that a replica does not start it.
+	guardHeader = "#!lua flags=allow-oom\n"
+	guardScript = guardHeader + "if redis.acl_check_cmd(unpack(ARGV)) then " + relayScript + " end " +
+		"return redis.error_reply('NOPERM this user may not publish to this channel')"
+	// longPipeline is how many times the size of a PUBLISH the client's waiting input must be for rule 2.
+	longPipeline = 8
+)
+
+var guardProbe = resp.AppendCommand(nil, "EVAL", guardHeader+"return redis.acl_check_cmd and 1", "0")
+
+// mayRefuseWriteOf reports whether u has a write of c that a plain master may yet refuse. u may be nil. While
+// there is no master, requests are held together, so that their hold-timeouts do not add up.
+func (u *upstream) mayRefuseWriteOf(c *client) bool {
+	if u == nil || u.loop.cluster != nil || !u.shard.hasPlainMaster() || u.isDown() {
+		return false
+	}
+	for e := range u.queue.newestFirst {
+		if e.client == c && e.mayHaveChanged() {
+			return !sendsMessage(e.cmd) || e.extra != nil // a message without a guard has no such write before it
+		}
+	}
+	return false
+}
+
+// publication is a PUBLISH or SPUBLISH that follows an unanswered write of its client.
+type publication struct {
+	client *client
+	pool   *upstreamPool
+	cmd    *command.Command
+	args   [][]byte
+}
+
+// sendGuarded queues the request, which has the given size, by rule 2. It returns false if the request has to wait.
+func (p publication) sendGuarded(size int) bool {
+	c, u, right := p.client, p.client.current, &p.pool.set.scripting
+	noticed := c.loop.engine.masterOnly.monitors.Load() > 0 || u.hasSubscribers() || u.changesSubscriptions()
+	if noticed || !u.ready() || c.conn.UnreadBytes() < longPipeline*size || !p.cmd.ArityOK(len(p.args)) || !p.mayRunGuard() {
+		return false
+	}
+	x := &extra{onReply: func(reply []byte) ([]byte, bool) {
+		if reply[0] == '-' { // the user may have lost EVAL
+			right.askedAt = 0
+		}
+		return nil, false
+	}}
+	c.loop.stats.countRequest(u, route.Write)
+	e := entry{client: c, cmd: p.cmd, repliesLeft: 1, kind: kindWrite, keys: p.pool.keysOf(p.cmd, p.args), extra: x, noReply: c.muted()}
+	c.enqueue(u, e, resp.AppendRequest(nil, append([][]byte{[]byte("EVAL"), []byte(guardScript), []byte("0")}, p.args...)))
+	return true
+}
+
+// mayRunGuard reports whether the master is known to run the guard for the client's user. If the answer is
+// outdated, it asks again.
+func (p publication) mayRunGuard() bool {
+	eng, right := p.client.loop.engine, &p.pool.set.scripting
+	if !right.isFresh(eng) {
+		*right = scriptingRight{denied: true, askedAt: max(1, eng.clock.now()), userChanges: eng.userChanges.Load()}
+		p.pool.master.pushOwn(guardProbe, 1, func(reply []byte) { right.denied = reply[0] != ':' }, func() { right.askedAt = 0 })
+	}
+	return !right.denied
+}
