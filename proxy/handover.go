@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/netio/unixmsg"
+	"holdfast/election/topology"
 	"holdfast/proxy/internal/reload"
 )
 
@@ -63,11 +64,27 @@ func (p *Proxy) handOver(next *unixmsg.Conn) error {
 	if ready.Version != reload.Version {
 		return nil
 	}
-	if err := p.engine.Offer(reload.NewOutbox(next, p.successorWait(), p.log), ready.Convoys); err != nil {
+	own := p.watch.Current()
+	if err := p.engine.Offer(reload.NewOutbox(next, p.successorWait(), p.log), ready.Convoys, func() { p.followSuccessor(ready.Master) }); err != nil {
+		if p.cfg.Master != "" && p.watch.Current() != own {
+			p.watch.Replace(own)
+		}
 		p.server.Inherit(spare)
 		return errors.Join(err, p.server.Listen(addrs))
 	}
 	return nil
+}
+
+// followSuccessor replaces a fixed master that does not serve with the master of the new process, so that the
+// requests which wait here are answered and their clients can move.
+func (p *Proxy) followSuccessor(master string) {
+	if p.cfg.Master == "" || master == "" || master == p.watch.Current().Master.Addr {
+		return
+	}
+	if p.monitor.Health() != nil || p.engine.HoldsRequests() {
+		p.log.Info("the master does not serve: sending the remaining requests to the master of the new process", "master", master)
+		p.watch.Replace(&topology.Topology{Phase: topology.Stable, Version: 2, Master: topology.Node{Addr: master, Up: true}})
+	}
 }
 
 // introduce sends the welcome message and the listeners to the new process, and waits until that

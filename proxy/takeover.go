@@ -89,7 +89,11 @@ func (p *Proxy) takeClients() {
 	})
 	p.tasks.Go(func(context.Context) {
 		defer close(p.established)
-		_ = p.predecessor.Send(reload.Ready{Version: p.predecessor.version, Convoys: true}) // fails if that process has exited, and then nothing arrives
+		ready := reload.Ready{Version: p.predecessor.version, Convoys: true}
+		if t := p.watch.Current(); t != nil && t.Serves() {
+			ready.Master = t.Master.Addr
+		}
+		_ = p.predecessor.Send(ready) // fails if that process has exited, and then nothing arrives
 		p.engine.Adopt(p.predecessor.Inbox)
 	})
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -63,12 +64,14 @@ type handover struct {
 	out    *reload.Outbox
 	convoy *convoy   // the clients that must move together; nil if the new process does not support that
 	lateAt time.Time // when maxMovedLate begins to apply
+	onPoll func()
 }
 
 // Offer transfers to the new process all clients that become ready to move before the timeout, and closes out.
-// After an error, this process resumes serving the clients that the new process has not confirmed.
-func (eng *Engine) Offer(out *reload.Outbox, convoys bool) error {
-	h := &handover{engine: eng, out: out}
+// After an error, this process resumes serving the clients that the new process has not confirmed. Offer calls
+// onPoll each time before it looks for clients that are ready.
+func (eng *Engine) Offer(out *reload.Outbox, convoys bool, onPoll func()) error {
+	h := &handover{engine: eng, out: out, onPoll: onPoll}
 	h.lateAt = time.Now().Add(h.timeout() / 2)
 	if convoys {
 		h.convoy = &convoy{stale: eng.staleLogins()}
@@ -108,5 +111,21 @@ func (h *handover) timeout() time.Duration {
 // repeat calls the function step on every event loop, again and again, until all calls return 0 or the
 // deadline has passed.
 func (h *handover) repeat(deadline time.Time, step func(*loop) int) error {
-	return h.out.Poll(h.engine.tasks.Context(), func() bool { return h.engine.sumLoops(step) == 0 || time.Now().After(deadline) })
+	return h.out.Poll(h.engine.tasks.Context(), func() bool {
+		h.onPoll()
+		return h.engine.sumLoops(step) == 0 || time.Now().After(deadline)
+	})
+}
+
+// HoldsRequests reports whether requests wait because a master has refused them or cannot be reached.
+func (eng *Engine) HoldsRequests() bool {
+	holds := func(u *upstream) bool { return u.queue.len() > 0 && u.isDown() }
+	return eng.hold.commands.Load() > 0 && eng.sumLoops(func(l *loop) (n int) {
+		for p := range l.pools {
+			if holds(p.master) || p.dryRun != nil && holds(p.dryRun) || p.broadcast != nil && holds(p.broadcast.u) || slices.ContainsFunc(p.dedicated, holds) {
+				n++
+			}
+		}
+		return n
+	}) > 0
 }

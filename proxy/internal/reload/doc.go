@@ -16,4 +16,6 @@
 //     serves all reads.
 //  5. A client that cannot move is closed after its last reply, as in a shutdown. This applies to TLS
 //     clients and to state that the next process does not understand.
+//  6. If the old process holds requests for a fixed master that no longer serves, it sends them to the master
+//     of the next process. Otherwise their clients could not move before hold-timeout.
 package reload

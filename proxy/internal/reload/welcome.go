@@ -46,6 +46,8 @@ type Reach struct {
 type Ready struct {
 	Version int  // the Version that both processes support; 0 if there is none
 	Convoys bool // the new process can adopt interdependent clients as a batch (see ConvoyItem); earlier releases cannot
+
+	Master string `json:",omitempty"` // the address at which the new process dials its master; empty for a cluster, and from earlier releases
 }
 
 // Taken is the message with which the new process accepts or rejects a client that the old process has
