@@ -83,7 +83,9 @@ func (p *Proxy) followSuccessor(master string) {
 	}
 	if p.monitor.Health() != nil || p.engine.HoldsRequests() {
 		p.log.Info("the master does not serve: sending the remaining requests to the master of the new process", "master", master)
-		p.watch.Replace(&topology.Topology{Phase: topology.Stable, Version: 2, Master: topology.Node{Addr: master, Up: true}})
+		t := &topology.Topology{Phase: topology.Stable, Version: 2, Master: topology.Node{Addr: master, Up: true}}
+		p.engine.Repoint(t)
+		p.watch.Replace(t)
 	}
 }
 
