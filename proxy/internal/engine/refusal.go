@@ -36,6 +36,9 @@ func (uc *upstreamConn) takeRefusal(frame []byte) bool {
 	if uc.toResend == nil {
 		line, _ := cutLine(frame)
 		uc.toResend = &queue{}
+		if frame[0] == '*' {
+			line = []byte("-READONLY in a transaction")
+		}
 		uc.refusal = uc.addr + " refuses: " + string(line[1:])
 		u.loop.stats.Refusals++
 	}

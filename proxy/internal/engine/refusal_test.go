@@ -3,9 +3,11 @@ package engine
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
+	"holdfast/election/topology"
 )
 
 // A plain node that became a replica refuses writes one by one, and goes on answering reads. A
@@ -96,4 +98,35 @@ func TestRequestsBehindARefusedWrite(t *testing.T) {
 			d.expect(c, strings.Split(replies, "|")...)
 		})
 	}
+}
+
+// A demoted master that is slow to refuse a write does not cost the write its outcome.
+func TestLateRefusalOfADemotedMaster(t *testing.T) {
+	d, next := startDemotion(t), redistest.Start(t)
+	c, old := d.client("SET k v"), d.p.watch.Current().Master
+	d.direct.want("OK", "CLIENT", "PAUSE", "60000", "WRITE")
+	c.post("INCR n")
+	testkit.Eventually(t, "paused", func() bool { return strings.Contains(d.direct.do("INFO", "clients"), "blocked_clients:1") })
+	d.direct.want("OK", "REPLICAOF", "127.0.0.1", "1")
+	d.p.watch.Replace(&topology.Topology{Phase: topology.Stable, Version: 2, Master: topology.Node{Addr: next.Addr, Up: true}, Replicas: []topology.Node{old}})
+	time.Sleep(3 * switchGrace) // the delay under test
+	d.direct.want("OK", "CLIENT", "UNPAUSE")
+	d.expect(c, "1")
+	connect(t, next.Addr).want("1", "GET", "n")
+}
+
+// A transaction whose script a demoted master has stopped runs again. One that only imitates this does not.
+func TestScriptInATransactionAtADemotedMaster(t *testing.T) {
+	d := startDemotion(t)
+	c := d.client("SET n 0")
+	c.want("OK", "MULTI")
+	c.want("QUEUED", "EVAL", `redis.call('incr','n') return {err="READONLY You can't write against a read only replica."}`, "0")
+	c.want("[-READONLY You can't write against a read only replica.]", "EXEC")
+	before := d.p.Counts().Refusals
+	d.direct.want("OK", "REPLICAOF", "127.0.0.1", "1")
+	c.post("MULTI", "EVAL return(redis.call('incr','n')) 0", "GET n", "EXEC")
+	testkit.Eventually(t, "refused", func() bool { return d.p.Counts().Refusals > before })
+	d.p.watch.Replace(&topology.Topology{Phase: topology.Stable, Version: 2, Master: topology.Node{Addr: redistest.Start(t).Addr, Up: true}})
+	d.expect(c, "OK", "QUEUED", "QUEUED", "[1 1]")
+	d.direct.want("1", "GET", "n")
 }

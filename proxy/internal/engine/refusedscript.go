@@ -1,6 +1,12 @@
 package engine
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"holdfast/backend/resp"
+)
 
 // refusedScript records that a script was answered with -READONLY. If the master had been demoted, the
 // script has written nothing and can run on the next master. But a script can also write and then return
@@ -14,9 +20,7 @@ type refusedScript struct {
 // noteRefusedScript reports whether the script e may have been refused by a demoted master, given its
 // reply. If so, it keeps the reply in e.
 func (uc *upstreamConn) noteRefusedScript(e *entry, reply []byte) bool {
-	fromServer := bytes.HasPrefix(reply, []byte("-READONLY You can't write against a read only replica.")) ||
-		bytes.HasPrefix(reply, []byte("-READONLY Can not run script with write flag on readonly replica"))
-	if uc.term == 0 || !fromServer {
+	if uc.term == 0 || !hasReplicaError(reply) {
 		return false
 	}
 	x := new(extra)
@@ -26,6 +30,26 @@ func (uc *upstreamConn) noteRefusedScript(e *entry, reply []byte) bool {
 	x.refusedScript = &refusedScript{uc.term, bytes.Clone(reply)}
 	e.extra = x
 	return true
+}
+
+// hasReplicaError reports whether a reply, or one of the replies in that of EXEC, is the error with which a
+// replica stops a script.
+func hasReplicaError(reply []byte) bool {
+	if !bytes.Contains(reply, []byte("-READONLY ")) {
+		return false
+	}
+	v, _ := resp.Parse(reply)
+	return slices.ContainsFunc(append(v.Elems, v), func(v resp.Value) bool {
+		return v.Kind == '-' && (strings.HasPrefix(v.Text, "READONLY You can't write against a read only replica.") ||
+			strings.HasPrefix(v.Text, "READONLY Can not run script with write flag on readonly replica"))
+	})
+}
+
+// refusesScriptInExec reports whether the reply is that of a transaction whose script a demoted master may have
+// stopped. A replica runs a transaction that writes only in scripts. After WATCH it cannot be resent.
+func (uc *upstreamConn) refusesScriptInExec(reply []byte) bool {
+	e := uc.upstream.queue.peek()
+	return e.cmd == execCommand && e.kind == kindWrite && e.extra != nil && !e.extra.watched && uc.shard.loop.cluster == nil && uc.noteRefusedScript(e, reply)
 }
 
 // resolveRefusedScripts runs when a new connection has opened. If the master is still the same, the

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"holdfast/election/topology"
@@ -20,6 +21,7 @@ type shard struct {
 	master         *node              // the topology's master; nil without a topology
 	serves         bool               // the topology has a master that accepts requests
 	planned        bool               // the latest change of master began as a planned switchover, not as a failover
+	swapped        bool               // at the latest change, a working plain master became a replica without a failover
 	resubscription *resubscription    // after a change of master, delays publishing until subscribers have subscribed at the new master; usually nil
 	toRecall       map[string][]int64 // by address, the IDs of the blocked connections that are about to be recalled
 
@@ -69,6 +71,8 @@ func (sh *shard) setTopology(t *topology.Topology) {
 		sh.planned = true
 	} else if old := sh.topology; old != nil && old.Phase == topology.Stable && (t.Phase != old.Phase || !discovery.SameMaster(t, old)) {
 		sh.planned = false
+		sh.swapped = sh.hasPlainMaster() && sh.loop.cluster == nil && t.Phase == topology.Stable && old.Master.Up &&
+			slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return n.Addr == old.Master.Addr && n.Up })
 	}
 	sh.followTerm(t)
 	sh.topology, sh.master, sh.serves = t, sh.loop.nodeAt(t.Master.Addr), t.Serves()
@@ -117,7 +121,7 @@ func (sh *shard) isReplaced(runID string) bool {
 
 // grace returns how long a replaced master may take to send its last replies and messages.
 func (sh *shard) grace() time.Duration {
-	if sh.planned {
+	if sh.planned || sh.swapped {
 		return plannedGrace
 	}
 	return switchGrace

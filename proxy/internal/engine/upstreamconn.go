@@ -321,6 +321,8 @@ func (uc *upstreamConn) deliverSpecial(frame []byte) {
 		return
 	case frame[0] == '-' && !uc.native && (isRefusal(frame) || uc.isRecall(frame)) && uc.takeRefusal(frame):
 		return
+	case frame[0] == '*' && !uc.native && uc.refusesScriptInExec(frame) && uc.takeRefusal(frame):
+		return
 	case uc.toResend != nil && uc.holdBackReply(frame):
 		return
 	}
