@@ -25,6 +25,7 @@ var Exceptions = []Exception{
 	{Name: "Shared subscriptions", permits: sharedSubscriptions},
 	{Name: "Output limit", permits: deliveredOverLimit},
 	{Name: "Write in flight", permits: writeAtLostMaster, final: always},
+	{Name: "First expiry events", permits: expiredBeforeMove},
 	{Name: "Overtaken request", permits: overtakenByWrite, final: always},
 	{Name: "Messages at a move", permits: messageAtMove},
 	{Name: "PUBLISH in a script", permits: countedAtOneNode},
@@ -82,6 +83,10 @@ func deliveredOverLimit(d *difference) bool { return d.kind == ending && d.text 
 
 func writeAtLostMaster(d *difference) bool {
 	return d.servers != Group && d.events.masterDied() && strings.HasPrefix(d.text, "-UNKNOWN") && (!d.answers(readOnly) || d.overtaken)
+}
+
+func expiredBeforeMove(d *difference) bool {
+	return d.servers != Group && d.events.masterChanged() && d.kind == expiry && d.text == ""
 }
 
 func overtakenByWrite(d *difference) bool {

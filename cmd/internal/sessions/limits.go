@@ -34,7 +34,7 @@ func (g *generator) exceededLimit(events []Event) {
 	for i, e := range events {
 		g.during(e, func() {
 			g.cover(feature)
-			if exceeded = i == len(events)-1 && !g.script.losesMessages(eventList{e}) && g.chance(50); exceeded {
+			if exceeded = i == len(events)-1 && !g.script.mayLose(message, eventList{e}) && g.chance(50); exceeded {
 				g.jitter()
 				exceed()
 			}

@@ -225,16 +225,16 @@ func (p *player) collect(s step) error {
 	return p.receive(writer)
 }
 
-// losesMessages reports whether the session may miss a message during the events.
-func (s *Script) losesMessages(events eventList) bool {
-	return events.masterDied() || s.kind == Cluster && events.masterChanged()
+// mayLose reports whether the session may miss a message of the given kind during the events.
+func (s *Script) mayLose(kind entryKind, events eventList) bool {
+	return events.masterDied() || events.masterChanged() && (s.kind == Cluster || s.kind == Plain && kind == expiry)
 }
 
-// awaitMessage waits for message e. It also returns nil if e may have been lost in a crash of the
-// master or a change of a cluster, or was replaced by an invalidation of all keys.
+// awaitMessage waits for message e. It also returns nil if e may have been lost in a crash or
+// a change of the master, or was replaced by an invalidation of all keys.
 func (p *player) awaitMessage(e entry, since int) error {
 	events := p.script.eventsBetween(since, p.step)
-	timeout, mayBeLost := p.patience, e.kind != invalidation && p.script.losesMessages(events)
+	timeout, mayBeLost := p.patience, e.kind != invalidation && p.script.mayLose(e.kind, events)
 	if mayBeLost {
 		timeout = lossWait
 	}

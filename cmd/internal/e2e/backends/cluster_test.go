@@ -77,7 +77,8 @@ func (c *cluster) events() []event {
 		event{name: "new-shard", traits: moved, run: func(start, _ func()) {
 			added := c.AddMaster()
 			c.reshard(added, start)
-			c.AddReplica(added)
+			// The replica joins as a master. Until a proxy sees its role, it repeats the shard's keyspace events.
+			c.e.awaitNotice("master=" + c.AddReplica(added).Addr + ",")
 		}})
 }
 

@@ -178,6 +178,9 @@ func scanAcross(c *cell, client *caller, command string) {
 	for page(); len(seen) < scanned/3 && cursor != "0"; {
 		page()
 	}
+	if cursor == "0" {
+		c.Fatalf("%s has ended before the event", command)
+	}
 	c.awaitEvent()
 	for cursor != "0" {
 		page()

@@ -74,8 +74,11 @@ func keylessAtSilentMaster(c *cell) {
 		login, loggedIn = fresh.poll(limit)
 		clock, answered = old.poll(limit)
 	})
-	if c.outcome = "wait"; loggedIn && answered {
+	if c.outcome = "wait"; loggedIn || answered {
 		c.outcome = "go to another master"
+	}
+	if loggedIn != answered {
+		c.Errorf("AUTH was answered during the event: %v, but TIME: %v", loggedIn, answered)
 	}
 	if !loggedIn {
 		login = fresh.value()
