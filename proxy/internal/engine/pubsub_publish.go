@@ -20,8 +20,8 @@ import (
 const (
 	// guardHeader declares that a script may write, so that a replica does not start it.
 	guardHeader = "#!lua flags=allow-oom\n"
-	guardScript = guardHeader + "if redis.acl_check_cmd(unpack(ARGV)) then " + relayScript + " end " +
-		"return redis.error_reply('NOPERM this user may not publish to this channel')"
+	guardScript = guardHeader + "local r=redis.pcall(unpack(ARGV)) " +
+		"return (tonumber(r) or redis.acl_check_cmd(unpack(ARGV))) and r or {err='NOPERM no access to the channel'}"
 	// longPipeline is how many times the size of a PUBLISH the client's waiting input must be for rule 2.
 	longPipeline = 8
 )
