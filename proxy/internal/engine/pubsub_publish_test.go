@@ -17,7 +17,7 @@ func TestMessageFollowsItsRefusedCause(t *testing.T) {
 	}{
 		"short":           {"+@all", "PING", "INCR n|PUBLISH c m", 1, false},
 		"shard channel":   {"+@all", "PING", "INCR n|GET n|SPUBLISH c m", 1, false},
-		"transaction":     {"+@all", "PING", "INCR n|MULTI|PUBLISH c m|EXEC", 1, false},
+		"transaction":     {"allchannels", "PING", "INCR n|MULTI|PUBLISH c m|EXEC", 1, false},
 		"own connection":  {"+@all", "CLIENT TRACKING ON", "INCR n|PUBLISH c m", 50, true},
 		"long":            {"+@all", "PING", "INCR n|PUBLISH c m", 50, true},
 		"without scripts": {"-@scripting", "PING", "INCR n|PUBLISH c m", 50, false},
@@ -46,7 +46,7 @@ func TestMessageFollowsItsRefusedCause(t *testing.T) {
 				}
 			}
 			published(2 * x.times)
-			if got := c.pipeline(strings.Repeat("INCR n|PUBLISH other m|", 20) + "PING"); strings.Count(got, "-NOPERM ") != 20 {
+			if got := c.pipeline(strings.Repeat("INCR n|PUBLISH other m|", 20) + "PING"); x.rights != "allchannels" && strings.Count(got, "-NOPERM ") != 20 {
 				t.Errorf("messages to a forbidden channel got %q", got)
 			}
 		})

@@ -181,7 +181,7 @@ func (e *endpoint) awaitRecovery() {
 func (e *endpoint) awaitNotice(outdated string) {
 	for _, p := range e.proxies {
 		e.await("the proxy has noticed the change", func() error {
-			if report := e.do(p.addr, "INFO", "proxy").Text; strings.Contains(report, outdated) {
+			if report := harness.MustDo(e.t, p.addr, "INFO", "proxy"); strings.Contains(report, outdated) {
 				return errors.New(report)
 			}
 			return nil

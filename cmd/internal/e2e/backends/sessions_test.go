@@ -189,4 +189,9 @@ func (d *disturbed) prepare(idleTimeout time.Duration) {
 			d.do(addr, "CONFIG", "SET", "timeout", "0") // the test's own connections are idle too
 		}
 	}
+	if c, ok := d.backEnd.(*cluster); ok {
+		for _, n := range c.Running() {
+			n.Try("PING") // discards a connection that the timeout has closed meanwhile
+		}
+	}
 }
