@@ -199,6 +199,8 @@ func (t *tracker) restore(uc *upstreamConn, afterGap bool) {
 	case feed == nil:
 		t.flush()
 		return
+	case u.dedicated && u.queue.hasBlocking(): // requests behind a blocked command would keep the client from moving in a reload
+		return
 	}
 	t.conns[uc] = feed
 	u.pushOwn(trackingOffRequest, 1, func([]byte) {}, nil)

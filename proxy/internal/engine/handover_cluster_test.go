@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -59,6 +60,29 @@ func TestReloadWithCluster(t *testing.T) {
 		for _, check := range checks {
 			check()
 		}
+	})
+
+	t.Run("a blocked tracking client whose feed was replaced", func(t *testing.T) {
+		p, addr := startProxy(t, append(flags, "--hold-timeout", "5s", "--drain-timeout", "5s")...)
+		n, c := cl.Nodes[0], connect(t, addr)
+		awaitClient := func(pattern string, wanted func(feed string) bool) (feed string) {
+			testkit.Eventually(t, pattern, func() bool {
+				for _, m := range regexp.MustCompile(pattern+`.* redir=(\d+)`).FindAllStringSubmatch(n.Do("CLIENT", "LIST").Text, -1) {
+					if feed = m[1]; wanted(feed) {
+						return true
+					}
+				}
+				return false
+			})
+			return feed
+		}
+		c.want("OK", "CLIENT", "TRACKING", "ON")
+		c.post("BLPOP " + cl.Key(n, "tracked") + " 0")
+		old := awaitClient("cmd=blpop", func(string) bool { return true })
+		n.Do("CLIENT", "KILL", "ID", old)
+		awaitClient("flags=t ", func(feed string) bool { return feed != old })
+		replace(t, p, addr, flags...)
+		wake(connect(t, addr), c, cl.Key(n, "tracked"))
 	})
 
 	t.Run("from one server to the cluster and back", func(t *testing.T) {
