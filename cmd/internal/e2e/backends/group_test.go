@@ -81,10 +81,14 @@ func (g *group) shard() (master, replica node) {
 
 func (g *group) node(s *harness.Service) node {
 	return node{
-		addr:   harness.Local(s.Port),
-		kill:   s.Kill,
-		freeze: func() { g.e.must(s.Process.Signal(syscall.SIGSTOP)) },
-		thaw:   func() { g.e.must(s.Process.Signal(syscall.SIGCONT)) },
+		addr: harness.Local(s.Port),
+		kill: s.Kill,
+		freeze: func() {
+			g.e.must(s.Process.Signal(syscall.SIGSTOP))
+			_, err := syscall.Wait4(s.Process.PID, nil, syscall.WUNTRACED, nil) // other threads run on until one gets the signal
+			g.e.must(err)
+		},
+		thaw: func() { g.e.must(s.Process.Signal(syscall.SIGCONT)) },
 		restart: func() {
 			s.Kill()
 			g.e.launch(s)
