@@ -74,7 +74,7 @@ func (p publication) sendGuarded(size int) bool {
 func (p publication) mayRunGuard() bool {
 	eng, right := p.client.loop.engine, &p.pool.set.scripting
 	if !right.isFresh(eng) {
-		*right = scriptingRight{denied: true, askedAt: max(1, eng.clock.now()), userChanges: eng.userChanges.Load()}
+		*right = probedRight{denied: true, askedAt: max(1, eng.clock.now()), userChanges: eng.userChanges.Load()}
 		p.pool.master.pushOwn(guardProbe, 1, func(reply []byte) { right.denied = reply[0] != ':' }, func() { right.askedAt = 0 })
 	}
 	return !right.denied
