@@ -64,11 +64,7 @@ func (p *Proxy) handOver(next *unixmsg.Conn) error {
 	if ready.Version != reload.Version {
 		return nil
 	}
-	own := p.watch.Current()
 	if err := p.engine.Offer(reload.NewOutbox(next, p.successorWait(), p.log), ready.Convoys, func() { p.followSuccessor(ready.Master) }); err != nil {
-		if p.cfg.Master != "" && p.watch.Current() != own {
-			p.watch.Replace(own)
-		}
 		p.server.Inherit(spare)
 		return errors.Join(err, p.server.Listen(addrs))
 	}
@@ -76,7 +72,8 @@ func (p *Proxy) handOver(next *unixmsg.Conn) error {
 }
 
 // followSuccessor replaces a fixed master that does not serve with the master of the new process, so that the
-// requests which wait here are answered and their clients can move.
+// requests which wait here are answered and their clients can move. If the reload then fails, the proxy stays
+// with that master, which has the writes that were acknowledged meanwhile.
 func (p *Proxy) followSuccessor(master string) {
 	if p.cfg.Master == "" || master == "" || master == p.watch.Current().Master.Addr {
 		return

@@ -104,6 +104,7 @@ type extra struct {
 	onFail            func()                                            // runs when the request is abandoned
 	changesConnection bool                                              // the request changes connection state, as SELECT does; if it ran on a lost connection, the proxy reconnects to apply the new state
 	watched           bool                                              // the request is an EXEC that follows a WATCH
+	runsOnce          bool                                              // the request is a transaction that publishes, or writes outside scripts, so it is not resent for a refused script
 	showsNoData       bool                                              // the reply contains no stored data, so it does not affect which replicas are recent enough for the client's later reads
 	isCheck           bool                                              // the request is a sessionCheck, which any master of a cluster can answer
 	lastOnly          bool                                              // only the last reply is forwarded, as for a transaction

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	dial "holdfast/backend/client"
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/netio/unixmsg"
@@ -407,4 +408,31 @@ func TestReplacedUnderLoad(t *testing.T) {
 	close(stop)
 	working.Wait()
 	connect(t, addr).want(fmt.Sprint(perTurn*turns.Load()), "GET", "all")
+}
+
+// Writes that the new process's master has acknowledged stay visible when the reload fails afterwards.
+func TestFailedReloadStaysWithTheMasterThatTookOver(t *testing.T) {
+	t.Parallel()
+	next := redistest.Start(t)
+	p, addr := startProxy(t, "--master", freeport.Addr(t), "--hold-timeout", "1m")
+	c := connect(t, addr)
+	c.post("INCR n")
+	testkit.Eventually(t, "the write is held", p.HoldsRequests)
+	ours, theirs, err := unixmsg.PairOfConns()
+	if err != nil {
+		t.Fatal(err)
+	}
+	failed := make(chan error, 1)
+	go func() { failed <- p.HandOver(ours) }()
+	listeners, _ := theirs.Receive(new(reload.Welcome))
+	unixmsg.CloseAll(listeners)
+	theirs.Send(reload.Ready{Version: reload.Version, Master: next.Addr})
+	offered, _ := theirs.Receive(new(reload.Client))
+	unixmsg.CloseAll(offered)
+	theirs.Close()
+	if <-failed == nil {
+		t.Fatal("the reload has succeeded")
+	}
+	c.expectPrefixes("1")
+	c.want("2", "INCR", "n")
 }

@@ -34,9 +34,16 @@ func (u *upstream) mayRefuseWriteOf(c *client) bool {
 	if u == nil || u.loop.cluster != nil || !u.shard.hasPlainMaster() || u.isDown() {
 		return false
 	}
+	left := c.pending // ends the search before the older requests of other clients
 	for e := range u.queue.newestFirst {
-		if e.client == c && e.mayHaveChanged() {
+		if e.client != c {
+			continue
+		}
+		if e.mayHaveChanged() {
 			return !sendsMessage(e.cmd) || e.extra != nil // a message without a guard has no such write before it
+		}
+		if left--; left == 0 {
+			break
 		}
 	}
 	return false

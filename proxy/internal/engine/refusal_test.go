@@ -124,6 +124,8 @@ func TestScriptInATransactionAtADemotedMaster(t *testing.T) {
 	c.want("[-READONLY You can't write against a read only replica.]", "EXEC")
 	before := d.p.Counts().Refusals
 	d.direct.want("OK", "REPLICAOF", "127.0.0.1", "1")
+	c.post("MULTI", "PUBLISH c m", "EVAL return(redis.call('incr','n')) 0", "EXEC") // sent again, it would publish twice
+	c.expectPrefixes("OK", "QUEUED", "QUEUED", "[0 -READONLY ")
 	c.post("MULTI", "EVAL return(redis.call('incr','n')) 0", "GET n", "EXEC")
 	testkit.Eventually(t, "refused", func() bool { return d.p.Counts().Refusals > before })
 	d.p.watch.Replace(&topology.Topology{Phase: topology.Stable, Version: 2, Master: topology.Node{Addr: redistest.Start(t).Addr, Up: true}})

@@ -46,10 +46,11 @@ func hasReplicaError(reply []byte) bool {
 }
 
 // refusesScriptInExec reports whether the reply is that of a transaction whose script a demoted master may have
-// stopped. A replica runs a transaction that writes only in scripts. After WATCH it cannot be resent.
+// stopped. A replica runs a transaction that writes only in scripts. After WATCH it cannot be resent, nor if
+// another of its commands has had an effect.
 func (uc *upstreamConn) refusesScriptInExec(reply []byte) bool {
 	e := uc.upstream.queue.peek()
-	return e.cmd == execCommand && e.kind == kindWrite && e.extra != nil && !e.extra.watched && uc.shard.loop.cluster == nil && uc.noteRefusedScript(e, reply)
+	return e.cmd == execCommand && e.kind == kindWrite && e.extra != nil && !e.extra.watched && !e.extra.runsOnce && uc.shard.loop.cluster == nil && uc.noteRefusedScript(e, reply)
 }
 
 // resolveRefusedScripts runs when a new connection has opened. If the master is still the same, the
