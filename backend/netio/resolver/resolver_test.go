@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/freeport"
 )
 
 // fixture is a resolver whose lookups hang until the test answers them, and a port that is open on
@@ -31,14 +33,13 @@ func newFixture(t *testing.T) *fixture {
 		}
 		return nil, errNoSuchHost
 	})
-	port := "0"
+	port := strconv.Itoa(freeport.Port(t)) // a port that the kernel chooses may be in use on the second address
 	for _, ip := range []string{"127.0.0.1", "127.0.0.2"} {
 		ln, err := net.Listen("tcp", net.JoinHostPort(ip, port))
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { ln.Close() })
-		_, port, _ = net.SplitHostPort(ln.Addr().String())
 	}
 	f.addr = "node.test:" + port
 	return f
