@@ -64,7 +64,7 @@ func (n *Node) loadLog() (head []byte, err error) {
 	keys := n.Store.Len()
 	n.saves.NoteLoaded(keys)
 	n.saves.MarkClean()
-	n.aof.MarkLoaded()
+	n.aof.MarkLoaded(s.drift())
 	n.Log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()), "keys", keys)
 	defer n.gate.hideLoadedData()
 	if s.placed {
@@ -98,6 +98,16 @@ type logSink struct {
 	n      *Node
 	resume bool // restore the replication ID and offset from the files
 	placed bool // a replication position has been read from the files
+
+	counted uint64 // the offset as earlier releases count it, which ignore omitted messages
+}
+
+// drift returns by how many bytes earlier releases fall short of the offset that has been replayed.
+func (s *logSink) drift() uint64 {
+	if at := s.n.Stream.Offset(); s.placed && at > s.counted {
+		return at - s.counted
+	}
+	return 0
 }
 
 // Snapshot loads a base file in RDB format.
@@ -122,7 +132,7 @@ func (s *logSink) Snapshot(r *bufio.Reader) error {
 	}
 	old := n.replaceStore(fresh)
 	if info = info.AsLogBase(); s.resume && len(info.StreamID) == repl.IDLen {
-		s.placed = true
+		s.placed, s.counted = true, info.StreamOffset
 		n.Stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
 		n.Stream.RestoreCommitInfo(info.CommitInfo, false)
 		n.links.replies.Restore(info.ReplyCache)
@@ -157,7 +167,7 @@ func (s *logSink) Unit(u *aof.Unit) error {
 				mark = payload
 			}
 			if content, ok := repl.SetupContent(payload); ok {
-				n.setup.ApplyRecord(content, n.Stream.Offset()+uint64(len(u.Raw)))
+				n.setup.ApplyRecord(content, n.Stream.Offset()+u.Size())
 			}
 		case "replconf":
 		default:
@@ -168,7 +178,11 @@ func (s *logSink) Unit(u *aof.Unit) error {
 		}
 	}
 	if s.placed {
-		n.Stream.Replay(u.Raw, u.DB, records...)
+		n.Stream.Replay(u.Raw, u.Omitted, u.DB, records...)
+		s.counted += uint64(len(u.Raw))
+	}
+	if s.resume && u.Omitted > 0 && !executed {
+		n.links.replies.Omit(n.Stream.Position())
 	}
 	if executed {
 		n.links.replies.Replay(mark, n.ctx.replay.Out, n.Stream.Position())
@@ -201,6 +215,12 @@ func (s *logSink) replay(db int, args [][]byte) error {
 func (s *logSink) Place(p aof.Place) error {
 	n := s.n
 	if !s.resume || len(p.ID) != repl.IDLen {
+		return nil
+	}
+	if p.For != aof.CurrentReleases {
+		s.counted = p.Offset
+	}
+	if p.For == aof.EarlierReleases {
 		return nil
 	}
 	n.Mu.Lock()

@@ -146,6 +146,10 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n.serveReady()
 	n.tracker.broadcast()
 	n.Stream.Relay(b)
+	if b.Filler {
+		n.links.replies.Omit(n.Stream.Position())
+		n.Feeds.DropUnableToFill()
+	}
 	n.Stream.Publish()
 	n.gate.updateReadable()
 	return n.aof.Writer(), nil

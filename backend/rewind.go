@@ -29,10 +29,10 @@ func (f *follower) Rewind(ctx context.Context, m repl.Master) error {
 }
 
 // rewindRecords discards the end of this node's replication stream that the new master lacks, if that
-// part holds only metadata and pings. This avoids a full resync in a common case: an old master keeps
-// writing metadata while a failover disconnects its replicas. Discarding never increases the offset
-// that counts as acknowledged by replicas. rewindRecords does nothing if the node has just loaded its
-// append-only file.
+// part holds only metadata, pings and messages. This avoids a full resync in a common case: an old
+// master keeps writing metadata while a failover disconnects its replicas. Discarding never increases
+// the offset that counts as acknowledged by replicas. rewindRecords does nothing if the node has just
+// loaded its append-only file.
 func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 	n.Mu.Lock()
 	st, running := &n.Role, !n.aof.JustLoaded()
@@ -59,6 +59,9 @@ func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 		return false, nil
 	}
 	told := fmt.Sprintf("%d:barrier", min(about.From, n.Stream.CommitInfo().Confirmed()))
+	if lost.Messages { // their replies are void, and the master may not name the sender of its next write
+		n.links.replies.Omit(n.Stream.Position())
+	}
 	n.Stream.Reset(h, about.From, n.Stream.ResumePoint().DB)
 	n.Stream.RestoreCommitInfo(told, false)
 	n.gate.hideLoadedData()
@@ -108,7 +111,8 @@ type rewind struct {
 	reached bool
 	file    string // file with the last command to keep; offset is where that command ends
 	offset  int64
-	broken  bool // the append-only files may no longer match the data in memory, so the node must exit
+	omitted uint64 // bytes of omitted messages between offset and the truncation point
+	broken  bool   // the append-only files may no longer match the data in memory, so the node must exit
 }
 
 // beginRewind begins truncating the append-only file. It returns nil if there is nothing to remove, or
@@ -193,7 +197,7 @@ func (s *rewind) run(ctx context.Context) error {
 		s.freeBefore() // if the truncation fails, the old data can be reloaded from the files
 	}
 	err = n.readLog(ctx, s)
-	if err == nil && !s.reached {
+	if err == nil && !s.pastCut() {
 		err = fmt.Errorf("no command in the append-only files ends at offset %d of the replication stream, where this node diverges from the master", s.about.From)
 	}
 	if err == nil {
@@ -230,12 +234,16 @@ func (s *rewind) cut() error {
 	n := s.n
 	err := n.aof.Dir().CutAt(s.file, s.offset)
 	if err == nil {
+		var head []byte
+		if s.omitted > 0 {
+			head = aof.AppendOmitted(nil, s.omitted)
+		}
 		n.Mu.Lock()
 		n.Stream.Continue(s.m.History.ID)
 		n.gate.hideLoadedData()
-		n.aof.MarkLoaded()
+		n.aof.MarkLoaded(s.drift() - s.omitted) // the writer adds the omission in head
 		n.Mu.Unlock()
-		err = n.aof.Continue(aof.AppendPlace(nil, n.aof.Place()))
+		err = n.aof.Continue(aof.AppendPlace(head, n.aof.Place()))
 	}
 	s.broken = err != nil
 	return err
@@ -294,6 +302,11 @@ func (s *rewind) putBack() error {
 // to the file of discarded writes instead.
 func (s *rewind) Unit(u *aof.Unit) error {
 	switch {
+	case !s.pastCut() && len(u.Raw) == 0 && s.placed && s.spansCut(u):
+		s.file, s.offset, s.omitted = u.File, u.Start, s.about.From-s.n.Stream.Offset()
+		before, after := *u, *u
+		before.Omitted, after.Omitted = s.omitted, u.Omitted-s.omitted
+		return errors.Join(s.logSink.Unit(&before), s.lost.Unit(&after))
 	case !s.pastCut():
 		s.file, s.offset = u.File, u.End
 		return s.logSink.Unit(u)
@@ -301,6 +314,12 @@ func (s *rewind) Unit(u *aof.Unit) error {
 		return errors.New("cannot roll back the writes that the new master lacks: an AOF rewrite has already merged them into the base file")
 	}
 	return s.lost.Unit(u)
+}
+
+// spansCut reports whether the truncation point lies inside the next unit.
+func (s *rewind) spansCut(u *aof.Unit) bool {
+	at := s.n.Stream.Offset()
+	return at < s.about.From && s.about.From < at+u.Size()
 }
 
 // Place applies an annotation of the append-only file that records a replication ID and offset, unless

@@ -160,8 +160,10 @@ func (c *counter) Snapshot(r *bufio.Reader) error {
 
 // Unit adds one command, or the commands of one transaction, to the report.
 func (c *counter) Unit(u *aof.Unit) error {
-	c.Units++
-	c.at.offset += uint64(len(u.Raw))
+	c.at.offset += u.Size()
+	if len(u.Raw) > 0 {
+		c.Units++
+	}
 	for _, cmd := range u.Commands {
 		size := 0
 		for _, word := range cmd.Args {
@@ -175,6 +177,9 @@ func (c *counter) Unit(u *aof.Unit) error {
 // Place handles a replication offset recorded in the file. It returns an error if the offset is beyond
 // the commands read so far, which means that some are missing.
 func (c *counter) Place(p aof.Place) error {
+	if p.For == aof.EarlierReleases {
+		return nil
+	}
 	if c.at.known && p.Offset > c.at.offset {
 		return &aof.Gap{End: c.at.offset, Begin: p.Offset}
 	}

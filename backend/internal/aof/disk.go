@@ -33,6 +33,8 @@ type Disk interface {
 // File is a file that is being written. Written bytes are durable once Sync has returned nil. After
 // an error of Sync nothing is known about them, and a later Sync that succeeds proves nothing: the
 // kernel may have dropped the bytes.
+//
+// A File that is also an io.WriterAt lets a Log update its last annotation in place.
 type File interface {
 	io.WriteCloser
 	Sync() error
@@ -47,7 +49,22 @@ type osDisk struct{}
 func (osDisk) MkdirAll(dir string) error { return os.MkdirAll(dir, 0o755) }
 
 func (osDisk) Create(name string) (File, error) {
-	return os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o640)
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
+	if err != nil {
+		return nil, err
+	}
+	return osFile{f}, nil
+}
+
+// osFile writes at the end of a file. It does without O_APPEND, with which WriteAt would append too.
+type osFile struct{ *os.File }
+
+func (f osFile) Truncate(size int64) error {
+	if err := f.File.Truncate(size); err != nil {
+		return err
+	}
+	_, err := f.Seek(size, io.SeekStart)
+	return err
 }
 
 func (osDisk) Scratch(dir string) (File, error) {
@@ -62,15 +79,15 @@ func (osDisk) Scratch(dir string) (File, error) {
 }
 
 func (osDisk) Append(name string) (File, int64, error) {
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o640)
 	if err != nil {
 		return nil, 0, err
 	}
-	stat, err := f.Stat()
+	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
-	return f, stat.Size(), nil
+	return osFile{f}, size, nil
 }
 
 func (osDisk) Open(name string) (io.ReadCloser, int64, error) {

@@ -1,7 +1,7 @@
 package aof
 
 import (
-	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,7 +29,7 @@ func writePieces(f File, pieces [][]byte) (written int64, err error) {
 // writev writes as much of pieces as a single writev system call accepts, and returns the number of
 // bytes written. It ignores errors, because the caller gets them when it writes the remainder.
 func writev(f File, pieces [][]byte) (written int) {
-	file, ok := f.(*os.File)
+	file, ok := f.(syscall.Conn)
 	if !ok || len(pieces) < 2 {
 		return 0
 	}

@@ -2,6 +2,7 @@ package aof
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +23,8 @@ type Sink interface {
 	// Unit applies one command or transaction.
 	Unit(u *Unit) error
 	// Place receives the replication position that the file records at this point. It returns a Gap
-	// error if the data loaded so far does not reach that position.
+	// error if the data loaded so far does not reach that position. A Place for EarlierReleases is not
+	// the true position.
 	Place(p Place) error
 }
 
@@ -38,6 +40,7 @@ type Place struct {
 	ID     string
 	Offset uint64
 	Epoch  uint64 // epoch that the data belongs to; each new master starts a higher epoch
+	For    Readers
 }
 
 const placePrefix = "#HF:"
@@ -48,21 +51,35 @@ func AppendPlace(b []byte, p Place) []byte {
 }
 
 func (a Annotation) place() (p Place, ok bool) {
-	fields := strings.Split(strings.TrimPrefix(string(a), placePrefix), ":")
-	if !strings.HasPrefix(string(a), placePrefix) || len(fields) != 3 {
+	if !a.is(placePrefix) && !a.is(currentPrefix) {
 		return p, false
+	}
+	fields := strings.Split(string(a[len(placePrefix):]), ":")
+	switch {
+	case len(fields) != 3:
+		return p, false
+	case a.is(currentPrefix):
+		p.For = CurrentReleases
+	case len(fields[1]) > 1 && fields[1][0] == '0':
+		p.For = EarlierReleases
 	}
 	offset, err1 := strconv.ParseUint(fields[1], 10, 62) // 62 bits: Redis's offsets are signed and need room to grow
 	epoch, err2 := strconv.ParseUint(fields[2], 10, 64)
-	return Place{fields[0], offset, epoch}, err1 == nil && err2 == nil
+	return Place{fields[0], offset, epoch, p.For}, err1 == nil && err2 == nil
 }
 
-// broken reports whether the annotation has the prefix of a replication position ("#HF:") but cannot
-// be parsed. A reader that skipped such a line would continue with a wrong replication position.
+// broken reports whether the annotation has the prefix of a replication position or of an omission, but
+// cannot be parsed. A reader that skipped such a line would continue with a wrong position.
 func (a Annotation) broken() bool {
+	if a.is(omittedPrefix) {
+		_, ok := a.omitted()
+		return !ok
+	}
 	_, ok := a.place()
-	return !ok && strings.HasPrefix(string(a), placePrefix)
+	return !ok && (a.is(placePrefix) || a.is(currentPrefix))
 }
+
+func (a Annotation) is(prefix string) bool { return bytes.HasPrefix(a, []byte(prefix)) }
 
 // AppendTime appends an annotation with a Unix time in seconds. What follows was written at that
 // time or later.
@@ -217,7 +234,7 @@ func read(in io.Reader, name string, until int64, sink Sink) error {
 // is the database that is selected at the start of the input.
 func Units(in io.Reader, db int, each func(*Unit) error) error {
 	r := newUnitReader(bufio.NewReader(in), 0)
-	r.db = db
+	r.db, r.stream = db, true
 	return r.each(each, func(Place) error { return nil })
 }
 

@@ -39,6 +39,9 @@ type LogConfig struct {
 	File File
 	Size int64
 	Head []byte
+
+	Messages Messages
+
 	// Timestamps returns aof-timestamp-enabled. Lazy reports whether the log should not sync at the
 	// moment (no-appendfsync-on-rewrite).
 	Timestamps, Lazy func() bool
@@ -69,10 +72,10 @@ const (
 // of waiting for writePace.
 const promptBytes = 512 << 10
 
-// Log appends the replication stream to the last incremental file. It writes from its own goroutine,
-// and event loops that are about to send replies write too (catchUp). A slow sync therefore delays
-// only the replies that must wait for a sync. The caller must limit how far Pos falls behind the
-// stream.
+// Log appends the replication stream, without its messages, to the last incremental file. It writes from
+// its own goroutine, and event loops that are about to send replies write too (catchUp). A slow sync
+// therefore delays only the replies that must wait for a sync. The caller must limit how far Pos falls
+// behind the stream.
 //
 // The file always ends with a complete command or transaction. After a failed write, the partial data
 // is truncated as soon as possible.
@@ -99,8 +102,15 @@ type Log struct {
 	background *backgroundSync // the running sync, or nil
 	lastPut    time.Time
 	head       []byte // annotations or file header not yet written
+	rotated    bool   // head is the header that Rotate has given
 	stamp      int64
 	pieces     [][]byte
+	stream     [][]byte // the part of the stream that is being written
+	omitter    omitter
+	tally      tally
+	decoy      decoy
+	line       [32]byte // room for the text of a tally
+	loose      bool     // an annotation of omitted messages has not been synced, and no reply needs that
 
 	mu      sync.Mutex
 	tasks   []task
@@ -127,7 +137,7 @@ func StartLog(cfg LogConfig) *Log {
 		cfg.Log = slog.Default()
 	}
 	l := &Log{cfg: cfg, done: make(chan struct{}), closed: make(chan struct{}), wake: make(chan struct{}, 1),
-		file: cfg.File, size: cfg.Size, fresh: cfg.File == nil, head: cfg.Head}
+		file: cfg.File, size: cfg.Size, fresh: cfg.File == nil, head: cfg.Head, decoy: decoy{drift: cfg.Messages.Drift}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.onDisk, l.lastSync = cfg.Source.Pos(), time.Now()
 	l.pos.Store(l.onDisk)
@@ -249,7 +259,7 @@ func (l *Log) BaseWritten() {
 		l.fresh, l.lost = false, false
 	}
 	l.mu.Unlock()
-	l.at(l.Pos(), func() error { l.publish(); return nil })
+	l.at(l.Pos(), func() error { l.decoy.rebased(); l.publish(); return nil })
 }
 
 // StopAt makes the Log write nothing beyond the given offset, which must be the end of a command or

@@ -38,7 +38,7 @@ func (l *Log) endBackgroundSync(wait bool) error {
 		return l.syncFailed(err)
 	}
 	l.onDisk = b.pos
-	l.unsynced = l.size > b.size
+	l.unsynced = l.size > b.size || l.cfg.Source.Pos() > b.pos
 	l.publish()
 	return nil
 }

@@ -50,6 +50,7 @@ func (l *Log) skipCovered() bool {
 	}
 	l.exclusive.Store(true) // event loops must not write before begin has created the next file
 	l.file, l.head, l.size, l.torn, l.unsynced = nil, nil, 0, false, false
+	l.tally, l.loose = tally{}, false
 	_, n := l.cfg.Source.Peek(nil, at)
 	l.cfg.Source.Advance(n)
 	l.pos.Store(l.cfg.Source.Pos())

@@ -55,6 +55,7 @@ func (l *logged) start(fresh bool, after <-chan struct{}) {
 		Dir: l.dir, Source: l.stream.Reader(l.stream.Written(), nil).Unlimited(), Durable: l.durable, Policy: aof.Always,
 		Timestamps: func() bool { return false }, Lazy: func() bool { return false }, Delay: func() time.Duration { return 0 },
 		Moved: func() {}, Changed: func() {}, After: after, Log: quiet,
+		Messages: aof.Messages{End: func() uint64 { return 0 }},
 	}
 	if !fresh {
 		var err error

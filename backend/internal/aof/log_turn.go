@@ -46,10 +46,13 @@ func (l *Log) begin() (err error) {
 		}
 	}
 	if err == nil && len(l.head) > 0 {
-		err = l.put([][]byte{l.head})
+		decoy := l.decoy
+		if err = l.put([][]byte{decoy.translate(l.head, l.rotated)}, true); err == nil {
+			l.decoy = decoy
+		}
 	}
 	if err == nil {
-		l.head = nil
+		l.head, l.rotated = nil, false
 	}
 	return err
 }

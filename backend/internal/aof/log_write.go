@@ -9,39 +9,47 @@ import (
 // write appends the replication stream to the file up to the offset stop, which is the end of a
 // command or transaction.
 func (l *Log) write(stop uint64) error {
-	from := l.cfg.Source.Pos()
-	if stop <= from {
-		return nil
+	defer func() { clear(l.stream); clear(l.pieces) }()
+	for from := l.cfg.Source.Pos(); from < stop; from = l.cfg.Source.Pos() {
+		var n int
+		if l.stream, n = l.cfg.Source.Peek(l.stream[:0], stop); n == 0 {
+			return nil // the node has replaced its replication stream, so there is nothing more to read
+		}
+		var err error
+		if from < l.cfg.Messages.End() {
+			n, err = l.writeOmitting(l.stream)
+		} else {
+			l.pieces = append(l.appendStamp(l.pieces[:0]), l.stream...)
+			err = l.put(l.pieces, true)
+		}
+		if err != nil {
+			l.stamp = 0
+			return err
+		}
+		l.cfg.Source.Advance(n)
+		l.pos.Store(from + uint64(n))
 	}
-	l.pieces = l.pieces[:0]
-	if now := time.Now().Unix(); l.cfg.Timestamps() && now != l.stamp {
-		l.stamp = now
-		l.pieces = append(l.pieces, AppendTime(nil, now))
-	}
-	var n int
-	if l.pieces, n = l.cfg.Source.Peek(l.pieces, stop); n == 0 {
-		return nil // the node has replaced its replication stream, so there is nothing more to read
-	}
-	if err := l.put(l.pieces); err != nil {
-		l.stamp = 0
-		return err
-	}
-	clear(l.pieces)
-	l.cfg.Source.Advance(n)
-	l.pos.Store(stop)
 	return nil
 }
 
+// appendStamp appends a timestamp to pieces, if one is due.
+func (l *Log) appendStamp(pieces [][]byte) [][]byte {
+	if now := time.Now().Unix(); l.cfg.Timestamps() && now != l.stamp {
+		l.stamp = now
+		return append(pieces, AppendTime(nil, now))
+	}
+	return pieces
+}
+
 // put appends pieces, which hold complete commands, transactions or annotations, to the file. If the
-// write fails, put truncates the partial data.
-func (l *Log) put(pieces [][]byte) error {
+// write fails, put truncates the partial data. content is false if the pieces stand only for messages.
+func (l *Log) put(pieces [][]byte, content bool) error {
 	if l.torn {
 		if err := l.file.Truncate(l.size); err != nil {
 			return fmt.Errorf("Could not remove short write from the append-only file: %w", err)
 		}
 		l.torn = false
 	}
-	l.lastPut = time.Now()
 	n, err := writePieces(l.file, pieces)
 	if err != nil {
 		l.torn = l.file.Truncate(l.size) != nil
@@ -49,13 +57,22 @@ func (l *Log) put(pieces [][]byte) error {
 	}
 	l.cfg.Dir.size.Add(n)
 	l.size += n
-	if !l.unsynced {
+	l.tally = tally{}
+	l.wrote(content)
+	return nil
+}
+
+// wrote notes that the file has changed, and whether that calls for a sync.
+func (l *Log) wrote(content bool) {
+	l.lastPut = time.Now()
+	if !content && l.is(Always) && !l.cfg.Messages.Durable() {
+		l.loose = true
+	} else if !l.unsynced {
 		l.unsynced = true
 		if l.is(EverySecond) && time.Since(l.lastSync) > syncPeriod {
 			l.lastSync = l.lastPut // schedule the next sync one second after this write, however old the last sync is
 		}
 	}
-	return nil
 }
 
 func (l *Log) syncIfDue() error {
@@ -84,14 +101,14 @@ func (l *Log) sync() error {
 	if err := l.endBackgroundSync(true); err != nil {
 		return err
 	}
-	if !l.unsynced {
+	if !l.unsynced && !l.loose {
 		l.publish()
 		return nil
 	}
 	if err := l.withoutLock(l.file.Sync); err != nil {
 		return l.syncFailed(err)
 	}
-	l.unsynced, l.onDisk, l.lastSync = false, l.cfg.Source.Pos(), time.Now()
+	l.unsynced, l.loose, l.onDisk, l.lastSync = false, false, l.cfg.Source.Pos(), time.Now()
 	l.publish()
 	return nil
 }
@@ -150,7 +167,7 @@ func (l *Log) rotate(head []byte) error {
 	l.mu.Lock()
 	l.suspect = false
 	l.mu.Unlock()
-	l.head = head
+	l.head, l.rotated, l.tally, l.decoy.set = head, true, tally{}, false
 	return l.begin()
 }
 

@@ -7,8 +7,10 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"holdfast/backend/internal/repl"
 	"holdfast/backend/resp"
 )
 
@@ -30,13 +32,15 @@ type DiscardedRange struct {
 // DiscardedFile saves the writes that a node discards to the file dir/lost-<epoch>.aof. It is a
 // standalone append-only file: Redis and a node can load it, and check-aof reads it. It begins with
 // four comment lines (see head). The writes follow unchanged and in order, with SELECT where needed.
-// Commands that change no data are left out; if nothing remains, no file is created.
+// Messages and other commands that change no data are left out; if nothing remains, no file is
+// created.
 //
 // The file has a temporary name until Commit syncs and renames it.
 type DiscardedFile struct {
 	DiscardedRange
-	Writes   int // number of commands and transactions in the file
-	Acked    int // number of writes in the file for which a client is known to have received a reply
+	Writes   int  // number of commands and transactions in the file
+	Acked    int  // number of writes in the file for which a client is known to have received a reply
+	Messages bool // the discarded range has messages, which the file omits
 	disk     Disk
 	dir      string
 	file     File
@@ -78,7 +82,9 @@ func (f *DiscardedFile) temp() string {
 // Unit adds the next command or transaction to the file, unless it changes no data. The caller must
 // pass everything in the stream, in order, so that the offsets are counted correctly.
 func (f *DiscardedFile) Unit(u *Unit) error {
-	f.position += uint64(len(u.Raw))
+	f.position += u.Size()
+	messages := slices.ContainsFunc(u.Commands, isMessage)
+	f.Messages = f.Messages || messages || u.Omitted > 0
 	if !u.Effective() {
 		return nil
 	}
@@ -86,16 +92,39 @@ func (f *DiscardedFile) Unit(u *Unit) error {
 	if f.position <= f.Answered {
 		f.Acked++
 	}
-	if db := u.Commands[0].DB; db != f.db {
-		f.pending = resp.AppendCommand(f.pending, "SELECT", fmt.Sprint(db))
+	f.selectDB(u.Commands[0].DB)
+	if messages {
+		f.addWithoutMessages(u)
+	} else {
+		f.db = u.DB
+		f.pending = append(f.pending, u.Raw...)
 	}
-	f.db = u.DB
-	f.pending = append(f.pending, u.Raw...)
 	if len(f.pending) < 64<<10 {
 		return nil
 	}
 	return f.flush()
 }
+
+func (f *DiscardedFile) selectDB(db int) {
+	if db != f.db {
+		f.db = db
+		f.pending = resp.AppendCommand(f.pending, "SELECT", fmt.Sprint(db))
+	}
+}
+
+// addWithoutMessages adds the transaction u.
+func (f *DiscardedFile) addWithoutMessages(u *Unit) {
+	f.pending = resp.AppendCommand(f.pending, "MULTI")
+	for _, c := range u.Commands {
+		if !isMessage(c) {
+			f.selectDB(c.DB)
+			f.pending = resp.AppendRequest(f.pending, c.Args)
+		}
+	}
+	f.pending = resp.AppendCommand(f.pending, "EXEC")
+}
+
+func isMessage(c Command) bool { return repl.IsMessage(c.Args[0]) }
 
 func (f *DiscardedFile) flush() (err error) {
 	if f.file == nil {
@@ -173,11 +202,11 @@ func (f *DiscardedFile) freeName() (string, error) {
 	}
 }
 
-// Effective reports whether u changes data. PING and REPLCONF do not: they carry keepalives,
-// Holdfast's metadata and requests for acknowledgement.
+// Effective reports whether u changes data. Messages do not. Nor do PING and REPLCONF, which carry
+// keepalives, Holdfast's metadata and requests for acknowledgement.
 func (u *Unit) Effective() bool {
 	for _, c := range u.Commands {
-		if name := string(c.Args[0]); !strings.EqualFold(name, "ping") && !strings.EqualFold(name, "replconf") {
+		if name := string(c.Args[0]); !strings.EqualFold(name, "ping") && !strings.EqualFold(name, "replconf") && !isMessage(c) {
 			return true
 		}
 	}

@@ -11,14 +11,20 @@ import (
 )
 
 // Unit is a part of the file that takes effect atomically: one command, the commands of a MULTI…EXEC,
-// or a PING with its payload. It is valid until the next one is read.
+// a PING with its payload, or a series of omitted messages, which has no commands. It is valid until the
+// next one is read.
 type Unit struct {
 	Raw      []byte // the bytes in the file, without annotations
 	Commands []Command
 	DB       int    // database that is selected after these commands
 	File     string // name of the file in the directory; "" for a standalone file
+	Start    int64  // file offset at which the unit begins
 	End      int64  // file offset just after these commands
+	Omitted  uint64 // bytes of messages that the unit has in the replication stream, but not in Raw
 }
+
+// Size returns the length of u in the replication stream.
+func (u *Unit) Size() uint64 { return uint64(len(u.Raw)) + u.Omitted }
 
 // Command is one command read from the file, with the number of the database that it runs on.
 type Command struct {
@@ -48,6 +54,8 @@ type unitReader struct {
 	unit  Unit
 	words [][]byte
 	until int64 // Unix time in seconds; nothing that was written later is read
+
+	stream bool // the input is a replication stream, whose fillers begin with spaces
 }
 
 type piece struct{ from, to int }
@@ -66,6 +74,7 @@ func (r *unitReader) next() (*Unit, Annotation, error) {
 		r.raw = nil
 	}
 	before, multi := r.db, false
+	r.unit.Start, r.unit.Omitted = r.at, 0
 	for {
 		first, err := r.in.Peek(1)
 		switch {
@@ -75,9 +84,19 @@ func (r *unitReader) next() (*Unit, Annotation, error) {
 			return nil, nil, r.fault(err, r.at)
 		case first[0] == '#':
 			note, err := r.note()
-			if err != nil || !multi {
+			size, omits := note.omitted()
+			r.unit.Omitted += size
+			switch {
+			case omits && !multi:
+				return r.build(), nil, nil
+			case err != nil || !multi:
 				return nil, note, err
 			}
+			continue
+		case r.stream && first[0] == ' ':
+			_, _ = r.in.Discard(1) // cannot fail after Peek
+			r.at++
+			r.unit.Omitted++
 			continue
 		}
 		kind, err := r.command()
@@ -255,7 +274,7 @@ func (r *unitReader) fault(err error, at int64) error {
 // build returns the commands just read as a Unit, reusing the memory of the previous Unit.
 func (r *unitReader) build() *Unit {
 	u := &r.unit
-	*u = Unit{Raw: r.raw, Commands: u.Commands[:0], DB: r.db, File: u.File, End: r.at}
+	*u = Unit{Raw: r.raw, Commands: u.Commands[:0], DB: r.db, File: u.File, Start: u.Start, End: r.at, Omitted: u.Omitted}
 	r.words = r.words[:0]
 	for _, p := range r.args {
 		r.words = append(r.words, r.raw[p.from:p.to:p.to])

@@ -44,12 +44,16 @@ const ProofFile = "incarnation"
 
 // The values of Proof.By: the reasons why a node's files are known to hold all of its data.
 const (
-	ByEnd = "a clean end"        // the node has saved everything and shut down
-	ByLog = "appendfsync always" // the node acknowledges a write only after it is on disk
+	ByEnd = "a clean end"                        // the node has saved everything and shut down
+	ByLog = "appendfsync always, with omissions" // the node acknowledges a write only after it is on disk
 )
 
 // incarnationLen is the number of hex digits in an incarnation, the ID of a node's copy of the data.
 const incarnationLen = 40
+
+// byCompleteLog is ByLog as earlier releases write it. They must not accept today's ByLog after a crash: they
+// do not count omitted messages, and would keep their incarnation at an offset below the acknowledged one.
+const byCompleteLog = "appendfsync always"
 
 // ReadProof reads the file dir/incarnation, which certifies that the node's data on disk is complete.
 // It rejects a file that was copied from elsewhere, which it detects by comparing the metadata stored
@@ -61,6 +65,9 @@ func ReadProof(dir string) (*Proof, error) {
 	own, err := Read(filepath.Join(dir, ProofFile), p)
 	if err != nil {
 		return nil, err
+	}
+	if p.By == byCompleteLog {
+		p.By = ByLog
 	}
 	_, id := ReadID(dir)
 	switch {

@@ -15,11 +15,11 @@ import (
 	"holdfast/conf"
 )
 
-// The append-only file contains the same bytes as the replication stream. Its base file is a snapshot
-// at a known replication offset, so adding the length of the incremental files gives the current
-// offset. After a restart the node resumes at that offset and can serve partial resyncs. Where the
-// lengths alone do not determine the replication ID and offset, an annotation in the file records them
-// (aof.Place).
+// The append-only file contains the same bytes as the replication stream, except that it has only the
+// length of Pub/Sub messages. Its base file is a snapshot at a known replication offset, so adding the
+// lengths gives the current offset. After a restart the node resumes at that offset and can serve partial
+// resyncs. Where the lengths alone do not determine the replication ID and offset, an annotation in the
+// file records them (aof.Place).
 
 // AOFDeps is what an AOF needs from its node.
 type AOFDeps struct {
@@ -44,6 +44,7 @@ type AOF struct {
 	delay   atomic.Int64    // DEBUG AOF-FLUSH-SLEEP: pause before each write, ns
 	failed  error           // the current write error, or nil
 	loaded  uint64          // stream offset at the end of the loaded files
+	drift   uint64          // aof.Messages.Drift of the loaded files
 	rewrite rewriteState
 	exiting atomic.Bool // a shutdown waits for the base file
 
@@ -77,8 +78,9 @@ func (a *AOF) Dir() *aof.Dir { return a.dir }
 // Writer returns the file's writer, or nil if the file is disabled.
 func (a *AOF) Writer() *aof.Log { return a.log }
 
-// MarkLoaded records that the stream up to its current offset was loaded from the file.
-func (a *AOF) MarkLoaded() { a.loaded = a.Stream.Offset() }
+// MarkLoaded records that the stream up to its current offset was loaded from the file, and by how many
+// bytes earlier releases would fall short of that offset.
+func (a *AOF) MarkLoaded(drift uint64) { a.loaded, a.drift = a.Stream.Offset(), drift }
 
 // JustLoaded reports whether the AOF is enabled and nothing has been added to the replication stream
 // since the AOF was loaded.
@@ -95,7 +97,7 @@ func (a *AOF) start(cfg *conf.NodeConfig, file aof.File, size int64, head []byte
 	a.Stream.Publish()
 	a.log = aof.StartLog(aof.LogConfig{
 		Dir: a.dir, Source: a.Stream.Backlog().Reader(a.Stream.Offset(), nil).Unlimited(), Durable: a.Durable,
-		Policy: aof.PolicyOf(cfg.AppendFsync), File: file, Size: size, Head: head,
+		Policy: aof.PolicyOf(cfg.AppendFsync), File: file, Size: size, Head: head, Messages: a.messages(file != nil),
 		Timestamps: func() bool { return a.Config().AOFTimestamps },
 		Lazy:       a.skipsSync,
 		Delay:      func() time.Duration { return time.Duration(a.delay.Load()) },
@@ -103,6 +105,19 @@ func (a *AOF) start(cfg *conf.NodeConfig, file aof.File, size int64, head []byte
 		After: a.ended, Log: a.Log,
 	})
 	a.ended = a.log.Done()
+}
+
+// messages returns what a writer needs to omit messages. continues is true if it appends to the loaded files.
+func (a *AOF) messages(continues bool) aof.Messages {
+	m := aof.Messages{
+		End:     a.Stream.MessagesEnd,
+		EpochAt: func(offset uint64) uint64 { epoch, _ := a.Stream.History().EpochAt(offset); return epoch },
+		Durable: func() bool { return a.Config().WriteAcksDurable },
+	}
+	if continues {
+		m.Drift = a.drift
+	}
+	return m
 }
 
 // skipsSync reports whether fsync is suspended because a snapshot is being written

@@ -85,7 +85,7 @@ func (l *logState) Snapshot(r *bufio.Reader) error {
 
 // Unit implements aof.Sink.
 func (l *logState) Unit(u *aof.Unit) error {
-	l.at.Offset += uint64(len(u.Raw))
+	l.at.Offset += u.Size()
 	for _, c := range u.Commands {
 		if !bytes.EqualFold(c.Args[0], []byte("ping")) {
 			continue
@@ -99,6 +99,9 @@ func (l *logState) Unit(u *aof.Unit) error {
 
 // Place implements aof.Sink.
 func (l *logState) Place(p aof.Place) error {
+	if p.For == aof.EarlierReleases {
+		return nil
+	}
 	if p.ID != l.id {
 		l.formerIDs = append(l.formerIDs, l.id)
 	}

@@ -97,7 +97,7 @@ func (d *Discarded) FromBacklog(m repl.Master) (*aof.DiscardedFile, error) {
 	}
 	lost, at := d.NewFile(about, max(tail.From, about.From)), tail.From
 	err := aof.Units(tail, tail.DB, func(u *aof.Unit) error {
-		if at += uint64(len(u.Raw)); at <= about.From {
+		if at += u.Size(); at <= about.From {
 			return nil
 		}
 		return lost.Unit(u)

@@ -25,6 +25,8 @@ type Batch struct {
 	CommitRecords []CommitRecord    // metadata that says which replicas must acknowledge writes, or up to which offset they have done so
 	Setups        []SetupRecord     // changes to the group's scripts, users or settings
 	GetAck        bool              // the master asks for an acknowledgement
+	Filler        bool              // the batch may have a filler, which replaces messages that the master no longer has
+	messages      bool              // the batch may have messages or a filler
 	acked         uint64            // replication offset that all nodes of the group have acknowledged, as announced in this batch; 0 if not announced
 	clock         dataclock.Reading // the last reading of the master's clock in the batch, if any
 	db            int               // database that is selected after the batch

@@ -24,6 +24,7 @@ const (
 	isClock
 	isSetup
 	isGetAck
+	isFiller
 )
 
 func (s *splitter) classify(args [][]byte) (kind, error) {
@@ -79,6 +80,9 @@ func pingKind(args [][]byte) kind {
 		}
 		if _, ok := SetupContent(args[1]); ok {
 			return isSetup
+		}
+		if string(args[1]) == FillerPayload {
+			return isFiller
 		}
 	}
 	return isPing

@@ -12,6 +12,8 @@ const (
 	keepUnit = 64 << 10 // a buffer larger than this is returned to the pool instead of being reused
 )
 
+const execCommand = "*1\r\n$4\r\nEXEC\r\n"
+
 // openUnit collects commands that replicas must apply atomically (a unit). They cannot go directly
 // into the backlog: whether they need MULTI and EXEC is known only after the last one, and metadata
 // records may be appended to the backlog meanwhile.
@@ -19,6 +21,8 @@ type openUnit struct {
 	text  []byte // the encoded commands, except for large arguments, which the loans field references to avoid a copy
 	loans []loan
 	count int // number of commands
+
+	messages bool // one of the commands publishes a message
 }
 
 // loan is an argument that is referenced instead of copied, and its offset in openUnit.text.
@@ -68,7 +72,7 @@ func (u *openUnit) moveTo(log *Backlog) {
 	}
 	log.Append(u.text[from:])
 	if u.count > 1 {
-		log.AppendString("*1\r\n$4\r\nEXEC\r\n")
+		log.AppendString(execCommand)
 	}
 	if cap(u.text) > keepUnit {
 		bufpool.Put(u.text)
@@ -79,7 +83,7 @@ func (u *openUnit) moveTo(log *Backlog) {
 
 func (u *openUnit) reset() {
 	clear(u.loans)
-	u.text, u.loans, u.count = u.text[:0], u.loans[:0], 0
+	u.text, u.loans, u.count, u.messages = u.text[:0], u.loans[:0], 0, false
 }
 
 func appendSelect(b []byte, db int) []byte {

@@ -131,6 +131,7 @@ func (f *feed) serve(q Request) error {
 	if err := f.admitOlder(&q); err != nil {
 		return err
 	}
+	f.admitToFiller(&q)
 	ok, why := f.resume(q)
 	if ok {
 		f.m.partialOK.Add(1)

@@ -50,6 +50,8 @@ type splitter struct {
 	busy    bool // a read has filled buf completely, so makeRoom grows buf toward keepBuffer
 	batch   Batch
 	args    [][]byte // backing array for the Args of the batch's commands
+
+	messageEnd, fillerEnd uint64 // stream offsets after the last message and the last filler that were parsed
 }
 
 type span struct{ from, to int }
@@ -116,6 +118,10 @@ func (s *splitter) filled(n int) {
 // there are none. After applying a batch, the caller must call s.done before calling next again.
 func (s *splitter) next() (*Batch, error) {
 	for s.parsed < len(s.buf) {
+		if s.buf[s.parsed] == ' ' { // part of a filler
+			s.parsed++
+			continue
+		}
 		args, n, err := s.req.Next(s.buf[s.parsed:])
 		if err != nil {
 			return nil, fmt.Errorf("the master's stream at offset %d: %w", s.base+uint64(s.parsed), err)
@@ -148,6 +154,8 @@ func (s *splitter) command(args [][]byte, at int) error {
 	case isMulti:
 		s.multi = true
 		return nil
+	case isFiller:
+		s.fillerEnd = s.base + uint64(s.parsed)
 	case isMark:
 		s.mark = s.spanOf(1, at)
 		return nil
@@ -172,6 +180,9 @@ func (s *splitter) command(args [][]byte, at int) error {
 	case isGetAck:
 		s.getack = true
 	case isCommand:
+		if IsMessage(args[0]) {
+			s.messageEnd = s.base + uint64(s.parsed)
+		}
 		s.remember(args, at)
 	}
 	if !s.multi {
@@ -222,7 +233,8 @@ func (s *splitter) deliver() *Batch {
 	// Preallocate: a transaction may have millions of commands, and growing the slices incrementally
 	// takes longer than applying them.
 	*b = Batch{Raw: s.buf[:s.whole], From: s.base, Commands: slices.Grow(b.Commands[:0], s.ready),
-		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, acked: s.acked, clock: s.clock, db: s.wholeDB}
+		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, acked: s.acked, clock: s.clock, db: s.wholeDB,
+		Filler: s.fillerEnd > s.base, messages: max(s.messageEnd, s.fillerEnd) > s.base}
 	s.args = slices.Grow(s.args[:0], len(s.spans))
 	for _, c := range s.cmds[:s.ready] {
 		from := len(s.args)

@@ -35,6 +35,8 @@ type Stream struct {
 
 	ackedByAll   func(members map[string]memberPlace) uint64 // returns the offset that all other nodes of the group have acknowledged; set by NewFeeds
 	ackedChecked uint64                                      // stream offset at which announceAcked last checked how much all nodes have acknowledged
+
+	messagesEnd, fillerEnd atomic.Uint64 // see MessagesEnd and FillerEnd
 }
 
 // NewStream returns an inactive stream. It records nothing and its offset does not move, so it
@@ -103,6 +105,8 @@ func (s *Stream) Active() bool { return s.active.Load() }
 func (s *Stream) Reset(h *History, pos uint64, db int) {
 	s.hist.Store(h)
 	s.log.Reset(pos)
+	s.messagesEnd.Store(0)
+	s.fillerEnd.Store(0)
 	s.log.markUnitEnd(db)
 	s.db = db
 	s.commits.restore("")
@@ -183,6 +187,12 @@ func (s *Stream) add(db int, args [][]byte, borrow bool) {
 	if !s.active.Load() {
 		return
 	}
+	if IsMessage(args[0]) {
+		s.unit.messages = true
+		if s.db != noDB {
+			db = s.db // a message belongs to no database, and a SELECT would go to the append-only file
+		}
+	}
 	if db != s.db {
 		s.unit.text = appendSelect(s.unit.text, db)
 		s.db = db
@@ -234,7 +244,11 @@ func (s *Stream) End() {
 	if s.log.Written()-s.ackedChecked >= ackedStep {
 		s.announceAcked()
 	}
+	messages := s.unit.messages
 	s.unit.moveTo(s.log)
+	if messages {
+		s.messagesEnd.Store(s.log.Written())
+	}
 }
 
 // Ping appends a PING to the stream. It serves as a keepalive (repl-ping-replica-period), or as
@@ -311,6 +325,12 @@ func (s *Stream) Relay(b *Batch) {
 	}
 	s.log.Append(b.Raw)
 	s.db = b.db
+	if b.messages {
+		s.messagesEnd.Store(s.log.Written())
+	}
+	if b.Filler {
+		s.fillerEnd.Store(s.log.Written())
+	}
 	for _, m := range b.Epochs {
 		s.hist.Store(s.hist.Load().enter(m.Epoch, m.Start))
 	}
@@ -319,12 +339,17 @@ func (s *Stream) Relay(b *Batch) {
 	}
 }
 
-// Replay appends raw, a command or transaction read from the append-only file, to the stream. db is
-// the database that is selected afterward. Holdfast stores its metadata as arguments of PING commands;
-// the remaining parameters are the arguments of any such PINGs in raw.
-func (s *Stream) Replay(raw []byte, db int, records ...[]byte) {
+// Replay appends raw, a command or transaction read from the append-only file, to the stream. omitted
+// is the length of its messages, which the file lacks. db is the database that is selected afterward.
+// Holdfast stores its metadata as arguments of PING commands; the remaining parameters are the arguments
+// of any such PINGs in raw.
+func (s *Stream) Replay(raw []byte, omitted uint64, db int, records ...[]byte) {
 	from := s.log.Written()
-	s.log.Append(raw)
+	if omitted > 0 {
+		s.replayOmitted(raw, omitted)
+	} else {
+		s.log.Append(raw)
+	}
 	s.db = db
 	s.Publish()
 	for _, payload := range records {

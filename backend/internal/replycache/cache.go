@@ -59,6 +59,7 @@ type lastUnit struct {
 	link    string // ID of the proxy's request stream (HOLDFAST LINK); empty if the client is not a proxy
 	seq     uint64
 	unknown bool // true if it is unknown which request made the last write; the next write must then name its request in the stream
+	omitted bool // the last unit with a mark may have been omitted, so a unit without one may belong to any link (see Omit)
 }
 
 // Request identifies a request and carries its reply.
@@ -129,7 +130,7 @@ func (c *Cache) Add(r *Request, end protocol.Position) {
 	if c.last.link != r.Link { // skip a redundant assignment, which would cost a GC write barrier per pipelined request
 		c.last.link = r.Link
 	}
-	c.last.seq, c.last.unknown = r.Seq, false
+	c.last.seq, c.last.unknown, c.last.omitted = r.Seq, false, false
 	if r.Link != "" {
 		c.put(r, end)
 	}
@@ -146,6 +147,9 @@ func (c *Cache) Replay(mark, reply []byte, end protocol.Position) {
 			c.last = lastUnit{unknown: true}
 			return
 		}
+	case c.last.omitted:
+		c.miss(end)
+		return
 	case c.last.link == "":
 		return
 	default:

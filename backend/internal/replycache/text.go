@@ -13,7 +13,7 @@ import (
 // cache, and the ID of the last write request. Each further array holds the replies for one link (a
 // proxy's stream of requests). The link that wrote least recently comes first.
 func (c *Cache) String() string {
-	if c.blind {
+	if c.blind || c.last.omitted { // the text cannot say that the sender of the next write is unknown
 		return ""
 	}
 	incomplete := "0"

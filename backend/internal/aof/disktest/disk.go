@@ -271,6 +271,19 @@ func (f *file) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// WriteAt overwrites bytes that the file already has.
+func (f *file) WriteAt(p []byte, at int64) (int, error) {
+	f.d.mu.Lock()
+	defer f.d.mu.Unlock()
+	if err := f.d.alive(); err != nil {
+		return 0, err
+	}
+	if at+int64(len(p)) > int64(len(f.f.data)) { // a failed sync has dropped them
+		return 0, errors.New("input/output error")
+	}
+	return copy(f.f.data[at:], p), nil
+}
+
 func (f *file) Sync() error {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
