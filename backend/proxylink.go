@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/replycache"
 	"holdfast/backend/netio/admission"
@@ -172,13 +173,32 @@ func (n *Node) assureWaiting() {
 	if !n.Stream.Active() || missing.Before(n.links.assured) {
 		return
 	}
-	n.links.assured = n.Stream.Position()
-	frame := protocol.AppendStillBlocked(nil, n.links.assured)
-	for _, s := range n.links.conns {
+	n.links.assure(n.Stream.Position())
+}
+
+func (l *proxyLinks) assure(now protocol.Position) {
+	l.assured = now
+	frame := protocol.AppendStillBlocked(nil, now)
+	for _, s := range l.conns {
 		if s.waiting != nil {
-			s.send(frame, n.links.assured.Offset, 0)
+			s.send(frame, now.Offset, 0)
 		}
 	}
+}
+
+// assureAfterOmissions is like assureWaiting, for a replica that has just reconnected. It may have loaded
+// an append-only file, and then does not know which links sent the omitted messages (replycache.Cache.Omit).
+func (l *proxyLinks) assureAfterOmissions(node *engine.State) {
+	if node.Stream.MessagesEnd() == 0 || node.Tasks.Canceled() {
+		return
+	}
+	node.Tasks.Go(func() {
+		node.Mu.Lock()
+		defer node.Mu.Unlock()
+		if node.Unit.Leads && !node.Stopped {
+			l.assure(node.Stream.Position())
+		}
+	})
 }
 
 const (

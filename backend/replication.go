@@ -147,6 +147,7 @@ func (n *Node) newFeeds() *repl.Feeds {
 		Timeout:   func() time.Duration { return n.Config().ReplTimeout },
 		SyncDelay: func() (time.Duration, int) { c := n.Config(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
 		Reads:     n.reportedReads.Add,
+		Resumed:   func() { n.links.assureAfterOmissions(&n.State) },
 	})
 }
 

@@ -212,7 +212,7 @@ func (c *cursor) command() cmdKind {
 	switch {
 	case repl.IsMessage(name), ping && string(payload) == repl.FillerPayload:
 		return cmdMessage
-	case ping && repl.IsMark(payload):
+	case ping && (repl.IsMark(payload) || bytes.HasPrefix(payload, []byte("hf:replies:"))):
 		return cmdMark
 	case count == 1 && bytes.EqualFold(name, []byte("multi")):
 		return cmdMulti

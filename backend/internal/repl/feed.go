@@ -135,6 +135,9 @@ func (f *feed) serve(q Request) error {
 	ok, why := f.resume(q)
 	if ok {
 		f.m.partialOK.Add(1)
+		if f.m.cfg.Resumed != nil {
+			f.m.cfg.Resumed()
+		}
 		return f.stream()
 	}
 	if f.ctx.Err() != nil {

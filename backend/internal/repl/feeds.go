@@ -52,8 +52,10 @@ type FeedsConfig struct {
 	// were read on it. The arguments are valid only during the call. If Reads is nil, the reports are
 	// ignored.
 	Reads func(words [][]byte)
-	Dir   string       // directory for the temporary files of full resyncs; "" means os.TempDir
-	Log   *slog.Logger // nil: slog.Default()
+	// Resumed is called when a replica begins a partial resync. It may be nil, and must not block.
+	Resumed func()
+	Dir     string       // directory for the temporary files of full resyncs; "" means os.TempDir
+	Log     *slog.Logger // nil: slog.Default()
 }
 
 // FeedState is the state of a replica as INFO reports it.

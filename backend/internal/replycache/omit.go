@@ -9,6 +9,7 @@ func (c *Cache) Omit(end protocol.Position) {
 	for len(c.links) > 0 {
 		c.remove(c.order.Front())
 	}
+	end.Offset-- // a request that had not run at end is not among them
 	c.miss(end)
 	c.last = lastUnit{unknown: true, omitted: true}
 }
