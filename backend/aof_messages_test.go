@@ -137,11 +137,12 @@ func TestFillerIsOnlyForReplicasThatKnowIt(t *testing.T) {
 func TestRestartedNodeDeniesNoMessage(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
-		all := found(t, 2, 1, quietLog...)
+		all := found(t, 3, 1, quietLog...)
 		m, b := all[0], all[1]
 		luck, c := rand.New(rand.NewPCG(seed, 7)), m.counted("aa", 2)
 		since, runID := c.at, m.runID()
 		answered := publishAndWrite(c, luck, 12)
+		settle(t, m, b)
 		b = b.restart(quietLog...)
 		waiter := m.counted("cc", 2)
 		waiter.post("BLPOP", "nothing", "0")
@@ -154,6 +155,7 @@ func TestRestartedNodeDeniesNoMessage(t *testing.T) {
 			seq, reply := c.ask("INCR", "counter")
 			answered[seq] = reply
 		}
+		settle(t, m, b)
 		replace(t, m, b)
 		missing, replies, known := b.counted("bb", 2).position("aa", 0, since, runID)
 		for seq, want := range answered {

@@ -4,13 +4,13 @@
 //
 // # Writing and loading
 //
-// A Log reads the replication stream from a Source and appends it unchanged to the last incremental
-// file, on its own goroutine. It syncs the file according to the Policy and publishes the durable
-// offset, for replies that must wait for the disk. All data that arrives between two iterations of that
-// goroutine shares one write and one sync. With appendfsync everysec, syncs run concurrently with
-// writes. Before an event loop sends replies that do not wait for a sync, it writes the pending data
-// itself, once for all those replies. Data that no reply depends on, as on a replica, is written every
-// 10 ms, or sooner if much has accumulated (Log.Prompt).
+// A Log reads the replication stream from a Source and appends it, without its Pub/Sub messages, to the
+// last incremental file, on its own goroutine. It syncs the file according to the Policy and publishes
+// the durable offset, for replies that must wait for the disk. All data that arrives between two
+// iterations of that goroutine shares one write and one sync. With appendfsync everysec, syncs run
+// concurrently with writes. Before an event loop sends replies that do not wait for a sync, it writes
+// the pending data itself, once for all those replies. Data that no reply depends on, as on a replica,
+// is written every 10 ms, or sooner if much has accumulated (Log.Prompt).
 //
 // A rewrite starts with Log.Rotate at the moment of a snapshot, which switches the stream to a new
 // incremental file. Once the snapshot is complete and synced, Dir.Commit replaces all earlier files
@@ -22,12 +22,16 @@
 //
 // # Replication position
 //
-// The files hold the replication stream byte for byte. The data's replication offset is therefore the
-// base file's offset plus the length of the commands after it. Lines that begin with # are
-// annotations: they are not counted, and Redis skips them. #TS: records the time. #HF: records the
-// replication position wherever the length does not give it, and at the start of each file that
-// follows another. This exposes a file that was truncated between two commands: it looks complete, but
-// the next file does not start where it ends (see Gap).
+// Apart from messages, the files hold the replication stream byte for byte. The data's replication
+// offset is therefore the base file's offset plus the length of the commands after it. Lines that begin
+// with # are annotations: they are not counted, and Redis skips them. #TS: records the time. #HF:
+// records the replication position wherever the length does not give it, and at the start of each file
+// that follows another. This exposes a file that was truncated between two commands: it looks complete,
+// but the next file does not start where it ends (see Gap).
+//
+// #HF+ gives the length of omitted messages (see omitter). While only messages arrive, the Log updates
+// that number in place (see tally). Earlier releases do not count it, so they get a position that makes
+// them resync fully (see decoy), and #HF= has the true one.
 //
 // A DiscardedFile saves the writes that a node discards because its new master does not have them.
 // Dir.CutAt truncates the files when the node must continue from an earlier replication offset.

@@ -109,8 +109,8 @@ type Log struct {
 	omitter    omitter
 	tally      tally
 	decoy      decoy
-	line       [32]byte // room for the text of a tally
-	loose      bool     // an annotation of omitted messages has not been synced, and no reply needs that
+	line       [128]byte // room for the text of a tally
+	loose      bool      // an annotation of omitted messages has not been synced, and no reply needs that
 
 	mu      sync.Mutex
 	tasks   []task

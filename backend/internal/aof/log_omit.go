@@ -5,39 +5,45 @@ package aof
 func (l *Log) writeOmitting(stream [][]byte) (int, error) {
 	o := &l.omitter
 	defer o.release()
-	kept := o.pass(stream)
+	kept := o.pass(stream, l.tally.length > 0)
 	if len(kept) == 0 && !l.torn {
-		raised, err := l.tally.raise(l.file, o.pending, l.line[:])
+		before := l.tally.omitted()
+		raised, err := l.tally.raise(l.file, l.size, o.pending, l.line[:])
 		if err != nil {
 			return 0, err
 		}
 		if raised {
-			l.decoy.drift += o.omitted
+			l.decoy.drift += l.tally.omitted() - before
 			l.wrote(false)
 			return o.read, nil
 		}
 	}
+	return o.read, l.appendOmitting(kept, o.pending, o.omitted+o.pending.omitted())
+}
+
+// appendOmitting appends kept and then a tally for end. Together they omit so many bytes.
+func (l *Log) appendOmitting(kept [][]byte, end lull, omitted uint64) error {
 	decoy, pieces, last := l.decoy, l.pieces[:0], l.tally
 	if len(kept) > 0 {
 		pieces, last = l.appendStamp(pieces), tally{}
 	}
-	if from := l.cfg.Source.Pos(); o.omitted > 0 && !decoy.set {
+	if from := l.cfg.Source.Pos(); omitted > 0 && !decoy.set {
 		pieces = append(pieces, decoy.appendPlace(nil, Place{Offset: from, Epoch: l.cfg.Messages.EpochAt(from)}))
 	}
 	pieces = append(pieces, kept...)
 	var next tally
-	if o.pending > 0 {
-		next = last.next(o.pending)
-		pieces = append(pieces, appendOmitted(l.line[:0], next.size, next.width))
+	if end != (lull{}) {
+		var text []byte
+		next, text = last.next(end, l.line[:])
+		pieces = append(pieces, text)
 	}
 	l.pieces = pieces
 	if err := l.put(pieces, len(kept) > 0); err != nil {
-		return 0, err
+		return err
 	}
-	next.at = l.size - int64(next.length())
-	decoy.drift += o.omitted
+	decoy.drift += omitted
 	l.decoy, l.tally = decoy, next
-	return o.read, nil
+	return nil
 }
 
 // Messages is what a Log needs to omit Pub/Sub messages.

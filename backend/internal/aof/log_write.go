@@ -16,7 +16,7 @@ func (l *Log) write(stop uint64) error {
 			return nil // the node has replaced its replication stream, so there is nothing more to read
 		}
 		var err error
-		if from < l.cfg.Messages.End() {
+		if from < l.cfg.Messages.End() || l.tally.length > 0 {
 			n, err = l.writeOmitting(l.stream)
 		} else {
 			l.pieces = append(l.appendStamp(l.pieces[:0]), l.stream...)

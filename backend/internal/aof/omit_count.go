@@ -38,34 +38,73 @@ func (a Annotation) omitted() (size uint64, ok bool) {
 	return size, err == nil
 }
 
-// tally is an annotation of omitted bytes at the end of the file. While only messages follow, the Log
-// raises its number in place, so the file does not grow. The zero tally is no such annotation.
-type tally struct {
-	at    int64 // offset in the file
-	size  uint64
-	width int // number of digits
+// lull is a part of the stream that has only messages and hf:confirmed records. A master may write such a
+// record for every message. The file needs only the last one, unless it directly follows another (see
+// repl.CommitInfo on series of reports).
+type lull struct {
+	before uint64 // bytes omitted before the report
+	report string // the last hf:confirmed record; "" if there is none
+	after  uint64 // bytes omitted after the report
 }
 
-// raise adds size to the number in file, and reports false if that needs another annotation. The annotation
-// must share one sector with the byte after it: a power failure then leaves the old or the new number, and
-// never the old one before later commands.
-func (t *tally) raise(file File, size uint64, scratch []byte) (bool, error) {
-	w, ok := file.(io.WriterAt)
-	line := appendOmitted(scratch[:0], t.size+size, t.width)
-	if !ok || len(line) != t.length() || t.at%sector+int64(len(line)) >= sector {
+func (l lull) omitted() uint64 { return l.before + l.after }
+
+// join returns l followed by next, or false if the file needs the reports of both.
+func (l lull) join(next lull) (lull, bool) {
+	switch {
+	case l.report == "":
+		next.before += l.before
+		return next, true
+	case next.report == "":
+		l.after += next.before
+		return l, true
+	}
+	between := l.after + next.before
+	next.before = l.before + uint64(len(l.report)) + between
+	return next, between > 0
+}
+
+// appendTo appends the text of l. With a width, its length does not depend on the numbers while they fit.
+func (l lull) appendTo(b []byte, width int) []byte {
+	if l.before > 0 || width > 0 {
+		b = appendOmitted(b, l.before, width)
+	}
+	b = append(b, l.report...)
+	if l.after > 0 || width > 0 && l.report != "" {
+		b = appendOmitted(b, l.after, width)
+	}
+	return b
+}
+
+// tally is a lull at the end of the file. While the lull lasts, the Log updates its text in place, so the
+// file does not grow. The zero tally stands for a file that ends otherwise.
+type tally struct {
+	lull
+	width  int // number of digits of each annotation
+	length int // of the text, in bytes
+}
+
+// raise extends the tally at the end of a file of the given size, and reports false if that needs another
+// tally. The text must share one sector with the byte after it: a power failure then leaves the old or the
+// new text, and never the old one before later commands.
+func (t *tally) raise(file File, size int64, by lull, scratch []byte) (bool, error) {
+	w, canWrite := file.(io.WriterAt)
+	joined, ok := t.join(by)
+	text, at := joined.appendTo(scratch[:0], t.width), size-int64(t.length)
+	if !canWrite || !ok || len(text) != t.length || at/sector != size/sector {
 		return false, nil
 	}
-	if _, err := w.WriteAt(line, t.at); err != nil {
+	if _, err := w.WriteAt(text, at); err != nil {
 		return false, err
 	}
-	t.size += size
+	t.lull = joined
 	return true, nil
 }
 
-func (t *tally) length() int { return len(omittedPrefix) + t.width + len("\r\n") }
-
-// next returns the tally that follows t. Each in a row is wider than the one before, so a row stays short.
-func (t *tally) next(size uint64) tally {
-	var room [20]byte
-	return tally{size: size, width: max(len(strconv.AppendUint(room[:0], size, 10)), min(2*t.width, omittedDigits))}
+// next returns the tally that follows t, and its text. Each in a row is wider than the one before, so a
+// row stays short.
+func (t *tally) next(l lull, scratch []byte) (tally, []byte) {
+	width := max(len(strconv.AppendUint(scratch[:0], l.omitted(), 10)), min(2*t.width, omittedDigits))
+	text := l.appendTo(scratch[:0], width)
+	return tally{l, width, len(text)}, text
 }

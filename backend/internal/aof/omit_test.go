@@ -28,6 +28,7 @@ type recount struct {
 	offset    uint64
 	earlier   uint64
 	earlierID string
+	report    string // the last hf:confirmed record
 }
 
 func (r *recount) Snapshot(*bufio.Reader) error { return nil }
@@ -38,6 +39,8 @@ func (r *recount) Unit(u *aof.Unit) error {
 	for _, c := range u.Commands {
 		if string(c.Args[0]) != "PING" {
 			r.writes = append(r.writes, fmt.Sprintf("%d:%s %s", c.DB, c.Args[0], c.Args[1]))
+		} else if repl.IsConfirmed(c.Args[1]) {
+			r.report = string(c.Args[1])
 		}
 	}
 	return nil
@@ -69,6 +72,7 @@ type publisher struct {
 	durable *aof.DurableOffset
 	stream  *repl.Stream
 	writes  []string       // since the last base
+	report  uint64         // the last offset that was announced as confirmed, since the last base
 	ends    map[uint64]int // for the end of each unit, the number of writes before it
 }
 
@@ -111,8 +115,23 @@ func (p *publisher) randomUnit() {
 		p.stream.Mark([]byte("hf:mark:link:7::1\r\n"))
 	}
 	p.stream.End()
+	p.noteEnd()
+	p.confirm(p.luck.IntN(5) - 2)
+}
+
+func (p *publisher) noteEnd() {
 	p.ends[p.stream.Offset()] = len(p.writes)
 	p.ends[p.stream.Offset()+uint64(len(commands("SELECT 1")))] = len(p.writes) // SELECT before a single command is a unit
+}
+
+// confirm announces the end of the stream as confirmed, in so many steps.
+func (p *publisher) confirm(steps int) {
+	for end := p.stream.Offset(); steps > 0; steps-- {
+		if at := end + 1 - uint64(steps); p.stream.AnnounceConfirmed(at) {
+			p.report = at
+			p.noteEnd()
+		}
+	}
 }
 
 func (p *publisher) flush() {
@@ -141,7 +160,9 @@ func (p *publisher) rewrite() {
 		p.t.Fatal(err)
 	}
 	p.BaseWritten()
-	p.writes, p.ends = nil, map[uint64]int{cut.Offset: 0, cut.Offset + uint64(len(commands("SELECT 1"))): 0}
+	p.report = 0
+	p.writes, p.ends = nil, map[uint64]int{}
+	p.noteEnd()
 }
 
 // Whenever the power fails, the files have a position that the stream had, with exactly the writes before it.
@@ -170,6 +191,11 @@ func TestFilesWithoutMessagesKeepTheirPosition(t *testing.T) {
 			p.flush()
 			if got := p.durable.Synced(); got != p.stream.Offset() {
 				t.Fatalf("seed %d: durable up to %d of %d", seed, got, p.stream.Offset())
+			}
+			var all recount
+			if err := open(t, p.disk).Load(&all, false, nil); err != nil || all.offset != p.stream.Offset() ||
+				p.report > 0 && all.report != fmt.Sprint("hf:confirmed:", p.report) {
+				t.Fatalf("seed %d: a kill leaves offset %d of %d, and %q for %d: %v", seed, all.offset, p.stream.Offset(), all.report, p.report, err)
 			}
 			acked, written := p.stream.Offset(), len(p.writes)
 			defer p.disk.Hold()()
@@ -203,8 +229,10 @@ func TestMessagesCostNeitherSpaceNorSyncs(t *testing.T) {
 		for i := range 5000 {
 			p.stream.Append(i%2, bytes.Fields([]byte("PUBLISH channel message")))
 			p.flush()
+			p.confirm(i / 2500)
+			p.flush()
 		}
-		if size, _ := p.dir.Size(); size-before > 150 || p.disk.Syncs()-syncs > 1 { // one sync for the first SELECT
+		if size, _ := p.dir.Size(); size-before > 400 || p.disk.Syncs()-syncs > 1 { // one sync for the first SELECT
 			t.Errorf("%d more bytes, %d syncs", size-before, p.disk.Syncs()-syncs)
 		}
 		if got := p.durable.Releasable(); got != p.stream.Offset() {

@@ -107,6 +107,9 @@ func SetupContent(payload []byte) (content []byte, ok bool) {
 	return bytes.CutPrefix(payload, []byte(setupPrefix))
 }
 
+// IsConfirmed reports whether payload begins like that of an hf:confirmed record.
+func IsConfirmed(payload []byte) bool { return bytes.HasPrefix(payload, []byte(confirmedPrefix)) }
+
 // IsMark reports whether payload is a mark: a record that ties a write to a proxy's request. A mark
 // takes effect together with the MULTI…EXEC around it, or else with the next command or transaction.
 func IsMark(payload []byte) bool { return bytes.HasPrefix(payload, []byte(markPrefix)) }
