@@ -90,8 +90,9 @@ func logFiles(t *testing.T, dir string) (manifest string, files []string) {
 
 var atOffset = regexp.MustCompile(`(?:at|reading) offset (\d+)`)
 
-// faultPlace is the first offset that a message names, "" without one.
+// faultPlace is the first offset in a file that a message names, "" without one.
 func faultPlace(message string) string {
+	message = strings.ReplaceAll(message, "data starts at offset", "") // a gap between files also names one of the stream
 	if found := atOffset.FindStringSubmatch(message); found != nil {
 		return found[1]
 	}
