@@ -28,7 +28,7 @@ type ProxyConfig struct {
 
 	// Which nodes serve reads, and how stale their data may be.
 	ReadPolicy    string        `conf:"read-policy"` // master | prefer-replica | replica | nearest
-	Consistency   string        `conf:"consistency"` // eventual | session | strong
+	Consistency   string        `conf:"consistency"` // eventual | session | fresh | strong
 	MaxReplicaLag time.Duration `conf:"max-replica-lag"`
 
 	// Limits on the requests that wait in the proxy while there is no master. The limits apply to all

@@ -63,7 +63,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Settings, error) {
 }
 
 func policyOf(cfg *conf.ProxyConfig) (route.Policy, error) {
-	if cfg.Consistency == "strong" {
+	if cfg.Consistency == "fresh" || cfg.Consistency == "strong" {
 		return route.MasterOnly, nil
 	}
 	switch cfg.ReadPolicy {
