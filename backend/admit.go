@@ -129,7 +129,7 @@ func (s *session) routing(h *handler, c *command.Command) string {
 
 // asksMaster reports whether a command changes nothing, but only a master can answer it.
 func asksMaster(c *command.Command) bool {
-	return c.Full == "wait" || c.Full == "waitaof" || c.Full == "holdfast|lastid"
+	return c.Full == "wait" || c.Full == "waitaof" || c.Full == "holdfast|lastid" || c.Full == "holdfast|head"
 }
 
 func mayReplicate(c *command.Command) bool {

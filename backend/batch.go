@@ -102,7 +102,7 @@ func (n *Node) beginBatch(s *session, in []byte) *commands.Ctx {
 func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, more bool) {
 	start := len(x.Out)
 	expected := 0 // position in the input up to which keys have been prefetched
-	for took < len(in) && s.waiting == nil && !s.closing && !s.replica.detached {
+	for took < len(in) && s.waiting == nil && !s.reach.active && !s.closing && !s.replica.detached {
 		if len(x.Out)-start+x.Splices.Bytes() > batchOutput {
 			return took, true
 		}

@@ -23,6 +23,7 @@ type upstream struct {
 	clientID     int64              // ID of the master connection in CLIENT LIST
 	cancelRewind context.CancelFunc // cancels the running truncation of the append-only file (rewind.go); nil if none is running
 	sealDue      uint64             // epoch of the failover whose SEAL request canceled a truncation of the append-only file
+	reaching     reachWaits
 }
 
 // linkConfig returns the settings and callbacks that this node uses to replicate from a master.
@@ -152,6 +153,9 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	}
 	n.Stream.Publish()
 	n.gate.updateReadable()
+	if len(n.upstream.reaching) > 0 {
+		n.upstream.reaching.advance(n.Stream.Position())
+	}
 	return n.aof.Writer(), nil
 }
 

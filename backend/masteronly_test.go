@@ -6,7 +6,7 @@ import "testing"
 func TestReplicaRefusesQuestionsForTheMaster(t *testing.T) {
 	t.Parallel()
 	replica := found(t, 2, 1)[1]
-	for _, request := range []string{"WAIT 1 0", "WAITAOF 0 1 0", "HOLDFAST LASTID s", "ACL SAVE", "CONFIG REWRITE"} {
+	for _, request := range []string{"WAIT 1 0", "WAITAOF 0 1 0", "HOLDFAST LASTID s", "HOLDFAST HEAD", "ACL SAVE", "CONFIG REWRITE"} {
 		w := replica.wire()
 		w.command("HOLDFAST HELLO 1 PROXY", request)
 		w.Through("+hfx\r\n+READONLY\r\n")

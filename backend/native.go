@@ -19,6 +19,8 @@ var nativeRows = []row{
 	{"holdfast|linkpos", nativeLinkPos},
 	{"holdfast|settings", nativeSettings},
 	{"holdfast|lastid", nativeLastID},
+	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
+	{"holdfast|reach", nativeReach},
 	{"holdfast|dropdata", nativeDropData},
 }
 

@@ -77,6 +77,7 @@ type session struct {
 	closing   bool // nothing more is read from this client
 	replyMode replyMode
 	batch     batch
+	reach     reachWait
 
 	pending         ackgate.PendingReplies
 	closeWhenSent   bool         // close the connection once the replies in s.pending have been sent

@@ -15,7 +15,7 @@ var proxyTable = []Directive{
 	{Name: "cluster-rehearsal", Type: Enum, Default: "off", Enum: []string{"off", "count", "refuse"}, In: Proxy, Doc: "before a move to a cluster, what to do with requests that a cluster would refuse: count them, refuse them, or nothing (off)"},
 
 	{Name: "read-policy", Type: Enum, Default: "prefer-replica", Enum: []string{"master", "prefer-replica", "replica", "nearest"}, In: Proxy, Flags: Mutable, Doc: "which nodes answer reads: master, replica, prefer-replica (the master only if no replica can), or nearest (the node that answers fastest). With cluster, the default is master"},
-	{Name: "consistency", Type: Enum, Default: "session", Enum: []string{"eventual", "session", "fresh", "strong"}, In: Proxy, Flags: Mutable, Doc: "what a read must see: eventual (data no older than max-replica-lag), session (also all that this proxy has answered), or strong (every answered write)"},
+	{Name: "consistency", Type: Enum, Default: "session", Enum: []string{"eventual", "session", "fresh", "strong"}, In: Proxy, Flags: Mutable, Doc: "what a read must see: eventual (data no older than max-replica-lag), session (also all that this proxy has answered), fresh (all that any proxy has answered), or strong (the same, even at a proxy that is cut off with a replaced master)"},
 	{Name: "max-replica-lag", Type: Duration, Default: "1s", In: Proxy, Flags: Mutable, Doc: "a replica whose data is older than this answers no reads"},
 
 	{Name: "hold-timeout", Type: Duration, Default: "15s", Max: 300_000, In: Proxy, Flags: Mutable, Doc: "how long a request waits for a master before it is answered -UNAVAILABLE"},

@@ -15,6 +15,7 @@ type client struct {
 	loop     *loop
 	conn     *netio.Conn
 	requests resp.Requests
+	input    inputOffsets
 
 	router    *router    // sends requests to the shards of a cluster; nil without a cluster
 	rehearser *rehearser // nil unless cluster-rehearsal is on
@@ -74,6 +75,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 	c.stalled, c.reads.replicaChecked = false, false
 	c.requests.BulkLimit = int(c.loop.engine.settings.Current().ProtoMaxBulkLen)
 	limited := c.loop.engine.cfg.ClientRateLimit > 0
+	c.input.received = c.input.consumed + uint64(len(in))
 	off := 0
 	for off < len(in) && !c.leaving {
 		args, n, err := c.requests.Next(in[off:])
@@ -90,6 +92,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 		}
 		if len(args) > 0 {
 			frame := in[off : off+n]
+			c.input.from, c.input.to = c.input.consumed+uint64(off), c.input.consumed+uint64(off+n)
 			if !c.requests.Verbatim() {
 				c.loop.scratch = resp.AppendRequest(c.loop.scratch[:0], args)
 				frame = c.loop.scratch
@@ -113,6 +116,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 		reserveLookup(c, in[off:])
 	}
 	c.requests.Release(in)
+	c.input.consumed += uint64(off)
 	c.loop.memory.credit -= off // count the consumed request bytes against the event loop's memory budget; the budget is checked later, once the input buffer is freed
 	if c.loop.engine.settings.Current().LimitsOutput {
 		c.checkOutputLimit()

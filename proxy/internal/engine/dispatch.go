@@ -171,6 +171,11 @@ func screenLogin(c *client, cmd *command.Command, args [][]byte, local bool) (pa
 // the new read goes to the same replica. If that replica cannot serve it, read returns false, and the
 // request waits for the pending replies.
 func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, frame []byte) bool {
+	if pool.rounds != nil {
+		if pass, done := pool.rounds.screen(c, spec, frame); !pass {
+			return done
+		}
+	}
 	fresh, db := pool.shard.fresh, c.upstreams.key.db
 	keys := fresh.KeysOf(spec.scope, db, spec.cmd, args)
 	needs := freshness.Requirement{Position: *c.reads.token(pool.shard), HasCursor: spec.class == route.Scan, MayBeSlow: spec.slow}
@@ -195,6 +200,9 @@ func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, fram
 		if !c.reads.replicaChecked || !u.isFresh(&c.reads, &needs) {
 			return false
 		}
+	}
+	if pool.rounds != nil && u.node != nil && !pool.rounds.admit(c, u) {
+		return false
 	}
 	c.reads.waitingSince = 0
 	return c.send(u, spec, route.Read, keys, frame)

@@ -35,7 +35,7 @@ func (eng *Engine) Drain() {
 // closeAnswered closes every client after its last reply.
 func (l *loop) closeAnswered() {
 	for _, c := range l.clients {
-		if !c.leaving {
+		if awaitsRound := c.stalled && c.reads.round.waitsFor == c.input.to; !c.leaving && !awaitsRound {
 			c.closeWhenAnswered()
 		}
 		if !c.closed {

@@ -53,9 +53,10 @@ type Engine struct {
 	sharded  bool                 // keys are spread over shards by slot
 	eventual bool                 // "consistency eventual": any replica within max-replica-lag may serve a read
 	strong   bool                 // "consistency strong": the master serves all reads, after confirming that it is still the only master
+	rounds   bool                 // "consistency fresh": reads at replicas wait for the master's position (freshreads.go)
 	own      nodeconn.Credentials // with which the proxy logs in to the nodes for its own requests
 	clock    *clock
-	fresh    *freshness.Table // how far a replica must have replicated to serve each key; nil if replicas serve no reads or consistency is eventual
+	fresh    *freshness.Table // how far a replica must have replicated to serve each key; nil if replicas serve no reads or consistency is not session
 	masters  masters
 	reload   reloadState
 
@@ -93,7 +94,8 @@ func New(s Shared) *Engine {
 		own: s.Nodes.Own, clock: newClock(), directFanouts: make(chan struct{}, maxDirectFanouts), progress: map[string]*freshness.Progress{},
 	}
 	eng.masters.serving, eng.masters.changed = map[int]*topology.Topology{}, map[int]bool{}
-	if eng.policy != route.MasterOnly && !eng.eventual {
+	eng.rounds = eng.policy != route.MasterOnly && cfg.Consistency == "fresh"
+	if eng.policy != route.MasterOnly && !eng.eventual && !eng.rounds {
 		eng.fresh = freshness.NewTable()
 	}
 	// Requests that wait for a master get at most half of the clients' memory, so that they alone cannot cause evictions.

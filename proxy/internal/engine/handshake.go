@@ -367,6 +367,8 @@ func takeHello(uc *upstreamConn, v resp.Value) string {
 func (uc *upstreamConn) learnNode(hello protocol.HelloReply) {
 	uc.native, uc.node.native, uc.hello = true, true, hello
 	uc.lacksNewerReads = !hello.Can(protocol.CapFieldExpiry) // the same release added both
+	uc.knowsRounds = hello.Can(protocol.CapFresh)
+	uc.node.knowsRounds = uc.knowsRounds
 	uc.node.noteProcess(uc.upstream.loop.engine, hello.RunID)
 	uc.progress, uc.node.scanOrder = uc.node.progress, hello.ScanOrder
 	uc.upstream.loop.engine.nodes.Version.NoteHello(hello)

@@ -8,6 +8,7 @@ import (
 	"holdfast/proxy/internal/catalog"
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/route"
 )
 
 // loop holds the state of one event loop: its clients, its request queues for the nodes (upstreams),
@@ -28,6 +29,7 @@ type loop struct {
 	toResume       []*client   // stalled clients to resume when the handler ends
 	overflow       []*client   // clients blocked by hold-max-bytes or hold-max-commands
 	waitingReads   waitingReads
+	readCost       route.ReadCost
 	urgentQueries  []*query // the proxy's own queries to nodes that are abandoned after queryTimeout, oldest first
 	fence          messageFence
 	replicaWatch   replicaWatch

@@ -31,7 +31,10 @@ type node struct {
 	checkedAt uint32        // when the poller last set the health field, in ms since the proxy started
 	lag       time.Duration // replication lag at the last poll
 	lagKnown  bool
-	rtt       time.Duration // smoothed round-trip time of polls; 0 if unknown
+	distance  freshness.Distance
+
+	knowsRounds bool   // the node had the commands for fresh reads at the latest handshake
+	lagsUntil   uint64 // the end of laggingPause, on the proxy's clock in ms
 
 	polled   bool // the poller has asked the node at least once, so hidden is known
 	hidden   bool // the replica has replica-announced no, and gets no reads
@@ -162,7 +165,7 @@ func (eng *Engine) NotePoll(p monitor.Poll) {
 // notePoll records the result of the monitor's periodic check of this node.
 func (n *node) notePoll(l *loop, p monitor.Poll) {
 	if n.lag, n.lagKnown = p.Lag, p.LagKnown; p.RTT > 0 {
-		n.rtt += (p.RTT - n.rtt) / 8
+		n.distance.Observe(p.RTT, l.engine.clock.elapsed())
 	}
 	if !p.OfReplica {
 		return

@@ -108,7 +108,7 @@ func (f *messageFence) interceptWoken(c *client, reply []byte) bool {
 
 // isNeeded reports whether the proxy must keep reads away from lagging replicas after it delivers a
 // pub/sub message. It must if the group has or may get replicas, replicas may serve reads, and the
-// consistency setting is not "eventual".
+// consistency setting is "session".
 func (f *messageFence) isNeeded() bool {
 	eng, t := f.loop.engine, f.shard.topology
 	return f.shard.fresh != nil && (len(eng.cfg.Sentinels) > 0 || f.loop.cluster != nil || t == nil || len(t.Replicas) > 0)

@@ -30,6 +30,8 @@ import (
 //  7. A slow, silent or stale replica gets no reads (replicawatch.go). Neither does one with
 //     replica-announced no.
 //  8. A read that may be slow avoids the holders that writes depend on (slowreads.go).
+//
+// With consistency "fresh", the rules in freshreads.go replace rules 3 to 5.
 
 // readState is the part of a client's state that determines where its reads go.
 type readState struct {
@@ -39,6 +41,7 @@ type readState struct {
 	lastWrite    uint32                     // time of the client's last write, in ms since the proxy started; 0 if none
 	waitingSince uint32                     // when the next read began to wait for a replica; 0 if it is not waiting
 	waiting      bool                       // the client is in loop.waitingReads
+	round        roundState
 
 	// replicaChecked is true if takesReads has already approved the replica that is serving the
 	// client's pending reads. The result is reused only within one call of client.Data, because all
@@ -82,9 +85,9 @@ func (s *upstreamPool) chooseReader(r *readState, needs *freshness.Requirement) 
 	if best == nil && s.needsReplica() {
 		best = s.freshReplica(r, n, needs, true)
 	}
-	switch policy := s.loop.engine.policy; {
-	case policy == route.Nearest && (best == nil || s.shard.masterIsNearer(best.node)):
-		return s.master
+	switch {
+	case s.loop.engine.policy == route.Nearest:
+		return s.nearestReader(r, needs, best)
 	case best != nil:
 		return best
 	}
@@ -130,6 +133,8 @@ func (u *upstream) isFresh(r *readState, needs *freshness.Requirement) bool {
 		return false
 	}
 	switch eng := u.loop.engine; {
+	case eng.rounds:
+		return u.canReach(needs.Position)
 	case eng.eventual:
 		return u.node.isWithinMaxLag(eng)
 	case u.conn.native && u.shard.hasComparablePositions():
@@ -148,15 +153,19 @@ func (u *upstream) isFresh(r *readState, needs *freshness.Requirement) bool {
 // read (needs) for its current replication position.
 func (s *upstreamPool) learnAboutReplicas(needs *freshness.Requirement) {
 	for _, u := range s.replicas {
-		switch uc := u.conn; {
-		case s.loop.replicaWatch.healthOf(u.node) > freshness.Slow: // skip a silent or stale replica; the poller detects its recovery
-		case uc == nil:
-			if u.hasMastersRights() {
-				u.dialReplica()
-			}
-		case uc.takesRequests() && uc.native && !uc.progress.Covers(needs.Position, s.shard.topology.Epoch):
-			uc.askPosition()
+		u.learnAboutReplica(needs)
+	}
+}
+
+func (u *upstream) learnAboutReplica(needs *freshness.Requirement) {
+	switch uc := u.conn; {
+	case u.loop.replicaWatch.healthOf(u.node) > freshness.Slow: // skip a silent or stale replica; the poller detects its recovery
+	case uc == nil:
+		if u.hasMastersRights() {
+			u.dialReplica()
 		}
+	case uc.takesRequests() && uc.native && !uc.progress.Covers(needs.Position, u.shard.topology.Epoch):
+		uc.askPosition()
 	}
 }
 

@@ -132,12 +132,3 @@ func (sh *shard) grace() time.Duration {
 func (sh *shard) hasMastersOrder(replica *node) bool {
 	return replica.scanOrder != "" && replica.scanOrder == sh.master.scanOrder
 }
-
-// masterIsNearer reports whether the master answers faster than a replica does.
-func (sh *shard) masterIsNearer(replica *node) bool {
-	if !sh.serves {
-		return false
-	}
-	m := sh.master
-	return m.rtt > 0 && m.rtt < replica.rtt
-}

@@ -147,6 +147,9 @@ func (u *upstream) send() {
 	} else if !u.conn.native {
 		u.loop.pauseWatch.arm()
 	}
+	if rounds := u.pool.rounds; rounds != nil {
+		rounds.beforeSend(u)
+	}
 	uc := u.conn
 	uc.term = u.shard.term
 	most := min(uc.room(), u.sendable(), u.shard.lookups.admits(u))

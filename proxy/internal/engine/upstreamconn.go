@@ -32,10 +32,12 @@ type upstreamConn struct {
 	peerMayHaveDied bool   // the connection error is consistent with a crash of the node
 	native          bool   // true for a Holdfast node, false for a plain Redis
 	lacksNewerReads bool   // the node runs a release of Holdfast that has only the reads of Redis 7.2
+	knowsRounds     bool   // the node has the commands for fresh reads
 	node            *node
 	hello           protocol.HelloReply // the reply to HOLDFAST HELLO; zero for a plain Redis
 	progress        *freshness.Progress // of the process at the other end, which need not be the one that addr leads to now; nil for a plain Redis
 	position        protocol.Position   // the node's replication position as of its latest replies
+	reached         protocol.Position   // the position of the last HOLDFAST REACH that was queued
 	positionIsNew   bool                // no reply has arrived since the node last reported its replication position
 	// toResend collects the requests to send again on the next connection (refusal.go). It is normally
 	// nil. It is created when a plain Redis refuses a request, or when a Holdfast node withholds a
@@ -226,6 +228,9 @@ func (uc *upstreamConn) deliverReplies(in []byte) (off int, err error) {
 			}
 			if e.large != nil {
 				uc.recycle(e.large)
+			}
+			if u.pool.rounds != nil {
+				u.loop.readCost.Note(e.cmd, n)
 			}
 			r.add(e.client, off)
 			u.queue.pop()

@@ -56,6 +56,8 @@ type upstreamPool struct {
 	dedicated []*upstream // node connections that serve one client at a time, including idle ones
 	idle      []*upstream // single-client node connections that are free for reuse
 
+	rounds *readRounds // nil unless replicas serve fresh reads
+
 	keepsDownReplica bool // a replica that is hidden, or that the sentinels consider down, is still executing a long read
 }
 
@@ -104,6 +106,9 @@ func (l *loop) upstreamsFor(key sessionKey) *upstreamSet {
 func (s *upstreamSet) addPool(sh *shard) {
 	p := &upstreamPool{loop: s.loop, set: s, shard: sh}
 	p.master = p.newUpstream()
+	if s.loop.engine.rounds {
+		p.rounds = newReadRounds(p)
+	}
 	s.pools = append(s.pools, p)
 	if sh.topology != nil {
 		p.follow(sh.topology)

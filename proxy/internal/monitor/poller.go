@@ -215,7 +215,7 @@ func (o *poller) take(ctx context.Context, t *topology.Topology, a pollAnswer) {
 	if a.Role == "master" || a.LinkUp { // ignore the offset of a master that has restarted or is being replaced
 		o.lags.NoteMaster(a.Replication)
 	}
-	if a.err == nil {
+	if a.heard() {
 		o.m.publish(Poll{Replication: a.Replication})
 	}
 	o.ask(ctx, t.Replicas...)
@@ -229,7 +229,7 @@ func (o *poller) takeReplica(n *polledNode, a pollAnswer) {
 		n.health = s
 		o.logChange(a.Addr, s, returns)
 	}
-	if a.err != nil {
+	if !a.heard() {
 		a.RTT = 0
 	}
 	o.m.publish(Poll{Replication: a.Replication, OfReplica: true, Lag: lag, LagKnown: known, Health: s, Recovered: returns})

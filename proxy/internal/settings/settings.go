@@ -63,7 +63,8 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Settings, error) {
 }
 
 func policyOf(cfg *conf.ProxyConfig) (route.Policy, error) {
-	if cfg.Consistency == "fresh" || cfg.Consistency == "strong" {
+	// Fresh reads at replicas rely on epochs, which only a group with sentinels can have.
+	if cfg.Consistency == "strong" || cfg.Consistency == "fresh" && len(cfg.Sentinels) == 0 {
 		return route.MasterOnly, nil
 	}
 	switch cfg.ReadPolicy {

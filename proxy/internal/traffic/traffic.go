@@ -31,6 +31,10 @@ type Counts struct {
 	Refusals       uint64 // number of times a node refused requests, so that they had to be resent
 	Links          int    // open connections to nodes
 
+	Rounds       uint64 // queries for the master's position on behalf of fresh reads
+	FailedRounds uint64 // those whose reads went to the master for lack of an answer; included in Rounds
+	Reaches      uint64 // number of times a replica was told to reach such a position
+
 	Redirects [cluster.Ask + 1]uint64 // by cluster.RedirectKind
 	Shards    map[int]Shard           // by shard index
 }
@@ -57,6 +61,9 @@ func (c *Counts) Add(other Counts) {
 	c.ProtocolErrors += other.ProtocolErrors
 	c.Refusals += other.Refusals
 	c.Links += other.Links
+	c.Rounds += other.Rounds
+	c.FailedRounds += other.FailedRounds
+	c.Reaches += other.Reaches
 	for kind, n := range other.Redirects {
 		c.Redirects[kind] += n
 	}

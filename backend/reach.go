@@ -1,0 +1,84 @@
+package backend
+
+import (
+	"time"
+
+	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/netio"
+	"holdfast/backend/protocol"
+)
+
+// For a fresh read, a proxy asks the master for the end of its stream (HOLDFAST HEAD), and then tells a
+// replica to reach that position (HOLDFAST REACH). The rules:
+//
+//  1. Only a serving master answers HEAD (asksMaster). A former master may lack the latest writes.
+//  2. After REACH, a replica executes no request of that connection until it has applied the position.
+//  3. Offsets of different epochs cannot be compared. So a node that is not a replica in the position's epoch
+//     refuses all further requests of the connection. So does one that is still behind after reachTimeout.
+
+// reachTimeout is how long the requests after HOLDFAST REACH wait for the stream.
+const reachTimeout = 50 * time.Millisecond
+
+const laggingText = protocol.Lagging + " This node has not applied the master's stream as far as the read requires."
+
+// reachWait is the state of a connection's latest HOLDFAST REACH.
+type reachWait struct {
+	active bool         // the connection is in reachWaits, and its requests stay in the input; guarded by the engine lock
+	timer  *netio.Timer // enforces reachTimeout; belongs to the connection's event loop
+}
+
+// reachWaits holds the connections that wait for the stream, and the position that each needs. The engine lock
+// guards it.
+type reachWaits map[*session]protocol.Position
+
+// nativeReach implements HOLDFAST REACH epoch offset. It replies at once: only the later requests wait.
+func nativeReach(s *session, x *commands.Ctx) {
+	n := s.node
+	target, ok := protocol.ParseReachArgs(x.Args[2:])
+	if !s.native || !ok {
+		x.Err("ERR HOLDFAST REACH epoch offset, after HOLDFAST HELLO 1 PROXY")
+		return
+	}
+	applied := n.Stream.Position()
+	if n.Role.Kind != role.Replica || n.Loading.Load() || applied.Epoch != target.Epoch {
+		n.refuseRouting(s, x, laggingText)
+		return
+	}
+	if applied.Before(target) {
+		n.upstream.reaching.add(s, target)
+	}
+	x.OK()
+}
+
+// add suspends the requests of s. It runs on the event loop of s.
+func (w *reachWaits) add(s *session, target protocol.Position) {
+	if *w == nil {
+		*w = reachWaits{}
+	}
+	(*w)[s], s.reach.active = target, true
+	s.reach.timer.Stop()
+	s.reach.timer = s.conn.Loop().After(reachTimeout, func() {
+		s.node.Mu.LockDuringScript()
+		defer s.node.Mu.Unlock()
+		if s.reach.active {
+			s.refusedWith = laggingText
+			w.end(s)
+		}
+	})
+}
+
+// advance resumes the connections whose position the node has applied.
+func (w reachWaits) advance(applied protocol.Position) {
+	for s, target := range w {
+		if applied.Epoch == target.Epoch && !applied.Before(target) {
+			w.end(s)
+		}
+	}
+}
+
+func (w reachWaits) end(s *session) {
+	delete(w, s)
+	s.reach.active = false
+	s.conn.Loop().Post(s.resume)
+}

@@ -1,0 +1,188 @@
+package engine
+
+import (
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/route"
+)
+
+// With consistency "fresh", a replica answers a read only with data that is as new as the master's was when the
+// read arrived. The read stays in its client's input while the proxy asks the master for the end of its stream.
+// One such query, with the clients that wait for it, is a round. The rules:
+//
+//  1. A round covers only input that had arrived before its query was sent. Nobody joins a query that has been
+//     sent, and none is sent twice.
+//  2. The query is HOLDFAST HEAD, which only a serving master answers. The answer raises each client's token.
+//  3. The reads go to a replica that is known to have reached the token. Otherwise HOLDFAST REACH precedes them,
+//     and the replica delays or refuses them.
+//  4. A round covers only consecutive reads of a client. Any other request may show or change newer data.
+//  5. The master answers if the query fails, if the epoch has changed since, if a node lacks the two commands, and
+//     if the back end has no epochs.
+//
+// A round begins after everything that its clients can have seen, so neither freshness.Table nor the message fence
+// is needed.
+
+// readRounds runs the rounds of one upstreamPool, one at a time. The query takes the connection that the reads
+// would take to the master, so it waits for nothing that they would not wait for.
+type readRounds struct {
+	pool    *upstreamPool
+	query   entry
+	asking  bool          // the query is queued or in flight
+	sent    bool          // the query may have been sent, so the round is closed
+	covered []roundMember // the reads of the closed round
+	waiting []roundMember // the reads for the next query that is sent
+}
+
+// roundMember is a client whose next read waits for a round.
+type roundMember struct {
+	client   *client
+	from, to uint64 // the covered part of the client's input; to is set when the query is sent
+}
+
+// inputOffsets counts the bytes of a client's input since it connected.
+type inputOffsets struct {
+	consumed, received uint64 // as of the latest call of client.Data
+	from, to           uint64 // the request that is being dispatched
+}
+
+// roundState is what a client has got from rounds.
+type roundState struct {
+	from, to uint64 // the part of the input that the latest round covers and that has not been dispatched
+	failed   bool   // the query of that round has failed
+	waitsFor uint64 // inputOffsets.to of the read that waits for a round; 0 if none does
+}
+
+// covers reports whether a finished round covers the request that is being dispatched.
+func (s *roundState) covers(in *inputOffsets) bool { return in.from == s.from && in.to <= s.to }
+
+var headRequest = resp.AppendCommand(nil, protocol.HeadArgs()...)
+
+func newReadRounds(pool *upstreamPool) *readRounds {
+	r := &readRounds{pool: pool}
+	r.query = ownEntry(1, func(reply []byte) {
+		v, _ := resp.Parse(reply)
+		r.end(protocol.ParseEpochReply(v))
+	}, func() { r.end(protocol.Position{}, false) })
+	return r
+}
+
+// screen sends a read to the master if no replica should answer it. The results are those of client.screen.
+func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, done bool) {
+	pool, policy := r.pool, c.loop.engine.policy
+	switch round := &c.reads.round; {
+	case round.covers(&c.input):
+		if !round.failed && c.reads.token(pool.shard).Epoch == pool.shard.topology.Epoch {
+			return true, false
+		}
+	case policy == route.PreferReplica && c.current == nil && !c.loop.readCost.FavorsReplica(spec.cmd, pool.master.queue.len()):
+	default:
+		possible, known := r.arePossible()
+		if possible {
+			return true, false
+		}
+		if !known && policy == route.ReplicaOnly {
+			return false, c.loop.waitingReads.add(pool, c)
+		}
+	}
+	c.reads.waitingSince = 0
+	return false, c.current == nil && c.send(pool.master, spec, route.Read, freshness.NoKeys, frame)
+}
+
+// arePossible reports whether the master serves, and all nodes know the commands of a round. known is false while
+// the proxy connects to a node to find that out. Replicas that cannot be used anyway do not count.
+func (r *readRounds) arePossible() (possible, known bool) {
+	master := r.pool.master
+	switch {
+	case r.pool.shard.term != 0 || master.isDown():
+		return false, true
+	case !master.ready():
+		master.dial()
+		return false, false
+	case !master.conn.knowsRounds:
+		return false, true
+	}
+	for _, u := range r.pool.replicas {
+		if n := u.node; !n.knowsRounds && n.failures == 0 && n.health <= freshness.Slow && u.loginRefusedAt == 0 {
+			r.pool.learnAboutReplicas(&freshness.Requirement{})
+			return false, n.runID != ""
+		}
+	}
+	return true, true
+}
+
+// admit reports whether the client's read may be queued for the replica u now. If not, the client is woken when
+// a round has ended.
+func (r *readRounds) admit(c *client, u *upstream) bool {
+	round := &c.reads.round
+	if round.covers(&c.input) {
+		round.from = c.input.to
+		u.reach(*c.reads.token(u.shard))
+		return true
+	}
+	if round.waitsFor != c.input.to {
+		round.waitsFor = c.input.to
+		r.waiting = append(r.waiting, roundMember{client: c, from: c.input.from})
+	}
+	if !r.asking {
+		r.asking = true
+		r.pool.master.push(r.query, headRequest)
+	}
+	return false
+}
+
+// beforeSend must be called before u writes requests. If they may include the query, it closes the round.
+func (r *readRounds) beforeSend(u *upstream) {
+	if u != r.pool.master || !r.asking || r.sent {
+		return
+	}
+	r.sent, r.covered, r.waiting = true, r.waiting, r.covered
+	for i := range r.covered {
+		r.covered[i].to = r.covered[i].client.input.received
+	}
+}
+
+// end finishes the round. It also wakes the clients that came too late for it, which then begin the next one.
+func (r *readRounds) end(head protocol.Position, answered bool) {
+	l := r.pool.loop
+	if l.stats.Rounds++; !answered {
+		l.stats.FailedRounds++
+	}
+	for _, m := range r.covered {
+		m.client.reads.observe(r.pool.shard, head)
+		m.client.reads.round = roundState{from: m.from, to: m.to, failed: !answered}
+		l.wake(m.client)
+	}
+	for _, m := range r.waiting {
+		m.client.reads.round.waitsFor = 0
+		l.wake(m.client)
+	}
+	clear(r.covered)
+	clear(r.waiting)
+	r.asking, r.sent, r.covered, r.waiting = false, false, r.covered[:0], r.waiting[:0]
+}
+
+// laggingPause is how long, in ms, a replica that has refused HOLDFAST REACH gets only the reads for which it is
+// known to be fresh enough. Each further attempt would delay all reads on its connection.
+const laggingPause = 1000
+
+// canReach reports whether the replica has the position, or is expected to have it soon.
+func (u *upstream) canReach(at protocol.Position) bool {
+	return u.conn.knowsRounds &&
+		(u.loop.engine.clock.elapsed() >= u.node.lagsUntil || u.conn.progress.Covers(at, u.shard.topology.Epoch))
+}
+
+// reach makes sure that the replica executes the requests that are queued from now on at the position or later.
+func (u *upstream) reach(at protocol.Position) {
+	uc := u.conn
+	if uc.progress.Covers(at, at.Epoch) || uc.reached.Epoch == at.Epoch && !uc.reached.Before(at) {
+		return
+	}
+	uc.reached = at
+	u.loop.stats.Reaches++
+	u.pushOwn(protocol.AppendReach(nil, at), 1, func(reply []byte) {
+		if reply[0] != '+' && uc.upstream != nil { // the replies that follow may be stale
+			uc.fail(uc.addr + " has rejected HOLDFAST REACH")
+		}
+	}, nil)
+}
