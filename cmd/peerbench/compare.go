@@ -16,6 +16,8 @@ import (
 type trial struct {
 	*load.Result
 	cpu usage // CPU seconds per request
+
+	atReplicas float64 // the share of the keyspace hits that replicas had; set by deployment.measure
 }
 
 // runTrial calls send, and divides the CPU time that the deployments use meanwhile among its requests.
@@ -173,13 +175,13 @@ func (d *deployment) measure(ctx context.Context, w workload, requests int) (t t
 	if err != nil {
 		return t, err
 	}
-	return runTrial(func() (*load.Result, error) {
+	var after []resp.Info
+	t, err = runTrial(func() (*load.Result, error) {
 		res, err := w.send(ctx, d.port, w.data, requests)
 		if err != nil {
 			return nil, err
 		}
-		after, err := d.info("default")
-		if err != nil {
+		if after, err = d.info("default"); err != nil {
 			return nil, err
 		}
 		if err := checkTrial(before, after); err != nil {
@@ -187,6 +189,10 @@ func (d *deployment) measure(ctx context.Context, w workload, requests int) (t t
 		}
 		return res, d.settle(ctx, w.writes)
 	}, d)
+	if err == nil {
+		t.atReplicas = replicasShare(before, after)
+	}
+	return t, err
 }
 
 // checkTrial compares the nodes' INFO from before and after a trial. It returns an error if the trial

@@ -43,9 +43,10 @@ func command() *cobra.Command {
   peerbench group --server valkey-server   # beside HAProxy and a master with two replicas
   peerbench node --loads 'set-*'    # a node alone beside the server alone
   peerbench cluster --shards 3,30   # the proxy in front of a Redis Cluster
+  peerbench fresh                   # fresh reads, beside reads at the master
   peerbench memory                  # resident size of the same keys, beside redis-server's
   peerbench scripts                 # Lua scripts, beside redis-server`
-	cmd.AddCommand(groupCommand(), nodeCommand(), clusterCommand(), lockCommand(), idleCommand(), plotCommand())
+	cmd.AddCommand(groupCommand(), nodeCommand(), clusterCommand(), freshCommand(), lockCommand(), idleCommand(), plotCommand())
 	cmd.AddCommand(memoryCommand(), fieldsCommand(), commandsCommand(), snapshotCommand(), replicationCommand(), scriptsCommand())
 	return cmd
 }

@@ -29,7 +29,7 @@ type sender func(ctx context.Context, port int, data dataset, requests int) (*lo
 
 // dataset is what a server holds before a workload starts, so that every read finds its key.
 type dataset struct {
-	command  string // SET, RPUSH or HSET
+	command  string // SET, RPUSH, HSET, SADD or ZADD
 	keys     int
 	size     int // bytes of a value or an element
 	elements int // elements per collection
@@ -41,10 +41,16 @@ func (d dataset) filling() *filling {
 	value := strings.Repeat("x", d.size)
 	args := []string{d.command, ""}
 	for e := range max(d.elements, 1) {
-		if d.command == "HSET" {
-			args = append(args, "field:"+itoa(e))
+		switch d.command {
+		case "HSET":
+			args = append(args, "field:"+itoa(e), value)
+		case "SADD":
+			args = append(args, value+itoa(e))
+		case "ZADD":
+			args = append(args, itoa(e), value+itoa(e))
+		default:
+			args = append(args, value)
 		}
-		args = append(args, value)
 	}
 	return &filling{count: d.keys, command: func(b []byte, i int) []byte {
 		args[1] = keyName(i)
