@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/protocol"
@@ -49,6 +50,10 @@ type fakeNode struct {
 	accepted  int
 	asked     int    // INFO, which is how polls ask
 	info      string // what it answers beside its role
+
+	pollDelay time.Duration // how long the reply to INFO takes
+	heads     chan struct{} // if not nil, each answer to HOLDFAST HEAD leaves when it receives from here
+	reach     func()        // what happens when HOLDFAST REACH finds it behind; if it still is, it refuses
 }
 
 func startNode(t testing.TB, runID, role string) *fakeNode {
@@ -156,7 +161,13 @@ func (n *fakeNode) serve(c net.Conn) {
 			if n.truncates && !n.swallow && len(out) > readSize {
 				out, n.swallow = out[:len(out)/2], true
 			}
+			heads, pollDelay := n.heads, n.pollDelay
 			n.mu.Unlock()
+			if heads != nil && strings.Join(words, " ") == "HOLDFAST HEAD" {
+				<-heads
+			} else if words[0] == "INFO" {
+				time.Sleep(pollDelay)
+			}
 		}
 		if _, err := c.Write(out); err != nil {
 			return
@@ -204,6 +215,8 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 			return resp.AppendInt(out, 4096)
 		case args[1] == "LINKPOS":
 			return n.position(out, args)
+		case args[1] == "HEAD" || args[1] == "REACH":
+			return n.fresh(s, out, args)
 		}
 		if strings.EqualFold(args[1], "EPOCH") && n.busy > 0 {
 			n.busy--
@@ -248,6 +261,29 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 		out = protocol.AppendReplicaConfirmed(out, r.runID, p)
 	}
 	return append(out, reply...)
+}
+
+// fresh is HOLDFAST HEAD and HOLDFAST REACH.
+func (n *fakeNode) fresh(s *fakeConn, out []byte, args []string) []byte {
+	n.log = append(n.log, args[1])
+	if args[1] == "REACH" {
+		offset, _ := strconv.ParseInt(args[3], 10, 64)
+		if n.offset < offset && n.reach != nil {
+			n.reach()
+		}
+		if s.poisoned = n.offset < offset; s.poisoned {
+			return protocol.AppendRefused(out, protocol.Lagging+" not yet")
+		}
+		return append(out, "+OK\r\n"...)
+	}
+	if s.poisoned = n.role != "master" || n.refuse != ""; s.poisoned {
+		return protocol.AppendRefused(out, "READONLY not here")
+	}
+	if n.busy > 0 {
+		n.busy--
+		return append(out, "-BUSY with a script\r\n"...)
+	}
+	return protocol.AppendEpochReply(out, protocol.Position{Epoch: uint64(n.epoch), Offset: uint64(n.offset)})
 }
 
 // position is HOLDFAST LINKPOS.

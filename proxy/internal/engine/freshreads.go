@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
@@ -32,6 +33,9 @@ type readRounds struct {
 	sent    bool          // the query may have been sent, so the round is closed
 	covered []roundMember // the reads of the closed round
 	waiting []roundMember // the reads for the next query that is sent
+
+	gathering freshness.Gathering
+	timer     *netio.Timer // limits how long the query waits for more clients; nil while it does not
 }
 
 // roundMember is a client whose next read waits for a round.
@@ -124,11 +128,28 @@ func (r *readRounds) admit(c *client, u *upstream) bool {
 		round.waitsFor = c.input.to
 		r.waiting = append(r.waiting, roundMember{client: c, from: c.input.from})
 	}
-	if !r.asking {
-		r.asking = true
-		r.pool.master.push(r.query, headRequest)
+	switch {
+	case r.asking:
+	case r.gathering.IsComplete(len(r.waiting)):
+		r.ask()
+	case r.timer == nil:
+		r.timer = c.loop.io.After(freshness.GatherLimit, func() {
+			r.gathering.NoteTimeout(len(r.waiting))
+			r.ask()
+		})
 	}
 	return false
+}
+
+// ask queues the query. Clients can still join the round until the end of the event loop's iteration.
+func (r *readRounds) ask() {
+	r.timer.Stop()
+	r.timer, r.asking = nil, true
+	if master := r.pool.master; master.ready() && master.conn.knowsRounds {
+		master.push(r.query, headRequest)
+	} else {
+		r.end(protocol.Position{}, false)
+	}
 }
 
 // beforeSend must be called before u writes requests. If they may include the query, it closes the round.
@@ -148,6 +169,7 @@ func (r *readRounds) end(head protocol.Position, answered bool) {
 	if l.stats.Rounds++; !answered {
 		l.stats.FailedRounds++
 	}
+	r.gathering.NoteAnswer(len(r.covered) + len(r.waiting))
 	for _, m := range r.covered {
 		m.client.reads.observe(r.pool.shard, head)
 		m.client.reads.round = roundState{from: m.from, to: m.to, failed: !answered}
