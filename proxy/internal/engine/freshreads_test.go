@@ -173,7 +173,7 @@ func TestOnlyCostlyFreshReadsGoToReplicas(t *testing.T) {
 		c.want("old", "GET", "k")
 		return g.b.times("GET large") > 0 && g.b.times("GET k") > 0
 	})
-	for range 100 {
+	for range 200 {
 		c.want("old", "GET", "k")
 	}
 	before := g.p.Counts()

@@ -13,8 +13,9 @@ type ReadCost struct {
 
 const (
 	costMemory = 32       // roughly how many replies the average covers
-	highCost   = 2 << 10  // the average from which all reads go to replicas
-	slowCost   = 8 << 10  // the least that a read of the category @slow counts for
+	highCost   = 768      // the average from which all reads go to replicas: one read of 16 KB in twenty
+	minCost    = 2 << 10  // a smaller reply counts for nothing, because its size hardly affects the master's work
+	slowCost   = 4 << 10  // the least that a read of the category @slow counts for
 	maxCost    = 32 << 10 // the most that one read counts for, so that a single huge reply is soon forgotten
 
 	// longQueue is the number of requests waiting for the master from which one query serves enough small reads.
@@ -28,6 +29,8 @@ func (c *ReadCost) Note(cmd *command.Command, size int) {
 	}
 	if isSlow(cmd) {
 		size = max(size, slowCost)
+	} else if size < minCost {
+		size = 0
 	}
 	c.sum += min(size, maxCost) - c.sum/costMemory
 }
