@@ -53,7 +53,7 @@ type allSources struct {
 // value replaces an earlier one, except that the values of a Repeated directive can accumulate.
 func gather(part Part, settings []setting) *allSources {
 	s := &allSources{part: part}
-	settings = append(environment(part), settings...)
+	settings = withoutFallback(append(environment(part), settings...))
 	for i := range settings {
 		s.take(&settings[i])
 	}

@@ -45,6 +45,9 @@ func (r *reader) toml(name, data string) {
 	slices.SortStableFunc(r.settings[first:], func(a, b setting) int {
 		return cmp.Or(cmp.Compare(a.at.Line, b.at.Line), cmp.Compare(a.key, b.key))
 	})
+	if r.part == Proxy {
+		r.freshDefault(name, data)
+	}
 }
 
 type tomlReader struct {

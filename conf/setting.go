@@ -18,6 +18,8 @@ type setting struct {
 	monitor string   // for a directive that applies to one monitored group ("monitor." prefix), the group's name
 	words   []string // the value, split into words, if it came from a configuration line or a command-line flag
 	value   any      // the value in TOML
+
+	fallback bool // the line is masterFallback
 }
 
 // syntax is the kind of source that a setting was read from. It matters for directives that may be

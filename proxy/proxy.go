@@ -102,7 +102,7 @@ func (p *Proxy) Start() error {
 		p.Close()
 		return err
 	}
-	p.log.Info("proxy ready", "addr", strings.Join(listenAddrs(p.cfg), " "))
+	p.log.Info("proxy ready", "addr", strings.Join(listenAddrs(p.cfg), " "), "consistency", p.cfg.Consistency, "read-policy", p.cfg.ReadPolicy)
 	p.takeClients()
 	return nil
 }

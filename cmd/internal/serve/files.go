@@ -27,6 +27,8 @@ type record struct {
 	PortOffset int    `json:"port_offset"`
 	// Entrance has the options --peers and --join of the last start; "" if an earlier release wrote the record.
 	Entrance string `json:"entrance,omitempty"`
+	// FreshDefault is false if the record was written by a build whose proxies do not default to fresh reads.
+	FreshDefault bool `json:"fresh_default,omitempty"`
 	// Keys lists, by component, the directives that the supervisor has written. It deletes those that the
 	// user no longer sets, and leaves alone what a component wrote, for example at CONFIG REWRITE.
 	Keys map[string][]string `json:"keys"`
@@ -55,7 +57,7 @@ func (r record) identity() string {
 }
 
 func (p plan) record() record {
-	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, Keys: map[string][]string{}}
+	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, FreshDefault: true, Keys: map[string][]string{}}
 	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
 	for _, s := range p.directives() {
 		r.Keys[s.Kind.String()] = append(r.Keys[s.Kind.String()], s.Key)
@@ -100,7 +102,7 @@ func (p plan) write(membership supervise.Settings) error {
 		if err := createMissing(file); err != nil {
 			return err
 		}
-		if err := conf.Rewrite(file, kind, p.changes(kind, before, membership)...); err != nil {
+		if err := rewrite(file, kind, p.changes(kind, before, membership)); err != nil {
 			return err
 		}
 	}
@@ -172,7 +174,7 @@ func (p plan) changes(kind conf.Part, before record, membership supervise.Settin
 		add(s, false)
 	}
 	if kind == conf.Proxy {
-		all = append(all, defaultReadPolicy(File(p.dir, kind), all)...)
+		all = append(dropFormerReadPolicy(File(p.dir, kind), before), all...)
 		if len(membership) == 0 {
 			all = append(all, p.dropRemovedSentinels()...)
 		}

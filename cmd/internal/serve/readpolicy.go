@@ -6,23 +6,28 @@ import (
 	"holdfast/conf"
 )
 
-// defaultReadPolicy returns the change that makes the master answer all reads, unless the proxy's file has a
-// read-policy after the given changes. Clients use the proxies of several machines, and a replica behind one
-// proxy may lack a write that another proxy has acknowledged.
+// rewrite makes changes to a component's file. Clients use the proxies of several machines, and a replica behind one
+// proxy may lack a write that another proxy has acknowledged, so the proxy's consistency defaults to "fresh".
 //
-// Unlike the defaults in plan.directives, this one never replaces a value, so a policy that the user chose
-// with CONFIG SET and CONFIG REWRITE lasts.
-func defaultReadPolicy(file string, changes []conf.Change) []conf.Change {
-	const key = "read-policy"
-	entries, _ := conf.ReadEntries(file) // plan.check reports a damaged file
-	has := slices.ContainsFunc(entries, func(e conf.Entry) bool { return e.Key == key })
-	for _, c := range changes {
-		if c.Key == key {
-			has = !c.Remove
-		}
+// Unlike the defaults in plan.directives, this one never replaces a value, so one that the user wrote into the
+// proxy's file lasts.
+func rewrite(file string, kind conf.Part, changes []conf.Change) error {
+	if kind == conf.Proxy {
+		return conf.RewriteWithFreshDefault(file, changes...)
 	}
-	if has {
+	return conf.Rewrite(file, kind, changes...)
+}
+
+// dropFormerReadPolicy returns the change that removes read-policy "master" from the proxy's file, if it is the
+// default of the supervisor that wrote the record. Those supervisors record Entrance, but not FreshDefault.
+func dropFormerReadPolicy(file string, before record) []conf.Change {
+	const key = "read-policy"
+	if before.Entrance == "" || before.FreshDefault {
 		return nil
 	}
-	return []conf.Change{{Key: key, Text: "master"}}
+	entries, _ := conf.ReadEntries(file) // plan.check reports a damaged file
+	if !slices.ContainsFunc(entries, func(e conf.Entry) bool { return e.Key == key && e.Value == "master" }) {
+		return nil
+	}
+	return []conf.Change{{Key: key, Remove: true}}
 }

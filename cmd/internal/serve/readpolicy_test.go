@@ -1,35 +1,86 @@
 package serve
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"holdfast/conf"
 )
 
-func TestMasterAnswersReadsUnlessTheUserChooses(t *testing.T) {
-	dir := t.TempDir()
-	start := func(when, text, flags, want string) {
-		t.Helper()
-		p, cfg, err := checked(t, dir, text, "--peers ::1 "+flags)
-		must(t, err)
-		must(t, p.write(p.membership(p.presumed())))
-		written, err := conf.Load[conf.ProxyConfig](File(dir, conf.Proxy), nil)
-		must(t, err)
-		if got := written.Config().ReadPolicy; got != want || cfg.proxy.ReadPolicy != want {
-			t.Errorf("%s: read-policy is %s in the file and %s in the check, want %s", when, got, cfg.proxy.ReadPolicy, want)
-		}
+// machineDir is the directory of a machine whose files a test writes, without starting it.
+type machineDir struct {
+	t   *testing.T
+	dir string
+}
+
+// start writes the files, and checks the consistency and read-policy that the proxy loads.
+func (m machineDir) start(text, flags, want string) {
+	m.t.Helper()
+	p, _, err := checked(m.t, m.dir, text, "--peers ::1 "+flags)
+	must(m.t, err)
+	must(m.t, p.write(p.membership(p.presumed())))
+	written, err := conf.Load[conf.ProxyConfig](File(m.dir, conf.Proxy), nil)
+	must(m.t, err)
+	if got := written.Config().Consistency + " " + written.Config().ReadPolicy; got != want {
+		m.t.Errorf("the reads are %q, want %q", got, want)
 	}
-	start("first start", "", "", "master")
-	start("flag", "", "--read-policy prefer-replica", "prefer-replica")
-	start("file", "[proxy]\nread-policy = 'nearest'", "", "nearest")
-	start("setting removed", "", "", "master")
+}
 
-	must(t, conf.Rewrite(File(dir, conf.Proxy), conf.Proxy, conf.Change{Key: "read-policy", Remove: true}))
-	start("directory of an earlier release", "", "", "master")
+func (m machineDir) edit(file, from, to string) {
+	m.t.Helper()
+	file = filepath.Join(m.dir, file)
+	text, err := conf.ReadText(file)
+	must(m.t, err)
+	if !strings.Contains(text, from) {
+		m.t.Fatalf("%s lacks %s:\n%s", file, from, text)
+	}
+	must(m.t, os.WriteFile(file, []byte(strings.Replace(text, from, to, 1)), 0o600))
+}
 
-	running, err := conf.Load[conf.ProxyConfig](File(dir, conf.Proxy), nil)
-	must(t, err)
-	must(t, running.Put(conf.Pair{Name: "read-policy", Value: "prefer-replica"}))
-	must(t, running.Rewrite(false))
-	start("after CONFIG REWRITE", "", "", "prefer-replica")
+func TestReadsAreFreshUnlessTheUserChooses(t *testing.T) {
+	m := machineDir{t, t.TempDir()}
+	for _, c := range []struct{ text, flags, want string }{
+		{"", "", "fresh prefer-replica"},
+		{"", "--read-policy master", "fresh master"},
+		{"[proxy]\nread-policy = 'nearest'", "", "fresh nearest"},
+		{"", "--consistency session", "session prefer-replica"},
+		{"consistency = 'eventual'", "--read-policy master", "eventual master"},
+		{"", "--consistency fresh", "fresh prefer-replica"},
+		{"", "", "fresh prefer-replica"},
+	} {
+		m.start(c.text, c.flags, c.want)
+	}
+}
+
+func TestReadsOfAnExistingDirectory(t *testing.T) {
+	const (
+		comment      = ` # holdfast: only for releases without "fresh"`
+		freshDefault = `"fresh_default": true,`
+	)
+	for name, c := range map[string]struct {
+		policy string      // replaces the value and the comment in the proxy's file
+		record [][2]string // edits of the record
+		want   string
+	}{
+		"the user removed the comment":    {`"master"`, nil, "fresh master"},
+		"the user changed the value":      {`"replica"` + comment, nil, "fresh replica"},
+		"the user added a consistency":    {`"master"` + comment + "\nconsistency = 'session'", nil, "session prefer-replica"},
+		"master was the default":          {`"master"`, [][2]string{{freshDefault, ""}}, "fresh prefer-replica"},
+		"the user replaced that default":  {`"nearest"`, [][2]string{{freshDefault, ""}}, "fresh nearest"},
+		"a release that had no default":   {`"master"`, [][2]string{{freshDefault, ""}, {"entrance", "unknown"}}, "fresh master"},
+		"a downgrade replaced the record": {`"master"` + comment, [][2]string{{freshDefault, ""}, {"entrance", "unknown"}}, "fresh prefer-replica"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := machineDir{t, t.TempDir()}
+			m.start("", "", "fresh prefer-replica")
+			m.edit("proxy/proxy.toml", `"master"`+comment, c.policy)
+			for _, edit := range c.record {
+				m.edit(recordFile, edit[0], edit[1])
+			}
+			m.start("", "", c.want)
+			m.start("", "", c.want)
+		})
+	}
 }

@@ -38,6 +38,9 @@ func (r *running) start() error {
 	}
 	defer log.Close()
 	args, secrets := r.command()
+	if args, err = r.withFreshDefault(args); err != nil {
+		return err
+	}
 	cmd := exec.Command(r.super.program, slices.Concat(args, controlPort(&r.Part))...)
 	cmd.Env = append(os.Environ(), secrets...)
 	cmd.Stdout, cmd.Stderr = log, log

@@ -104,6 +104,26 @@ func TestDirectives(t *testing.T) {
 	}
 }
 
+// An image that lacks consistency "fresh" must find that value only in comments, unless the user has set it.
+func TestReadsAreFreshUnlessTheUserChooses(t *testing.T) {
+	const (
+		freshDefault = `# holdfast: consistency defaults to "fresh"`
+		fallback     = `read-policy = "master" # holdfast: only for releases without "fresh"`
+	)
+	for value, want := range map[string][]string{
+		"":                                 {freshDefault, fallback},
+		"proxy.config=null":                {freshDefault, fallback},
+		"proxy.config.read-policy=null":    {freshDefault, fallback},
+		"proxy.config.read-policy=master":  {`read-policy = "master"`, freshDefault},
+		"proxy.config.consistency=session": {`consistency = "session"`},
+	} {
+		text := all[*corev1.ConfigMap](render(t, "a", "--set="+value))[0].Data["proxy.toml"]
+		if got := regexp.MustCompile(`.*(consistency|read-policy).*`).FindAllString(text, -1); !slices.Equal(got, want) {
+			t.Errorf("%q: proxy.toml has %q, want %q", value, got, want)
+		}
+	}
+}
+
 func TestChangesRestartOnlyTheirPods(t *testing.T) {
 	before := render(t, "a").templates()
 	for value, want := range map[string]string{

@@ -96,11 +96,9 @@ sentinel:
 
 proxy:
   replicas: 2
-  # Directives of proxy.toml.
+  # Directives of proxy.toml. The default of consistency is fresh, because the Service spreads an application's
+  # connections over the proxies. Leave it unset to be able to use an image that lacks fresh: it reads from the master.
   config:
-    # The Service spreads an application's connections over the proxies. A read from a replica could miss a write that
-    # went through another proxy.
-    read-policy: master
     # A stopping proxy serves for this long, while Kubernetes removes it from the Service.
     shutdown-delay: 5s
   resources:

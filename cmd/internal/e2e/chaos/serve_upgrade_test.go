@@ -35,8 +35,12 @@ func TestServeUpgradeAndDowngrade(t *testing.T) {
 			}
 		}
 		moveTo(harness.Program())
+		all.each(func(s *server) { awaitReads(t, s.out.String, freshReads) })
 		loads = append(loads, all.underLoad("a machine is added and removed", nil, func() { all.addAndRemove(hub) }))
 		moveTo(released)
+		if released == withoutFresh(t) {
+			all.each(all.checkMasterReads)
+		}
 		for i, v := range loads {
 			if audit := all.audit(v); !audit.Clean() {
 				t.Errorf("at the end, the writes of step %d: %v", i+1, audit)
@@ -62,11 +66,16 @@ func (s *server) restartAs(program string) {
 
 // failOver kills the master's node, and waits for a master of a later epoch.
 func (all servers) failOver() {
-	s, before := all[0], all.serving()
+	before := all.serving()
 	all.masterIn(before).killNode()
+	all.awaitEpochPast(before.Epoch)
+}
+
+func (all servers) awaitEpochPast(epoch uint64) {
+	s := all[0]
 	harness.Await(s.t, time.Minute, "a later epoch", func() error {
 		now, err := view.AskTopology(s.ctx(), all.addrs(":26379"), "mymaster")
-		if err == nil && now.Epoch <= before.Epoch {
+		if err == nil && now.Epoch <= epoch {
 			err = fmt.Errorf("the epoch is still %d", now.Epoch)
 		}
 		return err

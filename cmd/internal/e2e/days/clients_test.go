@@ -112,7 +112,7 @@ func (c *clients) verify() {
 	lossAnnounced := c.mayLose && c.announcements() > c.announced
 	for _, m := range d.members {
 		c.awaitService("the group is whole", m)
-		if other := pick(d, d.members); d.settings["read-policy"] == "" {
+		if other := pick(d, d.members); d.settings["consistency"] == "" {
 			c.checkVisible(other, c.receipts[len(c.receipts)-1])
 		}
 	}

@@ -79,7 +79,7 @@ func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day 
 	d.named = d.oneIn(2)
 	d.settings = map[string]string{"enable-debug-command": `"yes"`, "admin": `"0.0.0.0` + adminPort + `"`}
 	if d.oneIn(2) {
-		d.settings["read-policy"] = `"prefer-replica"`
+		d.settings["consistency"] = `"session"`
 	}
 	d.clients.day = d
 	t.Cleanup(func() {

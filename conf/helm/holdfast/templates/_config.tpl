@@ -100,5 +100,16 @@ port: {{ last . }}
 {{- if .Values.tls.existingSecret }}
 {{- $_ := set $fixed "tls-auth-clients" (.Values.tls.authClients | ternary "yes" "no") }}
 {{- end }}
-{{- include "holdfast.directives" (list $fixed .Values.proxy.config "proxy.config") }}
+{{- $config := .Values.proxy.config | default dict }}
+{{- if not (get $config "read-policy") }}
+{{- $config = omit $config "read-policy" }}
+{{- end }}
+{{- include "holdfast.directives" (list $fixed $config "proxy.config") }}
+{{- /* The proxy reads these comments: see conf/fresh_default.go. The image may be of a release that refuses "fresh". */}}
+{{- if not (hasKey $config "consistency") }}
+# holdfast: consistency defaults to "fresh"
+{{- if not (hasKey $config "read-policy") }}
+read-policy = "master" # holdfast: only for releases without "fresh"
+{{- end }}
+{{- end }}
 {{- end }}
