@@ -3,6 +3,7 @@ package chaos
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -49,6 +50,11 @@ func inNetwork(t *testing.T, play func(t *testing.T, hub string)) {
 	testkit.Require(t, "netns", makeNetwork(hub))
 	args := []string{"netns", "exec", hub, os.Args[0], "-test.run", "^" + t.Name() + "$", "-test.v", "-long=" + strconv.FormatBool(*harness.RunLong),
 		"-chaos.runs", strconv.Itoa(*harness.ChaosRuns), "-chaos.scenes", strconv.Itoa(*chaosScene), "-chaos.seed", strconv.FormatUint(*chaosSeed, 10)}
+	flag.Visit(func(f *flag.Flag) {
+		if strings.HasPrefix(f.Name, "celery.") {
+			args = append(args, "-"+f.Name+"="+f.Value.String())
+		}
+	})
 	cmd := exec.CommandContext(t.Context(), "ip", args...)
 	cmd.Env = append(os.Environ(), inHub+"="+hub, harness.ProgramEnv+"="+harness.Program())
 	out, err := cmd.CombinedOutput()
