@@ -17,6 +17,8 @@
 #   HOLDFAST_PASSWORD=…            protects every port: endpoints, nodes, sentinels, raft
 #   HOLDFAST_PORT1, HOLDFAST_PORT2 other ports
 #
+# With HOLDFAST_CONSISTENCY=fresh, a read at one endpoint sees the writes at the other.
+#
 # The nodes write the append-only file; with HOLDFAST_APPENDONLY=no only snapshots.
 #
 # Valid for `docker compose` and for docker-compose 1.29.
@@ -93,6 +95,8 @@ x-proxy: &proxy
     - sentinel1:26379 sentinel2:26379 sentinel3:26379
     - --group
     - mymaster
+    - --consistency
+    - ${HOLDFAST_CONSISTENCY:-session}
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:6380"]
