@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -62,7 +63,7 @@ func TestServeReloadsAReleaseWithoutFresh(t *testing.T) {
 		there := func() { s.must(reloadAs(released)); awaitReads(t, s.out.String, ""); all.checkMasterReads(s) }
 		back := func() { s.must(reloadAs(harness.Program())); awaitReads(t, s.out.String, freshReads) }
 
-		awaitReads(t, s.out.String, freshReads)
+		all.awaitFreshReads(s)
 		all.underLoad("reloads under this build's supervisor", nil, func() {
 			there()
 			back()
@@ -79,8 +80,8 @@ func TestServeReloadsAReleaseWithoutFresh(t *testing.T) {
 	})
 }
 
-// checkMasterReads checks that the master answers the reads at a machine's endpoint.
-func (all servers) checkMasterReads(s *server) {
+// replicaReads sends slow reads to a machine's endpoint, and returns how many of them the master did not answer.
+func (all servers) replicaReads(s *server) int {
 	const reads = 20
 	master := all.master()
 	master.await(":6379", "CONFIG", "RESETSTAT")
@@ -92,9 +93,28 @@ func (all servers) checkMasterReads(s *server) {
 		s.must(err)
 		harness.Sleep(10) // a new proxy may not have found its replicas yet
 	}
-	if stats := master.await(":6379", "INFO", "commandstats"); !strings.Contains(stats, fmt.Sprintf("cmdstat_lrange:calls=%d,", reads)) {
-		s.t.Errorf("the master did not answer all %d reads at %s:\n%s", reads, s.ip, stats)
+	atMaster := 0
+	if _, calls, found := strings.Cut(master.await(":6379", "INFO", "commandstats"), "cmdstat_lrange:calls="); found {
+		_, err = fmt.Sscanf(calls, "%d,", &atMaster)
+		s.must(err)
 	}
+	return reads - atMaster
+}
+
+func (all servers) checkMasterReads(s *server) {
+	if n := all.replicaReads(s); n > 0 {
+		s.t.Errorf("replicas answered %d reads at %s", n, s.ip)
+	}
+}
+
+func (all servers) awaitFreshReads(s *server) {
+	awaitReads(s.t, s.out.String, freshReads)
+	harness.Await(s.t, 30*time.Second, "replicas answer reads at "+s.ip, func() error {
+		if all.replicaReads(s) == 0 {
+			return errors.New("the master answered all")
+		}
+		return nil
+	})
 }
 
 // Several proxies of `holdfast up` have fresh reads, and can be reloaded as a release that refuses that value.

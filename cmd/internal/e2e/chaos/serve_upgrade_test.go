@@ -35,7 +35,7 @@ func TestServeUpgradeAndDowngrade(t *testing.T) {
 			}
 		}
 		moveTo(harness.Program())
-		all.each(func(s *server) { awaitReads(t, s.out.String, freshReads) })
+		all.each(all.awaitFreshReads)
 		loads = append(loads, all.underLoad("a machine is added and removed", nil, func() { all.addAndRemove(hub) }))
 		moveTo(released)
 		if released == withoutFresh(t) {
