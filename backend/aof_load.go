@@ -172,6 +172,11 @@ func (s *logSink) Unit(u *aof.Unit) error {
 	}
 	if executed {
 		n.links.replies.Replay(mark, n.ctx.replay.Out, n.Stream.Position())
+		for _, payload := range records {
+			if content, ok := repl.RepliesContent(payload); ok {
+				n.links.replies.AddOvertaken(content)
+			}
+		}
 	}
 	return nil
 }

@@ -51,6 +51,9 @@ func (f *follower) applyCommands(b *repl.Batch, from, to int) error {
 		n.Unit.Keys.EndUnit(c.End)
 		if b.EndsUnit(i) {
 			n.links.replies.Replay(c.Mark, n.ctx.replay.Out, protocol.Position{Epoch: n.Stream.EpochAt(b, c.End), Offset: c.End})
+			if c.Replies != nil {
+				n.links.replies.AddOvertaken(c.Replies)
+			}
 		}
 	}
 	return nil

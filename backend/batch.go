@@ -106,6 +106,12 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		if len(x.Out)-start+x.Splices.Bytes() > batchOutput {
 			return took, true
 		}
+		if in[took] != '*' && s.linkID != "" {
+			if size := s.takePipelines(in[took:]); size > 0 {
+				took, expected = took+size, 0
+				continue
+			}
+		}
 		args, size, err := s.parser.Next(in[took:])
 		if err != nil {
 			x.Err("ERR " + err.Error())
@@ -152,6 +158,9 @@ func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 	n.Mu.Begin(enginelock.Command)
 	s.countRequest()
 	n.exec(s, x, args)
+	if s.keeper != nil {
+		s.keepReply(x, before, s.last, args)
+	}
 	if n.blocking.readyKeys() > 0 {
 		n.serveReady()
 	}

@@ -283,7 +283,7 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 	served := x.Waiting().Keys == nil
 	n.propagate(x) // replicate changes even if the client stays blocked, because XREADGROUP may have created a consumer
 	if served && s.linkID != "" {
-		n.Unit.Sign(replycache.Request{Link: s.linkID, Seq: health.RequestSeq(s.request), Reply: x.Out}, false)
+		n.Unit.Sign(replycache.Request{Link: s.linkID, Seq: health.RequestSeq(s.request), Reply: x.Out}, s.keeper, false)
 	}
 	end := n.Unit.End()
 	w.spent += n.timing.elapsed(began)

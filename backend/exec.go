@@ -106,7 +106,11 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 		if x.Splices.Bytes() > 0 && !n.Unit.Empty() {
 			x.Inline(before) // copy large values into x.Out, because the reply cache needs the whole reply
 		}
-		n.Unit.Sign(replycache.Request{Link: link, Seq: seq, Reply: x.Out[before:]}, h.data != nil)
+		reply := x.Out[before:]
+		if len(reply) == 0 && h.cmd.ID == flushAllID { // its reply follows when the snapshot is saved
+			reply = okReply
+		}
+		n.Unit.Sign(replycache.Request{Link: link, Seq: seq, Reply: reply}, s.keeper, h.data != nil)
 	}
 	if end := n.Unit.End(); end > 0 {
 		s.batch.waitsFor, s.lastWrite = max(s.batch.waitsFor, end), end

@@ -33,6 +33,8 @@ type proxyLinks struct {
 	replies replycache.Cache
 	assured protocol.Position // position at which proxies were last told that their blocked requests had not run (assureWaiting)
 
+	notice protocol.Pipelines // reused for parsing
+
 	ledEpoch uint64 // the last epoch in which this process was the master; 0 if there is none
 }
 
@@ -71,6 +73,7 @@ func nativeLink(s *session, x *commands.Ctx) {
 	}
 	s.endProxyLink()
 	s.linkID, s.linkShared, s.request = id, shared, n.links.names.Add(id)
+	s.keeper = nil
 	n.links.conns[id] = s
 	x.Int(replycache.MaxReplies)
 }
@@ -109,16 +112,16 @@ func (s *session) closeProxyLink() {
 	s.conn.Loop().Post(s.conn.Close)
 }
 
-// nativeLinkPos implements HOLDFAST LINKPOS id after epoch offset run-id. A proxy sends it when its
-// connection with the given id has broken, to learn which of the numbered requests on that connection
-// took effect.
+// nativeLinkPos implements HOLDFAST LINKPOS id after epoch offset run-id [OVERTAKEN]. A proxy sends it
+// when its connection with the given id has broken, to learn which of the numbered requests on that
+// connection took effect.
 //
 // LINKPOS closes the proxy's broken connection, and reports on its requests with numbers above the
 // "after" argument. The result starts with the highest request number whose reply may be missing from
 // the reply cache. Then come the number and the reply of each request that changed data; an oversized
 // reply is returned empty. The epoch and offset arguments are a replication position at which the node
 // named by run-id had executed none of these requests. The result is null if the reply cache may have
-// lost entries since that position.
+// lost entries since that position. OVERTAKEN adds the reports of the link's replycache.Keeper.
 //
 // The reply is delayed until enough replicas have acknowledged the current offset, so that every later
 // master gives the same answer.
@@ -138,10 +141,21 @@ func nativeLinkPos(s *session, x *commands.Ctx) {
 		x.Null()
 		return
 	}
-	x.Out = protocol.AppendLinkOutcomes(x.Out, missing, len(replies))
-	for _, r := range replies {
-		x.Out = protocol.AppendLinkOutcome(x.Out, r.Seq, r.Text)
+	if !l.Overtaken {
+		x.Out = appendReplies(protocol.AppendLinkOutcomes(x.Out, missing, len(replies)), replies)
+		return
 	}
+	x.Out = appendReplies(protocol.AppendOvertakenOutcomes(x.Out, missing, len(replies)), replies)
+	overtaken := n.links.replies.OvertakenAfter(l.ID, l.After)
+	x.Array(2 * len(overtaken))
+	x.Out = appendReplies(x.Out, overtaken)
+}
+
+func appendReplies(b []byte, replies []replycache.Reply) []byte {
+	for _, r := range replies {
+		b = protocol.AppendLinkOutcome(b, r.Seq, r.Text)
+	}
+	return b
 }
 
 // unrelated reports whether a replication position, reported by the node process runID, may belong to

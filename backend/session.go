@@ -7,6 +7,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/replycache"
 	"holdfast/backend/internal/tracking"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admission"
@@ -50,6 +51,8 @@ type session struct {
 	linkPaused  bool      // the next request is a write delayed by CLIENT PAUSE; it must run, although linkSkips makes the node ignore the requests after it
 	noEvict,
 	noTouch bool // set by CLIENT NO-EVICT and CLIENT NO-TOUCH
+
+	keeper *replycache.Keeper // replies that a later write on this proxy connection may overtake; nil until HOLDFAST PIPELINES
 
 	followsSettings bool // the client is a proxy that has subscribed to setting changes with HOLDFAST SETTINGS
 

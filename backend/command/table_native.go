@@ -7,7 +7,7 @@ var nativeCommands = []*Command{
 		native("epoch", 2, Fast|AllowBusy),
 		native("link", -3, Fast|AllowBusy),
 		native("alone", 2, Fast|AllowBusy),
-		native("linkpos", 7, 0),
+		native("linkpos", -7, 0),
 		native("settings", 2, AllowBusy),
 		native("lastid", 3, Fast),
 		native("dropdata", 2, 0),

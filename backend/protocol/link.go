@@ -99,11 +99,17 @@ type LinkPos struct {
 	After uint64   // number of the last answered request; the query covers later ones
 	At    Position // a replication position at which the unanswered requests had not yet changed any data
 	RunID string   // run ID of the node process from which the proxy learned the position in At
+
+	Overtaken bool // also report on overtaken requests; needs CapPipelines
 }
 
 // Args encodes the request.
 func (l LinkPos) Args() []string {
-	return []string{"HOLDFAST", "LINKPOS", l.ID, decimal(l.After), decimal(l.At.Epoch), decimal(l.At.Offset), l.RunID}
+	args := []string{"HOLDFAST", "LINKPOS", l.ID, decimal(l.After), decimal(l.At.Epoch), decimal(l.At.Offset), l.RunID}
+	if l.Overtaken {
+		args = append(args, "OVERTAKEN")
+	}
+	return args
 }
 
 // ParseLinkPosArgs reads the arguments after HOLDFAST LINKPOS. An invalid number is read as 0.
@@ -115,7 +121,8 @@ func ParseLinkPosArgs(args [][]byte) (l LinkPos, ok bool) {
 		n, _ := strconv.ParseUint(string(b), 10, 64)
 		return n
 	}
-	return LinkPos{ID: string(args[0]), After: number(args[1]), At: Position{number(args[2]), number(args[3])}, RunID: string(args[4])}, true
+	return LinkPos{ID: string(args[0]), After: number(args[1]), At: Position{number(args[2]), number(args[3])}, RunID: string(args[4]),
+		Overtaken: len(args) > 5 && string(args[5]) == "OVERTAKEN"}, true
 }
 
 // LinkOutcomes is the reply to HOLDFAST LINKPOS. It lists the requests on a lost proxy connection that
@@ -123,6 +130,10 @@ func ParseLinkPosArgs(args [][]byte) (l LinkPos, ok bool) {
 type LinkOutcomes struct {
 	From    uint64            // Replies is complete only for the requests numbered above From
 	Replies map[uint64][]byte // encoded replies by request number; an empty value means that the reply was too large to keep
+
+	// Overtaken has the replies to requests that changed nothing, or ReplyRepeatable or ReplyLost, by request
+	// number. It may be incomplete.
+	Overtaken map[uint64][]byte
 }
 
 // AppendLinkOutcomes appends the header of the reply to HOLDFAST LINKPOS, which n calls of AppendLinkOutcome complete.
@@ -138,14 +149,25 @@ func AppendLinkOutcome(b []byte, number uint64, reply []byte) []byte {
 
 // ParseLinkOutcomes decodes the reply to HOLDFAST LINKPOS. It returns nil if the node does not know the outcomes.
 func ParseLinkOutcomes(v resp.Value) *LinkOutcomes {
-	if v.Kind != '*' || len(v.Elems)%2 == 0 {
+	if v.Kind != '*' || len(v.Elems) == 0 {
 		return nil
 	}
-	o := &LinkOutcomes{From: uint64(v.Elems[0].Int), Replies: make(map[uint64][]byte, len(v.Elems)/2)}
-	for i := 1; i < len(v.Elems); i += 2 {
-		o.Replies[uint64(v.Elems[i].Int)] = []byte(v.Elems[i+1].Text)
+	o := &LinkOutcomes{From: uint64(v.Elems[0].Int), Replies: repliesByNumber(v.Elems[1:])}
+	if last := v.Elems[len(v.Elems)-1]; len(v.Elems)%2 == 0 {
+		if last.Kind != '*' {
+			return nil
+		}
+		o.Overtaken = repliesByNumber(last.Elems)
 	}
 	return o
+}
+
+func repliesByNumber(pairs []resp.Value) map[uint64][]byte {
+	replies := make(map[uint64][]byte, len(pairs)/2)
+	for ; len(pairs) >= 2; pairs = pairs[2:] {
+		replies[uint64(pairs[0].Int)] = []byte(pairs[1].Text)
+	}
+	return replies
 }
 
 // WatchArgs returns the request that subscribes to a node's reports of long-running requests. It is

@@ -13,6 +13,8 @@ type Command struct {
 	// reply after a failover. It is the payload of a metadata record in the stream, or nil if the
 	// write has none.
 	Mark []byte
+	// Replies is the content of the transaction's hf:replies record, or nil if it has none.
+	Replies []byte
 }
 
 // Batch is a sequence of complete units (commands or transactions) of a replication stream. It is valid

@@ -18,6 +18,7 @@ const (
 	isExec
 	isPing
 	isMark
+	isReplies
 	isEpoch
 	isCommitRecord
 	isAcked
@@ -64,6 +65,9 @@ func pingKind(args [][]byte) kind {
 	if len(args) == 2 {
 		if IsMark(args[1]) {
 			return isMark
+		}
+		if _, ok := RepliesContent(args[1]); ok {
+			return isReplies
 		}
 		if _, _, ok := ParseEpochPayload(args[1]); ok {
 			return isEpoch

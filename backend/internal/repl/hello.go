@@ -45,6 +45,7 @@ type Hello struct {
 	KnowsFieldExpiry bool // the replica can store expiring hash fields (protocol.CapFieldExpiry)
 	KnowsMachines    bool // the replica advertised the capability protocol.CapMachines
 	KnowsClock       bool // the replica follows its master's clock (capClock)
+	KnowsPipelines   bool // the replica stores the replies to overtaken requests (protocol.CapPipelines)
 	Direct           bool // the replica must not be served by another replica (capDirect)
 }
 
@@ -143,6 +144,7 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.KnowsFieldExpiry = next.KnowsFieldExpiry || value == protocol.CapFieldExpiry
 			next.KnowsMachines = next.KnowsMachines || value == protocol.CapMachines
 			next.KnowsClock = next.KnowsClock || value == capClock
+			next.KnowsPipelines = next.KnowsPipelines || value == protocol.CapPipelines
 			next.Direct = next.Direct || value == capDirect
 		case is(name, "setup"):
 			next.Setup = Setup(value)

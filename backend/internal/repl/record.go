@@ -18,6 +18,7 @@ import (
 //	PING hf:setup:<group>:<changes>  clients have changed scripts, users or settings (package groupsetup)
 //	PING hf:mark:<…>                 ties the enclosing transaction, or else the next command or
 //	                                 transaction, to a proxy's request; opaque to this package
+//	PING hf:replies:<…>              replies that the enclosing transaction overtakes; opaque too
 //	PING                             a keepalive, or acknowledged before a strongly consistent read
 //
 // An hf:holders record without any list means that writes need no acknowledgement.

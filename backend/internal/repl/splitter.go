@@ -41,6 +41,7 @@ type splitter struct {
 	ready   int   // number of cmds that can be applied, as they are not part of an unfinished transaction
 	spans   []span
 	mark    span // location in buf of the metadata that names the proxy request behind the write being parsed, if any (see Command.Mark)
+	replies span // the same for Command.Replies
 	epochs  []EpochMark
 	commits []CommitRecord
 	setups  []SetupRecord
@@ -61,6 +62,8 @@ type raw struct {
 	args span // range of splitter.spans that locates the arguments
 	end  int  // offset in buf at which the command or its transaction ends
 	mark span
+
+	replies span
 }
 
 // makeRoom grows s.buf if necessary, so that it has room for at least readChunk more bytes, and for
@@ -151,6 +154,8 @@ func (s *splitter) command(args [][]byte, at int) error {
 	case isMark:
 		s.mark = s.spanOf(1, at)
 		return nil
+	case isReplies:
+		s.replies = s.spanOf(1, at)
 	case isSelect:
 		if s.multi || s.mark.to > 0 {
 			return nil
@@ -211,8 +216,9 @@ func (s *splitter) spanOf(arg, at int) span {
 
 func (s *splitter) endUnit() {
 	for i := s.ready; i < len(s.cmds); i++ {
-		s.cmds[i].end, s.cmds[i].mark = s.parsed, s.mark
+		s.cmds[i].end, s.cmds[i].mark, s.cmds[i].replies = s.parsed, s.mark, s.replies
 	}
+	s.replies = span{}
 	s.ready, s.whole, s.wholeDB, s.mark = len(s.cmds), s.parsed, s.db, span{}
 }
 
@@ -232,6 +238,9 @@ func (s *splitter) deliver() *Batch {
 		cmd := Command{DB: c.db, Args: s.args[from:len(s.args):len(s.args)], End: s.base + uint64(c.end)}
 		if c.mark.to > 0 {
 			cmd.Mark = s.buf[c.mark.from:c.mark.to]
+		}
+		if c.replies.to > 0 {
+			cmd.Replies = s.buf[c.replies.from+len(repliesPrefix) : c.replies.to]
 		}
 		b.Commands = append(b.Commands, cmd)
 	}
@@ -272,6 +281,9 @@ func (s *splitter) forget(cut int) {
 	}
 	if s.mark.to > 0 {
 		s.mark = span{s.mark.from - cut, s.mark.to - cut}
+	}
+	if s.replies.to > 0 {
+		s.replies = span{s.replies.from - cut, s.replies.to - cut}
 	}
 	s.ready, s.epochs, s.commits, s.getack = 0, s.epochs[:0], s.commits[:0], false
 	s.setups, s.acked, s.clock = nil, 0, dataclock.Reading{}

@@ -1,7 +1,8 @@
 // Package replycache keeps the replies to the last write requests of every proxy link. A
 // link is the stream of requests that a proxy sends under one id (HOLDFAST LINK). When its
 // connection breaks, the proxy asks which of its unanswered requests were executed (HOLDFAST
-// LINKPOS) and takes their replies from here, instead of executing them a second time.
+// LINKPOS) and takes their replies from here, instead of executing them a second time. A Keeper adds
+// the replies to the requests that those writes have overtaken.
 //
 // The package writes no files. The replies are carried by marks (metadata records) in the replication
 // stream, and by the text of Cache.String in snapshots.
@@ -43,6 +44,8 @@ type Cache struct {
 	bytes int                      // total size of all replies
 	blind bool                     // the data was loaded without a reply cache, so earlier requests are unknown
 
+	overtakenBytes int // total size of the reports on overtaken requests
+
 	evicted bool // a link's replies were evicted since the last call of AckEviction
 	// If incomplete is true, the cache may lack the replies to older writes. c.missing is then the
 	// position in the replication stream up to which replies may be absent.
@@ -74,6 +77,8 @@ type link struct {
 	end     protocol.Position // position in the replication stream after the link's last write
 	missing uint64            // replies of requests up to this number may be missing
 	replies replyLog
+
+	overtaken replyLog // for each write that has overtaken requests, the reports on them
 }
 
 // MaxReplies is how many replies the cache keeps per link (a stream of requests from a proxy). The
@@ -224,6 +229,7 @@ func (c *Cache) remove(e *list.Element) *link {
 	l := c.order.Remove(e).(*link)
 	delete(c.links, l.id)
 	c.bytes -= l.replies.size()
+	c.overtakenBytes -= l.overtaken.size()
 	return l
 }
 

@@ -11,6 +11,7 @@ type replyLog struct {
 	buf   []byte
 	start int // offset in buf of the first entry that has not been dropped
 	n     int
+	used  bool // cutFrom has removed entries since the last dropThrough
 }
 
 // live returns the entries that were not dropped.
@@ -20,14 +21,20 @@ func (r *replyLog) size() int { return len(r.buf) - r.start }
 
 // add appends a copy of a reply. It reuses the room of dropped entries before it grows the
 // buffer.
-func (r *replyLog) add(seq uint64, reply []byte) {
-	if r.start > len(r.buf)/2 && cap(r.buf)-len(r.buf) < len(reply)+2*binary.MaxVarintLen64 {
+func (r *replyLog) add(seq uint64, reply []byte) { r.addJoined(seq, reply, nil) }
+
+// addJoined is like add for an entry that is given in two parts.
+func (r *replyLog) addJoined(seq uint64, head, tail []byte) {
+	size := len(head) + len(tail)
+	if r.start > len(r.buf)/2 && cap(r.buf)-len(r.buf) < size+2*binary.MaxVarintLen64 {
 		r.buf = r.buf[:copy(r.buf, r.live())]
 		r.start = 0
 	}
 	r.buf = binary.AppendUvarint(r.buf, seq)
-	r.buf = binary.AppendUvarint(r.buf, uint64(len(reply)))
-	r.buf = append(r.buf, reply...)
+	r.buf = binary.AppendUvarint(r.buf, uint64(size))
+	if r.buf = append(r.buf, head...); len(tail) > 0 {
+		r.buf = append(r.buf, tail...)
+	}
 	r.n++
 }
 
@@ -37,6 +44,32 @@ func (r *replyLog) dropFirst() (seq uint64) {
 	r.start = len(r.buf) - len(rest)
 	r.n--
 	return seq
+}
+
+// dropThrough drops the oldest replies while their numbers are at most seq. It frees a large buffer that
+// has stayed empty since the last call.
+func (r *replyLog) dropThrough(seq uint64) {
+	if len(r.buf) == 0 && !r.used && cap(r.buf) > idleBuffer {
+		r.buf = nil
+	}
+	for r.n > 0 {
+		first, _, rest := cutReply(r.live())
+		if first > seq {
+			return
+		}
+		r.start, r.n = len(r.buf)-len(rest), r.n-1
+	}
+	*r = replyLog{buf: r.buf[:0]}
+}
+
+// cutFrom removes and returns the entries from an offset in r.live() on. They are valid until the next add.
+func (r *replyLog) cutFrom(offset int) []byte {
+	cut := r.live()[offset:]
+	if len(cut) > 0 {
+		eachReply(cut, func(uint64, []byte) { r.n-- })
+		r.buf, r.used = r.buf[:r.start+offset], true
+	}
+	return cut
 }
 
 // cutReply splits the first entry off log. rest is nil if log does not begin with a whole
@@ -56,12 +89,16 @@ func cutReply(log []byte) (seq uint64, reply, rest []byte) {
 }
 
 // each calls visit with every reply, in order.
-func (r *replyLog) each(visit func(seq uint64, reply []byte)) {
-	for log := r.live(); len(log) > 0; {
+func (r *replyLog) each(visit func(seq uint64, reply []byte)) { eachReply(r.live(), visit) }
+
+// eachReply calls visit with the whole entries at the start of log.
+func eachReply(log []byte, visit func(seq uint64, reply []byte)) {
+	for len(log) > 0 {
 		var seq uint64
 		var reply []byte
-		seq, reply, log = cutReply(log)
-		visit(seq, reply)
+		if seq, reply, log = cutReply(log); log != nil {
+			visit(seq, reply)
+		}
 	}
 }
 

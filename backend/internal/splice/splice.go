@@ -49,6 +49,12 @@ func (l *List) All() []Splice { return l.splices }
 // Bytes returns the total size of the spliced data.
 func (l *List) Bytes() int { return l.bytes }
 
+// BytesAfter returns the size of the data that is spliced in after the given buffer offset.
+func (l *List) BytesAfter(at int) int {
+	_, bytes := l.after(at)
+	return bytes
+}
+
 // Reset empties the list without calling Owner.Release. The caller must have passed the splices on to
 // other code that will release them.
 func (l *List) Reset() {

@@ -25,6 +25,7 @@ type Writer struct {
 	count  int                // number of commands
 	asCame bool               // the last command is a client's request as the client sent it
 	author replycache.Request // the client request that caused the collected commands
+	keeper *replycache.Keeper // has the replies that the request may overtake; may be nil
 }
 
 // Init sets the replication stream that the Writer appends to, and the cache in which it stores the
@@ -43,7 +44,7 @@ func (u *Writer) Begin() {
 }
 
 func (u *Writer) open() {
-	u.count, u.asCame, u.author = 0, false, replycache.Request{}
+	u.count, u.asCame, u.author, u.keeper = 0, false, replycache.Request{}, nil
 	u.stream.Begin()
 }
 
@@ -79,9 +80,9 @@ func (u *Writer) Empty() bool { return u.count == 0 }
 
 // Sign records which client request caused the commands being collected for replication. The parameter
 // simple must be false for EXEC and scripts: even if they add only one command, that command is not
-// the request that the client sent.
-func (u *Writer) Sign(a replycache.Request, simple bool) {
-	u.author = a
+// the request that the client sent. keeper belongs to the request's link, and may be nil.
+func (u *Writer) Sign(a replycache.Request, keeper *replycache.Keeper, simple bool) {
+	u.author, u.keeper = a, keeper
 	u.asCame = u.asCame && simple
 }
 
@@ -130,11 +131,18 @@ func (u *Writer) close() {
 		u.stream.End()
 		return
 	}
+	overtaken := u.keeper.Overtake(u.author.Seq)
+	if len(overtaken) > 0 {
+		u.stream.AddReplies(overtaken)
+	}
 	if mark := u.replies.Mark(&u.author, u.count == 1 && u.asCame); mark != nil {
 		u.stream.Mark(mark)
 	}
 	u.stream.End()
 	u.replies.Add(&u.author, u.stream.Position())
+	if len(overtaken) > 0 {
+		u.replies.AddOvertaken(overtaken)
+	}
 }
 
 // Record calls the given function, which writes a Holdfast metadata record to the replication stream

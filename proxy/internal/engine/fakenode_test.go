@@ -148,7 +148,7 @@ func (n *fakeNode) serve(c net.Conn) {
 				words[i] = string(a)
 			}
 			in = in[size:]
-			if len(words) == 0 { // see emptyLine
+			if len(words) == 0 || len(words) > 1 && words[1] == "PIPELINES" { // neither has a reply; see emptyLine
 				continue
 			}
 			n.mu.Lock()

@@ -44,7 +44,8 @@ type loop struct {
 
 	memory  memoryAudit
 	stats   stats
-	scratch []byte             // reusable buffer for requests that the proxy encodes
+	scratch []byte // reusable buffer for requests that the proxy encodes
+	notices noticeBuffers
 	parser  resp.Requests      // parses a queued request again when its reply arrives
 	buckets []freshness.Bucket // reusable buffer in which bucketsIn collects the hash buckets of a request's keys
 

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"strings"
 
+	"holdfast/backend/command"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -18,9 +19,9 @@ import (
 //     the node for their outcomes. From then on, the node executes nothing more from the lost
 //     connection.
 //  2. A request that modified data gets the reply that the node stored.
-//  3. A request that modified nothing is resent if its command has no other side effects. The exception
-//     is a request whose client later wrote to the same keys successfully, because it would see that
-//     write. An EXEC after WATCH is reported as not executed.
+//  3. A request that modified nothing also gets the stored reply if a later write of its client has
+//     overtaken it (pipelines.go). Otherwise it is resent, if its command has no other side effects and
+//     it cannot see such a write. An EXEC after WATCH is reported as not executed.
 //  4. If the node has no information about a request, the outcome is unknown.
 //  5. The node's information must cover the whole time for which the requests were in flight. For a
 //     client in a blocking command, the node reports periodically that it is still blocked, so only the
@@ -36,6 +37,10 @@ type lostConn struct {
 	runID       string            // run ID of the node process that reported the position in unchangedAt
 	addr        string
 	longRequest uint64 // sequence number of the request that the node reported as long-running; 0 if none
+
+	// confirmsMessages is true if the master held each message back until its replicas had it. No subscriber
+	// has then seen a message that the next master lacks.
+	confirmsMessages bool
 }
 
 // requestsNumbered handles the reply to HOLDFAST LINK, which is the number of replies that the node
@@ -60,6 +65,7 @@ func (h *handshake) numberRequests(uc *upstreamConn) {
 	uc.id = newLinkID()
 	if lost := uc.upstream.lost; lost != nil && lost.askNext {
 		question := protocol.LinkPos{ID: lost.id, After: lost.after, At: lost.unchangedAt, RunID: lost.runID}
+		question.Overtaken = uc.hello.Can(protocol.CapPipelines)
 		h.add(func(uc *upstreamConn, v resp.Value) string {
 			uc.outcomes = protocol.ParseLinkOutcomes(v)
 			if strings.HasPrefix(v.Text, "BUSY ") { // retry later: the script that keeps the node busy may be a request of the lost connection
@@ -146,7 +152,8 @@ func (u *upstream) resolveLost() {
 			e.deadMasters++
 		}
 		e.mayHaveKilled = false
-		o, reply := lost.judge(u.conn, known, e, later.cover(e, frame, place))
+		report := overtakenReport(known, e)
+		o, reply := lost.judge(u.conn, known, e, report, later.mayBeSeen(e, frame, place, report))
 		if o == sentAgain {
 			e.extra.lostNumber = 0
 			u.queue.push(*e, frame)
@@ -157,21 +164,59 @@ func (u *upstream) resolveLost() {
 			c.reads.observe(u.conn.shard, u.conn.position)
 		}
 		u.conn.noteAnswered(e, frame)
-		u.queue.push(newLocalReply(e, reply), nil)
+		local := newLocalReply(e, reply)
+		if o == overtaken || o == executed && e.kind == kindRead {
+			local.extra.onFail = func() { u.dropReadState(&local) }
+		}
+		u.queue.push(local, nil)
 	})
+}
+
+// dropReadState runs after the client has got the stored reply to e. The next master has not executed the
+// request, so it neither tracks nor watches its keys.
+func (u *upstream) dropReadState(e *entry) {
+	if u.flushCache(); e.cmd == watchCommand {
+		e.client.tx.loseWatch()
+	}
+}
+
+// overtakenReport returns the master's report on e as an overtaken request, or "" if there is none.
+func overtakenReport(known *protocol.LinkOutcomes, e *entry) string {
+	if known == nil || readsNoKeys(e.cmd) {
+		return ""
+	}
+	if reply, found := known.Replies[e.number()]; found && len(reply) == 0 && e.kind == kindRead {
+		return protocol.ReplyLost // the read deleted an expired key, and its reply was too large
+	}
+	return string(known.Overtaken[e.number()])
+}
+
+// mayBeSeen reports whether e could see a later write of its client if it were resent. The master's report
+// rests on the keys that were really read and changed. Without one, the keys in the requests have to do.
+func (w laterWrites) mayBeSeen(e *entry, frame []byte, place int, report string) bool {
+	switch report {
+	case protocol.ReplyRepeatable:
+		return false
+	case protocol.ReplyLost:
+		return w.follow(e, place)
+	}
+	return w.cover(e, frame, place)
 }
 
 // judge decides the outcome of the request e, which was in flight on the lost connection, and returns
 // the client's reply unless e is to be resent. The parameter next is the new connection. isOverwritten
-// is true if a later request of the same client may have written to the keys of e.
-func (lost *lostConn) judge(next *upstreamConn, known *protocol.LinkOutcomes, e *entry, isOverwritten bool) (o outcome, reply []byte) {
+// is true if a later request of the same client may have written to the keys of e. report is the result
+// of overtakenReport.
+func (lost *lostConn) judge(next *upstreamConn, known *protocol.LinkOutcomes, e *entry, report string, isOverwritten bool) (o outcome, reply []byte) {
 	o, reply = outcomeIn(known, e.number())
-	repeatable := !e.mayHaveChanged() || o == sentAgain && changesDataAlone(e.cmd)
+	repeatable := !e.mayHaveChanged() || o == sentAgain && lost.leavesTrace(e.cmd)
 	why := lostBeforeReply(lost.addr)
 	switch suspicion := lost.whySuspect(e, next); {
 	case o == executed:
 		return o, reply
-	case o == replyTooLarge:
+	case report != "" && report != protocol.ReplyRepeatable && report != protocol.ReplyLost:
+		return overtaken, []byte(report)
+	case o == replyTooLarge && e.kind != kindRead:
 		why = connectionLost(lost.addr)
 	case suspicion != "" && repeatable:
 		o, why = suspected, suspicion
@@ -185,6 +230,12 @@ func (lost *lostConn) judge(next *upstreamConn, known *protocol.LinkOutcomes, e 
 		o = unknown
 	}
 	return o, outcomeReply(o, e, why)
+}
+
+// leavesTrace reports whether the next master would know of every effect that the command had. cmd is nil
+// for an unknown command, which a Holdfast node rejects.
+func (lost *lostConn) leavesTrace(cmd *command.Command) bool {
+	return cmd == nil || changesDataAlone(cmd) || cmd.Full == "script|load" || lost.confirmsMessages && sendsMessage(cmd)
 }
 
 // stillBlocked handles the node's report that the oldest request in flight is still blocked. It

@@ -126,7 +126,7 @@ func TestRepeatedRequestsSeeNothingOfLaterOnes(t *testing.T) {
 
 func TestQuestionsAboutTheConnectionSeeNoLaterWrite(t *testing.T) {
 	c := &client{}
-	later := laterWrites{c: {anyKey: 2}}
+	later := laterWrites{c: {anyKey: 2, last: 2}}
 	for request, sees := range map[string]bool{
 		"PING": false, "CLIENT TRACKINGINFO": false, "CLIENT GETREDIR": false, "CLIENT NO-TOUCH on": false,
 		"CLIENT CACHING no": true, "DBSIZE": true, "GET k": true,
@@ -138,8 +138,8 @@ func TestQuestionsAboutTheConnectionSeeNoLaterWrite(t *testing.T) {
 	}
 }
 
-// A request that does more than change data is not sent again: subscribers may have got the
-// message.
+// A master of an earlier release delivers a message at once. The request is not sent again, because
+// subscribers may have got the message.
 func TestMessageIsNotRepeated(t *testing.T) {
 	g := startGroup(t)
 	c := connect(t, g.addr)

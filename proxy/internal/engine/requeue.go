@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"holdfast/backend/command"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/route"
 )
@@ -18,6 +19,7 @@ const (
 	dropped                      // discarded, because nobody is waiting for the reply
 	askedAbout                   // the next master will be asked whether the request took effect
 	executed                     // the request took effect, and the next master has its reply
+	overtaken                    // the request changed nothing, and the next master has its reply because a later write took effect
 	replyTooLarge                // the request took effect, but its reply was too large for the master to store
 	watchBroken                  // an EXEC that is not executed, because its WATCH was lost with the connection
 	unknown                      // the request may or may not have taken effect
@@ -99,7 +101,7 @@ func (x *loss) outcomeOf(e *entry, frame []byte, sent bool, place int) outcome {
 		return sentAgain
 	case e.extra != nil && e.extra.watched && !mayBeExecuted:
 		return watchBroken
-	case mayBeExecuted && x.canAsk && (e.mayHaveChanged() || e.kind == kindRead && x.laterWrites.cover(e, frame, place)):
+	case mayBeExecuted && x.canAsk && (e.mayHaveChanged() || e.kind == kindRead && x.laterWrites.follow(e, place)):
 		return askedAbout
 	case mayBeExecuted && e.mayHaveChanged():
 		return unknown
@@ -123,6 +125,7 @@ func (u *upstream) requeue(uc *upstreamConn, refused bool) {
 	}
 	place, number := 0, old.answered
 	lost := &lostConn{id: uc.id, after: old.answered, unchangedAt: uc.unchangedAt, runID: uc.hello.RunID, addr: uc.addr, longRequest: uc.longRequest}
+	lost.confirmsMessages = uc.hello.Can(protocol.CapPipelines)
 	old.each(func(e *entry, frame []byte, sent bool) {
 		place++
 		if sent && e.kind != kindLocalReply {
@@ -201,6 +204,7 @@ type laterWrites map[*client]*writtenKeys
 type writtenKeys struct {
 	keys   map[string]int
 	anyKey int // queue position of the client's last write whose keys are unknown; 0 if none
+	last   int // queue position of the client's last write
 }
 
 // laterWritesIn collects, per client, the keys written by the requests in q. It includes only the
@@ -219,6 +223,7 @@ func laterWritesIn(q *queue, may func(e *entry, sent bool) bool) laterWrites {
 			written = &writtenKeys{keys: make(map[string]int)}
 			w[e.client] = written
 		}
+		written.last = place
 		known := eachKey(&parser, e.cmd, frame, func(key []byte) { written.keys[string(key)] = place })
 		if !known {
 			written.anyKey = place
@@ -230,20 +235,25 @@ func laterWritesIn(q *queue, may func(e *entry, sent bool) bool) laterWrites {
 // ifSent is a predicate for laterWritesIn that assumes every sent write took effect.
 func ifSent(_ *entry, sent bool) bool { return sent }
 
+// follow reports whether the request at the given queue position reads data and is followed by any write of
+// the same client.
+func (w laterWrites) follow(e *entry, place int) bool {
+	written := w[e.client]
+	return written != nil && written.last > place && !readsNoKeys(e.cmd)
+}
+
 // cover reports whether the read at the given queue position is followed by a write of the same client to
 // its keys.
 func (w laterWrites) cover(e *entry, frame []byte, place int) bool {
-	written := w[e.client]
-	if written == nil || readsNoKeys(e.cmd) {
+	if !w.follow(e, place) {
 		return false
 	}
+	written := w[e.client]
 	hit := written.anyKey > place
 	var parser resp.Requests
 	known := eachKey(&parser, e.cmd, frame, func(key []byte) { hit = hit || written.keys[string(key)] > place })
 	if !known { // the read's keys are unknown, so any later write counts
-		for _, last := range written.keys {
-			hit = hit || last > place
-		}
+		return true
 	}
 	return hit
 }

@@ -153,9 +153,9 @@ func (u *upstream) send() {
 	if most > 0 && u.queue.inFlight() == 0 { // all earlier requests are answered, so the replication position uc.position includes their writes
 		uc.unchangedAt = uc.position
 	}
-	for most > 0 && u.conn == uc && u.queue.hasUnsent() {
+	for notice := uc.notices.next(uc, most); most > 0 && u.conn == uc && u.queue.hasUnsent(); notice = nil {
 		b := u.queue.markSent(most) // mark the requests as sent before writing, because a failed write handles the connection's loss at once
-		if !uc.write(b) {
+		if !uc.notices.write(uc, notice, b) {
 			u.queue.unmarkSent(b) // upstreamConn.Drained retries when the socket accepts data again
 			return
 		}

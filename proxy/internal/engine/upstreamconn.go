@@ -59,6 +59,7 @@ type upstreamConn struct {
 	unchangedAt     protocol.Position      // a replication position at which none of the unanswered requests had taken effect
 	outcomes        *protocol.LinkOutcomes // the node's report of what happened to the requests sent on the previous connection; may be nil
 	longRequest     uint64                 // sequence number of the request that the node has been executing for a long time; 0 if there is none
+	notices         pipelineNotices
 
 	process  string // run ID of the master at the other end, if the shard has terms; empty if unknown
 	term     uint32 // shard.term when requests were last sent
