@@ -31,6 +31,10 @@ func (s *session) keepReply(x *commands.Ctx, before int, h *handler, args [][]by
 	if !k.Wants(seq) || s.waiting != nil || s.multi != nil || s.batch.pushed || s.refusedWith != "" {
 		return
 	}
+	if h != nil && h.shows == showsNothing && mayShowSecrets(h.cmd) {
+		k.KeepLarge(seq, nil) // no write changes this reply, so the request is reported as repeatable
+		return
+	}
 	spliced := x.Splices.BytesAfter(before)
 	if spliced == 0 && k.KeepSmall(seq, x.Out[before:]) {
 		return
@@ -42,15 +46,22 @@ func (s *session) keepReply(x *commands.Ctx, before int, h *handler, args [][]by
 			k.Look(seq).AddAll()
 		}
 	}
-	// Outside a pipeline, a reply that leaves at once is hardly ever overtaken, and not worth a copy.
+	// Outside a pipeline, a reply that leaves at once is hardly ever overtaken, and not worth a copy. That
+	// of a script is, because its keys are unknown.
 	var reply []byte
-	if (inPipeline || s.batch.waitsFor > 0 || !s.pending.Empty()) && k.HasRoom(len(x.Out)-before+spliced) {
+	held := s.batch.waitsFor > 0 || !s.pending.Empty()
+	if (inPipeline || held || h != nil && h.scripts) && k.HasRoom(len(x.Out)-before+spliced) {
 		if spliced > 0 {
 			x.Inline(before)
 		}
 		reply = x.Out[before:]
 	}
 	k.KeepLarge(seq, reply)
+}
+
+// mayShowSecrets reports whether a command's reply must stay out of the stream and the append-only file.
+func mayShowSecrets(c *command.Command) bool {
+	return c.Parent != nil && (c.Parent.Name == "acl" || c.Full == "config|get" || c.Full == "slowlog|get")
 }
 
 // noteLook records the keys of a command that a script or transaction in a pipeline runs.

@@ -120,6 +120,7 @@ func (k *Keeper) HasRoom(size int) bool { return size <= maxReply && k.watched.s
 
 // KeepLarge keeps the reply to request seq, whose Look is complete. reply is nil if it is not to be copied.
 func (k *Keeper) KeepLarge(seq uint64, reply []byte) {
+	k.InPipeline(seq) // a pipeline's entries begin with those of its first request
 	look := k.Look(seq)
 	switch {
 	case look.MayWrite && reply != nil:

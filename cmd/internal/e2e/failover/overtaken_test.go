@@ -25,7 +25,7 @@ var (
 		"EVAL redis.call('select',1)~return~redis.call('get',KEYS[1]) 1 #far",
 		"EXISTS #k; MULTI; GET #k; GET #big; EXEC", "EXISTS #k; MULTI; DEL #new; EXEC", // a leading MULTI would wait for an ACL query
 		"SET #k 9 NX", "DEL #new", "LPOP #new", "SETNX #k 9; PING; GET #k",
-		"LPUSH #k x", "NOSUCHCOMMAND", "EVALSHA 0000000000000000000000000000000000000000 0",
+		"CONFIG GET maxmemory", "LPUSH #k x", "NOSUCHCOMMAND", "EVALSHA 0000000000000000000000000000000000000000 0",
 	}
 	overtakes = []string{
 		"MSET #k 2 #new 2 #big 2", "DEL #k #big #set", "SET #other 1",
@@ -98,7 +98,6 @@ func newPipeliners(t *testing.T, proxy string) (all []*pipeliner) {
 			pipelines = append(pipelines, first+"; "+write)
 		}
 	}
-	db := 1
 	for i, requests := range pipelines {
 		conn, err := client.Dial(t.Context(), proxy, client.Options{Timeout: time.Minute})
 		if err != nil {
@@ -107,10 +106,11 @@ func newPipeliners(t *testing.T, proxy string) (all []*pipeliner) {
 		t.Cleanup(func() { conn.Close() })
 		p := &pipeliner{t, conn, fmt.Sprint(i, ":"), requests + "; MGET #k #other; TOUCH #none"}
 		p.do(fmt.Sprint("HELLO ", 2+i%3%2))
+		db := 2 + i/16 // few clients share a link, because the proxy delays requests while many are in flight
 		if strings.Contains(requests, "DB") || strings.Contains(requests, "*new") {
-			db++
-			p.do(fmt.Sprint("SELECT ", db))
+			db = 50 + i
 		}
+		p.do(fmt.Sprint("SELECT ", db))
 		if i%7 == 0 {
 			p.do("CLIENT NO-TOUCH on")
 		}
@@ -124,7 +124,7 @@ func newPipeliners(t *testing.T, proxy string) (all []*pipeliner) {
 func TestOvertakenRequestsGetTheirReplies(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast+"--write-acks-policy strict --read-policy master --databases 64")
+	c := harness.StartCluster(t, harness.Fast+"--write-acks-policy strict --read-policy master --databases 512")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('peek', function(_, a) return redis.call('get', a[1]) end)")
 	clients := newPipeliners(t, c.Proxy())
