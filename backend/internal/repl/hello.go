@@ -46,6 +46,7 @@ type Hello struct {
 	KnowsMachines    bool // the replica advertised the capability protocol.CapMachines
 	KnowsClock       bool // the replica follows its master's clock (capClock)
 	KnowsFiller      bool // the replica accepts fillers for omitted messages (capFiller)
+	KnowsPipelines   bool // the replica stores the replies to overtaken requests (protocol.CapPipelines)
 	Direct           bool // the replica must not be served by another replica (capDirect)
 }
 
@@ -145,6 +146,7 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.KnowsMachines = next.KnowsMachines || value == protocol.CapMachines
 			next.KnowsClock = next.KnowsClock || value == capClock
 			next.KnowsFiller = next.KnowsFiller || value == capFiller
+			next.KnowsPipelines = next.KnowsPipelines || value == protocol.CapPipelines
 			next.Direct = next.Direct || value == capDirect
 		case is(name, "setup"):
 			next.Setup = Setup(value)
