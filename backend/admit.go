@@ -120,6 +120,12 @@ func (s *session) routing(h *handler, c *command.Command) string {
 	if s.native && st.Kind == role.Replica && c.Has(command.Write) { // even a writable one: the proxy takes it for the master
 		return readOnlyText
 	}
+	if st.Managed && st.Draining && changesAccess(c) { // the change would stay on this node, although the client takes it for the master
+		return readOnlyText
+	}
+	if s.node.pause.diverts(s, c) {
+		return divertedText
+	}
 	text := s.node.routing(c)
 	if text == "" && !c.Has(command.Stale) && s.refusesReads() {
 		return unfitText
@@ -237,7 +243,16 @@ func (s *session) refusesReads() bool {
 // changesSetup reports whether a command may change the scripts, users or settings that a group replicates.
 func changesSetup(c *command.Command) bool {
 	switch c.Full {
-	case "config|set", "acl|setuser", "acl|deluser", "acl|load", "acl|save", "config|rewrite", "script|load", "script|flush":
+	case "config|set", "acl|save", "config|rewrite", "script|load", "script|flush":
+		return true
+	}
+	return changesAccess(c)
+}
+
+// changesAccess reports whether a command may change the users or the pause of a group.
+func changesAccess(c *command.Command) bool {
+	switch c.Full {
+	case "acl|setuser", "acl|deluser", "acl|load", "client|pause", "client|unpause":
 		return true
 	}
 	return false

@@ -116,7 +116,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 			n.expectLarge(s, in[took:])
 			break
 		}
-		if n.PausedUntil != 0 && len(args) > 0 && !n.Mu.Yielded() && !s.skipsRequest(args) && n.stallsFor(s, args) {
+		if n.PausedUntil != 0 && len(args) > 0 && !n.Mu.Yielded() && !s.skipsRequest(args) && n.stallsFor(s, args, in[took:]) {
 			n.pause.freePausedLink(s, x)
 			break
 		}

@@ -20,7 +20,7 @@ var clientRows = []row{
 	{"client|reply", clientReply},
 	{"client|unblock", clientUnblock},
 	{"client|pause", clientPause},
-	{"client|unpause", func(s *session, x *commands.Ctx) { s.node.pause.end(); x.OK() }},
+	{"client|unpause", clientUnpause},
 	{"client|no-evict", clientSwitch(func(s *session, on bool) { s.noEvict = on; s.node.clients.evictOverLimit() })},
 	{"client|no-touch", clientSwitch(func(s *session, on bool) { s.noTouch = on })},
 }

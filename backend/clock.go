@@ -40,6 +40,15 @@ func (c *dataClock) reading() dataclock.Reading {
 	return c.Relayed(now)
 }
 
+// masterTime returns the master's time in Unix milliseconds. Unlike DataNow, it reads the clock.
+func (c *dataClock) masterTime() int64 {
+	now := dataclock.At(time.Now())
+	if c.Role.Kind == role.Master {
+		return now.Wall
+	}
+	return now.Wall - c.Skew(now)
+}
+
 // announceStep tells the replicas if the master's clock has been set. It runs before any write, because a
 // replica that had the old time could take a new key for expired.
 func (c *dataClock) announceStep() {

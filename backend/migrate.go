@@ -256,8 +256,8 @@ func (m *migration) pauseWrites() {
 	n := m.n
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
-	if m.pauses = n.PausedUntil == 0; m.pauses {
-		n.pause.begin(n.Now+m.batch.Timeout.Milliseconds(), false)
+	if m.pauses = n.pause.own == 0; m.pauses {
+		n.pause.begin(n.Now + m.batch.Timeout.Milliseconds())
 	}
 	for _, k := range m.keys {
 		m.take(k)

@@ -116,6 +116,7 @@ func settingsReport(n *Node) []byte {
 	if limit := n.clients.memoryLimit.Load(); limit > 0 {
 		settings["maxmemory-clients"] = strconv.FormatInt(limit, 10)
 	}
+	n.pause.report().AddTo(settings)
 	return settings.AppendTo(nil)
 }
 

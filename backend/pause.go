@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"math"
 	"strings"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/types"
 	"holdfast/backend/protocol"
 )
@@ -17,17 +19,17 @@ import (
 // data does not change. The engine lock guards it.
 type pause struct {
 	*engine.State
-	pauseState
-}
+	setup   *groupsetup.Setup
+	changed func() // tells the proxies about the pause
 
-// pauseState describes the pause that lasts until PausedUntil.
-type pauseState struct {
-	all     bool // all requests are paused, not only writes
-	asked   bool // the pause comes from CLIENT PAUSE rather than from the node itself, so it may be long
+	asked groupsetup.Pause // the pause that clients have asked for
+	own   int64            // SteadyMilli until which the node pauses writes for its own reasons; 0 if it does not
+	leads bool             // the node is a group's master, so the pause of its clients is the group's (pause_group.go)
+
 	inExec  bool // the running transaction began the pause
 	freed   int  // number of shared proxy connections whose other clients were moved away from a paused write
 	stalled map[*session]struct{}
-	timer   *time.Timer
+	timer   *time.Timer // fires at the earlier of the two deadlines
 }
 
 func clientPause(s *session, x *commands.Ctx) {
@@ -48,28 +50,77 @@ func clientPause(s *session, x *commands.Ctx) {
 	case mode != "all" && mode != "write":
 		x.Err("ERR CLIENT PAUSE mode must be WRITE or ALL")
 	default:
-		s.node.pause.inExec = s.node.InExec && !s.node.pause.stopsExpiry()
-		s.node.pause.begin(s.node.Now+ms, mode == "all")
-		s.node.pause.asked = true
+		p := &s.node.pause
+		p.inExec = p.InExec && !p.stopsExpiry()
+		p.ask(p.asked.Join(groupsetup.Pause{Until: p.SteadyMilli() + min(ms, indefinitely), All: mode == "all"}))
 		x.OK()
 	}
 }
 
-// begin starts or extends a pause. As in Redis, when pauses overlap, ALL takes precedence over WRITE
-// and the later end time applies.
-func (p *pause) begin(until int64, all bool) {
-	p.PausedUntil, p.all = max(p.PausedUntil, until), p.all || all
-	p.RefreshFlags()
+func clientUnpause(s *session, x *commands.Ctx) {
+	s.node.pause.own = 0
+	s.node.pause.ask(groupsetup.Pause{})
+	x.OK()
+}
+
+// ask replaces the pause that clients have asked for, and tells the replicas and the proxies.
+func (p *pause) ask(next groupsetup.Pause) {
+	differs := next != p.asked
+	p.asked = next
+	p.update()
+	if p.setup.SharePause(next); differs && p.leads {
+		p.changed()
+	}
+}
+
+// begin makes the node pause writes for its own reasons, at least until the given Unix milliseconds.
+func (p *pause) begin(until int64) {
+	p.own = max(p.own, p.SteadyMilli()+max(until-time.Now().UnixMilli(), 0))
+	p.update()
+}
+
+// end undoes begin. A CLIENT PAUSE continues.
+func (p *pause) end() {
+	p.own = 0
+	p.update()
+}
+
+// update makes a change of the deadlines take effect. When none is left, it runs the paused requests.
+func (p *pause) update() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	p.timer = time.AfterFunc(untilMilli(p.PausedUntil, p.Now), func() {
-		p.Mu.Lock()
-		defer p.Mu.Unlock()
-		if p.PausedUntil != 0 && time.Now().UnixMilli() >= p.PausedUntil {
-			p.end()
+	first, last := min(p.own, p.asked.Until), max(p.own, p.asked.Until)
+	if p.PausedUntil = last; last != 0 {
+		p.timer = time.AfterFunc(untilMilli(cmp.Or(first, last), p.SteadyMilli()), p.expire)
+	} else {
+		p.inExec = false
+	}
+	if p.asked.Until == 0 { // a request that the node's own pause covers stalls again
+		for s := range p.stalled {
+			s.conn.Loop().Post(s.resume)
 		}
-	})
+		p.stalled, p.freed = nil, 0
+	}
+	p.RefreshFlags()
+}
+
+// expire ends the pauses whose deadline has come. It acquires the engine lock.
+func (p *pause) expire() {
+	p.Mu.Lock()
+	defer p.PublishAndUnlock()
+	if p.Stopped { // the stream must not grow after the final save; resumeWork sets the timer again
+		return
+	}
+	now := p.SteadyMilli()
+	if p.own <= now {
+		p.own = 0
+	}
+	if p.asked.Until != 0 && p.asked.Until <= now {
+		p.ask(groupsetup.Pause{})
+	} else {
+		p.update()
+	}
 }
 
 // stopsExpiry reports whether expired keys and hash fields must not be deleted. A transaction that begins
@@ -84,28 +135,15 @@ func (p *pause) endExec() {
 	}
 }
 
-// end ends the pause and runs the paused requests.
-func (p *pause) end() {
-	if p.PausedUntil == 0 {
-		return
-	}
-	p.timer.Stop()
-	for s := range p.stalled {
-		s.conn.Loop().Post(s.resume)
-	}
-	p.PausedUntil, p.pauseState = 0, pauseState{}
-	p.RefreshFlags()
-}
-
 // stallsFor reports whether a request must wait until the pause ends. If so, it records the session,
-// to be resumed then.
-func (n *Node) stallsFor(s *session, args [][]byte) bool {
+// to be resumed then. pipeline is the input from the request on.
+func (n *Node) stallsFor(s *session, args [][]byte, pipeline []byte) bool {
 	p := &n.pause
 	h := n.commands.lookup(args)
-	if h == nil || !h.cmd.ArityOK(len(args)) { // the request will be refused
+	if h == nil || !h.cmd.ArityOK(len(args)) || s.refusedWith != "" || !s.authed && !h.cmd.Has(command.NoAuth) && !n.users.Open() { // the request will be refused
 		return false
 	}
-	if !p.all && !n.mayWrite(s, h, args) || n.commands.endsPause(args) {
+	if !p.asked.All && !n.mayWrite(s, h, args) || n.commands.endsPause(args) || p.spares(s, h.cmd, pipeline) {
 		return false
 	}
 	if p.stalled == nil {
@@ -124,7 +162,7 @@ const maxFreedLinks = 1000
 // clients. It tells the proxy to move the other clients to another connection. They should not wait
 // behind the write, because they may be sending reads or CLIENT UNPAUSE.
 func (p *pause) freePausedLink(s *session, x *commands.Ctx) {
-	if p.asked && !p.all && p.freed < maxFreedLinks && s.linkShared && !s.linkSkips {
+	if p.asked.Until != 0 && !p.asked.All && p.freed < maxFreedLinks && s.linkShared && !s.linkSkips {
 		p.freed++
 		s.linkSkips, s.linkPaused = true, true
 		x.Out = protocol.AppendSlowScript(x.Out)

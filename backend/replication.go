@@ -95,6 +95,7 @@ func psync(s *session, x *commands.Ctx) {
 	if h := &s.replica.hello; h.Setup == repl.LacksSetup && s.replica.request.ID != "?" { // the replica lacks the group's scripts, users and settings, and a partial resync would not bring them
 		n.setup.ScheduleResend()
 	}
+	n.setup.RepeatPause()
 	s.replica.hello.User, s.replica.hello.Client = s.user.Name(), s
 	s.replica.hello.Loop = s.conn.Loop()
 	s.replica.detached = true

@@ -91,7 +91,7 @@ func (n *Node) pauseForDisk() {
 		n.aof.StartOver()
 	}
 	if n.aof.Lagging() {
-		n.pause.begin(n.Now+slowPause.Milliseconds(), false)
+		n.pause.begin(n.Now + slowPause.Milliseconds())
 	}
 }
 

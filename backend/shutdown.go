@@ -318,7 +318,7 @@ func (n *Node) awaitReplicas(ctx context.Context) (paused bool) {
 	until := time.Now().Add(limit)
 	n.shutdown.waitsUntil.Store(until.UnixMilli())
 	defer n.shutdown.waitsUntil.Store(0)
-	n.pause.begin(until.UnixMilli()+1000, false)
+	n.pause.begin(until.UnixMilli() + 1000)
 	if n.Unit.Leads {
 		n.Stream.GetAck()
 		n.Stream.Publish()

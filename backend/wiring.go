@@ -85,10 +85,11 @@ func (n *Node) wireGroup(state *engine.State) {
 	}
 	n.setup = groupsetup.New(groupsetup.Deps{
 		State: state, Users: n.users, Scripts: n.scripts.Engine,
-		HoldReply: n.current.holdReply, UserChanged: n.rulesChanged,
+		HoldReply: n.current.holdReply, UserChanged: n.rulesChanged, MasterTime: n.clock.masterTime,
 		UserDeleted: func(user *acl.User) { n.killUser(nil, user) },
 	})
 	n.scripts.Learned = n.setup.ShareScript
+	n.pause.setup, n.pause.changed = n.setup, func() { reportSettings(n) }
 }
 
 func (n *Node) wireReplication(state *engine.State) {
@@ -99,9 +100,10 @@ func (n *Node) wireReplication(state *engine.State) {
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
 		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
+		AfterChange: n.pause.followRole, InheritPause: n.pause.inherit,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
 	n.failover.Deps = failovercmd.Deps{
-		State: state, Roles: &n.roles, PauseWrites: func() { n.pause.begin(indefinitely, false) }, ResumeWrites: n.pause.end,
+		State: state, Roles: &n.roles, PauseWrites: func() { n.pause.begin(indefinitely) }, ResumeWrites: n.pause.end,
 	}
 }

@@ -53,7 +53,7 @@ type State struct {
 	InExec      bool  // a transaction is running
 	Stopped     bool  // the node executes no more commands
 	CronPaused  bool  // DEBUG PAUSE-CRON 1: no periodic work
-	PausedUntil int64 // Unix milliseconds until which writes, expiry and eviction are paused; 0 if they are not
+	PausedUntil int64 // SteadyMilli until which writes, expiry and eviction are paused; 0 if they are not
 
 	Counters     info.Counters
 	Latency      latency.Monitor
@@ -65,6 +65,9 @@ func (s *State) Config() *conf.NodeConfig { return s.Settings.Config() }
 
 // Uptime reads the clock, and returns the nanoseconds since the node's start.
 func (s *State) Uptime() int64 { return int64(time.Since(s.Started)) }
+
+// SteadyMilli reads a clock in milliseconds that cannot be set, and is never 0.
+func (s *State) SteadyMilli() int64 { return 1 + time.Since(s.Started).Milliseconds() }
 
 // Publish releases the units written so far to the replicas and the append-only file. The engine lock is held.
 func (s *State) Publish() {

@@ -36,6 +36,7 @@ type Deps struct {
 	UserChanged func(*acl.User)     // applies new rules to the user's connections
 	UserDeleted func(*acl.User)     // closes the user's connections
 	HoldReply   func(offset uint64) // delays the current command's reply until replicas have acknowledged offset
+	MasterTime  func() int64        // returns the master's time in Unix milliseconds
 }
 
 // Setup is this node's copy of the group's setup: the scripts, ACL users and settings that all nodes
@@ -45,6 +46,7 @@ type Setup struct {
 
 	values valueTable // the ACL users and settings shared by the group; the shared scripts are in the script engine's cache instead
 	saves  groupSaves // the master's last ACL SAVE and CONFIG REWRITE, which every node repeats on its own files
+	pause  groupPause // the group's CLIENT PAUSE
 	whole  bool       // the node has all shared scripts, users and settings as of its replication offset
 	due    bool       // the master must resend all shared scripts, users and settings, because a replica may lack some
 	last   uint64     // replication offset just after the last change to scripts, users or settings
@@ -194,6 +196,9 @@ func (g *Setup) EncodeAll() string {
 	for c := range g.values.All() {
 		all = append(all, c)
 	}
+	if g.pause.Until != 0 {
+		all = append(all, g.pauseChange())
+	}
 	return g.encode(append(all, g.shareableSaves()...))
 }
 
@@ -275,9 +280,14 @@ func (g *Setup) apply(content []byte) {
 }
 
 func (g *Setup) applyChange(c Change) {
+	if c.Key == pauseKey {
+		g.applyPause(c.Text)
+		return
+	}
 	switch c.Kind {
 	case Whole:
 		g.whole = true
+		g.applyPause("")
 		g.values.Void()
 		g.Scripts.Forget()
 	case Flush:

@@ -38,6 +38,8 @@ type Deps struct {
 	Discarded *persist.Discarded
 
 	BeforeChange     func(next role.Kind)          // called before Role is replaced
+	AfterChange      func()                        // called after Role is replaced
+	InheritPause     func(dataEpoch uint64)        // at a promotion, continues the CLIENT PAUSE of the previous master
 	UnblockClients   func(text string)             // ends all blocking commands with an error
 	BeginExpiryGrace func(epoch uint64)            // suspends expiry on a new master
 	FenceLinks       func(dataEpoch, epoch uint64) // at a promotion, closes the proxy connections from before another master's term
@@ -62,6 +64,7 @@ func (m *Manager) set(next role.State) {
 	m.Gate.ResetReadable() // first update the offset up to which reads may be served, because other goroutines use it as soon as they see the new role
 	m.SharedRole.Store(&next)
 	m.RefreshFlags()
+	m.AfterChange()
 }
 
 // Init sets the role at startup. A node managed by sentinels starts without a role: a restarted master

@@ -115,7 +115,8 @@ func (m *Manager) Promote(group string, epoch uint64, runID string, h repl.Holde
 	}
 	m.Upstream.Rejoined()
 	m.Mu.Lock()
-	m.FenceLinks(m.Stream.History().DataEpoch(), epoch)
+	dataEpoch := m.Stream.History().DataEpoch()
+	m.FenceLinks(dataEpoch, epoch)
 	m.Stream.Lead()
 	end := m.Stream.BeginEpoch(epoch, m.RunID)
 	m.Gate.EndLease()
@@ -127,6 +128,7 @@ func (m *Manager) Promote(group string, epoch uint64, runID string, h repl.Holde
 	m.BeginExpiryGrace(epoch)
 	m.set(st2)
 	m.LeadSetup()
+	m.InheritPause(dataEpoch)
 	m.recordMaster("")
 	// The node's replicas must reconnect: acknowledgements over connections of an earlier epoch do not
 	// count, and the replicas must learn the new replication ID. They are dropped under the engine

@@ -78,7 +78,11 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 	} else if cmd.Subs != nil {
 		cmd = cmd.Resolve(args)
 	}
-	if pause := &eng.masterOnly.writePause; pause.affects(&c.session) && !pause.admits(cmd, args, c) {
+	if pause := &eng.masterOnly.groupPause; pause.holdsAll(eng.clock) {
+		if !pause.admits(cmd, args, c) {
+			return false
+		}
+	} else if pause := &eng.masterOnly.writePause; pause.affects(&c.session) && !pause.admits(cmd, args, c) {
 		return false
 	}
 	c.lastCommand = cmd

@@ -98,7 +98,7 @@ func New(s Shared) *Engine {
 	}
 	// Requests that wait for a master get at most half of the clients' memory, so that they alone cannot cause evictions.
 	eng.hold.maxBytes, eng.hold.maxCommands = min(cfg.HoldMaxBytes, eng.clientBudgets()[processBudget]/2), int64(cfg.HoldMaxCommands)
-	s.Settings.OnChange = eng.applySettings
+	s.Settings.OnChange, s.Settings.OnPause = eng.applySettings, eng.notePause
 	return eng
 }
 

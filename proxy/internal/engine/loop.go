@@ -32,6 +32,7 @@ type loop struct {
 	fence          messageFence
 	replicaWatch   replicaWatch
 	pauseWatch     pauseWatch
+	pausedClients  pausedClients
 	waitingHeads   map[*upstream]uint // queue position of each waiting upstream at the last call of stalledUpstreams; an unchanged position means no progress
 	keepAlive      *netio.Timer       // timer that keeps idle connections to plain Redis servers open; nil until the first such connection
 	idleTimer      *netio.Timer
@@ -55,6 +56,7 @@ func newLoop(eng *Engine, io *netio.Loop) *loop {
 	l := &loop{engine: eng, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), upstreamSets: make(map[sessionKey]*upstreamSet)}
 	io.Local, l.replicaWatch.loop, l.pauseWatch.loop = l, l, l
 	l.hubs = hubs{}
+	l.pausedClients.loop = l
 	l.learner = learner{l, catalog.Catalog{}}
 	l.memory.loop, l.memory.receiving = l, make(map[*upstreamConn]struct{})
 	l.shards = []*shard{{loop: l, fresh: eng.fresh, lookups: eng.lookupGateOf(0)}}

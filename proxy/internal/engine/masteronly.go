@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"holdfast/backend/command"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/route"
 )
@@ -15,6 +16,7 @@ type masterOnly struct {
 	monitors    atomic.Int32
 	pausedUntil atomic.Uint64 // when CLIENT PAUSE ends, in ms on the proxy's clock; 0 if never paused or after UNPAUSE
 	writePause  writePause
+	groupPause  groupPause
 
 	otherProcess atomic.Bool // a reload is in progress, and the other proxy process also has clients
 }
@@ -72,6 +74,8 @@ func (eng *Engine) changesPause(cmd *command.Command, request []byte) *extra {
 		case cmd == unpauseCommand:
 			eng.masterOnly.pausedUntil.Store(0)
 			eng.masterOnly.writePause.until.Store(0)
+			eng.notePause(protocol.Pause{})
+			eng.settings.Renew() // another pause may have been reported before this reply arrived
 		default: // a second pause never shortens the first
 			raise(&eng.masterOnly.pausedUntil, eng.clock.elapsed()+length)
 			if writesOnly {

@@ -9,7 +9,7 @@ import (
 	"holdfast/backend/resp"
 )
 
-// The values of sessionKey.stripe during a writePause. Nothing else uses them.
+// The values of sessionKey.stripe during a writePause or a groupPause. Nothing else uses them.
 const (
 	pausedWrites = -1 << 30         // for the requests that the master holds
 	pausedReads  = pausedWrites - 1 // for all other requests
@@ -54,13 +54,21 @@ func (p *writePause) admits(cmd *command.Command, args [][]byte, c *client) bool
 	default:
 		key.stripe = pausedReads
 	}
-	if key == c.upstreams.key {
+	return moveToStripe(key.stripe, c)
+}
+
+// moveToStripe moves c to the connections with another stripe. It returns false if c has to wait for the replies on
+// the present ones.
+func moveToStripe(stripe int, c *client) bool {
+	key := c.upstreams.key
+	if key.stripe == stripe {
 		return true
 	}
 	if c.pending > 0 {
 		return false
 	}
-	set := l.upstreamsFor(key)
+	key.stripe = stripe
+	set := c.loop.upstreamsFor(key)
 	if c.dedicated != nil {
 		c.dedicated.join(set)
 	}

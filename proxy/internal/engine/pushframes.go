@@ -38,6 +38,9 @@ func (uc *upstreamConn) refused(reason, text string) {
 	u := uc.upstream
 	why := uc.addr + " refuses: " + reason + " " + text
 	u.loop.stats.Refusals++
+	if reason == protocol.Paused {
+		u.restartHoldTimes()
+	}
 	u.disconnect(why, true)
 	u.connectLater(why)
 }

@@ -38,11 +38,11 @@ const blockedAfter = 200 * time.Millisecond
 func mayHaveDied(err error) bool { return !errors.Is(err, syscall.ETIMEDOUT) }
 
 // mayKill reports whether a request that was in flight on uc could have crashed its node. This
-// excludes commands that were merely blocked, and the proxy's own requests, which are recognized by
+// excludes commands that were merely blocked or paused, and the proxy's own requests, which are recognized by
 // their onReply hook.
 func (u *upstream) mayKill(uc *upstreamConn, e *entry) bool {
 	x := e.extra
-	if x != nil && x.onReply != nil && e.cmd != execCommand {
+	if x != nil && x.onReply != nil && e.cmd != execCommand || u.loop.engine.masterOnly.groupPause.covers(u, e) {
 		return false
 	}
 	if e.kind != kindBlocking || x == nil {

@@ -200,6 +200,7 @@ func (u *upstream) disconnect(why string, refused bool) {
 	if uc == nil {
 		return
 	}
+	u.loop.engine.masterOnly.groupPause.excuse(u)
 	u.conn = nil
 	uc.abandon()
 	u.userMayBeGone = uc.open && u == u.pool.master && u.set.key.cred.Login

@@ -77,12 +77,14 @@ func (s *Settings) subscribe(ctx context.Context, master *nodeconn.Conn) (retry 
 	case !master.IsOpen():
 		return retryFailed
 	case !master.Hello.Can(protocol.CapSettings):
+		s.OnPause(protocol.Pause{})
 		return retryRefused
 	}
 	for report, err := master.Do(ctx, protocol.SettingsArgs()...); err == nil; report, err = master.Receive(ctx) {
 		s.mu.Lock()
 		if ctx.Err() == nil { // skip settings that may predate a client's CONFIG SET; Add cancels ctx in that case
 			s.apply(protocol.ParseEndpointSettings(report))
+			s.OnPause(protocol.ParsePause(report))
 		}
 		s.mu.Unlock()
 	}

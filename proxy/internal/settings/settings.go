@@ -42,6 +42,8 @@ type Settings struct {
 	Loops    int           // the number of event loops
 	OnChange func(*Config) // receives each new configuration; must be set before Add or Run
 
+	OnPause func(protocol.Pause) // receives the group's CLIENT PAUSE with each of the master's reports; must be set before Run
+
 	startup   *conf.ProxyConfig
 	log       *slog.Logger
 	effective atomic.Pointer[Config]
@@ -139,6 +141,15 @@ func (s *Settings) Add(values protocol.EndpointSettings) {
 		overrides.Set(name, value)
 	}
 	s.apply(overrides)
+	if s.restart != nil {
+		s.restart()
+	}
+}
+
+// Renew discards the report that may be on its way from the master, and requests a new one.
+func (s *Settings) Renew() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.restart != nil {
 		s.restart()
 	}
