@@ -95,6 +95,9 @@ func (n *Node) killUser(caller *session, user *acl.User) {
 	n.clients.kill(caller, func(c *session) bool { return c.user == user })
 }
 
+// nativeUser implements HOLDFAST USER, by which a proxy tells a user from a deleted one of the same name.
+func nativeUser(s *session, x *commands.Ctx) { x.Int(int64(s.node.setup.Generation(s.user.Name()))) }
+
 func aclGetUser(s *session, x *commands.Ctx) {
 	user := s.node.users.Find(string(x.Args[2]))
 	if user == nil {

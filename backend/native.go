@@ -19,6 +19,7 @@ var nativeRows = []row{
 	{"holdfast|linkpos", nativeLinkPos},
 	{"holdfast|settings", nativeSettings},
 	{"holdfast|lastid", nativeLastID},
+	{"holdfast|user", nativeUser},
 	{"holdfast|dropdata", nativeDropData},
 }
 

@@ -10,6 +10,7 @@ var nativeCommands = []*Command{
 		native("linkpos", 7, 0),
 		native("settings", 2, AllowBusy),
 		native("lastid", 3, Fast),
+		native("user", 2, Fast|AllowBusy),
 		native("dropdata", 2, 0),
 		native("by", -5, 0),
 		native("watch", 2, 0),

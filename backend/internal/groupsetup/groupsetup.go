@@ -50,6 +50,8 @@ type Setup struct {
 	whole  bool       // the node has all shared scripts, users and settings as of its replication offset
 	due    bool       // the master must resend all shared scripts, users and settings, because a replica may lack some
 	last   uint64     // replication offset just after the last change to scripts, users or settings
+
+	deletions deletions
 }
 
 // New returns a Setup that has no shared scripts, users or settings yet.
@@ -128,6 +130,9 @@ func (g *Setup) ShareChanges(before Before) {
 	for k, own := range before {
 		if c := (Change{Key: k, Text: g.currentText(k)}); g.values.Put(c, own) {
 			changes = append(changes, c)
+			if c.Kind == User && c.Text == "" && own != "" {
+				changes = append(changes, g.deletions.next(c.Name))
+			}
 		}
 	}
 	if len(changes) > 0 {
@@ -196,6 +201,9 @@ func (g *Setup) EncodeAll() string {
 	for c := range g.values.All() {
 		all = append(all, c)
 	}
+	for _, d := range g.deletions.kept {
+		all = append(all, d.change())
+	}
 	if g.pause.Until != 0 {
 		all = append(all, g.pauseChange())
 	}
@@ -234,7 +242,7 @@ func (g *Setup) Lead() {
 	for c := range g.values.All() {
 		g.put(c)
 	}
-	g.due = g.due || !g.whole && (len(g.values) > 0 || g.Scripts.Stats().Scripts > 0)
+	g.due = g.due || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
 	g.whole = true
 }
 
@@ -251,7 +259,7 @@ func (g *Setup) Forget() {
 	g.Scripts.Forget()
 	g.values.Void()
 	g.restoreLocal()
-	g.whole, g.last = false, 0
+	g.whole, g.last, g.deletions.kept = false, 0, nil
 }
 
 // restoreLocal restores the local value of each user and setting that the group no longer overrides.
@@ -272,6 +280,7 @@ func (g *Setup) apply(content []byte) {
 	if err != nil {
 		g.Log.Error(err.Error())
 	}
+	g.closeDeleted(changes)
 	for _, c := range changes {
 		g.applyChange(c)
 	}
@@ -284,9 +293,13 @@ func (g *Setup) applyChange(c Change) {
 		g.applyPause(c.Text)
 		return
 	}
+	if d, ok := deletionIn(c); ok {
+		g.deletions.add(d)
+		return
+	}
 	switch c.Kind {
 	case Whole:
-		g.whole = true
+		g.whole, g.deletions.kept = true, nil
 		g.applyPause("")
 		g.values.Void()
 		g.Scripts.Forget()

@@ -34,6 +34,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 		RepliesOff: c.repliesOff, SkipReplies: c.skipReplies, NoEvict: c.noEvict,
 		ConnectedMS: now - c.connectedAt, IdleMS: now - c.lastActive, Seen: *c.reads.token(c.loop.anyShard()), Unread: own.Unread, Unsent: own.Unsent,
 		Watching: c.tx.watching, WatchLost: c.tx.watchLost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: c.wait.state(),
+		UserGeneration: uint64(c.generation),
 	}
 	if c.lastCommand != nil {
 		s.LastCommand = c.lastCommand.Full
@@ -119,6 +120,9 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	c.lastCommand = command.Named(s.LastCommand)
 	c.access.authenticated, c.requests.Unauthenticated = s.Authenticated, !s.Authenticated
 	c.moveTo(c.loop.upstreamsFor(eng.keyOf(s.Key, stripe)))
+	if !eng.reload.otherData {
+		c.upstreams.adoptGeneration(c, generation(s.UserGeneration))
+	}
 	c.tx.restore(s, c)
 	c.router.restore(s.Slots)
 	c.wait.watchMasters()

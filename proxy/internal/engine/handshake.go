@@ -25,6 +25,7 @@ type handshake struct {
 	loginRefused bool                   // the node rejected the session's credentials
 	nodeFull     bool                   // the node is at its connection limit, and refused this connection for a single client
 	otherGroup   bool                   // the server does not belong to this group, so its errors are not forwarded to clients
+	generation   generation             // of the session's user, as the node has reported it
 }
 
 // handshakeStep is one request of a handshake. The function reply receives the node's answer, and
@@ -191,6 +192,7 @@ func (h *handshake) reply(uc *upstreamConn, frame []byte) {
 		h.next = nil
 		then(uc)
 	case trouble == "" && len(h.steps) == 0 && uc.id == "" && uc.canNumberRequests():
+		h.askGeneration(uc)
 		h.numberRequests(uc)
 		h.send(uc)
 	case trouble == "" && len(h.steps) == 0:
@@ -223,6 +225,7 @@ func (uc *upstreamConn) handshakeDone() {
 	uc.prepareFreshness()
 	uc.dialSlot.release()
 	uc.startKeepAlive()
+	uc.compareGenerations()
 	u.set.key.tracker.connected(uc)
 	u.connected()
 	if uc.native && !u.leadsToMaster() {

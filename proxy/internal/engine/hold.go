@@ -83,7 +83,7 @@ func (u *upstream) hold() {
 	limitSilence(u)
 	u.expire()
 	u.held.set(u.shard, int64(u.queue.len()), int64(u.queue.bytes()))
-	if u.queue.len() > 0 || u.subscriptions != nil || u.broadcast.any() || u.userMayBeGone && u.set.sessions > 0 {
+	if u.queue.len() > 0 || u.subscriptions != nil || u.broadcast.any() || u.userMayBeGone && u.set.sessions > 0 || u.watchesUser() {
 		u.dial()
 	}
 	if first := u.queue.firstUnsent(); first != nil && u.holdTimer == nil {

@@ -50,6 +50,8 @@ func (eng *Engine) noticeFor(cmd *command.Command, k route.Class, request []byte
 		return &extra{onReply: eng.counters.noticeReset}
 	case cmd == infoCommand:
 		return &extra{onReply: eng.correctInfo}
+	case cmd == delUserCommand:
+		return eng.noticeDeletion(eng.changesUsers(), request)
 	case k == route.Users:
 		return eng.changesUsers()
 	case cmd != nil && (cmd == pauseCommand || cmd == unpauseCommand):

@@ -13,6 +13,7 @@ import (
 type session struct {
 	id          int64
 	upstreams   *upstreamSet // the request queues to the nodes for the session's protocol, user and database
+	generation  generation   // of the user that the client has logged in as
 	name        string
 	libName     string
 	libVersion  string
@@ -194,6 +195,7 @@ func (s *session) moveTo(set *upstreamSet) {
 	}
 	s.upstreams = set
 	s.upstreams.sessions++
+	set.watchUser()
 }
 
 func (c *client) selectDB(args [][]byte) bool {
@@ -233,6 +235,7 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 	key.proto = proto
 	loggedIn := func() {
 		c.access.admit()
+		c.generation = c.upstreams.loginGeneration()
 		c.shared.followUser()
 		then()
 	}

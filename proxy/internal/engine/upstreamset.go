@@ -27,6 +27,7 @@ type upstreamSet struct {
 	rights    userRights
 	idleSince uint32 // when the set was first found to have no sessions, in ms since the proxy started; 0 while it has some
 
+	generation    generation // of the user, as the master last reported it
 	commandDenial commandDenial
 	scripting     probedRight // for EVAL
 	transactions  probedRight // for MULTI and EXEC; a denial is not recorded

@@ -27,6 +27,7 @@ type Client struct {
 	Slots                     *Slots `json:",omitempty"`
 	SharedSubscriptions       Names  // channels and patterns on shared connections
 	Upstream                  *Upstream
+	UserGeneration            uint64 `json:",omitempty"` // see protocol.UserArgs; 0 if unknown, and from earlier releases
 }
 
 // Names lists channels, patterns and shard channels, in this order.

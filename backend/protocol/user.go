@@ -1,0 +1,8 @@
+package protocol
+
+// CapUser is the capability of a node that answers HOLDFAST USER.
+const CapUser = "user"
+
+// UserArgs returns the request for the generation of the connection's user: an integer that rises when the user is
+// deleted, or 0 from a node outside a group. The node must support CapUser.
+func UserArgs() []string { return []string{"HOLDFAST", "USER"} }

@@ -1,0 +1,134 @@
+package engine
+
+import (
+	"slices"
+
+	"holdfast/backend/acl"
+	"holdfast/backend/command"
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+)
+
+// A node closes the connections of a user that is deleted, but those are the proxy's. The proxy closes the user's
+// clients as follows:
+//
+//  1. While a user has clients, the proxy stays connected to the master as that user, so it notices the deletion.
+//  2. If the master then refuses the login, the clients are closed (upstreamConn.loginFailed).
+//  3. The user may have been created again. So each new connection asks a group's node for the user's generation,
+//     before it carries a request. Clients that have logged in to an earlier generation are closed.
+//  4. Other servers have no generations. Their clients are closed if ACL DELUSER passes through this proxy.
+
+// generation tells users with the same name apart (protocol.UserArgs). It is 0 if unknown.
+type generation uint64
+
+// hasDeletableUser reports whether the set logs in as a client's user that ACL DELUSER can remove.
+func (s *upstreamSet) hasDeletableUser() bool {
+	return s.key.cred.UserName() != acl.DefaultName && s.key.cred != s.loop.engine.own
+}
+
+// watchesUser reports whether rule 1 needs a connection for u.
+func (u *upstream) watchesUser() bool {
+	set, eng := u.set, u.loop.engine
+	switch {
+	case u != u.pool.master || set.sessions == 0 || !set.hasDeletableUser() || u.shard != u.loop.anyShard() || !u.shard.serves:
+		return false
+	case set.key.tracker != nil || set.key.stripe >= max(1, eng.cfg.SharedConnections): // a tracker or a hub has its own
+		return false
+	case set.key.stripe < 0 && eng.reload.adopting.Load(): // the connection may be on its way from the previous process
+		return false
+	}
+	return u.loginRefusedAt == 0 || eng.clock.now()-u.loginRefusedAt > loginRefusedPause
+}
+
+// watchUser applies rule 1 to a set that a session has joined.
+func (s *upstreamSet) watchUser() {
+	if u := s.to(s.loop.anyShard()).master; u.conn == nil && u.watchesUser() {
+		u.settleSoon()
+	}
+}
+
+// askGeneration adds the handshake step for rule 3.
+func (h *handshake) askGeneration(uc *upstreamConn) {
+	if uc.upstream.set.hasDeletableUser() && uc.hello.Can(protocol.CapUser) {
+		h.add(func(uc *upstreamConn, v resp.Value) string {
+			uc.handshake.generation = generation(v.Int)
+			return ""
+		}, protocol.UserArgs()...)
+	}
+}
+
+// compareGenerations applies rule 3 when a connection has opened. A replica may lag, so only the master's
+// generation is recorded.
+func (uc *upstreamConn) compareGenerations() {
+	u, now := uc.upstream, uc.handshake.generation
+	set := u.set
+	if !set.hasDeletableUser() || u != u.pool.master && now <= set.generation {
+		return
+	}
+	if u.leadsToMaster() {
+		set.generation = now
+	}
+	for _, c := range u.loop.clients {
+		switch {
+		case c.upstreams.key.cred.User != set.key.cred.User:
+		case c.generation != 0 && c.generation < now:
+			u.loop.closeDeleted(c)
+		case u.leadsToMaster():
+			c.generation = now
+		}
+	}
+}
+
+// loginGeneration returns the generation for a client that has just logged in and joined the set. Without a
+// connection to the master it is unknown until watchUser has opened one.
+func (s *upstreamSet) loginGeneration() generation {
+	if s.to(s.loop.anyShard()).master.ready() {
+		return s.generation
+	}
+	return 0
+}
+
+// adoptGeneration applies rule 3 to a client that has arrived from the previous process with generation had.
+func (s *upstreamSet) adoptGeneration(c *client, had generation) {
+	switch c.generation = had; {
+	case had == 0:
+		c.generation = s.loginGeneration()
+	case had < s.generation:
+		c.leaving = true
+		s.loop.io.Post(c.conn.Close) // after the rest of its state has been adopted
+	default:
+		s.generation = had
+	}
+}
+
+// closeDeleted closes a client whose user has been deleted. As in Redis, its waiting requests are not executed.
+func (l *loop) closeDeleted(c *client) {
+	if c.router.isBusy() {
+		c.router.close()
+	} else if u := c.current; u != nil {
+		u.queue.forgetClient(c)
+	}
+	c.closeUnanswered()
+}
+
+var delUserCommand = command.Named("acl|deluser")
+
+// noticeDeletion extends x, the reply hooks of an ACL DELUSER request, to apply rule 4.
+func (eng *Engine) noticeDeletion(x *extra, request []byte) *extra {
+	v, _ := resp.Parse(request)
+	words, next := v.Strings(), x.onReply
+	closeClients := func(l *loop) {
+		for _, c := range l.clients {
+			if c.generation == 0 && c.upstreams.hasDeletableUser() && slices.Contains(words[2:], c.upstreams.key.cred.User) {
+				l.closeDeleted(c)
+			}
+		}
+	}
+	x.onReply = func(reply []byte) ([]byte, bool) {
+		if reply[0] == ':' && len(words) > 2 {
+			eng.eachLoop(closeClients)
+		}
+		return next(reply)
+	}
+	return x
+}
