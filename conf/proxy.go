@@ -26,6 +26,9 @@ type ProxyConfig struct {
 	ClusterSplit     bool     `conf:"cluster-split"`     // split MGET, MSET and similar commands by slot
 	ClusterRehearsal string   `conf:"cluster-rehearsal"` // off | count | refuse
 
+	// What happens to a subscriber that may miss messages, unless the back end is a group.
+	SubscriberGaps string `conf:"subscriber-gaps"` // allow | close
+
 	// Which nodes serve reads, and how stale their data may be.
 	ReadPolicy    string        `conf:"read-policy"` // master | prefer-replica | replica | nearest
 	Consistency   string        `conf:"consistency"` // eventual | session | strong

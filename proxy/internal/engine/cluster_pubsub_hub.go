@@ -45,6 +45,7 @@ func (t topic) shards(h *hub) []*shard {
 // lose records that the master of feed b does not serve a topic, and arranges to look for the one that does.
 func (h *hub) lose(b *broadcast, t topic) {
 	if b.has(t) {
+		h.closeAtGap(t, b.u.addr()+" no longer serves the subscription")
 		b.remove(t)
 		h.noteMoving(b, t)
 		h.view.noteRedirect(noSlot)
@@ -96,7 +97,7 @@ const busDelay = 100 * time.Millisecond
 func (h *hub) followHome() {
 	l := h.set.loop
 	if !h.topics.any() || !h.home.serves {
-		h.home = l.anyShard()
+		h.setHome(l.anyShard())
 	}
 	if h.leaving || h.home == l.anyShard() {
 		return
@@ -110,7 +111,8 @@ func (h *hub) followHome() {
 // last message.
 func (h *hub) moveHome(publishers *newSubscriber) {
 	h.previous, h.draining = h.home, publishers
-	h.home, h.leaving = h.set.loop.anyShard(), false
+	h.leaving = false
+	h.setHome(h.set.loop.anyShard())
 	h.followLayout()
 	for b := range h.feeds {
 		if b.u.shard == h.previous && b.u.ready() {

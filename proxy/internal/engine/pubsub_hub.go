@@ -153,6 +153,7 @@ func (h *hub) followLayout() {
 // it. A shard channel is left for its old owner to end, which may still have messages to deliver.
 func (h *hub) place(t topic) {
 	shards := t.shards(h)
+	h.closeIfMisplaced(t, shards)
 	for b := range h.feeds {
 		if t.kind != shardChannels && b.has(t) && !slices.Contains(shards, b.u.shard) {
 			b.unsubscribe(t)

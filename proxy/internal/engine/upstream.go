@@ -166,6 +166,7 @@ func (u *upstream) send() {
 // connected is called when the handshake has completed. It resolves the requests of a lost connection,
 // and sends the requests that have been waiting.
 func (u *upstream) connected() {
+	u.closeAtLinkGap(u.conn, "the proxy was not connected to a master")
 	u.closeAfterGap(u.downReason)
 	u.failures, u.downReason = 0, ""
 	if u.leadsToMaster() {
@@ -213,6 +214,7 @@ func (u *upstream) disconnect(why string, refused bool) {
 	if u.owner != nil {
 		u.owner.tx.loseWatch()
 	}
+	u.closeAtLinkGap(uc, why)
 	u.loseSubscriptions(uc, refused)
 	u.settleSoon()
 }
