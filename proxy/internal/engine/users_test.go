@@ -144,3 +144,20 @@ func TestRulesThatOnlyTheMasterKnows(t *testing.T) {
 		}
 	}
 }
+
+// Redis cannot tell a user from a deleted one of the same name, but the proxy has seen ACL DELUSER.
+func TestUserThatIsDeletedAndCreatedAgainIsClosed(t *testing.T) {
+	t.Parallel()
+	_, addr := startProxy(t, "--master", redistest.Start(t).Addr)
+	create := []string{"ACL", "SETUSER", "bob", "on", ">p", "+@all", "~*"}
+	admin, old, fresh := connect(t, addr), connect(t, addr), connect(t, addr)
+	admin.want("OK", create...)
+	old.want("OK", "AUTH", "bob", "p")
+	admin.want("OK", "MULTI")
+	admin.want("QUEUED", "ACL", "DELUSER", "bob")
+	admin.want("QUEUED", create...)
+	admin.want("[1 OK]", "EXEC")
+	old.wantEnd()
+	fresh.want("OK", "AUTH", "bob", "p")
+	fresh.want("bob", "ACL", "WHOAMI")
+}
