@@ -21,6 +21,7 @@ import (
 type stage struct {
 	event           event
 	shared          *proxy // for a crowded event, a second proxy, whose subscribers share connections
+	closing         *proxy // for a planned event, a further proxy with subscriber-gaps close
 	master, replica node   // replaced before over is closed
 
 	prepared, acted  sync.WaitGroup // the rows that have yet to build their state, and to finish their part in the event

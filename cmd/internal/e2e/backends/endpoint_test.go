@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,14 +44,14 @@ func startEndpoint(t *testing.T, s setup) *endpoint {
 }
 
 // addProxy starts a proxy. With shared, its subscribers share connections to the masters.
-func (e *endpoint) addProxy(shared bool) *proxy {
+func (e *endpoint) addProxy(shared bool, more ...string) *proxy {
 	loops := "event-loops 2"
 	if shared {
 		loops = "event-loops 1"
 	}
 	port := freeport.Range(e.t, 2)
 	p := &proxy{addr: harness.Local(port), admin: harness.Local(port + 1)}
-	p.Service = e.startComponent("proxy", port, append(e.directives(),
+	p.Service = e.startComponent("proxy", port, append(slices.Concat(e.directives(), more),
 		"admin "+p.admin, "connect-timeout 10s", "drain-timeout 2s", holdTimeout(*patience), loops)...)
 	e.proxies = append(e.proxies, p)
 	e.t.Cleanup(p.stop)

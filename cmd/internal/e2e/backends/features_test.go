@@ -33,6 +33,7 @@ var features = []row{
 	// rows_messages_test.go
 	{name: "subscribers", across: intact | lossy | emptied, play: func(c *cell) { subscribers(c, c.own) }},
 	{name: "shared-subscribers", across: crowded, play: func(c *cell) { subscribers(c, c.shared) }},
+	{name: "subscriber-gaps", across: planned, line: "subscribers when their master changes, with `subscriber-gaps close`", play: subscriberAtGap},
 	{name: "tracking", across: intact, play: trackedKey},
 	{name: "tracking-redirect", line: "CLIENT TRACKING with REDIRECT in RESP2", play: redirectedTracking},
 

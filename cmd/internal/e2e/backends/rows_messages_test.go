@@ -1,7 +1,9 @@
 package backends
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -56,6 +58,21 @@ func subscribers(c *cell, p *proxy) {
 			s.awaitMove(publisher, clients[i])
 		}
 		deliver(i, "first", "second")
+	}
+}
+
+// subscriberAtGap checks whether a subscriber outlasts its master at a proxy with subscriber-gaps close.
+func subscriberAtGap(c *cell) {
+	subscriber := c.dial(c.closing.addr).call("*[$ssubscribe ", "SSUBSCRIBE #shard")
+	c.awaitEvent()
+	if c.documented != "are closed" { // otherwise the message could precede the end of the connection
+		c.dial(c.closing.addr).do("SPUBLISH #shard after")
+	}
+	switch v, err := subscriber.conn.ReadFrame(*patience); {
+	case err == nil:
+		c.classify(sessions.Format(v), "*[$smessage $#shard $after]", "continue")
+	case !errors.Is(err, os.ErrDeadlineExceeded):
+		c.outcome = "are closed"
 	}
 }
 

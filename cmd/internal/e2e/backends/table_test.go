@@ -87,6 +87,10 @@ func (c column) playAcross(ev event) {
 		s.shared = c.addProxy(true)
 		defer c.removeProxy()
 	}
+	if ev.is(planned) {
+		s.closing = c.addProxy(false, "subscriber-gaps close")
+		defer c.removeProxy()
+	}
 	var running sync.WaitGroup
 	defer running.Wait()
 	begin := sync.OnceFunc(func() { close(s.begun) })
