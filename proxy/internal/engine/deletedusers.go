@@ -1,10 +1,7 @@
 package engine
 
 import (
-	"slices"
-
 	"holdfast/backend/acl"
-	"holdfast/backend/command"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
@@ -16,7 +13,7 @@ import (
 //  2. If the master then refuses the login, the clients are closed (upstreamConn.loginFailed).
 //  3. The user may have been created again. So each new connection asks a group's node for the user's generation,
 //     before it carries a request. Clients that have logged in to an earlier generation are closed.
-//  4. Other servers have no generations. Their clients are closed if ACL DELUSER passes through this proxy.
+//  4. Other servers have no generations: see deletedusers_plain.go.
 
 // generation tells users with the same name apart (protocol.UserArgs). It is 0 if unknown.
 type generation uint64
@@ -42,6 +39,14 @@ func (u *upstream) watchesUser() bool {
 
 // watchUser applies rule 1 to a set that a session has joined.
 func (s *upstreamSet) watchUser() {
+	if !s.hasDeletableUser() {
+		return
+	}
+	if s.sessions == 1 { // no client is left from before a connection was lost
+		for _, p := range s.pools {
+			p.master.deletionsAtCut = deletionCount{}
+		}
+	}
 	if u := s.to(s.loop.anyShard()).master; u.conn == nil && u.watchesUser() {
 		u.settleSoon()
 	}
@@ -109,26 +114,4 @@ func (l *loop) closeDeleted(c *client) {
 		u.queue.forgetClient(c)
 	}
 	c.closeUnanswered()
-}
-
-var delUserCommand = command.Named("acl|deluser")
-
-// noticeDeletion extends x, the reply hooks of an ACL DELUSER request, to apply rule 4.
-func (eng *Engine) noticeDeletion(x *extra, request []byte) *extra {
-	v, _ := resp.Parse(request)
-	words, next := v.Strings(), x.onReply
-	closeClients := func(l *loop) {
-		for _, c := range l.clients {
-			if c.generation == 0 && c.upstreams.hasDeletableUser() && slices.Contains(words[2:], c.upstreams.key.cred.User) {
-				l.closeDeleted(c)
-			}
-		}
-	}
-	x.onReply = func(reply []byte) ([]byte, bool) {
-		if reply[0] == ':' && len(words) > 2 {
-			eng.eachLoop(closeClients)
-		}
-		return next(reply)
-	}
-	return x
 }

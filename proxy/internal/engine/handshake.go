@@ -26,6 +26,7 @@ type handshake struct {
 	nodeFull     bool                   // the node is at its connection limit, and refused this connection for a single client
 	otherGroup   bool                   // the server does not belong to this group, so its errors are not forwarded to clients
 	generation   generation             // of the session's user, as the node has reported it
+	deletions    deletionCount          // of a plain master, before the login
 }
 
 // handshakeStep is one request of a handshake. The function reply receives the node's answer, and
@@ -54,6 +55,7 @@ func (h *handshake) begin(uc *upstreamConn) {
 		return
 	}
 	h.next = (*upstreamConn).logInAsSessionUser
+	h.askDeletionCount(uc)
 	if key.db != 0 { // run SELECT as the proxy's user, because the session's user may no longer be allowed to
 		h.add(func(uc *upstreamConn, v resp.Value) string {
 			uc.handshake.dbSelected = v.Err() == nil
@@ -226,6 +228,7 @@ func (uc *upstreamConn) handshakeDone() {
 	uc.dialSlot.release()
 	uc.startKeepAlive()
 	uc.compareGenerations()
+	uc.compareDeletionCounts()
 	u.set.key.tracker.connected(uc)
 	u.connected()
 	if uc.native && !u.leadsToMaster() {

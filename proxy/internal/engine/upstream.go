@@ -60,6 +60,7 @@ type upstream struct {
 	rightsComparedAt uint32           // when the user's ACLs on replica and master were last compared; 0 if not since rightsWantedAt
 	userChanges      uint64           // last seen value of Engine.userChanges, a counter of ACL changes; if it has changed, comparedRights is outdated
 	userMayBeGone    bool             // the connection was lost, and the ACL user that it logged in as may have been deleted since
+	deletionsAtCut   deletionCount    // from the handshake of a connection that the master has closed, until the next one opens
 }
 
 // Reconnect backoff and grace periods.

@@ -105,6 +105,9 @@ func (uc *upstreamConn) Closed(_ *netio.Conn, err error) {
 	if err != nil {
 		why = "the connection to " + uc.addr + " was lost: " + err.Error()
 	}
+	if uc.open {
+		uc.upstream.deletionsAtCut = uc.handshake.deletions
+	}
 	uc.peerMayHaveDied = mayHaveDied(err)
 	uc.node.hasClosed = uc.node.hasClosed || uc.open
 	if u := uc.upstream; uc.open && !u.subscriptionsLost {

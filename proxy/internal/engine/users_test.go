@@ -145,19 +145,32 @@ func TestRulesThatOnlyTheMasterKnows(t *testing.T) {
 	}
 }
 
-// Redis cannot tell a user from a deleted one of the same name, but the proxy has seen ACL DELUSER.
+// Redis cannot tell a user from a deleted one of the same name. The proxy has seen ACL DELUSER, or finds it in the
+// statistics.
 func TestUserThatIsDeletedAndCreatedAgainIsClosed(t *testing.T) {
 	t.Parallel()
-	_, addr := startProxy(t, "--master", redistest.Start(t).Addr)
+	r := redistest.Start(t)
+	_, addr := startProxy(t, "--master", r.Addr)
 	create := []string{"ACL", "SETUSER", "bob", "on", ">p", "+@all", "~*"}
-	admin, old, fresh := connect(t, addr), connect(t, addr), connect(t, addr)
-	admin.want("OK", create...)
-	old.want("OK", "AUTH", "bob", "p")
-	admin.want("OK", "MULTI")
-	admin.want("QUEUED", "ACL", "DELUSER", "bob")
-	admin.want("QUEUED", create...)
-	admin.want("[1 OK]", "EXEC")
-	old.wantEnd()
-	fresh.want("OK", "AUTH", "bob", "p")
-	fresh.want("bob", "ACL", "WHOAMI")
+	node, other := connect(t, r.Addr), connect(t, addr)
+	node.want("OK", create...)
+	node.want("OK", "ACL", "SETUSER", "alice", "on", ">p", "+@all", "~*")
+	other.want("OK", "AUTH", "alice", "p")
+	logIn := func() *conn {
+		c := connect(t, addr)
+		c.want("OK", "AUTH", "bob", "p")
+		return c
+	}
+	for _, admin := range []*conn{node, connect(t, addr)} {
+		old := logIn()
+		admin.want("OK", "MULTI")
+		admin.want("QUEUED", "ACL", "DELUSER", "bob")
+		admin.want("QUEUED", create...)
+		admin.want("[1 OK]", "EXEC")
+		old.wantEnd()
+		other.want("alice", "ACL", "WHOAMI")
+	}
+	fresh := logIn()
+	node.do("CLIENT", "KILL", "USER", "bob") // a lost connection alone closes nobody
+	fresh.want("nil", "GET", "k")
 }

@@ -1,0 +1,73 @@
+package engine
+
+import (
+	"slices"
+
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+)
+
+// A server without generations (deletedusers.go) cannot say whether a user has been deleted and created again. The
+// proxy takes it for deleted if:
+//
+//  1. ACL DELUSER has passed through this proxy; or
+//  2. a plain master has closed the user's connection, and the same process has executed ACL DELUSER or ACL LOAD since
+//     that connection opened. If the command concerned another user, the clients lose their connection as they would
+//     without a proxy.
+
+var delUserCommand = command.Named("acl|deluser")
+
+// noticeDeletion extends x, the reply hooks of an ACL DELUSER request, to apply rule 1.
+func (eng *Engine) noticeDeletion(x *extra, request []byte) *extra {
+	v, _ := resp.Parse(request)
+	words, next := v.Strings(), x.onReply
+	closeClients := func(l *loop) {
+		for _, c := range l.clients {
+			if c.generation == 0 && c.upstreams.hasDeletableUser() && slices.Contains(words[2:], c.upstreams.key.cred.User) {
+				l.closeDeleted(c)
+			}
+		}
+	}
+	x.onReply = func(reply []byte) ([]byte, bool) {
+		if reply[0] == ':' && len(words) > 2 {
+			eng.eachLoop(closeClients)
+		}
+		return next(reply)
+	}
+	return x
+}
+
+// deletionCount tells how often a server process has executed the commands that delete users.
+type deletionCount struct {
+	process string // its run ID; empty if the count is unknown
+	calls   int64
+}
+
+// askDeletionCount adds the handshake step for rule 2. The connection must still be logged in as the proxy's own user.
+func (h *handshake) askDeletionCount(uc *upstreamConn) {
+	if u := uc.upstream; u != u.pool.master || !u.set.hasDeletableUser() || !u.shard.hasPlainMaster() {
+		return
+	}
+	h.add(func(uc *upstreamConn, v resp.Value) string {
+		if v.Err() == nil {
+			stats := resp.ParseInfo(v.Text)
+			uc.handshake.deletions = deletionCount{uc.process, stats.Sub("cmdstat_acl|deluser").Int("calls") + stats.Sub("cmdstat_acl|load").Int("calls")}
+		}
+		return ""
+	}, "INFO", "commandstats")
+}
+
+// compareDeletionCounts applies rule 2 when a connection has opened.
+func (uc *upstreamConn) compareDeletionCounts() {
+	u, now := uc.upstream, uc.handshake.deletions
+	before := u.deletionsAtCut
+	u.deletionsAtCut = deletionCount{}
+	if before.process == "" || before.process != now.process || now.calls == 0 || now.calls == before.calls { // CONFIG RESETSTAT lowers the count
+		return
+	}
+	for _, c := range u.loop.clients {
+		if c.upstreams == u.set {
+			u.loop.closeDeleted(c)
+		}
+	}
+}
