@@ -13,6 +13,7 @@
 //  5. The master replicates no setup while a replica runs a release without this feature. When the
 //     last such replica leaves or is upgraded, the master sends the whole setup.
 //
+// CLIENT PAUSE (pause.go) and the history of deleted users (deletions.go) travel the same way.
 // Change defines how these changes are encoded in the replication stream.
 package groupsetup
 
