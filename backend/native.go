@@ -21,6 +21,7 @@ var nativeRows = []row{
 	{"holdfast|lastid", nativeLastID},
 	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
 	{"holdfast|reach", nativeReach},
+	{"holdfast|user", nativeUser},
 	{"holdfast|dropdata", nativeDropData},
 }
 
@@ -118,6 +119,7 @@ func settingsReport(n *Node) []byte {
 	if limit := n.clients.memoryLimit.Load(); limit > 0 {
 		settings["maxmemory-clients"] = strconv.FormatInt(limit, 10)
 	}
+	n.pause.report().AddTo(settings)
 	return settings.AppendTo(nil)
 }
 

@@ -12,6 +12,7 @@ var nativeCommands = []*Command{
 		native("lastid", 3, Fast),
 		native("head", 2, Fast),
 		native("reach", 4, Fast|AllowBusy),
+		native("user", 2, Fast|AllowBusy),
 		native("dropdata", 2, 0),
 		native("by", -5, 0),
 		native("watch", 2, 0),

@@ -93,7 +93,7 @@ func (c *cursor) command() cmdKind {
 	switch {
 	case repl.IsMessage(name), ping && string(payload) == repl.FillerPayload:
 		return cmdMessage
-	case ping && (repl.IsMark(payload) || bytes.HasPrefix(payload, []byte("hf:replies:"))):
+	case ping && (repl.IsMark(payload) || repl.IsReplies(payload)):
 		return cmdMark
 	case ping && repl.IsConfirmed(payload):
 		return cmdReport

@@ -13,6 +13,7 @@
 //  5. The master replicates no setup while a replica runs a release without this feature. When the
 //     last such replica leaves or is upgraded, the master sends the whole setup.
 //
+// CLIENT PAUSE (pause.go) and the history of deleted users (deletions.go) travel the same way.
 // Change defines how these changes are encoded in the replication stream.
 package groupsetup
 
@@ -36,6 +37,7 @@ type Deps struct {
 	UserChanged func(*acl.User)     // applies new rules to the user's connections
 	UserDeleted func(*acl.User)     // closes the user's connections
 	HoldReply   func(offset uint64) // delays the current command's reply until replicas have acknowledged offset
+	MasterTime  func() int64        // returns the master's time in Unix milliseconds
 }
 
 // Setup is this node's copy of the group's setup: the scripts, ACL users and settings that all nodes
@@ -45,9 +47,12 @@ type Setup struct {
 
 	values valueTable // the ACL users and settings shared by the group; the shared scripts are in the script engine's cache instead
 	saves  groupSaves // the master's last ACL SAVE and CONFIG REWRITE, which every node repeats on its own files
+	pause  groupPause // the group's CLIENT PAUSE
 	whole  bool       // the node has all shared scripts, users and settings as of its replication offset
 	due    bool       // the master must resend all shared scripts, users and settings, because a replica may lack some
 	last   uint64     // replication offset just after the last change to scripts, users or settings
+
+	deletions deletions
 }
 
 // New returns a Setup that has no shared scripts, users or settings yet.
@@ -126,6 +131,9 @@ func (g *Setup) ShareChanges(before Before) {
 	for k, own := range before {
 		if c := (Change{Key: k, Text: g.currentText(k)}); g.values.Put(c, own) {
 			changes = append(changes, c)
+			if c.Kind == User && c.Text == "" && own != "" {
+				changes = append(changes, g.deletions.next(c.Name))
+			}
 		}
 	}
 	if len(changes) > 0 {
@@ -194,6 +202,12 @@ func (g *Setup) EncodeAll() string {
 	for c := range g.values.All() {
 		all = append(all, c)
 	}
+	for _, d := range g.deletions.kept {
+		all = append(all, d.change())
+	}
+	if g.pause.Until != 0 {
+		all = append(all, g.pauseChange())
+	}
 	return g.encode(append(all, g.shareableSaves()...))
 }
 
@@ -229,7 +243,7 @@ func (g *Setup) Lead() {
 	for c := range g.values.All() {
 		g.put(c)
 	}
-	g.due = g.due || !g.whole && (len(g.values) > 0 || g.Scripts.Stats().Scripts > 0)
+	g.due = g.due || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
 	g.whole = true
 }
 
@@ -246,7 +260,7 @@ func (g *Setup) Forget() {
 	g.Scripts.Forget()
 	g.values.Void()
 	g.restoreLocal()
-	g.whole, g.last = false, 0
+	g.whole, g.last, g.deletions.kept = false, 0, nil
 }
 
 // restoreLocal restores the local value of each user and setting that the group no longer overrides.
@@ -267,6 +281,7 @@ func (g *Setup) apply(content []byte) {
 	if err != nil {
 		g.Log.Error(err.Error())
 	}
+	g.closeDeleted(changes)
 	for _, c := range changes {
 		g.applyChange(c)
 	}
@@ -275,9 +290,18 @@ func (g *Setup) apply(content []byte) {
 }
 
 func (g *Setup) applyChange(c Change) {
+	if c.Key == pauseKey {
+		g.applyPause(c.Text)
+		return
+	}
+	if d, ok := deletionIn(c); ok {
+		g.deletions.add(d)
+		return
+	}
 	switch c.Kind {
 	case Whole:
-		g.whole = true
+		g.whole, g.deletions.kept = true, nil
+		g.applyPause("")
 		g.values.Void()
 		g.Scripts.Forget()
 	case Flush:

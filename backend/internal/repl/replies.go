@@ -26,3 +26,6 @@ func (s *Stream) AddReplies(content []byte) {
 func RepliesContent(payload []byte) (content []byte, ok bool) {
 	return bytes.CutPrefix(payload, []byte(repliesPrefix))
 }
+
+// IsReplies reports whether payload begins like that of an hf:replies record.
+func IsReplies(payload []byte) bool { return bytes.HasPrefix(payload, []byte(repliesPrefix)) }

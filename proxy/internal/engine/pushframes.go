@@ -41,6 +41,9 @@ func (uc *upstreamConn) refused(reason, text string) {
 	if reason == protocol.Lagging {
 		uc.node.lagsUntil = u.loop.engine.clock.elapsed() + laggingPause
 	}
+	if reason == protocol.Paused {
+		u.restartHoldTimes()
+	}
 	u.disconnect(why, true)
 	u.connectLater(why)
 }

@@ -60,6 +60,7 @@ type upstream struct {
 	rightsComparedAt uint32           // when the user's ACLs on replica and master were last compared; 0 if not since rightsWantedAt
 	userChanges      uint64           // last seen value of Engine.userChanges, a counter of ACL changes; if it has changed, comparedRights is outdated
 	userMayBeGone    bool             // the connection was lost, and the ACL user that it logged in as may have been deleted since
+	deletionsAtCut   deletionCount    // from the handshake of a connection that the master has closed, until the next one opens
 }
 
 // Reconnect backoff and grace periods.
@@ -169,6 +170,7 @@ func (u *upstream) send() {
 // connected is called when the handshake has completed. It resolves the requests of a lost connection,
 // and sends the requests that have been waiting.
 func (u *upstream) connected() {
+	u.closeAtLinkGap(u.conn, "the proxy was not connected to a master")
 	u.closeAfterGap(u.downReason)
 	u.failures, u.downReason = 0, ""
 	if u.leadsToMaster() {
@@ -203,6 +205,7 @@ func (u *upstream) disconnect(why string, refused bool) {
 	if uc == nil {
 		return
 	}
+	u.loop.engine.masterOnly.groupPause.excuse(u)
 	u.conn = nil
 	uc.abandon()
 	u.userMayBeGone = uc.open && u == u.pool.master && u.set.key.cred.Login
@@ -215,6 +218,7 @@ func (u *upstream) disconnect(why string, refused bool) {
 	if u.owner != nil {
 		u.owner.tx.loseWatch()
 	}
+	u.closeAtLinkGap(uc, why)
 	u.loseSubscriptions(uc, refused)
 	u.settleSoon()
 }

@@ -144,3 +144,33 @@ func TestRulesThatOnlyTheMasterKnows(t *testing.T) {
 		}
 	}
 }
+
+// Redis cannot tell a user from a deleted one of the same name. The proxy has seen ACL DELUSER, or finds it in the
+// statistics.
+func TestUserThatIsDeletedAndCreatedAgainIsClosed(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t)
+	_, addr := startProxy(t, "--master", r.Addr)
+	create := []string{"ACL", "SETUSER", "bob", "on", ">p", "+@all", "~*"}
+	node, other := connect(t, r.Addr), connect(t, addr)
+	node.want("OK", create...)
+	node.want("OK", "ACL", "SETUSER", "alice", "on", ">p", "+@all", "~*")
+	other.want("OK", "AUTH", "alice", "p")
+	logIn := func() *conn {
+		c := connect(t, addr)
+		c.want("OK", "AUTH", "bob", "p")
+		return c
+	}
+	for _, admin := range []*conn{node, connect(t, addr)} {
+		old := logIn()
+		admin.want("OK", "MULTI")
+		admin.want("QUEUED", "ACL", "DELUSER", "bob")
+		admin.want("QUEUED", create...)
+		admin.want("[1 OK]", "EXEC")
+		old.wantEnd()
+		other.want("alice", "ACL", "WHOAMI")
+	}
+	fresh := logIn()
+	node.do("CLIENT", "KILL", "USER", "bob") // a lost connection alone closes nobody
+	fresh.want("nil", "GET", "k")
+}
