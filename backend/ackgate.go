@@ -38,6 +38,8 @@ type ackGate struct {
 	durable  *aof.DurableOffset
 	identity *identity.Identity
 	ports    *ports
+
+	holdersChange func() // called with the engine lock held, before the holders are announced
 }
 
 // hold queues the encoded replies in b until enough replicas have acknowledged the replication stream
@@ -65,7 +67,7 @@ func (s *session) release(confirmed uint64) {
 	if batches == 0 {
 		return
 	}
-	if s.native {
+	if s.native && !s.subscribed.Load() {
 		s.conn.SetBuf(s.node.appendAcknowledgements(s.conn.Buf()))
 	}
 	if len(out) > uncopiedReply {
@@ -104,6 +106,11 @@ func (s *session) failPending(offset uint64, text string) {
 // special status message instead. The proxy may retry a failed read, so it must not confuse this
 // failure with an error that a script returned.
 func (s *session) failFirst(text string) {
+	if s.cursors.carriesMessages() { // its messages may be neither sent nor left out; the proxy resumes on a new connection
+		s.pending.Drop()
+		s.conn.Close()
+		return
+	}
 	out, _, replies, _ := s.pending.First()
 	if replies == 0 { // the batch holds only pub/sub messages, so send it unchanged
 		s.conn.Write(out)

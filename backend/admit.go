@@ -114,7 +114,7 @@ func (n *Node) stale() bool {
 // Linearizable reads must run on the master too.
 func (s *session) routing(h *handler, c *command.Command) string {
 	st := &s.node.Role
-	if (s.native && (mayReplicate(c) || asksMaster(c) || st.Managed && changesSetup(c)) || s.strongReads && h.needsReadIndex()) && (st.Kind != role.Master || !st.Serving || s.node.gate.lease.over) {
+	if (s.native && (mayReplicate(c) || asksMaster(c) || s.cursors.needsMaster(c) || st.Managed && changesSetup(c)) || s.strongReads && h.needsReadIndex()) && (st.Kind != role.Master || !st.Serving || s.node.gate.lease.over) {
 		return readOnlyText
 	}
 	if s.native && st.Kind == role.Replica && c.Has(command.Write) { // even a writable one: the proxy takes it for the master
@@ -214,11 +214,11 @@ func (n *Node) refuseRouting(s *session, x *commands.Ctx, text string) {
 func refuse(x *commands.Ctx, text string) { x.Out = protocol.AppendRefused(x.Out, text) }
 
 func allowedWhileSubscribed(c *command.Command) bool {
-	switch c.Name {
-	case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe", "ping", "quit", "reset":
+	switch c.Full {
+	case "ping", "quit", "reset", "holdfast|cursors", "holdfast|replay":
 		return true
 	}
-	return false
+	return changesSubscriptions(c)
 }
 
 const unfitText = "MASTERDOWN This replica could not keep a copy of its master's data, see INFO replication."
@@ -252,6 +252,7 @@ func (n *Node) refreshFlags() {
 		defer n.gate.AnnounceHolders()
 	}
 	n.Unit.Leads = leads
+	n.hub.cursors.followRole()
 	n.fastPath = leads && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.memory.Short && !n.Mu.Yielded()
 	switch {
 	case n.applying:

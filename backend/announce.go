@@ -26,6 +26,7 @@ func (g *ackGate) AnnounceHolders() {
 	if !g.Unit.Leads {
 		return
 	}
+	g.holdersChange()
 	if pairs, ok := g.Confirm.Pairs(); ok {
 		diskCounts := g.identity.SurvivesCrash() && len(pairs) > 0 && pairs[0].N > 0
 		g.masterDisk.Store(diskCounts)

@@ -21,6 +21,8 @@ var (
 // replica as needing a full resync.
 func (f *follower) applyUnits(b *repl.Batch) error {
 	n := (*Node)(f)
+	n.hub.cursors.beginLog()
+	defer func() { n.hub.cursors.applying = protocol.Position{} }()
 	from := 0
 	for _, r := range b.Setups {
 		if err := f.applyCommands(b, from, r.Before); err != nil {
@@ -40,6 +42,7 @@ func (f *follower) applyCommands(b *repl.Batch, from, to int) error {
 			n.prefetchCommands(b.Commands[i:to])
 		}
 		c := &b.Commands[i]
+		n.hub.cursors.applying = protocol.Position{Epoch: n.Stream.EpochAt(b, c.End), Offset: c.End - 1}
 		if err := n.replay(c.DB, c.Args); err != nil {
 			n.Log.Error("== CRITICAL == This replica cannot apply a command of its master", "command", clip(c.Args[0]), "err", err)
 			if !ignoresReplayErrors(n.Config()) {
@@ -50,7 +53,7 @@ func (f *follower) applyCommands(b *repl.Batch, from, to int) error {
 		}
 		n.Unit.Keys.EndUnit(c.End)
 		if b.EndsUnit(i) {
-			n.links.replies.Replay(c.Mark, n.ctx.replay.Out, protocol.Position{Epoch: n.Stream.EpochAt(b, c.End), Offset: c.End})
+			n.links.replies.Replay(c.Mark, n.ctx.replay.Out, protocol.Position{Epoch: n.hub.cursors.applying.Epoch, Offset: c.End})
 		}
 	}
 	return nil
@@ -89,6 +92,7 @@ func (n *Node) replay(db int, args [][]byte) error {
 	if !n.Role.Managed && h.newer != nil && h.newer(args) { // only a node outside a group can follow Redis or Valkey
 		n.features.NoteUse()
 	}
+	n.hub.cursors.noteReplayed(h, args)
 	n.origin.db = db
 	hits, misses := n.Store.Stats.Hits, n.Store.Stats.Misses
 	n.run(&n.origin, x, h, args)

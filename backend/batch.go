@@ -16,6 +16,7 @@ type batch struct {
 	replies        int    // number of requests answered so far
 	framesFrom     int    // first index in the output at which status messages for a proxy may be inserted
 	pushed         bool   // the current request has appended push messages, which CLIENT REPLY does not suppress
+	yields         bool   // the current request continues in the next batch, and no other may run before
 
 	// split is set once a reply of the batch has to wait for replicas to acknowledge a write. The
 	// earlier replies can be sent immediately.
@@ -102,8 +103,9 @@ func (n *Node) beginBatch(s *session, in []byte) *commands.Ctx {
 func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, more bool) {
 	start := len(x.Out)
 	expected := 0 // position in the input up to which keys have been prefetched
+	s.cursors.continueReplay(x)
 	for took < len(in) && s.waiting == nil && !s.closing && !s.replica.detached {
-		if len(x.Out)-start+x.Splices.Bytes() > batchOutput {
+		if len(x.Out)-start+x.Splices.Bytes() > batchOutput || s.batch.yields {
 			return took, true
 		}
 		args, size, err := s.parser.Next(in[took:])

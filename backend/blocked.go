@@ -276,7 +276,6 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 	x.Begin(w.args)
 	x.Store, x.DBNum, x.DB, x.User = n.Store, w.db, n.Store.DB(w.db), s.user
 	w.h.data(x)
-	n.current.woken = nil
 	if s.tracking != nil {
 		n.tracker.remember(s, w.h.cmd, w.args)
 	}
@@ -286,6 +285,7 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 		n.Unit.Sign(replycache.Request{Link: s.linkID, Seq: health.RequestSeq(s.request), Reply: x.Out}, false)
 	}
 	end := n.Unit.End()
+	n.current.woken = nil
 	w.spent += n.timing.elapsed(began)
 	if served {
 		if len(x.Out) > 0 && x.Out[0] == '-' {
@@ -304,7 +304,7 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 		x.LetGo()
 		s.conn.Loop().Post(s.resume)
 	}
-	s.push(n.current.afterWoken)
+	s.send(n.current.afterWoken, end, 0)
 	n.current.afterWoken = n.current.afterWoken[:0]
 }
 

@@ -116,6 +116,7 @@ func (n *Node) everySecond() {
 	n.forgetStreamIfDue()
 	n.refreshFeatures()
 	n.setup.AnnounceIfDue()
+	n.hub.cursors.renew()
 	n.observer.ready.noteHolder(n.Stream)
 	n.saves.SaveIfDue()
 	n.aof.RewriteIfDue()
@@ -158,6 +159,9 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		n.serveReady()
 		n.tracker.limit(n.Config().TrackingTableMaxKeys)
 		n.tracker.broadcast()
+		if first {
+			n.hub.cursors.renewForEvents()
+		}
 		n.timing.turns.AddCron(n.Uptime()-n.timing.clock, first)
 		first = false
 		n.PublishAndUnlock()

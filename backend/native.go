@@ -19,6 +19,9 @@ var nativeRows = []row{
 	{"holdfast|linkpos", nativeLinkPos},
 	{"holdfast|settings", nativeSettings},
 	{"holdfast|lastid", nativeLastID},
+	{"holdfast|cursors", nativeCursors},
+	{"holdfast|resume", nativeResume},
+	{"holdfast|replay", nativeReplay},
 	{"holdfast|dropdata", nativeDropData},
 }
 

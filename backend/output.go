@@ -26,7 +26,11 @@ func (s *session) reply(b []byte, gate uint64) {
 
 // push sends the client an unsolicited message, such as a Pub/Sub message. The caller holds the engine
 // lock.
-func (s *session) push(b []byte) { s.send(b, 0, 0) }
+func (s *session) push(b []byte) {
+	if !s.cursors.follows(b) {
+		s.send(b, 0, 0)
+	}
+}
 
 // send sends asynchronous output, such as a push message, to a client. If the client's own command is
 // running, the output follows that command's reply. If the client belongs to another event loop, the
@@ -138,12 +142,17 @@ func (s *session) limitOutput() {
 		over = over || now-s.softSince > limit.SoftFor.Milliseconds()
 	}
 	if over {
-		s.node.Log.Warn("Client closed for overcoming of output buffer limits", "addr", s.addr, "bytes", size)
-		s.countOverOutputLimit()
-		s.dropped.Store(true)
+		s.dropOverLimit(size)
 		s.conn.Close()
 		s.countMemory()
 	}
+}
+
+// dropOverLimit records that the client is about to be closed because it has size bytes of output.
+func (s *session) dropOverLimit(size int64) {
+	s.node.Log.Warn("Client closed for overcoming of output buffer limits", "addr", s.addr, "bytes", size)
+	s.countOverOutputLimit()
+	s.dropped.Store(true)
 }
 
 // countOverOutputLimit counts the client, once, as closed for exceeding client-output-buffer-limit.

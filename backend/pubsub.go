@@ -4,15 +4,19 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
 // broker delivers Pub/Sub messages and keyspace notifications. The engine lock guards it.
 type broker struct {
 	*pubsub.Hub[*session]
-	events eventMask
+	events  eventMask
+	cursors cursors
 }
 
 var pubsubRows = []row{
@@ -31,17 +35,27 @@ var pubsubRows = []row{
 	{"pubsub|numpat", func(s *session, x *commands.Ctx) { x.Int(int64(s.node.hub.Len(pubsub.Patterns))) }},
 }
 
+func changesSubscriptions(c *command.Command) bool {
+	switch c.Name {
+	case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe":
+		return true
+	}
+	return false
+}
+
 func subscribe(kind pubsub.Kind) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
 		if kind == pubsub.Shards && s.node.InExec {
 			x.Err("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")
 			return
 		}
+		x.Out = s.cursors.beforeChange(x.Out)
 		for _, name := range x.Args[1:] {
 			s.node.expiry.grace.noteSubscriber(name)
 			if s.subs == nil {
-				s.subs = new(pubsub.Subscriptions)
+				s.subs, s.wasSubscribed = new(pubsub.Subscriptions), true
 				s.subscribed.Store(true)
+				s.cursors.setSubscribed(true)
 			}
 			if s.node.hub.Subscribe(s, s.subs, kind, string(name)) {
 				s.countName(len(name), 1)
@@ -54,6 +68,7 @@ func subscribe(kind pubsub.Kind) func(*session, *commands.Ctx) {
 
 func unsubscribe(kind pubsub.Kind) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
+		x.Out = s.cursors.beforeChange(x.Out)
 		names := x.Args[1:]
 		if len(names) == 0 && s.subs != nil {
 			s.subs.Each(func(k pubsub.Kind, name string) {
@@ -82,6 +97,7 @@ func (s *session) unsubscribe(kind pubsub.Kind, name string) {
 	if s.subs.Empty() {
 		s.subs = nil
 		s.subscribed.Store(false)
+		s.cursors.setSubscribed(false)
 	}
 }
 
@@ -112,7 +128,11 @@ func (s *session) confirmSubscription(x *commands.Ctx, kind pubsub.Kind, subscri
 func publish(shard bool) func(*session, *commands.Ctx) {
 	return func(s *session, x *commands.Ctx) {
 		n := s.node
-		receivers := n.hub.deliver(shard, x.Args[1], x.Args[2])
+		if n.Role.Managed && !n.Unit.Leads && !x.Replaying && (n.Role.Kind == role.Master || n.roles.Demotion.Pending()) {
+			x.Err(readOnlyText) // the client takes this node for the master, but the message would not reach the group's subscribers
+			return
+		}
+		receivers := n.hub.deliver(shard, x.Args[1], x.Args[2], false)
 		if !n.muted {
 			n.Unit.Add(x.DBNum, x.Args) // replicate the message, because replicas have subscribers of their own
 		}
@@ -122,10 +142,16 @@ func publish(shard bool) func(*session, *commands.Ctx) {
 
 // deliver sends a message to the subscribers of a channel and returns how many clients got it. The
 // engine lock is held.
-func (b *broker) deliver(shard bool, channel, message []byte) (receivers int) {
-	return b.Publish(channel, shard, func(s *session, kind pubsub.Kind, pattern string) {
-		s.push(pubsub.AppendMessage(nil, s.proto, kind, pattern, channel, message))
+func (b *broker) deliver(shard bool, channel, message []byte, isEvent bool) (receivers int) {
+	receivers = b.Publish(channel, shard, func(s *session, kind pubsub.Kind, pattern string) {
+		if s.cursors != nil {
+			s.cursors.deliver(kind, pattern, channel, message, isEvent)
+		} else {
+			s.push(pubsub.AppendMessage(nil, s.proto, kind, pattern, channel, message))
+		}
 	})
+	b.cursors.notePublished(shard, channel, message)
+	return receivers
 }
 
 func listChannels(kind pubsub.Kind) func(*session, *commands.Ctx) {
@@ -159,6 +185,22 @@ type eventMask struct {
 	class              [128]bool
 }
 
+// level returns when the events are raised.
+func (m *eventMask) level() (level protocol.EventLevel) {
+	for class, on := range m.class {
+		switch {
+		case !on || !m.keyspace && !m.keyevent || class == 'K' || class == 'E':
+		case class == int(commands.KeyMiss):
+			return protocol.EventsAtRead
+		case class == int(commands.Expired), class == int(commands.Evicted):
+			level = max(level, protocol.EventsAtRemoval)
+		default:
+			level = protocol.EventsAtChange
+		}
+	}
+	return level
+}
+
 // allEvents lists the event classes that "A" stands for in notify-keyspace-events: all except m and n
 // (Redis: notify.c).
 const allEvents = "g$lshzxetd"
@@ -170,6 +212,7 @@ func (n *Node) setEvents(flags string) {
 	for _, c := range strings.ReplaceAll(flags, "A", allEvents) {
 		n.hub.events.class[c&127] = true
 	}
+	n.hub.cursors.events = n.hub.events.level()
 	var tell func(commands.Class, string, int, []byte)
 	if n.hub.events.keyspace || n.hub.events.keyevent {
 		tell = n.hub.notify
@@ -197,9 +240,9 @@ func (b *broker) notify(class commands.Class, event string, db int, key []byte) 
 	}
 	number := strconv.Itoa(db)
 	if b.events.keyspace {
-		b.deliver(false, append([]byte("__keyspace@"+number+"__:"), key...), []byte(event))
+		b.deliver(false, append([]byte("__keyspace@"+number+"__:"), key...), []byte(event), true)
 	}
 	if b.events.keyevent {
-		b.deliver(false, []byte("__keyevent@"+number+"__:"+event), key)
+		b.deliver(false, []byte("__keyevent@"+number+"__:"+event), key, true)
 	}
 }

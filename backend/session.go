@@ -59,6 +59,9 @@ type session struct {
 	waiting  *waiter               // what the client is waiting for; nil if it is not blocked
 	tracking *tracking.Client      // CLIENT TRACKING state; nil if tracking is off
 
+	cursors       *cursorLink // nil unless a proxy has sent HOLDFAST CURSORS
+	wasSubscribed bool        // the client has had subscriptions; only its event loop uses it
+
 	replica   replicaHandshake  // what a replica has said about itself before PSYNC
 	replConn  *replConn         // set if the session only represents a replication connection in CLIENT LIST
 	reported  protocol.Position // epoch and replication offset last reported to the proxy on this connection
@@ -214,6 +217,7 @@ func (s *session) Closed(*netio.Conn, error) {
 // forget removes a client that is closed, or about to be, from all lists. The engine lock is held.
 func (s *session) forget() {
 	n := s.node
+	s.cursors.noteClosed(s.closing || s.dropped.Load())
 	s.closing = true
 	if s.console != nil {
 		s.console.leave()

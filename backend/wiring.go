@@ -28,7 +28,12 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	n.snapshots = snapshot.New((*snapshotEngine)(n))
 	n.Stream = repl.NewStream(uint64(cfg.ReplBacklogSize))
 	n.Stream.Backlog().SetLimits(replicaLimits(cfg))
-	n.Stream.OnMoved(n.aof.HistoryMoved)
+	n.Stream.OnMoved(func(replaced bool) {
+		n.aof.HistoryMoved(replaced)
+		if replaced {
+			n.hub.cursors.streamReplaced()
+		}
+	})
 	n.Unit.Init(n.Stream, &n.links.replies)
 	n.Confirm = repl.NewConfirm(n.gate.onAckProgress)
 	n.Feeds = n.newFeeds()
@@ -48,6 +53,7 @@ func (n *Node) wireClients(state *engine.State) {
 	n.clients = clientTable{State: state, all: make(map[int64]*session), monitors: make(map[*session]struct{})}
 	n.blocking = blocking{State: state, timedOut: n.endWait, queues: make(map[dbKey][]*session)}
 	n.hub = broker{Hub: pubsub.NewHub[*session]()}
+	n.hub.cursors.init(state, &n.current, &n.gate, &n.clients)
 	n.tracker = tracker{State: state, clients: &n.clients, current: &n.current}
 }
 
@@ -94,7 +100,7 @@ func (n *Node) wireGroup(state *engine.State) {
 func (n *Node) wireReplication(state *engine.State) {
 	n.upstream.Upstream = rolechange.Upstream{LinkConfig: n.linkConfig, Log: n.Log}
 	n.clock.State = state
-	n.gate = ackGate{State: state, durable: n.aof.Durable, identity: &n.identity, ports: &n.ports}
+	n.gate = ackGate{State: state, durable: n.aof.Durable, identity: &n.identity, ports: &n.ports, holdersChange: n.hub.cursors.renew}
 	n.roles.Deps = rolechange.Deps{
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,

@@ -29,6 +29,7 @@ const (
 	Refused                           // +hfx: the request was not executed, for the reason that Code and Text give
 	Unconfirmed                       // +hfn: the request was executed, but replicas did not acknowledge it in time; Text is the error for the client
 	SlowScript                        // +hfs: a slow script is delaying all later requests on this connection
+	MessageCursor                     // +hfa +cursor: a subscriber link's new place in the messages (see Frame.Cursor)
 )
 
 // Frame is one push frame. Its byte slices alias the buffer that it was decoded from.
@@ -93,6 +94,9 @@ func ParseFrame(frame []byte) (f Frame) {
 		f.Kind = ReplicaConfirmed
 		f.RunID, rest = cutSimple(rest)
 		f.Position, _ = cutPosition(rest)
+		if string(f.RunID) == cursorTag {
+			f.Kind, f.Text = MessageCursor, rest
+		}
 	case 'w':
 		f.Kind = StillBlocked
 		f.Position, _ = cutPosition(rest)

@@ -45,6 +45,10 @@ type Topology struct {
 	// is empty until the group has its first master. Sentinels of earlier releases leave it empty.
 	GroupID string `json:"group_id,omitempty"`
 
+	// LosslessFrom is the oldest epoch of which no failover can have lost an acknowledged write. It is 0 if that is
+	// unknown, as with sentinels of earlier releases.
+	LosslessFrom uint64 `json:"lossless_from,omitempty"`
+
 	// RedisTerm is 0 unless a proxy has derived the topology from Redis Sentinel, in which case Epoch is 0.
 	// That proxy raises RedisTerm whenever the master is replaced or restarts.
 	RedisTerm uint32 `json:"redis_term,omitempty"`

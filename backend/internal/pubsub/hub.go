@@ -1,8 +1,11 @@
 // Package pubsub tracks which clients subscribe to which channels and patterns. It finds a message's
-// recipients and encodes the message; the caller sends it.
+// recipients and encodes the message; the caller sends it. A Log keeps the latest messages, from which a
+// subscriber that has lost its connection gets a Replay.
 package pubsub
 
 import (
+	"slices"
+
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
 )
@@ -39,7 +42,13 @@ func (k Kind) Confirmation(subscribed bool) string {
 }
 
 // Subscriptions holds one client's channels and patterns. The zero value is empty.
-type Subscriptions struct{ names [kinds]map[string]struct{} }
+type Subscriptions struct {
+	names  [kinds]map[string]struct{}
+	events int // how many of them may match keyspace events
+}
+
+// HearsEvents reports whether the client may receive keyspace events.
+func (s *Subscriptions) HearsEvents() bool { return s.events > 0 }
 
 // Len returns the number of the client's subscriptions of kind k.
 func (s *Subscriptions) Len(k Kind) int { return len(s.names[k]) }
@@ -69,6 +78,7 @@ func (s *Subscriptions) Each(f func(k Kind, name string)) {
 // all methods.
 type Hub[C comparable] struct {
 	listeners [kinds]map[string]map[C]struct{}
+	matching  []string // Publish reuses it for the patterns that match
 }
 
 // NewHub returns a hub without listeners.
@@ -90,6 +100,9 @@ func (h *Hub[C]) Subscribe(c C, s *Subscriptions, k Kind, name string) (added bo
 		s.names[k] = make(map[string]struct{})
 	}
 	s.names[k][name] = struct{}{}
+	if k.mayMatchEvents(name) {
+		s.events++
+	}
 	if h.listeners[k][name] == nil {
 		h.listeners[k][name] = make(map[C]struct{})
 	}
@@ -103,6 +116,9 @@ func (h *Hub[C]) Unsubscribe(c C, s *Subscriptions, k Kind, name string) (remove
 		return false
 	}
 	delete(s.names[k], name)
+	if k.mayMatchEvents(name) {
+		s.events--
+	}
 	listeners := h.listeners[k][name]
 	delete(listeners, c)
 	if len(listeners) == 0 {
@@ -113,12 +129,10 @@ func (h *Hub[C]) Unsubscribe(c C, s *Subscriptions, k Kind, name string) (remove
 
 // Publish calls send once for each subscription that matches channel, and returns the number of calls.
 // For a pattern subscription, k is Patterns and pattern is set. As in Redis, every message is matched
-// against all patterns.
+// against all patterns. A client's calls have the same order on every node: the channel, then the patterns
+// in sorted order.
 func (h *Hub[C]) Publish(channel []byte, shard bool, send func(c C, k Kind, pattern string)) (receivers int) {
-	k := Channels
-	if shard {
-		k = Shards
-	}
+	k := channelKind(shard)
 	for c := range h.listeners[k][string(channel)] {
 		send(c, k, "")
 		receivers++
@@ -126,16 +140,27 @@ func (h *Hub[C]) Publish(channel []byte, shard bool, send func(c C, k Kind, patt
 	if shard {
 		return receivers
 	}
-	for pattern, listeners := range h.listeners[Patterns] {
-		if !command.Match([]byte(pattern), channel, false) {
-			continue
+	h.matching = h.matching[:0]
+	for pattern := range h.listeners[Patterns] {
+		if command.Match([]byte(pattern), channel, false) {
+			h.matching = append(h.matching, pattern)
 		}
-		for c := range listeners {
+	}
+	slices.Sort(h.matching)
+	for _, pattern := range h.matching {
+		for c := range h.listeners[Patterns][pattern] {
 			send(c, Patterns, pattern)
 			receivers++
 		}
 	}
 	return receivers
+}
+
+func channelKind(shard bool) Kind {
+	if shard {
+		return Shards
+	}
+	return Channels
 }
 
 // AppendMessage encodes a published message for a client that speaks RESP version proto.

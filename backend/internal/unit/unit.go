@@ -19,7 +19,8 @@ type Writer struct {
 	replies *replycache.Cache
 	depth   int
 	from    uint64
-	dirty   bool // something was appended since the last Publish
+	dirty   bool   // something was appended since the last Publish
+	atEnd   func() // see AfterEnd; usually nil
 
 	// The remaining fields describe the unit (atomic group of commands) that is being collected.
 	count  int                // number of commands
@@ -111,6 +112,10 @@ func (u *Writer) End() uint64 {
 	}
 	u.close()
 	end := u.stream.Offset()
+	if f := u.atEnd; f != nil {
+		u.atEnd = nil
+		f()
+	}
 	if end != u.from {
 		u.dirty = true
 		u.Keys.EndUnit(end)
@@ -120,6 +125,16 @@ func (u *Writer) End() uint64 {
 		u.Keys.EndUnit(end)
 	}
 	return 0
+}
+
+// AfterEnd calls f once the open unit is in the stream, or at once if none is open. It replaces a function that
+// still waits.
+func (u *Writer) AfterEnd(f func()) {
+	if u.depth == 0 {
+		f()
+	} else {
+		u.atEnd = f
+	}
 }
 
 // close appends the collected commands to the replication stream. If needed, it also appends a record

@@ -51,6 +51,7 @@ func (c *conn) nativeHello(args []string) {
 	fields := []string{"part", "sentinel", "id", c.server.ID}
 	c.knowsProgress = protocol.Declares(args, protocol.CapProgress)
 	c.knowsRedirects = protocol.Declares(args, protocol.CapRedirects)
+	c.knowsCursors = protocol.Declares(args, protocol.CapCursors)
 	if c.knowsProgress {
 		identity, _ := json.Marshal(c.server.Raft.Identity()) // no field can fail to marshal
 		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry)
@@ -93,6 +94,9 @@ func (c *conn) watch(name string) {
 			told := *t
 			if !c.knowsProgress {
 				told.GroupID = ""
+			}
+			if !c.knowsCursors {
+				told.LosslessFrom = 0
 			}
 			told.Leaderless = s.Local.WhyLeaderless()
 			told.Sentinels = s.Machine.State().SentinelAddrs()

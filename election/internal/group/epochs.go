@@ -98,6 +98,11 @@ func (c *Choose) apply(t *turn) error {
 	if c.Loss != "" {
 		t.say(g, "+possible-loss", g.master()+" #"+c.Loss)
 	}
+	if c.Loss != "" || g.Opened.Epoch == 0 {
+		g.LosslessFrom = c.Epoch
+	} else if g.LosslessFrom == 0 {
+		g.LosslessFrom = g.Master.Epoch
+	}
 	if g.Master.RunID != c.RunID {
 		clear(g.Verdicts)
 	}

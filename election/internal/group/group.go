@@ -151,6 +151,10 @@ type Group struct {
 	Old       []string `json:"old"`       // run IDs of the last serving master and of every master chosen since
 	Candidate Master   `json:"candidate"` // target of a planned switchover
 
+	// LosslessFrom is the oldest epoch of which no failover can have lost an acknowledged write. It follows from the
+	// Choose entries, and is 0 after a snapshot of an earlier release until the next one.
+	LosslessFrom uint64 `json:"lossless_from,omitempty"`
+
 	Holders     Holders  `json:"holders"`         // which replicas, and how many of them, must acknowledge each write
 	Next        *Holders `json:"next,omitempty"`  // the value that will replace Holders; nil unless a change is in progress
 	LastVersion uint64   `json:"holders_version"` // highest Holders.Version ever assigned, so that none is used twice

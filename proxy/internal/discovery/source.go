@@ -215,7 +215,7 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 	}
 	defer c.Close()
 	defer s.setLeaderless(addr, "")
-	if _, err := c.Do(ctx, append(protocol.DeclareArgs(), protocol.CapRedirects)...); c.Broken() != nil { // ignore an error reply: the user's ACL may allow only HOLDFAST WATCH
+	if _, err := c.Do(ctx, append(protocol.DeclareArgs(), protocol.CapRedirects, protocol.CapCursors)...); c.Broken() != nil { // ignore an error reply: the user's ACL may allow only HOLDFAST WATCH
 		return err
 	}
 	c.Send(protocol.WatchGroupArgs(s.cfg.Group)...)

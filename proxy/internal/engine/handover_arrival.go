@@ -195,6 +195,10 @@ func (u *upstream) resumeLink(s *reload.Link) {
 	if u.broadcast != nil {
 		u.broadcast.adoptTopics(s.Names)
 	}
+	if s.Upstream.Bookmark == nil {
+		u.bookmark.addTopics(s.Names)
+		u.askForCursors(s.Upstream)
+	}
 	if s.Upstream.Connection == nil {
 		u.reconnect(s.Upstream)
 	} else if u.conn != nil {

@@ -53,7 +53,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 }
 
 func (u *upstream) state() *reload.Upstream {
-	s := &reload.Upstream{Kept: u.owner != nil && u.owner.dedicated == u, SingleUse: u.singleUse}
+	s := &reload.Upstream{Kept: u.owner != nil && u.owner.dedicated == u, SingleUse: u.singleUse, Bookmark: u.bookmarkState()}
 	s.AsProxy = u.owner != nil && u.set != u.owner.upstreams
 	s.BrokeAddr, s.BrokeRunID, s.BrokeEpoch = u.brokeDuring.addr, u.brokeDuring.runID, u.brokeDuring.epoch
 	if subs := u.subscriptions; subs != nil {
@@ -96,6 +96,10 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 	l := eng.loopOf(nc)
 	c := l.adoptSession(nc, s, l.stripeOf(s.ID))
 	c.shared = c.shared.orNew(c).restore(s.SharedSubscriptions) // only earlier releases fill this field
+	if c.shared != nil && l.anyShard().isGroup() {
+		c.leaving = true // its subscriber connection has not moved, so it may have missed messages
+		l.wake(c)
+	}
 	if s.Upstream != nil {
 		c.adoptUpstream(s.Upstream, own)
 	}
@@ -193,6 +197,7 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 			return nil
 		}
 		defer u.followMaster() // the master may have changed during the handover between processes
+		defer u.askForCursors(s)
 		return u.adoptConn(nc, s)
 	}}
 	if err := l.io.Adopt(m); err != nil {
@@ -209,6 +214,7 @@ func (u *upstream) reconnect(s *reload.Upstream) {
 	if u.owner != nil {
 		u.owner.tx.loseWatch()
 	}
+	u.adoptBookmark(s.Bookmark, nil)
 	u.subscriptionsLost = u.subscriptions != nil || u.broadcast != nil
 	u.brokeDuring = masterTerm{addr: s.BrokeAddr, runID: s.BrokeRunID, epoch: s.BrokeEpoch}
 	if u.subscriptions != nil {
@@ -228,6 +234,7 @@ func (u *upstream) adoptConn(nc *netio.Conn, s *reload.Upstream) netio.Session {
 		uc.learnNode(from.Hello)
 	}
 	uc.startRoleCheck()
+	u.adoptBookmark(s.Bookmark, uc)
 	u.conn, u.queue.answered = uc, from.Answered
 	uc.startKeepAlive()
 	if s.Blocked != nil {

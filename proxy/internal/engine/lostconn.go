@@ -68,6 +68,9 @@ func (h *handshake) numberRequests(uc *upstreamConn) {
 			return ""
 		}, question.Args()...)
 	}
+	if uc.offersCursors() {
+		h.add(func(*upstreamConn, resp.Value) string { return "" }, protocol.CursorsArgs()...)
+	}
 	shared := uc.hello.Can(protocol.CapShared) && !uc.upstream.dedicated
 	h.add(func(uc *upstreamConn, v resp.Value) string {
 		if v.Text == admission.Full {

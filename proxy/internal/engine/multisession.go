@@ -7,6 +7,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/bufpool"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
@@ -122,6 +123,7 @@ func (t *transaction) addSubscribe(remote *remoteState, cmd *command.Command, ar
 		t.addRequest(execPart{place: t.frameCount, cmd: cmd, args: [][]byte{[]byte(name)}, onReply: func(reply []byte) ([]byte, bool) {
 			if reply[0] != '-' {
 				remote.subscriptions().change(what.kind, what.add, name)
+				remote.dedicated.bookmark.cursor = protocol.Cursor{} // it belongs to other subscriptions; the next one follows
 			}
 			return nil, false
 		}}, resp.AppendCommand(nil, cmd.Name, name))

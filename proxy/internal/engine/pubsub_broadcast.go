@@ -126,7 +126,15 @@ func (b *broadcast) unsubscribe(t topic) {
 
 // takeMessage handles a frame from the connection. It returns false if the frame is the reply to a request.
 func (b *broadcast) takeMessage(frame []byte) bool {
-	return b.hub.view != nil && b.hub.withholds(b, frame) || b.hub.topics.deliver(frame)
+	if b.hub.view != nil {
+		return b.hub.withholds(b, frame) || b.hub.topics.deliver(frame)
+	}
+	if b.hub.topics.deliver(frame) {
+		b.u.bookmark.cursor.Messages++
+		return true
+	}
+	b.u.bookmark.noteConfirmation(frame)
+	return false
 }
 
 // close closes the connection, and abandons the requests in its queue.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"maps"
-	"slices"
 	"syscall"
 
 	"holdfast/backend/protocol"
@@ -12,7 +11,7 @@ import (
 )
 
 // The proxy restores subscriptions on a new connection only if the old connection ended because the
-// master changed or restarted. The rules:
+// master changed or restarted. The rules, of which pubsub_resume.go replaces the third in a Holdfast group:
 //
 //  1. The proxy reads all messages that a replaced master has sent before it disconnects from that
 //     master.
@@ -29,6 +28,7 @@ import (
 // the next.
 type messageStream struct {
 	restored bool // the requests that restore the subscriptions have been queued
+	flushed  bool // a tracking client has been told to flush its cache
 	draining bool // a final PING was sent to the replaced master; its reply marks the end of the messages
 	quiet    bool // nothing has arrived since the last call of leaveWhenQuiet
 }
@@ -120,21 +120,28 @@ func (u *upstream) flushCache() {
 	}
 }
 
+// flushOnce calls flushCache once for a connection on which tracking has been restored.
+func (u *upstream) flushOnce() {
+	u.flushTimer.Stop()
+	if uc := u.conn; uc != nil && !uc.messages.flushed {
+		uc.messages.flushed = true
+		u.flushCache()
+	}
+}
+
 // closeAfterGap is called when a new connection has opened. If the master kept serving after the
 // previous connection broke, the subscribers may have missed messages, so it closes them.
 func (u *upstream) closeAfterGap(reason string) {
 	handedOver := u.cutByMaster && u.shard.planned // a planned switchover: the master was still alive when the connection broke
 	u.cutByMaster = false
-	if u.subscriptionsLost && (handedOver || u.brokeDuring == u.termOf(u.conn)) {
+	if u.subscriptionsLost && !u.promisesNoGap() && (handedOver || u.brokeDuring == u.termOf(u.conn)) {
 		u.brokeDuring = masterTerm{}
 		u.closeSubscribers(reason)
 	}
 }
 
-// closeSubscribers closes the clients with confirmed subscriptions, because they may have missed
-// messages. It does not wait for their pending replies, so that they receive no further message after
-// the missing ones.
-func (u *upstream) closeSubscribers(reason string) {
+// subscribers returns the clients with confirmed subscriptions.
+func (u *upstream) subscribers() map[*client]struct{} {
 	clients := make(map[*client]struct{})
 	if u.owner != nil && u.subscriptions.count() > 0 {
 		clients[u.owner] = struct{}{}
@@ -144,6 +151,14 @@ func (u *upstream) closeSubscribers(reason string) {
 			maps.Copy(clients, u.broadcast.of(t).clients)
 		}
 	}
+	return clients
+}
+
+// closeSubscribers closes the clients with confirmed subscriptions, because they may have missed
+// messages. It does not wait for their pending replies, so that they receive no further message after
+// the missing ones.
+func (u *upstream) closeSubscribers(reason string) {
+	clients := u.subscribers()
 	for c := range clients {
 		u.loop.fence.release(c)
 		c.leaving = true
@@ -161,14 +176,17 @@ func (u *upstream) restoreSubscriptions() {
 		return
 	}
 	u.conn.messages.restored = true
-	held := u.queue
+	resumes, held := u.mayResume(), u.queue
 	u.queue = queue{}
-	if u.hasSubscribers() && u.conn.native && (u.brokeDuring.refusing || u.owner != nil && u.owner.reads.lastWrite != 0) {
+	if !resumes && u.hasSubscribers() && u.conn.native && (u.brokeDuring.refusing || u.owner != nil && u.owner.reads.lastWrite != 0) {
 		u.queueServingProbe()
 	}
 	if u.subscriptions != nil {
-		u.subscriptions.restore(u)
+		u.subscriptions.restore(u, resumes)
 	} else if u.broadcast != nil {
+		if resumes {
+			u.broadcast.resume()
+		}
 		u.broadcast.hub.restore(u.broadcast)
 	}
 	held.each(func(e *entry, frame []byte, _ bool) { u.queue.push(*e, frame) })
@@ -205,8 +223,7 @@ func (u *upstream) queueRestore(request []byte, replies int, onRefusal func()) {
 func (u *upstream) endRestore(request []byte) {
 	u.queue.push(ownEntry(1, func([]byte) {
 		u.subscriptionsLost = false
-		u.flushTimer.Stop()
-		u.flushCache()
+		u.flushOnce()
 		if r := u.shard.resubscription; r != nil {
 			r.progress.Add(1)
 		}
@@ -217,7 +234,7 @@ func (u *upstream) endRestore(request []byte) {
 // restore queues the requests that recreate the state of a client's dedicated connection. The
 // subscriptions come after the other commands, which RESP2 does not allow once the connection is
 // subscribed.
-func (s *subscriptions) restore(u *upstream) {
+func (s *subscriptions) restore(u *upstream, resumes bool) {
 	closeOwner := func() {
 		if u.owner != nil {
 			u.owner.closeWhenAnswered()
@@ -232,10 +249,11 @@ func (s *subscriptions) restore(u *upstream) {
 	if s.monitoring {
 		u.queueRestore(resp.AppendCommand(nil, "MONITOR"), 1, closeOwner)
 	}
-	for kind, set := range s.sets {
-		if len(set) > 0 {
-			words := slices.AppendSeq([]string{subscribeWords[kind]}, maps.Keys(set))
-			u.queueRestore(resp.AppendCommand(nil, words...), len(set), closeOwner)
+	if resumes {
+		u.queueResume(s)
+	} else {
+		for request, replies := range s.subscribeRequests {
+			u.queueRestore(request, replies, closeOwner)
 		}
 	}
 	if request := s.cachingRequest(); request != nil { // end with the pending CLIENT CACHING instead of PING, so that it applies to the client's next command

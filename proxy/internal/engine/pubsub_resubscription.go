@@ -9,16 +9,16 @@ import (
 	"holdfast/backend/resp"
 )
 
-// resubscription tracks the move of subscribers to a new master. A message that is published there
-// before they have resubscribed would be lost without any error, so the proxy restores the
-// subscriptions first. The rules:
+// resubscription tracks the move of subscribers to a new master. A PUBLISH that runs there before they have
+// resubscribed does not count them, and outside a group its message is lost without any error. So the proxy
+// restores the subscriptions first. The rules:
 //
 //  1. A request that may publish waits until the subscriptions of all loops are restored, and so
 //     does what follows it in its queue.
 //  2. Any write may cause a keyspace event. So all writes wait while a subscriber that may receive such
 //     events has not resubscribed.
 //  3. The wait ends when no subscriber has reconnected for a while. The missing ones are closed then,
-//     because they would miss messages.
+//     because they would miss messages, unless they can resume (pubsub_resume.go).
 //
 // These rules protect only this proxy's subscribers, because a proxy does not know about those of
 // other proxies.
@@ -110,7 +110,7 @@ func (r *resubscription) giveUp(l *loop) {
 }
 
 func (r *resubscription) closeIfMissing(u *upstream) {
-	if u.awaitedBy == r {
+	if u.awaitedBy == r && !u.promisesNoGap() {
 		u.closeSubscribers("the subscriptions were not restored at the new master in time")
 	}
 }

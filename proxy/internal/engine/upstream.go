@@ -43,6 +43,7 @@ type upstream struct {
 	broadcast     *broadcast   // non-nil if subscribers share this upstream
 	scriptWatch   *scriptWatch // non-nil while a script is queued for a plain master
 
+	bookmark          bookmark        // in a group, where the subscriptions resume
 	subscriptionsLost bool            // the connection was lost, and the subscriptions are not yet restored
 	brokeDuring       masterTerm      // identifies the master that was connected when the subscriptions were lost; may be zero
 	cutByMaster       bool            // the master closed the previous connection, and no dial has failed since
@@ -167,6 +168,9 @@ func (u *upstream) send() {
 // and sends the requests that have been waiting.
 func (u *upstream) connected() {
 	u.closeAfterGap(u.downReason)
+	if !u.subscriptionsLost {
+		u.bookmark = newBookmark(u.conn)
+	}
 	u.failures, u.downReason = 0, ""
 	if u.leadsToMaster() {
 		u.shard.unreachable = false

@@ -69,11 +69,19 @@ type Upstream struct {
 	Subscriptions *Subscriptions
 	Connection    *Connection // nil: the next process has to reconnect
 	Blocked       *Blocked
+	Bookmark      *Bookmark `json:",omitempty"` // nil outside a group, and from earlier releases
 
 	// These fields hold the address, run ID and epoch (term number) of the master at the time when the
 	// connection to it broke. They are used only if Connection is nil.
 	BrokeAddr, BrokeRunID string
 	BrokeEpoch            uint64
+}
+
+// Bookmark is a connection's place in the messages of a group.
+type Bookmark struct {
+	Group  string
+	Cursor protocol.Cursor
+	Topics Names // what the node has confirmed on a shared subscriber connection
 }
 
 // Subscriptions is the state that a connection has apart from its login and database.

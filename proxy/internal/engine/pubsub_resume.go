@@ -1,0 +1,178 @@
+package engine
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/reload"
+)
+
+// In a Holdfast group, a subscriber gets every message once and in order, or is closed. The rules:
+//
+//  1. The master gives each subscriber connection cursors, and the proxy counts the messages since the last one.
+//  2. After any loss of the connection, the proxy restores exactly the subscriptions that the node had
+//     confirmed, and the master replays the messages after the cursor. Other requests follow.
+//  3. The subscribers are closed if there is no cursor, if a failover since may have lost acknowledged
+//     messages, or if the master cannot replay them.
+
+// bookmark is an upstream's place in the messages of a group.
+type bookmark struct {
+	group  string          // ID of the group whose node the subscriptions were last at; empty if there is none
+	cursor protocol.Cursor // zero if unknown
+	topics subscriptions   // on a hub's connection, what the node has confirmed; the hub itself lists what it has asked for
+}
+
+// unknownGroup is bookmark.group if an earlier release has handed over subscriptions without their connection.
+const unknownGroup = "?"
+
+// newBookmark returns the bookmark for a connection that has received no message.
+func newBookmark(uc *upstreamConn) bookmark { return bookmark{group: uc.hello.Group} }
+
+// isGroup reports whether Holdfast sentinels manage the shard.
+func (sh *shard) isGroup() bool { return sh.term == 0 && sh.loop.cluster == nil }
+
+// promisesNoGap reports whether the rules above apply to the upstream's subscribers.
+func (u *upstream) promisesNoGap() bool { return u.bookmark.group != "" && u.shard.isGroup() }
+
+// offersCursors reports whether the connection can have cursors.
+func (uc *upstreamConn) offersCursors() bool {
+	return uc.shard.isGroup() && uc.upstream.leadsToMaster() && uc.hello.Managed && uc.hello.Can(protocol.CapCursors)
+}
+
+// noteConfirmation records a frame of a hub's connection if it confirms a change of subscriptions.
+func (b *bookmark) noteConfirmation(frame []byte) {
+	if frame[0] != '>' && frame[0] != '*' {
+		return
+	}
+	word, name := firstBulks(frame)
+	if what, is := subscribeKinds[string(word)]; is && name != nil {
+		b.topics.change(what.kind, what.add, string(name))
+	}
+}
+
+// obstacle returns why subscriptions cannot resume at the master of t, which has sent hello, or "".
+func (b *bookmark) obstacle(t *topology.Topology, hello protocol.HelloReply) string {
+	switch c := b.cursor; {
+	case c.Epoch == 0:
+		return "their last message is unknown, usually because the previous master or proxy process ran an earlier release"
+	case !hello.Can(protocol.CapCursors):
+		return "the master runs an earlier release"
+	case hello.Group != b.group || c.Epoch > t.Epoch:
+		return "the master has another history"
+	case c.Epoch == t.Epoch, t.LosslessFrom != 0 && t.LosslessFrom <= c.Epoch:
+		return ""
+	case t.LosslessFrom != 0:
+		return "the failover may have lost acknowledged messages"
+	case c.Drained && c.Epoch+1 == t.Epoch:
+		return ""
+	}
+	return "the sentinels run an earlier release, which does not report whether a failover has lost messages"
+}
+
+// mayResume applies rule 3 before the subscriptions are restored on a new connection. It reports whether there are
+// subscribers left to resume.
+func (u *upstream) mayResume() bool {
+	if u.promisesNoGap() && len(u.subscribers()) > 0 {
+		why := u.bookmark.obstacle(u.shard.topology, u.conn.hello)
+		if why == "" {
+			return true
+		}
+		u.closeSubscribers(why)
+	}
+	u.bookmark = newBookmark(u.conn)
+	return false
+}
+
+// queueResume applies rule 2 to the confirmed subscriptions s. Any error closes all subscribers: without one of the
+// subscriptions, the node would count the messages differently.
+func (u *upstream) queueResume(s *subscriptions) {
+	failed := false
+	check := func(reply []byte) {
+		if reply[0] == '-' && !failed {
+			failed, u.bookmark.cursor = true, protocol.Cursor{}
+			u.closeSubscribers(string(bytes.TrimSpace(reply[1:])))
+		}
+	}
+	u.queue.push(ownEntry(1, func(reply []byte) {
+		check(reply)
+		u.flushOnce() // a replayed message must not precede the invalidation of its cause
+	}, nil), resp.AppendCommand(nil, protocol.ResumeArgs(u.shard.topology.Epoch, u.bookmark.cursor)...))
+	for request, replies := range s.subscribeRequests {
+		u.queue.push(ownEntry(replies, check, nil), request)
+	}
+	u.queue.push(ownEntry(1, check, nil), replayRequest)
+}
+
+var (
+	cursorsRequest = resp.AppendCommand(nil, protocol.CursorsArgs()...)
+	replayRequest  = resp.AppendCommand(nil, protocol.ReplayArgs()...)
+)
+
+// subscribeRequests iterates over the requests that make the subscriptions, each with its number of replies.
+func (s *subscriptions) subscribeRequests(yield func([]byte, int) bool) {
+	for kind, set := range s.sets {
+		if len(set) > 0 && !yield(resp.AppendCommand(nil, slices.AppendSeq([]string{subscribeWords[kind]}, maps.Keys(set))...), len(set)) {
+			return
+		}
+	}
+}
+
+// resume queues the requests that resume a hub's connection, and ends the topics that have lost their subscribers
+// meanwhile.
+func (b *broadcast) resume() {
+	confirmed := &b.u.bookmark.topics
+	b.u.queueResume(confirmed)
+	for kind, names := range confirmed.sets {
+		for name := range names {
+			if t := (topic{subKind(kind), name}); !b.has(t) {
+				b.unsubscribe(t)
+			}
+		}
+	}
+}
+
+// bookmarkState returns the bookmark for the next process, or nil outside a group.
+func (u *upstream) bookmarkState() *reload.Bookmark {
+	if !u.promisesNoGap() {
+		return nil
+	}
+	s := &reload.Bookmark{Group: u.bookmark.group, Cursor: u.bookmark.cursor}
+	for kind, names := range u.bookmark.topics.sets {
+		s.Topics[kind] = sortedNames(names)
+	}
+	return s
+}
+
+// adoptBookmark takes over the place of an upstream of the previous process. uc is nil if no connection has arrived.
+func (u *upstream) adoptBookmark(s *reload.Bookmark, uc *upstreamConn) {
+	switch {
+	case s != nil:
+		u.bookmark = bookmark{group: s.Group, cursor: s.Cursor}
+		u.bookmark.addTopics(s.Topics)
+	case uc != nil:
+		u.bookmark = newBookmark(uc)
+	case !u.loop.engine.reload.otherData:
+		u.bookmark = bookmark{group: unknownGroup}
+	}
+}
+
+func (b *bookmark) addTopics(topics reload.Names) {
+	for kind, names := range topics {
+		for _, name := range names {
+			b.topics.change(subKind(kind), true, string(name))
+		}
+	}
+}
+
+// askForCursors completes a connection that comes from an earlier release or another back end. A connection that is
+// blocked, or has a pending CLIENT CACHING, can take no request now, and stays without cursors.
+func (u *upstream) askForCursors(s *reload.Upstream) {
+	caching := s.Subscriptions != nil && s.Subscriptions.Caching
+	if s.Bookmark == nil && s.Blocked == nil && !caching && u.conn != nil && u.conn.offersCursors() {
+		u.pushOwn(cursorsRequest, 1, nil, nil)
+	}
+}
