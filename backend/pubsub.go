@@ -213,6 +213,7 @@ func (n *Node) setEvents(flags string) {
 		n.hub.events.class[c&127] = true
 	}
 	n.hub.cursors.events = n.hub.events.level()
+	n.hub.cursors.renewForEvents()
 	var tell func(commands.Class, string, int, []byte)
 	if n.hub.events.keyspace || n.hub.events.keyevent {
 		tell = n.hub.notify

@@ -30,6 +30,8 @@ type fakeNode struct {
 	refuse    string                          // reason of a routing refusal; "" = none
 	plain     bool                            // know no HOLDFAST
 	capa      string                          // what HELLO says of its abilities
+	noCursors bool                            // it runs a release that cannot resume subscriptions
+	gap       bool                            // refuse HOLDFAST RESUME
 	order     string                          // the scan order that HELLO names
 	group     string                          // the id that HELLO names, if not "g"
 	placed    map[string]protocol.LongRequest // where a request came last, by its words
@@ -112,6 +114,7 @@ func (n *fakeNode) executed() []string {
 // fakeConn is the node's side of one connection.
 type fakeConn struct {
 	native, poisoned bool
+	cursors          bool
 	said             protocol.Position // the last pair it told
 	multi            bool
 	queued           [][]string
@@ -204,6 +207,11 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 			return resp.AppendInt(out, 4096)
 		case args[1] == "LINKPOS":
 			return n.position(out, args)
+		case args[1] == "RESUME" && n.gap:
+			return append(out, "-GAP too late\r\n"...)
+		case args[1] == "CURSORS", args[1] == "RESUME", args[1] == "REPLAY":
+			s.cursors = true
+			return append(out, "+OK\r\n"...)
 		}
 		if strings.EqualFold(args[1], "EPOCH") && n.busy > 0 {
 			n.busy--
@@ -213,7 +221,11 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 			return protocol.AppendEpochReply(out, protocol.Position{Epoch: uint64(n.epoch), Offset: uint64(n.offset)})
 		}
 		s.native = true
-		return protocol.HelloReply{RunID: n.runID, Role: n.role, Managed: true, Group: cmp.Or(n.group, "g"), Capabilities: n.capa, ScanOrder: n.order}.AppendTo(out)
+		capa := n.capa
+		if !n.noCursors {
+			capa += " " + protocol.CapCursors
+		}
+		return protocol.HelloReply{RunID: n.runID, Role: n.role, Managed: true, Group: cmp.Or(n.group, "g"), Capabilities: capa, ScanOrder: n.order}.AppendTo(out)
 	}
 	if n.refuse != "" && name != "MULTI" { // which a node takes in any role
 		s.poisoned = true
@@ -236,6 +248,9 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 	if p != s.said {
 		s.said = p
 		out = protocol.AppendNodePosition(out, p)
+	}
+	if s.cursors && name == "SUBSCRIBE" {
+		out = protocol.AppendCursor(out, protocol.Cursor{Position: p})
 	}
 	if n.confirm != nil {
 		r := n.confirm

@@ -237,7 +237,7 @@ func (s *fakeSentinel) say(epoch uint64, phase topology.Phase, master *fakeNode,
 	if s.current != nil {
 		version = s.current.Version + 1
 	}
-	t := &topology.Topology{Group: "g", Epoch: epoch, Version: version, Phase: phase, Reason: s.reason}
+	t := &topology.Topology{Group: "g", Epoch: epoch, Version: version, Phase: phase, Reason: s.reason, LosslessFrom: 1}
 	if master != nil {
 		t.Master = topology.Node{Addr: master.addr, RunID: master.runID, Up: true}
 	}

@@ -56,7 +56,7 @@ func TestSubscribersMoveBeforeMessages(t *testing.T) {
 	})
 }
 
-// A subscriber that cannot be brought back is closed, and holds up nobody for long.
+// A subscriber that is slow to come back holds up nobody for long. It stays connected, because it can resume.
 func TestMissingSubscriberIsLeftBehind(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
@@ -72,9 +72,9 @@ func TestMissingSubscriberIsLeftBehind(t *testing.T) {
 		t.Errorf("PUBLISH is answered %q", got)
 	}
 	c.want("OK", "SET", "k", "v")
-	if v, err := subscriber.Receive(subscriber.ctx); !errors.Is(err, io.EOF) {
-		t.Errorf("the subscriber got %s, %v", text(v), err)
-	}
+	g.b.set(func() { g.b.ignores = "" })
+	g.b.cut()
+	subscriber.want("[subscribe d 1]", "SUBSCRIBE", "d") // the fake node does not count
 }
 
 func TestWhatWaitsForSubscribers(t *testing.T) {
@@ -122,10 +122,11 @@ func TestChannelsOfEvents(t *testing.T) {
 	}
 }
 
-// A switchover does not hide that the old master had dropped a subscriber, as it does at an output limit.
+// A switchover does not hide that a master without cursors had dropped a subscriber, as it does at an output limit.
 func TestSubscriberDroppedBeforeASwitchoverIsClosed(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, "--event-loops", "1")
+	g.a.set(func() { g.a.noCursors = true })
 	subscriber := connect(t, g.addr)
 	subscriber.want("[subscribe c 1]", "SUBSCRIBE", "c")
 	g.s.say(1, topology.Switching, g.a, g.b)

@@ -52,14 +52,19 @@ func subscribers(c *cell, p *proxy) {
 	}
 	c.awaitEvent()
 	for i, s := range subscriptions {
-		if !c.event.is(steady) {
+		switch {
+		case c.event.is(steady):
+		case c.kind != sessions.Group:
 			s.awaitMove(publisher, clients[i])
+		case strings.Contains(s.subscribe[0], "__key") && !c.event.is(planned):
+			continue // it is closed if another cell has written just before the crash
 		}
 		deliver(i, "first", "second")
 	}
 }
 
-// awaitMove sends probes until the subscriber receives them again. It may miss messages until it has moved.
+// awaitMove sends probes until the subscriber receives them again. Outside a group, it may miss
+// messages until it has moved.
 func (s subscription) awaitMove(publisher, subscriber *caller) {
 	c, seen := subscriber.cell, map[string]bool{}
 	c.eventually(s.subscribe[0]+" receives messages again", func() bool {

@@ -1,0 +1,141 @@
+package backend_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/protocol"
+)
+
+// subscriberLink plays a proxy's subscriber connection.
+type subscriberLink struct {
+	t      *testing.T
+	conn   *client.Conn
+	cursor protocol.Cursor
+}
+
+func linkTo(p *process, cursor protocol.Cursor) *subscriberLink {
+	l := &subscriberLink{p.t, p.dial(p.port), cursor}
+	l.do(protocol.HelloArgs(true, false)...)
+	l.do(protocol.CursorsArgs()...)
+	return l
+}
+
+// do sends a request. It returns the payloads of the messages before the reply, and then the reply's text.
+func (l *subscriberLink) do(request ...string) string {
+	l.t.Helper()
+	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
+	defer cancel()
+	l.conn.Send(request...)
+	var got []string
+	for {
+		v, err := l.conn.Receive(ctx)
+		switch e := v.Elems; {
+		case l.conn.Broken() != nil:
+			return strings.Join(append(got, "closed"), " ")
+		case err != nil:
+			return strings.Join(append(got, err.Error()), " ")
+		case v.Kind == '>' && e[1].Text == "cursor":
+			n := func(i int) uint64 { return uint64(e[i].Int) }
+			l.cursor = protocol.Cursor{Position: protocol.Position{Epoch: n(2), Offset: n(3)}, Log: n(5), Index: n(6), Client: n(7), Events: protocol.EventLevel(n(8))}
+		case v.Kind == '>' && e[0].Text != "hfx":
+		case len(e) > 0 && strings.HasSuffix(e[0].Text, "message"):
+			l.cursor.Messages++
+			got = append(got, e[len(e)-1].Text)
+		case len(e) > 0:
+			return strings.Join(append(got, e[0].Text), " ")
+		default:
+			return strings.Join(append(got, v.Text), " ")
+		}
+	}
+}
+
+// resumeAt resumes one pattern at p, and returns the replay or the first error.
+func resumeAt(p *process, cursor protocol.Cursor, pattern string) string {
+	l := linkTo(p, cursor)
+	if got := l.do(protocol.ResumeArgs(2, cursor)...); got != "OK" {
+		return got
+	}
+	l.do("PSUBSCRIBE", pattern)
+	p.must("PUBLISH news meanwhile")
+	return l.do(protocol.ReplayArgs()...)
+}
+
+func TestSubscriptionsResumeAtTheNextMaster(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1, "--notify-keyspace-events", "E$")
+	first, second := all[0], all[1]
+	l, killed := linkTo(first, protocol.Cursor{}), linkTo(first, protocol.Cursor{})
+	first.must("PUBLISH news early")
+	l.do("PSUBSCRIBE", "n*")
+	killed.do("PSUBSCRIBE", "n*")
+	cursor := l.cursor
+	first.must("EVAL redis.call('publish','news',1)redis.call('publish','news',2)redis.call('set','k',1) 0")
+	if got := l.do("PING"); got != "1 2 pong" {
+		t.Fatalf("the link got %q", got)
+	}
+	cursor.Messages = 1 // the connection was cut inside the script's messages
+	first.must(fmt.Sprint("CLIENT KILL ID ", killed.cursor.Client))
+	if got := resumeAt(first, killed.cursor, "n*"); !strings.HasPrefix(got, "GAP ") {
+		t.Errorf("a killed link got %q", got)
+	}
+
+	// The replica no longer acknowledges, so the next message is neither delivered nor replayed.
+	runID := second.group("", "SEAL g 2").Pairs()["run-id"].Text
+	publisher := first.dial(first.port)
+	publisher.Send("PUBLISH", "news", "undone")
+	if err := publisher.Flush(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Eventually(t, "the message is published", func() bool {
+		return strings.Contains(first.must("INFO commandstats").Text, "cmdstat_publish:calls=4,")
+	})
+	incarnation := first.group("", "SEAL g 2").Pairs()["incarnation"].Text
+	if got := l.do("PING"); got != "closed" {
+		t.Errorf("at the demoted master, the link got %q", got)
+	}
+	if _, err := ask(t, first.data, "PUBLISH", "news", "lost"); err == nil || !strings.HasPrefix(err.Error(), "READONLY ") {
+		t.Errorf("PUBLISH at the demoted master got %v", err)
+	}
+	second.group("", fmt.Sprintf("PROMOTE g 2 %s 2 1 %s", runID, incarnation))
+	if got := resumeAt(second, cursor, "n*"); got != "hfx" {
+		t.Errorf("before the master serves, a link got %q", got)
+	}
+	first.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", second.port))
+	testkit.Eventually(t, "the barrier is confirmed", func() bool { return second.fact("g 2 2 0", "holders-ready") == "1" })
+	testkit.Eventually(t, "the new master serves", func() bool { return second.fact("g 2 2 2", "serving") == "1" })
+
+	if got := resumeAt(second, cursor, "n*"); got != "2 meanwhile OK" {
+		t.Errorf("the replay is %q", got)
+	}
+	if got := resumeAt(second, cursor, "*"); !strings.HasPrefix(got, "GAP ") {
+		t.Errorf("a link that has missed a keyspace event got %q", got)
+	}
+}
+
+// A long replay takes several steps, and requests behind it wait for its end.
+func TestLongReplay(t *testing.T) {
+	t.Parallel()
+	m := found(t, 2, 1)[0]
+	gone := linkTo(m, protocol.Cursor{})
+	gone.do("SUBSCRIBE", "other")
+	const messages = 20_000
+	if _, err := ask(t, m.data, "EVAL", "for i = 1, ARGV[1] do redis.call('publish', 'news', i) end", "0", fmt.Sprint(messages)); err != nil {
+		t.Fatal(err)
+	}
+	var want strings.Builder
+	for i := range messages {
+		fmt.Fprint(&want, i+1, " ")
+	}
+	l := linkTo(m, gone.cursor)
+	l.do(protocol.ResumeArgs(1, gone.cursor)...)
+	l.do("SUBSCRIBE", "news")
+	l.conn.Send(protocol.ReplayArgs()...)
+	if got := l.do("PING"); got != want.String()+"OK" {
+		t.Errorf("the replay has %d bytes, and ends with %q", len(got), got[max(0, len(got)-50):])
+	}
+}
