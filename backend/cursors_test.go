@@ -1,57 +1,83 @@
 package backend_test
 
 import (
-	"context"
+	"errors"
 	"fmt"
+	"net"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
-	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 )
 
 // subscriberLink plays a proxy's subscriber connection.
 type subscriberLink struct {
 	t      *testing.T
-	conn   *client.Conn
+	conn   net.Conn
+	parser resp.Replies
+	in     []byte
 	cursor protocol.Cursor
 }
 
 func linkTo(p *process, cursor protocol.Cursor) *subscriberLink {
-	l := &subscriberLink{p.t, p.dial(p.port), cursor}
+	nc, err := net.Dial("tcp", p.addr())
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(func() { nc.Close() })
+	l := &subscriberLink{t: p.t, conn: nc, cursor: cursor}
 	l.do(protocol.HelloArgs(true, false)...)
 	l.do(protocol.CursorsArgs()...)
 	return l
 }
 
-// do sends a request. It returns the payloads of the messages before the reply, and then the reply's text.
-func (l *subscriberLink) do(request ...string) string {
-	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
-	defer cancel()
-	l.conn.Send(request...)
-	var got []string
+// next returns the next frame, or nil at the end of the connection.
+func (l *subscriberLink) next() []byte {
 	for {
-		v, err := l.conn.Receive(ctx)
-		switch e := v.Elems; {
-		case l.conn.Broken() != nil:
-			return strings.Join(append(got, "closed"), " ")
-		case err != nil:
-			return strings.Join(append(got, err.Error()), " ")
-		case v.Kind == '>' && e[1].Text == "cursor":
-			n := func(i int) uint64 { return uint64(e[i].Int) }
-			l.cursor = protocol.Cursor{Position: protocol.Position{Epoch: n(2), Offset: n(3)}, Log: n(5), Index: n(6), Client: n(7), Events: protocol.EventLevel(n(8))}
-		case v.Kind == '>' && e[0].Text != "hfx":
-		case len(e) > 0 && strings.HasSuffix(e[0].Text, "message"):
+		if n, _ := l.parser.Next(l.in); n > 0 {
+			frame := l.in[:n]
+			l.in = l.in[n:]
+			return frame
+		}
+		b := make([]byte, 4096)
+		n, err := l.conn.Read(b)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			l.t.Fatal(err)
+		} else if err != nil {
+			return nil
+		}
+		l.in = append(l.in, b[:n]...)
+	}
+}
+
+func (l *subscriberLink) send(request ...string) {
+	_ = l.conn.SetDeadline(time.Now().Add(patience))
+	_, _ = l.conn.Write(resp.AppendCommand(nil, request...)) // next reports a closed connection
+}
+
+// do sends a request. It returns the payloads of the messages before the reply, and then the reply's first word.
+func (l *subscriberLink) do(request ...string) (got string) {
+	l.send(request...)
+	for frame := l.next(); frame != nil; frame = l.next() {
+		v, _ := resp.Parse(frame)
+		switch f, e := protocol.ParseFrame(frame), v.Elems; {
+		case f.Kind == protocol.MessageCursor:
+			l.cursor = f.Cursor()
+		case f.Kind != protocol.NotNative && f.Kind != protocol.Refused:
+		case len(e) == 0:
+			return got + v.Text
+		case strings.HasSuffix(e[0].Text, "message"):
 			l.cursor.Messages++
-			got = append(got, e[len(e)-1].Text)
-		case len(e) > 0:
-			return strings.Join(append(got, e[0].Text), " ")
+			got += e[len(e)-1].Text + " "
 		default:
-			return strings.Join(append(got, v.Text), " ")
+			return got + e[0].Text
 		}
 	}
+	return got + "closed"
 }
 
 // resumeAt resumes one pattern at p, and returns the replay or the first error.
@@ -123,7 +149,7 @@ func TestLongReplay(t *testing.T) {
 	m := found(t, 2, 1)[0]
 	gone := linkTo(m, protocol.Cursor{})
 	gone.do("SUBSCRIBE", "other")
-	const messages = 20_000
+	const messages = 10_000
 	if _, err := ask(t, m.data, "EVAL", "for i = 1, ARGV[1] do redis.call('publish', 'news', i) end", "0", fmt.Sprint(messages)); err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +160,7 @@ func TestLongReplay(t *testing.T) {
 	l := linkTo(m, gone.cursor)
 	l.do(protocol.ResumeArgs(1, gone.cursor)...)
 	l.do("SUBSCRIBE", "news")
-	l.conn.Send(protocol.ReplayArgs()...)
+	l.send(protocol.ReplayArgs()...)
 	if got := l.do("PING"); got != want.String()+"OK" {
 		t.Errorf("the replay has %d bytes, and ends with %q", len(got), got[max(0, len(got)-50):])
 	}

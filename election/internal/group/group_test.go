@@ -286,3 +286,25 @@ func TestLongestLease(t *testing.T) {
 		t.Errorf("%v in a new epoch", g.LongestLease)
 	}
 }
+
+func TestLosslessFrom(t *testing.T) {
+	s := born(t)
+	for i, step := range []struct {
+		loss    string
+		unknown bool // the state comes from a snapshot of an earlier release
+		want    uint64
+	}{{want: 1}, {loss: "forced", want: 3}, {want: 3}, {unknown: true, want: 4}} {
+		epoch := uint64(i + 2)
+		if step.unknown {
+			s.s.Groups["m"].LosslessFrom = 0
+		}
+		sealed := s.do(&Seal{From: epoch - 1, Epoch: epoch, Cause: ForForce}).Topology()
+		chosen := s.do(&Choose{Epoch: epoch, Addr: "h:1", RunID: "r1", N: 1, Members: []string{"i3"}, Loss: step.loss}).Topology()
+		if chosen.Version != sealed.Version {
+			t.Errorf("epoch %d: the choice raises the version, which it does not at earlier releases", epoch)
+		}
+		if got := s.do(&Open{Epoch: epoch, RunID: "r1", Holders: epoch}).Topology().LosslessFrom; got != step.want {
+			t.Errorf("epoch %d: lossless from %d, want %d", epoch, got, step.want)
+		}
+	}
+}

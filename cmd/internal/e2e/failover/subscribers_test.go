@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/client"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -69,8 +71,6 @@ func (s *broadcastScene) publish(addr string, publisher int) {
 
 // subscribe runs the requests, and checks the messages of each subscription, named by its type and topic.
 func (s *broadcastScene) subscribe(addr, requests string, subscriptions ...string) {
-	conn := dialMessageConn(s.t, addr)
-	conn.run(requests)
 	last := map[string]*[4]atomic.Int64{}
 	for _, name := range subscriptions {
 		last[name] = new([4]atomic.Int64)
@@ -80,28 +80,41 @@ func (s *broadcastScene) subscribe(addr, requests string, subscriptions ...strin
 			}
 		}
 	}
+	check := func(v resp.Value) {
+		if !strings.HasSuffix(v.Elems[0].Text, "message") {
+			return
+		}
+		var publisher int
+		var n int64
+		_, _ = fmt.Sscan(v.Elems[len(v.Elems)-1].Text, &publisher, &n)
+		previous := last[v.Elems[0].Text+" "+v.Elems[1].Text][publisher].Swap(n)
+		inOrder := n > previous
+		for missing := previous + 1; inOrder && missing < n; missing++ {
+			_, inOrder = s.unanswered.Load(fmt.Sprint(publisher, " ", missing))
+		}
+		if !inOrder {
+			s.t.Errorf("%s: %s came after number %d", requests, harness.Flatten(v), previous)
+		}
+	}
+	ctx := s.t.Context()
+	conn, err := client.Dial(ctx, addr, client.Options{OnPush: check})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for request := range strings.SplitSeq(requests+"|PING ready", "|") {
+		conn.Send(strings.Fields(request)...)
+	}
+	for !strings.Contains(harness.Flatten(messageConn{conn, s.t}.next()), "ready") {
+		continue
+	}
 	s.running.Go(func() {
-		for ctx := s.t.Context(); ; {
-			v, err := conn.Receive(ctx)
-			if err != nil {
-				if ctx.Err() == nil {
-					s.t.Errorf("%s: %v", requests, err)
-				}
-				return
-			}
-			var publisher int
-			var n int64
-			_, _ = fmt.Sscan(v.Elems[len(v.Elems)-1].Text, &publisher, &n)
-			previous := last[v.Elems[0].Text+" "+v.Elems[1].Text][publisher].Swap(n)
-			if n <= previous {
-				s.t.Errorf("%s: %s came after number %d", requests, harness.Flatten(v), previous)
-			}
-			for missing := previous + 1; missing < n; missing++ {
-				if _, excused := s.unanswered.Load(fmt.Sprint(publisher, " ", missing)); !excused {
-					s.t.Errorf("%s: %s came after number %d", requests, harness.Flatten(v), previous)
-					break
-				}
-			}
+		defer conn.Close()
+		v, err := conn.Receive(ctx)
+		for ; err == nil; v, err = conn.Receive(ctx) {
+			check(v)
+		}
+		if ctx.Err() == nil {
+			s.t.Errorf("%s: %v", requests, err)
 		}
 	})
 }
