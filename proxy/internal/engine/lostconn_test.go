@@ -243,13 +243,13 @@ func TestWatchedTransactionInFlight(t *testing.T) {
 }
 
 // A transaction that was executed when its reply was lost has changed the session: the client's connection to the
-// next master has its database and subscriptions.
+// next master has its database.
 func TestSessionChangedByLostTransaction(t *testing.T) {
 	g := startGroup(t)
 	c := connect(t, g.addr)
 	c.do("HELLO", "3")
 	c.want("OK", "MULTI")
-	for _, request := range []string{"SELECT 3", "SET k v", "SUBSCRIBE news", "CLIENT SETNAME me", "INCR n"} {
+	for _, request := range []string{"SELECT 3", "SET k v", "CLIENT SETNAME me", "INCR n"} {
 		c.want("QUEUED", strings.Fields(request)...)
 	}
 	g.a.set(func() { g.a.swallow = true })
@@ -261,7 +261,7 @@ func TestSessionChangedByLostTransaction(t *testing.T) {
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
 	g.promote()
-	if got := c.receive(); got != "[OK OK [subscribe news 1] OK 1]" {
+	if got := c.receive(); got != "[OK OK OK 1]" {
 		t.Errorf("EXEC got %q", got)
 	}
 	if got := c.receive(); got != "v" {
@@ -272,10 +272,8 @@ func TestSessionChangedByLostTransaction(t *testing.T) {
 		t.Errorf("the next master has executed %q", got)
 	}
 	g.b.set(func() {
-		for _, request := range []string{"SELECT 3", "SUBSCRIBE news"} {
-			if _, there := g.b.placed[request]; !there {
-				t.Errorf("the next master never got %s", request)
-			}
+		if _, there := g.b.placed["SELECT 3"]; !there {
+			t.Error("the next master never got SELECT 3")
 		}
 	})
 }

@@ -270,9 +270,10 @@ func TestSwitchoverWaitsForTheMessagesOfASlowMaster(t *testing.T) {
 	c.hears("[message c last]")
 }
 
-func TestSubscriberIsClosedWhenARefusingMasterServesAgain(t *testing.T) {
+func TestSubscriberIsClosedWhenARefusingMasterWithoutCursorsServesAgain(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t)
+	g.a.set(func() { g.a.noCursors = true })
 	c := connect(t, g.addr)
 	c.want("[subscribe c 1]", "SUBSCRIBE", "c")
 	runOnLoops(g.p, func(l *loop) {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 )
@@ -56,5 +57,25 @@ func TestSubscriberThatCannotResumeIsClosed(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// The reply of a lost transaction is recovered, but not the place in the messages at which it has subscribed.
+func TestSubscriberOfALostTransactionIsClosedAfterItsReply(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t)
+	c := connect(t, g.addr)
+	c.pipeline("HELLO 3|MULTI|SUBSCRIBE news|INCR n")
+	g.a.set(func() { g.a.swallow = true })
+	c.Send("EXEC")
+	c.flush()
+	testkit.Eventually(t, "executed", func() bool { return len(g.a.lines("INCR")) == 1 })
+	g.b.takesOver(g.a)
+	g.s.say(1, topology.Failover, g.a, g.b)
+	g.a.kill()
+	g.promote()
+	c.hears("[[subscribe news 1] 1]")
+	if v, err := c.Receive(c.ctx); !errors.Is(err, io.EOF) {
+		t.Errorf("the subscriber got %s, %v", text(v), err)
 	}
 }

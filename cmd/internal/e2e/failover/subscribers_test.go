@@ -97,7 +97,7 @@ func (s *broadcastScene) subscribe(addr, requests string, subscriptions ...strin
 		}
 	}
 	ctx := s.t.Context()
-	conn, err := client.Dial(ctx, addr, client.Options{OnPush: check})
+	conn, err := client.Dial(ctx, addr, client.Options{OnPush: check, Timeout: time.Hour})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -158,7 +158,7 @@ func TestSubscribersMissNothing(t *testing.T) {
 	for range *subscriberCrowd {
 		dialMessageConn(t, to.Addr).run("SUBSCRIBE idle")
 	}
-	harness.MustDo(t, from.Addr, "ACL", "SETUSER", "reader", "on", ">p", "&news", "+subscribe")
+	harness.MustDo(t, from.Addr, "ACL", "SETUSER", "reader", "on", ">p", "&news", "+subscribe", "+ping")
 	s := &broadcastScene{t: t}
 	t.Cleanup(s.running.Wait)
 	s.subscribe(to.Addr, "SUBSCRIBE news|PSUBSCRIBE ne*|PSUBSCRIBE *s|SSUBSCRIBE news", "message news", "pmessage ne*", "pmessage *s", "smessage news")
@@ -181,14 +181,15 @@ func TestSubscribersMissNothing(t *testing.T) {
 			name string
 			run  func()
 		}{
-			{"a kill and a switchover that a frozen proxy misses", func() {
+			{"a switchover and a kill that a frozen proxy misses", func() {
 				if err := harness.Signal(to.PID, syscall.SIGSTOP); err != nil {
 					t.Fatal(err)
 				}
 				defer func() { _ = harness.Signal(to.PID, syscall.SIGCONT) }()
-				kill()
-				c.AwaitHolders(2)
 				c.SwitchMaster()
+				c.AwaitHolders(2)
+				s.awaitPublished()
+				kill()
 				s.awaitPublished()
 			}},
 			{"a switchover", c.SwitchMaster},
