@@ -28,7 +28,7 @@ func (l *loop) offerClients(h *handover) (left int) {
 		}
 	}
 	for _, c := range l.clients {
-		if c.moving < offered && (!c.canEverMove() || h.convoy == nil && c.redirection() != nil) { // a suspended client may have begun to close in the meantime
+		if c.moving < offered && (!c.canEverMove() || h.convoy == nil && (c.redirection() != nil || c.shared.needsItsConnection())) { // a suspended client may have begun to close in the meantime
 			c.markImmovable()
 		}
 		if c.moving == immovable {

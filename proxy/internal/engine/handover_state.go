@@ -96,8 +96,8 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 	l := eng.loopOf(nc)
 	c := l.adoptSession(nc, s, l.stripeOf(s.ID))
 	c.shared = c.shared.orNew(c).restore(s.SharedSubscriptions) // only earlier releases fill this field
-	if c.shared != nil && l.anyShard().isGroup() {
-		c.leaving = true // its subscriber connection has not moved, so it may have missed messages
+	if c.shared.needsItsConnection() {
+		c.leaving = true
 		l.wake(c)
 	}
 	if s.Upstream != nil {

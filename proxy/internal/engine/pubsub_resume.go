@@ -135,6 +135,12 @@ func (b *broadcast) resume() {
 	}
 }
 
+// needsItsConnection reports whether the client must be closed if a reload cannot move its hub's connection, as from
+// or to the second release. It would miss messages. s may be nil.
+func (s *sharedSubscriptions) needsItsConnection() bool {
+	return s != nil && s.client.loop.anyShard().isGroup()
+}
+
 // bookmarkState returns the bookmark for the next process, or nil outside a group.
 func (u *upstream) bookmarkState() *reload.Bookmark {
 	if !u.promisesNoGap() {

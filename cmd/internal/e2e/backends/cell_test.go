@@ -20,6 +20,7 @@ import (
 // stage is what the rows of one event share.
 type stage struct {
 	event           event
+	servers         sessions.Kind
 	shared          *proxy // for a crowded event, a second proxy, whose subscribers share connections
 	master, replica node   // replaced before over is closed
 

@@ -54,7 +54,7 @@ func subscribers(c *cell, p *proxy) {
 	for i, s := range subscriptions {
 		switch {
 		case c.event.is(steady):
-		case c.kind != sessions.Group:
+		case c.servers != sessions.Group:
 			s.awaitMove(publisher, clients[i])
 		case strings.Contains(s.subscribe[0], "__key") && !c.event.is(planned):
 			continue // it is closed if another cell has written just before the crash

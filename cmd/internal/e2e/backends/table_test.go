@@ -81,7 +81,7 @@ func (c column) playAlone(name string) {
 
 // playAcross causes an event once, for all its rows.
 func (c column) playAcross(ev event) {
-	s := &stage{event: ev, begun: make(chan struct{}), over: make(chan struct{})}
+	s := &stage{event: ev, servers: c.kind, begun: make(chan struct{}), over: make(chan struct{})}
 	s.master, s.replica = c.shard()
 	if ev.is(crowded) {
 		s.shared = c.addProxy(true)
