@@ -12,14 +12,15 @@ import (
 // message. The node answers with an error, and the proxy closes the subscribers, unless:
 //
 //  1. its log has every message after the cursor;
-//  2. no other master may have raised a keyspace event for the link after the cursor;
-//  3. it has not closed the previous link on purpose, by CLIENT KILL or at a limit.
+//  2. it has not closed the previous link on purpose, by CLIENT KILL or at a limit.
+//
+// If another master may have raised keyspace events after the cursor, the node says so before the replay. The proxy
+// then closes only the subscribers that may have missed one, because others may share the link.
 //
 // Whether a failover has lost acknowledged messages, only the sentinels know. The proxy checks that.
 
 // resumption is the state of a link that is resuming.
 type resumption struct {
-	from   protocol.Cursor
 	replay *pubsub.Replay
 	runs   bool // HOLDFAST REPLAY has begun; later requests wait for its end
 }
@@ -58,6 +59,8 @@ func nativeResume(s *session, x *commands.Ctx) {
 	default:
 		if err := l.resume(from); err != nil {
 			x.Err("GAP " + err.Error())
+		} else if l.changes.MayHaveEvents(from, l.Role.ActedEpoch) {
+			x.Simple(protocol.EventsMissing)
 		} else {
 			x.OK()
 		}
@@ -80,7 +83,7 @@ func (l *cursorLink) resume(from protocol.Cursor) error {
 	}
 	replay, err := l.log.Replay(from)
 	if err == nil {
-		l.resuming = &resumption{from: from, replay: replay}
+		l.resuming = &resumption{replay: replay}
 	}
 	return err
 }
@@ -92,8 +95,6 @@ func nativeReplay(s *session, x *commands.Ctx) {
 		x.Err("ERR HOLDFAST REPLAY needs a successful HOLDFAST RESUME before it")
 	case s.subs == nil:
 		l.endReplay(x, nil)
-	case s.subs.HearsEvents() && l.changes.MayHaveEvents(l.resuming.from, l.Role.ActedEpoch):
-		l.endReplay(x, pubsub.ErrEvents)
 	default:
 		l.resuming.runs = true
 		l.continueReplay(x)

@@ -80,13 +80,13 @@ func (l *subscriberLink) do(request ...string) (got string) {
 	return got + "closed"
 }
 
-// resumeAt resumes one pattern at p, and returns the replay or the first error.
-func resumeAt(p *process, cursor protocol.Cursor, pattern string) string {
+// resumeAt resumes the pattern n* at p, and returns the replay or the first error.
+func resumeAt(p *process, cursor protocol.Cursor) string {
 	l := linkTo(p, cursor)
-	if got := l.do(protocol.ResumeArgs(2, cursor)...); got != "OK" {
+	if got := l.do(protocol.ResumeArgs(2, cursor)...); got != "OK" && got != protocol.EventsMissing {
 		return got
 	}
-	l.do("PSUBSCRIBE", pattern)
+	l.do("PSUBSCRIBE", "n*")
 	p.must("PUBLISH news meanwhile")
 	return l.do(protocol.ReplayArgs()...)
 }
@@ -106,7 +106,7 @@ func TestSubscriptionsResumeAtTheNextMaster(t *testing.T) {
 	}
 	cursor.Messages = 1 // the connection was cut inside the script's messages
 	first.must(fmt.Sprint("CLIENT KILL ID ", killed.cursor.Client))
-	if got := resumeAt(first, killed.cursor, "n*"); !strings.HasPrefix(got, "GAP ") {
+	if got := resumeAt(first, killed.cursor); !strings.HasPrefix(got, "GAP ") {
 		t.Errorf("a killed link got %q", got)
 	}
 
@@ -128,18 +128,18 @@ func TestSubscriptionsResumeAtTheNextMaster(t *testing.T) {
 		t.Errorf("PUBLISH at the demoted master got %v", err)
 	}
 	second.group("", fmt.Sprintf("PROMOTE g 2 %s 2 1 %s", runID, incarnation))
-	if got := resumeAt(second, cursor, "n*"); got != "hfx" {
+	if got := resumeAt(second, cursor); got != "hfx" {
 		t.Errorf("before the master serves, a link got %q", got)
 	}
 	first.group("", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", second.port))
 	testkit.Eventually(t, "the barrier is confirmed", func() bool { return second.fact("g 2 2 0", "holders-ready") == "1" })
 	testkit.Eventually(t, "the new master serves", func() bool { return second.fact("g 2 2 2", "serving") == "1" })
 
-	if got := resumeAt(second, cursor, "n*"); got != "2 meanwhile OK" {
+	if got := resumeAt(second, cursor); got != "2 meanwhile OK" {
 		t.Errorf("the replay is %q", got)
 	}
-	if got := resumeAt(second, cursor, "*"); !strings.HasPrefix(got, "GAP ") {
-		t.Errorf("a link that has missed a keyspace event got %q", got)
+	if got := linkTo(second, cursor).do(protocol.ResumeArgs(2, cursor)...); got != protocol.EventsMissing {
+		t.Errorf("with a keyspace event after the cursor, RESUME got %q", got)
 	}
 }
 

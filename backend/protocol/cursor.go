@@ -86,6 +86,10 @@ func ResumeArgs(epoch uint64, c Cursor) []string {
 	return args
 }
 
+// EventsMissing is the status with which a master accepts RESUME although an earlier master may have raised
+// keyspace events after the cursor. It cannot replay those.
+const EventsMissing = "NOEVENTS"
+
 // ParseResumeArgs reads the arguments after HOLDFAST RESUME.
 func ParseResumeArgs(args [][]byte) (epoch uint64, c Cursor, ok bool) {
 	var numbers [1 + cursorFields]uint64

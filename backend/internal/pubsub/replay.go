@@ -14,7 +14,6 @@ import (
 var (
 	ErrBeyondLog = errors.New("the node's message log does not reach back to the subscriber's last message")
 	ErrAhead     = errors.New("the subscriber has received messages that the node lacks")
-	ErrEvents    = errors.New("an earlier master may have raised keyspace events that the subscriber has not received")
 )
 
 // Limits of one step of a replay, which holds the engine lock.

@@ -31,7 +31,7 @@ type fakeNode struct {
 	plain     bool                            // know no HOLDFAST
 	capa      string                          // what HELLO says of its abilities
 	noCursors bool                            // it runs a release that cannot resume subscriptions
-	gap       bool                            // refuse HOLDFAST RESUME
+	resume    string                          // the reply to HOLDFAST RESUME, if not +OK
 	order     string                          // the scan order that HELLO names
 	group     string                          // the id that HELLO names, if not "g"
 	placed    map[string]protocol.LongRequest // where a request came last, by its words
@@ -207,8 +207,8 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 			return resp.AppendInt(out, 4096)
 		case args[1] == "LINKPOS":
 			return n.position(out, args)
-		case args[1] == "RESUME" && n.gap:
-			return append(out, "-GAP too late\r\n"...)
+		case args[1] == "RESUME" && n.resume != "":
+			return append(out, n.resume+"\r\n"...)
 		case args[1] == "CURSORS", args[1] == "RESUME", args[1] == "REPLAY":
 			s.cursors = true
 			return append(out, "+OK\r\n"...)

@@ -157,8 +157,9 @@ func (u *upstream) subscribers() map[*client]struct{} {
 // closeSubscribers closes the clients with confirmed subscriptions, because they may have missed
 // messages. It does not wait for their pending replies, so that they receive no further message after
 // the missing ones.
-func (u *upstream) closeSubscribers(reason string) {
-	clients := u.subscribers()
+func (u *upstream) closeSubscribers(reason string) { u.closeClients(u.subscribers(), reason) }
+
+func (u *upstream) closeClients(clients map[*client]struct{}, reason string) {
 	for c := range clients {
 		u.loop.fence.release(c)
 		c.leaving = true

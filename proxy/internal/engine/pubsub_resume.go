@@ -18,12 +18,29 @@ import (
 //     confirmed, and the master replays the messages after the cursor. Other requests follow.
 //  3. The subscribers are closed if there is no cursor, if a failover since may have lost acknowledged
 //     messages, or if the master cannot replay them.
+//  4. If keyspace events may be missing, only the subscribers that may have missed one are closed.
 
 // bookmark is an upstream's place in the messages of a group.
 type bookmark struct {
 	group  string          // ID of the group whose node the subscriptions were last at; empty if there is none
 	cursor protocol.Cursor // zero if unknown
 	topics subscriptions   // on a hub's connection, what the node has confirmed; the hub itself lists what it has asked for
+
+	countsEvents bool // on a hub's connection, cursor.Messages includes a keyspace event, which another master cannot count
+}
+
+func (b *bookmark) moveTo(c protocol.Cursor) { b.cursor, b.countsEvents = c, false }
+
+// countShared counts a message of a hub's connection.
+func (b *bookmark) countShared(message []byte) {
+	b.cursor.Messages++
+	_, rest := cutLine(message)
+	word, rest := cutBulk(rest)
+	if string(word) == "pmessage" {
+		_, rest = cutBulk(rest)
+	}
+	channel, _ := cutBulk(rest)
+	b.countsEvents = b.countsEvents || bytes.HasPrefix(channel, []byte(eventPrefix))
 }
 
 // unknownGroup is bookmark.group if an earlier release has handed over subscriptions without their connection.
@@ -98,13 +115,31 @@ func (u *upstream) queueResume(s *subscriptions) {
 		}
 	}
 	u.queue.push(ownEntry(1, func(reply []byte) {
-		check(reply)
+		if check(reply); string(reply) == "+"+protocol.EventsMissing+"\r\n" {
+			u.closeClients(u.eventSubscribers(), "an earlier master may have raised keyspace events that they have not received")
+		}
 		u.flushOnce() // a replayed message must not precede the invalidation of its cause
 	}, nil), resp.AppendCommand(nil, protocol.ResumeArgs(u.shard.topology.Epoch, u.bookmark.cursor)...))
 	for request, replies := range s.subscribeRequests {
 		u.queue.push(ownEntry(replies, check, nil), request)
 	}
 	u.queue.push(ownEntry(1, check, nil), replayRequest)
+}
+
+// eventSubscribers returns the clients that rule 4 closes.
+func (u *upstream) eventSubscribers() map[*client]struct{} {
+	if u.bookmark.countsEvents || u.subscriptions != nil && u.subscriptions.hearsEvents() {
+		return u.subscribers()
+	}
+	clients := map[*client]struct{}{}
+	if b := u.broadcast; b != nil {
+		for t := range b.all {
+			if t.kind.mayMatchEvents(t.name) {
+				maps.Copy(clients, b.of(t).clients)
+			}
+		}
+	}
+	return clients
 }
 
 var (
@@ -146,7 +181,7 @@ func (u *upstream) bookmarkState() *reload.Bookmark {
 	if !u.promisesNoGap() {
 		return nil
 	}
-	s := &reload.Bookmark{Group: u.bookmark.group, Cursor: u.bookmark.cursor}
+	s := &reload.Bookmark{Group: u.bookmark.group, Cursor: u.bookmark.cursor, CountsEvents: u.bookmark.countsEvents}
 	for kind, names := range u.bookmark.topics.sets {
 		s.Topics[kind] = sortedNames(names)
 	}
@@ -157,7 +192,7 @@ func (u *upstream) bookmarkState() *reload.Bookmark {
 func (u *upstream) adoptBookmark(s *reload.Bookmark, uc *upstreamConn) {
 	switch {
 	case s != nil:
-		u.bookmark = bookmark{group: s.Group, cursor: s.Cursor}
+		u.bookmark = bookmark{group: s.Group, cursor: s.Cursor, countsEvents: s.CountsEvents}
 		u.bookmark.addTopics(s.Topics)
 	case uc != nil:
 		u.bookmark = newBookmark(uc)
