@@ -124,3 +124,12 @@ func TestEventsOfAnotherMaster(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkLogAppend(b *testing.B) {
+	var l Log
+	m := Message{At: at(1), Channel: []byte("c"), Payload: make([]byte, 64)}
+	b.ReportAllocs()
+	for b.Loop() {
+		l.Append(m)
+	}
+}
