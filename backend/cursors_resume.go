@@ -116,6 +116,7 @@ func (l *cursorLink) continueReplay(x *commands.Ctx) {
 	out, done, err := l.resuming.replay.Step(x.Out, s.proto, s.subs)
 	if x.Out = out; len(out) > before {
 		l.current.holdReply(l.Stream.Offset())
+		s.replayed += int64(len(out) - before) // a link that is closed at its limit would resume at the same cursor again
 	}
 	if s.batch.yields = !done; done {
 		l.endReplay(x, err)

@@ -143,7 +143,8 @@ func TestSubscriptionsResumeAtTheNextMaster(t *testing.T) {
 	}
 }
 
-// A long replay takes several steps, and requests behind it wait for its end.
+// A long replay takes several steps, and requests behind it wait for its end. It does not count toward the output
+// limit.
 func TestLongReplay(t *testing.T) {
 	t.Parallel()
 	m := found(t, 2, 1)[0]
@@ -156,6 +157,9 @@ func TestLongReplay(t *testing.T) {
 	var want strings.Builder
 	for i := range messages {
 		fmt.Fprint(&want, i+1, " ")
+	}
+	if _, err := ask(t, m.data, "CONFIG", "SET", "client-output-buffer-limit", "pubsub 10kb 0 0"); err != nil {
+		t.Fatal(err)
 	}
 	l := linkTo(m, gone.cursor)
 	l.do(protocol.ResumeArgs(1, gone.cursor)...)

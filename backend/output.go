@@ -132,7 +132,9 @@ func (s *session) limitOutput() {
 	if limit.Hard == 0 && limit.Soft == 0 || s.conn.Closed() {
 		return
 	}
-	size := max(int64(s.conn.Unsent()+s.pending.Len())-uncounted, 0)
+	size := int64(s.conn.Unsent() + s.pending.Len())
+	s.replayed = min(s.replayed, size)
+	size = max(size-s.replayed-uncounted, 0)
 	over := limit.Hard > 0 && size > limit.Hard
 	if limit.Soft == 0 || size <= limit.Soft {
 		s.softSince = 0

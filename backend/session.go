@@ -61,6 +61,7 @@ type session struct {
 
 	cursors       *cursorLink // nil unless a proxy has sent HOLDFAST CURSORS
 	wasSubscribed bool        // the client has had subscriptions; only its event loop uses it
+	replayed      int64       // bytes of the unsent output that come from a replay, which output limits ignore; only its event loop uses it
 
 	replica   replicaHandshake  // what a replica has said about itself before PSYNC
 	replConn  *replConn         // set if the session only represents a replication connection in CLIENT LIST
