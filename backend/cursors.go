@@ -17,7 +17,7 @@ import (
 //  4. The link gets a cursor before each change of its subscriptions, so the frames that the proxy counts since
 //     its last cursor all belong to one set of subscriptions. In a transaction the cursor follows the reply.
 //  5. It also gets one whenever the next master might not accept the last one: after a quarter of the log, when
-//     the holders change, every second, and when the node stops leading. A link that may receive keyspace events
+//     the holders change, every second, and when the node is demoted. A link that may receive keyspace events
 //     gets one after each event, and at each cron tick.
 
 // cursors serves the subscriber links that can resume. The engine lock guards it.
@@ -39,6 +39,7 @@ type cursors struct {
 	killed    map[uint64]struct{}      // client IDs of the subscribed links that this node has closed on purpose
 
 	leads, isMaster bool // as of the last call of followRole
+	drained         bool // the node has stopped leading for a switchover
 }
 
 // cursorLink is the state of a link that has sent HOLDFAST CURSORS.
@@ -169,7 +170,7 @@ func (c *cursors) flush() {
 // here returns the cursor of a link that has received every message so far.
 func (l *cursorLink) here() protocol.Cursor {
 	l.beginLog()
-	return protocol.Cursor{Position: l.Stream.Position(), Log: l.log.ID(), Index: l.log.End(), Client: uint64(l.session.id), Events: l.events, Drained: l.Role.Draining}
+	return protocol.Cursor{Position: l.Stream.Position(), Log: l.log.ID(), Index: l.log.End(), Client: uint64(l.session.id), Events: l.events, Drained: l.drained}
 }
 
 func (l *cursorLink) appendCursor(b []byte) []byte {
@@ -226,9 +227,12 @@ func (c *cursors) renewForEvents() {
 }
 
 func (c *cursors) renewWhere(wanted func(*cursorLink) bool) {
-	if !c.leads {
-		return
+	if c.leads {
+		c.sendCursors(wanted)
 	}
+}
+
+func (c *cursors) sendCursors(wanted func(*cursorLink) bool) {
 	for l := range c.links {
 		if l.resuming == nil && wanted(l) && l.sent != l.here() {
 			l.stage(true)
@@ -242,12 +246,17 @@ func (c *cursors) followRole() {
 	leads, isMaster := c.Unit.Leads && c.Role.Managed, c.Role.Kind == role.Master
 	switch {
 	case leads && !c.leads:
+		c.drained = false
 		c.beginLog()
 		c.closeOutdated()
 	case c.leads && !leads:
-		c.renew()
+		c.drained = c.Role.Draining
+		c.renewForEvents() // now, because a refused request may end the link before the demotion
 	}
+	// The other last cursors wait for the demotion. At the drain, writing to many links would keep the event loops from the
+	// last acknowledgements, and the replies that wait for those would be dropped.
 	if c.isMaster && !isMaster && len(c.links) > 0 {
+		c.sendCursors(func(*cursorLink) bool { return true })
 		c.releaseConfirmed()
 	}
 	c.leads, c.isMaster = leads, isMaster
@@ -262,17 +271,16 @@ func (c *cursors) closeOutdated() {
 	}
 }
 
-// releaseConfirmed sends a demoted master's last confirmed messages and cursors, before it closes the connections
-// whose output still waits.
+// releaseConfirmed sends a demoted master's last confirmed output, before it closes the connections whose output
+// still waits. Output that needs a lease is not sent.
 func (c *cursors) releaseConfirmed() {
+	if c.Confirm.NeedsLease() {
+		return
+	}
 	confirmed := min(c.Unit.Keys.Confirmed(), c.gate.durable.Releasable())
 	for _, loop := range c.gate.ports.server.Loops() {
 		loop.Post(func() {
-			loopState(loop).each(func(s *session) {
-				if s.cursors.carriesMessages() {
-					s.release(confirmed)
-				}
-			})
+			loopState(loop).each(func(s *session) { s.release(confirmed) })
 		})
 	}
 }
