@@ -22,6 +22,9 @@ var nativeRows = []row{
 	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
 	{"holdfast|reach", nativeReach},
 	{"holdfast|user", nativeUser},
+	{"holdfast|cursors", nativeCursors},
+	{"holdfast|resume", nativeResume},
+	{"holdfast|replay", nativeReplay},
 	{"holdfast|dropdata", nativeDropData},
 }
 

@@ -54,7 +54,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 }
 
 func (u *upstream) state() *reload.Upstream {
-	s := &reload.Upstream{Kept: u.owner != nil && u.owner.dedicated == u, SingleUse: u.singleUse}
+	s := &reload.Upstream{Kept: u.owner != nil && u.owner.dedicated == u, SingleUse: u.singleUse, Bookmark: u.bookmarkState()}
 	s.AsProxy = u.owner != nil && u.set != u.owner.upstreams
 	s.BrokeAddr, s.BrokeRunID, s.BrokeEpoch = u.brokeDuring.addr, u.brokeDuring.runID, u.brokeDuring.epoch
 	if subs := u.subscriptions; subs != nil {
@@ -97,6 +97,10 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 	l := eng.loopOf(nc)
 	c := l.adoptSession(nc, s, l.stripeOf(s.ID))
 	c.shared = c.shared.orNew(c).restore(s.SharedSubscriptions) // only earlier releases fill this field
+	if c.shared.needsItsConnection() {
+		c.leaving = true
+		l.wake(c)
+	}
 	if s.Upstream != nil {
 		c.adoptUpstream(s.Upstream, own)
 	}
@@ -197,6 +201,7 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 			return nil
 		}
 		defer u.followMaster() // the master may have changed during the handover between processes
+		defer u.askForCursors(s)
 		return u.adoptConn(nc, s)
 	}}
 	if err := l.io.Adopt(m); err != nil {
@@ -213,6 +218,7 @@ func (u *upstream) reconnect(s *reload.Upstream) {
 	if u.owner != nil {
 		u.owner.tx.loseWatch()
 	}
+	u.adoptBookmark(s.Bookmark, nil)
 	u.subscriptionsLost = u.subscriptions != nil || u.broadcast != nil
 	u.brokeDuring = masterTerm{addr: s.BrokeAddr, runID: s.BrokeRunID, epoch: s.BrokeEpoch}
 	if u.subscriptions != nil {
@@ -232,6 +238,7 @@ func (u *upstream) adoptConn(nc *netio.Conn, s *reload.Upstream) netio.Session {
 		uc.learnNode(from.Hello)
 	}
 	uc.startRoleCheck()
+	u.adoptBookmark(s.Bookmark, uc)
 	u.conn, u.queue.answered = uc, from.Answered
 	uc.startKeepAlive()
 	if s.Blocked != nil {

@@ -20,6 +20,7 @@ import (
 // stage is what the rows of one event share.
 type stage struct {
 	event           event
+	servers         sessions.Kind
 	shared          *proxy // for a crowded event, a second proxy, whose subscribers share connections
 	closing         *proxy // for a planned event, a further proxy with subscriber-gaps close
 	master, replica node   // replaced before over is closed
