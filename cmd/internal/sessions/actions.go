@@ -13,12 +13,8 @@ type action struct {
 	draw    func(*generator)
 }
 
-// newerAction is the index in actions of the commands that Redis 7.0 lacks.
-const newerAction = 1
-
 var actions = []action{
 	{100, func(m *model) bool { return !m.caching }, (*generator).data},
-	{60, (*model).accepts, (*generator).newerData}, // at index newerAction
 	{30, (*model).free, (*generator).readFromPool},
 	{30, (*model).accepts, (*generator).selectDatabase},
 	{30, (*model).accepts, (*generator).logIn},
@@ -52,6 +48,14 @@ var actions = []action{
 	{100, func(m *model) bool { return m.caching }, (*generator).readIntoCache},
 	{100, func(m *model) bool { return m.responsive() && len(m.cached) > 0 }, (*generator).changeCached},
 	{100, func(m *model) bool { return m.responsive() && len(m.prefixes) > 0 }, (*generator).changeUnderPrefix},
+}
+
+// groupActions are the actions that only a group supports. The other back ends may run Redis 7.0, and promise less.
+var groupActions = []action{
+	{60, (*model).accepts, (*generator).newerData},
+	{40, (*model).free, (*generator).readElsewhere},
+	{30, (*model).accepts, (*generator).readThenWrite},
+	{60, func(m *model) bool { return m.responsive() && len(m.publishable()) > 0 }, (*generator).publishSeries},
 }
 
 // ownKeys is a substring of the names of all keys that play no part in testing CLIENT TRACKING.

@@ -53,8 +53,9 @@ func (g *generator) blockOnNewEntries() {
 
 // blockWithoutMaster sends XREAD with $ and, 250 ms later, an XADD whose entry the XREAD must return,
 // while the proxy holds both for lack of a master. An ECHO is sent in the same write as the XREAD, so
-// its reply proves that the proxy has read the XREAD.
+// its reply proves that the proxy has read the XREAD. Nothing orders the two requests at different proxies.
 func (g *generator) blockWithoutMaster() {
+	g.joinSubject(writer)
 	w := wait{db: g.db, key: g.unique("#own:"), release: "XADD KEY 2-0 f new"}
 	g.add(step{op: opPause, pause: 50 * time.Millisecond})
 	g.send(subject, "ECHO first")

@@ -45,6 +45,7 @@ func (g *generator) subscribeTo(kind int, names ...string) {
 			g.subscriptions[kind] = append(g.subscriptions[kind], name)
 		}
 	}
+	g.keyspace = g.keyspace || g.hearsKeyspace()
 }
 
 // unsubscribe ends one subscription, or all subscriptions of one kind (channels, patterns or shard

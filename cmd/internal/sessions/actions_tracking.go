@@ -14,6 +14,7 @@ func (g *generator) track() {
 	}
 	g.cached = nil
 	if g.redirected {
+		g.joinSubject(listener) // a client id is valid at one proxy
 		g.connectListener()
 	}
 	switch g.tracking {

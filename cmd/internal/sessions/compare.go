@@ -1,6 +1,10 @@
 package sessions
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Result is the outcome of one session.
 type Result struct {
@@ -21,6 +25,8 @@ type difference struct {
 	flushed   bool      // the entry is a missing invalidation, and all keys were invalidated instead
 	overtaken bool      // the connection sent further requests before it received this reply
 	shared    bool      // subscribers share the proxy's connections to the node; see Round.Shared
+	cutOff    bool      // see Result.cutOff
+	apart     bool      // a subscriber of the session is at another proxy than the connection
 	twoUsers  bool      // the session's main connection changed its ACL user while subscribed
 	servers   Kind      // what is behind the endpoint
 }
@@ -43,7 +49,9 @@ func compare(s *Script, shared bool, want, got transcript) Result {
 		return r
 	}
 	for _, d := range append(r.unexpected(), r.missing()...) {
-		d.shared, d.twoUsers, d.servers = shared, s.twoUsers, s.kind
+		at := s.proxies
+		d.shared, d.twoUsers, d.servers = shared && (at[subject] == 0 || at[listener] == 0), s.twoUsers, s.kind
+		d.cutOff, d.apart = r.cutOff(d.entry), at[subject] != at[d.role] || at[listener] != at[d.role]
 		x := exceptionFor(&d)
 		if x == nil {
 			r.failure = &d
@@ -105,6 +113,18 @@ func (r *Result) missing() (all []difference) {
 		all = append(all, d)
 	}
 	return all
+}
+
+// cutOff reports whether e is the end of the main connection at a crash during which it was subscribed to keyspace
+// events. Its messages until then must be the first ones of the reference, without a gap.
+func (r *Result) cutOff(e entry) bool {
+	if e.kind != breakdown || e.role != subject || !strings.HasPrefix(e.text, closed) {
+		return false
+	}
+	end := r.script.keyspaceAtCrash(e.step)
+	survived := slices.ContainsFunc(r.got, func(o entry) bool { return o.kind == reply && o.role == subject && o.step > end })
+	want, got := r.want.messagesOf(subject), r.got.messagesOf(subject)
+	return end >= 0 && !survived && len(got) <= len(want) && slices.Equal(got, want[:len(got)])
 }
 
 // lifetime returns the range of test script steps during which a failover or similar event can affect

@@ -18,6 +18,11 @@
 // every back end.
 // All keys and channels of a session have the same hash tag.
 //
+// # Several proxies
+//
+// The connections of a session are spread over the [Proxies] proxies of a group. A script may therefore rely on the
+// order of two connections' requests only if it has waited for the reply to the first, or for a message that it caused.
+//
 // # What it does not guarantee
 //
 // A random seed determines a session's requests, but not which of them a crash or reload interrupts.

@@ -19,11 +19,12 @@ var Exceptions = []Exception{
 	{Name: "Aborted transaction", permits: abortedTransaction},
 	{Name: "Flushed cache", permits: flushedCache},
 	{Name: "Old password", permits: rejectedPassword, final: always},
-	{Name: "Unknown outcome", permits: unknownOutcome},
+	{Name: "Moving subscriber", permits: movingSubscriber, final: func(d *difference) bool { return d.cutOff }},
 	{Name: "No master", permits: noMaster, final: func(d *difference) bool { return !d.answers(refused) }},
 	{Name: "Shared subscriptions", permits: sharedSubscriptions},
 	{Name: "Output limit", permits: deliveredOverLimit},
 	{Name: "Messages at a crash", permits: messageAtCrash},
+	{Name: "Unknown outcome", permits: unknownOutcome},
 	{Name: "Write in flight", permits: writeAtLostMaster, final: always},
 	{Name: "First expiry events", permits: expiredBeforeMove},
 	{Name: "Overtaken request", permits: overtakenByWrite, final: always},
@@ -55,14 +56,19 @@ func rejectedPassword(d *difference) bool {
 		(d.text == closed || strings.Contains(d.text, "WRONGPASS"))
 }
 
+func movingSubscriber(d *difference) bool {
+	uncounted := d.miscount() < 0 && (d.events.masterDied() || d.events.masterChanged() && d.apart)
+	return d.servers == Group && (uncounted || d.cutOff)
+}
+
 func messageAtCrash(d *difference) bool {
 	lost := (d.kind == message || d.kind == expiry) && d.text == ""
 	undone := d.answers(afterMessage) && d.text == "$nil"
-	return d.events.masterDied() && (lost || d.repeated || d.reordered || undone || d.miscount() < 0)
+	return d.servers != Group && d.events.masterDied() && (lost || d.repeated || d.reordered || undone || d.miscount() < 0)
 }
 
 func unknownOutcome(d *difference) bool {
-	return d.events.masterDied() && !d.events.has(Outage) && strings.HasPrefix(d.text, "-UNKNOWN") &&
+	return d.servers != Group && d.events.masterDied() && !d.events.has(Outage) && strings.HasPrefix(d.text, "-UNKNOWN") &&
 		(d.answers(publishes) || d.overtaken && d.changedNothing())
 }
 
@@ -115,14 +121,27 @@ func (d *difference) changedNothing() bool {
 	return d.answers(readOnly) || strings.HasSuffix(d.want, "nil") || strings.HasPrefix(d.want, "-")
 }
 
-// miscount compares two replies to PUBLISH. It returns the number of receivers reported by the server
-// under test minus the number reported by the reference Redis. It returns 0 if d concerns any other
-// reply.
-func (d *difference) miscount() int {
-	got, err := strconv.Atoi(strings.TrimPrefix(d.text, ":"))
-	if err != nil || !d.answers(publishes) {
+// miscount compares two replies to PUBLISH, or to a transaction with several. It returns the number of receivers
+// reported by the server under test minus the number reported by the reference Redis; of several differences, the
+// largest. It returns 0 if the replies differ in anything else.
+func (d *difference) miscount() (largest int) {
+	words := strings.NewReplacer("[", " ", "]", " ")
+	got, want := strings.Fields(words.Replace(d.text)), strings.Fields(words.Replace(d.want))
+	if !d.answers(publishes) || len(got) != len(want) {
 		return 0
 	}
-	want, _ := strconv.Atoi(strings.TrimPrefix(d.want, ":"))
-	return got - want
+	for i := range got {
+		if got[i] == want[i] {
+			continue
+		}
+		counted, err1 := strconv.Atoi(strings.TrimPrefix(got[i], ":"))
+		expected, err2 := strconv.Atoi(strings.TrimPrefix(want[i], ":"))
+		if err1 != nil || err2 != nil {
+			return 0
+		}
+		if largest == 0 || counted-expected > largest {
+			largest = counted - expected
+		}
+	}
+	return largest
 }

@@ -3,6 +3,7 @@ package sessions
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 )
@@ -19,6 +20,10 @@ func (g *generator) session(events []Event) *Script {
 		g.changedPassword(events)
 	case n < 6:
 		g.exceededLimit(events)
+	case n < 8 && g.script.kind == Group:
+		g.deletedUser(events)
+	case n < 28 && g.script.kind == Group:
+		g.busySession(events)
 	default:
 		g.mixedSession(events)
 	}
@@ -39,26 +44,45 @@ type generator struct {
 	dbs     [roles]int  // database selected on each of the helper connections (roles writer and reader)
 
 	sequences map[int]sequence // by database: the unfinished series of steps that uses commands of Redis 7.4 or later
+	keyspace  bool             // the main connection has subscribed to keyspace events, and no reply has confirmed the end of that
 	listens   bool             // the session's extra subscriber connection (the listener role) is open
 }
 
 func newGenerator(kind Kind, seed uint64) *generator {
-	return &generator{
+	g := &generator{
 		Rand:      rand.New(rand.NewPCG(seed, 0)),
 		script:    &Script{kind: kind, seed: seed, covered: map[cell]bool{}},
 		sequences: map[int]sequence{},
 		tag:       fmt.Sprintf("{%d}", seed),
 	}
+	if kind == Group {
+		g.spread()
+	}
+	return g
 }
+
+// spread puts the subject, the writer and the reader at three different proxies. In some sessions the writer
+// joins the subject, since a proxy orders the requests and messages of its own clients by other means.
+func (g *generator) spread() {
+	at := g.Perm(Proxies)
+	g.script.proxies = [roles]int{subject: at[0], writer: at[1], reader: at[2], listener: g.IntN(Proxies), offender: g.IntN(Proxies)}
+	if g.chance(20) {
+		g.joinSubject(pick(g, writer, reader))
+	}
+}
+
+// joinSubject puts connection r at the proxy of the main connection, for the whole session.
+func (g *generator) joinSubject(r role) { g.script.proxies[r] = g.script.proxies[subject] }
 
 // mixedSession generates a session that combines Redis features at random. Each session uses only a
 // random subset of the actions, because long sequences that exercise the same few features are then
 // more likely.
 func (g *generator) mixedSession(events []Event) {
-	for i, a := range actions {
-		if i == newerAction && g.script.kind != Group { // the servers may run Redis 7.0
-			continue
-		}
+	available := actions
+	if g.script.kind == Group {
+		available = slices.Concat(actions, groupActions)
+	}
+	for _, a := range available {
 		if g.chance(a.share) {
 			g.actions = append(g.actions, a)
 		}
@@ -153,7 +177,7 @@ func (g *generator) verify() {
 	g.inspect()
 	g.settle()
 	g.follow(reader)
-	g.send(reader, "MGET #own:n #own:s")
+	g.send(reader, "MGET #own:n #own:s #own:published")
 	g.call(reader, "LRANGE #own:l 0 -1")
 }
 
@@ -188,7 +212,11 @@ func (g *generator) jitter() {
 	g.add(step{op: opPause, pause: time.Duration(g.IntN(1<<g.IntN(8))) * time.Millisecond})
 }
 
-func (g *generator) add(s step) { g.script.steps = append(g.script.steps, s) }
+func (g *generator) add(s step) {
+	g.keyspace = g.hearsKeyspace() || g.keyspace && g.unread[subject]
+	s.keyspace = g.keyspace
+	g.script.steps = append(g.script.steps, s)
+}
 
 // next returns the index of the next step.
 func (g *generator) next() int { return len(g.script.steps) }

@@ -34,7 +34,7 @@ func (g *generator) exceededLimit(events []Event) {
 	for i, e := range events {
 		g.during(e, func() {
 			g.cover(feature)
-			if exceeded = i == len(events)-1 && !g.script.mayLose(message, eventList{e}) && g.chance(50); exceeded {
+			if exceeded = i == len(events)-1 && e != Outage && !g.script.mayLose(message, eventList{e}) && g.chance(50); exceeded {
 				g.jitter()
 				exceed()
 			}
@@ -77,6 +77,35 @@ func (g *generator) changedPassword(events []Event) {
 		g.during(e, func() { g.cover("changed password") })
 		req := g.call(subject, "INCR #own:n")
 		req.traits, req.since = oldPassword, changed.since
+	}
+	g.call(writer, "ACL DELUSER #user")
+}
+
+// deletedUser generates a session in which a client's user is deleted and made again at once, during or after the last
+// event. The server must close that client.
+func (g *generator) deletedUser(events []Event) {
+	const create = "ACL SETUSER #user reset on >secret ~* +@all"
+	g.call(writer, create)
+	g.call(offender, "AUTH #user secret")
+	g.call(offender, pick(g, "PING", "INCR #own:n", "GET #own:n", "WATCH #own:w", "MULTI"))
+	replace := func() {
+		g.send(writer, "ACL DELUSER #user")
+		g.call(writer, create)
+		g.add(step{op: opAwaitClose, role: offender})
+	}
+	replaced := false
+	for i, e := range events {
+		g.during(e, func() {
+			g.cover("deleted user")
+			// The outcome of a change of users that is in flight at a crash is unknown.
+			if replaced = i == len(events)-1 && !(eventList{e}).masterDied() && g.chance(50); replaced {
+				g.jitter()
+				replace()
+			}
+		})
+	}
+	if !replaced {
+		replace()
 	}
 	g.call(writer, "ACL DELUSER #user")
 }

@@ -14,14 +14,14 @@ import (
 	"holdfast/backend/resp"
 )
 
-// lossWait is how long the player waits for a Pub/Sub message that may have been lost when the master
+// lossWait is how long the player waits for a Pub/Sub message that may have been lost when a plain master
 // died. A message that arrives later is still recorded and compared.
 const lossWait = 200 * time.Millisecond
 
 // player runs one script against one server.
 type player struct {
 	script   *Script
-	addr     string
+	addrs    []string
 	patience time.Duration
 	want     transcript // what the reference Redis server sent; nil when playing against that server
 	seat     seat
@@ -91,7 +91,7 @@ func (p *player) record(r role, e entry) {
 
 func (p *player) send(r role, requests []*request) (err error) {
 	if p.conns[r] == nil {
-		if p.conns[r], err = Dial(p.addr, p.patience); err != nil {
+		if p.conns[r], err = Dial(p.addrs[p.script.proxies[r]%len(p.addrs)], p.patience); err != nil {
 			return err
 		}
 	}
@@ -222,12 +222,15 @@ func (p *player) collect(s step) error {
 	if proven {
 		return nil
 	}
-	return p.receive(writer)
+	if err := p.receive(writer); err != nil {
+		return fmt.Errorf("the writer got %s", describe(err))
+	}
+	return nil
 }
 
 // mayLose reports whether the session may miss a message of the given kind during the events.
 func (s *Script) mayLose(kind entryKind, events eventList) bool {
-	return events.masterDied() || events.masterChanged() && (s.kind == Cluster || s.kind == Plain && kind == expiry)
+	return s.kind != Group && (events.masterDied() || events.masterChanged() && (s.kind == Cluster || kind == expiry))
 }
 
 // awaitMessage waits for message e. It also returns nil if e may have been lost in a crash or

@@ -19,6 +19,12 @@ func (r *Result) Summary() string { return fmt.Sprintf("session %d, %v", r.scrip
 // Transcript prints the requests, events and replies of a failed session up to the failure.
 func (r *Result) Transcript() string {
 	var b strings.Builder
+	if r.script.kind == Group {
+		for conn, at := range r.script.proxies {
+			fmt.Fprintf(&b, "%s at proxy %d; ", role(conn), at)
+		}
+		b.WriteString("\n")
+	}
 	for i, s := range r.script.steps[:r.failure.step+1] {
 		switch s.op {
 		case opBeginEvent:

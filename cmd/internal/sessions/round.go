@@ -9,8 +9,8 @@ import (
 
 // Target is a server or an endpoint that sessions run against. [Round.Play] calls it on the caller's goroutine.
 type Target interface {
-	// Addr returns the address that clients connect to.
-	Addr() string
+	// Addrs returns the addresses that clients connect to: one, or those of [Proxies] proxies.
+	Addrs() []string
 	// AwaitBlocked returns when n clients are waiting in blocking commands at the server or, if the
 	// target is a proxy, at the master behind it.
 	AwaitBlocked(n int)
@@ -25,7 +25,7 @@ type Target interface {
 type Round struct {
 	Events   []Event
 	Scripts  []*Script     // one script per session, generated for the Events above
-	Shared   bool          // the proxy has so many subscribers that new ones share a connection to the node
+	Shared   bool          // the first proxy has so many subscribers that new ones share a connection to the node
 	Patience time.Duration // limit of each wait for a reply or message
 }
 
@@ -48,7 +48,7 @@ func (r *Round) playAt(ctx context.Context, target Target, want []transcript) []
 	got := make([]transcript, len(r.Scripts))
 	var players sync.WaitGroup
 	for i, s := range r.Scripts {
-		p := &player{script: s, addr: target.Addr(), patience: r.Patience, want: want[i], seat: barriers}
+		p := &player{script: s, addrs: target.Addrs(), patience: r.Patience, want: want[i], seat: barriers}
 		players.Go(func() { got[i] = p.play(ctx) })
 	}
 	for i, e := range r.Events {

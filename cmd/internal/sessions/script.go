@@ -16,6 +16,9 @@ const (
 	Cluster             // a Redis or Valkey Cluster; sessions use only database 0
 )
 
+// Proxies is the number of proxies over which a session spreads its connections to a group.
+const Proxies = 3
+
 // Event is a disruption, such as a crash or a reload, that the test causes in the nodes or the proxy
 // while sessions run.
 type Event string
@@ -85,6 +88,7 @@ type step struct {
 	messages int           // for opCollect: minimum number of messages to wait for; for opAwaitClose: number of RESP frames in the complete output, if not 0
 	pause    time.Duration // opPause: how long to sleep
 	event    Event         // opBeginEvent, opEndEvent: the event that begins or ends
+	keyspace bool          // the server may have the main connection as a subscriber to keyspace events
 	blocked  bool          // for opBeginEvent: the session's main connection is in a blocking command
 }
 
@@ -125,7 +129,8 @@ type Script struct {
 	steps    []step
 	covered  map[cell]bool
 	kind     Kind
-	twoUsers bool // the main connection changes its ACL user while it is subscribed
+	proxies  [roles]int // the proxy of each connection
+	twoUsers bool       // the main connection changes its ACL user while it is subscribed
 }
 
 // cell is a cell of the test coverage table. It pairs a disruption, such as a crash, with a Redis
@@ -146,6 +151,23 @@ func (s *Script) eventsBetween(first, last int) (events eventList) {
 		}
 	}
 	return events
+}
+
+// keyspaceAtCrash returns the last step of the latest crash that began no later than the given step while the main
+// connection was subscribed to keyspace events. It returns -1 if there is no such crash.
+func (s *Script) keyspaceAtCrash(step int) (end int) {
+	end = -1
+	crashing, exposed := false, false
+	for i, st := range s.steps {
+		if st.op == opBeginEvent {
+			crashing, exposed = i <= step && eventList{st.event}.masterDied(), false
+		}
+		exposed = exposed || crashing && st.keyspace
+		if st.op == opEndEvent && exposed {
+			end = i
+		}
+	}
+	return end
 }
 
 // collector returns the index of the script step that waits for the message e, which was recorded from

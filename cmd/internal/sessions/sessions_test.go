@@ -62,22 +62,25 @@ func TestExceptionsAreNarrow(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		wantAndGot [2]transcript
-		permitted  eventList
+		permitted  eventList // with a group
 	}{
 		"no difference":           {replies("INCR k", 0, ":1", ":1"), Events},
 		"repeated write":          {replies("INCR k", 0, ":1", ":2"), nil},
 		"unknown write":           {replies("INCR k", 0, ":1", "-UNKNOWN"), eventList{Outage}},
-		"unknown PUBLISH":         {replies("PUBLISH c m", publishes, ":1", "-UNKNOWN"), crashes},
+		"unknown PUBLISH":         {replies("PUBLISH c m", publishes, ":1", "-UNKNOWN"), eventList{Outage}},
 		"uncounted subscriber":    {replies("PUBLISH c m", publishes, ":1", ":0"), crashes},
+		"uncounted in EXEC":       {replies("EXEC", publishes, "*[:1 +OK :2]", "*[:1 +OK :0]"), crashes},
+		"extra in EXEC":           {replies("EXEC", publishes, "*[:1 :1]", "*[:0 :2]"), nil},
+		"failure in EXEC":         {replies("EXEC", publishes, "*[:1 +OK]", "*[:0 -ERR]"), nil},
 		"extra subscriber":        {replies("PUBLISH c m", publishes, ":1", ":2"), nil},
 		"stale after a reply":     {replies("GET k", 0, "$1", "$nil"), nil},
-		"stale after a message":   {replies("GET k", afterMessage, "$1", "$nil"), crashes},
+		"stale after a message":   {replies("GET k", afterMessage, "$1", "$nil"), nil},
 		"aborted with WATCH":      {replies("EXEC", watched, "*[]", "*nil"), changes},
 		"aborted without WATCH":   {replies("EXEC", 0, "*[]", "*nil"), nil},
 		"WATCH misses a change":   {replies("EXEC", watched, "*nil", "*[]"), nil},
-		"lost message":            {[2]transcript{{first, second}, {second}}, crashes},
-		"repeated message":        {[2]transcript{{first}, {first, first}}, crashes},
-		"reordered messages":      {[2]transcript{{first, second}, {second, first}}, crashes},
+		"lost message":            {[2]transcript{{first, second}, {second}}, nil},
+		"repeated message":        {[2]transcript{{first}, {first, first}}, nil},
+		"reordered messages":      {[2]transcript{{first, second}, {second, first}}, nil},
 		"invented message":        {[2]transcript{{first}, {first, second}}, nil},
 		"lost invalidation":       {[2]transcript{{key}, {}}, nil},
 		"superseded invalidation": {[2]transcript{{key}, {all}}, changes},
@@ -93,6 +96,42 @@ func TestExceptionsAreNarrow(t *testing.T) {
 			if r := compare(script, false, c.wantAndGot[0], c.wantAndGot[1]); r.Failed() == c.permitted.has(e) {
 				t.Errorf("%s during %s: failed = %v", name, e, r.Failed())
 			}
+		}
+	}
+}
+
+// The exceptions for messages depend on the back end, on the proxies of the connections and on the subscriptions.
+func TestExceptionsForMessages(t *testing.T) {
+	one, two := entry{kind: message, step: 1, text: "1"}, entry{kind: message, step: 1, text: "2"}
+	publish := &request{args: []string{"PUBLISH"}, traits: publishes}
+	count := func(text string) transcript { return transcript{{step: 1, role: writer, request: publish, text: text}} }
+	end := entry{kind: breakdown, step: 3, text: closed}
+	pong := entry{step: 3, request: &request{args: []string{"PING"}, since: 3}, text: "+PONG"}
+	for name, c := range map[string]struct {
+		kind                       Kind
+		event                      Event
+		apart, keyspace, permitted bool
+		want, got                  transcript
+	}{
+		"plain, lost at a crash":         {kind: Plain, event: KillMaster, want: transcript{one, two}, got: transcript{two}, permitted: true},
+		"plain, lost at a switchover":    {kind: Plain, event: Switchover, want: transcript{one, two}, got: transcript{two}},
+		"plain, unknown at a crash":      {kind: Plain, event: KillMaster, want: count(":1"), got: count("-UNKNOWN"), permitted: true},
+		"uncounted at another proxy":     {event: Switchover, apart: true, want: count(":1"), got: count(":0"), permitted: true},
+		"uncounted at the same proxy":    {event: Switchover, want: count(":1"), got: count(":0")},
+		"uncounted at a reload":          {event: Reload, apart: true, want: count(":1"), got: count(":0")},
+		"closed after a prefix":          {event: KillMaster, keyspace: true, want: transcript{one, two}, got: transcript{one, end}, permitted: true},
+		"closed after a gap":             {event: KillMaster, keyspace: true, want: transcript{one, two}, got: transcript{two, end}},
+		"closed later":                   {event: KillMaster, keyspace: true, want: transcript{one, pong}, got: transcript{one, pong, end}},
+		"closed at a switchover":         {event: Switchover, keyspace: true, want: transcript{one, two}, got: transcript{one, end}},
+		"closed without keyspace events": {event: KillMaster, want: transcript{one, two}, got: transcript{one, end}},
+		"open after a gap":               {event: KillMaster, keyspace: true, want: transcript{one, two}, got: transcript{two}},
+	} {
+		script := &Script{kind: c.kind, steps: []step{{op: opBeginEvent, event: c.event, keyspace: c.keyspace}, {op: opCollect}, {op: opEndEvent}, {}}}
+		if c.apart {
+			script.proxies[writer] = 1
+		}
+		if r := compare(script, false, c.want, c.got); r.Failed() == c.permitted {
+			t.Errorf("%s: failed = %v", name, r.Failed())
 		}
 	}
 }

@@ -51,6 +51,16 @@ func (e entry) matches(o entry) bool {
 
 func (t transcript) index(e entry) int { return slices.IndexFunc(t, e.matches) }
 
+// messagesOf returns the messages that a connection received, apart from those whose order depends on a timer.
+func (t transcript) messagesOf(r role) (texts []string) {
+	for _, e := range t {
+		if e.kind == message && e.role == r {
+			texts = append(texts, e.text)
+		}
+	}
+	return texts
+}
+
 // flushedAfter reports whether connection r received a CLIENT TRACKING invalidation of all keys after
 // the given step.
 func (t transcript) flushedAfter(r role, step int) bool {
@@ -113,6 +123,8 @@ func formatReply(req *request, v resp.Value, id string) string {
 	case v.Kind == '-' && strings.HasPrefix(v.Text, "NOPERM"): // reworded in Redis 7.2
 		return "-NOPERM"
 	case v.Kind == '-':
+	case len(v.Text) > 10000: // a large value is mostly the padding of SETRANGE
+		v.Text = fmt.Sprintf("(%d bytes)%s", len(v.Text), strings.Trim(v.Text, "\x00"))
 	case req.args[0] == "HELLO":
 		return string(v.Kind) + "proto" + Format(v.Pairs()["proto"])
 	case id != "" && (command == "CLIENT ID" || command == "CLIENT GETREDIR" || command == "CLIENT TRACKINGINFO"):

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -33,6 +34,7 @@ type endpoint struct {
 type proxy struct {
 	*harness.Service
 	addr, admin string
+	frozen      bool
 	idle        []*client.Conn // the subscribers that use up the connections of their own
 }
 
@@ -70,6 +72,7 @@ func (e *endpoint) removeProxy() {
 }
 
 func (p *proxy) stop() {
+	p.Thaw()
 	p.Process.Stop(context.Background(), 10*time.Second)
 	for _, c := range p.idle {
 		c.Close()
@@ -126,9 +129,20 @@ func (e *endpoint) launch(s *harness.Service) {
 }
 
 func (e *endpoint) reload() {
+	const done = "took over the clients"
+	var before []int
 	for _, p := range e.proxies {
-		harness.ReplaceProxy(e.t, p.Process.PID, p.Log)
+		before = append(before, harness.CountInFile(e.t, p.Log, done))
+		e.must(harness.Signal(p.Process.PID, syscall.SIGHUP))
 	}
+	for i, p := range e.proxies {
+		harness.AwaitLogged(e.t, p.Log, done, before[i]+1)
+	}
+}
+
+// running returns the proxies that are not frozen.
+func (e *endpoint) running() []*proxy {
+	return slices.DeleteFunc(slices.Clone(e.proxies), func(p *proxy) bool { return p.frozen })
 }
 
 // reconfigure replaces directives in the files of the proxies, and reloads them if that changes anything.
@@ -162,7 +176,7 @@ func (e *endpoint) cause(ev event, start, wait func()) {
 // awaitRecovery waits until each proxy writes to the current master.
 func (e *endpoint) awaitRecovery() {
 	key := "{" + e.tags[0] + "}recovery"
-	for _, p := range e.proxies {
+	for _, p := range e.running() {
 		e.await("the proxy writes to the master", func() error {
 			value := time.Now().String()
 			if _, err := harness.Do(e.t, *patience, p.addr, "SET", key, value); err != nil {
@@ -180,7 +194,7 @@ func (e *endpoint) awaitRecovery() {
 
 // awaitNotice waits until no proxy has the outdated text in INFO proxy.
 func (e *endpoint) awaitNotice(outdated string) {
-	for _, p := range e.proxies {
+	for _, p := range e.running() {
 		e.await("the proxy has noticed the change", func() error {
 			if report := harness.MustDo(e.t, p.addr, "INFO", "proxy"); strings.Contains(report, outdated) {
 				return errors.New(report)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 	"time"
 
 	"holdfast/backend/netio"
@@ -24,16 +23,18 @@ type group struct {
 	sentinel     *harness.Service
 	sentinelAddr string
 	tlsLines     []string
+	ports        []int           // that the members announce
+	routes       *harness.Routes // only if the setup is spread
 }
-
-// groupDownAfter is so long that the sentinel replaces only a master that has died.
-const groupDownAfter = "15000"
 
 func startGroup(e *endpoint) backEnd {
 	base := freeport.Range(e.t, 5)
-	g := &group{e: e, sentinelAddr: harness.Local(base + 3)}
+	g := &group{e: e, sentinelAddr: harness.Local(base + 3), ports: []int{base, base + 1, base + 2}}
 	if e.tls {
 		g.useTLS()
+	}
+	if e.spread {
+		g.routes = harness.StartRoutes(e.t, g.nodes(), g.sentinelAddr)
 	}
 	start := func(component string, port int, lines ...string) *harness.Service {
 		if e.tls {
@@ -41,14 +42,14 @@ func startGroup(e *endpoint) backEnd {
 		}
 		return e.startComponent(component, port, append(lines, g.tlsLines...)...)
 	}
-	for i := range 3 {
-		g.members = append(g.members, start("node", base+i, "managed yes", `save ""`, "write-acks-timeout 60s"))
+	for i := range g.ports {
+		lines := []string{"managed yes", `save ""`, "write-acks-timeout 60s"}
+		if e.spread {
+			lines, g.ports[i] = append(lines, g.routes.NodeDirective(i)), g.routes.Announced[i].Port
+		}
+		g.members = append(g.members, start("node", base+i, lines...))
 	}
-	g.sentinel = start("sentinel", base+3, fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 1", base),
-		fmt.Sprint("sentinel known-replica mymaster 127.0.0.1 ", base+1),
-		fmt.Sprint("sentinel known-replica mymaster 127.0.0.1 ", base+2),
-		"sentinel down-after-milliseconds mymaster "+groupDownAfter,
-		"sentinel raft-single yes", "sentinel raft-id s1", "sentinel raft-members s1="+harness.Local(base+4))
+	g.sentinel = start("sentinel", base+3, harness.MonitorDirectives(g.ports, base+4)...)
 	return g
 }
 
@@ -62,12 +63,16 @@ func (g *group) useTLS() {
 }
 
 func (g *group) directives() []string {
-	return append([]string{"sentinels " + g.sentinelAddr, "group mymaster"}, g.tlsLines...)
+	route := []string{"sentinels " + g.sentinelAddr}
+	if g.e.spread {
+		route = append(g.routes.ProxyDirectives(len(g.e.proxies) == lateProxy), harness.SeveralProxies(g.e.t))
+	}
+	return slices.Concat(route, []string{"group mymaster"}, g.tlsLines)
 }
 
 func (g *group) nodes() (addrs []string) {
-	for _, s := range g.members {
-		addrs = append(addrs, harness.Local(s.Port))
+	for _, port := range g.ports {
+		addrs = append(addrs, harness.Local(port))
 	}
 	return addrs
 }
@@ -76,21 +81,24 @@ func (g *group) masters() []string { return []string{g.nodes()[g.awaitMasterOthe
 
 func (g *group) shard() (master, replica node) {
 	at := g.awaitMasterOtherThan("")
-	return g.node(g.members[at]), g.node(g.members[(at+1)%len(g.members)])
+	return g.node(at), g.node((at + 1) % len(g.members))
 }
 
-func (g *group) node(s *harness.Service) node {
+func (g *group) node(i int) node {
+	s := g.members[i]
+	kill := func() {
+		s.Kill()
+		if g.e.spread {
+			g.routes.Cut(i)
+		}
+	}
 	return node{
-		addr: harness.Local(s.Port),
-		kill: s.Kill,
-		freeze: func() {
-			g.e.must(s.Process.Signal(syscall.SIGSTOP))
-			_, err := syscall.Wait4(s.Process.PID, nil, syscall.WUNTRACED, nil) // other threads run on until one gets the signal
-			g.e.must(err)
-		},
-		thaw: func() { g.e.must(s.Process.Signal(syscall.SIGCONT)) },
+		addr:   g.nodes()[i],
+		kill:   kill,
+		freeze: func() { s.Freeze(g.e.t) },
+		thaw:   s.Thaw,
 		restart: func() {
-			s.Kill()
+			kill()
 			g.e.launch(s)
 		},
 	}
@@ -103,7 +111,7 @@ func (g *group) replace(old node, revive func()) {
 	g.e.do(g.sentinelAddr, "SENTINEL", "SET", "mymaster", "down-after-milliseconds", "1000")
 	g.awaitMasterOtherThan(old.addr)
 	g.e.await("the sentinel is patient again", func() error {
-		_, err := g.e.try(g.sentinelAddr, "SENTINEL", "SET", "mymaster", "down-after-milliseconds", groupDownAfter)
+		_, err := g.e.try(g.sentinelAddr, "SENTINEL", "SET", "mymaster", "down-after-milliseconds", harness.PatientDownAfter)
 		return err
 	})
 	revive()

@@ -16,12 +16,17 @@ import (
 )
 
 // The full run: go test ./cmd/internal/e2e/backends -v -timeout 1h -run TestSessions -sessions.events 100
+//
+// With -run TestSessions/group -sessions.events 125, the four variants of a group play 20,000 sessions and 500 events.
 var (
 	sessionEvents   = flag.Int("sessions.events", 0, "number of random events for each variant of each back end; 0: a short fixed plan")
 	sessionsAtEvent = flag.Int("sessions.per-event", 40, "sessions for each event")
 	sessionKinds    = flag.String("sessions.kinds", "", "draw only the events with these names, separated by commas")
 	sessionSeed     = flag.Uint64("sessions.seed", 1, "seed of the events and the sessions")
-	sessionFailures = flag.Int("sessions.failures", 5, "number of failed sessions after which a back end stops")
+	sessionFailures = flag.Int("sessions.failures", 0, "number of failed sessions after which a variant stops; 0: it continues")
+	sessionShards   = flag.Int("sessions.shards", 1, "copies of each variant that run side by side, with consecutive seeds")
+	sessionRounds   = flag.String("sessions.rounds", "", `play these rounds, separated by commas, such as "reload switchover/frozen,kill"`)
+	sessionFirst    = flag.Uint64("sessions.first", 0, "seed of the first session of each round; with -sessions.rounds it repeats a failed session")
 )
 
 // variant is a configuration in which the sessions meet a back end.
@@ -29,7 +34,8 @@ type variant struct {
 	name   string
 	tls    bool // between the components; only for a group
 	shared bool // subscribers share connections to the master
-	// short has the rounds of the short plan, by column. A round lists events, and "idle" for an idle timeout.
+	// short has the rounds of the short plan, by column. A round lists events, each with an optional lag, and
+	// "idle" for an idle timeout.
 	short map[string][]string
 }
 
@@ -41,13 +47,14 @@ var variants = []variant{
 		sentinelColumn: {"reload switchover", "kill", "failover"},
 		clusterColumn:  {"reload", "reshard", "switchover", "kill-replica", "kill"},
 	}},
-	{name: "TLS", tls: true, short: map[string][]string{groupColumn: {"reload switchover", "no-master"}}},
-	{name: "shared", shared: true, short: map[string][]string{groupColumn: {"switchover reload-alone", "kill-in-flight"}}},
+	{name: "TLS", tls: true, short: map[string][]string{groupColumn: {"reload switchover/frozen", "no-master"}}},
+	{name: "shared", shared: true, short: map[string][]string{groupColumn: {"switchover reload-alone", "kill-in-flight/late"}}},
 	{name: "shared+TLS", tls: true, shared: true},
 }
 
 // Random sessions receive the same from the endpoint, while events disturb its back end, as from an undisturbed
-// redis-server, except for the differences that docs/guarantees.md lists.
+// redis-server, except for the differences that docs/guarantees.md lists. A group has three proxies, over which each
+// session spreads its connections.
 func TestSessions(t *testing.T) {
 	t.Parallel()
 	report := sessions.NewReport()
@@ -57,11 +64,13 @@ func TestSessions(t *testing.T) {
 			if v.tls && s.kind != sessions.Group || *sessionEvents == 0 && v.short[s.column] == nil {
 				continue
 			}
-			running.Go(func() {
-				t.Run(s.name+"/"+v.name, func(t *testing.T) {
-					playSessions(t, s, v, rand.New(rand.NewPCG(*sessionSeed, uint64(i*len(variants)+j))), report)
+			for shard := range uint64(*sessionShards) {
+				running.Go(func() {
+					t.Run(s.name+"/"+v.name, func(t *testing.T) {
+						playSessions(t, s, v, rand.New(rand.NewPCG(*sessionSeed+shard, uint64(i*len(variants)+j))), report)
+					})
 				})
-			})
+			}
 		}
 	}
 	running.Wait()
@@ -69,12 +78,17 @@ func TestSessions(t *testing.T) {
 }
 
 func playSessions(t *testing.T, s setup, v variant, random *rand.Rand, report *sessions.Report) {
-	s.tls = v.tls
+	s.tls, s.spread = v.tls, s.kind == sessions.Group
 	reference := undisturbed{t, redistest.Start(t, "--hz", "50", "--logfile", "log").Addr}
 	e := startEndpoint(t, s)
 	e.addProxy(v.shared)
+	if s.spread {
+		e.backEnd.(*group).prepareSpread()
+	}
 	events, rounds := e.events(), v.short[s.column]
-	if *sessionEvents > 0 {
+	if *sessionRounds != "" {
+		rounds = strings.Split(*sessionRounds, ",")
+	} else if *sessionEvents > 0 {
 		rounds = drawRounds(t, random, s.kind, events)
 	}
 	failures := 0
@@ -83,7 +97,7 @@ func playSessions(t *testing.T, s setup, v variant, random *rand.Rand, report *s
 		round := sessions.Round{Shared: v.shared, Patience: *patience}
 		names, idle := strings.CutSuffix(plan, " idle")
 		for name := range strings.FieldsSeq(names) {
-			ev := events[slices.IndexFunc(events, func(ev event) bool { return ev.name == name })]
+			ev := e.planned(name, random)
 			target.coming, round.Events = append(target.coming, ev), append(round.Events, ev.kind)
 		}
 		generate, timeout := sessions.Generate, time.Duration(0)
@@ -91,8 +105,11 @@ func playSessions(t *testing.T, s setup, v variant, random *rand.Rand, report *s
 			generate, timeout = sessions.GenerateIdle, sessions.IdleTimeout
 		}
 		e.tags = nil
-		for range *sessionsAtEvent * len(round.Events) {
+		for i := range *sessionsAtEvent * len(round.Events) {
 			seed := random.Uint64N(1e12)
+			if i == 0 && *sessionFirst != 0 {
+				seed = *sessionFirst
+			}
 			round.Scripts, e.tags = append(round.Scripts, generate(s.kind, seed, round.Events)), append(e.tags, fmt.Sprint(seed))
 		}
 		prepareServer(t, reference.addr, timeout)
@@ -103,12 +120,26 @@ func playSessions(t *testing.T, s setup, v variant, random *rand.Rand, report *s
 			if !r.Failed() {
 				continue
 			}
-			t.Errorf("%s: %s\n%s", plan, r.Summary(), r.Transcript())
+			t.Errorf("round %q: %s\n%s", plan, r.Summary(), r.Transcript())
 			if failures++; failures == *sessionFailures {
 				return
 			}
 		}
 	}
+}
+
+// planned returns the event that a word of a plan stands for.
+func (e *endpoint) planned(word string, random *rand.Rand) event {
+	name, lag, lags := strings.Cut(word, "/")
+	events := e.events()
+	at := slices.IndexFunc(events, func(ev event) bool { return ev.name == name && ev.kind != "" })
+	switch {
+	case at < 0 || lags && !e.spread:
+		e.t.Fatalf("the sessions of this back end have no event %q", word)
+	case lags:
+		return e.backEnd.(*group).withLag(events[at], lag, random)
+	}
+	return events[at]
 }
 
 // drawRounds distributes random events over rounds. The events that take seconds are rarer.
@@ -127,16 +158,22 @@ func drawRounds(t *testing.T, random *rand.Rand, kind sessions.Kind, events []ev
 		t.Skip("the back end has none of the events in -sessions.kinds")
 	}
 	draw := func() event { return pool[random.IntN(len(pool))] }
+	word := func(ev event) string {
+		if kind != sessions.Group {
+			return ev.name
+		}
+		return drawLag(random, ev)
+	}
 	for n := 0; n < *sessionEvents; n++ {
 		first, next := draw(), draw()
-		round := first.name
+		round := word(first)
 		switch p := random.IntN(100); {
 		case first.kind == sessions.Outage || next.kind == sessions.Outage: // its short hold-timeout would expire in another event
 		case p < 4:
-			round += " idle"
+			round = first.name + " idle"
 		case kind != sessions.Group && first.is(crashed): // after -UNKNOWN, a session is not in the state that its script assumes
 		case p < 55 && n+1 < *sessionEvents:
-			round += " " + next.name
+			round += " " + word(next)
 			n++
 		}
 		rounds = append(rounds, round)
@@ -157,7 +194,7 @@ type undisturbed struct {
 	addr string
 }
 
-func (r undisturbed) Addr() string                              { return r.addr }
+func (r undisturbed) Addrs() []string                           { return []string{r.addr} }
 func (r undisturbed) AwaitBlocked(n int)                        { awaitBlocked(r.t.Context(), r.t, n, r.addr) }
 func (r undisturbed) Disturb(_ sessions.Event, start, _ func()) { start() }
 
@@ -167,12 +204,23 @@ type disturbed struct {
 	coming []event // the events of the round that have not happened yet
 }
 
-func (d *disturbed) Addr() string       { return d.proxies[0].addr }
+func (d *disturbed) Addrs() (addrs []string) {
+	for _, p := range d.proxies {
+		addrs = append(addrs, p.addr)
+	}
+	return addrs
+}
+
 func (d *disturbed) AwaitBlocked(n int) { awaitBlocked(d.ctx, d.t, n, d.masters()...) }
 
 func (d *disturbed) Disturb(_ sessions.Event, start, wait func()) {
 	d.cause(d.coming[0], start, wait)
 	d.coming = d.coming[1:]
+	if d.spread { // a proxy holds PUBLISH back until its subscribers have moved
+		for _, p := range d.proxies {
+			harness.MustDo(d.t, p.addr, "PUBLISH", "recovery", "")
+		}
+	}
 }
 
 // prepare configures the endpoint for a round. Its hold-timeout expires in an outage, and in no other event.
@@ -182,7 +230,7 @@ func (d *disturbed) prepare(idleTimeout time.Duration) {
 		hold = 2 * time.Second
 	}
 	d.reconfigure(holdTimeout(hold))
-	prepareServer(d.t, d.Addr(), idleTimeout)
+	prepareServer(d.t, d.proxies[0].addr, idleTimeout)
 	if d.kind != sessions.Group {
 		for _, addr := range d.nodes() {
 			d.do(addr, append([]string{"CONFIG", "SET"}, noOutputLimit...)...)

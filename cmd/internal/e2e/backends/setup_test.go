@@ -25,6 +25,7 @@ type setup struct {
 	kind    sessions.Kind
 	program string // the Redis or Valkey server; empty for a group
 	tls     bool   // between the components of a group
+	spread  bool   // the group has three proxies, and relays that can delay its replicas and one proxy
 	start   func(*endpoint) backEnd
 }
 

@@ -4,6 +4,7 @@
 package harness
 
 import (
+	"flag"
 	"fmt"
 	"io/fs"
 	"log"
@@ -25,7 +26,11 @@ const Root = "../../../.."
 // starts.
 const ProgramEnv = "HOLDFAST_TEST_PROGRAM"
 
-var program = os.Getenv(ProgramEnv)
+var program string
+
+func init() {
+	flag.StringVar(&program, "program", os.Getenv(ProgramEnv), "absolute path of the holdfast executable to test; default: a new build")
+}
 
 // Main is the TestMain of every end-to-end package. It builds the program and
 // runs the tests, except under -short.

@@ -69,6 +69,21 @@ func (s *Service) Kill() {
 	<-s.Process.Done()
 }
 
+// Freeze sends SIGSTOP and waits until all threads have stopped: they run on until one of them gets the signal.
+func (s *Service) Freeze(t *testing.T) {
+	t.Helper()
+	err := s.Process.Signal(syscall.SIGSTOP)
+	if err == nil {
+		_, err = syscall.Wait4(s.Process.PID, nil, syscall.WUNTRACED, nil)
+	}
+	if err != nil {
+		t.Fatalf("freezing %s: %v", s.Name, err)
+	}
+}
+
+// Thaw resumes a frozen process.
+func (s *Service) Thaw() { s.Process.Signal(syscall.SIGCONT) }
+
 // Dir returns the data directory named in the configuration file.
 func (s *Service) Dir() string {
 	b, _ := os.ReadFile(s.File)
