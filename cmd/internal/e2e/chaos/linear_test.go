@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ type operation struct {
 	key   int
 	write bool
 	value int
+	via   string // optional: the command and the proxy, for error messages
 }
 
 // register is what linearizability means for one key: a read shows the newest
@@ -152,8 +154,26 @@ func TestStrongReadsAcrossPartitions(t *testing.T) {
 // history is what a number of clients did and saw.
 type history struct {
 	*mixed
-	mu  sync.Mutex
-	all []porcupine.Operation
+	mu      sync.Mutex
+	all     []porcupine.Operation
+	began   time.Time
+	shownAt sync.Map // by value: when a node first showed it to a client without a proxy
+}
+
+// newHistory returns a history that has no clients yet.
+func newHistory(t *testing.T, addrs []string) *history {
+	m := &mixed{t: t, addrs: addrs}
+	m.running, m.stop = context.WithCancel(t.Context())
+	t.Cleanup(func() { m.stop(); m.users.Wait() })
+	return &history{mixed: m, began: time.Now()}
+}
+
+func (h *history) now() int64 { return int64(time.Since(h.began)) }
+
+func (h *history) add(op porcupine.Operation) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.all = append(h.all, op)
 }
 
 func startHistory(t *testing.T, addr, prefix string) *history {
@@ -165,21 +185,17 @@ func startHistory(t *testing.T, addr, prefix string) *history {
 // waits for confirmation holds their replies up.
 func startHistoryOf(t *testing.T, addrs []string, prefix string) *history {
 	const clients, keys = 9, 4
-	m := &mixed{t: t, addrs: addrs}
-	m.running, m.stop = context.WithCancel(t.Context())
-	h := &history{mixed: m}
-	t.Cleanup(func() { m.stop(); m.users.Wait() })
-	began := time.Now()
+	h := newHistory(t, addrs)
 	for i := range clients {
 		n := 0
-		m.run(i, func(u *user) {
+		h.run(i, func(u *user) {
 			n++
 			o := operation{key: u.random.IntN(keys), write: u.random.IntN(2) == 0, value: n*clients + i}
 			if len(addrs) > 1 && i%len(addrs) == 0 {
 				o.write = false
 			}
 			key := fmt.Sprintf("%s:%d", prefix, o.key)
-			op := porcupine.Operation{ClientId: i, Input: o, Output: 0, Call: int64(time.Since(began))}
+			op := porcupine.Operation{ClientId: i, Input: o, Output: 0, Call: h.now()}
 			var v resp.Value
 			var err error
 			if o.write {
@@ -187,7 +203,7 @@ func startHistoryOf(t *testing.T, addrs []string, prefix string) *history {
 			} else if v, err = u.do("GET", key); err == nil {
 				op.Output, _ = strconv.Atoi(v.Text)
 			}
-			op.Return = int64(time.Since(began))
+			op.Return = h.now()
 			switch {
 			case err == nil:
 			case o.write && (errors.Is(err, errUnknown) || strings.HasPrefix(err.Error(), "NOACKS ")):
@@ -195,9 +211,7 @@ func startHistoryOf(t *testing.T, addrs []string, prefix string) *history {
 			default: // had no effect, or nobody saw it
 				return
 			}
-			h.mu.Lock()
-			h.all = append(h.all, op)
-			h.mu.Unlock()
+			h.add(op)
 		})
 	}
 	return h
@@ -219,6 +233,17 @@ func (h *history) check() {
 	h.t.Helper()
 	h.stop()
 	h.users.Wait()
+	for i, op := range h.all {
+		if o := op.Input.(operation); o.write {
+			if at, ok := h.shownAt.Load(o.value); ok {
+				h.all[i].Return = min(op.Return, at.(int64))
+			}
+		}
+	}
+	if stale := staleReads(h.all); len(stale) > 0 {
+		h.t.Errorf("%d of %d operations are stale reads, such as:\n%s", len(stale), len(h.all), strings.Join(stale[:min(3, len(stale))], "\n"))
+		return
+	}
 	result, info := porcupine.CheckOperationsVerbose(register, h.all, 20*time.Second)
 	h.t.Logf("%d operations: %s", len(h.all), result)
 	if result == porcupine.Illegal {
@@ -226,4 +251,38 @@ func (h *history) check() {
 		porcupine.VisualizePath(register, info, file)
 		h.t.Errorf("no order of the operations explains what the clients saw; see %s", file)
 	}
+}
+
+// staleReads describes the reads that returned a value although, before they began, a later one had been acknowledged
+// or shown. Porcupine finds these too, but may take long, and does not say which operation is at fault.
+func staleReads(all []porcupine.Operation) (found []string) {
+	valueOf := func(op porcupine.Operation) int {
+		if o := op.Input.(operation); o.write {
+			return o.value
+		}
+		return op.Output.(int)
+	}
+	writes := map[int]porcupine.Operation{0: {}} // by value; 0 is the initial one
+	for _, op := range all {
+		if op.Input.(operation).write {
+			writes[valueOf(op)] = op
+		}
+	}
+	for _, ops := range register.Partition(all) {
+		for _, read := range ops {
+			write, recorded := writes[valueOf(read)]
+			if read.Input.(operation).write || !recorded {
+				continue
+			}
+			written := write.Return
+			at := slices.IndexFunc(ops, func(op porcupine.Operation) bool {
+				return op.Return < read.Call && op.Return > written && writes[valueOf(op)].Call > written
+			})
+			if at >= 0 {
+				found = append(found, fmt.Sprintf("at %v, %+v returned %d; %v earlier, %+v was known to have the later value %d",
+					time.Duration(read.Call), read.Input, valueOf(read), time.Duration(read.Call-ops[at].Return), ops[at].Input, valueOf(ops[at])))
+			}
+		}
+	}
+	return found
 }
