@@ -43,11 +43,23 @@ func (p *player) play(ctx context.Context) transcript {
 			if s.op == opReceive && p.awaitsReply(s.role) {
 				e.request = p.conns[s.role].pending[0]
 			}
+			if s.op == opCollect && s.role == listener && p.script.keyspaceAtCrash(i) >= 0 && p.subjectIsClosed() {
+				s.role, e.text = subject, closed // its redirected invalidations have ended with it
+			}
 			p.record(s.role, e)
 			break
 		}
 	}
 	return p.got
+}
+
+// subjectIsClosed reads the messages that the main connection has left, and reports whether it ends after them.
+func (p *player) subjectIsClosed() bool {
+	for {
+		if err := p.readMessage(subject, lossWait); err != nil {
+			return isClosed(err)
+		}
+	}
 }
 
 func (p *player) leave() {
