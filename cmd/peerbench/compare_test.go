@@ -100,7 +100,7 @@ func TestMissesAndErrorsFailATrial(t *testing.T) {
 func TestTablesAndPlot(t *testing.T) {
 	trials := func(cpu float64, rates ...int64) (all []trial) {
 		for _, rate := range rates {
-			all = append(all, trial{&load.Result{Succeeded: rate, Elapsed: time.Second}, usage{masterRole: cpu}})
+			all = append(all, trial{Result: &load.Result{Succeeded: rate, Elapsed: time.Second}, cpu: usage{masterRole: cpu}})
 		}
 		return all
 	}
