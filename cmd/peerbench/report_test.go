@@ -26,8 +26,8 @@ func TestReportPrintsRatiosOfMedians(t *testing.T) {
 	o := &systemsOptions{options: options{rounds: 3, depths: []int{1}, conns: 50}}
 	turns := make([][][]trial, 2)
 	for _, rate := range []int64{100, 300, 200} {
-		turns[0] = append(turns[0], []trial{{&load.Result{Succeeded: rate, Elapsed: time.Second}, usage{masterRole: 10e-6}}})
-		turns[1] = append(turns[1], []trial{{&load.Result{Succeeded: rate / 2, Elapsed: time.Second}, usage{masterRole: 10e-6, proxyRole: 4e-6}}})
+		turns[0] = append(turns[0], []trial{{Result: &load.Result{Succeeded: rate, Elapsed: time.Second}, cpu: usage{masterRole: 10e-6}}})
+		turns[1] = append(turns[1], []trial{{Result: &load.Result{Succeeded: rate / 2, Elapsed: time.Second}, cpu: usage{masterRole: 10e-6, proxyRole: 4e-6}}})
 	}
 	var out bytes.Buffer
 	o.printThroughput(&out, []contender{{title: baselineTitle}, {title: "holdfast proxy → redis-server"}}, turns)
