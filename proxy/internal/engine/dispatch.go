@@ -188,6 +188,7 @@ func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, fram
 	u := c.current
 	if u == nil {
 		c.reads.replicaChecked = false
+		pool.rounds.spread(c)
 		if u = pool.chooseReader(&c.reads, &needs); spec.slow && u == pool.master {
 			u = pool.slowReader(&c.reads, &needs, spec.cmd, args)
 		}

@@ -115,6 +115,21 @@ func (r *readRounds) arePossible() (possible, known bool) {
 	return true, true
 }
 
+// spread makes the client try its own replica first, so that the replicas share the reads. It leaves the client at
+// the replica that it used last while its own has lagged recently.
+func (r *readRounds) spread(c *client) {
+	if r == nil || len(r.pool.replicas) == 0 {
+		return
+	}
+	own := c.id % int64(len(r.pool.replicas))
+	u := r.pool.replicas[own]
+	if u.conn == nil {
+		u.learnAboutReplica(&freshness.Requirement{})
+	} else if until := u.node.lagsUntil; until == 0 || c.loop.engine.clock.elapsed() >= until+returnPause {
+		c.reads.lastReplica = int32(own)
+	}
+}
+
 // admit reports whether the client's read may be queued for the replica u now. If not, the client is woken when
 // a round has ended.
 func (r *readRounds) admit(c *client, u *upstream) bool {
@@ -187,6 +202,9 @@ func (r *readRounds) end(head protocol.Position, answered bool) {
 // laggingPause is how long, in ms, a replica that has refused HOLDFAST REACH gets only the reads for which it is
 // known to be fresh enough. Each further attempt would delay all reads on its connection.
 const laggingPause = 1000
+
+// returnPause is how much longer, in ms, the clients that have left such a replica stay at another.
+const returnPause = 10_000
 
 // canReach reports whether the replica has the position, or is expected to have it soon.
 func (u *upstream) canReach(at protocol.Position) bool {

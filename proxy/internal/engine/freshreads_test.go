@@ -209,6 +209,23 @@ func TestMasterAnswersUntilAllNodesKnowRounds(t *testing.T) {
 	}
 }
 
+func TestFreshReadsSpreadOverReplicas(t *testing.T) {
+	t.Parallel()
+	nodes, s := []*fakeNode{startNode(t, "a", "master"), startNode(t, "b", "replica"), startNode(t, "c", "replica")}, startSentinel(t)
+	for _, n := range nodes {
+		n.set(func() { n.capa, n.data["k"] = protocol.CapFresh, n.runID })
+	}
+	s.say(1, topology.Stable, nodes[0], nodes[1:]...)
+	_, addr := startProxy(t, "--sentinels", s.addr, "--group", "g", "--consistency", "fresh", "--read-policy", "replica")
+	first := connect(t, addr)
+	first.do("GET", "k")
+	second := connect(t, addr)
+	testkit.Eventually(t, "each client has its own replica", func() bool {
+		both := first.do("GET", "k") + second.do("GET", "k")
+		return both == "bc" || both == "cb"
+	})
+}
+
 func TestFixedMasterAnswersFreshReads(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", "master"), startNode(t, "b", "replica")
