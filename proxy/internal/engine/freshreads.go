@@ -109,7 +109,7 @@ func (r *readRounds) arePossible() (possible, known bool) {
 	for _, u := range r.pool.replicas {
 		if n := u.node; !n.knowsRounds && n.failures == 0 && n.health <= freshness.Slow && u.loginRefusedAt == 0 {
 			r.pool.learnAboutReplicas(&freshness.Requirement{})
-			return false, n.runID != ""
+			return false, n.runID != "" || u.ready() // a Redis reports no run ID
 		}
 	}
 	return true, true

@@ -226,6 +226,19 @@ func TestFreshReadsSpreadOverReplicas(t *testing.T) {
 	})
 }
 
+func TestMasterAnswersFreshReadsBesideARedisReplica(t *testing.T) {
+	t.Parallel()
+	a, b, s := startNode(t, "a", "master"), startNode(t, "b", "replica"), startSentinel(t)
+	const stream = "master_replid:x\r\nmaster_repl_offset:100\r\n"
+	a.set(func() { a.capa, a.data["k"], a.info = protocol.CapFresh, "new", stream })
+	b.set(func() {
+		b.plain, b.info = true, stream+"role:slave\r\nmaster_link_status:up\r\nslave_repl_offset:100\r\n"
+	})
+	s.say(1, topology.Stable, a, b)
+	_, addr := startProxy(t, "--sentinels", s.addr, "--group", "g", "--consistency", "fresh", "--read-policy", "replica", "--hold-timeout", "5s")
+	connect(t, addr).want("new", "GET", "k")
+}
+
 func TestFixedMasterAnswersFreshReads(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", "master"), startNode(t, "b", "replica")
