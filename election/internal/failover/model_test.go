@@ -51,7 +51,8 @@ type world struct {
 	lossy  uint64   // epoch that the last of them was announced with
 	trace  []string
 
-	backoffs []group.Backoff // of the failovers for slowness
+	backoffs     []group.Backoff // of the failovers for slowness
+	acknowledged []modelMessage  // all answered writes, also those that may have been lost
 }
 
 type event struct {
@@ -198,6 +199,7 @@ func (w *world) answered(n *modelNode, r record, at int) {
 	if r.id == 0 {
 		return
 	}
+	w.acknowledged = append(w.acknowledged, modelMessage{r.id, modelPosition{n.acted, at}})
 	if n.acted < w.lossy && n.inForce.n > 0 {
 		return // what the holders of an earlier master confirmed may be what was announced as lost since
 	}
