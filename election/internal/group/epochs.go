@@ -60,6 +60,9 @@ func (c *Seal) apply(t *turn) error {
 	if g.Phase == Promoting && !odown {
 		t.say(g, "-failover-abort-slave-timeout", g.master())
 	}
+	if c.Epoch > c.From+1 { // the nodes have had epochs that this log, perhaps a backup, knows nothing about
+		g.LosslessFrom = c.Epoch - 1
+	}
 	g.Attempt = Attempt{Cause: c.Cause, Prefer: c.Prefer, ODown: odown || g.Attempt.ODown, Fewer: c.Fewer}
 	g.Epoch, g.Next, g.Candidate, g.Reason = c.Epoch, nil, Master{}, ""
 	t.enter(Sealing)

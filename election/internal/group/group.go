@@ -152,7 +152,7 @@ type Group struct {
 	Candidate Master   `json:"candidate"` // target of a planned switchover
 
 	// LosslessFrom is the oldest epoch of which no failover can have lost an acknowledged write. It follows from the
-	// Choose entries, and is 0 after a snapshot of an earlier release until the next one.
+	// Seal and Choose entries, and is 0 after a snapshot of an earlier release until the next one.
 	LosslessFrom uint64 `json:"lossless_from,omitempty"`
 
 	Holders     Holders  `json:"holders"`         // which replicas, and how many of them, must acknowledge each write

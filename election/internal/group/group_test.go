@@ -308,3 +308,13 @@ func TestLosslessFrom(t *testing.T) {
 		}
 	}
 }
+
+// A log from a backup does not vouch for the failovers that it has missed.
+func TestLosslessFromAfterSkippedEpochs(t *testing.T) {
+	s := born(t)
+	s.do(&Seal{From: 1, Epoch: 5, Cause: ForPromise})
+	s.do(&Choose{Epoch: 5, Addr: "h:1", RunID: "r1", N: 1, Members: []string{"i3"}})
+	if got := s.do(&Open{Epoch: 5, RunID: "r1", Holders: 2}).Topology().LosslessFrom; got != 4 {
+		t.Errorf("lossless from %d, want 4", got)
+	}
+}
