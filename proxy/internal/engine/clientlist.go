@@ -237,11 +237,13 @@ func (c *client) clientUnblock(args [][]byte) bool {
 	if !okay {
 		return c.reply(appendError("ERR value is not an integer or out of range"))
 	}
+	var round *waitRound // set by the victim's loop
 	find := func(l *loop) []string {
 		victim := l.clients[id]
 		if victim == nil || victim.current == nil || !victim.current.dedicated || victim.current.conn == nil {
 			return nil
 		}
+		round = victim.wait.round
 		return []string{itoa(int(victim.current.conn.clientID)), itoa(victim.current.shard.index)}
 	}
 	return c.askLoops(find, func(found []string) {
@@ -255,6 +257,6 @@ func (c *client) clientUnblock(args [][]byte) bool {
 			c.reply(resp.AppendInt(nil, 0))
 			return
 		}
-		c.enqueue(c.upstreams.pools[shard].master, entry{client: c, repliesLeft: 1, kind: kindRead}, resp.AppendCommand(nil, request...))
+		c.enqueue(c.upstreams.pools[shard].master, entry{client: c, repliesLeft: 1, kind: kindRead, extra: round.noticeUnblock()}, resp.AppendCommand(nil, request...))
 	})
 }

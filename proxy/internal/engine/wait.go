@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
@@ -41,6 +42,22 @@ type waitRound struct {
 	asOwnUser bool       // the proxy's user sends the requests, because the client's may not send the mark
 	switched  bool       // a master has refused the user that was tried first
 	search    markSearch // for the next shard
+
+	unblocked atomic.Bool // CLIENT UNBLOCK, from any event loop, has ended one of the round's requests
+}
+
+// noticeUnblock returns the reply hook for a CLIENT UNBLOCK of the round's client. With byOffsets, the master ends
+// only one poll, and the proxy has to end the round. w may be nil.
+func (w *waitRound) noticeUnblock() *extra {
+	if w == nil {
+		return nil
+	}
+	return &extra{onReply: func(reply []byte) ([]byte, bool) {
+		if string(reply) == ":1\r\n" {
+			w.unblocked.Store(true)
+		}
+		return nil, false
+	}}
 }
 
 // unconfirmedReplies holds the replies that confirm nothing, by command ID. It is nil for other commands.
@@ -232,7 +249,7 @@ func (w *waitRound) take(marked, reply []byte, wanted, timeout int64) {
 	case w.search.mark == byOffsets && len(marked) > 0:
 		// The first reply comes before the replicas have been asked, so it does not end the request by timeout.
 		timedOut := w.search.offset != 0 && timeout > 0 && l.engine.clock.since(w.began).Milliseconds() >= timeout
-		if count := w.search.countReplicas(marked); timedOut || count >= min(wanted, w.least[0]) {
+		if count := w.search.countReplicas(marked); timedOut || w.unblocked.Load() || count >= min(wanted, w.least[0]) {
 			w.finishShard(resp.Value{Int: count})
 		}
 	default:

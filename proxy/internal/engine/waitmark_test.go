@@ -40,6 +40,21 @@ func TestWaitWhenTheUsualMarkFails(t *testing.T) {
 	}
 }
 
+// CLIENT UNBLOCK ends a WAIT for which the proxy polls the offsets, because the mark is held.
+func TestUnblockEndsAPollingWait(t *testing.T) {
+	t.Parallel()
+	master := redistest.Start(t)
+	_, addr := startProxy(t, "--master", master.Addr)
+	direct, waiter, other := connect(t, master.Addr), connect(t, addr), connect(t, addr)
+	id := waiter.do("CLIENT", "ID")
+	waiter.want("1", "INCR", "k")
+	direct.want("OK", "CLIENT", "PAUSE", "600000", "WRITE")
+	sendTagged(waiter, "", "WAIT 1 0")
+	awaitReplyWith(direct, "cmdstat_wait:", "INFO", "commandstats")
+	awaitReplyWith(other, "1", "CLIENT", "UNBLOCK", id)
+	wantInOrder(waiter, "0")
+}
+
 func TestSubscriberMayNotWait(t *testing.T) {
 	t.Parallel()
 	_, addr := startProxy(t, "--master", redistest.Start(t).Addr)
