@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 )
 
 // pauseAt returns the pause that a master reports to proxies.
@@ -61,4 +63,28 @@ func TestPauseOfAGroup(t *testing.T) {
 	b = restart(b)
 	takesOver(t, b, 5)
 	want("after a restart of the master", b, false)
+}
+
+// A pause keeps its length at a next master whose clock differs from the last one's.
+func TestPauseIgnoresClockSkew(t *testing.T) {
+	t.Parallel()
+	for _, ahead := range []time.Duration{5 * time.Hour, -5 * time.Hour} {
+		there := time.Now().Add(-ahead).UnixMilli()
+		m := newScriptedMaster(t, emptySnapshot)
+		m.locked(func() { m.hello = fmt.Sprintf("+HOLDFAST 1 run-id m data-epoch 1 clock m:%d:0\r\n", there) })
+		r := begin(t, t.TempDir(), "--managed", "yes")
+		testkit.Eventually(t, "it is loaded", func() bool { return r.fact("g 0 0 0", "loading") == "0" })
+		r.group("", "SEAL g 1")
+		r.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", m.port))
+		r.awaitReport("master_link_status:up")
+		change := resp.AppendCommand(nil, "setting", "group.pause", fmt.Sprintf("1 %d false", there+600_000))
+		records := resp.AppendCommand(resp.AppendCommand(nil, "PING", "hf:epoch:1:m"), "PING", "hf:setup:g:"+string(change))
+		m.locked(func() { _, _ = m.conn.Write(records) })
+		sent := len(records) + m.send("SET k v")
+		m.await("the pause is acknowledged", func() bool { return m.acked == sent })
+		takesOver(t, r, 2)
+		if got := pauseAt(t, r); got.LeftMS < 300_000 || got.LeftMS > 900_000 {
+			t.Errorf("with a clock that is %v ahead, the pause is %+v, want about 10 minutes", ahead, got)
+		}
+	}
 }

@@ -249,3 +249,36 @@ func TestUsersOfAFileReachTheGroup(t *testing.T) {
 		return strings.Join(all[1].must("ACL USERS").Strings(), " ") == "bob dave default"
 	})
 }
+
+// A user that ACL LOAD or SIGHUP drops has a new generation at every node when the file brings it back.
+func TestUserDroppedFromAFileCountsAsDeleted(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "users.acl")
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const alice, bob = "user alice on >p +@all\n", "user bob on >p +@all\n"
+	write(alice + bob)
+	all := found(t, 2, 1, "--aclfile", file)
+	for i, load := range []func(){func() { all[0].must("ACL LOAD") }, func() { all[0].node.Reread() }} {
+		for _, step := range []struct{ file, users string }{{bob, "bob default"}, {alice + bob, "alice bob default"}} {
+			write(step.file)
+			load()
+			testkit.Eventually(t, "the replica has the users "+step.users, func() bool {
+				return strings.Join(all[1].must("ACL USERS").Strings(), " ") == step.users
+			})
+		}
+		for _, p := range all {
+			for user, want := range map[string]int{"alice": i + 2, "bob": 1} {
+				conn := p.dial(p.port)
+				_, refused := ask(t, conn, "AUTH", user, "p")
+				if got, err := ask(t, conn, "HOLDFAST", "USER"); refused != nil || err != nil || got.Int != int64(want) {
+					t.Errorf("round %d: %s at %s has generation %d (%v, %v), want %d", i, user, p.addr(), got.Int, refused, err, want)
+				}
+				conn.Close()
+			}
+		}
+	}
+}
