@@ -11,5 +11,5 @@ func (c *Cache) Omit(end protocol.Position) {
 	}
 	end.Offset-- // a request that had not run at end is not among them
 	c.miss(end)
-	c.last = lastUnit{unknown: true, omitted: true}
+	c.blind, c.last = false, lastUnit{unknown: true, omitted: true}
 }

@@ -8,19 +8,27 @@ import (
 	"holdfast/backend/resp"
 )
 
+// afterOmission ends the first array of the text if lastUnit.omitted is set. Earlier releases reject such a
+// text, and then claim to know nothing about earlier requests.
+const afterOmission = "omitted"
+
 // String serializes the cached replies for a snapshot (AUX field holdfast-kept), as a sequence of RESP
 // arrays. The first array holds the replication position up to which replies may be missing from the
 // cache, and the ID of the last write request. Each further array holds the replies for one link (a
 // proxy's stream of requests). The link that wrote least recently comes first.
 func (c *Cache) String() string {
-	if c.blind || c.last.omitted { // the text cannot say that the sender of the next write is unknown
+	if c.blind {
 		return ""
 	}
 	incomplete := "0"
 	if c.incomplete {
 		incomplete = "1"
 	}
-	b := resp.AppendCommand(nil, incomplete, decimal(c.missing.Epoch), decimal(c.missing.Offset), c.last.link, decimal(c.last.seq))
+	head := []string{incomplete, decimal(c.missing.Epoch), decimal(c.missing.Offset), c.last.link, decimal(c.last.seq)}
+	if c.last.omitted {
+		head = append(head, afterOmission)
+	}
+	b := resp.AppendCommand(nil, head...)
 	if c.order == nil {
 		return string(b)
 	}
@@ -38,12 +46,13 @@ func (c *Cache) Restore(text string) {
 	in := []byte(text)
 	var r resp.Requests
 	head, n, err := r.Next(in)
-	if n == 0 || err != nil || len(head) != 5 {
+	omitted := len(head) == 6 && string(head[5]) == afterOmission
+	if n == 0 || err != nil || len(head) != 5 && !omitted {
 		return
 	}
 	next := Cache{
 		incomplete: string(head[0]) == "1", missing: protocol.Position{Epoch: parseUint(head[1]), Offset: parseUint(head[2])},
-		last:  lastUnit{link: string(head[3]), seq: parseUint(head[4])},
+		last:  lastUnit{link: string(head[3]), seq: parseUint(head[4]), unknown: omitted, omitted: omitted},
 		links: make(map[string]*list.Element), order: list.New(),
 	}
 	for in = in[n:]; len(in) > 0; in = in[n:] {
