@@ -50,6 +50,9 @@ func (l *Log) put(pieces [][]byte, content bool) error {
 		}
 		l.torn = false
 	}
+	if err := l.tally.repair(l.file, l.size, nil); err != nil {
+		return err
+	}
 	n, err := writePieces(l.file, pieces)
 	if err != nil {
 		l.torn = l.file.Truncate(l.size) != nil

@@ -2,6 +2,7 @@ package aof
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"strconv"
 )
@@ -82,6 +83,8 @@ type tally struct {
 	lull
 	width  int // number of digits of each annotation
 	length int // of the text, in bytes
+
+	torn bool // a write in place has failed, so the file may have any part of its text
 }
 
 // raise extends the tally at the end of a file of the given size, and reports false if that needs another
@@ -94,11 +97,24 @@ func (t *tally) raise(file File, size int64, by lull, scratch []byte) (bool, err
 	if !canWrite || !ok || len(text) != t.length || at/sector != size/sector {
 		return false, nil
 	}
-	if _, err := w.WriteAt(text, at); err != nil {
-		return false, err
+	_, err := w.WriteAt(text, at)
+	if t.torn = err != nil; t.torn {
+		return false, errors.Join(err, t.repair(file, size, scratch))
 	}
 	t.lull = joined
 	return true, nil
+}
+
+// repair undoes a failed raise. Nothing may be appended before it has succeeded, because the file could then
+// count messages twice.
+func (t *tally) repair(file File, size int64, scratch []byte) error {
+	w, canWrite := file.(io.WriterAt)
+	if !t.torn || !canWrite {
+		return nil
+	}
+	_, err := w.WriteAt(t.appendTo(scratch[:0], t.width), size-int64(t.length))
+	t.torn = err != nil
+	return err
 }
 
 // next returns the tally that follows t, and its text. Each in a row is wider than the one before, so a
@@ -106,5 +122,5 @@ func (t *tally) raise(file File, size int64, by lull, scratch []byte) (bool, err
 func (t *tally) next(l lull, scratch []byte) (tally, []byte) {
 	width := max(len(strconv.AppendUint(scratch[:0], l.omitted(), 10)), min(2*t.width, omittedDigits))
 	text := l.appendTo(scratch[:0], width)
-	return tally{l, width, len(text)}, text
+	return tally{lull: l, width: width, length: len(text)}, text
 }

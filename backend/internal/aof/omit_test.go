@@ -241,6 +241,30 @@ func TestMessagesCostNeitherSpaceNorSyncs(t *testing.T) {
 	})
 }
 
+func TestFailedUpdateInPlaceIsUndone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPublisher(t, 0, false)
+		add := func(command string) {
+			p.stream.Append(0, bytes.Fields([]byte(command)))
+			p.flush()
+		}
+		add("SET a 1")
+		add("PUBLISH c m")
+		p.disk.Limit(0)
+		add("PUBLISH c m")
+		if p.Err() == nil {
+			t.Fatal("the update in place has not failed")
+		}
+		add("SET b 1")
+		p.disk.Limit(-1)
+		time.Sleep(2 * time.Second)
+		var r recount
+		if err := open(t, p.disk).Load(&r, false, nil); err != nil || r.offset != p.stream.Offset() {
+			t.Errorf("the file ends at offset %d of %d: %v", r.offset, p.stream.Offset(), err)
+		}
+	})
+}
+
 func TestDamagedOmissionsAreRefused(t *testing.T) {
 	for _, line := range []string{"#HF+", "#HF+-1", "#HF+1x", "#HF+99999999999999999999", "#HF=" + trueID + ":x:1"} {
 		if err := aof.Read(bytes.NewReader(commands("SET a 1", line)), &story{}); err == nil {

@@ -271,7 +271,8 @@ func (f *file) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteAt overwrites bytes that the file already has.
+// WriteAt overwrites bytes that the file already has. On a full disk it fails, as with copy-on-write. It then damages
+// those bytes, because a caller may assume nothing about them.
 func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
@@ -280,6 +281,10 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	}
 	if at+int64(len(p)) > int64(len(f.f.data)) { // a failed sync has dropped them
 		return 0, errors.New("input/output error")
+	}
+	if f.d.room == 0 {
+		clear(f.f.data[at:][:len(p)])
+		return 0, ErrFull
 	}
 	return copy(f.f.data[at:], p), nil
 }
