@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/netio/testkit"
 )
@@ -107,6 +108,29 @@ func TestPartialResyncsOverOmittedMessages(t *testing.T) {
 				p.rewritten()
 			}
 		}
+	}
+}
+
+// An earlier release takes its position from the final snapshot only if no append-only file is newer.
+func TestFinalSnapshotFollowsTheLastAppend(t *testing.T) {
+	t.Parallel()
+	m := begin(t, t.TempDir(), append([]string{"--save", "3600 1"}, quietLog...)...).loaded()
+	m.must("DEBUG AOF-FLUSH-SLEEP 500000")
+	m.must("PUBLISH channel " + secret)
+	m.stop()
+	modified := func(pattern string) time.Time {
+		names, _ := filepath.Glob(filepath.Join(m.dir, pattern))
+		if len(names) != 1 {
+			t.Fatalf("%s matches %q", pattern, names)
+		}
+		stat, err := os.Stat(names[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		return stat.ModTime()
+	}
+	if late := modified("appendonlydir/*.incr.aof").Sub(modified("dump.rdb")); late > 0 {
+		t.Errorf("the append-only file was written %v after the snapshot", late)
 	}
 }
 

@@ -219,6 +219,7 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	}
 	var saved *member.Proof
 	if m.save && fit && !n.Loading.Load() {
+		n.aof.Flush()
 		n.Log.Info("Saving the final RDB snapshot before exiting.")
 		n.Mu.Lock()
 		saved = n.identity.CurrentProof(member.ByEnd)

@@ -268,6 +268,26 @@ func (a *AOF) EnsureBase() error {
 	return a.Tasks.Context().Err()
 }
 
+// flushTimeout is how long the final snapshot waits for the append-only file.
+const flushTimeout = 5 * time.Second
+
+// Flush writes the rest of the stream before the final snapshot. An earlier release finds no position in a
+// file that omits messages, and ignores a snapshot that is older than the file. Errors are left to Close.
+func (a *AOF) Flush() {
+	a.Mu.Lock()
+	if a.log == nil || a.failed != nil {
+		a.Mu.Unlock()
+		return
+	}
+	a.Stream.Publish()
+	flushed := a.log.Flush(a.Stream.Offset())
+	a.Mu.Unlock()
+	select {
+	case <-flushed:
+	case <-time.After(flushTimeout):
+	}
+}
+
 // Close writes and syncs the rest of the stream and closes the file.
 func (a *AOF) Close() error {
 	a.Mu.Lock()
