@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/internal/aof"
 	"holdfast/backend/netio/testkit"
 )
 
@@ -111,10 +112,30 @@ func TestPartialResyncsOverOmittedMessages(t *testing.T) {
 	}
 }
 
+// lateDisk delays each write to a file by more than the resolution of modification times.
+type lateDisk struct{ aof.Disk }
+
+type lateFile struct{ aof.File }
+
+func (d lateDisk) Create(name string) (aof.File, error) {
+	f, err := d.Disk.Create(name)
+	return lateFile{f}, err
+}
+
+func (d lateDisk) Append(name string) (aof.File, int64, error) {
+	f, size, err := d.Disk.Append(name)
+	return lateFile{f}, size, err
+}
+
+func (f lateFile) Write(p []byte) (int, error) {
+	time.Sleep(30 * time.Millisecond)
+	return f.File.Write(p)
+}
+
 // An earlier release takes its position from the final snapshot only if no append-only file is newer.
 func TestFinalSnapshotFollowsTheLastAppend(t *testing.T) {
 	t.Parallel()
-	m := begin(t, t.TempDir(), append([]string{"--save", "3600 1"}, quietLog...)...).loaded()
+	m := beginOn(t, lateDisk{aof.OS}, t.TempDir(), append([]string{"--save", "3600 1"}, quietLog...)...).loaded()
 	m.must("DEBUG AOF-FLUSH-SLEEP 500000")
 	m.must("PUBLISH channel " + secret)
 	m.stop()
