@@ -67,12 +67,12 @@ func (c *cursors) init(state *engine.State, current *current, gate *ackGate, cli
 // present master's, whose last messages may have been lost in a restart.
 func (c *cursors) beginLog() {
 	if c.log.ID() == 0 {
-		c.log.Begin(protocol.Position{Epoch: c.Role.ActedEpoch, Offset: c.Stream.Offset()})
+		c.log.Begin(protocol.Position{Epoch: max(c.Role.ActedEpoch, c.Stream.Position().Epoch), Offset: c.Stream.Offset()})
 	}
 }
 
-// streamReplaced forgets the messages of a history that the node no longer continues.
-func (c *cursors) streamReplaced() {
+// restartLog forgets all messages, because the stream was replaced or has a filler in place of some.
+func (c *cursors) restartLog() {
 	c.log.Reset()
 	c.changes, c.renewedAt = pubsub.Changes{}, 0
 }

@@ -149,6 +149,7 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n.Stream.Relay(b)
 	if b.Filler {
 		n.links.replies.Omit(n.Stream.Position())
+		n.hub.cursors.restartLog()
 		n.Feeds.DropUnableToFill()
 	}
 	n.Stream.Publish()

@@ -31,7 +31,7 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	n.Stream.OnMoved(func(replaced bool) {
 		n.aof.HistoryMoved(replaced)
 		if replaced {
-			n.hub.cursors.streamReplaced()
+			n.hub.cursors.restartLog()
 		}
 	})
 	n.Unit.Init(n.Stream, &n.links.replies)
