@@ -91,7 +91,7 @@ func (g *generator) readThenWrite() {
 		if g.watching && (request == "MULTI" || request == "EXEC") { // EXEC would end the WATCH
 			continue
 		}
-		g.send(subject, strings.ReplaceAll(request, "KEY", key))
+		g.send(subject, strings.ReplaceAll(request, " KEY", " "+key))
 	}
 	if g.blocked() {
 		g.waiting.queue = true
