@@ -57,9 +57,13 @@ func nativeResume(s *session, x *commands.Ctx) {
 	case !l.canReplay() || l.Role.ActedEpoch > epoch:
 		s.node.refuseRouting(s, x, notResumingText)
 	default:
+		lacksEvents := l.changes.MayHaveEvents(from, l.Role.ActedEpoch)
+		if lacksEvents {
+			from.Keyspace = 0 // the log cannot match this count, and the proxy closes the subscribers that it concerns
+		}
 		if err := l.resume(from); err != nil {
 			x.Err("GAP " + err.Error())
-		} else if l.changes.MayHaveEvents(from, l.Role.ActedEpoch) {
+		} else if lacksEvents {
 			x.Simple(protocol.EventsMissing)
 		} else {
 			x.OK()

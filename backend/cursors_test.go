@@ -141,6 +141,10 @@ func TestSubscriptionsResumeAtTheNextMaster(t *testing.T) {
 	if got := linkTo(second, cursor).do(protocol.ResumeArgs(2, cursor)...); got != protocol.EventsMissing {
 		t.Errorf("with a keyspace event after the cursor, RESUME got %q", got)
 	}
+	cursor.Keyspace = 1
+	if got := resumeAt(second, cursor); got != "2 meanwhile meanwhile OK" {
+		t.Errorf("for a link that has also received a keyspace event, the replay is %q", got)
+	}
 }
 
 // A long replay takes several steps, and requests behind it wait for its end. It does not count toward the output

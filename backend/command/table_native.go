@@ -14,7 +14,7 @@ var nativeCommands = []*Command{
 		native("reach", 4, Fast|AllowBusy),
 		native("user", 2, Fast|AllowBusy),
 		native("cursors", 2, Fast|AllowBusy),
-		native("resume", 11, AllowBusy),
+		native("resume", 12, AllowBusy),
 		native("replay", 2, AllowBusy),
 		native("dropdata", 2, 0),
 		native("by", -5, 0),

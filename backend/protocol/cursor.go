@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"bytes"
 	"strconv"
 
 	"holdfast/backend/resp"
@@ -22,10 +23,11 @@ const (
 )
 
 // Cursor is a subscriber link's place in the messages of a group. The link has received all messages before
-// Position, and Messages frames since. The node sends a cursor with Messages 0, and the proxy counts on.
+// Position, and some frames since. The node sends a cursor with both counts 0, and the proxy counts on.
 type Cursor struct {
 	Position
-	Messages uint64
+	Messages uint64 // frames of other channels than those of keyspace events
+	Keyspace uint64 // frames of those channels; they are counted apart because another master's log lacks the events
 
 	Log    uint64 // identifies the message log of the node that issued the cursor
 	Index  uint64 // the place in that log; unlike Position, it is exact for keyspace events too
@@ -35,28 +37,39 @@ type Cursor struct {
 	Drained bool       // the master has stopped for a switchover, so its epoch has no more messages
 }
 
+// EventPrefix begins the names of the channels of keyspace events.
+const EventPrefix = "__key"
+
+// Counter returns the field that counts the frames of a channel.
+func (c *Cursor) Counter(channel []byte) *uint64 {
+	if bytes.HasPrefix(channel, []byte(EventPrefix)) {
+		return &c.Keyspace
+	}
+	return &c.Messages
+}
+
 // cursorTag takes the place of the run ID in a ReplicaConfirmed frame. A link may move to a proxy of an earlier
 // release, which ignores an unknown replica but would pass a frame of an unknown kind on to its client.
 const cursorTag = "cursor"
 
 // cursorFields is the number of integers that encode a Cursor.
-const cursorFields = 8
+const cursorFields = 9
 
 func (c Cursor) fields() [cursorFields]uint64 {
 	drained := uint64(0)
 	if c.Drained {
 		drained = 1
 	}
-	return [...]uint64{c.Epoch, c.Offset, c.Messages, c.Log, c.Index, c.Client, uint64(c.Events), drained}
+	return [...]uint64{c.Epoch, c.Offset, c.Messages, c.Log, c.Index, c.Client, uint64(c.Events), drained, c.Keyspace}
 }
 
 func cursorOf(f [cursorFields]uint64) Cursor {
-	return Cursor{Position{f[0], f[1]}, f[2], f[3], f[4], f[5], EventLevel(f[6]), f[7] != 0}
+	return Cursor{Position{f[0], f[1]}, f[2], f[8], f[3], f[4], f[5], EventLevel(f[6]), f[7] != 0}
 }
 
 // AppendCursor appends the frame that gives a subscriber link a new cursor.
 func AppendCursor(b []byte, c Cursor) []byte {
-	b = append(b, ">10\r\n+hfa\r\n+"+cursorTag+"\r\n"...)
+	b = append(b, ">11\r\n+hfa\r\n+"+cursorTag+"\r\n"...)
 	for _, n := range c.fields() {
 		b = resp.AppendInt(b, int64(n))
 	}

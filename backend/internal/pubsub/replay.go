@@ -25,9 +25,9 @@ const (
 // Replay reads from a Log the messages that a subscriber has missed.
 type Replay struct {
 	log   *Log
-	id    uint64 // of the log, which may be reset between two steps
-	index uint64 // of the next message
-	skip  uint64 // how many of the next frames the subscriber already has
+	id    uint64          // of the log, which may be reset between two steps
+	index uint64          // of the next message
+	skip  protocol.Cursor // counts how many of the next frames the subscriber already has
 }
 
 // Replay begins a replay at c.
@@ -36,7 +36,7 @@ func (l *Log) Replay(c protocol.Cursor) (*Replay, error) {
 	if !ok {
 		return nil, ErrBeyondLog
 	}
-	return &Replay{log: l, id: l.id, index: index, skip: c.Messages}, nil
+	return &Replay{log: l, id: l.id, index: index, skip: c}, nil
 }
 
 // Step appends some more frames for the subscriptions s to b, in the order in which Hub.Publish sends them. done is
@@ -55,27 +55,28 @@ func (r *Replay) Step(b []byte, proto int, s *Subscriptions) (_ []byte, done boo
 		}
 		var m Message
 		m, r.index = r.log.Read(r.index)
-		if _, has := s.names[channelKind(m.Shard)][string(m.Channel)]; has && r.isNew() {
+		if _, has := s.names[channelKind(m.Shard)][string(m.Channel)]; has && r.isNew(m.Channel) {
 			b = AppendMessage(b, proto, channelKind(m.Shard), "", m.Channel, m.Payload)
 		}
 		for _, pattern := range patterns {
-			if !m.Shard && command.Match(pattern, m.Channel, false) && r.isNew() {
+			if !m.Shard && command.Match(pattern, m.Channel, false) && r.isNew(m.Channel) {
 				b = AppendMessage(b, proto, Patterns, string(pattern), m.Channel, m.Payload)
 			}
 		}
 	}
-	if r.skip > 0 {
+	if r.skip.Messages > 0 || r.skip.Keyspace > 0 {
 		return b, true, ErrAhead
 	}
 	return b, true, nil
 }
 
 // isNew counts one frame, and reports whether the subscriber lacks it.
-func (r *Replay) isNew() bool {
-	if r.skip == 0 {
+func (r *Replay) isNew(channel []byte) bool {
+	left := r.skip.Counter(channel)
+	if *left == 0 {
 		return true
 	}
-	r.skip--
+	*left--
 	return false
 }
 
@@ -107,13 +108,10 @@ func (c *Changes) MayHaveEvents(since protocol.Cursor, epoch uint64) bool {
 		since.Events >= protocol.EventsAtRead && !since.Drained && since.Epoch != epoch
 }
 
-// eventPrefix begins the names of the channels of keyspace events.
-const eventPrefix = "__key"
-
 // mayMatchEvents reports whether a channel or pattern may deliver keyspace events.
 func (k Kind) mayMatchEvents(name string) bool {
-	if i := strings.IndexAny(name, `*?[\`); k == Patterns && i >= 0 && strings.HasPrefix(eventPrefix, name[:i]) {
+	if i := strings.IndexAny(name, `*?[\`); k == Patterns && i >= 0 && strings.HasPrefix(protocol.EventPrefix, name[:i]) {
 		return true
 	}
-	return k != Shards && strings.HasPrefix(name, eventPrefix)
+	return k != Shards && strings.HasPrefix(name, protocol.EventPrefix)
 }

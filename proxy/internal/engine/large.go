@@ -119,7 +119,7 @@ func (uc *upstreamConn) limitLargeReply(partial []byte) int {
 		return 0
 	}
 	if u := uc.upstream; u.broadcast != nil && isMessage {
-		u.bookmark.countShared(partial) // a replay must not begin with it, nor repeat a later message in its place
+		u.bookmark.count(partial) // a replay must not begin with it, nor repeat a later message in its place
 	}
 	uc.large = largeReply{discarding: true, isMessage: isMessage}
 	return uc.discardReply(partial)

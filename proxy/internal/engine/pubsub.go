@@ -189,7 +189,7 @@ func (s *subscriptions) takeMessage(uc *upstreamConn, frame []byte) bool {
 		name := firstBulk(frame)
 		switch string(name) {
 		case "message", "pmessage", "smessage":
-			u.bookmark.cursor.Messages++
+			u.bookmark.count(frame)
 			u.deliverMessage(frame)
 			return true
 		case "invalidate":

@@ -130,7 +130,7 @@ func (b *broadcast) takeMessage(frame []byte) bool {
 		return b.hub.withholds(b, frame) || b.hub.topics.deliver(frame)
 	}
 	if b.hub.topics.deliver(frame) {
-		b.u.bookmark.countShared(frame)
+		b.u.bookmark.count(frame)
 		return true
 	}
 	b.u.bookmark.noteConfirmation(frame)

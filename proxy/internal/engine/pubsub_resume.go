@@ -25,22 +25,17 @@ type bookmark struct {
 	group  string          // ID of the group whose node the subscriptions were last at; empty if there is none
 	cursor protocol.Cursor // zero if unknown
 	topics subscriptions   // on a hub's connection, what the node has confirmed; the hub itself lists what it has asked for
-
-	countsEvents bool // on a hub's connection, cursor.Messages includes a keyspace event, which another master cannot count
 }
 
-func (b *bookmark) moveTo(c protocol.Cursor) { b.cursor, b.countsEvents = c, false }
-
-// countShared counts a message of a hub's connection.
-func (b *bookmark) countShared(message []byte) {
-	b.cursor.Messages++
+// count moves the cursor past a message.
+func (b *bookmark) count(message []byte) {
 	_, rest := cutLine(message)
 	word, rest := cutBulk(rest)
 	if string(word) == "pmessage" {
 		_, rest = cutBulk(rest)
 	}
 	channel, _ := cutBulk(rest)
-	b.countsEvents = b.countsEvents || bytes.HasPrefix(channel, []byte(eventPrefix))
+	*b.cursor.Counter(channel)++
 }
 
 // unknownGroup is bookmark.group if an earlier release has handed over subscriptions without their connection.
@@ -128,7 +123,7 @@ func (u *upstream) queueResume(s *subscriptions) {
 
 // eventSubscribers returns the clients that rule 4 closes.
 func (u *upstream) eventSubscribers() map[*client]struct{} {
-	if u.bookmark.countsEvents || u.subscriptions != nil && u.subscriptions.hearsEvents() {
+	if u.subscriptions != nil && u.subscriptions.hearsEvents() {
 		return u.subscribers()
 	}
 	clients := map[*client]struct{}{}
@@ -181,7 +176,7 @@ func (u *upstream) bookmarkState() *reload.Bookmark {
 	if !u.promisesNoGap() {
 		return nil
 	}
-	s := &reload.Bookmark{Group: u.bookmark.group, Cursor: u.bookmark.cursor, CountsEvents: u.bookmark.countsEvents}
+	s := &reload.Bookmark{Group: u.bookmark.group, Cursor: u.bookmark.cursor}
 	for kind, names := range u.bookmark.topics.sets {
 		s.Topics[kind] = sortedNames(names)
 	}
@@ -192,7 +187,7 @@ func (u *upstream) bookmarkState() *reload.Bookmark {
 func (u *upstream) adoptBookmark(s *reload.Bookmark, uc *upstreamConn) {
 	switch {
 	case s != nil:
-		u.bookmark = bookmark{group: s.Group, cursor: s.Cursor, countsEvents: s.CountsEvents}
+		u.bookmark = bookmark{group: s.Group, cursor: s.Cursor}
 		u.bookmark.addTopics(s.Topics)
 	case uc != nil:
 		u.bookmark = newBookmark(uc)

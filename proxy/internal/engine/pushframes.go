@@ -20,7 +20,7 @@ func (uc *upstreamConn) takePush(frame []byte) bool {
 	case protocol.ReplicaConfirmed:
 		uc.upstream.loop.replicaConfirmed(f.RunID, f.Position)
 	case protocol.MessageCursor:
-		uc.upstream.bookmark.moveTo(f.Cursor())
+		uc.upstream.bookmark.cursor = f.Cursor()
 	case protocol.StillBlocked:
 		uc.stillBlocked(f.Position)
 	case protocol.Refused:

@@ -83,8 +83,6 @@ type Bookmark struct {
 	Group  string
 	Cursor protocol.Cursor
 	Topics Names // what the node has confirmed on a shared subscriber connection
-
-	CountsEvents bool // Cursor.Messages includes a keyspace event
 }
 
 // Subscriptions is the state that a connection has apart from its login and database.
