@@ -147,6 +147,32 @@ func TestSubscriptionsResumeAtTheNextMaster(t *testing.T) {
 	}
 }
 
+// A replica that has caught up with a restarted node lacks the messages that the node's file omits.
+func TestNoReplayOverAFiller(t *testing.T) {
+	t.Parallel()
+	all := found(t, 3, 1, quietLog...)
+	m, restarted, behind := all[0], all[1], all[2]
+	l := linkTo(m, protocol.Cursor{})
+	l.do("PSUBSCRIBE", "n*")
+	settle(t, m, restarted, behind)
+	behind.group("", "SEAL g 2")
+	m.must("PUBLISH news " + secret)
+	m.must("SET k v")
+	settle(t, m, restarted)
+	restarted = restarted.restart(quietLog...)
+	replace(t, m, restarted)
+	behind.followed(t, restarted)
+	if full := restarted.info("sync_full"); full != "0" {
+		t.Fatalf("%s full resyncs", full)
+	}
+	runID := behind.group("", "SEAL g 3").Pairs()["run-id"].Text
+	behind.group("", fmt.Sprintf("PROMOTE g 3 %s 3 0", runID))
+	testkit.Eventually(t, "the replica serves", func() bool { return behind.fact("g 3 3 3", "serving") == "1" })
+	if got := linkTo(behind, l.cursor).do(protocol.ResumeArgs(3, l.cursor)...); !strings.HasPrefix(got, "GAP ") {
+		t.Errorf("RESUME got %q", got)
+	}
+}
+
 // A long replay takes several steps, and requests behind it wait for its end. It does not count toward the output
 // limit.
 func TestLongReplay(t *testing.T) {
