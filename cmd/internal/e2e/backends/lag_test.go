@@ -2,7 +2,12 @@ package backends
 
 import (
 	"math/rand/v2"
+	"os"
+	"regexp"
+	"strconv"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
 
 	"holdfast/cmd/internal/e2e/harness"
@@ -50,6 +55,30 @@ func drawLag(random *rand.Rand, ev event) string {
 	return ev.name + "/" + frozenLag
 }
 
+// readyLine matches the line with which a proxy's process announces itself, and captures the process ID.
+var readyLine = regexp.MustCompile(`(?m)^(\d+):P .* proxy ready `)
+
+// freezeServing stops the process that serves the clients, which after a reload is not the one that was started. On
+// a slow machine it continues before thaw is called, because its clients would give up.
+func (p *proxy) freezeServing(e *endpoint) (thaw func()) {
+	log, err := os.ReadFile(p.Log)
+	e.must(err)
+	lines := readyLine.FindAllSubmatch(log, -1)
+	pid, err := strconv.Atoi(string(lines[len(lines)-1][1]))
+	e.must(err)
+	e.must(harness.Signal(pid, syscall.SIGSTOP))
+	p.frozen = true
+	resume := sync.OnceFunc(func() { _ = harness.Signal(pid, syscall.SIGCONT) })
+	limit := time.AfterFunc(*patience/3, resume)
+	thaw = func() {
+		limit.Stop()
+		resume()
+		p.frozen = false
+	}
+	e.t.Cleanup(thaw)
+	return thaw
+}
+
 // withLag returns ev, during which one proxy lags.
 func (g *group) withLag(ev event, lag string, random *rand.Rand) event {
 	milliseconds := func(n int) time.Duration { return time.Duration(random.IntN(n)) * time.Millisecond }
@@ -61,7 +90,7 @@ func (g *group) withLag(ev event, lag string, random *rand.Rand) event {
 		begin, end = func() { g.routes.Late.SetDelay(delay) }, func() { g.routes.Late.SetDelay(harness.Delay{}) }
 	case frozenLag:
 		p := g.e.proxies[random.IntN(len(g.e.proxies))]
-		begin, end = func() { p.Freeze(g.e.t); p.frozen = true }, func() { p.Thaw(); p.frozen = false }
+		begin = func() { end = p.freezeServing(g.e) }
 	default:
 		g.e.t.Fatalf("%s/%s: the lag must be %s or %s", ev.name, lag, lateLag, frozenLag)
 	}
