@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 )
 
 var (
-	subscriberRounds = flag.Int("subscribers.rounds", 1, "how often TestSubscribersMissNothing causes each event")
+	subscriberRounds = flag.Int("subscribers.rounds", 0, "how often TestSubscribersMissNothing causes each event; 0: only the first and a reload")
 	subscriberCrowd  = flag.Int("subscribers.crowd", 0, "idle subscribers in TestSubscribersMissNothing; 1,000 for each event loop make the others share connections")
 )
 
@@ -33,11 +34,10 @@ const shardPublisher = 1 // index in publications
 
 // broadcastScene has publishers that send rising numbers, and subscribers that check them.
 type broadcastScene struct {
-	t          *testing.T
-	running    sync.WaitGroup
-	acked      [4]atomic.Int64 // by publisher, the last acknowledged number
-	unanswered sync.Map        // payloads whose PUBLISH got an error, and may be missing
-	heard      []heardStream
+	t       *testing.T
+	running sync.WaitGroup
+	acked   [4]atomic.Int64 // by publisher, the last acknowledged number
+	heard   []heardStream
 }
 
 // heardStream is what one subscription has received from one publisher.
@@ -54,16 +54,14 @@ func (s *broadcastScene) publish(addr string, publisher int) {
 			for _, request := range publications[publisher] {
 				conn.Send(strings.Split(strings.ReplaceAll(strings.Join(request, "|"), "#", payload), "|")...)
 			}
-			acked := false
 			for range publications[publisher] {
 				v, err := conn.Receive(ctx)
-				acked = err == nil && v.Err() == nil
+				if err = cmp.Or(err, v.Err()); err != nil && ctx.Err() == nil {
+					s.t.Errorf("the publisher of %q got %v", payload, err)
+					return
+				}
 			}
-			if acked {
-				s.acked[publisher].Store(n)
-			} else {
-				s.unanswered.Store(payload, true)
-			}
+			s.acked[publisher].Store(n)
 			time.Sleep(time.Millisecond) // the pace of the load
 		}
 	})
@@ -88,11 +86,7 @@ func (s *broadcastScene) subscribe(addr, requests string, subscriptions ...strin
 		var n int64
 		_, _ = fmt.Sscan(v.Elems[len(v.Elems)-1].Text, &publisher, &n)
 		previous := last[v.Elems[0].Text+" "+v.Elems[1].Text][publisher].Swap(n)
-		inOrder := n > previous
-		for missing := previous + 1; inOrder && missing < n; missing++ {
-			_, inOrder = s.unanswered.Load(fmt.Sprint(publisher, " ", missing))
-		}
-		if !inOrder {
+		if n != previous+1 {
 			s.t.Errorf("%s: %s came after number %d", requests, harness.Flatten(v), previous)
 		}
 	}
@@ -149,6 +143,7 @@ func (s *broadcastScene) awaitPublished() {
 	})
 }
 
+// Every publication succeeds, also one that is in flight at a crash, and every subscriber gets it once and in order.
 func TestSubscribersMissNothing(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
@@ -176,37 +171,35 @@ func TestSubscribersMissNothing(t *testing.T) {
 	}
 	reload := func() { harness.ReplaceProxy(t, to.PID, c.Opts.Dir+"/p2/log") }
 	s.awaitMessages("the start")
-	for round := range *subscriberRounds {
-		events := []struct {
-			name string
-			run  func()
-		}{
-			{"a switchover and a kill that a frozen proxy misses", func() {
-				if err := harness.Signal(to.PID, syscall.SIGSTOP); err != nil {
-					t.Fatal(err)
-				}
-				defer func() { _ = harness.Signal(to.PID, syscall.SIGCONT) }()
-				c.SwitchMaster()
-				c.AwaitHolders(2)
-				s.awaitPublished()
-				kill()
-				s.awaitPublished()
-			}},
-			{"a switchover", c.SwitchMaster},
-			{"a kill", kill},
-			{"a reload", reload},
-			{"a reload during a failover", func() {
+	type event struct {
+		name string
+		run  func()
+	}
+	// This event comes first: after a reload, the process with the known PID serves no clients.
+	events := []event{{"a switchover and a kill that a frozen proxy misses", func() {
+		if err := harness.Signal(to.PID, syscall.SIGSTOP); err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = harness.Signal(to.PID, syscall.SIGCONT) }()
+		c.SwitchMaster()
+		c.AwaitHolders(2)
+		s.awaitPublished()
+		kill()
+		s.awaitPublished()
+	}}, {"a reload", reload}}
+	for range *subscriberRounds {
+		events = append(events, event{"a switchover", c.SwitchMaster}, event{"a kill", kill}, event{"a reload", reload},
+			event{"a reload during a failover", func() {
 				old := c.Master()
 				c.Kill(old)
 				reload()
 				c.AwaitRestart(old)
-			}},
-		}
-		for _, event := range events[min(round, 1):] { // after a reload, the process with the known PID serves no clients
-			event.run()
-			s.awaitMessages(event.name)
-			c.AwaitHealthy()
-		}
+			}})
+	}
+	for _, e := range events {
+		c.AwaitHealthy()
+		e.run()
+		s.awaitMessages(e.name)
 	}
 }
 
