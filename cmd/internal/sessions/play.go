@@ -43,7 +43,8 @@ func (p *player) play(ctx context.Context) transcript {
 			if s.op == opReceive && p.awaitsReply(s.role) {
 				e.request = p.conns[s.role].pending[0]
 			}
-			if s.op == opCollect && s.role == listener && p.script.keyspaceAtCrash(i) >= 0 && p.subjectIsClosed() {
+			listenerWaits := s.op == opCollect && s.role == listener && strings.HasPrefix(e.text, describe(os.ErrDeadlineExceeded))
+			if listenerWaits && p.script.keyspaceAtCrash(i) >= 0 && p.subjectIsClosed() {
 				s.role, e.text = subject, closed // its redirected invalidations have ended with it
 			}
 			p.record(s.role, e)
@@ -91,7 +92,7 @@ func (p *player) run(ctx context.Context, s step) error {
 			time.Sleep(s.pause)
 		}
 	case opBeginEvent, opEndEvent:
-		p.seat.meet(ctx, s.blocked)
+		p.seat.meet(ctx, s.blocked && p.script.keyspaceAtCrash(p.step-1) < 0) // an earlier crash may have closed it
 	}
 	return nil
 }

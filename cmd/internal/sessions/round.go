@@ -11,7 +11,7 @@ import (
 type Target interface {
 	// Addrs returns the addresses that clients connect to: one, or those of [Proxies] proxies.
 	Addrs() []string
-	// AwaitBlocked returns when n clients are waiting in blocking commands at the server or, if the
+	// AwaitBlocked returns when at least n clients are waiting in blocking commands at the server or, if the
 	// target is a proxy, at the master behind it.
 	AwaitBlocked(n int)
 	// Disturb causes event e, and returns when the group has recovered. It must call start(), which
