@@ -73,14 +73,16 @@ func (f *follower) diverge(why error, torn bool) error {
 	return why
 }
 
-// fromMaster lists the commands that may be replayed from a replication stream although their handlers
-// take a client session (handler.session). All other commands that take a session need a real client
+// isReplayable reports whether a command may be replayed from a replication stream although its handler
+// takes a client session (handler.session). All other commands that take a session need a real client
 // connection.
-var fromMaster = map[string]bool{
-	"publish": true, "spublish": true, "eval": true, "evalsha": true,
-	"script|load": true, "script|flush": true, "fcall": true,
-	"flushall":      true,
-	"function|load": true, "function|delete": true, "function|flush": true, "function|restore": true,
+func isReplayable(name string) bool {
+	switch name {
+	case "publish", "spublish", "eval", "evalsha", "fcall", "script|load", "script|flush", "flushall",
+		"function|load", "function|delete", "function|flush", "function|restore":
+		return true
+	}
+	return false
 }
 
 // replay executes a command from the master or the AOF. It returns an error if the command is unknown or
@@ -89,7 +91,7 @@ func (n *Node) replay(db int, args [][]byte) error {
 	x := &n.ctx.replay
 	x.Out = x.Out[:0]
 	h := n.commands.lookupReplayed(args)
-	if h == nil || !h.cmd.ArityOK(len(args)) || h.session != nil && !fromMaster[h.cmd.Full] {
+	if h == nil || !h.cmd.ArityOK(len(args)) || h.session != nil && !isReplayable(h.cmd.Full) {
 		return errUnknownCommand
 	}
 	if !n.Role.Managed && h.newer != nil && h.newer(args) { // only a node outside a group can follow Redis or Valkey

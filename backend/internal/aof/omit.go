@@ -49,7 +49,12 @@ func (o *omitter) pass(stream [][]byte, lulled bool) [][]byte {
 	}
 	*o = omitter{in: cursor{pieces: stream}, out: o.out[:0], text: o.text[:0], kept: o.kept, lulled: lulled}
 	for o.in.more() && len(o.text) < passBytes && len(o.out) < maxPieces/2 {
-		o.unit()
+		if size := floodSize(o.in.rest); size > 0 {
+			o.in.take(size)
+			o.extendLull(lull{before: uint64(size)})
+		} else {
+			o.unit()
+		}
 	}
 	o.read = o.in.at
 	o.endCopy()

@@ -72,9 +72,11 @@ const (
 
 // command reads one command or a series of spaces and newlines.
 func (c *cursor) command() cmdKind {
-	if rest := bytes.TrimLeft(c.rest, " \r\n"); len(rest) < len(c.rest) {
-		c.take(len(c.rest) - len(rest))
-		return cmdBlanks
+	if c.rest[0] != '*' {
+		if rest := bytes.TrimLeft(c.rest, " \r\n"); len(rest) < len(c.rest) {
+			c.take(len(c.rest) - len(rest))
+			return cmdBlanks
+		}
 	}
 	var room [2][16]byte // longer than every name and prefix below
 	var name, payload []byte

@@ -137,7 +137,7 @@ func (h *Hub[C]) Publish(channel []byte, shard bool, send func(c C, k Kind, patt
 		send(c, k, "")
 		receivers++
 	}
-	if shard {
+	if shard || len(h.listeners[Patterns]) == 0 {
 		return receivers
 	}
 	h.matching = h.matching[:0]

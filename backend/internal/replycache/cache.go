@@ -148,7 +148,7 @@ func (c *Cache) Replay(mark, reply []byte, end protocol.Position) {
 	r := Request{Reply: reply}
 	switch {
 	case mark != nil:
-		if !r.parse(repl.MarkContent(mark)) { // unknown format, written by a later release
+		if !r.parse(repl.MarkContent(mark), c.last.link) { // unknown format, written by a later release
 			c.last = lastUnit{unknown: true}
 			return
 		}
@@ -164,14 +164,16 @@ func (c *Cache) Replay(mark, reply []byte, end protocol.Position) {
 }
 
 // parse fills r from the content of a mark, the stream record that names a proxy request. The content
-// is empty, "link:seq" or "link:seq:reply".
-func (r *Request) parse(content []byte) bool {
+// is empty, "link:seq" or "link:seq:reply". If the link is lastLink, as it usually is, parse allocates nothing.
+func (r *Request) parse(content []byte, lastLink string) bool {
 	if len(content) == 0 {
 		return true
 	}
 	id, rest, ok := bytes.Cut(content, []byte(":"))
 	digits, reply, hasReply := bytes.Cut(rest, []byte(":"))
-	r.Link, r.Seq = string(id), parseUint(digits)
+	if r.Link, r.Seq = lastLink, parseUint(digits); r.Link != string(id) {
+		r.Link = string(id)
+	}
 	if hasReply {
 		r.Reply = reply
 	}
