@@ -20,6 +20,7 @@ type difference struct {
 	entry               // the reply or message from the server under test; its text is empty if that server did not send it
 	want      string    // what the reference Redis server sent; empty if it sent no such entry
 	events    eventList // the failovers, reloads and other events that could have affected the entry
+	unheard   eventList // those since the main connection last showed by a reply that it had reached a master
 	repeated  bool      // the entry is a duplicate of an earlier message
 	reordered bool      // the entry is a message that arrived out of order
 	flushed   bool      // the entry is a missing invalidation, and all keys were invalidated instead
@@ -52,6 +53,7 @@ func compare(s *Script, shared bool, want, got transcript) Result {
 		at := s.proxies
 		d.shared, d.twoUsers, d.servers = shared && (at[subject] == 0 || at[listener] == 0), s.twoUsers, s.kind
 		d.cutOff, d.apart = r.cutOff(d.entry), at[subject] != at[d.role] || at[listener] != at[d.role]
+		d.unheard = s.eventsBetween(got.lastAnswered(subject, d.step), d.step)
 		x := exceptionFor(&d)
 		if x == nil {
 			r.failure = &d

@@ -57,7 +57,8 @@ func rejectedPassword(d *difference) bool {
 }
 
 func movingSubscriber(d *difference) bool {
-	uncounted := d.miscount() < 0 && (d.events.masterDied() || d.events.masterChanged() && d.apart)
+	events := slices.Concat(d.events, d.unheard)
+	uncounted := d.miscount() < 0 && (events.masterDied() || events.masterChanged() && d.apart)
 	return d.servers == Group && (uncounted || d.cutOff)
 }
 

@@ -107,6 +107,8 @@ func TestExceptionsForMessages(t *testing.T) {
 	count := func(text string) transcript { return transcript{{step: 1, role: writer, request: publish, text: text}} }
 	end := entry{kind: breakdown, step: 3, text: closed}
 	pong := entry{step: 3, request: &request{args: []string{"PING"}, since: 3}, text: "+PONG"}
+	afterwards := &request{args: publish.args, traits: publishes, since: 4}
+	late := func(text string) entry { return entry{step: 4, role: writer, request: afterwards, text: text} }
 	for name, c := range map[string]struct {
 		kind                       Kind
 		event                      Event
@@ -119,6 +121,8 @@ func TestExceptionsForMessages(t *testing.T) {
 		"uncounted at another proxy":     {event: Switchover, apart: true, want: count(":1"), got: count(":0"), permitted: true},
 		"uncounted at the same proxy":    {event: Switchover, want: count(":1"), got: count(":0")},
 		"uncounted at a reload":          {event: Reload, apart: true, want: count(":1"), got: count(":0")},
+		"uncounted before it is heard":   {event: KillMaster, want: transcript{late(":1")}, got: transcript{late(":0")}, permitted: true},
+		"uncounted after it was heard":   {event: KillMaster, want: transcript{pong, late(":1")}, got: transcript{pong, late(":0")}},
 		"closed after a prefix":          {event: KillMaster, keyspace: true, want: transcript{one, two}, got: transcript{one, end}, permitted: true},
 		"closed after a gap":             {event: KillMaster, keyspace: true, want: transcript{one, two}, got: transcript{two, end}},
 		"closed later":                   {event: KillMaster, keyspace: true, want: transcript{one, pong}, got: transcript{one, pong, end}},
@@ -126,7 +130,7 @@ func TestExceptionsForMessages(t *testing.T) {
 		"closed without keyspace events": {event: KillMaster, want: transcript{one, two}, got: transcript{one, end}},
 		"open after a gap":               {event: KillMaster, keyspace: true, want: transcript{one, two}, got: transcript{two}},
 	} {
-		script := &Script{kind: c.kind, steps: []step{{op: opBeginEvent, event: c.event, keyspace: c.keyspace}, {op: opCollect}, {op: opEndEvent}, {}}}
+		script := &Script{kind: c.kind, steps: []step{{op: opBeginEvent, event: c.event, keyspace: c.keyspace}, {op: opCollect}, {op: opEndEvent}, {}, {}}}
 		if c.apart {
 			script.proxies[writer] = 1
 		}

@@ -144,3 +144,13 @@ func formatReply(req *request, v resp.Value, id string) string {
 func (t transcript) answersAt(r role, step int) bool {
 	return slices.ContainsFunc(t, func(e entry) bool { return e.kind == reply && e.role == r && e.step == step })
 }
+
+// lastAnswered returns since when the last request was under way that connection r had a reply to before step, or 0.
+func (t transcript) lastAnswered(r role, step int) (since int) {
+	for _, e := range t {
+		if e.kind == reply && e.role == r && e.step < step {
+			since = e.request.since
+		}
+	}
+	return since
+}
