@@ -2,6 +2,7 @@ package netio
 
 import (
 	"context"
+	"errors"
 	"net"
 
 	"github.com/panjf2000/gnet/v2"
@@ -68,9 +69,16 @@ type Moved struct {
 	Session        func(*Conn) Session
 }
 
+// errReset is the error for a connection that its peer has reset while it moved. Such a socket has no remote
+// address, and gnet would panic.
+var errReset = errors.New("the peer has reset the connection")
+
 // Adopt takes over a connection from another process, and blocks until the connection's session has
 // been created. It must not be called on an event loop.
 func (s *Server) Adopt(m *Moved) error {
+	if m.Conn.RemoteAddr() == nil {
+		return errReset
+	}
 	if m.Loop == nil {
 		_, err := s.client.EnrollContext(m.Conn, m)
 		return err
@@ -89,6 +97,9 @@ func (s *Server) Adopt(m *Moved) error {
 
 // Adopt takes over a connection from another process. It must be called on the loop.
 func (l *Loop) Adopt(m *Moved) error {
+	if m.Conn.RemoteAddr() == nil {
+		return errReset
+	}
 	_, err := enroll(gnet.NewContext(context.Background(), m), l.gnet, m.Conn)
 	return err
 }

@@ -52,8 +52,9 @@ func (a *arrival) upstreamOf(l *loop, item *reload.ConvoyItem) *upstream {
 }
 
 // place registers the item's first connection with an event loop, with its I/O suspended. It waits
-// until the given callback has created the connection's handler on that loop.
-func (a *arrival) place(item *reload.ConvoyItem, m netio.Moved, session func(*loop, *netio.Conn) netio.Session) {
+// until the given callback has created the connection's handler on that loop. It returns false if
+// the connection is lost.
+func (a *arrival) place(item *reload.ConvoyItem, m netio.Moved, session func(*loop, *netio.Conn) netio.Session) bool {
 	if l := a.loops[item.Set.Loop]; l != nil {
 		m.Loop = l.io
 	}
@@ -65,7 +66,9 @@ func (a *arrival) place(item *reload.ConvoyItem, m netio.Moved, session func(*lo
 	if err := a.engine.server.Adopt(&m); err != nil && !errors.Is(err, net.ErrClosed) {
 		a.engine.log.Warn("cannot adopt a connection of the previous process during a proxy reload", "err", err)
 		reload.CloseConns(item.Conns)
+		return false
 	}
+	return true
 }
 
 func (a *arrival) placeClient(item *reload.ConvoyItem) {
@@ -81,7 +84,7 @@ func (a *arrival) placeLink(item *reload.ConvoyItem) {
 	if s.Connection == nil {
 		return
 	}
-	a.place(item, netio.Moved{Unread: s.Connection.Unread, Dialled: true}, func(l *loop, nc *netio.Conn) netio.Session {
+	placed := a.place(item, netio.Moved{Unread: s.Connection.Unread, Dialled: true}, func(l *loop, nc *netio.Conn) netio.Session {
 		u := a.upstreamOf(l, item)
 		if u.conn != nil { // two connections that had different logins in the previous process have the same login here; keep only the first
 			return nil
@@ -89,6 +92,9 @@ func (a *arrival) placeLink(item *reload.ConvoyItem) {
 		a.links[item] = u
 		return u.adoptConn(nc, s)
 	})
+	if !placed { // the upstream connects again, so that its subscribers can resume
+		s.Connection = nil
+	}
 }
 
 // withRole returns the pool's upstream that has the role r, creating the upstream if necessary.
