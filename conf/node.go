@@ -112,6 +112,13 @@ type NodeConfig struct {
 	EnableProtectedConfigs string      `conf:"enable-protected-configs"` // no | yes | local
 	EnableDebugCommand     string      `conf:"enable-debug-command"`     // no | yes | local
 
+	// Continuous backup.
+	BackupURL              string        `conf:"backup-url"` // empty: no backup
+	BackupCredentials      string        `conf:"backup-credentials"`
+	BackupInterval         time.Duration `conf:"backup-interval"`
+	BackupSnapshotInterval time.Duration `conf:"backup-snapshot-interval"`
+	BackupRetention        time.Duration `conf:"backup-retention"` // 0: nothing is deleted
+
 	// Monitoring.
 	SlowlogSlowerThan       time.Duration `conf:"slowlog-log-slower-than"` // run time from which a command enters SLOWLOG; negative: off
 	SlowlogMaxLen           int           `conf:"slowlog-max-len"`

@@ -1,0 +1,50 @@
+// Package archive defines the objects of a backup, and finds those that restore a given moment.
+package archive
+
+import (
+	"context"
+	"io"
+	"time"
+)
+
+// Timeline is the restorable history of one group: in a backup, or in a node's directory.
+type Timeline interface {
+	// Group returns the id of the group.
+	Group() string
+	// Ranges returns the times that can be restored, in the order of the history.
+	Ranges() []Range
+	// Resolve returns the point that a target stands for. If it cannot be restored, the error says why.
+	Resolve(ctx context.Context, t Target) (Point, error)
+	// Read returns the data at a point as one append-only file: a snapshot, if there is one, and then
+	// commands. The reader fails rather than ending early or returning damaged data. It reports the stored
+	// bytes that it has read, of Point.Bytes, to progress.
+	Read(ctx context.Context, p Point, progress io.Writer) (io.ReadCloser, error)
+	// Verify reads everything that is stored, and returns an error for each damaged part. Afterwards Ranges
+	// excludes those parts, as it does after Resolve or Read has found one.
+	Verify(ctx context.Context, progress io.Writer) []error
+}
+
+// Range is a period without a gap. Each second from From to To can be restored.
+type Range struct {
+	From, To            time.Time
+	Snapshots, Segments int
+	Bytes               int64  // as stored
+	End                 string // the position at its end
+	Undone              bool   // a failover has discarded these writes, so only their position restores them
+}
+
+// Target says what to restore. The zero value is the latest state.
+type Target struct {
+	Time      time.Time // the state at the beginning of this second
+	LastFlush bool      // the state just before the last FLUSHALL or FLUSHDB
+	Position  string    // a Point.Position or Range.End
+}
+
+// Point is a fixed position in a history, at the end of a unit.
+type Point struct {
+	Position string    // <epoch>-<replication id>@<offset>
+	Time     time.Time // the second of the last write before it; zero if unknown
+	Bytes    int64     // the size of what Timeline.Read reads, as stored
+	Flush    string    // for Target.LastFlush, the command that follows: "FLUSHALL" or "FLUSHDB in database 3"
+	Warnings []string  // sentences for the operator
+}
