@@ -80,7 +80,7 @@ func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string)
 	}
 	c := cli.New(o, os.Stdout, os.Stderr)
 	defer c.Close()
-	scan := cli.ScanOptions{Pattern: f.pattern, Type: f.kind, Count: f.count, Samples: f.samples}
+	scan := cli.ScanOptions{Pattern: f.scope.pattern, Type: f.kind, Count: f.count, Samples: f.samples}
 	interval := f.every(time.Second)
 	switch {
 	case f.pipe:
@@ -98,9 +98,7 @@ func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string)
 	case f.rdb != "":
 		return c.Backup(ctx, f.rdb, false)
 	case f.restore != "":
-		bar := newBar()
-		defer bar.end()
-		return c.Restore(ctx, f.restore, f.replace, time.Duration(f.pipeTimeout)*time.Second, bar)
+		return f.runRestore(ctx, flags, o)
 	case f.functionsRDB != "":
 		return c.Backup(ctx, f.functionsRDB, true)
 	case f.replica:

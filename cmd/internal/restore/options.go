@@ -1,0 +1,44 @@
+package restore
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"holdfast/cmd/internal/cli"
+)
+
+// Options says where to restore what.
+type Options struct {
+	Server cli.Options // the address and the login; the other fields are ignored
+	Scope
+
+	// If the scope has keys on the server, one of these must be set.
+	Replace      bool // delete them
+	KeepExisting bool // keep them, and restore only the missing keys
+
+	Users     bool // restore the ACL users
+	Functions bool // restore the functions, and the scripts of SCRIPT LOAD
+	Settings  bool // restore the group's settings
+
+	DryRun  bool          // stop before the first change
+	Resume  string        // the command that finishes an interrupted restore
+	Silence time.Duration // how long to wait for a reply; 0 means no limit
+
+	Out      io.Writer // receives the plan and the result
+	Progress io.Writer // receives a line every few seconds
+}
+
+// Validate returns an error if the options contradict each other.
+func (o *Options) Validate() error {
+	switch {
+	case o.Replace && o.KeepExisting:
+		return unchanged(errors.New("--replace deletes the server's keys and --keep-existing keeps them: give only one"))
+	case o.OneDB && o.DB < 0:
+		return unchanged(fmt.Errorf("there is no database %d", o.DB))
+	}
+	return nil
+}
+
+func unchanged(err error) error { return fmt.Errorf("%w. Nothing was changed", err) }
