@@ -114,33 +114,41 @@ func (s *logSink) drift() uint64 {
 func (s *logSink) Snapshot(r *bufio.Reader) error {
 	n := s.n
 	n.Log.Info("Reading RDB base file on AOF loading...")
-	fresh, err := n.newStore()
+	info, err := s.loadBase(r, rdb.Watch{Take: n.memory.Guard.Demand})
 	if err != nil {
-		return err
-	}
-	info, err := rdb.LoadUnder(r, fresh, rdb.Watch{Take: n.memory.Guard.Demand})
-	if err != nil {
-		fresh.Close()
 		return fmt.Errorf("Error reading the RDB base file, AOF loading aborted: %w", err)
 	}
-	n.logDamaged(info)
 	n.Mu.Lock()
-	if err := n.replaceFunctions(info.Functions); err != nil {
-		n.Mu.Unlock()
-		fresh.Close()
-		return fmt.Errorf("Error reading the RDB base file, AOF loading aborted: %w", err)
-	}
-	old := n.replaceStore(fresh)
-	if info = info.AsLogBase(); s.resume && len(info.StreamID) == repl.IDLen {
+	defer n.Mu.Unlock()
+	if s.resume && len(info.StreamID) == repl.IDLen {
 		s.placed, s.counted = true, info.StreamOffset
 		n.Stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
 		n.Stream.RestoreCommitInfo(info.CommitInfo, false)
 		n.links.replies.Restore(info.ReplyCache)
 	}
 	n.setup.Adopt(info.Setup)
-	n.Mu.Unlock()
-	old.Close()
 	return nil
+}
+
+// loadBase replaces the node's keys and functions by those of a base file, and returns its header.
+func (s *logSink) loadBase(r *bufio.Reader, watch rdb.Watch) (info rdb.Info, err error) {
+	n := s.n
+	spare, err := n.newStore()
+	if err != nil {
+		return info, err
+	}
+	defer func() { spare.Close() }() // the old store, or the new one after an error
+	if info, err = rdb.LoadUnder(r, spare, watch); err != nil {
+		return info, err
+	}
+	n.logDamaged(info)
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if err := n.replaceFunctions(info.Functions); err != nil {
+		return info, err
+	}
+	spare = n.replaceStore(spare)
+	return info.AsLogBase(), nil
 }
 
 // Unit replays one command or transaction. An unknown command is an error, because later commands may

@@ -217,17 +217,44 @@ func Read(in io.Reader, sink Sink) error { return read(in, "", math.MaxInt64, si
 // and then returns *Late.
 func ReadUntil(in io.Reader, until int64, sink Sink) error { return read(in, "", until, sink) }
 
-func read(in io.Reader, name string, until int64, sink Sink) error {
-	counted := &counter{r: in}
-	buf := bufio.NewReaderSize(counted, SnapshotBuffer)
-	if magic, _ := buf.Peek(rdb.MagicSize); rdb.IsSnapshot(magic) {
-		if err := sink.Snapshot(buf); err != nil {
-			return err
-		}
+// Unselected is the database of the commands that precede the first SELECT in the input of ReadStream.
+const Unselected = -1
+
+// ReadStream is like Read for input whose commands may be those of a replication stream, which has
+// fillers. Commands that follow a snapshot without a SELECT belong to the database that its header names.
+func ReadStream(in io.Reader, sink Sink) error {
+	r, err := readPreamble(in, sink)
+	if err != nil {
+		return err
 	}
-	r := newUnitReader(buf, counted.n-int64(buf.Buffered()))
+	r.db, r.stream = Unselected, true
+	return r.each(sink.Unit, sink.Place)
+}
+
+func read(in io.Reader, name string, until int64, sink Sink) error {
+	r, err := readPreamble(in, sink)
+	if err != nil {
+		return err
+	}
 	r.unit.File, r.until = name, until
 	return r.each(sink.Unit, sink.Place)
+}
+
+// readPreamble passes the snapshot at the beginning of in, if there is one, to sink. It returns a reader
+// for the rest.
+func readPreamble(in io.Reader, sink Sink) (*unitReader, error) {
+	counted := &counter{r: in}
+	buf := bufio.NewReaderSize(counted, SnapshotBuffer)
+	magic, err := buf.Peek(rdb.MagicSize)
+	switch {
+	case rdb.IsSnapshot(magic):
+		err = sink.Snapshot(buf)
+	case err == io.EOF:
+		err = nil
+	case err != nil:
+		err = &Fault{At: counted.n, Err: err}
+	}
+	return newUnitReader(buf, counted.n-int64(buf.Buffered())), err
 }
 
 // Units reads part of a replication stream and passes every command or transaction to the callback. db

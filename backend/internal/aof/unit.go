@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 
+	"holdfast/backend/internal/repl"
 	"holdfast/backend/resp"
 )
 
@@ -32,6 +33,28 @@ type Command struct {
 	Args [][]byte
 }
 
+// Record returns the payload of a PING, which is how the replication stream carries records, or nil for
+// any other command.
+func (c Command) Record() []byte {
+	if len(c.Args) != 2 || !bytes.EqualFold(c.Args[0], []byte("ping")) {
+		return nil
+	}
+	return c.Args[1]
+}
+
+// Setup returns the content of a record that changes scripts, users or settings.
+func (c Command) Setup() (content []byte, ok bool) { return repl.SetupContent(c.Record()) }
+
+// Writes reports whether c may change the data or the setup. Heartbeats, messages and other records do not.
+func (c Command) Writes() bool {
+	name := c.Args[0]
+	if bytes.EqualFold(name, []byte("ping")) {
+		_, ok := c.Setup()
+		return ok
+	}
+	return !repl.IsMessage(name) && !bytes.EqualFold(name, []byte("replconf"))
+}
+
 // Annotation is a line that begins with #. It is not a command; readers skip annotations that they do
 // not know. It is valid until the next read.
 type Annotation []byte
@@ -55,7 +78,7 @@ type unitReader struct {
 	words [][]byte
 	until int64 // Unix time in seconds; nothing that was written later is read
 
-	stream bool // the input is a replication stream, whose fillers begin with spaces
+	stream bool // the input is a replication stream, which has fillers of spaces, and from Redis empty lines
 }
 
 type piece struct{ from, to int }
@@ -93,7 +116,7 @@ func (r *unitReader) next() (*Unit, Annotation, error) {
 				return nil, note, err
 			}
 			continue
-		case r.stream && first[0] == ' ':
+		case r.stream && (first[0] == ' ' || first[0] == '\n' || first[0] == '\r'):
 			_, _ = r.in.Discard(1) // cannot fail after Peek
 			r.at++
 			r.unit.Omitted++

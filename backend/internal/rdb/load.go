@@ -32,6 +32,9 @@ func Load(in io.Reader, into *store.Store) (Info, error) {
 type Watch struct {
 	Each func() error            // called after every key
 	Take func(bytes int64) error // called every few MiB with the bytes that the loader is about to allocate
+
+	// Database is called before the keys of a database are read. It may add that database to the store.
+	Database func(into *store.Store, db uint64) error
 }
 
 // LoadUnder is like Load, but calls the hooks in watch while it reads.
@@ -256,6 +259,9 @@ func (l *loader) scanOrder(secret string) error {
 
 func (l *loader) selectDB() error {
 	n, _, err := l.length()
+	if err == nil && l.watch.Database != nil {
+		err = l.watch.Database(l.into, n)
+	}
 	if err != nil {
 		return err
 	}

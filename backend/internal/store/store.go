@@ -113,11 +113,16 @@ func New(n int) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{heap: h, order: order, dbs: make([]*DB, n), evict: DefaultEviction()}
-	for i := range s.dbs {
-		s.dbs[i] = &DB{s: s, index: i, ks: newKeyspace(h)}
-	}
+	s := &Store{heap: h, order: order, dbs: make([]*DB, 0, n), evict: DefaultEviction()}
+	s.Grow(n)
 	return s, nil
+}
+
+// Grow adds empty databases until there are at least n.
+func (s *Store) Grow(n int) {
+	for i := len(s.dbs); i < n; i++ {
+		s.dbs = append(s.dbs, &DB{s: s, index: i, ks: newKeyspace(s.heap)})
+	}
 }
 
 // Close releases all memory at once. After that nobody may use anything that came from the store.
