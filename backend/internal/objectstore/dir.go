@@ -1,74 +1,215 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
-	"slices"
 	"strings"
+	"syscall"
+	"time"
 
 	"holdfast/backend/internal/fsync"
 )
 
-// Dir is a Store in a directory.
+// Dir is a Store in a directory, its root. Only the owner can read what it creates.
 type Dir string
 
-func (d Dir) path(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
+const (
+	// Put writes a file with this prefix in the root, and then renames it. All leftovers of crashes are thus in one
+	// small directory, where the next Put finds them.
+	unfinishedPrefix = ".holdfast-put-"
+	// An unfinished file that has not grown for this long belongs to no running Put.
+	unfinishedLife = time.Hour
+)
+
+func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
 // Put implements Store.
-func (d Dir) Put(_ context.Context, name string, body io.ReaderAt, size int64) error {
-	dir := filepath.Dir(d.path(name))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+func (d Dir) Put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
+	if err := cmp.Or(checkNames(name), ctx.Err()); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(dir, ".put-")
+	return d.explain(d.put(ctx, name, io.NewSectionReader(body, 0, size)))
+}
+
+func (d Dir) put(ctx context.Context, name string, body *io.SectionReader) error {
+	if err := makeDirs(d.path("")); err != nil {
+		return err
+	}
+	file, err := os.CreateTemp(string(d), unfinishedPrefix)
 	if err != nil {
 		return err
 	}
 	defer os.Remove(file.Name())
-	_, err = io.Copy(file, io.NewSectionReader(body, 0, size))
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+	d.removeLeftovers(file)
+	if err = copyBody(ctx, file, body); err == nil {
+		err = file.Sync()
+	}
+	if err := cmp.Or(err, file.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(file.Name(), d.path(name)); err != nil {
+	return d.publish(file.Name(), d.path(name))
+}
+
+// publish gives a finished file its name, durably.
+func (d Dir) publish(file, target string) (err error) {
+	dir := filepath.Dir(target)
+	for range 10 { // Delete removes a directory that is empty, even one that was just made
+		if err = makeDirs(dir); err == nil {
+			err = os.Rename(file, target)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	if err != nil {
 		return err
 	}
 	return fsync.Dir(dir)
 }
 
-// Get implements Store.
-func (d Dir) Get(_ context.Context, name string) (io.ReadCloser, error) { return os.Open(d.path(name)) }
-
-// List implements Store.
-func (d Dir) List(_ context.Context, dir string) (objects []Object, err error) {
-	err = filepath.WalkDir(d.path(dir), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || strings.HasPrefix(entry.Name(), ".") {
-			return err
-		}
-		info, err := entry.Info()
-		if err != nil {
-			return err
-		}
-		name, _ := filepath.Rel(string(d), path)
-		objects = append(objects, Object{filepath.ToSlash(name), info.Size(), info.ModTime()})
-		return nil
-	})
-	if errors.Is(err, fs.ErrNotExist) && len(objects) == 0 {
-		return nil, nil
+// makeDirs is like os.MkdirAll, but the new directories survive a power failure.
+func makeDirs(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+		return err
 	}
-	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
-	return objects, err
+	if err := makeDirs(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return fsync.Dir(filepath.Dir(dir))
 }
 
-// Delete implements Store.
-func (d Dir) Delete(_ context.Context, names ...string) error {
-	for _, name := range names {
-		if err := os.Remove(d.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// removeLeftovers removes the unfinished files of processes that crashed. It takes the time from a new file, because
+// a file server has its own clock. What it fails to remove waits for the next Put.
+func (d Dir) removeLeftovers(fresh *os.File) {
+	now, err := fresh.Stat()
+	if err != nil {
+		return
+	}
+	entries, _ := os.ReadDir(string(d))
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), unfinishedPrefix) {
+			continue
+		}
+		if info, err := entry.Info(); err == nil && now.ModTime().Sub(info.ModTime()) > unfinishedLife {
+			_ = os.Remove(d.path(entry.Name()))
+		}
+	}
+}
+
+// Get implements Store.
+func (d Dir) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	if err := cmp.Or(checkNames(name), ctx.Err()); err != nil {
+		return nil, err
+	}
+	file, err := os.Open(d.path(name))
+	if err != nil {
+		return nil, d.explain(err)
+	}
+	return fileReader{ctx, file}, nil
+}
+
+// fileReader reads a file until a context ends.
+type fileReader struct {
+	ctx context.Context
+	io.ReadCloser
+}
+
+func (r fileReader) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.ReadCloser.Read(p)
+}
+
+// List implements Store.
+func (d Dir) List(ctx context.Context, dir string) ([]Object, error) {
+	prefix, err := listPrefix(dir)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	var objects []Object
+	if err := d.walk(ctx, prefix, &objects); err != nil {
+		return nil, d.explain(err)
+	}
+	sortByName(objects)
+	return objects, nil
+}
+
+// walk appends the objects below a directory. It skips what vanishes meanwhile. A directory that it cannot read is
+// an error, because the objects in it would seem lost. The exception is lost+found, which belongs to root.
+func (d Dir) walk(ctx context.Context, prefix string, objects *[]Object) error {
+	entries, err := os.ReadDir(d.path(prefix))
+	if err != nil {
+		return unlessMissing(err)
+	}
+	for _, entry := range entries {
+		switch name := prefix + entry.Name(); {
+		case !validName(name) || entry.Name() == "lost+found":
+		case entry.IsDir():
+			err = d.walk(ctx, name+"/", objects)
+		default:
+			err = d.describe(name, objects)
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d Dir) describe(name string, objects *[]Object) error {
+	info, err := os.Stat(d.path(name))
+	if err == nil && info.Mode().IsRegular() {
+		*objects = append(*objects, Object{name, info.Size(), info.ModTime()})
+	}
+	return unlessMissing(err)
+}
+
+// Delete implements Store. It also removes the directories below the root that become empty.
+func (d Dir) Delete(ctx context.Context, names ...string) error {
+	if err := checkNames(names...); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := unlessMissing(os.Remove(d.path(name))); err != nil {
+			return d.explain(err)
+		}
+		for dir := path.Dir(name); dir != "." && syscall.Rmdir(d.path(dir)) == nil; {
+			dir = path.Dir(dir)
+		}
+	}
+	return nil
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// explain adds the remedy to the errors that have one.
+func (d Dir) explain(err error) error {
+	switch {
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return fmt.Errorf("%w; make room in %s, or shorten backup-retention", err, d)
+	case errors.Is(err, syscall.EROFS):
+		return fmt.Errorf("%w; mount it for writing; under systemd, add ReadWritePaths=%s to the unit with systemctl edit", err, d)
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w; this process runs as user %d, who needs access to %s", err, os.Geteuid(), d)
+	}
+	return err
 }

@@ -1,15 +1,43 @@
 package objectstore
 
 import (
+	"errors"
 	"fmt"
-	"strings"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"holdfast/conf"
 )
 
-// Open returns the store at a URL, as given in backup-url. credentials is backup-credentials. Open makes no
-// request.
+// Open returns the store at a URL, as given in backup-url, or in the directory at a path. credentials is
+// backup-credentials. Open makes no request and reads no keys. A directory that does not exist is an empty store,
+// and Put creates it.
+//
+// Open refuses a URL that contains keys, so one that it accepts may be shown. Its errors do not quote the URL.
 func Open(url, credentials string) (Store, error) {
-	if root, ok := strings.CutPrefix(url, "file://"); ok {
-		return Dir(root), nil
+	location, err := conf.ParseBackupURL(url)
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("%s: expected s3://bucket/prefix or file:///directory", url)
+	if location.Dir != "" {
+		root, err := filepath.Abs(location.Dir)
+		return Dir(root), err
+	}
+	store, err := openS3(location, credentials, stallTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return store, nil
+}
+
+// OpenExisting is Open for readers, to whom a directory that does not exist is a mistake.
+func OpenExisting(url, credentials string) (Store, error) {
+	store, err := Open(url, credentials)
+	if root, ok := store.(Dir); ok {
+		if _, err := os.Stat(string(root)); errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("the directory %s does not exist: check the path, and that its file system is mounted", root)
+		}
+	}
+	return store, err
 }

@@ -32,6 +32,7 @@ var features = map[string]string{
 	"redis-check-aof": "redis",
 	"lua5.1":          "lua",
 	"promtool":        "prometheus",
+	"versitygw":       "s3",
 }
 
 // RequireProgram returns the path of an installed program. If the program is

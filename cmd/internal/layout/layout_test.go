@@ -74,6 +74,7 @@ var directions = []struct {
 	{"backend/internal/tracking", nil},
 	{"backend/internal/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},
 	{"backend/internal/snapshot", []string{"backend/resp", "backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/types"}},
+	{"backend/internal/objectstore", []string{"backend/internal/fsync", "conf"}},
 	{"backend/internal/member", []string{"backend/internal/fsync", "conf"}},
 	{"backend/internal/info", []string{"backend/acl", "backend/internal/ackgate", "backend/internal/commands", "backend/internal/latency", "backend/internal/memory", "backend/internal/repl", "backend/internal/script", "backend/internal/snapshot", "backend/internal/store", "backend/internal/tracking", "backend/internal/types", "backend/netio/admin", "conf"}},
 	{"backend/internal/controlport", []string{"backend/netio", "backend/netio/admission"}},
@@ -114,6 +115,7 @@ var directions = []struct {
 // owners maps a library to the only package that may import it.
 var owners = map[string]string{
 	"github.com/hashicorp/raft": "election/internal/consensus",
+	"github.com/minio":          "backend/internal/objectstore",
 }
 
 // topLevel lists the entries of the root directory, except .git and ignored files.

@@ -1,0 +1,105 @@
+package objectstore
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	checkEndpoint = "check the endpoint in the URL, and that the service is up and reachable from here"
+	checkRegion   = "set region= in the URL to the region of the bucket"
+	makeRoom      = "the store is full: make room, or shorten backup-retention"
+	renewToken    = "the session token is wrong or has expired: renew the credentials"
+)
+
+// remedies says what to do about the error codes of S3.
+var remedies = map[string]string{
+	"NoSuchBucket":                   "create the bucket, or correct its name in the URL",
+	"AccessDenied":                   "the keys need s3:ListBucket and s3:GetObject, and to write a backup also s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload",
+	"InvalidAccessKeyId":             "this endpoint does not know the access key: check the credentials and the endpoint",
+	"SignatureDoesNotMatch":          "the secret key is wrong, or a proxy changes the requests: check the credentials",
+	"RequestTimeTooSkewed":           "the clocks of this machine and the service differ too much: correct the wrong one",
+	"ExpiredToken":                   renewToken,
+	"InvalidToken":                   renewToken,
+	"AuthorizationHeaderMalformed":   checkRegion,
+	"InvalidRegion":                  checkRegion,
+	"PermanentRedirect":              checkRegion,
+	"QuotaExceeded":                  makeRoom,
+	"XMinioStorageFull":              makeRoom,
+	"XMinioAdminBucketQuotaExceeded": makeRoom,
+}
+
+// explain turns the error of an operation into one line that names the object, the endpoint and the remedy. It
+// wraps fs.ErrNotExist only if the object is missing, not if the bucket or a file of keys is.
+func (s *s3) explain(ctx context.Context, verb, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if refusal, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		err = explainRefusal(refusal)
+	} else if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	} else {
+		err = explainFailure(err)
+	}
+	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", verb, s.Bucket, s.Prefix, name, s.Endpoint, err)
+}
+
+// explainRefusal explains a reply of the service.
+func explainRefusal(r minio.ErrorResponse) error {
+	if r.Code == minio.NoSuchKey {
+		return fs.ErrNotExist
+	}
+	text := cmp.Or(r.Code, http.StatusText(r.StatusCode))
+	if message := strings.TrimSuffix(r.Message, "."); message != "" && message != text && !strings.HasPrefix(message, "<") {
+		text += ": " + message
+	}
+	text = fmt.Sprintf("%.300s", strings.Join(strings.Fields(text), " "))
+	switch remedy := remedies[r.Code]; {
+	case remedy == checkRegion && r.Region != "":
+		return fmt.Errorf("%s; set region=%.32s in the URL", text, r.Region)
+	case remedy != "":
+		return fmt.Errorf("%s; %s", text, remedy)
+	case r.StatusCode == http.StatusInsufficientStorage:
+		return fmt.Errorf("%s; %s", text, makeRoom)
+	case r.StatusCode/100 == 3:
+		return fmt.Errorf("%s; redirects are not followed: check the endpoint and the region in the URL", text)
+	}
+	return errors.New(text)
+}
+
+// explainFailure explains an error that is not a reply of the service.
+func explainFailure(err error) error {
+	if request, ok := err.(*url.Error); ok {
+		err = request.Err
+		switch {
+		case is[*tls.CertificateVerificationError](err):
+			return fmt.Errorf("%v; for a private authority, add ca-file=/path/to/ca.pem to the URL, or set SSL_CERT_FILE", err)
+		case errors.Is(err, http.ErrSchemeMismatch):
+			return errors.New("the service does not use TLS; write endpoint=http://… in the URL")
+		case is[*net.DNSError](err):
+			return fmt.Errorf("%v; check the endpoint and path-style in the URL", err)
+		}
+		return fmt.Errorf("%v; %s", err, checkEndpoint)
+	}
+	if is[xml.UnmarshalError](err) || is[*xml.SyntaxError](err) {
+		return fmt.Errorf("the reply is not that of an S3 service (%v); check that the endpoint is its API, not its console", err)
+	}
+	return errors.New(err.Error())
+}
+
+func is[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}

@@ -1,0 +1,171 @@
+package objectstore
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// stallTimeout is how long a request may go without progress. Its total time has no limit.
+	stallTimeout = 10 * time.Second
+	// After the last byte of a request has left, buffers and proxies may still hold much of it. The reply may take
+	// one more stallTimeout for this many bytes.
+	bytesPerStall = 2 << 20
+	// unsentLimit bounds what the kernel accepts ahead of the network. Without it, a write to a slow link blocks
+	// until megabytes have drained, which looks like a stall.
+	unsentLimit = 128 << 10
+)
+
+type (
+	stallKey    struct{}
+	patienceKey struct{}
+)
+
+// endOnStall returns a context that the transport cancels when one of its requests stalls. Ending only that request
+// would make the client repeat it, and multiply the time until the failure is reported.
+func endOnStall(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	return context.WithValue(ctx, stallKey{}, cancel), cancel
+}
+
+// withExtraPatience gives the service more time for the requests of a context.
+func withExtraPatience(ctx context.Context, extra time.Duration) context.Context {
+	return context.WithValue(ctx, patienceKey{}, extra)
+}
+
+// transport sends requests whose contexts come from endOnStall, and watches their progress.
+type transport struct {
+	base     http.RoundTripper
+	patience time.Duration
+}
+
+func newTransport(caFile string, patience time.Duration) (*transport, error) {
+	roots, err := authorities(caFile)
+	if err != nil {
+		return nil, err
+	}
+	// A connection attempt outlives a canceled request, so it has limits of its own. They are longer than
+	// patience, so that the request ends first.
+	return &transport{patience: patience, base: &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         (&net.Dialer{Timeout: 2 * patience, Control: limitUnsent}).DialContext,
+		TLSHandshakeTimeout: 2 * patience,
+		TLSClientConfig:     &tls.Config{RootCAs: roots},
+		MaxIdleConnsPerHost: 16,
+		IdleConnTimeout:     15 * time.Second, // Amazon closes a connection after about 20 idle seconds
+		DisableCompression:  true,
+	}}, nil
+}
+
+// authorities returns the certificates of a file. Without a file it returns nil, which stands for those of the
+// system or of SSL_CERT_FILE.
+func authorities(file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	pem, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("reading ca-file or AWS_CA_BUNDLE: %v", err)
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM([]byte(trim(string(pem)))) {
+		return nil, fmt.Errorf("%s, given as ca-file or AWS_CA_BUNDLE, has no certificate in PEM format", file)
+	}
+	return pool, nil
+}
+
+func limitUnsent(_, _ string, conn syscall.RawConn) error {
+	return conn.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentLimit) // some sandboxes lack it
+	})
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	w := newWatchdog(request.Context(), t.patience)
+	if request.Body != nil {
+		request = request.Clone(request.Context())
+		request.Body = &requestBody{ReadCloser: request.Body, watchdog: w, size: request.ContentLength}
+	}
+	response, err := t.base.RoundTrip(request)
+	w.replied()
+	if err != nil {
+		return nil, err
+	}
+	response.Body = &responseBody{response.Body, w}
+	return response, nil
+}
+
+// watchdog ends an operation when one request has waited too long for the service.
+type watchdog struct {
+	timer    *time.Timer
+	patience time.Duration
+
+	mu       sync.Mutex // held while the body of the request is read
+	hasReply bool
+}
+
+func newWatchdog(ctx context.Context, patience time.Duration) *watchdog {
+	extra, _ := ctx.Value(patienceKey{}).(time.Duration)
+	cancel := ctx.Value(stallKey{}).(context.CancelCauseFunc)
+	stalled := func() { cancel(fmt.Errorf("no progress for %v; %s", patience, checkEndpoint)) }
+	return &watchdog{timer: time.AfterFunc(patience+extra, stalled), patience: patience + extra}
+}
+
+// replied ends the reading of the request's body. After an early reply net/http would go on reading it, while the
+// client rewinds it for another attempt or the caller of Put reuses it.
+func (w *watchdog) replied() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hasReply = true
+	w.timer.Stop()
+}
+
+// requestBody counts each read as progress, because net/http reads more when it has sent the previous bytes.
+type requestBody struct {
+	io.ReadCloser
+	*watchdog
+	size, sent int64
+}
+
+func (b *requestBody) Read(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case b.sent == b.size:
+		return 0, io.EOF
+	case b.hasReply:
+		return 0, http.ErrBodyReadAfterClose
+	}
+	b.timer.Stop()
+	n, err := b.ReadCloser.Read(p)
+	wait := b.patience
+	if b.sent += int64(n); b.sent == b.size {
+		wait += b.patience * time.Duration(b.size/bytesPerStall)
+	}
+	b.timer.Reset(wait)
+	return n, err
+}
+
+// responseBody runs the timer only during a read, so that a slow reader does not look like a stalled service.
+type responseBody struct {
+	io.ReadCloser
+	*watchdog
+}
+
+func (b *responseBody) Read(p []byte) (int, error) {
+	b.timer.Reset(b.patience)
+	defer b.timer.Stop()
+	return b.ReadCloser.Read(p)
+}
