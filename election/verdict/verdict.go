@@ -36,6 +36,7 @@ type Verdicts struct {
 	Quorum   Verdict `json:"quorum"`   // the sentinels have a leader, and enough of them can vote
 	Failover Verdict `json:"failover"` // the group would serve again if the master's machine were lost now
 	Whole    Verdict `json:"whole"`    // nothing is missing, so any one machine may be restarted
+	Backup   Backup  `json:"backup"`
 
 	// Healthy is set if the group needs no attention: it is whole, or else it serves, would survive the loss of its
 	// master's machine, and has no problem.
@@ -67,6 +68,8 @@ func (g *group) judge() Verdicts {
 	v.Quorum = g.quorum()
 	v.Failover = g.failover(v.Quorum)
 	v.Whole = g.whole(&v)
+	backup, notices := g.backup()
+	v.Backup, v.Findings = backup, append(v.Findings, notices...)
 	return v
 }
 

@@ -19,7 +19,7 @@ func TestSummaryOfAGroup(t *testing.T) {
 			Topology:  &topology.Topology{Group: "g", Phase: topology.Stable, Master: topology.Node{Addr: "a"}},
 			Strangers: []*protocol.StrangerError{{Addr: "s3"}},
 		},
-		verdicts: verdict.Verdicts{Serving: yes, Quorum: yes, Failover: no, Whole: no, Findings: []verdict.Finding{
+		verdicts: verdict.Verdicts{Serving: yes, Quorum: yes, Failover: no, Whole: no, Backup: verdict.Backup{State: "ok", Reason: "age 1s"}, Findings: []verdict.Finding{
 			{From: "node b", Condition: protocol.Condition{Kind: "other", Text: "why"}},
 			{From: "sentinel s1", Condition: problem}, {From: "sentinel s2", Condition: problem},
 		}},
@@ -29,6 +29,7 @@ func TestSummaryOfAGroup(t *testing.T) {
   quorum: yes (good)
   failover possible: no (two lines)
   whole: no (two lines)
+  backup: ok (age 1s)
   problem (kind) from sentinel s1, sentinel s2: what
   notice (other) from node b: why
   notice (other-group) from sentinel s3: `

@@ -110,6 +110,7 @@ func printGroup(w io.Writer, p *groupStatus) {
 	printVerdict(w, "quorum", v.Quorum)
 	printVerdict(w, "failover possible", v.Failover)
 	printVerdict(w, "whole", v.Whole)
+	fmt.Fprintf(w, "  backup: %s (%s)\n", v.Backup.State, v.Backup.Reason)
 	p.findings().print(w)
 	printLastFailover(w, p, time.Now())
 }

@@ -13,6 +13,9 @@ import (
 var verdictDesc = prometheus.NewDesc("holdfast_proxy_verdict",
 	"1 if the verdict on a Holdfast group is yes, as on the status page: serving, quorum, failover_possible or whole.", []string{"verdict"}, nil)
 
+var backupDesc = prometheus.NewDesc("holdfast_proxy_backup_state",
+	"1 for the current state of a Holdfast group's backup, as on the status page: none, starting, ok, behind, failing, stopped or unknown.", []string{"state"}, nil)
+
 // WithVerdicts returns a collector of the given metrics and of the page's verdicts.
 func (p *Page) WithVerdicts(others prometheus.Collector) prometheus.Collector {
 	return verdictCollector{p, others}
@@ -26,6 +29,7 @@ type verdictCollector struct {
 func (c verdictCollector) Describe(ch chan<- *prometheus.Desc) {
 	c.others.Describe(ch)
 	ch <- verdictDesc
+	ch <- backupDesc
 }
 
 func (c verdictCollector) Collect(ch chan<- prometheus.Metric) {
@@ -44,6 +48,7 @@ func (c verdictCollector) Collect(ch chan<- prometheus.Metric) {
 		}
 		ch <- prometheus.MustNewConstMetric(verdictDesc, prometheus.GaugeValue, value, name)
 	}
+	ch <- prometheus.MustNewConstMetric(backupDesc, prometheus.GaugeValue, 1, all.Backup.State)
 }
 
 // verdicts returns the verdicts for a scrape, which surveys the group like a viewer unless that is known to be slow.

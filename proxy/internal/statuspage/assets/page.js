@@ -14,6 +14,10 @@ const outlooks = {
 const serving = { yes: ["good", "Serving"], no: ["bad", "Not serving"], unknown: ["warn", "Unknown"] };
 const quorum = { yes: ["good", "Reached"], no: ["bad", "Not reached"], unknown: ["plain", "Unknown"] };
 const wholeness = { yes: ["good", "Whole"], no: ["warn", "Not whole"], unknown: ["plain", "Unknown"] };
+const backups = {
+  ok: ["good", "Current"], starting: ["plain", "Starting"], behind: ["warn", "Behind"], failing: ["bad", "Failing"],
+  stopped: ["bad", "Stopped"], none: ["plain", "None"], unknown: ["plain", "Unknown"],
+};
 
 const shown = (answers, v) => [...answers[v.answer], sentence(v.reason)];
 
@@ -43,6 +47,7 @@ function summary(s) {
     ...s.verdicts ? [tile("Quorum", ...shown(quorum, s.verdicts.quorum)), tile("Group", ...shown(wholeness, s.verdicts.whole))] : [],
     tile("Memory", "", u ? bytes(u.memory) : "–", u ? limit : "Not reported"),
     tile("Keys", "", u ? (u.keys < 1e8 ? whole : compact)(u.keys) : "–", u ? (s.shards ? "On all masters" : "On the master") : "Not reported"),
+    ...s.verdicts ? [tile("Backup", ...backups[s.verdicts.backup.state], sentence(s.verdicts.backup.reason))] : [],
   ];
 }
 

@@ -1,0 +1,148 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/backend/protocol"
+)
+
+// Backup describes a group's continuous backup. It has no part in the other verdicts, and its findings are only
+// notices: a store that is down must not stop a rolling update. The status page depends on the JSON names.
+type Backup struct {
+	// State is one of:
+	//
+	//	none      no node that answers has backup-url
+	//	starting  the master stores its first snapshot, or looks for the end of the backup
+	//	ok        the store has accepted all but the latest writes
+	//	behind    writes have waited for the store much longer than backup-interval
+	//	failing   the master's last request to the store has failed
+	//	stopped   other nodes have backup-url, and the master does not
+	//	unknown   no master answers
+	State  string `json:"state"`
+	Reason string `json:"reason"`
+
+	// The master reports these. They are zero if it has no backup-url.
+	URL          string `json:"url,omitempty"`
+	AgeSeconds   int64  `json:"ageSeconds"`             // of the oldest write that the store has not accepted
+	LastSnapshot int64  `json:"lastSnapshot,omitempty"` // in Unix seconds
+}
+
+const (
+	uploadGrace = time.Minute    // how much longer than backup-interval a write may wait before the backup is behind
+	recentGap   = 24 * time.Hour // how long a gap is reported
+)
+
+// backup returns the state of the backup, and the notices about it.
+func (g *group) backup() (Backup, []Finding) {
+	b := g.backupState()
+	var notices []Finding
+	for _, c := range slices.Concat(g.backupTrouble(b), g.backupGap(), g.backupSettings()) {
+		notices = append(notices, Finding{"the nodes", c})
+	}
+	return b, notices
+}
+
+func (g *group) backupState() Backup {
+	switch m := &g.master; {
+	case m.backupURL() != "" && m.Info["role"] == "master":
+		return m.backupProgress()
+	case m.Info["role"] != "master":
+		return Backup{State: "unknown", Reason: "no master answers"}
+	case slices.ContainsFunc(g.replicas, func(n node) bool { return n.backupURL() != "" }):
+		return Backup{State: "stopped", Reason: "a gap: the master " + m.Addr + " backs up nothing"}
+	}
+	return Backup{State: "none", Reason: "backup-url is not set"}
+}
+
+// backupProgress reads the report of a master that has backup-url.
+func (n *node) backupProgress() Backup {
+	b := Backup{State: "ok", URL: n.backupURL(), AgeSeconds: n.Info.Int("holdfast_backup_age_seconds"), LastSnapshot: n.Info.Int("holdfast_backup_last_snapshot_time")}
+	switch state := n.Info["holdfast_backup_state"]; {
+	case state == "failing":
+		b.State = "failing"
+	case seconds(b.AgeSeconds) > seconds(n.Info.Int("holdfast_backup_interval_seconds"))+uploadGrace:
+		b.State = "behind"
+	case state != "ok":
+		b.State = "starting"
+	}
+	snapshot := "no snapshot yet"
+	if b.LastSnapshot != 0 {
+		snapshot = fmt.Sprintf("last snapshot %v ago", n.since(b.LastSnapshot))
+	}
+	b.Reason = fmt.Sprintf("age %v, %s, at %s", seconds(b.AgeSeconds), snapshot, b.URL)
+	return b
+}
+
+// backupTrouble says why writes are not backed up, and what to do.
+func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
+	switch m, age := &g.master, seconds(b.AgeSeconds); {
+	case b.State == "none" && !m.isPlain() && !g.isTrial():
+		cs.Noticef("no-backup", "the group has no continuous backup, and replicas do not protect against a wrong FLUSHALL or DEL: set backup-url on every node, and restart them one at a time")
+	case b.State == "stopped":
+		cs.Noticef("backup-stopped", "the master %s has no backup-url or runs an earlier release, so its writes are a gap in the backup: upgrade it and set backup-url, or move the master with SENTINEL FAILOVER %s", m.Addr, g.Group)
+	case b.State == "behind":
+		cs.Noticef("backup-behind", "the master %s has had data for %v that the store has not accepted: check the speed of the store, and of the network to it", m.Addr, age)
+	case b.State == "failing":
+		cause := m.Info["holdfast_backup_error"]
+		cs.Noticef("backup-failing", "the master %s cannot back up: %s; it keeps trying: %s", m.Addr, cause, storeAdvice(b.URL, cause))
+	}
+	return cs
+}
+
+// storeAdvice says what to do about an error of the store at url.
+func storeAdvice(url, cause string) string {
+	dir, isDir := strings.CutPrefix(url, "file://")
+	switch {
+	case strings.Contains(cause, "no space left"), strings.Contains(strings.ToLower(cause), "quota"):
+		return "free some space, or lower backup-retention"
+	case !isDir:
+		return "check that the store is reachable, that the bucket exists and has room, and the keys"
+	case strings.Contains(cause, "read-only file system"):
+		return "under systemd, create the directory, add ReadWritePaths=" + dir + " to the unit's [Service] with systemctl edit, and restart it"
+	}
+	return "check that " + dir + " is mounted, and that the node's user may write to it"
+}
+
+// backupGap reports the latest gap if it is recent. The node that noticed it may be a replica by now.
+func (g *group) backupGap() (cs protocol.Conditions) {
+	const field = "holdfast_backup_last_gap_time"
+	n := slices.MaxFunc(g.nodes(), func(a, b node) int { return int(a.Info.Int(field) - b.Info.Int(field)) })
+	if at := n.Info.Int(field); at != 0 && n.since(at) < recentGap {
+		advice := "holdfast backup list shows the times that can be restored"
+		if strings.HasPrefix(n.backupURL(), "file://") && !g.onOneHost() {
+			advice += "; all machines must share the directory, or each master leaves a piece on its own disk"
+		}
+		cs.Noticef("backup-gap", "the node %s found a gap in the backup %v ago: %s", n.Addr, n.since(at), advice)
+	}
+	return cs
+}
+
+// backupSettings names the replicas that would not continue the master's backup after a failover.
+func (g *group) backupSettings() (cs protocol.Conditions) {
+	for _, n := range g.replicas {
+		switch url, want := n.backupURL(), g.master.backupURL(); {
+		case want == "" || url == want || n.Err != nil || !n.mayLead():
+		case url == "":
+			cs.Noticef("backup-not-on-replica", "the replica %s has no backup-url or runs an earlier release, so the backup would stop if it became the master: upgrade it, set backup-url, and restart it", n.Addr)
+		default:
+			cs.Noticef("backup-urls-differ", "the replica %s has the backup-url %s, and the master %s, so a failover would split the backup: give all nodes the same, and restart those that change", n.Addr, url, want)
+		}
+	}
+	return cs
+}
+
+// isTrial reports whether the group looks like that of `holdfast up`: it has one host, and its nodes have only flags.
+// The nodes of `holdfast serve`, of the systemd units and of the chart have a file.
+func (g *group) isTrial() bool { return g.onOneHost() && g.master.Info["config_file"] == "" }
+
+func (n *node) backupURL() string { return n.Info["holdfast_backup_url"] }
+
+// since returns the time from a Unix time to the node's reply, by the node's clock.
+func (n *node) since(unix int64) time.Duration {
+	return seconds(max(0, n.Info.Int("server_time_usec")/1e6-unix))
+}
+
+func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }
