@@ -375,3 +375,74 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: p2}
             exp_annotations: {summary: "The group behind proxy p2 is not whole; restart none of its machines."}
+
+  - name: a store that is gone for n1, a short outage and a long interval at n2, and a master without backup-url
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_node_backup_age_seconds{instance="n1"}', values: "0+60x15"}
+      - {series: 'holdfast_node_backup_interval_seconds{instance="n1"}', values: "10x15"}
+      - {series: 'holdfast_node_backup_failing{instance="n1"}', values: "1x15"}
+      - {series: 'holdfast_node_backup_age_seconds{instance="n2"}', values: "0+60x15"}
+      - {series: 'holdfast_node_backup_interval_seconds{instance="n2"}', values: "900x15"}
+      - {series: 'holdfast_node_backup_failing{instance="n2"}', values: "0x10 1 1 0x3"}
+      - {series: 'holdfast_proxy_backup_state{instance="p1", state="stopped"}', values: "1x15"}
+      - {series: 'holdfast_proxy_backup_state{instance="p2", state="none"}', values: "1x15"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: HoldfastBackupTooOld
+      - eval_time: 12m
+        alertname: HoldfastBackupTooOld
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations: {summary: "The backup lacks the writes of the last 12m 0s at node n1."}
+      - eval_time: 12m
+        alertname: HoldfastBackupFails
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "Node n1 cannot write its backup; holdfast status has the error."}
+      - eval_time: 12m
+        alertname: HoldfastBackupStopped
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: p1}
+            exp_annotations: {summary: "The master behind proxy p1 makes no backup, although other nodes have backup-url."}
+
+  - name: an old snapshot at the master n1, at a former master, none yet at n3, and a weekly one at n4
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_node_backup_last_snapshot_timestamp_seconds{instance="n1"}', values: "60x190"}
+      - {series: 'holdfast_node_backup_snapshot_interval_seconds{instance="n1"}', values: "600x190"}
+      - {series: 'holdfast_node_serving{instance="n1"}', values: "1x190"}
+      - {series: 'holdfast_node_backup_last_snapshot_timestamp_seconds{instance="n2"}', values: "60x190"}
+      - {series: 'holdfast_node_backup_snapshot_interval_seconds{instance="n2"}', values: "600x190"}
+      - {series: 'holdfast_node_serving{instance="n2"}', values: "0x190"}
+      - {series: 'holdfast_node_backup_last_snapshot_timestamp_seconds{instance="n3"}', values: "0x190"}
+      - {series: 'holdfast_node_backup_snapshot_interval_seconds{instance="n3"}', values: "600x190"}
+      - {series: 'holdfast_node_serving{instance="n3"}', values: "1x190"}
+      - {series: 'holdfast_node_backup_last_snapshot_timestamp_seconds{instance="n4"}', values: "60x190"}
+      - {series: 'holdfast_node_backup_snapshot_interval_seconds{instance="n4"}', values: "604800x190"}
+      - {series: 'holdfast_node_serving{instance="n4"}', values: "1x190"}
+    alert_rule_test:
+      - eval_time: 2h
+        alertname: HoldfastBackupSnapshotOld
+      - eval_time: 3h1m
+        alertname: HoldfastBackupSnapshotOld
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "The backup of node n1 has had no snapshot for 3h 0m 0s."}
+
+  - name: a gap at n1, and one before the first scrape of n2
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_node_backup_gaps_total{instance="n1"}', values: "0x65 1x80"}
+      - {series: 'holdfast_node_backup_gaps_total{instance="n2"}', values: "_x65 1x80"}
+      - {series: 'holdfast_node_backup_gaps_total{instance="n3"}', values: "0x145"}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: HoldfastBackupGap
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "Node n1 has found a gap in the backup; some times cannot be restored."}
+          - exp_labels: {severity: warning, instance: n2}
+            exp_annotations: {summary: "Node n2 has found a gap in the backup; some times cannot be restored."}
+      - eval_time: 140m
+        alertname: HoldfastBackupGap

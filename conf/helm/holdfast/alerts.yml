@@ -129,6 +129,46 @@ groups:
         annotations:
           summary: The sentinels hold frequent leader elections, during which no failover is possible.
 
+      # ---- The backup, if backup-url is set ----
+      - alert: HoldfastBackupTooOld
+        expr: holdfast_node_backup_age_seconds > holdfast_node_backup_interval_seconds + 600
+        labels: {severity: critical}
+        annotations:
+          summary: The backup lacks the writes of the last {{ $value | humanizeDuration }} at node {{ $labels.instance }}.
+
+      - alert: HoldfastBackupFails
+        expr: holdfast_node_backup_failing == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} cannot write its backup; holdfast status has the error.
+
+      # A master without the setting, or of an earlier release, reports no age.
+      - alert: HoldfastBackupStopped
+        expr: max by (instance) (holdfast_proxy_backup_state{state="stopped"}) == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: The master behind proxy {{ $labels.instance }} makes no backup, although other nodes have backup-url.
+
+      - alert: HoldfastBackupSnapshotOld
+        expr: >-
+          time() - (holdfast_node_backup_last_snapshot_timestamp_seconds > 0) > holdfast_node_backup_snapshot_interval_seconds + 7200
+          and on (instance) holdfast_node_serving == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The backup of node {{ $labels.instance }} has had no snapshot for {{ $value | humanizeDuration }}.
+
+      # The second term finds a gap that a new node has counted before its first scrape.
+      - alert: HoldfastBackupGap
+        expr: >-
+          increase(holdfast_node_backup_gaps_total[1h]) > 0
+          or (holdfast_node_backup_gaps_total > 0 unless holdfast_node_backup_gaps_total offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has found a gap in the backup; some times cannot be restored.
+
       # ---- Behind a cluster or Redis Sentinel, only the proxies report on the nodes ----
       - alert: HoldfastShardDown
         expr: >-
