@@ -18,7 +18,9 @@ COPY . /src
 RUN ["go", "build", "-C", "/src", "-gcflags=all=-dwarf=false", "-o", "/out/holdfast", "./cmd/holdfast"]
 
 FROM scratch
-COPY --from=build /out/holdfast /holdfast
+# A backup over HTTPS needs CA certificates. The pattern lets the build succeed with a builder that has none.
+COPY --from=build /out/holdfast /etc/ssl/certs/ca-certificates.cr[t] /
+ENV SSL_CERT_FILE=/ca-certificates.crt
 # A new named volume that is mounted here inherits this owner.
 COPY --from=build --chown=10001:10001 /out/data /data
 USER 10001:10001

@@ -29,7 +29,7 @@ func wantError(t *testing.T, err error, text string) {
 }
 
 func TestLintAndDecode(t *testing.T) {
-	for values, objects := range map[string]int{"--set=": 14, everything: 16, "--values=testdata/minimal.yaml": 10} {
+	for values, objects := range map[string]int{"--set=": 14, everything: 17, "--values=testdata/minimal.yaml": 10} {
 		_, err := helm("lint", "--strict", chart, values)
 		must(t, err)
 		m := render(t, "a", values)
@@ -77,6 +77,14 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"proxy.config.password=x":                     "proxy.config.password is set by the chart",
 		"node.resources.limits.memory=1GB":            "such as 512Mi",
 		"backup.schedule=@daily":                      "set backup.existingClaim",
+		"backup.url=s3://b":                           "needs keys",
+		"backup.url=/backup":                          "url",
+		"backup.url=s3://key:secret@b":                "url",
+		"backup.url=file:///backup":                   "mount a ReadWriteMany volume",
+		"backup.retention=7":                          "retention",
+		"backup.restore={--to=latest}":                "needs backup.url",
+		s3 + ",backup.useRole=true":                   "cannot be combined",
+		s3 + ",node.config.backup-url=s3://other":     "is set by the chart",
 		"metrics.rules=true":                          "set metrics.podMonitor",
 		"auth.password=x,auth.existingSecret=y":       "cannot be combined",
 		"fullnameOverride=" + strings.Repeat("a", 44): "at most 43",
@@ -95,6 +103,10 @@ func TestDirectives(t *testing.T) {
 		{"--set=sentinel.replicas=5", "sentinel.toml", "quorum = 3"},
 		{"--set=sentinel.replicas=5,node.replicas=5", "sentinel.toml", "write-acks = 2"},
 		{"--set=sentinel.replicas=5,node.replicas=5,sentinel.monitor.write-acks=0", "sentinel.toml", "write-acks = 0"},
+		{"--set=" + s3, "node.toml", `backup-url = "` + s3URL + `"`},
+		{"--set=" + s3 + ",backup.retention=0", "node.toml", `backup-retention = "0"`},
+		{"--set=backup.url=s3://b,backup.useRole=true", "node.toml", `backup-credentials = "instance"`},
+		{everything, "node.toml", `backup-snapshot-interval = "6h"`},
 		{everything, "proxy.toml", "maxclients = 2000000"},
 	} {
 		text := all[*corev1.ConfigMap](render(t, "a", c.flag))[0].Data[c.file]
@@ -127,11 +139,13 @@ func TestReadsAreFreshUnlessTheUserChooses(t *testing.T) {
 func TestChangesRestartOnlyTheirPods(t *testing.T) {
 	before := render(t, "a").templates()
 	for value, want := range map[string]string{
-		"node.replicas=5,proxy.replicas=3": "",
-		"node.config.hz=20":                "node",
-		"sentinel.raft.timeout=1s":         "sentinel",
-		"proxy.config.timeout=60":          "proxy",
-		"auth.alternatePassword=new":       "node proxy sentinel",
+		"node.replicas=5,proxy.replicas=3":                 "",
+		"node.config.hz=20":                                "node",
+		"backup.existingSecret=keys,backup.retention=1h":   "",
+		s3 + ",backup.caSecret=ca,backup.verify.schedule=": "node",
+		"sentinel.raft.timeout=1s":                         "sentinel",
+		"proxy.config.timeout=60":                          "proxy",
+		"auth.alternatePassword=new":                       "node proxy sentinel",
 	} {
 		var changed []string
 		for name, template := range render(t, "a", "--set", value).templates() {

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -46,13 +45,7 @@ func (c *cluster) docker(args ...string) string {
 // importImage makes an image like the Dockerfile's, without a registry. Its user is arbitrary, because the chart
 // must work with any.
 func (c *cluster) importImage() {
-	program, archive := filepath.Join(c.dir, "holdfast"), filepath.Join(c.dir, "image.tar")
-	if prebuilt := os.Getenv("HOLDFAST_TEST_PROGRAM"); prebuilt != "" {
-		must(c.t, os.Symlink(prebuilt, program))
-	} else {
-		_, err := run("go", "build", "-C", root, "-o", program, "./cmd/holdfast")
-		must(c.t, err)
-	}
+	program, archive := buildProgram(c.t, c.dir), filepath.Join(c.dir, "image.tar")
 	linked, _ := run("ldd", program) // It fails for a static program, which needs no libraries.
 	libraries := regexp.MustCompile(`/\S+`).FindAllString(linked, -1)
 	_, err := run("tar", append([]string{"-chf", archive, "-C", c.dir, "holdfast"}, libraries...)...)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -67,6 +68,18 @@ func helm(command string, args ...string) (string, error) {
 	}
 	common := []string{command, "--kubeconfig", os.DevNull, "--namespace", namespace, "--set=image.repository=holdfast"}
 	return run(program, append(common, args...)...)
+}
+
+// buildProgram puts the holdfast executable into dir, and returns its path.
+func buildProgram(t *testing.T, dir string) string {
+	program := filepath.Join(dir, "holdfast")
+	if prebuilt := os.Getenv("HOLDFAST_TEST_PROGRAM"); prebuilt != "" {
+		must(t, os.Symlink(prebuilt, program))
+	} else {
+		_, err := run("go", "build", "-C", root, "-o", program, "./cmd/holdfast")
+		must(t, err)
+	}
+	return program
 }
 
 // A manifest is the objects of one release.
@@ -136,6 +149,8 @@ func (m manifest) templates() map[string]corev1.PodTemplateSpec {
 			templates[o.Name] = o.Spec.Template
 		case *batchv1.CronJob:
 			templates[o.Name] = o.Spec.JobTemplate.Spec.Template
+		case *batchv1.Job:
+			templates[strings.TrimSuffix(o.GenerateName, "-")] = o.Spec.Template
 		case *corev1.Pod:
 			templates[o.Name] = corev1.PodTemplateSpec{ObjectMeta: o.ObjectMeta, Spec: o.Spec}
 		}

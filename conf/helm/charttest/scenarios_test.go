@@ -145,6 +145,37 @@ func TestPodsBackUpOverTLS(t *testing.T) {
 	}
 }
 
+// The pods verify a backup in a shared directory, and undo a FLUSHALL with the last Job of the manual.
+func TestPodsRestoreOverTLS(t *testing.T) {
+	const volume = "node.extraVolumes[0].name=store,node.extraVolumes[0].persistentVolumeClaim.claimName=store," +
+		"node.extraVolumeMounts[0].name=store,node.extraVolumeMounts[0].mountPath=/store"
+	r := newCluster(t).install("a", "tls.existingSecret=mine,auth.password=,auth.existingSecret=mine,backup.url=file:///store,backup.interval=1s,"+volume, userSecret(t))
+	send := func(command string) string {
+		reply, err := r.cli("proxy-1", "6380", "-h a-holdfast.shop.svc.cluster.local --tls --cacert /etc/holdfast/tls/ca.crt "+command)
+		must(t, err)
+		return reply
+	}
+	write := func(command string) {
+		send(command)
+		eventually(t, func() error {
+			if info := send("info persistence"); !strings.Contains(info, "holdfast_backup_state:ok") || !strings.Contains(info, "holdfast_backup_age_seconds:0\r") {
+				return errors.New(info)
+			}
+			return nil
+		})
+	}
+	write("set key precious")
+	write("flushall")
+	r.runJob("verify")
+	restores := documentedRestores(t)
+	r.flags = append(r.flags, restores[len(restores)-1])
+	r.apply("")
+	t.Log(r.runJob("restore"))
+	if got := send("get key"); !strings.Contains(got, "precious") {
+		t.Errorf("after the restore the key is %q", got)
+	}
+}
+
 // userSecret returns a Secret with a password, and a self-signed certificate for the names that the manual lists.
 func userSecret(t *testing.T) *corev1.Secret {
 	public, private, err := ed25519.GenerateKey(rand.Reader)

@@ -138,7 +138,8 @@ securityContext:
   capabilities: {drop: [ALL]}
 
 networkPolicy:
-  # Admit only this release's pods to the data, control, sentinel and raft ports.
+  # Admit only this release's pods to the data, control, sentinel and raft ports. Outgoing connections, such as
+  # those to backup.url, are not restricted.
   enabled: true
   # Who may connect to the endpoint, as the "from" list of an ingress rule. Empty: everyone.
   clients: []
@@ -155,15 +156,41 @@ metrics:
   labels: {}
 
 backup:
-  # Cron schedule of a job that saves a snapshot. Empty: no backups.
+  # Where the master keeps a continuous backup: s3://bucket/prefix?endpoint=https://s3.example.com, or file:///directory
+  # on a ReadWriteMany volume in node.extraVolumeMounts. Empty: nowhere. Images of earlier releases refuse it.
+  url: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All its keys become environment variables.
+  existingSecret: ""
+  # Use the role of the pod or of its machine instead. Only then do the pods contact a metadata service.
+  useRole: false
+  # The ServiceAccount that has this role. The nodes, and the jobs that verify and restore, run under it.
+  serviceAccountName: ""
+  # A Secret with ca.crt, if a private CA has signed the store's certificate.
+  caSecret: ""
+  # backup-interval, backup-snapshot-interval and backup-retention. Empty: 10s, 24h and 168h.
+  interval: ""
+  snapshotInterval: ""
+  retention: ""
+  verify:
+    # Cron schedule of a job that rehearses a restore, if url is set. Empty: never.
+    schedule: "17 4 * * *"
+    # The job fails if the backup is older. Keep it above snapshotInterval, because an idle group uploads nothing else.
+    maxAge: 26h
+  # Resources of the jobs that verify and restore. They load the whole data set. Empty: those of a node.
+  resources: {}
+  # Arguments of "holdfast backup restore", for a Job that "helm template" renders. Never set it in a release.
+  restore: []
+
+  # Cron schedule of a job that saves a single snapshot, with or without url. Empty: never.
   schedule: ""
   # The PersistentVolumeClaim to write to.
   existingClaim: ""
   # Each backup replaces this file atomically. "$(POD_NAME).rdb" keeps all backups; nothing deletes old ones.
   fileName: backup.rdb
+  # The time limit of this job, and of the one that verifies.
   activeDeadlineSeconds: 3600
 
-# The pods of backups and of "helm test". They have the proxies' nodeSelector and tolerations.
+# The pods of backup.schedule and of "helm test". They have the proxies' nodeSelector and tolerations.
 jobs:
   resources:
     requests: {cpu: 50m, memory: 64Mi}

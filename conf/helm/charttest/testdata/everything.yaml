@@ -29,4 +29,14 @@ networkPolicy:
   clients: [{podSelector: {matchLabels: {app: shop}}}]
   monitoring: [{namespaceSelector: {}}]
 metrics: {podMonitor: true, rules: true, labels: {prometheus: main}}
-backup: {schedule: "0 3 * * *", existingClaim: backups}
+backup:
+  url: s3://backups/shop
+  existingSecret: keys
+  serviceAccountName: backup
+  caSecret: ca
+  interval: 5s
+  snapshotInterval: 6h
+  retention: 72h
+  verify: {schedule: "@hourly", maxAge: 7h}
+  schedule: "0 3 * * *"
+  existingClaim: backups

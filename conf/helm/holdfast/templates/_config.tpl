@@ -51,7 +51,7 @@ port: {{ last . }}
 {{- $node := .Values.node }}
 {{- $service := printf "%s-join.%s:6379" (include "holdfast.fullname" .) (include "holdfast.domain" .) }}
 {{- $fixed := include "holdfast.listeners" (list . 6379) | fromYaml }}
-{{- $fixed = merge $fixed (dict "dir" "/data" "managed" "yes" "control-port" 16379 "replicaof" $service) }}
+{{- $fixed = merge $fixed (dict "dir" "/data" "managed" "yes" "control-port" 16379 "replicaof" $service) (include "holdfast.backupDirectives" . | fromYaml) }}
 {{- $config := dict "appendonly" true }}
 {{- with (($node.resources).limits).memory }}
 {{- $_ := set $config "maxmemory" (div (mul (include "holdfast.bytes" .) $node.maxmemoryPercent) 100) }}

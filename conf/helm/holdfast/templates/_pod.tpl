@@ -8,9 +8,13 @@ The fields that all pods have. The volumes come last, so that the caller can add
 */}}
 {{- define "holdfast.podSpec" -}}
 {{- $auth := .Values.auth -}}
-{{- $own := has .component (list "node" "sentinel") | ternary .component "proxy" | get .Values -}}
+{{- $own := get (dict "node" "node" "verify" "node" "restore" "node" "sentinel" "sentinel") .component | default "proxy" | get .Values -}}
+{{- $store := include "holdfast.usesStore" . -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
+{{- if and $store .Values.backup.serviceAccountName }}
+serviceAccountName: {{ quote .Values.backup.serviceAccountName }}
+{{- end }}
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 nodeSelector: {{ toJson $own.nodeSelector }}
@@ -35,6 +39,12 @@ volumes:
               - {key: tls.key, path: tls/tls.key}
               - {key: ca.crt, path: tls/ca.crt}
         {{- end }}
+        {{- if and $store .Values.backup.caSecret }}
+        - secret:
+            name: {{ quote .Values.backup.caSecret }}
+            items:
+              - {key: ca.crt, path: backup-ca/ca.crt}
+        {{- end }}
 {{- end }}
 
 {{/* The fields that all containers have. The mounts come last, so that the caller can add more. */}}
@@ -44,10 +54,18 @@ image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 terminationMessagePolicy: FallbackToLogsOnError
+{{- $store := include "holdfast.usesStore" . }}
+{{- if and $store .Values.backup.existingSecret }}
+envFrom:
+  - secretRef: {name: {{ quote .Values.backup.existingSecret }}}
+{{- end }}
 env:
   - name: POD_NAME
     valueFrom:
       fieldRef: {fieldPath: metadata.name}
+  {{- if $store }}
+  {{- include "holdfast.storeEnv" . | trim | nindent 2 }}
+  {{- end }}
   {{- with (index .Values .component).extraEnv }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -61,9 +79,8 @@ volumeMounts:
 {{ merge (include "holdfast.selector" . | fromYaml) $own .Values.commonLabels | toYaml }}
 {{- end }}
 
-{{/* The arguments with which "holdfast cli" connects to the endpoint. */}}
-{{- define "holdfast.cli" -}}
-- cli
+{{/* The arguments with which "holdfast cli" and "holdfast backup restore" connect to the endpoint. */}}
+{{- define "holdfast.connection" -}}
 - --host={{ include "holdfast.endpoint" . }}
 - --port={{ .Values.service.port }}
 - --password-file=/etc/holdfast/auth/passwords

@@ -26,7 +26,8 @@ spec:
               {{- include "holdfast.container" $backup | nindent 14 }}
                 - {name: backup, mountPath: /backup}
               args:
-                {{- include "holdfast.cli" . | nindent 16 }}
+                - cli
+                {{- include "holdfast.connection" . | nindent 16 }}
                 - {{ print "--rdb=/backup/" .Values.backup.fileName | quote }}
               resources: {{- toYaml .Values.jobs.resources | nindent 16 }}
 {{- end }}
