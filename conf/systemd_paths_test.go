@@ -47,3 +47,19 @@ func TestUnitsAllowWhatTheirProgramWrites(t *testing.T) {
 		t.Errorf("the packages do not give /etc/holdfast to the units' user: %q, %v", etc, err)
 	}
 }
+
+// The units that run a node give it the keys of the backup, and the directory that the sample suggests. Both are
+// optional, so that the units also start without them.
+func TestUnitsAllowABackup(t *testing.T) {
+	for _, name := range []string{"holdfast", "holdfast-node"} {
+		unit, err := os.ReadFile("systemd/" + name + ".service")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, line := range []string{"EnvironmentFile=-/etc/default/holdfast", "ReadWritePaths=-/var/backups/holdfast"} {
+			if !slices.Contains(strings.Split(string(unit), "\n"), line) {
+				t.Errorf("%s.service lacks %s", name, line)
+			}
+		}
+	}
+}

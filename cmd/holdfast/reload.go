@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
@@ -32,6 +33,10 @@ Run it on the component's machine or in its container, as root or as its user.`,
 		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
 		defer cancel()
 		confirmed, err := reload.Ask(ctx, pid)
+		if note, is := errors.AsType[reload.Note](err); is {
+			fmt.Fprintln(cmd.ErrOrStderr(), note)
+			return nil
+		}
 		if err != nil {
 			return fmt.Errorf("reloading process %d: %w", pid, err)
 		}

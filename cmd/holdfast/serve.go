@@ -37,6 +37,8 @@ exits. Run the same command on every machine. Clients connect to port 6380 of an
   --dir data            directory for all files
   --group mymaster      name of the group
   --port-offset 0       added to all ports; the same on every machine
+  --backup-url URL      continuous backup to s3://bucket/prefix, or to file:///directory
+                        if all machines share it; the same on every machine
 
 Any other directive is passed to every component that supports it. Use --node.KEY,
 --sentinel.KEY or --proxy.KEY to pass it to one only. FILE has the same keys in TOML.

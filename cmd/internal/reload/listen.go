@@ -26,10 +26,17 @@ type Request func(outcome error)
 // Unattended is a Request that discards the outcome, for reloads that nobody waits for.
 func Unattended(error) {}
 
+// Note is the outcome of a reload that has succeeded, and leaves something for the operator to do. It is an error
+// only so that it can be passed to a Request, and returned by Ask.
+type Note string
+
+func (n Note) Error() string { return string(n) }
+
 // answer is the JSON message that reports the outcome of a reload. It is the only message sent on the
 // reload socket.
 type answer struct {
 	Error string // why the reload failed; empty on success
+	Note  Note   `json:",omitempty"` // earlier releases ignore it
 }
 
 const (
@@ -96,7 +103,7 @@ func accept(ln *net.UnixListener, deliver func(Request)) {
 func respond(conn net.Conn, outcome error) {
 	defer conn.Close()
 	var a answer
-	if outcome != nil {
+	if outcome != nil && !errors.As(outcome, &a.Note) {
 		a.Error = outcome.Error()
 	}
 	_ = conn.SetWriteDeadline(time.Now().Add(answerTimeout))

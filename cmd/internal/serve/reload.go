@@ -42,14 +42,30 @@ func (m *machine) serveReloads(ctx context.Context) (stop func()) {
 	}
 }
 
-// logReload logs and returns the outcome of a reload.
+// logReload logs and returns the outcome of a reload, which may be a reload.Note.
 func (m *machine) logReload(err error) error {
 	if err != nil {
 		m.log.Warn("The reload failed: " + err.Error())
-	} else {
-		m.log.Info("All components have reloaded")
+		return err
 	}
-	return err
+	m.log.Info("All components have reloaded")
+	if key := changedAtRestart(m.plan, m.applied); key != "" {
+		note := reload.Note("The new " + key + " takes effect at a restart: restart the machines one at a time")
+		m.log.Warn(note.Error())
+		return note
+	}
+	return nil
+}
+
+// changedAtRestart names a setting of the backup that differs between two plans, and that a running node does not
+// change, or returns "". An operator who missed that would count on a backup that is not made.
+func changedAtRestart(started, now plan) string {
+	for _, key := range []string{"backup-url", "backup-credentials"} {
+		if started.settings.Value(conf.Node, key) != now.settings.Value(conf.Node, key) {
+			return key
+		}
+	}
+	return ""
 }
 
 // writeOrPostpone updates the files of a member before its components start. A full or read-only disk must
