@@ -21,6 +21,9 @@
 #
 # The nodes write the append-only file; with HOLDFAST_APPENDONLY=no only snapshots.
 #
+# For a continuous backup, add --backup-url and an s3:// URL to the entrypoint of
+# x-node, and AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the environment.
+#
 # Valid for `docker compose` and for docker-compose 1.29.
 
 x-component: &component

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -85,34 +86,19 @@ func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
 		cs.Noticef("backup-stopped", "the master %s has no backup-url or runs an earlier release, so its writes are a gap in the backup: upgrade it and set backup-url, or move the master with SENTINEL FAILOVER %s", m.Addr, g.Group)
 	case b.State == "behind":
 		cs.Noticef("backup-behind", "the master %s has had data for %v that the store has not accepted: check the speed of the store, and of the network to it", m.Addr, age)
-	case b.State == "failing":
-		cause := m.Info["holdfast_backup_error"]
-		cs.Noticef("backup-failing", "the master %s cannot back up: %s; it keeps trying: %s", m.Addr, cause, storeAdvice(b.URL, cause))
+	case b.State == "failing": // the store's errors end with their remedy
+		cs.Noticef("backup-failing", "the master %s cannot back up, and keeps trying: %s", m.Addr, m.Info["holdfast_backup_error"])
 	}
 	return cs
-}
-
-// storeAdvice says what to do about an error of the store at url.
-func storeAdvice(url, cause string) string {
-	dir, isDir := strings.CutPrefix(url, "file://")
-	switch {
-	case strings.Contains(cause, "no space left"), strings.Contains(strings.ToLower(cause), "quota"):
-		return "free some space, or lower backup-retention"
-	case !isDir:
-		return "check that the store is reachable, that the bucket exists and has room, and the keys"
-	case strings.Contains(cause, "read-only file system"):
-		return "under systemd, create the directory, add ReadWritePaths=" + dir + " to the unit's [Service] with systemctl edit, and restart it"
-	}
-	return "check that " + dir + " is mounted, and that the node's user may write to it"
 }
 
 // backupGap reports the latest gap if it is recent. The node that noticed it may be a replica by now.
 func (g *group) backupGap() (cs protocol.Conditions) {
 	const field = "holdfast_backup_last_gap_time"
-	n := slices.MaxFunc(g.nodes(), func(a, b node) int { return int(a.Info.Int(field) - b.Info.Int(field)) })
+	n := slices.MaxFunc(g.nodes(), func(a, b node) int { return cmp.Compare(a.Info.Int(field), b.Info.Int(field)) })
 	if at := n.Info.Int(field); at != 0 && n.since(at) < recentGap {
 		advice := "holdfast backup list shows the times that can be restored"
-		if strings.HasPrefix(n.backupURL(), "file://") && !g.onOneHost() {
+		if !strings.HasPrefix(n.backupURL(), "s3:") && !g.onOneHost() {
 			advice += "; all machines must share the directory, or each master leaves a piece on its own disk"
 		}
 		cs.Noticef("backup-gap", "the node %s found a gap in the backup %v ago: %s", n.Addr, n.since(at), advice)

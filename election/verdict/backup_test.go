@@ -33,7 +33,6 @@ func TestBackup(t *testing.T) {
 		n[i] = info
 		return n
 	}
-	failing := func(url, cause string) nodes { return all("url", url, "state", "failing", "error", cause) }
 	for _, c := range []struct {
 		name       string
 		nodes      nodes
@@ -46,10 +45,7 @@ func TestBackup(t *testing.T) {
 		{"a slow store", all("age_seconds", "71"), nil, "behind backup-behind", "for 1m11s"},
 		{"a long interval", all("age_seconds", "600", "interval_seconds", "600"), nil, "ok", "age 10m0s"},
 		{"a snapshot from a clock that was ahead", all("last_snapshot_time", "2000000"), nil, "ok", "last snapshot 0s ago"},
-		{"the store is gone", failing("s3://b", "connection refused"), nil, "failing backup-failing", "connection refused; it keeps trying: check that the store is reachable"},
-		{"the store is full", failing("file:///b", "no space left on device"), nil, "failing backup-failing", "lower backup-retention"},
-		{"the unit's sandbox", failing("file:///mnt/backup", "read-only file system"), nil, "failing backup-failing", "ReadWritePaths=/mnt/backup "},
-		{"another user's directory", failing("file:///b", "permission denied"), nil, "failing backup-failing", "may write to it"},
+		{"the store is gone", all("state", "failing", "age_seconds", "600", "error", "connection refused"), nil, "failing backup-failing", "keeps trying: connection refused"},
 		{"a gap that a former master found", but(2, backingUp("last_gap_time", "999940")), nil, "ok backup-gap", "m2:7002 found a gap in the backup 1m0s ago"},
 		{"an old gap", all("last_gap_time", "900000"), nil, "ok", ""},
 		{"a gap in a directory", all("url", "file:///b", "last_gap_time", "999940"), nil, "ok backup-gap", "must share the directory"},

@@ -15,7 +15,7 @@ import (
 
 // Ask tells the node, sentinel or proxy with process id pid to reload, and waits for the outcome. If
 // the process has no reload socket, as in earlier releases, Ask sends SIGHUP instead and returns false
-// for confirmed.
+// for confirmed. An error that is a Note does not mean a failure.
 func Ask(ctx context.Context, pid int) (confirmed bool, err error) {
 	conn := dial(pid)
 	if conn == nil {
