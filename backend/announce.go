@@ -79,6 +79,16 @@ func (g *ackGate) announceCommits() {
 	}
 }
 
+// lastingOffset returns the offset up to which a master's stream is part of every later master's. While writes
+// need no acknowledgement, nothing is certain and it returns all that is published. The engine lock is held.
+func (g *ackGate) lastingOffset() uint64 {
+	offset := min(g.HighestConfirmed(), g.Stream.Published())
+	if g.masterDisk.Load() { // after a crash, this node may become the master again with only what is on its disk
+		return min(offset, g.durable.Releasable())
+	}
+	return offset
+}
+
 // updateReadable updates the offset up to which a node that is not a master may serve reads, and releases
 // the replies that waited for it. The engine lock is held.
 func (g *ackGate) updateReadable() {
@@ -105,9 +115,9 @@ func (g *ackGate) hideLoadedData() {
 func (g *ackGate) ResetReadable() { g.readable.Store(g.Stream.Readable()) }
 
 // RequireAcks sets the number of replicas that must acknowledge each write; any replica counts. If
-// acks is positive, the replication stream is recorded even before a replica connects.
+// acks is positive or the node backs up, the replication stream is recorded even before a replica connects.
 func (g *ackGate) RequireAcks(acks int) {
-	if acks > 0 {
+	if acks > 0 || g.Config().BackupURL != "" {
 		g.Stream.Activate()
 	}
 	g.Confirm.Standalone(acks)

@@ -124,6 +124,7 @@ func (s *logSink) Snapshot(r *bufio.Reader) error {
 		s.placed, s.counted = true, info.StreamOffset
 		n.Stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
 		n.Stream.RestoreCommitInfo(info.CommitInfo, false)
+		n.Stream.Stamps().Restore(info.Backup)
 		n.links.replies.Restore(info.ReplyCache)
 	}
 	n.setup.Adopt(info.Setup)
@@ -188,6 +189,9 @@ func (s *logSink) Unit(u *aof.Unit) error {
 	if s.placed {
 		n.Stream.Replay(u.Raw, u.Omitted, u.DB, records...)
 		s.counted += uint64(len(u.Raw))
+		if executed {
+			n.Stream.Stamps().NoteWrite(n.Stream.Offset())
+		}
 	}
 	if s.resume && u.Omitted > 0 && !executed {
 		n.links.replies.Omit(n.Stream.Position())
@@ -273,6 +277,7 @@ func (n *Node) reloadLog() error {
 		n.Mu.Lock()
 		n.Loading.Store(false)
 		n.saves.MarkClean()
+		n.backup.NoteUnrecorded()
 		n.refreshFlags()
 		n.Mu.Unlock()
 	}()

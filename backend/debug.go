@@ -63,7 +63,7 @@ var debugCommands = map[string]debugCommand{
 // debugDataCommands are the subcommands of DEBUG that look at the data and its encodings.
 var debugDataCommands = map[string]debugCommand{
 	"object":                       {-2, debugObject},
-	"populate":                     {-2, onData(debugcmd.Populate)},
+	"populate":                     {-2, debugPopulate},
 	"htstats":                      {-2, onData(debugcmd.HashTables)},
 	"htstats-key":                  {-2, onData(debugcmd.HashTableOfKey)},
 	"dict-resizing":                {2, debugResizing},
@@ -150,6 +150,12 @@ func debugSleep(_ *session, x *commands.Ctx) {
 	}
 	time.Sleep(time.Duration(seconds * float64(time.Second)))
 	x.OK()
+}
+
+// debugPopulate creates keys without replicating them.
+func debugPopulate(s *session, x *commands.Ctx) {
+	s.node.backup.NoteUnrecorded()
+	debugcmd.Populate(x)
 }
 
 // debugChangeReplID makes every replica resync in full.

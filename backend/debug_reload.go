@@ -63,6 +63,9 @@ func (n *Node) reload(how reloading) error {
 	if err != nil {
 		return err
 	}
+	if how.noSave {
+		n.backup.NoteUnrecorded()
+	}
 	if how.noFlush {
 		defer fresh.Close()
 		return n.addData(fresh, info, how.merge)

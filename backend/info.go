@@ -20,7 +20,7 @@ import (
 type infoStats struct {
 	clients     info.Clients
 	memory      info.Memory
-	persistence info.Persistence // only the Save and AOF fields are filled in
+	persistence info.Persistence // only the Save, AOF and Backup fields are filled in
 	stats       info.Stats
 	commands    []info.Command
 	errors      []info.Error
@@ -54,7 +54,7 @@ func (n *Node) collectStats() {
 	stats := n.generalStats()
 	f := &infoStats{
 		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats,
-		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info()},
+		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()},
 		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(),
 	}
 	for i := range n.Store.Databases() {

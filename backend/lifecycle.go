@@ -78,6 +78,7 @@ func (n *Node) Start() error {
 		if load != nil && !n.loadData(load) {
 			return
 		}
+		n.Tasks.Go(n.backup.Run)
 		n.logReady(cfg)
 		if n.life.ready != nil {
 			n.life.ready()

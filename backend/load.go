@@ -150,6 +150,7 @@ func (n *Node) resumeHistory(info rdb.Info) {
 	}
 	n.Stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
 	n.Stream.RestoreCommitInfo(info.CommitInfo, false)
+	n.Stream.Stamps().Restore(info.Backup)
 	n.links.replies.Restore(info.ReplyCache)
 	n.continueHistory()
 	n.gate.hideLoadedData()

@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
+	"holdfast/backend/internal/backup"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/failovercmd"
@@ -65,6 +66,7 @@ type Node struct {
 	discarded     persist.Discarded
 	keeper        persist.Keeper
 	lastCopy      lastCopy
+	backup        backup.Uploader
 	watchdog      health.Watchdog
 	reportedReads replicareads.Inbox
 	observer      observer
@@ -171,6 +173,9 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 		return nil, err
 	}
 	n.wire(cfg)
+	if err := n.backup.Open(&n.timing.clock); err != nil {
+		return nil, err
+	}
 	if err := n.identity.Claim(cfg); err != nil {
 		return nil, err
 	}
@@ -229,6 +234,7 @@ func (n *Node) tick() {
 	n.Now = n.Began.UnixMilli()
 	n.timing.clock = int64(n.Began.Sub(n.Started))
 	n.clock.tick(n.Began)
+	n.Stream.Stamps().NoteTime(n.Began.Unix())
 	now := n.DataNow
 	n.Store.SetNow(now)
 	n.ctx.client.Now, n.ctx.woken.Now, n.ctx.replay.Now = now, now, now

@@ -108,7 +108,7 @@ func (n *Node) forgetStreamIfDue() {
 	cfg, now := n.Config(), time.Now()
 	switch {
 	case !n.Stream.Active(), n.Role.Kind != role.Master, n.Role.Managed, n.Feeds.Any(),
-		cfg.ReplBacklogTTL == 0, cfg.WriteAcks > 0, cfg.AppendOnly, n.aof.Enabled():
+		cfg.ReplBacklogTTL == 0, cfg.WriteAcks > 0, cfg.AppendOnly, n.aof.Enabled(), cfg.BackupURL != "":
 		n.noReplicaSince = time.Time{}
 	case n.noReplicaSince.IsZero():
 		n.noReplicaSince = now

@@ -261,6 +261,7 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	old = n.replaceStore(fresh)
 	n.Stream.Reset(repl.NewHistory(r.ID, r.position(about).Epoch, r.Offset), r.Offset, about.StreamDB)
 	n.Stream.RestoreCommitInfo(about.CommitInfo, true)
+	n.Stream.Stamps().Restore(about.Backup)
 	n.links.replies.Restore(about.ReplyCache)
 	n.links.replies.ExpectMarks()
 	n.Stream.Follow()

@@ -191,6 +191,7 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	if n.Tasks.Canceled() {
 		return true, nil
 	}
+	began := time.Now()
 	if !m.skipReplicas {
 		if err := n.awaitGroup(); err != nil {
 			return false, err
@@ -198,6 +199,7 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	}
 	n.Mu.Lock()
 	n.Stopped = true
+	n.backup.FollowRole()
 	if n.scripts.dead { // an abandoned script left the data half-changed, so it must be neither saved nor served again
 		m.save, m.force = false, true
 	}
@@ -233,7 +235,18 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	if err == nil {
 		n.identity.NoteComplete(saved)
 	}
+	n.backup.Finish(m.backupTime(n.Config().ShutdownTimeout, time.Since(began)))
 	return true, err
+}
+
+// backupTime returns how long a shutdown that has taken spent so far waits for the backup's last upload. It is
+// what remains of shutdown-timeout, but a second even after a long save or SHUTDOWN NOW.
+func (m *shutdownOptions) backupTime(timeout, spent time.Duration) time.Duration {
+	least := min(timeout, time.Second)
+	if m.skipReplicas {
+		return least
+	}
+	return max(least, timeout-spent)
 }
 
 // lastAckTimeout is how long a sentinel-managed master waits at shutdown for its replicas to

@@ -89,7 +89,7 @@ func (n *Node) withoutKeys(part repl.Part, cut func() rdb.Info) []byte {
 func (n *Node) snapshotHeader(at repl.Cut) rdb.Info {
 	return rdb.Info{
 		RedisVersion: RedisVersion, Created: n.Now / 1000, UsedMemory: n.Store.UsedMemory(), Keys: rdb.CountKeys(n.Store),
-		StreamID: at.ID, StreamOffset: at.Offset, StreamDB: at.DB, DataEpoch: at.Epoch, CommitInfo: at.CommitInfo,
+		StreamID: at.ID, StreamOffset: at.Offset, StreamDB: at.DB, DataEpoch: at.Epoch, CommitInfo: at.CommitInfo, Backup: at.Backup,
 		ReplyCache: n.links.replies.String(),
 		Functions:  n.scripts.Codes(),
 		ScanOrder:  n.Store.ScanOrder().Secret(),

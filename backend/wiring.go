@@ -3,6 +3,7 @@ package backend
 import (
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/backup"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/failovercmd"
 	"holdfast/backend/internal/features"
@@ -30,10 +31,12 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	n.Stream.Backlog().SetLimits(replicaLimits(cfg))
 	n.Stream.OnMoved(func(replaced bool) {
 		n.aof.HistoryMoved(replaced)
+		n.backup.FollowRole()
 		if replaced {
 			n.hub.cursors.restartLog()
 		}
 	})
+	n.Stream.Stamps().Grouped = func() bool { return n.Role.Managed }
 	n.Unit.Init(n.Stream, &n.links.replies)
 	n.Confirm = repl.NewConfirm(n.gate.onAckProgress)
 	n.Feeds = n.newFeeds()
@@ -74,6 +77,7 @@ func (n *Node) wirePersistence(state *engine.State) {
 	n.keeper.Deps, n.keeper.AOF, n.lastCopy.n = deps, &n.aof, n
 	n.saves.Keeper = &n.keeper
 	n.saves.Init(deps)
+	n.backup.Deps = backup.Deps{State: state, Snapshots: n.snapshots, Describe: n.snapshotHeader, Confirmed: n.gate.lastingOffset}
 	n.aof.AOFDeps = persist.AOFDeps{
 		Deps: deps, Saves: &n.saves, Durable: aof.NewDurableOffset(),
 		Released: n.gate.onAckProgress, Synced: n.synced, Failed: n.gate.failUnsynced,
@@ -106,7 +110,7 @@ func (n *Node) wireReplication(state *engine.State) {
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
 		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
-		AfterChange: n.pause.followRole, InheritPause: n.pause.inherit,
+		AfterChange: func() { n.pause.followRole(); n.backup.FollowRole() }, InheritPause: n.pause.inherit,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
 	n.failover.Deps = failovercmd.Deps{

@@ -100,6 +100,7 @@ func WriteMetrics(m admin.Metrics, s Source, x Measured) {
 		m.Counter(diskErrorsDesc, float64(n), use)
 	}
 	x.Totals.write(m)
+	f.Backup.write(m)
 	m.Counter(lostDesc, float64(f.Discarded.Writes))
 	m.Counter(lostAnsweredDesc, float64(f.Discarded.Answered))
 }

@@ -16,6 +16,7 @@ type Persistence struct {
 	ToReplica bool              // a replica gets, or waits for, a snapshot
 	Save      Save
 	AOF       AOF
+	Backup    Backup
 }
 
 // Load is the progress of loading a file or a full resync.
@@ -72,6 +73,7 @@ func (p *Persistence) print(b *text) {
 	if p.Loading || p.Resyncing {
 		p.Load.print(b)
 	}
+	p.Backup.print(b)
 }
 
 func (s *Save) print(b *text, toReplica bool, early int64) {

@@ -91,6 +91,7 @@ type Info struct {
 	DataEpoch    uint64
 	OwnPosition  bool     // set by Load: Holdfast wrote the replication position
 	CommitInfo   string   // encoded repl.CommitInfo: how much of the stream the replicas have confirmed
+	Backup       string   // encoded repl.Stamps: what the next master needs to continue the backup
 	ReplyCache   string   // encoded replies to recent writes, which proxies may not have received yet (package replycache)
 	Setup        string   // "<group ID>:<the group's shared scripts, users and settings>" (package groupsetup); "" if unknown
 	Empty        []string // keys that were skipped: collections without elements

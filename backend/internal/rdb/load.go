@@ -235,6 +235,8 @@ func (l *loader) aux() error {
 		l.info.DataEpoch, err = strconv.ParseUint(string(value), 10, 64)
 	case "holdfast-told":
 		l.info.CommitInfo = string(value)
+	case "holdfast-backup":
+		l.info.Backup = string(value)
 	case "holdfast-kept":
 		l.info.ReplyCache = string(value)
 	case "holdfast-scan-order":

@@ -85,6 +85,9 @@ func (w *Writer) Header(info Info) {
 		if info.CommitInfo != "" {
 			w.aux("holdfast-told", info.CommitInfo)
 		}
+		if info.Backup != "" {
+			w.aux("holdfast-backup", info.Backup)
+		}
 		if info.ReplyCache != "" {
 			w.aux("holdfast-kept", info.ReplyCache)
 		}

@@ -11,7 +11,7 @@ const backupPrefix = "hf:backup:"
 // write of each second.
 type BackupRecord struct {
 	Time     int64  // Unix time in seconds of the writes that follow
-	Uploaded uint64 // the backup has the stream up to this offset
+	Uploaded uint64 // the backup needs the stream from this offset on; 0 if it needs none
 }
 
 // AppendPayload appends the record's payload to b.

@@ -31,7 +31,9 @@ type Batch struct {
 	messages      bool              // the batch may have messages or a filler
 	acked         uint64            // replication offset that all nodes of the group have acknowledged, as announced in this batch; 0 if not announced
 	clock         dataclock.Reading // the last reading of the master's clock in the batch, if any
-	db            int               // database that is selected after the batch
+	stamps        []stampEvent
+	writeEnd      uint64 // offset after the last write so far (see Stamps)
+	db            int    // database that is selected after the batch
 }
 
 // SetupRecord is a stream record that changes the group's scripts, users or settings.

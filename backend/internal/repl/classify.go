@@ -23,6 +23,7 @@ const (
 	isCommitRecord
 	isAcked
 	isClock
+	isBackup
 	isSetup
 	isGetAck
 	isFiller
@@ -81,6 +82,9 @@ func pingKind(args [][]byte) kind {
 		}
 		if bytes.HasPrefix(args[1], []byte(clockPrefix)) {
 			return isClock
+		}
+		if _, ok := ParseBackupRecord(args[1]); ok {
+			return isBackup
 		}
 		if _, ok := SetupContent(args[1]); ok {
 			return isSetup

@@ -12,7 +12,10 @@ const (
 	keepUnit = 64 << 10 // a buffer larger than this is returned to the pool instead of being reused
 )
 
-const execCommand = "*1\r\n$4\r\nEXEC\r\n"
+const (
+	execCommand = "*1\r\n$4\r\nEXEC\r\n"
+	pingCommand = "*1\r\n$4\r\nPING\r\n"
+)
 
 // openUnit collects commands that replicas must apply atomically (a unit). They cannot go directly
 // into the backlog: whether they need MULTI and EXEC is known only after the last one, and metadata
@@ -23,6 +26,7 @@ type openUnit struct {
 	count int // number of commands
 
 	messages bool // one of the commands publishes a message
+	writes   bool // the unit is a write (see Stamps)
 }
 
 // loan is an argument that is referenced instead of copied, and its offset in openUnit.text.
@@ -83,7 +87,7 @@ func (u *openUnit) moveTo(log *Backlog) {
 
 func (u *openUnit) reset() {
 	clear(u.loans)
-	u.text, u.loans, u.count, u.messages = u.text[:0], u.loans[:0], 0, false
+	u.text, u.loans, u.count, u.messages, u.writes = u.text[:0], u.loans[:0], 0, false, false
 }
 
 func appendSelect(b []byte, db int) []byte {

@@ -15,6 +15,8 @@ import (
 //	PING hf:confirmed:<offset>       enough replicas have acknowledged the stream up to offset
 //	PING hf:acked:<offset>           all members of the group have the stream up to offset
 //	PING hf:clock:<reading>          the master's time (package dataclock)
+//	PING hf:backup:<time>:<offset>   the time of the writes that follow, and the offset from which the
+//	                                 backup needs the stream (see Stamps)
 //	PING hf:setup:<group>:<changes>  clients have changed scripts, users or settings (package groupsetup)
 //	PING hf:mark:<…>                 ties the enclosing transaction, or else the next command or
 //	                                 transaction, to a proxy's request; opaque to this package

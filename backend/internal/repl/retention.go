@@ -13,6 +13,8 @@ import "holdfast/backend/protocol"
 //     longer in the backlog. That member needs a full resync anyway.
 //  4. A reported offset below retention.floor is raised to that value, because the master has announced
 //     that all members have passed it (see announceAcked).
+//  5. It keeps what the backup has not stored yet, within the same bound. A master that makes no backup
+//     cannot say so. The backlog therefore stops once a term has grown by backupPatience without a record.
 //
 // The mutex of the Backlog guards all fields of retention.
 type retention struct {
@@ -20,6 +22,43 @@ type retention struct {
 	members  map[string]memberPlace // offset that each node of the group needs, by address; nil before the sentinels' first report
 	reported uint64                 // end offset of the stream at the sentinels' last report
 	floor    uint64
+
+	backup      uint64 // the backup needs the stream from this offset on; 0 if it needs none
+	backupUntil uint64 // backup is void once the stream has passed this offset
+}
+
+// backupPatience is far more than a master that backs up appends before its first hf:backup record.
+const backupPatience = 256 << 10
+
+// forBackup returns the lowest offset that the backup needs, or end.
+func (r *retention) forBackup(end uint64) uint64 {
+	if r.backup == 0 || end > r.backupUntil || r.backup+r.bound < end {
+		return end
+	}
+	return r.backup
+}
+
+// keepForBackup sets the offset from which the backup needs the stream, and releases what precedes it.
+func (b *Backlog) keepForBackup(from uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.retention.backup, b.retention.backupUntil = from, Everything
+	b.trim(b.End())
+	b.measure()
+}
+
+// doubtBackup is called when a term begins at the given offset.
+func (b *Backlog) doubtBackup(at uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.retention.backupUntil = min(b.retention.backupUntil, at+backupPatience)
+}
+
+// Capacity returns how many bytes the backlog can keep at present. Any goroutine may call it.
+func (b *Backlog) Capacity() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return max(b.size, b.retention.bound)
 }
 
 // memberPlace holds the offset from which another node of the group would resume replication.

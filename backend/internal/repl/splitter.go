@@ -45,6 +45,7 @@ type splitter struct {
 	epochs  []EpochMark
 	commits []CommitRecord
 	setups  []SetupRecord
+	stamps  []stampEvent
 	getack  bool
 	acked   uint64
 	clock   dataclock.Reading
@@ -53,6 +54,9 @@ type splitter struct {
 	args    [][]byte // backing array for the Args of the batch's commands
 
 	messageEnd, fillerEnd uint64 // stream offsets after the last message and the last filler that were parsed
+
+	writing  bool   // the unit being parsed is a write (see Stamps)
+	writeEnd uint64 // stream offset after the last complete write
 }
 
 type span struct{ from, to int }
@@ -174,6 +178,10 @@ func (s *splitter) command(args [][]byte, at int) error {
 		epoch, _, _ := ParseEpochPayload(args[1])
 		s.epochs = append(s.epochs, EpochMark{Epoch: epoch, Start: s.base + uint64(s.parsed)})
 		s.addCommitRecord(args[1], at)
+		s.stamps = append(s.stamps, stampEvent{at: s.base + uint64(at), writeEnd: s.writeEnd, epoch: true})
+	case isBackup:
+		record, _ := ParseBackupRecord(args[1])
+		s.stamps = append(s.stamps, stampEvent{at: s.base + uint64(at), writeEnd: s.writeEnd, record: record})
 	case isCommitRecord:
 		s.addCommitRecord(args[1], at)
 	case isAcked:
@@ -182,11 +190,14 @@ func (s *splitter) command(args [][]byte, at int) error {
 		s.clock = dataclock.Parse(string(args[1][len(clockPrefix):]))
 	case isSetup:
 		s.addSetup(args[1])
+		s.writing = true
 	case isGetAck:
 		s.getack = true
 	case isCommand:
 		if IsMessage(args[0]) {
 			s.messageEnd = s.base + uint64(s.parsed)
+		} else {
+			s.writing = true
 		}
 		s.remember(args, at)
 	}
@@ -229,6 +240,9 @@ func (s *splitter) endUnit() {
 	for i := s.ready; i < len(s.cmds); i++ {
 		s.cmds[i].end, s.cmds[i].mark, s.cmds[i].replies = s.parsed, s.mark, s.replies
 	}
+	if s.writing || s.db != s.wholeDB {
+		s.writing, s.writeEnd = false, s.base+uint64(s.parsed)
+	}
 	s.replies = span{}
 	s.ready, s.whole, s.wholeDB, s.mark = len(s.cmds), s.parsed, s.db, span{}
 }
@@ -240,7 +254,7 @@ func (s *splitter) deliver() *Batch {
 	// takes longer than applying them.
 	*b = Batch{Raw: s.buf[:s.whole], From: s.base, Commands: slices.Grow(b.Commands[:0], s.ready),
 		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, acked: s.acked, clock: s.clock, db: s.wholeDB,
-		Filler: s.fillerEnd > s.base, messages: max(s.messageEnd, s.fillerEnd) > s.base}
+		stamps: s.stamps, writeEnd: s.writeEnd, Filler: s.fillerEnd > s.base, messages: max(s.messageEnd, s.fillerEnd) > s.base}
 	s.args = slices.Grow(s.args[:0], len(s.spans))
 	for _, c := range s.cmds[:s.ready] {
 		from := len(s.args)
@@ -298,7 +312,7 @@ func (s *splitter) forget(cut int) {
 		s.replies = span{s.replies.from - cut, s.replies.to - cut}
 	}
 	s.ready, s.epochs, s.commits, s.getack = 0, s.epochs[:0], s.commits[:0], false
-	s.setups, s.acked, s.clock = nil, 0, dataclock.Reading{}
+	s.setups, s.stamps, s.acked, s.clock = nil, s.stamps[:0], 0, dataclock.Reading{}
 	if len(s.spans) == 0 && cap(s.spans) > maxSpans {
 		s.spans, s.cmds, s.args, s.batch.Commands = nil, nil, nil, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -28,7 +29,9 @@ type Stream struct {
 	active  atomic.Bool
 	relays  bool // the node follows a master, and must not add a SELECT of its own
 	db      int  // database selected at the end of the stream; noDB: unknown
+	lastDB  int  // database that was selected before db became noDB
 	unit    openUnit
+	stamps  Stamps
 	commits CommitInfo
 	held    func() uint64 // returns the offset up to which this node, as a replica, has stored the stream and may acknowledge it
 	moved   func(replaced bool)
@@ -44,6 +47,7 @@ type Stream struct {
 func NewStream(size uint64) *Stream {
 	s := &Stream{log: NewBacklog(size, 0), db: noDB, moved: func(bool) {}, held: func() uint64 { return Everything }}
 	s.ackedByAll = func(map[string]memberPlace) uint64 { return 0 }
+	s.stamps = Stamps{s: s, steady: new(int64), due: never, Grouped: func() bool { return false }}
 	s.log.markUnitEnd(noDB)
 	s.hist.Store(NewHistory(NewID(), 0, 0))
 	return s
@@ -93,6 +97,7 @@ func (s *Stream) Deactivate() {
 	s.active.Store(false)
 	pos := s.log.Written()
 	s.log.Reset(pos)
+	s.stamps.reset(pos)
 	s.log.markUnitEnd(noDB)
 	s.hist.Store(NewHistory(NewID(), s.hist.Load().DataEpoch(), pos))
 }
@@ -105,6 +110,7 @@ func (s *Stream) Active() bool { return s.active.Load() }
 func (s *Stream) Reset(h *History, pos uint64, db int) {
 	s.hist.Store(h)
 	s.log.Reset(pos)
+	s.stamps.reset(pos)
 	s.messagesEnd.Store(0)
 	s.fillerEnd.Store(0)
 	s.log.markUnitEnd(db)
@@ -119,9 +125,18 @@ func (s *Stream) Reset(h *History, pos uint64, db int) {
 func (s *Stream) Lead() {
 	s.Activate()
 	s.rename(NewID())
-	s.relays, s.db = false, noDB
+	s.relays = false
+	s.deselect()
+	s.stamps.noteTerm(s.log.Written())
 	s.commits.follows = false
 	s.moved(false)
+}
+
+// deselect makes a SELECT precede the next command.
+func (s *Stream) deselect() {
+	if s.db != noDB {
+		s.lastDB, s.db = s.db, noDB
+	}
 }
 
 // rename changes the replication ID at the current offset and disconnects the replicas. They can
@@ -149,6 +164,9 @@ func (s *Stream) Continue(id string) bool {
 		return false
 	}
 	s.rename(id)
+	if !s.stamps.Grouped() {
+		s.stamps.noteTerm(s.log.Written())
+	}
 	s.moved(false)
 	return true
 }
@@ -191,7 +209,11 @@ func (s *Stream) add(db int, args [][]byte, borrow bool) {
 		s.unit.messages = true
 		if s.db != noDB {
 			db = s.db // a message belongs to no database, and a SELECT would go to the append-only file
+		} else if db != s.lastDB {
+			s.unit.writes = true // later writes depend on its SELECT
 		}
+	} else {
+		s.unit.writes = true
 	}
 	if db != s.db {
 		s.unit.text = appendSelect(s.unit.text, db)
@@ -243,9 +265,18 @@ func (s *Stream) End() {
 	}
 	if s.log.Written()-s.ackedChecked >= ackedStep {
 		s.announceAcked()
+		if s.stamps.grown != nil {
+			s.stamps.grown()
+		}
 	}
-	messages := s.unit.messages
+	messages, writes := s.unit.messages, s.unit.writes
+	if writes {
+		s.stamps.beforeWrite()
+	}
 	s.unit.moveTo(s.log)
+	if writes {
+		s.stamps.NoteWrite(s.log.Written())
+	}
 	if messages {
 		s.messagesEnd.Store(s.log.Written())
 	}
@@ -255,7 +286,7 @@ func (s *Stream) End() {
 // something for the replicas to acknowledge before the master answers a strongly consistent read.
 func (s *Stream) Ping() {
 	if s.active.Load() {
-		s.log.AppendString("*1\r\n$4\r\nPING\r\n")
+		s.log.AppendString(pingCommand)
 	}
 }
 
@@ -306,7 +337,10 @@ func (s *Stream) AnnounceSetup(content string) (appended bool) {
 	if !s.active.Load() {
 		return false
 	}
+	s.stamps.NoteTime(time.Now().Unix()) // no command need be running, so the node's readings may be old
+	s.stamps.beforeWrite()
 	s.appendRecord(AppendSetupPayload(nil, content))
+	s.stamps.NoteWrite(s.log.Written())
 	return true
 }
 
@@ -323,6 +357,7 @@ func (s *Stream) Relay(b *Batch) {
 	if b.acked > 0 {
 		s.log.allAcked(b.acked)
 	}
+	s.stamps.relay(b)
 	s.log.Append(b.Raw)
 	s.db = b.db
 	if b.messages {
@@ -350,9 +385,13 @@ func (s *Stream) Replay(raw []byte, omitted uint64, db int, records ...[]byte) {
 	} else {
 		s.log.Append(raw)
 	}
+	if db != max(s.db, 0) {
+		s.stamps.NoteWrite(s.log.Written())
+	}
 	s.db = db
 	s.Publish()
 	for _, payload := range records {
+		s.stamps.replay(payload, from)
 		if epoch, _, ok := ParseEpochPayload(payload); ok {
 			s.hist.Store(s.hist.Load().enter(epoch, s.log.Written()))
 		}
@@ -404,12 +443,13 @@ type Cut struct {
 	DB         int    // repl-stream-db: database that is selected at the beginning of the receiver's stream
 	Epoch      uint64 // the epoch (master's term) that Offset belongs to
 	CommitInfo string // which replicas must acknowledge writes and how far they have, encoded by CommitInfo.String
+	Backup     string // encoded by Stamps.String
 }
 
 // Here returns the replication ID, offset and related state at the current end of the stream.
 func (s *Stream) Here() Cut {
 	p := s.ResumePoint()
-	return Cut{ID: p.ID, Offset: p.Offset, DB: p.DB, Epoch: p.Epoch, CommitInfo: s.commits.String()}
+	return Cut{ID: p.ID, Offset: p.Offset, DB: p.DB, Epoch: p.Epoch, CommitInfo: s.commits.String(), Backup: s.stamps.String()}
 }
 
 // Cut returns the current end of the stream as the position of a new snapshot, and makes everything
@@ -420,7 +460,8 @@ func (s *Stream) Cut() Cut {
 	s.Publish()
 	here := s.Here()
 	if !s.relays {
-		s.db = noDB
+		s.deselect()
+		s.stamps.renew()
 	}
 	return here
 }

@@ -1,0 +1,49 @@
+package backup
+
+import (
+	"strings"
+	"time"
+
+	"holdfast/backend/internal/archive"
+	"holdfast/conf"
+)
+
+// prune deletes the expired objects (rule 6). After a failure they stay until the next snapshot.
+func (t *term) prune() {
+	var leaving bool
+	if t.locked(func() { leaving = t.hurries() }); leaving {
+		return
+	}
+	if err := t.deleteExpired(t.Config()); t.ctx.Err() == nil {
+		t.locked(func() { t.notePruned(err) })
+	}
+}
+
+func (t *term) deleteExpired(cfg *conf.NodeConfig) error {
+	if cfg.BackupRetention == 0 {
+		return nil
+	}
+	catalog, err := t.list()
+	if err != nil {
+		return err
+	}
+	keep := archive.Retention{Period: cfg.BackupRetention, SnapshotInterval: cfg.BackupSnapshotInterval, Now: time.Now(), History: t.history}
+	if strings.HasPrefix(cfg.BackupURL, "file:") { // a directory may have the node's clock, so the number of snapshots is the second witness
+		keep.Snapshots = int(cfg.BackupRetention/cfg.BackupSnapshotInterval) + 1
+	}
+	names := catalog.Expired(keep)
+	if len(names) == 0 {
+		return nil
+	}
+	return t.request(func() error { return t.store.Delete(t.ctx, names...) })
+}
+
+func (t *term) notePruned(err error) {
+	if err != nil {
+		t.stats.Failures++
+	}
+	if err != nil && t.snapshots.pruneErr == nil {
+		t.Log.Warn("Cannot delete expired objects of the backup, which continues: allow deletion, or set backup-retention to 0", "url", t.stats.URL, "err", err)
+	}
+	t.snapshots.pruneErr = err
+}

@@ -1,0 +1,168 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/snapshot"
+)
+
+// Deps is what an Uploader needs from its node. Its functions are called with the engine lock held.
+type Deps struct {
+	*engine.State
+	Snapshots *snapshot.Snapshotter
+
+	Describe  func(repl.Cut) rdb.Info // returns the header of a snapshot taken now
+	Confirmed func() uint64           // returns the offset up to which no failover can undo a master's stream
+}
+
+// Uploader makes the backup of one node. Without backup-url its methods do nothing. The engine lock guards its
+// state and that of its terms.
+type Uploader struct {
+	Deps
+
+	store   objectstore.Store // nil without backup-url
+	changed signal            // a term may have to begin
+	term    *term             // the current term, or the last one; nil before the first
+	stats   info.Backup
+}
+
+// Open prepares the store without contacting it, and makes the stream record the times of writes. steady is
+// described at repl.Stamps.Enable.
+func (u *Uploader) Open(steady *int64) (err error) {
+	cfg := u.Config()
+	if cfg.BackupURL == "" {
+		return nil
+	}
+	if u.store, err = objectstore.Open(cfg.BackupURL, cfg.BackupCredentials); err != nil {
+		return fmt.Errorf("backup-url: %w", err)
+	}
+	u.changed, u.stats.URL = newSignal(), cfg.BackupURL
+	u.Stream.Stamps().Enable(steady, func() {
+		if u.term != nil {
+			u.term.stirred.send()
+		}
+	})
+	return nil
+}
+
+// Run begins a term whenever the node serves as a master, until the node stops. The node calls it once it has
+// loaded its data.
+func (u *Uploader) Run() {
+	for ctx := u.Tasks.Context(); u.store != nil && ctx.Err() == nil; u.changed.wait(ctx, time.Hour) {
+		u.locked(u.beginIfDue)
+	}
+}
+
+func (u *Uploader) beginIfDue() {
+	if u.Role.Kind == role.Master && u.Role.Serving && !u.Loading.Load() && !u.leads() && !u.Tasks.Canceled() {
+		u.term = newTerm(u)
+		u.Tasks.Go(u.term.run)
+	}
+}
+
+// leads reports whether a term is current.
+func (u *Uploader) leads() bool { return u.term != nil && !u.term.ended }
+
+// directory returns where the node's objects belong, if it is a master.
+func (u *Uploader) directory() archive.Term {
+	h, group := u.Stream.History(), u.Role.GroupID()
+	if group == "" {
+		group = u.Store.ScanOrder().Lineage()
+	}
+	return archive.Term{Group: group, Epoch: h.DataEpoch(), ID: h.ID}
+}
+
+// FollowRole is called when the node's role or replication ID has changed, while its acknowledgements still
+// count, and when the node stops executing commands. It never waits. The engine lock is held.
+func (u *Uploader) FollowRole() {
+	if u.store == nil {
+		return
+	}
+	u.changed.send()
+	switch t := u.term; {
+	case !u.leads():
+	case u.Role.Kind != role.Master || t.dir != u.directory() || t.isVoid():
+		t.end()
+	case t.hurries():
+		t.hurry()
+	}
+}
+
+// NoteUnrecorded is called when the data changes without the stream. The engine lock is held.
+func (u *Uploader) NoteUnrecorded() {
+	u.Stream.Stamps().NoteUnrecorded()
+	if u.leads() {
+		u.term.end()
+	}
+	u.changed.send()
+}
+
+// Finish waits until the store has the confirmed writes of a node that has stopped executing commands, for at
+// most limit.
+func (u *Uploader) Finish(limit time.Duration) {
+	if u.store == nil || u.Loading.Load() {
+		return
+	}
+	var t *term
+	u.locked(func() { u.beginIfDue(); t = u.term })
+	if t != nil {
+		ctx, cancel := context.WithTimeout(u.Tasks.Context(), limit)
+		defer cancel()
+		t.finish(ctx)
+	}
+}
+
+// Info returns the backup's fields of INFO. The engine lock is held.
+func (u *Uploader) Info() info.Backup {
+	b, cfg := u.stats, u.Config()
+	b.Interval, b.SnapshotInterval = cfg.BackupInterval, cfg.BackupSnapshotInterval
+	switch {
+	case u.leads():
+		u.term.describe(&b)
+	case u.Role.Kind == role.Master:
+		b.State = info.BackupStarting
+	default:
+		b.State = info.BackupStandby
+	}
+	return b
+}
+
+// locked calls f with the engine lock held. f uses the stream but not the data, so a slow script need not end first.
+func (u *Uploader) locked(f func()) {
+	u.Mu.LockDuringScript()
+	defer u.Mu.Unlock()
+	f()
+}
+
+// mayAppend reports whether the stream may grow. It may not during a switchover, or after the final save has begun.
+func (u *Uploader) mayAppend() bool { return u.Unit.Leads && !u.Stopped }
+
+// signal wakes one goroutine.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// wait returns after a signal, after d, or when ctx ends.
+func (s signal) wait(ctx context.Context, d time.Duration) {
+	select {
+	case <-s:
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
