@@ -77,7 +77,7 @@ func (n *node) backupProgress() Backup {
 	return b
 }
 
-// backupTrouble says why writes are not backed up, and what to do.
+// backupTrouble says what is wrong with the master's backup, and what to do.
 func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
 	switch m, age := &g.master, seconds(b.AgeSeconds); {
 	case b.State == "none" && !m.isPlain() && !g.isTrial():
@@ -88,6 +88,8 @@ func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
 		cs.Noticef("backup-behind", "the master %s has had data for %v that the store has not accepted: check the speed of the store, and of the network to it", m.Addr, age)
 	case b.State == "failing": // the store's errors end with their remedy
 		cs.Noticef("backup-failing", "the master %s cannot back up, and keeps trying: %s", m.Addr, m.Info["holdfast_backup_error"])
+	case m.Info["holdfast_backup_prune_error"] != "":
+		cs.Noticef("backup-not-pruned", "the master %s cannot delete old objects, so the backup keeps growing: %s", m.Addr, m.Info["holdfast_backup_prune_error"])
 	}
 	return cs
 }

@@ -46,6 +46,7 @@ func TestBackup(t *testing.T) {
 		{"a long interval", all("age_seconds", "600", "interval_seconds", "600"), nil, "ok", "age 10m0s"},
 		{"a snapshot from a clock that was ahead", all("last_snapshot_time", "2000000"), nil, "ok", "last snapshot 0s ago"},
 		{"the store is gone", all("state", "failing", "age_seconds", "600", "error", "connection refused"), nil, "failing backup-failing", "keeps trying: connection refused"},
+		{"the store refuses deletions", all("prune_error", "AccessDenied"), nil, "ok backup-not-pruned", "AccessDenied"},
 		{"a gap that a former master found", but(2, backingUp("last_gap_time", "999940")), nil, "ok backup-gap", "m2:7002 found a gap in the backup 1m0s ago"},
 		{"an old gap", all("last_gap_time", "900000"), nil, "ok", ""},
 		{"a gap in a directory", all("url", "file:///b", "last_gap_time", "999940"), nil, "ok backup-gap", "must share the directory"},

@@ -47,8 +47,9 @@ var metricName = regexp.MustCompile(`\b(holdfast|process|go)_[a-z0-9_]+`)
 // Prometheus recommends. docs/metrics.md lists all of them.
 func TestMetricsThatAreUsedExist(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast)
+	c := harness.StartCluster(t, harness.Fast+"--backup-url file://"+t.TempDir())
 	c.AwaitHealthy()
+	awaitOutput(c, 0, "backup: ok (age 0s, last snapshot ", "status", "--dir", c.Opts.Dir)
 	var scraped strings.Builder
 	s := c.State()
 	for _, part := range []string{c.AdminOf(s.Nodes[0]), c.AdminOf(c.Master()), c.AdminOf(s.Sentinels[0]), harness.Local(c.Opts.AdminPort)} {
