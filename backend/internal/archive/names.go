@@ -2,7 +2,12 @@ package archive
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
+
+	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/repl"
 )
 
 // Term is the directory of one master's objects.
@@ -28,3 +33,67 @@ func (t Term) Snapshot(offset uint64, unix int64) string {
 func (t Term) Segment(from, to uint64, unix int64) string {
 	return fmt.Sprintf("%s/%016d-%016d-%s.aof.zst", t.Dir(), from, to, time.Unix(unix, 0).UTC().Format(timeLayout))
 }
+
+// object is a snapshot or a segment, as the listing describes it.
+type object struct {
+	name     string
+	term     Term
+	snapshot bool
+	from, to uint64 // equal for a snapshot
+	time     int64  // from the name, so by the master's clock
+	stored   int64  // by the store's clock
+	size     int64
+}
+
+// parseObject returns false for anything that no master can have named.
+func parseObject(listed objectstore.Object) (*object, bool) {
+	group, rest, _ := strings.Cut(listed.Name, "/")
+	dir, file, _ := strings.Cut(rest, "/")
+	term, ok := parseTerm(group, dir)
+	o := &object{name: listed.Name, term: term, stored: listed.Modified.Unix(), size: listed.Size}
+	return o, ok && group != "" && o.parseFile(file)
+}
+
+func parseTerm(group, dir string) (Term, bool) {
+	number, id, _ := strings.Cut(dir, "-")
+	epoch, err := strconv.ParseUint(number, 10, 64)
+	return Term{group, epoch, id}, err == nil && len(id) == repl.IDLen
+}
+
+func (o *object) parseFile(file string) bool {
+	from, rest, _ := strings.Cut(file, "-")
+	to := from
+	stamp, ok := strings.CutSuffix(rest, ".rdb")
+	if o.snapshot = ok; !ok {
+		to, rest, _ = strings.Cut(rest, "-")
+		stamp, ok = strings.CutSuffix(rest, ".aof.zst")
+	}
+	var hasFrom, hasTo bool
+	o.from, hasFrom = parseOffset(from)
+	o.to, hasTo = parseOffset(to)
+	at, err := time.Parse(timeLayout, stamp)
+	o.time = at.Unix()
+	return ok && hasFrom && hasTo && o.from <= o.to && err == nil
+}
+
+func parseOffset(digits string) (uint64, bool) {
+	offset, err := strconv.ParseUint(digits, 10, 62)
+	return offset, err == nil && len(digits) >= 16
+}
+
+// position returns the text that stands for an offset in the term's stream.
+func (t Term) position(offset uint64) string { return fmt.Sprintf("%d-%s@%d", t.Epoch, t.ID, offset) }
+
+func parsePosition(text string) (id string, offset uint64, err error) {
+	dir, digits, _ := strings.Cut(text, "@")
+	term, ok := parseTerm("", dir)
+	if offset, err = strconv.ParseUint(digits, 10, 62); err != nil || !ok {
+		return "", 0, fmt.Errorf("%q is not a position; expected <epoch>-<replication id>@<offset>", text)
+	}
+	return term.ID, offset, nil
+}
+
+// formatSecond returns a time in a form that a restore accepts as its target.
+func formatSecond(unix int64) string { return utc(unix).Format(time.RFC3339) }
+
+func utc(unix int64) time.Time { return time.Unix(unix, 0).UTC() }

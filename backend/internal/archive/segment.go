@@ -1,7 +1,13 @@
 package archive
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
 	"io"
+	"strconv"
+	"strings"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -9,12 +15,22 @@ import (
 	"holdfast/backend/internal/repl"
 )
 
-// A segment is one zstd frame with a checksum. It has two annotations, and then the replication stream byte
+// A segment is one zstd frame with a checksum. It has three annotations, and then the replication stream byte
 // for byte, from the end of one unit to the end of another:
 //
 //	#HF:<replication id>:<offset of the first byte>:<the master's epoch>
 //	#HISTORY:<the master's repl.History>
-const historyPrefix = "#HISTORY:"
+//	#FORMER:<former replication id>@<offset up to which its stream is the same>,…
+const (
+	historyPrefix = "#HISTORY:"
+	formerPrefix  = "#FORMER:"
+)
+
+const (
+	maxAncestors = 16       // in one header; the headers of earlier terms name the older ones
+	maxHeader    = 16 << 10 // bytes
+	maxWindow    = 8 << 20  // bytes of memory that a frame may demand of its decoder
+)
 
 // SegmentWriter compresses segments, one after the other. The zero value is ready to use.
 type SegmentWriter struct{ enc *zstd.Encoder }
@@ -28,12 +44,85 @@ func (s *SegmentWriter) Write(w io.Writer, h *repl.History, from uint64, stream 
 		}
 	}
 	s.enc.Reset(w)
-	header := aof.AppendPlace(nil, aof.Place{ID: h.ID, Offset: from, Epoch: h.DataEpoch()})
-	if _, err := s.enc.Write(append(header, historyPrefix+h.String()+"\r\n"...)); err != nil {
+	if _, err := s.enc.Write(encodeHeader(h, from)); err != nil {
 		return err
 	}
 	if _, err := io.Copy(s.enc, stream); err != nil {
 		return err
 	}
 	return s.enc.Close()
+}
+
+func encodeHeader(h *repl.History, from uint64) []byte {
+	var former []string
+	for _, a := range recentAncestors(h) {
+		former = append(former, fmt.Sprintf("%s@%d", a.ID, a.Until))
+	}
+	header := aof.AppendPlace(nil, aof.Place{ID: h.ID, Offset: from, Epoch: h.DataEpoch()})
+	return fmt.Appendf(header, "%s%s\r\n%s%s\r\n", historyPrefix, h, formerPrefix, strings.Join(former, ","))
+}
+
+func recentAncestors(h *repl.History) []repl.Ancestor {
+	all := h.Ancestors()
+	return all[max(0, len(all)-maxAncestors):]
+}
+
+// segment is the content of a segment.
+type segment struct {
+	former string // the annotation, without its prefix
+	stream []byte
+}
+
+var decoders sync.Pool // of *zstd.Decoder
+
+// decodeSegment reads a segment, and checks it against its name.
+func decodeSegment(o *object, in io.Reader) (segment, error) {
+	content, err := decompress(in, int64(o.to-o.from)+maxHeader)
+	if err != nil {
+		return segment{}, err
+	}
+	stream, ok := bytes.CutPrefix(content, aof.AppendPlace(nil, aof.Place{ID: o.term.ID, Offset: o.from, Epoch: o.term.Epoch}))
+	if !ok {
+		return segment{}, errors.New("its header does not have the position in its name")
+	}
+	var s segment
+	for len(stream) > 0 && stream[0] == '#' {
+		var line []byte
+		line, stream, _ = bytes.Cut(stream, []byte("\r\n"))
+		if former, ok := bytes.CutPrefix(line, []byte(formerPrefix)); ok {
+			s.former = string(former)
+		}
+	}
+	if s.stream = stream; uint64(len(stream)) != o.to-o.from {
+		return segment{}, fmt.Errorf("it does not have the %d bytes that its name states", o.to-o.from)
+	}
+	return s, nil
+}
+
+// decompress returns at most limit bytes. Memory is allocated as data arrives, since a name can state any length.
+func decompress(in io.Reader, limit int64) (_ []byte, err error) {
+	dec, _ := decoders.Get().(*zstd.Decoder)
+	if dec == nil {
+		if dec, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow)); err != nil {
+			return nil, err
+		}
+	}
+	defer decoders.Put(dec)
+	if err := dec.Reset(in); err != nil {
+		return nil, err
+	}
+	content := bytes.NewBuffer(make([]byte, 0, min(limit-maxHeader, maxAhead)+2*bytes.MinRead))
+	_, err = content.ReadFrom(io.LimitReader(dec, limit+1))
+	return content.Bytes(), err
+}
+
+// ancestors returns the former replication ids in the header.
+func (s segment) ancestors() (all []repl.Ancestor) {
+	for word := range strings.SplitSeq(s.former, ",") {
+		id, digits, _ := strings.Cut(word, "@")
+		if until, err := strconv.ParseUint(digits, 10, 64); err == nil {
+			all = append(all, repl.Ancestor{ID: id, Until: until})
+		}
+	}
+	return all
 }

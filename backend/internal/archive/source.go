@@ -1,4 +1,3 @@
-// Package archive defines the objects of a backup, and finds those that restore a given moment.
 package archive
 
 import (

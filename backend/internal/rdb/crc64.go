@@ -46,3 +46,7 @@ func crc64(sum uint64, p []byte) uint64 {
 	}
 	return sum
 }
+
+// Checksum returns a snapshot's checksum after p, for callers that copy a snapshot without decoding it. sum
+// is the checksum of everything before p.
+func Checksum(sum uint64, p []byte) uint64 { return crc64(sum, p) }

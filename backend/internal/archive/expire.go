@@ -1,0 +1,140 @@
+package archive
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"holdfast/backend/internal/repl"
+)
+
+// Retention says what a master keeps.
+type Retention struct {
+	Period  time.Duration // backup-retention; 0 keeps everything
+	Now     time.Time     // by the node's clock
+	History *repl.History // of the master; nil stands for the surviving history
+
+	// Snapshots is the least number of snapshots to keep. It needs no clock, so it protects a directory, whose
+	// clock is the node's own.
+	Snapshots int
+
+	// SnapshotInterval is for how long another master with this group's id may store nothing and yet be alive.
+	SnapshotInterval time.Duration
+}
+
+// Expired returns the names of the objects to delete. The master calls it just after it has stored a
+// snapshot, whose modification time is then the present by the store's clock. The rules:
+//
+//  1. An object is old if both clocks put it before the retention period. Only old objects are deleted.
+//  2. A branch keeps its anchor and everything after it. The anchor is the last snapshot that only old
+//     objects precede, and that leaves enough snapshots. Without an anchor the branch keeps everything.
+//  3. An object that a wrong clock has dated in the future stays, but does not hold back the anchor.
+//  4. Another branch is given up when the master's anchor is newer than its end, and it has stored nothing for
+//     the retention period and two snapshot intervals. Until then it may belong to a clone of the group.
+//
+// Snapshots come first, oldest first, so an interrupted deletion only shortens the ranges from their beginning.
+func (c *Catalog) Expired(p Retention) []string {
+	v := c.knowing(p.History)
+	if p.Period <= 0 || len(v.terms) == 0 {
+		return nil
+	}
+	id := v.terms[0].ID
+	if p.History != nil {
+		id = p.History.ID
+	}
+	branches := v.branches(id)
+	newest := branches[0].newest()
+	if newest == nil {
+		return nil
+	}
+	e := expiry{p, lastOf(newest.snapshots).stored}
+	return e.unneeded(v, e.needed(v, branches))
+}
+
+// expiry is a Retention with the present by the store's clock.
+type expiry struct {
+	Retention
+	storeNow int64
+}
+
+func (e expiry) olderThan(o *object, age time.Duration) bool {
+	return e.Now.Sub(utc(o.time+1)) >= age && utc(e.storeNow).Sub(utc(o.stored+1)) >= age
+}
+
+func (e expiry) old(o *object) bool { return e.olderThan(o, e.Period) }
+
+// misdated reports whether each clock puts o either in the future or before the retention period.
+func (e expiry) misdated(o *object) bool {
+	outside := func(at int64, now time.Time) bool { return at > now.Unix()+slack || now.Sub(utc(at+1)) >= e.Period }
+	return outside(o.time, e.Now) && outside(o.stored, utc(e.storeNow))
+}
+
+// anchor returns the snapshot of rule 2, or nil.
+func (e expiry) anchor(b *branch) *object {
+	limit := uint64(endless)
+	for _, p := range b.parts {
+		if !e.misdated(p.object) {
+			limit = min(limit, p.to)
+		}
+	}
+	var snapshots []*object
+	for _, c := range b.chains {
+		snapshots = append(snapshots, c.snapshots...)
+	}
+	for i, s := range slices.Backward(snapshots) {
+		if s.to <= limit && e.old(s) && len(snapshots)-i >= e.Snapshots {
+			return s
+		}
+	}
+	return nil
+}
+
+// needed returns the objects that some branch keeps. branches[0] is the master's.
+func (e expiry) needed(v *inventory, branches []*branch) map[*object]bool {
+	needed, anchors := map[*object]bool{}, map[*branch]*object{}
+	for i, b := range branches {
+		own := anchors[branches[0]]
+		if last := b.last(); i > 0 && own != nil && last.stored < own.stored && e.olderThan(last, e.Period+2*e.SnapshotInterval) {
+			continue
+		}
+		parts := b.parts
+		if inherited, kept := anchors[b.parent]; b.undone() && (!kept || inherited != nil && inherited.to > b.base) {
+			whole := v.stream(b.id, endless) // the parent does not keep the beginning
+			parts, anchors[b] = whole.parts, e.anchor(whole)
+		} else if anchors[b] = inherited; !b.undone() {
+			anchors[b] = e.anchor(b)
+		}
+		keep(needed, parts, anchors[b])
+	}
+	return needed
+}
+
+// keep adds the anchor and the parts after it to needed.
+func keep(needed map[*object]bool, parts []piece, anchor *object) {
+	for _, p := range parts {
+		if anchor == nil || p.to > anchor.to || p.to == anchor.to && (p.object == anchor || p.object.snapshot && p.object.stored > anchor.stored) {
+			needed[p.object] = true
+		}
+	}
+}
+
+func (e expiry) unneeded(v *inventory, needed map[*object]bool) []string {
+	var snapshots, segments []*object
+	for _, t := range slices.Backward(v.terms) {
+		for _, o := range v.objects[t.ID] {
+			switch {
+			case needed[o] || !e.old(o):
+			case o.snapshot:
+				snapshots = append(snapshots, o)
+			default:
+				segments = append(segments, o)
+			}
+		}
+	}
+	slices.SortStableFunc(snapshots, func(a, b *object) int { return cmp.Compare(a.to, b.to) })
+	var names []string
+	for _, o := range append(snapshots, segments...) {
+		names = append(names, o.name)
+	}
+	return names
+}

@@ -1,0 +1,150 @@
+package archive
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+
+	"holdfast/backend/internal/rdb"
+	"holdfast/backend/resp"
+)
+
+// ErrRetry matches an error from the reader of Timeline.Read if other objects restore the same point. The
+// next Read uses those.
+var ErrRetry = errors.New("other objects restore the same point")
+
+// Read implements Timeline. Damage in a snapshot shows only at its end, so the caller's decoder may fail
+// first. Close therefore reads the rest of a snapshot, and returns the error of the reader.
+func (c *Catalog) Read(ctx context.Context, p Point, progress io.Writer) (io.ReadCloser, error) {
+	id, offset, err := parsePosition(p.Position)
+	if err != nil {
+		return nil, err
+	}
+	chain, err := c.view().locate(id, offset, p.Position)
+	if err != nil {
+		return nil, err
+	}
+	in, out := io.Pipe()
+	r := &reader{PipeReader: in, done: make(chan struct{})}
+	go func() {
+		defer close(r.done)
+		r.err = c.explain(c.copy(ctx, out, chain.recipe(offset), orDiscard(progress)), id, offset)
+		out.CloseWithError(r.err)
+	}()
+	return r, nil
+}
+
+type reader struct {
+	*io.PipeReader
+	done chan struct{}
+	err  error // valid once done is closed
+}
+
+func (r *reader) Close() error {
+	_ = r.PipeReader.Close() // never fails
+	if <-r.done; r.err == io.ErrClosedPipe {
+		return nil
+	}
+	return r.err
+}
+
+func orDiscard(w io.Writer) io.Writer {
+	if w == nil {
+		return io.Discard
+	}
+	return w
+}
+
+// explain adds to an error about a damaged object what can still be restored.
+func (c *Catalog) explain(err error, id string, offset uint64) error {
+	if !c.exclude(err) {
+		return err
+	}
+	v := c.view()
+	if v.stream(id, offset).restoring(offset) != nil {
+		return fmt.Errorf("%w, but %w", err, ErrRetry)
+	}
+	return fmt.Errorf("%w; %s", err, v.restorable())
+}
+
+// copy writes the snapshot of a recipe and its commands. It leaves out the spaces of fillers, which an
+// append-only file must not have.
+func (c *Catalog) copy(ctx context.Context, w io.Writer, r recipe, progress io.Writer) error {
+	out := bufio.NewWriterSize(w, 64<<10) // it keeps the first error, and drops what follows
+	db, err := c.copySnapshot(ctx, out, r.snapshot, progress)
+	if err != nil {
+		return err
+	}
+	if len(r.pieces) > 0 {
+		_, _ = out.Write(resp.AppendRequest(nil, [][]byte{[]byte("SELECT"), strconv.AppendInt(nil, int64(db), 10)}))
+	}
+	for got := range fetch(ctx, c.store, r.pieces) {
+		if err := got.walk(func(s step) { _, _ = out.Write(s.raw) }); err != nil {
+			return err
+		}
+		if _, err := out.Write(nil); err != nil {
+			return err
+		}
+		report(progress, got.object.size)
+	}
+	return out.Flush()
+}
+
+var zeros [32 << 10]byte
+
+// report tells progress that size bytes were read.
+func report(progress io.Writer, size int64) {
+	for ; size > 0; size -= int64(len(zeros)) {
+		_, _ = progress.Write(zeros[:min(size, int64(len(zeros)))]) // a display must not fail a restore
+	}
+}
+
+// copySnapshot checks a snapshot while it writes it to w, whose errors it ignores. It returns the database
+// that is selected in the stream at the snapshot's offset.
+func (c *Catalog) copySnapshot(ctx context.Context, w io.Writer, o *object, progress io.Writer) (db int, err error) {
+	d := &download{ctx: ctx, store: c.store, object: o}
+	defer d.close()
+	var head bytes.Buffer
+	info, _, err := rdb.ReadHeader(io.TeeReader(io.LimitReader(d, maxSnapshotHeader), &head))
+	if err == nil && (info.StreamID != o.term.ID || info.StreamOffset != o.to || info.DataEpoch != o.term.Epoch) {
+		err = errors.New("its header does not have the position in its name")
+	}
+	if err == nil {
+		err = copyChecked(w, io.MultiReader(&head, d), progress)
+	}
+	return max(info.StreamDB, 0), d.blame(err)
+}
+
+// maxSnapshotHeader bounds the metadata of a snapshot, which includes stored replies and scripts.
+const maxSnapshotHeader = 1 << 30
+
+// copyChecked holds back the end of a snapshot until the checksum has proved right, so that no decoder can
+// accept a damaged one.
+func copyChecked(w io.Writer, snapshot io.Reader, progress io.Writer) error {
+	const endMarker, endSize = 0xff, 1 + 8
+	in := bufio.NewReaderSize(snapshot, 128<<10)
+	var sum uint64
+	for err := error(nil); err != io.EOF; {
+		var ahead []byte
+		if ahead, err = in.Peek(in.Size()); err != nil && err != io.EOF {
+			return err
+		}
+		body := ahead[:max(len(ahead)-endSize, 0)]
+		sum = rdb.Checksum(sum, body)
+		_, _ = w.Write(body)
+		report(progress, int64(len(body)))
+		_, _ = in.Discard(len(body)) // cannot fail after Peek
+	}
+	end, _ := in.Peek(in.Buffered())
+	if len(end) < endSize || end[0] != endMarker || rdb.Checksum(sum, end[:1]) != binary.LittleEndian.Uint64(end[1:]) {
+		return errors.New("wrong checksum")
+	}
+	_, _ = w.Write(end)
+	report(progress, endSize)
+	return nil
+}

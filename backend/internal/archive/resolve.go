@@ -1,0 +1,162 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+
+	"holdfast/backend/internal/objectstore"
+)
+
+// Resolve implements Timeline.
+func (c *Catalog) Resolve(ctx context.Context, t Target) (Point, error) {
+	for {
+		p, err := resolver{c.view(), ctx, c.store}.resolve(t)
+		if !c.exclude(err) {
+			return p, err
+		}
+	}
+}
+
+// resolver is one attempt to resolve a target. It ends at the first damaged object.
+type resolver struct {
+	*view
+	ctx   context.Context
+	store objectstore.Store
+}
+
+func (r resolver) resolve(t Target) (Point, error) {
+	switch {
+	case len(r.all) == 0:
+		return Point{}, r.refuse("the backup is empty")
+	case t.Position != "":
+		return r.atPosition(t.Position)
+	case t.LastFlush:
+		return r.beforeLastFlush()
+	case !t.Time.IsZero():
+		return r.atSecond(t.Time.Unix())
+	}
+	p, err := r.atEnd("the latest state")
+	if err == nil {
+		p.Warnings = append(p.Warnings, r.undoneWarnings(p, r.all[0].end, latest)...)
+		p.Warnings = append(p.Warnings, r.rivalWarnings()...)
+	}
+	return p, err
+}
+
+// point returns the Point at an offset. written is the second of the last write before it, or 0.
+func (c *chain) point(offset uint64, written int64, warnings ...string) Point {
+	p := Point{Position: c.position(offset), Bytes: c.recipe(offset).size(), Warnings: warnings}
+	if written != 0 {
+		p.Time = utc(written)
+	}
+	return p
+}
+
+// atEnd returns the end of the surviving history. wanted names the target in an error.
+func (r resolver) atEnd(wanted string) (Point, error) {
+	b := r.all[0]
+	c := b.newest()
+	switch {
+	case c == nil:
+		return Point{}, r.refuse("%s cannot be restored: no snapshot precedes %s", wanted, b.last().name)
+	case c.to < b.end:
+		return Point{}, r.refuse("%s cannot be restored: the stream is interrupted at offset %d, before the end of %s, and no snapshot follows",
+			wanted, c.to, b.last().name)
+	}
+	written, err := r.lastWrite(c, c.to)
+	warning := fmt.Sprintf("The last write in the backup is of %s.", formatSecond(written))
+	if written == 0 {
+		warning = fmt.Sprintf("The backup has no write after its snapshot of %s.", formatSecond(lastOf(c.snapshots).time))
+	}
+	return c.point(c.to, written, warning+" The group has been idle since, or its later writes were not uploaded."), err
+}
+
+// lastWrite returns the time of the last record before an offset, or 0 if the chain has no bytes before it.
+func (r resolver) lastWrite(c *chain, offset uint64) (int64, error) {
+	if offset == c.from {
+		return 0, nil
+	}
+	i := c.reaching(offset)
+	p := c.pieces[i]
+	if offset == p.object.to {
+		return p.object.time, nil
+	}
+	records, err := r.records([]piece{{p.object, p.object.from, offset}})
+	switch {
+	case len(records) > 0:
+		return lastOf(records).time, err
+	case i > 0:
+		return c.pieces[i-1].object.time, err
+	}
+	return 0, err
+}
+
+// record is an hf:backup record.
+type record struct {
+	offset uint64 // at which it begins
+	time   int64
+}
+
+func (r resolver) records(pieces []piece) (records []record, err error) {
+	for got := range fetch(r.ctx, r.store, pieces) {
+		err := got.walk(func(s step) {
+			if second, ok := s.second(); ok {
+				records = append(records, record{s.unit, second})
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return records, nil
+}
+
+// locate returns the chain that restores a position.
+func (v *view) locate(id string, offset uint64, position string) (*chain, error) {
+	if c := v.stream(id, endless).restoring(offset); c != nil {
+		return c, nil
+	}
+	return nil, v.refuse("the position %s cannot be restored", position)
+}
+
+func (r resolver) atPosition(position string) (Point, error) {
+	id, offset, err := parsePosition(position)
+	if err != nil {
+		return Point{}, err
+	}
+	c, err := r.locate(id, offset, position)
+	if err != nil {
+		return Point{}, err
+	}
+	if ok, err := r.endsUnit(c, offset); err != nil {
+		return Point{}, err
+	} else if !ok {
+		return Point{}, r.refuse("the position %s lies within a command or transaction", position)
+	}
+	written, err := r.lastWrite(c, offset)
+	p := c.point(offset, written)
+	p.Position = position
+	return p, err
+}
+
+func (r resolver) endsUnit(c *chain, offset uint64) (found bool, err error) {
+	if offset == lastOf(c.snapshotsUpTo(offset)).to || offset == c.pieces[c.reaching(offset)].to {
+		return true, nil
+	}
+	got := fetchOne(r.ctx, r.store, c.pieces[c.reaching(offset)])
+	err = got.walk(func(s step) { found = found || s.unit == offset })
+	return found, err
+}
+
+// rivalWarnings names the other histories that were written after the surviving one ended. A clone of the
+// group that uses the same URL has one.
+func (v *view) rivalWarnings() (warnings []string) {
+	own := v.all[0].last()
+	for _, b := range v.all[1:] {
+		if c := b.newest(); c != nil && b.last().stored > own.stored && b.last().time > own.time {
+			warnings = append(warnings, fmt.Sprintf("Another master with this group's id has stored a different history, up to %s. "+
+				"The position %s restores it.", formatSecond(b.last().time), c.position(c.to)))
+		}
+	}
+	return warnings
+}
