@@ -20,6 +20,7 @@
 # With HOLDFAST_CONSISTENCY=fresh, a read at one endpoint sees the writes at the other.
 #
 # The nodes write the append-only file; with HOLDFAST_APPENDONLY=no only snapshots.
+# It has timestamps for `holdfast backup restore`, unless HOLDFAST_AOF_TIMESTAMPS=no.
 #
 # For a continuous backup, add --backup-url and an s3:// URL to the entrypoint of
 # x-node, and AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the environment.
@@ -54,6 +55,8 @@ x-node: &node
     - /data
     - --appendonly
     - ${HOLDFAST_APPENDONLY:-yes}
+    - --aof-timestamp-enabled
+    - ${HOLDFAST_AOF_TIMESTAMPS:-yes}
     - --managed
     - "yes"
     - --replicaof

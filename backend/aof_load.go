@@ -162,6 +162,9 @@ func (s *logSink) Unit(u *aof.Unit) error {
 		return err
 	}
 	n.tick()
+	if u.Stamp != 0 {
+		n.aof.MarkStamped()
+	}
 	var records [][]byte
 	var mark []byte
 	executed := false

@@ -12,7 +12,7 @@ var sentinelSample string
 var proxySample string
 
 // Sample returns the annotated sample file of one component, in TOML: every directive that has an effect
-// there, commented out with its default. The node's sample turns appendonly on.
+// there, commented out with its default. The node's sample turns on appendonly and its timestamps.
 func Sample(part Part) string {
 	switch part {
 	case Node:

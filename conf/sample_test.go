@@ -35,9 +35,9 @@ func sampleValues(t *testing.T, part Part) map[string]any {
 	return values
 }
 
-// The samples show an example where there is no default to show, and turn appendonly on.
+// The samples show an example where there is no default to show, and turn on appendonly and its timestamps.
 var examples = []string{"raft.id", "raft.listen", "raft.advertise", "raft.members", "monitor.name", "monitor.master",
-	"monitor.replicas", "sentinels", "group", "appendonly"}
+	"monitor.replicas", "sentinels", "group", "appendonly", "aof-timestamp-enabled"}
 
 func canonical(t *testing.T, d *Directive, text string) string {
 	v, err := d.Parse(text, nil)
@@ -76,7 +76,7 @@ func TestSamplesShowTheTable(t *testing.T) {
 	}
 }
 
-// A sample loads with all its directives uncommented. Unchanged, it only enables appendonly.
+// A sample loads with all its directives uncommented. Unchanged, it only enables appendonly and timestamps.
 func TestSamplesLoad(t *testing.T) {
 	t.Chdir(t.TempDir())
 	uncomment := func(part Part) string {
@@ -98,7 +98,7 @@ func TestSamplesLoad(t *testing.T) {
 	equal(t, "the sample", node.Get("*"), untouched.Get("*"))
 	want := Default[NodeConfig]()
 	equal(t, "the default of appendonly", want.AppendOnly, false)
-	want.AppendOnly = true
+	want.AppendOnly, want.AOFTimestamps = true, true
 	equal(t, "as it stands", *untouched.Config(), want)
 	sentinel, err := Load[SentinelConfig](uncomment(Sentinel), nil)
 	if err != nil {

@@ -24,10 +24,11 @@
 //
 // Apart from messages, the files hold the replication stream byte for byte. The data's replication
 // offset is therefore the base file's offset plus the length of the commands after it. Lines that begin
-// with # are annotations: they are not counted, and Redis skips them. #TS: records the time. #HF:
-// records the replication position wherever the length does not give it, and at the start of each file
-// that follows another. This exposes a file that was truncated between two commands: it looks complete,
-// but the next file does not start where it ends (see Gap).
+// with # are annotations: they are not counted, and Redis skips them. #TS: records the time of the
+// writes that follow, and #UNTIMED that they have none. #HF: records the replication position wherever
+// the length does not give it, and at the start of each file that follows another. This exposes a file
+// that was truncated between two commands: it looks complete, but the next file does not start where it
+// ends (see Gap).
 //
 // #HF+ gives the length of omitted messages (see omitter). While only messages arrive, the Log updates
 // that number in place (see tally). Earlier releases do not count it, so they get a position that makes

@@ -81,18 +81,6 @@ func (a Annotation) broken() bool {
 
 func (a Annotation) is(prefix string) bool { return bytes.HasPrefix(a, []byte(prefix)) }
 
-// AppendTime appends an annotation with a Unix time in seconds. What follows was written at that
-// time or later.
-func AppendTime(b []byte, unix int64) []byte { return fmt.Appendf(b, "%s%d\r\n", timePrefix, unix) }
-
-const timePrefix = "#TS:"
-
-func (a Annotation) time() (unix int64, ok bool) {
-	text, ok := strings.CutPrefix(string(a), timePrefix)
-	unix, err := strconv.ParseInt(text, 10, 64)
-	return unix, ok && err == nil
-}
-
 // Late is the error that ReadUntil returns when the rest of a file was written after the requested
 // time.
 type Late struct {

@@ -39,6 +39,8 @@ type LogConfig struct {
 	File File
 	Size int64
 	Head []byte
+	// Stamped says that File may have a timestamp.
+	Stamped bool
 
 	Messages Messages
 
@@ -103,7 +105,7 @@ type Log struct {
 	lastPut    time.Time
 	head       []byte // annotations or file header not yet written
 	rotated    bool   // head is the header that Rotate has given
-	stamp      int64
+	stamp      int64  // the timestamp that holds at the end of the file, 0 or staleStamp
 	pieces     [][]byte
 	stream     [][]byte // the part of the stream that is being written
 	omitter    omitter
@@ -138,6 +140,9 @@ func StartLog(cfg LogConfig) *Log {
 	}
 	l := &Log{cfg: cfg, done: make(chan struct{}), closed: make(chan struct{}), wake: make(chan struct{}, 1),
 		file: cfg.File, size: cfg.Size, fresh: cfg.File == nil, head: cfg.Head, decoy: decoy{drift: cfg.Messages.Drift}}
+	if cfg.Stamped {
+		l.stamp = staleStamp
+	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.onDisk, l.lastSync = cfg.Source.Pos(), time.Now()
 	l.pos.Store(l.onDisk)

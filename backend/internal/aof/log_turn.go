@@ -48,7 +48,9 @@ func (l *Log) begin() (err error) {
 	if err == nil && len(l.head) > 0 {
 		decoy := l.decoy
 		if err = l.put([][]byte{decoy.translate(l.head, l.rotated)}, true); err == nil {
-			l.decoy = decoy
+			if l.decoy = decoy; l.stamp != 0 {
+				l.stamp = staleStamp // a Place ends the timestamp
+			}
 		}
 	}
 	if err == nil {

@@ -16,6 +16,7 @@ func (l *Log) write(stop uint64) error {
 			return nil // the node has replaced its replication stream, so there is nothing more to read
 		}
 		var err error
+		stamp := l.stamp
 		if from < l.cfg.Messages.End() || l.tally.length > 0 {
 			n, err = l.writeOmitting(l.stream)
 		} else {
@@ -23,22 +24,13 @@ func (l *Log) write(stop uint64) error {
 			err = l.put(l.pieces, true)
 		}
 		if err != nil {
-			l.stamp = 0
+			l.stamp = stamp
 			return err
 		}
 		l.cfg.Source.Advance(n)
 		l.pos.Store(from + uint64(n))
 	}
 	return nil
-}
-
-// appendStamp appends a timestamp to pieces, if one is due.
-func (l *Log) appendStamp(pieces [][]byte) [][]byte {
-	if now := time.Now().Unix(); l.cfg.Timestamps() && now != l.stamp {
-		l.stamp = now
-		return append(pieces, AppendTime(nil, now))
-	}
-	return pieces
 }
 
 // put appends pieces, which hold complete commands, transactions or annotations, to the file. If the

@@ -78,7 +78,7 @@ func (o *omitter) unit() {
 		kind = o.in.command()
 		last.size = o.in.at - last.from.at
 		multi = kind == cmdMulti || multi && kind != cmdExec
-		open, needed = multi || kind == cmdBlanks, needed || kind == cmdOther || kind == cmdReport
+		open, needed = multi || kind == cmdBlanks, needed || kind == cmdOther || kind == cmdControl || kind == cmdReport
 		switch {
 		case kind == cmdMessage || kind == cmdBlanks:
 			omitted += uint64(last.size)

@@ -65,7 +65,8 @@ const (
 	cmdMessage
 	cmdBlanks
 	cmdMark
-	cmdReport // hf:confirmed
+	cmdReport  // hf:confirmed
+	cmdControl // any other command that changes nothing: SELECT, REPLCONF, a heartbeat or a record
 	cmdMulti
 	cmdExec
 )
@@ -103,6 +104,8 @@ func (c *cursor) command() cmdKind {
 		return cmdMulti
 	case count == 1 && bytes.EqualFold(name, []byte("exec")):
 		return cmdExec
+	case bytes.EqualFold(name, []byte("select")), !writes(name, payload):
+		return cmdControl
 	}
 	return cmdOther
 }

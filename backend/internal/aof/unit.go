@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 
 	"holdfast/backend/internal/repl"
@@ -22,7 +23,11 @@ type Unit struct {
 	Start    int64  // file offset at which the unit begins
 	End      int64  // file offset just after these commands
 	Omitted  uint64 // bytes of messages that the unit has in the replication stream, but not in Raw
+	Stamp    int64  // Unix time in seconds at which the unit was written; 0 if unknown. It is valid only for writes.
 }
+
+// Writes reports whether u may change the data or the setup.
+func (u *Unit) Writes() bool { return slices.ContainsFunc(u.Commands, Command.Writes) }
 
 // Size returns the length of u in the replication stream.
 func (u *Unit) Size() uint64 { return uint64(len(u.Raw)) + u.Omitted }
@@ -46,10 +51,11 @@ func (c Command) Record() []byte {
 func (c Command) Setup() (content []byte, ok bool) { return repl.SetupContent(c.Record()) }
 
 // Writes reports whether c may change the data or the setup. Heartbeats, messages and other records do not.
-func (c Command) Writes() bool {
-	name := c.Args[0]
+func (c Command) Writes() bool { return writes(c.Args[0], c.Record()) }
+
+func writes(name, payload []byte) bool {
 	if bytes.EqualFold(name, []byte("ping")) {
-		_, ok := c.Setup()
+		_, ok := repl.SetupContent(payload)
 		return ok
 	}
 	return !repl.IsMessage(name) && !bytes.EqualFold(name, []byte("replconf"))
@@ -154,6 +160,7 @@ func (r *unitReader) note() (Annotation, error) {
 	if unix, ok := note.time(); ok && unix > r.until {
 		return nil, &Late{At: r.good, Unix: unix}
 	}
+	r.unit.Stamp = note.stampAfter(r.unit.Stamp)
 	if len(r.cmds) == 0 && len(r.raw) == 0 {
 		r.good = r.at
 	}
@@ -297,7 +304,7 @@ func (r *unitReader) fault(err error, at int64) error {
 // build returns the commands just read as a Unit, reusing the memory of the previous Unit.
 func (r *unitReader) build() *Unit {
 	u := &r.unit
-	*u = Unit{Raw: r.raw, Commands: u.Commands[:0], DB: r.db, File: u.File, Start: u.Start, End: r.at, Omitted: u.Omitted}
+	*u = Unit{Raw: r.raw, Commands: u.Commands[:0], DB: r.db, File: u.File, Start: u.Start, End: r.at, Omitted: u.Omitted, Stamp: u.Stamp}
 	r.words = r.words[:0]
 	for _, p := range r.args {
 		r.words = append(r.words, r.raw[p.from:p.to:p.to])

@@ -45,6 +45,7 @@ type AOF struct {
 	failed  error           // the current write error, or nil
 	loaded  uint64          // stream offset at the end of the loaded files
 	drift   uint64          // aof.Messages.Drift of the loaded files
+	stamped bool            // the loaded files have timestamps
 	rewrite rewriteState
 	exiting atomic.Bool // a shutdown waits for the base file
 
@@ -82,6 +83,9 @@ func (a *AOF) Writer() *aof.Log { return a.log }
 // bytes earlier releases would fall short of that offset.
 func (a *AOF) MarkLoaded(drift uint64) { a.loaded, a.drift = a.Stream.Offset(), drift }
 
+// MarkStamped records that the loaded files have timestamps.
+func (a *AOF) MarkStamped() { a.stamped = true }
+
 // JustLoaded reports whether the AOF is enabled and nothing has been added to the replication stream
 // since the AOF was loaded.
 func (a *AOF) JustLoaded() bool { return a.log != nil && a.loaded == a.Stream.Offset() }
@@ -98,6 +102,7 @@ func (a *AOF) start(cfg *conf.NodeConfig, file aof.File, size int64, head []byte
 	a.log = aof.StartLog(aof.LogConfig{
 		Dir: a.dir, Source: a.Stream.Backlog().Reader(a.Stream.Offset(), nil).Unlimited(), Durable: a.Durable,
 		Policy: aof.PolicyOf(cfg.AppendFsync), File: file, Size: size, Head: head, Messages: a.messages(file != nil),
+		Stamped:    file != nil && a.stamped,
 		Timestamps: func() bool { return a.Config().AOFTimestamps },
 		Lazy:       a.skipsSync,
 		Delay:      func() time.Duration { return time.Duration(a.delay.Load()) },

@@ -27,6 +27,7 @@ func (p plan) directives() supervise.Settings {
 	all.Add(conf.Node, "dir", componentDir(p.dir, conf.Node))
 	all.Add(conf.Node, "managed", "yes")
 	all.Add(conf.Node, "appendonly", "yes")
+	all.Add(conf.Node, "aof-timestamp-enabled", "yes")
 	all.Add(conf.Node, "replica-announce-ip", p.self)
 
 	all.Add(conf.Sentinel, "bind", bind)

@@ -57,7 +57,7 @@ func (o *Options) group() supervise.Group {
 }
 
 func (p *planner) node(i int) Part {
-	args := []string{"--managed", "yes", "--admin", local(0)}
+	args := []string{"--managed", "yes", "--admin", local(0), "--aof-timestamp-enabled", "yes"}
 	if !p.choosesPersistence() {
 		args = append(args, "--appendonly", "yes")
 	}

@@ -52,7 +52,7 @@ port: {{ last . }}
 {{- $service := printf "%s-join.%s:6379" (include "holdfast.fullname" .) (include "holdfast.domain" .) }}
 {{- $fixed := include "holdfast.listeners" (list . 6379) | fromYaml }}
 {{- $fixed = merge $fixed (dict "dir" "/data" "managed" "yes" "control-port" 16379 "replicaof" $service) (include "holdfast.backupDirectives" . | fromYaml) }}
-{{- $config := dict "appendonly" true }}
+{{- $config := dict "appendonly" true "aof-timestamp-enabled" true }}
 {{- with (($node.resources).limits).memory }}
 {{- $_ := set $config "maxmemory" (div (mul (include "holdfast.bytes" .) $node.maxmemoryPercent) 100) }}
 {{- end }}
