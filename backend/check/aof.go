@@ -21,7 +21,9 @@ type AOFOptions struct {
 	// are saved in the file that AOFReport.Kept names.
 	Fix bool
 	// Until is a Unix time in seconds. If it is not 0, the last file is truncated at the first
-	// timestamp annotation after that time. The removed bytes are saved but not checked.
+	// timestamp annotation after that time. The removed bytes are saved but not checked. If the
+	// timestamps do not show that all remaining data is from that time or earlier, nothing is truncated,
+	// and the error wraps ErrNotCut.
 	Until    int64
 	Progress Progress
 }
@@ -31,6 +33,9 @@ type AOFReport struct {
 	Manifest bool // a manifest lists the files
 	Files    []Report
 	Kept     string // path of the file in which the truncated bytes were saved; empty if nothing was truncated
+	// Member is the directory of the node, if the files were truncated at a time and the node belongs to a
+	// group. It would receive the removed writes again from the other nodes.
+	Member string
 }
 
 // AOF checks an append-only file: all files that a manifest lists, or a single one. It stops at the first error.
@@ -53,13 +58,21 @@ func AOF(name string, o AOFOptions) (AOFReport, error) {
 		case err == nil:
 			continue
 		case errors.As(err, &late):
-			report.Kept, err = cutLate(r, late, o.Until, last)
+			if !manifest && late.Unix == o.Until+1 { // a lone file may begin with a base, which has no timestamp
+				at.untimed = ""
+			}
+			if report.Kept, err = cutLate(r, late, o.Until, last, &at.remainder); err == nil {
+				report.Member = memberDir(name)
+			}
 		case o.Fix && errors.As(err, &f):
 			report.Kept, err = repair(f, last)
 		}
 		return report, err
 	}
-	return report, nil
+	if o.Until != 0 {
+		err = at.doubt(o.Until)
+	}
+	return report, err
 }
 
 // part is a file to check.
@@ -124,6 +137,9 @@ func command(of part, at *position, p Progress) (Report, error) {
 	} else {
 		err = aof.ReadUntil(in, of.until, &c)
 	}
+	if stat, err := os.Stat(name); err == nil && of.base && stat.ModTime().Unix() <= of.until {
+		at.untimed = "" // nothing is appended to a base
+	}
 	c.Names = c.names.list()
 	var f *aof.Fault
 	if errors.As(err, &f) {
@@ -141,10 +157,11 @@ type counter struct {
 	text  int64 // offset where the commands begin
 }
 
-// position is the replication position reached so far. It is unknown until a file records it.
+// position is what the files read so far have shown. The replication offset is unknown until a file records it.
 type position struct {
 	known  bool
 	offset uint64
+	remainder
 }
 
 // Snapshot counts the contents of an RDB base. Truncation cannot repair a corrupt base, because nothing after
@@ -154,13 +171,14 @@ func (c *counter) Snapshot(r *bufio.Reader) error {
 	if err != nil {
 		return c.snapshotError(at, err)
 	}
-	c.text, c.Preamble = at, true
+	c.text, c.Preamble, c.at.created = at, true, c.created
 	return nil
 }
 
 // Unit adds one command, or the commands of one transaction, to the report.
 func (c *counter) Unit(u *aof.Unit) error {
 	c.at.offset += u.Size()
+	c.at.unit(c.File, u)
 	if len(u.Raw) > 0 {
 		c.Units++
 	}

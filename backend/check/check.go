@@ -59,7 +59,8 @@ type Report struct {
 	Names    []Count  // totals per command
 	Warnings []string // what a node would leave out or change when it loads the snapshot
 
-	whole int64 // offset after the last complete key of the snapshot
+	whole   int64 // offset after the last complete key of the snapshot
+	created int64 // Unix time of the snapshot; 0 if unknown
 }
 
 // tally maps the name of a data type or command to its totals.
@@ -154,6 +155,7 @@ func (r *Report) snapshot(in io.Reader) (at int64, err error) {
 			r.Expires++
 		}
 	})
+	r.created = info.Created
 	r.Version, r.Writer, r.Types, r.Warnings = info.Version, info.RedisVersion, types.list(), info.Warnings
 	return at, err
 }

@@ -54,12 +54,16 @@ func checkAOFCommand() *cobra.Command {
 listed in a manifest. If one is corrupt, it prints the offset of the first error.
 
 --fix truncates the last file after its last complete command. --truncate-to-timestamp
-removes, without checking it, everything written after the given Unix time; this needs
-timestamps in the file (aof-timestamp-enabled). The removed data is saved in the same
-directory. Stop the node first.
+removes, without checking it, everything written after the given Unix time. It fails if the
+file has no timestamps around that time (aof-timestamp-enabled), or was rewritten since.
+The removed data is saved in the same directory. Stop the node first.
 
-It exits 0 if the files are valid or were truncated, 1 if one is corrupt, and 2 if one
-cannot be read or its snapshot holds a type that Holdfast does not support.`,
+A member of a group replicates the removed writes again when it starts. To undo writes in
+a group, leave the files as they are, and use holdfast backup restore DIR --to TIME.
+
+It exits 0 if the files are valid or were truncated, 1 if one is corrupt or cannot be
+truncated at that time, and 2 if one cannot be read or its snapshot holds a type that
+Holdfast does not support.`,
 		Example: `  holdfast check-aof --fix data/n1/appendonlydir/appendonly.aof.manifest
   holdfast check-aof --truncate-to-timestamp $(date -d '10 minutes ago' +%s) data/n1/appendonlydir/appendonly.aof.manifest`,
 		Args: oneArgument("file"),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"time"
 
 	"holdfast/backend/check"
 )
@@ -34,6 +35,23 @@ func printAOF(w io.Writer, r check.AOFReport, o check.AOFOptions, err error) {
 	printFault(w, r, err)
 	if err == nil && r.Manifest {
 		fmt.Fprintln(w, "All AOF files and manifest are valid")
+	}
+	if err == nil && o.Until != 0 {
+		printOutcome(w, r, o.Until)
+	}
+}
+
+// printOutcome says if a truncation at a time will not have the effect that the user expects.
+func printOutcome(w io.Writer, r check.AOFReport, until int64) {
+	switch {
+	case r.Kept == "":
+		fmt.Fprintf(w, "Nothing was cut: no write is later than %s\n", time.Unix(until, 0).UTC().Format(time.RFC3339))
+	case r.Member != "":
+		fmt.Fprintf(w, `Warning: this node belongs to a group. When it starts, it replicates the removed writes again from any
+node that has them. To give the group the remaining data instead, run this before you start the node, with the
+address of a proxy, or with --output FILE if the group is stopped:
+  holdfast backup restore %s --to latest --replace
+`, r.Member)
 	}
 }
 

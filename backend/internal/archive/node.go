@@ -1,12 +1,151 @@
 package archive
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 )
 
 // ErrNoNode is wrapped by the error of OpenNode for a path that has no files of a node.
 var ErrNoNode = errors.New("no data files of a node")
 
-// OpenNode returns the history in a node's directory.
-func OpenNode(dir string) (Timeline, error) { return nil, fmt.Errorf("%s has %w", dir, ErrNoNode) }
+// OpenNode returns the history in a node's own files, which reaches back to their last rewrite. dir is the
+// directory of a node, of its append-only files, of `holdfast serve` or of `holdfast up`, or one of the
+// files. The node may be running: OpenNode changes and locks nothing, and ignores what is written later.
+// The Timeline is an io.Closer.
+func OpenNode(dir string) (Timeline, error) {
+	found, err := findNodes(dir)
+	if err != nil {
+		return nil, err
+	}
+	t := &nodeTimeline{resolved: make(map[string]nodePoint)}
+	if err := t.open(found); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return t, nil
+}
+
+// nodeTimeline is the Timeline in the files of one or more nodes of a group. The files with the furthest
+// position define the history. The others may reach further back, or have more exact times.
+type nodeTimeline struct {
+	histories []*nodeHistory // the furthest first
+	skipped   []error        // why other files could not be opened
+	resolved  map[string]nodePoint
+}
+
+// nodePoint is a position in the files of one node.
+type nodePoint struct {
+	in *nodeHistory
+	nodeMark
+}
+
+func (t *nodeTimeline) open(found []nodePaths) error {
+	for _, paths := range found {
+		histories, err := paths.open()
+		if t.histories = append(t.histories, histories...); err != nil {
+			t.skipped = append(t.skipped, err)
+		}
+	}
+	if len(t.histories) == 0 {
+		return errors.Join(t.skipped...)
+	}
+	slices.SortStableFunc(t.histories, func(a, b *nodeHistory) int { return b.end.compare(a.end) })
+	for _, h := range t.histories {
+		if first := t.histories[0]; h.dir != first.dir && h.group != first.group {
+			return fmt.Errorf("%s and %s belong to different groups: name one of them", first.dir, h.dir)
+		}
+	}
+	return nil
+}
+
+// Close closes the files.
+func (t *nodeTimeline) Close() (err error) {
+	for _, h := range t.histories {
+		err = errors.Join(err, h.files.close())
+	}
+	return err
+}
+
+func (t *nodeTimeline) Group() string { return t.histories[0].group }
+
+// Ranges returns those of the history that reaches back furthest.
+func (t *nodeTimeline) Ranges() []Range {
+	current := slices.DeleteFunc(slices.Clone(t.histories), func(h *nodeHistory) bool { return !h.hasAllOf(t.histories[0]) })
+	return slices.MinFunc(current, func(a, b *nodeHistory) int { return a.base.compare(b.base) }).ranges()
+}
+
+func (t *nodeTimeline) Resolve(ctx context.Context, target Target) (Point, error) {
+	p, err := t.locate(ctx, target)
+	if err != nil {
+		return Point{}, err
+	}
+	point := Point{Position: p.position(), Time: unixOrZero(p.time), Bytes: p.in.files.bytesUpTo(p.nodeMark), Warnings: t.warnings(p, target)}
+	if target.LastFlush {
+		point.Flush = p.in.flush
+	}
+	t.resolved[point.Position] = p
+	return point, nil
+}
+
+// locate returns the furthest point that any history gives for a target. A time never includes a later
+// write, but a replica that lagged has stamped some earlier ones too late.
+func (t *nodeTimeline) locate(ctx context.Context, target Target) (best nodePoint, err error) {
+	for _, h := range t.histories {
+		if !h.canAnswer(target, t.histories[0]) {
+			continue
+		}
+		m, failed := h.locate(ctx, target)
+		switch {
+		case failed != nil:
+			err = cmp.Or(err, failed)
+		case target.Time.IsZero():
+			return nodePoint{h, m}, nil
+		case best.in == nil || m.compare(best.nodeMark) > 0:
+			best = nodePoint{h, m}
+		}
+	}
+	if best.in == nil {
+		return best, err
+	}
+	return best, nil
+}
+
+func (t *nodeTimeline) warnings(p nodePoint, target Target) (all []string) {
+	if len(t.histories) > 1 {
+		all = append(all, fmt.Sprintf("The data is taken from %s.", p.in.files.name))
+	}
+	for _, err := range t.skipped {
+		all = append(all, fmt.Sprintf("Files that may have later writes were left out: %v.", err))
+	}
+	if !target.Time.IsZero() {
+		all = append(all, p.in.doubts(target.Time.Unix(), p.nodeMark)...)
+	}
+	return all
+}
+
+func (t *nodeTimeline) Read(ctx context.Context, point Point, progress io.Writer) (io.ReadCloser, error) {
+	p, ok := t.resolved[point.Position]
+	if !ok {
+		var err error
+		if p, err = t.locate(ctx, Target{Position: point.Position}); err != nil {
+			return nil, err
+		}
+	}
+	return io.NopCloser(p.in.files.readUpTo(ctx, p.nodeMark, progress)), nil
+}
+
+func (t *nodeTimeline) Verify(ctx context.Context, progress io.Writer) []error {
+	all := slices.Clone(t.skipped)
+	for _, h := range t.histories {
+		if err := h.files.verifyBase(ctx, progress); err != nil {
+			h.damage, h.unusable = err, true
+		}
+		if h.damage != nil {
+			all = append(all, h.damage)
+		}
+	}
+	return all
+}
