@@ -69,20 +69,27 @@ func RestoreFrom(snapshot *io.SectionReader, name string, p Progress, send func(
 	for _, warning := range info.Warnings {
 		warn(warning)
 	}
-	switch {
-	case refused != nil:
+	if refused != nil {
 		return keys, refused
-	case errors.Is(err, rdb.ErrUnsupported):
-		return keys, fmt.Errorf("%s contains unsupported data: %w", name, err)
-	case err != nil:
-		return keys, fmt.Errorf("%s is damaged after %d bytes: %w. Take another copy of the file, or an older backup", name, at, err)
-	case !endsAt(snapshot, at):
-		return keys, fmt.Errorf("%s has %d bytes after the end of its snapshot, which a restore would leave out. "+
-			"If it is an append-only file, start a separate node with it, and take a snapshot there", name, snapshot.Size()-at)
-	case len(info.Functions) > 0:
-		return keys, send([]byte("FUNCTION"), []byte("RESTORE"), rdb.AppendFunctions(nil, info.Functions), []byte("REPLACE"))
 	}
-	return keys, nil
+	if err := readError(snapshot, name, at, err); err != nil || len(info.Functions) == 0 {
+		return keys, err
+	}
+	return keys, send([]byte("FUNCTION"), []byte("RESTORE"), rdb.AppendFunctions(nil, info.Functions), []byte("REPLACE"))
+}
+
+// readError explains why a snapshot cannot be restored, given that reading it ended at offset at with err.
+func readError(snapshot *io.SectionReader, name string, at int64, err error) error {
+	switch {
+	case errors.Is(err, rdb.ErrUnsupported):
+		return fmt.Errorf("%s contains unsupported data: %w", name, err)
+	case err != nil:
+		return fmt.Errorf("%s is damaged after %d bytes: %w. Take another copy of the file, or an older backup", name, at, err)
+	case !endsAt(snapshot, at):
+		return fmt.Errorf("%s has %d bytes after the end of its snapshot, which a restore would leave out. "+
+			"If it is an append-only file, start a separate node with it, and take a snapshot there", name, snapshot.Size()-at)
+	}
+	return nil
 }
 
 // transferMark matches the delimiter of a diskless transfer, which `redis-cli --rdb -` writes after the snapshot.

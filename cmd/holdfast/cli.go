@@ -29,13 +29,18 @@ It exits 1 if the reply is an error.
 
 --scan, --bigkeys, --memkeys, --stat and --latency inspect a server. --rdb and
 --functions-rdb save a snapshot, --restore loads one, and --replica prints the replication
-stream. --pipe sends requests from standard input, and --eval runs a script file.`,
+stream. --pipe sends requests from standard input, and --eval runs a script file.
+
+--restore verifies the snapshot, the user's permissions and the server's memory before it
+changes anything. It covers all keys and the functions, or only the keys of --db and
+--pattern. If the server has such keys, it needs --replace or --keep-existing.`,
 		Example: `  holdfast cli -p 6380 set abc hahahahah
   holdfast cli -p 26379 sentinel masters
   holdfast cli -u redis://alice:secret@10.0.0.1:6380/2 --scan --pattern 'user:*'
   holdfast cli --eval limit.lua key1 , 10
   holdfast cli --rdb backup.rdb
   holdfast cli --restore backup.rdb
+  holdfast cli --restore backup.rdb.gz --pattern 'order:*' --keep-existing --dry-run
   cat requests.txt | holdfast cli --pipe`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.version {

@@ -72,7 +72,7 @@ func (f *cliFlags) registerModes(s *pflag.FlagSet) {
 	s.BoolVar(&f.latency, "latency", false, "measure the latency of PING")
 	s.BoolVar(&f.latencyHistory, "latency-history", false, "like --latency, with a new line every 15 seconds")
 	s.StringVar(&f.rdb, "rdb", "", "write a snapshot of the server's data to this file; -: to standard output")
-	s.StringVar(&f.restore, "restore", "", "load the keys and functions of this snapshot file into the running server; -: from standard input")
+	s.StringVar(&f.restore, "restore", "", "load this snapshot file, which may be compressed, into the running server; -: from standard input")
 	f.scope.register(s, "with --restore: ")
 	s.Lookup("pattern").Usage = "with --scan, --bigkeys, --memkeys, --restore: only keys that match this pattern"
 	s.StringVar(&f.functionsRDB, "functions-rdb", "", "like --rdb, with the server's functions only")
@@ -84,6 +84,7 @@ func (f *cliFlags) registerModes(s *pflag.FlagSet) {
 func (f *cliFlags) options(flags *pflag.FlagSet) (cli.Options, error) {
 	o, err := f.connectionFlags.options(flags)
 	o.RESP3, o.Output = f.resp3 || (f.json || f.quotedJSON) && !f.resp2, f.output()
+	o.NodeTLS = f.tlsConfig
 	o.Between, o.Behind = f.between, f.behind
 	o.Repeat, o.Interval = f.repeat, time.Duration(f.interval*float64(time.Second))
 	return o, err

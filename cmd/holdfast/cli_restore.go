@@ -67,8 +67,6 @@ func (f *cliFlags) runRestore(ctx context.Context, flags *pflag.FlagSet, server 
 	}
 	o.Silence = time.Duration(f.pipeTimeout) * time.Second
 	o.Resume = resumeCommand(flags, []string{os.Args[0], "cli"})
-	if o.Whole() && !flags.Changed("functions") {
-		o.Functions = true
-	}
+	o.Libraries = o.Whole() && !flags.Changed("functions")
 	return restore.File(ctx, f.restore, o)
 }

@@ -61,10 +61,10 @@ func TestResumeCommand(t *testing.T) {
 	for args, want := range map[string]string{
 		"--restore a.rdb": "--restore a.rdb --keep-existing",
 		"--replace --dry-run -n 0 --pattern it's:*":   `--replace --db 0 --pattern 'it'\''s:*'`,
-		"--replace -a secret --functions=false":       "--replace --askpass --functions=false",
-		"--replace --pass secret --user ops":          "--replace --askpass --user ops",
-		"--replace -u redis://ops:secret@host:6380/2": "--replace --user ops --askpass --uri redis://host:6380/2",
-		"--replace -u rediss://secret@host":           "--replace --askpass --uri rediss://host",
+		"--replace -a secret --functions=false":       "--replace --functions=false",
+		"--replace --pass secret --user ops":          "--replace --user ops",
+		"--replace -u redis://ops:secret@host:6380/2": "--replace --user ops --uri redis://host:6380/2",
+		"--replace -u rediss://secret@host":           "--replace --uri rediss://host",
 	} {
 		_, flags := parseCLI(t, strings.Fields(args)...)
 		if got := resumeCommand(flags, []string{"holdfast", "cli"}); got != "holdfast cli "+want {

@@ -61,7 +61,7 @@ func serverFlagNames() (names []string) {
 }
 
 // resumeCommand returns the shell command that finishes an interrupted restore: words, and then the flags
-// that were given, except the omitted ones. It has --askpass in place of a password.
+// that were given, except the omitted ones. It leaves out passwords.
 func resumeCommand(flags *pflag.FlagSet, words []string, omitted ...string) string {
 	words = slices.Clone(words)
 	flags.Visit(func(flag *pflag.Flag) {
@@ -83,7 +83,7 @@ func flagWords(flag *pflag.Flag) []string {
 	name, value := "--"+flag.Name, flag.Value.String()
 	switch {
 	case flag.Name == "password" || flag.Name == "pass":
-		return []string{"--askpass"}
+		return nil
 	case flag.Name == "uri":
 		return uriWords(value)
 	case flag.NoOptDefVal == "":
@@ -101,9 +101,6 @@ func uriWords(uri string) (words []string) {
 	}
 	if _, named := u.User.Password(); named && u.User.Username() != "" {
 		words = append(words, "--user", u.User.Username())
-	}
-	if u.User != nil {
-		words = append(words, "--askpass")
 	}
 	u.User, u.RawQuery, u.Fragment = nil, "", ""
 	return append(words, "--uri", u.String())

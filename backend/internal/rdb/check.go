@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/types"
 )
 
 // Entry describes a key for Check.
@@ -58,11 +59,17 @@ func Dumps(in io.Reader, visit func(Dumped) error) (info Info, at int64, err err
 
 // eachKey reads a snapshot and calls visit with each key, which is discarded afterwards.
 func eachKey(in io.Reader, strict bool, visit func(l *loader, v store.Value, began, expire int64) error) (info Info, at int64, err error) {
+	return eachKeyWith(in, types.DefaultLimits(), strict, visit)
+}
+
+// eachKeyWith is like eachKey with other limits for the compact encodings.
+func eachKeyWith(in io.Reader, limits types.Limits, strict bool, visit func(l *loader, v store.Value, began, expire int64) error) (info Info, at int64, err error) {
 	scratch, err := store.New(checkedDatabases)
 	if err != nil {
 		return Info{}, 0, err
 	}
 	defer scratch.Close()
+	scratch.SetLimits(limits)
 	l := newLoader(in, scratch)
 	l.strict = strict
 	var refused error

@@ -29,7 +29,9 @@ type Options struct {
 	DB       int
 	RESP3    bool
 	TLS      *tls.Config // TLS configuration; nil disables TLS
-	Output   Output
+	// NodeTLS returns the TLS configuration for the nodes behind a proxy, if they need TLS and TLS is nil.
+	NodeTLS func() (*tls.Config, error)
+	Output  Output
 	// In raw output, Between separates the elements of a reply and Behind follows each reply.
 	Between, Behind string
 	Repeat          int           // times a command is sent; 0: once; negative: forever

@@ -26,6 +26,13 @@ const connectTime = 30 * time.Second
 // maxReply is the maximum size of a reply in bytes.
 const maxReply = 1 << 30
 
+// Dial returns a connection on which the client has logged in and selected the protocol and database.
+// Warnings go to errs.
+func (o *Options) Dial(ctx context.Context, errs io.Writer) (net.Conn, error) {
+	_, raw, err := o.dial(ctx, errs, nil)
+	return raw, err
+}
+
 // dial connects, authenticates, and selects the protocol and database. raw is the connection underlying conn.
 func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Value)) (conn *client.Conn, raw net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)

@@ -32,11 +32,7 @@ func (c *Client) Backup(ctx context.Context, name string, functionsOnly bool) er
 	if functionsOnly {
 		wants = append(wants, "REPLCONF rdb-filter-only functions")
 	}
-	m, err := c.opts.sync(ctx, wants)
-	if err == nil && strings.Contains(m.refused, "not possible through a proxy") {
-		m.Close()
-		m, err = c.syncBehindProxy(ctx, wants)
-	}
+	m, err := c.sync(ctx, wants)
 	if err != nil {
 		return err
 	}
@@ -46,55 +42,55 @@ func (c *Client) Backup(ctx context.Context, name string, functionsOnly bool) er
 	if functionsOnly && m.refused != "" {
 		return fmt.Errorf("%s does not support function-only snapshots: %s", c.opts.Addr, m.refused)
 	}
-	if name == "-" {
-		return m.snapshot(c.out)
-	}
-	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // a pipe or a device must not be replaced
-		f, err := os.OpenFile(name, os.O_WRONLY, 0)
-		if err != nil {
-			return err
-		}
-		return errors.Join(m.snapshot(f), f.Close())
-	}
-	size, err := writeAtomic(name, m.snapshot)
-	if err == nil {
+	quiet := isStream(name) // the output may be the snapshot
+	size, err := Save(name, c.out, m.snapshot)
+	if err == nil && !quiet {
 		fmt.Fprintf(c.out, "Transfer finished with success after %d bytes\n", size)
 	}
 	return err
 }
 
-// syncBehindProxy requests a snapshot when the server is a proxy, which cannot provide one. It
-// connects directly to the replica with the highest acknowledged offset, because that replica has
-// every acknowledged write.
-func (c *Client) syncBehindProxy(ctx context.Context, wants []string) (*master, error) {
-	if err := c.connect(ctx); err != nil {
-		return nil, err
+// Save writes the output of fill to the named file, or to stdout for "-", and returns its size. Only a complete
+// file replaces an existing one. A pipe or a device is written to, not replaced.
+func Save(name string, stdout io.Writer, fill func(io.Writer) error) (size int64, err error) {
+	if !isStream(name) {
+		return writeAtomic(name, fill)
 	}
-	v, err := c.conn.Do(ctx, "ROLE") // the reply is ["master", offset, [[host, port, offset], …]]
+	w := &countingWriter{to: stdout}
+	if name == "-" {
+		err = fill(w)
+		return w.size, err
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
-	o, most := c.opts, int64(-1)
-	for _, replica := range v.Elems[min(2, len(v.Elems)):] {
-		for _, r := range replica.Elems {
-			if words := r.Strings(); len(words) == 3 {
-				if offset, err := strconv.ParseInt(words[2], 10, 64); err == nil && offset > most {
-					o.Addr, most = net.JoinHostPort(words[0], words[1]), offset
-				}
-			}
-		}
-	}
-	if most < 0 {
-		return nil, fmt.Errorf("%s is a proxy, and its master has no replica available: connect to a node directly (default port 6379)", c.opts.Addr)
-	}
-	fmt.Fprintf(c.errs, "%s is a proxy; fetching the snapshot from its replica %s\n", c.opts.Addr, o.Addr)
-	return o.sync(ctx, wants)
+	w.to = f
+	err = errors.Join(fill(w), f.Close())
+	return w.size, err
+}
+
+// isStream reports whether name stands for something other than a regular file.
+func isStream(name string) bool {
+	info, err := os.Stat(name)
+	return name == "-" || err == nil && !info.Mode().IsRegular()
+}
+
+type countingWriter struct {
+	to   io.Writer
+	size int64
+}
+
+func (w *countingWriter) Write(p []byte) (int, error) {
+	n, err := w.to.Write(p)
+	w.size += int64(n)
+	return n, err
 }
 
 // Replica prints the commands that the server sends to its replicas until ctx is done.
 func (c *Client) Replica(ctx context.Context) error {
 	// The snapshot is not needed, so request an empty one. Filtering requires the eof capability.
-	m, err := c.opts.sync(ctx, []string{"REPLCONF capa eof", "REPLCONF rdb-filter-only "})
+	m, err := c.sync(ctx, []string{"REPLCONF capa eof", "REPLCONF rdb-filter-only "})
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,10 @@ type Options struct {
 	Functions bool // restore the functions, and the scripts of SCRIPT LOAD
 	Settings  bool // restore the group's settings
 
+	// Libraries restores the functions, but not the scripts, although Functions is not set. With
+	// KeepExisting, it keeps the libraries that the server has.
+	Libraries bool
+
 	DryRun  bool          // stop before the first change
 	Resume  string        // the command that finishes an interrupted restore
 	Silence time.Duration // how long to wait for a reply; 0 means no limit
@@ -41,4 +45,9 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-func unchanged(err error) error { return fmt.Errorf("%w. Nothing was changed", err) }
+// ErrUnchanged is wrapped by every error after which the server is as it was.
+//
+//lint:ignore ST1005 it is the last sentence of such errors
+var ErrUnchanged = errors.New("Nothing was changed")
+
+func unchanged(err error) error { return fmt.Errorf("%w. %w", err, ErrUnchanged) }

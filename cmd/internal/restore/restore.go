@@ -1,54 +1,159 @@
-// Package restore loads a snapshot into a running server.
 package restore
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-
-	"holdfast/cmd/internal/cli"
+	"os/signal"
+	"syscall"
 )
 
-// Scope selects the keys that a restore covers. The zero value covers all keys of all databases.
-type Scope struct {
-	OneDB   bool // only database DB
-	DB      int
-	Pattern string // only keys that match this pattern, as in SCAN; empty means all
-}
-
-// Whole reports whether the scope covers all keys of all databases.
-func (s Scope) Whole() bool { return !s.OneDB && s.Pattern == "" }
-
-// File restores a snapshot from a file or a pipe, or from standard input if name is "-".
+// File restores a snapshot from a file or a pipe, or from standard input if name is "-". The snapshot may be
+// compressed with gzip, zstd or bzip2.
 func File(ctx context.Context, name string, o Options) error {
-	if !o.Whole() || o.DryRun || o.KeepExisting || o.Users || o.Settings {
-		return unchanged(errors.New("this kind of restore is not implemented"))
+	j := begin(o)
+	defer j.end()
+	file, name, err := copyInput(ctx, name, j.progress)
+	if err != nil {
+		return unchanged(err)
 	}
-	c := cli.New(o.Server, o.Out, o.Progress)
-	defer c.Close()
-	return c.Restore(ctx, name, o.Replace, o.Silence, nil)
+	defer file.Close()
+	return j.run(ctx, file, name)
 }
 
 // Snapshot restores an uncompressed snapshot from a file that nobody else can change. It reads the file from
 // its start and leaves it open. Messages call the snapshot by name.
 func Snapshot(ctx context.Context, file *os.File, name string, o Options) error {
-	return File(ctx, fmt.Sprintf("/proc/self/fd/%d", file.Fd()), o)
+	j := begin(o)
+	defer j.end()
+	return j.run(ctx, file, name)
 }
 
-// TempFile creates a file without a name in the temporary directory, or else in the working directory:
-// the container image has no /tmp. Nobody else can change the file, and no exit leaves it behind.
-func TempFile() (*os.File, error) {
-	const pattern = ".holdfast-restore-"
-	file, err := os.CreateTemp("", pattern)
+// Reach returns an error unless the server accepts the login and is a master. A caller can use it before it
+// spends time on obtaining the snapshot.
+func Reach(ctx context.Context, o Options) error {
+	l := newLink(o)
+	defer l.close()
+	if _, err := inspect(ctx, l); err != nil {
+		return unchanged(err)
+	}
+	return nil
+}
+
+// job is one restore.
+type job struct {
+	Options
+	link       *link
+	progress   *Progress
+	brokenPipe chan os.Signal
+	changed    bool // the server may have been changed
+
+	// The first half of the restore fills these in.
+	source   source
+	server   server
+	contents contents // what the snapshot has in the scope
+	access   access
+	existing keyCounts // what the server has in the scope
+	wanted   amount    // the keys to load
+	setup    setup
+}
+
+func begin(o Options) *job {
+	j := &job{Options: o, link: newLink(o), progress: NewProgress(o.Progress, "Asking the server", 0), brokenPipe: make(chan os.Signal, 1)}
+	signal.Notify(j.brokenPipe, syscall.SIGPIPE) // "| head" must not end the process between deleting and loading
+	return j
+}
+
+func (j *job) end() {
+	j.link.close()
+	j.progress.End()
+	signal.Stop(j.brokenPipe)
+}
+
+func (j *job) run(ctx context.Context, file *os.File, name string) error {
+	if err := j.Validate(); err != nil {
+		return err
+	}
+	if err := j.prepare(ctx, file, name); err != nil {
+		return j.explain(ctx, err)
+	}
+	j.printPlan()
+	if j.DryRun {
+		j.say("This was a dry run. Nothing was changed")
+		return nil
+	}
+	if j.Resume != "" {
+		j.say("If the restore is interrupted, %s", j.howToFinish())
+	}
+	return j.explain(ctx, j.change(ctx))
+}
+
+// prepare finds out what the restore must do, and whether it can. It changes nothing.
+func (j *job) prepare(ctx context.Context, file *os.File, name string) error {
+	info, err := file.Stat()
 	if err != nil {
-		var errHere error
-		if file, errHere = os.CreateTemp(".", pattern); errHere != nil {
-			return nil, fmt.Errorf("%w. Set TMPDIR to a writable directory", err)
+		return err
+	}
+	j.source = source{file: io.NewSectionReader(file, 0, info.Size()), name: name, scope: j.Scope, progress: j.progress}
+	if j.server, err = inspect(ctx, j.link); err != nil {
+		return err
+	}
+	return inOrder(ctx, j.survey, j.checkDatabases, j.checkAccess, j.countExisting, j.checkChoice,
+		j.checkKeyAccess, j.checkValues, j.findWanted, j.planSetup, j.checkMemory)
+}
+
+// change carries out the plan.
+func (j *job) change(ctx context.Context) error {
+	j.link.patience = failoverPatience
+	err := inOrder(ctx, j.restoreFunctionsEarly, j.deleteScope, j.awaitFreeing, j.applyEarlySettings)
+	if err != nil {
+		return err
+	}
+	loaded, err := j.load(ctx)
+	if err != nil {
+		return err
+	}
+	setupErr := errors.Join(j.restoreFunctions(ctx), j.restoreScripts(ctx), j.restoreUsers(ctx))
+	if loaded.failed.count == 0 { // otherwise a lower limit might keep the next attempt from loading the rest
+		setupErr = errors.Join(setupErr, j.applyLateSettings(ctx))
+	}
+	return errors.Join(j.report(ctx, loaded), setupErr)
+}
+
+func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
 		}
 	}
-	if err := os.Remove(file.Name()); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return file, nil
+	return nil
 }
+
+// explain adds to an error what state the server is in, and what to do.
+func (j *job) explain(ctx context.Context, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		err = errors.New("interrupted")
+	}
+	switch {
+	case !j.changed:
+		return unchanged(err)
+	case j.Resume == "":
+		return fmt.Errorf("%s was only partially restored: %w", j.Server.Addr, err)
+	}
+	return fmt.Errorf("%s was only partially restored: %w. To finish the restore, %s", j.Server.Addr, err, j.howToFinish())
+}
+
+func (j *job) howToFinish() string {
+	if j.Server.Password != "" {
+		return "run this, with the same password (for example in REDISCLI_AUTH):\n  " + j.Resume
+	}
+	return "run:\n  " + j.Resume
+}
+
+// say prints a line. A reader that has gone away is no reason to stop a restore.
+func (j *job) say(format string, args ...any) { fmt.Fprintf(j.Out, format+"\n", args...) }

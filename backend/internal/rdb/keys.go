@@ -1,0 +1,79 @@
+package rdb
+
+import (
+	"io"
+	"math"
+
+	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/types"
+)
+
+// Key is a key of a snapshot with its value. It is valid only until the visit callback of Keys returns.
+type Key struct {
+	DB     int
+	Name   []byte
+	Expire int64 // Unix ms; math.MaxInt64 if the key has no time to live
+
+	value store.Value
+	db    *store.DB
+}
+
+// Keys reads a snapshot and calls visit with each key, encoded as by a node with the given limits. Like
+// Dumps, it accepts values with a corrupt listpack, and stops if visit returns an error.
+func Keys(in io.Reader, limits types.Limits, visit func(*Key) error) (info Info, at int64, err error) {
+	var k Key
+	return eachKeyWith(in, limits, false, func(l *loader, v store.Value, _, expire int64) error {
+		if expire == store.NoExpire {
+			expire = math.MaxInt64
+		}
+		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, value: v, db: l.db}
+		return visit(&k)
+	})
+}
+
+// Expires reports whether the key has a time to live.
+func (k *Key) Expires() bool { return k.Expire != math.MaxInt64 }
+
+// Ends returns the time in Unix ms at which the key disappears: when it expires, or when its last field does.
+func (k *Key) Ends() int64 {
+	if !k.HasExpiringFields() {
+		return k.Expire
+	}
+	h, last := k.value.Hash(), int64(0)
+	h.EachWithExpiry(func(_, _ []byte, at int64) bool {
+		if last = max(last, at); at == 0 {
+			last = math.MaxInt64
+		}
+		return at != 0
+	})
+	return min(k.Expire, last)
+}
+
+// HasExpiringFields reports whether the value is a hash in which a field has a time to live.
+func (k *Key) HasExpiringFields() bool {
+	if k.value.Type != store.Hash {
+		return false
+	}
+	h := k.value.Hash()
+	return h.NextExpiry() != 0
+}
+
+// Text returns the value, if it is a string.
+func (k *Key) Text() (text []byte, ok bool) { return k.value.Bytes, k.value.Type == store.String }
+
+// AppendDump appends the value as DUMP returns it.
+func (k *Key) AppendDump(out []byte) ([]byte, error) { return AppendDump(out, k.value) }
+
+// Memory returns the bytes that the key takes in a node, as MEMORY USAGE does.
+func (k *Key) Memory() int {
+	bytes, _ := k.db.MemoryUsage(k.Name, 0)
+	return bytes
+}
+
+// Encoding returns the encoding of a collection, as OBJECT ENCODING names it, and the number of its elements.
+func (k *Key) Encoding() (name string, elements int) {
+	return k.value.Root.Encoding.String(), k.value.Len()
+}
+
+// IsSet reports whether the value is a set.
+func (k *Key) IsSet() bool { return k.value.Type == store.Set }
