@@ -72,6 +72,10 @@ type Directive struct {
 	// Check, if not nil, validates or normalizes a parsed value as Redis does. For a directive that
 	// has no effect (Inert is set), it applies only to CONFIG SET, not to files.
 	Check func(value any) (any, error)
+
+	// long marks a Duration that people think of in hours or days. It accepts "7d", and needs a unit: a 7 that
+	// was read as milliseconds would delete a week of backups.
+	long bool
 }
 
 // Has reports whether all of the flags are set.

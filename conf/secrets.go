@@ -47,15 +47,18 @@ func secretInEnvironment(directive string) string {
 var namesSecret = regexp.MustCompile(`(?i)pas|auth|user|requir`).MatchString
 
 // withoutSecret makes a word of the configuration safe to quote in an error. For example,
-// "requirepass=x" becomes "requirepass=…".
+// "requirepass=x" becomes "requirepass=…", and a URL loses its login and its parameters, which can be keys.
 func withoutSecret(word string) string {
 	if i := strings.IndexAny(word, "=: \t\"'"); i >= 0 && namesSecret(word[:i]) {
 		return word[:i+1] + "…"
 	}
-	return word
+	return urlQuery.ReplaceAllString(HideURLPasswords(word), "${1}…")
 }
 
-var urlLogin = regexp.MustCompile(`://\S*@`)
+var (
+	urlLogin = regexp.MustCompile(`://\S*@`)
+	urlQuery = regexp.MustCompile(`(://[^\s?]*\?)\S+`)
+)
 
 // HideURLPasswords removes the user and password from each URL in text. People give a URL where an address
 // is expected, and the error then quotes it.

@@ -106,8 +106,8 @@ var nodeTable = []Directive{
 	{Name: "backup-url", Type: String, In: Node, Doc: "where the master keeps a continuous backup: s3://bucket/prefix or file:///directory. Empty: nowhere"},
 	{Name: "backup-credentials", Type: String, In: Node, Doc: "file with the keys for S3, or \"instance\" for the machine's role. Empty: the AWS_* environment variables"},
 	{Name: "backup-interval", Type: Duration, Default: "10s", Min: 1, In: Node, Flags: Mutable, OfGroup: true, Doc: "how long a write may wait before the master uploads it"},
-	{Name: "backup-snapshot-interval", Type: Duration, Default: "24h", Min: 1, In: Node, Flags: Mutable, OfGroup: true, Doc: "time between two snapshots of the backup"},
-	{Name: "backup-retention", Type: Duration, Default: "168h", In: Node, Flags: Mutable, OfGroup: true, Doc: "how far back the backup can restore; older objects are deleted. 0: none is"},
+	{Name: "backup-snapshot-interval", Type: Duration, Default: "24h", Min: 1, In: Node, Flags: Mutable, OfGroup: true, long: true, Doc: "time between two snapshots of the backup"},
+	{Name: "backup-retention", Type: Duration, Default: "168h", In: Node, Flags: Mutable, OfGroup: true, long: true, Doc: "how far back the backup can restore; older objects are deleted. 0: delete nothing"},
 
 	// Commands.
 	{Name: "rename-command", Type: Renames, In: Node, Flags: Repeated, Doc: "a command and its new name; \"\" disables it"},

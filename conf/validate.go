@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -86,6 +87,36 @@ func (v validator) node(c *NodeConfig) {
 	}
 	if c.Managed == "yes" {
 		v.reachableByTLS(&c.TLS)
+	}
+	if c.BackupURL != "" {
+		v.backupURL(c)
+	}
+}
+
+// backupURL checks backup-url here and not in a Directive.Check, whose error would quote a URL that may contain keys.
+// It reads no file, because a node must start while its store is gone.
+func (v validator) backupURL(c *NodeConfig) {
+	l, err := ParseBackupURL(c.BackupURL)
+	switch {
+	case err != nil:
+		v.fault("backup-url", "%w", err)
+	case l.CAFile != "" && !filepath.IsAbs(l.CAFile):
+		v.fault("backup-url", "ca-file must be an absolute path")
+	case l.Dir != "" && !filepath.IsAbs(l.Dir):
+		v.fault("backup-url", "must be s3://bucket/prefix, or an absolute directory with three slashes: file:///mnt/backup")
+	case l.Dir != "":
+		v.backupDir(l.Dir, c.Dir)
+	}
+}
+
+func (v validator) backupDir(backup, dir string) {
+	dir, _ = filepath.Abs(dir) // on error dir is empty, and Rel fails
+	switch rel, err := filepath.Rel(dir, backup); {
+	case rel == ".":
+		v.fault("backup-url", "is the node's own dir, %s: choose a directory on another disk or machine", dir)
+	case err == nil && filepath.IsLocal(rel) && dir != "/":
+		why := fmt.Sprintf("backup-url is inside dir, %s: whatever removes the node's data removes its backup too", dir)
+		v.warnings = append(v.warnings, Warning{Place: v.at("backup-url", ""), Why: why})
 	}
 }
 

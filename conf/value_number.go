@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,8 @@ var (
 	errSize     = errors.New("argument must be a memory value")
 	errPercent  = errors.New("argument must be a memory or percent value")
 	errDuration = errors.New("argument must be a duration such as 15s, or an integer of milliseconds")
+
+	errLongDuration = errors.New("argument must be a duration with a unit, such as 12h, 7d or 4w")
 )
 
 func parseBool(_ *Directive, text string, _ any) (any, error) {
@@ -148,17 +151,50 @@ func formatPercentSize(v any) string {
 	return formatSize(v)
 }
 
-// parseDuration parses the value of a Duration directive. A bare number means milliseconds.
-func parseDuration(d *Directive, text string, _ any) (any, error) {
+// readDuration parses a duration in Go's format, or a bare number of milliseconds.
+func readDuration(text string) (time.Duration, error) {
 	v, err := time.ParseDuration(text)
 	if ms, intErr := strconv.ParseInt(text, 10, 64); intErr == nil {
 		if ms > math.MaxInt64/int64(time.Millisecond) || ms < 0 {
-			return nil, errDuration
+			return 0, errDuration
 		}
 		v, err = time.Duration(ms)*time.Millisecond, nil
 	}
 	if err != nil || v < 0 {
-		return nil, errDuration
+		return 0, errDuration
+	}
+	return v, nil
+}
+
+var weeksOrDays = regexp.MustCompile(`[0-9.]+[wd]`)
+
+// readLongDuration parses a duration in Go's format, with the further units d (24 hours) and w (7 days).
+func readLongDuration(text string) (time.Duration, error) {
+	v, err := time.ParseDuration(weeksOrDays.ReplaceAllStringFunc(text, func(term string) string {
+		n, err := strconv.ParseFloat(term[:len(term)-1], 64)
+		if err != nil {
+			return term
+		}
+		if strings.HasSuffix(term, "w") {
+			n *= 7
+		}
+		return strconv.FormatFloat(n*24, 'f', -1, 64) + "h"
+	}))
+	if err != nil || v < 0 {
+		return 0, errLongDuration
+	}
+	return v, nil
+}
+
+// parseDuration parses the value of a Duration directive.
+func parseDuration(d *Directive, text string, _ any) (any, error) {
+	read := readDuration
+	if d.long {
+		read = readLongDuration
+	}
+	v, err := read(text)
+	if err != nil {
+		return nil, err
 	}
 	low, high := time.Duration(d.Min)*time.Millisecond, time.Duration(math.MaxInt64)
 	if d.Max != 0 {

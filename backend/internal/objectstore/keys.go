@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"holdfast/conf"
 )
 
 const (
@@ -48,6 +50,9 @@ func (f keySource) RetrieveWithCredContext(*credentials.CredContext) (credential
 }
 
 func keysInEnvironment() (credentials.Value, error) {
+	if file := variable("AWS_SHARED_CREDENTIALS_FILE"); file != "" && variable(accessKeyName) == "" {
+		return keysAt(file)
+	}
 	keys, err := keysOf(variable)
 	if err != nil {
 		return keys, fmt.Errorf(`the environment %w: set %s and %s, or give backup-credentials (--credentials for holdfast backup) a file, or "instance" for the machine's role`,
@@ -100,7 +105,7 @@ func readKeyFile(path string) (string, error) {
 	}
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, maxKeyFile))
-	return trim(string(data)), err
+	return strings.TrimSpace(conf.DecodeText(data)), err
 }
 
 // keysOf collects the keys by the names of their variables. Its error continues a sentence about their source.

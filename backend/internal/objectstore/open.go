@@ -24,11 +24,14 @@ func Open(url, credentials string) (Store, error) {
 		root, err := filepath.Abs(location.Dir)
 		return Dir(root), err
 	}
-	store, err := openS3(location, credentials, stallTimeout)
+	if err := completeFromEnvironment(&location); err != nil {
+		return nil, err
+	}
+	network, err := newNetwork(location.CAFile)
 	if err != nil {
 		return nil, err
 	}
-	return store, nil
+	return newS3(location, credentials, network)
 }
 
 // OpenExisting is Open for readers, to whom a directory that does not exist is a mistake.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -27,17 +27,10 @@ type s3 struct {
 	partSize int64 // larger objects are uploaded in parts
 }
 
-func openS3(location conf.BackupLocation, credentials string, patience time.Duration) (*s3, error) {
-	if err := completeFromEnvironment(&location); err != nil {
-		return nil, err
-	}
-	transport, err := newTransport(location.CAFile, patience)
-	if err != nil {
-		return nil, err
-	}
+func newS3(location conf.BackupLocation, credentials string, network http.RoundTripper) (Store, error) {
 	scheme, host, _ := strings.Cut(location.Endpoint, "://")
 	client, err := minio.NewCore(host, &minio.Options{
-		Creds: keysFrom(credentials), Secure: scheme == "https", Transport: transport,
+		Creds: keysFrom(credentials), Secure: scheme == "https", Transport: transport{network},
 		Region: location.Region, BucketLookup: bucketLookup(location.PathStyle), MaxRetries: attempts,
 	})
 	if err != nil {
@@ -63,10 +56,8 @@ func completeFromEnvironment(l *conf.BackupLocation) error {
 	return nil
 }
 
-func variable(name string) string { return trim(os.Getenv(name)) }
-
-// trim removes the byte-order mark and the line end that a value has if it was copied from a file.
-func trim(value string) string { return strings.TrimSpace(strings.TrimPrefix(value, "\ufeff")) }
+// variable returns an environment variable, without the byte-order mark and line end of a file that it was filled from.
+func variable(name string) string { return strings.TrimSpace(conf.DecodeText([]byte(os.Getenv(name)))) }
 
 func bucketLookup(pathStyle *bool) minio.BucketLookupType {
 	switch {
@@ -116,6 +107,8 @@ func (s *s3) Delete(ctx context.Context, names ...string) error {
 	if err := checkNames(names...); err != nil {
 		return err
 	}
+	ctx, cancel := endOnStall(ctx)
+	defer cancel(nil)
 	for batch := range slices.Chunk(names, deleteBatch) {
 		if len(batch) > 1 && s.deleteTogether(ctx, batch) {
 			continue
@@ -132,8 +125,6 @@ func (s *s3) Delete(ctx context.Context, names ...string) error {
 
 // deleteTogether reports whether one request has deleted all the objects.
 func (s *s3) deleteTogether(ctx context.Context, names []string) bool {
-	ctx, cancel := endOnStall(ctx)
-	defer cancel(nil)
 	objects := make([]minio.ObjectInfo, len(names))
 	for i, name := range names {
 		objects[i].Key = s.Prefix + name

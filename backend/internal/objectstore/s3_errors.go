@@ -17,17 +17,21 @@ import (
 )
 
 const (
-	checkEndpoint = "check the endpoint in the URL, and that the service is up and reachable from here"
-	checkRegion   = "set region= in the URL to the region of the bucket"
-	makeRoom      = "the store is full: make room, or shorten backup-retention"
-	renewToken    = "the session token is wrong or has expired: renew the credentials"
+	checkEndpoint  = "check the endpoint in the URL, and that the service is up and reachable from here"
+	checkAccessKey = "this endpoint does not know the access key: check the credentials and the endpoint"
+	checkRegion    = "set region= in the URL to the region of the bucket"
+	makeRoom       = "the store is full: make room, or shorten backup-retention"
+	renewToken     = "the session token is wrong or has expired: renew the credentials"
 )
+
+var errNotS3 = errors.New("the reply is not that of an S3 service; check that the endpoint is its API, not its console")
 
 // remedies says what to do about the error codes of S3.
 var remedies = map[string]string{
 	"NoSuchBucket":                   "create the bucket, or correct its name in the URL",
 	"AccessDenied":                   "the keys need s3:ListBucket and s3:GetObject, and to write a backup also s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload",
-	"InvalidAccessKeyId":             "this endpoint does not know the access key: check the credentials and the endpoint",
+	"InvalidAccessKeyId":             checkAccessKey,
+	"XAdminUserNotFound":             checkAccessKey,
 	"SignatureDoesNotMatch":          "the secret key is wrong, or a proxy changes the requests: check the credentials",
 	"RequestTimeTooSkewed":           "the clocks of this machine and the service differ too much: correct the wrong one",
 	"ExpiredToken":                   renewToken,
@@ -65,7 +69,7 @@ func explainRefusal(r minio.ErrorResponse) error {
 	if message := strings.TrimSuffix(r.Message, "."); message != "" && message != text && !strings.HasPrefix(message, "<") {
 		text += ": " + message
 	}
-	text = fmt.Sprintf("%.300s", strings.Join(strings.Fields(text), " "))
+	text = fmt.Sprintf("%.300s", oneLine(text))
 	switch remedy := remedies[r.Code]; {
 	case remedy == checkRegion && r.Region != "":
 		return fmt.Errorf("%s; set region=%.32s in the URL", text, r.Region)
@@ -94,10 +98,12 @@ func explainFailure(err error) error {
 		return fmt.Errorf("%v; %s", err, checkEndpoint)
 	}
 	if is[xml.UnmarshalError](err) || is[*xml.SyntaxError](err) {
-		return fmt.Errorf("the reply is not that of an S3 service (%v); check that the endpoint is its API, not its console", err)
+		return errNotS3
 	}
-	return errors.New(err.Error())
+	return errors.New(oneLine(err.Error()))
 }
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func is[E error](err error) bool {
 	_, ok := errors.AsType[E](err)

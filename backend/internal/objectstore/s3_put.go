@@ -46,7 +46,10 @@ func (s *s3) putWhole(ctx context.Context, name string, body *io.SectionReader) 
 	if err != nil {
 		return err
 	}
-	_, err = s.client.PutObject(ctx, s.Bucket, s.Prefix+name, body, body.Size(), sum, "", minio.PutObjectOptions{DisableContentSha256: true})
+	stored, err := s.client.PutObject(ctx, s.Bucket, s.Prefix+name, body, body.Size(), sum, "", minio.PutObjectOptions{DisableContentSha256: true})
+	if err == nil && stored.ETag == "" { // some web servers answer every request with 200
+		return errNotS3
+	}
 	return err
 }
 

@@ -8,12 +8,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/conf"
 )
 
 const (
@@ -45,27 +46,24 @@ func withExtraPatience(ctx context.Context, extra time.Duration) context.Context
 }
 
 // transport sends requests whose contexts come from endOnStall, and watches their progress.
-type transport struct {
-	base     http.RoundTripper
-	patience time.Duration
-}
+type transport struct{ network http.RoundTripper }
 
-func newTransport(caFile string, patience time.Duration) (*transport, error) {
+func newNetwork(caFile string) (*http.Transport, error) {
 	roots, err := authorities(caFile)
 	if err != nil {
 		return nil, err
 	}
 	// A connection attempt outlives a canceled request, so it has limits of its own. They are longer than
-	// patience, so that the request ends first.
-	return &transport{patience: patience, base: &http.Transport{
+	// stallTimeout, so that the request ends first.
+	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         (&net.Dialer{Timeout: 2 * patience, Control: limitUnsent}).DialContext,
-		TLSHandshakeTimeout: 2 * patience,
+		DialContext:         (&net.Dialer{Timeout: 2 * stallTimeout, Control: limitUnsent}).DialContext,
+		TLSHandshakeTimeout: 2 * stallTimeout,
 		TLSClientConfig:     &tls.Config{RootCAs: roots},
 		MaxIdleConnsPerHost: 16,
 		IdleConnTimeout:     15 * time.Second, // Amazon closes a connection after about 20 idle seconds
 		DisableCompression:  true,
-	}}, nil
+	}, nil
 }
 
 // authorities returns the certificates of a file. Without a file it returns nil, which stands for those of the
@@ -74,12 +72,12 @@ func authorities(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(file)
+	pem, err := conf.ReadText(file)
 	if err != nil {
 		return nil, fmt.Errorf("reading ca-file or AWS_CA_BUNDLE: %v", err)
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM([]byte(trim(string(pem)))) {
+	if !pool.AppendCertsFromPEM([]byte(pem)) {
 		return nil, fmt.Errorf("%s, given as ca-file or AWS_CA_BUNDLE, has no certificate in PEM format", file)
 	}
 	return pool, nil
@@ -92,13 +90,13 @@ func limitUnsent(_, _ string, conn syscall.RawConn) error {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
-	w := newWatchdog(request.Context(), t.patience)
+func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	w := newWatchdog(request.Context())
 	if request.Body != nil {
 		request = request.Clone(request.Context())
 		request.Body = &requestBody{ReadCloser: request.Body, watchdog: w, size: request.ContentLength}
 	}
-	response, err := t.base.RoundTrip(request)
+	response, err := t.network.RoundTrip(request)
 	w.replied()
 	if err != nil {
 		return nil, err
@@ -116,11 +114,12 @@ type watchdog struct {
 	hasReply bool
 }
 
-func newWatchdog(ctx context.Context, patience time.Duration) *watchdog {
+func newWatchdog(ctx context.Context) *watchdog {
 	extra, _ := ctx.Value(patienceKey{}).(time.Duration)
 	cancel := ctx.Value(stallKey{}).(context.CancelCauseFunc)
+	patience := stallTimeout + extra
 	stalled := func() { cancel(fmt.Errorf("no progress for %v; %s", patience, checkEndpoint)) }
-	return &watchdog{timer: time.AfterFunc(patience+extra, stalled), patience: patience + extra}
+	return &watchdog{timer: time.AfterFunc(patience, stalled), patience: patience}
 }
 
 // replied ends the reading of the request's body. After an early reply net/http would go on reading it, while the
@@ -152,7 +151,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	wait := b.patience
 	if b.sent += int64(n); b.sent == b.size {
-		wait += b.patience * time.Duration(b.size/bytesPerStall)
+		wait += stallTimeout * time.Duration(b.size/bytesPerStall)
 	}
 	b.timer.Reset(wait)
 	return n, err
