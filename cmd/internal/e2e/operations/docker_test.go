@@ -4,6 +4,8 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -141,7 +144,7 @@ func (d *composition) buildImage() {
 
 func (d *composition) importBuilder() {
 	d.t.Helper()
-	cache := d.warmCache()
+	compiled := d.compile()
 	cmd := exec.CommandContext(d.t.Context(), "docker", "import",
 		"-c", "ENV PATH=/usr/local/go/bin GOPATH=/go GOCACHE=/tmp/cache HOME=/tmp GOPROXY=off",
 		"-c", "LABEL "+d.label(), "-", d.builder)
@@ -154,7 +157,7 @@ func (d *composition) importBuilder() {
 	if err := cmd.Start(); err != nil {
 		d.t.Fatal(err)
 	}
-	packed := d.packToolchain(in, cache)
+	packed := d.packToolchain(in, compiled)
 	in.Close()
 	if err := cmd.Wait(); err != nil || packed != nil {
 		d.t.Fatalf("docker import: %v, %v: %s", packed, err, &said)
@@ -164,28 +167,28 @@ func (d *composition) importBuilder() {
 // label marks the builder and what is built on it, so that remove finds it.
 func (d *composition) label() string { return "holdfast.test=" + d.image }
 
-// warmCache compiles the program as the Dockerfile does, into a build cache that
-// the builder image gets: only the first run on a machine compiles everything,
-// and none does so through the container's file system.
-func (d *composition) warmCache() string {
+// compile compiles the program as the Dockerfile does, and returns the files of Go's build cache that hold its
+// packages. The builder image gets them, so that nothing is compiled through the container's file system.
+func (d *composition) compile() (files []string) {
 	d.t.Helper()
-	base, err := os.UserCacheDir()
-	if err != nil {
-		base = d.t.TempDir()
+	cache := goEnv(d.t, "GOCACHE")
+	for _, pkg := range d.packages("{{if .Export}}{{.BuildID}}:{{.Export}}{{end}}", "-export") {
+		// A build ID begins with a prefix of the hash that names the cache's index entry for the package.
+		id, archive, _ := strings.Cut(pkg, ":")
+		action, _, _ := strings.Cut(id, "/")
+		prefix, err := base64.RawURLEncoding.DecodeString(action)
+		if err != nil || len(prefix) == 0 {
+			d.t.Fatalf("unexpected build ID %q: %v", id, err)
+		}
+		entries, _ := filepath.Glob(filepath.Join(cache, hex.EncodeToString(prefix[:1]), hex.EncodeToString(prefix)+"*-a"))
+		files = append(append(files, archive), entries...)
 	}
-	cache := filepath.Join(base, "holdfast-image-build")
-	cmd := exec.CommandContext(d.t.Context(), "go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-o", os.DevNull, "./cmd/holdfast")
-	cmd.Dir = harness.Repository(d.t)
-	cmd.Env = append(os.Environ(), "GOCACHE="+cache, "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		d.t.Fatalf("compiling the program: %v\n%s", err, out)
-	}
-	return cache
+	return files
 }
 
 // packToolchain writes what a build of the program needs: the toolchain, the
-// modules' sources, the module cache's notes about them, and the build cache.
-func (d *composition) packToolchain(w io.Writer, cache string) error {
+// modules' sources, the module cache's notes about them, and the compiled packages.
+func (d *composition) packToolchain(w io.Writer, compiled []string) error {
 	out := tar.NewWriter(w)
 	if err := out.WriteHeader(&tar.Header{Name: "tmp/", Typeflag: tar.TypeDir, Mode: 0o1777}); err != nil {
 		return err
@@ -197,8 +200,10 @@ func (d *composition) packToolchain(w io.Writer, cache string) error {
 			return err
 		}
 	}
-	if err := pack(out, cache, "tmp/cache"); err != nil {
-		return err
+	for _, file := range compiled {
+		if err := packFile(out, file, filepath.Join("tmp/cache", filepath.Base(filepath.Dir(file)), filepath.Base(file))); err != nil {
+			return err
+		}
 	}
 	if err := pack(out, filepath.Join(modules, "cache/download"), "go/pkg/mod/cache/download"); err != nil {
 		return err
@@ -227,11 +232,12 @@ func (d *composition) packToolchain(w io.Writer, cache string) error {
 	return out.Close()
 }
 
-// packages applies a go list template to each package of the program.
-func (d *composition) packages(format string) []string {
+// packages applies a go list template to each package of the program, with the Dockerfile's build settings.
+func (d *composition) packages(format string, flags ...string) []string {
 	d.t.Helper()
-	cmd := exec.Command("go", "list", "-deps", "-f", format, "./cmd/holdfast")
-	cmd.Dir, cmd.Env = harness.Repository(d.t), append(os.Environ(), "CGO_ENABLED=0")
+	cmd := exec.CommandContext(d.t.Context(), "go", slices.Concat([]string{"list", "-deps", "-f", format}, flags, []string{"./cmd/holdfast"})...)
+	cmd.Dir, cmd.Stderr = harness.Repository(d.t), d.t.Output()
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath -gcflags=all=-dwarf=false")
 	out, err := cmd.Output()
 	if err != nil {
 		d.t.Fatal(err)
