@@ -14,6 +14,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	os.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -ldflags=-w") // debug information takes most of the time of linking
 	defer builder.close()
 	m.Run()
 }

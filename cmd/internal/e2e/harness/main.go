@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"syscall"
 	"testing"
@@ -50,7 +51,11 @@ func Main(m *testing.M) {
 			log.Fatal(err)
 		}
 	}
+	// The tests' clients allocate quickly and keep little. With a larger heap, the collector runs less often and
+	// leaves more CPU time to the program.
+	ballast := make([]byte, 32<<20)
 	m.Run()
+	runtime.KeepAlive(ballast)
 }
 
 // tempDir creates a directory that is removed even if the tests panic, time out
