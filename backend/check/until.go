@@ -13,12 +13,13 @@ import (
 // known to be from that time or earlier.
 type remainder struct {
 	created int64  // Unix time of the snapshot; 0 if there is none
+	stamped bool   // a command has a timestamp
 	untimed string // the file with the last write, if no timestamp bounds that write's time; "" otherwise
 }
 
 func (k *remainder) unit(file string, u *aof.Unit) {
 	if u.Stamp != 0 { // reading stops at the first timestamp that is too late
-		k.untimed = ""
+		k.untimed, k.stamped = "", true
 	} else if u.Writes() {
 		k.untimed = file
 	}

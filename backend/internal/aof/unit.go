@@ -29,18 +29,6 @@ type Unit struct {
 // Writes reports whether u may change the data or the setup.
 func (u *Unit) Writes() bool { return slices.ContainsFunc(u.Commands, Command.Writes) }
 
-// Flush describes the last FLUSHALL or FLUSHDB of u, or returns "" if it has none.
-func (u *Unit) Flush() (flush string) {
-	for _, c := range u.Commands {
-		if bytes.EqualFold(c.Args[0], []byte("flushall")) {
-			flush = "FLUSHALL"
-		} else if bytes.EqualFold(c.Args[0], []byte("flushdb")) {
-			flush = "FLUSHDB in database " + strconv.Itoa(c.DB)
-		}
-	}
-	return flush
-}
-
 // Size returns the length of u in the replication stream.
 func (u *Unit) Size() uint64 { return uint64(len(u.Raw)) + u.Omitted }
 

@@ -85,11 +85,11 @@ func (h *nodeHistory) locate(ctx context.Context, t Target) (m nodeMark, err err
 		m, err = h.find(ctx, t.Position)
 	case h.files.onlySnapshot && (t.LastFlush || !t.Time.IsZero()):
 		return m, fmt.Errorf("%s is a snapshot of %s, and no append-only file has the writes around it. Only --to latest can be restored",
-			h.files.name, nodeTime(h.base.time))
+			h.files.name, formatSecond(h.base.time))
 	case !t.Time.IsZero():
 		m, err = h.at(t.Time.Unix())
 	case t.LastFlush && h.flush == "" && h.damage == nil:
-		err = fmt.Errorf("%s has no FLUSHALL or FLUSHDB since its last rewrite, at %s", h.files.name, nodeTime(h.base.time))
+		err = fmt.Errorf("%s has no FLUSHALL or FLUSHDB since its last rewrite, at %s", h.files.name, formatSecond(h.base.time))
 	case t.LastFlush:
 		m, err = h.beforeFlush, h.damage
 	default:
@@ -105,9 +105,9 @@ func (h *nodeHistory) locate(ctx context.Context, t Target) (m nodeMark, err err
 func (h *nodeHistory) at(second int64) (nodeMark, error) {
 	switch {
 	case second > time.Now().Unix() && second > h.files.last().lastSecond()+1:
-		return nodeMark{}, fmt.Errorf("%s is in the future", nodeTime(second))
+		return nodeMark{}, fmt.Errorf("%s is in the future", formatSecond(second))
 	case second < h.earliest() && h.base.time != 0:
-		return nodeMark{}, fmt.Errorf("%s is too early: %s was created or last rewritten at %s", nodeTime(second), h.files.name, nodeTime(h.base.time))
+		return nodeMark{}, fmt.Errorf("%s is too early: %s was created or last rewritten at %s", formatSecond(second), h.files.name, formatSecond(h.base.time))
 	}
 	i := slices.IndexFunc(h.runs, func(r writeRun) bool { return r.to >= second })
 	switch {
@@ -115,9 +115,9 @@ func (h *nodeHistory) at(second int64) (nodeMark, error) {
 		return h.last, h.damage
 	case h.runs[i].from < second || h.runs[i].untimed && h.runs[i].from == 0:
 		return nodeMark{}, fmt.Errorf("cannot tell which writes came before %s: %s has no timestamps for those up to %s, because aof-timestamp-enabled was off",
-			nodeTime(second), h.files.name, nodeTime(h.runs[i].to))
+			formatSecond(second), h.files.name, formatSecond(h.runs[i].to))
 	case second < h.earliest():
-		return nodeMark{}, fmt.Errorf("%s is too early: %s begins at %s", nodeTime(second), h.files.name, nodeTime(h.runs[0].to))
+		return nodeMark{}, fmt.Errorf("%s is too early: %s begins at %s", formatSecond(second), h.files.name, formatSecond(h.runs[0].to))
 	}
 	return h.runs[i].before, nil
 }
@@ -125,10 +125,10 @@ func (h *nodeHistory) at(second int64) (nodeMark, error) {
 // doubts returns warnings about m as the state at the beginning of a second.
 func (h *nodeHistory) doubts(second int64, m nodeMark) (all []string) {
 	if written := h.files.last().lastSecond(); second > written+1 {
-		all = append(all, fmt.Sprintf("The files were last written at %s. If the node was stopped or cut off then, they lack the group's later writes.", nodeTime(written)))
+		all = append(all, fmt.Sprintf("The files were last written at %s. If the node was stopped or cut off then, they lack the group's later writes.", formatSecond(written)))
 	}
 	if slices.ContainsFunc(h.runs, func(r writeRun) bool { return r.before.compare(m) > 0 && !r.untimed && r.to < second }) {
-		all = append(all, fmt.Sprintf("A clock was set back, so the files pass %s more than once. The first time is restored.", nodeTime(second)))
+		all = append(all, fmt.Sprintf("A clock was set back, so the files pass %s more than once. The first time is restored.", formatSecond(second)))
 	}
 	return all
 }
@@ -137,9 +137,11 @@ func (h *nodeHistory) doubts(second int64, m nodeMark) (all []string) {
 // takes the ID of a new master before it reaches that master's epoch.
 func (h *nodeHistory) find(ctx context.Context, position string) (found nodeMark, err error) {
 	var want nodeMark
-	if _, err := fmt.Sscanf(strings.Replace(position, "@", " ", 1), "%d-%s %d", &want.epoch, &want.id, &want.offset); err != nil {
-		return found, fmt.Errorf("%q is not a position", position)
+	if want.id, want.offset, err = parsePosition(position); err != nil {
+		return found, err
 	}
+	term, _ := parseTerm("", position[:strings.IndexByte(position, '@')])
+	want.epoch = term.Epoch
 	s, ok := newNodeScanner(h.files), false
 	s.passed = func(from uint64, to nodeMark) {
 		if from <= want.offset && want.offset <= to.offset && to.epoch == want.epoch && (to.streamID() == want.id || want.epoch > 0 && h.ids[want.id]) {
@@ -151,7 +153,7 @@ func (h *nodeHistory) find(ctx context.Context, position string) (found nodeMark
 	case err != nil || ok:
 		return found, err
 	case h.base.id == "" || want.compare(h.base) < 0:
-		return found, fmt.Errorf("%s does not have the position %s. Its rewrite at %s has removed all earlier positions", h.files.name, position, nodeTime(h.base.time))
+		return found, fmt.Errorf("%s does not have the position %s. Its rewrite at %s has removed all earlier positions", h.files.name, position, formatSecond(h.base.time))
 	}
 	return found, errors.Join(h.damage, fmt.Errorf("%s does not have the position %s", h.files.name, position))
 }
@@ -163,7 +165,7 @@ func (h *nodeHistory) ranges() (all []Range) {
 	}
 	from := h.earliest()
 	add := func(to int64, end nodeMark) {
-		all = append(all, Range{From: time.Unix(from, 0), To: time.Unix(to, 0), Snapshots: 1, Segments: end.file,
+		all = append(all, Range{From: utc(from), To: utc(to), Snapshots: 1, Segments: end.file,
 			Bytes: h.files.bytesUpTo(end), End: end.position()})
 	}
 	for _, r := range h.runs {
@@ -175,12 +177,15 @@ func (h *nodeHistory) ranges() (all []Range) {
 		}
 	}
 	to := min(h.files.last().lastSecond()+1, time.Now().Unix())
-	if h.files.onlySnapshot {
-		from, to = h.base.time, h.base.time
-	} else if h.damage != nil {
-		to = h.last.time
+	switch {
+	case h.files.onlySnapshot:
+		from = h.base.time
+		add(from, h.last)
+	case h.damage == nil:
+		add(max(from, to), h.last)
+	case from <= h.last.time:
+		add(h.last.time, h.last)
 	}
-	add(max(from, to), h.last)
 	return all
 }
 
@@ -189,7 +194,7 @@ func (h *nodeHistory) offer() string {
 	var all []string
 	for _, r := range h.ranges() {
 		if r.From.Before(r.To) {
-			all = append(all, fmt.Sprintf("a time from %s to %s", nodeTime(r.From.Unix()), nodeTime(r.To.Unix())))
+			all = append(all, fmt.Sprintf("a time from %s to %s", formatSecond(r.From.Unix()), formatSecond(r.To.Unix())))
 		}
 	}
 	switch {
@@ -205,11 +210,9 @@ func (h *nodeHistory) offer() string {
 	return "These can be restored: " + strings.Join(all, ", ")
 }
 
-func nodeTime(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC3339) }
-
 func unixOrZero(unix int64) time.Time {
 	if unix == 0 {
 		return time.Time{}
 	}
-	return time.Unix(unix, 0)
+	return utc(unix)
 }

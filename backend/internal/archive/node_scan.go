@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -34,7 +35,9 @@ func (m nodeMark) streamID() string {
 	return m.id
 }
 
-func (m nodeMark) position() string { return fmt.Sprintf("%d-%s@%d", m.epoch, m.streamID(), m.offset) }
+func (m nodeMark) position() string {
+	return Term{Epoch: m.epoch, ID: m.streamID()}.position(m.offset)
+}
 
 func (m nodeMark) compare(other nodeMark) int {
 	return cmp.Or(cmp.Compare(m.epoch, other.epoch), cmp.Compare(m.offset, other.offset))
@@ -162,12 +165,18 @@ func (s *nodeScanner) Unit(u *aof.Unit) error {
 		return nil
 	}
 	s.end.end, s.end.time = u.End, cmp.Or(s.second, u.Stamp)
-	if flush := u.Flush(); flush != "" {
-		s.flush, s.beforeFlush = flush, s.last
-	}
+	s.noteFlush(u)
 	s.addWrite(s.end)
 	s.pass(s.end.offset)
 	return nil
+}
+
+func (s *nodeScanner) noteFlush(u *aof.Unit) {
+	for _, c := range u.Commands {
+		if all := bytes.EqualFold(c.Args[0], []byte("flushall")); all || bytes.EqualFold(c.Args[0], []byte("flushdb")) {
+			s.flush, s.beforeFlush = flush{all: all, db: c.DB}.String(), s.last
+		}
+	}
 }
 
 // readRecords notes a new epoch, and the master's time. That time is preferred to a timestamp, because a

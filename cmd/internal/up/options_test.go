@@ -162,6 +162,9 @@ func TestAppendOnlyFileIsOnUnlessPersistenceIsChosen(t *testing.T) {
 		if got := node.Config().AppendOnly; got != want {
 			t.Errorf("up %s: appendonly is %v, want %v", args, got, want)
 		}
+		if !node.Config().AOFTimestamps {
+			t.Errorf("up %s: the append-only file has no timestamps", args)
+		}
 	}
 }
 
