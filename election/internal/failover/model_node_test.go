@@ -20,6 +20,8 @@ type record struct {
 
 	origin  string // the file that a write from before the first epoch came from
 	holders string // what the stream said about the holders when the write was appended
+
+	uploaded int // the offset up to which the backup had the history then
 }
 
 // modelNode is a node of the model: what the protocol asks of one, without I/O.
@@ -36,8 +38,9 @@ type modelNode struct {
 	loadUntil   time.Time // it is loading its files, and obeys nothing
 	resyncUntil time.Time // it is in a full resync, and confirms nothing
 
-	links   modelLinks
-	ailment ailment
+	links    modelLinks
+	uploader modelUploader
+	ailment  ailment
 	modelFitness
 	modelFeatures
 
@@ -212,6 +215,7 @@ func (n *modelNode) promote(epoch uint64, runID string, h pair) error {
 	}
 	n.history = append(n.history, record{epoch: epoch})
 	h.noted = len(n.history)
+	n.uploader.stored = 0
 	n.inForce, n.pending, n.acks, n.released, n.lease = pair{}, &h, map[string]ack{}, len(n.history), 0
 	return nil
 }
@@ -298,7 +302,7 @@ func (n *modelNode) confirmed(h pair, at int) bool {
 // write appends a client's write; its answer leaves with release.
 func (n *modelNode) write(id int) {
 	if n.serving && !n.frozen && !n.engineHeld() && n.mayServe() {
-		n.history = append(n.history, record{id: id, holders: n.told()})
+		n.history = append(n.history, record{id: id, holders: n.told(), uploaded: n.uploader.stored})
 	}
 }
 

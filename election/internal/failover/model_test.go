@@ -50,6 +50,7 @@ type world struct {
 	moves  int      // planned switchovers
 	lossy  uint64   // epoch that the last of them was announced with
 	trace  []string
+	backup modelBackup
 
 	backoffs     []group.Backoff // of the failovers for slowness
 	acknowledged []modelMessage  // all answered writes, also those that may have been lost
@@ -153,7 +154,7 @@ func (w *world) apply(c group.Command) {
 		w.checkRelease(c)
 		if c.Loss != "" {
 			w.losses++
-			w.kept, w.lossy = nil, c.Epoch
+			w.kept, w.backup.lasting, w.lossy = nil, nil, c.Epoch
 		}
 	case *group.Seal:
 		w.checkID()
@@ -178,6 +179,7 @@ func (w *world) checkMaster(runID string) {
 			w.fail("the master of epoch %d lacks the answered write %d", w.opened, k.id)
 		}
 	}
+	w.checkBackup(m)
 }
 
 // answered takes the answer to a write, which no client may get from a master
@@ -447,6 +449,7 @@ func (w *world) millisecond() {
 		}
 		n.replicate(w.r)
 		n.release()
+		n.upload()
 	}
 	for _, l := range w.leaders {
 		if w.r.IntN(2) == 0 {
