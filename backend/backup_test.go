@@ -118,8 +118,8 @@ func (p *process) awaitBackup() {
 	})
 }
 
-// fill writes the given number of kilobytes to the stream, and little to the data.
-func (p *process) fill(kb int) {
+// churn writes the given number of kilobytes to the stream, and little to the data.
+func (p *process) churn(kb int) {
 	for range kb / 16 {
 		p.must("SET filler " + strings.Repeat("x", 16<<10))
 	}
@@ -195,7 +195,7 @@ func TestSuccessorContinuesTheBackup(t *testing.T) {
 	v := newVault(t)
 	m, r := v.pair(v.flags(), v.flags())
 	v.cut()
-	m.fill(512)
+	m.churn(512)
 	m.awaitInfo("holdfast_backup_state", "failing")
 	r.awaitCopyOf(m)
 	m.sealFor(2)
@@ -213,7 +213,7 @@ func TestSuccessorContinuesTheBackup(t *testing.T) {
 func TestReplicasLearnOfAnUploadWithoutAWrite(t *testing.T) {
 	v := newVault(t)
 	m, r := v.pair(v.flags("--backup-interval", "1h"), nil)
-	m.fill(512)
+	m.churn(512)
 	r.awaitCopyOf(m)
 	if kept := r.backlog(); kept < 512<<10 {
 		t.Fatalf("only %d bytes are retained", kept)
@@ -250,7 +250,7 @@ func TestWritesWithoutTimesAreAGap(t *testing.T) {
 			r.leadAlone(2)
 			m.followIn(2, r)
 			m.awaitCopyOf(r)
-			r.fill(kb)
+			r.churn(kb)
 			m.awaitCopyOf(r)
 			if kept := max(m.backlog(), r.backlog()); kept > 64<<10 {
 				t.Errorf("%d bytes are retained for a backup that nobody makes", kept)
@@ -318,9 +318,9 @@ func TestLongOutageIsOneGap(t *testing.T) {
 	p := begin(t, t.TempDir(), v.flags("--repl-backlog-size", "16kb", "--repl-backlog-max-size", "256kb")...)
 	p.awaitBackup()
 	v.cut()
-	p.fill(1024)
+	p.churn(1024)
 	p.awaitInfo("holdfast_backup_gaps", "1")
-	p.fill(1024)
+	p.churn(1024)
 	p.awaitInfo("holdfast_backup_state", "failing")
 	if kept := p.backlog(); kept > 300<<10 || p.info("holdfast_backup_error") == "" || p.info("holdfast_backup_age_seconds") == "0" {
 		t.Errorf("%d bytes are retained: %s", kept, p.must("INFO persistence").Text)

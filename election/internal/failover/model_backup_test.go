@@ -58,7 +58,9 @@ func (w *world) accept(u modelUploader) {
 	if b.histories == nil {
 		b.histories = map[uint64][]record{}
 	}
-	b.histories[u.epoch] = u.sending
+	if len(u.sending) > len(b.histories[u.epoch]) {
+		b.histories[u.epoch] = u.sending
+	}
 	if !u.certain || u.epoch < w.lossy {
 		return
 	}

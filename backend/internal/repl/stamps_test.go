@@ -1,0 +1,153 @@
+package repl
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// stamping is a master that backs up.
+type stamping struct {
+	*Stream
+	steady int64
+}
+
+func newStamping() *stamping {
+	s := &stamping{Stream: NewStream(minChunk)}
+	s.stamps.Enable(&s.steady, func() {})
+	s.Lead()
+	return s
+}
+
+// do executes a command that takes the given time, and returns what the stream gets.
+func (s *stamping) do(took time.Duration, words ...string) string {
+	from := s.Offset()
+	s.stamps.NoteTime(time.Now().Unix())
+	time.Sleep(took)
+	s.steady += int64(took)
+	var args [][]byte
+	for _, word := range words {
+		args = append(args, []byte(word))
+	}
+	s.Append(0, args)
+	s.Publish()
+	return s.text(from)
+}
+
+func (s *stamping) text(from uint64) string {
+	e := s.Excerpt(from, s.Published(), 1<<30)
+	if e == nil {
+		return ""
+	}
+	defer e.Close()
+	text, _ := io.ReadAll(e)
+	return string(text)
+}
+
+func TestRecordPrecedesTheFirstWriteOfEachSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStamping()
+		for i, step := range []struct {
+			pause, took time.Duration // the node does not read its steady clock during a pause
+			command     string
+			record      bool
+		}{
+			{0, 0, "PUBLISH", false}, {0, 0, "SET", true}, {0, 999 * time.Millisecond, "SET", false}, {0, time.Millisecond, "SET", true},
+			{0, 5 * time.Second, "SET", true}, {time.Hour, 0, "PUBLISH", false}, {0, 0, "SET", true}, {0, 0, "SET", false},
+		} {
+			time.Sleep(step.pause)
+			text := s.do(step.took, step.command, "a", "b")
+			if strings.Contains(text, backupPrefix) != step.record || step.command == "SET" && s.stamps.TimeAt(s.Offset()) != time.Now().Unix() {
+				t.Errorf("step %d at %d: %q", i, time.Now().Unix(), text)
+			}
+		}
+	})
+}
+
+func TestOnlyACorrectedClockDecreasesTheTime(t *testing.T) {
+	s := newStamping()
+	s.stamps.append(1000)
+	for now, want := range map[int64]int64{1001: 1001, 999: 1000, 1000 - clockTolerance: 1000, 900: 900} {
+		if got := s.stamps.Label(time.Unix(now, 0)); got != want {
+			t.Errorf("at %d the time is %d, want %d", now, got, want)
+		}
+	}
+}
+
+// However the stream is cut into reads, a replica knows what its master knows.
+func TestReplicaFindsUntimedWrites(t *testing.T) {
+	m := newStamping()
+	m.do(0, "SET", "a", "timed")
+	m.BeginEpoch(1, NewID())
+	m.stamps.due = never
+	m.Append(0, [][]byte{[]byte("SET"), []byte("a"), []byte("untimed")})
+	untimed := m.Offset()
+	m.BeginEpoch(2, NewID())
+	m.stamps.SetUploaded(7)
+	m.stamps.renew()
+	m.do(0, "SET", "a", "timed")
+	written := m.Offset()
+	m.do(0, "PUBLISH", "c", "m")
+	for _, step := range []int{1, 7, 50, 1 << 10} {
+		r, in := NewStream(minChunk), &splitter{maxUnit: 1 << 20}
+		r.Follow()
+		for rest := m.text(0); rest != ""; {
+			_ = in.makeRoom()
+			n := copy(in.space(), rest[:min(step, len(rest))])
+			in.filled(n)
+			rest = rest[n:]
+			if b, _ := in.next(); b != nil {
+				r.Relay(b)
+				in.done()
+			}
+		}
+		if p := r.Stamps(); p.Earliest() != untimed || p.WriteEnd() != written || p.Uploaded() != 7 {
+			t.Errorf("reads of %d bytes give %q, want the offsets %d and %d", step, p, written, untimed)
+		}
+	}
+}
+
+func TestExcerptReplacesOnlyWhatHasNoWrite(t *testing.T) {
+	m := newStamping()
+	m.do(0, "SET", "a", "1")
+	written := m.Offset()
+	m.Ping()
+	m.Ping()
+	cut := m.Cut()
+	m.Reset(m.History(), cut.Offset, 0)
+	m.stamps.Restore(cut.Backup)
+	m.Lead()
+	m.do(0, "SET", "b", "2")
+	if m.Reaches(written - 1) {
+		t.Error("the stream claims to have a write from before its snapshot")
+	}
+	if got, want := m.text(written), spaces[:len(pingCommand)]+pingCommand; got != want {
+		t.Errorf("two heartbeats are replaced by %q, want %q", got, want)
+	}
+}
+
+func TestExcerptEndsWithAUnit(t *testing.T) {
+	m := newStamping()
+	m.log.BoundRetention(1 << 30)
+	m.do(0, "SET", "a", "1")
+	from, ends := m.Offset(), map[uint64]bool{}
+	m.stamps.SetUploaded(from)
+	for _, size := range []int{10, 5 * minChunk, 10, minChunk, minChunk, 3 * minChunk, 10} {
+		m.do(0, "SET", "a", strings.Repeat("x", size))
+		ends[m.Offset()] = true
+	}
+	count := 0
+	for ; from < m.Published(); count++ {
+		e := m.Excerpt(from, m.Published(), minChunk)
+		if n, err := io.Copy(io.Discard, e); err != nil || uint64(n) != e.To-from || !ends[e.To] {
+			t.Fatalf("the excerpt from %d to %d has %d bytes: %v", from, e.To, n, err)
+		}
+		e.Close()
+		from = e.To
+	}
+	if count < 3 {
+		t.Errorf("the stream is cut into %d excerpts", count)
+	}
+}
