@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend"
 	"holdfast/backend/internal/archive"
@@ -51,6 +52,15 @@ func (v *vault) flags(more ...string) []string {
 func (v *vault) objects(suffix string) []string {
 	names, _ := filepath.Glob(filepath.Join(v.dir, "b", "*", "*", "0*"+suffix))
 	return names
+}
+
+// age makes the objects some seconds older. Only time can order histories that are not related.
+func (v *vault) age() {
+	for _, name := range v.objects("") {
+		if err := os.Chtimes(name, time.Time{}, time.Now().Add(-5*time.Second)); err != nil {
+			v.t.Fatal(err)
+		}
+	}
 }
 
 // timeline returns the group that was written last.
@@ -140,6 +150,7 @@ func (v *vault) pair(master, replica []string) (m, r *process) {
 	m.leadAlone(1)
 	m.awaitBackup()
 	r.followIn(1, m)
+	settle(v.t, m, r)
 	r.awaitCopyOf(m)
 	return m, r
 }
@@ -294,6 +305,7 @@ func TestRestartWithoutBackupIsAGap(t *testing.T) {
 				p.must("INCR n")
 				p.stop()
 			}
+			v.age()
 			v.expect(begin(t, dir, v.flags(files...)...), 1)
 		})
 	}
@@ -305,12 +317,39 @@ func TestChangeOutsideTheStreamBeginsANewChain(t *testing.T) {
 			v := newVault(t)
 			p := begin(t, t.TempDir(), v.flags("--appendonly", "yes")...)
 			p.awaitBackup()
-			for _, line := range []string{"INCR n", "SAVE", "INCR n", line, "INCR n"} {
-				p.must(line)
-			}
+			p.must("SAVE")
+			p.must("INCR n")
+			p.awaitBackup()
+			v.age()
+			p.must(line)
+			p.must("INCR n")
 			v.expect(p, 1)
 		})
 	}
+}
+
+func TestPromotedReplicaWithOwnWritesBeginsANewChain(t *testing.T) {
+	v := newVault(t)
+	m := begin(t, t.TempDir(), v.flags()...)
+	m.awaitBackup()
+	r := begin(t, t.TempDir(), v.flags("--replicaof", "127.0.0.1 "+strconv.Itoa(m.port), "--replica-read-only", "no")...)
+	r.awaitInfo("master_link_status", "up")
+	r.must("SET own 1")
+	m.stop()
+	r.must("REPLICAOF NO ONE")
+	v.expect(r, 1)
+}
+
+func TestNodeWithoutGroupBridgesAnOutage(t *testing.T) {
+	v, dir := newVault(t), t.TempDir()
+	flags := v.flags("--repl-backlog-size", "16kb", "--appendonly", "yes", "--shutdown-timeout", "0")
+	p := begin(t, dir, flags...)
+	p.awaitBackup()
+	v.cut()
+	p.churn(512)
+	p.stop()
+	v.restore()
+	v.expect(begin(t, dir, flags...), 0)
 }
 
 func TestLongOutageIsOneGap(t *testing.T) {

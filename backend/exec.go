@@ -182,6 +182,9 @@ var crlf = []byte("\r\n")
 func (n *Node) propagate(x *commands.Ctx) {
 	e := x.Effects()
 	n.saves.AddChanges(int64(x.Dirty()))
+	if !n.Unit.Leads && !n.applying && x.Dirty() > 0 { // a client has written to a replica
+		n.backup.NoteUnrecorded()
+	}
 	borrow := x == &n.ctx.client && !n.InExec // the arguments need no copy if no other command runs before they are replicated
 	switch {
 	case n.muted:

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -50,38 +51,45 @@ func (t *term) uploadSegments() {
 func (t *term) nextSegment() (*segment, time.Duration) {
 	t.checkChain()
 	t.announce()
-	c, stamps := t.chain, t.Stream.Stamps()
+	c, limit := t.chain, t.confirmed()
 	if c == nil {
 		return nil, idlePoll
 	}
-	p := pending{bytes: t.Stream.Published() - min(c.end, t.Stream.Published()), owed: !c.reaches(c.goal)}
-	if _, seen, ok := stamps.NextWrite(c.end); ok {
-		p.writes, p.age = true, min(time.Since(seen), time.Since(t.segments.caughtUp))
-	}
-	size, limit := min(segmentSize, t.Stream.Backlog().Capacity()/4), t.confirmed()
-	if wait := p.dueIn(t.Config().BackupInterval, size, t.hurries()); wait > 0 {
+	size := min(segmentSize, t.Stream.Backlog().Capacity()/4)
+	switch wait := t.pending(c, limit).dueIn(t.Config().BackupInterval, size, t.hurries()); {
+	case wait > 0:
 		return nil, min(wait, idlePoll)
-	}
-	if limit < c.end || c.reaches(limit) {
+	case limit < c.end || c.reaches(limit):
 		return nil, confirmPoll
 	}
-	excerpt := t.Stream.Excerpt(c.end, limit, segmentSize)
-	if excerpt == nil { // the governor has just shrunk the backlog
-		return nil, 0
+	return t.cutSegment(c, limit), 0
+}
+
+// cutSegment returns the chain's next segment, or nil if the backlog has just released it.
+func (t *term) cutSegment(c *chain, limit uint64) *segment {
+	excerpt, stamps := t.Stream.Excerpt(c.end, limit, segmentSize), t.Stream.Stamps()
+	if excerpt == nil {
+		c.sending = 0
+		return nil
 	}
 	if c.sending = excerpt.To; excerpt.To == limit {
 		t.segments.caughtUp = time.Now()
 	}
-	unix := stamps.TimeAt(excerpt.To)
-	if unix == 0 {
-		unix = stamps.Label(time.Now())
+	unix := cmp.Or(stamps.TimeAt(excerpt.To), stamps.Label(time.Now()))
+	return &segment{excerpt, c, t.dir.Segment(excerpt.From, excerpt.To, unix)}
+}
+
+func (t *term) pending(c *chain, limit uint64) pending {
+	_, seen, writes := t.Stream.Stamps().NextWrite(c.end)
+	return pending{
+		bytes: limit - min(c.end, limit), owed: !c.reaches(c.goal), writes: writes,
+		age: min(time.Since(seen), time.Since(t.segments.caughtUp)), // seen may be up to a second early
 	}
-	return &segment{excerpt, c, t.dir.Segment(excerpt.From, excerpt.To, unix)}, 0
 }
 
 // pending describes the part of the stream that the store lacks.
 type pending struct {
-	bytes  uint64
+	bytes  uint64        // how much of it is confirmed
 	owed   bool          // it must be uploaded even without a write
 	writes bool          // it has a write
 	age    time.Duration // of its first write

@@ -148,10 +148,8 @@ func (t *term) end() {
 	}
 	t.ended = true
 	t.hurry()
-	t.Tasks.Go(func() {
-		_ = engine.Sleep(t.ctx, remainderTime)
-		t.cancel()
-	})
+	deadline := time.AfterFunc(remainderTime, t.cancel)
+	context.AfterFunc(t.ctx, func() { deadline.Stop() })
 }
 
 // retain makes every node keep the stream from the given offset on, or none of it for 0 (rule 3).

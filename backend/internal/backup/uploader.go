@@ -63,7 +63,8 @@ func (u *Uploader) Run() {
 }
 
 func (u *Uploader) beginIfDue() {
-	if u.Role.Kind == role.Master && u.Role.Serving && !u.Loading.Load() && !u.leads() && !u.Tasks.Canceled() {
+	adopted := u.Role.Managed && u.Role.ActedEpoch == 0 // sentinels have just taken the node over, and will end its role
+	if u.Role.Kind == role.Master && u.Role.Serving && !adopted && !u.Loading.Load() && !u.leads() && !u.Tasks.Canceled() {
 		u.term = newTerm(u)
 		u.Tasks.Go(u.term.run)
 	}

@@ -81,6 +81,9 @@ func (g *Governor) Watch() {
 	system := memory.OpenSystem("/")
 	system.Mapped = types.Mapped
 	g.Guard = memory.NewGuard(system, types.Occupied)
+	if g.Config().BackupURL != "" { // the append-only file may be replayed before the first Tick
+		g.boundRetention()
+	}
 }
 
 // Tick runs every second, without the engine lock. It rereads the system's memory limits, which

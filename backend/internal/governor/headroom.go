@@ -57,7 +57,7 @@ func (g *Governor) Refusal(bytes int64) string {
 // the store, which moves values, so it must not run inside a command.
 func (g *Governor) Remeasure() {
 	room, limits := g.relieve(), g.Guard.Limits()
-	if g.Role.Managed {
+	if g.Role.Managed || g.Config().BackupURL != "" {
 		g.boundRetention()
 	}
 	if room < 0 && (g.Guard.Fits(0) || g.reclaim(-room)) { // garbage collection or lazy freeing has recovered memory
@@ -113,8 +113,8 @@ func (g *Governor) logShort(limits memory.Limits) {
 const ShortText = "OOM command not allowed: the node has used up the memory that the machine leaves it."
 
 // In a group, the replication backlog grows beyond repl-backlog-size to keep what lagging replicas
-// need (repl.Backlog.Retain). It may use only memory that nothing else needs: a full resync of a
-// replica is better than a refused write or an evicted key.
+// need (repl.Backlog.Retain), and on any node to keep what the backup lacks. It may use only memory
+// that nothing else needs: a full resync or a gap is better than a refused write or an evicted key.
 
 // boundRetention limits how far the replication backlog may grow for lagging replicas. The limit is
 // the smallest of repl-backlog-max-size, a quarter of the process's memory budget, and slightly more than
