@@ -126,6 +126,7 @@ func subcommands() []*cobra.Command {
 		reloadCommand(),
 		drillCommand(),
 		cliCommand(),
+		backupCommand(),
 		benchCommand(),
 		checkRDBCommand(),
 		checkAOFCommand(),

@@ -21,7 +21,7 @@ func manCommand() *cobra.Command {
 		Args:   oneArgument("directory"),
 		Hidden: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			for _, c := range append(listedCommands(cmd.Root()), cmd.Root()) {
+			for _, c := range withSubcommands(cmd.Root()) {
 				name := filepath.Join(args[0], pageName(c)+".1")
 				if err := os.WriteFile(name, manPage(c), 0o644); err != nil {
 					return err
@@ -39,6 +39,15 @@ func listedCommands(cmd *cobra.Command) []*cobra.Command {
 		if c.IsAvailableCommand() && c.Name() != "help" {
 			all = append(all, c)
 		}
+	}
+	return all
+}
+
+// withSubcommands returns cmd and all listed commands below it.
+func withSubcommands(cmd *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{cmd}
+	for _, c := range listedCommands(cmd) {
+		all = append(all, withSubcommands(c)...)
 	}
 	return all
 }

@@ -18,7 +18,7 @@ func TestCommandLineReference(t *testing.T) {
 	for _, cmd := range listedCommands(root) {
 		page.WriteString(docpage.Row(fmt.Sprintf("[%s](#%s)", cmd.Name(), pageName(cmd)), cmd.Short))
 	}
-	for _, cmd := range listedCommands(root) {
+	for _, cmd := range withSubcommands(root)[1:] {
 		describeCommand(&page, cmd)
 	}
 	docpage.Check(t, "command-line.md", page.String())

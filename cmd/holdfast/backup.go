@@ -1,0 +1,106 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/cmd/internal/backups"
+	"holdfast/conf"
+)
+
+func backupCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "backup",
+		Short: "List, verify and restore a continuous backup",
+		Long: `Backup reads what the nodes have stored at their backup-url. Its SOURCE is that URL. It
+may also be the directory of a node or of holdfast serve, whose append-only file reaches
+back to its last rewrite. The node may keep running.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return seeHelp(cmd, fmt.Errorf("backup is followed by list, verify or restore, not %q", args[0]))
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupRestoreCommand())
+	return cmd
+}
+
+// sourceFlags say how to read the SOURCE of a backup command.
+type sourceFlags struct{ group, credentials string }
+
+func (f *sourceFlags) register(cmd *cobra.Command) {
+	cmd.Args = oneArgument("URL or directory")
+	cmd.Flags().StringVar(&f.group, "group", "", "only the group whose `id` begins like this")
+	cmd.Flags().StringVar(&f.credentials, "credentials", "",
+		"`file` with the keys for S3, or \"instance\" for the machine's role; default: HOLDFAST_BACKUP_CREDENTIALS, or the AWS_* variables")
+}
+
+func (f *sourceFlags) open(cmd *cobra.Command, source string) (*backups.Source, error) {
+	credentials := cmp.Or(f.credentials, os.Getenv(conf.Variable("backup-credentials")))
+	return backups.Open(cmd.Context(), source, credentials, f.group, cmd.ErrOrStderr())
+}
+
+func backupListCommand() *cobra.Command {
+	var from sourceFlags
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "list SOURCE",
+		Short: "Print the times that can be restored",
+		Long: `List prints, for each group, the ranges of time that can be restored and the gaps between
+them. A range ends with the last write or snapshot. Writes that a failover has undone are
+listed apart: only their position restores them.`,
+		Example: "  holdfast backup list s3://backups/holdfast",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			source, err := from.open(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return source.ListJSON(cmd.OutOrStdout())
+			}
+			source.List(cmd.OutOrStdout())
+			return nil
+		},
+	}
+	from.register(cmd)
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func backupVerifyCommand() *cobra.Command {
+	var from sourceFlags
+	var maxAge time.Duration
+	cmd := &cobra.Command{
+		Use:   "verify SOURCE",
+		Short: "Check every object, and rehearse a restore",
+		Long: `Verify reads and checks every object, and then restores the latest state in memory, of
+which it needs as much as a node. It changes nothing.
+
+It exits 1 if an object is damaged or missing, or if the backup is older than --max-age.
+A gap after an outage of the store is listed, but is no error.`,
+		Example: "  holdfast backup verify s3://backups/holdfast --max-age 26h",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			source, err := from.open(cmd, args[0])
+			if err == nil {
+				err = source.Verify(cmd.Context(), cmd.OutOrStdout(), maxAge, time.Now())
+			}
+			if err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), "Valid.")
+			}
+			return err
+		},
+	}
+	from.register(cmd)
+	cmd.Flags().Func("max-age", "fail if the last snapshot or write is older than this `duration`; an idle group stores only snapshots",
+		func(text string) (err error) {
+			maxAge, err = backups.ParseSpan(text)
+			return err
+		})
+	return cmd
+}

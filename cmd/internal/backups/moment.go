@@ -1,0 +1,103 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"holdfast/backend"
+	"holdfast/backend/check"
+	"holdfast/cmd/internal/restore"
+)
+
+// Moment is a state of a group at a fixed position.
+type Moment struct {
+	check.Point
+	timeline check.Timeline
+	progress io.Writer
+}
+
+// Find returns the moment that a target stands for.
+func (s *Source) Find(ctx context.Context, target check.Target, now time.Time) (*Moment, error) {
+	t, err := s.only()
+	if err != nil {
+		return nil, err
+	}
+	if ranges := t.Ranges(); isFuture(target.Time, now, ranges) {
+		return nil, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), summary(ranges))
+	}
+	p, err := t.Resolve(ctx, target)
+	return &Moment{p, t, s.progress}, err
+}
+
+// isFuture reports whether a time has not come yet, here or at the group. Such a time is a slip, often of the
+// zone, and would restore the latest state: that after the accident.
+func isFuture(at, now time.Time, ranges []check.Range) bool {
+	const skew = time.Minute
+	for _, r := range ranges {
+		if !at.After(r.To) {
+			return false
+		}
+	}
+	return at.After(now.Add(skew))
+}
+
+// Group returns the id of the group.
+func (m *Moment) Group() string { return m.timeline.Group() }
+
+// Describe prints what a target was resolved to.
+func (m *Moment) Describe(w io.Writer, target check.Target) {
+	switch {
+	case target.LastFlush:
+		fmt.Fprintf(w, "The state just before the last %s", m.Flush)
+	case !target.Time.IsZero():
+		fmt.Fprintf(w, "The state at %s", stamp(target.Time))
+	case target.Position != "":
+		fmt.Fprint(w, "The requested state")
+	default:
+		fmt.Fprint(w, "The latest state")
+	}
+	fmt.Fprintf(w, " is at position %s", m.Position)
+	if !m.Time.IsZero() {
+		fmt.Fprintf(w, ", last written at %s", stamp(m.Time))
+	}
+	fmt.Fprintln(w, ".")
+	for _, warning := range m.Warnings {
+		fmt.Fprintln(w, "Warning:", warning)
+	}
+}
+
+// Count is the number of keys in a snapshot.
+type Count struct{ Keys, Expired int }
+
+func (c Count) String() string {
+	if c.Expired == 0 {
+		return fmt.Sprintf("%d keys", c.Keys)
+	}
+	return fmt.Sprintf("%d keys, of which %d have expired since", c.Keys, c.Expired)
+}
+
+// Snapshot writes the moment's data to w. It has read and checked all objects before it writes the first byte.
+func (m *Moment) Snapshot(ctx context.Context, w io.Writer) (Count, error) {
+	for {
+		count, err := m.rebuild(ctx, w)
+		if !errors.Is(err, check.ErrRetry) { // each attempt excludes one more object, so this ends
+			return count, err
+		}
+		fmt.Fprintln(m.progress, "Warning:", err)
+	}
+}
+
+func (m *Moment) rebuild(ctx context.Context, w io.Writer) (c Count, err error) {
+	progress := restore.NewProgress(m.progress, "Reading the backup", m.Bytes)
+	defer progress.End()
+	in, err := m.timeline.Read(ctx, m.Point, progress)
+	if err != nil {
+		return c, err
+	}
+	defer in.Close()
+	c.Keys, c.Expired, err = backend.Rebuild(ctx, in, w)
+	return c, err
+}
