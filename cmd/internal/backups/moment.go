@@ -97,7 +97,9 @@ func (m *Moment) rebuild(ctx context.Context, w io.Writer) (c Count, err error) 
 	if err != nil {
 		return c, err
 	}
-	defer in.Close()
 	c.Keys, c.Expired, err = backend.Rebuild(ctx, in, w)
+	if cause := in.Close(); err != nil && cause != nil { // it names the damaged object, of which the loader knows nothing
+		err = cause
+	}
 	return c, err
 }
