@@ -35,7 +35,7 @@ func TestManualBringsDataBack(t *testing.T) {
 		s.await(":6380", "SET", "cart:1", "newer")
 		s.awaitOnDisk("newer")
 		s.enter(manualCommands(t, "Undo a FLUSHALL")[0])
-		s.expect("[a b newer]", "MGET", "order:1", "order:2", "cart:1")
+		s.expect("a b newer", "MGET", "order:1", "order:2", "cart:1")
 
 		s.await(":6380", "SET", "state", "restored")
 		s.awaitOnDisk("restored")
@@ -44,7 +44,7 @@ func TestManualBringsDataBack(t *testing.T) {
 		s.await(":6380", "SET", "order:2", "newest")
 		s.awaitOnDisk("newest")
 		s.enter(manualCommands(t, "Get some keys back")[0], "10m ago", before.Format(time.RFC3339))
-		s.expect("[a newest]", "MGET", "order:1", "order:2")
+		s.expect("a newest", "MGET", "order:1", "order:2")
 		s.expect("0", "EXISTS", "cart:1")
 
 		harness.Await(t, 30*time.Second, "the backup has the last write", func() error {
@@ -67,10 +67,10 @@ func TestManualBringsDataBack(t *testing.T) {
 			t.Errorf("a restore without --group does not ask for one (%v): %s", err, out)
 		}
 		s.enter(rebuild[1], "/mnt/backup", store, "OLD", groups[0][1])
-		s.expect("[a newest]", "MGET", "order:1", "order:2")
+		s.expect("a newest", "MGET", "order:1", "order:2")
 		s.expect("1", "FCALL", "one", "0")
 		s.expect("OK", "AUTH", "app", "pw")
-		s.expect("[maxmemory-policy volatile-lru]", "CONFIG", "GET", "maxmemory-policy")
+		s.expect("maxmemory-policy volatile-lru", "CONFIG", "GET", "maxmemory-policy")
 	})
 }
 
