@@ -166,7 +166,7 @@ func (r *backupRestore) toServer(cmd *cobra.Command, source string) error {
 	}
 	defer file.Close()
 	o.Resume = resumeCommand(flags, []string{os.Args[0], "backup", "restore", source, "--group", m.Group(), "--to", m.Position}, "group", "to")
-	return load(ctx, m, file, o)
+	return restoreMoment(ctx, m, file, o)
 }
 
 // restoreThroughFile keeps the snapshot in a file until the restore is complete. The restore's own writes can
@@ -179,14 +179,14 @@ func restoreThroughFile(ctx context.Context, m *backups.Moment, flags *pflag.Fla
 	defer file.Close()
 	words := []string{os.Args[0], "cli", "--restore", file.Name(), fmt.Sprint("--functions=", o.Functions)}
 	o.Resume = resumeCommand(flags, words, "group", "credentials", "to", "functions")
-	if err = load(ctx, m, file, o); err == nil || errors.Is(err, restore.ErrUnchanged) {
+	if err = restoreMoment(ctx, m, file, o); err == nil || errors.Is(err, restore.ErrUnchanged) {
 		os.Remove(file.Name())
 	}
 	return err
 }
 
-// load builds a moment's snapshot in an empty file, and restores it into the server.
-func load(ctx context.Context, m *backups.Moment, file *os.File, o restore.Options) error {
+// restoreMoment builds a moment's snapshot in an empty file, and restores it into the server.
+func restoreMoment(ctx context.Context, m *backups.Moment, file *os.File, o restore.Options) error {
 	if _, err := m.Snapshot(ctx, file); err != nil {
 		return fmt.Errorf("%w. %w", err, restore.ErrUnchanged)
 	}
