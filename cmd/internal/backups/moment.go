@@ -52,9 +52,6 @@ func (m *Moment) Describe(w io.Writer, target check.Target) {
 	switch {
 	case target.LastFlush:
 		fmt.Fprintf(w, "The state just before the last %s", m.Flush)
-		if !m.FlushTime.IsZero() {
-			fmt.Fprintf(w, ", which ran at %s,", stamp(m.FlushTime))
-		}
 	case !target.Time.IsZero():
 		fmt.Fprintf(w, "The state at %s", stamp(target.Time))
 	case target.Position != "":
