@@ -54,24 +54,24 @@ func (d Dir) put(ctx context.Context, name string, body *io.SectionReader) error
 	if err := cmp.Or(err, file.Close()); err != nil {
 		return err
 	}
-	return d.publish(file.Name(), d.path(name))
+	return d.publish(file.Name(), name)
 }
 
 // publish gives a finished file its name, durably.
-func (d Dir) publish(file, target string) (err error) {
-	dir := filepath.Dir(target)
+func (d Dir) publish(file, name string) (err error) {
 	for range 10 { // Delete removes a directory that is empty, even one that was just made
-		if err = makeDirs(dir); err == nil {
-			err = os.Rename(file, target)
+		if err = makeDirs(d.path(path.Dir(name))); err == nil {
+			err = os.Rename(file, d.path(name))
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
 	}
-	if err != nil {
-		return err
+	for err == nil && name != "." { // another Put may have made a directory on the way, and not synced it yet
+		name = path.Dir(name)
+		err = fsync.Dir(d.path(name))
 	}
-	return fsync.Dir(dir)
+	return err
 }
 
 // makeDirs is like os.MkdirAll, but the new directories survive a power failure.

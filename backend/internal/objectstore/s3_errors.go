@@ -28,20 +28,21 @@ var errNotS3 = errors.New("the reply is not that of an S3 service; check that th
 
 // remedies says what to do about the error codes of S3.
 var remedies = map[string]string{
-	"NoSuchBucket":                   "create the bucket, or correct its name in the URL",
-	"AccessDenied":                   "the keys need s3:ListBucket and s3:GetObject, and to write a backup also s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload",
-	"InvalidAccessKeyId":             checkAccessKey,
-	"XAdminUserNotFound":             checkAccessKey,
-	"SignatureDoesNotMatch":          "the secret key is wrong, or a proxy changes the requests: check the credentials",
-	"RequestTimeTooSkewed":           "the clocks of this machine and the service differ too much: correct the wrong one",
-	"ExpiredToken":                   renewToken,
-	"InvalidToken":                   renewToken,
-	"AuthorizationHeaderMalformed":   checkRegion,
-	"InvalidRegion":                  checkRegion,
-	"PermanentRedirect":              checkRegion,
-	"QuotaExceeded":                  makeRoom,
-	"XMinioStorageFull":              makeRoom,
-	"XMinioAdminBucketQuotaExceeded": makeRoom,
+	"NoSuchBucket":                       "create the bucket, or correct its name in the URL",
+	"AccessDenied":                       "the keys need s3:ListBucket and s3:GetObject, and to write a backup also s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload",
+	"InvalidAccessKeyId":                 checkAccessKey,
+	"XAdminUserNotFound":                 checkAccessKey,
+	"SignatureDoesNotMatch":              "the secret key is wrong, or a proxy changes the requests: check the credentials",
+	"RequestTimeTooSkewed":               "the clocks of this machine and the service differ too much: correct the wrong one",
+	"ExpiredToken":                       renewToken,
+	"InvalidToken":                       renewToken,
+	"AuthorizationHeaderMalformed":       checkRegion,
+	"InvalidRegion":                      checkRegion,
+	"IllegalLocationConstraintException": checkRegion,
+	"PermanentRedirect":                  checkRegion,
+	"QuotaExceeded":                      makeRoom,
+	"XMinioStorageFull":                  makeRoom,
+	"XMinioAdminBucketQuotaExceeded":     makeRoom,
 }
 
 // explain turns the error of an operation into one line that names the object, the endpoint and the remedy. It
