@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -18,6 +19,7 @@ import (
 type Service struct {
 	Component, Name string
 	Host            string // network namespace to run in; if empty, the test process's namespace
+	Program         string // the executable, such as a release; if empty, the program under test
 	Port            int
 	File, Log       string
 	Process         *child.Process
@@ -53,9 +55,10 @@ func (s *Service) EndWith(t *testing.T) {
 // Start starts the process.
 func (s *Service) Start(t *testing.T) {
 	t.Helper()
-	cmd := exec.Command(Program(), s.Component, s.File)
+	program := cmp.Or(s.Program, Program())
+	cmd := exec.Command(program, s.Component, s.File)
 	if s.Host != "" {
-		cmd = exec.Command("ip", "netns", "exec", s.Host, Program(), s.Component, s.File)
+		cmd = exec.Command("ip", "netns", "exec", s.Host, program, s.Component, s.File)
 	}
 	var err error
 	if s.Process, err = child.Start(cmd); err != nil {

@@ -1,0 +1,157 @@
+package backup
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// mustRestore requires that a target restores one of the prefixes.
+func (g *group) mustRestore(target string, want prefixes) {
+	g.t.Helper()
+	s, err := g.store.restore(target)
+	if err == nil {
+		err = g.clients.history.check(s, want)
+	}
+	if err != nil {
+		g.t.Errorf("restoring %s: %v", target, err)
+	}
+}
+
+// mustRefuse requires that a time in a gap is an error that names the restorable times.
+func (g *group) mustRefuse(t time.Time, listed ranges) {
+	g.t.Helper()
+	_, err := g.store.restore(target(t))
+	if err == nil {
+		g.t.Errorf("%s is in no range, but was restored", target(t))
+	} else if !slices.ContainsFunc(listed, func(r timeRange) bool { return strings.Contains(err.Error(), r.To.UTC().Format(time.TimeOnly)) }) {
+		g.t.Errorf("the error for %s names no range: %v", target(t), err)
+	}
+}
+
+func (g *generator) list() {
+	g.ranges = g.store.list()
+	g.t.Logf("%d writes; the ranges are:\n%s", len(g.history.writes), g.ranges)
+}
+
+// prefixesAt returns what a restore of the given second may result in.
+func (g *generator) prefixesAt(t time.Time) prefixes {
+	if g.wrongTimes.contain(t) {
+		return g.history.all()
+	}
+	return g.history.at(t)
+}
+
+// checkGaps requires an event for each end of a range and for each second that is in no range.
+func (g *generator) checkGaps() {
+	kept := g.ranges.kept()
+	for _, r := range kept[:len(kept)-1] {
+		if !g.excused.contain(r.To) && !g.wrongTimes.contain(r.To) {
+			g.t.Errorf("no event explains why a range ends at %s", target(r.To))
+		}
+	}
+	var missing []time.Time
+	for _, t := range g.run.seconds() {
+		if !kept.periods().contain(t) {
+			missing = append(missing, t)
+		}
+	}
+	for i, t := range missing {
+		if !g.excused.contain(t) {
+			g.t.Errorf("no event explains why %s is in no range", target(t))
+		} else if i == 0 || t.Sub(missing[i-1]) > time.Second {
+			g.mustRefuse(t, kept)
+		}
+	}
+	for _, t := range g.lostSeconds {
+		if kept.periods().contain(t) && !g.wrongTimes.contain(t) {
+			g.t.Errorf("%s is listed, although the backlog could not keep its writes", target(t))
+		}
+	}
+}
+
+// checkRandomTimes restores seconds of the run, none twice before all have been. Every eighth time is instead any
+// second of any range, which a wrong clock may have put far from the run.
+func (g *generator) checkRandomTimes(n int) {
+	listed := g.ranges.kept().periods()
+	seconds := slices.DeleteFunc(g.run.seconds(), func(t time.Time) bool { return !listed.contain(t) })
+	g.random.Shuffle(len(seconds), func(i, j int) { seconds[i], seconds[j] = seconds[j], seconds[i] })
+	exact := 0
+	for i := range n {
+		t := seconds[(i-i/8)%len(seconds)]
+		if i%8 == 7 {
+			t = pick(g.random, pick(g.random, listed...).seconds()...)
+		}
+		if g.mustRestore(target(t), g.prefixesAt(t)); !g.wrongTimes.contain(t) {
+			exact++
+		}
+	}
+	g.note("restored %d times among %d listed seconds; no wrong clock affected %d of them", n, len(seconds), exact)
+}
+
+// checkEnds restores `latest`, and the position at the end of each range. Only an undone range may have lost writes.
+func (g *generator) checkEnds() {
+	g.mustRestore("latest", exactly(len(g.history.writes)))
+	for _, r := range g.ranges {
+		if !r.Undone {
+			g.mustRestore(r.End, g.history.all())
+		} else if s, err := g.store.restore(r.End); err != nil {
+			g.t.Errorf("restoring the undone %s: %v", r.End, err)
+		} else if err := g.history.check(s, g.history.all()); err != nil && !g.history.lost[s.fingerprint()] {
+			g.t.Errorf("restoring the undone %s: %v", r.End, err)
+		}
+	}
+}
+
+// checkDamage deletes or damages a random object, and restores the seconds around it. It puts the object back
+// afterwards.
+func (g *generator) checkDamage() {
+	objects := g.store.objects()
+	kind := pick(g.random, ".rdb", ".zst", ".zst")
+	o := pick(g.random, slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return path.Ext(o.name) != kind })...)
+	content := g.store.get(o)
+	defer g.store.put(o, content)
+	what, noticeable := g.spoil(o, slices.Clone(content)), true
+	if what == "deleted" {
+		noticeable = o.leavesHole(objects)
+	}
+	g.note("%s is %s", o.name, what)
+	for _, t := range (period{o.time, o.time.Add(time.Second)}).seconds() {
+		if g.ranges.kept().periods().contain(t) {
+			g.checkRightOrRefused(t)
+		}
+	}
+	if err := g.store.verify(); err == nil && noticeable {
+		g.t.Errorf("verify succeeds, although %s is %s", o.name, what)
+	}
+}
+
+func (g *generator) spoil(o object, content []byte) (what string) {
+	at := g.random.IntN(len(content))
+	switch g.random.IntN(3) {
+	case 0:
+		g.store.remove(o)
+		return "deleted"
+	case 1:
+		g.store.put(o, content[:at])
+		return fmt.Sprintf("cut to %d of %d bytes", at, len(content))
+	}
+	for i := at; i < min(at+8, len(content)); i++ { // a single bit may be one that zstd does not use
+		content[i] ^= 0xff
+	}
+	g.store.put(o, content)
+	return fmt.Sprintf("changed at byte %d of %d", at, len(content))
+}
+
+func (g *generator) checkRightOrRefused(t time.Time) {
+	s, err := g.store.restore(target(t))
+	if err == nil {
+		if err := g.history.check(s, g.prefixesAt(t)); err != nil {
+			g.t.Errorf("restoring %s: %v", target(t), err)
+		}
+	} else if !namesRestorable.MatchString(err.Error()) {
+		g.t.Errorf("the error for %s does not say what can be restored: %v", target(t), err)
+	}
+}

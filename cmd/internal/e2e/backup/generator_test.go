@@ -1,0 +1,143 @@
+package backup
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+var (
+	restoreCount = flag.Int("backup.restores", 12, "random times that the generator restores")
+	eventCount   = flag.Int("backup.events", 0, "events of the generator; 0: one for every 9 restores, and at least 4")
+	seed         = flag.Uint64("backup.seed", 1, "seed of the generator; 0: a random one")
+)
+
+// Every second that `list` names restores exactly what the group had at that time, whatever has happened to the
+// group, its clocks and its store.
+func TestGenerator(t *testing.T) {
+	harness.Long(t)
+	t.Parallel()
+	harness.Sandboxed(t, func(t *testing.T) {
+		testkit.RequireProgram(t, "nft")
+		g := newGenerator(t, cmp.Or(*seed, rand.Uint64()))
+		for _, e := range g.draw(cmp.Or(*eventCount, max(4, *restoreCount/9))) {
+			g.play(e)
+		}
+		g.shutDown(g.proxy, g.sentinel)
+		g.shutDown(g.nodes...)
+
+		g.list()
+		g.checkGaps()
+		g.checkRandomTimes(*restoreCount)
+		g.checkEnds()
+		g.store.mustVerify()
+		for range max(2, *restoreCount/20) {
+			g.checkDamage()
+		}
+	})
+}
+
+// period is a span of time, including both ends.
+type period struct{ from, to time.Time }
+
+func (p period) contains(t time.Time) bool { return !t.Before(p.from) && !t.After(p.to) }
+
+// widened returns the whole seconds that touch p.
+func (p period) widened() period {
+	return period{p.from.Truncate(time.Second), p.to.Truncate(time.Second).Add(time.Second)}
+}
+
+func (p period) seconds() (all []time.Time) {
+	for t := p.from.Truncate(time.Second); !t.After(p.to); t = t.Add(time.Second) {
+		all = append(all, t)
+	}
+	return all
+}
+
+type periods []period
+
+func (all periods) contain(t time.Time) bool {
+	return slices.ContainsFunc(all, func(p period) bool { return p.contains(t) })
+}
+
+// generator plays events, and notes what they mean for the backup.
+type generator struct {
+	*group
+	random  *rand.Rand
+	history *history
+
+	run         period      // from the first stored state to the last write
+	excused     periods     // around the events that may leave a gap
+	wrongTimes  periods     // when a clock was wrong, and what it showed then
+	lostSeconds []time.Time // seconds that the backlog has dropped
+	ranges      ranges
+}
+
+func newGenerator(t *testing.T, seed uint64) *generator {
+	t.Logf("seed %d", seed)
+	g := &generator{random: rand.New(rand.NewPCG(seed, 0))}
+	g.group = startGroup(t, groupOptions{seed: seed, downAfter: "1000",
+		backup: []string{"backup-snapshot-interval 9s", fmt.Sprint("repl-backlog-max-size ", maxBacklog)}})
+	g.history = g.clients.history
+	g.run = period{time.Now().Add(time.Second), time.Now()}
+	return g
+}
+
+func (g *generator) note(format string, args ...any) {
+	g.t.Helper()
+	g.t.Logf(clock(time.Now())+" "+format, args...)
+}
+
+// pause sleeps for at least half of the longest time.
+func (g *generator) pause(longest time.Duration) {
+	time.Sleep(longest - time.Duration(g.random.Int64N(int64(longest/2))))
+}
+
+// draw returns n events in a random order. None repeats before all have happened.
+func (g *generator) draw(n int) (drawn []event) {
+	for len(drawn) < n {
+		for _, i := range g.random.Perm(len(events)) {
+			drawn = append(drawn, events[i])
+		}
+	}
+	return drawn[:n]
+}
+
+// play plays an event under load, and waits until the backup has every write. Sometimes a flush follows.
+func (g *generator) play(e event) {
+	previous := g.run.to
+	g.clients.start()
+	g.pause(800 * time.Millisecond)
+	g.note("%s", e.name)
+	e.play(g)
+	g.awaitWhole()
+	g.settle()
+	if e.gap {
+		g.excused = append(g.excused, period{previous, time.Now()}.widened())
+	}
+	if g.random.IntN(3) == 0 {
+		g.flush()
+	}
+}
+
+func (g *generator) settle() {
+	g.clients.awaitWrites()
+	g.clients.stop()
+	g.run.to = g.history.writes[len(g.history.writes)-1].sent
+	g.awaitStored()
+}
+
+func (g *generator) flush() {
+	g.note("a flush")
+	g.clients.start()
+	g.clients.flush()
+	g.settle()
+	g.mustRestore("last-flush", exactly(g.history.beforeLastFlush()))
+}

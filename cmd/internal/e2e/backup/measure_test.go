@@ -1,0 +1,300 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/hdt3213/rdb/core"
+	"github.com/klauspost/compress/zstd"
+
+	"holdfast/backend/netio/freeport"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/load"
+)
+
+var (
+	keyCount     = flag.Int("backup.keys", 0, "measure the cost of the backup and of a restore with this many keys, such as 10000000")
+	window       = flag.Duration("backup.window", 10*time.Second, "length of each measured window; a multiple of backup-interval")
+	segmentCount = flag.Int("backup.segments", 0, "measure restores of this many segments, such as 300, and of ten times as many")
+)
+
+const (
+	writeRate     = 5000
+	valueSize     = 32
+	steadyWindows = 4
+)
+
+// TestMeasureCost compares two default groups with the same data, of which one backs up. They take the load in turns,
+// so that both see the same machine. The test reports ratios, and does not judge them.
+func TestMeasureCost(t *testing.T) {
+	if *keyCount == 0 {
+		t.Skip("a measurement: run it with -backup.keys")
+	}
+	s, data := startStore(t), writeDataSet(t)
+	with := startWithData(t, data, "--backup-url "+s.url+" --backup-credentials "+s.Credentials)
+	without := startWithData(t, data, "")
+	awaitInfo(t, with.Master().Addr, "the first snapshot is stored", func(info map[string]string) bool { return info["holdfast_backup_state"] == "ok" })
+
+	measureSteady(t, with, without)
+	files := downloadAsAppendOnly(s)
+	position := s.list()[0].End
+	measureSnapshot(t, with, without)
+	with.Stop()
+	without.Stop()
+	measureRestores(s, position, files)
+}
+
+// writeDataSet writes a snapshot with the keys of load's SET. Its values cannot be compressed.
+func writeDataSet(t *testing.T) string {
+	file, err := os.Create(filepath.Join(t.TempDir(), "dump.rdb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	buffered := bufio.NewWriterSize(file, 1<<20)
+	encoder, random, value := core.NewEncoder(buffered), rand.NewChaCha8([32]byte{}), make([]byte, valueSize)
+	err = errors.Join(encoder.WriteHeader(), encoder.WriteDBHeader(0, uint64(*keyCount), 0))
+	for i := 0; i < *keyCount && err == nil; i++ {
+		random.Read(value)
+		err = encoder.WriteStringObject(fmt.Sprintf("key:%012d", i), value)
+	}
+	if err := errors.Join(err, encoder.WriteEnd(), buffered.Flush(), file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return file.Name()
+}
+
+// startWithData starts a group whose first master has the data, and waits until its replicas have it too.
+func startWithData(t *testing.T, data, args string) *harness.Cluster {
+	dir := t.TempDir()
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "n1"), 0o700), os.Link(data, filepath.Join(dir, "n1", "dump.rdb"))); err != nil {
+		t.Fatal(err)
+	}
+	c := harness.StartClusterIn(t, dir, harness.ClusterPorts(t), args)
+	for _, node := range c.State().Nodes {
+		awaitInfo(t, node.Addr, "the node has the data, and is idle", func(info map[string]string) bool {
+			var keys int
+			fmt.Sscanf(info["db0"], "keys=%d", &keys)
+			return keys == *keyCount && info["loading"] == "0" && info["aof_rewrite_in_progress"] == "0" && info["aof_rewrite_scheduled"] == "0"
+		})
+	}
+	c.AwaitHealthy()
+	c.AwaitHolders(2)
+	return c
+}
+
+func infoAt(t *testing.T, addr string) map[string]string {
+	v, _ := harness.Do(t, time.Minute, addr, "INFO")
+	return resp.ParseInfo(v.Text)
+}
+
+func awaitInfo(t *testing.T, addr, what string, ok func(map[string]string) bool) {
+	t.Helper()
+	harness.Await(t, 2*time.Minute, what, func() error {
+		if info := infoAt(t, addr); !ok(info) {
+			time.Sleep(50 * time.Millisecond)
+			return fmt.Errorf("%s reports %v", addr, info)
+		}
+		return nil
+	})
+}
+
+// cost is what some windows of load have cost one group.
+type cost struct {
+	cpu, elapsed time.Duration // cpu is the master's
+	all          *load.Result
+	p99s         []time.Duration
+}
+
+// measure adds a window, which lasts for the given time or until ctx is done.
+func (c *cost) measure(ctx context.Context, group *harness.Cluster, d time.Duration) {
+	master := group.Master().PID
+	before, err1 := child.CPU(master)
+	ops, err2 := load.FindOps([]string{"set"})
+	result, err3 := load.Run(ctx, load.Options{Addrs: []string{group.Proxy()}, Conns: 20, Pipeline: 1, Rate: writeRate,
+		Duration: d, Ops: ops, DataSize: valueSize, Keyspace: int64(*keyCount), Seed: uint64(len(c.p99s))})
+	after, err4 := child.CPU(master)
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
+		group.T.Fatal(err)
+	}
+	if result.Failed() > 0 || group.Master().PID != master {
+		group.T.Errorf("the master has changed, or writes have failed: %v", result.Errors)
+	}
+	c.cpu, c.elapsed, c.p99s = c.cpu+after-before, c.elapsed+result.Elapsed, append(c.p99s, result.Percentile(99))
+	if c.all == nil {
+		c.all = result
+	} else {
+		c.all.Latency.Merge(result.Latency)
+	}
+}
+
+func (c *cost) cores() float64 { return c.cpu.Seconds() / c.elapsed.Seconds() }
+
+func report(t *testing.T, what string, with, without *cost) {
+	t.Helper()
+	a, b := with.all.Percentile(99), without.all.Percentile(99)
+	t.Logf("%s, for %.0f s: the master's CPU is %.3f cores with the backup and %.3f without: ratio %.2f",
+		what, with.elapsed.Seconds(), with.cores(), without.cores(), with.cores()/without.cores())
+	t.Logf("%s: p99 is %v with the backup and %v without: ratio %.2f (windows: %v and %v)", what, a, b, a.Seconds()/b.Seconds(), with.p99s, without.p99s)
+}
+
+func measureSteady(t *testing.T, with, without *harness.Cluster) {
+	costs := map[*harness.Cluster]*cost{with: {}, without: {}}
+	order := []*harness.Cluster{with, without}
+	for _, group := range order {
+		new(cost).measure(t.Context(), group, *window/5) // warm-up
+	}
+	cpuBefore := masterCPU(order)
+	for range steadyWindows {
+		for _, group := range order {
+			costs[group].measure(t.Context(), group, *window)
+		}
+		slices.Reverse(order)
+	}
+	awaitInfo(t, with.Master().Addr, "the last writes are stored", func(info map[string]string) bool { return info["holdfast_backup_age_seconds"] == "0" })
+	for group, after := range masterCPU(order) { // an upload may fall into the other group's window
+		costs[group].cpu = after - cpuBefore[group]
+	}
+	report(t, "between snapshots", costs[with], costs[without])
+}
+
+func masterCPU(groups []*harness.Cluster) map[*harness.Cluster]time.Duration {
+	used := map[*harness.Cluster]time.Duration{}
+	for _, group := range groups {
+		var err error
+		if used[group], err = child.CPU(group.Master().PID); err != nil {
+			group.T.Fatal(err)
+		}
+	}
+	return used
+}
+
+// measureSnapshot has a window from the beginning of a snapshot to the end of its upload, and an equally long one
+// for the other group.
+func measureSnapshot(t *testing.T, with, without *harness.Cluster) {
+	const field = "holdfast_backup_last_snapshot_time"
+	master := with.Master().Addr
+	previous := infoAt(t, master)[field]
+	ctx, stored := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer stored()
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		for ctx.Err() == nil && infoAt(t, master)[field] == previous {
+			time.Sleep(250 * time.Millisecond)
+		}
+		stored()
+	}()
+	age := time.Since(time.Unix(integer(previous), 0)).Truncate(time.Second) - time.Second
+	harness.MustDo(t, master, "CONFIG", "SET", "backup-snapshot-interval", age.String()) // one is due now, and no second one soon
+	var a, b cost
+	a.measure(ctx, with, 0)
+	<-watched
+	harness.MustDo(t, master, "CONFIG", "SET", "backup-snapshot-interval", "24h")
+	b.measure(t.Context(), without, a.elapsed)
+	report(t, "during a snapshot", &a, &b)
+}
+
+// downloadAsAppendOnly returns the path of an append-only directory with the backup's only snapshot and the commands
+// after it.
+func downloadAsAppendOnly(s *store) string {
+	objects := s.objects()
+	snapshot := objects[slices.IndexFunc(objects, object.isSnapshot)]
+	decoder, err := zstd.NewReader(nil)
+	s.must(err)
+	defer decoder.Close()
+	var commands []byte
+	for _, o := range objects {
+		if end := snapshot.to + int64(len(commands)); o.to > end {
+			segment, err := decoder.DecodeAll(s.get(o), nil)
+			s.must(err)
+			commands = append(commands, segment[int64(len(segment))-(o.to-end):]...)
+		}
+	}
+	dir := s.t.TempDir()
+	manifest := "file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n"
+	for name, content := range map[string][]byte{"1.base.rdb": s.get(snapshot), "1.incr.aof": commands, "manifest": []byte(manifest)} {
+		s.must(os.WriteFile(filepath.Join(dir, "appendonly.aof."+name), content, 0o600))
+	}
+	s.t.Logf("the files have %d keys and %d commands", *keyCount, bytes.Count(commands, []byte("\r\n*")))
+	return dir
+}
+
+func timed(f func()) time.Duration {
+	start := time.Now()
+	f()
+	return time.Since(start).Round(time.Millisecond)
+}
+
+func (s *store) timeRestore(flags ...string) time.Duration {
+	s.t.Helper()
+	defer os.Remove(s.output)
+	return timed(func() {
+		_, err := s.run("restore", flags...)
+		s.must(err)
+	})
+}
+
+func measureRestores(s *store, position, files string) {
+	t := s.t
+	node := harness.NewService(t, "node", t.TempDir(), freeport.Port(t), "appendonly yes", `save ""`)
+	s.must(errors.Join(os.Mkdir(node.Dir(), 0o700), os.Rename(files, filepath.Join(node.Dir(), "appendonlydir"))))
+	loading := timed(func() {
+		node.Start(t)
+		awaitInfo(t, address(node), "the node has loaded the files", func(info map[string]string) bool { return info["loading"] == "0" })
+	})
+	if keys := harness.MustDo(t, address(node), "DBSIZE"); keys != strconv.Itoa(*keyCount) {
+		t.Errorf("the node has loaded %s keys", keys)
+	}
+	node.Kill()
+
+	toFile := s.timeRestore("--to", position, "--output", s.output)
+	t.Logf("a restore to a file takes %v, and loading the same files %v: ratio %.2f", toFile, loading, toFile.Seconds()/loading.Seconds())
+
+	empty := harness.StartCluster(t, "")
+	toGroup := s.timeRestore("--to", position, "-p", strconv.Itoa(empty.Opts.ProxyPort))
+	if keys := harness.MustDo(t, empty.Master().Addr, "DBSIZE"); keys != strconv.Itoa(*keyCount) {
+		t.Errorf("the group has %s keys", keys)
+	}
+	t.Logf("a restore into a running group takes %v: ratio %.2f", toGroup, toGroup.Seconds()/loading.Seconds())
+}
+
+// TestMeasureSegments restores a backup when it has a number of segments, and when it has ten times as many. Each
+// segment has few writes, so that only their number counts.
+func TestMeasureSegments(t *testing.T) {
+	if *segmentCount == 0 {
+		t.Skip("a measurement: run it with -backup.segments")
+	}
+	s := startStore(t)
+	node := harness.StartServer(t, exec.Command(harness.Program(), "node", "--backup-url", s.relayedURL(),
+		"--backup-credentials", s.Credentials, "--backup-interval", "1ms"))
+	awaitInfo(t, node, "the first snapshot is stored", func(info map[string]string) bool { return info["holdfast_backup_state"] == "ok" })
+	var times []time.Duration
+	first := s.relay.requests.Load()
+	for _, want := range []int{*segmentCount, 10 * *segmentCount} {
+		for s.relay.requests.Load() < first+int64(want) {
+			harness.MustDo(t, node, "INCR", counter.name)
+			time.Sleep(time.Millisecond)
+		}
+		var runs []time.Duration
+		for range 3 {
+			runs = append(runs, s.timeRestore("--to", "latest", "--output", s.output))
+		}
+		times = append(times, slices.Min(runs))
+		t.Logf("a restore of %d segments takes %v", s.list()[0].Segments, runs)
+	}
+	t.Logf("ten times the segments: ratio %.2f", times[1].Seconds()/times[0].Seconds())
+}

@@ -1,0 +1,103 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// Reads and heartbeats cause no request to the store, for fifteen times backup-interval.
+func TestIdleGroupMakesNoRequest(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, groupOptions{})
+	g.clients.writeFor(0)
+	g.awaitStored()
+	g.await("three seconds pass without a request", func() error { // the first try sees the lease expire
+		before := g.store.relay.requests.Load()
+		for range 30 {
+			harness.MustDo(t, address(g.proxy), "GET", counter.name)
+			harness.MustDo(t, address(g.master()), "GET", counter.name)
+			time.Sleep(100 * time.Millisecond)
+			if g.store.relay.requests.Load() != before {
+				return errors.New("the store got one")
+			}
+		}
+		return nil
+	})
+	idle := time.Now()
+	g.clients.writeFor(0)
+	g.awaitStored()
+	g.mustRestore(target(idle), g.clients.history.at(idle.Truncate(time.Second)))
+}
+
+// Objects that are older than backup-retention are deleted, and every second since then can be restored.
+func TestRetentionKeepsItsWindow(t *testing.T) {
+	harness.Long(t)
+	t.Parallel()
+	const retention = 3 * time.Second
+	g := startGroup(t, groupOptions{backup: []string{"backup-snapshot-interval 1s", fmt.Sprint("backup-retention ", retention)}})
+	g.clients.writeFor(0)
+	g.awaitStored()
+	first := g.store.objects()
+	g.clients.start()
+	g.await("the first objects are deleted", func() error {
+		time.Sleep(500 * time.Millisecond)
+		if i := slices.IndexFunc(g.store.objects(), func(o object) bool { return slices.Contains(first, o) }); i >= 0 {
+			return errors.New("some are left")
+		}
+		return nil
+	})
+	g.clients.stop()
+	lastWrite := g.clients.history.writes[len(g.clients.history.writes)-1].sent
+	g.awaitStored()
+	g.shutDown(g.proxy, g.sentinel)
+	g.shutDown(g.nodes...)
+
+	listed := g.store.list()
+	if len(listed) != 1 || listed[0].From.After(time.Now().Add(time.Second-retention)) || listed[0].To.Before(lastWrite.Truncate(time.Second)) {
+		t.Fatalf("want one range with the %v before %s, got\n%s", retention, clock(time.Now()), listed)
+	}
+	for _, second := range listed.periods()[0].seconds() {
+		g.mustRestore(target(second), g.clients.history.at(second))
+	}
+	g.store.mustVerify()
+}
+
+// By the master's clock all objects are too old, but not by the store's.
+func TestWrongClockPrunesNothing(t *testing.T) {
+	harness.Long(t)
+	if runtime.GOARCH != "amd64" {
+		t.Skip("clocks can be set only on amd64")
+	}
+	t.Parallel()
+	g := startGroup(t, groupOptions{backup: []string{"backup-snapshot-interval 1s", "backup-retention 10m"}})
+	g.clients.start()
+	g.awaitSnapshots(2, time.Time{})
+	before := g.store.objects()
+	g.setClock(g.master(), 14*time.Minute) // S3 refuses requests from 15 minutes on
+	g.awaitSnapshots(3, time.Now().Add(13*time.Minute))
+	g.clients.stop()
+	after := g.store.objects()
+	for _, o := range before {
+		if !slices.Contains(after, o) {
+			t.Errorf("%s was deleted", o.name)
+		}
+	}
+}
+
+// awaitSnapshots waits until the store has n snapshots whose names have a time after the given one.
+func (g *group) awaitSnapshots(n int, after time.Time) {
+	g.t.Helper()
+	g.await(fmt.Sprintf("the store has %d snapshots", n), func() error {
+		time.Sleep(500 * time.Millisecond)
+		if found := slices.DeleteFunc(g.store.objects(), func(o object) bool { return !o.isSnapshot() || !o.time.After(after) }); len(found) < n {
+			return fmt.Errorf("it has %d", len(found))
+		}
+		return nil
+	})
+}
