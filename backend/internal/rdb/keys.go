@@ -75,5 +75,5 @@ func (k *Key) Encoding() (name string, elements int) {
 	return k.value.Root.Encoding.String(), k.value.Len()
 }
 
-// IsSet reports whether the value is a set.
-func (k *Key) IsSet() bool { return k.value.Type == store.Set }
+// Type returns the type of the value, as TYPE names it.
+func (k *Key) Type() string { return k.value.Type.String() }

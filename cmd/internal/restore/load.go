@@ -58,7 +58,7 @@ func (f *failures) add(r request, reply string) {
 }
 
 func (f *failures) String() string {
-	return fmt.Sprintf("the server refused %d keys (%s)", f.count, strings.Join(f.first, "; "))
+	return fmt.Sprintf("the server refused %s (%s)", inKeys(f.count), strings.Join(f.first, "; "))
 }
 
 // load sends the live keys of the scope to the server.
@@ -180,7 +180,7 @@ func (l *loader) checkEvictions(ctx context.Context) error {
 	}
 	now := info.Int("evicted_keys")
 	if now > l.evictions {
-		return fmt.Errorf("the server has evicted %d keys during the restore: raise maxmemory, or give it more memory", now-l.evictions)
+		return fmt.Errorf("the server has evicted %s during the restore: raise maxmemory, or give it more memory", inKeys(now-l.evictions))
 	}
 	l.evictions, l.checked = now, time.Now() // a new master has a counter of its own
 	return nil

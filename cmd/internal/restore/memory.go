@@ -15,17 +15,17 @@ type memoryModel struct {
 	key, expiry        int64
 	member, zsetMember int64 // for each element of a hash table, and of a skip list
 	sizeClasses        bool  // the allocator rounds strings up, as jemalloc does
-	packsSets          bool  // small sets of strings are listpacks
+	packsAll           bool  // small lists and sets of strings are listpacks
 }
 
 func modelOf(s *server) memoryModel {
 	switch {
 	case s.isHoldfast():
-		return memoryModel{key: 2, expiry: 4, packsSets: true}
+		return memoryModel{key: 2, expiry: 4, packsAll: true}
 	case s.atLeast("valkey_version", 8, 1), s.atLeast("redis_version", 8, 2): // they embed the key in the value
-		return memoryModel{key: 16, expiry: 12, member: 8, zsetMember: 30, sizeClasses: true, packsSets: true}
+		return memoryModel{key: 16, expiry: 12, member: 4, zsetMember: 20, sizeClasses: true, packsAll: true}
 	}
-	return memoryModel{key: 52, expiry: 28, member: 32, zsetMember: 60, sizeClasses: true, packsSets: s.atLeast("redis_version", 7, 2)}
+	return memoryModel{key: 52, expiry: 44, member: 22, zsetMember: 42, sizeClasses: true, packsAll: s.atLeast("redis_version", 7, 2)}
 }
 
 // memory estimates the bytes that a key takes at the server.
@@ -49,7 +49,10 @@ func (m memoryModel) elementOverhead(k *check.Key) int64 {
 		return int64(n) * m.zsetMember
 	case encoding == "hashtable":
 		return int64(n) * m.member
-	case encoding == "listpack" && !m.packsSets && k.IsSet():
+	case encoding == "listpack" && !m.packsAll && k.Type() == "list":
+		const quicklist = 80
+		return quicklist
+	case encoding == "listpack" && !m.packsAll && k.Type() == "set":
 		const table, entry = 96, 44
 		return table + int64(n)*entry
 	}

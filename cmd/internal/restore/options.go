@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"holdfast/cmd/internal/cli"
@@ -50,4 +51,9 @@ func (o *Options) Validate() error {
 //lint:ignore ST1005 it is the last sentence of such errors
 var ErrUnchanged = errors.New("Nothing was changed")
 
-func unchanged(err error) error { return fmt.Errorf("%w. %w", err, ErrUnchanged) }
+func unchanged(err error) error {
+	if strings.HasSuffix(err.Error(), ".") { // as some error replies do
+		return fmt.Errorf("%w %w", err, ErrUnchanged)
+	}
+	return fmt.Errorf("%w. %w", err, ErrUnchanged)
+}

@@ -79,7 +79,7 @@ func (s *stage) String() string {
 	}
 }
 
-func inKeys(n int64) string { return fmt.Sprintf("%d keys", n) }
+func inKeys(n int64) string { return Count(n, "key") }
 
 // Bytes formats a size for people, in units of 1,024.
 func Bytes(n int64) string {

@@ -12,13 +12,13 @@ func (j *job) checkChoice(context.Context) error {
 	there, c := j.existing.total(), &j.contents
 	switch {
 	case !j.Whole() && c.live.keys == 0 && j.deletes():
-		return fmt.Errorf("%s has no keys%s%s, so --replace would only delete the %d such keys of %s. Check the pattern, the database and the snapshot's time",
+		return fmt.Errorf("%s has 0 keys%s%s, so --replace would only delete the %d at %s. Check the pattern, the database and the snapshot's time",
 			j.source.name, j.phrase(), j.expiredNote(), there, j.Server.Addr)
 	case !j.Whole() && c.live.keys+c.expired == 0 && !j.Users && !j.Functions && !j.Settings:
 		return fmt.Errorf("%s has no keys%s. Check the pattern, the database and the snapshot's time", j.source.name, j.phrase())
 	case there > 0 && !j.Replace && !j.KeepExisting && (j.Whole() || c.live.keys > 0):
-		return fmt.Errorf("%s has %d keys%s, and %s has %d. --replace deletes the server's %[2]d keys and restores the snapshot's; "+
-			"--keep-existing keeps them and restores only the missing keys", j.Server.Addr, there, j.phrase(), j.source.name, c.live.keys)
+		return fmt.Errorf("%s has %s%s, and %s has %d. --replace deletes the server's %[2]s and restores the snapshot's; "+
+			"--keep-existing keeps them and restores only the missing keys", j.Server.Addr, inKeys(there), j.phrase(), j.source.name, c.live.keys)
 	}
 	return nil
 }
@@ -27,7 +27,7 @@ func (j *job) expiredNote() string {
 	if j.contents.expired == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (besides %d that have expired)", j.contents.expired)
+	return fmt.Sprintf(" (%d more expired)", j.contents.expired)
 }
 
 // printPlan says what the restore will do, and what it leaves out.
@@ -36,16 +36,16 @@ func (j *job) printPlan() {
 		j.say("Warning: %s.", warning)
 	}
 	there := j.existing.total()
-	j.say("%s has %d keys%s%s; %s has %d.", j.source.name, j.contents.live.keys, j.phrase(), j.expiredNote(), j.Server.Addr, there)
+	j.say("Found %s%s in %s%s, and %d at %s.", inKeys(j.contents.live.keys), j.phrase(), j.source.name, j.expiredNote(), there, j.Server.Addr)
 	switch {
 	case j.access.mustFlush:
-		j.say("Will delete %d keys with FLUSHALL, because the user may not run SCAN and UNLINK.", there)
+		j.say("Will delete %s with FLUSHALL, because the user may not run SCAN and UNLINK.", inKeys(there))
 	case j.deletes():
-		j.say("Will delete %d keys%s.", there, j.phrase())
+		j.say("Will delete %s%s.", inKeys(there), j.phrase())
 	case there > 0:
-		j.say("Will keep the %d existing keys.", there)
+		j.say("Will keep the server's %s.", inKeys(there))
 	}
-	j.say("Will restore %d keys, which need about %s.", j.wanted.keys, Bytes(j.wanted.memory))
+	j.say("Will restore %s, about %s in memory.", inKeys(j.wanted.keys), Bytes(j.wanted.memory))
 	for _, line := range j.setup.plan {
 		j.say("%s.", line)
 	}
@@ -59,7 +59,7 @@ func (j *job) report(ctx context.Context, l *loader) error {
 	}
 	var faults []string
 	if c.missing > 0 {
-		faults = append(faults, fmt.Sprintf("%d keys are missing%s", c.missing, c.example))
+		faults = append(faults, fmt.Sprintf("the server is missing %s%s", inKeys(c.missing), c.example))
 	}
 	if l.failed.count > 0 {
 		faults = append(faults, l.failed.String())
@@ -67,19 +67,27 @@ func (j *job) report(ctx context.Context, l *loader) error {
 	if err := l.checkEvictions(ctx); err != nil {
 		faults = append(faults, err.Error())
 	}
-	j.say("%s now has %d keys%s.", j.Server.Addr, c.there, j.phrase())
+	j.say("%s now has %s%s.", j.Server.Addr, inKeys(c.there), j.phrase())
 	if len(faults) > 0 {
 		return errors.New(strings.Join(faults, "; "))
 	}
 	result := fmt.Sprintf("Restored %d keys", l.restored-c.expired)
 	if l.kept > 0 {
-		result += fmt.Sprintf("; %d existed and were kept", l.kept)
+		result += fmt.Sprintf("; kept %d that existed", l.kept)
 	}
 	if expired := j.contents.expired + l.expired + c.expired; expired > 0 {
-		result += fmt.Sprintf("; %d have expired, because their time to live has passed", expired)
+		result += fmt.Sprintf("; %d expired: the time to live has passed", expired)
 	}
 	j.say("%s", result)
 	return nil
+}
+
+// Count returns a number with a noun, to which it adds an s unless the number is 1.
+func Count[N int | int64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // list names up to ten things.

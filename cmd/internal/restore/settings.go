@@ -22,7 +22,7 @@ func (j *job) planSettings(ctx context.Context) error {
 	settings := j.server.settable(j.contents.Settings)
 	switch {
 	case !j.Settings && len(settings) > 0:
-		j.setup.note("Left out %d settings (%s); --settings restores them", len(settings), list(namesOf(settings)))
+		j.setup.note("Left out the settings (%s); --settings restores them", list(namesOf(settings)))
 		return nil
 	case !j.Settings:
 		return nil

@@ -43,24 +43,30 @@ func (j *job) planFunctions(ctx context.Context) error {
 	case len(libraries) == 0:
 	case j.Functions || j.Libraries:
 		j.setup.libraries = libraries
-		j.setup.note("Will restore %d function libraries: %s", len(libraries), list(libraryNames(libraries)))
+		if j.keepsLibraries() {
+			j.setup.note("Will restore the functions of these libraries, unless the server has them: %s", list(libraryNames(libraries)))
+		} else {
+			j.setup.note("Will restore the functions of these libraries: %s", list(libraryNames(libraries)))
+		}
 		if err := j.require(ctx, "the functions", "FUNCTION", "RESTORE", ""); err != nil {
 			return err
 		}
 	default:
-		j.setup.note("Left out %d function libraries (%s); --functions restores them", len(libraries), list(libraryNames(libraries)))
+		j.setup.note("Left out the function libraries (%s); --functions restores them", list(libraryNames(libraries)))
 	}
 	switch scripts := j.contents.Scripts; {
 	case len(scripts) == 0:
 	case j.Functions:
 		j.setup.scripts = scripts
-		j.setup.note("Will load %d scripts", len(scripts))
+		j.setup.note("Will load %s", Count(len(scripts), "script"))
 		return j.require(ctx, "the scripts", "SCRIPT", "LOAD", "(")
 	default:
-		j.setup.note("Left out %d scripts of SCRIPT LOAD; --functions restores them", len(scripts))
+		j.setup.note("Left out the scripts of SCRIPT LOAD (%d); --functions restores them", len(scripts))
 	}
 	return nil
 }
+
+func (j *job) keepsLibraries() bool { return j.KeepExisting && !j.Functions }
 
 func libraryNames(libraries []string) (names []string) {
 	for _, code := range libraries {
@@ -94,7 +100,7 @@ func functionError(v resp.Value, err error) error {
 func (j *job) sendLibraries(ctx context.Context) (resp.Value, error) {
 	for len(j.setup.libraries) > 0 {
 		n, policy := len(j.setup.libraries), "REPLACE"
-		if j.KeepExisting && !j.Functions {
+		if j.keepsLibraries() {
 			n, policy = 1, "APPEND"
 		}
 		v, err := j.link.ask(ctx, anyDB, "FUNCTION", "RESTORE", check.FunctionPayload(j.setup.libraries[:n]...), policy)

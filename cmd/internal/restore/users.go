@@ -24,7 +24,7 @@ func (j *job) planUsers(ctx context.Context) error {
 	users := j.contents.Users
 	switch {
 	case !j.Users && len(users) > 0:
-		j.setup.note("Left out %d users (%s); --users restores them", len(users), list(namesOf(users)))
+		j.setup.note("Left out the users (%s); --users restores them", list(namesOf(users)))
 		return nil
 	case !j.Users:
 		return nil
@@ -44,7 +44,7 @@ func (j *job) planUsers(ctx context.Context) error {
 		}
 	}
 	if len(j.setup.users) > 0 {
-		j.setup.note("Will restore %d users: %s", len(j.setup.users), list(namesOf(j.setup.users)))
+		j.setup.note("Will restore these users: %s", list(namesOf(j.setup.users)))
 	}
 	return j.require(ctx, "the users", "ACL", "SETUSER", unusedName(), "no-such-rule")
 }
