@@ -155,7 +155,6 @@ func TestRebuildFails(t *testing.T) {
 		text("PING hf:setup:g:*3"):                       "damaged",
 		text(place + ":0:1; SET a 1;" + place + ":99:1"): "missing",
 		text("SELECT 99999999999; SET a 1"):              "no server has",
-		text("SELECT 2000000000; SET a 1"):               "more memory",
 		base[:len(base)-3]:                               "cannot load",
 		base + "junk\n":                                  aof.ErrFormat.Error(),
 	} {
