@@ -64,8 +64,8 @@ func (r resolver) beforeFlush(found []flush, b *branch, later []*chain) (Point, 
 		return Point{}, r.refuse("a missing or damaged object may hide the last flush; the last one that can be read is %s at %s, "+
 			"and the position %s is just before it", f, formatSecond(f.time), position)
 	}
-	p := f.chain.point(f.offset, f.time)
-	p.Flush = f.String()
+	p := r.point(f.chain, f.offset)
+	p.Flush, p.FlushTime = f.String(), utc(f.time)
 	if len(later) > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("The backup has a gap after %s, which could hide a later flush.", formatSecond(lastOf(f.chain.marks).time)))
 	}

@@ -48,7 +48,7 @@ func (r resolver) findSecond(second int64) (_ Point, offset uint64, _ error) {
 	ended := over && trusted && (len(found) == 0 || found[0].refuted(second) && second <= r.now)
 	if len(found) > 0 && !ended {
 		x := found[0]
-		return x.chain.point(x.offset, x.before, slices.Concat(x.warnings(second), alternatives(found[1:], second))...), x.offset, nil
+		return r.point(x.chain, x.offset, slices.Concat(x.warnings(second), alternatives(found[1:], second))...), x.offset, nil
 	}
 	for _, c := range r.datedChains() {
 		if i := c.wrongAt(second); i > 0 && !ended {
@@ -157,16 +157,14 @@ func (c *chain) wrongAt(second int64) int {
 func (r resolver) byStoreClock(c *chain, i int, second int64) (_ Point, offset uint64, _ error) {
 	a, b := c.marks[i-1], c.marks[i]
 	records, err := r.records(c.between(b.from, b.to))
-	offset, written, earlier := b.from, a.time, false
+	offset, earlier := b.from, false
 	for _, next := range append(records, record{b.to, latest}) {
 		if earlier || next.time == second {
 			offset = next.offset
 		}
-		if earlier = a.stored-slack <= next.time && next.time < second; earlier {
-			written = next.time
-		}
+		earlier = a.stored-slack <= next.time && next.time < second
 	}
-	return c.point(offset, written, fmt.Sprintf("The master's clock was wrong around %s, so the store's clock has decided. "+
+	return r.point(c, offset, fmt.Sprintf("The master's clock was wrong around %s, so the store's clock has decided. "+
 		"The last writes before that time may be missing; the position %s includes them, and possibly later ones.",
 		formatSecond(second), c.position(b.to))), offset, err
 }
@@ -175,7 +173,7 @@ func (r resolver) byStoreClock(c *chain, i int, second int64) (_ Point, offset u
 func (r resolver) atEndOfRange(second int64) (_ Point, offset uint64, _ error) {
 	for _, b := range r.all {
 		if c := b.newest(); c != nil && !b.undone() && c.to == b.end && lastOf(c.marks).time+1 == second && lastOf(b.ranges()).To.Unix() == second {
-			return c.point(c.to, second-1, "This history ends in the second before. Later writes, if there were any, were not uploaded."), c.to, nil
+			return r.point(c, c.to, "This history ends in the second before. Later writes, if there were any, were not uploaded."), c.to, nil
 		}
 	}
 	for _, b := range r.all {

@@ -3,6 +3,8 @@ package archive
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"holdfast/backend/internal/objectstore"
 )
@@ -43,13 +45,8 @@ func (r resolver) resolve(t Target) (Point, error) {
 	return p, err
 }
 
-// point returns the Point at an offset. written is the second of the last write before it, or 0.
-func (c *chain) point(offset uint64, written int64, warnings ...string) Point {
-	p := Point{Position: c.position(offset), Bytes: c.recipe(offset).size(), Warnings: warnings}
-	if written != 0 {
-		p.Time = utc(written)
-	}
-	return p
+func (r resolver) point(c *chain, offset uint64, warnings ...string) Point {
+	return Point{Position: c.position(offset), Time: r.lastWrite(c, offset), Bytes: c.recipe(offset).size(), Warnings: warnings}
 }
 
 // atEnd returns the end of the surviving history. wanted names the target in an error.
@@ -63,32 +60,42 @@ func (r resolver) atEnd(wanted string) (Point, error) {
 		return Point{}, r.refuse("%s cannot be restored: the stream is interrupted at offset %d, before the end of %s, and no snapshot follows",
 			wanted, c.to, b.last().name)
 	}
-	written, err := r.lastWrite(c, c.to)
-	warning := fmt.Sprintf("The last write in the backup is of %s.", formatSecond(written))
-	if written == 0 {
-		warning = fmt.Sprintf("The backup has no write after its snapshot of %s.", formatSecond(lastOf(c.snapshots).time))
+	p := r.point(c, c.to)
+	last := fmt.Sprintf("The last write in the backup was at %s.", formatSecond(p.Time.Unix()))
+	if p.Time.IsZero() {
+		last = fmt.Sprintf("The backup ends at %s, without a recent write.", formatSecond(lastOf(c.marks).time))
 	}
-	return c.point(c.to, written, warning+" The group has been idle since, or its later writes were not uploaded."), err
+	p.Warnings = []string{last + " The group has been idle since, or its later writes were not uploaded."}
+	return p, nil
 }
 
-// lastWrite returns the time of the last record before an offset, or 0 if the chain has no bytes before it.
-func (r resolver) lastWrite(c *chain, offset uint64) (int64, error) {
+// lastWrite returns the second of the last write before an offset, or the zero time. The names do not tell,
+// because each snapshot and each new master adds a segment with records only.
+func (r resolver) lastWrite(c *chain, offset uint64) time.Time {
+	const most = 32 // segments to read
 	if offset == c.from {
-		return 0, nil
+		return time.Time{}
 	}
-	i := c.reaching(offset)
-	p := c.pieces[i]
-	if offset == p.object.to {
-		return p.object.time, nil
+	last, wrote := c.reaching(offset), false
+	for _, p := range slices.Backward(c.pieces[max(0, last-most) : last+1]) {
+		if wrote {
+			return utc(p.object.time)
+		}
+		var second, written int64
+		err := fetchOne(r.ctx, r.store, piece{p.object, p.from, min(p.to, offset)}).walk(func(s step) {
+			if t, ok := s.second(); ok {
+				second = t
+			} else if s.writes() {
+				written, wrote = second, true
+			}
+		})
+		if err != nil { // the restore may not need this segment
+			break
+		} else if written != 0 {
+			return utc(written)
+		}
 	}
-	records, err := r.records([]piece{{p.object, p.object.from, offset}})
-	switch {
-	case len(records) > 0:
-		return lastOf(records).time, err
-	case i > 0:
-		return c.pieces[i-1].object.time, err
-	}
-	return 0, err
+	return time.Time{}
 }
 
 // record is an hf:backup record.
@@ -133,10 +140,9 @@ func (r resolver) atPosition(position string) (Point, error) {
 	} else if !ok {
 		return Point{}, r.refuse("the position %s lies within a command or transaction", position)
 	}
-	written, err := r.lastWrite(c, offset)
-	p := c.point(offset, written)
+	p := r.point(c, offset)
 	p.Position = position
-	return p, err
+	return p, nil
 }
 
 func (r resolver) endsUnit(c *chain, offset uint64) (found bool, err error) {

@@ -41,9 +41,10 @@ type Target struct {
 
 // Point is a fixed position in a history, at the end of a unit.
 type Point struct {
-	Position string    // <epoch>-<replication id>@<offset>
-	Time     time.Time // the second of the last write before it; zero if unknown
-	Bytes    int64     // the size of what Timeline.Read reads, as stored
-	Flush    string    // for Target.LastFlush, the command that follows: "FLUSHALL" or "FLUSHDB in database 3"
-	Warnings []string  // sentences for the operator
+	Position  string    // <epoch>-<replication id>@<offset>
+	Time      time.Time // the second of the last write before it; zero if unknown
+	Bytes     int64     // the size of what Timeline.Read reads, as stored
+	Flush     string    // for Target.LastFlush, the command that follows: "FLUSHALL" or "FLUSHDB in database 3"
+	FlushTime time.Time // the second of that command; zero if unknown
+	Warnings  []string  // sentences for the operator
 }

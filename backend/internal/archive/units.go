@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/repl"
 )
 
@@ -26,6 +27,11 @@ func (s step) second() (int64, bool) {
 	}
 	r, ok := repl.ParseBackupRecord(s.arg)
 	return r.Time, ok
+}
+
+// writes reports whether s may change the data or the setup.
+func (s step) writes() bool {
+	return !s.is("select") && !s.is("multi") && !s.is("exec") && aof.Command{Args: [][]byte{s.name, s.arg}}.Writes()
 }
 
 // selected returns the database of a SELECT.

@@ -1,0 +1,341 @@
+package archive
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/store"
+	"holdfast/backend/resp"
+)
+
+// memoryStore is a store that tests change directly.
+type memoryStore map[string]storedObject
+
+type storedObject struct {
+	data     []byte
+	modified int64
+}
+
+func (m memoryStore) Put(context.Context, string, io.ReaderAt, int64) error {
+	return errors.ErrUnsupported
+}
+
+func (m memoryStore) Get(_ context.Context, name string) (io.ReadCloser, error) {
+	if o, ok := m[name]; ok {
+		return io.NopCloser(bytes.NewReader(o.data)), nil
+	}
+	return nil, fs.ErrNotExist
+}
+
+func (m memoryStore) List(_ context.Context, dir string) (objects []objectstore.Object, _ error) {
+	for _, name := range m.names() {
+		if dir == "" || strings.HasPrefix(name, dir+"/") {
+			objects = append(objects, objectstore.Object{Name: name, Size: int64(len(m[name].data)), Modified: utc(m[name].modified)})
+		}
+	}
+	return objects, nil
+}
+
+func (m memoryStore) Delete(_ context.Context, names ...string) error {
+	for _, name := range names {
+		delete(m, name)
+	}
+	return nil
+}
+
+func (m memoryStore) names() []string { return slices.Sorted(maps.Keys(m)) }
+
+// dawn is the true time at which each story begins.
+const dawn = 1_700_000_000
+
+const (
+	hour = 60 * 60
+	day  = 24 * hour
+	year = 365 * day
+)
+
+// world is a store, the true time, and the masters that write to the store.
+type world struct {
+	testing.TB
+	store      memoryStore
+	now        int64
+	storeError int64 // of the store's clock
+	serial     int
+}
+
+var testSegments SegmentWriter
+
+func newWorld(t testing.TB) *world { return &world{TB: t, store: memoryStore{}, now: dawn} }
+
+// model is a master. Its data is the list of the writes that it has executed.
+type model struct {
+	*world
+	group      string
+	history    *repl.History
+	stream     []byte
+	writes     []modelWrite
+	db         int
+	clockError int64
+	recorded   int64 // the time in the last record
+	uploaded   uint64
+}
+
+type modelWrite struct {
+	text string
+	end  uint64
+	at   int64 // the true time
+}
+
+func (w *world) newID() string {
+	w.serial++
+	return fmt.Sprintf("%08x%032d", uint32(w.serial)*2654435761, 0)
+}
+
+// found returns a master without data or ancestors, which has taken a snapshot.
+func (w *world) found(epoch uint64) *model {
+	m := &model{world: w, group: "g", history: repl.NewHistory(w.newID(), epoch, 0)}
+	m.append("PING")
+	m.snapshot()
+	return m
+}
+
+// succeed returns a master that continues m's stream at offset, and has uploaded nothing yet.
+func (m *model) succeed(offset, epoch uint64) *model {
+	s := repl.NewStream(1)
+	s.Reset(m.history, offset, 0)
+	s.Continue(m.newID())
+	history := *s.History()
+	next := &model{world: m.world, group: m.group, history: &history, stream: slices.Clone(m.stream[:offset]), db: -1, recorded: m.recorded}
+	next.writes = slices.DeleteFunc(slices.Clone(m.writes), func(w modelWrite) bool { return w.end > offset })
+	next.append("PING", string(repl.AppendEpochPayload(nil, epoch, history.ID)))
+	history.Epochs = []repl.EpochMark{{Epoch: epoch, Start: next.end()}}
+	return next
+}
+
+// attach continues the backup as a new master does.
+func (m *model) attach() *model {
+	if c, ok := m.load().Continuation(m.history, m.end()); ok {
+		m.uploaded = c.End
+		m.tick()
+		m.upload()
+	} else {
+		m.skip()
+	}
+	return m
+}
+
+// skip leaves a gap.
+func (m *model) skip() {
+	m.append("PING")
+	m.uploaded = m.end()
+	m.snapshot()
+}
+
+func (m *model) end() uint64 { return uint64(len(m.stream)) }
+
+func (m *model) term() Term { return Term{m.group, m.history.DataEpoch(), m.history.ID} }
+
+func (m *model) append(words ...string) {
+	m.stream = resp.AppendArray(m.stream, len(words))
+	for _, word := range words {
+		m.stream = resp.AppendBulk(m.stream, []byte(word))
+	}
+}
+
+func (m *model) tick() {
+	if clock := m.now + m.clockError; clock != m.recorded {
+		m.recorded = clock
+		m.append("PING", string(repl.BackupRecord{Time: clock, Uploaded: m.uploaded}.AppendPayload(nil)))
+	}
+}
+
+// unit executes commands atomically.
+func (m *model) unit(db int, commands ...string) {
+	m.tick()
+	if len(commands) > 1 {
+		m.append("MULTI")
+	}
+	if m.db != db {
+		m.db = db
+		m.append("SELECT", strconv.Itoa(db))
+	}
+	for _, c := range commands {
+		m.append(strings.Split(c, " ")...)
+	}
+	if len(commands) > 1 {
+		m.append("EXEC")
+	}
+	for _, c := range commands {
+		m.writes = append(m.writes, modelWrite{fmt.Sprint(db, " ", c), m.end(), m.now})
+	}
+}
+
+// write executes one write a second, and uploads them.
+func (m *model) write(seconds int) {
+	for range seconds {
+		m.now++
+		m.set()
+	}
+	m.upload()
+}
+
+func (m *model) set() {
+	m.serial++
+	m.unit(m.serial/5%3, fmt.Sprint("SET k ", m.serial))
+}
+
+func (m *model) upload() {
+	if m.uploaded == m.end() {
+		return
+	}
+	var b bytes.Buffer
+	if err := testSegments.Write(&b, m.history, m.uploaded, bytes.NewReader(m.stream[m.uploaded:])); err != nil {
+		m.Fatal(err)
+	}
+	m.store[m.term().Segment(m.uploaded, m.end(), m.recorded)] = storedObject{b.Bytes(), m.now + m.storeError}
+	m.uploaded = m.end()
+}
+
+func (m *model) snapshot() {
+	m.snapshotOnly()
+	m.upload()
+}
+
+// snapshotOnly stores the list of writes in a field of the snapshot's header.
+func (m *model) snapshotOnly() {
+	m.tick()
+	w := rdb.NewWriter(false)
+	w.Header(rdb.Info{StreamID: m.history.ID, StreamOffset: m.end(), DataEpoch: m.history.DataEpoch(), StreamDB: max(m.db, 0), Setup: m.data()})
+	m.store[m.term().Snapshot(m.end(), m.recorded)] = storedObject{w.Seal(w.Take(rdb.Piece{}), true), m.now + m.storeError}
+}
+
+func (m *model) data() string { return m.dataAt(latest) }
+
+// dataAt returns the data at the beginning of a true second.
+func (m *model) dataAt(second int64) string {
+	var b strings.Builder
+	for _, w := range m.writes {
+		if w.at < second {
+			b.WriteString(w.text + ";")
+		}
+	}
+	return b.String()
+}
+
+func (w *world) load() *Catalog {
+	c, err := Load(w.Context(), w.store, "g")
+	if err != nil {
+		w.Fatal(err)
+	}
+	return c
+}
+
+// modelSink loads what Read returns.
+type modelSink struct{ strings.Builder }
+
+func (s *modelSink) Place(aof.Place) error { return errors.New("unexpected annotation") }
+
+func (s *modelSink) Snapshot(r *bufio.Reader) error {
+	scratch, err := store.New(1)
+	if err != nil {
+		return err
+	}
+	defer scratch.Close()
+	info, err := rdb.Load(r, scratch)
+	s.WriteString(info.Setup)
+	return err
+}
+
+func (s *modelSink) Unit(u *aof.Unit) error {
+	for _, c := range u.Commands {
+		if c.Writes() {
+			fmt.Fprintf(s, "%d %s;", c.DB, bytes.Join(c.Args, []byte(" ")))
+		}
+	}
+	return nil
+}
+
+// restoreModel returns the data at a target, as the restore command would.
+func restoreModel(ctx context.Context, c *Catalog, target Target) (data string, p Point, err error) {
+	if p, err = c.Resolve(ctx, target); err != nil {
+		return "", p, err
+	}
+	for err = ErrRetry; errors.Is(err, ErrRetry); {
+		var r io.ReadCloser
+		if r, err = c.Read(ctx, p, nil); err != nil {
+			break
+		}
+		var sink modelSink
+		err = aof.Read(r, &sink)
+		if closeErr := r.Close(); closeErr != nil {
+			err = closeErr
+		}
+		data = sink.String()
+	}
+	return data, p, err
+}
+
+func atSecond(second int64) Target { return Target{Time: time.Unix(second, 0)} }
+
+// expect restores a target, and returns its warnings.
+func (w *world) expect(c *Catalog, target Target, want string) string {
+	w.Helper()
+	got, p, err := restoreModel(w.Context(), c, target)
+	if err != nil || got != want {
+		w.Fatalf("%+v (second %d): %v, %+v\n got %s\nwant %s\n%s", target, target.Time.Unix()-dawn, err, p, got, want, w.describe(c))
+	}
+	return strings.Join(p.Warnings, " ")
+}
+
+func (w *world) expectError(c *Catalog, target Target, parts ...string) {
+	w.Helper()
+	_, p, err := restoreModel(w.Context(), c, target)
+	if err == nil {
+		w.Fatalf("%+v restores %+v\n%s", target, p, w.describe(c))
+	}
+	w.mentions(err.Error(), parts...)
+}
+
+func (w *world) mentions(text string, parts ...string) {
+	w.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			w.Errorf("%q lacks %q", text, part)
+		}
+	}
+}
+
+// expectRanges compares the ranges, in seconds since dawn.
+func (w *world) expectRanges(c *Catalog, want string) {
+	w.Helper()
+	if got := shortRanges(c); got != want {
+		w.Errorf("ranges %s, want %s", got, want)
+	}
+}
+
+func shortRanges(c *Catalog) string {
+	var all []string
+	for _, r := range c.Ranges() {
+		all = append(all, fmt.Sprintf("%d..%d", r.From.Unix()-dawn, r.To.Unix()-dawn)+map[bool]string{true: "(undone)"}[r.Undone])
+	}
+	return strings.Join(all, " ")
+}
+
+func (w *world) describe(c *Catalog) string {
+	return "ranges " + shortRanges(c) + "\n" + strings.Join(w.store.names(), "\n")
+}
