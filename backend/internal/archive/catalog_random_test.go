@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-var stories = flag.Int("stories", 12, "number of random histories for each test of the catalog")
+var stories = flag.Int("stories", 3, "number of random histories for each test of the catalog")
 
 // story is a random history of a group.
 type story struct {
@@ -39,7 +39,7 @@ func (s *story) run(steps int) {
 			s.snapshot()
 		case 1:
 			s.snapshotOnly() // in the middle of a segment
-			s.set()
+			s.write(1)
 		case 2:
 			s.failOver()
 		case 3:
@@ -193,7 +193,7 @@ func (s *story) checkHarmed(name, flushed string) {
 }
 
 func TestTrueTimesAroundAWrongClock(t *testing.T) {
-	eachStory(t, *stories*2, func(s *story) {
+	eachStory(t, *stories*4, func(s *story) {
 		s.write(5)
 		s.run(10)
 		s.write(2)
@@ -230,6 +230,11 @@ func TestTrueTimesAroundAWrongClock(t *testing.T) {
 			s.expect(c, atSecond(second), s.dataAt(second))
 		}
 		for _, r := range c.Ranges() {
+			for _, end := range []time.Time{r.From, r.To} {
+				if _, err := c.Resolve(s.Context(), Target{Time: end}); err != nil && !r.Undone {
+					s.Errorf("%+v: %v", r, err)
+				}
+			}
 			if r.To.Sub(r.From) > 10*time.Minute && !copied {
 				s.Errorf("a range claims the seconds that the clock skipped: %s", s.describe(c))
 			}

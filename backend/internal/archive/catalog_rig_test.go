@@ -109,8 +109,7 @@ func (w *world) newID() string {
 // found returns a master without data or ancestors, which has taken a snapshot.
 func (w *world) found(epoch uint64) *model {
 	m := &model{world: w, group: "g", history: repl.NewHistory(w.newID(), epoch, 0)}
-	m.append("PING")
-	m.snapshot()
+	m.skip()
 	return m
 }
 
@@ -139,11 +138,17 @@ func (m *model) attach() *model {
 	return m
 }
 
-// skip leaves a gap.
+// skip leaves a gap, and begins anew.
 func (m *model) skip() {
+	m.beginAnew()
+	m.snapshotOnly()
+}
+
+func (m *model) beginAnew() {
 	m.append("PING")
+	m.tick()
 	m.uploaded = m.end()
-	m.snapshot()
+	m.putSegment()
 }
 
 func (m *model) end() uint64 { return uint64(len(m.stream)) }
@@ -200,9 +205,12 @@ func (m *model) set() {
 }
 
 func (m *model) upload() {
-	if m.uploaded == m.end() {
-		return
+	if m.uploaded < m.end() {
+		m.putSegment()
 	}
+}
+
+func (m *model) putSegment() {
 	var b bytes.Buffer
 	if err := testSegments.Write(&b, m.history, m.uploaded, bytes.NewReader(m.stream[m.uploaded:])); err != nil {
 		m.Fatal(err)

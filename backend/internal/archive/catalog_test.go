@@ -54,7 +54,10 @@ func TestIdleTimeAndGaps(t *testing.T) {
 	m.mentions(m.expect(m.load(), Target{}, m.data()), "last write", formatSecond(dawn+5))
 	m.now += 10
 	m.set()
-	m.now += 10
+	m.beginAnew() // its snapshot never arrives
+	m.write(1)
+	m.mentions(fmt.Sprint(m.load().Verify(t.Context(), nil)), "a snapshot is missing")
+	m.now += 9
 	m.skip()
 	m.write(5)
 	c := m.load()
@@ -188,6 +191,49 @@ func TestRangesWithAWrongClock(t *testing.T) {
 			m.mentions(m.expect(c, atSecond(dawn+5), m.dataAt(dawn+5)), "more than once")
 		} else if test.store == 0 {
 			m.mentions(m.expect(c, atSecond(dawn+16), m.dataAt(dawn+16)), "clock was wrong")
+		}
+	}
+}
+
+func TestAClockThatIsStillWrong(t *testing.T) {
+	for _, clockError := range []int64{20 * year, hour, -hour, -20 * year} {
+		m := newWorld(t).found(1)
+		m.write(5)
+		m.clockError = clockError
+		m.write(5)
+		m.write(5)
+		c := m.load()
+		for _, second := range []int64{dawn + 3, dawn + 11, dawn + 20} {
+			m.expect(c, atSecond(second), m.dataAt(second))
+		}
+		m.expect(c, atSecond(dawn+13+clockError), m.dataAt(dawn+13))
+		m.expectError(c, atSecond(dawn-10), "cannot be restored")
+	}
+}
+
+func TestAWrongClockOfTheStore(t *testing.T) {
+	for _, modified := range []func(int64) int64{
+		func(at int64) int64 { return at - 500 },
+		func(at int64) int64 { return at + year },
+		func(int64) int64 { return 0 },
+	} {
+		m := newWorld(t).found(1)
+		m.write(5)
+		m.now += 400
+		m.write(5)
+		m.now += 100
+		m.skip()
+		m.write(5)
+		for name, o := range m.store {
+			m.store[name] = storedObject{o.data, modified(o.modified)}
+		}
+		c := m.load()
+		m.expectRanges(c, "1..410 511..515")
+		for _, second := range []int64{dawn + 3, dawn + 200, dawn + 513, dawn + 600} {
+			m.expect(c, atSecond(second), m.dataAt(second))
+		}
+		for _, second := range []int64{dawn - 200, dawn, dawn + 450} {
+			m.expectError(c, atSecond(second), "cannot be restored")
 		}
 	}
 }

@@ -10,6 +10,7 @@ type chain struct {
 	from, to  uint64
 	pieces    []piece   // of segments; each begins where the one before it ends
 	snapshots []*object // by offset
+	anew      bool      // it begins with an empty segment, which a master stores after a gap, before its snapshot
 	marks     []mark    // from the first offset that can be restored; empty if there is none
 }
 
@@ -34,6 +35,8 @@ func (c *chain) extend(parts []piece) (rest []piece) {
 			c.snapshots = append(c.snapshots, p.object)
 		} else if p.to > best.to {
 			best = p
+		} else if p.object.to == c.from {
+			c.anew = true
 		}
 	}
 	if best.object != nil {
@@ -48,9 +51,10 @@ func (c *chain) restorable() bool { return len(c.marks) > 0 }
 // start returns the first offset that a restorable chain restores.
 func (c *chain) start() uint64 { return c.marks[0].to }
 
-// stranded reports whether c has bytes that no snapshot precedes.
-func (c *chain) stranded() bool {
-	return len(c.pieces) > 0 && (!c.restorable() || c.pieces[0].to <= c.start())
+// severed reports whether the object before c is lost: c begins with bytes that no snapshot precedes, although
+// no master began anew there.
+func (c *chain) severed() bool {
+	return !c.anew && len(c.pieces) > 0 && (len(c.snapshots) == 0 || c.snapshots[0].to > c.from)
 }
 
 // between returns the pieces that hold exactly the stream between two offsets of c.

@@ -1,6 +1,9 @@
 package archive
 
-import "sort"
+import (
+	"slices"
+	"sort"
+)
 
 const (
 	slack = 60                // seconds by which clocks may differ before one of them counts as wrong
@@ -103,7 +106,7 @@ func findJumps(marks []mark, now int64) {
 			if !a.wrong() && !blameEarlierStep(marks[:i], *b) {
 				b.behind, left, drop = true, a.time, -step
 			}
-		case step <= slack:
+		case step <= slack, a.ahead && b.stored == a.stored: // a tool may have set all modification times
 		case b.lead()-max(a.lead(), 0) > slack, a.time <= now+slack && b.time > now+2*slack:
 			b.jump, b.ahead = true, true
 		case a.behind && !b.behind && step >= drop-slack, step > month && -a.lead() > month:
@@ -130,6 +133,12 @@ func blameEarlierStep(marks []mark, b mark) bool {
 		marks[i].ahead = true
 	}
 	return true
+}
+
+// clockErred reports whether the master's clock is known to have been wrong. A constant difference from the
+// store's clock does not show which of the two was.
+func (c *chain) clockErred(now int64) bool {
+	return slices.ContainsFunc(c.marks, func(m mark) bool { return m.jump || m.time > now+slack })
 }
 
 // markAt returns the last mark at or before an offset, or else the first one.

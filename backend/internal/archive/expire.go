@@ -109,10 +109,10 @@ func (e expiry) needed(v *inventory, branches []*branch) map[*object]bool {
 	return needed
 }
 
-// keep adds the anchor and the parts after it to needed.
+// keep adds the parts from the anchor on to needed.
 func keep(needed map[*object]bool, parts []piece, anchor *object) {
 	for _, p := range parts {
-		if anchor == nil || p.to > anchor.to || p.to == anchor.to && (p.object == anchor || p.object.snapshot && p.object.stored > anchor.stored) {
+		if anchor == nil || p.to > anchor.to || p.from == anchor.to {
 			needed[p.object] = true
 		}
 	}

@@ -44,14 +44,14 @@ func (r resolver) findSecond(second int64) (_ Point, offset uint64, _ error) {
 	if err != nil {
 		return Point{}, 0, err
 	}
-	over, trusted := r.all[0].endsBefore(second)
+	over, trusted := r.all[0].endsBefore(second, r.now)
 	ended := over && trusted && (len(found) == 0 || found[0].refuted(second) && second <= r.now)
 	if len(found) > 0 && !ended {
 		x := found[0]
 		return r.point(x.chain, x.offset, slices.Concat(x.warnings(second), alternatives(found[1:], second))...), x.offset, nil
 	}
 	for _, c := range r.datedChains() {
-		if i := c.wrongAt(second); i > 0 && !ended {
+		if i := c.wrongAt(second); i > 0 && !ended && c.clockErred(r.now) {
 			return r.byStoreClock(c, i, second)
 		}
 	}
@@ -64,7 +64,7 @@ func (r resolver) findSecond(second int64) (_ Point, offset uint64, _ error) {
 }
 
 // endsBefore reports whether second is after all that can be restored of b, and whether the clock was right at the end.
-func (b *branch) endsBefore(second int64) (over, trusted bool) {
+func (b *branch) endsBefore(second, now int64) (over, trusted bool) {
 	newest := b.newest()
 	if newest == nil {
 		return false, false
@@ -75,7 +75,7 @@ func (b *branch) endsBefore(second int64) (over, trusted bool) {
 		}
 	}
 	end := lastOf(newest.marks)
-	return second > end.time || second > end.stored, !end.wrong()
+	return second > end.time || second > end.stored && newest.clockErred(now), !end.wrong()
 }
 
 // crossings returns every offset at which a clock reached second, the most credible first.

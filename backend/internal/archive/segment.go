@@ -27,9 +27,9 @@ const (
 )
 
 const (
-	maxAncestors = 16       // in one header; the headers of earlier terms name the older ones
-	maxHeader    = 16 << 10 // bytes
-	maxWindow    = 8 << 20  // bytes of memory that a frame may demand of its decoder
+	maxAncestors = 16      // in one header; the headers of earlier terms name the older ones
+	maxHeader    = 8 << 10 // bytes; twice the longest
+	maxWindow    = 8 << 20 // bytes of memory that a frame may demand of its decoder
 )
 
 // SegmentWriter compresses segments, one after the other. The zero value is ready to use.
@@ -111,7 +111,7 @@ func decompress(in io.Reader, limit int64) (_ []byte, err error) {
 	if err := dec.Reset(in); err != nil {
 		return nil, err
 	}
-	content := bytes.NewBuffer(make([]byte, 0, min(limit-maxHeader, maxAhead)+2*bytes.MinRead))
+	content := bytes.NewBuffer(make([]byte, 0, min(limit, maxAhead)+bytes.MinRead))
 	_, err = content.ReadFrom(io.LimitReader(dec, limit+1))
 	return content.Bytes(), err
 }

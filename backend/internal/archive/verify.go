@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Verify implements Timeline. It also reports a missing object, if segments after it lack their snapshot. A
-// gap that ends with a snapshot is no error: a master that could not upload leaves one.
+// Verify implements Timeline. It also reports a missing object that later segments depend on. A gap after
+// which a master has begun anew is no error.
 func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
 	faults := c.view().missing()
 	failure := c.readAll(ctx, orDiscard(progress))
@@ -53,23 +53,22 @@ func (c *Catalog) readAll(ctx context.Context, progress io.Writer) error {
 	return nil
 }
 
-// missing returns an error for each hole in the surviving history that strands segments. Segments before the
-// first snapshot are what pruning has left, and so are those that a wrong clock has named.
+// missing returns an error for each object that the surviving history has lost. Pruning may leave segments
+// before the first snapshot, and leaves objects that a wrong clock has dated in the future.
 func (v *view) missing() (faults []error) {
 	if len(v.all) == 0 {
 		return nil
 	}
 	chains, based := connect(v.all[0].parts), false
 	for i, c := range chains {
-		c.date(nil, v.now)
-		if based && c.stranded() && c.pieces[0].object.time <= v.now+slack {
+		if based && c.severed() && c.pieces[0].object.time <= v.now+slack {
 			faults = append(faults, fmt.Errorf("an object is missing: nothing has the stream from offset %d to %d, before %s",
 				chains[i-1].to, c.from, c.pieces[0].object.name))
 		}
-		based = based || c.restorable()
+		based = based || slices.ContainsFunc(c.snapshots, func(s *object) bool { return s.time <= v.now+slack })
 	}
-	if !based {
-		faults = append(faults, fmt.Errorf("an object is missing: no snapshot precedes %s", v.all[0].parts[0].object.name))
+	if last := lastOf(chains); len(faults) == 0 && len(last.snapshots) == 0 {
+		faults = append(faults, fmt.Errorf("a snapshot is missing, or is still being uploaded: none precedes %s", v.all[0].last().name))
 	}
 	return faults
 }

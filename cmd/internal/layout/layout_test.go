@@ -75,6 +75,7 @@ var directions = []struct {
 	{"backend/internal/tracking", nil},
 	{"backend/internal/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},
 	{"backend/internal/snapshot", []string{"backend/resp", "backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/types"}},
+	{"backend/internal/archive", []string{"backend/resp", "backend/internal/aof", "backend/internal/member", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store"}},
 	{"backend/internal/objectstore", []string{"backend/internal/fsync", "conf"}},
 	{"backend/internal/member", []string{"backend/internal/fsync", "conf"}},
 	{"backend/internal/info", []string{"backend/acl", "backend/internal/ackgate", "backend/internal/commands", "backend/internal/latency", "backend/internal/memory", "backend/internal/repl", "backend/internal/script", "backend/internal/snapshot", "backend/internal/store", "backend/internal/tracking", "backend/internal/types", "backend/netio/admin", "conf"}},
