@@ -164,16 +164,14 @@ func (v *inventory) compareTerms(a, b Term) int {
 }
 
 // compareWritten orders objects that have no common history. The store's clock decides, unless it was ahead
-// of the present, cannot tell them apart, or shows that both were copied.
+// of the present, or both objects may be copies. The offsets break a tie.
 func compareWritten(a, b *object, now int64) int {
-	copied := a.stored-a.time > slack && b.stored-b.time > slack
-	if future := compareBools(b.stored > now+slack, a.stored > now+slack); future != 0 {
-		return future
+	byStore := cmp.Or(cmp.Compare(a.stored, b.stored), cmp.Compare(a.fraction, b.fraction))
+	delay := min(a.stored-a.time, b.stored-b.time)
+	if together := max(a.stored-b.stored, b.stored-a.stored) <= 1; delay > slack || together && (delay > rounding || a.time != b.time) {
+		byStore = 0
 	}
-	if copied || max(a.stored-b.stored, b.stored-a.stored) <= 1 {
-		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.stored, b.stored))
-	}
-	return cmp.Compare(a.stored, b.stored)
+	return cmp.Or(compareBools(b.stored > now+slack, a.stored > now+slack), byStore, cmp.Compare(a.time, b.time), cmp.Compare(a.to, b.to))
 }
 
 // compareBools orders false before true.

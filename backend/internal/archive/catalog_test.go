@@ -121,6 +121,17 @@ func TestAnUnrelatedHistoryStaysRestorable(t *testing.T) {
 	}
 }
 
+func TestANewIDWithinOneSecond(t *testing.T) {
+	m := newWorld(t).found(0)
+	for range 4 {
+		m.history = repl.NewHistory(m.newID(), 0, m.end())
+		m.skip()
+		m.set()
+		m.upload()
+		m.expect(m.load(), Target{}, m.data())
+	}
+}
+
 func TestClonesAreNeverJoined(t *testing.T) {
 	root := newWorld(t).found(1)
 	root.write(3)

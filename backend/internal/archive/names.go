@@ -42,6 +42,7 @@ type object struct {
 	from, to uint64 // equal for a snapshot
 	time     int64  // from the name, so by the master's clock
 	stored   int64  // by the store's clock
+	fraction int    // of that second, in nanoseconds
 	size     int64
 }
 
@@ -50,7 +51,7 @@ func parseObject(listed objectstore.Object) (*object, bool) {
 	group, rest, _ := strings.Cut(listed.Name, "/")
 	dir, file, _ := strings.Cut(rest, "/")
 	term, ok := parseTerm(group, dir)
-	o := &object{name: listed.Name, term: term, stored: listed.Modified.Unix(), size: listed.Size}
+	o := &object{name: listed.Name, term: term, stored: listed.Modified.Unix(), fraction: listed.Modified.Nanosecond(), size: listed.Size}
 	return o, ok && group != "" && o.parseFile(file)
 }
 
