@@ -14,6 +14,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
+const stdinName = "standard input"
+
 // copyInput makes a private, uncompressed copy of the input, and returns it with the input's name for
 // messages. A restore reads the snapshot several times, but a pipe can be read only once, and a file may
 // change meanwhile.
@@ -21,7 +23,7 @@ func copyInput(ctx context.Context, name string, p *Progress) (*os.File, string,
 	open := func() (*os.File, error) { return os.Open(name) }
 	shown := name
 	if stdin := os.Stdin; name == "-" || name == "/dev/stdin" { // a socket cannot be opened by its name
-		open, shown = func() (*os.File, error) { return stdin, nil }, "standard input"
+		open, shown = func() (*os.File, error) { return stdin, nil }, stdinName
 	}
 	file, err := TempFile()
 	if err != nil {

@@ -20,8 +20,8 @@ type memoryModel struct {
 
 func modelOf(s *server) memoryModel {
 	switch {
-	case s.isHoldfast():
-		return memoryModel{key: 2, expiry: 4, packsAll: true}
+	case s.isHoldfast(): // RESTORE inserts the members of a sorted set in order, which leaves its tree half empty
+		return memoryModel{key: 2, expiry: 4, zsetMember: 7, packsAll: true}
 	case s.atLeast("valkey_version", 8, 1), s.atLeast("redis_version", 8, 2): // they embed the key in the value
 		return memoryModel{key: 16, expiry: 12, member: 4, zsetMember: 20, sizeClasses: true, packsAll: true}
 	}

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
+
+	"holdfast/cmd/internal/poll"
 )
 
 // checkChoice returns an error unless the options say what happens to the server's keys, and the scope makes sense.
@@ -54,6 +57,9 @@ func (j *job) printPlan() {
 // report counts at the server and prints the result. It returns an error if keys are missing.
 func (j *job) report(ctx context.Context, l *loader) error {
 	c, err := j.takeCensus(ctx, l)
+	if err == nil && c.missing > l.failed.count && j.server.backEnd != "" && poll.Sleep(ctx, time.Second) {
+		c, err = j.takeCensus(ctx, l) // a proxy may have asked a replica that was behind
+	}
 	if err != nil {
 		return fmt.Errorf("cannot count the restored keys: %w", err)
 	}
@@ -67,6 +73,7 @@ func (j *job) report(ctx context.Context, l *loader) error {
 	if err := l.checkEvictions(ctx); err != nil {
 		faults = append(faults, err.Error())
 	}
+	j.progress.End() // the result must be the last line
 	j.say("%s now has %s%s.", j.Server.Addr, inKeys(c.there), j.phrase())
 	if len(faults) > 0 {
 		return errors.New(strings.Join(faults, "; "))

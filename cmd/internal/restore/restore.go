@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 )
 
@@ -149,10 +150,14 @@ func (j *job) explain(ctx context.Context, err error) error {
 }
 
 func (j *job) howToFinish() string {
-	if j.Server.Password != "" {
-		return "run this, with the same password (for example in REDISCLI_AUTH):\n  " + j.Resume
+	var needs []string
+	if j.source.name == stdinName {
+		needs = append(needs, " with the same input")
 	}
-	return "run:\n  " + j.Resume
+	if j.Server.Password != "" {
+		needs = append(needs, " with the same password (for example in REDISCLI_AUTH)")
+	}
+	return "run this" + strings.Join(needs, " and") + ":\n  " + j.Resume
 }
 
 // say prints a line. A reader that has gone away is no reason to stop a restore.

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -110,12 +111,9 @@ func (s *server) knowsFormatOf(value sample) bool {
 
 // checkSizes returns an error if a request would exceed a limit of the server.
 func (j *job) checkSizes() error {
-	for _, name := range []string{"proto-max-bulk-len", "client-query-buffer-limit"} {
-		limit := map[string]int64{"proto-max-bulk-len": 512 << 20, "client-query-buffer-limit": 1 << 30}[name]
-		if n, err := strconv.ParseInt(j.server.settings[name], 10, 64); err == nil {
-			limit = n
-		}
-		limit = max(limit, number(valueOf(j.setup.settings.early, name)))
+	for _, usual := range []conf.Pair{{Name: "proto-max-bulk-len", Value: "536870912"}, {Name: "client-query-buffer-limit", Value: "1073741824"}} {
+		name := usual.Name
+		limit := number(cmp.Or(valueOf(j.setup.settings.early, name), j.server.settings[name], usual.Value))
 		if largest := j.contents.largest; largest.size > limit {
 			return fmt.Errorf("the key %.100q of %s needs a request of %d bytes, and %s of %s is %d: raise it with CONFIG SET",
 				largest.key, j.source.name, largest.size, name, j.Server.Addr, limit)

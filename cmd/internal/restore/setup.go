@@ -10,6 +10,8 @@ import (
 	"holdfast/conf"
 )
 
+const theFunctions = "the functions (--functions=false leaves them out)"
+
 // setup is what a restore does besides keys.
 type setup struct {
 	libraries, scripts []string
@@ -48,7 +50,7 @@ func (j *job) planFunctions(ctx context.Context) error {
 		} else {
 			j.setup.note("Will restore the functions of these libraries: %s", list(libraryNames(libraries)))
 		}
-		if err := j.require(ctx, "the functions", "FUNCTION", "RESTORE", ""); err != nil {
+		if err := j.require(ctx, theFunctions, "FUNCTION", "RESTORE", ""); err != nil {
 			return err
 		}
 	default:
@@ -91,7 +93,7 @@ func (j *job) restoreFunctions(ctx context.Context) error { return functionError
 
 func functionError(v resp.Value, err error) error {
 	if err == nil && v.Err() != nil {
-		return fmt.Errorf("cannot restore the functions (--functions=false leaves them out): %w", v.Err())
+		return fmt.Errorf("cannot restore %s: %w", theFunctions, v.Err())
 	}
 	return err
 }
