@@ -59,14 +59,14 @@ func TestManualBringsDataBack(t *testing.T) {
 		all.awaitWhole()
 		all.master().awaitFirstBackup()
 		rebuild := manualCommands(t, "Rebuild after losing all machines")
-		groups := regexp.MustCompile(`(?m)^group (\w+): \d{4}-`).FindAllStringSubmatch(s.enter(rebuild[0], "/mnt/backup", store), -1)
+		groups := regexp.MustCompile(`(?m)^group (\w+): \d{4}-`).FindAllStringSubmatch(s.enter(rebuild[0], "/var/backups/holdfast", store), -1)
 		if len(groups) != 2 {
 			t.Fatalf("the list has %d groups, want the old and the new one", len(groups))
 		}
 		if out, err := s.shell("holdfast backup restore file://" + store); err == nil || !strings.Contains(out, "--group "+groups[0][1]) {
 			t.Errorf("a restore without --group does not ask for one (%v): %s", err, out)
 		}
-		s.enter(rebuild[1], "/mnt/backup", store, "OLD", groups[0][1])
+		s.enter(rebuild[1], "/var/backups/holdfast", store, "OLD", groups[0][1])
 		s.expect("a newest", "MGET", "order:1", "order:2")
 		s.expect("1", "FCALL", "one", "0")
 		s.expect("OK", "AUTH", "app", "pw")
