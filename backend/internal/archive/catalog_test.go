@@ -106,6 +106,18 @@ func TestUndoneWrites(t *testing.T) {
 	m.expectError(c, Target{Position: "yesterday"}, "not a position")
 }
 
+func TestUndoneRecordsNeedNoWarning(t *testing.T) {
+	old := newWorld(t).found(0)
+	old.write(5)
+	fork := old.end()
+	old.now += 5
+	old.snapshot()
+	m := old.succeed(fork, 0).attach()
+	if warnings := m.expect(m.load(), Target{}, m.data()); strings.Contains(warnings, "undone") {
+		t.Error(warnings)
+	}
+}
+
 func TestAnUnrelatedHistoryStaysRestorable(t *testing.T) {
 	for _, epochs := range [][2]uint64{{0, 0}, {9, 10}, {9, 9}, {9, 1}} {
 		old := newWorld(t).found(epochs[0])

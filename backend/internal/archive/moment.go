@@ -217,10 +217,23 @@ func (r resolver) undoneAt(b *branch, second int64) (position string, ok bool) {
 	if c == nil || !b.undone() || second <= b.firstMark().time {
 		return "", false
 	}
+	offset := c.to
 	if found, _ := r.crossings(b.chains, second); len(found) > 0 {
-		return found[0].chain.position(found[0].offset), found[0].offset > b.base
+		c, offset = found[0].chain, found[0].offset
+	} else if second <= lastOf(c.marks).time {
+		return "", false
 	}
-	return c.position(c.to), second > lastOf(c.marks).time
+	return c.position(offset), c.from > b.base || r.mayWrite(c.between(b.base, offset))
+}
+
+// mayWrite returns false if the pieces are known to have only records and messages.
+func (r resolver) mayWrite(pieces []piece) (writes bool) {
+	for got := range fetch(r.ctx, r.store, pieces) {
+		if err := got.walk(func(s step) { writes = writes || s.writes() }); err != nil || writes {
+			return true
+		}
+	}
+	return false
 }
 
 // firstMark returns the first mark of a branch that has one.
