@@ -233,6 +233,18 @@ func TestReplicasLearnOfAnUploadWithoutAWrite(t *testing.T) {
 	testkit.Eventually(t, "the replica releases the stream", func() bool { return r.backlog() < 64<<10 })
 }
 
+func TestFlushIsUploadedEarly(t *testing.T) {
+	v := newVault(t)
+	p := begin(t, t.TempDir(), v.flags("--backup-interval", "1h")...)
+	p.awaitBackup()
+	for _, lines := range [][]string{{"SET a 1", "FLUSHALL"}, {"MULTI", "FLUSHDB", "SET b 2", "EXEC"}} {
+		for _, line := range lines {
+			p.must(line)
+		}
+		v.expect(p, 0)
+	}
+}
+
 func TestMasterUploadsItsRemainder(t *testing.T) {
 	for name, leave := range map[string]func(m *process){
 		"drained": func(m *process) { m.group("", "DRAIN g 1") },

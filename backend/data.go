@@ -92,6 +92,7 @@ func (n *Node) fieldsExpired(db int, key []byte, fields [][]byte, last bool) {
 
 // flushed is called when a database was emptied; a negative db means all.
 func (n *Node) flushed(db int) {
+	n.backup.NoteFlush()
 	n.touchedAll(db)
 	n.tracker.invalidateAll()
 	if db < 0 {

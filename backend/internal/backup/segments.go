@@ -13,12 +13,31 @@ import (
 // segmentSize is the number of stream bytes after which a segment ends with the next unit.
 const segmentSize = 16 << 20
 
+// flushInterval is the least time between two segments, if the second is uploaded early for a flush.
+const flushInterval = time.Second
+
 // segmentState belongs to uploadSegments. The engine lock guards all but writer.
 type segmentState struct {
 	writer   archive.SegmentWriter
 	caughtUp time.Time // when a segment last took all that was confirmed
-	busy     bool      // a segment is being uploaded
+	flush    flush
+	busy     bool // a segment is being uploaded
 	err      error
+}
+
+// flush locates the last FLUSHALL or FLUSHDB. It is uploaded early, because whoever wants to undo it looks for it
+// in the backup at once.
+type flush struct {
+	open   bool   // its unit may not be in the stream yet
+	offset uint64 // while open, its unit follows this offset; afterwards it ends there or earlier
+}
+
+// follows reports whether the flush lies after the given offset. writeEnd is the end of the stream's last write.
+func (f *flush) follows(offset, writeEnd uint64) bool {
+	if f.open && writeEnd > f.offset {
+		*f = flush{offset: writeEnd}
+	}
+	return f.open || offset < f.offset
 }
 
 // segment is a part of the stream on its way to the store.
@@ -55,6 +74,9 @@ func (t *term) nextSegment() (*segment, time.Duration) {
 	if c == nil {
 		return nil, idlePoll
 	}
+	if !c.marked && !c.based { // an empty segment shows where a chain begins, even if its snapshot never arrives
+		limit = min(limit, c.end)
+	}
 	size := min(segmentSize, t.Stream.Backlog().Capacity()/4)
 	switch wait := t.pending(c, limit).dueIn(t.Config().BackupInterval, size, t.hurries()); {
 	case wait > 0:
@@ -80,10 +102,11 @@ func (t *term) cutSegment(c *chain, limit uint64) *segment {
 }
 
 func (t *term) pending(c *chain, limit uint64) pending {
-	_, seen, writes := t.Stream.Stamps().NextWrite(c.end)
+	stamps := t.Stream.Stamps()
+	_, seen, writes := stamps.NextWrite(c.end)
 	return pending{
 		bytes: limit - min(c.end, limit), owed: !c.reaches(c.goal), writes: writes,
-		age: min(time.Since(seen), time.Since(t.segments.caughtUp)), // seen may be up to a second early
+		flush: t.segments.flush.follows(c.end, stamps.WriteEnd()), age: time.Since(seen), rest: time.Since(t.segments.caughtUp),
 	}
 }
 
@@ -92,7 +115,9 @@ type pending struct {
 	bytes  uint64        // how much of it is confirmed
 	owed   bool          // it must be uploaded even without a write
 	writes bool          // it has a write
-	age    time.Duration // of its first write
+	age    time.Duration // of its first write, or up to a second more
+	rest   time.Duration // since a segment last took everything
+	flush  bool          // one of its writes is a flush
 }
 
 // dueIn returns the time until p must be uploaded (rule 2). size is how much may accumulate.
@@ -100,8 +125,10 @@ func (p pending) dueIn(interval time.Duration, size uint64, hurry bool) time.Dur
 	switch {
 	case p.owed, p.bytes >= size, p.writes && hurry:
 		return 0
+	case p.writes && p.flush:
+		return min(interval, flushInterval) - p.rest
 	case p.writes:
-		return interval - p.age
+		return interval - min(p.age, p.rest)
 	}
 	return idlePoll
 }

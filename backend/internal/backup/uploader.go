@@ -107,6 +107,14 @@ func (u *Uploader) NoteUnrecorded() {
 	u.changed.send()
 }
 
+// NoteFlush is called while FLUSHALL or FLUSHDB runs. The engine lock is held.
+func (u *Uploader) NoteFlush() {
+	if u.leads() {
+		u.term.segments.flush = flush{open: true, offset: u.Stream.Offset()}
+		u.term.stirred.send()
+	}
+}
+
 // Finish waits until the store has the confirmed writes of a node that has stopped executing commands, for at
 // most limit.
 func (u *Uploader) Finish(limit time.Duration) {
