@@ -52,16 +52,14 @@ func (g *generator) checkGaps() {
 			g.t.Errorf("no event explains why a range ends at %s", target(r.To))
 		}
 	}
-	var missing []time.Time
 	for _, t := range g.run.seconds() {
-		if !kept.periods().contain(t) {
-			missing = append(missing, t)
-		}
-	}
-	for i, t := range missing {
-		if !g.excused.contain(t) {
+		switch {
+		case kept.periods().contain(t):
+		case !g.excused.contain(t):
 			g.t.Errorf("no event explains why %s is in no range", target(t))
-		} else if i == 0 || t.Sub(missing[i-1]) > time.Second {
+		case g.wrongTimes.contain(t): // the writes are stored under other times, and the store's clock may find them
+			g.checkRightOrRefused(t)
+		default:
 			g.mustRefuse(t, kept)
 		}
 	}
