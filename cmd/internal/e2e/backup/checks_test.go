@@ -103,44 +103,43 @@ func (g *generator) checkEnds() {
 	}
 }
 
+const deleted = "deleted"
+
 // checkDamage deletes or damages a random object, and restores the seconds around it. It puts the object back
 // afterwards.
 func (g *generator) checkDamage() {
 	objects := g.store.objects()
 	kind := pick(g.random, ".rdb", ".zst", ".zst")
 	o := pick(g.random, slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return path.Ext(o.name) != kind })...)
-	content := g.store.get(o)
-	defer g.store.put(o, content)
-	what, noticeable := g.spoil(o, slices.Clone(content)), true
-	if what == "deleted" {
-		noticeable = o.leavesHole(objects)
-	}
+	what, undo := g.spoil(o)
+	defer undo()
 	g.note("%s is %s", o.name, what)
 	for _, t := range (period{o.time, o.time.Add(time.Second)}).seconds() {
 		if g.ranges.kept().periods().contain(t) {
 			g.checkRightOrRefused(t)
 		}
 	}
-	if err := g.store.verify(); err == nil && noticeable {
+	if err := g.store.verify(); err == nil && (what != deleted || o.leavesHole(objects)) {
 		g.t.Errorf("verify succeeds, although %s is %s", o.name, what)
 	}
 }
 
-func (g *generator) spoil(o object, content []byte) (what string) {
-	at := g.random.IntN(len(content))
+func (g *generator) spoil(o object) (what string, undo func()) {
+	content := g.store.read(o)
+	damaged, at := slices.Clone(content), g.random.IntN(len(content))
 	switch g.random.IntN(3) {
 	case 0:
-		g.store.remove(o)
-		return "deleted"
+		return deleted, g.store.remove(o)
 	case 1:
-		g.store.put(o, content[:at])
-		return fmt.Sprintf("cut to %d of %d bytes", at, len(content))
+		what, damaged = fmt.Sprintf("cut to %d of %d bytes", at, len(content)), damaged[:at]
+	default:
+		what = fmt.Sprintf("changed at byte %d of %d", at, len(content))
+		for i := at; i < min(at+8, len(content)); i++ { // a single bit may be one that zstd does not use
+			damaged[i] ^= 0xff
+		}
 	}
-	for i := at; i < min(at+8, len(content)); i++ { // a single bit may be one that zstd does not use
-		content[i] ^= 0xff
-	}
-	g.store.put(o, content)
-	return fmt.Sprintf("changed at byte %d of %d", at, len(content))
+	g.store.overwrite(o, damaged)
+	return what, func() { g.store.overwrite(o, content) }
 }
 
 func (g *generator) checkRightOrRefused(t time.Time) {

@@ -165,6 +165,10 @@ func (g *generator) resume() {
 	g.clients.start()
 }
 
+// smallSkew is the largest step back after which a master repeats its last time until its clock has caught up. The
+// wrong times last that much longer.
+const smallSkew = 10 * time.Second
+
 // wrongClock sets the master's clock off for a while. S3 refuses requests from a clock that is a day off.
 func (g *generator) wrongClock() {
 	if runtime.GOARCH != "amd64" {
@@ -183,5 +187,9 @@ func (g *generator) wrongClock() {
 	}
 	g.setClock(master, 0)
 	wrong := period{from, time.Now()}.widened()
-	g.wrongTimes = append(g.wrongTimes, wrong, period{wrong.from.Add(skew), wrong.to.Add(skew)})
+	shown := period{wrong.from.Add(skew), wrong.to.Add(skew)}
+	if skew > 0 && skew <= smallSkew {
+		wrong.to = shown.to
+	}
+	g.wrongTimes = append(g.wrongTimes, wrong, shown)
 }

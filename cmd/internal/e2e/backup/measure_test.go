@@ -219,14 +219,14 @@ func downloadAsAppendOnly(s *store) string {
 	var commands []byte
 	for _, o := range objects {
 		if end := snapshot.to + int64(len(commands)); o.to > end {
-			segment, err := decoder.DecodeAll(s.get(o), nil)
+			segment, err := decoder.DecodeAll(s.read(o), nil)
 			s.must(err)
 			commands = append(commands, segment[int64(len(segment))-(o.to-end):]...)
 		}
 	}
 	dir := s.t.TempDir()
 	manifest := "file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n"
-	for name, content := range map[string][]byte{"1.base.rdb": s.get(snapshot), "1.incr.aof": commands, "manifest": []byte(manifest)} {
+	for name, content := range map[string][]byte{"1.base.rdb": s.read(snapshot), "1.incr.aof": commands, "manifest": []byte(manifest)} {
 		s.must(os.WriteFile(filepath.Join(dir, "appendonly.aof."+name), content, 0o600))
 	}
 	s.t.Logf("the files have %d keys and %d commands", *keyCount, bytes.Count(commands, []byte("\r\n*")))

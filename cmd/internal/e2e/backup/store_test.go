@@ -1,10 +1,9 @@
 package backup
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -14,12 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
+
+const bucketPrefix = "backup"
 
 // store is an S3 server with the backup of one group. The nodes reach it through the relay, and the test directly.
 type store struct {
@@ -27,19 +25,13 @@ type store struct {
 	t      *testing.T
 	relay  *relay
 	url    string
-	bucket string
-	client *minio.Client
 	output string // the file that restore writes
 }
 
 func startStore(t *testing.T) *store {
 	t.Helper()
 	s := &store{S3: testkit.StartS3(t), t: t, output: filepath.Join(t.TempDir(), "restored.rdb")}
-	s.url, s.relay = s.URL("backup"), startRelay(t, s.Addr)
-	s.bucket, _, _ = strings.Cut(strings.TrimPrefix(s.url, "s3://"), "/")
-	var err error
-	s.client, err = minio.New(s.Addr, &minio.Options{Creds: credentials.NewFileAWSCredentials(s.Credentials, "default"), Region: "us-east-1"})
-	s.must(err)
+	s.url, s.relay = s.URL(bucketPrefix), startRelay(t, s.Addr)
 	return s
 }
 
@@ -153,36 +145,42 @@ func (o object) leavesHole(all []object) bool {
 	})
 }
 
+// objects lists the server's files. It makes no request.
 func (s *store) objects() (all []object) {
 	s.t.Helper()
-	for listed := range s.client.ListObjects(s.t.Context(), s.bucket, minio.ListObjectsOptions{Recursive: true}) {
-		s.must(listed.Err)
-		stem, _, _ := strings.Cut(path.Base(listed.Key), ".")
+	names, err := fs.Glob(os.DirFS(s.Dir), bucketPrefix+"/*/*/*Z.*")
+	s.must(err)
+	for _, name := range names {
+		stem, _, _ := strings.Cut(path.Base(name), ".")
 		parts := strings.Split(stem, "-")
 		at, err := time.Parse("20060102T150405Z", parts[len(parts)-1])
 		s.must(err)
-		all = append(all, object{listed.Key, integer(parts[0]), integer(parts[len(parts)-2]), at})
+		all = append(all, object{name, integer(parts[0]), integer(parts[len(parts)-2]), at})
 	}
 	return all
 }
 
-func (s *store) get(o object) []byte {
+func (s *store) read(o object) []byte {
 	s.t.Helper()
-	body, err := s.client.GetObject(s.t.Context(), s.bucket, o.name, minio.GetObjectOptions{})
-	s.must(err)
-	defer body.Close()
-	content, err := io.ReadAll(body)
+	content, err := os.ReadFile(filepath.Join(s.Dir, o.name))
 	s.must(err)
 	return content
 }
 
-func (s *store) put(o object, content []byte) {
+// overwrite changes an object's file as a failing disk would: its time and its attributes stay.
+func (s *store) overwrite(o object, content []byte) {
 	s.t.Helper()
-	_, err := s.client.PutObject(s.t.Context(), s.bucket, o.name, bytes.NewReader(content), int64(len(content)), minio.PutObjectOptions{})
+	file := filepath.Join(s.Dir, o.name)
+	before, err := os.Stat(file)
 	s.must(err)
+	s.must(os.WriteFile(file, content, 0o600))
+	s.must(os.Chtimes(file, before.ModTime(), before.ModTime()))
 }
 
-func (s *store) remove(o object) {
+// remove moves an object out of the bucket, and returns a function that moves it back.
+func (s *store) remove(o object) (undo func()) {
 	s.t.Helper()
-	s.must(s.client.RemoveObject(s.t.Context(), s.bucket, o.name, minio.RemoveObjectOptions{}))
+	file, aside := filepath.Join(s.Dir, o.name), filepath.Join(s.t.TempDir(), "object")
+	s.must(os.Rename(file, aside))
+	return func() { s.must(os.Rename(aside, file)) }
 }
