@@ -42,7 +42,7 @@ func (n *modelNode) upload() {
 	if n.role != protocol.RoleMaster || n.inForce.version == 0 {
 		return
 	}
-	limit := n.released
+	limit := min(n.released, len(n.history))
 	u.epoch, u.certain = n.acted, n.inForce.n > 0 && (n.pending == nil || n.pending.n > 0)
 	if !u.certain || n.w.fault == uploadsUnconfirmed {
 		limit = len(n.history)
