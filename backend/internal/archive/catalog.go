@@ -166,6 +166,7 @@ func (v *view) refuse(format string, args ...any) error {
 type Continuation struct {
 	End      uint64    // the highest offset of the stream that can be restored
 	Snapshot time.Time // of the newest snapshot that End builds on
+	Object   string    // the name of that snapshot
 	Time     time.Time // of the last write before End; without a segment, that of the snapshot
 }
 
@@ -182,7 +183,7 @@ func (c *Catalog) Continuation(h *repl.History, offset uint64) (_ Continuation, 
 	if len(chain.pieces) > 0 {
 		written = lastOf(chain.pieces).object
 	}
-	return Continuation{End: chain.to, Snapshot: utc(snapshot.time), Time: utc(written.time)}, true
+	return Continuation{End: chain.to, Snapshot: utc(snapshot.time), Object: snapshot.name, Time: utc(written.time)}, true
 }
 
 // knowing returns the inventory as it will be once a master with the history h has stored a segment.
