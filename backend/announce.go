@@ -79,10 +79,11 @@ func (g *ackGate) announceCommits() {
 	}
 }
 
-// lastingOffset returns the offset up to which a master's stream is part of every later master's. While writes
-// need no acknowledgement, nothing is certain and it returns all that is published. The engine lock is held.
-func (g *ackGate) lastingOffset() uint64 {
-	offset := min(g.HighestConfirmed(), g.Stream.Published())
+// committedOffset returns the offset up to which a master's stream is part of every later master's. While writes
+// need no acknowledgement, nothing is certain and it returns all that is published. Unlike HighestConfirmed, it
+// does not depend on the role, so it is still right while a master resigns. The engine lock is held.
+func (g *ackGate) committedOffset() uint64 {
+	offset := min(max(g.Confirm.Confirmed(), g.Confirm.Reached()), g.Stream.Published())
 	if g.masterDisk.Load() { // after a crash, this node may become the master again with only what is on its disk
 		return min(offset, g.durable.Releasable())
 	}

@@ -19,20 +19,20 @@ import (
 	"holdfast/backend/resp"
 )
 
-// vault is a backup in a directory. The nodes reach it through a link, which a test can break.
-type vault struct {
+// backupDir is a backup in a directory. The nodes reach it through a link, which a test can break.
+type backupDir struct {
 	t         *testing.T
 	dir, link string
 }
 
-func newVault(t *testing.T) *vault {
+func newBackupDir(t *testing.T) *backupDir {
 	t.Parallel()
-	v := &vault{t, t.TempDir(), filepath.Join(t.TempDir(), "link")}
-	v.restore()
+	v := &backupDir{t, t.TempDir(), filepath.Join(t.TempDir(), "link")}
+	v.reconnect()
 	return v
 }
 
-func (v *vault) point(to string) {
+func (v *backupDir) point(to string) {
 	if err := os.Symlink(to, v.link+".new"); err != nil {
 		v.t.Fatal(err)
 	}
@@ -41,21 +41,21 @@ func (v *vault) point(to string) {
 	}
 }
 
-func (v *vault) cut()     { v.point(v.link) } // a loop of links fails every call
-func (v *vault) restore() { v.point(v.dir) }
+func (v *backupDir) disconnect() { v.point(v.link) } // a loop of links fails every call
+func (v *backupDir) reconnect()  { v.point(v.dir) }
 
 // flags returns a node's directives for a backup that uploads at once, followed by more.
-func (v *vault) flags(more ...string) []string {
+func (v *backupDir) flags(more ...string) []string {
 	return append([]string{"--backup-url", "file://" + v.link + "/b", "--backup-interval", "10ms"}, more...)
 }
 
-func (v *vault) objects(suffix string) []string {
+func (v *backupDir) objects(suffix string) []string {
 	names, _ := filepath.Glob(filepath.Join(v.dir, "b", "*", "*", "0*"+suffix))
 	return names
 }
 
 // age makes the objects some seconds older. Only time can order histories that are not related.
-func (v *vault) age() {
+func (v *backupDir) age() {
 	for _, name := range v.objects("") {
 		if err := os.Chtimes(name, time.Time{}, time.Now().Add(-5*time.Second)); err != nil {
 			v.t.Fatal(err)
@@ -64,7 +64,7 @@ func (v *vault) age() {
 }
 
 // timeline returns the group that was written last.
-func (v *vault) timeline() archive.Timeline {
+func (v *backupDir) timeline() archive.Timeline {
 	v.t.Helper()
 	all, err := archive.Open(v.t.Context(), objectstore.Dir(filepath.Join(v.dir, "b")))
 	if err != nil || len(all) == 0 {
@@ -74,7 +74,7 @@ func (v *vault) timeline() archive.Timeline {
 }
 
 // latest starts a node with the latest state in the backup.
-func (v *vault) latest() *process {
+func (v *backupDir) latest() *process {
 	v.t.Helper()
 	check := func(err error) {
 		if v.t.Helper(); err != nil {
@@ -99,7 +99,7 @@ func (v *vault) latest() *process {
 
 // expect waits until the store has all of a master's writes, and checks the data and the number of gaps. Without
 // a gap, one snapshot must have been enough.
-func (v *vault) expect(m *process, gaps int) {
+func (v *backupDir) expect(m *process, gaps int) {
 	v.t.Helper()
 	m.awaitBackup()
 	copied := v.latest()
@@ -142,7 +142,7 @@ func (p *process) backlog() int {
 }
 
 // pair returns the master of epoch 1, whose backup has begun, and a replica.
-func (v *vault) pair(master, replica []string) (m, r *process) {
+func (v *backupDir) pair(master, replica []string) (m, r *process) {
 	common := []string{"--managed", "yes", "--repl-backlog-size", "16kb"}
 	m, r = begin(v.t, v.t.TempDir(), slices.Concat(common, master)...), begin(v.t, v.t.TempDir(), slices.Concat(common, replica)...)
 	m.awaitInfo("loading", "0")
@@ -156,7 +156,7 @@ func (v *vault) pair(master, replica []string) (m, r *process) {
 }
 
 func TestBackupHasEveryKindOfWrite(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	p := begin(t, t.TempDir(), v.flags("--repl-backlog-ttl", "1")...)
 	p.awaitBackup()
 	for _, line := range []string{"SET a 1", "SELECT 3", "PUBLISH c m", "RPUSH l x y", "MULTI", "INCR n", "PUBLISH c m", "INCR n", "EXEC",
@@ -168,7 +168,7 @@ func TestBackupHasEveryKindOfWrite(t *testing.T) {
 }
 
 func TestIdleMasterUploadsNothing(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	m, r := v.pair(v.flags("--repl-ping-replica-period", "1"), v.flags())
 	m.must("SET a 1")
 	m.awaitBackup()
@@ -187,7 +187,7 @@ func TestIdleMasterUploadsNothing(t *testing.T) {
 }
 
 func TestBackupWaitsForAcknowledgements(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	p := begin(t, t.TempDir(), v.flags("--write-acks", "1")...)
 	r := newMute(t, p)
 	testkit.Eventually(t, "the backup begins", func() bool { r.ack(p.offset()); return p.info("holdfast_backup_state") == "ok" })
@@ -203,9 +203,9 @@ func TestBackupWaitsForAcknowledgements(t *testing.T) {
 
 // The replica retains far more than repl-backlog-size for the backup, and releases it after the upload.
 func TestSuccessorContinuesTheBackup(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	m, r := v.pair(v.flags(), v.flags())
-	v.cut()
+	v.disconnect()
 	m.churn(512)
 	m.awaitInfo("holdfast_backup_state", "failing")
 	r.awaitCopyOf(m)
@@ -214,7 +214,7 @@ func TestSuccessorContinuesTheBackup(t *testing.T) {
 	r.leadAlone(2)
 	r.must("SET after 1")
 	r.awaitInfo("holdfast_backup_state", "failing")
-	v.restore()
+	v.reconnect()
 	v.expect(r, 0)
 	if kept := r.backlog(); kept > 64<<10 {
 		t.Errorf("%d bytes are retained after the upload", kept)
@@ -222,7 +222,7 @@ func TestSuccessorContinuesTheBackup(t *testing.T) {
 }
 
 func TestReplicasLearnOfAnUploadWithoutAWrite(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	m, r := v.pair(v.flags("--backup-interval", "1h"), nil)
 	m.churn(512)
 	r.awaitCopyOf(m)
@@ -234,7 +234,7 @@ func TestReplicasLearnOfAnUploadWithoutAWrite(t *testing.T) {
 }
 
 func TestFlushIsUploadedEarly(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	p := begin(t, t.TempDir(), v.flags("--backup-interval", "1h")...)
 	p.awaitBackup()
 	for _, lines := range [][]string{{"SET a 1", "FLUSHALL"}, {"MULTI", "FLUSHDB", "SET b 2", "EXEC"}} {
@@ -252,7 +252,7 @@ func TestMasterUploadsItsRemainder(t *testing.T) {
 		"stopped": (*process).stop,
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := newVault(t)
+			v := newBackupDir(t)
 			m, _ := v.pair(v.flags("--backup-interval", "1h"), nil)
 			m.must("SET last 1")
 			before := len(v.objects(".zst"))
@@ -268,7 +268,7 @@ func TestMasterUploadsItsRemainder(t *testing.T) {
 func TestWritesWithoutTimesAreAGap(t *testing.T) {
 	for _, kb := range []int{0, 1024} {
 		t.Run(fmt.Sprint(kb, "kb"), func(t *testing.T) {
-			v := newVault(t)
+			v := newBackupDir(t)
 			m, r := v.pair(v.flags(), nil)
 			r.leadAlone(2)
 			m.followIn(2, r)
@@ -288,7 +288,7 @@ func TestBackupContinuesAfterARestart(t *testing.T) {
 	for _, files := range [][]string{{"--save", "3600 1"}, {"--appendonly", "yes"}} {
 		for _, managed := range []string{"yes", "no"} {
 			t.Run(files[0][2:]+", managed "+managed, func(t *testing.T) {
-				v, dir := newVault(t), t.TempDir()
+				v, dir := newBackupDir(t), t.TempDir()
 				for epoch, lines := range [][]string{{"SET a 1"}, {}, {}, {"SELECT 2", "SET b 2"}, {"SET c 3"}} {
 					p := begin(t, dir, v.flags(files[0], files[1], "--managed", managed, "--backup-interval", "1h")...)
 					if p.awaitInfo("loading", "0"); managed == "yes" {
@@ -310,7 +310,7 @@ func TestBackupContinuesAfterARestart(t *testing.T) {
 func TestRestartWithoutBackupIsAGap(t *testing.T) {
 	for _, files := range [][]string{{"--save", "3600 1"}, {"--appendonly", "yes"}} {
 		t.Run(files[0][2:], func(t *testing.T) {
-			v, dir := newVault(t), t.TempDir()
+			v, dir := newBackupDir(t), t.TempDir()
 			for _, flags := range [][]string{v.flags(files...), files} {
 				p := begin(t, dir, flags...)
 				p.awaitInfo("loading", "0")
@@ -326,7 +326,7 @@ func TestRestartWithoutBackupIsAGap(t *testing.T) {
 func TestChangeOutsideTheStreamBeginsANewChain(t *testing.T) {
 	for _, line := range []string{"DEBUG RELOAD NOSAVE", "DEBUG POPULATE 10", "DEBUG LOADAOF", "DEBUG CHANGE-REPL-ID"} {
 		t.Run(line, func(t *testing.T) {
-			v := newVault(t)
+			v := newBackupDir(t)
 			p := begin(t, t.TempDir(), v.flags("--appendonly", "yes")...)
 			p.awaitBackup()
 			p.must("SAVE")
@@ -341,7 +341,7 @@ func TestChangeOutsideTheStreamBeginsANewChain(t *testing.T) {
 }
 
 func TestPromotedReplicaWithOwnWritesBeginsANewChain(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	m := begin(t, t.TempDir(), v.flags()...)
 	m.awaitBackup()
 	r := begin(t, t.TempDir(), v.flags("--replicaof", "127.0.0.1 "+strconv.Itoa(m.port), "--replica-read-only", "no")...)
@@ -353,22 +353,22 @@ func TestPromotedReplicaWithOwnWritesBeginsANewChain(t *testing.T) {
 }
 
 func TestNodeWithoutGroupBridgesAnOutage(t *testing.T) {
-	v, dir := newVault(t), t.TempDir()
+	v, dir := newBackupDir(t), t.TempDir()
 	flags := v.flags("--repl-backlog-size", "16kb", "--appendonly", "yes", "--shutdown-timeout", "0")
 	p := begin(t, dir, flags...)
 	p.awaitBackup()
-	v.cut()
+	v.disconnect()
 	p.churn(512)
 	p.stop()
-	v.restore()
+	v.reconnect()
 	v.expect(begin(t, dir, flags...), 0)
 }
 
 func TestLongOutageIsOneGap(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	p := begin(t, t.TempDir(), v.flags("--repl-backlog-size", "16kb", "--repl-backlog-max-size", "256kb")...)
 	p.awaitBackup()
-	v.cut()
+	v.disconnect()
 	p.churn(1024)
 	p.awaitInfo("holdfast_backup_gaps", "1")
 	p.churn(1024)
@@ -376,12 +376,23 @@ func TestLongOutageIsOneGap(t *testing.T) {
 	if kept := p.backlog(); kept > 300<<10 || p.info("holdfast_backup_error") == "" || p.info("holdfast_backup_age_seconds") == "0" {
 		t.Errorf("%d bytes are retained: %s", kept, p.must("INFO persistence").Text)
 	}
-	v.restore()
+	v.reconnect()
+	v.expect(p, 1)
+}
+
+func TestEmptiedStoreIsFilledAgain(t *testing.T) {
+	v := newBackupDir(t)
+	p := begin(t, t.TempDir(), v.flags()...)
+	p.must("SET a 1")
+	p.awaitBackup()
+	v.point(t.TempDir())
+	v.dir, _ = os.Readlink(v.link)
+	testkit.Eventually(t, "the master notices", func() bool { p.must("INCR n"); return p.info("holdfast_backup_gaps") == "1" })
 	v.expect(p, 1)
 }
 
 func TestSnapshotsAreRepeatedAndPruned(t *testing.T) {
-	v := newVault(t)
+	v := newBackupDir(t)
 	p := begin(t, t.TempDir(), v.flags("--backup-snapshot-interval", "300ms", "--backup-retention", "300ms")...)
 	p.must("SET a 1")
 	p.awaitBackup()

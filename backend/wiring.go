@@ -77,7 +77,10 @@ func (n *Node) wirePersistence(state *engine.State) {
 	n.keeper.Deps, n.keeper.AOF, n.lastCopy.n = deps, &n.aof, n
 	n.saves.Keeper = &n.keeper
 	n.saves.Init(deps)
-	n.backup.Deps = backup.Deps{State: state, Snapshots: n.snapshots, Describe: n.snapshotHeader, Confirmed: n.gate.lastingOffset}
+	n.backup.Deps = backup.Deps{
+		State: state, Snapshots: n.snapshots, Describe: n.snapshotHeader, Confirmed: n.gate.committedOffset,
+		FreeMemory: func() int64 { return n.memory.Guard.Room() },
+	}
 	n.aof.AOFDeps = persist.AOFDeps{
 		Deps: deps, Saves: &n.saves, Durable: aof.NewDurableOffset(),
 		Released: n.gate.onAckProgress, Synced: n.synced, Failed: n.gate.failUnsynced,

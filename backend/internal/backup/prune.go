@@ -1,17 +1,17 @@
 package backup
 
 import (
-	"strings"
 	"time"
 
 	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/objectstore"
 	"holdfast/conf"
 )
 
 // prune deletes the expired objects (rule 6). After a failure they stay until the next snapshot.
 func (t *term) prune() {
 	var leaving bool
-	if t.locked(func() { leaving = t.hurries() }); leaving {
+	if t.locked(func() { leaving = t.isLeaving() }); leaving {
 		return
 	}
 	if err := t.deleteExpired(t.Config()); t.ctx.Err() == nil {
@@ -28,7 +28,7 @@ func (t *term) deleteExpired(cfg *conf.NodeConfig) error {
 		return err
 	}
 	keep := archive.Retention{Period: cfg.BackupRetention, SnapshotInterval: cfg.BackupSnapshotInterval, Now: time.Now(), History: t.history}
-	if strings.HasPrefix(cfg.BackupURL, "file:") { // a directory may have the node's clock, so the number of snapshots is the second witness
+	if _, isDir := t.store.(objectstore.Dir); isDir { // its clock may be the node's own, so a count protects against a wrong one
 		keep.Snapshots = int(cfg.BackupRetention/cfg.BackupSnapshotInterval) + 1
 	}
 	names := catalog.Expired(keep)

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"errors"
+	"io/fs"
 	"time"
 
 	"holdfast/backend/internal/archive"
@@ -71,6 +73,17 @@ func (t *term) list() (*archive.Catalog, error) {
 		return nil, err
 	}
 	return catalog, nil
+}
+
+// lacks reports whether the store says that it does not have an object.
+func (t *term) lacks(name string) bool {
+	return errors.Is(t.request(func() error {
+		body, err := t.store.Get(t.ctx, name)
+		if err != nil {
+			return err
+		}
+		return body.Close()
+	}), fs.ErrNotExist)
 }
 
 // put stores an object. Repeating it does no harm, because a name always has the same content.

@@ -60,7 +60,7 @@ func (t *term) uploadSegments() {
 		case next != nil:
 			over = !t.upload(next) && over
 		case !over:
-			t.stirred.wait(t.ctx, wait)
+			t.wakeSegments.wait(t.ctx, wait)
 		}
 	}
 	t.locked(func() { t.segments.busy = false })
@@ -74,11 +74,11 @@ func (t *term) nextSegment() (*segment, time.Duration) {
 	if c == nil {
 		return nil, idlePoll
 	}
-	if !c.marked && !c.based { // an empty segment shows where a chain begins, even if its snapshot never arrives
+	if !c.hasSegment && !c.hasSnapshot() { // an empty segment shows where a chain begins, even if its snapshot never arrives
 		limit = min(limit, c.end)
 	}
 	size := min(segmentSize, t.Stream.Backlog().Capacity()/4)
-	switch wait := t.pending(c, limit).dueIn(t.Config().BackupInterval, size, t.hurries()); {
+	switch wait := t.pending(c, limit).dueIn(t.Config().BackupInterval, size, t.isLeaving()); {
 	case wait > 0:
 		return nil, min(wait, idlePoll)
 	case limit < c.end || c.reaches(limit):
@@ -105,30 +105,30 @@ func (t *term) pending(c *chain, limit uint64) pending {
 	stamps := t.Stream.Stamps()
 	_, seen, writes := stamps.NextWrite(c.end)
 	return pending{
-		bytes: limit - min(c.end, limit), owed: !c.reaches(c.goal), writes: writes,
-		flush: t.segments.flush.follows(c.end, stamps.WriteEnd()), age: time.Since(seen), rest: time.Since(t.segments.caughtUp),
+		bytes: limit - min(c.end, limit), required: !c.reaches(c.goal), writes: writes,
+		flush: t.segments.flush.follows(c.end, stamps.WriteEnd()), age: time.Since(seen), sinceLast: time.Since(t.segments.caughtUp),
 	}
 }
 
 // pending describes the part of the stream that the store lacks.
 type pending struct {
-	bytes  uint64        // how much of it is confirmed
-	owed   bool          // it must be uploaded even without a write
-	writes bool          // it has a write
-	age    time.Duration // of its first write, or up to a second more
-	rest   time.Duration // since a segment last took everything
-	flush  bool          // one of its writes is a flush
+	bytes     uint64        // how much of it is confirmed
+	required  bool          // it must be uploaded even without a write
+	writes    bool          // it has a write
+	age       time.Duration // of its first write, or up to a second more
+	sinceLast time.Duration // since a segment last took everything
+	flush     bool          // one of its writes is a flush
 }
 
 // dueIn returns the time until p must be uploaded (rule 2). size is how much may accumulate.
-func (p pending) dueIn(interval time.Duration, size uint64, hurry bool) time.Duration {
+func (p pending) dueIn(interval time.Duration, size uint64, leaving bool) time.Duration {
 	switch {
-	case p.owed, p.bytes >= size, p.writes && hurry:
+	case p.required, p.bytes >= size, p.writes && leaving:
 		return 0
 	case p.writes && p.flush:
-		return min(interval, flushInterval) - p.rest
+		return min(interval, flushInterval) - p.sinceLast
 	case p.writes:
-		return interval - min(p.age, p.rest)
+		return interval - min(p.age, p.sinceLast)
 	}
 	return idlePoll
 }
@@ -136,7 +136,7 @@ func (p pending) dueIn(interval time.Duration, size uint64, hurry bool) time.Dur
 // upload compresses a segment and stores it. It keeps trying after the chain has broken: the segment still
 // extends the old chain, and its success shows that the store is ready for a snapshot.
 func (t *term) upload(s *segment) (stored bool) {
-	body := &spool{dir: t.Config().Dir, memory: 2 * segmentSize}
+	body := t.newSpool(min(2*segmentSize, t.Stream.Backlog().Capacity()/4))
 	defer body.close()
 	err := t.segments.writer.Write(body, t.history, s.From, s)
 	s.Close()
@@ -151,12 +151,13 @@ func (t *term) upload(s *segment) (stored bool) {
 	if !t.retry(&t.segments.err, quickRetry, func() error { return t.put(s.name, body) }, nil) {
 		return false
 	}
+	t.checkSnapshot(s.chain)
 	t.locked(func() {
-		if s.chain.end, s.chain.marked = s.To, true; s.chain == t.chain {
+		if s.chain.end, s.chain.hasSegment = s.To, true; s.chain == t.chain {
 			t.retain(s.To)
 		}
 		t.segments.busy = false
-		t.roused.send()
+		t.wakeSnapshots.send()
 	})
 	return true
 }

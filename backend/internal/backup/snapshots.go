@@ -8,6 +8,9 @@ import (
 	"holdfast/backend/internal/rdb"
 )
 
+// yieldAfter is how long a snapshot may delay a full resync.
+const yieldAfter = time.Second
+
 // snapshotState belongs to takeSnapshots. The engine lock guards it.
 type snapshotState struct {
 	label     time.Time          // the time in the name of the newest stored snapshot
@@ -15,6 +18,8 @@ type snapshotState struct {
 	notBefore time.Time          // no snapshot begins earlier, even after a gap
 	pause     time.Duration      // after the last failure to write one
 	cancel    context.CancelFunc // of the snapshot that is being written; may be nil
+	began     time.Time          // when it began
+	yielded   bool               // the last snapshot was abandoned for a full resync
 	err       error
 	pruneErr  error
 }
@@ -31,9 +36,18 @@ func (s *snapshotState) abandon() {
 	}
 }
 
-// image is a snapshot on its way to the store.
-type image struct {
-	body   spool
+// yield abandons the snapshot that is being written, because a full resync waits for it, and writes may wait for
+// that replica. The next attempt does not yield, so that repeated resyncs cannot stop the backup.
+func (s *snapshotState) yield() {
+	if s.cancel != nil && !s.yielded && time.Since(s.began) > yieldAfter {
+		s.yielded = true
+		s.cancel()
+	}
+}
+
+// snapshotFile is a snapshot on its way to the store.
+type snapshotFile struct {
+	body   *spool
 	chain  *chain // that it begins, or lies in
 	offset uint64
 	unix   int64
@@ -48,7 +62,7 @@ func (t *term) takeSnapshots() {
 		switch {
 		case over:
 		case wait > 0:
-			t.roused.wait(t.ctx, min(wait, idlePoll))
+			t.wakeSnapshots.wait(t.ctx, min(wait, idlePoll))
 		case t.storeSnapshot():
 			t.prune()
 		}
@@ -59,7 +73,7 @@ func (t *term) takeSnapshots() {
 func (t *term) snapshotDueIn() time.Duration {
 	t.checkChain()
 	switch s := &t.snapshots; {
-	case !t.mayCut(), t.segments.busy && (t.chain == nil || t.segments.err != nil):
+	case !t.maySnapshot(), t.segments.busy && (t.chain == nil || t.segments.err != nil):
 		return idlePoll
 	case t.chain == nil && t.finishing:
 		return min(time.Until(s.notBefore), s.pause)
@@ -70,66 +84,66 @@ func (t *term) snapshotDueIn() time.Duration {
 	}
 }
 
-// mayCut reports whether a snapshot may begin now. A stopping node takes one only if the backup has none.
-func (t *term) mayCut() bool {
-	return !t.ended && (t.mayAppend() || t.finishing && t.chain == nil && t.mayBegin(t.confirmed()))
+// maySnapshot reports whether a snapshot may begin now. A stopping node takes one only if the backup has none.
+func (t *term) maySnapshot() bool {
+	return !t.ended && (t.mayAppend() || t.finishing && t.chain == nil && t.canBeginChain())
 }
 
 // storeSnapshot takes a snapshot and uploads it (rule 5).
 func (t *term) storeSnapshot() (stored bool) {
-	im := &image{body: spool{dir: t.Config().Dir}}
-	defer im.body.close()
-	stored = t.write(im) && t.awaitTurn(im) && t.send(im)
-	t.locked(func() { t.settle(im, stored) })
+	f := &snapshotFile{body: t.newSpool(0)}
+	defer f.body.close()
+	stored = t.write(f) && t.awaitSegments(f) && t.send(f)
+	t.locked(func() { t.noteResult(f, stored) })
 	return stored
 }
 
-// write writes the data to the image's file.
-func (t *term) write(im *image) bool {
+// write writes the data to the file.
+func (t *term) write(f *snapshotFile) bool {
 	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()
-	t.locked(func() { t.snapshots.cancel = cancel })
+	t.locked(func() { t.snapshots.cancel, t.snapshots.began = cancel, time.Now() })
 	err := t.Snapshots.Take(ctx, rdb.NewWriter(true), func() rdb.Info {
-		if !t.mayCut() {
+		if !t.maySnapshot() {
 			cancel()
 			return rdb.Info{}
 		}
-		return t.cut(im)
-	}, &im.body)
-	t.locked(func() { t.noteWritten(im, err, ctx.Err() != nil) })
-	return err == nil && im.chain != nil
+		return t.cut(f)
+	}, f.body)
+	t.locked(func() { t.noteWritten(f, err, ctx.Err() != nil) })
+	return err == nil && f.chain != nil
 }
 
-// cut fixes the image's position, and begins a chain there if there is none.
-func (t *term) cut(im *image) rdb.Info {
+// cut fixes the snapshot's position, and begins a chain there if there is none.
+func (t *term) cut(f *snapshotFile) rdb.Info {
 	stamps := t.Stream.Stamps()
 	if t.checkChain(); t.mayAppend() { // the record separates the snapshot from everything that was uploaded before
 		t.Unit.Record(func() bool { stamps.Stamp(); return true })
 	}
-	im.taken, im.offset = time.Now(), t.Stream.Offset()
-	im.unix = stamps.Label(im.taken)
+	f.taken, f.offset = time.Now(), t.Stream.Offset()
+	f.unix = stamps.Label(f.taken)
 	if t.chain == nil {
-		t.chain = &chain{end: im.offset}
-		stamps.NoteSnapshot(im.offset)
-		stamps.SetUploaded(im.offset)
+		t.chain = &chain{end: f.offset}
+		stamps.NoteSnapshot(f.offset)
+		stamps.SetUploaded(f.offset)
 	}
-	im.chain, t.chain.goal = t.chain, im.offset
+	f.chain, t.chain.goal = t.chain, f.offset
 	header := t.Describe(t.Stream.Cut())
 	t.Publish()
-	t.stirred.send()
+	t.wakeSegments.send()
 	return header
 }
 
 // noteWritten reports the result of write, and keeps snapshots from taking more than half of the time. After a
 // failure, such as a full disk, they take much less.
-func (t *term) noteWritten(im *image, err error, abandoned bool) {
+func (t *term) noteWritten(f *snapshotFile, err error, abandoned bool) {
 	s, took := &t.snapshots, time.Duration(0)
-	if im.chain != nil {
-		took = time.Since(im.taken)
+	if f.chain != nil {
+		took = time.Since(f.taken)
 	}
-	switch {
+	switch s.cancel = nil; {
 	case err == nil:
-		s.pause, s.notBefore = 0, time.Now().Add(took)
+		s.pause, s.notBefore, s.yielded = 0, time.Now().Add(took), false
 	case !abandoned:
 		s.pause = max(min(max(2*s.pause, time.Second), slowRetry), 10*took)
 		s.notBefore = time.Now().Add(s.pause)
@@ -137,44 +151,49 @@ func (t *term) noteWritten(im *image, err error, abandoned bool) {
 	}
 }
 
-// awaitTurn waits until the image is confirmed, and the segments have reached it. Otherwise the next master could
+// awaitSegments waits until the snapshot is confirmed, and the segments have reached it. Otherwise the next master could
 // continue after the snapshot, and leave out the segments before it.
-func (t *term) awaitTurn(im *image) (ready bool) {
-	for hopeless := false; t.ctx.Err() == nil; t.roused.wait(t.ctx, 5*confirmPoll) {
+func (t *term) awaitSegments(f *snapshotFile) (ready bool) {
+	for obsolete := false; t.ctx.Err() == nil; t.wakeSnapshots.wait(t.ctx, 5*confirmPoll) {
 		t.locked(func() {
 			t.checkChain()
-			ready = t.confirmed() >= im.offset && im.chain.reaches(im.offset)
-			hopeless = t.ended || t.chain != im.chain
+			ready = t.confirmed() >= f.offset && f.chain.reaches(f.offset)
+			obsolete = t.ended || t.chain != f.chain
 		})
-		if ready || hopeless {
+		if ready || obsolete {
 			break
 		}
 	}
 	return ready
 }
 
-// send uploads the image. It keeps trying with the same file for as long as the chain is intact.
-func (t *term) send(im *image) bool {
+// send uploads the snapshot. It keeps trying with the same file for as long as the chain is intact.
+func (t *term) send(f *snapshotFile) bool {
 	longest := quickRetry
-	if im.body.size > segmentSize {
+	if f.body.size > segmentSize {
 		longest = slowRetry
 	}
-	put := func() error { return t.put(t.dir.Snapshot(im.offset, im.unix), &im.body) }
-	return t.retry(&t.snapshots.err, longest, put, func() bool { return t.chain == im.chain })
+	put := func() error { return t.put(t.dir.Snapshot(f.offset, f.unix), f.body) }
+	return t.retry(&t.snapshots.err, longest, put, func() bool { return t.chain == f.chain })
 }
 
-// settle takes note of what became of an image.
-func (t *term) settle(im *image, stored bool) {
-	current := im.chain != nil && im.chain == t.chain
+// noteResult takes note of what became of a snapshot.
+func (t *term) noteResult(f *snapshotFile, stored bool) {
+	current := f.chain != nil && f.chain == t.chain
+	first := f.chain != nil && !f.chain.hasSnapshot()
 	if !stored {
-		if current && !im.chain.based {
+		if current && first {
 			t.dropChain()
 		}
 		return
 	}
-	t.snapshots.label, t.snapshots.taken = time.Unix(im.unix, 0), im.taken
-	t.Log.Info("Stored a snapshot in the backup", "url", t.stats.URL, "offset", im.offset, "bytes", im.body.size)
-	if im.chain.based = true; current {
-		t.exposed = time.Time{}
+	t.snapshots.label, t.snapshots.taken = time.Unix(f.unix, 0), f.taken
+	t.Log.Info("Stored a snapshot in the backup", "url", t.stats.URL, "offset", f.offset, "bytes", f.body.size)
+	f.chain.snapshot, f.chain.checked = t.dir.Snapshot(f.offset, f.unix), time.Now()
+	switch {
+	case current:
+		t.unprotected = time.Time{}
+	case first:
+		t.countGap(tooSlow)
 	}
 }

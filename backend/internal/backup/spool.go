@@ -18,7 +18,8 @@ const maxReserve = 1 << 30
 // file has no name, so it vanishes with the process.
 type spool struct {
 	dir    string
-	memory int // the limit
+	memory int64 // the limit
+	tmpfs  int64 // the largest size of the file if dir is in memory
 
 	size int64
 	head []byte
@@ -26,10 +27,14 @@ type spool struct {
 	out  snapshot.SyncedWriter
 }
 
+func (u *Uploader) newSpool(memory uint64) *spool {
+	return &spool{dir: u.Config().Dir, memory: int64(memory), tmpfs: u.FreeMemory() / 2}
+}
+
 // Write implements io.Writer.
 func (s *spool) Write(p []byte) (int, error) {
 	s.size += int64(len(p))
-	if s.file == nil && s.size <= int64(s.memory) {
+	if s.file == nil && s.size <= s.memory {
 		s.head = append(s.head, p...)
 		return len(p), nil
 	}
@@ -47,6 +52,9 @@ func (s *spool) makeRoom(n int) (err error) {
 		free, reserve := int64(fs.Bavail)*block, min(int64(fs.Blocks)*block/10, maxReserve)
 		if fs.Blocks > 0 && free-int64(len(s.head)+n) < reserve {
 			return fmt.Errorf("%s has only %s free, and the backup leaves %s to the node's own files: enlarge the disk", s.dir, info.Human(free), info.Human(reserve))
+		}
+		if fs.Type == unix.TMPFS_MAGIC && s.size > s.tmpfs {
+			return fmt.Errorf("%s is on tmpfs, and the backup takes at most half of the free memory: add memory, or set dir to a directory on disk", s.dir)
 		}
 	}
 	if s.file != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSpoolMovesToAFileWithoutAName(t *testing.T) {
-	s := &spool{dir: t.TempDir(), memory: 5}
+	s := &spool{dir: t.TempDir(), memory: 5, tmpfs: 100}
 	defer s.close()
 	want := ""
 	for _, piece := range []string{"abc", "de", "f", "ghijklm"} {
@@ -16,7 +16,7 @@ func TestSpoolMovesToAFileWithoutAName(t *testing.T) {
 		}
 		want += piece
 		got, err := io.ReadAll(io.NewSectionReader(s, 0, s.size))
-		if err != nil || string(got) != want || len(s.head) > s.memory {
+		if err != nil || string(got) != want || len(s.head) > 5 {
 			t.Fatalf("the spool has %q, %d bytes of it in memory, want %q: %v", got, len(s.head), want, err)
 		}
 	}

@@ -20,8 +20,9 @@ type Deps struct {
 	*engine.State
 	Snapshots *snapshot.Snapshotter
 
-	Describe  func(repl.Cut) rdb.Info // returns the header of a snapshot taken now
-	Confirmed func() uint64           // returns the offset up to which no failover can undo a master's stream
+	Describe   func(repl.Cut) rdb.Info // returns the header of a snapshot taken now
+	Confirmed  func() uint64           // returns the offset up to which no failover can undo a master's stream
+	FreeMemory func() int64            // returns how many more bytes the process may use; needs no lock
 }
 
 // Uploader makes the backup of one node. Without backup-url its methods do nothing. The engine lock guards its
@@ -48,30 +49,34 @@ func (u *Uploader) Open(steady *int64) (err error) {
 	u.changed, u.stats.URL = newSignal(), cfg.BackupURL
 	u.Stream.Stamps().Enable(steady, func() {
 		if u.term != nil {
-			u.term.stirred.send()
+			u.term.wakeSegments.send()
 		}
 	})
 	return nil
 }
 
-// Run begins a term whenever the node serves as a master, until the node stops. The node calls it once it has
-// loaded its data.
+// Run begins a term whenever the node serves as a master, and lets full resyncs overtake its snapshots, until
+// the node stops. The node calls it once it has loaded its data.
 func (u *Uploader) Run() {
-	for ctx := u.Tasks.Context(); u.store != nil && ctx.Err() == nil; u.changed.wait(ctx, time.Hour) {
-		u.locked(u.beginIfDue)
+	for ctx := u.Tasks.Context(); u.store != nil && ctx.Err() == nil; u.changed.wait(ctx, idlePoll) {
+		u.locked(func() {
+			if u.beginIfDue(); u.hasTerm() && u.Snapshots.ForReplicas() {
+				u.term.snapshots.yield()
+			}
+		})
 	}
 }
 
 func (u *Uploader) beginIfDue() {
 	adopted := u.Role.Managed && u.Role.ActedEpoch == 0 // sentinels have just taken the node over, and will end its role
-	if u.Role.Kind == role.Master && u.Role.Serving && !adopted && !u.Loading.Load() && !u.leads() && !u.Tasks.Canceled() {
+	if u.Role.Kind == role.Master && u.Role.Serving && !adopted && !u.Loading.Load() && !u.hasTerm() && !u.Tasks.Canceled() {
 		u.term = newTerm(u)
 		u.Tasks.Go(u.term.run)
 	}
 }
 
-// leads reports whether a term is current.
-func (u *Uploader) leads() bool { return u.term != nil && !u.term.ended }
+// hasTerm reports whether a term is current.
+func (u *Uploader) hasTerm() bool { return u.term != nil && !u.term.ended }
 
 // directory returns where the node's objects belong, if it is a master.
 func (u *Uploader) directory() archive.Term {
@@ -90,18 +95,18 @@ func (u *Uploader) FollowRole() {
 	}
 	u.changed.send()
 	switch t := u.term; {
-	case !u.leads():
-	case u.Role.Kind != role.Master || t.dir != u.directory() || t.isVoid():
+	case !u.hasTerm():
+	case u.Role.Kind != role.Master || t.dir != u.directory() || t.streamReplaced():
 		t.end()
-	case t.hurries():
-		t.hurry()
+	case t.isLeaving():
+		t.prepareToLeave()
 	}
 }
 
 // NoteUnrecorded is called when the data changes without the stream. The engine lock is held.
 func (u *Uploader) NoteUnrecorded() {
 	u.Stream.Stamps().NoteUnrecorded()
-	if u.leads() {
+	if u.hasTerm() {
 		u.term.end()
 	}
 	u.changed.send()
@@ -109,24 +114,9 @@ func (u *Uploader) NoteUnrecorded() {
 
 // NoteFlush is called while FLUSHALL or FLUSHDB runs. The engine lock is held.
 func (u *Uploader) NoteFlush() {
-	if u.leads() {
+	if u.hasTerm() {
 		u.term.segments.flush = flush{open: true, offset: u.Stream.Offset()}
-		u.term.stirred.send()
-	}
-}
-
-// Finish waits until the store has the confirmed writes of a node that has stopped executing commands, for at
-// most limit.
-func (u *Uploader) Finish(limit time.Duration) {
-	if u.store == nil || u.Loading.Load() {
-		return
-	}
-	var t *term
-	u.locked(func() { u.beginIfDue(); t = u.term })
-	if t != nil {
-		ctx, cancel := context.WithTimeout(u.Tasks.Context(), limit)
-		defer cancel()
-		t.finish(ctx)
+		u.term.wakeSegments.send()
 	}
 }
 
@@ -135,7 +125,7 @@ func (u *Uploader) Info() info.Backup {
 	b, cfg := u.stats, u.Config()
 	b.Interval, b.SnapshotInterval = cfg.BackupInterval, cfg.BackupSnapshotInterval
 	switch {
-	case u.leads():
+	case u.hasTerm():
 		u.term.describe(&b)
 	case u.Role.Kind == role.Master:
 		b.State = info.BackupStarting

@@ -14,7 +14,7 @@ import "holdfast/backend/protocol"
 //  4. A reported offset below retention.floor is raised to that value, because the master has announced
 //     that all members have passed it (see announceAcked).
 //  5. It keeps what the backup has not stored yet, within the same bound. A master that makes no backup
-//     cannot say so. The backlog therefore stops once a term has grown by backupPatience without a record.
+//     cannot say so. The backlog therefore stops once a term has grown by backupGrace without a record.
 //
 // The mutex of the Backlog guards all fields of retention.
 type retention struct {
@@ -24,11 +24,11 @@ type retention struct {
 	floor    uint64
 
 	backup      uint64 // the backup needs the stream from this offset on; 0 if it needs none
-	backupUntil uint64 // backup is void once the stream has passed this offset
+	backupUntil uint64 // backup is ignored once the stream has passed this offset
 }
 
-// backupPatience is far more than a master that backs up appends before its first hf:backup record.
-const backupPatience = 256 << 10
+// backupGrace is far more than a master that backs up appends before its first hf:backup record.
+const backupGrace = 256 << 10
 
 // forBackup returns the lowest offset that the backup needs, or end.
 func (r *retention) forBackup(end uint64) uint64 {
@@ -47,11 +47,11 @@ func (b *Backlog) keepForBackup(from uint64) {
 	b.measure()
 }
 
-// doubtBackup is called when a term begins at the given offset.
-func (b *Backlog) doubtBackup(at uint64) {
+// limitBackup ends the retention for the backup soon after the given offset, unless a record renews it.
+func (b *Backlog) limitBackup(at uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.retention.backupUntil = min(b.retention.backupUntil, at+backupPatience)
+	b.retention.backupUntil = min(b.retention.backupUntil, at+backupGrace)
 }
 
 // Capacity returns how many bytes the backlog can keep at present. Any goroutine may call it.

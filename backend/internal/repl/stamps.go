@@ -109,17 +109,25 @@ func (p *Stamps) append(unix int64) {
 	var payload [64]byte
 	at, r := p.s.log.Written(), BackupRecord{unix, p.uploaded}
 	p.s.appendRecord(r.AppendPayload(payload[:0]))
-	p.noteRecord(at, r)
+	p.noteRecord(at, r, time.Now())
 }
 
 // noteRecord takes note of the record that begins at the given offset.
-func (p *Stamps) noteRecord(at uint64, r BackupRecord) {
+func (p *Stamps) noteRecord(at uint64, r BackupRecord, seen time.Time) {
 	p.timed = true
-	p.records = append(p.records, stamp{at, r.Time, time.Now(), p.writeEnd})
+	p.records = append(p.records, stamp{at, r.Time, seen, p.writeEnd})
 	p.SetUploaded(r.Uploaded)
 	for first, _ := p.s.log.Window(); len(p.records) > 1 && p.records[1].at < first; {
+		if p.uploaded > 0 && p.records[1].writeEnd > p.uploaded { // the oldest write that the backup lacks keeps its age
+			p.records[1].seen = p.records[0].seen
+		}
 		p.records = p.records[1:]
 	}
+}
+
+// seenBeforeStart converts the time of a record in a file to a time with a reading of the steady clock.
+func seenBeforeStart(unix int64) time.Time {
+	return time.Now().Add(-max(time.Since(time.Unix(unix, 0)), 0))
 }
 
 // NoteWrite takes note of a write that ends at the given offset, unless it is known already.
@@ -136,7 +144,7 @@ func (p *Stamps) NoteWrite(end uint64) {
 func (p *Stamps) noteTerm(at uint64) {
 	p.timed = false
 	p.renew()
-	p.s.log.doubtBackup(at)
+	p.s.log.limitBackup(at)
 }
 
 // stampEvent is an hf:backup record or an epoch record in a Batch.
@@ -153,7 +161,7 @@ func (p *Stamps) relay(b *Batch) {
 		if p.NoteWrite(e.writeEnd); e.epoch {
 			p.noteTerm(e.at)
 		} else {
-			p.noteRecord(e.at, e.record)
+			p.noteRecord(e.at, e.record, time.Now())
 		}
 	}
 	p.NoteWrite(b.writeEnd)
@@ -162,7 +170,7 @@ func (p *Stamps) relay(b *Batch) {
 // replay takes note of a record from the append-only file, which begins at the given offset.
 func (p *Stamps) replay(payload []byte, at uint64) {
 	if r, ok := ParseBackupRecord(payload); ok {
-		p.noteRecord(at, r)
+		p.noteRecord(at, r, seenBeforeStart(r.Time))
 	} else if _, _, ok := ParseEpochPayload(payload); ok {
 		p.noteTerm(at)
 	} else if _, ok := SetupContent(payload); ok {
@@ -245,7 +253,9 @@ func (p *Stamps) Restore(text string) {
 	if err != nil || from.writeEnd > p.writeEnd {
 		return
 	}
-	p.records = []stamp{{time: unix, seen: time.Now()}}
+	p.records = []stamp{{time: unix, seen: seenBeforeStart(unix)}}
 	p.writeEnd, p.earliest, p.timed = from.writeEnd, from.earliest, from.timed
-	p.SetUploaded(from.uploaded)
+	if p.SetUploaded(from.uploaded); !p.timed {
+		p.s.log.limitBackup(p.s.log.Written())
+	}
 }

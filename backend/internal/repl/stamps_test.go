@@ -109,6 +109,41 @@ func TestReplicaFindsUntimedWrites(t *testing.T) {
 	}
 }
 
+func TestOldestWriteKeepsItsAgeAfterTheBacklogHasReleasedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newStamping()
+		m.do(0, "SET", "a", "stored")
+		stored := m.Offset()
+		m.stamps.SetUploaded(stored)
+		oldest := time.Now().Add(time.Second)
+		for range 10 {
+			m.do(time.Second, "SET", "a", strings.Repeat("x", minChunk))
+		}
+		if _, seen, _ := m.stamps.NextWrite(stored); m.Reaches(stored) || !seen.Equal(oldest) {
+			t.Errorf("the oldest write is from %v, want %v", seen, oldest)
+		}
+	})
+}
+
+// A snapshot may have the last record of a backup that a later master has not continued.
+func TestSnapshotDoesNotRenewTheRetention(t *testing.T) {
+	m := newStamping()
+	m.do(0, "SET", "a", "1")
+	m.stamps.SetUploaded(m.Offset())
+	m.Lead()
+	cut, r := m.Cut(), NewStream(minChunk)
+	r.log.BoundRetention(1 << 30)
+	r.Reset(m.History(), cut.Offset, 0)
+	r.stamps.Restore(cut.Backup)
+	for range 4 * backupGrace / minChunk {
+		r.Relay(&Batch{Raw: make([]byte, minChunk)})
+		r.Publish()
+	}
+	if first, end := r.log.Window(); end-first > backupGrace {
+		t.Errorf("%d bytes are retained", end-first)
+	}
+}
+
 func TestExcerptReplacesOnlyWhatHasNoWrite(t *testing.T) {
 	m := newStamping()
 	m.do(0, "SET", "a", "1")
