@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/objectstore"
+	"holdfast/conf"
 )
 
 type (
@@ -27,28 +27,53 @@ type (
 // ErrRetry is wrapped by an error of a Timeline's reader if a second attempt can avoid the damaged object.
 var ErrRetry = archive.ErrRetry
 
+// ErrOtherFile is wrapped by the error of OpenBackup for a pipe, or for a file that no node has written under that
+// name. It may be a compressed snapshot.
+var ErrOtherFile = errors.New("neither a backup nor a data file of a node")
+
+const whatIsASource = "give the value of backup-url, or the directory of a node"
+
 // OpenBackup returns the history of each group in a continuous backup, the most recently written last. source
-// is a value of backup-url, or a path, and credentials a value of backup-credentials. If source is the
-// directory of a node, its own files are the history, and live is true: the node may replace them at any time.
+// is a value of backup-url, or a path, and credentials a value of backup-credentials.
+//
+// If source has no backup but the files of a node, these are the history, and live is true: the node may replace
+// them at any time. That Timeline is an io.Closer.
 func OpenBackup(ctx context.Context, source, credentials string) (groups []Timeline, live bool, err error) {
-	if !strings.Contains(source, "://") {
-		if _, err := os.Stat(source); errors.Is(err, fs.ErrNotExist) || source == "" {
-			return nil, false, fmt.Errorf("%q does not exist: give the value of backup-url, or the directory of a node", source)
-		}
-		if source, err = filepath.Abs(source); err != nil {
-			return nil, false, err
-		}
-		if own, err := archive.OpenNode(source); !errors.Is(err, archive.ErrNoNode) {
-			return []Timeline{own}, true, err
-		}
+	path := source
+	if strings.Contains(source, "://") {
+		location, _ := conf.ParseBackupURL(source) // openStore reports the error
+		path = location.Dir
+	} else if stat, err := os.Stat(path); source == "-" || err == nil && !stat.IsDir() {
+		return openNode(ctx, path, fmt.Errorf("%s is %w. A pipe or a compressed snapshot can only be restored into a server, without --to", path, ErrOtherFile))
+	} else if errors.Is(err, fs.ErrNotExist) {
+		return nil, false, fmt.Errorf("%q does not exist: %s", source, whatIsASource)
 	}
+	if groups, err = openStore(ctx, source, credentials); err == nil || path == "" {
+		return groups, false, err
+	}
+	return openNode(ctx, path, err)
+}
+
+func openStore(ctx context.Context, source, credentials string) ([]Timeline, error) {
 	store, err := objectstore.OpenExisting(source, credentials)
+	if err != nil {
+		return nil, err
+	}
+	groups, err := archive.Open(ctx, store)
+	if err == nil && len(groups) == 0 {
+		err = fmt.Errorf("%s holds neither a backup nor the files of a node: %s", source, whatIsASource)
+	}
+	return groups, err
+}
+
+// openNode returns the error otherwise if path has no files of a node.
+func openNode(ctx context.Context, path string, otherwise error) (groups []Timeline, live bool, err error) {
+	own, err := archive.OpenNode(ctx, path)
+	if errors.Is(err, archive.ErrNoNode) {
+		err = otherwise
+	}
 	if err != nil {
 		return nil, false, err
 	}
-	groups, err = archive.Open(ctx, store)
-	if err == nil && len(groups) == 0 {
-		err = fmt.Errorf("%s holds neither a backup nor the files of a node: give the value of backup-url, or the directory of a node", source)
-	}
-	return groups, false, err
+	return []Timeline{own}, true, nil
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -31,23 +33,34 @@ back to its last rewrite. The node may keep running.`,
 	return cmd
 }
 
-// sourceFlags say how to read the SOURCE of a backup command.
-type sourceFlags struct{ group, credentials string }
-
-func (f *sourceFlags) register(cmd *cobra.Command) {
+// registerSource adds the flags that say how to read the SOURCE of a backup command.
+func registerSource(cmd *cobra.Command, s *backups.Source) {
 	cmd.Args = oneArgument("URL or directory")
-	cmd.Flags().StringVar(&f.group, "group", "", "only the group whose `id` begins like this")
-	cmd.Flags().StringVar(&f.credentials, "credentials", "",
+	cmd.Flags().StringVar(&s.Group, "group", "", "only the group whose `id` begins like this")
+	cmd.Flags().StringVar(&s.Credentials, "credentials", "",
 		"`file` with the keys for S3, or \"instance\" for the machine's role; default: HOLDFAST_BACKUP_CREDENTIALS, or the AWS_* variables")
 }
 
-func (f *sourceFlags) open(cmd *cobra.Command, source string) (*backups.Source, error) {
-	credentials := cmp.Or(f.credentials, os.Getenv(conf.Variable("backup-credentials")))
-	return backups.Open(cmd.Context(), source, credentials, f.group, cmd.ErrOrStderr())
+// withSource returns a RunE that completes s with the command's argument, calls run, and closes s.
+func withSource(s *backups.Source, run func(*cobra.Command) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		s.Name, s.Progress = args[0], cmd.ErrOrStderr()
+		s.Credentials = cmp.Or(s.Credentials, os.Getenv(conf.Variable("backup-credentials")))
+		defer s.Close()
+		return run(cmd)
+	}
+}
+
+// orInterrupted returns err, or a plain error if a signal has caused it.
+func orInterrupted(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return errors.New("interrupted")
+	}
+	return err
 }
 
 func backupListCommand() *cobra.Command {
-	var from sourceFlags
+	var source backups.Source
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "list SOURCE",
@@ -56,25 +69,24 @@ func backupListCommand() *cobra.Command {
 them. A range ends with the last write or snapshot. Writes that a failover has undone are
 listed apart: only their position restores them.`,
 		Example: "  holdfast backup list s3://backups/holdfast",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			source, err := from.open(cmd, args[0])
-			if err != nil {
-				return err
+		RunE: withSource(&source, func(cmd *cobra.Command) error {
+			if err := source.Open(cmd.Context()); err != nil {
+				return orInterrupted(err)
 			}
 			if asJSON {
 				return source.ListJSON(cmd.OutOrStdout())
 			}
 			source.List(cmd.OutOrStdout())
 			return nil
-		},
+		}),
 	}
-	from.register(cmd)
+	registerSource(cmd, &source)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
 func backupVerifyCommand() *cobra.Command {
-	var from sourceFlags
+	var source backups.Source
 	var maxAge time.Duration
 	cmd := &cobra.Command{
 		Use:   "verify SOURCE",
@@ -85,18 +97,18 @@ which it needs as much as a node. It changes nothing.
 It exits 1 if an object is damaged or missing, or if the backup is older than --max-age.
 A gap after an outage of the store is listed, but is no error.`,
 		Example: "  holdfast backup verify s3://backups/holdfast --max-age 26h",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			source, err := from.open(cmd, args[0])
+		RunE: withSource(&source, func(cmd *cobra.Command) error {
+			err := source.Open(cmd.Context())
 			if err == nil {
 				err = source.Verify(cmd.Context(), cmd.OutOrStdout(), maxAge, time.Now())
 			}
 			if err == nil {
 				fmt.Fprintln(cmd.OutOrStdout(), "Valid.")
 			}
-			return err
-		},
+			return orInterrupted(err)
+		}),
 	}
-	from.register(cmd)
+	registerSource(cmd, &source)
 	cmd.Flags().Func("max-age", "fail if the last snapshot or write is older than this `duration`; an idle group stores only snapshots",
 		func(text string) (err error) {
 			maxAge, err = backups.ParseSpan(text)

@@ -7,19 +7,24 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"holdfast/backend/check"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/backups"
 	"holdfast/cmd/internal/cli"
 	"holdfast/cmd/internal/restore"
+	"holdfast/conf"
 )
 
 // backupRestore is one run of holdfast backup restore.
 type backupRestore struct {
-	from       sourceFlags
+	source     backups.Source
 	server     connectionFlags
 	scope      restoreFlags
 	to, output string
@@ -47,53 +52,46 @@ deletes a key, it prints the command that finishes the job after an interruption
 		Example: `  holdfast backup restore s3://backups/holdfast --to last-flush --replace
   holdfast backup restore /var/lib/holdfast/data --to "10m ago" --pattern 'order:*' --keep-existing
   holdfast backup restore file:///mnt/backup --to "yesterday 18:00 UTC" --output then.rdb`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("output") {
-				return r.toFile(cmd, args[0])
-			}
-			return r.toServer(cmd, args[0])
-		},
+		RunE: withSource(&r.source, r.run),
 	}
 	flags := cmd.Flags()
 	flags.Bool("help", false, "help for restore")
 	flags.StringVar(&r.to, "to", "latest", "the `moment` to restore")
 	flags.StringVarP(&r.output, "output", "o", "", "write a snapshot to this `file` instead of restoring into a server; -: to standard output")
-	r.from.register(cmd)
+	registerSource(cmd, &r.source)
 	r.server.register(flags)
 	r.scope.register(flags, "")
 	return cmd
 }
 
-// find resolves --to in the source, and says to what.
-func (r *backupRestore) find(cmd *cobra.Command, name string, out io.Writer) (m *backups.Moment, live bool, err error) {
+func (r *backupRestore) run(cmd *cobra.Command) error {
 	now := time.Now()
 	target, err := backups.ParseTarget(r.to, now)
-	if err != nil {
-		return nil, false, err
+	switch {
+	case err != nil:
+		return err
+	case cmd.Flags().Changed("output"):
+		return orInterrupted(r.toFile(cmd, target, now))
 	}
-	source, err := r.from.open(cmd, name)
-	if err != nil {
-		return nil, false, err
-	}
-	if m, err = source.Find(cmd.Context(), target, now); err != nil {
-		return nil, false, err
-	}
-	m.Describe(out, target)
-	return m, source.Live, nil
+	return r.toServer(cmd, target, now)
 }
 
-func (r *backupRestore) toFile(cmd *cobra.Command, source string) error {
-	if err := r.checkOutput(cmd.Flags(), source); err != nil {
+func (r *backupRestore) toFile(cmd *cobra.Command, target check.Target, now time.Time) error {
+	if err := r.checkOutput(cmd.Flags()); err != nil {
+		return err
+	}
+	if err := r.source.Open(cmd.Context()); err != nil {
+		return err
+	}
+	m, err := r.source.Find(cmd.Context(), target, now)
+	if err != nil {
 		return err
 	}
 	out := cmd.OutOrStdout()
 	if r.output == "-" {
 		out = cmd.ErrOrStderr()
 	}
-	m, _, err := r.find(cmd, source, out)
-	if err != nil {
-		return err
-	}
+	m.Describe(out)
 	var count backups.Count
 	fill := func(w io.Writer) (err error) {
 		count, err = m.Snapshot(cmd.Context(), w)
@@ -112,7 +110,7 @@ func (r *backupRestore) toFile(cmd *cobra.Command, source string) error {
 }
 
 // checkOutput refuses the flags that a file would ignore, and a file that would replace a part of the source.
-func (r *backupRestore) checkOutput(flags *pflag.FlagSet, source string) error {
+func (r *backupRestore) checkOutput(flags *pflag.FlagSet) error {
 	if r.output == "" {
 		return errors.New("--output needs the name of a file, or - for standard output")
 	}
@@ -122,7 +120,9 @@ func (r *backupRestore) checkOutput(flags *pflag.FlagSet, source string) error {
 				"Leave out one of them; holdfast cli --restore can load a part of the file later", name)
 		}
 	}
-	if _, err := os.Stat(r.output); err == nil && isBelow(r.output, source) {
+	if stat, err := os.Stat(r.output); err == nil && stat.IsDir() {
+		return fmt.Errorf("--output %s is a directory: name a file", r.output)
+	} else if location, _ := conf.ParseBackupURL(r.source.Name); err == nil && isBelow(r.output, location.Dir) {
 		return fmt.Errorf("--output would replace %s, which belongs to the source: choose another file", r.output)
 	}
 	return nil
@@ -140,7 +140,7 @@ func isBelow(file, dir string) bool {
 	return false
 }
 
-func (r *backupRestore) toServer(cmd *cobra.Command, source string) error {
+func (r *backupRestore) toServer(cmd *cobra.Command, target check.Target, now time.Time) error {
 	ctx, flags := cmd.Context(), cmd.Flags()
 	server, err := r.server.options(flags)
 	if err != nil {
@@ -150,45 +150,81 @@ func (r *backupRestore) toServer(cmd *cobra.Command, source string) error {
 	if err != nil {
 		return err
 	}
-	m, live, err := r.find(cmd, source, o.Out)
-	if err != nil {
-		return err
-	}
-	if err := restore.Reach(ctx, o); err != nil {
-		return err
-	}
-	if live {
-		return restoreThroughFile(ctx, m, flags, o)
+	o.Out = cmd.OutOrStdout()
+	m, err := r.findFor(ctx, o, target, now)
+	switch {
+	case errors.Is(err, check.ErrOtherFile) && target == check.Target{}:
+		o.Resume = resumeCommand(flags, []string{os.Args[0], "backup", "restore", r.source.Name})
+		return restore.File(ctx, r.source.Name, o)
+	case err != nil:
+		return unchanged(err)
+	case r.source.Live():
+		return r.throughKeptFile(ctx, m, flags, o)
 	}
 	file, err := restore.TempFile()
 	if err != nil {
-		return err
+		return unchanged(err)
 	}
 	defer file.Close()
-	o.Resume = resumeCommand(flags, []string{os.Args[0], "backup", "restore", source, "--group", m.Group(), "--to", m.Position}, "group", "to")
-	return restoreMoment(ctx, m, file, o)
+	o.Resume = resumeCommand(flags, []string{os.Args[0], "backup", "restore", r.source.Name, "--group", m.Group(), "--to", m.Position}, "group", "to")
+	return r.through(ctx, m, file, o)
 }
 
-// restoreThroughFile keeps the snapshot in a file until the restore is complete. The restore's own writes can
+// findFor resolves a target for a restore into a server, and prints the result. Mistakes in the source are
+// reported before those in the connection.
+func (r *backupRestore) findFor(ctx context.Context, o restore.Options, target check.Target, now time.Time) (*backups.Moment, error) {
+	ask := func(ctx context.Context) (resp.Info, error) { return restore.Reach(ctx, o) }
+	info, unreachable := ask(ctx)
+	if err := r.source.Open(ctx); err != nil {
+		return nil, err
+	}
+	m, err := r.source.FindFor(ctx, backups.Server{Info: info, Ask: ask, Replace: o.Replace}, target, now)
+	if err != nil {
+		return nil, err
+	}
+	m.Describe(o.Out)
+	return m, unreachable
+}
+
+// throughKeptFile keeps the snapshot in a file until the restore is complete. The restore's own writes can
 // make the node rewrite its append-only file, and the position is then gone.
-func restoreThroughFile(ctx context.Context, m *backups.Moment, flags *pflag.FlagSet, o restore.Options) error {
+func (r *backupRestore) throughKeptFile(ctx context.Context, m *backups.Moment, flags *pflag.FlagSet, o restore.Options) error {
 	file, err := restore.NamedTempFile()
 	if err != nil {
-		return err
+		return unchanged(err)
 	}
 	defer file.Close()
 	words := []string{os.Args[0], "cli", "--restore", file.Name(), fmt.Sprint("--functions=", o.Functions)}
 	o.Resume = resumeCommand(flags, words, "group", "credentials", "to", "functions")
-	if err = restoreMoment(ctx, m, file, o); err == nil || errors.Is(err, restore.ErrUnchanged) {
+	if err = r.through(ctx, m, file, o); err == nil || errors.Is(err, restore.ErrUnchanged) {
 		os.Remove(file.Name())
 	}
 	return err
 }
 
-// restoreMoment builds a moment's snapshot in an empty file, and restores it into the server.
-func restoreMoment(ctx context.Context, m *backups.Moment, file *os.File, o restore.Options) error {
-	if _, err := m.Snapshot(ctx, file); err != nil {
-		return fmt.Errorf("%w. %w", err, restore.ErrUnchanged)
+// through builds a moment's snapshot in an empty file, and restores it into the server.
+func (r *backupRestore) through(ctx context.Context, m *backups.Moment, file *os.File, o restore.Options) error {
+	count, err := m.Snapshot(ctx, file)
+	r.source.Close()
+	switch {
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return unchanged(fmt.Errorf("%w. Set TMPDIR to a directory with room for the snapshot", err))
+	case err != nil:
+		return unchanged(err)
+	case count.Keys == 0 && m.Flush != "" && o.Replace: // probably the flush was repeated
+		return unchanged(fmt.Errorf("there were no keys before the last flush, so --replace would only delete. "+
+			"Give an earlier time or position, or confirm this state with --to %s", m.Position))
 	}
 	return restore.Snapshot(ctx, file, "the backup", o)
+}
+
+// unchanged adds to an error that the server is as it was.
+func unchanged(err error) error {
+	switch err = orInterrupted(err); {
+	case errors.Is(err, restore.ErrUnchanged):
+		return err
+	case strings.Contains(err.Error(), "\n"): // it ends with a list
+		return fmt.Errorf("%w\n%w", err, restore.ErrUnchanged)
+	}
+	return fmt.Errorf("%w. %w", err, restore.ErrUnchanged)
 }

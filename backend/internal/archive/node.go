@@ -16,13 +16,13 @@ var ErrNoNode = errors.New("no data files of a node")
 // directory of a node, of its append-only files, of `holdfast serve` or of `holdfast up`, or one of the
 // files. The node may be running: OpenNode changes and locks nothing, and ignores what is written later.
 // The Timeline is an io.Closer.
-func OpenNode(dir string) (Timeline, error) {
+func OpenNode(ctx context.Context, dir string) (Timeline, error) {
 	found, err := findNodes(dir)
 	if err != nil {
 		return nil, err
 	}
 	t := &nodeTimeline{resolved: make(map[string]nodePoint)}
-	if err := t.open(found); err != nil {
+	if err := t.open(ctx, found); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
@@ -42,15 +42,15 @@ type nodePoint struct {
 	nodeMark
 }
 
-func (t *nodeTimeline) open(found []nodePaths) error {
+func (t *nodeTimeline) open(ctx context.Context, found []nodePaths) error {
 	for _, paths := range found {
-		histories, err := paths.open()
+		histories, err := paths.open(ctx)
 		if t.histories = append(t.histories, histories...); err != nil {
 			t.skipped = append(t.skipped, err)
 		}
 	}
-	if len(t.histories) == 0 {
-		return errors.Join(t.skipped...)
+	if len(t.histories) == 0 || ctx.Err() != nil {
+		return cmp.Or(ctx.Err(), errors.Join(t.skipped...))
 	}
 	slices.SortStableFunc(t.histories, func(a, b *nodeHistory) int { return b.end.compare(a.end) })
 	for _, h := range t.histories {
@@ -82,9 +82,10 @@ func (t *nodeTimeline) Resolve(ctx context.Context, target Target) (Point, error
 	if err != nil {
 		return Point{}, err
 	}
-	point := Point{Position: p.position(), Time: unixOrZero(p.time), Bytes: p.in.files.bytesUpTo(p.nodeMark), Warnings: t.warnings(p, target)}
+	point := Point{Position: p.position(), Time: unixOrZero(p.time), Bytes: p.in.files.bytesUpTo(p.nodeMark),
+		Files: p.in.files.name, Warnings: t.warnings(p, target)}
 	if target.LastFlush {
-		point.Flush = p.in.flush
+		point.Flush, point.FlushTime = p.in.lastFlush().command, unixOrZero(p.in.lastFlush().time)
 	}
 	t.resolved[point.Position] = p
 	return point, nil
@@ -114,14 +115,14 @@ func (t *nodeTimeline) locate(ctx context.Context, target Target) (best nodePoin
 }
 
 func (t *nodeTimeline) warnings(p nodePoint, target Target) (all []string) {
-	if len(t.histories) > 1 {
-		all = append(all, fmt.Sprintf("The data is taken from %s.", p.in.files.name))
-	}
 	for _, err := range t.skipped {
 		all = append(all, fmt.Sprintf("Files that may have later writes were left out: %v.", err))
 	}
-	if !target.Time.IsZero() {
-		all = append(all, p.in.doubts(target.Time.Unix(), p.nodeMark)...)
+	switch {
+	case target.LastFlush:
+		all = append(all, p.in.flushWarnings()...)
+	case !target.Time.IsZero():
+		all = append(all, p.in.timeWarnings(target.Time.Unix(), p.nodeMark)...)
 	}
 	return all
 }

@@ -136,7 +136,7 @@ func (f *nodeFiles) readUpTo(ctx context.Context, m nodeMark, progress io.Writer
 	return io.MultiReader(all...)
 }
 
-// verifyBase checks the snapshot that the files begin with, of which scanNode reads only the header.
+// verifyBase checks the snapshot that the files begin with, of which nodeScanner reads only the header.
 func (f *nodeFiles) verifyBase(ctx context.Context, progress io.Writer) error {
 	base := f.parts[0]
 	if !base.isSnapshot() {

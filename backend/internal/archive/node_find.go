@@ -2,6 +2,7 @@ package archive
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -37,21 +38,23 @@ type nodePaths struct {
 // findNodes returns the files of the nodes that a path stands for.
 func findNodes(path string) ([]nodePaths, error) {
 	var f nodeFinder
-	switch stat, err := os.Stat(path); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
+	path, err := filepath.Abs(path)
+	if err != nil {
 		return nil, err
-	case !stat.IsDir():
+	}
+	switch stat, err := os.Stat(path); {
+	case err != nil:
+		f.noteDenied(err)
+	case stat.Mode().IsRegular():
 		f.addFile(path)
-	case !f.addDir(path):
-		f.addNodesIn(path)
-		f.addNodesIn(filepath.Join(path, "data"))
+	case stat.IsDir():
+		f.addTree(path)
 	}
 	switch {
 	case len(f.found) > 0:
 		return f.found, nil
 	case f.denied != nil:
-		return nil, fmt.Errorf("%w. Run the command as the user that runs the node", f.denied)
+		return nil, fmt.Errorf("%w. Run the command as root, or as the user that runs the node", f.denied)
 	}
 	return nil, fmt.Errorf("%s has %w", path, ErrNoNode)
 }
@@ -64,44 +67,57 @@ type nodeFinder struct {
 // addFile adds a file that the user has named. A part of an append-only file stands for all parts.
 func (f *nodeFinder) addFile(path string) {
 	dir, name := filepath.Dir(path), filepath.Base(path)
-	manifest := newestFile(f.manifestsIn(dir))
-	switch isPart := manifest != "" && strings.HasPrefix(path, strings.TrimSuffix(manifest, manifestSuffix)); {
+	switch manifest := f.newest(f.manifestsIn(dir)); {
 	case strings.HasSuffix(name, manifestSuffix):
-		f.found = append(f.found, nodePaths{dir: filepath.Join(dir, ".."), log: path})
-	case isPart:
+		f.add(nodePaths{dir: filepath.Dir(dir), log: path})
+	case isPartOf(manifest, path):
 		f.addFile(manifest)
 	case name == singleLog:
-		f.found = append(f.found, nodePaths{dir: dir, log: path})
+		f.add(nodePaths{dir: dir, log: path})
 	case strings.HasSuffix(name, ".rdb"):
-		f.found = append(f.found, nodePaths{dir: dir, snapshot: path})
+		f.add(nodePaths{dir: dir, snapshot: path})
 	}
 }
 
-// addDir adds the directory of a node or of its append-only files, and reports whether dir is one.
-func (f *nodeFinder) addDir(dir string) bool {
-	if manifest := newestFile(f.manifestsIn(dir)); manifest != "" {
-		f.addFile(manifest)
-		return true
+// addTree adds the nodes below a directory, or else the directory itself. An operator may have saved a snapshot
+// or a copy of the append-only files beside the nodes' directories.
+func (f *nodeFinder) addTree(dir string) {
+	if f.addNodesIn(dir); len(f.found) > 0 {
+		return
 	}
-	var manifests []string
-	for _, name := range f.list(dir) {
-		manifests = append(manifests, f.manifestsIn(filepath.Join(dir, name))...)
+	own := f.filesIn(dir)
+	if own.log == "" {
+		f.addNodesIn(filepath.Join(dir, "data"))
 	}
-	p := nodePaths{dir: dir, snapshot: newestFile([]string{filepath.Join(dir, usualSnapshot)}),
-		log: cmp.Or(newestFile(manifests), newestFile([]string{filepath.Join(dir, singleLog)}))}
-	if p.log == "" && p.snapshot == "" {
-		return false
+	if len(f.found) == 0 {
+		f.add(own)
 	}
-	f.found = append(f.found, p)
-	return true
 }
 
 func (f *nodeFinder) addNodesIn(dir string) {
 	for _, name := range f.list(dir) {
 		if nodeDirName.MatchString(name) {
-			f.addDir(filepath.Join(dir, name))
+			f.add(f.filesIn(filepath.Join(dir, name)))
 		}
 	}
+}
+
+func (f *nodeFinder) add(p nodePaths) {
+	if p.log != "" || p.snapshot != "" {
+		f.found = append(f.found, p)
+	}
+}
+
+// filesIn returns the data files in the directory of a node, or in that of its append-only files.
+func (f *nodeFinder) filesIn(dir string) nodePaths {
+	if manifest := f.newest(f.manifestsIn(dir)); manifest != "" {
+		return nodePaths{dir: filepath.Dir(dir), log: manifest}
+	}
+	var manifests []string
+	for _, name := range f.list(dir) {
+		manifests = append(manifests, f.manifestsIn(filepath.Join(dir, name))...)
+	}
+	return nodePaths{dir: dir, snapshot: existing(dir, usualSnapshot), log: cmp.Or(f.newest(manifests), existing(dir, singleLog))}
 }
 
 func (f *nodeFinder) manifestsIn(dir string) (paths []string) {
@@ -119,9 +135,7 @@ func (f *nodeFinder) list(dir string) (names []string) {
 		return nil
 	}
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrPermission) {
-		f.denied = cmp.Or(f.denied, err)
-	}
+	f.noteDenied(err)
 	for _, e := range entries {
 		if !setAside.MatchString(e.Name()) {
 			names = append(names, e.Name())
@@ -130,23 +144,45 @@ func (f *nodeFinder) list(dir string) (names []string) {
 	return names
 }
 
-// newestFile returns the existing file that was written last, or "". A node leaves its old files behind when
-// appenddirname or appendfilename changes.
-func newestFile(paths []string) (newest string) {
+func (f *nodeFinder) noteDenied(err error) {
+	if errors.Is(err, fs.ErrPermission) {
+		f.denied = cmp.Or(f.denied, err)
+	}
+}
+
+// newest returns the manifest whose files were written last, or "". The others are copies, or were left behind
+// when appenddirname or appendfilename changed.
+func (f *nodeFinder) newest(manifests []string) (newest string) {
 	var written time.Time
-	for _, path := range paths {
-		if stat, err := os.Stat(path); err == nil && (newest == "" || stat.ModTime().After(written)) {
-			newest, written = path, stat.ModTime()
+	for _, manifest := range manifests {
+		for _, name := range f.list(filepath.Dir(manifest)) {
+			path := filepath.Join(filepath.Dir(manifest), name)
+			if stat, err := os.Stat(path); err == nil && isPartOf(manifest, path) && stat.ModTime().After(written) {
+				newest, written = manifest, stat.ModTime()
+			}
 		}
 	}
 	return newest
 }
 
+func isPartOf(manifest, path string) bool {
+	return manifest != "" && strings.HasPrefix(path, strings.TrimSuffix(manifest, manifestSuffix))
+}
+
+// existing returns the path of a file in dir, or "" if there is none.
+func existing(dir, name string) string {
+	path := filepath.Join(dir, name)
+	if _, err := os.Stat(path); err != nil {
+		return ""
+	}
+	return path
+}
+
 // open returns the history of the append-only files, and that of the snapshot if it is the only one or
 // continues them, as it does after appendonly was turned off.
-func (p nodePaths) open() (all []*nodeHistory, err error) {
+func (p nodePaths) open(ctx context.Context) (all []*nodeHistory, err error) {
 	if p.log == "" {
-		h, err := p.openHistory(p.snapshot, openSnapshotFile)
+		h, err := p.openHistory(ctx, p.snapshot, openSnapshotFile)
 		if err != nil {
 			return nil, err
 		}
@@ -154,9 +190,9 @@ func (p nodePaths) open() (all []*nodeHistory, err error) {
 	}
 	var snapshot *nodeHistory
 	if p.snapshot != "" {
-		snapshot, _ = p.openHistory(p.snapshot, openSnapshotFile) // a node, too, ignores a snapshot that it cannot read
+		snapshot, _ = p.openHistory(ctx, p.snapshot, openSnapshotFile) // a node, too, ignores a snapshot that it cannot read
 	}
-	log, err := p.openHistory(p.log, openLogFiles)
+	log, err := p.openHistory(ctx, p.log, openLogFiles)
 	if err == nil {
 		all = append(all, log)
 	}
@@ -170,16 +206,16 @@ func (p nodePaths) open() (all []*nodeHistory, err error) {
 	return all, err
 }
 
-func (p nodePaths) openHistory(path string, open func(string) (*nodeFiles, error)) (*nodeHistory, error) {
+func (p nodePaths) openHistory(ctx context.Context, path string, open func(string) (*nodeFiles, error)) (*nodeHistory, error) {
 	files, err := open(path)
 	if err != nil {
 		return nil, err
 	}
-	h, err := scanNode(files)
-	if err != nil {
+	s := newNodeScanner(files)
+	if err := s.scan(ctx); err != nil {
 		return nil, errors.Join(err, files.close())
 	}
 	promise, _, _ := member.ReadPromise(p.dir) // the data is usable without the group's id
-	h.dir, h.group = p.dir, cmp.Or(promise.Group, h.lineage, "unknown")
-	return h, nil
+	s.dir, s.group = p.dir, cmp.Or(promise.Group, s.lineage, "unknown")
+	return s.nodeHistory, nil
 }

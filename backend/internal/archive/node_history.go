@@ -17,8 +17,7 @@ type nodeHistory struct {
 
 	base, last, end nodeMark // the earliest state, the one after the last write, and the end of the stream
 	runs            []writeRun
-	flush           string // the last flush, as Point.Flush; "" if there is none
-	beforeFlush     nodeMark
+	flushes         []nodeFlush // the last one, after some that came shortly before it
 
 	damage   error // why the files cannot be read beyond last, or nil
 	unusable bool  // the damage is in the base
@@ -29,6 +28,30 @@ type writeRun struct {
 	before   nodeMark
 	from, to int64 // the first and the last second in which they may have been made
 	untimed  bool
+}
+
+// nodeFlush is a unit with a FLUSHALL or a FLUSHDB.
+type nodeFlush struct {
+	command string // as Point.Flush
+	time    int64  // 0 if unknown
+	before  nodeMark
+}
+
+// addFlush adds a flush. Of a long series it keeps the last ones and the first, before which nothing was lost.
+func (h *nodeHistory) addFlush(f nodeFlush) {
+	const most = 5
+	h.flushes = append(slices.DeleteFunc(h.flushes, func(e nodeFlush) bool { return e.time < f.time-shortly || e.before == f.before }), f)
+	if len(h.flushes) > most {
+		h.flushes = slices.Delete(h.flushes, 1, 2)
+	}
+}
+
+// lastFlush returns the zero value if there is none.
+func (h *nodeHistory) lastFlush() (f nodeFlush) {
+	if len(h.flushes) > 0 {
+		f = h.flushes[len(h.flushes)-1]
+	}
+	return f
 }
 
 // addWrite adds the write that ends at m. Writes without a time lie between the known times around them.
@@ -76,6 +99,8 @@ func (h *nodeHistory) canAnswer(t Target, furthest *nodeHistory) bool {
 	return t.Position != "" || hasLaterWrite || h.hasAllOf(furthest)
 }
 
+const furtherBack = "Another node's files or the backup-url may reach further back"
+
 // locate returns the mark that a target stands for.
 func (h *nodeHistory) locate(ctx context.Context, t Target) (m nodeMark, err error) {
 	switch {
@@ -88,10 +113,11 @@ func (h *nodeHistory) locate(ctx context.Context, t Target) (m nodeMark, err err
 			h.files.name, formatSecond(h.base.time))
 	case !t.Time.IsZero():
 		m, err = h.at(t.Time.Unix())
-	case t.LastFlush && h.flush == "" && h.damage == nil:
-		err = fmt.Errorf("%s has no FLUSHALL or FLUSHDB since its last rewrite, at %s", h.files.name, formatSecond(h.base.time))
+	case t.LastFlush && len(h.flushes) == 0 && h.damage == nil:
+		err = fmt.Errorf("%s has no FLUSHALL or FLUSHDB since it was created or last rewritten, at %s. %s",
+			h.files.name, formatSecond(h.base.time), furtherBack)
 	case t.LastFlush:
-		m, err = h.beforeFlush, h.damage
+		m, err = h.lastFlush().before, h.damage
 	default:
 		m, err = h.last, h.damage
 	}
@@ -107,7 +133,8 @@ func (h *nodeHistory) at(second int64) (nodeMark, error) {
 	case second > time.Now().Unix() && second > h.files.last().lastSecond()+1:
 		return nodeMark{}, fmt.Errorf("%s is in the future", formatSecond(second))
 	case second < h.earliest() && h.base.time != 0:
-		return nodeMark{}, fmt.Errorf("%s is too early: %s was created or last rewritten at %s", formatSecond(second), h.files.name, formatSecond(h.base.time))
+		return nodeMark{}, fmt.Errorf("%s is too early: %s was created or last rewritten at %s. %s",
+			formatSecond(second), h.files.name, formatSecond(h.base.time), furtherBack)
 	}
 	i := slices.IndexFunc(h.runs, func(r writeRun) bool { return r.to >= second })
 	switch {
@@ -122,11 +149,32 @@ func (h *nodeHistory) at(second int64) (nodeMark, error) {
 	return h.runs[i].before, nil
 }
 
-// doubts returns warnings about m as the state at the beginning of a second.
-func (h *nodeHistory) doubts(second int64, m nodeMark) (all []string) {
-	if written := h.files.last().lastSecond(); second > written+1 {
-		all = append(all, fmt.Sprintf("The files were last written at %s. If the node was stopped or cut off then, they lack the group's later writes.", formatSecond(written)))
+// flushWarnings returns warnings about the last flush as the one that the operator means.
+func (h *nodeHistory) flushWarnings() []string {
+	const quiet = 60 // seconds; the heartbeats of a group are more frequent
+	all := h.staleWarning(time.Now().Unix() - quiet)
+	for _, f := range slices.Backward(h.flushes[:len(h.flushes)-1]) {
+		if f.time != 0 {
+			f.command += " at " + formatSecond(f.time)
+		}
+		all = append(all, fmt.Sprintf("There was an earlier %s. The position %s is just before it.", f.command, f.before.position()))
 	}
+	return all
+}
+
+// staleWarning returns a warning if the files were last written before a second.
+func (h *nodeHistory) staleWarning(second int64) []string {
+	written := h.files.last().lastSecond()
+	if second <= written+1 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The files were last written at %s. If they were copied then, or the node was stopped or cut off, "+
+		"they lack the group's later writes.", formatSecond(written))}
+}
+
+// timeWarnings returns warnings about m as the state at the beginning of a second.
+func (h *nodeHistory) timeWarnings(second int64, m nodeMark) []string {
+	all := h.staleWarning(second)
 	if slices.ContainsFunc(h.runs, func(r writeRun) bool { return r.before.compare(m) > 0 && !r.untimed && r.to < second }) {
 		all = append(all, fmt.Sprintf("A clock was set back, so the files pass %s more than once. The first time is restored.", formatSecond(second)))
 	}
@@ -198,16 +246,16 @@ func (h *nodeHistory) offer() string {
 		}
 	}
 	switch {
-	case h.damage != nil && h.flush != "":
-		all = append(all, h.beforeFlush.position()+" (before the last "+h.flush+" that can be read)", h.last.position()+" (before the damage)")
+	case h.damage != nil && len(h.flushes) > 0:
+		all = append(all, h.lastFlush().before.position()+" (before the last "+h.lastFlush().command+" that can be read)", h.last.position()+" (before the damage)")
 	case h.damage != nil:
 		all = append(all, h.last.position()+" (before the damage)")
-	case h.flush != "":
+	case len(h.flushes) > 0:
 		all = append(all, "last-flush", "latest")
 	default:
 		all = append(all, "latest")
 	}
-	return "These can be restored: " + strings.Join(all, ", ")
+	return "From these files, --to can be " + strings.Join(all, ", or ")
 }
 
 func unixOrZero(unix int64) time.Time {

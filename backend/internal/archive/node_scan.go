@@ -56,16 +56,11 @@ type nodeScanner struct {
 
 var errOnlyHeader = errors.New("the rest of the snapshot is not needed")
 
-// scanNode reads the commands of a node's files. It returns an error only if nothing can be restored.
-func scanNode(files *nodeFiles) (*nodeHistory, error) {
-	s := newNodeScanner(files)
-	return s.nodeHistory, s.scan(context.Background())
-}
-
 func newNodeScanner(files *nodeFiles) *nodeScanner {
 	return &nodeScanner{nodeHistory: &nodeHistory{files: files, ids: make(map[string]bool)}}
 }
 
+// scan reads the commands of the files. It returns an error only if nothing can be restored.
 func (s *nodeScanner) scan(ctx context.Context) error {
 	parts := s.files.parts
 	for i, part := range parts {
@@ -174,7 +169,7 @@ func (s *nodeScanner) Unit(u *aof.Unit) error {
 func (s *nodeScanner) noteFlush(u *aof.Unit) {
 	for _, c := range u.Commands {
 		if all := bytes.EqualFold(c.Args[0], []byte("flushall")); all || bytes.EqualFold(c.Args[0], []byte("flushdb")) {
-			s.flush, s.beforeFlush = flush{all: all, db: c.DB}.String(), s.last
+			s.addFlush(nodeFlush{flush{all: all, db: c.DB}.String(), s.end.time, s.last})
 		}
 	}
 }

@@ -72,7 +72,7 @@ func putNodeLog(t *testing.T, dir, base string, incr ...string) string {
 
 func openNodeDir(t *testing.T, dir string) archive.Timeline {
 	t.Helper()
-	timeline, err := archive.OpenNode(dir)
+	timeline, err := archive.OpenNode(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,9 @@ func TestNodeTargets(t *testing.T) {
 		"clock set back": {base, []string{log("#TS:150; DEL a; #TS:110; DEL b")}, map[int64]string{120: "[]A clock was set back"}},
 		"commands as base": {log("#TS:100; SELECT 2; DEL y; DEL z; #HF:<a>:1000:1"), []string{log("#TS:110; DEL a; FLUSHALL")},
 			map[int64]string{100: "too early", 101: "[2y2z]", lastFlush: "[2y2za]"}},
-		"Redis":          {nodeBase(100, 0), []string{log("#TS:110; DEL a; #TS:120; FLUSHALL")}, map[int64]string{101: "[]", 111: "[a]", lastFlush: "[a]"}},
+		"Redis": {nodeBase(100, 0), []string{log("#TS:110; DEL a; #TS:120; FLUSHALL")}, map[int64]string{101: "[]", 111: "[a]", lastFlush: "[a]"}},
+		"two flushes": {base, []string{log("#TS:110; DEL a; FLUSHALL; #TS:120; FLUSHALL")},
+			map[int64]string{lastFlush: "earlier FLUSHALL at 1970-01-01T00:01:50Z. The position 1-" + nodeIDs.Replace("<a>@1020")}},
 		"incomplete end": {base, []string{log("#TS:110; DEL a; MULTI; DEL b") + "*1\r"}, map[int64]string{latest: "[a]"}},
 		"damage": {base, []string{log("#TS:110; DEL a; #TS:120; DEL b") + "junk\n" + log("FLUSHALL")},
 			map[int64]string{120: "[a]", 121: "damaged", latest: "@1040 (before the damage)", lastFlush: "damaged"}},
@@ -211,6 +213,13 @@ func TestOpenNodeFindsTheFiles(t *testing.T) {
 	node := putNodeLog(t, filepath.Join(root, "lib [1]/data/node"), nodeBase(100, 1000), nodeLog("DEL a"))
 	putNodeFile(t, filepath.Join(node, "unused-aof-1/log.manifest"), "broken")
 	putNodeFile(t, filepath.Join(node, "dump.rdb"), nodeBase(100, 1010))
+	for _, stray := range []string{"../dump.rdb", "../../dump.rdb"} {
+		putNodeFile(t, filepath.Join(node, stray), nodeBase(100, 0))
+	}
+	putNodeFile(t, filepath.Join(node, "copy/log.manifest"), "broken")
+	if err := os.Chtimes(filepath.Join(node, "journal/log.1.incr.aof"), time.Time{}, time.Unix(201, 0)); err != nil {
+		t.Fatal(err)
+	}
 	putNodeFile(t, filepath.Join(root, "saved/dump.rdb"), nodeBase(100, 0))
 	putNodeFile(t, filepath.Join(root, "old/appendonly.aof"), nodeBase(100, 0)+nodeLog("DEL a"))
 	for path, want := range map[string]string{
@@ -225,7 +234,7 @@ func TestOpenNodeFindsTheFiles(t *testing.T) {
 		t.Errorf("a time in a snapshot: %q", got)
 	}
 	for _, path := range []string{root, root + "/missing"} {
-		if _, err := archive.OpenNode(path); !errors.Is(err, archive.ErrNoNode) {
+		if _, err := archive.OpenNode(t.Context(), path); !errors.Is(err, archive.ErrNoNode) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
@@ -240,12 +249,13 @@ func TestOpenNodeCombinesTheNodesOfAGroup(t *testing.T) {
 	for target, want := range map[archive.Target][2]string{
 		{}: {"[base]", "n3"}, {LastFlush: true}: {"[a]", "n2"}, {Time: time.Unix(115, 0)}: {"[a]", "n2"},
 	} {
-		if _, got := restoreNode(t, timeline, target); !strings.HasPrefix(got, want[0]) || !strings.Contains(got, "/"+want[1]+"/") {
-			t.Errorf("%+v: got %q, want %q", target, got, want)
+		p, _ := timeline.Resolve(t.Context(), target)
+		if _, got := restoreNode(t, timeline, target); !strings.HasPrefix(got, want[0]) || !strings.Contains(p.Files, "/"+want[1]+"/") {
+			t.Errorf("%+v: got %q from %s, want %q", target, got, p.Files, want)
 		}
 	}
 	putNodeFile(t, dir+"/n1/epoch", `{"group":"other"}`)
-	if _, err := archive.OpenNode(dir); err == nil || !strings.Contains(err.Error(), "different groups") {
+	if _, err := archive.OpenNode(t.Context(), dir); err == nil || !strings.Contains(err.Error(), "different groups") {
 		t.Errorf("nodes of two groups: %v", err)
 	}
 }

@@ -46,5 +46,6 @@ type Point struct {
 	Bytes     int64     // the size of what Timeline.Read reads, as stored
 	Flush     string    // for Target.LastFlush, the command that follows: "FLUSHALL" or "FLUSHDB in database 3"
 	FlushTime time.Time // the second of that command; zero if unknown
+	Files     string    // for a node's directory, the manifest or snapshot that has the position
 	Warnings  []string  // sentences for the operator
 }

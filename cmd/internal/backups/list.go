@@ -18,13 +18,13 @@ func (s *Source) List(w io.Writer) {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		printGroup(w, t)
+		s.printGroup(w, t)
 	}
 }
 
-func printGroup(w io.Writer, t check.Timeline) {
+func (s *Source) printGroup(w io.Writer, t check.Timeline) {
 	ranges := t.Ranges()
-	fmt.Fprintf(w, "group %s: %s\n", t.Group(), summary(ranges))
+	fmt.Fprintf(w, "group %s: %s\n", t.Group(), s.summary(t))
 	if len(ranges) == 0 {
 		return
 	}
@@ -44,8 +44,17 @@ func printGroup(w io.Writer, t check.Timeline) {
 	}
 }
 
-// summary describes a group's ranges in a few words.
-func summary(ranges []check.Range) string {
+// summary describes a group in a few words, which tell it from the others.
+func (s *Source) summary(t check.Timeline) string {
+	text := extent(t.Ranges())
+	if len(s.groups) > 1 && t == s.groups[len(s.groups)-1] {
+		text += ", most recently written"
+	}
+	return text
+}
+
+// extent returns the first and the last time of ranges, and their size.
+func extent(ranges []check.Range) string {
 	ranges = surviving(ranges)
 	if len(ranges) == 0 {
 		return "nothing can be restored"

@@ -15,24 +15,25 @@ import (
 // Moment is a state of a group at a fixed position.
 type Moment struct {
 	check.Point
+	target   check.Target
 	timeline check.Timeline
 	progress io.Writer
 }
 
 // Find returns the moment that a target stands for.
 func (s *Source) Find(ctx context.Context, target check.Target, now time.Time) (*Moment, error) {
-	t, err := s.only()
+	t, err := s.only(nil)
 	if err != nil {
 		return nil, err
 	}
 	if ranges := t.Ranges(); isFuture(target.Time, now, ranges) {
-		return nil, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), summary(ranges))
+		return nil, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), extent(ranges))
 	}
 	p, err := t.Resolve(ctx, target)
-	return &Moment{p, t, s.progress}, err
+	return &Moment{p, target, t, s.Progress}, err
 }
 
-// isFuture reports whether a time has not come yet, here or at the group. Such a time is a slip, often of the
+// isFuture reports whether a time has not come yet, here or at the group. Such a time is a mistake, often in the
 // zone, and would restore the latest state: that after the accident.
 func isFuture(at, now time.Time, ranges []check.Range) bool {
 	const skew = time.Minute
@@ -47,9 +48,14 @@ func isFuture(at, now time.Time, ranges []check.Range) bool {
 // Group returns the id of the group.
 func (m *Moment) Group() string { return m.timeline.Group() }
 
-// Describe prints what a target was resolved to.
-func (m *Moment) Describe(w io.Writer, target check.Target) {
-	switch {
+// Describe prints what the target was resolved to.
+func (m *Moment) Describe(w io.Writer) {
+	if m.Files != "" {
+		fmt.Fprintf(w, "Reading %s.\n", m.Files)
+	}
+	switch target := m.target; {
+	case target.LastFlush && !m.FlushTime.IsZero():
+		fmt.Fprintf(w, "The last flush was %s at %s, %v ago.\nThe state just before it", m.Flush, stamp(m.FlushTime), time.Since(m.FlushTime).Truncate(time.Second))
 	case target.LastFlush:
 		fmt.Fprintf(w, "The state just before the last %s", m.Flush)
 	case !target.Time.IsZero():
@@ -73,10 +79,14 @@ func (m *Moment) Describe(w io.Writer, target check.Target) {
 type Count struct{ Keys, Expired int }
 
 func (c Count) String() string {
-	if c.Expired == 0 {
-		return fmt.Sprintf("%d keys", c.Keys)
+	keys := restore.Count(c.Keys, "key")
+	switch c.Expired {
+	case 0:
+		return keys
+	case 1:
+		return keys + ", of which 1 has expired since"
 	}
-	return fmt.Sprintf("%d keys, of which %d have expired since", c.Keys, c.Expired)
+	return fmt.Sprintf("%s, of which %d have expired since", keys, c.Expired)
 }
 
 // Snapshot writes the moment's data to w. It has read and checked all objects before it writes the first byte.

@@ -12,46 +12,65 @@ import (
 	"strings"
 
 	"holdfast/backend/check"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/restore"
 )
 
 // Source is a continuous backup, or the directory of a node.
 type Source struct {
-	Live bool // a node may replace the files, and with them a position
+	Name        string    // a URL or a path
+	Credentials string    // as backup-credentials
+	Group       string    // if not empty, only the group whose id begins so is used
+	Progress    io.Writer // receives a line every few seconds
 
-	name     string
-	groups   []check.Timeline
-	progress io.Writer
+	groups []check.Timeline
+	live   bool // a node may replace the files, and with them a position
 }
 
-// Open reads the listing of a source. If group is not empty, it keeps only the group whose id begins so. The
-// source writes its progress to the given writer.
-func Open(ctx context.Context, name, credentials, group string, progress io.Writer) (*Source, error) {
-	groups, live, err := check.OpenBackup(ctx, name, credentials)
-	if err != nil {
-		return nil, err
+// Open reads the listing of the source, or reads it again.
+func (s *Source) Open(ctx context.Context) (err error) {
+	progress := restore.NewProgress(s.Progress, "Finding what can be restored", 0)
+	defer progress.End()
+	if s.groups, s.live, err = check.OpenBackup(ctx, s.Name, s.Credentials); err != nil {
+		return err
 	}
-	s := &Source{Live: live, name: name, groups: groups, progress: progress}
-	chosen := slices.DeleteFunc(slices.Clone(groups), func(t check.Timeline) bool { return !strings.HasPrefix(t.Group(), group) })
+	chosen := slices.DeleteFunc(slices.Clone(s.groups), func(t check.Timeline) bool { return !strings.HasPrefix(t.Group(), s.Group) })
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("%s has no group %s. It has:%s", name, group, s.choices())
+		return fmt.Errorf("%s has no group %s. It has:%s", s.Name, s.Group, s.choices(nil))
 	}
 	s.groups = chosen
-	return s, nil
+	return nil
+}
+
+// Live reports whether the source is a node's own files. The node may replace them at any time.
+func (s *Source) Live() bool { return s.live }
+
+// Close closes a node's files, which otherwise keep their disk space after a rewrite. It may be called again.
+func (s *Source) Close() {
+	for _, t := range s.groups {
+		if files, ok := t.(io.Closer); ok {
+			_ = files.Close() // they were only read
+		}
+	}
 }
 
 // only returns the one group of the source. It does not guess: after a rebuild, the newest group is the empty one.
-func (s *Source) only() (check.Timeline, error) {
+// server is the INFO of the server to restore into, or nil.
+func (s *Source) only(server resp.Info) (check.Timeline, error) {
 	if len(s.groups) > 1 {
-		return nil, fmt.Errorf("%s holds %d groups. Which one should be restored? Add one of:%s", s.name, len(s.groups), s.choices())
+		return nil, fmt.Errorf("%s holds %d groups. Which one should be restored? Add one of:%s", s.Name, len(s.groups), s.choices(server))
 	}
 	return s.groups[0], nil
 }
 
 // choices returns a line for each group.
-func (s *Source) choices() string {
+func (s *Source) choices(server resp.Info) string {
 	var b strings.Builder
 	for _, t := range s.groups {
-		fmt.Fprintf(&b, "\n  --group %s  (%s)", t.Group(), summary(t.Ranges()))
+		fmt.Fprintf(&b, "\n  --group %s  (%s)", t.Group(), s.summary(t))
+		if isOwn(t, server) {
+			b.WriteString(": the group that you restore into")
+		}
 	}
 	return b.String()
 }

@@ -32,16 +32,16 @@ func (s *Source) verifyGroup(ctx context.Context, w io.Writer, t check.Timeline)
 	for _, r := range t.Ranges() {
 		size += r.Bytes
 	}
-	progress := restore.NewProgress(s.progress, "Checking the objects", size)
+	progress := restore.NewProgress(s.Progress, "Checking the objects", size)
 	faults := t.Verify(ctx, progress)
 	progress.End()
-	printGroup(w, t)
+	s.printGroup(w, t)
 
 	latest, err := t.Resolve(ctx, check.Target{})
 	if err != nil {
 		return errors.Join(append(faults, err)...)
 	}
-	count, err := (&Moment{latest, t, s.progress}).Snapshot(ctx, io.Discard)
+	count, err := (&Moment{Point: latest, timeline: t, progress: s.Progress}).Snapshot(ctx, io.Discard)
 	if err == nil {
 		fmt.Fprintf(w, "A rehearsed restore of the latest state has %v.\n", count)
 	}

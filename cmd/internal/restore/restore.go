@@ -9,6 +9,8 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+
+	"holdfast/backend/resp"
 )
 
 // File restores a snapshot from a file or a pipe, or from standard input if name is "-". The snapshot may be
@@ -32,15 +34,16 @@ func Snapshot(ctx context.Context, file *os.File, name string, o Options) error 
 	return j.run(ctx, file, name)
 }
 
-// Reach returns an error unless the server accepts the login and is a master. A caller can use it before it
-// spends time on obtaining the snapshot.
-func Reach(ctx context.Context, o Options) error {
+// Reach returns the server's INFO, or an error unless it accepts the login and is a master. A caller can use it
+// before it spends time on obtaining the snapshot.
+func Reach(ctx context.Context, o Options) (resp.Info, error) {
 	l := newLink(o)
 	defer l.close()
-	if _, err := inspect(ctx, l); err != nil {
-		return unchanged(err)
+	s, err := inspect(ctx, l)
+	if err != nil {
+		return nil, unchanged(err)
 	}
-	return nil
+	return s.info, nil
 }
 
 // job is one restore.

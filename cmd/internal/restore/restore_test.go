@@ -141,7 +141,7 @@ func TestTargetMustTakeTheWrites(t *testing.T) {
 	host, port, _ := net.SplitHostPort(startNode(t).addr)
 	replica := startNode(t)
 	replica.command("REPLICAOF", host, port)
-	if err := Reach(t.Context(), replica.options(Options{})); !errors.Is(err, ErrUnchanged) || !strings.Contains(err.Error(), "is a replica") {
+	if _, err := Reach(t.Context(), replica.options(Options{})); !errors.Is(err, ErrUnchanged) || !strings.Contains(err.Error(), "is a replica") {
 		t.Errorf("at a replica: %v", err)
 	}
 
