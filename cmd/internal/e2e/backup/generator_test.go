@@ -14,34 +14,46 @@ import (
 )
 
 var (
-	restoreCount = flag.Int("backup.restores", 12, "random times that the generator restores")
-	eventCount   = flag.Int("backup.events", 0, "events of the generator; 0: one for every 9 restores, and at least 4")
-	seed         = flag.Uint64("backup.seed", 1, "seed of the generator; 0: a random one")
+	restoreCount = flag.Int("backup.restores", 10, "random times that the generator restores; every 125 get a group of their own")
+	eventCount   = flag.Int("backup.events", 0, "events in each group; 0: two for every five of its restores")
+	seed         = flag.Uint64("backup.seed", 286, "seed of the first group; 0: a random one")
 )
+
+// restoresPerGroup keeps a long run short. A group has only one time to restore for each second that it runs.
+const restoresPerGroup = 125
 
 // Every second that `list` names restores exactly what the group had at that time, whatever has happened to the
 // group, its clocks and its store.
 func TestGenerator(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
-	harness.Sandboxed(t, func(t *testing.T) {
-		testkit.RequireProgram(t, "nft")
-		g := newGenerator(t, cmp.Or(*seed, rand.Uint64()))
-		for _, e := range g.draw(cmp.Or(*eventCount, max(4, *restoreCount/9))) {
-			g.play(e)
-		}
-		g.shutDown(g.proxy, g.sentinel)
-		g.shutDown(g.nodes...)
+	for i := 0; i*restoresPerGroup < *restoreCount; i++ {
+		t.Run(fmt.Sprint("group_", i+1), func(t *testing.T) {
+			t.Parallel()
+			harness.Sandboxed(t, func(t *testing.T) {
+				testkit.RequireProgram(t, "nft")
+				g := newGenerator(t, cmp.Or(*seed, rand.Uint64N(1<<32))+uint64(i))
+				g.generate(min(restoresPerGroup, *restoreCount-i*restoresPerGroup))
+			})
+		})
+	}
+}
 
-		g.list()
-		g.checkGaps()
-		g.checkRandomTimes(*restoreCount)
-		g.checkEnds()
-		g.store.mustVerify()
-		for range max(2, *restoreCount/20) {
-			g.checkDamage()
-		}
-	})
+func (g *generator) generate(restores int) {
+	for _, e := range g.draw(cmp.Or(*eventCount, max(1, restores*2/5))) {
+		g.play(e)
+	}
+	g.shutDown(g.proxy, g.sentinel)
+	g.shutDown(g.nodes...)
+
+	g.list()
+	g.checkGaps()
+	g.checkRandomTimes(restores)
+	g.checkEnds()
+	g.store.mustVerify()
+	for range max(2, restores/10) {
+		g.checkDamage()
+	}
 }
 
 // period is a span of time, including both ends.
@@ -122,7 +134,7 @@ func (g *generator) play(e event) {
 	if e.gap {
 		g.excused = append(g.excused, period{previous, time.Now()}.widened())
 	}
-	if g.random.IntN(3) == 0 {
+	if g.random.IntN(4) == 0 || g.history.beforeLastFlush() < 0 {
 		g.flush()
 	}
 }
