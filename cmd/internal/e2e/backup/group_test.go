@@ -208,7 +208,9 @@ func (g *group) awaitStored() {
 	h := g.clients.history
 	g.awaitBackupState("ok")
 	g.await("the backup has every write", func() error {
-		time.Sleep(250 * time.Millisecond) // each attempt costs a process
+		if age := g.info(g.master())["holdfast_backup_age_seconds"]; age != "0" {
+			return fmt.Errorf("its age is %q", age)
+		}
 		s, err := g.store.restore("latest")
 		if err != nil {
 			return err
