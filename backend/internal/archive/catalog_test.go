@@ -218,6 +218,25 @@ func TestRangesWithAWrongClock(t *testing.T) {
 	}
 }
 
+// A correction is a jump even if it leaves the clock before the time at which it stepped back, which was itself
+// ahead. Otherwise a range would claim the seconds of an earlier gap, and restore later writes for them.
+func TestACorrectionThatEndsBeforeTheStepBack(t *testing.T) {
+	for _, ahead := range []int64{0, 8, 50} {
+		for _, behind := range []int64{3 * 60, hour, year} {
+			m := newWorld(t).found(1)
+			m.write(5)
+			m.now += 10
+			m.set()
+			m.skip()
+			for _, clockError := range []int64{0, ahead, -behind, 0} {
+				m.clockError = clockError
+				m.write(2)
+			}
+			m.expectError(m.load(), atSecond(dawn+10), "in a gap")
+		}
+	}
+}
+
 func TestAClockThatIsStillWrong(t *testing.T) {
 	for _, clockError := range []int64{20 * year, hour, -hour, -20 * year} {
 		m := newWorld(t).found(1)

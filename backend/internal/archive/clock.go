@@ -91,7 +91,7 @@ func (c *chain) markEnd(from uint64) {
 //
 //  1. it takes the clock ahead of the store's, or of the present;
 //  2. the clock later steps back into it, and the store's clock does not blame that later step;
-//  3. it makes up for an earlier step back; or
+//  3. it makes up for an earlier step back, or follows one and is too long for the store's clock; or
 //  4. it takes months, and the clock was that far behind the store's.
 func findJumps(marks []mark, now int64) {
 	var left, drop int64 // while the clock is behind: the time at which it stepped back, and by how much
@@ -111,6 +111,8 @@ func findJumps(marks []mark, now int64) {
 			b.jump, b.ahead = true, true
 		case a.behind && !b.behind && step >= drop-slack, step > month && -a.lead() > month:
 			b.jump = true
+		case a.behind && b.lead()-a.lead() > slack:
+			b.jump, b.behind = true, b.time < left-slack
 		}
 	}
 }
