@@ -129,6 +129,8 @@ func (p pending) dueIn(interval time.Duration, size uint64, leaving bool) time.D
 		return min(interval, flushInterval) - p.sinceLast
 	case p.writes:
 		return interval - min(p.age, p.sinceLast)
+	case p.sinceLast < time.Second: // only the first write of a second wakes the uploader
+		return interval
 	}
 	return idlePoll
 }
