@@ -272,8 +272,9 @@ func measureRestores(s *store, position, files string) {
 	t.Logf("a restore into a running group takes %v: ratio %.2f", toGroup, toGroup.Seconds()/loading.Seconds())
 }
 
-// TestMeasureSegments restores a backup when it has a number of segments, and when it has ten times as many. Each
-// segment has few writes, so that only their number counts.
+// TestMeasureSegments restores a backup with a number of segments, and one with ten times as many, in turns. Each
+// segment has few writes, so that only their number counts. A restore from the server's directory leaves out the time
+// that the server takes.
 func TestMeasureSegments(t *testing.T) {
 	if *segmentCount == 0 {
 		t.Skip("a measurement: run it with -backup.segments")
@@ -282,19 +283,26 @@ func TestMeasureSegments(t *testing.T) {
 	node := harness.StartServer(t, exec.Command(harness.Program(), "node", "--backup-url", s.relayedURL(),
 		"--backup-credentials", s.Credentials, "--backup-interval", "1ms"))
 	awaitInfo(t, node, "the first snapshot is stored", func(info map[string]string) bool { return info["holdfast_backup_state"] == "ok" })
-	var times []time.Duration
 	first := s.relay.requests.Load()
-	for _, want := range []int{*segmentCount, 10 * *segmentCount} {
-		for s.relay.requests.Load() < first+int64(want) {
+	copyAt := func(segments int, prefix string) {
+		for s.relay.requests.Load() < first+int64(segments) {
 			harness.MustDo(t, node, "INCR", counter.name)
 			time.Sleep(time.Millisecond)
 		}
-		var runs []time.Duration
-		for range 3 {
-			runs = append(runs, s.timeRestore("--to", "latest", "--output", s.output))
-		}
-		times = append(times, slices.Min(runs))
-		t.Logf("a restore of %d segments takes %v", s.list()[0].Segments, runs)
+		awaitInfo(t, node, "the last writes are stored", func(info map[string]string) bool { return info["holdfast_backup_age_seconds"] == "0" })
+		harness.MustRun(t, "cp", "-al", filepath.Join(s.Dir, bucketPrefix), filepath.Join(s.Dir, prefix))
 	}
-	t.Logf("ten times the segments: ratio %.2f", times[1].Seconds()/times[0].Seconds())
+	copyAt(*segmentCount, "few")
+	copyAt(10**segmentCount, "many")
+	compareRestores(s, "S3", s.URL("few"), s.URL("many"))
+	compareRestores(s, "a directory", filepath.Join(s.Dir, "few"), filepath.Join(s.Dir, "many"))
+}
+
+func compareRestores(s *store, what, few, many string) {
+	times := map[string][]time.Duration{}
+	for _, s.url = range slices.Repeat([]string{few, many}, 3) {
+		times[s.url] = append(times[s.url], s.timeRestore("--to", "latest", "--output", s.output))
+	}
+	s.t.Logf("from %s, %d segments take %v, and ten times as many %v: ratio %.2f",
+		what, *segmentCount, times[few], times[many], slices.Min(times[many]).Seconds()/slices.Min(times[few]).Seconds())
 }
