@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/backend"
 	"holdfast/backend/internal/archive"
@@ -52,15 +51,6 @@ func (v *backupDir) flags(more ...string) []string {
 func (v *backupDir) objects(suffix string) []string {
 	names, _ := filepath.Glob(filepath.Join(v.dir, "b", "*", "*", "0*"+suffix))
 	return names
-}
-
-// age makes the objects some seconds older. Only time can order histories that are not related.
-func (v *backupDir) age() {
-	for _, name := range v.objects("") {
-		if err := os.Chtimes(name, time.Time{}, time.Now().Add(-5*time.Second)); err != nil {
-			v.t.Fatal(err)
-		}
-	}
 }
 
 // timeline returns the group that was written last.
@@ -317,7 +307,6 @@ func TestRestartWithoutBackupIsAGap(t *testing.T) {
 				p.must("INCR n")
 				p.stop()
 			}
-			v.age()
 			v.expect(begin(t, dir, v.flags(files...)...), 1)
 		})
 	}
@@ -332,7 +321,6 @@ func TestChangeOutsideTheStreamBeginsANewChain(t *testing.T) {
 			p.must("SAVE")
 			p.must("INCR n")
 			p.awaitBackup()
-			v.age()
 			p.must(line)
 			p.must("INCR n")
 			v.expect(p, 1)

@@ -11,27 +11,27 @@ import (
 	"time"
 )
 
-var stories = flag.Int("stories", 3, "number of random histories for each test of the catalog")
+var histories = flag.Int("histories", 3, "number of random histories for each test of the catalog")
 
-// story is a random history of a group.
-type story struct {
+// scenario is a random history of a group.
+type scenario struct {
 	*model // the current master
 	*rand.Rand
 	undone []string // the data of masters whose last uploads did not survive
 	gaps   int
 }
 
-func eachStory(t *testing.T, count int, test func(s *story)) {
+func eachScenario(t *testing.T, count int, test func(s *scenario)) {
 	for seed := range count {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := &story{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
-			s.model = newWorld(t).found(uint64(min(seed%3, 1) * 8)) // every third has no group
+			s := &scenario{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
+			s.model = newSimulation(t).newMaster(uint64(min(seed%3, 1) * 8)) // every third has no group
 			test(s)
 		})
 	}
 }
 
-func (s *story) run(steps int) {
+func (s *scenario) run(steps int) {
 	for range steps {
 		s.now += int64(s.IntN(3))
 		switch s.IntN(14) {
@@ -57,10 +57,10 @@ func (s *story) run(steps int) {
 	s.write(1)
 }
 
-func (s *story) nextEpoch() uint64 { return s.history.DataEpoch() + min(s.history.DataEpoch(), 1) }
+func (s *scenario) nextEpoch() uint64 { return s.history.DataEpoch() + min(s.history.DataEpoch(), 1) }
 
 // failOver may pass through a term without objects. The old master may upload after its successor.
-func (s *story) failOver() {
+func (s *scenario) failOver() {
 	old := s.model
 	s.model = old.succeed(old.end(), s.nextEpoch())
 	if s.IntN(3) == 0 {
@@ -73,7 +73,7 @@ func (s *story) failOver() {
 }
 
 // fork loses writes of which the store has some in the same segment as surviving ones.
-func (s *story) fork() {
+func (s *scenario) fork() {
 	s.set()
 	offset := s.end()
 	s.write(2)
@@ -82,7 +82,7 @@ func (s *story) fork() {
 	s.model = s.succeed(offset, s.nextEpoch()).attach()
 }
 
-func (s *story) disturb() {
+func (s *scenario) disturb() {
 	switch s.IntN(3) {
 	case 0:
 		s.upload()
@@ -98,7 +98,7 @@ func (s *story) disturb() {
 }
 
 func TestEverySecondOfARangeIsExact(t *testing.T) {
-	eachStory(t, *stories, func(s *story) {
+	eachScenario(t, *histories, func(s *scenario) {
 		s.run(50)
 		c := s.load()
 		var undone []string
@@ -123,7 +123,7 @@ func TestEverySecondOfARangeIsExact(t *testing.T) {
 		}
 		s.mentions(s.expect(c, Target{}, s.data()), formatSecond(s.now))
 		s.mentions(s.expect(c, atSecond(s.now+day), s.data()), formatSecond(s.now))
-		s.expectError(c, atSecond(dawn), "before the first snapshot", "can be restored")
+		s.expectError(c, atSecond(origin), "before the first snapshot", "can be restored")
 		s.expectError(c, Target{LastFlush: true}, "no FLUSHALL")
 		if faults := c.Verify(s.Context(), nil); len(faults) > 0 {
 			s.Error(faults)
@@ -131,8 +131,8 @@ func TestEverySecondOfARangeIsExact(t *testing.T) {
 	})
 }
 
-// harms are the ways in which an object is spoilt. other is the content of another object.
-var harms = []func(data, other []byte, r *rand.Rand) []byte{
+// damages are the ways in which an object is damaged. other is the content of another object.
+var damages = []func(data, other []byte, r *rand.Rand) []byte{
 	func(_, _ []byte, _ *rand.Rand) []byte { return nil }, // deleted
 	func(_, other []byte, _ *rand.Rand) []byte { return other },
 	func(data, _ []byte, r *rand.Rand) []byte { return data[:r.IntN(len(data))] },
@@ -145,7 +145,7 @@ var harms = []func(data, other []byte, r *rand.Rand) []byte{
 }
 
 func TestALostObjectGivesTheRightDataOrAnError(t *testing.T) {
-	eachStory(t, *stories/3, func(s *story) {
+	eachScenario(t, *histories/3, func(s *scenario) {
 		s.run(20)
 		s.unit(1, "flushdb async")
 		flushed := strings.TrimSuffix(s.data(), "1 flushdb async;")
@@ -154,23 +154,24 @@ func TestALostObjectGivesTheRightDataOrAnError(t *testing.T) {
 		s.write(1)
 		intact, names := s.store, s.store.names()
 		for i, name := range names {
-			for _, harm := range harms {
+			for _, change := range damages {
 				s.store = maps.Clone(intact)
 				o := intact[name]
-				if o.data = harm(o.data, intact[names[(i+2)%len(names)]].data, s.Rand); o.data != nil {
+				o.modified = s.now + 5
+				if o.data = change(o.data, intact[names[(i+2)%len(names)]].data, s.Rand); o.data != nil {
 					s.store[name] = o
-				} else if delete(s.store, name); o.modified == s.now {
+				} else if delete(s.store, name); intact[name].modified == s.now {
 					continue // nothing shows that the newest object is missing
 				}
-				s.checkHarmed(name, flushed)
+				s.checkDamaged(name, flushed)
 			}
 		}
 	})
 }
 
-func (s *story) checkHarmed(name, flushed string) {
+func (s *scenario) checkDamaged(name, flushed string) {
 	_, damaged := s.store[name]
-	second := dawn + 1 + s.Int64N(s.now-dawn)
+	second := origin + 1 + s.Int64N(s.now-origin)
 	for target, want := range map[Target]string{{}: s.data(), {LastFlush: true}: flushed, atSecond(second): s.dataAt(second)} {
 		c := s.load()
 		got, p, err := restoreModel(s.Context(), c, target)
@@ -178,7 +179,7 @@ func (s *story) checkHarmed(name, flushed string) {
 			s.Fatalf("without %s, %+v gives %+v\n got %s\nwant %s\n%s", name, target, p, got, want, s.describe(c))
 		}
 		if err != nil && damaged && target.Time.IsZero() {
-			s.mentions(err.Error(), name, Restorable(c.Ranges()))
+			s.mentions(err.Error(), name, describeRanges(c.Ranges()))
 		}
 	}
 	c := s.load()
@@ -193,7 +194,7 @@ func (s *story) checkHarmed(name, flushed string) {
 }
 
 func TestTrueTimesAroundAWrongClock(t *testing.T) {
-	eachStory(t, *stories*4, func(s *story) {
+	eachScenario(t, *histories*4, func(s *scenario) {
 		s.write(5)
 		s.run(10)
 		s.write(2)
@@ -223,8 +224,8 @@ func TestTrueTimesAroundAWrongClock(t *testing.T) {
 			}
 		}
 		c := s.load()
-		for second := int64(dawn + 1); second <= s.now+2; second++ {
-			if second > began && second <= ended || s.gaps > 0 && second <= began && second > dawn+5 {
+		for second := int64(origin + 1); second <= s.now+2; second++ {
+			if second > began && second <= ended || s.gaps > 0 && second <= began && second > origin+5 {
 				continue
 			}
 			s.expect(c, atSecond(second), s.dataAt(second))
@@ -243,13 +244,13 @@ func TestTrueTimesAroundAWrongClock(t *testing.T) {
 }
 
 func TestPruningKeepsTheRetentionPeriod(t *testing.T) {
-	eachStory(t, *stories, func(s *story) {
+	eachScenario(t, *histories, func(s *scenario) {
 		const period = 30
-		for range 4 {
-			s.run(30)
+		for range 6 {
+			s.run(20)
 			s.snapshot()
 			before := s.load()
-			s.prune(Retention{Period: period * time.Second})
+			s.prune(Retention{Period: period * time.Second, SnapshotInterval: period * time.Second})
 			after := s.load()
 			for second := s.now - period; second <= s.now; second += 3 {
 				if want, _, err := restoreModel(s.Context(), before, atSecond(second)); err == nil {
@@ -260,7 +261,7 @@ func TestPruningKeepsTheRetentionPeriod(t *testing.T) {
 				s.Fatal(faults)
 			}
 		}
-		if c := s.load(); c.Ranges()[0].From.Unix() <= dawn+1 {
+		if c := s.load(); c.Ranges()[0].From.Unix() <= origin+1 {
 			s.Errorf("nothing was pruned: %s", s.describe(c))
 		}
 	})

@@ -60,8 +60,8 @@ func (m memoryStore) Delete(_ context.Context, names ...string) error {
 
 func (m memoryStore) names() []string { return slices.Sorted(maps.Keys(m)) }
 
-// dawn is the true time at which each story begins.
-const dawn = 1_700_000_000
+// origin is the true time at which each scenario begins.
+const origin = 1_700_000_000
 
 const (
 	hour = 60 * 60
@@ -69,8 +69,8 @@ const (
 	year = 365 * day
 )
 
-// world is a store, the true time, and the masters that write to the store.
-type world struct {
+// simulation is a store, the true time, and the masters that write to the store.
+type simulation struct {
 	testing.TB
 	store      memoryStore
 	now        int64
@@ -80,11 +80,13 @@ type world struct {
 
 var testSegments SegmentWriter
 
-func newWorld(t testing.TB) *world { return &world{TB: t, store: memoryStore{}, now: dawn} }
+func newSimulation(t testing.TB) *simulation {
+	return &simulation{TB: t, store: memoryStore{}, now: origin}
+}
 
 // model is a master. Its data is the list of the writes that it has executed.
 type model struct {
-	*world
+	*simulation
 	group      string
 	history    *repl.History
 	stream     []byte
@@ -101,14 +103,14 @@ type modelWrite struct {
 	at   int64 // the true time
 }
 
-func (w *world) newID() string {
+func (w *simulation) newID() string {
 	w.serial++
 	return fmt.Sprintf("%08x%032d", uint32(w.serial)*2654435761, 0)
 }
 
-// found returns a master without data or ancestors, which has taken a snapshot.
-func (w *world) found(epoch uint64) *model {
-	m := &model{world: w, group: "g", history: repl.NewHistory(w.newID(), epoch, 0)}
+// newMaster returns a master without data or ancestors, which has taken a snapshot.
+func (w *simulation) newMaster(epoch uint64) *model {
+	m := &model{simulation: w, group: "g", history: repl.NewHistory(w.newID(), epoch, 0)}
 	m.skip()
 	return m
 }
@@ -119,7 +121,7 @@ func (m *model) succeed(offset, epoch uint64) *model {
 	s.Reset(m.history, offset, 0)
 	s.Continue(m.newID())
 	history := *s.History()
-	next := &model{world: m.world, group: m.group, history: &history, stream: slices.Clone(m.stream[:offset]), db: -1, recorded: m.recorded}
+	next := &model{simulation: m.simulation, group: m.group, history: &history, stream: slices.Clone(m.stream[:offset]), db: -1, recorded: m.recorded}
 	next.writes = slices.DeleteFunc(slices.Clone(m.writes), func(w modelWrite) bool { return w.end > offset })
 	next.append("PING", string(repl.AppendEpochPayload(nil, epoch, history.ID)))
 	history.Epochs = []repl.EpochMark{{Epoch: epoch, Start: next.end()}}
@@ -138,13 +140,13 @@ func (m *model) attach() *model {
 	return m
 }
 
-// skip leaves a gap, and begins anew.
+// skip leaves a gap, and restarts the backup.
 func (m *model) skip() {
-	m.beginAnew()
+	m.putEmptySegment()
 	m.snapshotOnly()
 }
 
-func (m *model) beginAnew() {
+func (m *model) putEmptySegment() {
 	m.append("PING")
 	m.tick()
 	m.uploaded = m.end()
@@ -211,12 +213,16 @@ func (m *model) upload() {
 }
 
 func (m *model) putSegment() {
+	m.store[m.term().Segment(m.uploaded, m.end(), m.recorded)] = m.segment(m.uploaded, m.end())
+	m.uploaded = m.end()
+}
+
+func (m *model) segment(from, to uint64) storedObject {
 	var b bytes.Buffer
-	if err := testSegments.Write(&b, m.history, m.uploaded, bytes.NewReader(m.stream[m.uploaded:])); err != nil {
+	if err := testSegments.Write(&b, m.history, from, bytes.NewReader(m.stream[from:to])); err != nil {
 		m.Fatal(err)
 	}
-	m.store[m.term().Segment(m.uploaded, m.end(), m.recorded)] = storedObject{b.Bytes(), m.now + m.storeError}
-	m.uploaded = m.end()
+	return storedObject{b.Bytes(), m.now + m.storeError}
 }
 
 func (m *model) snapshot() {
@@ -245,7 +251,7 @@ func (m *model) dataAt(second int64) string {
 	return b.String()
 }
 
-func (w *world) load() *Catalog {
+func (w *simulation) load() *Catalog {
 	c, err := Load(w.Context(), w.store, "g")
 	if err != nil {
 		w.Fatal(err)
@@ -301,16 +307,16 @@ func restoreModel(ctx context.Context, c *Catalog, target Target) (data string, 
 func atSecond(second int64) Target { return Target{Time: time.Unix(second, 0)} }
 
 // expect restores a target, and returns its warnings.
-func (w *world) expect(c *Catalog, target Target, want string) string {
+func (w *simulation) expect(c *Catalog, target Target, want string) string {
 	w.Helper()
 	got, p, err := restoreModel(w.Context(), c, target)
 	if err != nil || got != want {
-		w.Fatalf("%+v (second %d): %v, %+v\n got %s\nwant %s\n%s", target, target.Time.Unix()-dawn, err, p, got, want, w.describe(c))
+		w.Fatalf("%+v (second %d): %v, %+v\n got %s\nwant %s\n%s", target, target.Time.Unix()-origin, err, p, got, want, w.describe(c))
 	}
 	return strings.Join(p.Warnings, " ")
 }
 
-func (w *world) expectError(c *Catalog, target Target, parts ...string) {
+func (w *simulation) expectError(c *Catalog, target Target, parts ...string) {
 	w.Helper()
 	_, p, err := restoreModel(w.Context(), c, target)
 	if err == nil {
@@ -319,7 +325,7 @@ func (w *world) expectError(c *Catalog, target Target, parts ...string) {
 	w.mentions(err.Error(), parts...)
 }
 
-func (w *world) mentions(text string, parts ...string) {
+func (w *simulation) mentions(text string, parts ...string) {
 	w.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -328,8 +334,8 @@ func (w *world) mentions(text string, parts ...string) {
 	}
 }
 
-// expectRanges compares the ranges, in seconds since dawn.
-func (w *world) expectRanges(c *Catalog, want string) {
+// expectRanges compares the ranges, in seconds since origin.
+func (w *simulation) expectRanges(c *Catalog, want string) {
 	w.Helper()
 	if got := shortRanges(c); got != want {
 		w.Errorf("ranges %s, want %s", got, want)
@@ -339,11 +345,11 @@ func (w *world) expectRanges(c *Catalog, want string) {
 func shortRanges(c *Catalog) string {
 	var all []string
 	for _, r := range c.Ranges() {
-		all = append(all, fmt.Sprintf("%d..%d", r.From.Unix()-dawn, r.To.Unix()-dawn)+map[bool]string{true: "(undone)"}[r.Undone])
+		all = append(all, fmt.Sprintf("%d..%d", r.From.Unix()-origin, r.To.Unix()-origin)+map[bool]string{true: "(undone)"}[r.Undone])
 	}
 	return strings.Join(all, " ")
 }
 
-func (w *world) describe(c *Catalog) string {
+func (w *simulation) describe(c *Catalog) string {
 	return "ranges " + shortRanges(c) + "\n" + strings.Join(w.store.names(), "\n")
 }

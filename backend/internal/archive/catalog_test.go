@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,15 +21,15 @@ import (
 func (m *model) position() string { return m.term().position(m.end()) }
 
 func TestOpenIgnoresForeignFiles(t *testing.T) {
-	m := newWorld(t).found(1)
+	m := newSimulation(t).newMaster(1)
 	m.write(3)
 	m.now += 5
-	rebuilt := &model{world: m.world, group: "a", history: repl.NewHistory(m.newID(), 1, 0)}
+	rebuilt := &model{simulation: m.simulation, group: "a", history: repl.NewHistory(m.newID(), 1, 0)}
 	rebuilt.snapshot()
-	dir, snapshot := m.term().Dir(), m.term().Snapshot(1, dawn)
+	dir, snapshot := m.term().Dir(), m.term().Snapshot(1, origin)
 	for _, name := range []string{"README", "g/dump.rdb", dir + "/dump.rdb", dir + "/1-20231114T221320Z.rdb", snapshot + ".tmp",
-		"copy/" + snapshot, m.term().Segment(9, 8, dawn), "g/1-short/0000000000000001-20231114T221320Z.rdb"} {
-		m.store[name] = storedObject{[]byte("foreign"), dawn - year}
+		"copy/" + snapshot, m.term().Segment(9, 8, origin), "g/1-short/0000000000000001-20231114T221320Z.rdb"} {
+		m.store[name] = storedObject{[]byte("foreign"), origin - year}
 	}
 	all, err := Open(t.Context(), m.store)
 	if err != nil || len(all) != 2 || all[0].Group() != "g" || all[1].Group() != "a" || len(all[0].Verify(t.Context(), nil)) > 0 {
@@ -44,17 +45,17 @@ func TestOpenIgnoresForeignFiles(t *testing.T) {
 }
 
 func TestIdleTimeAndGaps(t *testing.T) {
-	m := newWorld(t).found(1)
+	m := newSimulation(t).newMaster(1)
 	m.expectRanges(m.load(), "1..1")
-	m.expect(m.load(), atSecond(dawn+1), "")
+	m.expect(m.load(), atSecond(origin+1), "")
 	m.write(5)
 	m.now += 95
 	m.snapshot()
 	m.expectRanges(m.load(), "1..100")
-	m.mentions(m.expect(m.load(), Target{}, m.data()), "last write", formatSecond(dawn+5))
+	m.mentions(m.expect(m.load(), Target{}, m.data()), "last write", formatSecond(origin+5))
 	m.now += 10
 	m.set()
-	m.beginAnew() // its snapshot never arrives
+	m.putEmptySegment() // its snapshot never arrives
 	m.write(1)
 	m.mentions(fmt.Sprint(m.load().Verify(t.Context(), nil)), "a snapshot is missing")
 	m.now += 9
@@ -62,29 +63,50 @@ func TestIdleTimeAndGaps(t *testing.T) {
 	m.write(5)
 	c := m.load()
 	m.expectRanges(c, "1..100 121..125")
-	m.expect(c, atSecond(dawn+50), m.dataAt(dawn+50))
-	m.expectError(c, atSecond(dawn+115), "gap", formatSecond(dawn+100), formatSecond(dawn+121))
+	m.expect(c, atSecond(origin+50), m.dataAt(origin+50))
+	m.expectError(c, atSecond(origin+115), "gap", formatSecond(origin+100), formatSecond(origin+121))
 	if faults := c.Verify(t.Context(), nil); len(faults) > 0 {
 		t.Errorf("a gap is no damage: %v", faults)
 	}
 }
 
 func TestLatestBeyondAHole(t *testing.T) {
-	m := newWorld(t).found(1)
+	m := newSimulation(t).newMaster(1)
 	m.write(5)
 	m.set()
 	m.uploaded = m.end()
 	m.write(5)
 	c := m.load()
-	m.expectError(c, Target{}, "no snapshot follows", formatSecond(dawn+5))
-	m.expectError(c, atSecond(dawn+20), "no snapshot follows")
+	m.expectError(c, Target{}, "no snapshot follows", formatSecond(origin+5))
+	m.expectError(c, atSecond(origin+20), "no snapshot follows")
 	m.snapshot()
 	m.expect(m.load(), Target{}, m.data())
 	m.mentions(fmt.Sprint(m.load().Verify(t.Context(), nil)), "an object is missing")
 }
 
+// A snapshot at the end of the lost segment must not make the hole pass for a gap.
+func TestALostSegmentBeforeASnapshot(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		m := newSimulation(t).newMaster(1)
+		m.unit(0, "FLUSHALL")
+		m.write(1)
+		m.unit(0, "FLUSHALL")
+		m.uploaded = m.end()
+		if failover { // a new master's first segment may be empty
+			fork := m.end()
+			m = m.succeed(fork, 2)
+			m.uploaded = fork
+			m.store[m.term().Segment(fork, fork, m.now)] = m.segment(fork, fork)
+			m.write(1)
+		}
+		m.snapshot()
+		m.mentions(fmt.Sprint(m.load().Verify(t.Context(), nil)), "an object is missing", "can be restored")
+		m.expectError(m.load(), Target{LastFlush: true}, "may hide the last flush", "can be restored")
+	}
+}
+
 func TestUndoneWrites(t *testing.T) {
-	old := newWorld(t).found(1)
+	old := newSimulation(t).newMaster(1)
 	old.write(5)
 	fork := old.end()
 	old.write(3)
@@ -94,11 +116,11 @@ func TestUndoneWrites(t *testing.T) {
 	m.write(5)
 	c := m.load()
 	m.expectRanges(c, "1..23 6..8(undone)")
-	m.mentions(m.expect(c, atSecond(dawn+12), m.dataAt(dawn+12)), old.position())
+	m.mentions(m.expect(c, atSecond(origin+12), m.dataAt(origin+12)), old.position())
 	m.expect(c, Target{Position: old.position()}, old.data())
-	for _, second := range []int64{dawn + 3, dawn + 6, dawn + 22} {
+	for _, second := range []int64{origin + 3, origin + 6, origin + 22} {
 		if warnings := m.expect(c, atSecond(second), m.dataAt(second)); warnings != "" {
-			t.Errorf("second %d: %s", second-dawn, warnings)
+			t.Errorf("second %d: %s", second-origin, warnings)
 		}
 	}
 	m.expectError(c, Target{Position: old.term().position(fork + 1)}, "within a command")
@@ -107,7 +129,7 @@ func TestUndoneWrites(t *testing.T) {
 }
 
 func TestUndoneRecordsNeedNoWarning(t *testing.T) {
-	old := newWorld(t).found(0)
+	old := newSimulation(t).newMaster(0)
 	old.write(5)
 	fork := old.end()
 	old.now += 5
@@ -120,21 +142,47 @@ func TestUndoneRecordsNeedNoWarning(t *testing.T) {
 
 func TestAnUnrelatedHistoryStaysRestorable(t *testing.T) {
 	for _, epochs := range [][2]uint64{{0, 0}, {9, 10}, {9, 9}, {9, 1}} {
-		old := newWorld(t).found(epochs[0])
+		old := newSimulation(t).newMaster(epochs[0])
 		old.write(10)
 		old.now += 10
-		m := old.found(epochs[1])
+		m := old.newMaster(epochs[1])
 		m.write(3)
 		c := m.load()
 		m.expectRanges(c, "1..10 21..23")
 		m.expect(c, Target{}, m.data())
-		m.expect(c, atSecond(dawn+7), old.dataAt(dawn+7))
-		m.expectError(c, atSecond(dawn+15), "gap")
+		m.expect(c, atSecond(origin+7), old.dataAt(origin+7))
+		m.expectError(c, atSecond(origin+15), "gap")
+	}
+}
+
+func TestModificationTimesDoNotReviveAnOldHistory(t *testing.T) {
+	for _, epochs := range [][2]uint64{{0, 0}, {9, 1}} {
+		old := newSimulation(t).newMaster(epochs[0])
+		old.write(3)
+		old.snapshot()
+		oldNames := old.store.names()
+		old.now += 5
+		m := old.newMaster(epochs[1])
+		m.write(3)
+		original := m.store
+		touch := func(at int64, names ...string) {
+			for _, name := range names {
+				m.store[name] = storedObject{m.store[name].data, at}
+			}
+		}
+		for _, name := range oldNames {
+			m.store = maps.Clone(original)
+			touch(m.now+5, name)
+			m.expect(m.load(), Target{}, m.data())
+		}
+		touch(m.now+10, m.store.names()...) // a copy that takes the old history last
+		touch(m.now+15, oldNames...)
+		m.expect(m.load(), Target{}, m.data())
 	}
 }
 
 func TestANewIDWithinOneSecond(t *testing.T) {
-	m := newWorld(t).found(0)
+	m := newSimulation(t).newMaster(0)
 	for range 4 {
 		m.history = repl.NewHistory(m.newID(), 0, m.end())
 		m.skip()
@@ -145,7 +193,7 @@ func TestANewIDWithinOneSecond(t *testing.T) {
 }
 
 func TestClonesAreNeverJoined(t *testing.T) {
-	root := newWorld(t).found(1)
+	root := newSimulation(t).newMaster(1)
 	root.write(3)
 	silent, clone := root.succeed(root.end(), 2), root.succeed(root.end(), 2).attach()
 	clone.write(4)
@@ -177,7 +225,7 @@ func TestClonesAreNeverJoined(t *testing.T) {
 }
 
 func TestManyTerms(t *testing.T) {
-	m := newWorld(t).found(1)
+	m := newSimulation(t).newMaster(1)
 	for epoch := range uint64(70) {
 		m.write(1)
 		uploaded := m.uploaded
@@ -200,20 +248,20 @@ func TestRangesWithAWrongClock(t *testing.T) {
 		{-year, -year, "1..10 -31535984..-31535980 26..30"},
 		{-7, 0, "1..30"},
 	} {
-		m := newWorld(t).found(1)
+		m := newSimulation(t).newMaster(1)
 		for _, wrong := range []int64{0, 0, 1, 1, 0, 0} {
 			m.clockError, m.storeError = wrong*test.node, wrong*test.store
 			m.write(5)
 		}
 		c := m.load()
 		m.expectRanges(c, test.want)
-		for _, second := range []int64{dawn + 3, dawn + 10, dawn + 22, dawn + 28, dawn + 40} {
+		for _, second := range []int64{origin + 3, origin + 10, origin + 22, origin + 28, origin + 40} {
 			m.expect(c, atSecond(second), m.dataAt(second))
 		}
 		if test.node == -7 {
-			m.mentions(m.expect(c, atSecond(dawn+5), m.dataAt(dawn+5)), "more than once")
+			m.mentions(m.expect(c, atSecond(origin+5), m.dataAt(origin+5)), "more than once")
 		} else if test.store == 0 {
-			m.mentions(m.expect(c, atSecond(dawn+16), m.dataAt(dawn+16)), "clock was wrong")
+			m.mentions(m.expect(c, atSecond(origin+16), m.dataAt(origin+16)), "clock was wrong")
 		}
 	}
 }
@@ -239,17 +287,17 @@ func TestACorrectionThatEndsBeforeTheStepBack(t *testing.T) {
 
 func TestAClockThatIsStillWrong(t *testing.T) {
 	for _, clockError := range []int64{20 * year, hour, -hour, -20 * year} {
-		m := newWorld(t).found(1)
+		m := newSimulation(t).newMaster(1)
 		m.write(5)
 		m.clockError = clockError
 		m.write(5)
 		m.write(5)
 		c := m.load()
-		for _, second := range []int64{dawn + 3, dawn + 11, dawn + 20} {
+		for _, second := range []int64{origin + 3, origin + 11, origin + 20} {
 			m.expect(c, atSecond(second), m.dataAt(second))
 		}
-		m.expect(c, atSecond(dawn+13+clockError), m.dataAt(dawn+13))
-		m.expectError(c, atSecond(dawn-10), "cannot be restored")
+		m.expect(c, atSecond(origin+13+clockError), m.dataAt(origin+13))
+		m.expectError(c, atSecond(origin-10), "cannot be restored")
 	}
 }
 
@@ -259,7 +307,7 @@ func TestAWrongClockOfTheStore(t *testing.T) {
 		func(at int64) int64 { return at + year },
 		func(int64) int64 { return 0 },
 	} {
-		m := newWorld(t).found(1)
+		m := newSimulation(t).newMaster(1)
 		m.write(5)
 		m.now += 400
 		m.write(5)
@@ -271,10 +319,10 @@ func TestAWrongClockOfTheStore(t *testing.T) {
 		}
 		c := m.load()
 		m.expectRanges(c, "1..410 511..515")
-		for _, second := range []int64{dawn + 3, dawn + 200, dawn + 513, dawn + 600} {
+		for _, second := range []int64{origin + 3, origin + 200, origin + 513, origin + 600} {
 			m.expect(c, atSecond(second), m.dataAt(second))
 		}
-		for _, second := range []int64{dawn - 200, dawn, dawn + 450} {
+		for _, second := range []int64{origin - 200, origin, origin + 450} {
 			m.expectError(c, atSecond(second), "cannot be restored")
 		}
 	}
@@ -285,7 +333,7 @@ func TestLastFlush(t *testing.T) {
 		"FLUSHALL":              {"flushall SYNC"},
 		"FLUSHDB in database 2": {"SET a b", "FlushDB ASYNC", "SET c d"},
 	} {
-		m := newWorld(t).found(1)
+		m := newSimulation(t).newMaster(1)
 		m.write(2)
 		m.unit(2, "FLUSHDB")
 		first := m.now
@@ -315,7 +363,7 @@ func TestLastFlush(t *testing.T) {
 }
 
 func TestReadAvoidsADamagedSnapshot(t *testing.T) {
-	m := newWorld(t).found(1)
+	m := newSimulation(t).newMaster(1)
 	m.write(3)
 	m.snapshot()
 	name := m.term().Snapshot(m.end(), m.now)
@@ -341,7 +389,7 @@ func (f *flakyStore) Get(ctx context.Context, name string) (io.ReadCloser, error
 
 func TestAFailingStoreIsNoDamage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newWorld(t).found(1)
+		m := newSimulation(t).newMaster(1)
 		m.write(3)
 		store := &flakyStore{Store: m.store}
 		store.failures.Store(retries)
@@ -365,7 +413,7 @@ type byteCount int64
 func (n *byteCount) Write(p []byte) (int, error) { *n += byteCount(len(p)); return len(p), nil }
 
 func TestReadReportsProgressAndEndsWithItsContext(t *testing.T) {
-	m := newWorld(t).found(1)
+	m := newSimulation(t).newMaster(1)
 	for range 3 * maxRequests {
 		m.write(1)
 	}
@@ -391,7 +439,7 @@ func TestAWrongClockPrunesNothing(t *testing.T) {
 	week := Retention{Period: 7 * 24 * time.Hour, Snapshots: 8}
 	for _, clocks := range [][2]int64{{year, 0}, {0, year}, {year, year}, {-year, 0}, {0, -year}, {-year, -year}} {
 		for _, wrongDays := range [][]int{{0}, {0, 1, 2}, {3}, {5, 6}, {6}} {
-			m := newWorld(t).found(1)
+			m := newSimulation(t).newMaster(1)
 			p := week
 			if clocks[0] != clocks[1] {
 				p.Snapshots = 0
@@ -423,6 +471,69 @@ func TestAWrongClockPrunesNothing(t *testing.T) {
 	}
 }
 
+func TestPruningLeavesNoHoleAfterAnUndoneBranch(t *testing.T) {
+	old := newSimulation(t).newMaster(1)
+	old.write(3)
+	fork := old.end()
+	old.write(3)
+	m := old.succeed(fork, 2).attach()
+	for range 6 {
+		m.now += day
+		m.write(1)
+		m.snapshotOnly()
+		m.write(1)
+		m.prune(Retention{Period: time.Hour, SnapshotInterval: 36 * time.Hour})
+		if faults := m.load().Verify(t.Context(), nil); len(faults) > 0 {
+			t.Fatal(faults)
+		}
+	}
+	m.expectRanges(m.load(), fmt.Sprintf("%d..%d", m.now-origin-day-2, m.now-origin))
+}
+
+func TestPruningDuringAReadIsNoDamage(t *testing.T) {
+	m := newSimulation(t).newMaster(1)
+	for range 3 {
+		m.write(3)
+		m.now += day
+		m.snapshot()
+	}
+	verifying, resolving, reading := m.load(), m.load(), m.load()
+	p, _ := reading.Resolve(t.Context(), atSecond(origin+2))
+	_ = m.store.Delete(t.Context(), m.load().Expired(Retention{Period: time.Hour, Now: utc(m.now), History: m.history})...)
+	remains := describeRanges(m.load().Ranges())
+	if faults := verifying.Verify(t.Context(), nil); len(faults) > 0 {
+		t.Error(faults)
+	}
+	m.expectError(resolving, atSecond(origin+2), "before the first snapshot", remains)
+	r, _ := reading.Read(t.Context(), p, nil)
+	m.mentions(fmt.Sprint(r.Close()), "is missing", remains)
+}
+
+// racingStore leaves an object out of its first listing, as a directory may while files are added.
+type racingStore struct {
+	memoryStore
+	skip string
+}
+
+func (s *racingStore) List(ctx context.Context, dir string) ([]objectstore.Object, error) {
+	objects, err := s.memoryStore.List(ctx, dir)
+	objects = slices.DeleteFunc(objects, func(o objectstore.Object) bool { return o.Name == s.skip })
+	s.skip = ""
+	return objects, err
+}
+
+func TestAnIncompleteListingIsRepeated(t *testing.T) {
+	m := newSimulation(t).newMaster(1)
+	m.write(1)
+	skip := lastOf(m.store.names())
+	m.write(1)
+	all, err := Open(t.Context(), &racingStore{m.store, skip})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.expect(all[0].(*Catalog), Target{}, m.data())
+}
+
 // listedStore answers List without the cost of sorting.
 type listedStore struct {
 	memoryStore
@@ -436,7 +547,7 @@ func (s listedStore) List(context.Context, string) ([]objectstore.Object, error)
 // BenchmarkCatalog shows that the cost grows linearly with the number of segments.
 func BenchmarkCatalog(b *testing.B) {
 	for _, segments := range []int{6_000, 60_000} {
-		m := newWorld(b).found(1)
+		m := newSimulation(b).newMaster(1)
 		for i := range segments {
 			if m.write(1); i%1000 == 500 {
 				fork := m.end()
@@ -453,11 +564,11 @@ func BenchmarkCatalog(b *testing.B) {
 			run  func()
 		}{
 			{"Load", func() { _, _ = Load(b.Context(), store, "g") }},
-			{"Ranges", func() { newView(c.inventory).ranges() }},
+			{"Ranges", func() { newView(c.view.inventory).ranges() }},
 			{"Resolve", func() { _, _ = c.Resolve(b.Context(), atSecond(m.now-100)) }},
 			{"LastFlush", func() { _, _ = c.Resolve(b.Context(), Target{LastFlush: true}) }},
 			{"Read", func() { r, _ := c.Read(b.Context(), p, nil); _, _ = io.Copy(io.Discard, r) }},
-			{"Expired", func() { c.Expired(Retention{Period: time.Hour, Now: utc(m.now)}) }},
+			{"Expired", func() { c.Expired(Retention{Period: time.Hour, Now: utc(m.now), History: m.history}) }},
 		} {
 			b.Run(fmt.Sprint(op.name, "/", segments), func(b *testing.B) {
 				for b.Loop() {

@@ -10,7 +10,7 @@ type chain struct {
 	from, to  uint64
 	pieces    []piece   // of segments; each begins where the one before it ends
 	snapshots []*object // by offset
-	anew      bool      // it begins with an empty segment, which a master stores after a gap, before its snapshot
+	empty     []uint64  // the offsets of its empty segments
 	marks     []mark    // from the first offset that can be restored; empty if there is none
 }
 
@@ -35,8 +35,8 @@ func (c *chain) extend(parts []piece) (rest []piece) {
 			c.snapshots = append(c.snapshots, p.object)
 		} else if p.to > best.to {
 			best = p
-		} else if p.object.to == c.from {
-			c.anew = true
+		} else if p.object.length() == 0 {
+			c.empty = append(c.empty, p.to)
 		}
 	}
 	if best.object != nil {
@@ -51,10 +51,21 @@ func (c *chain) restorable() bool { return len(c.marks) > 0 }
 // start returns the first offset that a restorable chain restores.
 func (c *chain) start() uint64 { return c.marks[0].to }
 
-// severed reports whether the object before c is lost: c begins with bytes that no snapshot precedes, although
-// no master began anew there.
-func (c *chain) severed() bool {
-	return !c.anew && len(c.pieces) > 0 && (len(c.snapshots) == 0 || c.snapshots[0].to > c.from)
+// restarted reports whether a master began c after a gap. It then stores an empty segment and a snapshot at
+// one offset, though the snapshot may never arrive. Otherwise an object at the beginning of c is gone.
+func (c *chain) restarted() bool {
+	if len(c.snapshots) == 0 {
+		return slices.Contains(c.empty, c.from)
+	}
+	return slices.Contains(c.empty, c.snapshots[0].to)
+}
+
+// first returns the object with which c begins.
+func (c *chain) first() *object {
+	if len(c.pieces) == 0 {
+		return c.snapshots[0]
+	}
+	return c.pieces[0].object
 }
 
 // between returns the pieces that hold exactly the stream between two offsets of c.

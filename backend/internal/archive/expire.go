@@ -12,7 +12,7 @@ import (
 type Retention struct {
 	Period  time.Duration // backup-retention; 0 keeps everything
 	Now     time.Time     // by the node's clock
-	History *repl.History // of the master; nil stands for the surviving history
+	History *repl.History // of the master
 
 	// Snapshots is the least number of snapshots to keep. It needs no clock, so it protects a directory, whose
 	// clock is the node's own.
@@ -31,18 +31,16 @@ type Retention struct {
 //  3. An object that a wrong clock has dated in the future stays, but does not hold back the anchor.
 //  4. Another branch is given up when the master's anchor is newer than its end, and it has stored nothing for
 //     the retention period and two snapshot intervals. Until then it may belong to a clone of the group.
+//  5. If such a branch needs an earlier snapshot of the master's, the master's branch keeps everything after
+//     that one. A hole would look like a lost object.
 //
 // Snapshots come first, oldest first, so an interrupted deletion only shortens the ranges from their beginning.
 func (c *Catalog) Expired(p Retention) []string {
-	v := c.knowing(p.History)
-	if p.Period <= 0 || len(v.terms) == 0 {
+	if p.Period <= 0 {
 		return nil
 	}
-	id := v.terms[0].ID
-	if p.History != nil {
-		id = p.History.ID
-	}
-	branches := v.branches(id)
+	v := c.view.knowing(p.History)
+	branches := v.branches(p.History.ID)
 	newest := branches[0].newest()
 	if newest == nil {
 		return nil
@@ -105,6 +103,10 @@ func (e expiry) needed(v *inventory, branches []*branch) map[*object]bool {
 			anchors[b] = e.anchor(b)
 		}
 		keep(needed, parts, anchors[b])
+	}
+	own := branches[0].parts
+	if i := slices.IndexFunc(own, func(p piece) bool { return p.object.snapshot && needed[p.object] }); i >= 0 {
+		keep(needed, own, own[i].object)
 	}
 	return needed
 }

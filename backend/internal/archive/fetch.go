@@ -27,8 +27,11 @@ type damage struct {
 	cause  error
 }
 
+// deleted reports whether the object has gone since it was listed.
+func (d *damage) deleted() bool { return errors.Is(d.cause, fs.ErrNotExist) }
+
 func (d *damage) Error() string {
-	if errors.Is(d.cause, fs.ErrNotExist) {
+	if d.deleted() {
 		return fmt.Sprintf("the object %s is missing", d.object.name)
 	}
 	return fmt.Sprintf("the object %s is damaged (%v)", d.object.name, d.cause)
@@ -134,18 +137,15 @@ func fetch(ctx context.Context, store objectstore.Store, pieces []piece) iter.Se
 		var results [maxRequests]chan fetched
 		next, ahead := 0, uint64(0)
 		for i, p := range pieces {
-			for ; next == i || next < min(len(pieces), i+maxRequests) && ahead+pieces[next].cost() <= maxAhead; next++ {
+			for ; next == i || next < min(len(pieces), i+maxRequests) && ahead+pieces[next].object.length() <= maxAhead; next++ {
 				result, wanted := make(chan fetched, 1), pieces[next]
-				results[next%maxRequests], ahead = result, ahead+wanted.cost()
+				results[next%maxRequests], ahead = result, ahead+wanted.object.length()
 				workers.Go(func() { result <- fetchOne(ctx, store, wanted) })
 			}
 			if !yield(<-results[i%maxRequests]) {
 				return
 			}
-			ahead -= p.cost()
+			ahead -= p.object.length()
 		}
 	}
 }
-
-// cost returns the bytes of memory that reading p takes.
-func (p piece) cost() uint64 { return p.object.to - p.object.from }

@@ -60,7 +60,7 @@ func (r resolver) beforeFlush(found []flush, b *branch, later []*chain) (Point, 
 	if !f.restorable() {
 		return Point{}, r.refuse("the last flush, %s at %s, is older than the first snapshot that could undo it", f, formatSecond(f.time))
 	}
-	if slices.ContainsFunc(later, (*chain).severed) || r.lostAfter(b, f.offset) {
+	if slices.ContainsFunc(later, func(c *chain) bool { return !c.restarted() }) || r.lostAfter(b, f.offset) {
 		return Point{}, r.refuse("a missing or damaged object may hide the last flush; the last one that can be read is %s at %s, "+
 			"and the position %s is just before it", f, formatSecond(f.time), position)
 	}

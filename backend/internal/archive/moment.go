@@ -115,7 +115,7 @@ func compareCrossings(x, y crossing, second int64) int {
 	if x.refuted(second) || y.refuted(second) {
 		return cmp.Compare(y.stored, x.stored)
 	}
-	apart := max(x.stored-y.stored, y.stored-x.stored)
+	apart := distance(x.stored, y.stored)
 	if apart > slack || apart > rounding && min(x.stored-x.after, y.stored-y.after) <= slack {
 		return cmp.Compare(x.stored, y.stored)
 	}

@@ -46,6 +46,9 @@ type object struct {
 	size     int64
 }
 
+// length returns the number of bytes of the stream in o.
+func (o *object) length() uint64 { return o.to - o.from }
+
 // parseObject returns false for anything that no master can have named.
 func parseObject(listed objectstore.Object) (*object, bool) {
 	group, rest, _ := strings.Cut(listed.Name, "/")

@@ -12,11 +12,11 @@ type view struct {
 	all []*branch // the surviving history first; empty without objects
 }
 
-func newView(v inventory) *view {
+func newView(v *inventory) *view {
 	if len(v.terms) == 0 {
-		return &view{inventory: &v}
+		return &view{inventory: v}
 	}
-	return &view{&v, v.branches(v.terms[0].ID)}
+	return &view{v, v.branches(v.terms[0].ID)}
 }
 
 // ranges lists earlier histories before later ones, and each before the writes that were undone in it.
@@ -89,8 +89,8 @@ func (r *Range) count(snapshots []*object, pieces []piece) {
 	}
 }
 
-// Restorable says in a clause which times the ranges restore.
-func Restorable(ranges []Range) string {
+// describeRanges says in a clause which times the ranges restore.
+func describeRanges(ranges []Range) string {
 	var periods []string
 	for _, r := range ranges {
 		if !r.Undone {
@@ -111,7 +111,7 @@ func abridge(items []string, n int) string {
 	return fmt.Sprintf("%s, and %d more", strings.Join(items[len(items)-n:], ", "), len(items)-n)
 }
 
-// restorable is Restorable for v. It adds the surviving chains that no range shows.
+// restorable is describeRanges for v. It adds the surviving chains that no range shows.
 func (v *view) restorable() string {
 	ranges := v.ranges()
 	shown := map[string]bool{}
@@ -125,9 +125,9 @@ func (v *view) restorable() string {
 		}
 	}
 	if len(others) == 0 {
-		return Restorable(ranges)
+		return describeRanges(ranges)
 	}
-	return Restorable(ranges) + "; these positions can be restored: " + abridge(others, 3)
+	return describeRanges(ranges) + "; these positions can be restored: " + abridge(others, 3)
 }
 
 // datedChains returns the chains that a time can refer to, the newest history first.

@@ -25,7 +25,7 @@ func (c *Catalog) Read(ctx context.Context, p Point, progress io.Writer) (io.Rea
 	if err != nil {
 		return nil, err
 	}
-	chain, err := c.view().locate(id, offset, p.Position)
+	chain, err := c.view.locate(id, offset, p.Position)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (c *Catalog) Read(ctx context.Context, p Point, progress io.Writer) (io.Rea
 	r := &reader{PipeReader: in, done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
-		r.err = c.explain(c.copy(ctx, out, chain.recipe(offset), orDiscard(progress)), id, offset)
+		r.err = c.explain(ctx, c.copy(ctx, out, chain.recipe(offset), orDiscard(progress)), id, offset)
 		out.CloseWithError(r.err)
 	}()
 	return r, nil
@@ -61,15 +61,15 @@ func orDiscard(w io.Writer) io.Writer {
 }
 
 // explain adds to an error about a damaged object what can still be restored.
-func (c *Catalog) explain(err error, id string, offset uint64) error {
-	if !c.exclude(err) {
+func (c *Catalog) explain(ctx context.Context, err error, id string, offset uint64) error {
+	d, ok := errors.AsType[*damage](err)
+	if !ok {
 		return err
 	}
-	v := c.view()
-	if v.stream(id, offset).restoring(offset) != nil {
+	if c.exclude(ctx, d); c.view.stream(id, offset).restoring(offset) != nil {
 		return fmt.Errorf("%w, but %w", err, ErrRetry)
 	}
-	return fmt.Errorf("%w; %s", err, v.restorable())
+	return fmt.Errorf("%w; %s", err, c.view.restorable())
 }
 
 // copy writes the snapshot of a recipe and its commands. It leaves out the spaces of fillers, which an

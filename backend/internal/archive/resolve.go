@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,10 +13,12 @@ import (
 // Resolve implements Timeline.
 func (c *Catalog) Resolve(ctx context.Context, t Target) (Point, error) {
 	for {
-		p, err := resolver{c.view(), ctx, c.store}.resolve(t)
-		if !c.exclude(err) {
+		p, err := resolver{c.view, ctx, c.store}.resolve(t)
+		d, ok := errors.AsType[*damage](err)
+		if !ok {
 			return p, err
 		}
+		c.exclude(ctx, d)
 	}
 }
 
@@ -159,7 +162,7 @@ func (r resolver) endsUnit(c *chain, offset uint64) (found bool, err error) {
 func (v *view) rivalWarnings() (warnings []string) {
 	own := v.all[0].last()
 	for _, b := range v.all[1:] {
-		if c := b.newest(); c != nil && b.last().stored > own.stored && b.last().time > own.time {
+		if c := b.newest(); c != nil && b.last().time > own.time && (!b.undone() || b.last().stored > own.stored) {
 			warnings = append(warnings, fmt.Sprintf("Another master with this group's id has stored a different history, up to %s. "+
 				"The position %s restores it.", formatSecond(b.last().time), c.position(c.to)))
 		}

@@ -77,7 +77,7 @@ var decoders sync.Pool // of *zstd.Decoder
 
 // decodeSegment reads a segment, and checks it against its name.
 func decodeSegment(o *object, in io.Reader) (segment, error) {
-	content, err := decompress(in, int64(o.to-o.from)+maxHeader)
+	content, err := decompress(in, int64(o.length())+maxHeader)
 	if err != nil {
 		return segment{}, err
 	}
@@ -93,8 +93,8 @@ func decodeSegment(o *object, in io.Reader) (segment, error) {
 			s.former = string(former)
 		}
 	}
-	if s.stream = stream; uint64(len(stream)) != o.to-o.from {
-		return segment{}, fmt.Errorf("it does not have the %d bytes that its name states", o.to-o.from)
+	if s.stream = stream; uint64(len(stream)) != o.length() {
+		return segment{}, fmt.Errorf("it does not have the %d bytes that its name states", o.length())
 	}
 	return s, nil
 }

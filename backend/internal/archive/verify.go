@@ -2,28 +2,29 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 )
 
-// Verify implements Timeline. It also reports a missing object that later segments depend on. A gap after
-// which a master has begun anew is no error.
+// Verify implements Timeline. It also reports a missing object that has left a hole. A gap after which a
+// master has restarted the backup is no error.
 func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
-	faults := c.view().missing()
-	failure := c.readAll(ctx, orDiscard(progress))
-	v := c.view()
-	seen := map[*object]bool{}
-	for _, d := range v.damaged {
-		if !seen[d.object] {
-			faults, seen[d.object] = append(faults, d), true
+	var found []*damage
+	var failure error
+	c.readAll(ctx, orDiscard(progress), func(err error) bool {
+		if d, ok := errors.AsType[*damage](err); ok {
+			found = append(found, d)
+		} else {
+			failure = err
 		}
-	}
-	if len(faults) > 0 {
-		remains := v.restorable()
-		for i, err := range faults {
-			faults[i] = fmt.Errorf("%w; %s", err, remains)
-		}
+		return failure == nil
+	})
+	c.exclude(ctx, found...)
+	faults := append(c.view.missing(), c.view.damages()...)
+	if n := len(faults); n > 0 {
+		faults[n-1] = fmt.Errorf("%w; %s", faults[n-1], c.view.restorable())
 	}
 	if failure != nil {
 		faults = append(faults, failure)
@@ -31,44 +32,44 @@ func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
 	return faults
 }
 
-// readAll excludes every damaged object. It stops at an error of the store.
-func (c *Catalog) readAll(ctx context.Context, progress io.Writer) error {
-	v := c.view()
+// readAll reads every object, and passes the result to proceed until that returns false.
+func (c *Catalog) readAll(ctx context.Context, progress io.Writer, proceed func(error) bool) {
 	var segments []piece
-	for _, t := range slices.Backward(v.terms) {
-		for _, o := range v.objects[t.ID] {
+	for _, t := range slices.Backward(c.view.terms) {
+		for _, o := range c.view.objects[t.ID] {
 			if !o.snapshot {
 				segments = append(segments, whole(o))
-			} else if _, err := c.copySnapshot(ctx, io.Discard, o, progress); err != nil && !c.exclude(err) {
-				return err
+			} else if _, err := c.copySnapshot(ctx, io.Discard, o, progress); !proceed(err) {
+				return
 			}
 		}
 	}
 	for got := range fetch(ctx, c.store, segments) {
-		if err := got.walk(func(step) {}); err != nil && !c.exclude(err) {
-			return err
+		if !proceed(got.walk(func(step) {})) {
+			return
 		}
 		report(progress, got.object.size)
 	}
-	return nil
 }
 
-// missing returns an error for each object that the surviving history has lost. Pruning may leave segments
-// before the first snapshot, and leaves objects that a wrong clock has dated in the future.
+// missing returns an error for each hole that a lost object has left in the surviving history. Holes before the
+// first snapshot do not count, because pruning leaves them. It also leaves objects that are dated in the future.
 func (v *view) missing() (faults []error) {
 	if len(v.all) == 0 {
 		return nil
 	}
+	last := v.all[0].last()
+	plausible := func(o *object) bool { return o.time <= v.now+slack && o.stored <= max(v.now, last.stored)+slack }
 	chains, based := connect(v.all[0].parts), false
 	for i, c := range chains {
-		if based && c.severed() && c.pieces[0].object.time <= v.now+slack {
-			faults = append(faults, fmt.Errorf("an object is missing: nothing has the stream from offset %d to %d, before %s",
-				chains[i-1].to, c.from, c.pieces[0].object.name))
+		if based && !c.restarted() && plausible(c.first()) {
+			faults = append(faults, fmt.Errorf("an object is missing: nothing restores the stream from offset %d to %d, before %s",
+				chains[i-1].to, c.from, c.first().name))
 		}
-		based = based || slices.ContainsFunc(c.snapshots, func(s *object) bool { return s.time <= v.now+slack })
+		based = based || slices.ContainsFunc(c.snapshots, plausible)
 	}
-	if last := lastOf(chains); len(faults) == 0 && len(last.snapshots) == 0 {
-		faults = append(faults, fmt.Errorf("a snapshot is missing, or is still being uploaded: none precedes %s", v.all[0].last().name))
+	if len(faults) == 0 && len(lastOf(chains).snapshots) == 0 {
+		faults = append(faults, fmt.Errorf("a snapshot is missing, or is still being uploaded: none precedes %s", last.name))
 	}
 	return faults
 }

@@ -1,0 +1,112 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/repl"
+)
+
+// inventory is all that planning knows about a group. It does not change: new knowledge makes a new inventory.
+type inventory struct {
+	terms   []Term               // the newest first
+	objects map[string][]*object // by replication id, in the order of their names
+	links   []link
+	lineage lineage
+	damaged map[string]*damage // by the object's name
+	now     int64              // the time of the listing, by this machine's clock
+}
+
+func newInventory(ctx context.Context, store objectstore.Store, objects []*object) (*inventory, error) {
+	v := &inventory{objects: map[string][]*object{}, damaged: map[string]*damage{}, now: time.Now().Unix()}
+	for _, o := range objects {
+		if v.objects[o.term.ID] == nil {
+			v.terms = append(v.terms, o.term)
+		}
+		v.objects[o.term.ID] = append(v.objects[o.term.ID], o)
+	}
+	if err := v.readHeaders(ctx, store); err != nil {
+		return nil, err
+	}
+	v.lineage = newLineage(v.links)
+	v.sortTerms()
+	return v, nil
+}
+
+// headerAttempts is the number of unreadable segments after which a term counts as one without a header.
+const headerAttempts = 8
+
+// readHeaders reads the links of each term from one of its segments.
+func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) error {
+	tried := map[*object]bool{}
+	for terms, attempt := v.terms, 0; len(terms) > 0 && attempt < headerAttempts; attempt++ {
+		var pieces []piece
+		for _, t := range terms {
+			if o := cheapestSegment(v.objects[t.ID], tried); o != nil {
+				pieces, tried[o] = append(pieces, whole(o)), true
+			}
+		}
+		terms = nil
+		for got := range fetch(ctx, store, pieces) {
+			d, damaged := errors.AsType[*damage](got.err)
+			switch {
+			case got.err == nil:
+				v.links = append(v.links, linksOf(got.object.term.ID, got.ancestors())...)
+				continue
+			case !damaged:
+				return got.err
+			case !d.deleted(): // the master may have pruned it
+				v.damaged[d.object.name] = d
+			}
+			terms = append(terms, got.object.term)
+		}
+	}
+	return nil
+}
+
+// cheapestSegment returns a small segment, because only a whole one has a checksum. It prefers the newest,
+// which is pruned last.
+func cheapestSegment(objects []*object, tried map[*object]bool) (best *object) {
+	const small = 64 << 10
+	for _, o := range objects {
+		if !o.snapshot && !tried[o] && (best == nil || o.length() <= max(best.length(), small)) {
+			best = o
+		}
+	}
+	return best
+}
+
+func (v *inventory) isDamaged(o *object) bool { return v.damaged[o.name] != nil }
+
+// damages returns the known damage, in the order of the names.
+func (v *inventory) damages() (all []error) {
+	for _, name := range slices.Sorted(maps.Keys(v.damaged)) {
+		all = append(all, v.damaged[name])
+	}
+	return all
+}
+
+// with returns an inventory that also knows the given damage, as far as it has those objects.
+func (v *inventory) with(found map[string]*damage) *inventory {
+	next := *v
+	next.damaged = maps.Clone(v.damaged)
+	for _, objects := range v.objects {
+		for _, o := range objects {
+			if d := found[o.name]; d != nil {
+				next.damaged[o.name] = d
+			}
+		}
+	}
+	return &next
+}
+
+// knowing returns the inventory as it will be once a master with the history h has stored a segment.
+func (v *inventory) knowing(h *repl.History) *inventory {
+	next := *v
+	next.lineage = newLineage(slices.Concat(v.links, linksOf(h.ID, recentAncestors(h))))
+	return &next
+}
