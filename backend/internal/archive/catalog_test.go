@@ -271,7 +271,7 @@ func TestRangesWithAWrongClock(t *testing.T) {
 func TestACorrectionThatEndsBeforeTheStepBack(t *testing.T) {
 	for _, ahead := range []int64{0, 8, 50} {
 		for _, behind := range []int64{3 * 60, hour, year} {
-			m := newWorld(t).found(1)
+			m := newSimulation(t).newMaster(1)
 			m.write(5)
 			m.now += 10
 			m.set()
@@ -280,7 +280,7 @@ func TestACorrectionThatEndsBeforeTheStepBack(t *testing.T) {
 				m.clockError = clockError
 				m.write(2)
 			}
-			m.expectError(m.load(), atSecond(dawn+10), "in a gap")
+			m.expectError(m.load(), atSecond(origin+10), "in a gap")
 		}
 	}
 }
