@@ -21,14 +21,14 @@ import (
 const (
 	largeUnit     = 1 << 20 // size in bytes from which memory is checked before a unit is replayed
 	databaseBytes = 512     // upper bound of the memory of an empty database
-	upkeepUnits   = 256     // number of units between two calls of upkeep
+	tidyUnits     = 256     // number of units between two calls of tidy
 )
 
 // Snapshot implements aof.Sink.
 func (r *rebuilder) Snapshot(in *bufio.Reader) error {
 	r.inBase = true
 	defer func() { r.inBase, r.pending = false, 0 }()
-	info, err := (&logSink{n: r.n}).loadBase(in, rdb.Watch{Take: r.n.memory.Guard.Demand, Database: r.provide})
+	info, err := (&logSink{n: r.n}).loadBase(in, rdb.Watch{Take: r.n.memory.Guard.Demand, Database: r.addDatabases})
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (r *rebuilder) command(c aof.Command) error {
 	if c.DB == aof.Unselected {
 		c.DB = r.db
 	}
-	if err := r.provide(r.n.Store, max(uint64(c.DB), highestDatabase(c.Args))); err != nil {
+	if err := r.addDatabases(r.n.Store, max(uint64(c.DB), highestDatabase(c.Args))); err != nil {
 		return err
 	}
 	return r.n.replay(c.DB, c.Args)
@@ -100,8 +100,8 @@ func highestDatabase(args [][]byte) (highest uint64) {
 	return highest
 }
 
-// provide adds databases to s until it has db, because the input does not say how many its server had.
-func (r *rebuilder) provide(s *store.Store, db uint64) error {
+// addDatabases adds databases to s until it has db, because the input does not say how many its server had.
+func (r *rebuilder) addDatabases(s *store.Store, db uint64) error {
 	switch {
 	case db < uint64(s.Databases()):
 		return nil
@@ -134,8 +134,8 @@ func (r *rebuilder) addSetup(content []byte) error {
 
 // makeRoom returns an error unless there is memory to replay a unit of the given size.
 func (r *rebuilder) makeRoom(size int) error {
-	if r.units++; r.units%upkeepUnits == 0 || size > largeUnit {
-		r.upkeep()
+	if r.units++; r.units%tidyUnits == 0 || size > largeUnit {
+		r.tidy()
 	}
 	if size > largeUnit {
 		return r.n.memory.Guard.Demand(2 * int64(size))
@@ -143,8 +143,8 @@ func (r *rebuilder) makeRoom(size int) error {
 	return r.n.memory.Exhausted()
 }
 
-// upkeep does the part of a node's periodic work that concerns memory.
-func (r *rebuilder) upkeep() {
+// tidy does the part of a node's periodic work that concerns memory.
+func (r *rebuilder) tidy() {
 	n := r.n
 	for n.Store.Tidy(governor.TidySlice) {
 	}

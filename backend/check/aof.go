@@ -70,7 +70,7 @@ func AOF(name string, o AOFOptions) (AOFReport, error) {
 		return report, err
 	}
 	if o.Until != 0 {
-		err = at.doubt(o.Until)
+		err = at.check(o.Until)
 	}
 	return report, err
 }

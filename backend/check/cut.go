@@ -32,14 +32,14 @@ func repair(f *Fault, last bool) (kept string, err error) {
 // time.
 func cutLate(r Report, late *aof.Late, until int64, last bool, rest *remainder) (kept string, err error) {
 	name := filepath.Base(r.File)
-	switch doubt := rest.doubt(until); {
+	switch unproven := rest.check(until); {
 	case r.Units == 0 && r.Version == 0 && rest.created == 0 && !rest.stamped:
 		return "", fmt.Errorf("%w: AOF %s has nothing before timestamp %d, aborting", ErrNotCut, name, until)
 	case !last:
 		return "", fmt.Errorf("%w: Failed to truncate AOF %s to timestamp %d to offset %d because it is not the last file: "+
 			"first move the later files aside and remove them from the manifest", ErrNotCut, name, until, late.At)
-	case doubt != nil:
-		return "", doubt
+	case unproven != nil:
+		return "", unproven
 	}
 	return cut(r.File, late.At, true)
 }

@@ -26,6 +26,7 @@ import (
 	"holdfast/cmd/internal/backups"
 	"holdfast/cmd/internal/cli"
 	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/restore"
 	"holdfast/conf"
 )
 
@@ -137,8 +138,9 @@ func TestBackupCommandWithEachSource(t *testing.T) {
 		t.Errorf("after a restore from a compressed file: %q", got)
 	}
 	for args, want := range map[string]string{
-		"list " + files + "/none": "does not exist",
-		"list " + temp:            "holds neither",
+		"list " + files + "/none":                                 "does not exist",
+		"restore " + store + " --dry-run -o " + files + "/none/x": "cannot write",
+		"list " + temp: "holds neither",
 		"restore " + then + ".gz --to last-flush" + server:       "without --to",
 		"restore " + store + " -o " + files:                      "is a directory",
 		"restore " + store + " --db 1 -o " + then:                "--db does not apply",
@@ -211,4 +213,24 @@ func TestRestoreNoticesThatTheServersBackupIsBehind(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRestoreNoticesThatANodesFilesAreBehind(t *testing.T) {
+	temp, stale := t.TempDir(), t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	n := startBackedUpNode(t, t.TempDir())
+	n.write("SET old 1", "FLUSHALL")
+	noError(t, os.CopyFS(stale, os.DirFS(n.dir+"/appendonlydir")))
+	files, _ := filepath.Glob(stale + "/*")
+	for _, name := range files {
+		noError(t, os.Chtimes(name, time.Time{}, time.Now().Add(-time.Hour)))
+	}
+	args := "restore " + stale + " --to last-flush --replace --dry-run -p " + n.port
+	wantBackup(t, args, `dry run.*done`)
+	n.write("SET new 2", "FLUSHALL")
+	wantBackup(t, args, `error: .*files were last written.*confirm this state`)
+
+	kept, err := restore.NamedTempFile()
+	noError(t, errors.Join(err, kept.Close()))
+	wantBackup(t, args+" --to 1000000000", `error: .*too early.*cli --restore \S*`+regexp.QuoteMeta(filepath.Base(kept.Name())))
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -17,9 +15,7 @@ import (
 	"holdfast/backend/check"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/backups"
-	"holdfast/cmd/internal/cli"
 	"holdfast/cmd/internal/restore"
-	"holdfast/conf"
 )
 
 // backupRestore is one run of holdfast backup restore.
@@ -76,70 +72,6 @@ func (r *backupRestore) run(cmd *cobra.Command) error {
 	return r.toServer(cmd, target, now)
 }
 
-func (r *backupRestore) toFile(cmd *cobra.Command, target check.Target, now time.Time) error {
-	if err := r.checkOutput(cmd.Flags()); err != nil {
-		return err
-	}
-	if err := r.source.Open(cmd.Context()); err != nil {
-		return err
-	}
-	m, err := r.source.Find(cmd.Context(), target, now)
-	if err != nil {
-		return err
-	}
-	out := cmd.OutOrStdout()
-	if r.output == "-" {
-		out = cmd.ErrOrStderr()
-	}
-	m.Describe(out)
-	var count backups.Count
-	fill := func(w io.Writer) (err error) {
-		count, err = m.Snapshot(cmd.Context(), w)
-		return err
-	}
-	result := "Wrote %s with %v.\n"
-	if r.scope.dryRun {
-		result, err = "Dry run: would write %s with %v.\n", fill(io.Discard)
-	} else {
-		_, err = cli.Save(r.output, cmd.OutOrStdout(), fill)
-	}
-	if err == nil {
-		fmt.Fprintf(out, result, r.output, count)
-	}
-	return err
-}
-
-// checkOutput refuses the flags that a file would ignore, and a file that would replace a part of the source.
-func (r *backupRestore) checkOutput(flags *pflag.FlagSet) error {
-	if r.output == "" {
-		return errors.New("--output needs the name of a file, or - for standard output")
-	}
-	for _, name := range serverFlagNames() {
-		if flags.Changed(name) && name != "dry-run" {
-			return fmt.Errorf("--%s does not apply to --output, which holds all keys, users, functions and settings. "+
-				"Leave out one of them; holdfast cli --restore can load a part of the file later", name)
-		}
-	}
-	if stat, err := os.Stat(r.output); err == nil && stat.IsDir() {
-		return fmt.Errorf("--output %s is a directory: name a file", r.output)
-	} else if location, _ := conf.ParseBackupURL(r.source.Name); err == nil && isBelow(r.output, location.Dir) {
-		return fmt.Errorf("--output would replace %s, which belongs to the source: choose another file", r.output)
-	}
-	return nil
-}
-
-// isBelow reports whether an existing file is in a directory, at any depth.
-func isBelow(file, dir string) bool {
-	top, err := os.Stat(dir)
-	file, _ = filepath.EvalSymlinks(file)
-	for file, _ = filepath.Abs(file); err == nil && file != "/"; file = filepath.Dir(file) {
-		if info, err := os.Stat(file); err == nil && os.SameFile(info, top) {
-			return true
-		}
-	}
-	return false
-}
-
 func (r *backupRestore) toServer(cmd *cobra.Command, target check.Target, now time.Time) error {
 	ctx, flags := cmd.Context(), cmd.Flags()
 	server, err := r.server.options(flags)
@@ -156,6 +88,8 @@ func (r *backupRestore) toServer(cmd *cobra.Command, target check.Target, now ti
 	case errors.Is(err, check.ErrOtherFile) && target == check.Target{}:
 		o.Resume = resumeCommand(flags, []string{os.Args[0], "backup", "restore", r.source.Name})
 		return restore.File(ctx, r.source.Name, o)
+	case err != nil && r.source.Live():
+		return unchanged(withKeptFiles(err))
 	case err != nil:
 		return unchanged(err)
 	case r.source.Live():
@@ -198,6 +132,15 @@ func (r *backupRestore) throughKeptFile(ctx context.Context, m *backups.Moment, 
 	o.Resume = resumeCommand(flags, words, "group", "credentials", "to", "functions")
 	if err = r.through(ctx, m, file, o); err == nil || errors.Is(err, restore.ErrUnchanged) {
 		os.Remove(file.Name())
+	}
+	return err
+}
+
+// withKeptFiles adds to an error the files that throughKeptFile has left. The command that names such a file may
+// have been lost with its terminal.
+func withKeptFiles(err error) error {
+	for _, name := range restore.LeftTempFiles() {
+		err = fmt.Errorf("%w\nAn interrupted restore has left its snapshot. To finish it, give its flags to: holdfast cli --restore %s", err, shellWord(name))
 	}
 	return err
 }

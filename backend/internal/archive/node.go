@@ -82,8 +82,11 @@ func (t *nodeTimeline) Resolve(ctx context.Context, target Target) (Point, error
 	if err != nil {
 		return Point{}, err
 	}
-	point := Point{Position: p.position(), Time: unixOrZero(p.time), Bytes: p.in.files.bytesUpTo(p.nodeMark),
-		Files: p.in.files.name, Warnings: t.warnings(p, target)}
+	furthest := t.histories[0]
+	point := Point{
+		Position: p.position(), Time: unixOrZero(p.time), Bytes: p.in.files.bytesUpTo(p.nodeMark), Warnings: t.warnings(p, target),
+		Files: p.in.files.name, FilesTime: furthest.files.last().modified, FilesEnd: furthest.end.offset,
+	}
 	if target.LastFlush {
 		point.Flush, point.FlushTime = p.in.lastFlush().command, unixOrZero(p.in.lastFlush().time)
 	}

@@ -122,7 +122,7 @@ func (h *nodeHistory) locate(ctx context.Context, t Target) (m nodeMark, err err
 		m, err = h.last, h.damage
 	}
 	if err != nil && ctx.Err() == nil {
-		err = fmt.Errorf("%w. %s", err, h.offer())
+		err = fmt.Errorf("%w. %s", err, h.choices())
 	}
 	return m, err
 }
@@ -149,10 +149,8 @@ func (h *nodeHistory) at(second int64) (nodeMark, error) {
 	return h.runs[i].before, nil
 }
 
-// flushWarnings returns warnings about the last flush as the one that the operator means.
-func (h *nodeHistory) flushWarnings() []string {
-	const quiet = 60 // seconds; the heartbeats of a group are more frequent
-	all := h.staleWarning(time.Now().Unix() - quiet)
+// flushWarnings names the flushes that came shortly before the last one.
+func (h *nodeHistory) flushWarnings() (all []string) {
 	for _, f := range slices.Backward(h.flushes[:len(h.flushes)-1]) {
 		if f.time != 0 {
 			f.command += " at " + formatSecond(f.time)
@@ -162,19 +160,12 @@ func (h *nodeHistory) flushWarnings() []string {
 	return all
 }
 
-// staleWarning returns a warning if the files were last written before a second.
-func (h *nodeHistory) staleWarning(second int64) []string {
-	written := h.files.last().lastSecond()
-	if second <= written+1 {
-		return nil
-	}
-	return []string{fmt.Sprintf("The files were last written at %s. If they were copied then, or the node was stopped or cut off, "+
-		"they lack the group's later writes.", formatSecond(written))}
-}
-
 // timeWarnings returns warnings about m as the state at the beginning of a second.
-func (h *nodeHistory) timeWarnings(second int64, m nodeMark) []string {
-	all := h.staleWarning(second)
+func (h *nodeHistory) timeWarnings(second int64, m nodeMark) (all []string) {
+	if written := h.files.last().lastSecond(); second > written+1 {
+		all = append(all, fmt.Sprintf("The files were last written at %s. If they were copied then, or the node was stopped or cut off, "+
+			"they lack the group's later writes.", formatSecond(written)))
+	}
 	if slices.ContainsFunc(h.runs, func(r writeRun) bool { return r.before.compare(m) > 0 && !r.untimed && r.to < second }) {
 		all = append(all, fmt.Sprintf("A clock was set back, so the files pass %s more than once. The first time is restored.", formatSecond(second)))
 	}
@@ -237,8 +228,8 @@ func (h *nodeHistory) ranges() (all []Range) {
 	return all
 }
 
-// offer returns a sentence that says what can be restored.
-func (h *nodeHistory) offer() string {
+// choices returns a sentence that says what can be restored.
+func (h *nodeHistory) choices() string {
 	var all []string
 	for _, r := range h.ranges() {
 		if r.From.Before(r.To) {

@@ -46,6 +46,10 @@ type Point struct {
 	Bytes     int64     // the size of what Timeline.Read reads, as stored
 	Flush     string    // for Target.LastFlush, the command that follows: "FLUSHALL" or "FLUSHDB in database 3"
 	FlushTime time.Time // the second of that command; zero if unknown
-	Files     string    // for a node's directory, the manifest or snapshot that has the position
 	Warnings  []string  // sentences for the operator
+
+	// These are set only for a node's own files.
+	Files     string    // path of the manifest or snapshot that has the position
+	FilesTime time.Time // when the files with the furthest position were last written
+	FilesEnd  uint64    // the replication offset at their end
 }

@@ -23,31 +23,35 @@ type Server struct {
 	Replace bool                                     // the restore deletes keys
 }
 
-// FindFor is like Find for a restore into a server. The server's own backup may lack its last writes. A target
-// would then stand for an older state than the operator means: last-flush for the flush of last week. FindFor
-// waits for those writes. If they do not arrive, it refuses a restore that deletes keys, and warns of any other.
+// FindFor is like Find for a restore into a server. The source may lack that server's last writes. A target would
+// then stand for an older state than the operator means: last-flush for the flush of last week. FindFor waits for
+// uploads. If writes are still missing, it refuses a restore that deletes keys, and warns of any other.
 func (s *Source) FindFor(ctx context.Context, server Server, target check.Target, now time.Time) (*Moment, error) {
 	t, err := s.only(server.Info)
 	if err != nil {
 		return nil, err
 	}
-	var lag string
-	if needed := neededUpTo(target, t.Ranges(), now); !s.live && isOwn(t, server.Info) && !needed.IsZero() {
+	needed := neededUpTo(target, t.Ranges(), now)
+	mayLag, lag := !needed.IsZero() && isOwn(t, server.Info), ""
+	if mayLag && !s.live {
 		if lag, err = s.awaitUploads(ctx, server, target, needed); err != nil {
 			return nil, err
 		}
 	}
 	m, err := s.Find(ctx, target, now)
+	if mayLag && s.live && err == nil {
+		lag = filesLag(server.Info, m.Point, needed)
+	}
 	switch {
 	case lag == "":
 	case err != nil:
-		err = fmt.Errorf("%w. The backup may lack the server's last writes: %s", err, lag)
+		err = fmt.Errorf("%w. The source may lack the server's last writes: %s", err, lag)
 	case server.Replace && target != check.Target{}:
 		m.Describe(s.Progress)
-		err = fmt.Errorf("that state may be older than you mean, because the backup may lack the server's last writes: %s. "+
-			"Give the directory of a node as the source, or confirm this state with --to %s", lag, m.Position)
+		err = fmt.Errorf("that state may be older than you mean, because the source may lack the server's last writes: %s. "+
+			"Give the directory of a running node as the source, or confirm this state with --to %s", lag, m.Position)
 	default:
-		m.Warnings = append(m.Warnings, fmt.Sprintf("The backup may lack the server's last writes: %s.", lag))
+		m.Warnings = append(m.Warnings, fmt.Sprintf("The source may lack the server's last writes: %s.", lag))
 	}
 	return m, err
 }
@@ -92,7 +96,7 @@ func (s *Source) awaitUploads(ctx context.Context, server Server, target check.T
 			return "", err
 		}
 	}
-	return describeLag(info, target, needed), s.Open(ctx)
+	return uploadLag(info, target, needed), s.Open(ctx)
 }
 
 // hasUploaded reports whether the store has accepted all writes from before a time.
@@ -101,8 +105,8 @@ func hasUploaded(server resp.Info, needed time.Time) bool {
 	return server["holdfast_backup_state"] != "" && (age == 0 || age <= time.Since(needed))
 }
 
-// describeLag says why the backup lacks writes that a target depends on, or returns "" if it lacks none.
-func describeLag(server resp.Info, target check.Target, needed time.Time) string {
+// uploadLag says why the backup lacks writes that a target depends on, or returns "" if it lacks none.
+func uploadLag(server resp.Info, target check.Target, needed time.Time) string {
 	age := server.Int("holdfast_backup_age_seconds")
 	onTime := server["holdfast_backup_state"] == "ok" && age <= server.Int("holdfast_backup_interval_seconds")
 	if hasUploaded(server, needed) || onTime && target.LastFlush { // a flush is uploaded at once
@@ -113,4 +117,12 @@ func describeLag(server resp.Info, target check.Target, needed time.Time) string
 		lag += " (" + cause + ")"
 	}
 	return lag
+}
+
+// filesLag is like uploadLag for a node's files. It accepts a copy that the operator has just made.
+func filesLag(server resp.Info, p check.Point, needed time.Time) string {
+	if needed.Sub(p.FilesTime) < time.Minute || uint64(server.Int("master_repl_offset")) <= p.FilesEnd {
+		return ""
+	}
+	return "its files were last written at " + stamp(p.FilesTime)
 }
