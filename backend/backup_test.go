@@ -191,6 +191,33 @@ func TestBackupWaitsForAcknowledgements(t *testing.T) {
 	v.expect(p, 0)
 }
 
+func TestSealedMasterUploadsExactlyWhatIsConfirmed(t *testing.T) {
+	v := newBackupDir(t)
+	m := begin(t, t.TempDir(), v.flags("--managed", "yes", "--backup-interval", "1h")...)
+	m.awaitInfo("loading", "0")
+	m.group("", fmt.Sprintf("PROMOTE g 1 %s 1 1 mute", m.sealFor(1).RunID))
+	r := newMuteAs(t, m, "mute")
+	testkit.Eventually(t, "the backup begins", func() bool {
+		r.ack(m.offset())
+		return m.fact("g 1 1 1", "serving") == "1" && m.info("holdfast_backup_state") == "ok"
+	})
+	writer := testkit.DialRaw(t, m.addr())
+	write := func(line, changes string) {
+		writer.Inline(line)
+		m.awaitInfo("rdb_changes_since_last_save", changes)
+	}
+	write("SET confirmed 1", "1")
+	r.ack(m.offset())
+	writer.Expect("+OK\r\n")
+	write("SET unconfirmed 1", "2")
+	before := len(v.objects(".zst"))
+	m.sealFor(2)
+	testkit.Eventually(t, "a segment is uploaded", func() bool { return len(v.objects(".zst")) > before })
+	if p := v.latest(); p.must("GET confirmed").Text != "1" || p.must("DBSIZE").Int != 1 {
+		t.Error("the backup has", p.must("KEYS *"))
+	}
+}
+
 // The replica retains far more than repl-backlog-size for the backup, and releases it after the upload.
 func TestSuccessorContinuesTheBackup(t *testing.T) {
 	v := newBackupDir(t)
@@ -377,6 +404,20 @@ func TestEmptiedStoreIsFilledAgain(t *testing.T) {
 	v.dir, _ = os.Readlink(v.link)
 	testkit.Eventually(t, "the master notices", func() bool { p.must("INCR n"); return p.info("holdfast_backup_gaps") == "1" })
 	v.expect(p, 1)
+}
+
+func TestFullResyncOvertakesTheBackupsSnapshot(t *testing.T) {
+	v := newBackupDir(t)
+	m := begin(t, t.TempDir(), v.flags("--repl-diskless-sync-delay", "0")...)
+	m.must("MSET a 1 b 2")
+	m.awaitBackup()
+	before := len(v.objects(".zst"))
+	m.must("CONFIG SET rdb-key-save-delay 2000000000 backup-snapshot-interval 1ms")
+	testkit.Eventually(t, "a snapshot begins", func() bool { return len(v.objects(".zst")) > before })
+	r := testkit.DialRaw(t, m.addr())
+	r.Inline("PSYNC ? -1")
+	r.Through("+FULLRESYNC")
+	m.must("CONFIG SET rdb-key-save-delay 0 backup-snapshot-interval 1h")
 }
 
 func TestSnapshotsAreRepeatedAndPruned(t *testing.T) {
