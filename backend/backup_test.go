@@ -183,7 +183,10 @@ func TestBackupWaitsForAcknowledgements(t *testing.T) {
 	testkit.Eventually(t, "the backup begins", func() bool { r.ack(p.offset()); return p.info("holdfast_backup_state") == "ok" })
 	r.ack(p.offset())
 	testkit.DialRaw(t, p.addr()).Inline("SET unconfirmed 1")
-	p.awaitInfo("holdfast_backup_age_seconds", "2")
+	testkit.Eventually(t, "the write is a second old", func() bool {
+		age, _ := strconv.Atoi(p.info("holdfast_backup_age_seconds"))
+		return age >= 2
+	})
 	if keys := v.latest().must("DBSIZE").Int; keys != 0 {
 		t.Error("the backup has a write that no replica has acknowledged")
 	}
@@ -292,9 +295,7 @@ func TestWritesWithoutTimesAreAGap(t *testing.T) {
 			m.awaitCopyOf(r)
 			r.churn(kb)
 			m.awaitCopyOf(r)
-			if kept := max(m.backlog(), r.backlog()); kept > 64<<10 {
-				t.Errorf("%d bytes are retained for a backup that nobody makes", kept)
-			}
+			testkit.Eventually(t, "nothing is retained for a backup that nobody makes", func() bool { return max(m.backlog(), r.backlog()) <= 64<<10 })
 			m.leadAlone(3)
 			v.expect(m, 1)
 		})

@@ -19,7 +19,7 @@ type chain struct {
 	hasSegment bool   // the store has accepted a segment of this term, which tells the history; it may be empty
 
 	snapshot string    // the name of its newest stored snapshot, or empty
-	checked  time.Time // when the store last had that snapshot
+	checked  time.Time // when checkSnapshot last looked for it
 }
 
 // reaches reports whether this term's segments have reached an offset.

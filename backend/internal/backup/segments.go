@@ -16,7 +16,7 @@ const segmentSize = 16 << 20
 // flushInterval is the least time between two segments, if the second is uploaded early for a flush.
 const flushInterval = time.Second
 
-// segmentState belongs to uploadSegments. The engine lock guards all but writer.
+// segmentState is the state of uploadSegments. The engine lock guards all but writer.
 type segmentState struct {
 	writer   archive.SegmentWriter
 	caughtUp time.Time // when a segment last took all that was confirmed

@@ -11,7 +11,7 @@ import (
 // yieldAfter is how long a snapshot may delay a full resync.
 const yieldAfter = time.Second
 
-// snapshotState belongs to takeSnapshots. The engine lock guards it.
+// snapshotState is the state of takeSnapshots. The engine lock guards it.
 type snapshotState struct {
 	label     time.Time          // the time in the name of the newest stored snapshot
 	taken     time.Time          // when it was taken, with a reading of the steady clock
@@ -177,7 +177,8 @@ func (t *term) send(f *snapshotFile) bool {
 	return t.retry(&t.snapshots.err, longest, put, func() bool { return t.chain == f.chain })
 }
 
-// noteResult takes note of what became of a snapshot.
+// noteResult records whether a snapshot was stored. If it was to begin a chain that has broken since, that is
+// another gap.
 func (t *term) noteResult(f *snapshotFile, stored bool) {
 	current := f.chain != nil && f.chain == t.chain
 	first := f.chain != nil && !f.chain.hasSnapshot()

@@ -15,14 +15,14 @@ import (
 	"holdfast/backend/internal/snapshot"
 )
 
-// Deps is what an Uploader needs from its node. Its functions are called with the engine lock held.
+// Deps is what an Uploader needs from its node. Describe and Confirmed are called with the engine lock held.
 type Deps struct {
 	*engine.State
 	Snapshots *snapshot.Snapshotter
 
 	Describe   func(repl.Cut) rdb.Info // returns the header of a snapshot taken now
 	Confirmed  func() uint64           // returns the offset up to which no failover can undo a master's stream
-	FreeMemory func() int64            // returns how many more bytes the process may use; needs no lock
+	FreeMemory func() int64            // returns how many more bytes the process may use
 }
 
 // Uploader makes the backup of one node. Without backup-url its methods do nothing. The engine lock guards its

@@ -77,7 +77,7 @@ func shareHistory(a, b []record, offset int) bool {
 	return offset == 0 || len(a) >= offset && len(b) >= offset && a[offset-1] == b[offset-1]
 }
 
-// checkBackup holds a new master to two promises: it has everything that the backup has, and it has retained its
+// checkBackup checks that a new master has everything that the backup has, and that it has retained its
 // history from where the backup ends.
 func (w *world) checkBackup(m *modelNode) {
 	if !shareHistory(w.backup.lasting, m.history, len(w.backup.lasting)) {
@@ -104,7 +104,7 @@ func TestModelCatchesBrokenBackups(t *testing.T) {
 			caught = breaking(t, f, seed) != ""
 		}
 		if !caught {
-			t.Errorf("nothing came of it: %s", f)
+			t.Errorf("no history shows the fault: %s", f)
 		}
 	}
 }
