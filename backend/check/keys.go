@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/types"
@@ -14,6 +15,10 @@ import (
 
 // Key is a key of a snapshot with its value. It is valid only during the call that receives it.
 type Key = rdb.Key
+
+// RestoreFlush is the spelling of FLUSHALL that a restore uses if it cannot delete keys one by one. It never
+// counts as the last flush of a backup.
+const RestoreFlush = archive.RestoreFlush
 
 // Extras is what a snapshot holds besides its keys.
 type Extras struct {

@@ -38,12 +38,7 @@ func restore(name string, p Progress, send func(words ...[]byte) error, warn fun
 	if err != nil {
 		return 0, err
 	}
-	return RestoreFrom(io.NewSectionReader(file, 0, size), name, p, send, warn)
-}
-
-// RestoreFrom is like Restore for a snapshot that is already open, and calls warn as Rehearse does. It
-// uses name only in messages.
-func RestoreFrom(snapshot *io.SectionReader, name string, p Progress, send func(words ...[]byte) error, warn func(string)) (keys int, err error) {
+	snapshot := io.NewSectionReader(file, 0, size)
 	var in io.Reader = snapshot
 	if p != nil {
 		p.File(name, snapshot.Size())

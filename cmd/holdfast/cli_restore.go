@@ -17,7 +17,7 @@ import (
 
 // modeFlags lists the flags that may accompany --restore, besides those of a connection and of a restore. A
 // restore deletes keys, so it must not ignore a flag with which the user meant to limit it.
-var modeFlags = []string{"restore", "pipe-timeout", "exit-code", "cluster", "resp2", "resp3"}
+var modeFlags = []string{"restore", "pipe-timeout", "exit-code", "cluster", "resp2", "resp3", "raw", "no-raw", "csv", "json", "quoted-json"}
 
 // checkRestore returns an error if --restore is given with anything that it would ignore, or if one of its
 // flags is given without it.
@@ -65,8 +65,11 @@ func (f *cliFlags) runRestore(ctx context.Context, flags *pflag.FlagSet, server 
 	if err != nil {
 		return err
 	}
-	o.Silence = time.Duration(f.pipeTimeout) * time.Second
+	o.Timeout = time.Duration(f.pipeTimeout) * time.Second
 	o.Resume = resumeCommand(flags, []string{os.Args[0], "cli"})
+	o.ResumeFrom = func(file string) string {
+		return resumeCommand(flags, []string{os.Args[0], "cli", "--restore", file}, "restore")
+	}
 	o.Libraries = o.Whole() && !flags.Changed("functions")
 	return restore.File(ctx, f.restore, o)
 }

@@ -15,8 +15,8 @@ import (
 	"holdfast/cmd/internal/restore"
 )
 
-// restoreSilence is how long a restore waits for a reply, unless a flag says otherwise.
-const restoreSilence = 30 * time.Second
+// restoreTimeout is how long a restore waits for a reply, unless a flag says otherwise.
+const restoreTimeout = 30 * time.Second
 
 // restoreFlags say what a restore into a server covers, and what happens to the keys that are there.
 type restoreFlags struct {
@@ -43,7 +43,7 @@ func (f *restoreFlags) options(flags *pflag.FlagSet, server cli.Options, oneData
 	o := restore.Options{
 		Server: server, Scope: restore.Scope{OneDB: oneDatabase, DB: server.DB, Pattern: f.pattern},
 		Replace: f.replace, KeepExisting: f.keepExisting, Users: f.users, Functions: f.functions, Settings: f.settings,
-		DryRun: f.dryRun, Silence: restoreSilence, Out: os.Stdout, Progress: os.Stderr,
+		DryRun: f.dryRun, Timeout: restoreTimeout, Out: os.Stdout, Progress: os.Stderr,
 	}
 	if flags.Changed("pattern") && f.pattern == "" { // probably an unset shell variable
 		return o, errors.New("--pattern is empty: give a pattern, or leave the flag out to restore all keys. Nothing was changed")

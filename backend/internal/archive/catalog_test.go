@@ -343,6 +343,7 @@ func TestLastFlush(t *testing.T) {
 		before, position := m.data(), m.position()
 		m.append("PING", "hf:mark:1:1")
 		m.unit(2, unit...)
+		m.unit(2, RestoreFlush)
 		m.unit(2, "SET text *1\r\n$8\r\nFLUSHALL\r\n")
 		m = m.succeed(m.end(), 2).attach()
 		m.write(2)

@@ -19,6 +19,10 @@ type flush struct {
 	db     int
 }
 
+// RestoreFlush is the spelling of FLUSHALL that a restore uses if its user cannot delete keys one by one. The
+// stream keeps a command's spelling, so the search for the last flush can skip this one.
+const RestoreFlush = "fLuShaLL"
+
 func (f flush) String() string {
 	switch {
 	case f.all:
@@ -145,7 +149,7 @@ func (c *chain) flushesIn(got fetched) (flushes []flush, db int, err error) {
 			second = t
 		} else if selected, ok := s.selected(); ok {
 			db = selected
-		} else if s.is("flushall") || s.is("flushdb") {
+		} else if s.is("flushall") && string(s.name) != RestoreFlush || s.is("flushdb") {
 			if len(flushes) > 0 && lastOf(flushes).offset == s.unit {
 				flushes = flushes[:len(flushes)-1]
 			}

@@ -168,7 +168,8 @@ func (s *nodeScanner) Unit(u *aof.Unit) error {
 
 func (s *nodeScanner) noteFlush(u *aof.Unit) {
 	for _, c := range u.Commands {
-		if all := bytes.EqualFold(c.Args[0], []byte("flushall")); all || bytes.EqualFold(c.Args[0], []byte("flushdb")) {
+		all := bytes.EqualFold(c.Args[0], []byte("flushall"))
+		if all && string(c.Args[0]) != RestoreFlush || bytes.EqualFold(c.Args[0], []byte("flushdb")) {
 			s.addFlush(nodeFlush{flush{all: all, db: c.DB}.String(), s.end.time, s.last})
 		}
 	}

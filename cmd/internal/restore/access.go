@@ -16,17 +16,17 @@ import (
 
 // access is what the user may do.
 type access struct {
-	restore, delete reach
+	restore, delete coverage
 	deleter         string // UNLINK or DEL
 	mustFlush       bool   // the user cannot delete the keys one by one
 	mset, exists    bool   // the command is allowed for all keys
 }
 
-// reach is the set of keys for which a command is allowed.
-type reach int
+// coverage is the set of keys for which a command is allowed.
+type coverage int
 
 const (
-	noKeys reach = iota
+	noKeys coverage = iota
 	someKeys
 	allKeys
 )
@@ -42,8 +42,8 @@ func isDenied(v resp.Value) bool {
 }
 
 // try sends the harmless request that probe returns for several unused keys. It returns an error if the
-// server accepts no writes, and otherwise the reach of the command and the text of a denial.
-func (j *job) try(ctx context.Context, probe func(key string) []string) (r reach, denial string, err error) {
+// server accepts no writes, and otherwise the coverage of the command and the text of a denial.
+func (j *job) try(ctx context.Context, probe func(key string) []string) (r coverage, denial string, err error) {
 	b := batch{db: anyDB}
 	for _, edge := range []string{"\x01", "Z", "\xfe"} { // no pattern but * is likely to match all of them
 		b.add(probe(edge + unusedName() + edge)...)
@@ -68,9 +68,6 @@ func (j *job) try(ctx context.Context, probe func(key string) []string) (r reach
 
 // checkAccess finds out which commands the user may run. It returns an error if the server accepts no writes.
 func (j *job) checkAccess(ctx context.Context) error {
-	if why := j.server.info["holdfast_refuses_writes"]; why != "" && !strings.HasPrefix(why, "OOM") { // the deletion may end OOM
-		return fmt.Errorf("%s accepts no writes: %s", j.Server.Addr, why)
-	}
 	var denial string
 	var err error
 	if j.access.restore, denial, err = j.try(ctx, restoreProbe); err != nil {

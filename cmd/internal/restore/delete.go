@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"holdfast/backend/check"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
 )
 
-// maxSweeps limits the scans that delete the scope, since an application may keep adding keys to it.
-const maxSweeps = 3
+// maxScans limits the scans that delete the scope, since an application may keep adding keys to it.
+const maxScans = 3
 
 func (j *job) deletes() bool { return j.Replace && j.existing.total() > 0 }
 
@@ -23,7 +24,7 @@ func (j *job) deleteScope(ctx context.Context) error {
 	case j.access.mustFlush:
 		return j.flush(ctx)
 	}
-	for sweep, found := 0, true; found && sweep < maxSweeps; sweep++ {
+	for pass, found := 0, true; found && pass < maxScans; pass++ {
 		found = false
 		err := j.scan(ctx, "Deleting", j.unlink, func(_ int, _ []string, replies []resp.Value) error {
 			found = true
@@ -59,7 +60,7 @@ func firstError(command string, replies []resp.Value) error {
 
 // flush deletes all keys for a user who may run FLUSHALL but cannot delete them one by one.
 func (j *job) flush(ctx context.Context) error {
-	v, err := j.link.ask(ctx, anyDB, "FLUSHALL")
+	v, err := j.link.ask(ctx, anyDB, check.RestoreFlush)
 	if err == nil && v.Err() != nil {
 		return fmt.Errorf("cannot delete the keys of %s: the user needs SCAN and UNLINK for all keys, and FLUSHALL fails too: %w", j.Server.Addr, v.Err())
 	}
@@ -73,7 +74,7 @@ func (j *job) awaitFreeing(ctx context.Context) error {
 		return nil
 	}
 	j.progress.begin("Waiting for the server to free the deleted keys", inKeys, 0)
-	for began := time.Now(); time.Since(began) < failoverPatience; {
+	for began := time.Now(); time.Since(began) < retryAfterChange; {
 		info, err := j.link.info(ctx, "memory")
 		if err != nil || info.Int("lazyfree_pending_objects") == 0 {
 			return err

@@ -1,7 +1,7 @@
 // Package restore loads a snapshot into a running server: an endpoint, a node, or Redis.
 //
 // A restore has two halves. The first changes nothing: it copies the input (input.go), reads all of it
-// (survey.go), and asks the server whether it is writable and can take the values (server.go), what the
+// (contents.go), and asks the server whether it is writable and can take the values (server.go), what the
 // scope holds (scope.go), what the user may do (access.go) and how much memory is left (memory.go). The
 // second half deletes the scope, loads the keys (load.go), restores the setup (setup.go, users.go,
 // settings.go), and counts what is there (presence.go).

@@ -118,7 +118,8 @@ func writeFile(t *testing.T, data []byte) string {
 
 // options completes o for this server.
 func (s *target) options(o Options) Options {
-	o.Server.Addr, o.Resume, o.Silence = s.addr, resume, time.Minute
+	o.Server.Addr, o.Resume, o.Timeout = s.addr, resume, time.Minute
+	o.ResumeFrom = func(file string) string { return resume + " " + file }
 	if o.Out == nil {
 		o.Out = new(bytes.Buffer)
 	}

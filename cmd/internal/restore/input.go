@@ -14,20 +14,21 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-const stdinName = "standard input"
+// canReadAgain reports whether another process would find the same input under that name.
+func canReadAgain(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular() && !isStdin(name) && !strings.Contains(name, "/fd/")
+}
 
-// copyInput makes a private, uncompressed copy of the input, and returns it with the input's name for
-// messages. A restore reads the snapshot several times, but a pipe can be read only once, and a file may
-// change meanwhile.
-func copyInput(ctx context.Context, name string, p *Progress) (*os.File, string, error) {
+func isStdin(name string) bool { return name == "-" || name == "/dev/stdin" }
+
+// copyInput writes the uncompressed input to file, and returns the input's name for messages. A restore reads
+// the snapshot several times, but a pipe can be read only once, and a file may change meanwhile.
+func copyInput(ctx context.Context, file *os.File, name string, p *Progress) (shown string, err error) {
 	open := func() (*os.File, error) { return os.Open(name) }
-	shown := name
-	if stdin := os.Stdin; name == "-" || name == "/dev/stdin" { // a socket cannot be opened by its name
-		open, shown = func() (*os.File, error) { return stdin, nil }, stdinName
-	}
-	file, err := TempFile()
-	if err != nil {
-		return nil, "", fmt.Errorf("cannot make a temporary copy of %s: %w", shown, err)
+	shown = name
+	if stdin := os.Stdin; isStdin(name) { // a socket cannot be opened by its name
+		open, shown = func() (*os.File, error) { return stdin, nil }, "standard input"
 	}
 	p.begin("Reading "+shown, Bytes, 0)
 	copied := make(chan error, 1)
@@ -43,11 +44,7 @@ func copyInput(ctx context.Context, name string, p *Progress) (*os.File, string,
 	case <-ctx.Done():
 		err = fmt.Errorf("interrupted while reading %s", shown)
 	}
-	if err != nil {
-		file.Close()
-		return nil, "", err
-	}
-	return file, shown, nil
+	return shown, err
 }
 
 func copyFile(to io.Writer, in *os.File, name string) error {

@@ -135,6 +135,30 @@ func TestInputIsReadOnce(t *testing.T) {
 	}
 }
 
+func TestCopyOfAPipeOutlastsAFailure(t *testing.T) {
+	s, fifo, tmp := startNode(t), filepath.Join(t.TempDir(), "fifo"), t.TempDir()
+	succeed(t, syscall.Mkfifo(fifo, 0o600))
+	t.Setenv("TMPDIR", tmp)
+	restore := func(o Options) (left []string, err error) {
+		go os.WriteFile(fifo, gzipped(t, oneKey), 0o600)
+		err = File(t.Context(), fifo, s.options(o))
+		left, _ = filepath.Glob(filepath.Join(tmp, "*"))
+		return left, err
+	}
+	for _, succeeds := range []bool{true, false} { // the second finds the key, and refuses
+		if left, err := restore(Options{}); len(left) > 0 || (err == nil) != succeeds {
+			t.Fatalf("%v, and %q is left", err, left)
+		}
+	}
+	left, err := restore(Options{Replace: true, Out: onResume(func() { s.do("ACL SETUSER default -mset") })})
+	if err == nil || len(left) != 1 {
+		t.Fatalf("%v, and %q is left", err, left)
+	}
+	wantText(t, err.Error(), resume+" "+left[0])
+	succeed(t, File(t.Context(), left[0], s.options(Options{Replace: true})))
+	s.want("GET k", "v")
+}
+
 func TestSilentPipeCanBeInterrupted(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "fifo")
 	succeed(t, syscall.Mkfifo(name, 0o600))

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,20 +13,18 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/client"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/cli"
 	"holdfast/cmd/internal/poll"
 )
 
-// How long a link repeats a batch that fails for a passing reason.
+// How long a link repeats a batch that fails for a transient reason.
 const (
-	checkPatience    = time.Second      // while nothing has changed, giving up costs little
-	failoverPatience = 30 * time.Second // afterwards it leaves the server half restored
-	retryPause       = 200 * time.Millisecond
+	retryBeforeChange = time.Second      // giving up costs little
+	retryAfterChange  = 30 * time.Second // giving up leaves the server half restored
+	retryPause        = 200 * time.Millisecond
 )
-
-// transferSize is how many bytes are read or written under one deadline.
-const transferSize = 256 << 10
 
 // anyDB stands for the database of a request that names no key.
 const anyDB = -1
@@ -45,23 +44,39 @@ func (b *batch) add(words ...string) {
 // link is the connection to the server. It has at most one batch in flight.
 type link struct {
 	server   cli.Options
-	silence  time.Duration
-	patience time.Duration
+	timeout  time.Duration
+	retryFor time.Duration
 
-	conn    net.Conn // nil while disconnected
-	reached bool     // the login has succeeded once
-	db      int      // the selected database
-	in      []byte
+	conn    net.Conn     // nil while disconnected
+	replies *client.Conn // reads from conn
+	release func() bool  // ends the watch that closes conn when the context ends
+	reached bool         // the login has succeeded once
+	db      int          // the selected database
 }
 
 func newLink(o Options) *link {
 	server := o.Server
 	server.DB, server.RESP3 = 0, false
-	return &link{server: server, silence: o.Silence, patience: checkPatience}
+	return &link{server: server, timeout: cmp.Or(o.Timeout, 24*time.Hour), retryFor: retryBeforeChange}
+}
+
+func (l *link) connect(ctx context.Context) error {
+	if l.conn != nil {
+		return ctx.Err()
+	}
+	conn, err := l.server.Dial(ctx, io.Discard)
+	if err != nil {
+		return err
+	}
+	l.conn, l.db, l.reached = conn, 0, true
+	l.replies = client.New(conn, client.Options{Timeout: l.timeout, MaxReply: 1 << 30})
+	l.release = context.AfterFunc(ctx, func() { conn.Close() })
+	return nil
 }
 
 func (l *link) close() {
 	if l.conn != nil {
+		l.release()
 		l.conn.Close()
 		l.conn = nil
 	}
@@ -102,10 +117,10 @@ func (l *link) start(ctx context.Context, b *batch) error {
 	if err := l.connect(ctx); err != nil {
 		return err
 	}
-	if err := l.use(ctx, b.db); err != nil {
+	if err := l.use(b.db); err != nil {
 		return err
 	}
-	return l.write(ctx, b.wire)
+	return l.write(b.wire)
 }
 
 // finish returns the replies to a batch. It sends the batch again while the connection fails, or a reply
@@ -114,9 +129,9 @@ func (l *link) finish(ctx context.Context, b *batch, err error) (replies []resp.
 	var deadline time.Time
 	for {
 		if err == nil {
-			replies, err = l.read(ctx, b.count)
+			replies, err = l.read(b.count)
 		}
-		if i := slices.IndexFunc(replies, isPassing); err == nil && i < 0 {
+		if i := slices.IndexFunc(replies, isTransient); err == nil && i < 0 {
 			return replies, nil
 		} else if err == nil {
 			err = replies[i].Err()
@@ -124,7 +139,7 @@ func (l *link) finish(ctx context.Context, b *batch, err error) (replies []resp.
 			l.close()
 		}
 		if deadline.IsZero() {
-			deadline = time.Now().Add(l.patience)
+			deadline = time.Now().Add(l.retryFor)
 		}
 		if !l.mayRecover(err) || time.Now().After(deadline) || !poll.Sleep(ctx, retryPause) {
 			return nil, l.describe(err)
@@ -133,10 +148,10 @@ func (l *link) finish(ctx context.Context, b *batch, err error) (replies []resp.
 	}
 }
 
-// passingErrors begin the error replies that end by themselves, usually with a failover.
-var passingErrors = []string{"UNKNOWN ", "TRYAGAIN ", "LOADING ", "MASTERDOWN ", "CLUSTERDOWN ", "NOACKS ", "NOREPLICAS ", "BUSY "}
+// transientErrors begin the error replies that end by themselves, usually with a failover.
+var transientErrors = []string{"UNKNOWN ", "UNAVAILABLE ", "TRYAGAIN ", "LOADING ", "MASTERDOWN ", "CLUSTERDOWN ", "NOACKS ", "NOREPLICAS ", "BUSY "}
 
-func isPassing(v resp.Value) bool { return isError(v, passingErrors...) }
+func isTransient(v resp.Value) bool { return isError(v, transientErrors...) }
 
 // isError reports whether v is an error reply that begins with one of the prefixes.
 func isError(v resp.Value, prefixes ...string) bool {
@@ -145,7 +160,7 @@ func isError(v resp.Value, prefixes ...string) bool {
 
 func (l *link) mayRecover(err error) bool {
 	if reply := resp.Error(""); errors.As(err, &reply) {
-		return isPassing(resp.Value{Kind: '-', Text: string(reply)})
+		return isTransient(resp.Value{Kind: '-', Text: string(reply)})
 	}
 	return l.reached && !errors.Is(err, os.ErrDeadlineExceeded)
 }
@@ -155,33 +170,22 @@ func (l *link) describe(err error) error {
 	case !l.reached:
 		return err
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%s has not answered for %v; it may be paused", l.server.Addr, l.silence)
+		return fmt.Errorf("%s has not answered for %v; it may be paused", l.server.Addr, l.timeout)
 	case errors.As(err, new(resp.Error)):
 		return fmt.Errorf("%s answers: %w", l.server.Addr, err)
 	}
 	return fmt.Errorf("lost the connection to %s: %w", l.server.Addr, err)
 }
 
-func (l *link) connect(ctx context.Context) error {
-	if l.conn != nil {
-		return ctx.Err()
-	}
-	conn, err := l.server.Dial(ctx, io.Discard)
-	if err == nil {
-		l.conn, l.db, l.reached = conn, 0, true
-	}
-	return err
-}
-
 // use selects a database and waits for the reply: after a failed SELECT, keys would go to the wrong one.
-func (l *link) use(ctx context.Context, db int) error {
+func (l *link) use(db int) error {
 	if db == anyDB || db == l.db {
 		return nil
 	}
-	if err := l.write(ctx, resp.AppendCommand(nil, "SELECT", strconv.Itoa(db))); err != nil {
+	if err := l.write(resp.AppendCommand(nil, "SELECT", strconv.Itoa(db))); err != nil {
 		return err
 	}
-	replies, err := l.read(ctx, 1)
+	replies, err := l.read(1)
 	if err != nil {
 		return err
 	}
@@ -192,10 +196,10 @@ func (l *link) use(ctx context.Context, db int) error {
 	return nil
 }
 
-func (l *link) write(ctx context.Context, wire []byte) error {
-	defer l.interruptible(ctx)()
-	for part := range slices.Chunk(wire, transferSize) {
-		l.extendDeadline()
+// write sends requests. The timeout applies to each part of a large one.
+func (l *link) write(wire []byte) error {
+	for part := range slices.Chunk(wire, 256<<10) {
+		_ = l.conn.SetWriteDeadline(time.Now().Add(l.timeout)) // if it fails, so does Write
 		if _, err := l.conn.Write(part); err != nil {
 			return err
 		}
@@ -203,51 +207,14 @@ func (l *link) write(ctx context.Context, wire []byte) error {
 	return nil
 }
 
-// read returns the next n replies. Nothing else is in flight, so no bytes follow them.
-func (l *link) read(ctx context.Context, n int) ([]resp.Value, error) {
-	defer l.interruptible(ctx)()
-	var parser resp.Replies
-	replies, used := make([]resp.Value, 0, n), 0
-	for l.in = l.in[:0]; len(replies) < n; {
-		size, err := parser.Next(l.in[used:])
-		if err == nil && size == 0 {
-			err = l.readMore()
-		} else if err == nil {
-			var v resp.Value
-			v, err = resp.Parse(l.in[used : used+size])
-			replies, used = append(replies, v), used+size
-		}
-		if err != nil {
+// read returns the next n replies.
+func (l *link) read(n int) ([]resp.Value, error) {
+	replies := make([]resp.Value, n)
+	for i := range replies {
+		var err error
+		if replies[i], err = l.replies.Receive(context.Background()); l.replies.Broken() != nil {
 			return nil, err
 		}
 	}
 	return replies, nil
-}
-
-func (l *link) readMore() error {
-	const maxReplies = 1 << 30
-	if len(l.in) > maxReplies {
-		return resp.Error("the replies exceed 1 GB")
-	}
-	l.in = slices.Grow(l.in, transferSize)
-	l.extendDeadline()
-	n, err := l.conn.Read(l.in[len(l.in):cap(l.in)])
-	if l.in = l.in[:len(l.in)+n]; n > 0 {
-		return nil
-	}
-	return err
-}
-
-func (l *link) extendDeadline() {
-	var deadline time.Time
-	if l.silence > 0 {
-		deadline = time.Now().Add(l.silence)
-	}
-	_ = l.conn.SetDeadline(deadline) // it fails only if the connection is closed, which the next call reports
-}
-
-// interruptible closes the connection if ctx ends before the returned function is called.
-func (l *link) interruptible(ctx context.Context) (stop func() bool) {
-	conn := l.conn
-	return context.AfterFunc(ctx, func() { conn.Close() })
 }

@@ -31,7 +31,7 @@ type loader struct {
 	}
 
 	restored, kept int64
-	expired        int64 // keys that have expired since the survey
+	expired        int64 // keys that have expired since the snapshot was verified
 	expiring       int64 // keys that were sent, and will expire
 	failed         failures
 	evictions      int64     // evicted_keys before the first key was sent

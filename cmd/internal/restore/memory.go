@@ -73,8 +73,8 @@ type budget struct {
 }
 
 // tightestBudget returns the limit that leaves the least room. maxMemory and evicts describe the settings that
-// will be in force.
-func tightestBudget(info resp.Info, maxMemory int64, evicts bool) budget {
+// will be in force, and largest is the size of the largest request.
+func tightestBudget(info resp.Info, maxMemory int64, evicts bool, largest int64) budget {
 	b := budget{room: math.MaxInt64 / 2}
 	uncounted := info.Int("mem_not_counted_for_evict")
 	if maxMemory > 0 {
@@ -83,6 +83,7 @@ func tightestBudget(info resp.Info, maxMemory int64, evicts bool) budget {
 	if limit := info.Int("holdfast_memory_limit"); limit > 0 && info["holdfast_memory_left"] != "" {
 		reusable := max(info.Int("allocator_resident")-info.Int("allocator_allocated"), 0)
 		room := info.Int("holdfast_memory_left") + reusable + uncounted
+		room -= 2 * largest // a node copies a request to its replication stream and to its backlog
 		if evicts {
 			room -= min(limit/32, 128<<20) // a node evicts before it reaches its limit
 		}
@@ -124,8 +125,9 @@ func (j *job) checkMemory(ctx context.Context) error {
 	if j.wanted.keys == 0 && maxMemory == info.Int("maxmemory") {
 		return nil
 	}
-	b := tightestBudget(info, maxMemory, policy != "noeviction")
-	need := j.wanted.memory + buffers(info, j.wanted, j.contents.largest.size)
+	largest := min(j.contents.largest.size, 2*j.wanted.memory) // the server may have that key already
+	b := tightestBudget(info, maxMemory, policy != "noeviction", largest)
+	need := j.wanted.memory + buffers(info, j.wanted, largest)
 	if need > b.room && j.deletes() {
 		freed, err := j.memoryOfScope(ctx, info)
 		if b.room += freed; err != nil {
@@ -135,8 +137,8 @@ func (j *job) checkMemory(ctx context.Context) error {
 	if need <= b.room {
 		return nil
 	}
-	return fmt.Errorf("%s does not fit: its %d keys%s need about %s, and the %s leaves %s for them at %s, so the server would %s. %s, or restore a part with --pattern or --db",
-		j.source.name, j.wanted.keys, j.phrase(), Bytes(need), b.limit, Bytes(max(b.room, 0)), j.Server.Addr, overflow(policy), b.remedy)
+	return fmt.Errorf("%s does not fit: its %d keys%s need about %s and their requests %s, and the %s leaves %s at %s, so the server would %s. %s, or restore a part with --pattern or --db",
+		j.source.name, j.wanted.keys, j.phrase(), Bytes(j.wanted.memory), Bytes(need-j.wanted.memory), b.limit, Bytes(max(b.room, 0)), j.Server.Addr, overflow(policy), b.remedy)
 }
 
 func overflow(policy string) string {

@@ -27,9 +27,15 @@ type Options struct {
 	// KeepExisting, it keeps the libraries that the server has.
 	Libraries bool
 
+	// RefuseEmpty keeps Replace from deleting all keys of the server if the snapshot has none. A database or
+	// a pattern without keys is always refused.
+	RefuseEmpty bool
+
 	DryRun  bool          // stop before the first change
-	Resume  string        // the command that finishes an interrupted restore
-	Silence time.Duration // how long to wait for a reply; 0 means no limit
+	Timeout time.Duration // how long to wait for a reply; 0 means no limit
+
+	Resume     string                   // the command that finishes an interrupted restore
+	ResumeFrom func(file string) string // for File: the same command for another input; may be nil
 
 	Out      io.Writer // receives the plan and the result
 	Progress io.Writer // receives a line every few seconds

@@ -49,16 +49,16 @@ func (j *job) findWanted(ctx context.Context) error {
 	return j.findAbsent(ctx, "Looking for missing keys", func(k absentKey) { j.wanted.add(amount{1, k.memory, all.wire / all.keys}) })
 }
 
-// census is what the server has after a restore.
-type census struct {
+// outcome is what the server has after a restore.
+type outcome struct {
 	there   int64  // keys in the scope
 	missing int64  // keys of the snapshot that should be there
 	expired int64  // keys that have expired since they were sent
 	example string // one of the missing keys
 }
 
-// takeCensus counts at the server. It asks for each key, unless the sizes of the databases are as expected.
-func (j *job) takeCensus(ctx context.Context, l *loader) (c census, err error) {
+// countRestored counts at the server. It asks for each key, unless the sizes of the databases are as expected.
+func (j *job) countRestored(ctx context.Context, l *loader) (c outcome, err error) {
 	counts, err := j.countScope(ctx)
 	c.there = counts.total()
 	switch expected := j.contents.live.keys - l.expired; {

@@ -14,6 +14,9 @@ import (
 func (j *job) checkChoice(context.Context) error {
 	there, c := j.existing.total(), &j.contents
 	switch {
+	case j.Whole() && c.live.keys == 0 && j.deletes() && j.RefuseEmpty:
+		return fmt.Errorf("%s has 0 keys%s, so --replace would only delete the %d at %s. Check --to and --group; "+
+			"if you do want that state, give its position as --to", j.source.name, j.expiredNote(), there, j.Server.Addr)
 	case !j.Whole() && c.live.keys == 0 && j.deletes():
 		return fmt.Errorf("%s has 0 keys%s%s, so --replace would only delete the %d at %s. Check the pattern, the database and the snapshot's time",
 			j.source.name, j.phrase(), j.expiredNote(), there, j.Server.Addr)
@@ -56,9 +59,9 @@ func (j *job) printPlan() {
 
 // report counts at the server and prints the result. It returns an error if keys are missing.
 func (j *job) report(ctx context.Context, l *loader) error {
-	c, err := j.takeCensus(ctx, l)
+	c, err := j.countRestored(ctx, l)
 	if err == nil && c.missing > l.failed.count && j.server.backEnd != "" && poll.Sleep(ctx, time.Second) {
-		c, err = j.takeCensus(ctx, l) // a proxy may have asked a replica that was behind
+		c, err = j.countRestored(ctx, l) // a proxy may have asked a replica that was behind
 	}
 	if err != nil {
 		return fmt.Errorf("cannot count the restored keys: %w", err)
@@ -72,6 +75,8 @@ func (j *job) report(ctx context.Context, l *loader) error {
 	}
 	if err := l.checkEvictions(ctx); err != nil {
 		faults = append(faults, err.Error())
+	} else if c.missing > 0 && l.failed.count == 0 {
+		faults = append(faults, "it refused none, so a client has deleted them since, or a failover has lost them")
 	}
 	j.progress.End() // the result must be the last line
 	j.say("%s now has %s%s.", j.Server.Addr, inKeys(c.there), j.phrase())

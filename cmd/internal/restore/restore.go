@@ -7,23 +7,38 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 
 	"holdfast/backend/resp"
 )
 
 // File restores a snapshot from a file or a pipe, or from standard input if name is "-". The snapshot may be
-// compressed with gzip, zstd or bzip2.
+// compressed with gzip, zstd or bzip2. If a restore from a pipe fails halfway, its copy of the snapshot may be
+// the only one. It then stays on disk, and the command that finishes the restore names it.
 func File(ctx context.Context, name string, o Options) error {
 	j := begin(o)
 	defer j.end()
-	file, name, err := copyInput(ctx, name, j.progress)
+	create := TempFile
+	if j.keepsCopy = o.ResumeFrom != nil && !canReadAgain(name); j.keepsCopy {
+		create = NamedTempFile
+	}
+	file, err := create()
 	if err != nil {
-		return unchanged(err)
+		return unchanged(fmt.Errorf("%w: %w", errCopy, err))
 	}
 	defer file.Close()
-	return j.run(ctx, file, name)
+	if j.keepsCopy {
+		j.Resume = o.ResumeFrom(file.Name())
+	}
+	if name, err = copyInput(ctx, file, name, j.progress); err != nil {
+		err = unchanged(err)
+	} else {
+		err = j.run(ctx, file, name)
+	}
+	if j.keepsCopy && (err == nil || !j.changed) {
+		os.Remove(file.Name())
+	}
+	return err
 }
 
 // Snapshot restores an uncompressed snapshot from a file that nobody else can change. It reads the file from
@@ -53,6 +68,7 @@ type job struct {
 	progress   *Progress
 	brokenPipe chan os.Signal
 	changed    bool // the server may have been changed
+	keepsCopy  bool // Resume names a copy of the input
 
 	// The first half of the restore fills these in.
 	source   source
@@ -88,9 +104,7 @@ func (j *job) run(ctx context.Context, file *os.File, name string) error {
 		j.say("This was a dry run. Nothing was changed")
 		return nil
 	}
-	if j.Resume != "" {
-		j.say("If the restore is interrupted, %s", j.howToFinish())
-	}
+	j.say("If the restore is interrupted, %s", j.howToFinish())
 	return j.explain(ctx, j.change(ctx))
 }
 
@@ -104,14 +118,14 @@ func (j *job) prepare(ctx context.Context, file *os.File, name string) error {
 	if j.server, err = inspect(ctx, j.link); err != nil {
 		return err
 	}
-	return inOrder(ctx, j.survey, j.checkDatabases, j.checkAccess, j.countExisting, j.checkChoice,
+	return inOrder(ctx, j.verify, j.checkWritable, j.checkAccess, j.countExisting, j.checkDatabases, j.checkChoice,
 		j.checkKeyAccess, j.checkValues, j.findWanted, j.planSetup, j.checkMemory)
 }
 
 // change carries out the plan.
 func (j *job) change(ctx context.Context) error {
-	j.link.patience = failoverPatience
-	err := inOrder(ctx, j.restoreFunctionsEarly, j.deleteScope, j.awaitFreeing, j.applyEarlySettings)
+	j.link.retryFor = retryAfterChange
+	err := inOrder(ctx, j.restoreFunctionsEarly, j.applyEarlySettings, j.deleteScope, j.awaitFreeing)
 	if err != nil {
 		return err
 	}
@@ -143,24 +157,21 @@ func (j *job) explain(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		err = errors.New("interrupted")
 	}
-	switch {
-	case !j.changed:
+	if !j.changed {
 		return unchanged(err)
-	case j.Resume == "":
-		return fmt.Errorf("%s was only partially restored: %w", j.Server.Addr, err)
 	}
 	return fmt.Errorf("%s was only partially restored: %w. To finish the restore, %s", j.Server.Addr, err, j.howToFinish())
 }
 
 func (j *job) howToFinish() string {
-	var needs []string
-	if j.source.name == stdinName {
-		needs = append(needs, " with the same input")
-	}
+	text := "run this"
 	if j.Server.Password != "" {
-		needs = append(needs, " with the same password (for example in REDISCLI_AUTH)")
+		text += " with the same password (for example in REDISCLI_AUTH)"
 	}
-	return "run this" + strings.Join(needs, " and") + ":\n  " + j.Resume
+	if j.keepsCopy {
+		text += ", and then delete the copy of the input that it names"
+	}
+	return text + ":\n  " + j.Resume
 }
 
 // say prints a line. A reader that has gone away is no reason to stop a restore.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -87,8 +88,11 @@ func TestScopes(t *testing.T) {
 			}
 			s.refuses(snapshot, Options{Replace: true, Scope: Scope{Pattern: "a3"}}, "would only delete the 2")
 			s.refuses(handmade(""), Options{Replace: true, Scope: Scope{OneDB: true}}, "would only delete the 3")
+			s.refuses(handmade(""), Options{Replace: true, RefuseEmpty: true}, "would only delete the 5")
 			s.refuses(snapshot, Options{Scope: Scope{Pattern: "typo*"}}, "has no keys")
 			s.refuses(snapshot, Options{Replace: true, Scope: Scope{OneDB: true, DB: 99}}, "SELECT 99")
+			s.restores(handmade(""), Options{Replace: true}, "Will delete 5 keys")
+			s.want("DBSIZE", "0")
 		})
 	}
 }
@@ -127,6 +131,8 @@ func TestPermissions(t *testing.T) {
 		s.restores(snapshot, o, c.says, "REDISCLI_AUTH")
 		s.want("MGET b2 b1", "old")
 	}
+	s.do("SELECT 1; SET other x; ACL SETUSER ops +@all -select")
+	s.refuses(snapshot, Options{Server: cli.Options{User: "ops", Password: "pw"}, Replace: true}, "SELECT 1")
 }
 
 func TestTargetMustTakeTheWrites(t *testing.T) {
@@ -148,6 +154,17 @@ func TestTargetMustTakeTheWrites(t *testing.T) {
 	s.do("CONFIG SET min-replicas-to-write 0; FLUSHALL; HSET h f v; HEXPIRE h 9999 FIELDS 1 f")
 	if redis := connect(t, redistest.Start(t).Addr); strings.Contains(redis.do("INFO server"), "redis_version:7.0") {
 		redis.refuses(s.snapshot(), Options{}, `cannot load the key "h"`)
+		s.command("HSET", "h", "large", strings.Repeat("x", 1<<20))
+		redis.refuses(s.snapshot(), Options{}, `cannot load the key "h"`)
+	}
+}
+
+func TestWritesMustBeConfirmable(t *testing.T) {
+	for replica, refused := range map[string]bool{"": true, "state=online,lag=0": false, "state=online,lag=9": true, "state=wait_bgsave,lag=0": true} {
+		info := resp.Info{"holdfast_write_acks": "1", "connected_slaves": "1", "slave0": replica}
+		if why := obstacleToWrites(info); (why != "") != refused {
+			t.Errorf("%q: %q", replica, why)
+		}
 	}
 }
 
@@ -178,6 +195,15 @@ func TestDataMustFit(t *testing.T) {
 	}
 }
 
+// A server holds a request while it builds the value, and counts both.
+func TestLargestRequestMustFitToo(t *testing.T) {
+	s := startNode(t)
+	s.command(append([]string{"RPUSH", "list"}, slices.Repeat([]string{strings.Repeat("x", 1000)}, 6000)...)...)
+	snapshot := s.snapshot()
+	s.limitMemory(3<<20, "allkeys-lru")
+	s.refuses(snapshot, Options{Replace: true}, "does not fit", "their requests")
+}
+
 func TestMemoryLimitOfTheNode(t *testing.T) {
 	info := resp.Info{"holdfast_memory_limit": "3200", "holdfast_memory_left": "1000", "allocator_resident": "70", "allocator_allocated": "20", "used_memory": "500"}
 	for _, c := range []struct {
@@ -185,7 +211,7 @@ func TestMemoryLimitOfTheNode(t *testing.T) {
 		evicts    bool
 		room      int64
 	}{{0, false, 1050}, {0, true, 950}, {9000, false, 1050}, {600, false, 100}} {
-		if got := tightestBudget(info, c.maxMemory, c.evicts); got.room != c.room {
+		if got := tightestBudget(info, c.maxMemory, c.evicts, 0); got.room != c.room {
 			t.Errorf("%+v: %+v", c, got)
 		}
 	}
@@ -271,6 +297,14 @@ func TestLostConnectionsAndInterruptions(t *testing.T) {
 		succeed(t, File(t.Context(), name, o))
 		s.want("DBSIZE", "3000")
 		s.want("KEYS new*", "")
+	}
+}
+
+func TestRequestsAreRepeatedDuringAFailover(t *testing.T) {
+	for _, reply := range []string{"UNAVAILABLE no master", "UNKNOWN outcome", "NOACKS not confirmed", "LOADING the data"} {
+		if !new(link).mayRecover(resp.Error(reply)) {
+			t.Errorf("%s ends the restore", reply)
+		}
 	}
 }
 

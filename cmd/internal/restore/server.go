@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,14 +67,44 @@ func (s *server) atLeast(field string, major, minor int) bool {
 	return slices.Compare(have[:], []int{major, minor}) >= 0
 }
 
-// checkDatabases returns an error if the server lacks a database that the restore needs.
-func (j *job) checkDatabases(ctx context.Context) error {
-	highest := slices.Max(append(slices.Collect(maps.Keys(j.contents.perDB)), 0))
-	if j.OneDB {
-		highest = j.DB
+// checkWritable returns an error if a node says that it would refuse writes, or could not confirm them.
+func (j *job) checkWritable(ctx context.Context) error {
+	info, err := j.link.info(ctx, "replication")
+	if why := obstacleToWrites(info); why != "" {
+		return fmt.Errorf("%s accepts no writes: %s", j.Server.Addr, why)
 	}
-	if _, err := j.link.ask(ctx, highest, "INFO", "server"); err != nil {
-		return fmt.Errorf("cannot load %s: %w", j.source.name, err)
+	return err
+}
+
+func obstacleToWrites(info resp.Info) string {
+	if why := info["holdfast_refuses_writes"]; why != "" && !strings.HasPrefix(why, "OOM") { // the deletion may end OOM
+		return why
+	}
+	const maxLag = 5 // seconds; a replica reports every second
+	var confirming int64
+	for i := range info.Int("connected_slaves") {
+		if replica := info.Sub(fmt.Sprint("slave", i)); replica["state"] == "online" && replica.Int("lag") <= maxLag {
+			confirming++
+		}
+	}
+	if needed := info.Int("holdfast_write_acks"); confirming < needed {
+		return fmt.Sprintf("each needs the confirmation of %s, and the master has %d. See holdfast status", Count(needed, "replica"), confirming)
+	}
+	return ""
+}
+
+// checkDatabases returns an error unless the user can select each database that the restore will change.
+func (j *job) checkDatabases(ctx context.Context) error {
+	needed := j.contents.perDB.databases()
+	if j.OneDB {
+		needed = []int{j.DB}
+	} else if j.deletes() {
+		needed = append(needed, j.existing.databases()...)
+	}
+	for _, db := range needed {
+		if _, err := j.link.ask(ctx, db, "INFO", "server"); err != nil {
+			return fmt.Errorf("cannot load %s: %w", j.source.name, err)
+		}
 	}
 	return nil
 }
@@ -87,18 +116,31 @@ func (j *job) checkValues(ctx context.Context) error {
 			key, j.source.name, j.Server.Addr)
 	}
 	for _, s := range j.contents.samples {
-		// The server decodes the value, and drops it because it has expired.
-		v, err := j.link.ask(ctx, anyDB, "RESTORE", s.key+unusedName(), "1", s.payload, "ABSTTL")
-		if err != nil {
+		if refusal, err := j.tryValue(ctx, s); err != nil {
 			return err
-		}
-		// A server that is out of memory does not look at the value.
-		if isError(v, "ERR") || isError(v, "OOM", "NOPERM") && !j.server.isHoldfast() && !j.server.knowsFormatOf(s) {
+		} else if refusal != "" {
 			return fmt.Errorf("%s (version %s) cannot load the key %.100q of %s: %s. Restore into a newer server",
-				j.Server.Addr, j.server.info["redis_version"], s.key, j.source.name, v.Text)
+				j.Server.Addr, j.server.info["redis_version"], s.key, j.source.name, refusal)
 		}
 	}
 	return nil
+}
+
+// tryValue has the server decode a value, which it then drops because it has expired. If the value is too
+// large for that, or the server does not look at it, the server's version decides.
+func (j *job) tryValue(ctx context.Context, s sample) (refusal string, err error) {
+	if s.payload != "" {
+		v, err := j.link.ask(ctx, anyDB, "RESTORE", s.key+unusedName(), "1", s.payload, "ABSTTL")
+		if isError(v, "ERR") {
+			return v.Text, nil
+		} else if !isError(v, "OOM", "NOPERM", "MOVED", "ASK") {
+			return "", err
+		}
+	}
+	if !j.server.isHoldfast() && !j.server.knowsFormatOf(s) {
+		return "that version does not know the format of its value", nil
+	}
+	return "", nil
 }
 
 // knowsFormatOf reports whether the version of a Redis or Valkey is recent enough for a value.

@@ -14,7 +14,7 @@ import (
 
 // settingsPlan orders the settings so that none of them hinders the restore.
 type settingsPlan struct {
-	early []conf.Pair // before the keys: limits that rise, and the encodings
+	early []conf.Pair // before any key is deleted: limits that rise, and the encodings
 	late  []conf.Pair // after the keys: all others
 }
 
@@ -141,8 +141,8 @@ func (j *job) applyLateSettings(ctx context.Context) error {
 
 func (j *job) apply(ctx context.Context, settings []conf.Pair) (failed error) {
 	for _, p := range settings {
-		j.changed = true
 		v, err := j.link.ask(ctx, anyDB, "CONFIG", "SET", p.Name, p.Value)
+		j.changed = j.changed || v.Err() == nil
 		if err != nil {
 			return err
 		}

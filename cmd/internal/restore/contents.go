@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -71,12 +72,13 @@ type contents struct {
 }
 
 type sample struct {
-	key, payload   string
+	key            string
+	payload        string // empty if it is too large to try
 	expiringFields bool
 }
 
-// survey reads the whole snapshot.
-func (j *job) survey(ctx context.Context) error {
+// verify reads the whole snapshot, and summarizes it.
+func (j *job) verify(ctx context.Context) error {
 	j.source.settings = j.server.settings
 	err := j.countContents(ctx)
 	if err != nil || !j.Settings {
@@ -140,8 +142,12 @@ func (c *contents) noteValue(k *check.Key) (size int64, err error) {
 		c.expiringFields = append([]byte{}, k.Name...)
 	}
 	format := c.payload[0]
-	if old, ok := c.samples[format]; len(c.payload) < maxSample && (!ok || len(c.payload) < len(old.payload)) {
-		c.samples[format] = sample{string(k.Name), string(c.payload), k.HasExpiringFields()}
+	if old, ok := c.samples[format]; !ok || len(c.payload) < cmp.Or(len(old.payload), maxSample) {
+		s := sample{key: string(k.Name), expiringFields: k.HasExpiringFields()}
+		if len(c.payload) < maxSample {
+			s.payload = string(c.payload)
+		}
+		c.samples[format] = s
 	}
 	return int64(len(c.payload)), nil
 }
