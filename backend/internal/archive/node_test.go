@@ -130,7 +130,7 @@ func TestNodeTargets(t *testing.T) {
 			map[int64]string{100: "too early", 101: "[]", 110: "[]", 111: "[ab]", 120: "[ab]", 121: "[abFLUSHALL]", 300: "last written",
 				1 << 40: "future", lastFlush: "[abFLUSHALL]", latest: "[abFLUSHALLcFLUSHDBd]"}},
 		"none":               {base, []string{log("DEL a; FLUSHALL")}, map[int64]string{101: untimed, 200: untimed, 201: "[aFLUSHALL]", lastFlush: "[a]"}},
-		"flush of a restore": {base, []string{log("DEL a; FLUSHALL; DEL b; " + RestoreFlush)}, map[int64]string{lastFlush: "[a]"}},
+		"flush of a restore": {base, []string{log("DEL a; FLUSHALL; DEL b; " + archive.RestoreFlush)}, map[int64]string{lastFlush: "[a]"}},
 		"on later":           {base, []string{log("DEL a; #TS:120; DEL b")}, map[int64]string{110: untimed, 120: untimed, 121: "[ab]", lastFlush: "no FLUSHALL"}},
 		"off for a while":    {base, []string{log("#TS:110; DEL a; #UNTIMED; DEL b; #TS:130; DEL c")}, map[int64]string{110: "[]", 111: untimed, 131: "[abc]"}},
 		"off after a start":  {base, []string{log("#TS:110; DEL a; #HF:<b>:1020:1; DEL b")}, map[int64]string{111: untimed}},

@@ -14,6 +14,7 @@ import (
 type memoryModel struct {
 	key, expiry        int64
 	member, zsetMember int64 // for each element of a hash table, and of a skip list
+	margin             int64 // in percent, since the size of a hash table varies by a factor of two
 	sizeClasses        bool  // the allocator rounds strings up, as jemalloc does
 	packsAll           bool  // small lists and sets of strings are listpacks
 }
@@ -23,9 +24,9 @@ func modelOf(s *server) memoryModel {
 	case s.isHoldfast(): // RESTORE inserts the members of a sorted set in order, which leaves its tree half empty
 		return memoryModel{key: 2, expiry: 4, zsetMember: 7, packsAll: true}
 	case s.atLeast("valkey_version", 8, 1), s.atLeast("redis_version", 8, 2): // they embed the key in the value
-		return memoryModel{key: 16, expiry: 12, member: 4, zsetMember: 20, sizeClasses: true, packsAll: true}
+		return memoryModel{key: 16, expiry: 12, member: 4, zsetMember: 20, margin: 10, sizeClasses: true, packsAll: true}
 	}
-	return memoryModel{key: 52, expiry: 44, member: 22, zsetMember: 42, sizeClasses: true, packsAll: s.atLeast("redis_version", 7, 2)}
+	return memoryModel{key: 52, expiry: 44, member: 22, zsetMember: 42, margin: 10, sizeClasses: true, packsAll: s.atLeast("redis_version", 7, 2)}
 }
 
 // memory estimates the bytes that a key takes at the server.
@@ -40,7 +41,7 @@ func (m memoryModel) memory(k *check.Key) int64 {
 	if k.Expires() {
 		bytes += m.expiry
 	}
-	return bytes + m.key
+	return (bytes + m.key) * (100 + m.margin) / 100
 }
 
 func (m memoryModel) elementOverhead(k *check.Key) int64 {
@@ -97,6 +98,9 @@ func tightestBudget(info resp.Info, maxMemory int64, evicts bool, largest int64)
 // buffers returns the memory that the server needs for the requests, and for the growth of its backlog.
 func buffers(info resp.Info, wanted amount, largest int64) int64 {
 	bytes := min(wanted.wire, 2*batchSize) + largest
+	if info["holdfast_version"] == "" { // after a large argument, Redis allocates a buffer for another
+		bytes += largest
+	}
 	if info["repl_backlog_active"] == "1" {
 		bytes += min(wanted.wire, max(info.Int("repl_backlog_size")-info.Int("mem_replication_backlog"), 0))
 	}

@@ -200,7 +200,8 @@ func TestLargestRequestMustFitToo(t *testing.T) {
 	s := startNode(t)
 	s.command(append([]string{"RPUSH", "list"}, slices.Repeat([]string{strings.Repeat("x", 1000)}, 6000)...)...)
 	snapshot := s.snapshot()
-	s.limitMemory(3<<20, "allkeys-lru")
+	s = startNode(t)
+	s.limitMemory(9<<20, "allkeys-lru")
 	s.refuses(snapshot, Options{Replace: true}, "does not fit", "their requests")
 }
 
