@@ -83,6 +83,11 @@ func (r *backupRestore) toServer(cmd *cobra.Command, target check.Target, now ti
 		return err
 	}
 	o.Out = cmd.OutOrStdout()
+	o.RefuseEmpty = target.Time.IsZero() && target.Position == "" // the accident may be the latest write, or have been repeated
+	o.ResumeFrom = func(file string) string {
+		words := []string{os.Args[0], "cli", "--restore", file, fmt.Sprint("--functions=", o.Functions)}
+		return resumeCommand(flags, words, "group", "credentials", "to", "functions")
+	}
 	m, err := r.findFor(ctx, o, target, now)
 	switch {
 	case errors.Is(err, check.ErrOtherFile) && target == check.Target{}:
@@ -93,7 +98,7 @@ func (r *backupRestore) toServer(cmd *cobra.Command, target check.Target, now ti
 	case err != nil:
 		return unchanged(err)
 	case r.source.Live():
-		return r.throughKeptFile(ctx, m, flags, o)
+		return r.throughKeptFile(ctx, m, o)
 	}
 	file, err := restore.TempFile()
 	if err != nil {
@@ -122,14 +127,13 @@ func (r *backupRestore) findFor(ctx context.Context, o restore.Options, target c
 
 // throughKeptFile keeps the snapshot in a file until the restore is complete. The restore's own writes can
 // make the node rewrite its append-only file, and the position is then gone.
-func (r *backupRestore) throughKeptFile(ctx context.Context, m *backups.Moment, flags *pflag.FlagSet, o restore.Options) error {
+func (r *backupRestore) throughKeptFile(ctx context.Context, m *backups.Moment, o restore.Options) error {
 	file, err := restore.NamedTempFile()
 	if err != nil {
 		return unchanged(err)
 	}
 	defer file.Close()
-	words := []string{os.Args[0], "cli", "--restore", file.Name(), fmt.Sprint("--functions=", o.Functions)}
-	o.Resume = resumeCommand(flags, words, "group", "credentials", "to", "functions")
+	o.Resume = o.ResumeFrom(file.Name())
 	if err = r.through(ctx, m, file, o); err == nil || errors.Is(err, restore.ErrUnchanged) {
 		os.Remove(file.Name())
 	}
@@ -147,16 +151,13 @@ func withKeptFiles(err error) error {
 
 // through builds a moment's snapshot in an empty file, and restores it into the server.
 func (r *backupRestore) through(ctx context.Context, m *backups.Moment, file *os.File, o restore.Options) error {
-	count, err := m.Snapshot(ctx, file)
+	_, err := m.Snapshot(ctx, file)
 	r.source.Close()
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return unchanged(fmt.Errorf("%w. Set TMPDIR to a directory with room for the snapshot", err))
 	case err != nil:
 		return unchanged(err)
-	case count.Keys == 0 && m.Flush != "" && o.Replace: // probably the flush was repeated
-		return unchanged(fmt.Errorf("there were no keys before the last flush, so --replace would only delete. "+
-			"Give an earlier time or position, or confirm this state with --to %s", m.Position))
 	}
 	return restore.Snapshot(ctx, file, "the backup", o)
 }

@@ -83,7 +83,7 @@ func (j *job) report(ctx context.Context, l *loader) error {
 	if len(faults) > 0 {
 		return errors.New(strings.Join(faults, "; "))
 	}
-	result := fmt.Sprintf("Restored %d keys", l.restored-c.expired)
+	result := fmt.Sprintf("Restored %d keys", min(l.restored-c.expired, c.there)) // a faulty snapshot may repeat a key
 	if l.kept > 0 {
 		result += fmt.Sprintf("; kept %d that existed", l.kept)
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/cli"
@@ -97,11 +99,26 @@ func TestScopes(t *testing.T) {
 	}
 }
 
+// A node of a cluster refuses requests with keys of several slots, and the keys of other nodes.
+func TestClusterNode(t *testing.T) {
+	source := startNode(t)
+	source.fill("a", 100, 1)
+	s := connect(t, redistest.Start(t, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freeport.Port(t))).Addr)
+	s.do("CLUSTER ADDSLOTSRANGE 0 16383")
+	for !strings.Contains(s.do("CLUSTER INFO"), "cluster_state:ok") {
+		time.Sleep(20 * time.Millisecond)
+	}
+	s.do("SET b x; SET c x")
+	s.restores(source.snapshot(), Options{Replace: true}, "Will delete 2 keys", "Restored 100 keys")
+	s.want("DBSIZE", "100")
+}
+
 func TestExpiredKeysAreNotCountedAsRestored(t *testing.T) {
 	const past = "\xfc\x01\x00\x00\x00\x00\x00\x00\x00"
 	s, snapshot := startNode(t), handmade(past+"\x00\x01a\x01v"+past+"\x00\x01b\x01v"+"\x00\x01c\x01v")
 	s.restores(snapshot, Options{}, "Restored 1 keys; 2 expired")
 	s.want("KEYS *", "c")
+	s.restores(handmade("\x00\x01c\x01v\x00\x01c\x01w"), Options{Replace: true}, "Restored 1 keys") // a key that occurs twice
 	s.do("SET a live")
 	s.refuses(snapshot, Options{Replace: true, Scope: Scope{Pattern: "a"}}, "1 more expired")
 }
