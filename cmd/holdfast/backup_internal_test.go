@@ -131,7 +131,7 @@ func TestBackupCommandWithEachSource(t *testing.T) {
 	}
 	n.write("FLUSHALL", "FLUSHALL", "SET newest 3")
 	for _, source := range []string{store, n.dir} {
-		wantBackup(t, "restore "+source+" --to last-flush --replace"+server, `earlier FLUSHALL.*error: there were no keys`)
+		wantBackup(t, "restore "+source+" --to last-flush --replace"+server, `earlier FLUSHALL.*error: the backup has 0 keys`)
 	}
 	wantBackup(t, "restore "+gzipped(t, then)+" --keep-existing"+server, `done$`)
 	if got := n.do("MGET old newest"); got != "1 3" {

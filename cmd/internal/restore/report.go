@@ -60,7 +60,8 @@ func (j *job) printPlan() {
 // report counts at the server and prints the result. It returns an error if keys are missing.
 func (j *job) report(ctx context.Context, l *loader) error {
 	c, err := j.countRestored(ctx, l)
-	if err == nil && c.missing > l.failed.count && j.server.backEnd != "" && poll.Sleep(ctx, time.Second) {
+	short := c.missing > l.failed.count || c.there < l.restored-c.expired
+	if err == nil && short && j.server.backEnd != "" && poll.Sleep(ctx, time.Second) {
 		c, err = j.countRestored(ctx, l) // a proxy may have asked a replica that was behind
 	}
 	if err != nil {
