@@ -2,9 +2,9 @@
 //
 // A restore has two halves. The first changes nothing: it copies the input (input.go), reads all of it
 // (contents.go), and asks the server whether it is writable and can take the values (server.go), what the
-// scope holds (scope.go), what the user may do (access.go) and how much memory is left (memory.go). The
-// second half deletes the scope, loads the keys (load.go), restores the setup (setup.go, users.go,
-// settings.go), and counts what is there (presence.go).
+// scope holds (scope.go), what the user may do (access.go) and how much memory is left (memory.go). It ends
+// with the plan (plan.go). The second half deletes the scope (delete.go), loads the keys (load.go), restores
+// functions, users and settings (setup.go), and counts what is there (presence.go).
 //
 // Every request that changes something may be repeated, so the link to the server (link.go) sends a batch
 // again after a failover or a lost connection.

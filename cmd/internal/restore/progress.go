@@ -78,17 +78,3 @@ func (s *stage) String() string {
 		return fmt.Sprintf("%s: %s of %s (%d%%)", s.name, s.unit(done), s.unit(s.total), min(done*100/s.total, 100))
 	}
 }
-
-func inKeys(n int64) string { return Count(n, "key") }
-
-// Bytes formats a size for people, in units of 1,024.
-func Bytes(n int64) string {
-	if n < 1<<10 {
-		return fmt.Sprintf("%d bytes", n)
-	}
-	size, units := float64(n)/(1<<10), "kMGT"
-	for ; size >= 1<<10 && len(units) > 1; units = units[1:] {
-		size /= 1 << 10
-	}
-	return fmt.Sprintf("%.1f %cB", size, units[0])
-}

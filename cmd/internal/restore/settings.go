@@ -18,6 +18,7 @@ type settingsPlan struct {
 	late  []conf.Pair // after the keys: all others
 }
 
+// planSettings decides which settings to restore, and when.
 func (j *job) planSettings(ctx context.Context) error {
 	settings := j.server.settable(j.contents.Settings)
 	switch {

@@ -94,8 +94,8 @@ func parseUser(rules string) *acl.User {
 	return u
 }
 
-// keepsAccess reports whether exactly those who need no password for old need none for restored, and
-// everybody who can log in as old can do so as restored, and do everything.
+// keepsAccess reports whether the restored rules keep all passwords of the old ones, agree with them on
+// nopass, and allow everything.
 func keepsAccess(old, restored *acl.User) bool {
 	if old == nil || restored == nil || !restored.Enabled() || !restored.Unrestricted() || old.NoPass() != restored.NoPass() {
 		return false
