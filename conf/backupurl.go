@@ -31,7 +31,7 @@ var (
 	errEndpoint  = errors.New("an endpoint is https://host[:port] or http://host[:port], without a bucket or path; separate parameters with &")
 
 	urlScheme    = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]{0,15}):/`)
-	bucketName   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$`)
+	bucketName   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]+[A-Za-z0-9]$`)
 	plainWord    = regexp.MustCompile(`^[A-Za-z0-9_-]{1,32}$`)
 	namesKey     = regexp.MustCompile(`(?i)key|secret|token|pass|credential|signature`)
 	s3Parameters = []string{"endpoint", "region", "path-style", "ca-file"}
@@ -90,7 +90,7 @@ func parseS3URL(rest string) (BackupLocation, error) {
 		return BackupLocation{}, errors.New("the bucket follows s3://, and the server is a parameter: write s3://bucket/prefix?endpoint=https://host:port")
 	case strings.Contains(path, "&") && strings.Contains(path, "="):
 		return BackupLocation{}, errors.New("parameters follow a question mark: write s3://bucket/prefix?endpoint=https://host")
-	case !bucketName.MatchString(bucket) || strings.Contains(bucket, ".."):
+	case !bucketName.MatchString(bucket) || len(bucket) > 63 || strings.Contains(bucket, ".."):
 		return BackupLocation{}, errors.New("s3:// must be followed by the name of a bucket: 3 to 63 letters, digits, dots and hyphens")
 	}
 	l := BackupLocation{Bucket: bucket}
@@ -173,21 +173,7 @@ func unknownParameter(name string) error {
 	case !plainWord.MatchString(name):
 		return errors.New("unknown parameter: " + known)
 	}
-	if near := nearestParameter(strings.ToLower(name)); near != "" {
-		return fmt.Errorf("unknown parameter %s; did you mean %s?", name, near)
-	}
 	return fmt.Errorf("unknown parameter %s: %s", name, known)
-}
-
-// nearestParameter recognizes misspellings, and the longer names of other tools, such as s3ForcePathStyle.
-func nearestParameter(name string) string {
-	letters := strings.NewReplacer("-", "", "_", "").Replace
-	for _, known := range s3Parameters {
-		if strings.Contains(letters(name), letters(known)) || distance(name, known) <= 2 {
-			return known
-		}
-	}
-	return ""
 }
 
 // SetEndpoint sets Endpoint from a URL, or from a host with an optional port, which means HTTPS.

@@ -33,6 +33,18 @@ var ErrOtherFile = errors.New("neither a backup nor a data file of a node")
 
 const whatIsASource = "give the value of backup-url, or the directory of a node"
 
+// BackupSettings returns the error with which a node would refuse to start because of its backup's settings, the
+// files that they name, or the AWS_* variables. It does not contact the store.
+func BackupSettings(c *conf.NodeConfig) error {
+	if c.BackupURL == "" {
+		return nil
+	}
+	if _, err := objectstore.Open(c.BackupURL, c.BackupCredentials); err != nil {
+		return fmt.Errorf("backup-url: %w", err)
+	}
+	return nil
+}
+
 // OpenBackup returns the history of each group in a continuous backup, the most recently written last. source
 // is a value of backup-url, or a path, and credentials a value of backup-credentials.
 //

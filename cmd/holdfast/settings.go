@@ -54,7 +54,7 @@ var filesToRead = []string{"tls-cert-file", "tls-key-file", "tls-client-cert-fil
 func enterDir[C conf.Config](settings *conf.Settings[C], dir string) error {
 	for _, directive := range filesToRead {
 		name, _ := settings.Value(directive)
-		if name == "" || filepath.IsAbs(name) || exists(filepath.Join(dir, name)) || !exists(name) {
+		if name == "" || name == "instance" && directive == "backup-credentials" || filepath.IsAbs(name) || exists(filepath.Join(dir, name)) || !exists(name) {
 			continue
 		}
 		name, err := filepath.Abs(name)

@@ -207,7 +207,7 @@ func (d Dir) explain(err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return fmt.Errorf("%w; make room in %s, or shorten backup-retention", err, d)
 	case errors.Is(err, syscall.EROFS):
-		return fmt.Errorf("%w; mount it for writing; under systemd, add ReadWritePaths=%s to the unit with systemctl edit", err, d)
+		return fmt.Errorf("%w; mount it for writing; under systemd, create the directory for the unit's user, add ReadWritePaths=-%s with systemctl edit, and restart", err, d)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w; this process runs as user %d, who needs access to %s", err, os.Geteuid(), d)
 	}

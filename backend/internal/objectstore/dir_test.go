@@ -68,7 +68,7 @@ func TestPutRemovesOnlyOldLeftovers(t *testing.T) {
 
 func TestDiskErrorsNameTheRemedy(t *testing.T) {
 	for errno, want := range map[syscall.Errno]string{
-		syscall.ENOSPC: "make room in /b", syscall.EDQUOT: "make room in /b", syscall.EROFS: "ReadWritePaths=/b", syscall.EACCES: "needs access to /b",
+		syscall.ENOSPC: "make room in /b", syscall.EDQUOT: "make room in /b", syscall.EROFS: "ReadWritePaths=-/b", syscall.EACCES: "needs access to /b",
 	} {
 		wantError(t, Dir("/b").explain(&os.PathError{Op: "write", Path: "/b/a", Err: errno}), errno.Error(), want)
 	}

@@ -40,6 +40,17 @@ func keysFrom(setting string) *credentials.Credentials {
 	return credentials.New(keySource(read))
 }
 
+// looksLikeKeys matches id:secret, NAME=value, and either of Amazon's two keys alone.
+var looksLikeKeys = regexp.MustCompile(`[:=\n]|^(AKIA|ASIA)[A-Z0-9]{16}|^[A-Za-z0-9+][A-Za-z0-9+/]{39}$`).MatchString
+
+// checkCredentials refuses a setting that holds the keys themselves, which errors and CONFIG GET would show.
+func checkCredentials(setting string) error {
+	if _, err := os.Stat(setting); err != nil && !filepath.IsAbs(setting) && looksLikeKeys(setting) {
+		return errors.New("the credentials must be the path of a file, not the keys themselves")
+	}
+	return nil
+}
+
 // keySource is a credentials.Provider that is asked before each request, so that rotated keys apply at once.
 type keySource func() (credentials.Value, error)
 
@@ -93,14 +104,9 @@ func keysInDirectory(dir string) (credentials.Value, error) {
 	return keys, cmp.Or(unreadable, err)
 }
 
-// looksLikeKeys matches a setting that holds the keys themselves, which an error must not quote as a path.
-var looksLikeKeys = regexp.MustCompile(`[:=\n]|^(AKIA|ASIA)[A-Z0-9]{16}`).MatchString
-
 func readKeyFile(path string) (string, error) {
 	file, err := os.Open(path)
-	if err != nil && looksLikeKeys(path) {
-		return "", errors.New("the credentials must be the path of a readable file, not the keys themselves")
-	} else if err != nil {
+	if err != nil {
 		return "", fmt.Errorf("reading the credentials: %w", err)
 	}
 	defer file.Close()

@@ -68,10 +68,18 @@ func TestIncompleteKeysAreNamedButNotShown(t *testing.T) {
 		file(t, "AWS_ACCESS_KEY_ID=id\nhush"): "has no AWS_SECRET_ACCESS_KEY",
 		file(t, "[a]\nhush=1\n[b]\nhush=2"):   "under [default]",
 		t.TempDir():                           "it needs the files",
-		"AWS_SECRET_ACCESS_KEY=hush":          "not the keys themselves",
 	} {
 		_, err := keysFrom(setting).GetWithContext(nil)
 		if wantError(t, err, want); strings.Contains(fmt.Sprint(err), "hush") {
+			t.Errorf("%v shows a key", err)
+		}
+	}
+}
+
+func TestKeysAreNoSetting(t *testing.T) {
+	for _, setting := range []string{"id:hush", "AWS_SECRET_ACCESS_KEY=hush", "AKIA" + strings.Repeat("HUSH", 4), strings.Repeat("hush/", 8)} {
+		_, err := Open("s3://bucket?endpoint=http://127.0.0.1", setting)
+		if wantError(t, err, "not the keys themselves"); strings.Contains(fmt.Sprint(err), setting) {
 			t.Errorf("%v shows a key", err)
 		}
 	}

@@ -20,6 +20,9 @@ func Open(url, credentials string) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkCredentials(credentials); err != nil {
+		return nil, err
+	}
 	if location.Dir != "" {
 		root, err := filepath.Abs(location.Dir)
 		return Dir(root), err

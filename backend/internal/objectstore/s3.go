@@ -43,7 +43,6 @@ func newS3(location conf.BackupLocation, credentials string, network http.RoundT
 // completeFromEnvironment takes what the URL leaves open from the variables that Amazon's tools read.
 func completeFromEnvironment(l *conf.BackupLocation) error {
 	l.Region = cmp.Or(l.Region, variable("AWS_REGION"), variable("AWS_DEFAULT_REGION"))
-	l.CAFile = cmp.Or(l.CAFile, variable("AWS_CA_BUNDLE"))
 	for _, name := range []string{"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"} {
 		if l.Endpoint != "" || variable(name) == "" {
 			continue

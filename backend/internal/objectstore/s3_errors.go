@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -28,7 +29,7 @@ var errNotS3 = errors.New("the reply is not that of an S3 service; check that th
 
 // remedies says what to do about the error codes of S3.
 var remedies = map[string]string{
-	"NoSuchBucket":                       "create the bucket, or correct its name in the URL",
+	"NoSuchBucket":                       "create the bucket, or correct its name or the endpoint in the URL",
 	"AccessDenied":                       "the keys need s3:ListBucket and s3:GetObject, and to write a backup also s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload",
 	"InvalidAccessKeyId":                 checkAccessKey,
 	"XAdminUserNotFound":                 checkAccessKey,
@@ -89,10 +90,16 @@ func explainFailure(err error) error {
 	if request, ok := err.(*url.Error); ok {
 		err = request.Err
 		switch {
+		case is[x509.HostnameError](err):
+			return fmt.Errorf("%v; give the endpoint by a name that its certificate has", err)
+		case is[x509.CertificateInvalidError](err):
+			return fmt.Errorf("%v; check the service's certificate, and the clock of this machine", err)
 		case is[*tls.CertificateVerificationError](err):
 			return fmt.Errorf("%v; for a private authority, add ca-file=/path/to/ca.pem to the URL, or set SSL_CERT_FILE", err)
 		case errors.Is(err, http.ErrSchemeMismatch):
 			return errors.New("the service does not use TLS; write endpoint=http://… in the URL")
+		case strings.HasPrefix(err.Error(), "Connection closed by foreign host"): // the library's text for io.EOF
+			return errors.New("the service closed the connection; check that it is up, and whether the endpoint needs https://")
 		case is[*net.DNSError](err):
 			return fmt.Errorf("%v; check the endpoint and path-style in the URL", err)
 		}

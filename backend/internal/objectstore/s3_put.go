@@ -5,8 +5,6 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -15,6 +13,9 @@ import (
 // An upload reads its body twice, to hash it and to send it, and so holds no part in memory. Its one hash is
 // Content-MD5: every service checks it, buckets with object lock require it, and the signature covers it. Not all
 // services accept the cheaper CRC headers.
+//
+// The library's own multipart upload does not fit: with Content-MD5 it buffers each part, and it waits up to a minute
+// for a stalled service before it returns the error.
 
 const (
 	leastPartSize = 32 << 20
@@ -24,8 +25,6 @@ const (
 	joinRate = 10 << 20
 	// abortTimeout bounds the removal of the parts of a failed upload, which also runs after its context has ended.
 	abortTimeout = 2 * time.Second
-	// An unfinished upload of this age belongs to no running Put.
-	uploadLife = 24 * time.Hour
 )
 
 // Put implements Store.
@@ -59,14 +58,15 @@ func (s *s3) putInParts(ctx context.Context, name string, body io.ReaderAt, size
 	if err != nil {
 		return err
 	}
-	s.abortLeftovers(ctx, name, id)
 	parts, err := s.putParts(ctx, key, id, body, size)
 	if err == nil {
-		joining := withExtraPatience(ctx, time.Duration(size/joinRate)*time.Second)
+		joining := withExtraTimeout(ctx, time.Duration(size/joinRate)*time.Second)
 		_, err = s.client.CompleteMultipartUpload(joining, s.Bucket, key, id, parts, minio.PutObjectOptions{})
 	}
 	if err != nil {
-		s.abort(context.WithoutCancel(ctx), key, id)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+		defer cancel()
+		_ = s.client.AbortMultipartUpload(ctx, s.Bucket, key, id) // else the bucket's lifecycle rule removes the parts
 	}
 	return err
 }
@@ -87,32 +87,6 @@ func (s *s3) putParts(ctx context.Context, key, id string, body io.ReaderAt, siz
 		parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
 	}
 	return parts, nil
-}
-
-// abort removes the parts of an upload. If it fails, abortLeftovers removes them later.
-func (s *s3) abort(ctx context.Context, key, id string) {
-	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
-	defer cancel()
-	_ = s.client.AbortMultipartUpload(ctx, s.Bucket, key, id)
-}
-
-// abortLeftovers aborts the uploads that a crash or an outage left unfinished, whose parts are invisible but billed.
-// It looks only in the top directory of name, because other programs may share the bucket, and it takes the time from
-// the upload that has just begun, which has the service's clock. The keys need not permit it.
-func (s *s3) abortLeftovers(ctx context.Context, name, fresh string) {
-	ctx, cancel := endOnStall(ctx)
-	defer cancel(nil)
-	top, _, _ := strings.Cut(name, "/")
-	list, err := s.client.ListMultipartUploads(ctx, s.Bucket, s.Prefix+top+"/", "", "", "", 1000)
-	own := slices.IndexFunc(list.Uploads, func(u minio.ObjectMultipartInfo) bool { return u.UploadID == fresh })
-	if err != nil || own < 0 {
-		return
-	}
-	for _, upload := range list.Uploads {
-		if list.Uploads[own].Initiated.Sub(upload.Initiated) > uploadLife {
-			s.abort(ctx, upload.Key, upload.UploadID)
-		}
-	}
 }
 
 func contentMD5(ctx context.Context, body *io.SectionReader) (string, error) {

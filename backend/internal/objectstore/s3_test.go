@@ -113,6 +113,11 @@ func refuse(w http.ResponseWriter, status int, code string) {
 	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>No.\nReally.</Message></Error>", code)
 }
 
+func hangUp(_ http.ResponseWriter, r *http.Request) {
+	io.Copy(io.Discard, r.Body)
+	panic(http.ErrAbortHandler)
+}
+
 func detectsDamageInTransit(t *testing.T, server *testkit.S3) {
 	s := open(t, "s3://backups/damage?endpoint="+serve(t, relay(server, func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodPut {
@@ -136,7 +141,7 @@ func explainsErrors(t *testing.T, server *testkit.S3) {
 		"the secret key is wrong":      {server.URL(""), keyFile(t, server.AccessKey, "hush")},
 		"has no AWS_ACCESS_KEY_ID":     {server.URL(""), ""},
 		"reading the credentials":      {server.URL(""), filepath.Join(t.TempDir(), "missing")},
-		"not the keys themselves":      {server.URL(""), "id:hush"},
+		"closed the connection":        {at + serve(t, http.HandlerFunc(hangUp)), server.Credentials},
 		"region=":                      {server.URL("") + "&region=us-east-1", server.Credentials},
 		"connection refused; check":    {"s3://backups?endpoint=http://" + freeport.Addr(t), server.Credentials},
 		"does not use TLS":             {at + strings.TrimPrefix(elsewhere, "http://"), server.Credentials},
@@ -179,6 +184,8 @@ func trustsPrivateAuthority(t *testing.T, server *testkit.S3) {
 
 	ca := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw})))
 	put(t, open(t, url+"&ca-file="+ca, server.Credentials), "a", noise(10))
+	_, err = open(t, strings.Replace(url, "127.0.0.1", "localhost", 1)+"&ca-file="+ca, server.Credentials).List(t.Context(), "")
+	wantError(t, err, "a name that its certificate has")
 	t.Setenv("AWS_CA_BUNDLE", ca)
 	wantObject(t, open(t, url, server.Credentials), "a", noise(10))
 	_, err = Open(url+"&ca-file="+server.Credentials, "")

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -29,8 +30,8 @@ const (
 )
 
 type (
-	stallKey    struct{}
-	patienceKey struct{}
+	stallKey        struct{}
+	extraTimeoutKey struct{}
 )
 
 // endOnStall returns a context that the transport cancels when one of its requests stalls. Ending only that request
@@ -40,9 +41,9 @@ func endOnStall(ctx context.Context) (context.Context, context.CancelCauseFunc) 
 	return context.WithValue(ctx, stallKey{}, cancel), cancel
 }
 
-// withExtraPatience gives the service more time for the requests of a context.
-func withExtraPatience(ctx context.Context, extra time.Duration) context.Context {
-	return context.WithValue(ctx, patienceKey{}, extra)
+// withExtraTimeout gives the service more time for the requests of a context.
+func withExtraTimeout(ctx context.Context, extra time.Duration) context.Context {
+	return context.WithValue(ctx, extraTimeoutKey{}, extra)
 }
 
 // transport sends requests whose contexts come from endOnStall, and watches their progress.
@@ -66,19 +67,23 @@ func newNetwork(caFile string) (*http.Transport, error) {
 	}, nil
 }
 
-// authorities returns the certificates of a file. Without a file it returns nil, which stands for those of the
-// system or of SSL_CERT_FILE.
-func authorities(file string) (*x509.CertPool, error) {
+// authorities returns the certificates of ca-file. Without that parameter it returns those of the system, or nil which
+// stands for them. AWS_CA_BUNDLE only adds to these, because it may be set for other programs.
+func authorities(file string) (pool *x509.CertPool, err error) {
+	setting := "ca-file"
 	if file == "" {
-		return nil, nil
+		setting = "AWS_CA_BUNDLE"
+		if file = variable(setting); file == "" {
+			return nil, nil
+		}
+		pool, _ = x509.SystemCertPool() // nil if the system has none
 	}
 	pem, err := conf.ReadText(file)
 	if err != nil {
-		return nil, fmt.Errorf("reading ca-file or AWS_CA_BUNDLE: %v", err)
+		return nil, fmt.Errorf("%s: %v", setting, err)
 	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM([]byte(pem)) {
-		return nil, fmt.Errorf("%s, given as ca-file or AWS_CA_BUNDLE, has no certificate in PEM format", file)
+	if pool = cmp.Or(pool, x509.NewCertPool()); !pool.AppendCertsFromPEM([]byte(pem)) {
+		return nil, fmt.Errorf("%s: %s has no certificate in PEM format", setting, file)
 	}
 	return pool, nil
 }
@@ -107,19 +112,19 @@ func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 
 // watchdog ends an operation when one request has waited too long for the service.
 type watchdog struct {
-	timer    *time.Timer
-	patience time.Duration
+	timer   *time.Timer
+	timeout time.Duration
 
 	mu       sync.Mutex // held while the body of the request is read
 	hasReply bool
 }
 
 func newWatchdog(ctx context.Context) *watchdog {
-	extra, _ := ctx.Value(patienceKey{}).(time.Duration)
+	extra, _ := ctx.Value(extraTimeoutKey{}).(time.Duration)
 	cancel := ctx.Value(stallKey{}).(context.CancelCauseFunc)
-	patience := stallTimeout + extra
-	stalled := func() { cancel(fmt.Errorf("no progress for %v; %s", patience, checkEndpoint)) }
-	return &watchdog{timer: time.AfterFunc(patience, stalled), patience: patience}
+	timeout := stallTimeout + extra
+	stalled := func() { cancel(fmt.Errorf("no progress for %v; %s", timeout, checkEndpoint)) }
+	return &watchdog{timer: time.AfterFunc(timeout, stalled), timeout: timeout}
 }
 
 // replied ends the reading of the request's body. After an early reply net/http would go on reading it, while the
@@ -149,7 +154,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	}
 	b.timer.Stop()
 	n, err := b.ReadCloser.Read(p)
-	wait := b.patience
+	wait := b.timeout
 	if b.sent += int64(n); b.sent == b.size {
 		wait += stallTimeout * time.Duration(b.size/bytesPerStall)
 	}
@@ -164,7 +169,7 @@ type responseBody struct {
 }
 
 func (b *responseBody) Read(p []byte) (int, error) {
-	b.timer.Reset(b.patience)
+	b.timer.Reset(b.timeout)
 	defer b.timer.Stop()
 	return b.ReadCloser.Read(p)
 }

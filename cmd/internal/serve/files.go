@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/backend/check"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -134,7 +135,7 @@ func (p plan) check(membership supervise.Settings) (*configs, error) {
 	}
 	c := &configs{node: node, sentinel: sentinel, proxy: proxy}
 	c.access, err = view.ProxyAccess(c.proxy)
-	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles())
+	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), check.BackupSettings(c.node))
 }
 
 const header = "# holdfast serve and the component update this file. Change settings in the file or flags of holdfast serve.\n"

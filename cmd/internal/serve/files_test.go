@@ -35,6 +35,9 @@ func must(t *testing.T, err error) {
 func TestInvalidConfigurations(t *testing.T) {
 	for _, c := range []struct{ file, flags, want string }{
 		{"", "", "no machines are named"},
+		{"", "--peers 127.0.0.1 --backup-url file://mnt/backup", "three slashes"},
+		{"", "--peers 127.0.0.1 --backup-url s3://bucket?ca-file=/missing.pem", "ca-file: open /missing.pem"},
+		{"", "--peers 127.0.0.1 --backup-url s3://bucket --backup-credentials id:secret", "not the keys themselves"},
 		{"", "--peers a,A", "a is listed twice"},
 		{"", "--peers a:6379", "without a port"},
 		{"", "--peers 0.0.0.0", "names no machine"},

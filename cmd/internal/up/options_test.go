@@ -168,6 +168,23 @@ func TestAppendOnlyFileIsOnUnlessPersistenceIsChosen(t *testing.T) {
 	}
 }
 
+func TestPlanRefusesWrongSettingsOfTheBackup(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--backup-url s3://id:hush@bucket":                      "keys do not belong in the URL",
+		"--backup-url s3://bucket --backup-credentials id:hush": "not the keys themselves",
+		"--node.backup-url s3://bucket?ca-file=/missing.pem":    "ca-file: open /missing.pem",
+		"--backup-url file:///backup --backup-retention 7":      "with a unit",
+	} {
+		o, err := Parse(strings.Fields(flags))
+		if err == nil {
+			_, err = Plan(o)
+		}
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
+			t.Errorf("%s: got %v, want %q", flags, err, want)
+		}
+	}
+}
+
 func TestPlanRefusesPortsThatCannotBe(t *testing.T) {
 	for args, want := range map[string]string{
 		"--node-port 60000":                        "does not exist",

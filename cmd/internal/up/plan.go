@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/backend/check"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
@@ -40,7 +42,25 @@ func Plan(o Options) ([]Part, error) {
 	for i := range o.Proxies {
 		parts = append(parts, p.proxy(i))
 	}
-	return parts, checkPorts(parts)
+	return parts, cmp.Or(checkPorts(parts), o.checkBackup(parts[0].Dir))
+}
+
+// checkBackup refuses the backup's settings if the node in dir would. Keys in them thus reach no command line or log.
+func (o *Options) checkBackup(dir string) error {
+	var flags []string
+	for _, s := range o.Extra {
+		if strings.HasPrefix(s.Key, "backup-") {
+			flags = append(flags, "--"+s.Key, s.Text)
+		}
+	}
+	if flags == nil {
+		return nil
+	}
+	settings, err := conf.New[conf.NodeConfig](append(flags, "--dir", dir)...)
+	if err != nil {
+		return err
+	}
+	return check.BackupSettings(settings.Config())
 }
 
 type planner struct {

@@ -104,6 +104,7 @@ func TestDirectives(t *testing.T) {
 		{"--set=sentinel.replicas=5,node.replicas=5", "sentinel.toml", "write-acks = 2"},
 		{"--set=sentinel.replicas=5,node.replicas=5,sentinel.monitor.write-acks=0", "sentinel.toml", "write-acks = 0"},
 		{"--set=" + s3, "node.toml", `backup-url = "` + s3URL + `"`},
+		{"--set=" + s3 + ",backup.retention=4w,backup.snapshotInterval=1d,backup.verify.maxAge=2d", "node.toml", `backup-retention = "4w"`},
 		{"--set=" + s3 + ",backup.retention=0", "node.toml", `backup-retention = "0"`},
 		{"--set=backup.url=s3://b,backup.useRole=true", "node.toml", `backup-credentials = "instance"`},
 		{everything, "node.toml", `backup-snapshot-interval = "6h"`},
