@@ -48,17 +48,17 @@ func (g *generator) prefixesAt(t time.Time) prefixes {
 func (g *generator) checkGaps() {
 	kept := g.ranges.kept()
 	for _, r := range kept[:len(kept)-1] {
-		if !g.excused.contain(r.To) && !g.wrongTimes.contain(r.To) {
+		if !g.excused.contain(r.To) && !g.jumps.contain(r.To) && !g.wrongTimes.contain(r.To) {
 			g.t.Errorf("no event explains why a range ends at %s", target(r.To))
 		}
 	}
 	for _, t := range g.run.seconds() {
 		switch {
 		case kept.periods().contain(t):
+		case g.jumps.contain(t), g.excused.contain(t) && g.wrongTimes.contain(t):
+			g.checkRightOrRefused(t)
 		case !g.excused.contain(t):
 			g.t.Errorf("no event explains why %s is in no range", target(t))
-		case g.wrongTimes.contain(t): // the writes are stored under other times, and the store's clock may find them
-			g.checkRightOrRefused(t)
 		default:
 			g.mustRefuse(t, kept)
 		}

@@ -17,6 +17,9 @@ type event struct {
 	name string
 	play func(*generator)
 	gap  bool // it may leave a gap
+	// jump is set if it may end a range although no write is missing. The next range begins only after the segment
+	// in which the clock was corrected, so seconds that are not listed may still be restored.
+	jump bool
 }
 
 var events = []event{
@@ -30,7 +33,7 @@ var events = []event{
 	{name: "an outage of the store outlasts the backlog", play: (*generator).longOutage, gap: true},
 	{name: "all nodes are killed", play: (*generator).killAll, gap: true},
 	{name: "a forced failover loses writes", play: (*generator).forceFailover, gap: true},
-	{name: "the master's clock is wrong", play: (*generator).wrongClock, gap: true},
+	{name: "the master's clock is wrong", play: (*generator).wrongClock, jump: true},
 }
 
 // maxBacklog is repl-backlog-max-size. The clients take most of a minute to fill it.

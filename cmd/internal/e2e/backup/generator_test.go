@@ -87,6 +87,7 @@ type generator struct {
 
 	run         period      // from the first stored state to the last write
 	excused     periods     // around the events that may leave a gap
+	jumps       periods     // around the events that set a clock
 	wrongTimes  periods     // when a clock was wrong, and what it showed then
 	lostSeconds []time.Time // seconds that the backlog has dropped
 	ranges      ranges
@@ -131,8 +132,11 @@ func (g *generator) play(e event) {
 	e.play(g)
 	g.awaitWhole()
 	g.settle()
-	if e.gap {
-		g.excused = append(g.excused, period{previous, time.Now()}.widened())
+	switch around := (period{previous, time.Now()}).widened(); {
+	case e.gap:
+		g.excused = append(g.excused, around)
+	case e.jump:
+		g.jumps = append(g.jumps, around)
 	}
 	if g.random.IntN(4) == 0 || g.history.beforeLastFlush() < 0 {
 		g.flush()
