@@ -30,7 +30,7 @@ func (v *inventory) branches(first string) (all []*branch) {
 	covered := map[string]branch{} // for an id, where its stream leaves the branches so far: parent and base
 	add := func(b branch, id string) {
 		b.id = id
-		for _, r := range v.fill(&b, endless) {
+		for _, r := range v.fill(&b, unlimited) {
 			covered[r.id] = branch{parent: &b, base: r.until}
 		}
 		all = append(all, &b)
@@ -67,13 +67,13 @@ func (v *inventory) fill(b *branch, limit uint64) []relative {
 	slices.SortStableFunc(b.parts, func(p, q piece) int { return cmp.Compare(p.from, q.from) })
 	b.chains = connect(slices.DeleteFunc(slices.Clone(b.parts), func(p piece) bool { return v.isDamaged(p.object) }))
 	for _, c := range b.chains {
-		c.date(b.inherited(c), v.now)
+		c.setReadings(b.inherited(c), v.now)
 	}
 	return relatives
 }
 
-// inherited returns the first mark of a chain that continues a restorable chain of b's parent, and otherwise nil.
-func (b *branch) inherited(c *chain) *mark {
+// inherited returns the first reading of a chain that continues a restorable chain of b's parent, and otherwise nil.
+func (b *branch) inherited(c *chain) *reading {
 	if !b.undone() || c.from > b.base {
 		return nil
 	}
@@ -81,8 +81,8 @@ func (b *branch) inherited(c *chain) *mark {
 	if before == nil {
 		return nil
 	}
-	m := before.markAt(c.from)
-	return &mark{from: c.from, to: c.from, time: m.time, stored: m.stored}
+	m := before.readingAt(c.from)
+	return &reading{from: c.from, to: c.from, time: m.time, stored: m.stored}
 }
 
 // restoring returns the chain that can restore an offset, or nil.

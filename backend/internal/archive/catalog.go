@@ -106,7 +106,7 @@ func (c *Catalog) exclude(ctx context.Context, found ...*damage) {
 			v = fresh.view.inventory
 		}
 	}
-	c.view = newView(v.with(damaged))
+	c.view = newView(v.withDamage(damaged))
 }
 
 // refuse returns the error for a target that cannot be restored. It adds the damaged objects, and what remains.
@@ -127,21 +127,16 @@ type Continuation struct {
 	End      uint64    // the highest offset of the stream that can be restored
 	Snapshot time.Time // of the newest snapshot that End builds on
 	Object   string    // the name of that snapshot
-	Time     time.Time // of the last write before End; without a segment, that of the snapshot
 }
 
 // Continuation returns how much the backup has of a master's stream, which has the history h and ends at
 // offset. Segments that this master uploads from End on connect to it. ok is false if nothing of the stream
 // can be restored.
 func (c *Catalog) Continuation(h *repl.History, offset uint64) (_ Continuation, ok bool) {
-	chain := c.view.knowing(h).stream(h.ID, offset).newest()
+	chain := c.view.withHistory(h).stream(h.ID, offset).newest()
 	if chain == nil {
 		return Continuation{}, false
 	}
 	snapshot := lastOf(chain.snapshots)
-	written := snapshot
-	if len(chain.pieces) > 0 {
-		written = lastOf(chain.pieces).object
-	}
-	return Continuation{End: chain.to, Snapshot: utc(snapshot.time), Object: snapshot.name, Time: utc(written.time)}, true
+	return Continuation{End: chain.to, Snapshot: utc(snapshot.time), Object: snapshot.name}, true
 }

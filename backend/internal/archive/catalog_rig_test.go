@@ -260,7 +260,10 @@ func (w *simulation) load() *Catalog {
 }
 
 // modelSink loads what Read returns.
-type modelSink struct{ strings.Builder }
+type modelSink struct {
+	strings.Builder
+	db int // selected at the snapshot
+}
 
 func (s *modelSink) Place(aof.Place) error { return errors.New("unexpected annotation") }
 
@@ -272,11 +275,15 @@ func (s *modelSink) Snapshot(r *bufio.Reader) error {
 	defer scratch.Close()
 	info, err := rdb.Load(r, scratch)
 	s.WriteString(info.Setup)
+	s.db = info.StreamDB
 	return err
 }
 
 func (s *modelSink) Unit(u *aof.Unit) error {
 	for _, c := range u.Commands {
+		if c.DB == aof.Unselected {
+			c.DB = s.db
+		}
 		if c.Writes() {
 			fmt.Fprintf(s, "%d %s;", c.DB, bytes.Join(c.Args, []byte(" ")))
 		}
@@ -295,7 +302,7 @@ func restoreModel(ctx context.Context, c *Catalog, target Target) (data string, 
 			break
 		}
 		var sink modelSink
-		err = aof.Read(r, &sink)
+		err = aof.ReadStream(r, &sink)
 		if closeErr := r.Close(); closeErr != nil {
 			err = closeErr
 		}

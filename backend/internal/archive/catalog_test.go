@@ -491,6 +491,26 @@ func TestPruningLeavesNoHoleAfterAnUndoneBranch(t *testing.T) {
 	m.expectRanges(m.load(), fmt.Sprintf("%d..%d", m.now-origin-day-2, m.now-origin))
 }
 
+func TestVerifyTellsAnInterruptedPruningFromALostSnapshot(t *testing.T) {
+	m := newSimulation(t).newMaster(1)
+	first := m.term().Snapshot(m.end(), m.now)
+	for _, next := range []func(){m.snapshot, m.skip, m.snapshot, m.skip, m.snapshot} {
+		m.write(1)
+		m.now += day
+		next()
+	}
+	whole := maps.Clone(m.store)
+	for _, name := range m.load().Expired(Retention{Period: time.Hour, Now: utc(m.now), History: m.history}) {
+		delete(m.store, name)
+		if faults := m.load().Verify(t.Context(), nil); len(faults) > 0 {
+			t.Fatalf("after deleting %s: %v", name, faults)
+		}
+	}
+	m.store = whole
+	delete(m.store, first)
+	m.mentions(fmt.Sprint(m.load().Verify(t.Context(), nil)), "an object is missing")
+}
+
 func TestPruningDuringAReadIsNoDamage(t *testing.T) {
 	m := newSimulation(t).newMaster(1)
 	for range 3 {

@@ -11,7 +11,7 @@ type chain struct {
 	pieces    []piece   // of segments; each begins where the one before it ends
 	snapshots []*object // by offset
 	empty     []uint64  // the offsets of its empty segments
-	marks     []mark    // from the first offset that can be restored; empty if there is none
+	readings  []reading // from the first offset that can be restored; empty if there is none
 }
 
 // connect divides parts, which are sorted by their first offset, into chains. Of overlapping segments it
@@ -46,10 +46,10 @@ func (c *chain) extend(parts []piece) (rest []piece) {
 	return parts
 }
 
-func (c *chain) restorable() bool { return len(c.marks) > 0 }
+func (c *chain) restorable() bool { return len(c.readings) > 0 }
 
 // start returns the first offset that a restorable chain restores.
-func (c *chain) start() uint64 { return c.marks[0].to }
+func (c *chain) start() uint64 { return c.readings[0].to }
 
 // restarted reports whether a master began c after a gap. It then stores an empty segment and a snapshot at
 // one offset, though the snapshot may never arrive. Otherwise an object at the beginning of c is gone.
@@ -96,19 +96,19 @@ func (c *chain) position(offset uint64) string {
 	return c.pieces[c.reaching(offset)].object.term.position(offset)
 }
 
-// recipe lists what a restore reads.
-type recipe struct {
+// plan lists what a restore reads.
+type plan struct {
 	snapshot *object
 	pieces   []piece
 }
 
-// recipe returns the cheapest way to an offset at or after the chain's first snapshot.
-func (c *chain) recipe(offset uint64) recipe {
+// plan returns the cheapest way to an offset at or after the chain's first snapshot.
+func (c *chain) plan(offset uint64) plan {
 	snapshot := lastOf(c.snapshotsUpTo(offset))
-	return recipe{snapshot, c.between(snapshot.to, offset)}
+	return plan{snapshot, c.between(snapshot.to, offset)}
 }
 
-func (r recipe) size() int64 {
+func (r plan) size() int64 {
 	size := r.snapshot.size
 	for _, p := range r.pieces {
 		size += p.object.size

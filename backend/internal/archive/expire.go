@@ -27,19 +27,20 @@ type Retention struct {
 //
 //  1. An object is old if both clocks put it before the retention period. Only old objects are deleted.
 //  2. A branch keeps its anchor and everything after it. The anchor is the last snapshot that only old
-//     objects precede, and that leaves enough snapshots. Without an anchor the branch keeps everything.
+//     objects precede, and that leaves Retention.Snapshots. Without an anchor the branch keeps everything.
 //  3. An object that a wrong clock has dated in the future stays, but does not hold back the anchor.
-//  4. Another branch is given up when the master's anchor is newer than its end, and it has stored nothing for
+//  4. Another branch expires when the master's anchor is newer than its end, and it has stored nothing for
 //     the retention period and two snapshot intervals. Until then it may belong to a clone of the group.
 //  5. If such a branch needs an earlier snapshot of the master's, the master's branch keeps everything after
 //     that one. A hole would look like a lost object.
 //
-// Snapshots come first, oldest first, so an interrupted deletion only shortens the ranges from their beginning.
+// Snapshots and empty segments come first, oldest first. So an interrupted deletion only shortens the ranges
+// from their beginning, and does not look like a loss to Verify.
 func (c *Catalog) Expired(p Retention) []string {
 	if p.Period <= 0 {
 		return nil
 	}
-	v := c.view.knowing(p.History)
+	v := c.view.withHistory(p.History)
 	branches := v.branches(p.History.ID)
 	newest := branches[0].newest()
 	if newest == nil {
@@ -61,17 +62,17 @@ func (e expiry) olderThan(o *object, age time.Duration) bool {
 
 func (e expiry) old(o *object) bool { return e.olderThan(o, e.Period) }
 
-// misdated reports whether each clock puts o either in the future or before the retention period.
-func (e expiry) misdated(o *object) bool {
-	outside := func(at int64, now time.Time) bool { return at > now.Unix()+slack || now.Sub(utc(at+1)) >= e.Period }
+// outsidePeriod reports whether each clock puts o either in the future or before the retention period.
+func (e expiry) outsidePeriod(o *object) bool {
+	outside := func(at int64, now time.Time) bool { return at > now.Unix()+maxSkew || now.Sub(utc(at+1)) >= e.Period }
 	return outside(o.time, e.Now) && outside(o.stored, utc(e.storeNow))
 }
 
 // anchor returns the snapshot of rule 2, or nil.
 func (e expiry) anchor(b *branch) *object {
-	limit := uint64(endless)
+	limit := uint64(unlimited)
 	for _, p := range b.parts {
-		if !e.misdated(p.object) {
+		if !e.outsidePeriod(p.object) {
 			limit = min(limit, p.to)
 		}
 	}
@@ -90,17 +91,19 @@ func (e expiry) anchor(b *branch) *object {
 // needed returns the objects that some branch keeps. branches[0] is the master's.
 func (e expiry) needed(v *inventory, branches []*branch) map[*object]bool {
 	needed, anchors := map[*object]bool{}, map[*branch]*object{}
-	for i, b := range branches {
-		own := anchors[branches[0]]
-		if last := b.last(); i > 0 && own != nil && last.stored < own.stored && e.olderThan(last, e.Period+2*e.SnapshotInterval) {
+	for _, b := range branches {
+		if e.abandoned(b, anchors[branches[0]]) {
 			continue
 		}
 		parts := b.parts
-		if inherited, kept := anchors[b.parent]; b.undone() && (!kept || inherited != nil && inherited.to > b.base) {
-			whole := v.stream(b.id, endless) // the parent does not keep the beginning
-			parts, anchors[b] = whole.parts, e.anchor(whole)
-		} else if anchors[b] = inherited; !b.undone() {
+		switch inherited, kept := anchors[b.parent]; {
+		case !b.undone():
 			anchors[b] = e.anchor(b)
+		case kept && (inherited == nil || inherited.to <= b.base): // the parent keeps the stream up to the fork
+			anchors[b] = inherited
+		default:
+			whole := v.stream(b.id, unlimited)
+			parts, anchors[b] = whole.parts, e.anchor(whole)
 		}
 		keep(needed, parts, anchors[b])
 	}
@@ -109,6 +112,12 @@ func (e expiry) needed(v *inventory, branches []*branch) map[*object]bool {
 		keep(needed, own, own[i].object)
 	}
 	return needed
+}
+
+// abandoned applies rule 4 to b. own is the anchor of the master's branch, or nil.
+func (e expiry) abandoned(b *branch, own *object) bool {
+	last := b.last()
+	return own != nil && last.stored < own.stored && e.olderThan(last, e.Period+2*e.SnapshotInterval)
 }
 
 // keep adds the parts from the anchor on to needed.
@@ -126,14 +135,14 @@ func (e expiry) unneeded(v *inventory, needed map[*object]bool) []string {
 		for _, o := range v.objects[t.ID] {
 			switch {
 			case needed[o] || !e.old(o):
-			case o.snapshot:
+			case o.length() == 0:
 				snapshots = append(snapshots, o)
 			default:
 				segments = append(segments, o)
 			}
 		}
 	}
-	slices.SortStableFunc(snapshots, func(a, b *object) int { return cmp.Compare(a.to, b.to) })
+	slices.SortStableFunc(snapshots, func(a, b *object) int { return cmp.Or(cmp.Compare(a.to, b.to), compareBools(a.snapshot, b.snapshot)) })
 	var names []string
 	for _, o := range append(snapshots, segments...) {
 		names = append(names, o.name)

@@ -100,8 +100,8 @@ func (d *download) close() {
 	}
 }
 
-// blame turns an error from decoding the download into damage, unless the store caused it.
-func (d *download) blame(err error) error {
+// classify turns an error from decoding the download into damage, unless the store caused it.
+func (d *download) classify(err error) error {
 	if err == nil || d.err != nil {
 		return d.err
 	}
@@ -119,7 +119,7 @@ func fetchOne(ctx context.Context, store objectstore.Store, p piece) fetched {
 	d := &download{ctx: ctx, store: store, object: p.object}
 	defer d.close()
 	s, err := decodeSegment(p.object, d)
-	if err = d.blame(err); err != nil {
+	if err = d.classify(err); err != nil {
 		return fetched{piece: p, err: err}
 	}
 	s.stream = s.stream[p.from-p.object.from : p.to-p.object.from]

@@ -3,12 +3,13 @@ package archive
 import (
 	"fmt"
 	"slices"
+	"strings"
+
+	"holdfast/backend/internal/aof"
 )
 
 // shortly is the number of seconds before the last flush in which another one is worth a warning.
 const shortly = 10 * 60
-
-const unknownDB = -1
 
 // flush is a unit with a FLUSHALL or a FLUSHDB.
 type flush struct {
@@ -27,7 +28,7 @@ func (f flush) String() string {
 	switch {
 	case f.all:
 		return "FLUSHALL"
-	case f.db == unknownDB:
+	case f.db == aof.Unselected:
 		return "FLUSHDB"
 	}
 	return fmt.Sprintf("FLUSHDB in database %d", f.db)
@@ -71,7 +72,7 @@ func (r resolver) beforeFlush(found []flush, b *branch, later []*chain) (Point, 
 	p := r.point(f.chain, f.offset)
 	p.Flush, p.FlushTime = f.String(), utc(f.time)
 	if len(later) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("The backup has a gap after %s, which could hide a later flush.", formatSecond(lastOf(f.chain.marks).time)))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("The backup has a gap after %s, which could hide a later flush.", formatSecond(lastOf(f.chain.readings).time)))
 	}
 	for _, e := range found[1:] {
 		if e.restorable() {
@@ -119,7 +120,7 @@ func (r resolver) lastFlushes(c *chain) (found []flush, err error) {
 	return found, nil
 }
 
-func (f flush) lacksDB() bool { return !f.all && f.db == unknownDB }
+func (f flush) lacksDB() bool { return !f.all && f.db == aof.Unselected }
 
 // addFlushes adds the flushes of the piece before those in found. db is selected at the end of that piece. Of a
 // long series it keeps the last ones and the first, before which everything was intact.
@@ -140,21 +141,30 @@ func addFlushes(found, earlier []flush, db int) []flush {
 
 // flushesIn returns the flushes in a piece, and the database that it selects last.
 func (c *chain) flushesIn(got fetched) (flushes []flush, db int, err error) {
-	second, db := got.object.time, unknownDB
+	second, db := got.object.time, aof.Unselected
 	if c.restorable() && c.start() <= got.from {
-		second = c.markAt(got.from).time
+		second = c.readingAt(got.from).time
 	}
-	err = got.walk(func(s step) {
-		if t, ok := s.second(); ok {
+	err = got.walk(func(u *aof.Unit, offset uint64) {
+		if t, ok := recordedSecond(u); ok {
 			second = t
-		} else if selected, ok := s.selected(); ok {
-			db = selected
-		} else if s.is("flushall") && string(s.name) != RestoreFlush || s.is("flushdb") {
-			if len(flushes) > 0 && lastOf(flushes).offset == s.unit {
-				flushes = flushes[:len(flushes)-1]
-			}
-			flushes = append(flushes, flush{c, s.unit, second, s.is("flushall"), db})
 		}
+		if f, ok := flushIn(u); ok {
+			f.chain, f.offset, f.time = c, offset, second
+			flushes = append(flushes, f)
+		}
+		db = u.DB
 	})
 	return flushes, db, err
+}
+
+// flushIn returns the kind and the database of the last flush in u.
+func flushIn(u *aof.Unit) (_ flush, ok bool) {
+	for _, c := range slices.Backward(u.Commands) {
+		name := string(c.Args[0])
+		if all := strings.EqualFold(name, "flushall") && name != RestoreFlush; all || strings.EqualFold(name, "flushdb") {
+			return flush{all: all, db: c.DB}, true
+		}
+	}
+	return flush{}, false
 }

@@ -90,8 +90,8 @@ func (v *inventory) damages() (all []error) {
 	return all
 }
 
-// with returns an inventory that also knows the given damage, as far as it has those objects.
-func (v *inventory) with(found map[string]*damage) *inventory {
+// withDamage returns an inventory that also knows the given damage, as far as it has those objects.
+func (v *inventory) withDamage(found map[string]*damage) *inventory {
 	next := *v
 	next.damaged = maps.Clone(v.damaged)
 	for _, objects := range v.objects {
@@ -104,8 +104,8 @@ func (v *inventory) with(found map[string]*damage) *inventory {
 	return &next
 }
 
-// knowing returns the inventory as it will be once a master with the history h has stored a segment.
-func (v *inventory) knowing(h *repl.History) *inventory {
+// withHistory returns the inventory as it will be once a master with the history h has stored a segment.
+func (v *inventory) withHistory(h *repl.History) *inventory {
 	next := *v
 	next.lineage = newLineage(slices.Concat(v.links, linksOf(h.ID, recentAncestors(h))))
 	return &next

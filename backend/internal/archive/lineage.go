@@ -8,8 +8,8 @@ import (
 	"holdfast/backend/internal/repl"
 )
 
-// endless is the offset up to which a stream is identical to itself.
-const endless = math.MaxUint64
+// unlimited is the offset up to which a stream is identical to itself.
+const unlimited = math.MaxUint64
 
 // link says that the streams of two replication ids are identical up to an offset.
 type link struct {
@@ -49,7 +49,7 @@ type relative struct {
 
 // relatives returns id itself, and every id that shares its stream beyond the offset base.
 func (l lineage) relatives(id string, base uint64) []relative {
-	found, seen := []relative{{id, endless}}, map[string]bool{id: true}
+	found, seen := []relative{{id, unlimited}}, map[string]bool{id: true}
 	for i := 0; i < len(found); i++ {
 		for _, k := range l[found[i].id] {
 			if k.until > base && !seen[k.other] {

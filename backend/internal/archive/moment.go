@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"holdfast/backend/internal/aof"
 )
 
 const (
@@ -70,21 +72,21 @@ func (b *branch) endsBefore(second, now int64) (over, trusted bool) {
 		return false, false
 	}
 	for _, c := range b.chains {
-		if slices.ContainsFunc(c.marks, func(m mark) bool { return !m.ahead && m.time >= second }) {
+		if slices.ContainsFunc(c.readings, func(m reading) bool { return !m.ahead && m.time >= second }) {
 			return false, false
 		}
 	}
-	end := lastOf(newest.marks)
+	end := lastOf(newest.readings)
 	return second > end.time || second > end.stored && newest.clockErred(now), !end.wrong()
 }
 
 // crossings returns every offset at which a clock reached second, the most credible first.
 func (r resolver) crossings(chains []*chain, second int64) (found []crossing, err error) {
 	for _, c := range chains {
-		for i := 1; i < len(c.marks); i++ {
-			a, b := c.marks[i-1], c.marks[i]
-			setBack := b.time < a.time && b.time-slack <= second && second <= a.time+slack
-			if a.time < second && second <= b.time || b.jump || b.vague || setBack {
+		for i := 1; i < len(c.readings); i++ {
+			a, b := c.readings[i-1], c.readings[i]
+			setBack := b.time < a.time && b.time-maxSkew <= second && second <= a.time+maxSkew
+			if a.time < second && second <= b.time || b.jump || b.inexact || setBack {
 				records, err := r.records(c.between(b.from, b.to))
 				if err != nil {
 					return nil, err
@@ -97,11 +99,11 @@ func (r resolver) crossings(chains []*chain, second int64) (found []crossing, er
 	return found, nil
 }
 
-// crossings returns those among the records between the marks a and b.
-func (c *chain) crossings(a, b mark, records []record, second int64) (found []crossing) {
+// crossings returns those among the records between the readings a and b.
+func (c *chain) crossings(a, b reading, records []record, second int64) (found []crossing) {
 	before := a.time
 	for _, next := range append(records, record{b.to, b.time}) {
-		if before < second && second <= next.time && (!b.jump || next.time-before <= slack) {
+		if before < second && second <= next.time && (!b.jump || next.time-before <= maxSkew) {
 			found = append(found, crossing{c, next.offset, before, next.time, b.stored})
 		}
 		before = next.time
@@ -116,14 +118,14 @@ func compareCrossings(x, y crossing, second int64) int {
 		return cmp.Compare(y.stored, x.stored)
 	}
 	apart := distance(x.stored, y.stored)
-	if apart > slack || apart > rounding && min(x.stored-x.after, y.stored-y.after) <= slack {
+	if apart > maxSkew || apart > rounding && min(x.stored-x.after, y.stored-y.after) <= maxSkew {
 		return cmp.Compare(x.stored, y.stored)
 	}
 	return cmp.Compare(x.after-x.before, y.after-y.before)
 }
 
 func (x crossing) warnings(second int64) []string {
-	if x.stored+slack >= second {
+	if x.stored+maxSkew >= second {
 		return nil
 	}
 	return []string{fmt.Sprintf("The master's clock showed %s when the store's showed %s or earlier. One of them was wrong.",
@@ -142,27 +144,27 @@ func alternatives(others []crossing, second int64) []string {
 		formatSecond(second), abridge(positions, 5))}
 }
 
-// wrongAt returns the index of the first mark that the store received at second or later, if the master's
+// wrongAt returns the index of the first reading that the store received at second or later, if the master's
 // clock was wrong there. Otherwise it returns 0.
 func (c *chain) wrongAt(second int64) int {
-	i := slices.IndexFunc(c.marks, func(m mark) bool { return m.stored >= second })
-	if i > 0 && (c.marks[i].jump || c.marks[i].wrong()) {
+	i := slices.IndexFunc(c.readings, func(m reading) bool { return m.stored >= second })
+	if i > 0 && (c.readings[i].jump || c.readings[i].wrong()) {
 		return i
 	}
 	return 0
 }
 
 // byStoreClock returns the writes that are known to precede second: those that the store had by then, and
-// those up to the last record of mark i that has an earlier time on which the clocks agree.
+// those up to the last record of reading i that has an earlier time on which the clocks agree.
 func (r resolver) byStoreClock(c *chain, i int, second int64) (_ Point, offset uint64, _ error) {
-	a, b := c.marks[i-1], c.marks[i]
+	a, b := c.readings[i-1], c.readings[i]
 	records, err := r.records(c.between(b.from, b.to))
 	offset, earlier := b.from, false
 	for _, next := range append(records, record{b.to, latest}) {
 		if earlier || next.time == second {
 			offset = next.offset
 		}
-		earlier = a.stored-slack <= next.time && next.time < second
+		earlier = a.stored-maxSkew <= next.time && next.time < second
 	}
 	return r.point(c, offset, fmt.Sprintf("The master's clock was wrong around %s, so the store's clock has decided. "+
 		"The last writes before that time may be missing; the position %s includes them, and possibly later ones.",
@@ -172,12 +174,12 @@ func (r resolver) byStoreClock(c *chain, i int, second int64) (_ Point, offset u
 // atEndOfRange resolves the one second that a range has after its last write, or says why second has no state.
 func (r resolver) atEndOfRange(second int64) (_ Point, offset uint64, _ error) {
 	for _, b := range r.all {
-		if c := b.newest(); c != nil && !b.undone() && c.to == b.end && lastOf(c.marks).time+1 == second && lastOf(b.ranges()).To.Unix() == second {
+		if c := b.newest(); c != nil && !b.undone() && c.to == b.end && lastOf(c.readings).time+1 == second && lastOf(b.ranges()).To.Unix() == second {
 			return r.point(c, c.to, "This history ends in the second before. Later writes, if there were any, were not uploaded."), c.to, nil
 		}
 	}
 	for _, b := range r.all {
-		if position, ok := r.undoneAt(b, second); ok && second <= lastOf(b.newest().marks).time {
+		if position, ok := r.undoneAt(b, second); ok && second <= lastOf(b.newest().readings).time {
 			return Point{}, 0, r.refuse("only writes that were undone later cover %s; the position %s restores them", formatSecond(second), position)
 		}
 	}
@@ -185,7 +187,7 @@ func (r resolver) atEndOfRange(second int64) (_ Point, offset uint64, _ error) {
 }
 
 func (v *view) whereIs(second int64) string {
-	if slices.ContainsFunc(v.datedChains(), func(c *chain) bool { return c.marks[0].time < second }) {
+	if slices.ContainsFunc(v.datedChains(), func(c *chain) bool { return c.readings[0].time < second }) {
 		return "in a gap of the backup"
 	}
 	return "before the first snapshot"
@@ -199,7 +201,7 @@ func (r resolver) undoneWarnings(p Point, offset uint64, second int64) (warnings
 		if c == nil || !b.undone() {
 			continue
 		}
-		if end := lastOf(c.marks).time; second > end && offset > b.base && p.Time.Unix() > end {
+		if end := lastOf(c.readings).time; second > end && offset > b.base && p.Time.Unix() > end {
 			continue // the surviving history has gone on since
 		}
 		if position, ok := r.undoneAt(b, second); ok {
@@ -214,13 +216,13 @@ func (r resolver) undoneWarnings(p Point, offset uint64, second int64) (warnings
 // to advise the operator, so a segment that cannot be read is no error.
 func (r resolver) undoneAt(b *branch, second int64) (position string, ok bool) {
 	c := b.newest()
-	if c == nil || !b.undone() || second <= b.firstMark().time {
+	if c == nil || !b.undone() || second <= b.firstReading().time {
 		return "", false
 	}
 	offset := c.to
 	if found, _ := r.crossings(b.chains, second); len(found) > 0 {
 		c, offset = found[0].chain, found[0].offset
-	} else if second <= lastOf(c.marks).time {
+	} else if second <= lastOf(c.readings).time {
 		return "", false
 	}
 	return c.position(offset), c.from > b.base || r.mayWrite(c.between(b.base, offset))
@@ -229,14 +231,14 @@ func (r resolver) undoneAt(b *branch, second int64) (position string, ok bool) {
 // mayWrite returns false if the pieces are known to have only records and messages.
 func (r resolver) mayWrite(pieces []piece) (writes bool) {
 	for got := range fetch(r.ctx, r.store, pieces) {
-		if err := got.walk(func(s step) { writes = writes || s.writes() }); err != nil || writes {
+		if err := got.walk(func(u *aof.Unit, _ uint64) { writes = writes || u.Writes() }); err != nil || writes {
 			return true
 		}
 	}
 	return false
 }
 
-// firstMark returns the first mark of a branch that has one.
-func (b *branch) firstMark() mark {
-	return b.chains[slices.IndexFunc(b.chains, (*chain).restorable)].marks[0]
+// firstReading returns the first reading of a branch that has one.
+func (b *branch) firstReading() reading {
+	return b.chains[slices.IndexFunc(b.chains, (*chain).restorable)].readings[0]
 }

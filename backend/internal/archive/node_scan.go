@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -167,11 +166,8 @@ func (s *nodeScanner) Unit(u *aof.Unit) error {
 }
 
 func (s *nodeScanner) noteFlush(u *aof.Unit) {
-	for _, c := range u.Commands {
-		all := bytes.EqualFold(c.Args[0], []byte("flushall"))
-		if all && string(c.Args[0]) != RestoreFlush || bytes.EqualFold(c.Args[0], []byte("flushdb")) {
-			s.addFlush(nodeFlush{flush{all: all, db: c.DB}.String(), s.end.time, s.last})
-		}
+	if f, ok := flushIn(u); ok {
+		s.addFlush(nodeFlush{f.String(), s.end.time, s.last})
 	}
 }
 

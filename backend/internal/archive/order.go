@@ -29,7 +29,7 @@ func (v *inventory) compareTerms(a, b Term) int {
 		return compareWritten(v.lastWritten(a), v.lastWritten(b), v.now)
 	}
 	first, last := v.objects[a.ID][0], v.lastWritten(b)
-	if first.time > last.time && first.time <= v.now+slack && compareWritten(first, last, v.now) > 0 {
+	if first.time > last.time && first.time <= v.now+maxSkew && compareWritten(first, last, v.now) > 0 {
 		return 1
 	}
 	return -1
@@ -53,7 +53,7 @@ func compareWritten(a, b *object, now int64) int {
 	if mayBeCopies(a, b) {
 		byStore = 0
 	}
-	return cmp.Or(compareBools(b.stored > now+slack, a.stored > now+slack), byStore, cmp.Compare(a.time, b.time), cmp.Compare(a.to, b.to))
+	return cmp.Or(compareBools(b.stored > now+maxSkew, a.stored > now+maxSkew), byStore, cmp.Compare(a.time, b.time), cmp.Compare(a.to, b.to))
 }
 
 // mayBeCopies reports whether a copy explains the modification times of two objects better than a wrong clock
@@ -63,7 +63,7 @@ func mayBeCopies(a, b *object) bool {
 	if distance(a.stored, b.stored) <= 1 {
 		return delay > rounding || a.time != b.time
 	}
-	return delay > slack || delay > rounding && distance(a.time, b.time) <= slack
+	return delay > maxSkew || delay > rounding && distance(a.time, b.time) <= maxSkew
 }
 
 func distance(a, b int64) int64 { return max(a-b, b-a) }

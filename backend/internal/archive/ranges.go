@@ -36,19 +36,19 @@ func (v *view) ranges() (ranges []Range) {
 	return ranges
 }
 
-// ranges returns a Range for each stretch of a chain in which the clock did not jump.
+// ranges returns a Range for each period of a chain in which the clock did not jump.
 //
-// A stretch may lie within one second, and then contains the beginning of none. At the end of the branch
+// A period may lie within one second, and then contains the beginning of none. At the end of the branch
 // it stands for the next second, since no later write is known. Elsewhere only its position restores it.
 func (b *branch) ranges() (ranges []Range) {
 	for _, c := range b.chains {
-		stretches := c.stretches()
-		for i, r := range stretches {
+		periods := c.periods()
+		for i, r := range periods {
 			switch r.Undone = b.undone(); {
 			case !r.From.After(r.To):
 			case r.Undone:
 				r.From = r.To
-			case i == len(stretches)-1 && c.to == b.end:
+			case i == len(periods)-1 && c.to == b.end:
 				r.To = r.From
 			default:
 				continue
@@ -59,22 +59,22 @@ func (b *branch) ranges() (ranges []Range) {
 	return ranges
 }
 
-func (c *chain) stretches() (ranges []Range) {
+func (c *chain) periods() (ranges []Range) {
 	from, counted := uint64(0), 0
-	for marks := c.marks; len(marks) > 0; {
-		n, latest := 1, marks[0].time
-		for ; n < len(marks) && !marks[n].jump; n++ {
-			latest = max(latest, marks[n].time)
+	for readings := c.readings; len(readings) > 0; {
+		n, latest := 1, readings[0].time
+		for ; n < len(readings) && !readings[n].jump; n++ {
+			latest = max(latest, readings[n].time)
 		}
 		to := c.to
-		if n < len(marks) {
-			to = marks[n].from
+		if n < len(readings) {
+			to = readings[n].from
 		}
-		r := Range{From: utc(marks[0].time + 1), To: utc(latest), End: c.position(to)}
+		r := Range{From: utc(readings[0].time + 1), To: utc(latest), End: c.position(to)}
 		snapshots := c.snapshotsUpTo(to)
 		r.count(snapshots[counted:], c.between(max(from, c.start()), to))
 		ranges = append(ranges, r)
-		marks, from, counted = marks[n:], to, len(snapshots)
+		readings, from, counted = readings[n:], to, len(snapshots)
 	}
 	return ranges
 }
@@ -121,7 +121,7 @@ func (v *view) restorable() string {
 	var others []string
 	for _, c := range v.datedChains() {
 		if end := c.position(c.to); !shown[end] {
-			others = append(others, fmt.Sprintf("%s (within %s)", end, formatSecond(lastOf(c.marks).time)))
+			others = append(others, fmt.Sprintf("%s (within %s)", end, formatSecond(lastOf(c.readings).time)))
 		}
 	}
 	if len(others) == 0 {

@@ -8,10 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/resp"
 )
 
 // ErrRetry matches an error from the reader of Timeline.Read if other objects restore the same point. The
@@ -33,7 +31,7 @@ func (c *Catalog) Read(ctx context.Context, p Point, progress io.Writer) (io.Rea
 	r := &reader{PipeReader: in, done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
-		r.err = c.explain(ctx, c.copy(ctx, out, chain.recipe(offset), orDiscard(progress)), id, offset)
+		r.err = c.explain(ctx, c.copy(ctx, out, chain.plan(offset), orDiscard(progress)), id, offset)
 		out.CloseWithError(r.err)
 	}()
 	return r, nil
@@ -72,22 +70,17 @@ func (c *Catalog) explain(ctx context.Context, err error, id string, offset uint
 	return fmt.Errorf("%w; %s", err, c.view.restorable())
 }
 
-// copy writes the snapshot of a recipe and its commands. It leaves out the spaces of fillers, which an
-// append-only file must not have.
-func (c *Catalog) copy(ctx context.Context, w io.Writer, r recipe, progress io.Writer) error {
+// copy writes the snapshot of a plan and the stream after it.
+func (c *Catalog) copy(ctx context.Context, w io.Writer, r plan, progress io.Writer) error {
 	out := bufio.NewWriterSize(w, 64<<10) // it keeps the first error, and drops what follows
-	db, err := c.copySnapshot(ctx, out, r.snapshot, progress)
-	if err != nil {
+	if err := c.copySnapshot(ctx, out, r.snapshot, progress); err != nil {
 		return err
 	}
-	if len(r.pieces) > 0 {
-		_, _ = out.Write(resp.AppendRequest(nil, [][]byte{[]byte("SELECT"), strconv.AppendInt(nil, int64(db), 10)}))
-	}
 	for got := range fetch(ctx, c.store, r.pieces) {
-		if err := got.walk(func(s step) { _, _ = out.Write(s.raw) }); err != nil {
-			return err
+		if got.err != nil {
+			return got.err
 		}
-		if _, err := out.Write(nil); err != nil {
+		if _, err := out.Write(got.stream); err != nil {
 			return err
 		}
 		report(progress, got.object.size)
@@ -104,9 +97,8 @@ func report(progress io.Writer, size int64) {
 	}
 }
 
-// copySnapshot checks a snapshot while it writes it to w, whose errors it ignores. It returns the database
-// that is selected in the stream at the snapshot's offset.
-func (c *Catalog) copySnapshot(ctx context.Context, w io.Writer, o *object, progress io.Writer) (db int, err error) {
+// copySnapshot checks a snapshot while it writes it to w, whose errors it ignores.
+func (c *Catalog) copySnapshot(ctx context.Context, w io.Writer, o *object, progress io.Writer) error {
 	d := &download{ctx: ctx, store: c.store, object: o}
 	defer d.close()
 	var head bytes.Buffer
@@ -117,7 +109,7 @@ func (c *Catalog) copySnapshot(ctx context.Context, w io.Writer, o *object, prog
 	if err == nil {
 		err = copyChecked(w, io.MultiReader(&head, d), progress)
 	}
-	return max(info.StreamDB, 0), d.blame(err)
+	return d.classify(err)
 }
 
 // maxSnapshotHeader bounds the metadata of a snapshot, which includes stored replies and scripts.

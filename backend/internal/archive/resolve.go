@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/objectstore"
 )
 
@@ -43,13 +44,13 @@ func (r resolver) resolve(t Target) (Point, error) {
 	p, err := r.atEnd("the latest state")
 	if err == nil {
 		p.Warnings = append(p.Warnings, r.undoneWarnings(p, r.all[0].end, latest)...)
-		p.Warnings = append(p.Warnings, r.rivalWarnings()...)
+		p.Warnings = append(p.Warnings, r.otherHistoryWarnings()...)
 	}
 	return p, err
 }
 
 func (r resolver) point(c *chain, offset uint64, warnings ...string) Point {
-	return Point{Position: c.position(offset), Time: r.lastWrite(c, offset), Bytes: c.recipe(offset).size(), Warnings: warnings}
+	return Point{Position: c.position(offset), Time: r.lastWrite(c, offset), Bytes: c.plan(offset).size(), Warnings: warnings}
 }
 
 // atEnd returns the end of the surviving history. wanted names the target in an error.
@@ -66,7 +67,7 @@ func (r resolver) atEnd(wanted string) (Point, error) {
 	p := r.point(c, c.to)
 	last := fmt.Sprintf("The last write in the backup was at %s.", formatSecond(p.Time.Unix()))
 	if p.Time.IsZero() {
-		last = fmt.Sprintf("The backup ends at %s, without a recent write.", formatSecond(lastOf(c.marks).time))
+		last = fmt.Sprintf("The backup ends at %s, without a recent write.", formatSecond(lastOf(c.readings).time))
 	}
 	p.Warnings = []string{last + " The group has been idle since, or its later writes were not uploaded."}
 	return p, nil
@@ -85,10 +86,11 @@ func (r resolver) lastWrite(c *chain, offset uint64) time.Time {
 			return utc(p.object.time)
 		}
 		var second, written int64
-		err := fetchOne(r.ctx, r.store, piece{p.object, p.from, min(p.to, offset)}).walk(func(s step) {
-			if t, ok := s.second(); ok {
+		err := fetchOne(r.ctx, r.store, piece{p.object, p.from, min(p.to, offset)}).walk(func(u *aof.Unit, _ uint64) {
+			if t, ok := recordedSecond(u); ok {
 				second = t
-			} else if s.writes() {
+			}
+			if u.Writes() {
 				written, wrote = second, true
 			}
 		})
@@ -109,9 +111,9 @@ type record struct {
 
 func (r resolver) records(pieces []piece) (records []record, err error) {
 	for got := range fetch(r.ctx, r.store, pieces) {
-		err := got.walk(func(s step) {
-			if second, ok := s.second(); ok {
-				records = append(records, record{s.unit, second})
+		err := got.walk(func(u *aof.Unit, offset uint64) {
+			if second, ok := recordedSecond(u); ok {
+				records = append(records, record{offset, second})
 			}
 		})
 		if err != nil {
@@ -123,7 +125,7 @@ func (r resolver) records(pieces []piece) (records []record, err error) {
 
 // locate returns the chain that restores a position.
 func (v *view) locate(id string, offset uint64, position string) (*chain, error) {
-	if c := v.stream(id, endless).restoring(offset); c != nil {
+	if c := v.stream(id, unlimited).restoring(offset); c != nil {
 		return c, nil
 	}
 	return nil, v.refuse("the position %s cannot be restored", position)
@@ -153,13 +155,13 @@ func (r resolver) endsUnit(c *chain, offset uint64) (found bool, err error) {
 		return true, nil
 	}
 	got := fetchOne(r.ctx, r.store, c.pieces[c.reaching(offset)])
-	err = got.walk(func(s step) { found = found || s.unit == offset })
+	err = got.walk(func(_ *aof.Unit, at uint64) { found = found || at == offset })
 	return found, err
 }
 
-// rivalWarnings names the other histories that were written after the surviving one ended. A clone of the
+// otherHistoryWarnings names the other histories that were written after the surviving one ended. A clone of the
 // group that uses the same URL has one.
-func (v *view) rivalWarnings() (warnings []string) {
+func (v *view) otherHistoryWarnings() (warnings []string) {
 	own := v.all[0].last()
 	for _, b := range v.all[1:] {
 		if c := b.newest(); c != nil && b.last().time > own.time && (!b.undone() || b.last().stored > own.stored) {

@@ -30,6 +30,7 @@ const (
 	maxAncestors = 16      // in one header; the headers of earlier terms name the older ones
 	maxHeader    = 8 << 10 // bytes; twice the longest
 	maxWindow    = 8 << 20 // bytes of memory that a frame may demand of its decoder
+	maxReserved  = 1 << 30 // bytes that are allocated before they arrive, since a name can state any length
 )
 
 // SegmentWriter compresses segments, one after the other. The zero value is ready to use.
@@ -99,7 +100,7 @@ func decodeSegment(o *object, in io.Reader) (segment, error) {
 	return s, nil
 }
 
-// decompress returns at most limit bytes. Memory is allocated as data arrives, since a name can state any length.
+// decompress returns the content, or limit+1 bytes of it if it is longer than limit.
 func decompress(in io.Reader, limit int64) (_ []byte, err error) {
 	dec, _ := decoders.Get().(*zstd.Decoder)
 	if dec == nil {
@@ -111,7 +112,7 @@ func decompress(in io.Reader, limit int64) (_ []byte, err error) {
 	if err := dec.Reset(in); err != nil {
 		return nil, err
 	}
-	content := bytes.NewBuffer(make([]byte, 0, min(limit, maxAhead)+bytes.MinRead))
+	content := bytes.NewBuffer(make([]byte, 0, min(limit, maxReserved)+bytes.MinRead))
 	_, err = content.ReadFrom(io.LimitReader(dec, limit+1))
 	return content.Bytes(), err
 }

@@ -14,7 +14,7 @@ type Timeline interface {
 	Ranges() []Range
 	// Resolve returns the point that a target stands for. If it cannot be restored, the error says why.
 	Resolve(ctx context.Context, t Target) (Point, error)
-	// Read returns the data at a point as one append-only file: a snapshot, if there is one, and then
+	// Read returns the data at a point as input for aof.ReadStream: a snapshot, if there is one, and then
 	// commands. The reader fails rather than ending early or returning damaged data. It reports the stored
 	// bytes that it has read, of Point.Bytes, to progress.
 	Read(ctx context.Context, p Point, progress io.Writer) (io.ReadCloser, error)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"holdfast/backend/internal/aof"
 )
 
 // Verify implements Timeline. It also reports a missing object that has left a hole. A gap after which a
@@ -39,31 +41,35 @@ func (c *Catalog) readAll(ctx context.Context, progress io.Writer, proceed func(
 		for _, o := range c.view.objects[t.ID] {
 			if !o.snapshot {
 				segments = append(segments, whole(o))
-			} else if _, err := c.copySnapshot(ctx, io.Discard, o, progress); !proceed(err) {
+			} else if !proceed(c.copySnapshot(ctx, io.Discard, o, progress)) {
 				return
 			}
 		}
 	}
 	for got := range fetch(ctx, c.store, segments) {
-		if !proceed(got.walk(func(step) {})) {
+		if !proceed(got.walk(func(*aof.Unit, uint64) {})) {
 			return
 		}
 		report(progress, got.object.size)
 	}
 }
 
-// missing returns an error for each hole that a lost object has left in the surviving history. Holes before the
-// first snapshot do not count, because pruning leaves them. It also leaves objects that are dated in the future.
+// missing returns an error for each hole that a lost object has left in the surviving history. Pruning may leave
+// segments before the first snapshot, though no empty one, and leaves objects that are dated in the future.
 func (v *view) missing() (faults []error) {
 	if len(v.all) == 0 {
 		return nil
 	}
 	last := v.all[0].last()
-	plausible := func(o *object) bool { return o.time <= v.now+slack && o.stored <= max(v.now, last.stored)+slack }
+	plausible := func(o *object) bool { return o.time <= v.now+maxSkew && o.stored <= max(v.now, last.stored)+maxSkew }
 	chains, based := connect(v.all[0].parts), false
 	for i, c := range chains {
-		if based && !c.restarted() && plausible(c.first()) {
-			faults = append(faults, fmt.Errorf("an object is missing: nothing restores the stream from offset %d to %d, before %s",
+		switch {
+		case c.restarted() || !plausible(c.first()):
+		case slices.Contains(c.empty, c.from):
+			faults = append(faults, fmt.Errorf("an object is missing: no snapshot or segment leads to %s", c.first().name))
+		case based:
+			faults = append(faults, fmt.Errorf("an object is missing: nothing has the stream from offset %d to %d, before %s",
 				chains[i-1].to, c.from, c.first().name))
 		}
 		based = based || slices.ContainsFunc(c.snapshots, plausible)

@@ -61,7 +61,7 @@ func newNetwork(caFile string) (*http.Transport, error) {
 		DialContext:         (&net.Dialer{Timeout: 2 * stallTimeout, Control: limitUnsent}).DialContext,
 		TLSHandshakeTimeout: 2 * stallTimeout,
 		TLSClientConfig:     &tls.Config{RootCAs: roots},
-		MaxIdleConnsPerHost: 16,
+		MaxIdleConnsPerHost: 32,               // as many as a restore uses at a time
 		IdleConnTimeout:     15 * time.Second, // Amazon closes a connection after about 20 idle seconds
 		DisableCompression:  true,
 	}, nil
