@@ -26,7 +26,7 @@ func modelOf(s *server) memoryModel {
 	case s.atLeast("valkey_version", 8, 1), s.atLeast("redis_version", 8, 2): // they embed the key in the value
 		return memoryModel{key: 16, expiry: 12, member: 4, zsetMember: 20, margin: 10, sizeClasses: true, packsAll: true}
 	}
-	return memoryModel{key: 52, expiry: 44, member: 22, zsetMember: 42, margin: 10, sizeClasses: true, packsAll: s.atLeast("redis_version", 7, 2)}
+	return memoryModel{key: 52, expiry: 56, member: 22, zsetMember: 42, margin: 10, sizeClasses: true, packsAll: s.atLeast("redis_version", 7, 2)}
 }
 
 // memory estimates the bytes that a key takes at the server.
