@@ -32,7 +32,8 @@ func (s *s3) Put(ctx context.Context, name string, body io.ReaderAt, size int64)
 	if err := checkNames(name); err != nil {
 		return err
 	}
-	return s.do(ctx, "writing", name, func(ctx context.Context) error {
+	// The error omits the object's long name, which would hide the cause in holdfast status.
+	return s.do(ctx, "writing to", "", func(ctx context.Context) error {
 		if size > s.partSize {
 			return s.putInParts(ctx, name, body, size)
 		}
