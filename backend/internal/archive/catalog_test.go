@@ -152,6 +152,10 @@ func TestAnUnrelatedHistoryStaysRestorable(t *testing.T) {
 		m.expect(c, Target{}, m.data())
 		m.expect(c, atSecond(origin+7), old.dataAt(origin+7))
 		m.expectError(c, atSecond(origin+15), "gap")
+		old.set()
+		old.uploaded = old.end() // as if a segment were lost
+		old.write(1)
+		m.mentions(fmt.Sprint(m.load().Verify(t.Context(), nil)), "an object is missing", old.term().Dir())
 	}
 }
 

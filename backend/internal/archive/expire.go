@@ -31,8 +31,8 @@ type Retention struct {
 //  3. An object that a wrong clock has dated in the future stays, but does not hold back the anchor.
 //  4. Another branch expires when the master's anchor is newer than its end, and it has stored nothing for
 //     the retention period and two snapshot intervals. Until then it may belong to a clone of the group.
-//  5. If such a branch needs an earlier snapshot of the master's, the master's branch keeps everything after
-//     that one. A hole would look like a lost object.
+//  5. If an undone branch needs a snapshot before its parent's anchor, the parent keeps everything after that
+//     snapshot. A hole would look like a lost object.
 //
 // Snapshots and empty segments come first, oldest first. So an interrupted deletion only shortens the ranges
 // from their beginning, and does not look like a loss to Verify.
@@ -107,9 +107,10 @@ func (e expiry) needed(v *inventory, branches []*branch) map[*object]bool {
 		}
 		keep(needed, parts, anchors[b])
 	}
-	own := branches[0].parts
-	if i := slices.IndexFunc(own, func(p piece) bool { return p.object.snapshot && needed[p.object] }); i >= 0 {
-		keep(needed, own, own[i].object)
+	for b := range anchors {
+		if i := slices.IndexFunc(b.parts, func(p piece) bool { return p.object.snapshot && needed[p.object] }); i >= 0 && !b.undone() {
+			keep(needed, b.parts, b.parts[i].object)
+		}
 	}
 	return needed
 }

@@ -54,28 +54,36 @@ func (c *Catalog) readAll(ctx context.Context, progress io.Writer, proceed func(
 	}
 }
 
-// missing returns an error for each hole that a lost object has left in the surviving history. Pruning may leave
-// segments before the first snapshot, though no empty one, and leaves objects that are dated in the future.
+// missing returns an error for each object that is known to be lost, apart from those of undone branches.
 func (v *view) missing() (faults []error) {
-	if len(v.all) == 0 {
-		return nil
+	for i, b := range v.all {
+		if b.undone() {
+			continue
+		}
+		chains := connect(b.parts) // with the damaged objects, which have errors of their own
+		faults = append(faults, v.holes(chains, b.last())...)
+		if i == 0 && len(faults) == 0 && len(lastOf(chains).snapshots) == 0 {
+			faults = append(faults, fmt.Errorf("a snapshot is missing, or is still being uploaded: none precedes %s", b.last().name))
+		}
 	}
-	last := v.all[0].last()
+	return faults
+}
+
+// holes returns an error for each chain whose beginning is lost. Pruning may leave segments before the first
+// snapshot, though no empty one, and leaves objects that are dated in the future.
+func (v *view) holes(chains []*chain, last *object) (faults []error) {
 	plausible := func(o *object) bool { return o.time <= v.now+maxSkew && o.stored <= max(v.now, last.stored)+maxSkew }
-	chains, based := connect(v.all[0].parts), false
+	afterSnapshot := false
 	for i, c := range chains {
 		switch {
 		case c.restarted() || !plausible(c.first()):
 		case slices.Contains(c.empty, c.from):
 			faults = append(faults, fmt.Errorf("an object is missing: no snapshot or segment leads to %s", c.first().name))
-		case based:
+		case afterSnapshot:
 			faults = append(faults, fmt.Errorf("an object is missing: nothing has the stream from offset %d to %d, before %s",
 				chains[i-1].to, c.from, c.first().name))
 		}
-		based = based || slices.ContainsFunc(c.snapshots, plausible)
-	}
-	if len(faults) == 0 && len(lastOf(chains).snapshots) == 0 {
-		faults = append(faults, fmt.Errorf("a snapshot is missing, or is still being uploaded: none precedes %s", last.name))
+		afterSnapshot = afterSnapshot || slices.ContainsFunc(c.snapshots, plausible)
 	}
 	return faults
 }
