@@ -176,6 +176,8 @@ func (m *model) unit(db int, commands ...string) {
 	m.tick()
 	if len(commands) > 1 {
 		m.append("MULTI")
+	} else if m.serial%3 == 0 {
+		m.append("PING", "hf:mark:1:1")
 	}
 	if m.db != db {
 		m.db = db
@@ -185,6 +187,7 @@ func (m *model) unit(db int, commands ...string) {
 		m.append(strings.Split(c, " ")...)
 	}
 	if len(commands) > 1 {
+		m.append("PING", "hf:mark:1:1:reply")
 		m.append("EXEC")
 	}
 	for _, c := range commands {
