@@ -22,6 +22,7 @@ var (
 
 // toml reads a TOML document. The library decodes the values, and package tomlspan locates them.
 func (r *reader) toml(name, data string) {
+	data = unmasked(data)
 	var doc map[string]any
 	if _, err := toml.Decode(data, &doc); err != nil {
 		var parse toml.ParseError

@@ -39,6 +39,7 @@ func edit(file, text string, part Part, changes []Change) (string, error) {
 	if !inRedisSyntax(file) {
 		one = editTOML
 	}
+	text = unmasked(text)
 	for _, c := range changes {
 		d := Lookup(part, c.Key)
 		if d == nil || isMonitorKey(d) != (c.Monitor != "") {
@@ -46,7 +47,7 @@ func edit(file, text string, part Part, changes []Change) (string, error) {
 		}
 		text = one(text, d, c)
 	}
-	return text, nil
+	return masked(text), nil
 }
 
 // WriteAtomic replaces a file so that a crash leaves either the old or the new content. It writes and

@@ -61,10 +61,16 @@ func (p plan) record() record {
 	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, FreshDefault: true, Keys: map[string][]string{}}
 	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
 	for _, s := range p.directives() {
-		r.Keys[s.Kind.String()] = append(r.Keys[s.Kind.String()], s.Key)
+		if !isBackupKey(s.Key) {
+			r.Keys[s.Kind.String()] = append(r.Keys[s.Kind.String()], s.Key)
+		}
 	}
 	return r
 }
+
+// isBackupKey reports whether a directive is one of the backup's. An earlier release would fail to delete it, so
+// no record lists it. Instead it is always deleted unless the user sets it.
+func isBackupKey(key string) bool { return strings.HasPrefix(key, "backup-") }
 
 // storedMembers returns the members of the sentinel's raft log, or nil if there is no log.
 func storedMembers(dir string) []string {
@@ -138,6 +144,7 @@ func (p plan) check(membership supervise.Settings) (*configs, error) {
 	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), check.BackupSettings(c.node))
 }
 
+// header begins a generated file. Package conf recognizes its first sentence.
 const header = "# holdfast serve and the component update this file. Change settings in the file or flags of holdfast serve.\n"
 
 // createMissing creates a component's file without settings, unless it exists.
@@ -166,6 +173,11 @@ func (p plan) changes(kind conf.Part, before record, membership supervise.Settin
 	for _, key := range before.Keys[kind.String()] {
 		if !slices.Contains(current, key) {
 			add(supervise.Setting{Kind: kind, Key: key}, true)
+		}
+	}
+	for _, d := range conf.Directives(kind) {
+		if isBackupKey(d.Name) && p.settings.Value(kind, d.Name) == "" {
+			add(supervise.Setting{Kind: kind, Key: d.Name}, true)
 		}
 	}
 	for _, s := range membership {

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/conf"
 )
@@ -93,6 +94,30 @@ func TestOnlyTheUsersDirectivesAreReplaced(t *testing.T) {
 	must(t, err)
 	if cfg.node.MaxClients != 10000 || cfg.node.LogLevel != "debug" {
 		t.Errorf("maxclients %d, loglevel %s: want the default, and what the node wrote", cfg.node.MaxClients, cfg.node.LogLevel)
+	}
+}
+
+// An earlier release must find no directive of the backup, neither in the node's file nor in the record.
+func TestBackupIsMaskedForEarlierReleases(t *testing.T) {
+	dir := t.TempDir()
+	p, _, err := checked(t, dir, `backup-url = "file:///mnt/backup"`, "--peers ::1 --backup-retention 30d")
+	must(t, err)
+	must(t, p.write(p.membership(p.presumed())))
+	must(t, conf.Rewrite(File(dir, conf.Node), conf.Node, conf.Change{Key: "backup-interval", Text: "3s"}))
+	node, err := conf.Load[conf.NodeConfig](File(dir, conf.Node), nil)
+	must(t, err)
+	if c := node.Config(); c.BackupURL != "file:///mnt/backup" || c.BackupRetention != 720*time.Hour || c.BackupInterval != 3*time.Second {
+		t.Errorf("the node reads %q, %v and %v", c.BackupURL, c.BackupRetention, c.BackupInterval)
+	}
+	for _, file := range []string{File(dir, conf.Node), filepath.Join(dir, recordFile)} {
+		if text, _ := os.ReadFile(file); regexp.MustCompile(`(?m)^\s*"?backup-`).Match(text) {
+			t.Errorf("%s has:\n%s", file, text)
+		}
+	}
+	_, cfg, err := checked(t, dir, "", "--peers ::1")
+	must(t, err)
+	if cfg.node.BackupURL != "" || cfg.node.BackupRetention != 168*time.Hour {
+		t.Errorf("%q and %v outlast their removal", cfg.node.BackupURL, cfg.node.BackupRetention)
 	}
 }
 

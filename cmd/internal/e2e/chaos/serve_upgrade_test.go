@@ -12,7 +12,8 @@ import (
 )
 
 // Three machines go from the newest release to this build one at a time, and back. The master is killed in
-// every mixture. While all run this build a fourth joins and is removed, which must not prevent the way back.
+// every mixture. While all run this build they back up, and a fourth joins and is removed. Neither may prevent
+// the way back.
 func TestServeUpgradeAndDowngrade(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
@@ -26,9 +27,13 @@ func TestServeUpgradeAndDowngrade(t *testing.T) {
 		}
 		all.awaitWhole()
 		var loads []*load.Verified
+		backup := fmt.Sprintf("backup-url = %q\nbackup-retention = \"30d\"\n", t.TempDir())
 		moveTo := func(program string) {
 			for _, s := range all {
 				loads = append(loads, all.underLoad(s.ip+" changes to "+program+", and the master is killed", s, func() {
+					if s.write("holdfast.toml", ""); program != released {
+						s.write("holdfast.toml", backup)
+					}
 					s.restartAs(program)
 					all.failOver()
 				}))
