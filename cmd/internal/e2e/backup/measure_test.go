@@ -35,7 +35,7 @@ var (
 const (
 	writeRate     = 5000
 	valueSize     = 32
-	steadyWindows = 4
+	steadyWindows = 6
 )
 
 // TestMeasureCost compares two default groups with the same data, of which one backs up. They take the load in turns,
@@ -85,6 +85,8 @@ func startWithData(t *testing.T, data, args string) *harness.Cluster {
 	}
 	c := harness.StartClusterIn(t, dir, harness.ClusterPorts(t), args)
 	for _, node := range c.State().Nodes {
+		// The save points would make each node write dump.rdb every minute, in the windows of either group.
+		harness.MustDo(t, node.Addr, "CONFIG", "SET", "save", "")
 		awaitInfo(t, node.Addr, "the node has the data, and is idle", func(info map[string]string) bool {
 			var keys int
 			fmt.Sscanf(info["db0"], "keys=%d", &keys)

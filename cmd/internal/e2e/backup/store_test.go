@@ -134,13 +134,13 @@ type object struct {
 	time     time.Time
 }
 
-func (o object) isSnapshot() bool { return o.from == o.to }
+func (o object) isSnapshot() bool { return path.Ext(o.name) == ".rdb" }
 
 // leavesHole reports whether the deletion of o can be noticed: a segment of the same master follows it, and no other
 // object has its end. Without that, the backup looks like one that ended, or had an outage.
 func (o object) leavesHole(all []object) bool {
-	follower := slices.IndexFunc(all, func(f object) bool { return f.from == o.to && !f.isSnapshot() && path.Dir(f.name) == path.Dir(o.name) })
-	return !o.isSnapshot() && follower >= 0 && !slices.ContainsFunc(all, func(other object) bool {
+	follower := slices.IndexFunc(all, func(f object) bool { return f.from == o.to && f.from < f.to && path.Dir(f.name) == path.Dir(o.name) })
+	return o.from < o.to && follower >= 0 && !slices.ContainsFunc(all, func(other object) bool {
 		return other != o && other != all[follower] && other.from < all[follower].to && other.to > o.from
 	})
 }
