@@ -128,6 +128,29 @@ func TestUndoneWrites(t *testing.T) {
 	m.expectError(c, Target{Position: "yesterday"}, "not a position")
 }
 
+func TestVerifyFindsAHoleInUndoneWrites(t *testing.T) {
+	old := newSimulation(t).newMaster(1)
+	old.write(5)
+	fork := old.end()
+	var undone []string
+	for range 3 {
+		from := old.end()
+		old.write(1)
+		undone = append(undone, old.term().Segment(from, old.end(), old.recorded))
+	}
+	m := old.succeed(fork, 2).attach()
+	m.write(5)
+	if faults := m.load().Verify(t.Context(), nil); len(faults) > 0 {
+		t.Fatal(faults)
+	}
+	whole := m.store
+	for _, name := range undone[:2] {
+		m.store = maps.Clone(whole)
+		delete(m.store, name)
+		m.mentions(fmt.Sprint(m.load().Verify(t.Context(), nil)), "an object is missing")
+	}
+}
+
 func TestUndoneRecordsNeedNoWarning(t *testing.T) {
 	old := newSimulation(t).newMaster(0)
 	old.write(5)

@@ -54,14 +54,15 @@ func (c *Catalog) readAll(ctx context.Context, progress io.Writer, proceed func(
 	}
 }
 
-// missing returns an error for each object that is known to be lost, apart from those of undone branches.
+// missing returns an error for each object that is known to be lost. An undone branch counts for as long as its
+// fork can be restored: after that, pruning may have begun to delete it.
 func (v *view) missing() (faults []error) {
 	for i, b := range v.all {
-		if b.undone() {
+		if b.undone() && b.parent.restoring(b.base) == nil {
 			continue
 		}
 		chains := connect(b.parts) // with the damaged objects, which have errors of their own
-		faults = append(faults, v.holes(chains, b.last())...)
+		faults = append(faults, v.holes(b, chains)...)
 		if i == 0 && len(faults) == 0 && len(lastOf(chains).snapshots) == 0 {
 			faults = append(faults, fmt.Errorf("a snapshot is missing, or is still being uploaded: none precedes %s", b.last().name))
 		}
@@ -71,19 +72,20 @@ func (v *view) missing() (faults []error) {
 
 // holes returns an error for each chain whose beginning is lost. Pruning may leave segments before the first
 // snapshot, though no empty one, and leaves objects that are dated in the future.
-func (v *view) holes(chains []*chain, last *object) (faults []error) {
+func (v *view) holes(b *branch, chains []*chain) (faults []error) {
+	last := b.last()
 	plausible := func(o *object) bool { return o.time <= v.now+maxSkew && o.stored <= max(v.now, last.stored)+maxSkew }
-	afterSnapshot := false
-	for i, c := range chains {
+	afterSnapshot, end := b.undone(), b.base
+	for _, c := range chains {
 		switch {
-		case c.restarted() || !plausible(c.first()):
+		case b.undone() && c.from <= b.base, c.restarted() || !plausible(c.first()):
 		case slices.Contains(c.empty, c.from):
 			faults = append(faults, fmt.Errorf("an object is missing: no snapshot or segment leads to %s", c.first().name))
 		case afterSnapshot:
 			faults = append(faults, fmt.Errorf("an object is missing: nothing has the stream from offset %d to %d, before %s",
-				chains[i-1].to, c.from, c.first().name))
+				end, c.from, c.first().name))
 		}
-		afterSnapshot = afterSnapshot || slices.ContainsFunc(c.snapshots, plausible)
+		afterSnapshot, end = afterSnapshot || slices.ContainsFunc(c.snapshots, plausible), c.to
 	}
 	return faults
 }
