@@ -24,7 +24,7 @@ func TestThousandsWaitThroughOneProxy(t *testing.T) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Max < files {
 		testkit.Require(t, "open-files", fmt.Errorf("the proxy needs %d open files, and the hard limit is %d (%v)", files, limit.Max, err))
 	}
-	c := harness.StartCluster(t, noFailover)
+	c := harness.StartCluster(t, harness.Fast+noFailover) // on a busy machine, the last workers wait long for their connections
 	c.AwaitHealthy()
 	memory := func() (proxy, master int) {
 		return residentKB(t, c.State().Proxies[0].PID), residentKB(t, c.Master().PID)

@@ -32,7 +32,8 @@ func TestPackagesHoldWhatTheirUnitsNeed(t *testing.T) {
 	for _, part := range []string{"node", "sentinel", "proxy"} {
 		unit := read(filepath.Join(tree, "usr/lib/systemd/system/holdfast-"+part+".service"))
 		for _, path := range regexp.MustCompile(`/(usr|etc)/[\w/.-]+\w`).FindAllString(unit, -1) {
-			if _, err := os.Stat(filepath.Join(tree, path)); err != nil {
+			optional := strings.Contains(unit, "=-"+path+"\n") // systemd ignores its absence
+			if _, err := os.Stat(filepath.Join(tree, path)); err != nil && !optional {
 				t.Errorf("the unit of the %s names %s: %v", part, path, err)
 			}
 		}
