@@ -182,6 +182,8 @@ func TestRestoreNoticesThatTheServersBackupIsBehind(t *testing.T) {
 			"holdfast_backup_age_seconds": strconv.Itoa(age), "holdfast_backup_interval_seconds": "60"}
 	}
 	failing, lastFlush := info(group, "failing", 100), check.Target{LastFlush: true}
+	slow := info(group, "ok", 30)
+	slow["holdfast_backup_flush_pending"] = "1"
 	for name, tc := range map[string]struct {
 		first, later resp.Info
 		target       check.Target
@@ -195,13 +197,17 @@ func TestRestoreNoticesThatTheServersBackupIsBehind(t *testing.T) {
 		"latest":           {failing, failing, check.Target{}, true, "warned"},
 		"catches up":       {failing, info(group, "ok", 0), lastFlush, true, ""},
 		"long interval":    {info(group, "ok", 30), info(group, "ok", 42), lastFlush, true, ""},
+		"slow flush":       {slow, slow, lastFlush, true, "refused"},
+		"slow listing":     {info(group, "ok", 4), failing, lastFlush, true, "refused"},
 		"another group":    {info("other", "failing", 100), nil, lastFlush, true, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			source := backups.Source{Name: store, Progress: io.Discard}
+			began := time.Now()
 			noError(t, source.Open(t.Context()))
+			time.Sleep(5 * time.Second) // as for a long listing
 			ask := func(context.Context) (resp.Info, error) { return tc.later, nil }
-			m, err := source.FindFor(t.Context(), backups.Server{Info: tc.first, Ask: ask, Replace: tc.replace}, tc.target, time.Now())
+			m, err := source.FindFor(t.Context(), backups.Server{Info: tc.first, Ask: ask, Replace: tc.replace}, tc.target, began)
 			got := ""
 			if err != nil && strings.Contains(err.Error(), "confirm this state with --to") {
 				got = "refused"

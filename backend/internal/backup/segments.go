@@ -89,7 +89,8 @@ func (t *term) nextSegment() (*segment, time.Duration) {
 
 // cutSegment returns the chain's next segment, or nil if the backlog has just released it.
 func (t *term) cutSegment(c *chain, limit uint64) *segment {
-	excerpt, stamps := t.Stream.Excerpt(c.end, limit, segmentSize), t.Stream.Stamps()
+	size := min(segmentSize, t.Stream.Backlog().Capacity()/8) // half of what upload keeps in memory, so a full disk stops no segment
+	excerpt, stamps := t.Stream.Excerpt(c.end, limit, size), t.Stream.Stamps()
 	if excerpt == nil {
 		c.sending = 0
 		return nil

@@ -18,7 +18,7 @@ type snapshotState struct {
 	notBefore time.Time          // no snapshot begins earlier, even after a gap
 	pause     time.Duration      // after the last failure to write one
 	cancel    context.CancelFunc // of the snapshot that is being written; may be nil
-	began     time.Time          // when it began
+	began     time.Time          // when it began; zero while it waits for another snapshot
 	yielded   bool               // the last snapshot was abandoned for a full resync
 	err       error
 	pruneErr  error
@@ -39,7 +39,7 @@ func (s *snapshotState) abandon() {
 // yield abandons the snapshot that is being written, because a full resync waits for it, and writes may wait for
 // that replica. The next attempt does not yield, so that repeated resyncs cannot stop the backup.
 func (s *snapshotState) yield() {
-	if s.cancel != nil && !s.yielded && time.Since(s.began) > yieldAfter {
+	if s.cancel != nil && !s.yielded && !s.began.IsZero() && time.Since(s.began) > yieldAfter {
 		s.yielded = true
 		s.cancel()
 	}
@@ -102,7 +102,7 @@ func (t *term) storeSnapshot() (stored bool) {
 func (t *term) write(f *snapshotFile) bool {
 	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()
-	t.locked(func() { t.snapshots.cancel, t.snapshots.began = cancel, time.Now() })
+	t.locked(func() { t.snapshots.cancel, t.snapshots.began = cancel, time.Time{} })
 	err := t.Snapshots.Take(ctx, rdb.NewWriter(true), func() rdb.Info {
 		if !t.maySnapshot() {
 			cancel()
@@ -121,7 +121,7 @@ func (t *term) cut(f *snapshotFile) rdb.Info {
 		t.Unit.Record(func() bool { stamps.Stamp(); return true })
 	}
 	f.taken, f.offset = time.Now(), t.Stream.Offset()
-	f.unix = stamps.Label(f.taken)
+	f.unix, t.snapshots.began = stamps.Label(f.taken), f.taken
 	if t.chain == nil {
 		t.chain = &chain{end: f.offset}
 		stamps.NoteSnapshot(f.offset)

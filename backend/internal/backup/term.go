@@ -143,6 +143,7 @@ func (t *term) err() error { return errors.Join(t.segments.err, t.snapshots.err)
 
 func (t *term) describe(b *info.Backup) {
 	b.Oldest, b.LastSnapshot, b.Err, b.PruneErr = t.oldest(), t.snapshots.label, t.err(), t.snapshots.pruneErr
+	b.FlushPending = t.segments.flush.follows(t.stored(), t.Stream.Stamps().WriteEnd())
 	switch {
 	case b.Err != nil:
 		b.State = info.BackupFailing

@@ -20,6 +20,7 @@ type Backup struct {
 	URL                        string // empty if the node makes no backup
 	State                      string
 	Oldest                     time.Time // of the oldest write that the store has not accepted; zero if there is none
+	FlushPending               bool      // a FLUSHALL or FLUSHDB is among those writes
 	Interval, SnapshotInterval time.Duration
 
 	LastUpload, LastSnapshot, LastGap time.Time
@@ -41,6 +42,7 @@ func (p *Backup) print(b *text) {
 	b.field("holdfast_backup_url", p.URL)
 	b.field("holdfast_backup_state", p.State)
 	b.field("holdfast_backup_age_seconds", secondsUp(p.age()))
+	b.flag("holdfast_backup_flush_pending", p.FlushPending)
 	b.field("holdfast_backup_interval_seconds", secondsUp(p.Interval))
 	b.field("holdfast_backup_snapshot_interval_seconds", secondsUp(p.SnapshotInterval))
 	b.field("holdfast_backup_last_upload_time", unixOrZero(p.LastUpload))

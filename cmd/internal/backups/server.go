@@ -34,7 +34,7 @@ func (s *Source) FindFor(ctx context.Context, server Server, target check.Target
 	needed := neededUpTo(target, t.Ranges(), now)
 	mayLag, lag := !needed.IsZero() && isOwn(t, server.Info), ""
 	if mayLag && !s.live {
-		if lag, err = s.awaitUploads(ctx, server, target, needed); err != nil {
+		if lag, err = s.awaitUploads(ctx, server, target, needed, now); err != nil {
 			return nil, err
 		}
 	}
@@ -81,35 +81,38 @@ func neededUpTo(target check.Target, ranges []check.Range, now time.Time) time.T
 }
 
 // awaitUploads waits until the listing has the server's writes from before a time. Otherwise it returns why not.
-func (s *Source) awaitUploads(ctx context.Context, server Server, target check.Target, needed time.Time) (lag string, err error) {
+// server.Info is not older than asked.
+func (s *Source) awaitUploads(ctx context.Context, server Server, target check.Target, needed, asked time.Time) (lag string, err error) {
 	info := server.Info
 	if info["holdfast_backup_state"] == "" {
 		return "its master has no backup-url, or is an earlier release", nil
 	}
-	if hasUploaded(info, needed) {
+	if hasUploaded(info, asked.Sub(needed)) {
 		return "", nil
 	}
 	fmt.Fprintln(s.Progress, "Waiting for the master to upload its last writes")
-	for end := time.Now().Add(uploadPatience); !hasUploaded(info, needed) && time.Now().Before(end); {
+	for end := time.Now().Add(uploadPatience); !hasUploaded(info, asked.Sub(needed)) && time.Now().Before(end); {
 		poll.Sleep(ctx, 100*time.Millisecond)
+		asked = time.Now()
 		if info, err = server.Ask(ctx); err != nil {
 			return "", err
 		}
 	}
-	return uploadLag(info, target, needed), s.Open(ctx)
+	return uploadLag(info, target, asked.Sub(needed)), s.Open(ctx)
 }
 
-// hasUploaded reports whether the store has accepted all writes from before a time.
-func hasUploaded(server resp.Info, needed time.Time) bool {
+// hasUploaded reports whether the store has accepted all writes that were older than minAge when the server
+// answered.
+func hasUploaded(server resp.Info, minAge time.Duration) bool {
 	age := time.Duration(server.Int("holdfast_backup_age_seconds")) * time.Second // rounded up
-	return server["holdfast_backup_state"] != "" && (age == 0 || age <= time.Since(needed))
+	return server["holdfast_backup_state"] != "" && (age == 0 || age <= minAge)
 }
 
 // uploadLag says why the backup lacks writes that a target depends on, or returns "" if it lacks none.
-func uploadLag(server resp.Info, target check.Target, needed time.Time) string {
+func uploadLag(server resp.Info, target check.Target, minAge time.Duration) string {
 	age := server.Int("holdfast_backup_age_seconds")
 	onTime := server["holdfast_backup_state"] == "ok" && age <= server.Int("holdfast_backup_interval_seconds")
-	if hasUploaded(server, needed) || onTime && target.LastFlush { // a flush is uploaded at once
+	if hasUploaded(server, minAge) || onTime && target.LastFlush && server.Int("holdfast_backup_flush_pending") == 0 {
 		return ""
 	}
 	lag := fmt.Sprintf("those of the last %v are not uploaded", time.Duration(age)*time.Second)

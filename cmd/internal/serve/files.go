@@ -33,6 +33,8 @@ type record struct {
 	// Keys lists, by component, the directives that the supervisor has written. It deletes those that the
 	// user no longer sets, and leaves alone what a component wrote, for example at CONFIG REWRITE.
 	Keys map[string][]string `json:"keys"`
+	// BackupKeys lists the node's directives for the backup, which an earlier release would fail to delete.
+	BackupKeys []string `json:"backup_keys,omitempty"`
 }
 
 // readRecord returns the record in dir, or the zero record if there is none.
@@ -61,16 +63,14 @@ func (p plan) record() record {
 	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, FreshDefault: true, Keys: map[string][]string{}}
 	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
 	for _, s := range p.directives() {
-		if !isBackupKey(s.Key) {
+		if strings.HasPrefix(s.Key, "backup-") {
+			r.BackupKeys = append(r.BackupKeys, s.Key)
+		} else {
 			r.Keys[s.Kind.String()] = append(r.Keys[s.Kind.String()], s.Key)
 		}
 	}
 	return r
 }
-
-// isBackupKey reports whether a directive is one of the backup's. An earlier release would fail to delete it, so
-// no record lists it. Instead it is always deleted unless the user sets it.
-func isBackupKey(key string) bool { return strings.HasPrefix(key, "backup-") }
 
 // storedMembers returns the members of the sentinel's raft log, or nil if there is no log.
 func storedMembers(dir string) []string {
@@ -175,9 +175,10 @@ func (p plan) changes(kind conf.Part, before record, membership supervise.Settin
 			add(supervise.Setting{Kind: kind, Key: key}, true)
 		}
 	}
-	for _, d := range conf.Directives(kind) {
-		if isBackupKey(d.Name) && p.settings.Value(kind, d.Name) == "" {
-			add(supervise.Setting{Kind: kind, Key: d.Name}, true)
+	// An earlier release drops BackupKeys from the record. The two that no component writes are therefore always checked.
+	for _, key := range append([]string{"backup-url", "backup-credentials"}, before.BackupKeys...) {
+		if !slices.Contains(p.record().BackupKeys, key) {
+			add(supervise.Setting{Kind: conf.Node, Key: key}, true)
 		}
 	}
 	for _, s := range membership {

@@ -109,15 +109,14 @@ func TestBackupIsMaskedForEarlierReleases(t *testing.T) {
 	if c := node.Config(); c.BackupURL != "file:///mnt/backup" || c.BackupRetention != 720*time.Hour || c.BackupInterval != 3*time.Second {
 		t.Errorf("the node reads %q, %v and %v", c.BackupURL, c.BackupRetention, c.BackupInterval)
 	}
-	for _, file := range []string{File(dir, conf.Node), filepath.Join(dir, recordFile)} {
-		if text, _ := os.ReadFile(file); regexp.MustCompile(`(?m)^\s*"?backup-`).Match(text) {
-			t.Errorf("%s has:\n%s", file, text)
-		}
+	text, _ := os.ReadFile(File(dir, conf.Node))
+	if keys := p.record().Keys["node"]; regexp.MustCompile(`(?m)^backup-`).Match(text) || strings.Contains(strings.Join(keys, " "), "backup-") {
+		t.Errorf("the record lists %v, and the node's file has:\n%s", keys, text)
 	}
 	_, cfg, err := checked(t, dir, "", "--peers ::1")
 	must(t, err)
-	if cfg.node.BackupURL != "" || cfg.node.BackupRetention != 168*time.Hour {
-		t.Errorf("%q and %v outlast their removal", cfg.node.BackupURL, cfg.node.BackupRetention)
+	if cfg.node.BackupURL != "" || cfg.node.BackupRetention != 168*time.Hour || cfg.node.BackupInterval != 3*time.Second {
+		t.Errorf("%q, %v and %v: want the defaults, and what the node wrote", cfg.node.BackupURL, cfg.node.BackupRetention, cfg.node.BackupInterval)
 	}
 }
 

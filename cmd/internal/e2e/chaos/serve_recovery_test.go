@@ -47,8 +47,9 @@ func TestManualBringsDataBack(t *testing.T) {
 		s.expect("a newest", "MGET", "order:1", "order:2")
 		s.expect("0", "EXISTS", "cart:1")
 
+		s.await(":6380", "SET", "last", "write")
 		harness.Await(t, 30*time.Second, "the backup has the last write", func() error {
-			out, err := s.shell("holdfast backup restore " + store + " --output - 2>/dev/null | holdfast cli --restore - --pattern order:1 --replace --dry-run")
+			out, err := s.shell("holdfast backup restore " + store + " --output - 2>/dev/null | holdfast cli --restore - --pattern last --replace --dry-run")
 			if err != nil {
 				err = fmt.Errorf("%w: %s", err, out)
 			}
