@@ -66,10 +66,23 @@ func (v *inventory) fill(b *branch, limit uint64) []relative {
 	}
 	slices.SortStableFunc(b.parts, func(p, q piece) int { return cmp.Compare(p.from, q.from) })
 	b.chains = connect(slices.DeleteFunc(slices.Clone(b.parts), func(p piece) bool { return v.isDamaged(p.object) }))
-	for _, c := range b.chains {
-		c.setReadings(b.inherited(c), v.now)
-	}
+	b.setReadings(v.now)
 	return relatives
+}
+
+// setReadings gives each chain its readings. The objects before its first snapshot, which a gap or a loss has cut
+// off, still tell what time it was: the last one counts on which both clocks agree.
+func (b *branch) setReadings(now int64) {
+	var earlier int64
+	rest := b.parts
+	for _, c := range b.chains {
+		for ; len(c.snapshots) > 0 && len(rest) > 0 && rest[0].from < c.snapshots[0].to; rest = rest[1:] {
+			if o := rest[0].object; o.to <= c.snapshots[0].to && distance(o.time, o.stored) <= maxSkew && o.time <= now+maxSkew {
+				earlier = o.time
+			}
+		}
+		c.setReadings(b.inherited(c), earlier, now)
+	}
 }
 
 // inherited returns the first reading of a chain that continues a restorable chain of b's parent, and otherwise nil.

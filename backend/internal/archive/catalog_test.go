@@ -312,6 +312,32 @@ func TestACorrectionThatEndsBeforeTheStepBack(t *testing.T) {
 	}
 }
 
+// The correction of the clock must not pass for an idle period that covers the times before the snapshot.
+func TestASnapshotWithAClockThatIsBehind(t *testing.T) {
+	for _, afterGap := range []bool{false, true} {
+		for _, behind := range []int64{3 * 60, hour, year} {
+			m := newSimulation(t).newMaster(1)
+			first := m.term().Snapshot(m.end(), m.now)
+			m.write(5)
+			m.now += 10
+			m.set()
+			m.clockError = -behind
+			if afterGap {
+				m.skip()
+			} else {
+				m.write(2)
+				m.snapshot()
+				delete(m.store, first)
+			}
+			m.write(2)
+			m.clockError = 0
+			m.write(3)
+			m.expectError(m.load(), atSecond(origin+10), "cannot be restored")
+			m.expect(m.load(), atSecond(m.now), m.dataAt(m.now))
+		}
+	}
+}
+
 func TestAClockThatIsStillWrong(t *testing.T) {
 	for _, clockError := range []int64{20 * year, hour, -hour, -20 * year} {
 		m := newSimulation(t).newMaster(1)

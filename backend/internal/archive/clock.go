@@ -27,8 +27,9 @@ func (m reading) lead() int64 { return m.time - m.stored }
 
 func (m reading) wrong() bool { return m.ahead || m.behind }
 
-// setReadings gives c its readings, beginning with first or else with its first snapshot.
-func (c *chain) setReadings(first *reading, now int64) {
+// setReadings gives c its readings, beginning with first or else with its first snapshot. earlier is
+// described at findJumps.
+func (c *chain) setReadings(first *reading, earlier, now int64) {
 	switch {
 	case first != nil:
 		c.readings = []reading{*first}
@@ -39,7 +40,7 @@ func (c *chain) setReadings(first *reading, now int64) {
 		return
 	}
 	c.addEnd(c.addSegments())
-	findJumps(c.readings, now)
+	findJumps(c.readings, earlier, now)
 }
 
 // addSegments adds a reading for each segment that has a new time. It returns the offset after which the names
@@ -93,8 +94,14 @@ func (c *chain) addEnd(from uint64) {
 //  2. the clock later steps back into it, and the store's clock does not show that the later step was the error;
 //  3. it makes up for an earlier step back, or follows one and is too long for the store's clock; or
 //  4. it takes months, and the clock was that far behind the store's.
-func findJumps(readings []reading, now int64) {
+//
+// earlier is a time that a right clock showed before the first reading, or 0. It reveals a clock that is behind from
+// the first reading on, whose correction would otherwise pass for an idle period.
+func findJumps(readings []reading, earlier, now int64) {
 	var left, drop int64 // while the clock is behind: the time at which it stepped back, and by how much
+	if readings[0].time < earlier-maxSkew {
+		readings[0].behind, left, drop = true, earlier, earlier-readings[0].time
+	}
 	readings[0].ahead = readings[0].lead() > maxSkew || readings[0].time > now+maxSkew
 	for i := 1; i < len(readings); i++ {
 		a, b := readings[i-1], &readings[i]
