@@ -32,6 +32,8 @@ type Common struct {
 	Timeout      time.Duration `conf:"timeout"`       // idle time after which a client is disconnected; 0: never
 	TCPKeepalive time.Duration `conf:"tcp-keepalive"` // interval of TCP keepalive probes; 0: off
 
+	Zone string `conf:"availability-zone"` // empty: unknown
+
 	TLS TLS
 }
 
@@ -58,7 +60,13 @@ type TLS struct {
 	AuthClients       string   `conf:"tls-auth-clients"` // no | yes | optional
 	Protocols         []string `conf:"tls-protocols"`    // allowed TLS versions; empty: TLSv1.2 and TLSv1.3
 	SessionCaching    bool     `conf:"tls-session-caching"`
-	Outgoing          bool     `conf:"tls-replication"` // use TLS towards nodes (and a node towards its master)
+	Outgoing          bool     `conf:"tls-replication"`       // use TLS towards nodes (and a node towards its master)
+	AuthClientsUser   string   `conf:"tls-auth-clients-user"` // off | CN
+
+	GroupCA       string        `conf:"tls-group-ca"` // file with the CA from which the component issues its own certificate
+	GroupOptional bool          `conf:"tls-group-optional"`
+	GroupNames    []string      `conf:"tls-group-names"`
+	GroupLifetime time.Duration `conf:"tls-group-lifetime"`
 }
 
 // OutputLimits are the output-buffer limits by class of client.

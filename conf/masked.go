@@ -5,15 +5,19 @@ import (
 	"strings"
 )
 
-// Releases without backups refuse a file that has one of its directives. The operator removes them from the files
+// A release refuses a file that has a directive which it does not know. The operator removes those from the files
 // that they wrote before going back, but those that `holdfast serve` generates stay as they are. There the
 // directives are therefore masked as comments, which only this and later releases read.
 const (
 	generatedHeader = "# holdfast serve and the component update this file."
-	maskPrefix      = "# holdfast, for releases with backups: "
+	maskPrefix      = "# holdfast, for newer releases: "
 )
 
-var maskable = regexp.MustCompile(`(?m)^backup-[a-z-]+ = `)
+// maskable matches the lines of the directives that are newer than the first release with `holdfast serve`.
+var maskable = regexp.MustCompile(`(?m)^(backup-[a-z-]+|tls-group-[a-z-]+|tls-auth-clients-user|availability-zone) = `)
+
+// IsMasked reports whether the files that `holdfast serve` generates hide a directive from earlier releases.
+func IsMasked(name string) bool { return maskable.MatchString(name + " = ") }
 
 // masked returns the text to write to a file.
 func masked(text string) string {

@@ -48,7 +48,7 @@ func isLaterDefault(name string, words []string) bool {
 var (
 	laterDirectives = withDefaults(`
 		active-defrag-cycle-us=500 aof-load-broken aof-load-broken-max-size aof-load-corrupt-tail-max-size=0
-		array-slice-size=4096 array-sparse-kmax=10 array-sparse-kmin=5 auto-failover-on-shutdown availability-zone
+		array-slice-size=4096 array-sparse-kmax=10 array-sparse-kmin=5 auto-failover-on-shutdown
 		client-default-resp cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port=0
 		cluster-announce-client-tls-port=0 cluster-blacklist-ttl=60 cluster-compatibility-sample-ratio=0
 		cluster-config-save-behavior=sync cluster-databases=1 cluster-manual-failover-timeout=5000
@@ -64,7 +64,7 @@ var (
 		prefetch-batch-max-size=16 rdb-version-check=strict rdma-bind rdma-completion-vector=-1 rdma-port=0
 		rdma-rx-size=1048576 repl-compression repl-mptcp repl-rdb-channel replica-full-sync-buffer-limit=0
 		slot-migration-max-failover-repl-bytes=0 slowlog-entry-max-argc=32 slowlog-entry-max-string-len=128
-		stream-idmp-duration=100 stream-idmp-maxsize=100 tls-auth-clients-user=off tls-auto-reload-interval=0
+		stream-idmp-duration=100 stream-idmp-maxsize=100 tls-auto-reload-interval=0
 		unixsocketgroup`)
 	laterPrefixes = []string{"search-", "ts-", "bf-", "cf-", "json-", "vset-", "search.", "bf.", "json.", "lua."}
 )

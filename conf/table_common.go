@@ -47,6 +47,7 @@ var commonTable = []Directive{
 	{Name: "proto-max-bulk-len", Type: Size, Default: "512mb", Min: 1 << 20, In: Node | Proxy, Flags: Mutable, OfGroup: true, Doc: "largest argument of a command"},
 	{Name: "client-query-buffer-limit", Type: Size, Default: "1gb", Min: 1 << 20, In: Node | Proxy, Flags: Mutable, OfGroup: true, Doc: "largest command. A larger one is refused, and its client disconnected"},
 
+	{Name: "availability-zone", Type: String, In: All, Flags: Mutable, Doc: "zone of this machine. Acknowledged writes then have a copy outside the master's zone, and read-policy nearest prefers the own zone"},
 	{Name: "tls-port", Type: Port, Default: "0", In: Node, Flags: Mutable, Doc: "port for clients that use TLS; 0: none"},
 	{Name: "tls-port", Type: Port, Default: "0", In: Sentinel | Proxy, Doc: "port for clients that use TLS; 0: none"},
 	{Name: "tls-cert-file", Type: String, In: All, Flags: Mutable | Volatile, Doc: "certificate chain, PEM"},
@@ -60,6 +61,11 @@ var commonTable = []Directive{
 	{Name: "tls-auth-clients", Type: Enum, Default: "yes", Enum: []string{"no", "yes", "optional"}, In: All, Flags: Mutable, Doc: "whether clients must present a certificate: yes, no, or optional (checked if presented)"},
 	{Name: "tls-protocols", Type: Words, Enum: []string{"TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, In: All, Flags: Mutable, Doc: "versions of TLS to accept: TLSv1, TLSv1.1, TLSv1.2, TLSv1.3. Empty: TLSv1.2 and TLSv1.3"},
 	{Name: "tls-session-caching", Type: Bool, Default: "yes", In: All, Flags: Mutable, Doc: "let clients resume sessions"},
+	{Name: "tls-auth-clients-user", Type: Enum, Default: "off", Enum: []string{"off", "CN"}, In: Node | Proxy, Flags: Mutable, Doc: "CN: log a client in as the ACL user that its certificate's common name names"},
+	{Name: "tls-group-ca", Type: String, In: All, Doc: "file made by holdfast ca create. The component issues its own certificate from it, and all links between components use mutual TLS"},
+	{Name: "tls-group-optional", Type: Bool, Default: "no", In: All, Flags: Steady, Doc: "with tls-group-ca, also use plain connections with components that lack it: the step between no TLS and TLS in a running group"},
+	{Name: "tls-group-names", Type: List, In: All, Flags: Steady, Doc: "further host names and IP addresses for the certificate issued from tls-group-ca, such as a load balancer's"},
+	{Name: "tls-group-lifetime", Type: Duration, Default: "2160h", Min: 1000, In: All, Flags: Steady, long: true, Doc: "validity of the certificate issued from tls-group-ca; it is renewed after a third of that"},
 	{Name: "tls-replication", Type: Bool, Default: "no", In: All, Flags: Mutable, Doc: "use TLS for connections to nodes, their control ports, and sentinels. All nodes, sentinels and proxies of a group need the same value"},
 
 	{Name: "sentinel-user", Type: String, In: Sentinel | Proxy, Doc: "ACL user for logging in to the sentinels. It needs +@holdfast +ping +sentinel|raft. Empty: the default user"},

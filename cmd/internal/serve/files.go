@@ -33,8 +33,20 @@ type record struct {
 	// Keys lists, by component, the directives that the supervisor has written. It deletes those that the
 	// user no longer sets, and leaves alone what a component wrote, for example at CONFIG REWRITE.
 	Keys map[string][]string `json:"keys"`
-	// BackupKeys lists the node's directives for the backup, which an earlier release would fail to delete.
-	BackupKeys []string `json:"backup_keys,omitempty"`
+	// MaskedKeys is like Keys, for the directives that an earlier release would fail to delete (conf.IsMasked).
+	MaskedKeys map[string][]string `json:"masked_keys"`
+}
+
+// written returns the directives that the supervisor may have written to a component's file. An earlier release
+// drops MaskedKeys from the record, so the masked directives that no component writes always count.
+func (r record) written(kind conf.Part) []string {
+	all := slices.Concat(r.Keys[kind.String()], r.MaskedKeys[kind.String()])
+	for _, d := range conf.Directives(kind) {
+		if conf.IsMasked(d.Name) && !d.Settable() {
+			all = append(all, d.Name)
+		}
+	}
+	return all
 }
 
 // readRecord returns the record in dir, or the zero record if there is none.
@@ -60,14 +72,14 @@ func (r record) identity() string {
 }
 
 func (p plan) record() record {
-	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, FreshDefault: true, Keys: map[string][]string{}}
+	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, FreshDefault: true, Keys: map[string][]string{}, MaskedKeys: map[string][]string{}}
 	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
 	for _, s := range p.directives() {
-		if strings.HasPrefix(s.Key, "backup-") {
-			r.BackupKeys = append(r.BackupKeys, s.Key)
-		} else {
-			r.Keys[s.Kind.String()] = append(r.Keys[s.Kind.String()], s.Key)
+		keys := r.Keys
+		if conf.IsMasked(s.Key) {
+			keys = r.MaskedKeys
 		}
+		keys[s.Kind.String()] = append(keys[s.Kind.String()], s.Key)
 	}
 	return r
 }
@@ -169,22 +181,16 @@ func (p plan) changes(kind conf.Part, before record, membership supervise.Settin
 			all = append(all, c)
 		}
 	}
-	current := p.record().Keys[kind.String()]
-	for _, key := range before.Keys[kind.String()] {
-		if !slices.Contains(current, key) {
+	current := p.directives()
+	for _, key := range before.written(kind) {
+		if !slices.ContainsFunc(current, func(s supervise.Setting) bool { return s.Kind == kind && s.Key == key }) {
 			add(supervise.Setting{Kind: kind, Key: key}, true)
-		}
-	}
-	// An earlier release drops BackupKeys from the record. The two that no component writes are therefore always checked.
-	for _, key := range append([]string{"backup-url", "backup-credentials"}, before.BackupKeys...) {
-		if !slices.Contains(p.record().BackupKeys, key) {
-			add(supervise.Setting{Kind: conf.Node, Key: key}, true)
 		}
 	}
 	for _, s := range membership {
 		add(s, s.Text == "")
 	}
-	for _, s := range p.directives() {
+	for _, s := range current {
 		add(s, false)
 	}
 	if kind == conf.Proxy {
