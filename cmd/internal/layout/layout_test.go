@@ -14,7 +14,7 @@ import (
 )
 
 // wire lists the protocol and networking packages that all components share.
-var wire = []string{"backend/resp", "backend/command", "backend/acl", "backend/netio/...", "backend/client"}
+var wire = []string{"backend/resp", "backend/command", "backend/acl", "backend/netio/...", "backend/client", "backend/groupca"}
 
 // netioPackages lists the packages below backend/netio. They are public and released, so they stay, but the list
 // is closed: a new package belongs in an internal directory.
@@ -49,6 +49,7 @@ var directions = []struct {
 	// Leaf packages import nothing from this module.
 	{"backend/resp", nil},
 	{"backend/command", nil},
+	{"backend/groupca", nil},
 	{"backend/internal/types", nil},
 	{"backend/internal/twofold", nil},
 	{"backend/internal/splice", nil},
@@ -103,7 +104,7 @@ var directions = []struct {
 	{"backend/netio/redistest", nil},
 	{"backend/netio/clustertest", []string{"backend/client", "backend/netio/redistest", "backend/resp"}},
 	{"backend/internal/sock", nil},
-	{"backend/netio", []string{"backend/netio/internal/...", "backend/internal/splice", "backend/internal/sock", "backend/netio/resolver", "backend/resp", "conf"}},
+	{"backend/netio", []string{"backend/netio/internal/...", "backend/groupca", "backend/internal/splice", "backend/internal/sock", "backend/netio/resolver", "backend/resp", "conf"}},
 	// The three components never import each other. They communicate over RESP, so that each also
 	// works with Redis.
 	{"backend/...", []string{"backend/...", "conf"}},
