@@ -132,8 +132,12 @@ func (s *allSources) put(d *Directive, from *setting, text string) {
 		v = &directiveSources{directive: d, monitor: from.monitor}
 		s.all = append(s.all, v)
 	}
-	// redis.conf has no arrays, so the password lines of one file add up. Another source replaces them.
-	adds := d.Has(Repeated) || d.Name == "password" && from.syntax == inLines && from.at.File == v.at.File
+	// redis.conf and flags have no arrays, so the values from one source add up. Another source replaces them.
+	again := len(v.texts) > 0 && from.syntax != inTOML && from.at.File == v.at.File
+	adds := d.Has(Repeated) || again && (d.Extends() || d.Name == "password" && from.syntax == inLines)
+	if again && !adds && v.texts[0] != text && (from.syntax == onCommandLine || d.Name == "bind") {
+		s.warnings = append(s.warnings, Warning{Place: from.at, Why: from.key + " is given more than once, and only its last value counts"})
+	}
 	if (v.syntax == inTOML) != (from.syntax == inTOML) || !adds {
 		v.texts = nil
 	}

@@ -30,8 +30,8 @@ func (r *reader) flags(args []string) {
 
 // splitOptions splits arguments into options, each a name and its values, as redis-server does (server.c,
 // main). "--name" starts an option. The next argument is always its value, and so are further ones up to the
-// next "--". Name and value may be one argument. A bare --save has an empty value, and a bare --sentinel has
-// none.
+// next "--". Name and value may be one argument, here also as --name=value. A bare --save has an empty value,
+// and a bare --sentinel has none.
 func splitOptions(args []string) (options [][]string) {
 	mayBegin := true
 	for i, arg := range args {
@@ -45,7 +45,9 @@ func splitOptions(args []string) (options [][]string) {
 			continue
 		}
 		words, ok := SplitArgs(name)
-		if !ok {
+		if key, value, joined := strings.Cut(name, "="); joined && !strings.ContainsAny(key, blanks) {
+			words = []string{key, value}
+		} else if !ok {
 			words = []string{name}
 		}
 		bare := i+1 == len(args) || strings.HasPrefix(args[i+1], "--")

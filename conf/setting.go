@@ -168,14 +168,17 @@ func tomlTakes(d *Directive) string {
 	return "a string"
 }
 
-// combine joins the values of a directive that appears on several lines. An empty `save` value
-// discards the save points of the earlier lines.
+// combine joins the values of a directive that appears on several lines. An empty value discards the save
+// points or addresses of the earlier lines.
 func combine(d *Directive, texts []string) string {
 	if d.Type == Lines {
 		return strings.Join(texts, "\n")
 	}
-	if empty := lastIndex(texts, ""); d.Type == Save && empty >= 0 {
+	if empty := lastIndex(texts, ""); (d.Type == Save || d.Type.ListsAddresses()) && empty >= 0 {
 		texts = texts[empty+1:]
+	}
+	if d.Type.ListsAddresses() && len(texts) > 1 {
+		return JoinArgs(SplitAddresses(splitOrNil(strings.Join(texts, " "))...))
 	}
 	return strings.Join(texts, " ")
 }

@@ -24,10 +24,7 @@ func parseList(_ *Directive, text string, _ any) (any, error) {
 	if !ok {
 		return nil, errQuotes
 	}
-	if len(words) == 1 && words[0] == "" {
-		words = nil
-	}
-	return words, nil
+	return splitAddresses(words...), nil
 }
 
 // atBlanks splits at each single space, as CONFIG SET does with multi-word values. Values from a file arrive
@@ -40,21 +37,6 @@ func atBlanks(text string) []string {
 }
 
 func formatList(v any) string { return JoinArgs(v.([]string)) }
-
-// eachWord parses text as a list whose words all pass check, which may normalize them.
-func eachWord(text string, check func(string) (string, error)) (any, error) {
-	list, err := parseList(nil, text, nil)
-	if err != nil {
-		return nil, err
-	}
-	words := list.([]string)
-	for i, word := range words {
-		if words[i], err = check(word); err != nil {
-			return nil, err
-		}
-	}
-	return words, nil
-}
 
 // parseWords parses a list of words from d.Enum. It removes duplicates and sorts the words in the
 // order of d.Enum, so that CONFIG GET answers as Redis does.
@@ -77,13 +59,19 @@ func parseWords(d *Directive, text string, _ any) (any, error) {
 }
 
 func parseAddrs(d *Directive, text string, _ any) (any, error) {
-	return eachWord(text, func(word string) (string, error) {
+	words, ok := SplitArgs(text)
+	if !ok {
+		return nil, errQuotes
+	}
+	addrs := SplitAddresses(words...)
+	for i, word := range addrs {
 		addr, err := parseAddr(d, word, nil)
 		if err != nil {
-			return "", fmt.Errorf("%w, got %q", err, HideURLPasswords(word))
+			return nil, fmt.Errorf("%w, got %q", err, HideURLPasswords(word))
 		}
-		return addr.(string), nil
-	})
+		addrs[i] = addr.(string)
+	}
+	return addrs, nil
 }
 
 func parseLines(_ *Directive, text string, _ any) (any, error) {
@@ -176,8 +164,12 @@ func formatRenames(v any) string {
 }
 
 func parseMembers(d *Directive, text string, _ any) (any, error) {
+	words, ok := SplitArgs(text)
+	if !ok {
+		return nil, errQuotes
+	}
 	var members []Member
-	for _, word := range strings.Fields(text) {
+	for _, word := range splitAddresses(words...) {
 		id, addr, ok := strings.Cut(word, "=")
 		parsed, err := parseAddr(d, addr, nil)
 		if !ok || id == "" || addr == "" || err != nil {

@@ -59,6 +59,9 @@ func parseAddr(d *Directive, text string, _ any) (any, error) {
 	if text == "" {
 		return "", nil
 	}
+	if strings.Contains(text, ",") {
+		return nil, errors.New("argument must be one host:port, not a list")
+	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		return nil, errAddr
