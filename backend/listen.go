@@ -29,6 +29,7 @@ type ports struct {
 	control *controlport.Server
 	admin   *admin.Server   // HTTP server for /metrics and /healthz
 	slots   admission.Table // enforces the connection limit, which the data and control ports share
+	group   *netio.GroupTLS // nil without tls-group-ca
 	tls     atomic.Pointer[tlsContexts]
 }
 
@@ -39,12 +40,15 @@ func (n *Node) listen(cfg *conf.NodeConfig) error {
 	if len(addrs) == 0 {
 		return errors.New("Configured to not listen anywhere, exiting.")
 	}
+	if err := n.ports.loadGroupTLS(); err != nil {
+		return err
+	}
 	if err := n.ports.loadTLS(cfg); err != nil {
 		return fmt.Errorf("Failed to configure TLS. Check logs for more info: %w", err)
 	}
 	n.ports.server = netio.NewServer(netio.Options{
 		Addrs: addrs, UnixPerm: os.FileMode(cfg.UnixPerm), Loops: max(cfg.EventLoops, 1), TLS: n.ports.serverTLS,
-		Accept: n.accept, KeepAlive: cfg.TCPKeepalive, Log: n.Log,
+		Group: n.ports.group, Accept: n.accept, KeepAlive: cfg.TCPKeepalive, Log: n.Log,
 	})
 	err := n.startAdmin()
 	if err != nil {
@@ -131,9 +135,13 @@ func (p *ports) close() error {
 // listenAddrs converts bind, the ports and unixsocket to netio's addresses.
 func listenAddrs(cfg *conf.NodeConfig) []string {
 	var out []string
+	scheme := "tcp://"
+	if cfg.TLS.GroupCA != "" {
+		scheme = "group://"
+	}
 	for _, host := range bindable(cfg) {
 		if cfg.Port != 0 {
-			out = append(out, "tcp://"+net.JoinHostPort(host, strconv.Itoa(cfg.Port)))
+			out = append(out, scheme+net.JoinHostPort(host, strconv.Itoa(cfg.Port)))
 		}
 		if cfg.TLS.Port != 0 {
 			out = append(out, "tls://"+net.JoinHostPort(host, strconv.Itoa(cfg.TLS.Port)))

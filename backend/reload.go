@@ -20,6 +20,10 @@ func (n *Node) Reread() { _ = Reload(n) }
 func Reload(n *Node) error {
 	var changed, fixed []string
 	err := n.Settings.Reread(func(read *conf.NodeConfig, changes []conf.Pair, others []string) (err error) {
+		if err := n.ports.group.Refresh(); err != nil && !slices.Contains(others, "tls-group-ca") {
+			return err
+		}
+		defer n.ports.group.Refresh() // ends plain links if tls-group-optional was turned off
 		n.Mu.Lock()
 		defer n.Mu.Unlock()
 		changed, fixed, err = n.applyReload(read, changes, others)
@@ -75,9 +79,9 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	for _, p := range changes {
 		changed = append(changed, p.Name)
 	}
-	var sources []conf.Pair // directives that define users
+	var sources []conf.Pair // directives that only a reload changes
 	for _, name := range others {
-		if !slices.Contains(userSources, name) {
+		if !slices.Contains(userSources, name) && !conf.ReloadsGroupTLS(name, others) {
 			fixed = append(fixed, name)
 			continue
 		}

@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -21,12 +22,23 @@ type tlsContexts struct {
 	client *tls.Config // for connections to the master; nil means plain TCP
 }
 
+// loadGroupTLS loads tls-group-ca, if it is set.
+func (p *ports) loadGroupTLS() (err error) {
+	p.group, err = netio.NewGroupTLS(func() *conf.TLS {
+		cfg := p.Config()
+		return cfg.TLSNaming(cfg.ReplicaAnnounceIP)
+	}, p.Log)
+	return err
+}
+
 // loadTLS reads the certificates and keys that cfg names.
-func (p *ports) loadTLS(cfg *conf.NodeConfig) error {
-	var s tlsContexts
-	var err error
+func (p *ports) loadTLS(cfg *conf.NodeConfig) (err error) {
+	if p.group != nil && cfg.TLS.Outgoing {
+		return errors.New("tls-replication cannot be combined with tls-group-ca")
+	}
+	s := tlsContexts{client: p.group.Links()}
 	if cfg.TLS.Port != 0 {
-		s.server, err = netio.ServerTLS(&cfg.TLS)
+		s.server, err = p.group.Server(func() *conf.TLS { return &cfg.TLS })
 	}
 	if err == nil && cfg.TLS.Outgoing {
 		s.client, err = netio.ClientTLS(&cfg.TLS)
@@ -56,8 +68,8 @@ func (p *ports) reloadTLS(next *conf.NodeConfig, changed []string) error {
 // after an outage the old connection could stay silent for as long as the outage lasted.
 const masterSilence = 5 * time.Second
 
-// dialMaster connects to a master: from bind-source-addr, and with TLS if tls-replication asks for
-// it. A node that is shutting down does not connect again.
+// dialMaster connects to a master: from bind-source-addr, and with TLS if tls-replication or tls-group-ca
+// asks for it. A node that is shutting down does not connect again.
 func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
 	if n.shutdown.attempt.Load() != nil || n.Tasks.Canceled() {
 		return nil, errEnding
@@ -74,22 +86,18 @@ func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
 		d.LocalAddr = &net.TCPAddr{IP: ip}
 	}
 	conn, err := resolver.Default.Dial(ctx, &d, addr)
-	if s := n.ports.tls.Load(); err == nil && s.client != nil {
-		secret := resolver.TLSClient(conn, addr, s.client)
-		if err = secret.HandshakeContext(ctx); err != nil {
-			conn.Close()
-		}
-		return secret, err
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	return resolver.Default.Secure(ctx, &d, conn, addr, n.ports.tls.Load().client)
 }
 
 // controlTLS returns the TLS configuration for the control port. It is nil, for plain TCP, unless
-// tls-replication says that the components of the group use TLS and there is a certificate.
+// there is a tls-group-ca, or tls-replication is on and there is a certificate.
 func (p *ports) controlTLS() *tls.Config {
 	s := p.tls.Load()
-	if s.client == nil {
-		return nil
+	if s.client == nil || p.group != nil {
+		return s.client
 	}
 	return s.server
 }

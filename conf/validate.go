@@ -54,8 +54,10 @@ func (v validator) faultOf(monitor, name, format string, args ...any) {
 
 func (v validator) common(c *Common) {
 	v.groupPassword(&c.GroupPassword)
-	if c.TLS.Port != 0 && (c.TLS.CertFile == "" || c.TLS.KeyFile == "") {
-		v.fault("tls-port", "needs tls-cert-file and tls-key-file")
+	v.groupTLS(c)
+	issued := c.TLS.GroupCA != "" && c.TLS.CertFile == "" && c.TLS.KeyFile == ""
+	if c.TLS.Port != 0 && !issued && (c.TLS.CertFile == "" || c.TLS.KeyFile == "") {
+		v.fault("tls-port", "needs tls-cert-file and tls-key-file, or only tls-group-ca")
 	}
 	if c.TLS.Port != 0 && c.TLS.Port == c.Port {
 		v.fault("tls-port", "is the same as port, %d", c.Port)
@@ -135,7 +137,9 @@ var errNoMembers = errors.New("a sentinel needs raft.members, the same list on e
 // would each elect their own master.
 func (v validator) raft(c *SentinelConfig) {
 	r := &c.Raft
-	if t := c.TLS; r.TLS != "no" && (t.CertFile == "" || t.KeyFile == "" || t.CACertFile == "" && t.CACertDir == "") {
+	if t := c.TLS; r.TLS != "no" && t.GroupCA != "" {
+		v.fault("raft.tls", "cannot be combined with tls-group-ca, which already secures the raft port: remove one of them")
+	} else if r.TLS != "no" && (t.CertFile == "" || t.KeyFile == "" || t.CACertFile == "" && t.CACertDir == "") {
 		v.fault("raft.tls", "needs tls-cert-file, tls-key-file, and tls-ca-cert-file or tls-ca-cert-dir")
 	}
 	if r.Single {
@@ -299,6 +303,8 @@ func (v validator) cluster(c *ProxyConfig) {
 		v.fault("cluster", "cannot be combined with sentinels: remove one of them")
 	case c.Master != "":
 		v.fault("cluster", "cannot be combined with master: remove one of them")
+	case c.TLS.GroupCA != "":
+		v.fault("tls-group-ca", "is for Holdfast's nodes and sentinels, not for a Redis Cluster: use tls-cert-file, and tls-replication if its nodes use TLS")
 	case len(c.Replicas) > 0:
 		v.fault("replicas", "can only be used with master: with cluster, replicas are discovered")
 	}

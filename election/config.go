@@ -44,6 +44,10 @@ func (s *Sentinel) Reload() error {
 		for _, p := range changes {
 			others = append(others, p.Name)
 		}
+		if err := s.tls.group.Refresh(); err != nil && !slices.Contains(others, "tls-group-ca") {
+			return err
+		}
+		defer s.tls.group.Refresh() // ends plain links if tls-group-optional was turned off
 		changed, fixed, err = s.applyConfig(read, others)
 		return err
 	})
@@ -65,7 +69,7 @@ func (s *Sentinel) applyConfig(read *conf.SentinelConfig, names []string) (chang
 	var changes []conf.Pair
 	for _, name := range names {
 		switch {
-		case slices.Contains(needsRestart, name):
+		case slices.Contains(needsRestart, name), strings.HasPrefix(name, "tls-group-") && !conf.ReloadsGroupTLS(name, names):
 			fixed = append(fixed, name)
 		case !slices.Contains(bootstrapOnly, name):
 			text, _ := conf.Of(*read).Value(name)

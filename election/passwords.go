@@ -50,7 +50,7 @@ func (s *Sentinel) warnOfOpenPorts() {
 	if s.users.Open() {
 		open = append(open, "client port")
 	}
-	if !cfg.PasswordRequired() && cfg.Raft.TLS != "yes" {
+	if !cfg.PasswordRequired() && cfg.Raft.TLS != "yes" && (cfg.TLS.GroupCA == "" || cfg.TLS.GroupOptional) {
 		open = append(open, "raft port")
 	}
 	if hasPassword && len(open) > 0 {

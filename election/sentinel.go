@@ -140,9 +140,10 @@ func (s *Sentinel) start() error {
 	})
 	s.loop = newLoop(s)
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() { defer close(done); s.loop.run(ctx) }()
-	s.closers = append(s.closers, func() { cancel(); <-done })
+	var running sync.WaitGroup
+	running.Go(func() { s.loop.run(ctx) })
+	running.Go(func() { s.tls.group.Watch(ctx) })
+	s.closers = append(s.closers, func() { cancel(); running.Wait() })
 	return s.serve()
 }
 
@@ -150,7 +151,7 @@ func (s *Sentinel) start() error {
 func (s *Sentinel) listen() (*api.Server, error) {
 	return api.Listen(api.Options{
 		ID: s.id, RunID: s.runID, Started: s.started, Stopped: s.stopped, Log: s.log,
-		Settings: s.settings, File: s.file, TLS: s.tls.inward, Users: s.users, Discovery: s.discovery,
+		Settings: s.settings, File: s.file, TLS: s.tls.inward, GroupTLS: s.tls.group.Links(), Users: s.users, Discovery: s.discovery,
 		Machine: s.machine, Events: s.events, Scripts: s.scripts, History: s.history,
 	})
 }

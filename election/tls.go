@@ -2,6 +2,7 @@ package election
 
 import (
 	"crypto/tls"
+	"net"
 	"reflect"
 
 	"holdfast/backend/client"
@@ -15,13 +16,25 @@ type tlsContexts struct {
 	inward  *tls.Config // for the listener on tls-port; nil without one
 	outward *tls.Config // for connections to nodes and other sentinels; nil means plain TCP
 	raft    *consensus.TLS
+	group   *netio.GroupTLS // nil without tls-group-ca
 }
 
 // loadTLS loads the configured certificates and keys. Later configuration changes apply to new connections.
 func (s *Sentinel) loadTLS() (err error) {
 	now := func() *conf.TLS { return &s.settings.Config().TLS }
+	s.tls.group, err = netio.NewGroupTLS(func() *conf.TLS {
+		cfg := s.settings.Config()
+		host, _, _ := net.SplitHostPort(cfg.Raft.Advertise)
+		return cfg.TLSNaming(cfg.AnnounceIP, host)
+	}, s.log)
+	if err != nil {
+		return err
+	}
+	if links := s.tls.group.Links(); links != nil {
+		s.tls.outward, s.tls.raft = links, &consensus.TLS{Inward: links, Outward: links}
+	}
 	if s.cfg.TLS.Port != 0 {
-		if s.tls.inward, err = netio.ServerTLSOf(now); err != nil {
+		if s.tls.inward, err = s.tls.group.Server(now); err != nil {
 			return err
 		}
 	}

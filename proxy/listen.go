@@ -39,8 +39,14 @@ func canListen(addr string) bool {
 
 // loadTLS reads the certificates for the listener, and for connections to nodes and sentinels.
 func (p *Proxy) loadTLS() (err error) {
+	named := p.cfg.TLSNaming()
+	settings := func() *conf.TLS { return named }
+	if p.groupTLS, err = netio.NewGroupTLS(settings, p.log); err != nil {
+		return err
+	}
+	p.nodes.TLS = p.groupTLS.Links()
 	if p.cfg.TLS.Port != 0 {
-		if p.serverTLS, err = netio.ServerTLS(&p.cfg.TLS); err != nil {
+		if p.serverTLS, err = p.groupTLS.Server(settings); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,8 @@ type Proxy struct {
 	report   *report.Report
 
 	server    *netio.Server
-	serverTLS *tls.Config // for the TLS listener; nil without one
+	serverTLS *tls.Config     // for the TLS listener; nil without one
+	groupTLS  *netio.GroupTLS // nil without tls-group-ca
 	memory    *memlimit.Limit
 	admin     net.Listener // the admin server's listener; may be nil
 
@@ -117,6 +118,7 @@ func (p *Proxy) open() error {
 		return err
 	}
 	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
+	p.tasks.Go(p.groupTLS.Watch)
 	p.tasks.Go(p.discover) // must follow p.inherit, which may supply the previous process's topology
 	p.tasks.Go(func(ctx context.Context) { p.settings.Run(ctx, &p.watch, &p.nodes) })
 	if err := p.awaitReady(); err != nil {

@@ -57,10 +57,8 @@ func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if opt.TLS != nil {
-		if nc, err = handshake(ctx, nc, addr, opt.TLS); err != nil {
-			return nil, err
-		}
+	if nc, err = resolver.Default.Secure(ctx, new(net.Dialer), nc, addr, opt.TLS); err != nil {
+		return nil, fmt.Errorf("client: TLS with %s: %w", addr, err)
 	}
 	c := New(nc, opt)
 	if err := c.auth(ctx); err != nil {
@@ -76,15 +74,6 @@ func New(nc net.Conn, opt Options) *Conn {
 		opt.MaxReply = DefaultMaxReply
 	}
 	return &Conn{nc: nc, opt: opt}
-}
-
-func handshake(ctx context.Context, nc net.Conn, addr string, cfg *tls.Config) (net.Conn, error) {
-	tc := resolver.TLSClient(nc, addr, cfg)
-	if err := tc.HandshakeContext(ctx); err != nil {
-		nc.Close()
-		return nil, fmt.Errorf("client: TLS with %s: %w", addr, err)
-	}
-	return tc, nil
 }
 
 func (c *Conn) auth(ctx context.Context) error {

@@ -65,9 +65,12 @@ func (l *Loop) Dial(addr string, opts DialOptions, done func(*Conn, error) Sessi
 		if opts.TLS != nil {
 			life, cancel := context.WithTimeout(context.Background(), opts.Timeout)
 			hidden, err = tlsHandshake(life, conn, func(c net.Conn) *tls.Conn { return resolver.TLSClient(c, addr, opts.TLS) })
-			cancel()
 			if err != nil {
 				conn.Close()
+				conn, err = resolver.Default.FallBack(life, new(net.Dialer), addr, opts.TLS, err)
+			}
+			cancel()
+			if err != nil {
 				fail(err)
 				return
 			}

@@ -22,8 +22,8 @@ import (
 // listener is one address that the server listens on.
 type listener struct {
 	net.Listener
-	tls   bool
-	ended chan struct{} // closed when its accept loop has returned
+	tls   func() *tls.Config // nil for a plain port
+	ended chan struct{}      // closed when its accept loop has returned
 }
 
 // Listen makes the server listen on exactly these addresses. It opens new listeners before it closes obsolete
@@ -128,12 +128,13 @@ func (s *Server) open(addr string) (*listener, error) {
 		ln, err := s.inherited.listenUnix(at, s.opts.UnixPerm)
 		return &listener{Listener: ln}, err
 	}
+	secure := map[string]func() *tls.Config{"tls": s.opts.TLS, "group": s.opts.Group.Links}[scheme]
 	if len(s.inherited.unused) > 0 {
 		ln, err := s.inherited.Listen(networkOf(at), at)
-		return &listener{Listener: keptAlive{ln, keepAliveConfig(s.opts.KeepAlive)}, tls: scheme == "tls"}, Advised(err)
+		return &listener{Listener: keptAlive{ln, keepAliveConfig(s.opts.KeepAlive)}, tls: secure}, Advised(err)
 	}
 	ln, err := ListenTCP(at, s.opts.KeepAlive)
-	return &listener{Listener: ln, tls: scheme == "tls"}, err
+	return &listener{Listener: ln, tls: secure}, err
 }
 
 // ListenTCP listens on host:port. As with Redis's bind, an IPv4 or IPv6 address, including a wildcard,
@@ -201,8 +202,8 @@ func (s *Server) accept(p *listener) {
 			// closed. Waiting clients stay in the kernel's accept queue.
 			s.opts.Log.Warn("Error accepting a client connection: " + err.Error())
 			time.Sleep(10 * time.Millisecond)
-		case p.tls:
-			s.acceptTLS(conn)
+		case p.tls != nil:
+			s.acceptTLS(conn, p.tls())
 		default:
 			s.assign(conn, &under)
 		}
@@ -253,7 +254,11 @@ const (
 
 // acceptTLS does the TLS handshake of a client in a goroutine, and then passes the client to a
 // loop.
-func (s *Server) acceptTLS(conn net.Conn) {
+func (s *Server) acceptTLS(conn net.Conn, cfg *tls.Config) {
+	if cfg == nil { // the port is about to close
+		conn.Close()
+		return
+	}
 	s.handshaking <- struct{}{}
 	most := handshakeTimeout
 	if len(s.handshaking) > maxHandshakes/2 {
@@ -261,23 +266,19 @@ func (s *Server) acceptTLS(conn net.Conn) {
 	}
 	s.accepting.Go(func() {
 		defer func() { <-s.handshaking }()
-		err := errNoTLS
-		var secret *tlsState
-		if cfg := s.opts.TLS(); cfg != nil {
-			life, cancel := context.WithTimeout(s.untilStop, most)
-			defer cancel()
+		life, cancel := context.WithTimeout(s.untilStop, most)
+		defer cancel()
+		var secret *tlsState // stays nil for a plain client that is admitted
+		if admit(life, conn, cfg, s.opts.Log, func() (err error) {
 			secret, err = tlsHandshake(life, conn, func(c net.Conn) *tls.Conn { return tls.Server(c, cfg) })
-		}
-		if err != nil {
-			s.opts.Log.Info("Error accepting a client connection: "+err.Error(), "addr", conn.RemoteAddr().String())
+			return err
+		}) != nil {
 			conn.Close()
 			return
 		}
 		_, _ = s.client.EnrollContext(conn, &arrival{secret})
 	})
 }
-
-var errNoTLS = errors.New("no TLS configuration is loaded, so the TLS port cannot accept clients")
 
 // arrival passes the result of a client's handshake to OnOpen.
 type arrival struct{ tls *tlsState }

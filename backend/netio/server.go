@@ -27,12 +27,14 @@ type Session interface {
 
 // Options of a Server. Accept is required.
 type Options struct {
-	// Addrs are the initial listen addresses: "tcp://127.0.0.1:6379", "tls://…", "unix:///run/x.sock".
+	// Addrs are the initial listen addresses: "tcp://127.0.0.1:6379", "tls://…", "group://…", "unix:///run/x.sock".
 	Addrs []string
 	// UnixPerm is the file mode of Unix sockets. 0 leaves it to the umask.
 	UnixPerm fs.FileMode
 	// TLS returns the configuration for each client of a tls:// address. A nil result rejects the client.
 	TLS func() *tls.Config
+	// Group secures the group:// addresses, which are for components.
+	Group *GroupTLS
 	// Loops is the number of event loops, at least 1.
 	Loops int
 	// Accept creates the session of a new client. If it returns nil, the connection is closed once
@@ -156,7 +158,7 @@ func (s *Server) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		c.session = refusedSession{}
 		c.CloseAfterWrite()
 	}
-	if a != nil {
+	if a != nil && a.tls != nil {
 		c.arrived(nil) // deliver data that arrived together with the end of the TLS handshake
 	}
 	return nil, gnet.None

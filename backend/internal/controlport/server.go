@@ -24,10 +24,7 @@ type Config struct {
 	Log    *slog.Logger
 }
 
-const (
-	keepAlive        = 15 * time.Second // interval between TCP keepalive probes
-	handshakeTimeout = 5 * time.Second
-)
+const keepAlive = 15 * time.Second // interval between TCP keepalive probes
 
 // Server accepts connections on a node's control port, a second port on which sentinels probe the node
 // and change its role.
@@ -117,16 +114,11 @@ func (s *Server) serve(conn net.Conn, slot *admission.Slot) {
 		delete(s.conns, conn)
 		s.mu.Unlock()
 	}()
-	cfg := s.cfg.TLS()
-	if cfg == nil {
-		s.cfg.Serve(conn, slot)
-		return
+	stream, err := conn, error(nil)
+	if cfg := s.cfg.TLS(); cfg != nil {
+		stream, err = netio.AcceptTLS(conn, cfg, s.cfg.Log).Handshake()
 	}
-	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
-	encrypted := tls.Server(conn, cfg)
-	if err := encrypted.Handshake(); err != nil {
-		s.cfg.Log.Info("Error accepting a connection to the control port: "+err.Error(), "addr", conn.RemoteAddr().String())
-		return
+	if err == nil {
+		s.cfg.Serve(stream, slot)
 	}
-	s.cfg.Serve(encrypted, slot)
 }

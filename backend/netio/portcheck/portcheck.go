@@ -75,10 +75,13 @@ func try(ctx context.Context, addr string, secure *tls.Config) (connects, answer
 			if err != nil {
 				return
 			}
+			connected.Store(true)
+			if conn, err = resolver.Default.Secure(ctx, new(net.Dialer), conn, addr, secure); err != nil {
+				return
+			}
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			connected.Store(true)
-			if ask(conn, addr, secure) {
+			if ask(conn) {
 				answered.Store(true)
 				cancel()
 			}
@@ -89,10 +92,7 @@ func try(ctx context.Context, addr string, secure *tls.Config) (connects, answer
 }
 
 // ask sends the test request on conn and reports whether any reply arrives.
-func ask(conn net.Conn, addr string, secure *tls.Config) bool {
-	if secure != nil {
-		conn = resolver.TLSClient(conn, addr, secure)
-	}
+func ask(conn net.Conn) bool {
 	if _, err := conn.Write([]byte(question)); err != nil {
 		return false
 	}

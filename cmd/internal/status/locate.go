@@ -97,7 +97,11 @@ func (t *target) addProxy(cfg *conf.ProxyConfig) (err error) {
 		t.proxyAccess.Nodes = view.Login{Password: password}
 	}
 	if cfg.Port == 0 && cfg.TLS.Port != 0 {
-		t.proxyAccess.TLS, err = netio.ClientTLS(&cfg.TLS)
+		own := cfg.TLS
+		if own.CertFile != "" {
+			own.GroupCA = "" // tls-port presents that file, not a component's certificate
+		}
+		t.proxyAccess.TLS, err = netio.ClientTLS(&own)
 	}
 	if err != nil {
 		return err

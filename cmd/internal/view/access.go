@@ -28,7 +28,7 @@ type Login struct{ User, Password string }
 func ProxyAccess(cfg *conf.ProxyConfig) (a Access, err error) {
 	a.Nodes.User, a.Nodes.Password = cfg.Login(cfg.AuthUser, cfg.AuthPass)
 	a.Sentinels.User, a.Sentinels.Password = cfg.Login(cfg.SentinelUser, cfg.SentinelPass)
-	if cfg.TLS.Outgoing {
+	if cfg.TLS.Outgoing || cfg.TLS.GroupCA != "" {
 		a.TLS, err = netio.ClientTLS(&cfg.TLS)
 	}
 	return a, err

@@ -41,6 +41,7 @@ type Options struct {
 	Settings *conf.Settings[conf.SentinelConfig]
 	File     *localconf.File
 	TLS      *tls.Config // for tls-port
+	GroupTLS *tls.Config // for port; nil without tls-group-ca
 	Users    *acl.Users
 
 	Machine *fsm.Machine

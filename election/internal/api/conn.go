@@ -1,13 +1,12 @@
 package api
 
 import (
-	"context"
-	"crypto/tls"
 	"net"
 	"sync"
 	"time"
 
 	"holdfast/backend/acl"
+	"holdfast/backend/netio"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/resp"
 )
@@ -54,8 +53,10 @@ type conn struct {
 
 func (c *conn) serve() {
 	defer c.end()
-	if !c.tlsHandshake() {
-		return
+	if in, ok := c.nc.(*netio.Incoming); ok {
+		if _, err := in.Handshake(); err != nil {
+			return
+		}
 	}
 	chunk := make([]byte, 4096)
 	for !c.closing {
@@ -85,21 +86,6 @@ func (c *conn) serve() {
 		c.buf = append(append([]byte(nil), c.buf...), chunk[:got]...)
 	}
 	c.flush()
-}
-
-// tlsHandshake does the handshake of a TLS connection.
-func (c *conn) tlsHandshake() bool {
-	tlsConn, ok := c.nc.(*tls.Conn)
-	if !ok {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), tlsHandshakeTimeout)
-	defer cancel()
-	err := tlsConn.HandshakeContext(ctx)
-	if err != nil {
-		c.server.Log.Info("Error accepting a client connection: "+err.Error(), "addr", c.nc.RemoteAddr().String())
-	}
-	return err == nil
 }
 
 // flush writes the replies.

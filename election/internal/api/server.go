@@ -28,8 +28,8 @@ type Server struct {
 	Sentinel // set by Serve
 
 	cfg      *conf.SentinelConfig // the configuration at startup
-	lns      []net.Listener
-	plain    int // the client port without TLS; 0 if there is none
+	lns      []listener
+	plain    int // the number of the directive port; 0 if only tls-port is open
 	nextID   atomic.Int64
 	counters counters
 	denials  denials
@@ -43,6 +43,12 @@ type Server struct {
 	conns map[*conn]struct{} // the open connections; nil after Close
 }
 
+// listener is one address of the client port.
+type listener struct {
+	net.Listener
+	tls *tls.Config // nil for plain connections
+}
+
 // counters holds the cumulative statistics for INFO.
 type counters struct {
 	connections, rejected, commands, errors, reads, writes, in, out atomic.Int64
@@ -50,11 +56,11 @@ type counters struct {
 
 // Limits of the client port.
 const (
-	tlsHandshakeTimeout = 5 * time.Second // limit for a client's TLS handshake
-	writeTimeout        = 5 * time.Second // limit for one write, in case the client does not read
-	eventQueue          = 1024            // queued events per subscriber; overflow closes the connection
-	maxRequest          = 1 << 20         // maximum size of a request, in bytes
-	acceptPause         = 10 * time.Millisecond
+	refusalTimeout = time.Second     // limit for telling a client that it is refused
+	writeTimeout   = 5 * time.Second // limit for one write, in case the client does not read
+	eventQueue     = 1024            // queued events per subscriber; overflow closes the connection
+	maxRequest     = 1 << 20         // maximum size of a request, in bytes
+	acceptPause    = 10 * time.Millisecond
 )
 
 // Listen opens the client port on every configured address.
@@ -70,7 +76,7 @@ func Listen(o Options) (*Server, error) {
 func (s *Server) open() error {
 	cfg := s.cfg
 	if cfg.Port != 0 || cfg.TLS.Port == 0 {
-		if err := s.openTCP(cfg.Port, nil); err != nil {
+		if err := s.openTCP(cfg.Port, s.GroupTLS); err != nil {
 			return err
 		}
 		s.plain = portOf(s.lns[0])
@@ -87,7 +93,7 @@ func (s *Server) open() error {
 	if err != nil {
 		return fmt.Errorf("cannot listen on %s: %w", cfg.UnixSocket, err)
 	}
-	s.lns = append(s.lns, ln)
+	s.lns = append(s.lns, listener{Listener: ln})
 	return nil
 }
 
@@ -105,10 +111,7 @@ func (s *Server) openTCP(port int, tlsConfig *tls.Config) error {
 		if port == 0 { // reuse the assigned port for the remaining addresses
 			port = portOf(ln)
 		}
-		if tlsConfig != nil {
-			ln = tls.NewListener(ln, tlsConfig)
-		}
-		s.lns = append(s.lns, ln)
+		s.lns = append(s.lns, listener{ln, tlsConfig})
 	}
 	if len(s.lns) == before {
 		return errors.New("no address to listen on: set bind to an address of this machine")
@@ -158,7 +161,7 @@ func (s *Server) Serve(sentinel Sentinel) {
 	}
 }
 
-func (s *Server) accept(ln net.Listener) {
+func (s *Server) accept(ln listener) {
 	for {
 		nc, err := ln.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -168,13 +171,18 @@ func (s *Server) accept(ln net.Listener) {
 			time.Sleep(acceptPause) // probably out of file descriptors; wait for some to be freed
 			continue
 		}
+		netio.KeepAlive(nc, s.Settings.Config().TCPKeepalive)
+		if ln.tls != nil {
+			nc = netio.AcceptTLS(nc, ln.tls, s.Log)
+		}
 		c := &conn{server: s, nc: nc, id: s.nextID.Add(1), proto: 2, user: s.Users.Default(), authed: s.Users.Open(), since: time.Now()}
 		s.counters.connections.Add(1)
-		netio.KeepAlive(nc, s.Settings.Config().TCPKeepalive)
 		if refused := s.admit(c); refused != "" {
-			nc.SetWriteDeadline(time.Now().Add(acceptPause))
-			nc.Write(resp.AppendError(nil, refused))
-			nc.Close()
+			s.wg.Go(func() { // Write first completes the TLS handshake, which waits for the client
+				nc.SetDeadline(time.Now().Add(refusalTimeout))
+				nc.Write(resp.AppendError(nil, refused))
+				nc.Close()
+			})
 			continue
 		}
 		go func() { defer s.wg.Done(); c.serve() }()

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"holdfast/backend/netio/resolver"
@@ -17,8 +18,16 @@ import (
 type TLS struct {
 	Inward, Outward *tls.Config // server and client configurations; both check the peer's certificate
 	// Optional accepts both TLS and plain connections, and falls back to plain TCP when dialing. This allows a
-	// rolling migration to TLS.
+	// rolling migration to TLS. With tls-group-ca it is false, and the resolver.Policy of the configurations decides.
 	Optional bool
+}
+
+// policy returns nil unless the configurations come from tls-group-ca.
+func (t *TLS) policy() (p resolver.Policy) {
+	if t != nil {
+		p, _ = t.Outward.ClientSessionCache.(resolver.Policy)
+	}
+	return p
 }
 
 // tlsRecord is the first byte of a handshake of TLS. No request of raft begins with it.
@@ -46,6 +55,10 @@ func (t *TLS) accept(conn net.Conn) (net.Conn, error) {
 func (t *TLS) connect(ctx context.Context, conn net.Conn, addr string) (net.Conn, error) {
 	secured := resolver.TLSClient(conn, addr, t.Outward)
 	if err := secured.HandshakeContext(ctx); err != nil {
+		// A plain raft port, unlike the other ports, closes the connection without a reply.
+		if p := t.policy(); p != nil && p.Optional() && (err == io.EOF || errors.Is(err, syscall.ECONNRESET)) {
+			err = resolver.ErrPlain
+		}
 		return nil, err
 	}
 	if deadline, ok := ctx.Deadline(); ok {
@@ -75,7 +88,10 @@ func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	conn.Close()
 	if !n.cfg.TLS.Optional || ctx.Err() != nil {
-		return nil, fmt.Errorf("TLS with %s: %w", addr, err)
+		if conn, err = resolver.Default.FallBack(ctx, &d, addr, n.cfg.TLS.Outward, err); err != nil {
+			return nil, fmt.Errorf("TLS with %s: %w", addr, err)
+		}
+		return conn, nil
 	}
 	if !n.unsecured.repeats(addr) {
 		n.log.Warn("Connecting to another sentinel's raft port without TLS, because it does not accept TLS", "raft", addr, "error", err.Error())
@@ -89,10 +105,11 @@ func (t *TLS) secure(conn net.Conn, in *bufio.Reader, first byte) (net.Conn, err
 	plain := &peeked{Conn: conn, in: in}
 	switch {
 	case t == nil && first == tlsRecord:
-		return nil, errors.New("the connecting sentinel is refused because it uses TLS, which raft.tls does not allow: give all sentinels the same raft.tls setting")
+		return nil, errors.New("the connecting sentinel is refused because it uses TLS and this one does not: give all sentinels the same tls-group-ca or raft.tls setting")
 	case t == nil, t.Optional && first != tlsRecord:
 		return plain, nil
 	case first != tlsRecord:
+		_, _ = io.WriteString(conn, "-ERR this port expects TLS, and is only for sentinels\r\n")
 		return nil, errors.New("the connecting sentinel is refused because it does not use TLS, which raft.tls requires: give all sentinels the same raft.tls setting")
 	}
 	return t.accept(plain)

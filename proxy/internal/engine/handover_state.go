@@ -192,6 +192,9 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 		u.reconnect(s)
 		return
 	}
+	if tcp, plain := own[0].(*net.TCPConn); plain && l.engine.cfg.TLS.GroupCA != "" && !l.engine.cfg.TLS.GroupOptional {
+		_ = tcp.CloseRead() // this process allows no plain link: it finds this one broken, and connects again
+	}
 	c.suspend()
 	u.arriving = true
 	m := &netio.Moved{Conn: own[0], Unread: s.Connection.Unread, Dialled: true, Session: func(nc *netio.Conn) netio.Session {

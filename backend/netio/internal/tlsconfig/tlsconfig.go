@@ -12,21 +12,23 @@ import (
 
 // Server returns the configuration for a listener. The values that settings returns must not be modified.
 func Server(settings func() *conf.TLS) (*tls.Config, error) {
-	cfg, err := buildServer(settings())
+	g, err := NewGroup(settings, nil)
 	if err != nil {
 		return nil, err
 	}
-	r := newReloader(settings, cfg.Clone(), buildServer)
-	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return r.current(), nil }
-	return cfg, nil
+	return g.Server(settings)
 }
 
-func buildServer(t *conf.TLS) (*tls.Config, error) {
-	cert, err := keyPair(t.CertFile, t.KeyFile, t.KeyFilePass)
-	if err != nil {
-		return nil, err
+// buildServer leaves the certificate and the check for a CA to Group.complete if issued is set.
+func buildServer(t *conf.TLS, issued bool) (_ *tls.Config, err error) {
+	cfg := &tls.Config{SessionTicketsDisabled: !t.SessionCaching}
+	if !issued {
+		cert, err := keyPair(t.CertFile, t.KeyFile, t.KeyFilePass)
+		if err != nil {
+			return nil, err
+		}
+		cfg.Certificates = []tls.Certificate{cert}
 	}
-	cfg := &tls.Config{Certificates: []tls.Certificate{cert}, SessionTicketsDisabled: !t.SessionCaching}
 	cfg.MinVersion, cfg.MaxVersion = versions(t.Protocols)
 	if cfg.ClientCAs, err = authorities(t); err != nil {
 		return nil, err
@@ -37,15 +39,18 @@ func buildServer(t *conf.TLS) (*tls.Config, error) {
 	case "optional":
 		cfg.ClientAuth = tls.VerifyClientCertIfGiven
 	}
-	if cfg.ClientAuth != tls.NoClientCert && cfg.ClientCAs == nil {
+	if cfg.ClientAuth != tls.NoClientCert && cfg.ClientCAs == nil && !issued {
 		return nil, errors.New("either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-auth-clients is not no")
 	}
 	return cfg, nil
 }
 
 // Client returns the configuration for outgoing connections. It verifies the peer's certificate chain but not its
-// host name. Unlike the other directives, tls-protocols is not reloaded.
+// host name. Unlike the other directives, tls-protocols is not reloaded. With tls-group-ca it is a component's.
 func Client(settings func() *conf.TLS) (*tls.Config, error) {
+	if g, err := NewGroup(settings, nil); g != nil || err != nil {
+		return g.Links(), err
+	}
 	cfg, err := buildClient(settings())
 	if err != nil {
 		return nil, err
