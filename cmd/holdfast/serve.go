@@ -37,6 +37,7 @@ exits. Run the same command on every machine. Clients connect to port 6380 of an
   --dir data            directory for all files
   --group mymaster      name of the group
   --port-offset 0       added to all ports; the same on every machine
+  --metrics yes         serve the metrics of all components at port 9120, without a password
   --backup-url URL      continuous backup to s3://bucket/prefix, or to file:///directory
                         if all machines share it; the same on every machine
 

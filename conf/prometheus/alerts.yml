@@ -1,16 +1,15 @@
-# Prometheus alerting rules. The job names match prometheus.yml in this directory.
+# Prometheus alerting rules. The job names match prometheus.yml in this directory. A component is down if its own
+# target is, if its machine's target is, or if that target says so in holdfast_component_up.
 #
 # The rules take a group's state from the sentinels that were the leader within the last 5 minutes: an isolated sentinel
 # has stale state, and there is no leader during an election.
-# `holdfast status` shows what a group is waiting for and how to resolve it. alerts_test.yml tests each rule:
-#
-#     promtool test rules alerts_test.yml
+# `holdfast status` shows what a group is waiting for and how to resolve it.
 groups:
   - name: holdfast
     rules:
       # ---- Clients are affected ----
       - alert: HoldfastNoProxy
-        expr: sum(up{job="holdfast-proxy"}) == 0
+        expr: max(up{job="holdfast-proxy"} or holdfast_component_up{component="proxy"} or up{job="holdfast-machine"} == 0) == 0
         for: 10s
         labels: {severity: critical}
         annotations:
@@ -45,7 +44,9 @@ groups:
 
       # ---- Redundancy or capacity is reduced ----
       - alert: HoldfastSentinelsWithoutMajority
-        expr: sum(up{job="holdfast-sentinel"}) <= count(up{job="holdfast-sentinel"}) / 2 or min(holdfast_sentinel_leaderless_seconds) > 5
+        expr: >-
+          avg(up{job="holdfast-sentinel"} or holdfast_component_up{component="sentinel"} or up{job="holdfast-machine"} == 0) <= 0.5
+          or min(holdfast_sentinel_leaderless_seconds) > 5
         for: 10s
         labels: {severity: critical}
         annotations:
@@ -117,11 +118,11 @@ groups:
           summary: Node {{ $labels.node }} of group {{ $labels.group }} is down, or does not follow the master.
 
       - alert: HoldfastPartDown
-        expr: up{job=~"holdfast-.+"} == 0
+        expr: up{job=~"holdfast-.+"} == 0 or holdfast_component_up == 0
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} on {{ $labels.instance }} is not responding."
+          summary: "{{ or $labels.component $labels.job }} on {{ $labels.instance }} is not responding."
 
       - alert: HoldfastSentinelsElect
         expr: max(holdfast_sentinel_raft_term) - max(min_over_time(holdfast_sentinel_raft_term[5m])) > 5

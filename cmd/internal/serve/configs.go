@@ -20,6 +20,7 @@ type configs struct {
 	sentinel *conf.SentinelConfig
 	proxy    *conf.ProxyConfig
 	access   view.Access // the proxy's credentials, with which the supervisor queries the group
+	metrics  string      // the address of the machine's metrics, or ""
 }
 
 var errNoPassword = errors.New("without a password, holdfast serve listens only on loopback addresses: " +
@@ -46,18 +47,19 @@ func (c *configs) checkExposure() error {
 // listeners returns the TCP addresses on which the components must be able to listen. They may themselves
 // hold the ports in own, so those are replaced by 0, which leaves only the host to check.
 func (c *configs) listeners(own ...string) (all supervise.Listeners) {
-	add := func(kind conf.Part, addrs []string, more ...string) {
+	add := func(owner string, addrs []string, more ...string) {
 		for _, addr := range without(append(addrs, more...), "") {
 			if host, port, _ := net.SplitHostPort(addr); slices.Contains(own, port) {
 				addr = net.JoinHostPort(host, "0")
 			}
-			all = append(all, supervise.Listener{Owner: "the " + kind.String(), Addr: addr,
+			all = append(all, supervise.Listener{Owner: "the " + owner, Addr: addr,
 				Advice: "choose another port or --address, or move the ports of all machines with --port-offset"})
 		}
 	}
-	add(conf.Sentinel, listenAddrs(&c.sentinel.Common), c.sentinel.Admin, c.sentinel.Raft.Listen)
-	add(conf.Node, listenAddrs(&c.node.Common, c.node.EffectiveControlPort()), c.node.Admin)
-	add(conf.Proxy, listenAddrs(&c.proxy.Common), c.proxy.Admin)
+	add("sentinel", listenAddrs(&c.sentinel.Common), c.sentinel.Admin, c.sentinel.Raft.Listen)
+	add("node", listenAddrs(&c.node.Common, c.node.EffectiveControlPort()), c.node.Admin)
+	add("proxy", listenAddrs(&c.proxy.Common), c.proxy.Admin)
+	add("server of the metrics", nil, c.metrics)
 	return all
 }
 

@@ -152,6 +152,9 @@ func (p plan) check(membership supervise.Settings) (*configs, error) {
 		return nil, err
 	}
 	c := &configs{node: node, sentinel: sentinel, proxy: proxy}
+	if c.metrics, err = p.metricsAddr(c); err != nil {
+		return nil, err
+	}
 	c.access, err = view.ProxyAccess(c.proxy)
 	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), check.BackupSettings(c.node))
 }

@@ -21,6 +21,7 @@ type options struct {
 	dir        string
 	group      string
 	portOffset int
+	metrics    bool // serve the metrics of all components at one port
 	settings   supervise.Settings
 }
 
@@ -29,7 +30,7 @@ var kinds = []conf.Part{conf.Sentinel, conf.Node, conf.Proxy}
 
 // Flags lists the main flags of `holdfast serve`, for shell completion.
 func Flags() []string {
-	return []string{"--peers", "--join", "--address", "--dir", "--group", "--port-offset", "--password-file", "--backup-url"}
+	return []string{"--peers", "--join", "--address", "--dir", "--group", "--port-offset", "--password-file", "--backup-url", "--metrics"}
 }
 
 // parse reads the arguments: an optional TOML file, and then flags, which override the file.
@@ -70,6 +71,7 @@ func readEntries(args []string) (entries []conf.Entry, err error) {
 // ownTypes has the types of the keys that are not passed on to the components.
 var ownTypes = map[string]conf.Type{
 	"peers": conf.List, "join": conf.List, "address": conf.String, "dir": conf.String, "group": conf.String, "port-offset": conf.Int,
+	"metrics": conf.Bool,
 }
 
 func (o *options) take(e conf.Entry) error {
@@ -93,6 +95,8 @@ func (o *options) take(e conf.Entry) error {
 		o.address, err = parseHost(text)
 	case "dir":
 		o.dir = text
+	case "metrics":
+		o.metrics = text == "yes"
 	case "group":
 		if o.group = text; !conf.IsGroupName(text) {
 			err = errors.New("a name may contain only letters, digits and . - _")

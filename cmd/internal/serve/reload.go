@@ -106,7 +106,7 @@ func (m *machine) reload(ctx context.Context) error {
 		}
 	}
 	m.applied, m.ports = p, cfg.ports(m.ports...)
-	return nil
+	return m.exportMetrics(cfg, conf.Proxy)
 }
 
 // reread returns the configuration that the files and flags now describe, if a reload can apply it.

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/cmd/internal/exporter"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -41,6 +42,8 @@ type machine struct {
 	outdated atomic.Bool                 // the disk has refused the components' files, so they still have earlier settings
 	held     atomic.Bool                 // the directory is an unconfirmed copy, so only the sentinel runs
 	origin   atomic.Pointer[origin]
+	written  atomic.Pointer[configs] // what a component will load at its next start
+	exporter exporter.Exporter
 
 	// Once started is set, only reloads use these fields.
 	applied plan     // the plan that the components' files follow
@@ -67,6 +70,7 @@ func runOnce(ctx context.Context, args []string, program string, out *os.File, l
 	for _, kind := range kinds {
 		m.services[kind] = supervise.NewService(kind.String(), kind, out)
 	}
+	defer m.exporter.Listen("")
 	defer m.serveReloads(ctx)()
 	err := m.run(ctx)
 	if ctx.Err() != nil {
@@ -177,14 +181,17 @@ func (m *machine) enter(ctx context.Context) (*configs, error) {
 	return cfg, nil
 }
 
-// preflight checks the configuration and the ports, and takes the supervisor's credentials from it.
+// preflight checks the configuration and the ports, and gives the supervisor its credentials and its metrics port.
 func (m *machine) preflight(ctx context.Context, membership supervise.Settings) (*configs, error) {
 	cfg, err := m.plan.check(membership)
 	if err != nil {
 		return nil, err
 	}
 	m.access.Store(&cfg.access)
-	return cfg, cfg.listeners().AwaitFree(ctx, portWait, m.out)
+	if err := cfg.listeners().AwaitFree(ctx, portWait, m.out); err != nil {
+		return nil, err
+	}
+	return cfg, m.exportMetrics(cfg, kinds...)
 }
 
 func (m *machine) loggedIn(ctx context.Context) context.Context {
@@ -194,6 +201,7 @@ func (m *machine) loggedIn(ctx context.Context) context.Context {
 func (m *machine) start(kind conf.Part) error {
 	cmd := exec.Command(m.program, kind.String(), File(m.plan.dir, kind))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.out, m.out
+	m.exporter.SetSource(kind.String(), m.written.Load().admin(kind))
 	return m.services[kind].Start(cmd)
 }
 
