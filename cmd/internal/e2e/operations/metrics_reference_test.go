@@ -17,7 +17,7 @@ var (
 
 // metricsReference renders the tables of docs/metrics.md from the /metrics output of all components.
 func metricsReference(scraped string) string {
-	titles := map[string]string{"node": "Node", "sentinel": "Sentinel", "proxy": "Proxy"}
+	titles := map[string]string{"node": "Node", "sentinel": "Sentinel", "proxy": "Proxy", "component": "Machine"}
 	rows := map[string][]string{}
 	for _, m := range metricFamily.FindAllStringSubmatch(scraped, -1) {
 		name, help, kind, sample := m[1], m[2], m[3], m[4]
@@ -28,7 +28,7 @@ func metricsReference(scraped string) string {
 		rows[title] = append(rows[title], docpage.Row("`"+name+"`", kind, labelsOf(sample), help))
 	}
 	var sections []string
-	for _, title := range []string{"All components", "Node", "Sentinel", "Proxy"} {
+	for _, title := range []string{"All components", "Node", "Sentinel", "Proxy", "Machine"} {
 		slices.Sort(rows[title])
 		sections = append(sections, fmt.Sprintf("## %s\n\n| metric | type | labels | description |\n|---|---|---|---|\n%s",
 			title, strings.Join(slices.Compact(rows[title]), "")))

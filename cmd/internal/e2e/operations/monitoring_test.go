@@ -14,9 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/exporter"
 )
 
 // monitoringDir has the files for Prometheus and Grafana.
@@ -59,6 +61,17 @@ func TestMetricsThatAreUsedExist(t *testing.T) {
 		})
 		scraped.WriteString(text)
 	}
+	var machine exporter.Exporter
+	machine.SetSource("node", c.AdminOf(c.Master()))
+	machine.SetSource("sentinel", c.AdminOf(s.Sentinels[0]))
+	addr := freeport.Addr(t)
+	if err := machine.Listen(addr); err != nil {
+		t.Fatal(err)
+	}
+	defer machine.Listen("")
+	merged := get(t, "http://"+addr+"/metrics")
+	t.Run("promtool", func(t *testing.T) { promtool(t, strings.NewReader(merged), "check", "metrics") })
+	scraped.WriteString(regexp.MustCompile(`(.*holdfast_component_up.*\n)+`).FindString(merged))
 	docpage.Check(t, "metrics.md", metricsReference(scraped.String()))
 	have := map[string]bool{}
 	for line := range strings.Lines(scraped.String()) {

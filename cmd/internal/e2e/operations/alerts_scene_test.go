@@ -1,0 +1,213 @@
+package operations
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/clustertest"
+	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/redistest"
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// scene holds the processes of an alertStory.
+type scene struct {
+	t        *testing.T
+	machines []*servedMachine // those that run
+	store    string           // the backup's directory
+	cluster  *clustertest.Cluster
+	redis    *redistest.Server
+
+	jobs    map[string]string  // the job of each target, without its prefix
+	healthy map[string]samples // the result of scrapeAll before the first step
+	past    []string           // the pastEvents so far
+	lasts   time.Duration      // how long the current condition lasts; default: usualCondition
+}
+
+func (s *scene) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *scene) await(what string, holds func() bool) {
+	s.t.Helper()
+	harness.Await(s.t, 20*time.Second, what, func() error {
+		if holds() {
+			return nil
+		}
+		harness.Sleep(100) // most conditions cost a scrape
+		return errors.New("not yet")
+	})
+}
+
+// proxy starts a proxy by itself.
+func (s *scene) proxy(directives ...string) {
+	admin := freeport.Addr(s.t)
+	harness.NewService(s.t, "proxy", s.t.TempDir(), freeport.Port(s.t), append(directives, "admin "+admin)...).Start(s.t)
+	s.jobs = map[string]string{admin: "proxy"}
+}
+
+// sceneCount gives each scene loopback addresses of its own.
+var sceneCount atomic.Int32
+
+const sceneOffset = 100
+
+// serve starts a group of `holdfast serve`, and waits until it is whole.
+func (s *scene) serve(machines int, flags ...string) {
+	s.jobs = map[string]string{}
+	var hosts []string
+	for i, network := 1, sceneCount.Add(1); i <= machines; i++ {
+		hosts = append(hosts, fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()%250, network%250, i))
+	}
+	for _, host := range hosts {
+		m := &servedMachine{scene: s, host: host, dir: s.t.TempDir()}
+		m.args = append([]string{"serve", "--peers", strings.Join(hosts, ","), "--address", host, "--port-offset", strconv.Itoa(sceneOffset), "--metrics", "yes",
+			"--node.pidfile", m.dir + "/node.pid", "--sentinel.pidfile", m.dir + "/sentinel.pid", "--proxy.pidfile", m.dir + "/proxy.pid"}, flags...)
+		for job, port := range map[string]int{"machine": 9120, "proxy": 9121, "node": 9131, "sentinel": 9141} {
+			s.jobs[m.at(port)] = job
+		}
+		s.machines = append(s.machines, m)
+		m.start()
+		s.t.Cleanup(func() {
+			if m.lose(); s.t.Failed() {
+				s.t.Logf("%s said:\n%s", host, &m.out)
+			}
+		})
+	}
+	s.awaitWhole()
+}
+
+func (s *scene) awaitWhole() {
+	for _, m := range s.machines {
+		s.await("the group is whole", func() bool { return m.metric(`verdict="whole"`) == 1 })
+	}
+}
+
+// find waits for a machine at which a metric is 1.
+func (s *scene) find(metric string) *servedMachine {
+	var i int
+	s.await("a machine has "+metric, func() bool {
+		i = slices.IndexFunc(s.machines, func(m *servedMachine) bool { return m.metric(metric) == 1 })
+		return i >= 0
+	})
+	return s.machines[i]
+}
+
+func (s *scene) master() *servedMachine { return s.find("holdfast_node_serving") }
+
+func (s *scene) replicas() []*servedMachine {
+	master := s.master()
+	return slices.DeleteFunc(slices.Clone(s.machines), func(m *servedMachine) bool { return m == master })
+}
+
+func (s *scene) do(m *servedMachine, component string, args ...string) {
+	harness.MustDo(s.t, m.addr(component), args...)
+}
+
+// killLeader kills the leading sentinel, which its supervisor starts again.
+func (s *scene) killLeader() {
+	m := s.find("holdfast_sentinel_leader")
+	m.signal("sentinel", syscall.SIGKILL)
+	s.await("it is gone", func() bool { return m.metric("holdfast_sentinel_leader") == 0 })
+}
+
+// crash kills a component, and spoils its file so that it cannot start again.
+func (s *scene) crash(component string, on ...*servedMachine) {
+	for _, m := range on {
+		s.must(os.WriteFile(filepath.Join(m.dir, "data", component, component+".toml"), []byte("spoiled"), 0o600))
+		m.signal(component, syscall.SIGKILL)
+	}
+}
+
+// servedMachine is one `holdfast serve` of a scene.
+type servedMachine struct {
+	*scene
+	host, dir string
+	args      []string
+	out       harness.SafeBuffer
+	process   *child.Process
+}
+
+func (m *servedMachine) at(port int) string { return m.host + ":" + strconv.Itoa(port+sceneOffset) }
+
+func (m *servedMachine) addr(component string) string {
+	return m.at(map[string]int{"node": 6379, "proxy": 6380, "sentinel": 26379}[component])
+}
+
+func (m *servedMachine) start(flags ...string) {
+	cmd := exec.Command(harness.Program(), append(m.args, flags...)...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = m.dir, &m.out, &m.out
+	var err error
+	m.process, err = child.Start(cmd)
+	m.must(err)
+}
+
+func (m *servedMachine) restart(flags ...string) {
+	m.process.Stop(m.t.Context(), time.Minute)
+	m.start(flags...)
+	m.awaitWhole()
+}
+
+// pid returns the ID of a component's process, or 0 if none runs in the machine's directory.
+func (m *servedMachine) pid(component string) int {
+	text, _ := os.ReadFile(filepath.Join(m.dir, component+".pid"))
+	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	if args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); !strings.Contains(string(args), m.dir) {
+		return 0
+	}
+	return pid
+}
+
+func (m *servedMachine) signal(component string, signal syscall.Signal) {
+	if pid := m.pid(component); pid != 0 {
+		harness.Signal(pid, signal)
+	}
+}
+
+// lose ends all processes of the machine, and gives none the time to hand over.
+func (m *servedMachine) lose() {
+	m.process.Signal(syscall.SIGSTOP)
+	for _, component := range []string{"node", "sentinel", "proxy"} {
+		m.signal(component, syscall.SIGKILL)
+	}
+	m.process.Signal(syscall.SIGKILL)
+	<-m.process.Done()
+	m.machines = slices.DeleteFunc(m.machines, func(other *servedMachine) bool { return other == m })
+}
+
+// metric returns the sum of the series at the machine's port that have the given name or label.
+func (m *servedMachine) metric(key string) (sum float64) {
+	for series, value := range scrape("machine", m.at(9120)) {
+		if strings.HasPrefix(series, key+"{") || strings.Contains(series, ","+key) {
+			sum += value
+		}
+	}
+	return sum
+}
+
+// reloadWhileScraped checks that no scrape misses a component while the proxy hands over.
+func (m *servedMachine) reloadWhileScraped() {
+	m.must(m.process.Signal(syscall.SIGHUP))
+	harness.Await(m.t, 20*time.Second, "the proxy is replaced", func() error {
+		if up := m.metric("holdfast_component_up"); up != 3 {
+			m.t.Fatalf("%v components are up during a reload", up)
+		}
+		if !strings.Contains(m.out.String(), "took over the clients") {
+			return errors.New("it has not said so")
+		}
+		return nil
+	})
+}
