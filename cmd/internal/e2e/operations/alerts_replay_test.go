@@ -30,8 +30,8 @@ import (
 var ages = regexp.MustCompile(`^holdfast_\w+_(age|lag|leaderless)_seconds\{`)
 
 const (
-	samplesBefore, samplesDuring = 10, 25
-	usualCondition               = samplesDuring * 30 * time.Second
+	samplesBefore, samplesDuring = 5, 12
+	usualCondition               = samplesDuring * time.Minute
 	scrapeTimeout                = 3 * time.Second
 )
 
@@ -139,6 +139,7 @@ func (s *scene) evaluate(before, during samples) (firing []string) {
 	test += fmt.Sprintf("  promql_expr_test:\n  - {expr: 'max_over_time(ALERTS{alertstate=\"firing\"}[%s])', eval_time: %s}\n", lasts, (samplesBefore+samplesDuring)*stride)
 	cmd := exec.Command(testkit.RequireProgram(s.t, "promtool"), "test", "rules", filepath.Join(s.t.TempDir(), "test.yml"))
 	s.must(os.WriteFile(cmd.Args[3], []byte(test), 0o600))
+	cmd.Env = append(os.Environ(), "GOGC=800", "GOMAXPROCS=1") // saves CPU time
 	out, err := cmd.CombinedOutput()
 	for _, alert := range firingAlert.FindAllStringSubmatch(string(out), -1) {
 		firing = append(firing, alert[1])

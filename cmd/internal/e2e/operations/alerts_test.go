@@ -36,7 +36,9 @@ var alertStories = []alertStory{
 	{"proxies and sentinels", func(s *scene) { s.serve(3) }, []alertStep{
 		{"a reload and a planned failover", "", "", func(s *scene) {
 			s.machines[0].reloadWhileScraped()
-			s.do(s.master(), "sentinel", "SENTINEL", "FAILOVER", "mymaster")
+			old := s.master()
+			s.do(old, "sentinel", "SENTINEL", "FAILOVER", "mymaster")
+			s.await("the master has moved", func() bool { return s.master() != old })
 		}},
 		{"only a replica has backup-url", "BackupStopped", "", func(s *scene) {
 			s.replicas()[0].restart("--backup-url", "file://"+s.t.TempDir())
