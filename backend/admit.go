@@ -18,6 +18,9 @@ import (
 // checks come in Redis's order (server.c, processCommand).
 func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) bool {
 	c := n.scripts.facts(h, args)
+	if s.ownCert && c.Full == "holdfast|hello" { // see certlogin.go
+		s.logOut()
+	}
 	switch {
 	case c.Name == "debug" && !s.isTrusted(n.Config().EnableDebugCommand): // refused even inside MULTI
 		n.fail(s, x, debugRefused)

@@ -22,6 +22,7 @@ var nativeRows = []row{
 	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
 	{"holdfast|reach", nativeReach},
 	{"holdfast|user", nativeUser},
+	{"holdfast|login", nativeLogin},
 	{"holdfast|cursors", nativeCursors},
 	{"holdfast|resume", nativeResume},
 	{"holdfast|replay", nativeReplay},
@@ -31,6 +32,9 @@ var nativeRows = []row{
 // nativeHello implements HOLDFAST HELLO, which describes this node. The PROXY option marks the
 // connection as a proxy's, after which the node may send status messages (frames) between replies.
 func nativeHello(s *session, x *commands.Ctx) {
+	if s.ownCert && !s.node.admit(s, x, s.last, x.Args) { // the fast path has skipped it
+		return
+	}
 	proxy, strong, err := protocol.ParseHelloArgs(x.Args[2:])
 	if err != nil {
 		x.Err(err.Error())

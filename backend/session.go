@@ -41,6 +41,7 @@ type session struct {
 	user        *acl.User // the client's ACL user; nil for the node's own pseudo-clients, which may do everything
 	authed      bool      // the client has logged in, or did not need to
 	login       acl.Login // user name and password hash with which the client authenticated
+	ownCert     bool      // the client is logged in by the certificate of this connection
 	native      bool      // the client is a Holdfast proxy, and receives status messages between replies
 	strongReads bool      // the client is a proxy that has asked for linearizable reads (see visible.go)
 	refusedWith string    // error that rejected an earlier request on this proxy connection; if set, all later requests get the same error

@@ -27,14 +27,14 @@ func (s *session) logIn(x *commands.Ctx, name, password []byte) bool {
 		return false
 	}
 	s.user, s.authed, s.parser.Unauthenticated = user, true, false
-	s.login = acl.LoginOf(string(name), string(password))
+	s.login, s.ownCert = acl.LoginOf(string(name), string(password)), false
 	return true
 }
 
 // logOut resets the session's authentication to that of a new connection.
 func (s *session) logOut() {
 	users := s.node.users
-	s.user, s.authed, s.login = users.Default(), users.Open(), acl.Login{}
+	s.user, s.authed, s.login, s.ownCert = users.Default(), users.Open(), acl.Login{}, false
 	s.parser.Unauthenticated = !s.authed
 }
 

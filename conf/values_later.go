@@ -18,6 +18,7 @@ var laterValues = map[string]func(text string) string{
 	"repl-diskless-load":     replacing(map[string]string{"flushdb": "flush-before-load"}),
 	"shutdown-on-sigint":     withoutClusterShutdown,
 	"shutdown-on-sigterm":    withoutClusterShutdown,
+	"tls-auth-clients-user":  replacing(map[string]string{"uri": "off"}),
 }
 
 // replaceLaterValue replaces a value that only Redis 8 or Valkey support, with a warning, so that their

@@ -10,18 +10,19 @@ import (
 // DeniedKey is higher than DeniedCommand, because it means that the command itself was allowed.
 type Reason uint8
 
-// Denial reasons. DeniedAuth appears only in the ACL log.
+// Denial reasons. DeniedAuth and DeniedCertificate appear only in the ACL log.
 const (
 	Allowed Reason = iota
 	DeniedCommand
 	DeniedKey
 	DeniedAuth
 	DeniedChannel
+	DeniedCertificate
 )
 
 // String returns the reason as ACL LOG prints it.
 func (r Reason) String() string {
-	return [...]string{"allowed", "command", "key", "auth", "channel"}[r]
+	return [...]string{"allowed", "command", "key", "auth", "channel", "tls-cert"}[r]
 }
 
 // Denial is the result of a permission check. For a denied request, it identifies the offending argument.

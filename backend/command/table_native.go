@@ -32,6 +32,7 @@ var nativeCommands = []*Command{
 		native("resyncs", 4, 0),
 		native("features", 5, 0),
 		native("retain", -4, 0),
+		native("login", 3, Fast|AllowBusy),
 	}},
 }
 

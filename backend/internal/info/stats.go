@@ -23,7 +23,7 @@ type Counters struct {
 	Evicted     int64 // clients closed because all clients together took too much memory
 	QueryLimit  int64 // clients closed for exceeding client-query-buffer-limit
 	Commands    int64
-	Denied      [acl.DeniedChannel + 1]int64 // requests refused by ACL rules, indexed by reason
+	Denied      [acl.DeniedCertificate + 1]int64 // requests refused by ACL rules, indexed by reason
 }
 
 // Stats holds the values of the INFO section Stats.
@@ -127,6 +127,7 @@ func (s *Stats) print(b *text) {
 	b.field("acl_access_denied_cmd", s.Denied[acl.DeniedCommand])
 	b.field("acl_access_denied_key", s.Denied[acl.DeniedKey])
 	b.field("acl_access_denied_channel", s.Denied[acl.DeniedChannel])
+	b.field("acl_access_denied_tls_cert", s.Denied[acl.DeniedCertificate])
 }
 
 func (s *Stats) printDebug(b *text) {

@@ -45,7 +45,7 @@ func TestVerdicts(t *testing.T) {
 		{setting("maxmemory-policy", "allkeys-lrm"), can, "allkeys-lru"},
 		{setting("maxmemory-policy", "other"), cannot, "maxmemory-policy is refused"},
 		{setting("notify-keyspace-events", "Ko"), cannot, `uses "K"`},
-		{setting("tls-auth-clients-user", "CN"), cannot, "tls-auth-clients-user"},
+		{setting("tls-auth-clients-user", "URI"), cannot, "tls-auth-clients-user"},
 		{setting("tls-auth-clients-user", "off"), can, "1 setting"},
 		{setting("hash-seed", "hunter2"), can, "ignored: hash-seed"},
 		{setting("vendor-token", "hunter2"), can, "vendor-token is unknown"},

@@ -19,6 +19,7 @@ func (eng *Engine) Accept(conn *netio.Conn) netio.Session {
 	c := newClient(l, conn, eng.clock.now())
 	c.id = eng.nextID.Add(1)
 	c.beginSession()
+	c.access.certificateLogin = certificateLogin(c)
 	l.memory.spend(clientOverhead + conn.TLSFootprint())
 	l.clients[c.id] = c
 	l.stats.Connections++

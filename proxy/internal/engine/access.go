@@ -19,6 +19,8 @@ type access struct {
 	parser  *resp.Requests // the client's request parser, which applies stricter limits before login
 	asker   asker
 
+	certificateLogin func() // starts the login that the client's certificate stands for; nil once it has begun, or without one
+
 	refusal         []byte // the master's error for the current request; nil if it is allowed
 	permissionKnown bool   // the permission check for the current request is done; refusal holds the result
 	authenticated   bool   // the client has logged in, or needed no password
@@ -36,13 +38,18 @@ func (a *access) admit() {
 	a.parser.Unauthenticated = false
 }
 
-// mayEnter reports whether a client may proceed without AUTH, which requires that the default user has no
-// password. known is false while the master is being queried.
+// mayEnter reports whether a client may proceed without AUTH, which requires a certificate that names
+// a user, or a default user without a password. known is false while the master is being queried.
 func (a *access) mayEnter(urgent bool) (in, known bool) {
 	set := a.session.upstreams
 	switch rights := &set.rights; {
 	case a.authenticated:
 		return true, true
+	case a.certificateLogin != nil:
+		if logIn := a.certificateLogin; a.order.pending == 0 {
+			a.certificateLogin = nil
+			logIn()
+		}
 	case set.loop.engine.requiresLogin():
 		return false, true
 	case a.mustLogIn:

@@ -72,7 +72,7 @@ func (eng *Engine) staleLogins() map[nodeconn.Credentials]bool {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, c := range l.clients {
-			if cred := c.upstreams.key.cred; c.access.authenticated && !(cred.Login && cred == eng.own) {
+			if cred := c.upstreams.key.cred; c.access.authenticated && !cred.ByCertificate && !(cred.Login && cred == eng.own) {
 				inUse[cred] = true
 			}
 		}

@@ -69,6 +69,11 @@ func (h *handshake) begin(uc *upstreamConn) {
 // connection, which would otherwise keep the permissions of the proxy's user.
 func (uc *upstreamConn) logInAsSessionUser() {
 	h, key := &uc.handshake, uc.upstream.set.key
+	if key.cred.ByCertificate && !uc.hello.Can(protocol.CapLogin) {
+		h.loginRefused = true
+		uc.loginFailed(nodeconn.NoCertificateLogin)
+		return
+	}
 	h.add(func(uc *upstreamConn, v resp.Value) string {
 		if key.cred.User == "" && uc.upstream.set.sessions > 0 && strings.HasPrefix(v.Text, "ERR AUTH <password> called without any password") {
 			h.next = (*upstreamConn).logInAsDefaultUser

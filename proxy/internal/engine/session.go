@@ -177,7 +177,7 @@ func (c *client) reset([][]byte) bool {
 // beginSession initializes the session of a new or reset connection.
 func (c *client) beginSession() {
 	c.tx.client = c
-	c.access.authenticated, c.requests.Unauthenticated = false, true
+	c.access.authenticated, c.access.certificateLogin, c.requests.Unauthenticated = false, nil, true
 	c.moveTo(c.loop.upstreamsFor(sessionKey{proto: 2, stripe: c.loop.stripeOf(c.id)}))
 }
 

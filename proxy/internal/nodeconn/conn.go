@@ -62,6 +62,9 @@ func (c *Conn) Connect(ctx context.Context) error {
 		return nil
 	}
 	c.conn = nil
+	if c.as.ByCertificate {
+		return c.connectByCertificate(ctx)
+	}
 	conn, err := client.Dial(ctx, c.Addr, client.Options{User: c.as.User, Password: c.as.Pass, TLS: c.dialer.TLS})
 	if err != nil {
 		return err
@@ -78,6 +81,22 @@ func (c *Conn) Connect(ctx context.Context) error {
 	}
 	c.conn = conn
 	return nil
+}
+
+// connectByCertificate connects as the proxy's own user, and then switches to the client's.
+func (c *Conn) connectByCertificate(ctx context.Context) error {
+	own := c.dialer.To(c.Addr, c.dialer.Own)
+	err := own.Connect(ctx)
+	if err == nil && !own.Hello.Can(protocol.CapLogin) {
+		err = resp.Error(NoCertificateLogin)
+	} else if err == nil {
+		_, err = own.Do(ctx, c.as.AuthArgs()...)
+	}
+	if err != nil {
+		own.Close()
+	}
+	c.conn = own.conn
+	return err
 }
 
 // checkGroup returns an error if the address leads to a node of another group. It asks as the proxy's

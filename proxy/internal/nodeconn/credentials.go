@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
@@ -13,18 +14,26 @@ import (
 type Credentials struct {
 	User, Pass string // either may be empty; a nopass user accepts any password
 	Login      bool
+
+	ByCertificate bool // a client's certificate names User, so the proxy's own user switches to it
 }
 
-// AuthArgs returns the AUTH command that switches a connection to these credentials.
+// AuthArgs returns the command that switches a connection to these credentials.
 func (c Credentials) AuthArgs() []string {
 	switch {
 	case !c.Login:
 		return []string{"AUTH", "default", noPassword}
+	case c.ByCertificate:
+		return protocol.LoginArgs(c.User)
 	case c.User == "":
 		return []string{"AUTH", c.Pass}
 	}
 	return []string{"AUTH", c.User, c.Pass}
 }
+
+// NoCertificateLogin is the error for credentials with ByCertificate at a server that lacks protocol.CapLogin.
+const NoCertificateLogin = "ERR the server cannot log a user in without a password: it is not a Holdfast node, " +
+	"runs an earlier release, or refuses the proxy's own user"
 
 // noPassword is a random text that is nobody's password: only a user that needs none can log in
 // with it.
