@@ -26,6 +26,9 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	o.reportRejoin(&cs)
 	n.keeper.Report(&cs)
 	n.clock.report(&cs)
+	if warning, _ := n.Config().Comments(); warning != "" {
+		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
+	}
 	return cs
 }
 

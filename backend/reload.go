@@ -34,6 +34,10 @@ func Reload(n *Node) error {
 		return err
 	}
 	n.Log.Info("The configuration file was read again", "changed", strings.Join(changed, " "), "needs-restart", strings.Join(fixed, " "))
+	_, warnings := n.Settings.Unapplied()
+	for _, w := range warnings {
+		n.Log.Warn(w)
+	}
 	return nil
 }
 

@@ -2,8 +2,11 @@ package conf
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -27,6 +30,25 @@ func (g *GroupPassword) Login(user, password string) (string, string) {
 		return user, password
 	}
 	return cmp.Or(user, "default"), g.Passwords[0]
+}
+
+// likeComment matches what people may mean as a comment, but what may also be a pass phrase.
+var likeComment = regexp.MustCompile(`\s#|^(;|//)\s`).MatchString
+
+// Comments looks for comments in the password file or in HOLDFAST_PASSWORD, where they count as passwords. It returns
+// a warning or "", and the error with which a new group refuses the passwords, if any. Neither quotes a line.
+func (g *GroupPassword) Comments() (warning string, refusal error) {
+	source := cmp.Or(g.PasswordFile, Variable("password"))
+	switch {
+	case g.PasswordFile == "" && !slices.Equal(g.Passwords, trimmedLines(secretInEnvironment("password"))):
+	case len(g.Passwords) > 1 && slices.ContainsFunc(g.Passwords, func(line string) bool { return strings.HasPrefix(line, "#") }):
+		fault := source + " has a line that begins with #, which is not a comment but a valid password"
+		return fault + ": make a real password the first line and reload every machine, then delete the comment and reload again",
+			errors.New(fault + ": delete that line")
+	case slices.ContainsFunc(g.Passwords, likeComment):
+		return source + " seems to have a comment, but each whole line is a password: if that is a mistake, change the password", nil
+	}
+	return "", nil
 }
 
 // ReadPasswords returns the passwords in a file, one per line. An empty file is an error, so that a

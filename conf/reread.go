@@ -1,12 +1,15 @@
 package conf
 
-import "os"
+import (
+	"os"
+	"slices"
+)
 
 // Reread loads the file again with the startup flags, and calls the take function to apply the
-// differences. A directive counts as different if it has changed in the file since the last read and
+// differences. A directive counts as different if it has changed in the file since it was last applied and
 // also differs from the running value. The callback receives the new configuration, the differences
 // that CONFIG SET can apply (changes), and the names of the other differing directives (fixed). After
-// an error, the next Reread finds the same differences again.
+// an error, the next Reread finds the same differences again. So it does with those of fixed that take has left alone.
 func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) error) error {
 	read, err := loadBy[C](reader{part: s.part, workDir: s.workDir, stdin: os.Stdin}, s.File(), s.flags)
 	if err != nil {
@@ -28,11 +31,31 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 			fixed = append(fixed, d.Name)
 		}
 	}
-	if err := take(read.Config(), changes, fixed); err != nil {
+	if err := take(read.Config(), changes, slices.Clone(fixed)); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asRead = is
+	taken := *is.cfg
+	s.asRead, s.unapplied, s.rereadWarnings = &snapshot[C]{cfg: &taken}, nil, read.warnings
+	for _, name := range fixed {
+		if d := Lookup(s.part, name); is.text(d) != s.now.Load().text(d) {
+			field(&taken, d).Set(field(was.cfg, d))
+			s.unapplied = append(s.unapplied, name)
+		}
+	}
 	return nil
+}
+
+// Unapplied returns the directives whose changes in the file the last Reread has not applied, and the warnings
+// about the file that there were not at startup.
+func (s *Settings[C]) Unapplied() (names, warnings []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, w := range s.rereadWarnings {
+		if !slices.ContainsFunc(s.warnings, func(old Warning) bool { return old.Key == w.Key && old.Why == w.Why }) {
+			warnings = append(warnings, w.String())
+		}
+	}
+	return slices.Clone(s.unapplied), warnings
 }

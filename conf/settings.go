@@ -28,7 +28,9 @@ type Settings[C Config] struct {
 
 	now atomic.Pointer[snapshot[C]]
 
-	asRead *snapshot[C] // what the file and the flags said when they were last read
+	asRead         *snapshot[C] // what the file and the flags said when they were last read; for unapplied, what they said before
+	unapplied      []string
+	rereadWarnings []Warning
 
 	mu    sync.Mutex // held by writers while they prepare and apply the next snapshot
 	apply func(next *C, changed []string) error

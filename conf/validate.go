@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -34,6 +35,7 @@ func validate[C Config](s *allSources, file string, cfg *C) {
 		v.common(&c.Common)
 		v.proxy(c)
 	}
+	warnOfUnused(s, cfg)
 }
 
 // fault records a validation error for the named directive. The error points to where the directive
@@ -54,6 +56,9 @@ func (v validator) faultOf(monitor, name, format string, args ...any) {
 
 func (v validator) common(c *Common) {
 	v.groupPassword(&c.GroupPassword)
+	if warning, _ := c.Comments(); warning != "" {
+		v.warnings = append(v.warnings, Warning{Place: cmp.Or(v.at("password-file", ""), v.at("password", "")), Why: warning})
+	}
 	v.groupTLS(c)
 	issued := c.TLS.GroupCA != "" && c.TLS.CertFile == "" && c.TLS.KeyFile == ""
 	if c.TLS.Port != 0 && !issued && (c.TLS.CertFile == "" || c.TLS.KeyFile == "") {

@@ -59,6 +59,10 @@ func (s *Sentinel) Reload() error {
 		s.server.ApplyTimeout()
 	}
 	s.log.Info("The configuration file was read again", "changed", strings.Join(changed, " "), "needs-restart", strings.Join(fixed, " "))
+	_, notes := s.Unapplied()
+	for _, note := range notes {
+		s.log.Warn(note)
+	}
 	return nil
 }
 
@@ -104,6 +108,10 @@ func (s *Sentinel) applyConfig(read *conf.SentinelConfig, names []string) (chang
 		return nil, nil, err
 	}
 	s.warnOfOpenPorts()
+	for _, m := range slices.Concat(s.cfg.Monitors, read.Monitors) {
+		s.firstTables.LoadOrStore(m.Name, m)
+	}
+	s.reread.Store(read)
 	s.loop.post(func() { s.loop.applyMonitors(read.Monitors) })
 	return append(changed, s.scripts.Load(read.Monitors)...), fixed, nil
 }
@@ -119,13 +127,6 @@ func (l *loop) applyMonitors(read []conf.Monitor) {
 		if i < 0 {
 			cfg.Monitors = append(cfg.Monitors, r)
 			continue
-		}
-		if g := l.machine.State().Groups[r.Name]; g != nil {
-			agreed, asked := g.Settings, createOf(r).Settings
-			agreed.AuthUser, agreed.AuthPass = nil, nil
-			if asked != agreed && asked != createOf(cfg.Monitors[i]).Settings {
-				l.log.Warn("The changed settings of " + r.Name + " in the configuration file have no effect: use SENTINEL SET to change them on all sentinels")
-			}
 		}
 		cfg.Monitors[i] = r
 	}

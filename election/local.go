@@ -46,6 +46,9 @@ func (lc local) Snapshot(groups ...string) (snap *api.Snapshot) {
 		return &api.Snapshot{At: time.Now(), Stopped: true}
 	}
 	reportSpace(&snap.Conditions, lc.s.settings.Config().Dir)
+	if warning, _ := lc.s.settings.Config().Comments(); warning != "" {
+		snap.Conditions.Noticef(protocol.KindPasswordComment, "%s", warning)
+	}
 	return snap
 }
 

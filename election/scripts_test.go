@@ -164,6 +164,10 @@ func TestSettingsAreReadAgain(t *testing.T) {
 			t.Errorf("the log lacks %q:\n%s", want, log)
 		}
 	}
+	s.Reread()
+	if got := fmt.Sprint(s.Unapplied()); !strings.HasPrefix(got, "[logfile]") || !strings.Contains(got, "(failover-timeout)") {
+		t.Errorf("unapplied after a second reload: %s", got)
+	}
 }
 
 // The file names the scripts, at the start and at SIGHUP, and SENTINEL SET writes them there.

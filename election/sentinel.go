@@ -50,6 +50,9 @@ type Sentinel struct {
 	discovery *discovery.Agent               // nil if the sentinel has a member list
 	monitors  atomic.Pointer[[]conf.Monitor] // the groups in the configuration file, as last read
 
+	reread      atomic.Pointer[conf.SentinelConfig] // the configuration as of the last reload; nil before the first
+	firstTables sync.Map                            // each group's conf.Monitor as it was first read, by name
+
 	id      string // raft member ID
 	runID   string // the reply to SENTINEL MYID; saved in the data directory
 	started time.Time

@@ -40,6 +40,9 @@ const KindRaftDiskFailed = "raft-disk-failed"
 // KindRaftDiskFull is the Condition.Kind that a sentinel reports when its raft log has no room to grow.
 const KindRaftDiskFull = "raft-disk-full"
 
+// KindPasswordComment is the Condition.Kind that a component reports while it takes a comment for a password.
+const KindPasswordComment = "password-comment"
+
 const (
 	problemField = "holdfast_problem"
 	noticeField  = "holdfast_notice"

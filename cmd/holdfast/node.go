@@ -82,6 +82,11 @@ func (p *nodeComponent) Letter() byte { return p.current.Load().Letter() }
 // Reload makes the current node read its files again.
 func (p *nodeComponent) Reload() error { return backend.Reload(p.current.Load()) }
 
+// Unapplied returns what the last Reload has left.
+func (p *nodeComponent) Unapplied() (restart, notes []string) {
+	return p.current.Load().Settings.Unapplied()
+}
+
 // Signal forwards sig to the current node.
 func (p *nodeComponent) Signal(sig os.Signal) {
 	p.mu.Lock()

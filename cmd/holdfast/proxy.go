@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,12 +17,24 @@ import (
 // proxyComponent is a proxy that hands its clients to a new process on reload.
 type proxyComponent struct {
 	*proxy.Proxy
-	log *slog.Logger
+	log      *slog.Logger
+	settings *conf.Settings[conf.ProxyConfig]
 }
 
 func (proxyComponent) Letter() byte { return 'P' }
 
-func (p proxyComponent) Run(ctx context.Context) error { return successor.Run(ctx, p.Proxy, p.log) }
+func (p proxyComponent) Run(ctx context.Context) error { return successor.Run(ctx, p, p.log) }
+
+// Unapplied returns the changed directives that a new process cannot apply, because they concern this one, which
+// stays as its parent. It also inherits the batch policy.
+func (p proxyComponent) Unapplied() (restart, notes []string) {
+	_ = p.settings.Reread(func(*conf.ProxyConfig, []conf.Pair, []string) error { return nil }) // the file may be for a newer release
+	restart, notes = p.settings.Unapplied()
+	return slices.DeleteFunc(restart, func(name string) bool {
+		inherited := name == "cpu-scheduling" && p.settings.Config().CPUScheduling == "batch"
+		return !inherited && name != "pidfile" && name != "daemonize" && name != "supervised"
+	}), notes
+}
 
 func proxyCommand() *cobra.Command {
 	return componentCommand("proxy", "Run a proxy: the endpoint for clients",
@@ -39,13 +52,13 @@ to replicas, and holds requests during a failover.`,
 				p.OnSentinels(func(addrs []string) { saveSentinels(saving, settings.File(), addrs, log) })
 			}
 			if err != nil || !successor.Started() {
-				return proxyComponent{p, log}, err
+				return proxyComponent{p, log, settings}, err
 			}
 			previous, err := successor.Previous()
 			if err == nil {
 				p.TakeOver(previous)
 			}
-			return proxyComponent{p, log}, err
+			return proxyComponent{p, log, settings}, err
 		})
 }
 

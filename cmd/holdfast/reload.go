@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,9 @@ func reloadCommand() *cobra.Command {
 		Short: "Reload a node, sentinel, proxy or holdfast serve, and wait for the outcome",
 		Long: `Reload has the effect of SIGHUP: a node or sentinel reads its files again, and a
 proxy hands its clients to a new process. If that fails, the component continues as
-before, and this command prints the reason and exits with status 1.
+before, and this command prints the reason and exits with status 1. Otherwise it
+prints the changes that are not applied, such as those that need a restart, and exits
+with status 0.
 
 Run it on the component's machine or in its container, as root or as its user.`,
 		Args: oneArgument("process id"),
@@ -49,14 +52,17 @@ Run it on the component's machine or in its container, as root or as its user.`,
 }
 
 // reloader is a component that reloads by reading its files again.
-type reloader interface{ Reload() error }
+type reloader interface {
+	Reload() error
+	Unapplied() (restart, notes []string)
+}
 
 // relayReloads serves reload requests until stop is called.
 func relayReloads(r reloader, log *slog.Logger) (stop func()) {
 	requests, stop := reload.Listen(log)
 	go func() {
 		for answer := range requests {
-			answer(r.Reload())
+			answer(cmp.Or(r.Reload(), reload.Succeeded(r.Unapplied())))
 		}
 	}()
 	return stop

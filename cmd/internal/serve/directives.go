@@ -28,6 +28,7 @@ func (o *options) takeDirective(e conf.Entry) error {
 		if err != nil {
 			return err
 		}
+		o.users.Note(t, text)
 		o.add(t.Kind, t.Directive, text, e.Place == conf.Place{})
 	}
 	return err
@@ -53,6 +54,7 @@ func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag boo
 		}
 		text = earlier + separator + text
 	}
+	o.settings = slices.DeleteFunc(o.settings, func(s supervise.Setting) bool { return s.Kind == kind && s.Key == d.Name })
 	o.settings.Add(kind, d.Name, text)
 }
 

@@ -23,6 +23,8 @@ type options struct {
 	portOffset int
 	metrics    bool // serve the metrics of all components at one port
 	settings   supervise.Settings
+	users      supervise.SentinelUsers
+	warnings   []string
 }
 
 // kinds lists the components in the order in which they start.
@@ -36,7 +38,7 @@ func Flags() []string {
 // parse reads the arguments: an optional TOML file, and then flags, which override the file.
 func parse(args []string) (*options, error) {
 	o := &options{dir: supervise.DefaultDir, group: supervise.DefaultGroup}
-	entries, err := readEntries(args)
+	entries, err := o.readEntries(args)
 	if err != nil {
 		return nil, err
 	}
@@ -51,19 +53,23 @@ func parse(args []string) (*options, error) {
 	if len(o.peers)+len(o.join) == 0 {
 		return nil, errors.New("no machines are named: list all machines of the group with --peers, or a running one with --join (peers or join in a file)")
 	}
+	o.users.Limit(o.settings)
+	o.warnings = append(o.warnings, o.users.Warnings...)
 	o.dir, err = filepath.Abs(o.dir)
 	return o, err
 }
 
-func readEntries(args []string) (entries []conf.Entry, err error) {
-	file, flags := conf.SplitFlags(args)
+func (o *options) readEntries(args []string) (entries []conf.Entry, err error) {
+	file, args := conf.SplitFlags(args)
 	if file != "" {
-		entries, err = conf.ReadEntries(file)
+		if entries, err = conf.ReadEntries(file); err != nil {
+			return nil, err
+		}
 	}
-	for err == nil && len(flags) > 0 {
-		var key, value string
-		key, value, flags, err = supervise.NextFlag(flags)
-		entries = append(entries, conf.Entry{Key: key, Value: value})
+	var flags []supervise.Flag
+	flags, o.warnings, err = supervise.ReadFlags(args, "peers", "join")
+	for _, f := range flags {
+		entries = append(entries, conf.Entry{Key: f.Key, Value: f.Value})
 	}
 	return entries, err
 }
@@ -110,7 +116,8 @@ func (o *options) take(e conf.Entry) error {
 }
 
 func parseHosts(text string) (hosts []string, _ error) {
-	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+	words, _ := (&conf.Directive{Type: conf.List}).Parse(text, nil) // Entry.Text has checked it
+	for _, word := range words.([]string) {
 		host, err := parseHost(word)
 		if err != nil {
 			return nil, err

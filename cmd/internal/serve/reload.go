@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -44,28 +46,29 @@ func (m *machine) serveReloads(ctx context.Context) (stop func()) {
 
 // logReload logs and returns the outcome of a reload, which may be a reload.Note.
 func (m *machine) logReload(err error) error {
+	notes := m.notes
+	m.notes = nil
 	if err != nil {
 		m.log.Warn("The reload failed: " + err.Error())
 		return err
 	}
 	m.log.Info("All components have reloaded")
-	if key := changedAtRestart(m.plan, m.applied); key != "" {
-		note := reload.Note("The new " + key + " takes effect at a restart: restart the machines one at a time")
-		m.log.Warn(note.Error())
-		return note
+	notes = append(notes, m.plan.unapplied(m.applied)...)
+	for _, note := range notes {
+		m.log.Warn(note)
+	}
+	if len(notes) > 0 {
+		return reload.Note(strings.Join(notes, "\n"))
 	}
 	return nil
 }
 
-// changedAtRestart names a setting of the backup that differs between two plans, and that a running node does not
-// change, or returns "". An operator who missed that would count on a backup that is not made.
-func changedAtRestart(started, now plan) string {
-	for _, key := range []string{"backup-url", "backup-credentials"} {
-		if started.settings.Value(conf.Node, key) != now.settings.Value(conf.Node, key) {
-			return key
-		}
+// unapplied returns what the supervisor itself has to say about the change from p to now.
+func (p plan) unapplied(now plan) (notes []string) {
+	if list(p.peers) != list(now.peers) && list(now.peers) != list(listedMembers(p.dir)) || list(p.join) != list(now.join) && len(now.join) > 0 {
+		notes = append(notes, "The changed peers or join counts only at the first start: add a machine with its --join, and remove one with holdfast remove")
 	}
-	return ""
+	return append(notes, slices.DeleteFunc(slices.Clone(now.warnings), func(w string) bool { return slices.Contains(p.warnings, w) })...)
 }
 
 // writeOrPostpone updates the files of a member before its components start. A full or read-only disk must
@@ -134,7 +137,12 @@ func (m *machine) reloadComponent(ctx context.Context, kind conf.Part) error {
 	if pid == 0 {
 		return nil
 	}
-	if err := reload.AskChild(ctx, pid); err != nil && m.services[kind].PID() == pid {
+	err := reload.AskChild(ctx, pid)
+	if note, is := errors.AsType[reload.Note](err); is {
+		for line := range strings.SplitSeq(string(note), "\n") {
+			m.notes = append(m.notes, kind.String()+": "+line)
+		}
+	} else if err != nil && m.services[kind].PID() == pid {
 		return fmt.Errorf("%s: %w", kind, err)
 	}
 	return nil

@@ -48,6 +48,7 @@ type machine struct {
 	// Once started is set, only reloads use these fields.
 	applied plan     // the plan that the components' files follow
 	ports   []string // the ports of every configuration so far; a component may hold one until it restarts
+	notes   []string // what the components have not applied in the current reload
 }
 
 // ExitForGood is the exit status of a machine or sentinel that a restart cannot help: see ErrRemoved and
@@ -82,6 +83,9 @@ func runOnce(ctx context.Context, args []string, program string, out *os.File, l
 func (m *machine) run(ctx context.Context) (err error) {
 	if m.plan, err = readPlan(ctx, m.args); err != nil {
 		return err
+	}
+	for _, warning := range m.plan.warnings {
+		m.log.Warn(warning)
 	}
 	dirLock, err := supervise.LockDir(ctx, m.plan.dir)
 	if err != nil {
@@ -133,6 +137,9 @@ func (m *machine) configure(ctx context.Context) (*configs, start, error) {
 	if exists(removedFile(p.dir)) {
 		return nil, 0, removedError(p.dir)
 	}
+	if len(members) == 1 && len(p.peers) > 1 {
+		m.log.Warn("This machine is the only member of its group, and peers counts only at the first start: start the others with --join " + p.self)
+	}
 	s := restarted
 	if !exists(File(p.dir, conf.Node)) {
 		s = nodeEmptied
@@ -161,6 +168,12 @@ func (m *machine) enter(ctx context.Context) (*configs, error) {
 	cfg, err := m.preflight(ctx, p.membership(p.presumed()))
 	if err != nil {
 		return nil, err
+	}
+	if len(p.join) > 0 && len(p.peers) > 0 {
+		m.log.Warn("This machine does not bootstrap a group with its peers, because it has join: it waits for a running machine among both")
+	}
+	if warning, _ := cfg.sentinel.Comments(); warning != "" {
+		m.log.Warn(warning)
 	}
 	e, err := p.awaitEntrance(m.loggedIn(ctx), p.memory(), cfg.sentinel, m.log)
 	if err != nil {
@@ -202,6 +215,9 @@ func (m *machine) start(kind conf.Part) error {
 	cmd := exec.Command(m.program, kind.String(), File(m.plan.dir, kind))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.out, m.out
 	m.exporter.SetSource(kind.String(), m.written.Load().admin(kind))
+	if kind == conf.Sentinel {
+		cmd.Env = append(os.Environ(), m.plan.users.Env...)
+	}
 	return m.services[kind].Start(cmd)
 }
 

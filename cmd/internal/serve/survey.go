@@ -56,6 +56,9 @@ func (p plan) awaitEntrance(ctx context.Context, m memory, cfg *conf.SentinelCon
 	var logged string
 	for loggedAt, waitedAt := time.Now(), time.Now(); pause(ctx); {
 		e, err := p.admitFromMemory(m, p.survey(ctx, m, slices.Concat(p.peers, p.join, m.machines)))
+		if err == nil && e.through == "" && recall(p.dir).groupID == "" { // the group is new
+			_, err = cfg.Comments()
+		}
 		switch {
 		case errors.Is(err, errWaiting):
 			if waitedAt = time.Now(); err.Error() != logged && time.Since(loggedAt) > logEvery {

@@ -19,6 +19,7 @@ import (
 // parent supervises the process that serves clients and, during a reload, the new process that
 // replaces it.
 type parent struct {
+	server  Server
 	log     *slog.Logger
 	reports chan message  // messages from the serving process and the new process
 	orders  chan *os.File // reload requests from a parent process of an earlier release; each is a socket over which to hand over the clients
@@ -35,7 +36,7 @@ func runParent(ctx context.Context, s Server, log *slog.Logger) error {
 	_, _ = Program() // cache the program's path before an upgrade changes a symbolic link
 	requests, stop := reload.Listen(log)
 	defer stop()
-	p := &parent{log: log, reports: make(chan message), orders: make(chan *os.File), ended: make(chan struct{})}
+	p := &parent{server: s, log: log, reports: make(chan message), orders: make(chan *os.File), ended: make(chan struct{})}
 	defer close(p.ended)
 	if Started() {
 		go takeOrders(func(socket *os.File, _ int) { p.orders <- socket }) // the goroutine runs until the process exits
@@ -89,7 +90,7 @@ func (p *parent) run(ctx context.Context, requests <-chan reload.Request) error 
 			}
 			outcome := cmp.Or(p.serving.err, p.rejected)
 			p.serving = p.next
-			p.finish(outcome)
+			p.finish(cmp.Or(outcome, reload.Succeeded(p.server.Unapplied())))
 			debug.FreeOSMemory()
 		}
 	}

@@ -30,6 +30,8 @@ type Server interface {
 	// AwaitRelays returns when this process no longer relays any connection for a process that has
 	// replaced it.
 	AwaitRelays()
+	// Unapplied returns the arguments of reload.Succeeded, after a new process has taken over.
+	Unapplied() (restart, notes []string)
 }
 
 const (

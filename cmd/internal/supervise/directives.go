@@ -37,21 +37,6 @@ func (all Settings) Value(kind conf.Part, key string) (text string) {
 	return text
 }
 
-// NextFlag splits the first flag, --key value or --key=value, from args, which must not be empty.
-func NextFlag(args []string) (key, value string, rest []string, err error) {
-	key, ok := strings.CutPrefix(args[0], "--")
-	if !ok || key == "" {
-		return "", "", nil, fmt.Errorf("%q is not a flag; write --key value", args[0])
-	}
-	if key, value, ok := strings.Cut(key, "="); ok {
-		return strings.ToLower(key), value, args[1:], nil
-	}
-	if len(args) == 1 {
-		return "", "", nil, fmt.Errorf("--%s needs a value", key)
-	}
-	return strings.ToLower(key), args[1], args[2:], nil
-}
-
 // Target is a directive of one kind of component.
 type Target struct {
 	*conf.Directive

@@ -24,12 +24,15 @@ func (o *Options) layout() string {
 }
 
 // checkLayout returns an error if the data in o.Dir was created with other numbers or ports of nodes
-// and sentinels. In a new directory, it records the current values.
+// and sentinels. In a new directory, it checks the passwords and records the current values.
 func (o *Options) checkLayout() error {
 	file := filepath.Join(o.Dir, layoutFile)
 	had, err := conf.ReadText(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		if _, err := o.groupPassword().Comments(); err != nil {
+			return err
+		}
 		return conf.WriteAtomic(file, []byte(o.layout()), 0o644)
 	case err != nil:
 		return err

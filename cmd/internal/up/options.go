@@ -24,6 +24,9 @@ type Options struct {
 	RestartAfter time.Duration // delay before a component that exited is restarted; 0: never restart
 
 	Extra supervise.Settings // directives for the components, in the order given
+
+	users    supervise.SentinelUsers
+	warnings []string
 }
 
 // Defaults returns the options of a bare `holdfast up`.
@@ -58,23 +61,23 @@ func Flags() []string {
 // kind of component. Unknown keys are errors, as are directives that `holdfast up` must set itself.
 func Parse(args []string) (Options, error) {
 	o := Defaults()
-	args = append(secretsInEnvironment(), args...)
+	flags, warnings, err := supervise.ReadFlags(args)
+	if err != nil {
+		return o, err
+	}
 	own := o.own()
-	for len(args) > 0 {
-		key, value, rest, err := supervise.NextFlag(args)
-		if err != nil {
-			return o, err
-		}
-		args = rest
-		if target, ok := own[key]; ok {
-			err = store(target, value)
+	for _, f := range append(secretsInEnvironment(), flags...) {
+		if target, ok := own[f.Key]; ok {
+			err = store(target, f.Value)
 		} else {
-			err = o.addSetting(key, value)
+			err = o.addSetting(f.Key, f.Value)
 		}
 		if err != nil {
-			return o, fmt.Errorf("--%s: %w", key, err)
+			return o, fmt.Errorf("--%s: %w", f.Key, err)
 		}
 	}
+	o.users.Limit(o.Extra)
+	o.warnings = append(warnings, o.users.Warnings...)
 	for _, port := range []*int{&o.ProxyPort, &o.NodePort, &o.SentinelPort, &o.RaftPort, &o.AdminPort} {
 		*port += o.PortOffset
 	}
@@ -126,6 +129,7 @@ func checkAllowed(t supervise.Target) error {
 func (o *Options) addSetting(key, value string) error {
 	targets, err := supervise.Route(key, checkAllowed)
 	for _, t := range targets {
+		o.users.Note(t, value)
 		o.Extra.Add(t.Kind, t.Name, value)
 	}
 	return err

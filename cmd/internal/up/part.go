@@ -42,6 +42,9 @@ func (r *running) start() error {
 		return err
 	}
 	cmd := exec.Command(r.super.program, slices.Concat(args, controlPort(&r.Part))...)
+	if r.Kind == conf.Sentinel {
+		secrets = slices.Concat(r.super.opts.users.Env, secrets)
+	}
 	cmd.Env = append(os.Environ(), secrets...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Stdin = r.super.componentsLock

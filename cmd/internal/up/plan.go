@@ -103,9 +103,14 @@ func (p *planner) part(kind conf.Part, i int, ports []port, args ...string) Part
 	args = append([]string{kind.String(), "--bind", "127.0.0.1", "--port", strconv.Itoa(ports[0].number), "--dir", dir}, args...)
 	derived := slices.DeleteFunc(slices.Concat(p.membership, p.passwords()), func(s supervise.Setting) bool { return s.Text == "" })
 	for _, s := range append(derived, p.Extra...) {
-		if s.Kind == kind {
-			args = append(args, "--"+strings.Replace(s.Key, supervise.MonitorPrefix, supervise.MonitorPrefix+Group+".", 1), s.Text)
+		if s.Kind != kind {
+			continue
 		}
+		flag := "--" + strings.Replace(s.Key, supervise.MonitorPrefix, supervise.MonitorPrefix+Group+".", 1)
+		if i := slices.Index(args, flag); i%2 == 1 && !conf.Lookup(kind, s.Key).Has(conf.Repeated) {
+			args = slices.Delete(args, i, i+2) // a component would add up the values, or warn of the first
+		}
+		args = append(args, flag, s.Text)
 	}
 	if n, _ := strconv.Atoi(p.Extra.Value(kind, "control-port")); n != 0 {
 		ports[1] = port{n, "--control-port", false}

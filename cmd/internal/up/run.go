@@ -118,6 +118,12 @@ func (s *Supervisor) prepare(ctx context.Context) (err error) {
 }
 
 func (s *Supervisor) start() error {
+	comments, _ := s.opts.groupPassword().Comments()
+	for _, warning := range append(s.opts.warnings, comments) {
+		if warning != "" {
+			fmt.Fprintln(s.out, "warning:", warning)
+		}
+	}
 	fmt.Fprintf(s.out, "starting %s, %s and %s in %s\n",
 		counted(s.opts.Nodes, "node", "nodes"), counted(s.opts.Sentinels, "sentinel", "sentinels"), counted(s.opts.Proxies, "proxy", "proxies"), s.opts.Dir)
 	for _, r := range s.parts {

@@ -6,14 +6,15 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
 // secretsInEnvironment returns the passwords in this process's environment as flags.
-func secretsInEnvironment() (flags []string) {
+func secretsInEnvironment() (flags []supervise.Flag) {
 	for _, key := range []string{"requirepass", "password", "masterauth", "auth-pass", "sentinel-pass"} {
 		if value := os.Getenv(conf.Variable(key)); value != "" {
-			flags = append(flags, "--"+key, value)
+			flags = append(flags, supervise.Flag{Key: key, Value: value})
 		}
 	}
 	return flags
@@ -44,9 +45,18 @@ func (p *Part) command() (args, env []string) {
 // clientPassword returns the password with which `holdfast up` logs in to the nodes and proxies, or
 // "".
 func (o *Options) clientPassword() string {
-	passwords := strings.Split(strings.TrimSpace(o.Extra.Value(conf.Node, "password")), "\n")
-	if file := o.Extra.Value(conf.Node, "password-file"); file != "" {
-		passwords, _ = conf.ReadPasswords(file) // the nodes report the error
+	return cmp.Or(o.Extra.Value(conf.Node, "requirepass"), cmp.Or(o.groupPassword().Passwords...))
+}
+
+func (o *Options) groupPassword() *conf.GroupPassword {
+	g := &conf.GroupPassword{PasswordFile: o.Extra.Value(conf.Node, "password-file")}
+	for line := range strings.Lines(o.Extra.Value(conf.Node, "password")) {
+		if line = strings.TrimSpace(line); line != "" {
+			g.Passwords = append(g.Passwords, line)
+		}
 	}
-	return cmp.Or(o.Extra.Value(conf.Node, "requirepass"), strings.TrimSpace(cmp.Or(passwords...)))
+	if g.PasswordFile != "" {
+		g.Passwords, _ = conf.ReadPasswords(g.PasswordFile) // the nodes report the error
+	}
+	return g
 }

@@ -29,6 +29,9 @@ func (r *Report) Conditions() (cs protocol.Conditions) {
 		reportSlots(&cs, r.Monitor.Shards())
 	}
 	r.Rehearsed.Report(&cs)
+	if warning, _ := r.Config.Comments(); warning != "" {
+		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
+	}
 	return cs
 }
 

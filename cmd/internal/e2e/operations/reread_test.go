@@ -73,7 +73,9 @@ func TestFilesAreReadAgain(t *testing.T) {
 			wantReload(t, p.PID, "part.toml")
 			write(`"new"`, 17)
 			reread("needs-restart=" + x.fixed)
-			wantReload(t, p.PID, "")
+			if _, stderr, status := harness.Execute(t, time.Minute, "reload", fmt.Sprint(p.PID)); status != 0 || !strings.Contains(stderr, "restart: "+x.fixed) {
+				t.Errorf("a second reload: status %d, %q", status, stderr)
+			}
 			if c, err := login("new"); err != nil {
 				t.Errorf("the new password: %v", err)
 			} else {
