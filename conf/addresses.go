@@ -19,7 +19,7 @@ func SplitAddresses(texts ...string) (entries []string) {
 
 // splitAddresses keeps repeated entries, for the lists in which one is a mistake.
 func splitAddresses(texts ...string) []string {
-	return strings.FieldsFunc(strings.Join(texts, " "), func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
+	return strings.FieldsFunc(strings.Join(texts, " "), func(c rune) bool { return strings.ContainsRune(","+blanks, c) || unicode.Is(unicode.Zs, c) })
 }
 
 // ListsAddresses reports whether a value of the type is a list of addresses.

@@ -30,7 +30,7 @@ func TestClusterDirectives(t *testing.T) {
 		"--cluster-address-map a:1":     "an entry must be",
 		"--cluster-address-map a:1=b":   "an entry must be",
 		"--cluster-address-map a:1=b:0": "an entry must be",
-		"--cluster-address-map a=b,c=d": "an entry must be",
+		"--cluster-address-map a=b,c":   "an entry must be",
 	} {
 		var got string
 		if s, err := New[ProxyConfig](strings.Fields("--cluster seed:1 " + flags)...); err != nil {

@@ -45,7 +45,7 @@ func splitOptions(args []string) (options [][]string) {
 			continue
 		}
 		words, ok := SplitArgs(name)
-		if key, value, joined := strings.Cut(name, "="); joined && !strings.ContainsAny(key, blanks) {
+		if key, value, joined := strings.Cut(name, "="); joined && isName(key) {
 			words = []string{key, value}
 		} else if !ok {
 			words = []string{name}

@@ -60,7 +60,8 @@ func (s *Sentinel) unappliedGroups(read []conf.Monitor) (notes []string) {
 				name, strings.Join(slices.Sorted(maps.Keys(asked)), ", ")))
 		}
 		isNew := func(addr string) bool {
-			return g.Nodes[addr] == nil && addr != was.Master && !slices.Contains(was.Replicas, addr)
+			_, member := g.Nodes[addr]
+			return !member && addr != was.Master && !slices.Contains(was.Replicas, addr)
 		}
 		if isNew(is.Master) || slices.ContainsFunc(is.Replicas, isNew) {
 			notes = append(notes, "The changed master or replicas of "+name+" count only at the first start: add a node with REPLICAOF")
