@@ -127,7 +127,7 @@ func TestPlanGivesSettingsToThoseWhoKnowThem(t *testing.T) {
 			"--masterauth a":                    conf.Node,
 			"--monitor.mymaster.auth-pass a":    conf.Sentinel,
 			"--sentinel-pass b":                 conf.Sentinel | conf.Proxy,
-			"--auth-pass a --sentinel-pass b":   conf.Proxy, // explicit flags take precedence
+			"--auth-pass a":                     0, // explicit flags take precedence
 			"--auth-pass c":                     conf.Proxy,
 		} {
 			if got, want := strings.Contains(line, text), kinds&p.Kind != 0; got != want {
