@@ -100,7 +100,7 @@ func (s *scene) awaitAlerts(step alertStep) (scraped map[string]samples) {
 	fires := strings.Fields(step.fires)
 	allowed := slices.Concat(fires, strings.Fields(step.also), s.past)
 	began, pause := time.Now(), 200
-	harness.Await(s.t, 15*time.Second, step.name+": ["+step.fires+"] fire", func() error {
+	harness.Await(s.t, 45*time.Second, step.name+": ["+step.fires+"] fire", func() error {
 		harness.Sleep(pause) // promtool takes too much CPU time to run at every poll
 		pause = 1000
 		scraped = s.scrapeAll()

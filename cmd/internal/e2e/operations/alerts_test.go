@@ -33,7 +33,7 @@ type alertStep struct {
 }
 
 var alertStories = []alertStory{
-	{"proxies and sentinels", func(s *scene) { s.serve(3) }, []alertStep{
+	{"proxies and sentinels", func(s *scene) { s.serve(3, "--down-after-milliseconds", "10000") }, []alertStep{
 		{"a reload and a planned failover", "", "", func(s *scene) {
 			s.machines[0].reloadWhileScraped()
 			old := s.master()
@@ -43,7 +43,10 @@ var alertStories = []alertStory{
 		{"only a replica has backup-url", "BackupStopped", "", func(s *scene) {
 			s.replicas()[0].restart("--backup-url", "file://"+s.t.TempDir())
 		}},
-		{"a proxy hangs", "PartDown", "BackupStopped", func(s *scene) { s.machines[1].signal("proxy", syscall.SIGSTOP) }},
+		{"a proxy hangs", "PartDown", "BackupStopped", func(s *scene) {
+			s.machines[1].signal("proxy", syscall.SIGSTOP)
+			s.await("its machine still reports the others", func() bool { return s.machines[1].metric("holdfast_component_up") == 2 })
+		}},
 		{"all proxies are dead", "NoProxy PartDown", "", func(s *scene) { s.crash("proxy", s.machines...) }},
 		{"two sentinels are dead", "SentinelsWithoutMajority NoProxy PartDown", "", func(s *scene) { s.crash("sentinel", s.machines[:2]...) }},
 	}},
