@@ -40,9 +40,6 @@ func (n *Node) listen(cfg *conf.NodeConfig) error {
 	if len(addrs) == 0 {
 		return errors.New("Configured to not listen anywhere, exiting.")
 	}
-	if err := n.ports.loadGroupTLS(); err != nil {
-		return err
-	}
 	if err := n.ports.loadTLS(cfg); err != nil {
 		return fmt.Errorf("Failed to configure TLS. Check logs for more info: %w", err)
 	}

@@ -173,6 +173,9 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 		return nil, err
 	}
 	n.wire(cfg)
+	if err := n.ports.loadGroupTLS(); err != nil {
+		return nil, err
+	}
 	if err := n.backup.Open(&n.timing.clock); err != nil {
 		return nil, err
 	}

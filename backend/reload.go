@@ -85,7 +85,7 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	}
 	var sources []conf.Pair // directives that only a reload changes
 	for _, name := range others {
-		if !slices.Contains(userSources, name) && !conf.ReloadsGroupTLS(name, others) {
+		if !slices.Contains(userSources, name) && !strings.HasPrefix(name, "tls-group-") || conf.TLSAwaitsRestart(name, others) {
 			fixed = append(fixed, name)
 			continue
 		}

@@ -19,11 +19,11 @@ func (c *Common) TLSNaming(announced ...string) *TLS {
 
 func isCertificateName(name string) bool { return IsHost(strings.TrimPrefix(name, "*.")) }
 
-// ReloadsGroupTLS reports whether name is a tls-group-* directive that a reload applies, given all directives that it
-// found changed. While tls-group-ca waits for a restart, so do the others: to remove tls-group-optional together with
-// it must not make the running component strict.
-func ReloadsGroupTLS(name string, changed []string) bool {
-	return strings.HasPrefix(name, "tls-group-") && !slices.Contains(changed, "tls-group-ca")
+// TLSAwaitsRestart reports whether a reload leaves the directive name alone, because tls-group-ca is among the changed
+// ones. The other tls-* directives wait for the same restart: to remove tls-group-optional together with the CA must
+// not make the running component strict.
+func TLSAwaitsRestart(name string, changed []string) bool {
+	return strings.HasPrefix(name, "tls-") && slices.Contains(changed, "tls-group-ca")
 }
 
 // groupTLS validates the tls-group-* directives.

@@ -280,12 +280,21 @@ user = "alice on"
 dbfilename = ""
 `, nil,
 		"node.toml:1: port: port + 10000, the control port, would be 70000: set control-port",
-		"node.toml:2: tls-port: needs tls-cert-file and tls-key-file",
+		"node.toml:2: tls-port: needs tls-cert-file and tls-key-file, or only tls-group-ca",
 		"node.toml:2: tls-port: is the same as port, 60000",
 		"node.toml:3: aclfile: users come from the file or from user lines, not from both",
 		"node.toml:5: dbfilename: can't be empty: it must be a name in dir")
 	faults[NodeConfig](t, "node.toml", "managed = true\ntls-replication = true\n", nil,
 		"node.toml:2: tls-replication: needs tls-port here, too: the other components of the group connect with TLS")
+	for flags, want := range map[string]string{
+		"--tls-replication yes":          "tls-replication: cannot be combined with tls-group-ca, which already secures all links between components: remove one of them",
+		"--raft.tls yes":                 "raft.tls: cannot be combined with tls-group-ca, which already secures the raft port: remove one of them",
+		"--port 0 --tls-port 1":          "port: cannot be 0 with tls-group-ca: the other components connect there, with TLS",
+		"--tls-port 1 --tls-key-file k":  "tls-port: needs tls-cert-file and tls-key-file, or only tls-group-ca",
+		"--tls-group-names db.example:1": `tls-group-names: "db.example:1" must be an IP address or a host name, without brackets or port`,
+	} {
+		faults[SentinelConfig](t, "", "", strings.Fields("--raft.single yes --tls-group-ca ca.pem "+flags), "command line: "+want)
+	}
 	faults[ProxyConfig](t, "", "", nil, "command line: a proxy needs either sentinels and group, or master, or cluster")
 	faults[ProxyConfig](t, "", "", []string{"--sentinels", "a:1", "--master", "b:2"},
 		"command line: master: cannot be combined with sentinels: remove one of them")

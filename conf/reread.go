@@ -31,6 +31,13 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 			fixed = append(fixed, d.Name)
 		}
 	}
+	changes = slices.DeleteFunc(changes, func(p Pair) bool {
+		waits := TLSAwaitsRestart(p.Name, fixed)
+		if waits {
+			fixed = append(fixed, p.Name)
+		}
+		return waits
+	})
 	if err := take(read.Config(), changes, slices.Clone(fixed)); err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func (s *Sentinel) applyConfig(read *conf.SentinelConfig, names []string) (chang
 	var changes []conf.Pair
 	for _, name := range names {
 		switch {
-		case slices.Contains(needsRestart, name), strings.HasPrefix(name, "tls-group-") && !conf.ReloadsGroupTLS(name, names):
+		case slices.Contains(needsRestart, name), conf.TLSAwaitsRestart(name, names):
 			fixed = append(fixed, name)
 		case !slices.Contains(bootstrapOnly, name):
 			text, _ := conf.Of(*read).Value(name)

@@ -34,6 +34,9 @@ func (c *Client) sync(ctx context.Context, wants []string) (*master, error) {
 	fmt.Fprintf(c.errs, "%s is a proxy; fetching the snapshot from its replica %s\n", c.opts.Addr, node.Addr)
 	v, _ := c.conn.Do(ctx, "CONFIG", "GET", "tls-replication")
 	nodesUseTLS := v.Pairs()["tls-replication"].Text
+	if v, _ = c.conn.Do(ctx, "CONFIG", "GET", "tls-group-ca"); v.Pairs()["tls-group-ca"].Text != "" {
+		nodesUseTLS = "yes"
+	}
 	if err := c.adaptTLS(ctx, &node, nodesUseTLS); err != nil {
 		return nil, err
 	}
