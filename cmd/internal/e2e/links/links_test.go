@@ -83,7 +83,9 @@ func (g *group) configure(lines string) {
 }
 
 func (g *group) start() {
-	g.node = must(backend.New(must(conf.Load[conf.NodeConfig](g.file("node.toml"), nil)), quiet))
+	log := must(os.Create(g.file("node.log")))
+	g.t.Cleanup(func() { log.Close() })
+	g.node = must(backend.New(must(conf.Load[conf.NodeConfig](g.file("node.toml"), nil)), slog.New(slog.NewTextHandler(log, nil))))
 	g.t.Cleanup(func() { g.node.Close() })
 	check(g.node.Start())
 	g.sentinel = must(election.New(must(conf.Load[conf.SentinelConfig](g.file("sentinel.toml"), nil)), quiet))
@@ -114,7 +116,7 @@ func (g *group) ask(port int, cfg *tls.Config) (net.Conn, string) {
 	}
 	request := "PING\r\n"
 	if port == raftPort {
-		request = "HOLDFAST RAFT 1\r\n"
+		request = "HOLDFAST RAFT 1\n"
 	}
 	_, _ = io.WriteString(conn, request) // a refusal shows in the reply
 	reply := make([]byte, 256)
@@ -137,6 +139,7 @@ func newGroup(t *testing.T) (g *group, ca *groupca.CA, strict string) {
 }
 
 func TestPortsOfAGroupWithACA(t *testing.T) {
+	testkit.Slow(t)
 	g, ca, strict := newGroup(t)
 	now := time.Now()
 	component := must(netio.ClientTLS(&conf.TLS{GroupCA: g.file("ca.pem")}))
@@ -194,6 +197,11 @@ func TestPortsOfAGroupWithACA(t *testing.T) {
 	check(p.Close())
 	g.startProxy()
 	walk(false)
+	for _, advice := range []string{"was not issued to a component", "compare the clocks", "from another CA", "set tls-group-optional until"} {
+		testkit.Eventually(t, "one line for each of the node's two ports: "+advice, func() bool {
+			return strings.Count(string(must(os.ReadFile(g.file("node.log")))), advice) == 2
+		})
+	}
 	for _, port := range []int{nodeTLSPort, sentinelTLSPort, proxyTLSPort} {
 		conn, reply := g.ask(port, &tls.Config{RootCAs: ca.Pool(), ServerName: "db.example"})
 		if !served(reply) || time.Until(leaf(conn).NotAfter).Round(time.Hour) != time.Hour {
