@@ -23,11 +23,16 @@ type proxyComponent struct {
 
 func (proxyComponent) Letter() byte { return 'P' }
 
-func (p proxyComponent) Run(ctx context.Context) error { return successor.Run(ctx, p, p.log) }
+func (p proxyComponent) Run(ctx context.Context) error {
+	return successor.Run(ctx, proxyServer(p), p.log)
+}
+
+// proxyServer is a proxyComponent whose Run is the proxy's own.
+type proxyServer proxyComponent
 
 // Unapplied returns the changed directives that a new process cannot apply, because they concern this one, which
 // stays as its parent. It also inherits the batch policy.
-func (p proxyComponent) Unapplied() (restart, notes []string) {
+func (p proxyServer) Unapplied() (restart, notes []string) {
 	_ = p.settings.Reread(func(*conf.ProxyConfig, []conf.Pair, []string) error { return nil }) // the file may be for a newer release
 	restart, notes = p.settings.Unapplied()
 	return slices.DeleteFunc(restart, func(name string) bool {
