@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,6 +46,9 @@ func registerSource(cmd *cobra.Command, s *backups.Source) {
 func withSource(s *backups.Source, run func(*cobra.Command) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		s.Name, s.Progress = args[0], cmd.ErrOrStderr()
+		if s.Credentials != "" && !strings.HasPrefix(s.Name, "s3://") {
+			fmt.Fprintln(s.Progress, "Warning: --credentials has no effect without an s3:// source")
+		}
 		s.Credentials = cmp.Or(s.Credentials, os.Getenv(conf.Variable("backup-credentials")))
 		defer s.Close()
 		return run(cmd)

@@ -14,19 +14,20 @@ import (
 	"holdfast/backend/check"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/backups"
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/restore"
 )
 
 // backupRestore is one run of holdfast backup restore.
 type backupRestore struct {
 	source     backups.Source
-	server     connectionFlags
+	server     reach.Flags
 	scope      restoreFlags
 	to, output string
 }
 
 func backupRestoreCommand() *cobra.Command {
-	var r backupRestore
+	r := backupRestore{server: reach.Flags{Risk: reach.Overwrites}}
 	cmd := &cobra.Command{
 		Use:   "restore SOURCE",
 		Short: "Restore a moment into a file or a running group",
@@ -50,11 +51,10 @@ deletes a key, it prints the command that finishes the job after an interruption
 		RunE: withSource(&r.source, r.run),
 	}
 	flags := cmd.Flags()
-	flags.Bool("help", false, "help for restore")
 	flags.StringVar(&r.to, "to", "latest", "the `moment` to restore")
 	flags.StringVarP(&r.output, "output", "o", "", "write a snapshot to this `file` instead of restoring into a server; -: to standard output")
 	registerSource(cmd, &r.source)
-	r.server.register(flags)
+	r.server.RegisterRedisCLI(flags)
 	r.scope.register(flags, "")
 	return cmd
 }
@@ -68,16 +68,16 @@ func (r *backupRestore) run(cmd *cobra.Command) error {
 	case cmd.Flags().Changed("output"):
 		return orInterrupted(r.toFile(cmd, target, now))
 	}
-	return r.toServer(cmd, target, now)
-}
-
-func (r *backupRestore) toServer(cmd *cobra.Command, target check.Target, now time.Time) error {
-	ctx, flags := cmd.Context(), cmd.Flags()
-	server, err := r.server.options(flags)
+	server, err := r.server.Server(cmd.Context())
 	if err != nil {
 		return err
 	}
-	o, err := r.scope.options(flags, server, r.server.namesDatabase(flags))
+	return server.Explain(cmd.Context(), r.toServer(cmd, server, target, now))
+}
+
+func (r *backupRestore) toServer(cmd *cobra.Command, server reach.Server, target check.Target, now time.Time) error {
+	ctx, flags := cmd.Context(), cmd.Flags()
+	o, err := r.scope.options(flags, server)
 	if err != nil {
 		return err
 	}

@@ -5,31 +5,29 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/reach"
 )
 
 // benchOptions are the flags of bench. They use redis-benchmark's names where it has an equivalent.
 type benchOptions struct {
-	host     string
-	port     int
-	password passwordFlags
-	load     load.Options
-	tests    string
-	mix      bool
-	csv      bool
+	server reach.Flags
+	load   load.Options
+	tests  string
+	mix    bool
+	csv    bool
 }
 
 func benchCommand() *cobra.Command {
-	o := new(benchOptions)
+	o := &benchOptions{server: reach.Flags{Risk: reach.Overwrites}}
 	cmd := &cobra.Command{
 		Use:   "bench [flags] [COMMAND [ARG …]]",
 		Short: "Measure a server's throughput and latency",
@@ -42,14 +40,11 @@ replaced with a random 12-digit number below -r, and __data__ with a payload of 
 		Example: `  holdfast bench -p 6380 -t set,get -c 50 -n 100000 -P 16
   holdfast bench -p 6380 -t set,get --mix --rate 20000 --duration 10s
   holdfast bench -p 6380 -r 1000 HSET h:__rand_int__ f __data__`,
-		RunE: func(cmd *cobra.Command, args []string) error { return bench(cmd.Context(), o, args) },
+		RunE: func(cmd *cobra.Command, args []string) error { return bench(cmd.Context(), o, cmd.Flags()) },
 	}
 	f := cmd.Flags()
 	f.SetInterspersed(false) // arguments after the command name are not flags, even if they start with a dash
-	f.Bool("help", false, "help for bench")
-	f.StringVarP(&o.host, "host", "h", "127.0.0.1", "server host")
-	f.IntVarP(&o.port, "port", "p", 6380, "server port")
-	o.password.register(f, "password to log in with")
+	o.server.Register(f)
 	f.IntVarP(&o.load.Conns, "clients", "c", 50, "number of connections")
 	f.Int64VarP(&o.load.Requests, "requests", "n", 100_000, "requests per test; 0: as many as possible within --duration")
 	f.IntVarP(&o.load.Pipeline, "pipeline", "P", 1, "pipeline depth of each connection")
@@ -65,15 +60,24 @@ replaced with a random 12-digit number below -r, and __data__ with a payload of 
 }
 
 // bench runs the selected benchmark tests, either one after the other or combined into one workload.
-func bench(ctx context.Context, o *benchOptions, args []string) error {
-	tests, err := o.choose(args)
+func bench(ctx context.Context, o *benchOptions, flags *pflag.FlagSet) error {
+	tests, err := o.choose(flags.Args())
 	if err != nil {
 		return err
 	}
-	o.load.Addrs = []string{net.JoinHostPort(o.host, strconv.Itoa(o.port))}
-	if o.load.User, o.load.Password, err = o.password.login(""); err != nil {
+	for name, placeholder := range map[string]string{"keyspace": "__rand_int__", "size": "__data__"} {
+		if given(flags, name) && !strings.Contains(fmt.Sprint(tests), placeholder) { // it prints the arguments
+			fmt.Fprintf(os.Stderr, "Warning: %s has no effect without %s in a command\n", flagName(flags, name), placeholder)
+		}
+	}
+	s, err := o.server.Server(ctx)
+	if err == nil {
+		err = s.Diagnose(ctx) // the tests would only count the errors
+	}
+	if err != nil {
 		return err
 	}
+	o.load.Addrs, o.load.Login = []string{s.Addr}, load.Login{User: s.User, Password: s.Password, TLS: s.TLS, DB: s.DB}
 	if o.load.Rate > 0 && o.load.Duration > 0 {
 		o.load.Requests = 0 // rate and duration determine the number of requests
 	}

@@ -14,6 +14,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/cmd/internal/cli"
+	"holdfast/cmd/internal/reach"
 	"holdfast/conf"
 )
 
@@ -71,19 +72,31 @@ func (f *cliFlags) reportError(err error) error {
 	return exitStatus(1)
 }
 
-// run executes the mode that the flags select.
+// run connects, and executes the mode that the flags select.
 func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string) error {
+	mode := cliMode(flags)
 	if err := f.checkRestore(flags, args); err != nil {
 		return err
 	}
-	o, err := f.options(flags)
+	f.server.Risk, f.server.Snapshot = reach.MayWrite, mode == "rdb" || mode == "functions-rdb" || mode == "replica"
+	if mode == "restore" {
+		f.server.Risk = reach.Overwrites
+	} else if f.server.Snapshot {
+		defer f.server.WarnOfTLS()
+	}
+	server, err := f.server.Server(ctx)
+	if err == nil && (mode == "" || mode == "eval") {
+		args, err = f.fill(args, os.Stdin)
+	}
 	if err != nil {
 		return err
 	}
-	if args, err = f.fill(args, os.Stdin); err != nil {
-		return err
-	}
-	c := cli.New(o, os.Stdout, os.Stderr)
+	return server.Explain(ctx, f.runMode(ctx, flags, server, args))
+}
+
+// runMode executes the first of cliModes that is given.
+func (f *cliFlags) runMode(ctx context.Context, flags *pflag.FlagSet, server reach.Server, args []string) error {
+	c := cli.New(f.options(server), os.Stdout, os.Stderr)
 	defer c.Close()
 	scan := cli.ScanOptions{Pattern: f.scope.pattern, Type: f.kind, Count: f.count, Samples: f.samples}
 	interval := f.every(time.Second)
@@ -103,7 +116,7 @@ func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string)
 	case f.rdb != "":
 		return c.Backup(ctx, f.rdb, false)
 	case f.restore != "":
-		return f.runRestore(ctx, flags, o)
+		return f.runRestore(ctx, flags, server)
 	case f.functionsRDB != "":
 		return c.Backup(ctx, f.functionsRDB, true)
 	case f.replica:

@@ -7,11 +7,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"holdfast/cmd/internal/cli"
+	"holdfast/cmd/internal/reach"
 )
 
 // cliFlags are the flags of redis-cli that apply to Holdfast.
 type cliFlags struct {
-	connectionFlags
+	server                 reach.Flags
 	scope                  restoreFlags // its pattern also serves --scan, --bigkeys and --memkeys
 	repeat                 int
 	interval               float64
@@ -37,7 +38,6 @@ type cliFlags struct {
 
 func (f *cliFlags) register(s *pflag.FlagSet) {
 	s.SetInterspersed(false) // arguments after the command name are not flags, even if they start with a dash
-	s.Bool("help", false, "help for cli")
 	s.BoolVarP(&f.version, "version", "v", false, "version for cli")
 	s.BoolP("cluster", "c", false, "ignored: there is no cluster; accepted so that existing scripts work")
 	_ = s.MarkHidden("cluster")
@@ -55,7 +55,7 @@ func (f *cliFlags) register(s *pflag.FlagSet) {
 	s.BoolVarP(&f.exitCode, "exit-code", "e", false, "exit 1 when the reply is an error (always on)")
 	s.BoolVarP(&f.last, "stdin", "x", false, "use standard input as the last argument")
 	s.StringVarP(&f.tag, "stdin-tag", "X", "", "use standard input in place of this argument")
-	f.connectionFlags.register(s)
+	f.server.RegisterRedisCLI(s)
 	f.registerModes(s)
 }
 
@@ -81,13 +81,16 @@ func (f *cliFlags) registerModes(s *pflag.FlagSet) {
 }
 
 // options converts the flags to client options.
-func (f *cliFlags) options(flags *pflag.FlagSet) (cli.Options, error) {
-	o, err := f.connectionFlags.options(flags)
+func (f *cliFlags) options(s reach.Server) cli.Options {
+	o := clientOptions(s)
 	o.RESP3, o.Output = f.resp3 || (f.json || f.quotedJSON) && !f.resp2, f.output()
-	o.NodeTLS = f.tlsConfig
 	o.Between, o.Behind = f.between, f.behind
 	o.Repeat, o.Interval = f.repeat, time.Duration(f.interval*float64(time.Second))
-	return o, err
+	return o
+}
+
+func clientOptions(s reach.Server) cli.Options {
+	return cli.Options{Addr: s.Addr, User: s.User, Password: s.Password, DB: s.DB, TLS: s.TLS, NodeTLS: s.NodeTLS}
 }
 
 func (f *cliFlags) output() cli.Output {

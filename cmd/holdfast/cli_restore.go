@@ -5,47 +5,38 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
-	"holdfast/cmd/internal/cli"
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/restore"
 )
 
-// modeFlags lists the flags that may accompany --restore, besides those of a connection and of a restore. A
-// restore deletes keys, so it must not ignore a flag with which the user meant to limit it.
-var modeFlags = []string{"restore", "pipe-timeout", "exit-code", "cluster", "resp2", "resp3", "raw", "no-raw", "csv", "json", "quoted-json"}
-
-// checkRestore returns an error if --restore is given with anything that it would ignore, or if one of its
-// flags is given without it.
+// checkRestore returns an error if --replace would delete keys although something that the user may have meant as
+// a limit or a precaution is ignored, or if a flag of --restore is given without it.
 func (f *cliFlags) checkRestore(flags *pflag.FlagSet, args []string) error {
-	if !flags.Changed("restore") {
-		return refuseWithoutRestore(flags)
-	}
-	if f.restore == "" {
+	if flags.Changed("restore") && f.restore == "" {
 		return errors.New("--restore needs the name of a snapshot file, or - for standard input")
 	}
-	var ignored []string
-	server := serverFlagNames()
-	flags.Visit(func(flag *pflag.Flag) {
-		switch {
-		case slices.Contains(modeFlags, flag.Name), slices.Contains(server, flag.Name):
-		case flag.Shorthand != "":
-			ignored = append(ignored, fmt.Sprintf("-%s (--%s)", flag.Shorthand, flag.Name))
-		default:
-			ignored = append(ignored, "--"+flag.Name)
+	if f.restore != "" && f.scope.replace {
+		for _, name := range []string{"type", "stdin", "stdin-tag", "rdb", "functions-rdb", "eval", "replica"} {
+			if given(flags, name) {
+				return refuseWithRestore(flagName(flags, name))
+			}
 		}
-	})
-	if len(args) > 0 {
-		ignored = append(ignored, fmt.Sprintf("the argument %q", args[0]))
+		if len(args) > 0 {
+			return refuseWithRestore(fmt.Sprintf("the argument %q", args[0]))
+		}
 	}
-	if len(ignored) == 0 {
-		return nil
+	if cliMode(flags) != "restore" {
+		return refuseWithoutRestore(flags)
 	}
-	return fmt.Errorf("--restore cannot be combined with %s. To restore only some keys, use --pattern or --db. Nothing was changed", strings.Join(ignored, ", "))
+	return nil
+}
+
+func refuseWithRestore(what string) error {
+	return fmt.Errorf("--restore cannot be combined with %s. To restore only some keys, use --pattern or --db. Nothing was changed", what)
 }
 
 // refuseWithoutRestore keeps, for example, "--dry-run flushall" from running the command. Scripts for earlier
@@ -60,8 +51,8 @@ func refuseWithoutRestore(flags *pflag.FlagSet) error {
 }
 
 // runRestore implements --restore.
-func (f *cliFlags) runRestore(ctx context.Context, flags *pflag.FlagSet, server cli.Options) error {
-	o, err := f.scope.options(flags, server, f.namesDatabase(flags))
+func (f *cliFlags) runRestore(ctx context.Context, flags *pflag.FlagSet, server reach.Server) error {
+	o, err := f.scope.options(flags, server)
 	if err != nil {
 		return err
 	}

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
-
-	"holdfast/cmd/internal/cli"
 )
 
 func parseCLI(t *testing.T, args ...string) (*cliFlags, *pflag.FlagSet) {
@@ -21,38 +18,23 @@ func parseCLI(t *testing.T, args ...string) (*cliFlags, *pflag.FlagSet) {
 }
 
 func TestRestoreRefusesWhatItWouldIgnore(t *testing.T) {
-	check := func(args ...string) error {
-		t.Helper()
-		f, flags := parseCLI(t, append([]string{"--restore", "backup.rdb", "--replace"}, args...)...)
-		if err := f.checkRestore(flags, flags.Args()); err != nil {
-			return err
-		}
-		_, err := f.scope.options(flags, cli.Options{}, false)
-		return err
-	}
+	server := startFake(t, "127.0.0.1:0", nil)
 	for args, want := range map[string]string{
 		"--type hash": "--type", "--rdb before.rdb": "--rdb", "-x": "-x", "order:1": `"order:1"`, "--restore=": "needs the name",
-		"--pattern=": "is empty", "--keep-existing": "only one",
+		"--pattern=": "is empty", "--keep-existing": "only one", "-p 1": "port is given twice", "-u redis:///1 -n 2": "database is given twice",
+		"-u redis://?db=2": "not understood", "--pipe --dry-run": "applies only to --restore",
 	} {
-		if err := check(strings.Fields(args)...); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q", args, err, want)
+		if o := server.observe(t, "cli -h "+server.addr+" --restore backup.rdb --replace "+args); o.status != 1 || o.requests != "" || !strings.Contains(o.errs, want) {
+			t.Errorf("%s: %+v, want %q", args, o, want)
 		}
-	}
-	allowed := slices.Concat(modeFlags, serverFlagNames())
-	cliCommand().Flags().VisitAll(func(flag *pflag.Flag) {
-		if err := check("--" + flag.Name + "=1"); flag.Name != "keep-existing" && (err == nil) != slices.Contains(allowed, flag.Name) {
-			t.Errorf("--%s: %v", flag.Name, err)
-		}
-	})
-	if f, flags := parseCLI(t, "--dry-run", "flushall"); f.checkRestore(flags, flags.Args()) == nil {
-		t.Error("--dry-run is accepted with a command")
 	}
 }
 
 func TestDatabaseIsAScopeOnlyIfItIsNamed(t *testing.T) {
 	for args, want := range map[string]bool{"": false, "-u redis://h/": false, "-n 0": true, "--db 2": true, "-u redis://h/0": true} {
-		if f, flags := parseCLI(t, strings.Fields(args)...); f.namesDatabase(flags) != want {
-			t.Errorf("%q: want %v", args, want)
+		f, _ := parseCLI(t, strings.Fields(args)...)
+		if s, err := f.server.Server(t.Context()); err != nil || s.NamesDB != want {
+			t.Errorf("%q: %v, want %v", args, err, want)
 		}
 	}
 }
@@ -64,6 +46,7 @@ func TestResumeCommand(t *testing.T) {
 		"--replace -a secret --functions=false":       "--replace --functions=false",
 		"--replace --pass secret --user ops":          "--replace --user ops",
 		"--replace -u redis://ops:secret@host:6380/2": "--replace --user ops --uri redis://host:6380/2",
+		"--replace -h rediss://secret@host":           "--replace --host rediss://host",
 		"--replace -u rediss://secret@host":           "--replace --uri rediss://host",
 	} {
 		_, flags := parseCLI(t, strings.Fields(args)...)

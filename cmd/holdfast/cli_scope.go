@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"holdfast/cmd/internal/cli"
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/restore"
 )
 
@@ -37,11 +37,10 @@ func (f *restoreFlags) register(s *pflag.FlagSet, prefix string) {
 	s.BoolVar(&f.dryRun, "dry-run", false, prefix+"verify, say what would be deleted and restored, and change nothing")
 }
 
-// options converts the flags to the options of a restore into server. With oneDatabase, the restore covers
-// only server.DB. The caller sets Resume.
-func (f *restoreFlags) options(flags *pflag.FlagSet, server cli.Options, oneDatabase bool) (restore.Options, error) {
+// options converts the flags to the options of a restore into server. The caller sets Resume.
+func (f *restoreFlags) options(flags *pflag.FlagSet, server reach.Server) (restore.Options, error) {
 	o := restore.Options{
-		Server: server, Scope: restore.Scope{OneDB: oneDatabase, DB: server.DB, Pattern: f.pattern},
+		Server: clientOptions(server), Scope: restore.Scope{OneDB: server.NamesDB, DB: server.DB, Pattern: f.pattern},
 		Replace: f.replace, KeepExisting: f.keepExisting, Users: f.users, Functions: f.functions, Settings: f.settings,
 		DryRun: f.dryRun, Timeout: restoreTimeout, Out: os.Stdout, Progress: os.Stderr,
 	}
@@ -51,10 +50,10 @@ func (f *restoreFlags) options(flags *pflag.FlagSet, server cli.Options, oneData
 	return o, o.Validate()
 }
 
-// serverFlagNames returns the names of the flags of connectionFlags and restoreFlags.
+// serverFlagNames returns the names of the flags of reach.Flags and restoreFlags.
 func serverFlagNames() (names []string) {
 	var s pflag.FlagSet
-	new(connectionFlags).register(&s)
+	new(reach.Flags).RegisterRedisCLI(&s)
 	new(restoreFlags).register(&s, "")
 	s.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
 	return names
@@ -84,8 +83,8 @@ func flagWords(flag *pflag.Flag) []string {
 	switch {
 	case flag.Name == "password" || flag.Name == "pass":
 		return nil
-	case flag.Name == "uri":
-		return uriWords(value)
+	case strings.Contains(value, "://") && (flag.Name == "uri" || flag.Name == "host"):
+		return uriWords(name, value)
 	case flag.NoOptDefVal == "":
 		return []string{name, value}
 	case value == flag.NoOptDefVal:
@@ -94,7 +93,7 @@ func flagWords(flag *pflag.Flag) []string {
 	return []string{name + "=" + value}
 }
 
-func uriWords(uri string) (words []string) {
+func uriWords(flag, uri string) (words []string) {
 	u, err := url.Parse(uri)
 	if err != nil {
 		return nil
@@ -103,7 +102,7 @@ func uriWords(uri string) (words []string) {
 		words = append(words, "--user", u.User.Username())
 	}
 	u.User, u.RawQuery, u.Fragment = nil, "", ""
-	return append(words, "--uri", u.String())
+	return append(words, flag, u.String())
 }
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)

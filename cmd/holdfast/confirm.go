@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/up"
 )
@@ -22,7 +23,7 @@ Make sure that no other machine of the group serves: both would acknowledge writ
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dirs := []string{dir}
 			if !cmd.Flags().Changed("dir") {
-				dirs = append(dirs, "/var/lib/holdfast/data") // that of the systemd unit
+				dirs = append(dirs, reach.UnitDir)
 			}
 			return serve.Confirm(cmd.Context(), dirs, cmd.OutOrStdout())
 		},

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,12 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/cmd/internal/drill"
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
 )
 
 func drillCommand() *cobra.Command {
-	o, login := new(drill.Options), new(loginFlags)
+	o, named := new(drill.Options), new(reach.GroupFlags)
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "drill",
@@ -23,7 +27,9 @@ func drillCommand() *cobra.Command {
 		Long: `Drill sends load through the proxies of a group started by "holdfast up", injects a
 failure, waits for the group to recover, and reads all data back. It reports the pause,
 errors by kind, and lost and duplicated writes. It exits 1 if a write was lost,
-duplicated, or is present although it must not be.`,
+duplicated, or is present although it must not be.
+
+With -h, -p or -u the load goes to that endpoint of the group only.`,
 		Example: `  holdfast up --down-after-milliseconds 1000 &
   holdfast drill kill-master --runs 10`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -35,8 +41,7 @@ duplicated, or is present although it must not be.`,
 		},
 	}
 	f := cmd.PersistentFlags()
-	f.StringVar(&o.Dir, "dir", up.Defaults().Dir, "directory of the running group")
-	login.register(f)
+	named.Register(f)
 	f.IntVar(&o.Writers, "writers", 16, "total number of connections to the proxies")
 	f.IntVar(&o.Pipeline, "pipeline", 1, "pipeline depth of each connection")
 	f.Float64Var(&o.Reads, "reads", 0.2, "fraction of requests that are reads")
@@ -49,8 +54,8 @@ duplicated, or is present although it must not be.`,
 			Use:   fault.Name,
 			Short: fault.Help,
 			Args:  noArguments,
-			RunE: func(cmd *cobra.Command, _ []string) (err error) {
-				if o.Access, err = login.access(view.Access{}); err != nil {
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				if err := connectDrill(cmd.Context(), o, named); err != nil {
 					return err
 				}
 				o.Fault = fault.Name
@@ -59,6 +64,22 @@ duplicated, or is present although it must not be.`,
 		})
 	}
 	return cmd
+}
+
+// connectDrill sets the group, the endpoint and the logins of a drill.
+func connectDrill(ctx context.Context, o *drill.Options, named *reach.GroupFlags) error {
+	state, err := up.ReadState(named.Dir)
+	if err != nil {
+		return err
+	}
+	if err := named.Resolve(ctx, conf.Proxy); err != nil {
+		return err
+	}
+	o.Dir, o.Endpoint = named.Dir, cmp.Or(named.Proxies...)
+	if o.Access, err = named.Access(view.Access{}, append(up.Addrs(state.Proxies), named.Proxies...)...); err != nil {
+		return err
+	}
+	return named.Diagnose(ctx, up.Addrs(state.Sentinels)...) // the drill would wait for them until its deadline
 }
 
 func runDrill(cmd *cobra.Command, o *drill.Options, asJSON bool) error {

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -16,17 +17,17 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/status"
 	"holdfast/cmd/internal/view"
 )
 
 func healthCommand() *cobra.Command {
 	var timeout time.Duration
-	var login client.Options
-	var password passwordFlags
+	var server reach.Flags
 	var onlyAlive, askReady bool
 	cmd := &cobra.Command{
-		Use:   "health ADDR",
+		Use:   "health [ADDR]",
 		Short: "Check the health of a node, sentinel or proxy",
 		Long: `Health exits 0 if the component at ADDR is healthy. Otherwise it prints the problem and
 how to resolve it, and exits 1. A component is healthy under these conditions:
@@ -38,34 +39,42 @@ how to resolve it, and exits 1. A component is healthy under these conditions:
 
 A process that is loading or requires a password also counts as healthy. With --alive,
 any process that responds does, including a proxy without a master. The command is
-suitable as a container's HEALTHCHECK.
+suitable as a container's HEALTHCHECK. Without ADDR it checks this machine's proxy.
 
 With --ready, ADDR is the component's admin address, and the command reports /readyz:
 whether a rolling update may continue with the next process.`,
 		Example: "  holdfast health 127.0.0.1:6380",
-		Args:    oneArgument("address"),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		Args:    optionalAddress,
+		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			if askReady {
-				return ready(ctx, args[0])
+				addr, err := server.AdminAddr(args...)
+				if err != nil {
+					return err
+				}
+				return ready(ctx, addr)
 			}
-			if onlyAlive {
-				return alive(ctx, args[0])
-			}
-			if login.User, login.Password, err = password.login(login.User); err != nil {
+			s, err := server.Server(ctx, args...)
+			switch {
+			case err != nil:
 				return err
+			case onlyAlive:
+				return s.Explain(ctx, alive(ctx, s.Addr, s.TLS))
 			}
-			return health(ctx, cmd.OutOrStdout(), args[0], login)
+			return s.Explain(ctx, health(ctx, cmd.OutOrStdout(), s.Addr, client.Options{User: s.User, Password: s.Password, TLS: s.TLS}))
 		},
 	}
+	server.Register(cmd.Flags())
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "time limit for the check")
-	cmd.Flags().StringVar(&login.User, "user", "", "user to log in as")
-	password.register(cmd.Flags(), "password to log in with")
 	cmd.Flags().BoolVar(&onlyAlive, "alive", false, "check only that the process responds, even if the group has no master")
 	cmd.Flags().BoolVar(&askReady, "ready", false, "check readiness instead, at the admin address")
 	cmd.MarkFlagsMutuallyExclusive("alive", "ready")
 	return cmd
+}
+
+func expectsTLS(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "port expects TLS")
 }
 
 // ready returns an error unless /readyz at the admin address addr answers 200.
@@ -89,13 +98,13 @@ func ready(ctx context.Context, addr string) error {
 
 // alive returns an error if the process at addr does not respond. It sends QUIT, which needs neither a
 // password nor a master and is not delayed by CLIENT PAUSE.
-func alive(ctx context.Context, addr string) error {
-	conn, err := client.Dial(ctx, addr, client.Options{})
+func alive(ctx context.Context, addr string, cfg *tls.Config) error {
+	conn, err := client.Dial(ctx, addr, client.Options{TLS: cfg})
 	if err != nil {
 		return fmt.Errorf("%s does not answer: %w", addr, err)
 	}
 	defer conn.Close()
-	if _, err = conn.Do(ctx, "QUIT"); conn.Broken() != nil {
+	if _, err = conn.Do(ctx, "QUIT"); conn.Broken() != nil || expectsTLS(err) {
 		return fmt.Errorf("%s accepted the connection but did not answer QUIT: %w", addr, err)
 	}
 	return nil
@@ -105,14 +114,14 @@ func alive(ctx context.Context, addr string) error {
 // the component is alive, but a rejected login fails the check.
 func health(ctx context.Context, out io.Writer, addr string, login client.Options) error {
 	conn, err := client.Dial(ctx, addr, login)
-	if refused, is := errors.AsType[resp.Error](err); is {
+	if refused, is := errors.AsType[resp.Error](err); is && !expectsTLS(err) {
 		return fmt.Errorf("%s refuses the login as %s: %w; check --user and --password", addr, cmp.Or(login.User, "the default user"), refused)
 	}
 	if err != nil {
 		return fmt.Errorf("%s does not answer: %w", addr, err)
 	}
 	defer conn.Close()
-	if _, err = conn.Do(ctx, "PING"); conn.Broken() != nil {
+	if _, err = conn.Do(ctx, "PING"); conn.Broken() != nil || expectsTLS(err) {
 		return fmt.Errorf("%s accepted the connection but did not answer PING: %w", addr, err)
 	}
 	role, _ := conn.Do(ctx, "ROLE") // a proxy forwards ROLE to the master

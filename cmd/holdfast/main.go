@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/child"
@@ -37,9 +37,14 @@ func run(args []string) int {
 		defer stop()
 		context.AfterFunc(ctx, stop)
 	}
+	return execute(ctx, args)
+}
 
+// execute runs a command line, prints its error, and returns the exit status.
+func execute(ctx context.Context, args []string) int {
 	root := newRoot()
 	root.SetArgs(args)
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { warnOfIdleFlags(cmd, args) }
 	err := root.ExecuteContext(ctx)
 	var status exitStatus
 	switch {
@@ -73,7 +78,12 @@ of a group in production.`,
 		SilenceErrors: true,
 	}
 	root.AddCommand(subcommands()...)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return seeHelp(cmd, err) })
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if missing, is := errors.AsType[*pflag.ValueRequiredError](err); is && missing.GetSpecifiedName() == "h" {
+			return pflag.ErrHelp // -h without a host
+		}
+		return seeHelp(cmd, err)
+	})
 	root.CompletionOptions.HiddenDefaultCmd = true
 	return root
 }
@@ -94,22 +104,20 @@ func oneArgument(what string) cobra.PositionalArgs {
 	}
 }
 
+// optionalAddress accepts the address of a server, or no argument.
+func optionalAddress(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	return oneArgument("address")(cmd, args)
+}
+
 // noArguments rejects positional arguments.
 func noArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	return seeHelp(cmd, fmt.Errorf("%s takes flags only, not the argument %q", cmd.Name(), args[0]))
-}
-
-// refuseURLs returns an error if one of the addresses is a URL. A report would show its password.
-func refuseURLs(addrs []string) error {
-	for _, addr := range addrs {
-		if strings.Contains(addr, "://") {
-			return fmt.Errorf("%s is a URL: give host:port, and the password with --password-file", addr)
-		}
-	}
-	return nil
 }
 
 // subcommands returns all subcommands of holdfast.

@@ -3,15 +3,17 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/status"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
 )
 
 func removeCommand() *cobra.Command {
-	login := new(loginFlags)
-	o := status.Options{Access: login.access}
+	named := &reach.GroupFlags{Flags: reach.Flags{Port: 26379}}
+	o := status.Options{Access: named.Access}
 	cmd := &cobra.Command{
 		Use:   "remove HOST",
 		Short: "Remove a machine from a group of holdfast serve",
@@ -24,18 +26,20 @@ Run it on any machine of the group, or elsewhere with --sentinel and the passwor
   holdfast remove 10.0.0.3 --sentinel 10.0.0.1:26379 --password-file password`,
 		Args: oneArgument("host"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.DirGiven = cmd.Flags().Changed("dir")
+			if err := named.Resolve(cmd.Context(), conf.Sentinel); err != nil {
+				return err
+			}
+			selectGroup(&o, named, cmd.Flags())
 			group, sentinels, access, err := o.FindGroup()
 			if err != nil {
 				return err
 			}
-			return serve.Remove(view.WithAccess(cmd.Context(), access), args[0], group, sentinels, cmd.OutOrStdout())
+			return named.Explain(cmd.Context(), serve.Remove(view.WithAccess(cmd.Context(), access), args[0], group, sentinels, cmd.OutOrStdout()))
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Dir, "dir", up.Defaults().Dir, "directory of holdfast serve on this machine")
-	f.StringSliceVar(&o.Sentinels, "sentinel", nil, "use these sentinels (host:port) instead")
+	f.StringArrayVar(&named.Sentinels, "sentinel", nil, "use these sentinels (`addresses`) instead")
 	f.StringVar(&o.Group, "group", up.Group, "name of the group, with --sentinel")
-	login.register(f)
+	named.Register(f)
 	return cmd
 }

@@ -2,10 +2,13 @@ package main
 
 import (
 	"errors"
-	"slices"
+	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/status"
 	"holdfast/cmd/internal/up"
 )
@@ -14,10 +17,10 @@ import (
 const proxyFile = "/etc/holdfast/proxy.toml"
 
 func statusCommand() *cobra.Command {
-	login := new(loginFlags)
-	o := status.Options{Access: login.access}
+	group := new(reach.GroupFlags)
+	o := status.Options{Access: group.Access}
 	cmd := &cobra.Command{
-		Use:   "status",
+		Use:   "status [ADDR]",
 		Short: "Show the state of a group's nodes, sentinels and proxies",
 		Long: `Status shows the roles, epochs and offsets of a group, what each component is waiting for,
 and how to resolve it. It gives four verdicts, each with its reason:
@@ -33,8 +36,9 @@ It also shows the state and the age of the backup, which do not change the exit 
 
 By default it queries the first of these: the group that "holdfast up" or "holdfast serve"
 runs in this directory, that of the systemd unit holdfast, and that of ` + proxyFile + `.
-Use --dir, --file or --sentinel to select another group, and --proxy to include more
-proxies. In a proxy's container, it queries that proxy's group.
+Use --dir, --file, --sentinel or the address of a sentinel or proxy to select another
+group, and --proxy to include more proxies. In a proxy's container, it queries that
+proxy's group.
 
 For a Redis or Valkey Cluster, Redis Sentinel or a fixed master, it shows the shards as the
 proxy sees them, and exits 0 if all slots are served. Select the proxy with --file or --proxy.`,
@@ -42,13 +46,13 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
   holdfast status --wait 1m
   holdfast status --proxy 127.0.0.1:6380
   holdfast status --sentinel 10.0.0.1:26379,10.0.0.2:26379,10.0.0.3:26379`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := refuseURLs(slices.Concat(o.Sentinels, o.Proxies)); err != nil {
+		Args: optionalAddress,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := group.Resolve(cmd.Context(), 0, args...); err != nil {
 				return err
 			}
-			o.DirGiven, o.FileGiven = cmd.Flags().Changed("dir"), cmd.Flags().Changed("file")
-			err := status.Run(cmd.Context(), o, cmd.OutOrStdout())
+			selectGroup(&o, group, cmd.Flags())
+			err := group.Explain(cmd.Context(), status.Run(cmd.Context(), o, cmd.OutOrStdout()))
 			if errors.Is(err, status.ErrUnhealthy) {
 				return exitStatus(1)
 			}
@@ -56,12 +60,22 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Dir, "dir", up.Defaults().Dir, "directory of the running group")
 	f.StringVar(&o.File, "file", proxyFile, "proxy configuration that identifies the group, if none runs in the directory")
-	f.StringSliceVar(&o.Sentinels, "sentinel", nil, "query these sentinels (host:port) instead")
+	f.StringArrayVar(&group.Sentinels, "sentinel", nil, "query these sentinels (`addresses`) instead")
 	f.StringVar(&o.Group, "group", up.Group, "name of the group, with --sentinel")
-	f.StringSliceVar(&o.Proxies, "proxy", nil, "also query these proxies (host:port)")
+	f.StringArrayVar(&group.Proxies, "proxy", nil, "also query these proxies (`addresses`)")
 	f.DurationVar(&o.Wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
-	login.register(f)
+	group.Register(f)
 	return cmd
+}
+
+// selectGroup completes o with what the flags have resolved.
+func selectGroup(o *status.Options, g *reach.GroupFlags, flags *pflag.FlagSet) {
+	o.Dir, o.DirGiven, o.FileGiven = g.Dir, flags.Changed("dir"), flags.Changed("file")
+	o.Sentinels, o.Proxies, o.OnlyProxies = g.Sentinels, g.Proxies, g.Elsewhere && !o.DirGiven && !o.FileGiven
+	if g.Group != "" && !flags.Changed("group") {
+		o.Group = g.Group
+	} else if len(o.Sentinels) == 0 && flags.Changed("group") {
+		fmt.Fprintln(os.Stderr, "Warning: --group has no effect without --sentinel")
+	}
 }

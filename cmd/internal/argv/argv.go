@@ -34,6 +34,8 @@ var (
 	// secretLetter matches the short flags -a (password) and -u (URI), even when combined with flags
 	// that take no value, as in -3a.
 	secretLetter = regexp.MustCompile(`^-[23ceqx]*[au]`)
+	// uriLogin matches an address with a login.
+	uriLogin = regexp.MustCompile(`(redis|valkey)s?://.*@`)
 )
 
 // masked returns the arguments with an asterisk for each byte that may belong to a password. It masks too much rather
@@ -46,7 +48,7 @@ func masked(args []string) []string {
 		inValue = inValue && (isValue || !strings.HasPrefix(arg, "--"))
 		visible := arg
 		switch {
-		case isValue || inValue:
+		case isValue || inValue || uriLogin.MatchString(arg):
 			visible = ""
 		case name+letter != "":
 			visible = name + letter

@@ -34,8 +34,14 @@ func (c *Client) sync(ctx context.Context, wants []string) (*master, error) {
 	fmt.Fprintf(c.errs, "%s is a proxy; fetching the snapshot from its replica %s\n", c.opts.Addr, node.Addr)
 	v, _ := c.conn.Do(ctx, "CONFIG", "GET", "tls-replication")
 	nodesUseTLS := v.Pairs()["tls-replication"].Text
-	if v, _ = c.conn.Do(ctx, "CONFIG", "GET", "tls-group-ca"); v.Pairs()["tls-group-ca"].Text != "" {
-		nodesUseTLS = "yes"
+	if v, _ = c.conn.Do(ctx, "CONFIG", "GET", "tls-group-*"); v.Pairs()["tls-group-ca"].Text != "" && node.NodeTLS != nil {
+		if cfg, err := node.NodeTLS(true); err != nil {
+			return nil, err
+		} else if cfg != nil {
+			node.TLS, nodesUseTLS = cfg, "yes"
+		} else if v.Pairs()["tls-group-optional"].Text != "yes" {
+			return nil, errors.New("the nodes admit only components of their group: run the command on one of its machines, or give --tls-group-ca")
+		}
 	}
 	if err := c.adaptTLS(ctx, &node, nodesUseTLS); err != nil {
 		return nil, err
@@ -77,7 +83,7 @@ func (c *Client) adaptTLS(ctx context.Context, node *Options, nodesUseTLS string
 	switch {
 	case nodesUseTLS == "yes" && node.TLS == nil && node.NodeTLS != nil:
 		fmt.Fprintln(c.errs, "The nodes use TLS; connecting with --cacert, --cert and --key")
-		node.TLS, err = node.NodeTLS()
+		node.TLS, err = node.NodeTLS(false)
 	case nodesUseTLS == "no" && node.TLS != nil:
 		nearby, err := nearbyAddress(ctx, node.Addr)
 		if err != nil {

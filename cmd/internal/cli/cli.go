@@ -29,8 +29,8 @@ type Options struct {
 	DB       int
 	RESP3    bool
 	TLS      *tls.Config // TLS configuration; nil disables TLS
-	// NodeTLS returns the TLS configuration for the nodes behind a proxy, if they need TLS and TLS is nil.
-	NodeTLS func() (*tls.Config, error)
+	// NodeTLS returns the TLS configuration for the nodes behind a proxy, or nil if it lacks their group's CA.
+	NodeTLS func(groupCA bool) (*tls.Config, error)
 	Output  Output
 	// In raw output, Between separates the elements of a reply and Behind follows each reply.
 	Between, Behind string
@@ -110,6 +110,9 @@ func (c *Client) once(ctx context.Context, args ...string) error {
 	for left := replies(args); ; left-- {
 		if v.Kind == 0 { // no reply came
 			return c.lost(ctx, err)
+		}
+		if v.Err() != nil && strings.HasPrefix(v.Text, "ERR this port expects TLS") {
+			return c.lost(ctx, v.Err())
 		}
 		c.print(args, v)
 		if v.Err() != nil {

@@ -45,13 +45,8 @@ func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Val
 	if err != nil {
 		return nil, nil, o.unreachable(err)
 	}
-	if o.TLS != nil {
-		hidden := resolver.TLSClient(raw, o.Addr, o.TLS)
-		if err := hidden.HandshakeContext(ctx); err != nil {
-			raw.Close()
-			return nil, nil, o.unreachable(err)
-		}
-		raw = hidden
+	if raw, err = resolver.Default.Secure(ctx, new(net.Dialer), raw, o.Addr, o.TLS); err != nil {
+		return nil, nil, o.unreachable(err)
 	}
 	conn = client.New(raw, client.Options{Timeout: replyTimeout, MaxReply: maxReply, OnPush: onPush})
 	if err := o.introduce(ctx, conn, errs); err != nil {

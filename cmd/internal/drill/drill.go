@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 type Options struct {
 	Dir      string      // directory of the running group
 	Access   view.Access // credentials and TLS settings for connecting to the group's nodes, sentinels and proxies
+	Endpoint string      // where to send the load; "": to all proxies
 	Fault    string      // name of the fault to inject; see Faults
 	Writers  int         // number of client connections that generate load
 	Reads    float64
@@ -150,11 +152,31 @@ func (d *run) startLoad(ctx context.Context, number int) error {
 	if err != nil {
 		return err
 	}
+	if d.Endpoint != "" {
+		if own, err := replicationID(ctx, d.Endpoint); err != nil {
+			return err
+		} else if group, err := replicationID(ctx, proxies[0]); err != nil || own != group {
+			return cmp.Or(err, fmt.Errorf("%s is no endpoint of the group in %s, the only one that this drill can strike", d.Endpoint, d.Dir))
+		}
+		proxies = []string{d.Endpoint}
+	}
+	a := d.Access.For(proxies[0])
 	d.load, err = load.StartVerified(ctx, load.VerifiedOptions{
-		Login: load.Login(d.Access.Nodes), Addrs: proxies, Clients: d.Writers, Pipeline: d.Pipeline, Reads: d.Reads,
+		Login: load.Login{User: a.Nodes.User, Password: a.Nodes.Password, TLS: a.TLS}, Addrs: proxies, Clients: d.Writers, Pipeline: d.Pipeline, Reads: d.Reads,
 		Prefix: fmt.Sprintf("holdfast:drill:%d:%d:%d", os.Getpid(), time.Now().UnixMilli(), number),
 	})
 	return err
+}
+
+// replicationID identifies the data behind the endpoint at addr.
+func replicationID(ctx context.Context, addr string) (string, error) {
+	conn, err := view.Dial(ctx, addr)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	info, err := view.InfoOf(ctx, conn, "INFO", "replication")
+	return info["master_replid"], err
 }
 
 // strikeAndHeal injects the fault, waits until the group serves again, and then until it is healthy.

@@ -88,7 +88,7 @@ func (r *reader) do(ctx context.Context, args ...string) (resp.Value, error) {
 
 func (r *reader) try(ctx context.Context, args []string) (resp.Value, error) {
 	if r.conn == nil {
-		conn, err := client.Dial(ctx, r.addr, client.Options{User: r.opts.User, Password: r.opts.Password, Timeout: r.opts.Timeout})
+		conn, err := client.Dial(ctx, r.addr, client.Options{User: r.opts.User, Password: r.opts.Password, TLS: r.opts.TLS, Timeout: r.opts.Timeout})
 		if err != nil {
 			return resp.Value{}, err
 		}

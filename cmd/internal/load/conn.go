@@ -1,10 +1,13 @@
 package load
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"time"
 
 	"holdfast/backend/resp"
@@ -22,35 +25,47 @@ type Conn struct {
 	next    int // offset in buf of the first byte that Reply has not returned yet
 }
 
-// Login holds credentials. An empty Password skips AUTH, and an empty User means the default user.
-type Login struct{ User, Password string }
+// Login says how to connect. An empty Password skips AUTH, and an empty User means the default user.
+type Login struct {
+	User, Password string
+	TLS            *tls.Config // nil: without TLS
+	DB             int
+}
 
 // Dial connects to host:port within ctx's deadline, and logs in.
 func Dial(ctx context.Context, addr string, as Login) (*Conn, error) {
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	dial := new(net.Dialer).DialContext
+	if as.TLS != nil {
+		dial = (&tls.Dialer{Config: as.TLS}).DialContext
+	}
+	raw, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	c := &Conn{Conn: raw, buf: make([]byte, 0, readChunk)}
-	if as.Password == "" {
-		return c, nil
-	}
-	words := []string{"AUTH", as.Password}
-	if as.User != "" {
-		words = []string{"AUTH", as.User, as.Password}
-	}
 	if deadline, ok := ctx.Deadline(); ok {
 		c.SetDeadline(deadline)
 		defer c.SetDeadline(time.Time{}) // the deadline applies only to the handshake
 	}
-	if v, err := c.Do(words...); err != nil || v.Err() != nil {
-		c.Close()
-		if err == nil {
-			err = v.Err()
+	for _, words := range as.commands() {
+		if v, err := c.Do(words...); err != nil || v.Err() != nil {
+			c.Close()
+			return nil, fmt.Errorf("%s at %s: %w", words[0], addr, cmp.Or(err, v.Err()))
 		}
-		return nil, fmt.Errorf("AUTH at %s: %w", addr, err)
 	}
 	return c, nil
+}
+
+func (as Login) commands() (all [][]string) {
+	if as.Password != "" && as.User != "" {
+		all = append(all, []string{"AUTH", as.User, as.Password})
+	} else if as.Password != "" {
+		all = append(all, []string{"AUTH", as.Password})
+	}
+	if as.DB != 0 {
+		all = append(all, []string{"SELECT", strconv.Itoa(as.DB)})
+	}
+	return all
 }
 
 // Reply returns the bytes of the next reply, which are valid until the next

@@ -10,7 +10,7 @@ import (
 	"os"
 	"time"
 
-	"holdfast/backend/netio"
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
@@ -53,7 +53,7 @@ func (o *Options) awaitTarget(ctx context.Context) (target, error) {
 // locate finds the components that the options select.
 func (o *Options) locate() (target, error) {
 	fromFlags := target{group: o.Group, state: &up.State{Sentinels: processes(o.Sentinels)}, proxies: o.Proxies}
-	if len(o.Sentinels) > 0 {
+	if len(o.Sentinels) > 0 || o.OnlyProxies {
 		return fromFlags, nil
 	}
 	state, err := up.ReadState(o.Dir)
@@ -97,11 +97,7 @@ func (t *target) addProxy(cfg *conf.ProxyConfig) (err error) {
 		t.proxyAccess.Nodes = view.Login{Password: password}
 	}
 	if cfg.Port == 0 && cfg.TLS.Port != 0 {
-		own := cfg.TLS
-		if own.CertFile != "" {
-			own.GroupCA = "" // tls-port presents that file, not a component's certificate
-		}
-		t.proxyAccess.TLS, err = netio.ClientTLS(&own)
+		t.proxyAccess.TLS, err = reach.EndpointTLS(cfg.TLS)
 	}
 	if err != nil {
 		return err

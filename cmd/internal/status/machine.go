@@ -6,20 +6,18 @@ import (
 	"os"
 	"strconv"
 
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
-// unitDir is the directory of `holdfast serve` under the packaged systemd unit.
-const unitDir = "/var/lib/holdfast/data"
-
 // machineDir returns the directory of `holdfast serve` on this machine, or "".
 func (o *Options) machineDir() string {
 	dirs := []string{o.Dir}
 	if !o.DirGiven {
-		dirs = append(dirs, unitDir)
+		dirs = append(dirs, reach.UnitDir)
 	}
 	for _, dir := range dirs {
 		if serve.Waiting(dir) != nil { // first, because the wait ends after the files are written

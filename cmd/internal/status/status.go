@@ -32,12 +32,13 @@ type Options struct {
 
 	DirGiven, FileGiven bool // the user chose Dir or File explicitly
 
-	Proxies []string      // addresses of additional proxies to query
-	Wait    time.Duration // how long to wait for the group to be whole
+	Proxies     []string      // addresses of additional proxies to query
+	OnlyProxies bool          // leave out whatever runs on this machine
+	Wait        time.Duration // how long to wait for the group to be whole
 
 	// Access returns the credentials and TLS settings for querying the components. Its argument holds
 	// the settings found in the proxy's configuration file, if that file was read.
-	Access func(fromFile view.Access) (view.Access, error)
+	Access func(fromFile view.Access, proxies ...string) (view.Access, error)
 }
 
 // Run prints the status of a group to w.
@@ -47,13 +48,16 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	access, err := o.Access(t.access)
+	access, err := o.Access(t.access, append(up.Addrs(t.state.Proxies), o.Proxies...)...)
 	if err != nil {
 		return err
 	}
-	proxyAccess, err := o.Access(t.proxyAccess)
+	proxyAccess, err := o.Access(t.proxyAccess, o.Proxies...)
 	if err != nil {
 		return err
+	}
+	if t.ownProxy != "" && t.proxyAccess.TLS == nil { // --tls is meant for the others
+		proxyAccess.TLS = nil
 	}
 	proxyAccess.Sentinels = access.Sentinels
 	if ctx := view.WithAccess(ctx, proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {

@@ -19,6 +19,16 @@ type Access struct {
 	Nodes     Login       // for nodes and proxies
 	Sentinels Login       // for sentinels
 	TLS       *tls.Config // nil: without TLS
+
+	At map[string]Access // for the proxies that differ from the nodes, by address
+}
+
+// For returns the Access for the component at addr.
+func (a Access) For(addr string) Access {
+	if own, differs := a.At[addr]; differs {
+		return own
+	}
+	return a
 }
 
 // Login is a user name and password. An empty User means the default user.
@@ -54,7 +64,7 @@ func accessOf(ctx context.Context) Access {
 
 // Dial connects to a node or a proxy, within ctx's deadline, and logs in.
 func Dial(ctx context.Context, addr string) (*client.Conn, error) {
-	a := accessOf(ctx)
+	a := accessOf(ctx).For(addr)
 	return a.dial(ctx, addr, a.Nodes)
 }
 
@@ -86,7 +96,7 @@ func (a *Access) dial(ctx context.Context, addr string, as Login) (*client.Conn,
 // ask connects to the node or proxy at addr and calls the questions function with the connection.
 // Connecting and the queries together time out after the constant Patience.
 func ask(ctx context.Context, addr string, questions func(context.Context, *client.Conn) error) error {
-	return askThrough(ctx, Dial, addr, questions, &Refused{Login: accessOf(ctx).Nodes})
+	return askThrough(ctx, Dial, addr, questions, &Refused{Login: accessOf(ctx).For(addr).Nodes})
 }
 
 // askSentinel is like the function ask, but connects to a sentinel and uses the sentinels'

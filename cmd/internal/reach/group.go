@@ -1,0 +1,204 @@
+package reach
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/pflag"
+
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+// GroupFlags are the Flags of a tool that talks to a whole group. They add flags named after the directives with
+// which a proxy logs in to nodes and sentinels.
+type GroupFlags struct {
+	Flags
+	Sentinels, Proxies []string // lists as typed; Resolve turns them into host:port
+	Group              string   // set by Resolve if all that is named belongs to this machine's group
+	Elsewhere          bool     // set by Resolve if -h, -p, -u or the argument name a proxy outside that group
+
+	nodes, sentinels view.Login
+	common           name // the login and scheme of a URI
+	found            view.Access
+	named            map[string]Server
+	first            *view.Access // what Access first returned
+}
+
+// Register adds the flags to s.
+func (g *GroupFlags) Register(s *pflag.FlagSet) {
+	g.Flags.Register(s)
+	s.StringVar(&g.nodes.User, "auth-user", "", "ACL user for logging in to the nodes and proxies; default: that of --user")
+	s.StringVar(&g.nodes.Password, "auth-pass", "", "password for logging in to the nodes and proxies; default: HOLDFAST_AUTH_PASS, or that of --password")
+	s.StringVar(&g.sentinels.User, "sentinel-user", "", "ACL user for logging in to the sentinels; default: that of --user")
+	s.StringVar(&g.sentinels.Password, "sentinel-pass", "", "password for logging in to the sentinels; default: HOLDFAST_SENTINEL_PASS, or that of --password")
+}
+
+// Resolve reads the lists, and adds the server that the flags or the argument name as one of the given kind. With
+// kind 0 it finds out whether that is a sentinel or a proxy.
+func (g *GroupFlags) Resolve(ctx context.Context, kind conf.Part, args ...string) error {
+	m, err := g.machine()
+	sentinels, proxies := conf.SplitAddresses(g.Sentinels...), conf.SplitAddresses(g.Proxies...)
+	if err != nil && len(sentinels) > 0 {
+		warn("--dir has no effect: %v", err)
+	}
+	g.Sentinels, g.Proxies, g.named = nil, nil, map[string]Server{}
+	if g.Named() || len(args) > 0 {
+		if err := g.addNamed(ctx, m, kind, args); err != nil {
+			return err
+		}
+	}
+	for i, text := range append(sentinels, proxies...) {
+		n, err := parse(text)
+		if kind = conf.Proxy; i < len(sentinels) {
+			kind = conf.Sentinel
+		}
+		if err = cmp.Or(err, g.report(nil, n.query)); err == nil {
+			err = g.add(ctx, m, n, kind)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, s := range g.named {
+		if s.port == nil {
+			return nil
+		}
+	}
+	if len(g.Sentinels) > 0 {
+		g.Group, g.found = m.group, m.access
+	}
+	return nil
+}
+
+func (g *GroupFlags) addNamed(ctx context.Context, m *machine, kind conf.Part, args []string) error {
+	n, err := g.merge(args)
+	if err != nil {
+		return err
+	}
+	s, err := g.resolve(ctx, m, n, cmp.Or(kind, conf.Proxy), g.Port)
+	switch {
+	case err != nil:
+		return err
+	case kind == 0 && s.port != nil && s.port.kind == conf.Node:
+		n.port, kind = "", conf.Sentinel // the sentinel of the node's machine
+	case kind == 0 && s.port != nil:
+		kind = s.port.kind
+	case kind == 0 && (n.port == "26379" || view.AskSentinel(view.WithAccess(ctx, g.asSentinel(s)), s.Addr).ID != ""):
+		kind = conf.Sentinel
+	}
+	if kind == conf.Sentinel {
+		return g.add(ctx, m, n, kind)
+	}
+	g.common.user, g.common.password, g.tls = n.user, n.password, false // TLS at the endpoint says nothing about the nodes
+	g.Proxies, g.named[s.Addr], g.Elsewhere = []string{s.Addr}, s, s.port == nil
+	return nil
+}
+
+func (g *GroupFlags) asSentinel(s Server) view.Access {
+	return view.Access{Sentinels: over(g.sentinels, s.Login), TLS: s.TLS}
+}
+
+func (g *GroupFlags) add(ctx context.Context, m *machine, n name, kind conf.Part) error {
+	s, err := g.resolve(ctx, m, n, kind, map[conf.Part]int{conf.Sentinel: 26379, conf.Proxy: 6380}[kind])
+	if g.named[s.Addr] = s; kind == conf.Proxy {
+		g.Proxies = append(g.Proxies, s.Addr)
+		return err
+	}
+	if len(g.common.fill(name{user: n.user, password: n.password, tls: n.tls})) > 0 {
+		return errors.New("the sentinels' URIs must agree in scheme, user and password")
+	}
+	g.Sentinels, g.sentinels = append(g.Sentinels, s.Addr), over(g.sentinels, view.Login{User: n.user, Password: n.password})
+	return err
+}
+
+// Access returns the logins and TLS for the group and for the given proxies. Flags override file, which is what
+// the tool has read from a proxy's configuration.
+func (g *GroupFlags) Access(file view.Access, proxies ...string) (a view.Access, err error) {
+	if g.Group != "" {
+		file = g.found
+	}
+	if a, err = g.logins(file); err != nil {
+		return a, err
+	}
+	if a.TLS != nil || g.tls || g.groupCA != "" || g.common.tls == "yes" {
+		if a.TLS, err = g.tlsConfig(true, file.TLS); err != nil {
+			return a, err
+		}
+	}
+	a.At = map[string]view.Access{}
+	for _, addr := range proxies {
+		s := g.named[addr]
+		if s.typed.password == "" && a.Nodes.Password != "" || g.nodes.Password != "" {
+			s.Login = a.Nodes
+		}
+		// A group's CA (see resolver.Policy) leaves the proxy's port plain. With tls-replication a proxy is presumed to take TLS.
+		if s.port == nil && s.typed.tls == "" && (g.tls || a.TLS != nil && a.TLS.ClientSessionCache == nil) {
+			if s.TLS, err = g.tlsConfig(false, file.TLS); err != nil {
+				return a, err
+			}
+		}
+		a.At[addr] = view.Access{Nodes: s.Login, TLS: s.TLS}
+	}
+	if g.first == nil {
+		g.first = &a
+		g.WarnOfTLS()
+	}
+	return a, nil
+}
+
+func (g *GroupFlags) logins(file view.Access) (view.Access, error) {
+	password, err := g.readPassword()
+	user, nodes, sentinels := cmp.Or(g.user, g.common.user), g.nodes, g.sentinels
+	switch {
+	case g.password+g.passwordFile != "":
+	case g.common.password != "":
+		password = g.common.password
+	default:
+		nodes.Password = cmp.Or(nodes.Password, os.Getenv(conf.Variable("auth-pass")))
+		sentinels.Password = cmp.Or(sentinels.Password, os.Getenv(conf.Variable("sentinel-pass")))
+	}
+	a, common := file, view.Login{User: user, Password: password}
+	if password != "" {
+		a.Nodes = common
+	}
+	if nodes != (view.Login{}) || user != "" {
+		a.Nodes = over(over(nodes, common), file.Nodes)
+	}
+	if sentinels != (view.Login{}) || user != "" || file.Sentinels.Password == "" {
+		a.Sentinels = over(over(sentinels, common), file.Sentinels)
+	}
+	switch {
+	case err != nil:
+	case cmp.Or(nodes.User, user) != "" && a.Nodes.Password == "":
+		err = errors.New("--auth-user or --user needs a password: --auth-pass, --password or the environment variable REDISCLI_AUTH")
+	case sentinels.User != "" && a.Sentinels.Password == "":
+		err = errors.New("--sentinel-user needs a password: --sentinel-pass, --password or the environment variable REDISCLI_AUTH")
+	}
+	return a, err
+}
+
+// over returns the login top, completed from below.
+func over(top, below view.Login) view.Login {
+	return view.Login{User: cmp.Or(top.User, below.User), Password: cmp.Or(top.Password, below.Password)}
+}
+
+// Diagnose is like Server.Diagnose for the named servers and more. It follows a call of Access.
+func (g *GroupFlags) Diagnose(ctx context.Context, more ...string) error {
+	diagnose := func(addr string) error { return Server{Addr: addr, TLS: g.first.For(addr).TLS}.Diagnose(ctx) }
+	return cmp.Or(view.All(slices.Concat(g.Sentinels, g.Proxies, more), diagnose)...)
+}
+
+// Explain adds the advice of Diagnose to an error. It does not wrap it, because tools do not print errors that they know.
+func (g *GroupFlags) Explain(ctx context.Context, err error) error {
+	if err != nil && g.first != nil {
+		if cause := g.Diagnose(ctx); cause != nil {
+			return fmt.Errorf("%v; %w", err, cause)
+		}
+	}
+	return err
+}

@@ -1,0 +1,178 @@
+package reach
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"holdfast/backend/netio"
+	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+// UnitDir is the directory of holdfast serve under the packaged systemd unit.
+const UnitDir = "/var/lib/holdfast/data"
+
+// machine is what the files of a running holdfast serve say about its group. All machines have the same ports.
+type machine struct {
+	dir, group string
+	admin      string      // the proxy's admin address
+	members    []string    // hosts
+	access     view.Access // for nodes and sentinels
+	ports      []*port     // the proxy's first, and a plain one before one with TLS
+}
+
+// port is a port for clients.
+type port struct {
+	number     string
+	kind       conf.Part
+	owner      *conf.Common
+	login      view.Login
+	tls, group bool // it takes TLS; it requires a component's certificate
+}
+
+// machine returns the machine that runs here, or nil. It is an error only if --dir has none.
+func (f *Flags) machine() (*machine, error) {
+	m, err := readMachine(f.Dir)
+	if err != nil && !f.set.Changed("dir") {
+		m, _ = readMachine(UnitDir)
+		return m, nil
+	}
+	return m, err
+}
+
+func readMachine(dir string) (*machine, error) {
+	if !supervise.Runs(dir) { // whatever listens on the ports of a stopped machine must not get its password
+		return nil, fmt.Errorf("holdfast serve does not run in %s, or this user may not read that directory", dir)
+	}
+	proxy, errProxy := conf.Load[conf.ProxyConfig](serve.File(dir, conf.Proxy), nil)
+	node, errNode := conf.Load[conf.NodeConfig](serve.File(dir, conf.Node), nil)
+	sentinel, errSentinel := conf.Load[conf.SentinelConfig](serve.File(dir, conf.Sentinel), nil)
+	if err := cmp.Or(serve.Waiting(dir), errProxy, errNode, errSentinel); err != nil {
+		return nil, fmt.Errorf("cannot use the files of holdfast serve in %s: %w", dir, err)
+	}
+	cfg := proxy.Config()
+	access, err := view.ProxyAccess(cfg)
+	if err != nil {
+		return nil, err
+	}
+	m := &machine{group: cfg.Group, admin: cfg.Admin, access: access}
+	m.dir, _ = filepath.Abs(dir)
+	for _, addr := range serve.Sentinels(dir) {
+		host, _, _ := net.SplitHostPort(addr)
+		m.members = append(m.members, host)
+	}
+	m.add(conf.Proxy, &cfg.Common, access.Nodes)
+	m.add(conf.Node, &node.Config().Common, access.Nodes)
+	m.add(conf.Sentinel, &sentinel.Config().Common, access.Sentinels)
+	return m, nil
+}
+
+func (m *machine) add(kind conf.Part, c *conf.Common, login view.Login) {
+	if user, password := c.Login("", ""); password != "" { // unlike the proxy's own user, it may run every command
+		login = view.Login{User: user, Password: password}
+	}
+	group := kind != conf.Proxy && c.TLS.GroupCA != ""
+	for _, p := range []*port{{number: strconv.Itoa(c.Port), tls: group, group: group}, {number: strconv.Itoa(c.TLS.Port), tls: true}} {
+		if p.kind, p.owner, p.login = kind, c, login; p.number != "0" {
+			m.ports = append(m.ports, p)
+		}
+	}
+}
+
+// defaultPort returns the port of a kind of component, or "". It prefers one with TLS only if that is wanted.
+func (m *machine) defaultPort(kind conf.Part, wantTLS bool) (number string) {
+	for _, p := range m.ports {
+		if p.kind == kind && (number == "" || wantTLS) {
+			number = p.number
+		}
+	}
+	return number
+}
+
+// find returns the port of the group that host and number name, or nil. An empty host means this machine. The
+// address has the IP address that was checked, because another one of the host may be another server's.
+func (m *machine) find(ctx context.Context, host, number string) (string, *port) {
+	i := slices.IndexFunc(m.ports, func(p *port) bool { return p.number == number })
+	if i < 0 {
+		return "", nil
+	}
+	p := m.ports[i]
+	if binds := p.owner.BindAddrs(); host == "" && len(binds) > 0 {
+		host = cmp.Or(map[string]string{"0.0.0.0": "127.0.0.1", "::": "::1"}[binds[0].Host], binds[0].Host)
+	}
+	for _, ip := range lookUp(ctx, host) {
+		isMember := func(member string) bool { return slices.ContainsFunc(lookUp(ctx, member), ip.Equal) }
+		if p.listensOn(ctx, ip) || slices.Contains(m.members, host) || slices.ContainsFunc(m.members, isMember) {
+			return net.JoinHostPort(ip.String(), number), p
+		}
+	}
+	return "", nil
+}
+
+// listensOn reports whether this machine's component has the port at ip.
+func (p *port) listensOn(ctx context.Context, ip net.IP) bool {
+	attached, _ := net.InterfaceAddrs() // without them, the loopback addresses remain
+	local := ip.IsLoopback() || slices.ContainsFunc(attached, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
+	return slices.ContainsFunc(p.owner.BindAddrs(), func(b conf.BindAddr) bool {
+		return slices.ContainsFunc(lookUp(ctx, b.Host), func(bound net.IP) bool {
+			return bound.Equal(ip) || local && bound.IsUnspecified() && (bound.To4() == nil) == (ip.To4() == nil)
+		})
+	})
+}
+
+// tlsConfig returns nil for a plain port.
+func (p *port) tlsConfig() (*tls.Config, error) {
+	switch {
+	case p.group:
+		return netio.ClientTLS(&p.owner.TLS)
+	case p.tls:
+		return EndpointTLS(p.owner.TLS)
+	}
+	return nil, nil
+}
+
+// EndpointTLS returns the configuration with which a tool on a component's machine connects to its tls-port.
+func EndpointTLS(t conf.TLS) (*tls.Config, error) {
+	if t.CertFile == "" {
+		return netio.ClientTLS(&conf.TLS{GroupCA: t.GroupCA})
+	}
+	// The component may know only its clients' CA, or none, so its own certificate is trusted too.
+	own, err := netio.ClientTLS(&conf.TLS{CACertFile: t.CertFile})
+	if err != nil {
+		return nil, err
+	}
+	t.GroupCA = ""
+	cfg, err := netio.ClientTLS(&t)
+	if err != nil {
+		return nil, err
+	}
+	byCA := cfg.VerifyConnection
+	cfg.VerifyConnection = func(s tls.ConnectionState) error {
+		if own.VerifyConnection(s) == nil {
+			return nil
+		}
+		return byCA(s)
+	}
+	if t.AuthClients != "yes" { // a certificate for servers only would be refused
+		cfg.Certificates, cfg.GetClientCertificate = nil, nil
+	}
+	return cfg, nil
+}
+
+func lookUp(ctx context.Context, host string) []net.IP {
+	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	defer cancel()
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // the tool reports the error when it connects
+	return ips
+}
