@@ -124,7 +124,10 @@ func (g *group) ask(port int, cfg *tls.Config) (net.Conn, string) {
 	return conn, string(reply[:n])
 }
 
-func served(reply string) bool { return reply != "" && reply[0] != '-' }
+const expectsTLS = "-ERR this port expects TLS"
+
+// served is also true for other errors, such as that of a node that waits for its role.
+func served(reply string) bool { return reply != "" && !strings.HasPrefix(reply, expectsTLS) }
 
 func showing(cert tls.Certificate) *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil }}
@@ -164,7 +167,7 @@ func TestPortsOfAGroupWithACA(t *testing.T) {
 					want = c.links || optional && c.cfg == nil
 				}
 				_, reply := g.ask(port, c.cfg)
-				if served(reply) != want || !want && c.cfg == nil && !strings.HasPrefix(reply, "-ERR this port expects TLS") {
+				if served(reply) != want || !want && c.cfg == nil && !strings.HasPrefix(reply, expectsTLS) {
 					t.Errorf("optional %v, port %d, %s: got %q, want to be served: %v", optional, port, c.name, reply, want)
 				}
 			}
@@ -265,7 +268,8 @@ func TestWhomComponentsDial(t *testing.T) {
 			cfg := must(netio.ClientTLS(&conf.TLS{GroupCA: g.file("ca.pem"), GroupOptional: optional}))
 			c, err := client.Dial(t.Context(), addr, client.Options{TLS: cfg.Clone()})
 			if err == nil {
-				_, err = c.Do(t.Context(), "PING")
+				_, _ = c.Do(t.Context(), "PING")
+				err = c.Broken()
 				c.Close()
 			}
 			if fallsBack := optional && want == "does not use TLS"; fallsBack != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
