@@ -54,12 +54,13 @@ func (p plan) awaitEntrance(ctx context.Context, m memory, cfg *conf.SentinelCon
 		defer stop()
 	}
 	var logged string
+	var refusal error // it stands even if a peer with the same passwords gives up first
 	for loggedAt, waitedAt := time.Now(), time.Now(); pause(ctx); {
 		e, err := p.admitFromMemory(m, p.survey(ctx, m, slices.Concat(p.peers, p.join, m.machines)))
 		if err == nil && e.through == "" && recall(p.dir).groupID == "" { // the group is new
-			_, err = cfg.Comments()
+			_, refusal = cfg.Comments()
 		}
-		switch {
+		switch err = cmp.Or(refusal, err); {
 		case errors.Is(err, errWaiting):
 			if waitedAt = time.Now(); err.Error() != logged && time.Since(loggedAt) > logEvery {
 				logged, loggedAt = err.Error(), time.Now()
