@@ -168,7 +168,7 @@ func (n *Node) tryChange(next *conf.NodeConfig, changed []string) error {
 		err = n.ports.rebind(next, changed)
 	}
 	if err != nil {
-		n.ports.tls.Store(before)
+		n.ports.useTLS(before)
 		if scored {
 			_ = n.memory.ApplyScore(n.Config(), n.Role.Kind)
 		}

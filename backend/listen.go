@@ -31,6 +31,8 @@ type ports struct {
 	slots   admission.Table // enforces the connection limit, which the data and control ports share
 	group   *netio.GroupTLS // nil without tls-group-ca
 	tls     atomic.Pointer[tlsContexts]
+
+	unwatchTLS func() // ends the watch on the files of tls; guarded by the engine lock
 }
 
 // listen opens the control port before the data port, so that the sentinels can control every node

@@ -33,6 +33,7 @@ func (n *Node) health() error {
 }
 
 func (n *Node) writeMetrics(m admin.Metrics) {
+	m.Certificates(n.ports.certificates())
 	f := n.infoStats.Load()
 	info.WriteMetrics(m, infoSource{n, f}, info.Measured{
 		Totals: f.totals, Times: f.times, Holders: n.holders(), Lags: n.replicaLags(),

@@ -29,6 +29,7 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	if warning, _ := n.Config().Comments(); warning != "" {
 		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}
+	n.ports.certificates().List().Report(cs.Noticef)
 	return cs
 }
 

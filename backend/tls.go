@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -20,6 +21,8 @@ import (
 type tlsContexts struct {
 	server *tls.Config // for the TLS listener; nil without one
 	client *tls.Config // for connections to the master; nil means plain TCP
+
+	inventory netio.TLSInventory
 }
 
 // loadGroupTLS loads tls-group-ca, if it is set.
@@ -36,17 +39,34 @@ func (p *ports) loadTLS(cfg *conf.NodeConfig) (err error) {
 	if p.group != nil && cfg.TLS.Outgoing {
 		return errors.New("tls-replication cannot be combined with tls-group-ca")
 	}
-	s := tlsContexts{client: p.group.Links()}
+	s := tlsContexts{client: p.group.Links(), inventory: netio.TLSInventory{Group: p.group}}
+	settings := func() *conf.TLS { return &cfg.TLS }
 	if cfg.TLS.Port != 0 {
-		s.server, err = p.group.Server(func() *conf.TLS { return &cfg.TLS })
+		s.server, err = s.inventory.Server(settings, cfg.TLS.Outgoing)
 	}
 	if err == nil && cfg.TLS.Outgoing {
-		s.client, err = netio.ClientTLS(&cfg.TLS)
+		s.client, err = s.inventory.Client(settings)
 	}
 	if err == nil {
-		p.tls.Store(&s)
+		p.useTLS(&s)
 	}
 	return err
+}
+
+// useTLS replaces the TLS configurations, and watches the files of the new ones.
+func (p *ports) useTLS(s *tlsContexts) {
+	if p.unwatchTLS != nil {
+		p.unwatchTLS()
+	}
+	ctx, cancel := context.WithCancel(p.Tasks.Context())
+	p.unwatchTLS = cancel
+	p.tls.Store(s)
+	p.Tasks.Go(func() { s.inventory.Watch(ctx) })
+}
+
+// certificates returns the inventory of the TLS configurations in use.
+func (p *ports) certificates() *netio.TLSInventory {
+	return &cmp.Or(p.tls.Load(), new(tlsContexts)).inventory
 }
 
 // reloadTLS reads the certificates and keys again if CONFIG SET has set any tls-* directive. This

@@ -49,6 +49,7 @@ func (lc local) Snapshot(groups ...string) (snap *api.Snapshot) {
 	if warning, _ := lc.s.settings.Config().Comments(); warning != "" {
 		snap.Conditions.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}
+	lc.s.tls.inventory.List().Report(snap.Conditions.Noticef)
 	return snap
 }
 

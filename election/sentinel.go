@@ -146,6 +146,7 @@ func (s *Sentinel) start() error {
 	var running sync.WaitGroup
 	running.Go(func() { s.loop.run(ctx) })
 	running.Go(func() { s.tls.group.Watch(ctx) })
+	running.Go(func() { s.tls.inventory.Watch(ctx) })
 	s.closers = append(s.closers, func() { cancel(); running.Wait() })
 	return s.serve()
 }
@@ -162,7 +163,11 @@ func (s *Sentinel) listen() (*api.Server, error) {
 // serve starts the admin endpoint and begins to accept clients.
 func (s *Sentinel) serve() (err error) {
 	m := &metrics.Source{Local: local{s}, Raft: s.raft, Machine: s.machine, History: s.history}
-	s.admin, err = admin.Start(admin.Options{Addr: s.cfg.Admin, Part: "sentinel", Metrics: admin.Collect(m.Write), Health: m.Health, Ready: s.checkReady, Log: s.log})
+	write := func(to admin.Metrics) {
+		m.Write(to)
+		to.Certificates(&s.tls.inventory)
+	}
+	s.admin, err = admin.Start(admin.Options{Addr: s.cfg.Admin, Part: "sentinel", Metrics: admin.Collect(write), Health: m.Health, Ready: s.checkReady, Log: s.log})
 	if err != nil {
 		return err
 	}

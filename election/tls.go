@@ -17,6 +17,8 @@ type tlsContexts struct {
 	outward *tls.Config // for connections to nodes and other sentinels; nil means plain TCP
 	raft    *consensus.TLS
 	group   *netio.GroupTLS // nil without tls-group-ca
+
+	inventory netio.TLSInventory
 }
 
 // loadTLS loads the configured certificates and keys. Later configuration changes apply to new connections.
@@ -30,21 +32,22 @@ func (s *Sentinel) loadTLS() (err error) {
 	if err != nil {
 		return err
 	}
+	s.tls.inventory.Group = s.tls.group
 	if links := s.tls.group.Links(); links != nil {
 		s.tls.outward, s.tls.raft = links, &consensus.TLS{Inward: links, Outward: links}
 	}
 	if s.cfg.TLS.Port != 0 {
-		if s.tls.inward, err = s.tls.group.Server(now); err != nil {
+		if s.tls.inward, err = s.tls.inventory.Server(now, s.cfg.TLS.Outgoing); err != nil {
 			return err
 		}
 	}
 	if s.cfg.TLS.Outgoing {
-		if s.tls.outward, err = netio.ClientTLSOf(now); err != nil {
+		if s.tls.outward, err = s.tls.inventory.Client(now); err != nil {
 			return err
 		}
 	}
 	if s.cfg.Raft.TLS == "optional" || s.cfg.Raft.TLS == "yes" {
-		s.tls.raft, err = raftTLS(now, s.cfg.Raft.TLS == "optional")
+		s.tls.raft, err = raftTLS(&s.tls.inventory, now, s.cfg.Raft.TLS == "optional")
 	}
 	return err
 }
@@ -61,17 +64,17 @@ func (s *Sentinel) mayLoadTLS(next *conf.SentinelConfig) error {
 
 // raftTLS returns the TLS configuration for raft connections. Each side checks the other's certificate
 // regardless of tls-auth-clients, because the raft port may have no password.
-func raftTLS(now func() *conf.TLS, optional bool) (*consensus.TLS, error) {
+func raftTLS(v *netio.TLSInventory, now func() *conf.TLS, optional bool) (*consensus.TLS, error) {
 	strict := func() *conf.TLS {
 		t := *now()
 		t.AuthClients = "yes"
 		return &t
 	}
-	inward, err := netio.ServerTLSOf(strict)
+	inward, err := v.Server(strict, true)
 	if err != nil {
 		return nil, err
 	}
-	outward, err := netio.ClientTLSOf(strict)
+	outward, err := v.Client(strict)
 	return &consensus.TLS{Inward: inward, Outward: outward, Optional: optional}, err
 }
 

@@ -50,4 +50,7 @@ func (p *Proxy) listenAdmin() (net.Listener, error) {
 func (p *Proxy) Describe(ch chan<- *prometheus.Desc) { p.report.Describe(ch) }
 
 // Collect implements prometheus.Collector.
-func (p *Proxy) Collect(ch chan<- prometheus.Metric) { p.report.Collect(ch) }
+func (p *Proxy) Collect(ch chan<- prometheus.Metric) {
+	p.report.Collect(ch)
+	admin.Metrics(ch).Certificates(&p.certificates)
+}

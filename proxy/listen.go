@@ -44,14 +44,14 @@ func (p *Proxy) loadTLS() (err error) {
 	if p.groupTLS, err = netio.NewGroupTLS(settings, p.log); err != nil {
 		return err
 	}
-	p.nodes.TLS = p.groupTLS.Links()
+	p.nodes.TLS, p.certificates.Group = p.groupTLS.Links(), p.groupTLS
 	if p.cfg.TLS.Port != 0 {
-		if p.serverTLS, err = p.groupTLS.Server(settings); err != nil {
+		if p.serverTLS, err = p.certificates.Server(settings, false); err != nil {
 			return err
 		}
 	}
 	if p.cfg.TLS.Outgoing {
-		p.nodes.TLS, err = netio.ClientTLS(&p.cfg.TLS)
+		p.nodes.TLS, err = p.certificates.Client(settings)
 	}
 	return err
 }

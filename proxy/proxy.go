@@ -42,11 +42,12 @@ type Proxy struct {
 	engine   *engine.Engine
 	report   *report.Report
 
-	server    *netio.Server
-	serverTLS *tls.Config     // for the TLS listener; nil without one
-	groupTLS  *netio.GroupTLS // nil without tls-group-ca
-	memory    *memlimit.Limit
-	admin     net.Listener // the admin server's listener; may be nil
+	server       *netio.Server
+	serverTLS    *tls.Config     // for the TLS listener; nil without one
+	groupTLS     *netio.GroupTLS // nil without tls-group-ca
+	certificates netio.TLSInventory
+	memory       *memlimit.Limit
+	admin        net.Listener // the admin server's listener; may be nil
 
 	ready       func() // called once clients can connect; may be nil
 	readiness   readiness
@@ -74,7 +75,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 	p.monitor = monitor.New(cfg, log, &p.watch, &p.nodes, p.tasks)
 	p.report = &report.Report{
 		Config: cfg, Policy: p.settings.Policy, Started: time.Now(), Source: p.source, Group: &p.watch, Nodes: &p.nodes,
-		Monitor: p.monitor, Rehearsed: new(rehearsal.Tally),
+		Monitor: p.monitor, Rehearsed: new(rehearsal.Tally), Certificates: &p.certificates,
 	}
 	p.memory = memlimit.Open()
 	p.server = netio.NewServer(netio.Options{
@@ -119,6 +120,7 @@ func (p *Proxy) open() error {
 	}
 	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
 	p.tasks.Go(p.groupTLS.Watch)
+	p.tasks.Go(p.certificates.Watch)
 	p.tasks.Go(p.discover) // must follow p.inherit, which may supply the previous process's topology
 	p.tasks.Go(func(ctx context.Context) { p.settings.Run(ctx, &p.watch, &p.nodes) })
 	if err := p.awaitReady(); err != nil {

@@ -34,5 +34,8 @@ func NewGroupTLS(settings func() *conf.TLS, log *slog.Logger) (*GroupTLS, error)
 	return tlsconfig.NewGroup(settings, log)
 }
 
+// TLSInventory builds the TLS configurations of a component, and lists the certificates that they have loaded.
+type TLSInventory = tlsconfig.Inventory
+
 // fixedTLS returns a source of settings that never change.
 func fixedTLS(t conf.TLS) func() *conf.TLS { return func() *conf.TLS { return &t } }

@@ -183,3 +183,24 @@ tests:
             exp_annotations: {summary: "Node n2 has found a gap in the backup; some times cannot be restored."}
       - eval_time: 140m
         alertname: HoldfastBackupGap
+
+  - name: a certificate with 30 days left, then 20, then none
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="server",file="f",subject="CN=p"}', values: "2592000 1728060 1"}
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="issued"}', values: "2592000 1728060 1"}
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="previous-ca"}', values: "2592000 1728060 1"}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: HoldfastCertificateExpiresSoon}
+      - {eval_time: 1m, alertname: HoldfastCertificateExpires}
+      - eval_time: 1m
+        alertname: HoldfastCertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: p, use: server, file: f, subject: CN=p}
+            exp_annotations: {summary: "The certificate CN=p in f at p expires in 20d 0h 0m 0s."}
+      - {eval_time: 2m, alertname: HoldfastCertificateExpiresSoon}
+      - eval_time: 2m
+        alertname: HoldfastCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: p, use: server, file: f, subject: CN=p}
+            exp_annotations: {summary: "The certificate CN=p in f at p has expired, or will within a week."}

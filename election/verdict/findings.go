@@ -10,11 +10,16 @@ import (
 	"holdfast/backend/resp"
 )
 
+// linkExpired is the kind of notice about an expired certificate with which components connect to each other. The
+// component works on its open connections, but the group has a problem.
+const linkExpired = "link-certificate-expired"
+
 // findings collects the conditions that concern the group.
 func (g *group) findings() (all []Finding) {
 	add := func(from string, cs protocol.Conditions) {
 		for _, c := range cs {
 			if c.Group == "" || c.Group == g.Group {
+				c.Problem = c.Problem || c.Kind == linkExpired
 				all = append(all, Finding{from, c})
 			}
 		}

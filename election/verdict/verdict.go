@@ -67,6 +67,9 @@ func (g *group) judge() Verdicts {
 	v.Serving = g.serving(v.Findings)
 	v.Quorum = g.quorum()
 	v.Failover = g.failover(v.Quorum)
+	if i := slices.IndexFunc(v.Findings, func(f Finding) bool { return f.Kind == linkExpired }); i >= 0 {
+		v.Failover = No.because("a failover needs new connections; %s: %s", v.Findings[i].From, v.Findings[i].Text)
+	}
 	v.Whole = g.whole(&v)
 	backup, notices := g.backup()
 	v.Backup, v.Findings = backup, append(v.Findings, notices...)

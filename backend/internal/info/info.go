@@ -6,6 +6,7 @@ package info
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -37,8 +38,12 @@ const LatencyStats = "Latencystats"
 // debug is the name of the section that is printed only if it is asked for by name.
 const debug = "Debug"
 
+// tlsSection is Valkey's section. A node without TLS prints it only if it is asked for by name.
+const tlsSection = "TLS"
+
 var sections = []section{
 	{"Server", false, func(s Source, b *text) { f := s.Server(); f.print(b) }},
+	{tlsSection, false, func(s Source, b *text) { b.WriteString(s.Server().TLS) }},
 	{"Clients", false, func(s Source, b *text) { f := s.Clients(); f.print(b) }},
 	{"Memory", false, func(s Source, b *text) { f := s.Memory(); f.print(b) }},
 	{"Persistence", false, func(s Source, b *text) { f := s.Persistence(); f.print(b) }},
@@ -60,6 +65,9 @@ func Text(names [][]byte, s Source) string {
 	var b text
 	for _, section := range sections {
 		if !wanted(names, section.name, section.extra) {
+			continue
+		}
+		if section.name == tlsSection && !s.Server().UsesTLS && !slices.ContainsFunc(names, func(n []byte) bool { return strings.EqualFold(string(n), tlsSection) }) {
 			continue
 		}
 		if b.Len() > 0 {

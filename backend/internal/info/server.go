@@ -16,6 +16,8 @@ import (
 
 // Server holds the values of the INFO section Server.
 type Server struct {
+	TLS          string // the lines of the TLS section
+	UsesTLS      bool
 	Config       *conf.NodeConfig
 	ConfigFile   string // the path given at startup
 	RunID        string

@@ -2,9 +2,11 @@ package admin
 
 import (
 	"runtime"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"holdfast/backend/netio"
 	"holdfast/conf"
 )
 
@@ -42,6 +44,16 @@ func (m Metrics) Flag(d *prometheus.Desc, v bool, labels ...string) {
 		m.Gauge(d, 1, labels...)
 	} else {
 		m.Gauge(d, 0, labels...)
+	}
+}
+
+var expiryDesc = Desc("holdfast_tls_certificate_expiry_timestamp_seconds",
+	"When a loaded certificate expires. The use is server, client, ca, group-ca, previous-ca, or issued for one that renews itself.", "use", "file", "subject")
+
+// Certificates writes when the certificates of a component expire.
+func (m Metrics) Certificates(v *netio.TLSInventory) {
+	for _, c := range v.List() {
+		m.Gauge(expiryDesc, float64(c.NotAfter.Unix()), c.Use, strings.ToValidUTF8(c.File, "?"), strings.ToValidUTF8(c.Subject.String(), "?"))
 	}
 }
 

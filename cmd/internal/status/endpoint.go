@@ -60,6 +60,7 @@ func reportEndpoint(ctx context.Context, proxies []string, wait time.Duration, w
 // has to stay in service for the other slots, but they are a problem for the operator.
 func (e endpointStatus) findings() (all findings) {
 	for _, p := range e {
+		all.addExpired("proxy "+p.Addr, p.Err)
 		for _, c := range p.Conditions {
 			c.Problem = c.Problem || c.Kind == "shard-down" || c.Kind == "slots-unassigned"
 			all.add("proxy "+p.Addr, c)
@@ -89,6 +90,7 @@ func (e endpointStatus) print(w io.Writer) (healthy bool) {
 	first := slices.IndexFunc(e, func(p view.Proxy) bool { return p.Err == nil })
 	if first < 0 {
 		fmt.Fprintln(w, "no proxy describes the back end: start one, or name it with --proxy")
+		e.findings().print(w)
 		printRefusals(w, &view.Group{Proxies: e})
 		return false
 	}

@@ -122,7 +122,7 @@ func printVerdict(w io.Writer, name string, v verdict.Verdict) {
 
 func printNoTopology(w io.Writer, p *groupStatus) {
 	fmt.Fprintf(w, "group %s: %v\n", p.Name, p.Err)
-	if !slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) }) {
+	if !slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) || whyExpired(s.Err) != "" }) {
 		fmt.Fprintln(w, "  waits: no sentinel answers, so no failover is possible: start the sentinels again, each with its own file and dir")
 	}
 	if slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil && s.ID == "" }) {

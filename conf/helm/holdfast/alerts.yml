@@ -130,6 +130,19 @@ groups:
         annotations:
           summary: The sentinels hold frequent leader elections, during which no failover is possible.
 
+      # ---- Certificates, if TLS is on. Those that are issued from the group's CA renew themselves. ----
+      - alert: HoldfastCertificateExpiresSoon
+        expr: holdfast_tls_certificate_expiry_timestamp_seconds{use!~"issued|previous-ca"} - time() < 28 * 86400 >= 7 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+
+      - alert: HoldfastCertificateExpires
+        expr: holdfast_tls_certificate_expiry_timestamp_seconds{use!~"issued|previous-ca"} - time() < 7 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} has expired, or will within a week.
+
       # ---- The backup, if backup-url is set ----
       - alert: HoldfastBackupTooOld
         expr: holdfast_node_backup_age_seconds > holdfast_node_backup_interval_seconds + 600

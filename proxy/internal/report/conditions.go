@@ -32,6 +32,7 @@ func (r *Report) Conditions() (cs protocol.Conditions) {
 	if warning, _ := r.Config.Comments(); warning != "" {
 		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}
+	r.Certificates.List().Report(cs.Noticef)
 	return cs
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/netio"
 	"holdfast/conf"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/discovery"
@@ -29,16 +30,17 @@ type Loops interface {
 // Report describes one proxy. All exported fields but History must be set before its first use. It is safe
 // for concurrent use.
 type Report struct {
-	Config    *conf.ProxyConfig
-	Policy    route.Policy
-	Started   time.Time
-	Source    *discovery.Source
-	Group     *topology.Watch // has no topology in front of a cluster
-	Nodes     *nodeconn.Dialer
-	Monitor   *monitor.Monitor
-	Loops     Loops
-	Rehearsed *rehearsal.Tally
-	History   statuspage.History // what the charts of the status page show
+	Config       *conf.ProxyConfig
+	Policy       route.Policy
+	Started      time.Time
+	Source       *discovery.Source
+	Group        *topology.Watch // has no topology in front of a cluster
+	Nodes        *nodeconn.Dialer
+	Monitor      *monitor.Monitor
+	Loops        Loops
+	Rehearsed    *rehearsal.Tally
+	Certificates *netio.TLSInventory
+	History      statuspage.History // what the charts of the status page show
 }
 
 // Info returns the text of INFO proxy, which `holdfast status` reads. It does not block.

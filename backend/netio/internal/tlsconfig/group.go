@@ -26,6 +26,7 @@ type Group struct {
 	plain    plainSockets
 	watched  atomic.Bool // Watch runs, so handshakes need not look at the file
 	ca       atomic.Pointer[groupca.CA]
+	leaf     atomic.Pointer[x509.Certificate] // of cert
 
 	reading sync.Mutex // held while the file is read
 	state   string     // fingerprint of the file from which ca came
@@ -134,6 +135,7 @@ func (g *Group) certificate() (*tls.Certificate, error) {
 		return nil, fmt.Errorf("cannot issue a certificate from tls-group-ca: %w", err)
 	}
 	g.cert, g.issuedAt, g.issuedFor = &cert, now, wanted
+	g.leaf.Store(cert.Leaf)
 	return g.cert, nil
 }
 
@@ -165,19 +167,6 @@ func (g *Group) Links() *tls.Config {
 		VerifyConnection:       func(s tls.ConnectionState) error { return g.current().Verify(s.PeerCertificates, time.Now()) },
 		SessionTicketsDisabled: true, ClientSessionCache: policy{g},
 	}
-}
-
-// Server returns the configuration for tls-port. Without tls-cert-file it presents the component's certificate, and
-// trusts the group's CA besides tls-ca-cert-file.
-func (g *Group) Server(settings func() *conf.TLS) (*tls.Config, error) {
-	build := func(t *conf.TLS) (*tls.Config, error) { return buildServer(t, g != nil && t.CertFile == "") }
-	cfg, err := build(settings())
-	if err != nil {
-		return nil, err
-	}
-	r := newReloader(settings, cfg.Clone(), build)
-	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return g.complete(r.current()) }
-	return cfg, nil
 }
 
 // complete adds the component's certificate and the group's CA to a configuration that has no certificate.

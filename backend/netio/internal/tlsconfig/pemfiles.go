@@ -103,31 +103,31 @@ func decrypt(key *pem.Block, pass string) (*pem.Block, error) {
 	return &pem.Block{Type: "PRIVATE KEY", Bytes: der}, err
 }
 
-// authorities returns the CA certificates for verifying peers, or nil if none are configured.
-func authorities(t *conf.TLS) (*x509.CertPool, error) {
+// authorities returns the CA certificates for verifying peers, as a pool and a list, or nil if none are configured.
+func authorities(t *conf.TLS) (pool *x509.CertPool, found Certificates, _ error) {
 	if t.CACertFile == "" && t.CACertDir == "" {
-		return nil, nil
+		return nil, nil, nil
 	}
-	pool, found := x509.NewCertPool(), false
+	pool = x509.NewCertPool()
 	add := func(name string) error {
 		text, err := readPEM(name)
 		for _, der := range certificatesIn(text) {
 			if c, err := x509.ParseCertificate(der); err == nil {
 				pool.AddCert(c)
-				found = true
+				found = append(found, Certificate{Certificate: c, Use: useCA, File: name})
 			}
 		}
 		return err
 	}
 	if t.CACertFile != "" {
 		if err := add(t.CACertFile); err != nil {
-			return nil, fmt.Errorf("cannot load tls-ca-cert-file: %w", err)
+			return nil, nil, fmt.Errorf("cannot load tls-ca-cert-file: %w", err)
 		}
 	}
 	if t.CACertDir != "" {
 		entries, err := os.ReadDir(t.CACertDir)
 		if err != nil {
-			return nil, fmt.Errorf("cannot load tls-ca-cert-dir: %w", err)
+			return nil, nil, fmt.Errorf("cannot load tls-ca-cert-dir: %w", err)
 		}
 		for _, e := range entries {
 			name := filepath.Join(t.CACertDir, e.Name())
@@ -136,8 +136,8 @@ func authorities(t *conf.TLS) (*x509.CertPool, error) {
 			}
 		}
 	}
-	if !found {
-		return nil, fmt.Errorf("cannot load CA certificates: no certificate in %s", strings.TrimSpace(t.CACertFile+" "+t.CACertDir))
+	if len(found) == 0 {
+		return nil, nil, fmt.Errorf("cannot load CA certificates: no certificate in %s", strings.TrimSpace(t.CACertFile+" "+t.CACertDir))
 	}
-	return pool, nil
+	return pool, found, nil
 }

@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -24,7 +26,8 @@ const CheckInterval = time.Second
 // reloader caches a TLS configuration and rebuilds it when the directives or their files change.
 type reloader struct {
 	settings func() *conf.TLS
-	build    func(*conf.TLS) (*tls.Config, error)
+	build    builder
+	loaded   atomic.Pointer[Certificates] // those of cfg
 
 	mu        sync.Mutex
 	cfg       *tls.Config
@@ -32,8 +35,15 @@ type reloader struct {
 	nextCheck time.Time
 }
 
-func newReloader(settings func() *conf.TLS, cfg *tls.Config, build func(*conf.TLS) (*tls.Config, error)) *reloader {
-	return &reloader{settings: settings, build: build, cfg: cfg, state: stateOf(settings())}
+// builder returns a configuration, and the certificates that it depends on.
+type builder func(*conf.TLS) (*tls.Config, Certificates, error)
+
+func newReloader(settings func() *conf.TLS, build builder) (*reloader, error) {
+	r := &reloader{settings: settings, build: build, state: stateOf(settings())}
+	cfg, loaded, err := build(settings())
+	r.cfg = cfg
+	r.loaded.Store(&loaded)
+	return r, err
 }
 
 // current returns the configuration for a new connection.
@@ -51,8 +61,13 @@ func (r *reloader) current() *tls.Config {
 		return r.cfg
 	}
 	r.state = state
-	cfg, err := r.build(t)
+	cfg, loaded, err := r.build(t)
+	defer r.loaded.Store(&loaded)
 	if err != nil {
+		loaded = slices.Clone(*r.loaded.Load())
+		for i := range loaded {
+			loaded[i].stale = err
+		}
 		slog.Warn("Cannot load the changed TLS certificates, keeping the previous ones: " + err.Error())
 		return r.cfg
 	}

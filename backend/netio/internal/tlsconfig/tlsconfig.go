@@ -16,22 +16,22 @@ func Server(settings func() *conf.TLS) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g.Server(settings)
+	return (&Inventory{Group: g}).Server(settings, false)
 }
 
 // buildServer leaves the certificate and the check for a CA to Group.complete if issued is set.
-func buildServer(t *conf.TLS, issued bool) (_ *tls.Config, err error) {
+func buildServer(t *conf.TLS, issued bool) (_ *tls.Config, trusted Certificates, err error) {
 	cfg := &tls.Config{SessionTicketsDisabled: !t.SessionCaching}
 	if !issued {
 		cert, err := keyPair(t.CertFile, t.KeyFile, t.KeyFilePass)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		cfg.Certificates = []tls.Certificate{cert}
 	}
 	cfg.MinVersion, cfg.MaxVersion = versions(t.Protocols)
-	if cfg.ClientCAs, err = authorities(t); err != nil {
-		return nil, err
+	if cfg.ClientCAs, trusted, err = authorities(t); err != nil {
+		return nil, nil, err
 	}
 	switch t.AuthClients {
 	case "yes":
@@ -40,9 +40,9 @@ func buildServer(t *conf.TLS, issued bool) (_ *tls.Config, err error) {
 		cfg.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	if cfg.ClientAuth != tls.NoClientCert && cfg.ClientCAs == nil && !issued {
-		return nil, errors.New("either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-auth-clients is not no")
+		return nil, nil, errors.New("either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-auth-clients is not no")
 	}
-	return cfg, nil
+	return cfg, dependencies(cfg, useServer, t.CertFile, trusted), nil
 }
 
 // Client returns the configuration for outgoing connections. It verifies the peer's certificate chain but not its
@@ -51,11 +51,17 @@ func Client(settings func() *conf.TLS) (*tls.Config, error) {
 	if g, err := NewGroup(settings, nil); g != nil || err != nil {
 		return g.Links(), err
 	}
-	cfg, err := buildClient(settings())
+	return new(Inventory).Client(settings)
+}
+
+// Client is like the function Client, for a component without tls-group-ca.
+func (v *Inventory) Client(settings func() *conf.TLS) (*tls.Config, error) {
+	r, err := newReloader(settings, buildClient)
 	if err != nil {
 		return nil, err
 	}
-	r := newReloader(settings, cfg.Clone(), buildClient)
+	v.links = append(v.links, r)
+	cfg := r.cfg.Clone()
 	cfg.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		if all := r.current().Certificates; len(all) > 0 && asked.SupportsCertificate(&all[0]) == nil {
 			return &all[0], nil
@@ -66,7 +72,7 @@ func Client(settings func() *conf.TLS) (*tls.Config, error) {
 	return cfg, nil
 }
 
-func buildClient(t *conf.TLS) (*tls.Config, error) {
+func buildClient(t *conf.TLS) (*tls.Config, Certificates, error) {
 	cfg := &tls.Config{InsecureSkipVerify: true} // signedBy verifies the peer instead
 	certFile, keyFile, pass := t.ClientCertFile, t.ClientKeyFile, t.ClientKeyFilePass
 	if certFile == "" {
@@ -75,17 +81,17 @@ func buildClient(t *conf.TLS) (*tls.Config, error) {
 	if certFile != "" {
 		cert, err := keyPair(certFile, keyFile, pass)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		cfg.Certificates = []tls.Certificate{cert}
 	}
 	cfg.MinVersion, cfg.MaxVersion = versions(t.Protocols)
-	roots, err := authorities(t)
+	roots, trusted, err := authorities(t)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	cfg.VerifyConnection = signedBy(roots)
-	return cfg, nil
+	return cfg, dependencies(cfg, useClient, certFile, trusted), nil
 }
 
 // signedBy returns a function that verifies that a peer's certificate chain leads to a CA in roots. If

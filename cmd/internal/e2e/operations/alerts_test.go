@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/backend/netio/clustertest"
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
@@ -116,6 +117,13 @@ var alertStories = []alertStory{
 			s.cluster.Nodes[3].Kill()
 		}},
 		{"its master is dead", "ShardDown ShardWithoutReplica", "ReshardingStuck SlotsUnassigned", func(s *scene) { s.cluster.Nodes[1].Kill() }},
+	}},
+	{"certificates", func(s *scene) {
+		s.store = savePEM(s.t, filepath.Join(s.t.TempDir(), "proxy.pem"), certify(s.t, nil, 90*day, "proxy"))
+		s.proxy("master "+redistest.Start(s.t).Addr, "tls-port "+strconv.Itoa(freeport.Port(s.t)), "tls-cert-file "+s.store, "tls-key-file "+s.store, "tls-auth-clients no")
+	}, []alertStep{
+		{"20 days are left", "CertificateExpiresSoon", "", func(s *scene) { savePEM(s.t, s.store, certify(s.t, nil, 20*day, "proxy")) }},
+		{"it has expired", "CertificateExpires", "", func(s *scene) { savePEM(s.t, s.store, certify(s.t, nil, -time.Minute, "proxy")) }},
 	}},
 	{"Redis Sentinel", func(s *scene) {
 		s.redis = redistest.Start(s.t)

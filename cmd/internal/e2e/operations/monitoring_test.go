@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/selfsigned"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
@@ -49,7 +50,8 @@ var metricName = regexp.MustCompile(`\b(holdfast|process|go)_[a-z0-9_]+`)
 // Prometheus recommends. docs/metrics.md lists all of them.
 func TestMetricsThatAreUsedExist(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.Fast+"--backup-url file://"+t.TempDir())
+	c := harness.StartCluster(t, harness.Fast+"--backup-url file://"+t.TempDir()+
+		fmt.Sprintf(" --proxy.tls-port %d --tls-cert-file %s --tls-key-file %[2]s --tls-auth-clients no", freeport.Port(t), selfsigned.File(t, "proxy")))
 	c.AwaitHealthy()
 	awaitOutput(c, 0, "backup: ok (age 0s, last snapshot ", "status", "--dir", c.Opts.Dir)
 	var scraped strings.Builder
