@@ -65,7 +65,8 @@ var sceneCount atomic.Int32
 
 const sceneOffset = 100
 
-// serve starts a group of `holdfast serve`, and waits until it is whole.
+// serve starts a group of `holdfast serve`, and waits until it is whole. Its sentinels are patient until
+// detectFailures, so that a busy host causes no failover.
 func (s *scene) serve(machines int, flags ...string) {
 	s.jobs = map[string]string{}
 	var hosts []string
@@ -75,6 +76,7 @@ func (s *scene) serve(machines int, flags ...string) {
 	for _, host := range hosts {
 		m := &servedMachine{scene: s, host: host, dir: s.t.TempDir()}
 		m.args = append([]string{"serve", "--peers", strings.Join(hosts, ","), "--address", host, "--port-offset", strconv.Itoa(sceneOffset), "--metrics", "yes",
+			"--down-after-milliseconds", "20000",
 			"--node.pidfile", m.dir + "/node.pid", "--sentinel.pidfile", m.dir + "/sentinel.pid", "--proxy.pidfile", m.dir + "/proxy.pid"}, flags...)
 		for job, port := range map[string]int{"machine": 9120, "proxy": 9121, "node": 9131, "sentinel": 9141} {
 			s.jobs[m.at(port)] = job
@@ -88,6 +90,15 @@ func (s *scene) serve(machines int, flags ...string) {
 		})
 	}
 	s.awaitWhole()
+}
+
+// detectFailures gives the sentinels their usual down-after-milliseconds.
+func (s *scene) detectFailures() {
+	s.await("the sentinels take the setting", func() bool {
+		_, err := harness.Do(s.t, time.Minute, s.machines[0].addr("sentinel"), "SENTINEL", "SET", "mymaster", "down-after-milliseconds", "1000")
+		return err == nil
+	})
+	s.past = append(s.past, "Failover")
 }
 
 func (s *scene) awaitWhole() {

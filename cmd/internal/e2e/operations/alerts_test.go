@@ -34,7 +34,7 @@ type alertStep struct {
 }
 
 var alertStories = []alertStory{
-	{"proxies and sentinels", func(s *scene) { s.serve(3, "--down-after-milliseconds", "10000") }, []alertStep{
+	{"proxies and sentinels", func(s *scene) { s.serve(3) }, []alertStep{
 		{"a reload and a planned failover", "", "", func(s *scene) {
 			s.machines[0].reloadWhileScraped()
 			old := s.master()
@@ -53,6 +53,7 @@ var alertStories = []alertStory{
 	}},
 	{"nodes", func(s *scene) { s.serve(3) }, []alertStep{
 		{"a replica hangs", "ReplicaLags NodeDown NotWhole PartDown", "NoFailover", func(s *scene) {
+			s.detectFailures()
 			s.replicas()[0].signal("node", syscall.SIGSTOP)
 			s.do(s.master(), "proxy", "SET", "key", "value")
 		}},
@@ -68,7 +69,10 @@ var alertStories = []alertStory{
 				s.killLeader()
 			}
 		}},
-		{"the master's machine is lost", "Failover PossibleLoss NoFailover NodeDown NotWhole PartDown", "", func(s *scene) { s.master().lose() }},
+		{"the master's machine is lost", "Failover PossibleLoss NoFailover NodeDown NotWhole PartDown", "", func(s *scene) {
+			s.detectFailures()
+			s.master().lose()
+		}},
 		{"two machines are lost", "SentinelsWithoutMajority NoFailover NotWhole PartDown", "NodeDown NotServing", func(s *scene) { s.replicas()[0].lose() }},
 		{"all machines are lost", "NoProxy SentinelsWithoutMajority PartDown", "", func(s *scene) { s.master().lose() }},
 	}},
