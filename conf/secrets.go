@@ -26,7 +26,8 @@ func variablePlace(directive string) Place { return Place{File: "$" + Variable(d
 // to contain these secrets already, so they are not written into it.
 func environment(part Part) (all []setting) {
 	for _, d := range Directives(part) {
-		if !d.Has(Secret) || isMonitorKey(d) {
+		// The zone has a variable too, because earlier releases refuse its flag, and a pod's label cannot reach a file.
+		if !d.Has(Secret) && d.Name != "availability-zone" || isMonitorKey(d) {
 			continue
 		}
 		if os.Getenv(Variable(d.Name)) != "" {

@@ -43,7 +43,7 @@ func componentCommand[C conf.Config](name, short, long string, assemble assemble
 
 A FILE whose name ends in .toml is read as TOML, any other in Redis's syntax; - reads
 standard input. Every directive is also a flag, followed by its value. Flags override
-the file.`,
+the file. With --check, the command only checks this configuration.`,
 		DisableFlagParsing:    true,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     completeDirectives(name),
@@ -51,6 +51,10 @@ the file.`,
 			if len(args) == 1 && (args[0] == "-v" || args[0] == "--version") {
 				fmt.Fprintln(cmd.OutOrStdout(), redisVersionLine())
 				return nil
+			}
+			// --check precedes --help, so that a caller can pass both: an earlier release then starts nothing.
+			if slices.Contains(args, "--check") {
+				return checkSettings[C](slices.DeleteFunc(args, func(arg string) bool { return arg == "--check" || arg == "--help" }))
 			}
 			if wantsHelp(args) {
 				defer printDirectives(cmd.OutOrStdout(), name)

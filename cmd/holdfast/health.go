@@ -26,6 +26,8 @@ func healthCommand() *cobra.Command {
 	var timeout time.Duration
 	var server reach.Flags
 	var onlyAlive, askReady bool
+	var peers string
+	var minPeers int
 	cmd := &cobra.Command{
 		Use:   "health [ADDR]",
 		Short: "Check the health of a node, sentinel or proxy",
@@ -48,6 +50,9 @@ whether a rolling update may continue with the next process.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
+			if peers != "" {
+				return awaitSpare(ctx, args[0], peers, minPeers)
+			}
 			if askReady {
 				addr, err := server.AdminAddr(args...)
 				if err != nil {
@@ -69,7 +74,10 @@ whether a rolling update may continue with the next process.`,
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "time limit for the check")
 	cmd.Flags().BoolVar(&onlyAlive, "alive", false, "check only that the process responds, even if the group has no master")
 	cmd.Flags().BoolVar(&askReady, "ready", false, "check readiness instead, at the admin address")
-	cmd.MarkFlagsMutuallyExclusive("alive", "ready")
+	cmd.Flags().StringVar(&peers, "spare-among", "", "wait until the component at the admin address may stop: the others with this DNS `name` are ready, or it is not")
+	cmd.Flags().IntVar(&minPeers, "min-others", 0, "with --spare-among: how many others there must be")
+	cmd.MarkFlagsMutuallyExclusive("alive", "ready", "spare-among")
+	cmd.MarkFlagsRequiredTogether("spare-among", "min-others")
 	return cmd
 }
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"holdfast/backend/acl/userconf"
 	"holdfast/conf"
 )
 
@@ -44,6 +45,18 @@ func prepare[C conf.Config](settings *conf.Settings[C], file string, flags []str
 		err = enterDir(settings, dir)
 	}
 	return settings, notes, err
+}
+
+// checkSettings returns the errors in the configuration that args name. It starts and writes nothing.
+func checkSettings[C conf.Config](args []string) error {
+	settings, err := conf.Load[C](conf.SplitFlags(args))
+	if err != nil {
+		return err
+	}
+	if node, ok := any(settings.Config()).(*conf.NodeConfig); ok {
+		_, err = userconf.Source{Lines: node.Users}.Users(nil)
+	}
+	return err
 }
 
 // filesToRead are the directives that name files which must exist at startup.

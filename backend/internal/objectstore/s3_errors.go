@@ -102,6 +102,8 @@ func explainFailure(err error) error {
 			return errors.New("the service closed the connection; check that it is up, and whether the endpoint needs https://")
 		case is[*net.DNSError](err):
 			return fmt.Errorf("%v; check the endpoint and path-style in the URL", err)
+		case is[*net.OpError](err):
+			return fmt.Errorf("%w; %s", err, checkEndpoint)
 		}
 		return fmt.Errorf("%v; %s", err, checkEndpoint)
 	}

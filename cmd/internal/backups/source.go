@@ -13,6 +13,7 @@ import (
 
 	"holdfast/backend/check"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/restore"
 )
 
@@ -31,7 +32,10 @@ type Source struct {
 func (s *Source) Open(ctx context.Context) (err error) {
 	progress := restore.NewProgress(s.Progress, "Finding what can be restored", 0)
 	defer progress.End()
-	if s.groups, s.live, err = check.OpenBackup(ctx, s.Name, s.Credentials); err != nil {
+	if err := poll.Connect(ctx, func() error {
+		s.groups, s.live, err = check.OpenBackup(ctx, s.Name, s.Credentials)
+		return err
+	}); err != nil {
 		return err
 	}
 	chosen := slices.DeleteFunc(slices.Clone(s.groups), func(t check.Timeline) bool { return !strings.HasPrefix(t.Group(), s.Group) })

@@ -14,13 +14,14 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/poll"
 	"holdfast/conf"
 )
 
 // replyTimeout is the timeout for a reply. It is long because commands may block.
 const replyTimeout = 24 * time.Hour
 
-// connectTime is the timeout for connect, handshake and login together.
+// connectTime is the timeout for the connect, and again for handshake and login.
 const connectTime = 30 * time.Second
 
 // maxReply is the maximum size of a reply in bytes.
@@ -35,16 +36,18 @@ func (o *Options) Dial(ctx context.Context, errs io.Writer) (net.Conn, error) {
 
 // dial connects, authenticates, and selects the protocol and database. raw is the connection underlying conn.
 func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Value)) (conn *client.Conn, raw net.Conn, err error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
-	defer cancel()
 	network := "tcp"
 	if strings.HasPrefix(o.Addr, "/") || strings.HasPrefix(o.Addr, ".") {
 		network = "unix"
 	}
-	raw, err = new(net.Dialer).DialContext(ctx, network, o.Addr)
-	if err != nil {
+	if err := poll.Connect(ctx, func() error {
+		raw, err = (&net.Dialer{Timeout: connectTime}).DialContext(ctx, network, o.Addr)
+		return err
+	}); err != nil {
 		return nil, nil, o.unreachable(err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
 	if raw, err = resolver.Default.Secure(ctx, new(net.Dialer), raw, o.Addr, o.TLS); err != nil {
 		return nil, nil, o.unreachable(err)
 	}

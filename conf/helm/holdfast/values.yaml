@@ -1,5 +1,10 @@
 # Values of the Holdfast chart. See docs/kubernetes.md.
 
+global:
+  # Replaces the registry in image.repository.
+  imageRegistry: ""
+  imagePullSecrets: []
+
 image:
   # Required. No image is published: build the repository's Dockerfile and push it to your registry.
   repository: ""
@@ -14,6 +19,20 @@ fullnameOverride: ""
 clusterDomain: cluster.local
 # Labels for all objects.
 commonLabels: {}
+# Further objects of the release. They may contain templates.
+extraObjects: []
+
+serviceAccount:
+  create: false
+  # The account of the pods. Empty: the namespace's default or, with create, the name of the endpoint's Service.
+  name: ""
+  annotations: {}
+  # Holdfast needs no token; an extra container may.
+  automountServiceAccountToken: false
+
+upgrade:
+  # Let a Job check the new image and configuration before an upgrade changes anything.
+  check: true
 
 auth:
   # Password of the endpoint, nodes and sentinels. Empty: generate one at installation, and keep it in upgrades.
@@ -24,17 +43,31 @@ auth:
   # A Secret to use instead. Its key holds one password per line: all are accepted, and the first is sent.
   existingSecret: ""
   existingSecretKey: password
+  # ACL users of the endpoint; the sentinels do not know them. The key of the password defaults to the user's name.
+  #   app: {rules: "~app:* +@read +@write +@connection", existingSecret: users, existingSecretKey: app}
+  users: {}
 
+# With one of the two Secrets, all ports except the admin port use TLS.
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt. If set, all ports except the admin port use TLS. Set it at installation.
+  # A Secret whose key ca.pem is a file of "holdfast ca create". The pods issue their own certificates from it.
+  groupCASecret: ""
+  # The step between no TLS and groupCASecret: pods accept both, and service.port is plain.
+  optional: false
+  # With groupCASecret, further names for the endpoint's certificate, such as a load balancer's.
+  extraNames: []
+  # A Secret with your own tls.crt, tls.key and ca.crt. Set it at installation.
   existingSecret: ""
   # Whether clients of the endpoint must present a certificate.
   authClients: false
 
-# The endpoint.
+# The endpoint. It also takes nodePort, clusterIP, externalIPs, loadBalancerIP, loadBalancerClass, ipFamilyPolicy,
+# ipFamilies, loadBalancerSourceRanges, sessionAffinity, trafficDistribution, and the two traffic policies of a Service.
 service:
   type: ClusterIP
   port: 6379
+  # With tls.groupCASecret, a second port that uses TLS even while tls.optional is set.
+  tlsPort: 6381
+  labels: {}
   annotations: {}
 
 node:
@@ -50,9 +83,12 @@ node:
     # If false, the data is lost when all node pods are deleted at once.
     enabled: true
     size: 8Gi
-    # Empty: the cluster's default.
+    # Empty: the cluster's default. "-": none.
     storageClass: ""
-  # It must cover the switchover and the final snapshot.
+    # The claims also take accessModes, selector, labels, annotations, and retentionPolicy: {whenDeleted, whenScaled}.
+  # With OnDelete, an upgrade replaces only the pods that you delete.
+  updateStrategy: RollingUpdate
+  # A deleted pod waits up to half of this for the others to be ready. The rest must cover the switchover and the final snapshot.
   terminationGracePeriodSeconds: 600
   podLabels: {}
   podAnnotations: {}
@@ -63,6 +99,12 @@ node:
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
+  extraContainers: []
+  extraInitContainers: []
+  # Periods and thresholds of the probes, such as "periodSeconds: 5". There is no startup probe unless you set one.
+  readinessProbe: {}
+  livenessProbe: {}
+  startupProbe: {}
 
 sentinel:
   # 3, 5 or 7. It cannot change after installation.
@@ -83,7 +125,8 @@ sentinel:
     enabled: true
     size: 1Gi
     storageClass: ""
-  terminationGracePeriodSeconds: 30
+  updateStrategy: RollingUpdate
+  terminationGracePeriodSeconds: 600
   podLabels: {}
   podAnnotations: {}
   priorityClassName: ""
@@ -93,6 +136,11 @@ sentinel:
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
+  extraContainers: []
+  extraInitContainers: []
+  readinessProbe: {}
+  livenessProbe: {}
+  startupProbe: {}
 
 proxy:
   replicas: 2
@@ -115,6 +163,11 @@ proxy:
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
+  extraContainers: []
+  extraInitContainers: []
+  readinessProbe: {}
+  livenessProbe: {}
+  startupProbe: {}
 
 # Each component's pods are spread evenly over these topology keys: strictly (DoNotSchedule), or where possible
 # (ScheduleAnyway).
@@ -190,7 +243,7 @@ backup:
   # The time limit of this job, and of the one that verifies.
   activeDeadlineSeconds: 3600
 
-# The pods of backup.schedule and of "helm test". They have the proxies' nodeSelector and tolerations.
+# The containers of backup.schedule, upgrade.check and "helm test". They have the proxies' nodeSelector and tolerations.
 jobs:
   resources:
     requests: {cpu: 50m, memory: 64Mi}

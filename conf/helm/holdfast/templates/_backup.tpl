@@ -49,8 +49,7 @@ so it has a node's memory and placement. It also has a node's volumes and variab
 */}}
 {{- define "holdfast.storeJob" -}}
 {{- $node := .Values.node -}}
-metadata:
-  labels: {{- include "holdfast.podLabels" . | nindent 4 }}
+metadata: {{- include "holdfast.podMetadata" . | nindent 2 }}
 spec:
   restartPolicy: Never
   {{- include "holdfast.podSpec" . | nindent 2 }}

@@ -19,6 +19,48 @@ name of the value that holds the latter.
 {{- end }}
 {{- end }}
 
+{{/* The kind of TLS: off, on (the user's certificate), group (the group's CA), or optional (between off and group). */}}
+{{- define "holdfast.tls" -}}
+{{- $tls := .Values.tls }}
+{{- if and $tls.existingSecret $tls.groupCASecret }}
+{{- fail "tls.existingSecret cannot be combined with tls.groupCASecret: remove one of them" }}
+{{- else if and $tls.optional (not $tls.groupCASecret) }}
+{{- fail "tls.optional needs tls.groupCASecret: set both or neither" }}
+{{- else if $tls.groupCASecret }}{{ empty $tls.optional | ternary "group" "optional" }}
+{{- else }}{{ empty $tls.existingSecret | ternary "off" "on" }}
+{{- end }}
+{{- end }}
+
+{{/*
+The files of a component's pods, as JSON. They are part of the pod template, so a pod keeps those of its own revision.
+Every pod has a proxy.toml, from which the tools learn the group.
+*/}}
+{{- define "holdfast.files" -}}
+{{- $files := dict }}
+{{- range list "node" "sentinel" "proxy" }}
+{{- if or (eq . "proxy") (has $.component (list . "check" nil)) }}
+{{- $_ := set $files (print . ".toml") (print (include (print "holdfast.config." .) $ | trim) "\n") }}
+{{- end }}
+{{- end }}
+{{- toJson $files }}
+{{- end }}
+
+{{/* A component's arguments. A user's password arrives in a variable, and the program hides it from ps. */}}
+{{- define "holdfast.args" -}}
+{{- $args := list .component (printf "/etc/holdfast/%s.toml" .component) }}
+{{- $host := printf "$(POD_NAME).%s.%s" (include "holdfast.name" .) (include "holdfast.domain" .) }}
+{{- if eq .component "sentinel" }}
+{{- $args = concat $args (list "--raft.id" "$(POD_NAME)" "--announce-ip" $host) }}
+{{- else if eq .component "node" }}
+{{- $args = concat $args (list "--replica-announce-ip" $host) }}
+{{- range $i, $name := include "holdfast.users" . | fromYamlArray }}
+{{- $rules := regexFindAll `\S+` (get $.Values.auth.users $name).rules -1 }}
+{{- $args = concat $args (list "--user" $name "on" (printf ">$(USER_PASSWORD_%d)" $i)) $rules }}
+{{- end }}
+{{- end }}
+{{- toYaml $args }}
+{{- end }}
+
 {{/* The directives that all components have, as YAML. It takes a list of the context and the client port. */}}
 {{- define "holdfast.listeners" -}}
 bind: ["*", "-::*"]
@@ -33,6 +75,10 @@ tls-ca-cert-file: /etc/holdfast/tls/ca.crt
 tls-replication: true
 {{- else }}
 port: {{ last . }}
+{{- end }}
+{{- if (first .).Values.tls.groupCASecret }}
+tls-group-ca: /etc/holdfast/tls/ca.pem
+tls-group-optional: {{ eq (include "holdfast.tls" (first .)) "optional" }}
 {{- end }}
 {{- end }}
 
@@ -97,10 +143,22 @@ port: {{ last . }}
 {{- end }}
 {{- $fixed := include "holdfast.listeners" (list . 6380) | fromYaml }}
 {{- $fixed = merge $fixed (dict "group" (include "holdfast.group" .) "sentinels" $sentinels "sentinel-kind" "holdfast") }}
-{{- if .Values.tls.existingSecret }}
+{{- $config := dict }}
+{{- /* Other pods get no more than their tools need, so that a change for the proxies does not restart them. */}}
+{{- if has .component (list "proxy" "check" nil) }}
+{{- $config = .Values.proxy.config | default dict }}
+{{- if or .Values.tls.existingSecret (and .Values.tls.groupCASecret .Values.tls.authClients) }}
 {{- $_ := set $fixed "tls-auth-clients" (.Values.tls.authClients | ternary "yes" "no") }}
 {{- end }}
-{{- $config := .Values.proxy.config | default dict }}
+{{- if .Values.tls.groupCASecret }}
+{{- $name := include "holdfast.fullname" . }}
+{{- $names := list $name (print $name "." .Release.Namespace) (print $name "." .Release.Namespace ".svc") (include "holdfast.endpoint" .) }}
+{{- $_ := set $fixed "tls-group-names" (concat $names (.Values.tls.extraNames | default list)) }}
+{{- end }}
+{{- end }}
+{{- if .Values.tls.groupCASecret }}
+{{- $fixed = mergeOverwrite $fixed (dict "tls-port" 6381 "port" (empty .Values.tls.optional | ternary 0 6380)) }}
+{{- end }}
 {{- if not (get $config "read-policy") }}
 {{- $config = omit $config "read-policy" }}
 {{- end }}
@@ -110,6 +168,15 @@ port: {{ last . }}
 # holdfast: consistency defaults to "fresh"
 {{- if not (hasKey $config "read-policy") }}
 read-policy = "master" # holdfast: only for releases without "fresh"
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The names of the declared users, as YAML. With --reuse-values, null removes one. */}}
+{{- define "holdfast.users" -}}
+{{- range $name, $user := .Values.auth.users }}
+{{- if and $user (eq $.component "node") }}
+- {{ quote $name }}
 {{- end }}
 {{- end }}
 {{- end }}

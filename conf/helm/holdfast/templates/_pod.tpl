@@ -2,20 +2,38 @@
 The parts of a pod.
 */}}
 
+{{/* The annotations that hold a pod's configuration files, and its other metadata. */}}
+{{- define "holdfast.podMetadata" -}}
+{{- $annotations := (index .Values .component).podAnnotations | default dict | deepCopy }}
+{{- range $name, $text := include "holdfast.files" . | fromJson }}
+{{- $_ := set $annotations (print "holdfast/" $name) $text }}
+{{- end -}}
+labels: {{- include "holdfast.podLabels" . | nindent 2 }}
+annotations: {{- toYaml $annotations | nindent 2 }}
+{{- end }}
+
 {{/*
 The fields that all pods have. The volumes come last, so that the caller can add more. One volume holds the files of
-/etc/holdfast, where "holdfast status" looks for proxy.toml.
+/etc/holdfast, where "holdfast status" looks for proxy.toml. The check runs before the upgrade has created anything,
+so it has no Secrets, and no account of the chart.
 */}}
 {{- define "holdfast.podSpec" -}}
 {{- $auth := .Values.auth -}}
 {{- $own := get (dict "node" "node" "verify" "node" "restore" "node" "sentinel" "sentinel") .component | default "proxy" | get .Values -}}
 {{- $store := include "holdfast.usesStore" . -}}
-automountServiceAccountToken: false
+{{- $account := .Values.serviceAccount | default dict -}}
+{{- $pullSecrets := list -}}
+{{- range concat ((.Values.global).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) }}
+{{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) }}
+{{- end -}}
+automountServiceAccountToken: {{ $account.automountServiceAccountToken | default false }}
 enableServiceLinks: false
 {{- if and $store .Values.backup.serviceAccountName }}
 serviceAccountName: {{ quote .Values.backup.serviceAccountName }}
+{{- else if $account.create | default false | ternary (ne .component "check") $account.name }}
+serviceAccountName: {{ $account.name | default (include "holdfast.fullname" .) | quote }}
 {{- end }}
-imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+imagePullSecrets: {{ toJson (uniq $pullSecrets) }}
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 nodeSelector: {{ toJson $own.nodeSelector }}
 tolerations: {{ toJson $own.tolerations }}
@@ -24,8 +42,12 @@ volumes:
     projected:
       defaultMode: 288 # 0440
       sources:
-        - configMap:
-            name: {{ include "holdfast.fullname" . }}
+        - downwardAPI:
+            items:
+              {{- range $name, $_ := include "holdfast.files" . | fromJson }}
+              - {path: {{ $name }}, fieldRef: {fieldPath: "metadata.annotations['holdfast/{{ $name }}']"}}
+              {{- end }}
+        {{- if ne .component "check" }}
         - secret:
             name: {{ $auth.existingSecret | default (include "holdfast.fullname" .) | quote }}
             items:
@@ -39,6 +61,13 @@ volumes:
               - {key: tls.key, path: tls/tls.key}
               - {key: ca.crt, path: tls/ca.crt}
         {{- end }}
+        {{- with .Values.tls.groupCASecret }}
+        - secret:
+            name: {{ quote . }}
+            items:
+              - {key: ca.pem, path: tls/ca.pem}
+        {{- end }}
+        {{- end }}
         {{- if and $store .Values.backup.caSecret }}
         - secret:
             name: {{ quote .Values.backup.caSecret }}
@@ -50,6 +79,9 @@ volumes:
 {{/* The fields that all containers have. The mounts come last, so that the caller can add more. */}}
 {{- define "holdfast.container" -}}
 {{- $repository := required "set image.repository: build Holdfast's Dockerfile and push the image to your registry" .Values.image.repository -}}
+{{- with (.Values.global).imageRegistry }}
+{{- $repository = print (trimSuffix "/" .) "/" (regexReplaceAll `^([^/]*[.:][^/]*|localhost)/` $repository "") }}
+{{- end -}}
 image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
@@ -63,6 +95,21 @@ env:
   - name: POD_NAME
     valueFrom:
       fieldRef: {fieldPath: metadata.name}
+  {{- if has .component (list "node" "sentinel" "proxy") }}
+  # Unlike the flag, the variable does not stop an earlier release. It is empty if the pod has no such label.
+  - name: HOLDFAST_AVAILABILITY_ZONE
+    valueFrom:
+      fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+  {{- else }}
+  # The network policy admits a new pod only after some time.
+  - {name: HOLDFAST_CONNECT_WAIT, value: 2m}
+  {{- end }}
+  {{- range $i, $name := include "holdfast.users" . | fromYamlArray }}
+  {{- $user := get $.Values.auth.users $name }}
+  - name: USER_PASSWORD_{{ $i }}
+    valueFrom:
+      secretKeyRef: {name: {{ quote $user.existingSecret }}, key: {{ $user.existingSecretKey | default $name | quote }}}
+  {{- end }}
   {{- if $store }}
   {{- include "holdfast.storeEnv" . | trim | nindent 2 }}
   {{- end }}
@@ -79,29 +126,33 @@ volumeMounts:
 {{ merge (include "holdfast.selector" . | fromYaml) $own .Values.commonLabels | toYaml }}
 {{- end }}
 
-{{/* The arguments with which "holdfast cli" and "holdfast backup restore" connect to the endpoint. */}}
-{{- define "holdfast.connection" -}}
-- --host={{ include "holdfast.endpoint" . }}
-- --port={{ .Values.service.port }}
+{{/* The arguments with which a tool in a pod logs in to any component. */}}
+{{- define "holdfast.login" -}}
 - --password-file=/etc/holdfast/auth/passwords
 {{- if .Values.tls.existingSecret }}
 - --tls
+- --sni={{ include "holdfast.endpoint" . }}
 - --cacert=/etc/holdfast/tls/ca.crt
 - --cert=/etc/holdfast/tls/tls.crt
 - --key=/etc/holdfast/tls/tls.key
+{{- else if .Values.tls.groupCASecret }}
+- --tls-group-ca=/etc/holdfast/tls/ca.pem
 {{- end }}
 {{- end }}
 
-{{/* The pod template of a node, sentinel or proxy. The context also has "ports" and "flags". */}}
+{{/* The arguments with which "holdfast cli" and "holdfast backup restore" connect to the endpoint. */}}
+{{- define "holdfast.connection" -}}
+- --host={{ include "holdfast.endpoint" . }}
+- --port={{ empty .Values.tls.groupCASecret | ternary .Values.service.port (.Values.service.tlsPort | default 6381) }}
+{{ include "holdfast.login" . }}
+{{- end }}
+
+{{/* The pod template of a node, sentinel or proxy. The context also has "ports". */}}
 {{- define "holdfast.pod" -}}
 {{- $own := get .Values .component -}}
 metadata:
-  labels: {{- include "holdfast.podLabels" . | nindent 4 }}
-  annotations:
-    checksum/config: {{ print (include (print "holdfast.config." .component) .) (toJson .Values.auth) | sha256sum | quote }}
-    {{- with $own.podAnnotations }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "holdfast.podMetadata" . | nindent 2 }}
+    checksum/auth: {{ omit .Values.auth "users" | toJson | sha256sum | quote }}
 spec:
   {{- include "holdfast.podSpec" . | nindent 2 }}
     {{- if and $own.persistence (not $own.persistence.enabled) }}
@@ -135,21 +186,31 @@ spec:
         {{- with $own.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      args: {{- concat (list .component (printf "/etc/holdfast/%s.toml" .component)) .flags | toYaml | nindent 8 }}
+      args: {{- include "holdfast.args" . | nindent 8 }}
       ports:
         {{- range $name, $port := .ports }}
         - {name: {{ $name }}, containerPort: {{ $port }}}
         {{- end }}
         - {name: admin, containerPort: 9121}
-      readinessProbe:
-        httpGet: {path: /readyz, port: admin}
-        periodSeconds: 2
-        timeoutSeconds: 2
-        failureThreshold: 2
-      livenessProbe:
-        httpGet: {path: /livez, port: admin}
-        periodSeconds: 10
-        timeoutSeconds: 5
-        failureThreshold: 6
+      {{- $probes := dict "readinessProbe" (dict "periodSeconds" 2 "timeoutSeconds" 2 "failureThreshold" 2) "livenessProbe" (dict "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6) }}
+      {{- range $name, $path := dict "readinessProbe" "/readyz" "livenessProbe" "/livez" "startupProbe" "/livez" }}
+      {{- with mergeOverwrite (get $probes $name | default dict) (get $own $name | default dict) }}
+      {{ $name }}: {{- set . "httpGet" (dict "path" $path "port" "admin") | toYaml | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      {{- if ne .component "proxy" }}
+      lifecycle:
+        preStop:
+          exec:
+            command:
+              - /holdfast
+              {{- include "holdfast.awaitSpare" (list . "" (div $own.terminationGracePeriodSeconds 2)) | nindent 14 }}
+      {{- end }}
       resources: {{- toYaml $own.resources | nindent 8 }}
+    {{- with $own.extraContainers }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  {{- with $own.extraInitContainers }}
+  initContainers: {{- toYaml . | nindent 4 }}
+  {{- end }}
 {{- end }}

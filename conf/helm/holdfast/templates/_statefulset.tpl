@@ -1,6 +1,8 @@
 {{/* The StatefulSet of the nodes or sentinels, and the headless Service that gives its pods their names. */}}
 {{- define "holdfast.statefulSet" -}}
 {{- $own := get .Values .component -}}
+{{- $template := include "holdfast.pod" . }}
+{{- include "holdfast.refuseSecondLoss" (merge (dict "checksum" (sha256sum $template)) .) -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,23 +23,36 @@ kind: StatefulSet
 metadata:
   name: {{ include "holdfast.name" . }}
   {{- include "holdfast.metadata" . | nindent 2 }}
+  annotations:
+    checksum/pods: {{ sha256sum $template | quote }}
 spec:
   serviceName: {{ include "holdfast.name" . }}
   replicas: {{ $own.replicas }}
-  # The first pod cannot become ready alone. Updates still replace one pod at a time.
+  # The first pod cannot become ready alone. See _rollout.tpl for the order of updates.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: {{ $own.updateStrategy | default "RollingUpdate" }}}
   selector:
     matchLabels: {{- include "holdfast.selector" . | nindent 6 }}
-  template: {{- include "holdfast.pod" . | nindent 4 }}
+  template: {{- $template | nindent 4 }}
   {{- if $own.persistence.enabled }}
+  {{- with $own.persistence.retentionPolicy }}
+  persistentVolumeClaimRetentionPolicy: {{ toJson . }}
+  {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
+        {{- range $field := list "labels" "annotations" }}
+        {{- with get $own.persistence $field }}
+        {{ $field }}: {{ toJson . }}
+        {{- end }}
+        {{- end }}
       spec:
-        accessModes: [ReadWriteOnce]
+        accessModes: {{ $own.persistence.accessModes | default (list "ReadWriteOnce") | toJson }}
         {{- with $own.persistence.storageClass }}
-        storageClassName: {{ quote . }}
+        storageClassName: {{ eq . "-" | ternary "" . | quote }}
+        {{- end }}
+        {{- with $own.persistence.selector }}
+        selector: {{ toJson . }}
         {{- end }}
         resources:
           requests: {storage: {{ quote $own.persistence.size }}}

@@ -13,8 +13,7 @@ spec:
       backoffLimit: 2
       activeDeadlineSeconds: {{ int .Values.backup.activeDeadlineSeconds }}
       template:
-        metadata:
-          labels: {{- include "holdfast.podLabels" $backup | nindent 12 }}
+        metadata: {{- include "holdfast.podMetadata" $backup | nindent 10 }}
         spec:
           restartPolicy: Never
           {{- include "holdfast.podSpec" $backup | nindent 10 }}

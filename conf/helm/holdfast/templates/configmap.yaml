@@ -1,8 +1,16 @@
 {{- /* A rolling update cannot apply a change of these values. The ConfigMap records them, so that an upgrade can refuse it. */}}
 {{- $permanent := dict "sentinel.replicas" (toString .Values.sentinel.replicas) "clusterDomain" .Values.clusterDomain }}
-{{- $_ := set $permanent "tls" (empty .Values.tls.existingSecret | ternary "off" "on") }}
+{{- $_ := set $permanent "tls" (include "holdfast.tls" .) }}
 {{- $_ = set $permanent "sentinel.monitor" (toJson .Values.sentinel.monitor) }}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "holdfast.fullname" .) -}}
+{{- $remedies := dict "sentinel.monitor" "keep the value, and use SENTINEL SET" }}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "holdfast.fullname" .) }}
+{{- /* Only pods of the first chart mount these files. They must not change while one of those exists. */}}
+{{- $files := include "holdfast.files" . | fromJson }}
+{{- range include "holdfast.installedPods" . | fromJson }}
+{{- if .mountsConfigMap }}
+{{- $files = $installed.data | default $files }}
+{{- end }}
+{{- end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -11,14 +19,11 @@ metadata:
   annotations:
     {{- range $key, $value := $permanent }}
     {{- $old := dig "metadata" "annotations" (print "holdfast/" $key) $value $installed }}
-    {{- if ne $old $value }}
-    {{- $remedy := eq $key "sentinel.monitor" | ternary "keep the value, and use SENTINEL SET" "install a new release and restore a backup" }}
-    {{- fail (printf "%s cannot change from %s to %s in a rolling update: %s" $key $old $value $remedy) }}
+    {{- $isStep := and (eq $key "tls") (not (has "on" (list $old $value))) }}
+    {{- if and (ne $old $value) (not (and $isStep (has "optional" (list $old $value)))) }}
+    {{- $remedy := $isStep | ternary "first upgrade with tls.groupCASecret and tls.optional=true" (get $remedies $key) }}
+    {{- fail (printf "%s cannot change from %s to %s in a rolling update: %s" $key $old $value ($remedy | default "install a new release and restore a backup")) }}
     {{- end }}
     holdfast/{{ $key }}: {{ quote $value }}
     {{- end }}
-data:
-  {{- range list "node" "sentinel" "proxy" }}
-  {{ . }}.toml: |
-    {{- include (print "holdfast.config." .) $ | trim | nindent 4 }}
-  {{- end }}
+data: {{- toYaml $files | nindent 2 }}

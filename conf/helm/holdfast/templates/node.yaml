@@ -1,7 +1,5 @@
 {{- $node := set (pick $ "Values" "Release" "Chart") "component" "node" }}
-{{- $host := printf "$(POD_NAME).%s.%s" (include "holdfast.name" $node) (include "holdfast.domain" .) }}
 {{- $_ := set $node "ports" (dict "redis" 6379 "control" 16379) }}
-{{- $_ = set $node "flags" (list "--replica-announce-ip" $host) }}
 {{- include "holdfast.statefulSet" $node }}
 ---
 # A new node joins through this name. It lists only ready nodes, so the node neither asks itself nor depends on one pod.

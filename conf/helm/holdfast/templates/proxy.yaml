@@ -1,17 +1,40 @@
 {{- $proxy := set (pick $ "Values" "Release" "Chart") "component" "proxy" }}
 {{- $_ := set $proxy "ports" (dict "redis" 6380) }}
-{{- $_ = set $proxy "flags" list -}}
+{{- $service := .Values.service }}
+{{- $tlsPort := $service.tlsPort | default 6381 }}
+{{- if .Values.tls.groupCASecret }}
+{{- $_ := set $proxy.ports "tls" 6381 }}
+{{- if eq (int $tlsPort) (int $service.port) }}
+{{- fail "service.tlsPort is the same as service.port: change one of them" }}
+{{- end }}
+{{- end -}}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "holdfast.fullname" . }}
   {{- include "holdfast.metadata" $proxy | nindent 2 }}
-  annotations: {{ toJson .Values.service.annotations }}
+    {{- with $service.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  annotations: {{ toJson $service.annotations }}
 spec:
-  type: {{ .Values.service.type }}
+  {{- /* The schema limits these to fields of a Service. */}}
+  {{- range $field, $value := omit $service "port" "tlsPort" "nodePort" "labels" "annotations" }}
+  {{- with $value }}
+  {{ $field }}: {{ toJson . }}
+  {{- end }}
+  {{- end }}
   selector: {{- include "holdfast.selector" $proxy | nindent 4 }}
   ports:
-    - {name: redis, port: {{ .Values.service.port }}, targetPort: redis}
+    - name: redis
+      port: {{ $service.port }}
+      targetPort: {{ eq (include "holdfast.tls" .) "group" | ternary "tls" "redis" }}
+      {{- with $service.nodePort }}
+      nodePort: {{ . }}
+      {{- end }}
+    {{- if .Values.tls.groupCASecret }}
+    - {name: tls, port: {{ $tlsPort }}, targetPort: tls}
+    {{- end }}
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -4,7 +4,7 @@
 {{- $old := dig "data" "passwords" "" $installed | b64dec | splitList "\n" | compact }}
 {{- $password := coalesce $auth.password (first $old) (randAlphaNum 40) }}
 {{- $new := list $password $auth.alternatePassword | compact }}
-{{- if and $old (not (and (has $password $old) (has (first $old) $new))) }}
+{{- if and $old .Release.IsUpgrade (not (and (has $password $old) (has (first $old) $new))) }}
 {{- fail "old and new pods would reject each other's password. Use three upgrades: set auth.alternatePassword to the new password, swap it with auth.password, then remove it" }}
 {{- end -}}
 apiVersion: v1
@@ -12,6 +12,10 @@ kind: Secret
 metadata:
   name: {{ include "holdfast.fullname" . }}
   {{- include "holdfast.metadata" . | nindent 2 }}
+  {{- if or .Values.node.persistence.enabled .Values.sentinel.persistence.enabled }}
+  # The password stays with the volumes, for the applications of the next release of this name.
+  annotations: {helm.sh/resource-policy: keep}
+  {{- end }}
 data:
   # Applications read "password". The components read "passwords".
   password: {{ b64enc $password | quote }}

@@ -6,6 +6,7 @@ metadata:
   {{- include "holdfast.metadata" $test | nindent 2 }}
   annotations:
     helm.sh/hook: test
+    {{- (include "holdfast.podMetadata" $test | fromYaml).annotations | toYaml | nindent 4 }}
 spec:
   restartPolicy: Never
   {{- include "holdfast.podSpec" $test | nindent 2 }}

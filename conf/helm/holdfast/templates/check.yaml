@@ -1,0 +1,42 @@
+{{- /*
+Before an upgrade changes anything, the new image checks the new configuration. An earlier release, which cannot, prints
+its help and succeeds. If the chart cannot look up the pods, the Job also applies rule 1 of _rollout.tpl.
+*/}}
+{{- if dig "check" true (.Values.upgrade | default dict) }}
+{{- $check := set (pick $ "Values" "Release" "Chart") "component" "check" }}
+{{- $containers := dict }}
+{{- range list "node" "sentinel" "proxy" }}
+{{- $c := set (pick $ "Values" "Release" "Chart") "component" . }}
+{{- $own := get $.Values . }}
+{{- $last := printf "%s-%d" (include "holdfast.name" $c) (sub $own.replicas 1) }}
+{{- $args := include "holdfast.args" $c | replace "$(POD_NAME)" $last | fromYamlArray }}
+{{- $_ := set $containers . (concat $args (list "--password-file" "" "--check" "--help")) }}
+{{- if not (or (eq . "proxy") (eq (toString $own.updateStrategy) "OnDelete") (lookup "apps/v1" "StatefulSet" $.Release.Namespace (include "holdfast.name" $c))) }}
+{{- $_ := set $containers (print . "s-ready") (include "holdfast.awaitSpare" (list $c $last 60) | fromYamlArray) }}
+{{- end }}
+{{- end -}}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "holdfast.name" $check }}
+  {{- include "holdfast.metadata" $check | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 280
+  template:
+    metadata: {{- include "holdfast.podMetadata" $check | nindent 6 }}
+    spec:
+      restartPolicy: Never
+      {{- include "holdfast.podSpec" $check | nindent 6 }}
+      containers:
+        {{- range $name, $args := $containers }}
+        - name: {{ $name }}
+          {{- include "holdfast.container" $check | nindent 10 }}
+          args: {{ toJson $args }}
+          resources: {{- toYaml $.Values.jobs.resources | nindent 12 }}
+        {{- end }}
+{{- end }}
