@@ -16,9 +16,11 @@ const (
 	s3URL = "s3://bucket/prefix?endpoint=https://s3.example.com&region=eu"
 	s3    = "backup.url=" + s3URL + ",backup.existingSecret=keys"
 
-	// withoutNewValues leaves the values that --reuse-values takes from a chart without a continuous backup.
+	// withoutNewValues leaves the values that --reuse-values takes from the previous chart.
 	withoutNewValues = "backup.url=null,backup.existingSecret=null,backup.useRole=null,backup.serviceAccountName=null,backup.caSecret=null," +
-		"backup.interval=null,backup.snapshotInterval=null,backup.retention=null,backup.verify=null,backup.resources=null,backup.restore=null"
+		"backup.interval=null,backup.snapshotInterval=null,backup.retention=null,backup.verify=null,backup.resources=null,backup.restore=null," +
+		"global=null,extraObjects=null,serviceAccount=null,upgrade=null,auth.users=null,tls.groupCASecret=null,tls.optional=null,tls.extraNames=null," +
+		"service.tlsPort=null,service.labels=null,node.updateStrategy=null,node.readinessProbe=null,node.extraContainers=null"
 )
 
 func TestValuesOfAnEarlierChartSuffice(t *testing.T) {
@@ -30,7 +32,7 @@ func TestValuesOfAnEarlierChartSuffice(t *testing.T) {
 }
 
 func TestEarlierImagesGetNoBackupDirective(t *testing.T) {
-	text := all[*corev1.ConfigMap](render(t, "a", everything, "--set=backup.url="))[0].Data["node.toml"]
+	text := render(t, "a", everything, "--set=backup.url=").file("node.toml")
 	if strings.Contains(text, "backup") {
 		t.Errorf("without backup.url, node.toml is:\n%s", text)
 	}

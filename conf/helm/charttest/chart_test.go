@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -29,7 +30,7 @@ func wantError(t *testing.T, err error, text string) {
 }
 
 func TestLintAndDecode(t *testing.T) {
-	for values, objects := range map[string]int{"--set=": 14, everything: 17, "--values=testdata/minimal.yaml": 10} {
+	for values, objects := range map[string]int{"--set=": 15, everything: 20, "--values=testdata/minimal.yaml": 11} {
 		_, err := helm("lint", "--strict", chart, values)
 		must(t, err)
 		m := render(t, "a", values)
@@ -69,25 +70,31 @@ func TestAppVersionIsHoldfasts(t *testing.T) {
 
 func TestBadValuesAreRefused(t *testing.T) {
 	for value, want := range map[string]string{
-		"image.repository=":                           "set image.repository",
-		"node.replica=4":                              "replica",
-		"node.replicas=1":                             "replicas",
-		"sentinel.replicas=4":                         "replicas",
-		"node.config.port=7000":                       "node.config.port is set by the chart",
-		"proxy.config.password=x":                     "proxy.config.password is set by the chart",
-		"node.resources.limits.memory=1GB":            "such as 512Mi",
-		"backup.schedule=@daily":                      "set backup.existingClaim",
-		"backup.url=s3://b":                           "needs keys",
-		"backup.url=/backup":                          "url",
-		"backup.url=s3://key:secret@b":                "url",
-		"backup.url=file:///backup":                   "mount a ReadWriteMany volume",
-		"backup.retention=7":                          "retention",
-		"backup.restore={--to=latest}":                "needs backup.url",
-		s3 + ",backup.useRole=true":                   "cannot be combined",
-		s3 + ",node.config.backup-url=s3://other":     "is set by the chart",
-		"metrics.rules=true":                          "set metrics.podMonitor",
-		"auth.password=x,auth.existingSecret=y":       "cannot be combined",
-		"fullnameOverride=" + strings.Repeat("a", 44): "at most 43",
+		"image.repository=":                        "set image.repository",
+		"node.replica=4":                           "replica",
+		"node.replicas=1":                          "replicas",
+		"sentinel.replicas=4":                      "replicas",
+		"node.config.port=7000":                    "node.config.port is set by the chart",
+		"proxy.config.password=x":                  "proxy.config.password is set by the chart",
+		"node.resources.limits.memory=1GB":         "such as 512Mi",
+		"backup.schedule=@daily":                   "set backup.existingClaim",
+		"backup.url=s3://b":                        "needs keys",
+		"backup.url=/backup":                       "url",
+		"backup.url=s3://key:secret@b":             "url",
+		"backup.url=file:///backup":                "mount a ReadWriteMany volume",
+		"backup.retention=7":                       "retention",
+		"backup.restore={--to=latest}":             "needs backup.url",
+		s3 + ",backup.useRole=true":                "cannot be combined",
+		s3 + ",node.config.backup-url=s3://other":  "is set by the chart",
+		"tls.optional=true":                        "needs tls.groupCASecret",
+		"tls.groupCASecret=a,tls.existingSecret=b": "cannot be combined",
+		"tls.groupCASecret=a,service.port=6381":    "service.tlsPort is the same",
+		"auth.users.app.rules=+get":                "existingSecret",
+		"auth.users.default.rules=+get,auth.users.default.existingSecret=a": "default",
+		"node.livenessProbe.period=1":                                       "period",
+		"metrics.rules=true":                                                "set metrics.podMonitor",
+		"auth.password=x,auth.existingSecret=y":                             "cannot be combined",
+		"fullnameOverride=" + strings.Repeat("a", 44):                       "at most 43",
 	} {
 		_, err := helm("template", "a", chart, "--set", value)
 		wantError(t, err, want)
@@ -110,7 +117,7 @@ func TestDirectives(t *testing.T) {
 		{everything, "node.toml", `backup-snapshot-interval = "6h"`},
 		{everything, "proxy.toml", "maxclients = 2000000"},
 	} {
-		text := all[*corev1.ConfigMap](render(t, "a", c.flag))[0].Data[c.file]
+		text := render(t, "a", c.flag).file(c.file)
 		if !slices.Contains(strings.Split(text, "\n"), c.line) {
 			t.Errorf("%s: %s lacks %q:\n%s", c.flag, c.file, c.line, text)
 		}
@@ -130,7 +137,7 @@ func TestReadsAreFreshUnlessTheUserChooses(t *testing.T) {
 		"proxy.config.read-policy=master":  {`read-policy = "master"`, freshDefault},
 		"proxy.config.consistency=session": {`consistency = "session"`},
 	} {
-		text := all[*corev1.ConfigMap](render(t, "a", "--set="+value))[0].Data["proxy.toml"]
+		text := render(t, "a", "--set="+value).file("proxy.toml")
 		if got := regexp.MustCompile(`.*(consistency|read-policy).*`).FindAllString(text, -1); !slices.Equal(got, want) {
 			t.Errorf("%q: proxy.toml has %q, want %q", value, got, want)
 		}
@@ -140,17 +147,18 @@ func TestReadsAreFreshUnlessTheUserChooses(t *testing.T) {
 func TestChangesRestartOnlyTheirPods(t *testing.T) {
 	before := render(t, "a").templates()
 	for value, want := range map[string]string{
-		"node.replicas=5,proxy.replicas=3":                 "",
-		"node.config.hz=20":                                "node",
-		"backup.existingSecret=keys,backup.retention=1h":   "",
-		s3 + ",backup.caSecret=ca,backup.verify.schedule=": "node",
-		"sentinel.raft.timeout=1s":                         "sentinel",
-		"proxy.config.timeout=60":                          "proxy",
-		"auth.alternatePassword=new":                       "node proxy sentinel",
+		"node.replicas=5,proxy.replicas=3":                      "",
+		"node.config.hz=20":                                     "node",
+		"backup.existingSecret=keys,backup.retention=1h":        "",
+		s3 + ",backup.caSecret=ca,backup.verify.schedule=":      "node",
+		"sentinel.raft.timeout=1s":                              "sentinel",
+		"proxy.config.timeout=60":                               "proxy",
+		"auth.users.a.rules=+get,auth.users.a.existingSecret=b": "node",
+		"auth.alternatePassword=new":                            "node proxy sentinel",
 	} {
 		var changed []string
 		for name, template := range render(t, "a", "--set", value).templates() {
-			if !reflect.DeepEqual(template, before[name]) {
+			if name != "a-holdfast-check" && !reflect.DeepEqual(template, before[name]) {
 				changed = append(changed, template.Spec.Containers[0].Name)
 			}
 		}
@@ -158,6 +166,26 @@ func TestChangesRestartOnlyTheirPods(t *testing.T) {
 		if got := strings.Join(changed, " "); got != want {
 			t.Errorf("%s restarts %q, want %q", value, got, want)
 		}
+	}
+}
+
+func TestValuesReachTheirFields(t *testing.T) {
+	m := render(t, "a", everything, "--set=image.repository=quay.io/shop/holdfast,backup.restore={--to=latest}")
+	for name, template := range m.templates() {
+		spec := template.Spec
+		if spec.Containers[0].Image != "mirror.test:5000/shop/holdfast:0.1.0" || len(spec.ImagePullSecrets) != 2 || (spec.ServiceAccountName == "") != (name == "a-holdfast-check") {
+			t.Errorf("%s lacks the registry, a pull secret or the account: %+v", name, spec)
+		}
+	}
+	set := named[*appsv1.StatefulSet](t, m, "a-holdfast-node").Spec
+	pod, claim, service := set.Template.Spec, set.VolumeClaimTemplates[0], named[*corev1.Service](t, m, "a-holdfast")
+	node := pod.Containers[0]
+	got := fmt.Sprintln(pod.Containers[1].Name, pod.InitContainers[0].Name, node.ReadinessProbe.PeriodSeconds, node.ReadinessProbe.TimeoutSeconds,
+		node.StartupProbe.HTTPGet.Path, claim.Labels, claim.Spec.AccessModes, set.PersistentVolumeClaimRetentionPolicy.WhenScaled,
+		service.Labels["edge"], service.Spec.Ports[0].NodePort, service.Spec.LoadBalancerSourceRanges,
+		named[*corev1.ServiceAccount](t, m, "a-holdfast").Annotations, named[*corev1.ConfigMap](t, m, "a-extra").Data)
+	if want := "agent tune 7 2 /livez map[snapshot:daily] [ReadWriteOncePod] Delete public 30001 [192.0.2.0/24] map[role:shop] map[a:b]\n"; got != want {
+		t.Errorf("got %swant %s", got, want)
 	}
 }
 

@@ -16,11 +16,14 @@ var runPods = flag.Bool("pods", false, "run the rendered pods with Docker; needs
 
 // A cluster runs pods as containers on a Docker network that has no route to the outside.
 type cluster struct {
-	t      *testing.T
-	name   string // of the network and the image, and the label of the containers
-	dir    string // holds the volumes
-	lastIP netip.Addr
-	freeIP []netip.Addr // addresses to give to the next pods, instead of new ones
+	t           *testing.T
+	name        string // of the network and the images, and the label of the containers
+	images      map[string]bool
+	zones       bool          // pods of a StatefulSet get a zone's label
+	policyDelay time.Duration // how long the release's pods reject a job's pod
+	dir         string        // holds the volumes
+	lastIP      netip.Addr
+	freeIP      []netip.Addr // addresses to give to the next pods, instead of new ones
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -28,8 +31,12 @@ func newCluster(t *testing.T) *cluster {
 		t.Skip("needs -pods")
 	}
 	t.Parallel()
-	c := &cluster{t: t, name: "holdfast-chart-" + strings.ToLower(rand.Text()[:8]), dir: t.TempDir()}
-	c.importImage()
+	c := &cluster{t: t, name: "holdfast-chart-" + strings.ToLower(rand.Text()[:8]), dir: t.TempDir(), images: map[string]bool{}}
+	t.Cleanup(func() {
+		for image := range c.images {
+			c.docker("rmi", image)
+		}
+	})
 	c.createNetwork()
 	t.Cleanup(c.removeContainers)
 	return c
@@ -42,16 +49,25 @@ func (c *cluster) docker(args ...string) string {
 	return out
 }
 
-// importImage makes an image like the Dockerfile's, without a registry. Its user is arbitrary, because the chart
-// must work with any.
-func (c *cluster) importImage() {
-	program, archive := buildProgram(c.t, c.dir), filepath.Join(c.dir, "image.tar")
+// image makes an image like the Dockerfile's, without a registry. Its user is arbitrary, because the chart
+// must work with any. All tags but that of the previous release have the current program.
+func (c *cluster) image(wanted string) string {
+	image, build := c.name+":current", buildProgram
+	if strings.HasSuffix(wanted, ":"+released) {
+		image, build = c.name+":"+released, buildReleased
+	}
+	if c.images[image] {
+		return image
+	}
+	dir := c.t.TempDir()
+	program, archive := build(c.t, dir), filepath.Join(dir, "image.tar")
 	linked, _ := run("ldd", program) // It fails for a static program, which needs no libraries.
 	libraries := regexp.MustCompile(`/\S+`).FindAllString(linked, -1)
-	_, err := run("tar", append([]string{"-chf", archive, "-C", c.dir, "holdfast"}, libraries...)...)
+	_, err := run("tar", append([]string{"-chf", archive, "-C", dir, "holdfast"}, libraries...)...)
 	must(c.t, err)
-	c.docker("import", "-c", `ENTRYPOINT ["/holdfast"]`, "-c", "USER 54321:54321", "-c", "WORKDIR /data", archive, c.name)
-	c.t.Cleanup(func() { c.docker("rmi", c.name) })
+	c.docker("import", "-c", `ENTRYPOINT ["/holdfast"]`, "-c", "USER 54321:54321", "-c", "WORKDIR /data", archive, image)
+	c.images[image] = true
+	return image
 }
 
 // createNetwork lets Docker find a free subnet, and then asks for that subnet by name: only such a network allows

@@ -29,6 +29,7 @@ const (
 	chart     = "../holdfast"
 	root      = "../../.."
 	namespace = "shop"
+	released  = "b02a6a6" // the commit of the previous chart, and the tag of its image
 )
 
 func must(t *testing.T, err error) {
@@ -66,8 +67,13 @@ func helm(command string, args ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	common := []string{command, "--kubeconfig", os.DevNull, "--namespace", namespace, "--set=image.repository=holdfast"}
-	return run(program, append(common, args...)...)
+	cache, err := os.MkdirTemp("", "discovery") // The mocks of the API server reuse each other's ports.
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(cache)
+	common := []string{"KUBECACHEDIR=" + cache, program, command, "--kubeconfig", os.DevNull, "--namespace", namespace, "--set=image.repository=holdfast"}
+	return run("env", append(common, args...)...)
 }
 
 // buildProgram puts the holdfast executable into dir, and returns its path.
@@ -82,16 +88,44 @@ func buildProgram(t *testing.T, dir string) string {
 	return program
 }
 
+// checkOutReleased puts the source of the previous release into a new directory, and returns its path.
+func checkOutReleased(t *testing.T) string {
+	dir := t.TempDir()
+	_, err := run("sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, root, released, dir)
+	must(t, err)
+	return dir
+}
+
+// buildReleased is like buildProgram for the previous release.
+func buildReleased(t *testing.T, dir string) string {
+	program := filepath.Join(dir, "holdfast")
+	for _, prebuilt := range filepath.SplitList(os.Getenv("HOLDFAST_RELEASED")) {
+		if _, err := os.Stat(prebuilt); err == nil && filepath.Base(prebuilt) == released {
+			must(t, os.Symlink(prebuilt, program))
+			return program
+		}
+	}
+	_, err := run("go", "build", "-C", checkOutReleased(t), "-trimpath", "-o", program, "./cmd/holdfast")
+	must(t, err)
+	return program
+}
+
 // A manifest is the objects of one release.
 type manifest []runtime.Object
 
 func render(t *testing.T, release string, flags ...string) manifest {
 	t.Helper()
-	text, err := helm("template", append([]string{release, chart}, flags...)...)
-	must(t, err)
-	m, err := decode(text)
+	m, err := renderChart(chart, release, flags...)
 	must(t, err)
 	return m
+}
+
+func renderChart(chart, release string, flags ...string) (manifest, error) {
+	text, err := helm("template", append([]string{release, chart}, flags...)...)
+	if err != nil {
+		return nil, err
+	}
+	return decode(text)
 }
 
 // decode rejects unknown, duplicate and mistyped fields. The objects of the Prometheus Operator stay untyped.
@@ -150,10 +184,15 @@ func (m manifest) templates() map[string]corev1.PodTemplateSpec {
 		case *batchv1.CronJob:
 			templates[o.Name] = o.Spec.JobTemplate.Spec.Template
 		case *batchv1.Job:
-			templates[strings.TrimSuffix(o.GenerateName, "-")] = o.Spec.Template
+			templates[o.Name+strings.TrimSuffix(o.GenerateName, "-")] = o.Spec.Template
 		case *corev1.Pod:
 			templates[o.Name] = corev1.PodTemplateSpec{ObjectMeta: o.ObjectMeta, Spec: o.Spec}
 		}
 	}
 	return templates
+}
+
+// file returns the configuration file, such as "node.toml", that a component of release a gets.
+func (m manifest) file(name string) string {
+	return m.templates()["a-holdfast-"+strings.TrimSuffix(name, ".toml")].Annotations["holdfast/"+name]
 }

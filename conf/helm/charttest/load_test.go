@@ -2,6 +2,7 @@ package charttest
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/textproto"
@@ -23,6 +24,9 @@ func dial(e *endpoint) (*connection, error) {
 	socket, err := net.DialTimeout("tcp", e.address, time.Second)
 	if err != nil {
 		return nil, err
+	}
+	if e.tls {
+		socket = tls.Client(socket, &tls.Config{InsecureSkipVerify: true})
 	}
 	c := &connection{socket, textproto.NewConn(socket)}
 	if reply, err := c.do("AUTH " + e.password); reply != "+OK" {

@@ -18,6 +18,7 @@ import (
 type pod struct {
 	corev1.PodTemplateSpec
 	owner     string
+	revision  *corev1.PodTemplateSpec // of its StatefulSet
 	container string
 	ip        netip.Addr
 	stopped   chan error // nil until the pod is deleted; receives the outcome
@@ -50,11 +51,25 @@ func (p *pod) ready() error {
 	return nil
 }
 
-// terminate sends SIGTERM, and SIGKILL after the grace period. It does not wait.
+func (p *pod) running() bool {
+	state, _ := run("docker", "inspect", "--format={{.State.Running}}", p.container)
+	return state == "true"
+}
+
+// terminate runs the preStop hook, sends SIGTERM, and SIGKILL after the grace period. It does not wait.
 func (p *pod) terminate() {
 	p.stopped = make(chan error, 1)
+	if !p.running() {
+		p.stopped <- nil
+		return
+	}
 	go func() {
-		_, err := run("docker", "stop", "-t", fmt.Sprint(*p.Spec.TerminationGracePeriodSeconds), p.container)
+		deadline := time.Now().Add(time.Duration(*p.Spec.TerminationGracePeriodSeconds) * time.Second)
+		if hooks := p.Spec.Containers[0].Lifecycle; hooks != nil {
+			// The kubelet expands no variables here, and ignores a failure.
+			run("docker", append([]string{"exec", p.container}, hooks.PreStop.Exec.Command...)...)
+		}
+		_, err := run("docker", "stop", "-t", fmt.Sprint(max(2, int(time.Until(deadline).Seconds()))), p.container)
 		if err == nil {
 			err = p.wait()
 		}
@@ -91,17 +106,25 @@ func (c *cluster) start(m manifest, p *pod) {
 	}
 	var variables []string
 	for _, env := range container.Env {
-		if env.ValueFrom != nil && env.ValueFrom.FieldRef.FieldPath == "metadata.name" {
-			env.Value = p.Name
+		if from := env.ValueFrom; from != nil && from.SecretKeyRef != nil {
+			env.Value = string(named[*corev1.Secret](c.t, m, from.SecretKeyRef.Name).Data[from.SecretKeyRef.Key])
+		} else if from != nil {
+			env.Value = p.field(from.FieldRef)
 		}
 		args = append(args, "--env", env.Name+"="+env.Value)
 		variables = append(variables, "$("+env.Name+")", env.Value)
 	}
-	args = append(args, c.name)
+	args = append(args, c.image(container.Image))
 	for _, arg := range container.Args {
 		args = append(args, strings.NewReplacer(variables...).Replace(arg))
 	}
 	c.docker(args...)
+}
+
+// field is the downward API.
+func (p *pod) field(ref *corev1.ObjectFieldSelector) string {
+	kind, key, _ := strings.Cut(strings.TrimSuffix(ref.FieldPath, "']"), "['")
+	return map[string]string{"metadata.name": p.Name, "metadata.labels": p.Labels[key], "metadata.annotations": p.Annotations[key]}[kind]
 }
 
 // dnsNames returns the names that lead to a pod from its start. A Service's name resolves directly to its pods,
@@ -112,7 +135,7 @@ func dnsNames(m manifest, p *pod) (names []string) {
 			continue
 		}
 		name := service.Name + "." + service.Namespace + ".svc.cluster.local"
-		names = append(names, name)
+		names = append(names, name, service.Name)
 		if service.Name == p.Spec.Subdomain && service.Spec.ClusterIP == corev1.ClusterIPNone && service.Spec.PublishNotReadyAddresses {
 			names = append(names, p.Name+"."+name)
 		}
@@ -135,18 +158,25 @@ func (c *cluster) volume(m manifest, p *pod, name string) string {
 	must(c.t, os.Chown(dir, 0, int(*p.Spec.SecurityContext.FSGroup)))
 	must(c.t, os.Chmod(dir, 0o775|os.ModeSetgid))
 	if volume.Projected != nil {
-		c.project(m, volume.Projected, dir)
+		c.project(m, p, volume.Projected, dir)
 	}
 	return dir
 }
 
-func (c *cluster) project(m manifest, volume *corev1.ProjectedVolumeSource, dir string) {
+func (c *cluster) project(m manifest, p *pod, volume *corev1.ProjectedVolumeSource, dir string) {
 	write := func(name string, data []byte) {
 		file := filepath.Join(dir, name)
 		must(c.t, os.MkdirAll(filepath.Dir(file), 0o755))
-		must(c.t, os.WriteFile(file, data, os.FileMode(*volume.DefaultMode)))
+		must(c.t, os.WriteFile(file+".new", data, os.FileMode(*volume.DefaultMode)))
+		must(c.t, os.Rename(file+".new", file))
 	}
 	for _, source := range volume.Sources {
+		if source.DownwardAPI != nil {
+			for _, item := range source.DownwardAPI.Items {
+				write(item.Path, []byte(p.field(item.FieldRef)))
+			}
+			continue
+		}
 		if source.ConfigMap != nil {
 			for name, text := range named[*corev1.ConfigMap](c.t, m, source.ConfigMap.Name).Data {
 				write(name, []byte(text))

@@ -1,15 +1,20 @@
 package charttest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
@@ -17,8 +22,12 @@ import (
 type release struct {
 	cluster  *cluster
 	name     string
+	chart    string
 	flags    []string
-	existing manifest // objects that the user has created
+	noLookup bool                               // render with "helm template", as Argo CD does
+	gate     bool                               // the feature gate MaxUnavailableStatefulSet
+	current  map[string]*corev1.PodTemplateSpec // each StatefulSet's revision before its update
+	existing manifest                           // objects that the user has created
 	manifest manifest
 	pods     []*pod // oldest first
 	serial   int    // for the names of pods outside a StatefulSet
@@ -26,27 +35,96 @@ type release struct {
 }
 
 // An endpoint is where the Service sends a new connection.
-type endpoint struct{ address, password string }
+type endpoint struct {
+	address, password string
+	tls               bool
+}
 
 // install starts a release, and waits until it is ready. Nothing here translates ports, so the Service has the
 // proxies' port.
 func (c *cluster) install(name, values string, existing ...runtime.Object) *release {
-	r := &release{cluster: c, name: name, existing: existing, flags: []string{"--set=service.port=6380,auth.password=old"}}
+	return (&release{cluster: c, chart: chart, name: name, existing: existing}).install(values)
+}
+
+func (r *release) install(values string) *release {
+	r.flags, r.current = []string{"--set=service.port=6380,auth.password=old"}, map[string]*corev1.PodTemplateSpec{}
 	r.upgrade(values)
 	return r
 }
 
-// upgrade works like "helm upgrade --reuse-values --wait --set values".
+// upgrade works like "helm upgrade --reset-then-reuse-values --wait --set values".
 func (r *release) upgrade(values string) {
 	r.apply(values)
 	eventually(r.cluster.t, r.reconcile)
 }
 
-// apply changes the manifest, but no pod.
-func (r *release) apply(values string) {
+func (r *release) apply(values string) { must(r.cluster.t, r.try(values)) }
+
+// try changes the objects, but no pod, unless the chart or its hook refuses.
+func (r *release) try(values string) error {
 	r.cluster.t.Logf("release %s: %s", r.name, values)
-	r.flags = append(r.flags, "--set="+values)
-	r.manifest = append(render(r.cluster.t, r.name, r.flags...), r.existing...)
+	flags := append(slices.Clone(r.flags), "--set="+values)
+	var api []string
+	if r.manifest != nil && !r.noLookup {
+		api = installed(r.cluster.t, r.objects())
+	}
+	m, err := renderChart(r.chart, r.name, slices.Concat(flags, api)...)
+	if err != nil {
+		return err
+	}
+	for _, job := range all[*batchv1.Job](m) {
+		// Argo CD runs this hook at the installation too.
+		if job.Annotations["helm.sh/hook"] == "pre-upgrade" && (r.manifest != nil || r.noLookup) {
+			if _, err := r.runPod(job.Name, job.Spec.Template); err != nil {
+				return err
+			}
+		}
+	}
+	r.flags = flags
+	r.store(m)
+	return nil
+}
+
+// store replaces the objects, as an upgrade or a rollback does. The kubelet then updates the files of existing pods.
+func (r *release) store(m manifest) {
+	t := r.cluster.t
+	for _, old := range all[*appsv1.StatefulSet](r.manifest) {
+		if a, b := old.Spec, named[*appsv1.StatefulSet](t, m, old.Name).Spec; a.PodManagementPolicy != b.PodManagementPolicy ||
+			a.ServiceName != b.ServiceName || !reflect.DeepEqual(a.Selector, b.Selector) || !reflect.DeepEqual(a.VolumeClaimTemplates, b.VolumeClaimTemplates) {
+			t.Fatalf("an immutable field of %s has changed", old.Name)
+		}
+	}
+	for _, old := range all[*appsv1.Deployment](r.manifest) {
+		if !reflect.DeepEqual(old.Spec.Selector, named[*appsv1.Deployment](t, m, old.Name).Spec.Selector) {
+			t.Fatalf("the selector of %s has changed", old.Name)
+		}
+	}
+	r.manifest = slices.Concat(m, kept(r.manifest), r.existing) // named finds the first
+	for _, p := range r.pods {
+		r.cluster.volume(r.manifest, p, "config")
+	}
+}
+
+// kept returns the objects that Helm never deletes.
+func kept(m manifest) manifest {
+	return slices.DeleteFunc(slices.Clone(m), func(o runtime.Object) bool {
+		return o.(metav1.Object).GetAnnotations()["helm.sh/resource-policy"] != "keep"
+	})
+}
+
+// objects returns what the API server has, with the state of the pods. Of two objects with one name, the last counts.
+func (r *release) objects() manifest {
+	m := slices.Clone(r.manifest)
+	slices.Reverse(m)
+	m = slices.DeleteFunc(m, func(o runtime.Object) bool { return o.GetObjectKind().GroupVersionKind().Empty() })
+	for _, p := range r.pods {
+		object := &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: p.ObjectMeta}
+		if p.stopped == nil && p.ready() == nil {
+			object.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		}
+		m = append(m, object)
+	}
+	return m
 }
 
 // reconcile takes the next step for every workload, so they all roll at the same time. It returns what it waits for.
@@ -67,36 +145,60 @@ func (r *release) reconcile() error {
 	return pending
 }
 
-// reconcileSet follows the Parallel policy: it creates missing pods and deletes surplus ones all at once. It replaces
-// outdated pods from the highest ordinal down, and waits only for the updated ones to be ready.
+// reconcileSet follows the controller of Kubernetes 1.33 to 1.35 for the Parallel policy. It creates missing pods and
+// deletes surplus ones all at once. Then it walks down from the highest ordinal, and deletes the first outdated pod,
+// unless it meets an unavailable one before: it never looks at lower ordinals. With the gate, which is on by default
+// only in 1.35.0 to 1.35.3, it deletes none while any pod is unavailable, not even that pod.
 func (r *release) reconcileSet(set *appsv1.StatefulSet) (pending error) {
+	update, rolling := &set.Spec.Template, set.Spec.UpdateStrategy.Type == appsv1.RollingUpdateStatefulSetStrategyType
 	surplus := r.podsOf(set.Name)
+	var atCurrent int32
+	for _, p := range surplus {
+		if p.stopped == nil && reflect.DeepEqual(p.revision, r.current[set.Name]) {
+			atCurrent++
+		}
+	}
+	var outdated *pod
+	var unavailable, above error
 	for ordinal := *set.Spec.Replicas - 1; ordinal >= 0; ordinal-- {
-		want := statefulPod(set, ordinal)
-		i := slices.IndexFunc(surplus, func(p *pod) bool { return p.Name == want.Name })
+		i := slices.IndexFunc(surplus, func(p *pod) bool { return p.Name == fmt.Sprintf("%s-%d", set.Name, ordinal) })
 		if i < 0 {
-			pending = r.create(want)
+			revision := update
+			if rolling && set.Spec.UpdateStrategy.RollingUpdate == nil && ordinal < atCurrent {
+				revision = r.current[set.Name]
+			}
+			unavailable = r.create(r.statefulPod(set, revision, ordinal))
 			continue
 		}
 		p := surplus[i]
 		surplus = slices.Delete(surplus, i, i+1)
-		switch {
-		case pending != nil:
-		case p.stopped != nil || !reflect.DeepEqual(p.PodTemplateSpec, want.PodTemplateSpec):
-			pending = r.delete(p)
-		default:
-			pending = p.ready()
+		if p.stopped != nil {
+			unavailable = r.delete(p)
+			continue
 		}
+		if outdated == nil && !reflect.DeepEqual(p.revision, update) {
+			outdated, above = p, unavailable
+		}
+		unavailable = cmp.Or(unavailable, p.ready())
 	}
 	for _, p := range surplus {
 		pending = r.delete(p)
 	}
-	return pending
+	switch {
+	case outdated == nil && unavailable == nil:
+		r.current[set.Name] = update
+	case outdated != nil && rolling && above == nil && (!r.gate || unavailable == nil):
+		return r.delete(outdated)
+	}
+	return cmp.Or(pending, unavailable)
 }
 
-func statefulPod(set *appsv1.StatefulSet, ordinal int32) *pod {
-	p := &pod{PodTemplateSpec: *set.Spec.Template.DeepCopy(), owner: set.Name}
+func (r *release) statefulPod(set *appsv1.StatefulSet, revision *corev1.PodTemplateSpec, ordinal int32) *pod {
+	p := &pod{PodTemplateSpec: *revision.DeepCopy(), owner: set.Name, revision: revision}
 	p.Name, p.Spec.Subdomain = fmt.Sprintf("%s-%d", set.Name, ordinal), set.Spec.ServiceName
+	if r.cluster.zones {
+		p.Labels[corev1.LabelTopologyZone] = fmt.Sprint("zone-", ordinal%3)
+	}
 	for _, claim := range set.Spec.VolumeClaimTemplates {
 		volume := corev1.Volume{Name: claim.Name}
 		volume.PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + p.Name}
@@ -118,7 +220,9 @@ func (r *release) reconcileDeployment(d *appsv1.Deployment) error {
 	}
 	oldest, newest := pods[0], pods[len(pods)-1]
 	port := named[*corev1.Service](r.cluster.t, r.manifest, r.name+"-holdfast").Spec.Ports[0]
-	r.endpoint.Store(&endpoint{newest.address(port.TargetPort.StrVal), password(r.manifest)})
+	if slices.ContainsFunc(newest.Spec.Containers[0].Ports, func(p corev1.ContainerPort) bool { return p.Name == port.TargetPort.StrVal }) {
+		r.endpoint.Store(&endpoint{address: newest.address(port.TargetPort.StrVal), password: password(r.manifest), tls: port.TargetPort.StrVal == "tls"})
+	}
 	switch want := d.Spec.Template; {
 	case len(pods) > replicas:
 		return r.delete(oldest)
@@ -154,15 +258,47 @@ func (r *release) delete(p *pod) (pending error) {
 
 // runJob runs the pod of "helm test" or of a backup to its end, and returns its output.
 func (r *release) runJob(component string) string {
-	p := r.newPod(r.name + "-holdfast-" + component)
-	r.cluster.start(r.manifest, p)
-	must(r.cluster.t, p.wait())
-	return logs(p.container)
+	name := r.name + "-holdfast-" + component
+	out, err := r.runPod(name, r.manifest.templates()[name])
+	must(r.cluster.t, err)
+	return out
 }
 
-// cli sends a command from inside the named pod, such as "node-0", to one of its ports.
+// runPod runs the containers of a job's pod one after the other.
+func (r *release) runPod(name string, template corev1.PodTemplateSpec) (out string, err error) {
+	for _, container := range template.Spec.Containers {
+		p := &pod{PodTemplateSpec: template}
+		p.Name, p.Spec.Containers = name, []corev1.Container{container}
+		r.filter("-I", r.cluster.lastIP.Next())
+		r.cluster.start(r.manifest, p)
+		time.Sleep(r.cluster.policyDelay)
+		r.filter("-D", p.ip)
+		err = p.wait()
+		if out += logs(p.container); err != nil {
+			return "", fmt.Errorf("%w: %s", err, out)
+		}
+	}
+	return out, nil
+}
+
+// filter inserts or deletes the rule with which a network policy rejects a pod that it does not know yet.
+func (r *release) filter(action string, ip netip.Addr) {
+	for _, p := range r.pods {
+		if r.cluster.policyDelay > 0 {
+			pid := r.cluster.docker("inspect", "--format={{.State.Pid}}", p.container)
+			_, err := run("nsenter", "-n", "-t", pid, "iptables", action, "INPUT", "-s", ip.String(), "-j", "REJECT")
+			must(r.cluster.t, err)
+		}
+	}
+}
+
+// pod returns the oldest pod whose name begins with, for example, "node-0" or "proxy".
+func (r *release) pod(name string) *pod {
+	return r.pods[slices.IndexFunc(r.pods, func(p *pod) bool { return strings.HasPrefix(p.Name, r.name+"-holdfast-"+name) })]
+}
+
+// cli sends a command from inside the named pod to one of its ports.
 func (r *release) cli(podName, port, command string) (string, error) {
-	p := r.pods[slices.IndexFunc(r.pods, func(p *pod) bool { return strings.HasSuffix(p.Name, podName) })]
-	args := []string{"exec", p.container, "/holdfast", "cli", "--password-file=/etc/holdfast/auth/passwords", "-p", port}
+	args := []string{"exec", r.pod(podName).container, "/holdfast", "cli", "--password-file=/etc/holdfast/auth/passwords", "-p", port}
 	return run("docker", append(args, strings.Fields(command)...)...)
 }

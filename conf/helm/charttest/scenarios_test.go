@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +65,7 @@ func checkReadyNodesHaveData(r *release) {
 		if p.ready() != nil {
 			continue
 		}
-		c, err := dial(&endpoint{p.address("redis"), password(r.manifest)})
+		c, err := dial(&endpoint{address: p.address("redis"), password: password(r.manifest)})
 		if err != nil {
 			continue // The pod has stopped since the probe.
 		}
@@ -131,7 +132,9 @@ func TestPodsOfTwoReleasesSwapAddresses(t *testing.T) {
 func TestPodsBackUpOverTLS(t *testing.T) {
 	c := newCluster(t)
 	r := c.install("a", "tls.existingSecret=mine,auth.password=,auth.existingSecret=mine,backup.schedule=@daily,backup.existingClaim=backups", userSecret(t))
+	c.policyDelay = 3 * time.Second
 	r.runJob("test")
+	typeDocumentedCommands(r)
 	if _, err := r.cli("proxy-1", "6380", "ping"); err == nil {
 		t.Error("the endpoint answers without TLS")
 	}
@@ -169,7 +172,8 @@ func TestPodsRestoreOverTLS(t *testing.T) {
 	r.runJob("verify")
 	restores := documentedRestores(t)
 	r.flags = append(r.flags, restores[len(restores)-1])
-	r.apply("")
+	r.manifest = append(render(t, "a", r.flags...), r.existing...)
+	r.cluster.policyDelay = 3 * time.Second
 	t.Log(r.runJob("restore"))
 	if got := send("get key"); !strings.Contains(got, "precious") {
 		t.Errorf("after the restore the key is %q", got)
@@ -181,7 +185,7 @@ func userSecret(t *testing.T) *corev1.Secret {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	must(t, err)
 	template := &x509.Certificate{
-		DNSNames: []string{"a-holdfast.shop.svc.cluster.local", "*.a-holdfast-node.shop.svc.cluster.local"},
+		DNSNames: []string{"a-holdfast.shop.svc.cluster.local"},
 		NotAfter: time.Now().Add(24 * time.Hour),
 	}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
@@ -189,10 +193,104 @@ func userSecret(t *testing.T) *corev1.Secret {
 	key, err := x509.MarshalPKCS8PrivateKey(private)
 	must(t, err)
 	certificate = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "mine"}, Data: map[string][]byte{
+	return secret("mine", map[string][]byte{
 		"password": []byte("secret"),
 		"tls.key":  pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
 		"tls.crt":  certificate,
 		"ca.crt":   certificate,
-	}}
+	})
+}
+
+// TLS is turned on and off by the upgrades of the manual.
+func TestPodsTurnTLSOnAndOff(t *testing.T) {
+	c := newCluster(t)
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	_, err := run(buildProgram(t, t.TempDir()), "ca", "create", file)
+	must(t, err)
+	ca, err := os.ReadFile(file)
+	must(t, err)
+	r := c.install("a", "proxy.replicas=1,backup.schedule=@daily,backup.existingClaim=backups", secret("ca", map[string][]byte{"ca.pem": ca}))
+	l := startLoad(r)
+	typeDocumentedCommands(r)
+	r.upgrade("tls.groupCASecret=ca,tls.optional=true")
+	typeDocumentedCommands(r)
+	r.upgrade("tls.optional=false")
+	typeDocumentedCommands(r)
+	for pod, port := range map[string]string{"node-0": "6379", "sentinel-0": "26379", "proxy": "6380"} {
+		if _, err := r.cli(pod, port, "ping"); err == nil {
+			t.Errorf("%s answers without TLS", pod)
+		}
+	}
+	r.runJob("test")
+	r.runJob("backup")
+	r.upgrade("tls.optional=true")
+	r.upgrade("tls.groupCASecret=,tls.optional=false")
+	l.verify()
+}
+
+// typeDocumentedCommands runs the commands of the manual and of NOTES.txt that talk to the group.
+func typeDocumentedCommands(r *release) {
+	t := r.cluster.t
+	page, err := os.ReadFile(root + "/docs/kubernetes.md")
+	must(t, err)
+	notes, err := helm("install", append([]string{r.name, chart, "--dry-run=client"}, r.flags...)...)
+	must(t, err)
+	commands := regexp.MustCompile(`(?m)^(kubectl exec deploy|cli\b).*`).FindAllString(string(page), -1)
+	commands = append(commands, regexp.MustCompile(`kubectl --namespace \S+ exec .*deploy/.*`).FindAllString(notes, -1)...)
+	if len(commands) < 7 {
+		t.Fatalf("some commands are missing: %q", commands)
+	}
+	names := strings.NewReplacer("default_holdfast", "shop_a-holdfast", "-h holdfast", "-h a-holdfast")
+	script := fmt.Sprintf(`kubectl() {
+		[ $1 = get ] && echo %q && return
+		while [ $1 != -- ]; do shift; done; shift
+		echo ping | docker exec -i %s "$@"
+	}
+	%s`, all[*corev1.ConfigMap](r.manifest)[0].Annotations["holdfast/cli"], r.pod("proxy").container, names.Replace(strings.Join(commands, "\n")))
+	r.runJob("test") // "status" fails until the group is whole.
+	out, err := run("sh", "-ec", script)
+	must(t, err)
+	if strings.Count(out, "PONG") != 2 || !strings.Contains(out, "\nOK") {
+		t.Errorf("%s\nprinted:\n%s", script, out)
+	}
+}
+
+// The users' passwords and rules change by upgrades, and no sentinel knows them. The pods also get zones.
+func TestPodsHaveUsersAndZones(t *testing.T) {
+	c := newCluster(t)
+	c.zones = true
+	users := secret("users", map[string][]byte{"app": []byte("first 'one"), "next": []byte("second"), "gone": []byte("x")})
+	r := c.install("a", "proxy.replicas=1,auth.users.app.existingSecret=users,auth.users.app.rules=~app:* +get,"+
+		"auth.users.gone.existingSecret=users,auth.users.gone.rules=~* +@all", users)
+	l := startLoad(r)
+	check := func(pod, port, login, command, want string) {
+		t.Helper()
+		reply := "WRONGPASS"
+		if c, err := dial(&endpoint{address: r.pod(pod).address(port), password: login}); err == nil {
+			defer c.socket.Close()
+			reply, _ = c.do(command)
+		}
+		if !strings.Contains(reply, want) {
+			t.Errorf("%s as %s at %s: got %q, want %q", command, login, pod, reply, want)
+		}
+	}
+	check("proxy", "redis", `app "first 'one"`, "GET app:1", "$-1")
+	check("proxy", "redis", `app "first 'one"`, "DEL app:1", "NOPERM")
+	check("proxy", "redis", "gone x", "PING", "PONG")
+	check("sentinel-0", "sentinel", "gone x", "PING", "WRONGPASS")
+	wantError(t, r.try("auth.users.app.rules=+@reed"), "+@reed")
+	r.upgrade("auth.users.app.existingSecretKey=next,auth.users.app.rules=~app:* +del,auth.users.gone=null")
+	check("proxy", "redis", "app second", "DEL app:1", ":0")
+	check("proxy", "redis", `app "first 'one"`, "PING", "WRONGPASS")
+	check("proxy", "redis", "gone x", "PING", "WRONGPASS")
+	for pod, port := range map[string]string{"node-1": "6379", "sentinel-1": "26379"} {
+		if info, err := r.cli(pod, port, "info"); !strings.Contains(info, "availability_zone:zone-1") {
+			t.Errorf("%s has no zone: %s%v", pod, info, err)
+		}
+	}
+	l.verify()
+}
+
+func secret(name string, data map[string][]byte) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 }

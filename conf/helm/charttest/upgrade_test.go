@@ -2,10 +2,12 @@ package charttest
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"path"
 	"slices"
+	"sync"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,14 +18,15 @@ import (
 // installed serves a manifest from a mock of the Kubernetes API, and returns the flags with which the chart's
 // lookups find it.
 func installed(t *testing.T, m manifest) []string {
-	t.Setenv("KUBECACHEDIR", t.TempDir())
 	groups := new(metav1.APIGroupList)
 	replies := map[string]any{
 		"/version": map[string]string{"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
 		"/api":     metav1.APIVersions{Versions: []string{"v1"}},
 		"/apis":    groups,
 	}
-	for _, object := range m {
+	pods := map[string]any{"apiVersion": "v1", "kind": "PodList", "items": all[*corev1.Pod](m)}
+	replies["/api/v1/namespaces/"+namespace+"/pods"] = pods
+	for i, object := range slices.Concat(m, allKinds(t)) {
 		kind := object.GetObjectKind().GroupVersionKind()
 		version := metav1.GroupVersionForDiscovery{GroupVersion: kind.GroupVersion().String(), Version: kind.Version}
 		base := "/api/v1"
@@ -40,7 +43,9 @@ func installed(t *testing.T, m manifest) []string {
 			list.APIResources = append(list.APIResources, metav1.APIResource{Name: plural.Resource, Kind: kind.Kind, Namespaced: true})
 		}
 		replies[base] = list
-		replies[path.Join(base, "namespaces", namespace, plural.Resource, object.(metav1.Object).GetName())] = object
+		if i < len(m) {
+			replies[path.Join(base, "namespaces", namespace, plural.Resource, object.(metav1.Object).GetName())] = object
+		}
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		reply, found := replies[r.URL.Path]
@@ -55,6 +60,15 @@ func installed(t *testing.T, m manifest) []string {
 	return []string{"--kube-apiserver", server.URL, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation"}
 }
 
+var everyKind = sync.OnceValues(func() (manifest, error) { return renderChart(chart, "a", everything, "--set=auth.existingSecret=") })
+
+// allKinds returns an object of each kind that the API server must know.
+func allKinds(t *testing.T) manifest {
+	m, err := everyKind()
+	must(t, err)
+	return m
+}
+
 func password(m manifest) string { return string(all[*corev1.Secret](m)[0].Data["password"]) }
 
 func TestUpgradeKeepsGeneratedPassword(t *testing.T) {
@@ -64,6 +78,19 @@ func TestUpgradeKeepsGeneratedPassword(t *testing.T) {
 	}
 	if password(render(t, "a", installed(t, first)...)) != password(first) {
 		t.Error("an upgrade changed the password")
+	}
+}
+
+func TestReinstallFindsThePassword(t *testing.T) {
+	first := render(t, "a")
+	secret := all[*corev1.Secret](first)[0]
+	maps.Copy(secret.Annotations, map[string]string{"meta.helm.sh/release-name": "a", "meta.helm.sh/release-namespace": namespace})
+	flags := slices.DeleteFunc(installed(t, kept(first)), func(flag string) bool { return flag == "--is-upgrade" })
+	if password(render(t, "a", flags...)) != password(first) {
+		t.Error("the new release has another password")
+	}
+	if password(render(t, "a", append(flags, "--set=auth.password=mine")...)) != "mine" {
+		t.Error("the new release ignores auth.password")
 	}
 }
 
@@ -92,6 +119,7 @@ func TestUpgradesThatCannotWorkAreRefused(t *testing.T) {
 		"sentinel.monitor.quorum=3": "use SENTINEL SET",
 		"sentinel.replicas=5":       "sentinel.replicas cannot change from 3 to 5",
 		"tls.existingSecret=mine":   "tls cannot change from off to on",
+		"tls.groupCASecret=ca":      "first upgrade with tls.groupCASecret and tls.optional=true",
 		"clusterDomain=other.test":  "clusterDomain cannot change",
 	} {
 		_, err := helm("template", append([]string{"a", chart, "--set", value}, flags...)...)

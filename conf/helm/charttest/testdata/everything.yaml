@@ -1,9 +1,12 @@
 # Turns on every optional part of the chart.
+global: {imageRegistry: "mirror.test:5000", imagePullSecrets: [mirror]}
+serviceAccount: {create: true, annotations: {role: shop}}
+extraObjects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: "{{ .Release.Name }}-extra"}, data: {a: b}}]
 imagePullSecrets: [{name: registry}]
 commonLabels: {team: shop}
-auth: {existingSecret: mine, existingSecretKey: redis}
+auth: {existingSecret: mine, existingSecretKey: redis, users: {app: {rules: "~* +@read", existingSecret: users}}}
 tls: {existingSecret: certificate, authClients: true}
-service: {type: LoadBalancer, port: 6390, annotations: {internal: "true"}}
+service: {type: LoadBalancer, port: 6390, annotations: {internal: "true"}, labels: {edge: public}, nodePort: 30001, loadBalancerSourceRanges: [192.0.2.0/24]}
 proxy: &pod
   replicas: 5
   config: {maxclients: 2000000}
@@ -18,9 +21,13 @@ proxy: &pod
   extraEnv: [{name: TZ, value: UTC}]
   extraVolumes: [{name: users, secret: {secretName: users}}]
   extraVolumeMounts: [{name: users, mountPath: /users}]
+  extraContainers: [{name: agent, image: agent}]
+  extraInitContainers: [{name: tune, image: tune}]
+  readinessProbe: {periodSeconds: 7}
+  startupProbe: {failureThreshold: 30}
 node:
   <<: *pod
-  persistence: {storageClass: fast}
+  persistence: {storageClass: fast, accessModes: [ReadWriteOncePod], labels: {snapshot: daily}, retentionPolicy: {whenScaled: Delete}}
 sentinel:
   <<: *pod
   raft: {timeout: 500ms}

@@ -126,25 +126,19 @@ volumeMounts:
 {{ merge (include "holdfast.selector" . | fromYaml) $own .Values.commonLabels | toYaml }}
 {{- end }}
 
-{{/* The arguments with which a tool in a pod logs in to any component. */}}
-{{- define "holdfast.login" -}}
+{{/* The arguments with which "holdfast cli" and "holdfast backup restore" connect to the endpoint. */}}
+{{- define "holdfast.connection" -}}
+- --host={{ include "holdfast.endpoint" . }}
+- --port={{ empty .Values.tls.groupCASecret | ternary .Values.service.port (.Values.service.tlsPort | default 6381) }}
 - --password-file=/etc/holdfast/auth/passwords
 {{- if .Values.tls.existingSecret }}
 - --tls
-- --sni={{ include "holdfast.endpoint" . }}
 - --cacert=/etc/holdfast/tls/ca.crt
 - --cert=/etc/holdfast/tls/tls.crt
 - --key=/etc/holdfast/tls/tls.key
 {{- else if .Values.tls.groupCASecret }}
 - --tls-group-ca=/etc/holdfast/tls/ca.pem
 {{- end }}
-{{- end }}
-
-{{/* The arguments with which "holdfast cli" and "holdfast backup restore" connect to the endpoint. */}}
-{{- define "holdfast.connection" -}}
-- --host={{ include "holdfast.endpoint" . }}
-- --port={{ empty .Values.tls.groupCASecret | ternary .Values.service.port (.Values.service.tlsPort | default 6381) }}
-{{ include "holdfast.login" . }}
 {{- end }}
 
 {{/* The pod template of a node, sentinel or proxy. The context also has "ports". */}}

@@ -17,6 +17,7 @@ metadata:
   name: {{ include "holdfast.fullname" . }}
   {{- include "holdfast.metadata" . | nindent 2 }}
   annotations:
+    holdfast/cli: {{ include "holdfast.connection" . | fromYamlArray | join " " | quote }}
     {{- range $key, $value := $permanent }}
     {{- $old := dig "metadata" "annotations" (print "holdfast/" $key) $value $installed }}
     {{- $isStep := and (eq $key "tls") (not (has "on" (list $old $value))) }}

@@ -13,5 +13,5 @@ spec:
   containers:
     - name: test
       {{- include "holdfast.container" $test | nindent 6 }}
-      args: [status, --wait=2m, "--proxy={{ include "holdfast.endpoint" . }}:{{ .Values.service.port }}"]
+      args: [status, --wait=2m, "--proxy={{ include "holdfast.endpoint" . }}:{{ eq (include "holdfast.tls" .) "group" | ternary (.Values.service.tlsPort | default 6381) .Values.service.port }}"]
       resources: {{- toYaml .Values.jobs.resources | nindent 8 }}
