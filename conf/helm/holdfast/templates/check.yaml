@@ -10,7 +10,7 @@ its help and succeeds. If the chart cannot look up the pods, the Job also applie
 {{- $own := get $.Values . }}
 {{- $last := printf "%s-%d" (include "holdfast.name" $c) (sub $own.replicas 1) }}
 {{- $args := include "holdfast.args" $c | replace "$(POD_NAME)" $last | fromYamlArray }}
-{{- $_ := set $containers . (concat $args (list "--password-file" "" "--check" "--help")) }}
+{{- $_ := set $containers (print . "-config") (concat $args (list "--password-file" "" "--check" "--help")) }}
 {{- if not (or (eq . "proxy") (eq (toString $own.updateStrategy) "OnDelete") (lookup "apps/v1" "StatefulSet" $.Release.Namespace (include "holdfast.name" $c))) }}
 {{- $_ := set $containers (print . "s-ready") (include "holdfast.awaitSpare" (list $c $last 60) | fromYamlArray) }}
 {{- end }}
