@@ -50,13 +50,13 @@ whether a rolling update may continue with the next process.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			if peers != "" {
-				return awaitSpare(ctx, args[0], peers, minPeers)
-			}
-			if askReady {
+			if askReady || peers != "" {
 				addr, err := server.AdminAddr(args...)
 				if err != nil {
 					return err
+				}
+				if peers != "" {
+					return awaitSpare(ctx, addr, peers, minPeers)
 				}
 				return ready(ctx, addr)
 			}

@@ -63,8 +63,8 @@ var idleRules = map[string][]idleRule{
 		{flags: "requests", with: "duration", when: "rate"},
 	},
 	"health": {
-		{flags: loginFlags, with: "alive ready"},
-		{flags: tlsFlags, with: "ready"},
+		{flags: loginFlags, with: "alive ready spare-among"},
+		{flags: tlsFlags, with: "ready spare-among"},
 	},
 	"status": {
 		{flags: "file", with: "sentinel"},

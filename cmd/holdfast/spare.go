@@ -18,7 +18,7 @@ const unreadyLimit = 10 * time.Second
 
 // awaitSpare waits until stopping the component at the admin address addr harms nothing: its peers are ready, it
 // is broken itself, or the group has been removed. The DNS name peers lists the group's addresses. A pod that cannot be
-// scheduled has none, so there must be count others. An addr without a host is on this machine.
+// scheduled has none, so there must be count others.
 func awaitSpare(ctx context.Context, addr, peers string, count int) error {
 	lastNeeded := time.Now()
 	return poll.Until(ctx, 500*time.Millisecond, func() error {
@@ -38,7 +38,7 @@ func peersReady(ctx context.Context, addr, peers string, count int) error {
 	if err != nil {
 		return err
 	}
-	if host == "" {
+	if host == "127.0.0.1" {
 		host, _ = os.Hostname() // an empty name fails the lookup
 	}
 	own, ownErr := net.DefaultResolver.LookupHost(ctx, host)

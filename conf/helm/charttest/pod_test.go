@@ -135,7 +135,7 @@ func dnsNames(m manifest, p *pod) (names []string) {
 			continue
 		}
 		name := service.Name + "." + service.Namespace + ".svc.cluster.local"
-		names = append(names, name, service.Name)
+		names = append(names, name)
 		if service.Name == p.Spec.Subdomain && service.Spec.ClusterIP == corev1.ClusterIPNone && service.Spec.PublishNotReadyAddresses {
 			names = append(names, p.Name+"."+name)
 		}

@@ -87,8 +87,8 @@ func TestPodsUpgradeFromTheReleasedChart(t *testing.T) {
 
 func TestPodsKeepTheirConfiguration(t *testing.T) {
 	r := newCluster(t).install("a", "proxy.replicas=1")
-	for _, values := range []string{typo, "sentinel.raft.timout=1s", "proxy.config.hold-timeout=soon"} {
-		wantError(t, r.try(values), "exited with status")
+	for values, want := range map[string]string{typo: "maxmemory-policy", "sentinel.raft.timout=1s": "timout", "proxy.config.hold-timeout=soon": "hold-timeout"} {
+		wantError(t, r.try(values), want)
 	}
 	if !r.survivesTypo("upgrade.check=false," + typo) {
 		t.Fatal("the typo broke node-0")

@@ -235,18 +235,19 @@ func typeDocumentedCommands(r *release) {
 	must(t, err)
 	notes, err := helm("install", append([]string{r.name, chart, "--dry-run=client"}, r.flags...)...)
 	must(t, err)
-	commands := regexp.MustCompile(`(?m)^(kubectl exec deploy|cli\b).*`).FindAllString(string(page), -1)
+	commands := regexp.MustCompile(`(?m)^(kubectl exec (-it )?deploy|flags).*`).FindAllString(string(page), -1)
 	commands = append(commands, regexp.MustCompile(`kubectl --namespace \S+ exec .*deploy/.*`).FindAllString(notes, -1)...)
 	if len(commands) < 7 {
 		t.Fatalf("some commands are missing: %q", commands)
 	}
-	names := strings.NewReplacer("default_holdfast", "shop_a-holdfast", "-h holdfast", "-h a-holdfast")
+	flags := all[*corev1.ConfigMap](r.manifest)[0].Annotations
 	script := fmt.Sprintf(`kubectl() {
-		[ $1 = get ] && echo %q && return
+		case $* in get*holdfast/cli-proxy?) echo %q; return;; get*holdfast/cli-sentinel?) echo %q; return;; esac
 		while [ $1 != -- ]; do shift; done; shift
 		echo ping | docker exec -i %s "$@"
 	}
-	%s`, all[*corev1.ConfigMap](r.manifest)[0].Annotations["holdfast/cli"], r.pod("proxy").container, names.Replace(strings.Join(commands, "\n")))
+	%s`, flags["holdfast/cli-proxy"], flags["holdfast/cli-sentinel"], r.pod("proxy").container,
+		strings.ReplaceAll(strings.Join(commands, "\n"), "default_holdfast", "shop_a-holdfast"))
 	r.runJob("test") // "status" fails until the group is whole.
 	out, err := run("sh", "-ec", script)
 	must(t, err)

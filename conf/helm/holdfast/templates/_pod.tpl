@@ -126,7 +126,7 @@ volumeMounts:
 {{ merge (include "holdfast.selector" . | fromYaml) $own .Values.commonLabels | toYaml }}
 {{- end }}
 
-{{/* The arguments with which "holdfast cli" and "holdfast backup restore" connect to the endpoint. */}}
+{{/* The arguments with which "holdfast cli" and "holdfast backup restore" connect to the endpoint. The first two name it. */}}
 {{- define "holdfast.connection" -}}
 - --host={{ include "holdfast.endpoint" . }}
 - --port={{ empty .Values.tls.groupCASecret | ternary .Values.service.port (.Values.service.tlsPort | default 6381) }}

@@ -42,7 +42,7 @@ re-create deleted pods at the untried revision. So:
 {{- end }}
 
 {{/*
-The arguments that wait until a pod may stop. It takes a list of the context, the pod's name and the seconds to wait.
+The arguments that wait until a pod may stop. It takes a list of the context, the pod's name (empty: this pod) and the seconds to wait.
 At most two other nodes are required, so that scaling does not change the pod template.
 */}}
 {{- define "holdfast.awaitSpare" -}}
@@ -53,5 +53,5 @@ At most two other nodes are required, so that scaling does not change the pod te
 - --spare-among={{ $service }}
 - --min-others={{ eq $c.component "node" | ternary (min 2 $others) $others }}
 - --timeout={{ last . }}s
-- "{{ with index . 1 }}{{ . }}.{{ $service }}{{ end }}:9121"
+- {{ with index . 1 }}{{ . }}.{{ $service }}{{ else }}127.0.0.1{{ end }}:9121
 {{- end }}

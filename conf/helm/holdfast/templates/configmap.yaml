@@ -17,7 +17,9 @@ metadata:
   name: {{ include "holdfast.fullname" . }}
   {{- include "holdfast.metadata" . | nindent 2 }}
   annotations:
-    holdfast/cli: {{ include "holdfast.connection" . | fromYamlArray | join " " | quote }}
+    {{- $connection := include "holdfast.connection" . | fromYamlArray }}
+    holdfast/cli-proxy: {{ join " " $connection | quote }}
+    holdfast/cli-sentinel: "--host={{ include "holdfast.host" (list . "sentinel" 0) }} --port=26379 {{ slice $connection 2 | join " " }}"
     {{- range $key, $value := $permanent }}
     {{- $old := dig "metadata" "annotations" (print "holdfast/" $key) $value $installed }}
     {{- $isStep := and (eq $key "tls") (not (has "on" (list $old $value))) }}
