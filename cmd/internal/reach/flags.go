@@ -15,6 +15,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
@@ -60,7 +61,7 @@ func (f *Flags) Register(s *pflag.FlagSet) {
 	s.StringVar(&f.Dir, "dir", supervise.DefaultDir, "directory of the group that runs on this machine")
 	s.StringVar(&f.user, "user", "", "user to log in as")
 	s.StringVarP(&f.password, "password", "a", "", "password to log in with; default: the environment variable REDISCLI_AUTH or HOLDFAST_PASSWORD")
-	s.StringVar(&f.passwordFile, "password-file", "", "file whose first line is the password")
+	s.StringVar(&f.passwordFile, "password-file", "", "file whose first line, apart from # comments, is the password")
 	s.BoolVar(&f.tls, "tls", false, "connect with TLS")
 	s.StringVar(&f.sni, "sni", "", "server name to request in the TLS handshake, instead of the host")
 	s.StringVar(&f.ca, "cacert", "", "CA certificates for verifying the server; default: the system's")
@@ -105,7 +106,8 @@ func (f *Flags) readPassword() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("--password-file: %w", err)
 	}
-	return passwords[0], nil
+	// A server that takes a comment for a password accepts the real one too.
+	return passwords[max(0, slices.IndexFunc(passwords, func(line string) bool { return line[0] != '#' }))], nil
 }
 
 // hasFiles reports whether the flags say whom to trust or what to present, apart from --tls-group-ca.
