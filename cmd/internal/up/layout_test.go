@@ -24,3 +24,20 @@ func TestRefusesTheDirectoryOfAMachine(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestOnlyANewGroupRefusesACommentAmongItsPasswords(t *testing.T) {
+	dir := t.TempDir()
+	for _, c := range []struct {
+		passwords string
+		refused   bool
+	}{{"# comment\nsecret", true}, {"#secret", false}, {"# comment\nsecret", false}} {
+		t.Setenv("HOLDFAST_PASSWORD", c.passwords)
+		o, err := Parse([]string{"--dir", dir})
+		if err == nil {
+			err = o.checkLayout()
+		}
+		if (err != nil) != c.refused {
+			t.Errorf("%q: %v", c.passwords, err)
+		}
+	}
+}
