@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"holdfast/backend/netio/testkit"
@@ -18,6 +19,7 @@ import (
 // fake is a server that records requests. Like Redis, its TLS port closes a plain connection without a reply.
 type fake struct {
 	addr, port string
+	silent     atomic.Bool // like Redis, it does not answer a TLS handshake at a plain port
 	mu         sync.Mutex
 	requests   []string
 	interrupt  func() // called at the request that an endless mode repeats
@@ -52,6 +54,9 @@ func (f *fake) serve(conn net.Conn) {
 		if line, _ := in.ReadString('\n'); line == "\r\n" {
 			continue
 		} else if _, err := fmt.Sscanf(line, "*%d", &count); err != nil {
+			if f.silent.Load() {
+				io.Copy(io.Discard, in)
+			}
 			io.WriteString(conn, "-ERR unknown command\r\n")
 			return
 		}

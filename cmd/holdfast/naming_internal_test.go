@@ -97,6 +97,8 @@ func TestEveryToolTakesEveryName(t *testing.T) {
 		way{v6, address, sent, ""}.check(t, "health %s", "check-server %s", "status %s")
 	}
 	way{endpoint, "rediss://ops:p%40ss%2F1@ADDR --cacert ca.crt --cert app.pem", sent, ""}.check(t, "status --sentinel %s", "remove h --sentinel %s", "status --proxy %s")
+	plain.silent.Store(true)
+	way{plain, "-p PORT --tls", "", "does not use TLS"}.check(t, "health --timeout 50ms %s")
 	for _, tool := range []string{"health", "status", "check-server", "drill", "remove", "cli"} {
 		if o := plain.observe(t, tool+" -h"); o.status != 0 || !strings.Contains(o.out, "Usage:") {
 			t.Errorf("%s -h: %+v", tool, o)

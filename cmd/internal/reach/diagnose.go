@@ -20,19 +20,25 @@ const probeTime = time.Second
 // their errors as redis-cli does.
 var symptom = regexp.MustCompile(`(?i)EOF|reset by peer|broken pipe|closed the connection|protocol|tls|x509|certificate`)
 
+// silence matches a wait that was given up. Redis does not answer a handshake at its plain port.
+var silence = regexp.MustCompile(`timed out|timeout|deadline|canceled`)
+
+const notTLS = "does not use TLS: leave out the TLS flags, or name the TLS port"
+
 // advice says what to do about the errors of a connection with TLS.
 var advice = []struct{ symptom, text string }{
-	{"does not look like a TLS handshake", "does not use TLS: leave out --tls, or name the TLS port"},
+	{"does not look like a TLS handshake", notTLS},
+	{"does not use TLS", notTLS},
 	{"unknown authority", "has a certificate from an unknown CA: name that CA with --cacert or --tls-group-ca"},
 	{"remote error", "requires a client certificate that it trusts: give --cert and --key, or --tls-group-ca at a node or sentinel of a group with a CA"},
 }
 
 // Explain adds the advice of Diagnose to an error that a mistake about TLS may have caused.
 func (s Server) Explain(ctx context.Context, err error) error {
-	if err == nil || !symptom.MatchString(err.Error()) {
+	if err == nil || !symptom.MatchString(err.Error()) && (s.TLS == nil || !silence.MatchString(err.Error())) {
 		return err
 	}
-	if cause := s.Diagnose(ctx); cause != nil {
+	if cause := s.Diagnose(context.WithoutCancel(ctx)); cause != nil {
 		return fmt.Errorf("%w; %w", err, cause)
 	}
 	return err
@@ -43,6 +49,8 @@ func (s Server) Explain(ctx context.Context, err error) error {
 func (s Server) Diagnose(ctx context.Context) error {
 	err := tryQuit(ctx, s.Addr, s.TLS)
 	switch {
+	case s.TLS != nil && errors.Is(err, context.DeadlineExceeded) && tryQuit(ctx, s.Addr, nil) == nil:
+		return errors.New(s.Addr + " " + notTLS)
 	case err == nil || !symptom.MatchString(err.Error()):
 	case s.TLS != nil:
 		for _, a := range advice {
