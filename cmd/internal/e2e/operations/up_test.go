@@ -141,7 +141,7 @@ func TestUpWithAPassword(t *testing.T) {
 		}
 		return nil
 	})
-	out, stderr, status := harness.Execute(t, time.Minute, "drill", "switchover", "--dir", c.Opts.Dir, "-a", "secret", "--duration", "200ms")
+	out, stderr, status := harness.Execute(t, time.Minute, "drill", "switchover", "--dir", c.Opts.Dir, "-a", "secret", "-h", c.Proxy(), "--duration", "200ms")
 	if status != 0 || !strings.Contains(out, "0") {
 		t.Errorf("drill %d: %s%s", status, out, stderr)
 	}
