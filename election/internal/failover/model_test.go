@@ -36,7 +36,9 @@ type world struct {
 	leaders []*leader // the last one leads; the others do not know yet that they do not
 	term    uint64
 	level   int // of the log; from group.LevelProgress on, nodes report their vitals
+	addrs   []string
 	nodes   map[string]*modelNode
+	zones   map[string]string // by address
 	heard   map[string]time.Time
 	alarm   map[string]bool    // nodes taken for dead that are not
 	island  map[string]bool    // nodes that only clients and a deposed leader reach
@@ -97,16 +99,20 @@ const (
 )
 
 func newWorld(t testing.TB, seed uint64, s group.Settings) *world {
+	return newWorldOf(t, seed, s, modelAddrs)
+}
+
+func newWorldOf(t testing.TB, seed uint64, s group.Settings, addrs []string) *world {
 	began := time.Unix(1000, 0)
-	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), seed: seed, began: began, now: began, state: group.NewState(), nodes: map[string]*modelNode{},
+	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), seed: seed, addrs: addrs, began: began, now: began, state: group.NewState(), nodes: map[string]*modelNode{},
 		heard: map[string]time.Time{}, alarm: map[string]bool{}, island: map[string]bool{}, rates: map[string]float64{}}
-	for _, addr := range modelAddrs {
+	for _, addr := range addrs {
 		n := &modelNode{w: w, addr: addr}
 		n.start()
 		w.nodes[addr], w.heard[addr], w.rates[addr] = n, w.now, 0.97+0.06*w.r.Float64()
 	}
 	s.Quorum, s.DownAfter, s.FailoverTimeout, s.Lease = 2, modelDownAfter, time.Second, 300*time.Millisecond
-	w.apply(&group.Create{Name: "m", ID: modelID, Master: "a:1", Nodes: modelAddrs[1:], Settings: s})
+	w.apply(&group.Create{Name: "m", ID: modelID, Master: "a:1", Nodes: addrs[1:], Settings: s})
 	w.elect()
 	return w
 }
@@ -243,7 +249,7 @@ func (w *world) turn(l *leader) {
 	for _, id := range []string{"s1", "s2", "s3"} {
 		l.a.Heard(id, false, w.now)
 	}
-	for _, addr := range modelAddrs {
+	for _, addr := range w.addrs {
 		n := w.nodes[addr]
 		switch {
 		case slices.Contains(w.reused, addr):
@@ -442,7 +448,7 @@ func (w *world) millisecond() {
 			e.do()
 		}
 	}
-	for _, addr := range modelAddrs {
+	for _, addr := range w.addrs {
 		n := w.nodes[addr]
 		if w.r.IntN(2) == 0 {
 			n.write(w.number())
@@ -487,7 +493,7 @@ func (w *world) settle() {
 
 // disturb does one thing that happens in the world.
 func (w *world) disturb() {
-	n := w.nodes[modelAddrs[w.r.IntN(len(modelAddrs))]]
+	n := w.nodes[w.addrs[w.r.IntN(len(w.addrs))]]
 	switch w.r.IntN(8) {
 	case 0, 1:
 		w.log("kill %s", n.addr)
@@ -522,11 +528,11 @@ func (w *world) more() {
 	case 0:
 		w.apply(&group.Set{Options: []group.Option{{Name: "write-acks", Value: strconv.Itoa(w.r.IntN(3))}}})
 	case 1:
-		w.maroon(w.nodes[modelAddrs[w.r.IntN(len(modelAddrs))]])
+		w.maroon(w.nodes[w.addrs[w.r.IntN(len(w.addrs))]])
 	case 2:
 		w.maroon(w.nodes[w.group().Master.Addr])
 	case 3: // a replica that comes and goes: change follows change
-		addr := modelAddrs[w.r.IntN(len(modelAddrs))]
+		addr := w.addrs[w.r.IntN(len(w.addrs))]
 		for range 10 {
 			w.alarm[addr] = true
 			w.run(1 + w.r.IntN(15))
@@ -540,8 +546,8 @@ func (w *world) more() {
 // what is below them, where the new process cannot tell. Then the copy may be the only one
 // that the master still reaches, while the others choose another master.
 func (w *world) restore() {
-	i, k := w.r.IntN(len(modelAddrs)), 1+w.r.IntN(len(modelAddrs)-1)
-	from, to, below := w.nodes[modelAddrs[i]], w.nodes[modelAddrs[(i+k)%len(modelAddrs)]], w.r.IntN(3) > 0
+	i, k := w.r.IntN(len(w.addrs)), 1+w.r.IntN(len(w.addrs)-1)
+	from, to, below := w.nodes[w.addrs[i]], w.nodes[w.addrs[(i+k)%len(w.addrs)]], w.r.IntN(3) > 0
 	for _, n := range w.nodes {
 		if n.name == to.name && !slices.Equal(n.history[:min(len(n.history), len(to.history))], to.history) {
 			return // nobody can tell an older copy from an original that was destroyed
@@ -579,7 +585,7 @@ func (w *world) switchover() {
 }
 
 func (w *world) heal() {
-	for _, addr := range modelAddrs {
+	for _, addr := range w.addrs {
 		n := w.nodes[addr]
 		n.frozen = false
 		if !n.alive {
