@@ -105,7 +105,8 @@ func (s *session) greet(x *commands.Ctx) {
 	if s.node.Role.Kind == role.Master {
 		name = "master"
 	}
-	x.Map(7)
+	zone := s.node.Config().Zone
+	x.Map(7 + min(1, len(zone)))
 	x.BulkString("server")
 	x.BulkString("redis")
 	x.BulkString("version")
@@ -120,6 +121,10 @@ func (s *session) greet(x *commands.Ctx) {
 	x.BulkString(name)
 	x.BulkString("modules")
 	x.Array(0)
+	if zone != "" {
+		x.BulkString("availability_zone")
+		x.BulkString(zone)
+	}
 }
 
 func selectDB(s *session, x *commands.Ctx) {

@@ -93,6 +93,7 @@ type controlSession struct {
 
 	knowsProgress bool // the peer announced the capability protocol.CapProgress in HOLDFAST HELLO
 	knowsMachines bool // the same for protocol.CapMachines
+	knowsZones    bool // the same for protocol.CapZones
 }
 
 func (s *controlSession) answer(in []byte) (took int, out []byte, err error) {
@@ -184,6 +185,7 @@ func (s *controlSession) holdfast(args []string) {
 	case name == "hello" && len(args) > 1:
 		s.declare(protocol.Declares(args[1:], protocol.CapProgress))
 		s.knowsMachines = protocol.Declares(args[1:], protocol.CapMachines)
+		s.knowsZones = protocol.Declares(args[1:], protocol.CapZones)
 		hello := s.node.helloReply()
 		if s.knowsMachines {
 			hello.Announced = s.node.joiner.AnnouncedAddr()
@@ -239,7 +241,7 @@ var advisory = []protocol.Command{protocol.Probe, protocol.Retain, protocol.Node
 func (s *controlSession) request(args []string, order member.Order) {
 	r, err := protocol.ParseRequest(args)
 	if err == nil {
-		r.KnowsProgress, r.KnowsMachines = s.knowsProgress, s.knowsMachines
+		r.KnowsProgress, r.KnowsMachines, r.KnowsZones = s.knowsProgress, s.knowsMachines, s.knowsZones
 		order.Epoch, order.Changes = r.Epoch, !slices.Contains(advisory, r.Command)
 		err = s.obey(&r, order)
 	}
@@ -373,6 +375,9 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	}
 	if r.KnowsMachines {
 		reply.Data = n.lastCopy.forSeal()
+	}
+	if r.KnowsZones {
+		reply.Zone = n.Config().Zone
 	}
 	s.out = reply.AppendTo(s.out)
 	return nil

@@ -52,6 +52,10 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		p.Stopping, p.ClockSkewed = n.shutdown.begun(), n.clock.notableSkew() != 0
 		n.shutdown.departure.noteProbe(p.Stopping)
 	}
+	if r.KnowsZones {
+		p.Zone = cfg.Zone
+	}
+	n.observer.ready.noteSpare(r.Epoch, r.Spare == n.RunID)
 	script, found := n.watchdog.Runaway()
 	p.Script, p.ScriptWrote = script.Name, found && n.scripts.Wrote()
 	if found {

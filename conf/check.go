@@ -1,8 +1,10 @@
 package conf
 
 import (
+	"errors"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // This file holds the Directive.Check functions: the validation and normalization that Redis applies to
@@ -107,6 +109,15 @@ func hostName(v any) (any, error) {
 	}
 	if strings.ContainsFunc(name, func(c rune) bool { return !isAlphanumeric(c) && c != '-' && c != '.' }) {
 		return nil, errHostChars
+	}
+	return v, nil
+}
+
+// zoneName refuses what would break the lines of INFO or the columns of holdfast status.
+func zoneName(v any) (any, error) {
+	breaks := func(c rune) bool { return !unicode.IsPrint(c) || c == ' ' || c == ',' }
+	if name := v.(string); len(name) > 128 || strings.ContainsFunc(name, breaks) {
+		return nil, errors.New("a zone's name, such as eu-1a, must have at most 128 bytes, and no spaces, commas or control characters")
 	}
 	return v, nil
 }

@@ -47,7 +47,7 @@ var commonTable = []Directive{
 	{Name: "proto-max-bulk-len", Type: Size, Default: "512mb", Min: 1 << 20, In: Node | Proxy, Flags: Mutable, OfGroup: true, Doc: "largest argument of a command"},
 	{Name: "client-query-buffer-limit", Type: Size, Default: "1gb", Min: 1 << 20, In: Node | Proxy, Flags: Mutable, OfGroup: true, Doc: "largest command. A larger one is refused, and its client disconnected"},
 
-	{Name: "availability-zone", Type: String, In: All, Flags: Mutable, Doc: "zone of this machine. Acknowledged writes then have a copy outside the master's zone, and read-policy nearest prefers the own zone"},
+	{Name: "availability-zone", Type: String, In: All, Flags: Mutable, Check: zoneName, Doc: "zone of this machine. Acknowledged writes then have a copy outside the master's zone, and read-policy nearest prefers the own zone"},
 	{Name: "tls-port", Type: Port, Default: "0", In: Node, Flags: Mutable, Doc: "port for clients that use TLS; 0: none"},
 	{Name: "tls-port", Type: Port, Default: "0", In: Sentinel | Proxy, Doc: "port for clients that use TLS; 0: none"},
 	{Name: "tls-cert-file", Type: String, In: All, Flags: Mutable | Volatile, Doc: "certificate chain, PEM"},

@@ -216,6 +216,9 @@ func (m *monitored) probeNodes(g *group.Group, term uint64) {
 		case m.answers.WantsProof(g, addr):
 			r.ProveDisk = true
 		}
+		if g.Spare(addr) {
+			r.Spare = g.Nodes[addr].RunID
+		}
 		w.probeWith(r)
 	}
 }

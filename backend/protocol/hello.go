@@ -37,6 +37,10 @@ const CapAcked = "acked"
 // clocks and claims. It is declared in HELLO and in the replication handshake.
 const CapMachines = "machines"
 
+// CapZones is the capability of a node to report its zone and to take Request.Spare, and of a sentinel to take that
+// report.
+const CapZones = "zones"
+
 // Capabilities lists the capabilities that were introduced before CapProgress, separated by spaces.
 // The value of an exported constant must not change, so newer capabilities are added to
 // AllCapabilities instead.
@@ -44,7 +48,7 @@ const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " "
 
 // AllCapabilities returns the capabilities of a node of this release, separated by spaces.
 func AllCapabilities() string {
-	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry + " " + CapRedirects + " " + CapFresh + " " + CapPipelines + " " + CapUser + " " + CapCursors + " " + CapLogin
+	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry + " " + CapRedirects + " " + CapFresh + " " + CapPipelines + " " + CapUser + " " + CapCursors + " " + CapLogin + " " + CapZones
 }
 
 // Roles, as HELLO and PROBE name them.
@@ -116,11 +120,13 @@ func ParseHelloReply(v resp.Value) (HelloReply, error) {
 	return h, r.err
 }
 
-// DeclareArgs returns a HOLDFAST HELLO request that announces the sender's support for CapProgress and
-// CapMachines to a sentinel or to a node's control port. The announcement lasts as long as the connection. Send it to
+// DeclareArgs returns a HOLDFAST HELLO request that announces the sender's support for CapProgress,
+// CapMachines and CapZones to a sentinel or to a node's control port. The announcement lasts as long as the connection. Send it to
 // a node only if the node has advertised CapProgress itself; sentinels of earlier releases ignore the
 // extra arguments.
-func DeclareArgs() []string { return append(HelloArgs(false, false), "CAPA", CapProgress, CapMachines) }
+func DeclareArgs() []string {
+	return append(HelloArgs(false, false), "CAPA", CapProgress, CapMachines, CapZones)
+}
 
 // Declares reports whether args, the arguments after HOLDFAST HELLO, announce that the sender has the
 // given capability.

@@ -36,6 +36,7 @@ type SealReply struct {
 	Restarted bool // the process has not replicated from a master yet, so it has only the data from its files; sent only in the reply to SEAL
 
 	Data DataSet
+	Zone string // availability-zone; sent only to sentinels with the capability CapZones
 }
 
 // Succeeds reports whether the node is proven to have all data of the earlier process runID, that is,
@@ -133,6 +134,7 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.number("offset", s.Offset)
 	w.fitness(s)
 	w.dataSet(s.Data)
+	w.zone(s.Zone)
 	if s.Restarted {
 		w.flag("restarted", true)
 	}
@@ -140,6 +142,12 @@ func (s SealReply) AppendTo(b []byte) []byte {
 		w.text("predecessors", s.Predecessors)
 	}
 	return w.finish()
+}
+
+func (w *fieldWriter) zone(name string) {
+	if name != "" {
+		w.text("zone", name)
+	}
 }
 
 func (w *fieldWriter) fitness(s SealReply) {
@@ -175,6 +183,7 @@ func (r *fieldReader) sealReply() SealReply {
 
 		Predecessors: r.optional("predecessors"),
 		Data:         r.dataSet(),
+		Zone:         r.optional("zone"),
 	}
 }
 
@@ -199,6 +208,7 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	}
 	w.fitness(p.SealReply)
 	w.dataSet(p.Data)
+	w.zone(p.Zone)
 	w.number("write-acks", int64(p.WriteAcks))
 	w.number("holders-version", int64(p.HoldersVersion))
 	w.number("holders-pending", int64(p.HoldersPending))

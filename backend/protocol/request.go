@@ -46,10 +46,12 @@ type Request struct {
 	// the capability CapProgress on this connection.
 	KnowsProgress bool
 	KnowsMachines bool // the same for CapMachines
+	KnowsZones    bool // the same for CapZones
 
 	Term      uint64 // for PROBE: the raft term of the sentinel leader that sends the request
 	Lease     *Lease // for PROBE: permission for the master to serve without replica acknowledgements; nil if not granted
 	ProveDisk bool   // for PROBE: asks the node to write to its disk now, so that a later reply shows whether the disk works; ignored if Lease is set
+	Spare     string // for PROBE: the node's run ID if only its zone keeps it from being a holder (needs CapZones)
 
 	Rename bool // for SEAL: the node must choose a new ID for its copy of the data, because another node has the same ID (needs CapRename)
 
@@ -97,6 +99,9 @@ func (r *Request) Args(node HelloReply) []string {
 			args = append(args, r.Lease.Nonce, strconv.FormatInt(r.Lease.For.Milliseconds(), 10))
 		case r.ProveDisk:
 			args = append(args, "DISK")
+		}
+		if r.Spare != "" && node.Can(CapZones) {
+			args = append(args, "SPARE", r.Spare)
 		}
 	case Seal:
 		if args = append(args, decimal(r.Epoch)); r.Rename {
@@ -152,6 +157,9 @@ func ParseRequest(args []string) (r Request, err error) {
 	case Probe:
 		r.Term, _ = strconv.ParseUint(args[1], 10, 64) // used only for logging
 		r.Epoch, r.HoldersVersion = number(args[2]), number(args[3])
+		if at := len(args) - 2; at >= 4 && args[at] == "SPARE" {
+			r.Spare, args = args[at+1], args[:at]
+		}
 		switch more := args[4:]; {
 		case len(more) == 2:
 			ms, wrong := strconv.ParseUint(more[1], 10, 32)

@@ -29,6 +29,7 @@ type council struct {
 // voter is a member of the sentinels' raft group that has a vote.
 type voter struct {
 	id       string
+	zone     string   // empty if it has none, or did not answer
 	hosts    []string // of its raft address, and of the addresses at which it answered
 	unusable string   // why it takes no part in a failover; "" if it does
 
@@ -130,6 +131,7 @@ func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
 	for _, s := range f.Sentinels {
 		if s.id() == id {
 			v.hosts, v.unusable = append(v.hosts, hostOf(s.Addr)), s.unusable(f.Group, heard)
+			v.zone = s.Info["availability_zone"]
 			v.unreachedVoters = strings.Fields(s.Info["holdfast_unreached_sentinels"])
 			v.unreachedNodes = strings.Fields(s.lineOf("holdfast_group", f.Group)["unreached"])
 		}

@@ -49,6 +49,8 @@ func (g *group) failover(quorum Verdict) Verdict {
 		return No.because("to lose no acknowledged write, a failover needs %d of the %s that confirm writes, and would have %d%s", needed, count(g.holders, "replica"), sealing, g.excuses(excuse))
 	case g.strict && candidates-1 < g.writeAcks:
 		return No.because("a new master would have %s, and write-acks-policy strict needs %d%s", count(candidates-1, "replica"), g.writeAcks, g.excuses(excuse))
+	case g.countReplicas(func(n *node) bool { return seals(n) && n.mayLead() && g.lacksOtherZone(n, seals) }) > 0:
+		return No.because("a new master would have no replica in another zone, which write-acks-policy strict needs%s", g.excuses(excuse))
 	case remaining-1 < minReplicas:
 		return No.because("a new master would have %s, and min-replicas-to-write is %d%s", count(remaining-1, "replica"), minReplicas, g.excuses(excuse))
 	case !g.hasConnectedLeader(g.survivors(lost), seals):

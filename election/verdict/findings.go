@@ -28,6 +28,7 @@ func (g *group) findings() (all []Finding) {
 		add("sentinel "+s.Addr, protocol.ParseConditions(s.Info))
 	}
 	add("the sentinels", g.inferFromTopology())
+	add("the sentinels", g.zoneConditions())
 	for _, n := range g.nodes() {
 		add("node "+n.Addr, g.conditionsOf(&n))
 	}

@@ -10,7 +10,7 @@ import (
 //
 //  1. Every component runs in its role, the group serves, and nobody reports a problem.
 //  2. Every sentinel and every replica could take part in a failover, and each replica that may be promoted is a
-//     holder. A replica is connected before it is one.
+//     holder, unless only its zone prevents that. A replica is connected before it is one.
 //  3. The group would serve without any one of its machines. This is not asked of a group that is too small for
 //     it, because waiting would not help.
 func (g *group) whole(v *Verdicts) Verdict {
@@ -113,7 +113,7 @@ func (g *group) unreliableNode() string {
 			return "the replica " + n.Addr + " " + why
 		}
 	}
-	if holders, all := g.holdersAmong((*node).mayLead), g.countReplicas((*node).mayLead); holders < all {
+	if holders, all := g.holdersAmong((*node).mayLead), g.countReplicas((*node).mayLead); holders+g.countReplicas(g.isSpare) < all {
 		return fmt.Sprintf("the acknowledgements of only %d of %s count yet", holders, count(all, "replica"))
 	}
 	return ""
@@ -136,7 +136,9 @@ func (g *group) indispensable() string {
 		switch {
 		case g.usable(lost) < g.majority():
 			return fmt.Sprintf("without %v, the sentinels would have no majority", lost)
-		case g.strict && g.holdersAmong(stays) < g.writeAcks:
+		case g.lacksOtherZone(&g.master, stays):
+			return fmt.Sprintf("without %v, no replica would remain outside the master's zone for write-acks-policy strict", lost)
+		case g.strict && g.holdersAmong(stays)+g.countReplicas(func(n *node) bool { return stays(n) && g.isSpare(n) }) < g.writeAcks:
 			return fmt.Sprintf("without %v, too few replicas would remain for write-acks-policy strict", lost)
 		case g.countReplicas(stays) < g.master.minReplicas():
 			return fmt.Sprintf("without %v, too few replicas would remain for min-replicas-to-write", lost)

@@ -24,6 +24,7 @@ type Readiness struct {
 	Behind     int64  // bytes still missing of what the master had when this process joined the group
 	Promotable bool   // replica-priority is above 0
 	Holder     bool   // the replica's acknowledgements count in the current epoch
+	Spare      bool   // only its zone keeps the replica from being a holder
 }
 
 // Check returns nil if the node is ready, or else the reason why it is not. The rules:
@@ -35,7 +36,7 @@ type Readiness struct {
 //  4. A replica of a group must have what the master wrote before the replica started. Until then, its
 //     data may name it as a holder although the sentinels have dropped it since.
 //  5. A replica that may be promoted must be a holder. Otherwise a failover would not count it, and would
-//     wait for the node that is stopped next.
+//     wait for the node that is stopped next. No failover waits for a spare replica.
 func (f Readiness) Check() error {
 	switch st := f.Role; {
 	case st.Kind == role.None:
@@ -58,7 +59,7 @@ func (f Readiness) checkReplica() error {
 		return nil
 	case f.Behind > 0:
 		return fmt.Errorf("this replica is catching up, and is at least %d bytes behind its master", f.Behind)
-	case f.Promotable && !f.Holder:
+	case f.Promotable && !f.Holder && !f.Spare:
 		return errors.New("the sentinels do not count this replica's acknowledgements yet")
 	}
 	return nil

@@ -61,6 +61,7 @@ func (s *Server) print(b *text) {
 	b.field("executable", exe)
 	b.field("config_file", configFile(s.ConfigFile))
 	b.field("io_threads_active", 0)
+	b.field("availability_zone", s.Config.Zone)
 	if s.ShutdownAt != 0 {
 		b.field("shutdown_in_milliseconds", max(s.ShutdownAt-time.Now().UnixMilli(), 0))
 	}

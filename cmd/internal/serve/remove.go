@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,6 +52,11 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 	if err = cmp.Or(err, r.checkWriteAcks(settings.Pairs(), t)); err != nil {
 		return err
 	}
+	sentinel := view.AskSentinel(ctx, r.sentinel)
+	oneZone := r.leavesOneZone(sentinel.NodeZones(group))
+	if oneZone && settings.Pairs()["write-acks-policy"].Text == "strict" {
+		return fmt.Errorf("without %s, all nodes would be in one zone, and writes would wait with the policy strict: add a machine in another zone, or run SENTINEL SET %s write-acks-policy degrade first", host, group)
+	}
 	if err := r.moveMaster(ctx); err != nil {
 		return err
 	}
@@ -65,6 +71,9 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 	fmt.Fprintf(out, "removed %s; the group's machines are %s\n", host, list(remaining))
 	if len(remaining) < 3 {
 		fmt.Fprintln(out, "with fewer than three machines, the group does not survive the loss of one: add one with holdfast serve --join")
+	}
+	if oneZone {
+		fmt.Fprintln(out, "all nodes are in one zone now, so the group does not survive the loss of that zone")
 	}
 	fmt.Fprint(out, r.writeAcksAdvice(settings.Pairs(), len(remaining)))
 	return nil
@@ -122,6 +131,14 @@ func (r *removal) checkWriteAcks(settings map[string]resp.Value, t *topology.Top
 	}
 	return fmt.Errorf("without %s, too few replicas would remain for write-acks %d with the policy strict: add a machine, or run SENTINEL SET %s write-acks %d first",
 		r.host, acks, r.group, replicas)
+}
+
+// leavesOneZone reports whether the machine has the last node outside the zone of the others. zones is by address.
+func (r *removal) leavesOneZone(zones map[string]string) bool {
+	count := func() int { return len(slices.Compact(slices.Sorted(maps.Values(zones)))) }
+	before := count()
+	maps.DeleteFunc(zones, func(addr, _ string) bool { return r.isHere(addr) })
+	return before > 1 && count() == 1
 }
 
 // writeAcksAdvice returns a line that says what to set if write-acks cannot be met once the given number of

@@ -1,10 +1,12 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -21,6 +23,21 @@ func table(w io.Writer, head string) *tabwriter.Writer {
 	return t
 }
 
+// zoneColumn holds the zones of a table's rows, by address. A table without zones has no such column.
+type zoneColumn map[string]string
+
+func (z zoneColumn) note(addr, zone string) {
+	if zone != "" {
+		z[addr] = zone
+	}
+}
+
+func (z zoneColumn) head() string { return strings.Repeat("\tZONE", min(1, len(z))) }
+
+func (z zoneColumn) cell(addr string) string {
+	return strings.Repeat("\t"+cmp.Or(z[addr], "–"), min(1, len(z)))
+}
+
 func printNodes(w io.Writer, components []up.Process, p *groupStatus) {
 	nodes := p.Nodes
 	var head int64 // the master's offset, from which the lag of the replicas is computed
@@ -29,15 +46,22 @@ func printNodes(w io.Writer, components []up.Process, p *groupStatus) {
 			head = max(head, n.Offset)
 		}
 	}
-	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tKEYS")
+	zones := zoneColumn{}
+	for _, s := range p.Sentinels { // they also know the zones of nodes that are down
+		maps.Copy(zones, s.NodeZones(p.Name))
+	}
+	for _, n := range nodes {
+		zones.note(n.Addr, n.Zone)
+	}
+	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tKEYS"+zones.head())
 	for _, n := range nodes {
 		if n.Err != nil {
 			state, why, _ := strings.Cut(describeFailure(n.Err), ": ")
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–\n", n.Addr, pid(components, n.Addr), state, why)
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–%s\n", n.Addr, pid(components, n.Addr), state, why, zones.cell(n.Addr))
 			continue
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\n", n.Addr, pid(components, n.Addr), role(n, p.Topology), link(n),
-			n.Epoch, n.Offset, behind(n, head), n.Keys)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d%s\n", n.Addr, pid(components, n.Addr), role(n, p.Topology), link(n),
+			n.Epoch, n.Offset, behind(n, head), n.Keys, zones.cell(n.Addr))
 	}
 	t.Flush()
 	printWaits(w, nodes)
@@ -85,10 +109,14 @@ func count(n int64, noun string) string {
 func printSentinels(w io.Writer, components []up.Process, sentinels []view.Sentinel) {
 	printRefusedNodes(w, sentinels)
 	printSilentSentinels(w, sentinels)
-	t := table(w, "SENTINEL\tPID\tID\tLEADER\tTERM")
+	zones := zoneColumn{}
+	for _, s := range sentinels {
+		zones.note(s.Addr, s.Zone)
+	}
+	t := table(w, "SENTINEL\tPID\tID\tLEADER\tTERM"+zones.head())
 	for _, s := range sentinels {
 		if s.Err != nil {
-			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–\n", s.Addr, pid(components, s.Addr), describeFailure(s.Err))
+			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–%s\n", s.Addr, pid(components, s.Addr), describeFailure(s.Err), zones.cell(s.Addr))
 			continue
 		}
 		leader := s.Leader
@@ -98,7 +126,7 @@ func printSentinels(w io.Writer, components []up.Process, sentinels []view.Senti
 		case s.ID:
 			leader = "itself"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\n", s.Addr, pid(components, s.Addr), s.ID, leader, s.Term)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d%s\n", s.Addr, pid(components, s.Addr), s.ID, leader, s.Term, zones.cell(s.Addr))
 	}
 	t.Flush()
 }

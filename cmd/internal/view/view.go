@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,6 +36,7 @@ type Node struct {
 	Replicas int    // number of connected replicas
 	Keys     int64  // number of keys in all databases
 	Version  string
+	Zone     string
 	WaitsFor string // why the node cannot take its role in a group yet; "" if it can
 
 	DiskTrouble string // describes the node's failure to write a snapshot or its append-only file, or is ""
@@ -54,6 +56,7 @@ type Sentinel struct {
 	Groups []string // names of the monitored groups
 
 	Version string
+	Zone    string
 
 	Outside []string // one line for each node that the sentinel refused to let join, with the reason
 	Members []Member // raft members; sentinels of earlier releases do not report them
@@ -107,7 +110,7 @@ func (n *Node) fromInfo(info resp.Info) {
 	n.Role = info["role"]
 	n.LinkUp = info["master_link_status"] == "up"
 	n.Replicas, _ = strconv.Atoi(info["connected_slaves"])
-	n.Version = info["holdfast_version"]
+	n.Version, n.Zone = info["holdfast_version"], info["availability_zone"]
 	n.WaitsFor = info["holdfast_waits_for"]
 	n.Conditions = protocol.ParseConditions(info)
 	if info["rdb_last_bgsave_status"] == "err" {
@@ -138,7 +141,7 @@ func inspectSentinel(ctx context.Context, addr string, queries [][]string) Senti
 		if err != nil {
 			return err
 		}
-		s.Version = info["holdfast_version"]
+		s.Version, s.Zone = info["holdfast_version"], info["availability_zone"]
 		s.ID, s.Leader = info["holdfast_raft_id"], info["holdfast_raft_leader"]
 		s.Term, _ = strconv.ParseInt(info["holdfast_raft_term"], 10, 64)
 		s.info, s.Conditions = info, protocol.ParseConditions(info)
@@ -170,6 +173,16 @@ func groupNames(info resp.Info) (names []string) {
 		name, _, _ := strings.Cut(fields, ",")
 		names = append(names, name)
 	}
+}
+
+// NodeZones returns the zones that the sentinel has on record for the nodes of a group, by address.
+func (s *Sentinel) NodeZones(group string) map[string]string {
+	zones := map[string]string{}
+	for entry := range strings.FieldsSeq(s.info.Sub("holdfast_group" + strconv.Itoa(slices.Index(s.Groups, group)))["zones"]) {
+		addr, zone, _ := strings.Cut(entry, "@")
+		zones[addr] = zone
+	}
+	return zones
 }
 
 func outside(i int) string { return "holdfast_outside" + strconv.Itoa(i) }

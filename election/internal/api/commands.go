@@ -167,7 +167,8 @@ func hello(c *conn, args [][]byte) {
 		return
 	}
 	c.setProto(proto)
-	c.out = resp.AppendMap(c.out, c.proto, 7)
+	zone := c.server.Settings.Config().Zone
+	c.out = resp.AppendMap(c.out, c.proto, 7+bit(zone != ""))
 	for _, kv := range [][2]string{{"server", "redis"}, {"version", conf.NewestRedisVersion}} {
 		c.out = resp.AppendBulkString(resp.AppendBulkString(c.out, kv[0]), kv[1])
 	}
@@ -176,6 +177,9 @@ func hello(c *conn, args [][]byte) {
 	c.out = resp.AppendBulkString(resp.AppendBulkString(c.out, "mode"), "sentinel")
 	c.out = resp.AppendBulkString(resp.AppendBulkString(c.out, "role"), "sentinel")
 	c.out = resp.AppendArray(resp.AppendBulkString(c.out, "modules"), 0)
+	if zone != "" {
+		c.out = resp.AppendBulkString(resp.AppendBulkString(c.out, "availability_zone"), zone)
+	}
 }
 
 // setProto sets the RESP version. It locks subs because Pub/Sub messages are encoded under that lock.

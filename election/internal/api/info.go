@@ -74,7 +74,7 @@ func infoServer(c *conn) string {
 		"process_id", os.Getpid(), "process_supervised", systemd.Supervisor(s.cfg.Supervised), "run_id", s.RunID, "tcp_port", s.Port(),
 		"server_time_usec", time.Now().UnixMicro(), "uptime_in_seconds", int(up.Seconds()), "uptime_in_days", int(up.Hours() / 24),
 		"hz", int(time.Second / health.Tick), "configured_hz", int(time.Second / health.Tick),
-		"executable", exe, "config_file", s.File.Name(), "io_threads_active", 0,
+		"executable", exe, "config_file", s.File.Name(), "io_threads_active", 0, "availability_zone", s.Settings.Config().Zone,
 	}
 	for i, l := range s.listeners() {
 		pairs = append(pairs, fmt.Sprint("listener", i), l)
@@ -137,10 +137,11 @@ func infoSentinel(c *conn) string {
 	for i, name := range state.Names() {
 		g := state.Groups[name]
 		fmt.Fprintf(&b, "holdfast_group%d:name=%s,phase=%s,epoch=%d,holders_version=%d,holders=%d,write_acks=%d,degraded=%d,lost_acked_writes=%d,"+
-			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s,unreached=%s\r\n",
+			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s,unreached=%s,zoned=%d,zone_degraded=%d,spare_addrs=%s,zones=%s\r\n",
 			i, name, g.Phase, g.Epoch, g.Holders.Version, len(g.Holders.Members), g.Holders.N, bit(g.Degraded), lostAcked(snap.Groups[name]),
 			g.Settings.Quorum, g.Settings.WriteAcks, bit(g.Settings.Strict), strings.Join(holderAddrs(g), " "),
-			keysWhere(snap.Groups[name].Nodes, func(n Node) bool { return n.Down }))
+			keysWhere(snap.Groups[name].Nodes, func(n Node) bool { return n.Down }),
+			bit(g.Zoned()), bit(g.ZoneDegraded), keysWhere(g.Nodes, func(n group.Node) bool { return g.Spare(n.Addr) }), zonesOf(g))
 		if g.Reason != "" {
 			fmt.Fprintf(&b, "holdfast_group%d_waiting:%s\r\n", i, g.Reason)
 		}
@@ -159,6 +160,17 @@ func infoSentinel(c *conn) string {
 // holderAddrs returns the addresses of the replicas whose acknowledgements count for write-acks.
 func holderAddrs(g *group.Group) []string {
 	return slices.DeleteFunc(g.Others(), func(addr string) bool { return !g.Holders.Has(g.Nodes[addr].Incarnation) })
+}
+
+// zonesOf returns address@zone for each node that has a zone, separated by spaces.
+func zonesOf(g *group.Group) string {
+	var all []string
+	for _, addr := range g.Addrs() {
+		if zone := g.Nodes[addr].Zone; zone != "" {
+			all = append(all, addr+"@"+zone)
+		}
+	}
+	return strings.Join(all, " ")
 }
 
 // keysWhere returns the keys of the values for which is returns true, sorted and separated by spaces.

@@ -29,6 +29,7 @@ type Answers struct {
 	progress       progress
 	backoff        backoff
 	repeats        repeats
+	late           lateReplicas
 	newcomers      map[string]time.Time // when each unknown replica was first seen
 	lastDiskSwitch time.Time            // when this leader last started a switchover because of a disk failure
 }

@@ -35,19 +35,33 @@ const (
 // long enough and too few replicas can acknowledge its first replication record.
 func (s *step) unreached() bool {
 	if s.g.Settings.Strict {
-		return s.inPhase() > s.g.Settings.FailoverTimeout && len(s.streaming()) < s.g.Next.N && len(s.loading()) == 0
+		return s.inPhase() > s.g.Settings.FailoverTimeout && s.nextHolders(s.streaming()) < s.g.Next.N && len(s.loading()) == 0
 	}
 	return s.awaited() < s.g.Next.N
 }
 
 // fewer returns how far below write-acks the next failover attempt sets the number of required
 // acknowledgements. It is 0 unless too few replicas can acknowledge the chosen master's writes, and
-// always 0 with write-acks-policy strict.
-func (s *step) fewer() int {
-	if s.g.Settings.Strict || !s.unreached() {
+// always 0 with write-acks-policy strict. With zones, a healthy replica may be outside the holders. So the attempt
+// with the given epoch leaves out the late replicas instead, and lowers N only if too few others remain.
+func (s *step) fewer(epoch uint64) int {
+	switch {
+	case s.g.Settings.Strict || !s.unreached():
 		return 0
+	case !s.g.Zoned():
+		return s.g.Settings.WriteAcks - s.awaited()
 	}
-	return s.g.Settings.WriteAcks - s.awaited()
+	s.a.late = lateReplicas{epoch, s.loading()}
+	if s.barrierOverdue() {
+		prompt := union(s.caughtUp(), s.readers())
+		s.a.late.addrs = slices.DeleteFunc(s.g.Others(), func(addr string) bool { return slices.Contains(prompt, addr) })
+	}
+	return 0
+}
+
+// barrierOverdue reports whether the replicas have had enough time to connect to the chosen master and catch up.
+func (s *step) barrierOverdue() bool {
+	return s.inPhase() > min(s.g.Settings.FailoverTimeout, max(s.g.Settings.DownAfter, time.Second)) && !s.a.node(s.g.Master.Addr).reading()
 }
 
 // awaited counts the replicas that may still acknowledge the newly chosen master's first replication
@@ -60,7 +74,7 @@ func (s *step) awaited() int {
 	}
 	loading := s.nextHolders(s.loading())
 	count := len(g.Next.Members) - loading
-	if s.inPhase() > min(g.Settings.FailoverTimeout, max(g.Settings.DownAfter, time.Second)) && !s.a.node(g.Master.Addr).reading() {
+	if s.barrierOverdue() {
 		count = s.nextHolders(union(s.caughtUp(), s.readers()))
 	}
 	if s.inPhase() <= grace {

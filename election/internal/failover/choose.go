@@ -84,17 +84,9 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	if reason != "" {
 		return nil, reason + witnessesText(answered)
 	}
-	members := holdersBeside(best, sealed)
-	n := max(0, g.Settings.WriteAcks-g.Attempt.Fewer)
-	switch {
-	case g.Attempt.Cause == group.ForForce:
-		n = min(n, len(members))
-	case !g.Settings.Strict && !moreMayCome(g, a, sealed, waited):
-		n = min(n, len(members)+unsealedReaders(g, a, sealed, waited))
-	}
-	if len(members) < n {
-		return nil, fmt.Sprintf("%s could be the master, but write-acks %d needs %d replicas, and only %d have answered%s%s",
-			best.addr, n, n, len(members), missing(g, a, sealed), recoveryAdvice(g, a, unsealed(g, sealed)))
+	n, members, reason := firstHolders(g, a, best, sealed, waited)
+	if reason != "" {
+		return nil, best.addr + " could be the master, but " + reason + missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
 	}
 	if loss == "" && g.Holders.N == 0 && g.Opened.Epoch > 0 && !holdsAllOfOld(g, a, best, counted) && !a.drained.into(g, best) {
 		loss = "asynchronous replication (write-acks 0)"
@@ -103,6 +95,30 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		Epoch: g.Epoch, Addr: best.addr, RunID: best.RunID, Offset: best.Offset,
 		N: n, Members: members, Loss: loss,
 	}, ""
+}
+
+// firstHolders returns the pair (H, N) with which best begins as the master, or the reason to wait for more replicas.
+func firstHolders(g *group.Group, a *Answers, best sealedNode, sealed []sealedNode, waited time.Duration) (n int, members []string, reason string) {
+	members = holdersBeside(best, slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool {
+		return a.late.epoch == g.Epoch && slices.Contains(a.late.addrs, n.addr)
+	}))
+	n, waits := max(0, g.Settings.WriteAcks-g.Attempt.Fewer), true
+	switch {
+	case g.Attempt.Cause == group.ForForce:
+		n, waits = min(n, len(members)), false
+	case !g.Settings.Strict && !moreMayCome(g, a, sealed, waited):
+		readers := unsealedReaders(g, a, sealed, waited)
+		n, waits = min(n, len(members)+readers), readers > 0
+	}
+	switch rule := zoneRuleFor(g, a, best.addr, n); {
+	case len(members) < n:
+		return 0, nil, fmt.Sprintf("write-acks %d needs %d replicas, and only %d have answered", n, n, len(members))
+	case !rule.unmet(members):
+		return n, rule.admit(members), ""
+	case waits:
+		return 0, nil, "no replica in another zone has answered"
+	}
+	return n, union(members), ""
 }
 
 // moreMayCome reports whether a node that has not answered SEAL (the request to promise the new epoch)
@@ -381,16 +397,16 @@ func (n sealedNode) foreign(g *group.Group) bool {
 	return g.Opened.Epoch > 0 && (n.DataEpoch >= g.Epoch || n.brought(g))
 }
 
-// holdersBeside returns the replicas whose acknowledgements will count toward write-acks once the node
+// holdersBeside returns the replicas whose acknowledgements may count toward write-acks once the node
 // "best" is master. Each is identified by the ID of its copy of the data (its incarnation). Nodes with
 // priority 0, stopping nodes, and nodes that run on a copy of the new master's disk, are left out.
-func holdersBeside(best sealedNode, sealed []sealedNode) []string {
-	members := []string{}
-	for _, n := range sealed {
-		if n.Incarnation != best.Incarnation && n.priority != 0 && !n.Stopping {
+// Those that can acknowledge soonest come first.
+func holdersBeside(best sealedNode, sealed []sealedNode) (members []string) {
+	sooner := func(a, b sealedNode) int { return cmp.Or(compareBool(b.CanLead(), a.CanLead()), compareHistory(b, a)) }
+	for _, n := range slices.SortedStableFunc(slices.Values(sealed), sooner) {
+		if n.Incarnation != best.Incarnation && n.priority != 0 && !n.Stopping && !slices.Contains(members, n.Incarnation) {
 			members = append(members, n.Incarnation)
 		}
 	}
-	slices.Sort(members)
-	return slices.Compact(members)
+	return members
 }

@@ -161,9 +161,10 @@ func (s *step) isolated() *stall {
 	heard := func(addr string) bool {
 		return s.reading(addr) || s.couldServe(addr) && !(s.overdue(addr) && s.ackWaitFor(addr).silent)
 	}
-	if !g.Settings.Strict || g.Holders.N == 0 || !slices.ContainsFunc(g.Others(), s.couldServe) || slices.ContainsFunc(g.Others(), heard) {
+	replicas := slices.DeleteFunc(g.Others(), g.Spare) // contact with a spare replica confirms no write
+	if !g.Settings.Strict || g.Holders.N == 0 || !slices.ContainsFunc(replicas, s.couldServe) || slices.ContainsFunc(replicas, heard) {
 		return nil
 	}
-	return &stall{kind: group.Unreachable, slow: true, unproved: s.confirming(g.Holders) > 0, reached: g.Others(),
+	return &stall{kind: group.Unreachable, slow: true, unproved: s.confirming(g.Holders) > 0, reached: replicas,
 		reason: fmt.Sprintf("the master %s has lost contact with all its replicas", g.Master.Addr)}
 }

@@ -99,6 +99,8 @@ func (s *step) successor(since time.Time) (to, obstacle string) {
 	case g.Settings.Strict && others < g.Settings.WriteAcks:
 		return "", fmt.Sprintf("write-acks %d needs %d replicas with working disks besides the new master, and there would be %d%s",
 			g.Settings.WriteAcks, g.Settings.WriteAcks, others, s.unproved(since))
+	case s.lacksOtherZone(to, proved):
+		return "", noOtherZone + s.unproved(since)
 	}
 	return to, ""
 }

@@ -19,7 +19,7 @@ func (n *modelNode) capabilities() string {
 	if n.older || n.w.level == 0 { // the histories of level 0 are those of the first release
 		return protocol.CapRename
 	}
-	return protocol.CapRename + " " + protocol.CapFieldExpiry
+	return protocol.CapRename + " " + protocol.CapFieldExpiry + " " + protocol.CapZones
 }
 
 func (n *modelNode) learn(f protocol.GroupFeatures) {

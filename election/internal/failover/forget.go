@@ -35,7 +35,7 @@ func (s *step) forgetAbsent() {
 			gone = append(gone, addr)
 		}
 	}
-	if len(gone) > 0 && g.Next == nil && s.confirming(g.Holders) >= max(1, g.Settings.WriteAcks) {
+	if len(gone) > 0 && g.Next == nil && !g.ZoneDegraded && s.confirming(g.Holders) >= max(1, g.Settings.WriteAcks) {
 		s.commit(&group.Forget{Addrs: gone})
 	}
 }

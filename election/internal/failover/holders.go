@@ -13,7 +13,8 @@ import (
 
 // holders keeps the acknowledgement requirement up to date, which says that N of the replicas in the
 // set H must acknowledge each write. N should be write-acks, and H should be the Holdfast replicas
-// that are up and may be promoted (desired). Every change of H or N takes the same steps:
+// that are up and may be promoted (desired), within the limit for zones (zones.go).
+// Every change of H or N takes the same steps:
 //
 //  1. The leader commits the new requirement to the raft log under a new version number (group.Change).
 //     This cancels any change in progress.
@@ -43,7 +44,11 @@ func (s *step) holders() {
 	switch {
 	case len(members) < n:
 		if s.confirming(target) < target.N {
-			s.explain(fmt.Sprintf("writes wait: write-acks is %d, and only %d replicas are up%s", n, len(members), cmp.Or(s.loadingText(), s.withoutReplicas())))
+			why := fmt.Sprintf("write-acks is %d, and only %d replicas are up", n, len(members))
+			if zoneRuleFor(g, s.a, g.Master.Addr, n).unmet(members) {
+				why = "no replica is up outside the master's zone"
+			}
+			s.explain("writes wait: " + why + cmp.Or(s.loadingText(), s.withoutReplicas()))
 		}
 	case !target.Same(n, members) && len(s.sharedIncarnations()) > 0:
 		s.commit(&group.See{Nodes: s.sharedIncarnations()})
@@ -71,25 +76,28 @@ func (s *step) withoutReplicas() string {
 // are reading, write-acks-policy is strict, or the master is about to be replaced. In those cases n
 // exceeds len(members), and the caller changes nothing.
 func (s *step) pair(target group.Holders) (n int, members []string) {
-	members, n = s.desired(target), s.g.Settings.WriteAcks
+	n = s.g.Settings.WriteAcks
+	rule := zoneRuleFor(s.g, s.a, s.g.Master.Addr, n)
+	if members = s.desired(target, rule); rule.unmet(members) {
+		if s.awaitsOtherZone() {
+			return n, members
+		}
+		members = s.desired(target, zoneRule{})
+	}
 	if len(members) >= n || s.g.Settings.Strict {
 		return n, members
 	}
-	if len(members) < target.N && (s.mayReturn() >= target.N || s.awaitsReader(members) || s.a.progress.deserted) {
+	returning := slices.DeleteFunc(s.g.Others(), func(addr string) bool { return !s.mayReturn(addr) })
+	if len(members) < target.N && (len(returning) >= target.N || s.awaitsReader(members) || s.a.progress.deserted) {
 		return n, members
 	}
 	return len(members), members // lower write-acks until more replicas are up
 }
 
-// mayReturn counts the promotable replicas that are up, or have been unavailable for less than the
+// mayReturn reports whether a replica is promotable, and is up or has been unavailable for less than the
 // down-after time.
-func (s *step) mayReturn() (count int) {
-	for _, addr := range s.g.Others() {
-		if n := s.a.node(addr); !n.plain && s.g.Nodes[addr].Priority != 0 && !s.away(addr) {
-			count++
-		}
-	}
-	return count
+func (s *step) mayReturn(addr string) bool {
+	return !s.a.node(addr).plain && s.g.Nodes[addr].Priority != 0 && !s.away(addr)
 }
 
 // away reports whether a replica has been unreachable, or not replicating, for down-after. The master's

@@ -15,8 +15,9 @@ import (
 //  3. If those are too few, replicas with failing disks fill the gap, and no more than that.
 //  4. If those are too few, the replicas count that the master can reach but this sentinel cannot.
 //
-// A short read or disk fault does not remove a member, but keeps a replica from becoming one.
-func (s *step) desired(target group.Holders) []string {
+// A short read or disk fault does not remove a member, but keeps a replica from becoming one. Only the
+// replicas that the rule admits count, and it admits current members first, so that the set does not flap.
+func (s *step) desired(target group.Holders, rule zoneRule) []string {
 	var fit, reading, faulty, kept []string
 	for _, addr := range s.g.Others() {
 		n := s.a.node(addr)
@@ -37,19 +38,21 @@ func (s *step) desired(target group.Holders) []string {
 		}
 	}
 	want, members := max(1, s.g.Settings.WriteAcks), union(fit)
-	if len(members) < want {
+	if len(rule.admit(members)) < want {
 		members = union(members, reading)
 	}
-	current := slices.DeleteFunc(slices.Clone(faulty), func(name string) bool { return !target.Has(name) })
-	for _, name := range slices.Concat(current, faulty) {
-		if len(members) < want {
+	current := func(names []string) []string {
+		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !target.Has(name) })
+	}
+	for _, name := range slices.Concat(current(faulty), faulty) {
+		if len(rule.admit(members)) < want {
 			members = union(members, []string{name})
 		}
 	}
-	if members = union(members, kept); len(members) < s.g.Settings.WriteAcks {
-		return union(members, s.heardOnlyByMaster())
+	if members = union(members, kept); len(rule.admit(members)) < s.g.Settings.WriteAcks {
+		members = union(members, s.heardOnlyByMaster())
 	}
-	return members
+	return rule.admit(current(fit), kept, fit, current(members), members)
 }
 
 // heardOnlyByMaster returns the incarnations of the promotable replicas that acknowledge to the master,

@@ -138,7 +138,7 @@ func (n *modelNode) cut() { n.link, n.streaming, n.sending = n.w.number(), false
 
 func (n *modelNode) position() protocol.SealReply {
 	return protocol.SealReply{RunID: n.runID(), Incarnation: n.incarnation(), Promised: n.promised, DataEpoch: n.dataEpoch(), Offset: int64(len(n.history)),
-		Recovering: n.recovering, Unfit: n.unfit, Stopping: n.stopping, Restarted: !n.joined, Data: n.dataSet()}
+		Recovering: n.recovering, Unfit: n.unfit, Stopping: n.stopping, Restarted: !n.joined, Data: n.dataSet(), Zone: n.w.zones[n.addr]}
 }
 
 // obey executes a request as package backend documents it.

@@ -39,6 +39,7 @@ type world struct {
 	addrs   []string
 	nodes   map[string]*modelNode
 	zones   map[string]string // by address
+	rezoned time.Time         // when a zone last changed
 	heard   map[string]time.Time
 	alarm   map[string]bool    // nodes taken for dead that are not
 	island  map[string]bool    // nodes that only clients and a deposed leader reach
@@ -203,6 +204,7 @@ func (w *world) answered(n *modelNode, r record, at int) {
 		if have < g.Holders.N {
 			w.fail("%s answered offset %d, which %d of %+v have", n.addr, at, have, g.Holders)
 		}
+		w.checkZones(n, at)
 	}
 	if r.id == 0 {
 		return
@@ -474,7 +476,8 @@ func (w *world) run(ms int) {
 func (w *world) whole() bool {
 	g := w.group()
 	m := w.nodes[g.Master.Addr]
-	return g.Phase == group.Stable && len(g.Holders.Members) == len(w.nodes)-1 && g.Holders.N == g.Settings.WriteAcks && g.Next == nil && m.serving && m.runID() == g.Master.RunID
+	spare := slices.DeleteFunc(g.Others(), func(addr string) bool { return !g.Spare(addr) })
+	return g.Phase == group.Stable && len(g.Holders.Members)+len(spare) == len(w.nodes)-1 && !g.ZoneDegraded && g.Holders.N == g.Settings.WriteAcks && g.Next == nil && m.serving && m.runID() == g.Master.RunID
 }
 
 // settle waits until the group is whole, which it must become by itself.

@@ -34,6 +34,9 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 	if to == "" {
 		return nil, "no replica with the current data is shown to be healthier"
 	}
+	if s.lacksOtherZone(to, s.canSeal) {
+		return nil, noOtherZone
+	}
 	if obstacle := s.needsMaster(f); obstacle != "" {
 		return nil, obstacle
 	}

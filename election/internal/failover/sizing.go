@@ -37,8 +37,8 @@ func SizeAdvice(g *group.Group, sentinels int) (cs protocol.Conditions) {
 		if g.Settings.Quorum != majority {
 			commands += " and " + set("quorum", majority)
 		}
-		cs.Noticef("write-acks-low", "with write-acks %d, a failover may wait for the operator if %d of the %d nodes are lost at once. To survive that, run %s on any sentinel",
-			acks, losses, nodes, commands)
+		cs.Noticef("write-acks-low", "with write-acks %d, a failover may wait for the operator if %d of the %d nodes are lost at once%s. To survive that, run %s on any sentinel",
+			acks, losses, nodes, map[bool]string{true: " in different zones"}[g.Zoned()], commands)
 	case losses > 1 && g.Settings.Quorum > sentinels-losses:
 		cs.Noticef("quorum-high", "with quorum %d, no failover begins if %d of the %d sentinels are lost. To survive that, run %s on any sentinel",
 			g.Settings.Quorum, losses, sentinels, set("quorum", majority))

@@ -55,6 +55,7 @@ func Step(g *group.Group, a *Answers, now time.Time) Plan {
 		a.resetOnline(now)
 	}
 	s.forgetMoved()
+	s.recordZones()
 	s.raiseFeatures()
 	switch g.Phase {
 	case group.Born:
@@ -116,6 +117,10 @@ func (s *step) sealing() {
 	if left := unknownFor - s.inPhase(); s.g.Attempt.Cause == group.ForPromise && left > 0 {
 		s.explainWait("the sentinels' log is out of date, perhaps restored from a backup: waiting a moment for nodes that it does not have on record to contact the sentinels")
 		s.wake(left)
+		return
+	}
+	if s.awaitsZones() {
+		s.wake(askSlowly)
 		return
 	}
 	if s.renameCopies() {
@@ -205,7 +210,8 @@ func (s *step) promised() (e uint64) {
 func (s *step) promoting() {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	if cause := s.failed(); cause != "" {
-		s.commit(&group.Seal{From: g.Epoch, Epoch: max(g.Epoch, s.promised()) + 1, Cause: group.ForRetry, Prefer: g.Attempt.Prefer, Fewer: s.fewer()})
+		epoch := max(g.Epoch, s.promised()) + 1
+		s.commit(&group.Seal{From: g.Epoch, Epoch: epoch, Cause: group.ForRetry, Prefer: g.Attempt.Prefer, Fewer: s.fewer(epoch)})
 		return
 	}
 	switch {

@@ -20,8 +20,11 @@ const (
 	// It also adds Node.Location, which an earlier release ignores.
 	LevelMachines = 6
 
+	// LevelZones adds the fields Node.Zone and Node.PredatesZones. It allows the same downgrades as LevelProgress.
+	LevelZones = 7
+
 	// KnownLevel is the newest log format version that this program can read.
-	KnownLevel = LevelMachines
+	KnownLevel = LevelZones
 )
 
 // Raise upgrades the raft log format to the version Level. The leader proposes it once every voter has

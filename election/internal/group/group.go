@@ -68,6 +68,10 @@ type Node struct {
 
 	KnownLevel protocol.FeatureLevel `json:"known_level,omitempty"` // the highest feature level that the node's release knows
 	Location   Location              `json:"location,omitzero"`
+
+	// The zone is not part of the topology, whose version must rise alike on the sentinels of all releases.
+	Zone          string `json:"zone,omitempty"`
+	PredatesZones bool   `json:"predates_zones,omitempty"` // the node's release knows no zones
 }
 
 // Master identifies a process that was chosen as master. Epoch is the number of the failover attempt
@@ -159,6 +163,8 @@ type Group struct {
 	Next        *Holders `json:"next,omitempty"`  // the value that will replace Holders; nil unless a change is in progress
 	LastVersion uint64   `json:"holders_version"` // highest Holders.Version ever assigned, so that none is used twice
 	Degraded    bool     `json:"degraded"`        // writes need fewer acknowledgements than write-acks, and +write-acks-degraded was published
+
+	ZoneDegraded bool `json:"zone_degraded,omitempty"` // the master's zone alone can acknowledge a write, and +zone-degraded was published
 
 	LongestLease time.Duration `json:"longest_lease"` // longest time for which the sentinels may have allowed the current master to serve without hearing from them again
 

@@ -34,6 +34,7 @@ var (
 	holdersDesc     = desc("group_holders", "Replicas whose acknowledgements count toward write-acks.", "group")
 	acksDesc        = desc("group_write_acks", "Replica acknowledgements currently required for each write.", "group")
 	acksWantedDesc  = desc("group_write_acks_wanted", "Configured value of write-acks.", "group")
+	zoneDesc        = desc("group_zone_degraded", "1 while the nodes are in several zones, and a write needs no copy outside the master's zone.", "group")
 	nodeUpDesc      = desc("node_up", "1 if the node is the master or replicates from it, according to the committed state.", "group", "node")
 	nodeAnswersDesc = desc("node_answers", "1 while the node responds to this sentinel.", "group", "node")
 	nodeMasterDesc  = desc("node_master", "1 for the node that is the master.", "group", "node")
@@ -102,6 +103,7 @@ func writeGroup(m admin.Metrics, g *group.Group) {
 	m.Gauge(holdersDesc, float64(len(g.Holders.Members)), g.Name)
 	m.Gauge(acksDesc, float64(g.Holders.N), g.Name)
 	m.Gauge(acksWantedDesc, float64(g.Settings.WriteAcks), g.Name)
+	m.Flag(zoneDesc, g.ZoneDegraded, g.Name)
 	for addr, n := range g.Nodes {
 		m.Flag(nodeUpDesc, n.Up, g.Name, addr)
 		m.Flag(nodeMasterDesc, addr == g.Opened.Addr, g.Name, addr)

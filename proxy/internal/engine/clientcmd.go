@@ -113,7 +113,8 @@ func (s *session) echo(args [][]byte) []byte { return resp.AppendBulk(nil, args[
 
 // helloReply is the answer to HELLO.
 func (s *session) helloReply() []byte {
-	b := resp.AppendMap(nil, s.proto(), 7)
+	zone := s.upstreams.loop.engine.cfg.Zone
+	b := resp.AppendMap(nil, s.proto(), 7+min(1, len(zone)))
 	text := func(name, value string) {
 		b = resp.AppendBulkString(b, name)
 		b = resp.AppendBulkString(b, value)
@@ -125,7 +126,11 @@ func (s *session) helloReply() []byte {
 	b = resp.AppendInt(resp.AppendBulkString(b, "id"), s.id)
 	text("mode", "standalone")
 	text("role", "master")
-	return server.appendModules(resp.AppendBulkString(b, "modules"), s.proto())
+	b = server.appendModules(resp.AppendBulkString(b, "modules"), s.proto())
+	if zone != "" {
+		text("availability_zone", zone)
+	}
+	return b
 }
 
 // describe returns the client's line for CLIENT LIST. The line has every field of Redis 7.2, since

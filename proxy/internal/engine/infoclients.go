@@ -105,12 +105,13 @@ func (eng *Engine) takeCensus() aggregate.Counts {
 	}
 }
 
-// describeClients returns the master's INFO text with the client fields replaced by this proxy's own
+// describeClients returns the master's INFO text with the client fields and the zone replaced by this proxy's own
 // values. census holds additional values from takeCensus, and may be nil.
 func (eng *Engine) describeClients(info string, census aggregate.Counts) string {
 	own := eng.counters.load()
 	own["connected_clients"], own["maxclients"] = eng.clients.Load(), eng.settings.Current().ClientLimit
 	maps.Copy(own, census)
+	ownZone := eng.cfg.Zone != "" || eng.source.GroupID() != "" // otherwise the field of a Valkey server passes
 	var b strings.Builder
 	for line := range strings.Lines(info) {
 		name, value, _ := resp.CutInfoLine(line)
@@ -123,7 +124,12 @@ func (eng *Engine) describeClients(info string, census aggregate.Counts) string 
 			}
 			line = name + ":" + strconv.FormatInt(n, 10) + "\r\n"
 		}
-		b.WriteString(line)
+		if name != "availability_zone" || !ownZone {
+			b.WriteString(line)
+		}
+		if name == "io_threads_active" && ownZone { // the master may lack the field, which follows this one in Valkey
+			b.WriteString("availability_zone:" + eng.cfg.Zone + "\r\n")
+		}
 	}
 	return b.String()
 }

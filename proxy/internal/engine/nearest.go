@@ -3,9 +3,10 @@ package engine
 import "holdfast/proxy/internal/freshness"
 
 // nearestReader returns the upstream for a read under read-policy nearest. best is the replica that the session
-// would otherwise use, or nil. It keeps the read unless another node is clearly nearer.
+// would otherwise use, or nil. It keeps the read unless another node is clearly nearer: by zone first, and
+// then by round-trip time.
 //
-// The distances come from the monitor's polls, so they stay current for nodes that get no reads.
+// Both come from the monitor's polls, so they stay current for nodes that get no reads.
 func (s *upstreamPool) nearestReader(r *readState, needs *freshness.Requirement, best *upstream) *upstream {
 	now := s.loop.engine.clock.elapsed()
 	masterIsNearer := func(u *upstream) bool {

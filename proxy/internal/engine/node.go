@@ -167,6 +167,9 @@ func (n *node) notePoll(l *loop, p monitor.Poll) {
 	if n.lag, n.lagKnown = p.Lag, p.LagKnown; p.RTT > 0 {
 		n.distance.Observe(p.RTT, l.engine.clock.elapsed())
 	}
+	if p.Role != "" {
+		n.distance.Locate(p.Zone, l.engine.cfg.Zone)
+	}
 	if !p.OfReplica {
 		return
 	}

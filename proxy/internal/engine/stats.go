@@ -16,11 +16,20 @@ func (s *stats) countRequest(u *upstream, k route.Class) {
 	switch {
 	case u.node != nil:
 		s.ToReplica++
+		s.countZone(u.node)
 	case k == route.Read, k == route.Scan:
 		s.ToMaster++
 		s.ReadsOfMaster++
+		s.countZone(u.shard.master)
 	default:
 		s.ToMaster++
+	}
+}
+
+// countZone counts a read if it leaves the proxy's zone. n is nil while no master is known.
+func (s *stats) countZone(n *node) {
+	if n != nil && n.distance.LeavesZone() {
+		s.CrossZoneReads++
 	}
 }
 

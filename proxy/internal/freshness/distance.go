@@ -11,6 +11,9 @@ type Distance struct {
 	latest     [4]time.Duration // oldest first
 	shortest   time.Duration    // 0 until the first poll
 	measuredAt uint64
+
+	// Both are false if the node or the proxy has no zone.
+	inZone, outOfZone bool
 }
 
 const (
@@ -34,8 +37,20 @@ func (d *Distance) Observe(took time.Duration, now uint64) {
 	d.shortest, d.measuredAt = slices.Min(d.latest[:]), now
 }
 
-// IsNearer reports whether this node answers clearly faster than the other.
+// Locate records the zones of the node and of the proxy.
+func (d *Distance) Locate(zone, own string) {
+	known := zone != "" && own != ""
+	d.inZone, d.outOfZone = known && zone == own, known && zone != own
+}
+
+// LeavesZone reports whether the node is known to be in another zone than the proxy.
+func (d *Distance) LeavesZone() bool { return d.outOfZone }
+
+// IsNearer reports whether only this node is in the proxy's zone, or else answers clearly faster than the other.
 func (d *Distance) IsNearer(other *Distance, now uint64) bool {
+	if d.inZone != other.inZone && d.isKnown(now) && other.isKnown(now) {
+		return d.inZone
+	}
 	return d.isKnown(now) && (!other.isKnown(now) || d.shortest+d.shortest/8+distanceMargin < other.shortest)
 }
 

@@ -17,8 +17,9 @@ type Replication struct {
 	RTT    time.Duration
 	At     time.Time
 
-	Hidden bool // the replica has replica-announced no
-	Holder bool // its acknowledgements count toward write-acks; guessed from the priority for earlier releases
+	Zone   string // empty if the node reports none
+	Hidden bool   // the replica has replica-announced no
+	Holder bool   // its acknowledgements count toward write-acks; guessed from the priority for earlier releases
 }
 
 // LagTracker estimates replica lag by comparing a replica's offset with timestamped offsets of the
@@ -96,6 +97,6 @@ func ParseReplication(text string) Replication {
 	info := resp.ParseInfo(text)
 	return Replication{
 		Role: info["role"], LinkUp: info["master_link_status"] == "up", ReplID: info["master_replid"], Offset: info.Int("master_repl_offset"),
-		Hidden: info["replica_announced"] == "0", Holder: info.Int("slave_priority") > 0 && info["holdfast_holder"] != "0",
+		Zone: info["holdfast_zone"], Hidden: info["replica_announced"] == "0", Holder: info.Int("slave_priority") > 0 && info["holdfast_holder"] != "0",
 	}
 }

@@ -18,6 +18,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 var (
 	requestsDesc    = desc("requests_total", "Requests by target: master, replica, or the proxy itself.", "target")
 	readsDesc       = desc("reads_total", "Reads eligible for replicas, by the role of the node that served them.", "role")
+	crossZoneDesc   = desc("cross_zone_reads_total", "Reads eligible for replicas that went to a node in another availability-zone than the proxy's.")
 	roundsDesc      = desc("fresh_queries_total", "Queries for the master's position on behalf of fresh reads: answered or failed.", "result")
 	reachesDesc     = desc("fresh_waits_total", "Times that fresh reads went to a replica that was not yet known to have the master's position.")
 	connectionsDesc = desc("connections_total", "Client connections accepted.")
@@ -57,6 +58,7 @@ func (r *Report) Collect(ch chan<- prometheus.Metric) {
 	counter(requestsDesc, s.Local, "proxy")
 	counter(readsDesc, s.ToReplica, "replica")
 	counter(readsDesc, s.ReadsOfMaster, "master")
+	counter(crossZoneDesc, s.CrossZoneReads)
 	counter(roundsDesc, s.Rounds-s.FailedRounds, "answered")
 	counter(roundsDesc, s.FailedRounds, "failed")
 	counter(reachesDesc, s.Reaches)

@@ -21,6 +21,7 @@ type Counts struct {
 	ToMaster       uint64
 	ToReplica      uint64
 	ReadsOfMaster  uint64 // reads that a replica could have served but that went to the master; included in ToMaster
+	CrossZoneReads uint64 // those of ToReplica and ReadsOfMaster that went to another zone
 	Unknown        uint64 // -UNKNOWN replies
 	Resolved       uint64 // requests in flight on a broken connection whose replies were then fetched from the next master
 	Unavailable    uint64 // -UNAVAILABLE replies
@@ -52,6 +53,7 @@ func (c *Counts) Add(other Counts) {
 	c.ToMaster += other.ToMaster
 	c.ToReplica += other.ToReplica
 	c.ReadsOfMaster += other.ReadsOfMaster
+	c.CrossZoneReads += other.CrossZoneReads
 	c.Unknown += other.Unknown
 	c.Resolved += other.Resolved
 	c.Unavailable += other.Unavailable
