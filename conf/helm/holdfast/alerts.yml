@@ -103,6 +103,15 @@ groups:
         annotations:
           summary: Writes to group {{ $labels.group }} are acknowledged by fewer replicas than write-acks requires.
 
+      - alert: HoldfastZoneDegraded
+        expr: >-
+          max by (group) (holdfast_sentinel_group_zone_degraded == 1
+          and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1)
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: Writes to group {{ $labels.group }} are acknowledged without a copy outside the master's zone.
+
       - alert: HoldfastReplicaLags
         expr: max by (replica) (holdfast_node_replica_lag_seconds) > 10
         for: 10s

@@ -150,21 +150,21 @@ func (s *step) sealing() {
 // records for another node, as happens when a disk is copied. Acknowledgements are counted by data ID,
 // so the duplicate must be recorded in raft before the ID counts toward write-acks. Otherwise a later
 // leader that reaches only one of the two nodes could wrongly assume that it is the node that
-// acknowledged the writes.
+// acknowledged the writes. With zones every new ID is recorded first, so that the log shows the zone of each holder.
 func (s *step) sharedIncarnations() (nodes []group.Node) {
 	for _, addr := range s.g.Addrs() {
 		name := s.incarnation(addr)
 		if name == "" || name == s.g.Nodes[addr].Incarnation {
 			continue
 		}
-		for _, other := range s.g.Nodes {
-			if other.Incarnation == name {
-				v := s.view(addr)
-				v.Incarnation = name
-				nodes = append(nodes, v)
-				break
-			}
+		v := s.g.Nodes[addr]
+		if slices.ContainsFunc(s.g.Addrs(), func(other string) bool { return s.g.Nodes[other].Incarnation == name }) {
+			v = s.view(addr)
+		} else if !s.g.Zoned() {
+			continue
 		}
+		v.Incarnation = name
+		nodes = append(nodes, v)
 	}
 	return nodes
 }

@@ -146,7 +146,7 @@ func TestModelDegradesToTheZoneFirst(t *testing.T) {
 func TestModelStrictWaitsForAnotherZone(t *testing.T) {
 	for _, goBack := range []func(*world, *modelNode){
 		func(w *world, _ *modelNode) { w.level = group.LevelMachines },
-		func(w *world, n *modelNode) { n.start(); n.older, w.rezoned = true, w.now },
+		func(w *world, n *modelNode) { n.start(); n.older, w.zones = true, nil },
 	} {
 		w := newZonedWorld(t, 0, group.Settings{WriteAcks: 1, Strict: true}, "xxy")
 		w.raiseDownAfter()

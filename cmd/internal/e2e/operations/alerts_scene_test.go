@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -25,6 +26,7 @@ import (
 type scene struct {
 	t        *testing.T
 	machines []*servedMachine // those that run
+	zones    string           // a letter for each machine that serve starts; empty: no zones
 	store    string           // the backup's directory
 	cluster  *clustertest.Cluster
 	redis    *redistest.Server
@@ -73,11 +75,15 @@ func (s *scene) serve(machines int, flags ...string) {
 	for i, network := 1, sceneCount.Add(1); i <= machines; i++ {
 		hosts = append(hosts, fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()%250, network%250, i))
 	}
-	for _, host := range hosts {
+	for i, host := range hosts {
 		m := &servedMachine{scene: s, host: host, dir: s.t.TempDir()}
 		m.args = append([]string{"serve", "--peers", strings.Join(hosts, ","), "--address", host, "--port-offset", strconv.Itoa(sceneOffset), "--metrics", "yes",
 			"--down-after-milliseconds", "20000",
 			"--node.pidfile", m.dir + "/node.pid", "--sentinel.pidfile", m.dir + "/sentinel.pid", "--proxy.pidfile", m.dir + "/proxy.pid"}, flags...)
+		if s.zones != "" {
+			m.zone = s.zones[i : i+1]
+			m.args = append(m.args, "--availability-zone", m.zone)
+		}
 		for job, port := range map[string]int{"machine": 9120, "proxy": 9121, "node": 9131, "sentinel": 9141} {
 			s.jobs[m.at(port)] = job
 		}
@@ -147,6 +153,8 @@ func (s *scene) crash(component string, on ...*servedMachine) {
 type servedMachine struct {
 	*scene
 	host, dir string
+	zone      string
+	program   string // default: the program under test
 	args      []string
 	out       harness.SafeBuffer
 	process   *child.Process
@@ -159,7 +167,7 @@ func (m *servedMachine) addr(component string) string {
 }
 
 func (m *servedMachine) start(flags ...string) {
-	cmd := exec.Command(harness.Program(), append(m.args, flags...)...)
+	cmd := exec.Command(cmp.Or(m.program, harness.Program()), append(m.args, flags...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = m.dir, &m.out, &m.out
 	var err error
 	m.process, err = child.Start(cmd)

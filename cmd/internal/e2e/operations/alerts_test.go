@@ -63,6 +63,9 @@ var alertStories = []alertStory{
 			harness.Pipelined(s.t, s.machines[0].addr("proxy"), []string{"SET", "key", "value"})
 		}},
 	}},
+	{"zones", func(s *scene) { s.zones = "aab"; s.serve(3) }, []alertStep{
+		{"the only node of the other zone is dead", "ZoneDegraded NodeDown NotWhole PartDown", "", func(s *scene) { s.crash("node", s.machines[2]) }},
+	}},
 	{"machines", func(s *scene) { s.serve(3, "--write-acks", "0") }, []alertStep{
 		{"the leading sentinel is killed again and again", "SentinelsElect", "", func(s *scene) {
 			for range 6 {

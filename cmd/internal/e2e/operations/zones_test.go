@@ -1,0 +1,199 @@
+package operations
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/load"
+)
+
+var allZones = flag.Bool("zones.all", false, "kill every zone of 2+2+1 and 2+2+2, with the default write-acks and with 1")
+
+// Under load, the loss of a zone and a rolling update lose nothing and need no operator.
+func TestLossOfAZone(t *testing.T) {
+	harness.Long(t)
+	t.Parallel()
+	runs := []string{"aabbc --write-acks 1"}
+	if *allZones {
+		runs = append(runs, "aabbc", "aabbcc --write-acks 1", "aabbcc")
+	}
+	for _, run := range runs {
+		t.Run(run, func(t *testing.T) {
+			words := strings.Fields(run)
+			s := &scene{t: t, zones: words[0]}
+			s.serve(len(s.zones), words[1:]...)
+			s.loseZone(s.master().zone)
+			if *allZones {
+				for _, zone := range []string{"a", "b", "c"} {
+					for range 2 { // once with the master, and once without
+						s.loseZone(zone)
+						s.moveMasterTo(zone)
+					}
+				}
+			}
+			for _, m := range slices.Clone(s.machines) {
+				if *allZones || m.zone == s.master().zone {
+					s.underLoad("restart of "+m.host, []*servedMachine{m}, func() { m.update() })
+				}
+			}
+			s.awaitWhole()
+		})
+	}
+}
+
+// loseZone kills the machines of a zone under load, and starts them again when the writes have been checked.
+func (s *scene) loseZone(zone string) {
+	lost := slices.DeleteFunc(slices.Clone(s.machines), func(m *servedMachine) bool { return m.zone != zone })
+	s.underLoad(fmt.Sprintf("loss of %s, master in %s", zone, s.master().zone), lost, func() {
+		for _, m := range lost {
+			m.signal("node", syscall.SIGSTOP) // so that the second node does not outlive the first
+		}
+		for _, m := range lost {
+			m.lose()
+		}
+	})
+	for _, m := range lost {
+		s.machines = append(s.machines, m)
+		m.start()
+	}
+	s.awaitWhole()
+}
+
+func (s *scene) moveMasterTo(zone string) {
+	to := s.machines[slices.IndexFunc(s.machines, func(m *servedMachine) bool { return m.zone == zone })]
+	s.do(to, "node", "CONFIG", "SET", "replica-priority", "1")
+	for range 10 {
+		if old := s.master(); old.zone != zone {
+			harness.Do(s.t, 10*time.Second, old.addr("sentinel"), "SENTINEL", "FAILOVER", "mymaster")
+			harness.Sleep(500)
+		}
+	}
+	s.do(to, "node", "CONFIG", "SET", "replica-priority", "100")
+	s.awaitWhole()
+}
+
+// update restarts the machine, and waits only for what a StatefulSet waits for.
+func (m *servedMachine) update() {
+	m.process.Stop(m.t.Context(), time.Minute)
+	m.start()
+	m.awaitReady()
+}
+
+func (m *servedMachine) awaitReady() {
+	for _, port := range []int{9131, 9141} {
+		m.await(m.at(port)+" is ready", func() bool {
+			reply, err := http.Get("http://" + m.at(port) + "/readyz")
+			return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
+		})
+	}
+}
+
+// underLoad runs event while clients use the endpoints of all machines but the victims, and audits their writes.
+func (s *scene) underLoad(what string, victims []*servedMachine, event func()) {
+	o := load.VerifiedOptions{Clients: 6, Reads: 0.3, Interval: 5 * time.Millisecond, Prefix: fmt.Sprint("load", time.Now().UnixNano())}
+	for _, m := range s.machines {
+		if !slices.Contains(victims, m) {
+			o.Addrs = append(o.Addrs, m.addr("proxy"))
+		}
+	}
+	v, err := load.StartVerified(s.t.Context(), o)
+	s.must(err)
+	for _, then := range []func(){event, func() {}} {
+		goal := v.Written() + 50
+		s.await(what+": the clients write", func() bool { return v.Written() >= goal })
+		then()
+	}
+	result := v.Stop()
+	audit, err := v.Audit(s.t.Context())
+	s.must(err)
+	s.t.Logf("%s: pause %v, errors %v; %v", what, result.WritePause.Round(time.Millisecond), result.Errors, audit)
+	if !audit.Clean() || len(result.Errors) > 0 || s.master().metric("holdfast_sentinel_possible_losses_total") > 0 {
+		s.t.FailNow()
+	}
+}
+
+// awaitStatus waits until the output of `holdfast status` matches all the patterns.
+func (m *servedMachine) awaitStatus(patterns ...string) {
+	m.t.Helper()
+	harness.Await(m.t, 20*time.Second, "the status", func() error {
+		out, _, _ := harness.Execute(m.t, time.Minute, "status", "--dir", filepath.Join(m.dir, "data"))
+		for _, pattern := range patterns {
+			if !regexp.MustCompile(pattern).MatchString(out) {
+				harness.Sleep(200)
+				return fmt.Errorf("%q is not in\n%s", pattern, out)
+			}
+		}
+		return nil
+	})
+}
+
+// The components report their zones, and the sentinels follow a zone that changes.
+func TestZonesInStatus(t *testing.T) {
+	harness.Long(t)
+	t.Parallel()
+	s := &scene{t: t, zones: "aab"}
+	s.serve(3, "--write-acks-policy", "strict")
+	master, spare, outside := s.machines[0], s.machines[1], s.machines[2]
+	for _, component := range []string{"node", "sentinel", "proxy"} {
+		hello, info := harness.MustDo(t, outside.addr(component), "HELLO"), harness.MustDo(t, outside.addr(component), "INFO", "server")
+		if !strings.HasSuffix(hello, "availability_zone b") || !strings.Contains(info, "io_threads_active:0\r\navailability_zone:b\r\n") || strings.Count(info, "availability_zone") != 1 {
+			t.Errorf("%s: %s\n%s", component, hello, info)
+		}
+	}
+	holds := func(m *servedMachine) bool {
+		return resp.ParseInfo(harness.MustDo(t, m.addr("node"), "INFO", "replication"))["holdfast_holder"] == "1"
+	}
+	if spare.awaitReady(); holds(spare) {
+		t.Error("the replica in the master's zone is a holder")
+	}
+	master.awaitStatus(`KEYS +ZONE\n`, `TERM +ZONE\n`, outside.addr("node")+`.* b\n`, "the zone a has 2 of 3 sentinels", "whole: no .*outside the master's zone")
+	if _, complaint, _ := harness.Execute(t, time.Minute, "remove", "--dir", filepath.Join(master.dir, "data"), outside.host); !strings.Contains(complaint, "one zone") {
+		t.Errorf("the removal of the second zone: %s", complaint)
+	}
+	for _, bad := range []string{"a b", "a\r\nrole:master", "a,b", strings.Repeat("a", 129)} {
+		if _, err := harness.Do(t, 5*time.Second, spare.addr("node"), "CONFIG", "SET", "availability-zone", bad); err == nil {
+			t.Errorf("the zone %q is accepted", bad)
+		}
+	}
+	s.do(spare, "node", "CONFIG", "SET", "availability-zone", "c")
+	s.await("a holder in its new zone", func() bool { return holds(spare) })
+	s.do(spare, "node", "CONFIG", "SET", "availability-zone", "")
+	s.await("no holder without a zone", func() bool { return !holds(spare) })
+	s.do(master, "sentinel", "SENTINEL", "SET", "mymaster", "write-acks-policy", "degrade")
+	outside.lose()
+	master.awaitStatus(`problem \(zone-degraded\)`, "write-acks 1\n", "set availability-zone on "+spare.addr("node"), outside.addr("node")+`.*down.* b\n`)
+	if !strings.Contains(master.out.String(), "+zone-degraded master mymaster") {
+		t.Error("+zone-degraded is not in the log")
+	}
+}
+
+// A machine can go back to an earlier release after zones were stored. The group then counts only copies.
+func TestZonesWithAnEarlierRelease(t *testing.T) {
+	harness.Long(t)
+	t.Parallel()
+	released := harness.ReleasesWith(t, harness.Serve)[0]
+	s := &scene{t: t, zones: "aab"}
+	s.serve(3)
+	m := s.machines[1]
+	args := m.args
+	s.underLoad("going back", []*servedMachine{m}, func() {
+		m.process.Stop(t.Context(), time.Minute)
+		m.program, m.args = released, args[:slices.Index(args, "--metrics")]
+		m.start()
+		m.awaitReady()
+	})
+	s.machines[0].awaitStatus("whole: yes", `notice \(zones-ignored\)`)
+	m.program, m.args = "", args
+	m.update()
+	s.await("the rule applies again", func() bool { return s.master().metric("holdfast_sentinel_group_holders") == 1 })
+}
