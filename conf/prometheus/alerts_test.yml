@@ -65,6 +65,20 @@ tests:
       - eval_time: 2m
         alertname: HoldfastFailover
 
+  - name: writes stay in one zone, briefly in group h, and for a follower that lags in group i
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_sentinel_leader{instance="s1"}', values: "1x60"}
+      - {series: 'holdfast_sentinel_group_zone_degraded{group="g", instance="s1"}', values: "0x2 1x60"}
+      - {series: 'holdfast_sentinel_group_zone_degraded{group="h", instance="s1"}', values: "0x9 1x3 0x60"}
+      - {series: 'holdfast_sentinel_group_zone_degraded{group="i", instance="s2"}', values: "1x60"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: HoldfastZoneDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, group: g}
+            exp_annotations: {summary: "Writes to group g are acknowledged without a copy outside the master's zone."}
+
   - name: requests were refused
     interval: 5s
     input_series:

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
@@ -35,15 +36,15 @@ func TestLossOfAZone(t *testing.T) {
 			s.loseZone(s.master().zone)
 			if *allZones {
 				for _, zone := range []string{"a", "b", "c"} {
-					for range 2 { // once with the master, and once without
-						s.loseZone(zone)
-						s.moveMasterTo(zone)
-					}
+					s.moveMasterTo(zone)
+					s.loseZone(zone)
+					s.loseZone(zone) // now without the master
 				}
 			}
-			for _, m := range slices.Clone(s.machines) {
-				if *allZones || m.zone == s.master().zone {
-					s.underLoad("restart of "+m.host, []*servedMachine{m}, func() { m.update() })
+			zone := s.master().zone
+			for _, m := range s.machines {
+				if *allZones || m.zone == zone {
+					s.underLoad("restart of "+m.host, []*servedMachine{m}, m.update)
 				}
 			}
 			s.awaitWhole()
@@ -72,12 +73,13 @@ func (s *scene) loseZone(zone string) {
 func (s *scene) moveMasterTo(zone string) {
 	to := s.machines[slices.IndexFunc(s.machines, func(m *servedMachine) bool { return m.zone == zone })]
 	s.do(to, "node", "CONFIG", "SET", "replica-priority", "1")
-	for range 10 {
-		if old := s.master(); old.zone != zone {
+	s.await("the master is in zone "+zone, func() bool {
+		old := s.master()
+		if old.zone != zone {
 			harness.Do(s.t, 10*time.Second, old.addr("sentinel"), "SENTINEL", "FAILOVER", "mymaster")
-			harness.Sleep(500)
 		}
-	}
+		return old.zone == zone
+	})
 	s.do(to, "node", "CONFIG", "SET", "replica-priority", "100")
 	s.awaitWhole()
 }
@@ -137,6 +139,39 @@ func (m *servedMachine) awaitStatus(patterns ...string) {
 	})
 }
 
+// checkNearest starts a proxy in a zone, and delays its link to one node. It waits until want, or any other node if
+// that is nil, answers 20 reads in a row, of which crossings must count as leaving the zone.
+func (s *scene) checkNearest(zone string, delayed, want *servedMachine, crossings float64) {
+	s.t.Helper()
+	relay, port, admin := harness.StartRelay(s.t, delayed.addr("node")), freeport.Port(s.t), freeport.Addr(s.t)
+	harness.Relays{relay}.SetDelay(harness.Delay{Replies: 5 * time.Millisecond})
+	proxy := harness.NewService(s.t, "proxy", s.t.TempDir(), port, "sentinels "+delayed.addr("sentinel"), "group mymaster", "admin "+admin,
+		"address-map "+delayed.addr("node")+"="+relay.Addr, "read-policy nearest", "consistency fresh", "availability-zone "+zone)
+	proxy.Start(s.t)
+	defer proxy.Kill()
+	counters := func() (reads, crossed float64) {
+		for series, value := range scrape("proxy", admin) {
+			if strings.HasPrefix(series, "holdfast_proxy_cross_zone_reads_total") {
+				crossed = value
+			}
+		}
+		for _, m := range s.machines {
+			if m == want || want == nil && m != delayed {
+				reads += float64(resp.ParseInfo(harness.MustDo(s.t, m.addr("node"), "INFO", "commandstats")).Sub("cmdstat_get").Int("calls"))
+			}
+		}
+		return reads, crossed
+	}
+	s.await("the nearest node answers in zone "+zone, func() bool {
+		reads, crossed := counters()
+		for range 20 {
+			harness.Do(s.t, 5*time.Second, harness.Local(port), "GET", "key")
+		}
+		readsNow, crossedNow := counters()
+		return readsNow-reads == 20 && crossedNow-crossed == crossings
+	})
+}
+
 // The components report their zones, and the sentinels follow a zone that changes.
 func TestZonesInStatus(t *testing.T) {
 	harness.Long(t)
@@ -160,6 +195,10 @@ func TestZonesInStatus(t *testing.T) {
 	if _, complaint, _ := harness.Execute(t, time.Minute, "remove", "--dir", filepath.Join(master.dir, "data"), outside.host); !strings.Contains(complaint, "one zone") {
 		t.Errorf("the removal of the second zone: %s", complaint)
 	}
+	s.checkNearest("b", outside, outside, 0) // the zone comes before the distance
+	s.checkNearest("a", master, spare, 0)
+	s.checkNearest("a", spare, master, 0)
+	s.checkNearest("c", master, nil, 20)
 	for _, bad := range []string{"a b", "a\r\nrole:master", "a,b", strings.Repeat("a", 129)} {
 		if _, err := harness.Do(t, 5*time.Second, spare.addr("node"), "CONFIG", "SET", "availability-zone", bad); err == nil {
 			t.Errorf("the zone %q is accepted", bad)
