@@ -177,7 +177,7 @@ func TestZonesInStatus(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
 	s := &scene{t: t, zones: "aab"}
-	s.serve(3, "--write-acks-policy", "strict")
+	s.serve(3)
 	master, spare, outside := s.machines[0], s.machines[1], s.machines[2]
 	for _, component := range []string{"node", "sentinel", "proxy"} {
 		hello, info := harness.MustDo(t, outside.addr(component), "HELLO"), harness.MustDo(t, outside.addr(component), "INFO", "server")
@@ -191,6 +191,7 @@ func TestZonesInStatus(t *testing.T) {
 	if spare.awaitReady(); holds(spare) {
 		t.Error("the replica in the master's zone is a holder")
 	}
+	s.do(master, "sentinel", "SENTINEL", "SET", "mymaster", "write-acks-policy", "strict")
 	master.awaitStatus(`KEYS +ZONE\n`, `TERM +ZONE\n`, outside.addr("node")+`.* b\n`, "the zone a has 2 of 3 sentinels", "whole: no .*outside the master's zone")
 	if _, complaint, _ := harness.Execute(t, time.Minute, "remove", "--dir", filepath.Join(master.dir, "data"), outside.host); !strings.Contains(complaint, "one zone") {
 		t.Errorf("the removal of the second zone: %s", complaint)
