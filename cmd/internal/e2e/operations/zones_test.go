@@ -180,7 +180,8 @@ func TestZonesInStatus(t *testing.T) {
 	s.serve(3)
 	master, spare, outside := s.machines[0], s.machines[1], s.machines[2]
 	for _, component := range []string{"node", "sentinel", "proxy"} {
-		hello, info := harness.MustDo(t, outside.addr(component), "HELLO"), harness.MustDo(t, outside.addr(component), "INFO", "server")
+		reply, _ := harness.Do(t, 5*time.Second, outside.addr(component), "HELLO")
+		hello, info := harness.Joined(reply), harness.MustDo(t, outside.addr(component), "INFO", "server")
 		if !strings.HasSuffix(hello, "availability_zone b") || !strings.Contains(info, "io_threads_active:0\r\navailability_zone:b\r\n") || strings.Count(info, "availability_zone") != 1 {
 			t.Errorf("%s: %s\n%s", component, hello, info)
 		}
