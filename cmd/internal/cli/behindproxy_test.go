@@ -22,7 +22,7 @@ func TestTransportToTheNodes(t *testing.T) {
 		{"127.0.0.1:1", "no", nil, nil, ""},
 	} {
 		client, out := with(t, Options{})
-		node := Options{Addr: c.addr, TLS: c.given, NodeTLS: func() (*tls.Config, error) { return encrypted, nil }}
+		node := Options{Addr: c.addr, TLS: c.given, NodeTLS: func(bool) (*tls.Config, error) { return encrypted, nil }}
 		err := client.adaptTLS(t.Context(), &node, c.nodesUseTLS)
 		if err != nil || node.TLS != c.want || !strings.Contains(out.String(), c.says) || (c.says == "") != (out.Len() == 0) {
 			t.Errorf("%+v: %v, TLS %v, said %q", c, err, node.TLS != nil, out)
