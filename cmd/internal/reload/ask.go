@@ -43,8 +43,8 @@ func awaitOutcome(ctx context.Context, conn net.Conn) error {
 		return errors.New("the process exited during the reload: see its log")
 	case a.Error != "":
 		return errors.New(a.Error)
-	case a.Note != "" || a.Remark != "":
-		return a.Note + Note(a.Remark)
+	case a.Note != "":
+		return a.Note
 	}
 	return nil
 }

@@ -33,12 +33,6 @@ type Note string
 
 func (n Note) Error() string { return string(n) }
 
-// remark is the Note of a component. It has its own field in an answer, because `holdfast serve` of an earlier
-// release takes a Note from one of its components for a failure, and undoes the reload.
-type remark string
-
-func (r remark) Error() string { return string(r) }
-
 // Succeeded returns the outcome of a component's reload that has left the named directives for a restart, and
 // has further notes. It is nil if there is nothing to say.
 func Succeeded(restart, notes []string) error {
@@ -48,15 +42,14 @@ func Succeeded(restart, notes []string) error {
 	if len(notes) == 0 {
 		return nil
 	}
-	return remark(strings.Join(notes, "\n"))
+	return Note(strings.Join(notes, "\n"))
 }
 
 // answer is the JSON message that reports the outcome of a reload. It is the only message sent on the
 // reload socket.
 type answer struct {
-	Error  string // why the reload failed; empty on success
-	Note   Note   `json:",omitempty"` // earlier releases ignore it
-	Remark remark `json:",omitempty"`
+	Error string // why the reload failed; empty on success
+	Note  Note   `json:",omitempty"` // earlier releases ignore it
 }
 
 const (
@@ -123,7 +116,7 @@ func accept(ln *net.UnixListener, deliver func(Request)) {
 func respond(conn net.Conn, outcome error) {
 	defer conn.Close()
 	var a answer
-	if outcome != nil && !errors.As(outcome, &a.Note) && !errors.As(outcome, &a.Remark) {
+	if outcome != nil && !errors.As(outcome, &a.Note) {
 		a.Error = outcome.Error()
 	}
 	_ = conn.SetWriteDeadline(time.Now().Add(answerTimeout))

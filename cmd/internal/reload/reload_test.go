@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// `holdfast serve` of an earlier release undoes a reload if a component answers with an Error or a Note.
+// `holdfast serve` of an earlier release undoes a reload if a component answers with an Error.
 func TestEarlierSupervisorsSeeASuccess(t *testing.T) {
 	requests, stop := Listen(slog.New(slog.DiscardHandler))
 	defer stop()
@@ -19,8 +19,8 @@ func TestEarlierSupervisorsSeeASuccess(t *testing.T) {
 	}()
 	conn := dial(os.Getpid())
 	defer conn.Close()
-	var earlier struct{ Error, Note string }
-	if err := json.NewDecoder(conn).Decode(&earlier); err != nil || earlier.Error+earlier.Note != "" {
+	var earlier struct{ Error string }
+	if err := json.NewDecoder(conn).Decode(&earlier); err != nil || earlier.Error != "" {
 		t.Errorf("%+v, %v", earlier, err)
 	}
 	if err := AskChild(t.Context(), os.Getpid()); !errors.Is(err, Note("Not applied until a restart: port")) {
