@@ -130,6 +130,7 @@ func subcommands() []*cobra.Command {
 		serveCommand(),
 		removeCommand(),
 		confirmCommand(),
+		caCommand(),
 		statusCommand(),
 		reloadCommand(),
 		drillCommand(),
