@@ -156,5 +156,10 @@ func (s *Settings[C]) ExposedSecrets() (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s holds a password, and its permissions let every user read it: run chmod o-r %[1]s", file))
 		}
 	}
+	if file, _ := s.Value("tls-group-ca"); file != "" {
+		if info, err := os.Stat(inDir(s.workDir, file)); err == nil && info.Mode()&readableByAll != 0 {
+			warnings = append(warnings, fmt.Sprintf("%s holds the CA's key, and its permissions let every user read it: run chmod o-r %[1]s", file))
+		}
+	}
 	return warnings
 }

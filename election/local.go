@@ -50,6 +50,9 @@ func (lc local) Snapshot(groups ...string) (snap *api.Snapshot) {
 		snap.Conditions.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}
 	lc.s.tls.inventory.List().Report(snap.Conditions.Noticef)
+	if t := &lc.s.settings.Config().TLS; t.GroupCA != "" && t.GroupOptional {
+		snap.Conditions.Noticef(protocol.KindTLSOptional, "links between components may still be plain: give every machine tls-group-ca, and remove tls-group-optional if you have set it")
+	}
 	return snap
 }
 

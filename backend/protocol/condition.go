@@ -43,6 +43,9 @@ const KindRaftDiskFull = "raft-disk-full"
 // KindPasswordComment is the Condition.Kind that a component reports while it takes a comment for a password.
 const KindPasswordComment = "password-comment"
 
+// KindTLSOptional is the Condition.Kind that a sentinel reports while it has tls-group-optional.
+const KindTLSOptional = "tls-optional"
+
 const (
 	problemField = "holdfast_problem"
 	noticeField  = "holdfast_notice"

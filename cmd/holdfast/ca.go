@@ -46,8 +46,8 @@ func withCA(run func(*cobra.Command, []string, *groupca.CA) error) func(*cobra.C
 		if err != nil {
 			return err
 		}
-		if warning := serve.ExposedCA(args[0]); warning != "" {
-			fmt.Fprintln(cmd.ErrOrStderr(), warning)
+		if info, err := os.Stat(args[0]); err == nil && info.Mode()&0o004 != 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s holds the CA's key, and its permissions let every user read it: run chmod o-r %[1]s\n", args[0])
 		}
 		return run(cmd, args, ca)
 	}

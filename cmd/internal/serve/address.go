@@ -16,6 +16,7 @@ import (
 const (
 	nodePort          = 6379
 	proxyPort         = 6380
+	proxyTLSPort      = 6381
 	metricsPort       = 9120
 	proxyAdminPort    = 9121
 	nodeAdminPort     = 9131

@@ -62,7 +62,9 @@ func (m *machine) reportIsolation(ctx context.Context) {
 func whyIsolated(answers []answer) string {
 	var refusing, outside []string
 	for _, a := range answers {
-		if _, refused := errors.AsType[*view.Refused](a.err); refused {
+		if differs, is := errors.AsType[mismatchError](a.err); is {
+			return fmt.Sprintf("cut off from %s (%s)", a.host, differs)
+		} else if _, refused := errors.AsType[*view.Refused](a.err); refused {
 			refusing = append(refusing, a.host)
 		} else if a.err == nil && !a.running {
 			outside = append(outside, a.host)

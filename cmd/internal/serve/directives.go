@@ -11,11 +11,13 @@ import (
 	"holdfast/conf"
 )
 
+var errWholeMachine = errors.New("applies to the whole machine: write it above the first table, without a prefix")
+
 // takeDirective checks the value of a directive, and records it for the components that it applies to.
 func (o *options) takeDirective(e conf.Entry) error {
 	targets, err := supervise.Route(e.Key, checkAllowed)
 	if err != nil && !errors.Is(err, supervise.ErrDerived) && isMisplaced(e.Key) {
-		return errors.New("applies to the whole machine: write it above the first table, without a prefix")
+		return errWholeMachine
 	}
 	if errors.Is(err, supervise.ErrUnknown) {
 		return fmt.Errorf("%w; see holdfast serve --help", err)
@@ -43,7 +45,7 @@ func isMisplaced(key string) bool {
 
 // paths lists the directives whose file names are made absolute, because tools such as `holdfast status`
 // read the proxy's configuration from other working directories.
-var paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir"}
+var paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca"}
 
 // add records a value. The values of a repeatable flag, such as --user, accumulate.
 func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag bool) {
@@ -77,6 +79,8 @@ func checkAllowed(t supervise.Target) error {
 		return errors.New("would leave the raft port open: use password-file or password")
 	case (name == "port" || name == "tls-port") && t.Kind != conf.Proxy:
 		return fmt.Errorf("use proxy.%s for the endpoint, or port-offset to move all ports", name)
+	case !t.Shared && (name == "tls-group-ca" || name == "tls-group-optional"):
+		return errWholeMachine
 	case t.Shared && slices.Contains(exclusive, name):
 		return fmt.Errorf("the components cannot share it: prefix the key with node., sentinel. or proxy., as in node.%s", name)
 	}

@@ -12,6 +12,7 @@ import (
 type plan struct {
 	*options
 	self string // this machine's host, which is also its sentinel's raft ID
+	tls  tlsMode
 }
 
 // directives returns the directives that are written at every start and reload: the defaults of
@@ -41,7 +42,7 @@ func (p plan) directives() supervise.Settings {
 	all.Add(conf.Proxy, "admin", p.addr(adminHost, proxyAdminPort))
 	all.Add(conf.Proxy, "port", p.port(proxyPort))
 	all.Add(conf.Proxy, "group", p.group)
-	return slices.Concat(all, p.listener(conf.Node, nodePort), p.listener(conf.Sentinel, sentinelPort), p.settings)
+	return slices.Concat(all, p.listener(conf.Node, nodePort), p.listener(conf.Sentinel, sentinelPort), p.tlsDefaults(), p.settings, p.tlsDirectives())
 }
 
 // listener returns the port directives of the node or the sentinel. With tls-replication the usual port

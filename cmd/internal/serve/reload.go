@@ -23,7 +23,7 @@ func (m *machine) serveReloads(ctx context.Context) (stop func()) {
 	requests, stopListening := reload.Listen(m.log)
 	var worker sync.WaitGroup
 	worker.Go(func() {
-		for {
+		for logged := ""; ; {
 			select {
 			case answer, open := <-requests:
 				if !open {
@@ -34,6 +34,13 @@ func (m *machine) serveReloads(ctx context.Context) (stop func()) {
 				if m.outdated.Load() && m.started.Load() && m.applied.write(nil) == nil {
 					m.outdated.Store(false)
 					m.logReload(m.reloadComponents(ctx, kinds))
+				}
+				if !m.started.Load() {
+					continue
+				}
+				if err := m.tightenTLS(ctx); err != nil && err.Error() != logged {
+					logged = err.Error()
+					m.log.Warn("Cannot stop taking plain connections between components yet: " + logged)
 				}
 			}
 		}
@@ -126,6 +133,16 @@ func (m *machine) reread(ctx context.Context) (p plan, _ *configs, err error) {
 	cfg, err := p.check(nil)
 	if err != nil {
 		return p, nil, err
+	}
+	if err := m.checkReload(ctx, p, cfg); err != nil {
+		return p, nil, err
+	}
+	if p.caFile() != m.applied.caFile() {
+		m.notes = append(m.notes, "The changed tls-group-ca takes effect at a restart: restart the machines one at a time")
+		p = p.withCAOf(m.applied)
+		if cfg, err = p.check(nil); err != nil {
+			return p, nil, fmt.Errorf("the changed tls-group-ca takes effect at a restart, and until then: %w", err)
+		}
 	}
 	return p, cfg, cfg.listeners(m.ports...).CheckFree()
 }

@@ -37,10 +37,10 @@ type machine struct {
 
 	lock     *os.File // inherited by every component
 	services map[conf.Part]*supervise.Service
-	access   atomic.Pointer[view.Access] // replaced by a reload
-	started  atomic.Bool                 // all services have been started
-	outdated atomic.Bool                 // the disk has refused the components' files, so they still have earlier settings
-	held     atomic.Bool                 // the directory is an unconfirmed copy, so only the sentinel runs
+	access   atomic.Pointer[access] // replaced by a reload
+	started  atomic.Bool            // all services have been started
+	outdated atomic.Bool            // the disk has refused the components' files, so they still have earlier settings
+	held     atomic.Bool            // the directory is an unconfirmed copy, so only the sentinel runs
 	origin   atomic.Pointer[origin]
 	written  atomic.Pointer[configs] // what a component will load at its next start
 	exporter exporter.Exporter
@@ -114,6 +114,7 @@ func readPlan(ctx context.Context, args []string) (p plan, err error) {
 	if err != nil {
 		return p, err
 	}
+	p.tls = p.chooseTLS(before.TLS, false)
 	if !slices.Contains(storedMembers(p.dir), before.Address) {
 		if p.self = before.Address; p.address != "" || len(p.memory().machines) < 2 { // otherwise the machines that the options name may be gone
 			p.self, err = p.findSelf(ctx)
@@ -149,11 +150,14 @@ func (m *machine) configure(ctx context.Context) (*configs, start, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+	if err := m.settleTLS(ctx, members, false); err != nil {
+		return nil, 0, err
+	}
 	if err := m.checkOrigin(); err != nil {
 		return nil, 0, err
 	}
 	if len(lost) > 0 {
-		return cfg, s, p.write(lost)
+		return cfg, s, m.plan.write(lost)
 	}
 	return cfg, s, m.writeOrPostpone()
 }
@@ -179,8 +183,15 @@ func (m *machine) enter(ctx context.Context) (*configs, error) {
 	if err != nil {
 		return nil, err
 	}
+	members := e.machines
+	if e.through == "" { // a new group is strict from the start
+		members = nil
+	}
+	if err := m.settleTLS(ctx, members, true); err != nil {
+		return nil, err
+	}
 	m.log.Info("This machine enters its group", "address", p.self, "machines", list(e.machines), "bootstrap", e.through == "")
-	if err := p.write(p.membership(e)); err != nil {
+	if err := m.plan.write(p.membership(e)); err != nil {
 		return nil, err
 	}
 	var o origin
@@ -208,7 +219,7 @@ func (m *machine) preflight(ctx context.Context, membership supervise.Settings) 
 }
 
 func (m *machine) loggedIn(ctx context.Context) context.Context {
-	return view.WithAccess(ctx, *m.access.Load())
+	return m.access.Load().in(ctx)
 }
 
 func (m *machine) start(kind conf.Part) error {
@@ -232,7 +243,7 @@ func (m *machine) announce(ctx context.Context, proxy *conf.ProxyConfig) {
 	if proxy.Admin != "" {
 		text += ", status page at http://" + proxy.Admin + "/"
 	}
-	fmt.Fprintln(m.out, text)
+	fmt.Fprintln(m.out, text+supervise.DescribeTLS(m.plan.self, &proxy.Common))
 }
 
 func (m *machine) isReady(ctx context.Context) bool {

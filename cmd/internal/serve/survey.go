@@ -98,7 +98,15 @@ func (p plan) survey(ctx context.Context, m memory, hosts []string) []answer {
 
 func (p plan) ask(ctx context.Context, host string) answer {
 	addr := p.addr(host, sentinelPort)
-	a := answerOf(host, view.AskSentinel(ctx, addr))
+	s, found := p.meet(ctx, host)
+	if found.mode == tlsOff && p.tls == tlsOptional {
+		s = view.AskSentinel(ctx, addr)
+	}
+	a := answerOf(host, s)
+	waits := a.err == nil && !a.running // it would be part of a new group, which is strict from the start
+	if err := found.mismatch(p.chooseTLS(p.tls, waits)); err != nil {
+		return answer{host: host, err: err}
+	}
 	if a.running && slices.Contains(a.groups, p.group) {
 		t, err := view.AskTopology(ctx, []string{addr}, p.group)
 		if err != nil {
@@ -147,21 +155,24 @@ const announcers = 16
 // The bootstrap thus needs no further port, and any Redis client shows what the machine waits for.
 func (p plan) announcePeers(cfg *conf.SentinelConfig) (stop func(), err error) {
 	var secure *tls.Config
-	if cfg.Port == 0 {
-		if secure, err = netio.ServerTLS(&cfg.TLS); err != nil {
-			return nil, err
-		}
+	if t := cfg.TLS; t.GroupCA != "" {
+		t.GroupOptional = p.chooseTLS(p.tls, true) == tlsOptional // or a machine without TLS would bootstrap with this one
+		secure, err = netio.ClientTLS(&t)                         // the group's configuration serves both ends
+	} else if cfg.Port == 0 {
+		secure, err = netio.ServerTLS(&t)
+	}
+	if err != nil {
+		return nil, err
 	}
 	ln, err := net.Listen("tcp", net.JoinHostPort(hostOf(cfg.Raft.Listen), strconv.Itoa(cmp.Or(cfg.Port, cfg.TLS.Port))))
 	if err != nil {
 		return nil, err
 	}
-	if secure != nil {
-		ln = tls.NewListener(ln, secure)
-	}
 	var workers sync.WaitGroup
 	for range announcers {
-		workers.Go(func() { replyToAll(ln, fmt.Sprintf("-"+waitingReply+signature+"\r\n", p.group, list(p.peers), p.self)) })
+		workers.Go(func() {
+			replyToAll(ln, secure, fmt.Sprintf("-"+waitingReply+signature+"\r\n", p.group, list(p.peers), p.self))
+		})
 	}
 	return func() {
 		ln.Close()
@@ -169,7 +180,7 @@ func (p plan) announcePeers(cfg *conf.SentinelConfig) (stop func(), err error) {
 	}, nil
 }
 
-func replyToAll(ln net.Listener, reply string) {
+func replyToAll(ln net.Listener, secure *tls.Config, reply string) {
 	for {
 		conn, err := ln.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -178,6 +189,9 @@ func replyToAll(ln net.Listener, reply string) {
 		if err != nil { // out of descriptors
 			time.Sleep(pollEvery)
 			continue
+		}
+		if secure != nil {
+			conn = netio.AcceptTLS(conn, secure, slog.New(slog.DiscardHandler))
 		}
 		conn.SetDeadline(time.Now().Add(time.Second))
 		io.WriteString(conn, reply)

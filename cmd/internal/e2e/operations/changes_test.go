@@ -70,7 +70,7 @@ func TestManualForChanges(t *testing.T) {
 			s.write(m, "/etc/holdfast/tls/"+name+".pem", string(certificate))
 		}
 	}
-	secure := maintenancePage.section(t, "Enable TLS")
+	secure := manual("tls.md").section(t, "Your own certificates")
 	s.do(secure[:2], 1, 2, 3)
 	s.eventually(secure[2:3], 1, 2, 3)
 	s.do(secure[3:], 1, 2, 3)

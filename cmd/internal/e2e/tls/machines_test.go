@@ -1,0 +1,261 @@
+// Package tls tests groups of `holdfast serve` with tls-group-ca. Each test has a network namespace of its own, so it
+// uses the usual ports, and a capture sees only its traffic.
+package tls
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio"
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+const (
+	password = "the-password"
+	marker   = "the-marker" // begins the keys of the load
+	caFile   = "etc/group-ca.pem"
+	withCA   = `tls-group-ca = "` + caFile + `"` + "\n"
+)
+
+// here adapts the manual to a machine's working directory.
+var here = strings.NewReplacer("/etc/holdfast", "etc", "10.0.0.", "127.0.0.", "SECRET", password)
+
+// standIns replace the commands of the manual that need several machines or users.
+const standIns = `scp() { cp -p "$2" "../${3/://}"; }; chown() { :; }; holdfast() { "$PROGRAM" "$@"; }; `
+
+type machine struct {
+	t       *testing.T
+	ip, dir string
+	out     *harness.SafeBuffer
+	process *child.Process
+}
+
+type group []*machine
+
+// story runs a test with three machines that have not started.
+func story(t *testing.T, play func(*testing.T, group)) {
+	harness.Long(t)
+	t.Parallel()
+	harness.Sandboxed(t, func(t *testing.T) {
+		var g group
+		root := t.TempDir()
+		for _, ip := range []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"} {
+			m := &machine{t: t, ip: ip, dir: filepath.Join(root, ip), out: new(harness.SafeBuffer)}
+			m.must(os.MkdirAll(filepath.Join(m.dir, "etc"), 0o700))
+			m.must(os.WriteFile(filepath.Join(m.dir, "password"), []byte(password), 0o600))
+			m.configure("")
+			t.Cleanup(func() {
+				if m.kill(); t.Failed() {
+					t.Logf("%s said:\n%s", m.ip, m.out)
+				}
+			})
+			g = append(g, m)
+		}
+		play(t, g)
+	})
+}
+
+func (m *machine) must(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatalf("%s: %v", m.ip, err)
+	}
+}
+
+func (m *machine) configure(text string) {
+	m.must(os.WriteFile(filepath.Join(m.dir, "etc/holdfast.toml"), []byte(text+"\n"), 0o600))
+}
+
+func (m *machine) start(flags ...string) {
+	cmd := exec.Command(harness.Program(), append([]string{"serve", "etc/holdfast.toml", "--peers", "127.0.0.1,127.0.0.2,127.0.0.3", "--address", m.ip, "--password-file", "password"}, flags...)...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = m.dir, m.out, m.out
+	var err error
+	m.process, err = child.Start(cmd)
+	m.must(err)
+}
+
+func (m *machine) stop() {
+	m.process.Stop(context.Background(), time.Minute)
+	m.must(m.process.Err())
+}
+
+// kill ends the machine's processes as a power cut does.
+func (m *machine) kill() {
+	for m.process != nil && m.process.Running() { // it counts as running while a child holds its output open
+		all, _ := filepath.Glob("/proc/[0-9]*/cwd")
+		for _, link := range all {
+			if dir, _ := os.Readlink(link); strings.HasPrefix(dir+"/", m.dir+"/") {
+				pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(link)))
+				harness.Signal(pid, 9)
+			}
+		}
+		harness.Sleep(10)
+	}
+}
+
+func (m *machine) replaceDisk() {
+	m.kill()
+	m.must(os.RemoveAll(filepath.Join(m.dir, "data")))
+}
+
+// try runs shell commands, in which $PID is the machine's supervisor.
+func (m *machine) try(commands string) (string, error) {
+	cmd := exec.CommandContext(m.t.Context(), "bash", "-euc", standIns+here.Replace(commands))
+	cmd.Dir, cmd.Env = m.dir, append(os.Environ(), "PROGRAM="+harness.Program())
+	if m.process != nil {
+		cmd.Env = append(cmd.Env, fmt.Sprint("PID=", m.process.PID))
+	}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func (m *machine) run(commands string) string {
+	m.t.Helper()
+	out, err := m.try(commands)
+	if err != nil {
+		m.t.Fatalf("%s: %s: %v\n%s", m.ip, commands, err, out)
+	}
+	return out
+}
+
+func (m *machine) refuses(commands, saying string) {
+	m.t.Helper()
+	if out, err := m.try(commands); err == nil || !strings.Contains(out, saying) {
+		m.t.Fatalf("%s: %s: want a failure with %q, got %v\n%s", m.ip, commands, saying, err, out)
+	}
+}
+
+// startsSaying starts the machine, and waits for a text in its output.
+func (m *machine) startsSaying(text string, flags ...string) {
+	m.t.Helper()
+	before := len(m.out.String())
+	m.start(flags...)
+	harness.Await(m.t, 10*time.Second, m.ip+" says "+text, func() error { return lacks(m.out.String()[before:], text) })
+}
+
+func (m *machine) refusesToStart(saying string) {
+	m.t.Helper()
+	m.startsSaying(saying)
+	if <-m.process.Done(); m.process.Err() == nil {
+		m.t.Fatal("the exit status is 0")
+	}
+}
+
+func lacks(text, want string) error {
+	if !strings.Contains(text, want) {
+		return fmt.Errorf("no %q in:\n%s", want, text)
+	}
+	return nil
+}
+
+// follow types a block of tls.md on the machines that its first line names. The others serve a load meanwhile.
+func (g group) follow(heading string, block int, afterEach func(*machine)) {
+	label, text, _ := strings.Cut(harness.ManualSection(g[0].t, "tls.md", heading)[block].Text, "\n")
+	for _, m := range g {
+		if !strings.Contains(label, "each machine") && !strings.Contains(here.Replace(label), m.ip) {
+			continue
+		}
+		before, after, restarts := strings.Cut(text, "systemctl restart holdfast")
+		var victim *machine
+		if restarts {
+			victim = m
+		}
+		g.underLoad(heading+" at "+m.ip, victim, func() {
+			if m.run(strings.ReplaceAll(before, "systemctl reload holdfast", "holdfast reload $PID")); restarts {
+				m.stop()
+				m.start()
+				m.run(after)
+			}
+			if afterEach != nil {
+				afterEach(m)
+			}
+		})
+	}
+}
+
+// underLoad runs event while clients use the endpoints of all machines but victim. They must see no error, and
+// lose no write.
+func (g group) underLoad(what string, victim *machine, event func()) {
+	t := g[0].t
+	var addrs []string
+	for _, m := range g {
+		if m != victim {
+			addrs = append(addrs, m.ip+":6380")
+		}
+	}
+	v, err := load.StartVerified(t.Context(), load.VerifiedOptions{Login: load.Login{Password: password}, Addrs: addrs,
+		Clients: 3, Reads: 0.3, Interval: 10 * time.Millisecond, Prefix: fmt.Sprint(marker, time.Now().UnixNano())})
+	g[0].must(err)
+	awaitWrites := func() {
+		goal := v.Written() + 20
+		harness.Await(t, 30*time.Second, "the clients write", func() error { return lacks(fmt.Sprint(v.Written() >= goal), "true") })
+	}
+	awaitWrites()
+	event()
+	awaitWrites()
+	result := v.Stop()
+	audit, err := v.Audit(t.Context())
+	g[0].must(err)
+	if t.Logf("%s: pause %v, errors %v; %v", what, result.WritePause.Round(time.Millisecond), result.Errors, audit); !audit.Clean() || len(result.Errors) > 0 {
+		t.FailNow()
+	}
+}
+
+func (g group) start() {
+	for _, m := range g {
+		m.start()
+	}
+	g.awaitWhole()
+}
+
+func (g group) awaitWhole() {
+	for _, m := range g {
+		m.run("holdfast status --wait 1m")
+	}
+}
+
+// awaitStrict waits until every machine has reloaded, and refuses a plain client.
+func (g group) awaitStrict() {
+	for _, m := range g {
+		for _, port := range []string{":6379", ":16379", ":26379"} {
+			harness.Await(m.t, 10*time.Second, m.ip+port+" refuses a plain client", func() error {
+				_, err := harness.Do(m.t, time.Second, m.ip+port, "PING")
+				return lacks(fmt.Sprint(err), "expects TLS")
+			})
+		}
+	}
+	if status := g[0].run("holdfast status --wait 1m"); strings.Contains(status, "tls-optional") {
+		g[0].t.Fatal(status)
+	}
+}
+
+// failOver kills the master's machine under load, and starts it again once another is the master.
+func (g group) failOver() {
+	t := g[0].t
+	access := view.Access{Sentinels: view.Login{Password: password}}
+	if config, _ := os.ReadFile(filepath.Join(g[0].dir, "etc/holdfast.toml")); strings.Contains(string(config), withCA) {
+		var err error
+		access.TLS, err = netio.ClientTLS(&conf.TLS{GroupCA: filepath.Join(g[0].dir, caFile)})
+		g[0].must(err)
+	}
+	topology, err := view.AskTopology(view.WithAccess(t.Context(), access), []string{g[0].ip + ":26379"}, "mymaster")
+	g[0].must(err)
+	master := g[slices.IndexFunc(g, func(m *machine) bool { return m.ip+":6379" == topology.Master.Addr })]
+	g.underLoad("the master is killed", master, master.kill)
+	master.start()
+	master.run("holdfast status --wait 1m")
+}

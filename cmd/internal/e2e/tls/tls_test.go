@@ -1,0 +1,192 @@
+package tls
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// connect is an application with Go's defaults, which verify the name. It returns the endpoint's certificate.
+func (m *machine) connect(name string, roots []byte) (*x509.Certificate, error) {
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(roots)
+	conn, err := tls.Dial("tcp", m.ip+":6381", &tls.Config{RootCAs: pool, ServerName: name})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0], nil
+}
+
+// A running group follows the manual from a password only to TLS, to a new CA, and back.
+func TestManual(t *testing.T) {
+	story(t, func(t *testing.T, g group) {
+		texts, _, plain := inspect(capture(t, func() {
+			g.start()
+			g.follow("Turn it on", 0, nil)
+		}))
+		if len(texts) != len(plainTexts) || !slices.Equal(plain, linkPorts) {
+			t.Fatalf("without TLS the capture shows only %q, and the ports %v", texts, plain)
+		}
+		g.follow("Turn it on", 1, func(m *machine) {
+			if m != g[2] {
+				m.must(lacks(m.run("holdfast status"), "tls-optional"))
+			} else {
+				g.awaitStrict()
+			}
+		})
+
+		texts, secured, plain := inspect(capture(t, func() {
+			g.follow("Connect applications", 0, nil)
+			g.follow("Connect applications", 1, nil)
+			g.failOver()
+		}))
+		if len(texts)+len(plain) > 0 || !slices.Equal(secured, []uint16{6379, 6381, 16379, 26379, 27379}) {
+			t.Fatalf("the capture shows the plain texts %q, plain connections to %v, and TLS to %v", texts, plain, secured)
+		}
+
+		old := []byte(g[0].run("cat ca.crt"))
+		first, err := g[0].connect(g[0].ip, old)
+		g[0].must(err)
+		g.follow("Change the CA", 0, func(*machine) {
+			for _, m := range g {
+				harness.Await(t, 10*time.Second, "the new CA signs", func() error {
+					cert, err := m.connect(m.ip, old)
+					m.must(err)
+					return lacks(fmt.Sprint(cert.Issuer.CommonName != first.Issuer.CommonName), "true")
+				})
+			}
+		})
+		g.follow("Change the CA", 1, func(*machine) {
+			for _, m := range g {
+				harness.Await(t, 10*time.Second, "the previous CA is gone", func() error {
+					_, err := m.connect(m.ip, old)
+					return lacks(fmt.Sprint(err), "unknown authority")
+				})
+			}
+		})
+		g.follow("Connect applications", 0, nil)
+		g.awaitWhole()
+
+		g.follow("Turn it off", 0, nil)
+		g.follow("Turn it off", 1, nil)
+		for _, m := range g {
+			_, err := harness.Do(t, time.Second, m.ip+":6379", "PING")
+			m.must(lacks(fmt.Sprint(err), "NOAUTH"))
+		}
+	})
+}
+
+// A new group is strict from the start, renews its certificates through failovers, and withstands mistakes.
+func TestNewGroup(t *testing.T) {
+	story(t, func(t *testing.T, g group) {
+		a, b, c := g[0], g[1], g[2]
+		a.run(harness.ManualSection(t, "tls.md", "Turn it on")[0].Text + "holdfast ca cert " + caFile + " > ca.crt; holdfast ca issue " + caFile + " shop")
+		settings := withCA + "tls-group-lifetime = '3s'\ntls-group-names = ['db.example']\n"
+		for _, m := range g {
+			m.configure(settings)
+		}
+		a.start()
+		c.configure("")
+		c.startsSaying("127.0.0.1 (it takes only TLS")
+		harness.Await(t, 10*time.Second, "the status names the cause", func() error {
+			status, _ := a.try("holdfast status")
+			return lacks(status, "127.0.0.3 (it has no TLS")
+		})
+		c.stop()
+		c.configure(settings)
+		b.start()
+		c.startsSaying("redis-cli -h 127.0.0.3 -p 6381 --tls --cacert ca.crt --askpass")
+		g.awaitStrict()
+
+		roots := []byte(a.run("cat ca.crt"))
+		for range 2 {
+			cert, err := a.connect("db.example", roots)
+			a.must(err)
+			if left := time.Until(cert.NotAfter); left > 4*time.Second {
+				t.Fatalf("the certificate is valid for %v", left)
+			}
+			time.Sleep(time.Until(cert.NotAfter))
+			g.failOver()
+		}
+
+		shop, err := tls.LoadX509KeyPair(filepath.Join(a.dir, "shop.crt"), filepath.Join(a.dir, "shop.key"))
+		a.must(err)
+		for _, port := range linkPorts {
+			for _, certs := range [][]tls.Certificate{{shop}, nil} {
+				conn, err := tls.Dial("tcp", fmt.Sprint(a.ip, ":", port), &tls.Config{InsecureSkipVerify: true, Certificates: certs})
+				a.must(err)
+				conn.SetDeadline(time.Now().Add(10 * time.Second))
+				_, err = io.ReadAll(conn)
+				conn.Close()
+				a.must(lacks(fmt.Sprint(port, err), "remote error"))
+			}
+		}
+
+		a.run("holdfast ca rotate " + caFile)
+		a.refuses("holdfast ca rotate "+caFile, "still has a previous CA")
+		a.refuses("holdfast ca retire "+caFile, "127.0.0.2 does not use this file's new CA")
+		b.run("holdfast ca rotate " + caFile) // instead of copying
+		a.refuses("holdfast ca retire "+caFile, "127.0.0.2 does not use this file's new CA")
+		g.awaitWhole()
+
+		c.configure("")
+		c.refuses("holdfast reload $PID", "first set tls-group-optional on every machine")
+		c.stop()
+		c.refusesToStart("first set tls-group-optional on every machine")
+		c.run("holdfast ca create other.pem")
+		c.configure("tls-group-ca = 'other.pem'")
+		c.refusesToStart("it has another CA")
+
+		a.run("holdfast remove " + c.ip)
+		c.replaceDisk()
+		c.startsSaying("it has another CA", "--join", a.ip)
+		c.stop()
+		c.configure(settings + "tls-group-optional = false")
+		c.startsSaying("ready: ", "--join", a.ip)
+		g.awaitStrict()
+	})
+}
+
+// Machines lose their disks while the group turns TLS on.
+func TestReplacementsDuringTheTransition(t *testing.T) {
+	story(t, func(t *testing.T, g group) {
+		a, b, c := g[0], g[1], g[2]
+		a.run(harness.ManualSection(t, "tls.md", "Turn it on")[0].Text)
+		g.start()
+		replace := func(m *machine, settings string) {
+			g.underLoad(m.ip+" is replaced", m, func() {
+				m.stop()
+				m.replaceDisk()
+				m.configure(settings)
+				m.start()
+				m.run("holdfast status --wait 1m")
+			})
+		}
+		replace(a, withCA) // no other machine has TLS
+		replace(b, "")
+
+		b.configure(withCA)
+		b.must(lacks(b.run("holdfast reload $PID"), "takes effect at a restart"))
+		if proxy, _ := os.ReadFile(filepath.Join(b.dir, "data/proxy/proxy.toml")); strings.Contains(string(proxy), "tls-") {
+			t.Fatalf("the reload has applied a part of it:\n%s", proxy)
+		}
+		b.stop()
+		b.run("mv " + caFile + " copied.pem; holdfast ca create " + caFile)
+		b.refusesToStart("127.0.0.1 (it has another CA")
+		b.run("mv copied.pem " + caFile)
+		b.start()
+		b.run("holdfast status --wait 1m")
+		replace(c, withCA)
+		g.awaitStrict()
+	})
+}
