@@ -90,9 +90,22 @@ func (p *planner) sentinel(i int) Part {
 }
 
 func (p *planner) proxy(i int) Part {
-	return p.part(conf.Proxy, i, []port{{p.ProxyPort + i, "--proxy-port", false}, {p.AdminPort + i, "--admin-port", false}},
-		"--group", Group, "--admin", local(p.AdminPort+i),
-		"--drain-timeout", "1s") // short, because the user waits for it after Ctrl-C
+	ports := []port{{p.ProxyPort + i, "--proxy-port", false}, {p.AdminPort + i, "--admin-port", false}}
+	args := []string{"--group", Group, "--admin", local(p.AdminPort + i),
+		"--drain-timeout", "1s"} // short, because the user waits for it after Ctrl-C
+	if p.groupCA() != "" && p.Extra.Value(conf.Proxy, "tls-port") == "" {
+		number := p.ProxyPort + p.Proxies + i
+		ports, args = append(ports, port{number, "--proxy-port", false}), append(args, "--tls-port", strconv.Itoa(number))
+	}
+	return p.part(conf.Proxy, i, ports, args...)
+}
+
+// groupCA returns the absolute path of the CA file, or "".
+func (o *Options) groupCA() string {
+	if file := o.Extra.Value(conf.Node, "tls-group-ca"); file != "" {
+		return absolute(file)
+	}
+	return ""
 }
 
 // part builds a component that serves clients at the first of ports. The user's settings come last, so that
