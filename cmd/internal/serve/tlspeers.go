@@ -141,6 +141,7 @@ func (m *machine) tightenTLS(ctx context.Context) error {
 	err := p.write(nil)
 	if err == nil {
 		err = m.reloadComponents(ctx, kinds)
+		m.notes = nil // the user has seen them at the last reload
 	}
 	if err == nil {
 		m.applied = p

@@ -57,7 +57,7 @@ func (o *Options) locate() (target, error) {
 		return fromFlags, nil
 	}
 	state, err := up.ReadState(o.Dir)
-	if dir := o.machineDir(); err != nil && dir != "" && !o.FileGiven {
+	if dir := o.MachineDir(); err != nil && dir != "" && !o.FileGiven {
 		return o.readMachine(dir)
 	}
 	switch _, missing := os.Stat(o.File); {

@@ -130,6 +130,9 @@ func (o *Options) addSetting(key, value string) error {
 	targets, err := supervise.Route(key, checkAllowed)
 	for _, t := range targets {
 		o.users.Note(t, value)
+		if t.Name == "tls-group-ca" && value != "" { // tools read it from other working directories
+			value = absolute(value)
+		}
 		o.Extra.Add(t.Kind, t.Name, value)
 	}
 	return err

@@ -100,13 +100,7 @@ func (p *planner) proxy(i int) Part {
 	return p.part(conf.Proxy, i, ports, args...)
 }
 
-// groupCA returns the absolute path of the CA file, or "".
-func (o *Options) groupCA() string {
-	if file := o.Extra.Value(conf.Node, "tls-group-ca"); file != "" {
-		return absolute(file)
-	}
-	return ""
-}
+func (o *Options) groupCA() string { return o.Extra.Value(conf.Node, "tls-group-ca") }
 
 // part builds a component that serves clients at the first of ports. The user's settings come last, so that
 // they override the others.

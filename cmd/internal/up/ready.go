@@ -19,12 +19,17 @@ const probeKey = "holdfast:up:probe"
 // awaitReady waits until every proxy serves a write and a read. It fails if a component exits first,
 // for example because of an invalid setting.
 func (s *Supervisor) awaitReady(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(view.WithPassword(ctx, s.opts.clientPassword()))
+	nodes, err := (&State{GroupCA: s.opts.groupCA()}).Access()
+	if err != nil {
+		return err
+	}
+	nodes.Nodes.Password = s.opts.clientPassword()
+	ctx, cancel := context.WithCancel(view.WithPassword(ctx, nodes.Nodes.Password))
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer cancel()
 	watch.Go(func() {
-		s.awaitIdle(ctx, readyWait)
+		s.awaitIdle(view.WithAccess(ctx, nodes), readyWait)
 		cancel()
 	})
 	for _, r := range s.parts {

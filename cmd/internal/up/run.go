@@ -146,7 +146,7 @@ func (s *Supervisor) announce() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ready = true
-	if err := writeState(s.opts.Dir, snapshot(s.parts)); err != nil {
+	if err := writeState(s.opts.Dir, snapshot(s.parts, s.opts.groupCA())); err != nil {
 		return err
 	}
 	state := filepath.Join(s.opts.Dir, StateFile)
@@ -162,6 +162,9 @@ func (s *Supervisor) announce() error {
 	fmt.Fprintf(t, "  %s drill kill-master%s\tkill -9 the master under load\n", call, dir)
 	fmt.Fprintf(t, "  http://%s/\tstatus page; metrics are at /metrics\n", local(s.opts.AdminPort))
 	t.Flush()
+	if proxy, err := conf.New[conf.ProxyConfig](s.plan[s.opts.Nodes+s.opts.Sentinels].Args[1:]...); err == nil && s.opts.groupCA() != "" {
+		fmt.Fprintln(&all, supervise.DescribeTLS("127.0.0.1", &proxy.Config().Common))
+	}
 	fmt.Fprintln(&all, "\nCtrl-C stops everything.")
 	_, err := s.out.Write(all.Bytes())
 	return err
@@ -192,7 +195,7 @@ func (s *Supervisor) changed() {
 	if !s.ready {
 		return
 	}
-	if err := writeState(s.opts.Dir, snapshot(s.parts)); err != nil {
+	if err := writeState(s.opts.Dir, snapshot(s.parts, s.opts.groupCA())); err != nil {
 		fmt.Fprintf(s.out, "up: %v\n", err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"holdfast/backend/netio"
+	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
@@ -21,6 +23,15 @@ type State struct {
 	Proxies   []Process `json:"proxies"`
 	Nodes     []Process `json:"nodes"`
 	Sentinels []Process `json:"sentinels"`
+	GroupCA   string    `json:"tls_group_ca,omitempty"`
+}
+
+// Access returns what a tool needs for the group's TLS, if it has any. The proxies' addresses are plain.
+func (s *State) Access() (a view.Access, err error) {
+	if s.GroupCA != "" {
+		a.TLS, err = netio.ClientTLS(&conf.TLS{GroupCA: s.GroupCA})
+	}
+	return a, err
 }
 
 // Process is one running component.
@@ -81,8 +92,8 @@ func removeState(dir string) error {
 }
 
 // snapshot returns the state of the components as they run now.
-func snapshot(parts []*running) *State {
-	s := &State{Proxies: []Process{}, Nodes: []Process{}, Sentinels: []Process{}}
+func snapshot(parts []*running, groupCA string) *State {
+	s := &State{GroupCA: groupCA, Proxies: []Process{}, Nodes: []Process{}, Sentinels: []Process{}}
 	for _, r := range parts {
 		p := Process{Addr: r.Addr, PID: r.PID(), Dir: r.Dir}
 		switch r.Kind {
