@@ -14,7 +14,6 @@ import (
 	"holdfast/cmd/internal/drill"
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/up"
-	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
@@ -76,7 +75,10 @@ func connectDrill(ctx context.Context, o *drill.Options, named *reach.GroupFlags
 		return err
 	}
 	o.Dir, o.Endpoint = named.Dir, cmp.Or(named.Proxies...)
-	if o.Access, err = named.Access(view.Access{}, append(up.Addrs(state.Proxies), named.Proxies...)...); err != nil {
+	if o.Access, err = state.Access(); err != nil {
+		return err
+	}
+	if o.Access, err = named.Access(o.Access, append(up.Addrs(state.Proxies), named.Proxies...)...); err != nil {
 		return err
 	}
 	return named.Diagnose(ctx, up.Addrs(state.Sentinels)...) // the drill would wait for them until its deadline

@@ -62,7 +62,8 @@ func (o *Options) locate() (target, error) {
 	}
 	switch _, missing := os.Stat(o.File); {
 	case err == nil && !o.FileGiven:
-		return target{group: up.Group, state: state}, nil
+		access, err := state.Access()
+		return target{group: up.Group, state: state, access: access}, err
 	case o.DirGiven && err != nil:
 		return target{}, err
 	case o.FileGiven || !errors.Is(missing, fs.ErrNotExist):

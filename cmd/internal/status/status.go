@@ -45,28 +45,20 @@ type Options struct {
 func Run(ctx context.Context, o Options, w io.Writer) error {
 	began := time.Now()
 	t, err := o.awaitTarget(ctx)
+	if err == nil {
+		t, err = o.complete(t)
+	}
 	if err != nil {
 		return err
 	}
-	access, err := o.Access(t.access, append(up.Addrs(t.state.Proxies), o.Proxies...)...)
-	if err != nil {
-		return err
-	}
-	proxyAccess, err := o.Access(t.proxyAccess, o.Proxies...)
-	if err != nil {
-		return err
-	}
-	if t.ownProxy != "" && t.proxyAccess.TLS == nil { // --tls is meant for the others
-		proxyAccess.TLS = nil
-	}
-	proxyAccess.Sentinels = access.Sentinels
-	if ctx := view.WithAccess(ctx, proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {
+	if ctx := view.WithAccess(ctx, t.proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {
 		return reportEndpoint(ctx, t.proxies, o.Wait, w)
 	}
-	t.access, t.proxyAccess = access, proxyAccess
-	t.state.Proxies = append(t.state.Proxies, processes(o.Proxies)...)
 	var p *groupStatus
 	_ = await(ctx, o.waitLeft(began), func() error { // the report has the outcome
+		if p != nil && t.required { // a machine that is starting may have changed its files, as for TLS
+			t = o.reread(t)
+		}
 		if p = askGroup(ctx, t); !p.verdicts.Whole.Holds() {
 			return ErrUnhealthy
 		}
@@ -75,7 +67,7 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 	if p == nil {
 		p = askGroup(ctx, t)
 	}
-	p.lastFailover = view.LastFailover(view.WithAccess(ctx, access), p.Answering(), t.group)
+	p.lastFailover = view.LastFailover(view.WithAccess(ctx, t.access), p.Answering(), t.group)
 	report(w, p, t.state)
 	switch {
 	case o.Wait > 0 && !p.verdicts.Whole.Holds():
@@ -84,6 +76,32 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 		return ErrUnhealthy
 	}
 	return nil
+}
+
+// complete adds the user's proxies, credentials and TLS settings to t.
+func (o *Options) complete(t target) (_ target, err error) {
+	t.state.Proxies = append(t.state.Proxies, processes(o.Proxies)...)
+	if t.access, err = o.Access(t.access, up.Addrs(t.state.Proxies)...); err != nil {
+		return t, err
+	}
+	plain := t.ownProxy != "" && t.proxyAccess.TLS == nil
+	if t.proxyAccess, err = o.Access(t.proxyAccess, o.Proxies...); plain { // --tls is meant for the others
+		t.proxyAccess.TLS = nil
+	}
+	t.proxyAccess.Sentinels = t.access.Sentinels
+	return t, err
+}
+
+// reread returns the target as the files describe it now, or else old.
+func (o *Options) reread(old target) target {
+	t, err := o.locate()
+	if err == nil {
+		t, err = o.complete(t)
+	}
+	if err != nil {
+		return old
+	}
+	return t
 }
 
 // waitLeft returns what remains of o.Wait. Unless o.Wait is 0, that is enough for one more poll.

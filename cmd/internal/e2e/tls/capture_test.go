@@ -12,9 +12,6 @@ import (
 	"holdfast/backend/netio/testkit"
 )
 
-// linkPorts are the ports between components.
-var linkPorts = []uint16{6379, 16379, 26379, 27379}
-
 // flow is one direction of a TCP connection.
 type flow struct {
 	port  uint16 // the server's, if it is one of the group's
@@ -22,8 +19,7 @@ type flow struct {
 	data  []byte
 }
 
-// capture returns the TCP traffic on the loopback interface during event, except that of the plain endpoint and of
-// the admin port.
+// capture returns the TCP traffic on the loopback interface during event, except that of the admin port.
 func capture(t *testing.T, event func()) map[string]*flow {
 	ip := binary.NativeEndian.Uint16([]byte{0x08, 0x00})
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, int(ip))
@@ -53,7 +49,7 @@ func capture(t *testing.T, event func()) map[string]*flow {
 
 func record(flows map[string]*flow, hosts, segment []byte) {
 	port := min(binary.BigEndian.Uint16(segment), binary.BigEndian.Uint16(segment[2:])) // clients' ports are higher
-	if port == 6380 || port == 9121 {
+	if port == 9121 {
 		return
 	}
 	key := string(hosts) + string(segment[:4])

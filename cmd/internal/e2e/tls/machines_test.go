@@ -4,6 +4,7 @@ package tls
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"os"
 	"os/exec"
@@ -42,6 +43,7 @@ type machine struct {
 	ip, dir string
 	out     *harness.SafeBuffer
 	process *child.Process
+	app     *tls.Config // for the clients of the load, if they use TLS; only the first machine has it
 }
 
 type group []*machine
@@ -192,12 +194,16 @@ func (g group) follow(heading string, block int, afterEach func(*machine)) {
 func (g group) underLoad(what string, victim *machine, event func()) {
 	t := g[0].t
 	var addrs []string
+	port := ":6380"
+	if g[0].app != nil {
+		port = ":6381"
+	}
 	for _, m := range g {
 		if m != victim {
-			addrs = append(addrs, m.ip+":6380")
+			addrs = append(addrs, m.ip+port)
 		}
 	}
-	v, err := load.StartVerified(t.Context(), load.VerifiedOptions{Login: load.Login{Password: password}, Addrs: addrs,
+	v, err := load.StartVerified(t.Context(), load.VerifiedOptions{Login: load.Login{Password: password, TLS: g[0].app}, Addrs: addrs,
 		Clients: 3, Reads: 0.3, Interval: 10 * time.Millisecond, Prefix: fmt.Sprint(marker, time.Now().UnixNano())})
 	g[0].must(err)
 	awaitWrites := func() {

@@ -15,11 +15,16 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// connect is an application with Go's defaults, which verify the name. It returns the endpoint's certificate.
-func (m *machine) connect(name string, roots []byte) (*x509.Certificate, error) {
+// application returns Go's default configuration, which verifies the name, with the machine's ca.crt.
+func (m *machine) application() *tls.Config {
 	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(roots)
-	conn, err := tls.Dial("tcp", m.ip+":6381", &tls.Config{RootCAs: pool, ServerName: name})
+	pool.AppendCertsFromPEM([]byte(m.run("cat ca.crt")))
+	return &tls.Config{RootCAs: pool}
+}
+
+// connect returns the endpoint's certificate.
+func (m *machine) connect(app *tls.Config) (*x509.Certificate, error) {
+	conn, err := tls.Dial("tcp", m.ip+":6381", app)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +39,7 @@ func TestManual(t *testing.T) {
 			g.start()
 			g.follow("Turn it on", 0, nil)
 		}))
-		if len(texts) != len(plainTexts) || !slices.Equal(plain, linkPorts) {
+		if len(texts) != len(plainTexts) || !slices.Equal(plain, []uint16{6379, 6380, 16379, 26379, 27379}) {
 			t.Fatalf("without TLS the capture shows only %q, and the ports %v", texts, plain)
 		}
 		g.follow("Turn it on", 1, func(m *machine) {
@@ -45,8 +50,13 @@ func TestManual(t *testing.T) {
 			}
 		})
 
+		g.follow("Connect applications", 0, nil)
+		old := g[0].application()
+		g[0].app = old
+		for _, m := range g {
+			m.run("echo proxy.port = 0 >> etc/holdfast.toml; holdfast reload $PID")
+		}
 		texts, secured, plain := inspect(capture(t, func() {
-			g.follow("Connect applications", 0, nil)
 			g.follow("Connect applications", 1, nil)
 			g.failOver()
 		}))
@@ -54,29 +64,32 @@ func TestManual(t *testing.T) {
 			t.Fatalf("the capture shows the plain texts %q, plain connections to %v, and TLS to %v", texts, plain, secured)
 		}
 
-		old := []byte(g[0].run("cat ca.crt"))
-		first, err := g[0].connect(g[0].ip, old)
+		first, err := g[0].connect(old)
 		g[0].must(err)
 		g.follow("Change the CA", 0, func(*machine) {
 			for _, m := range g {
 				harness.Await(t, 10*time.Second, "the new CA signs", func() error {
-					cert, err := m.connect(m.ip, old)
+					cert, err := m.connect(old)
 					m.must(err)
 					return lacks(fmt.Sprint(cert.Issuer.CommonName != first.Issuer.CommonName), "true")
 				})
 			}
 		})
+		g[0].app = g[0].application()
 		g.follow("Change the CA", 1, func(*machine) {
 			for _, m := range g {
 				harness.Await(t, 10*time.Second, "the previous CA is gone", func() error {
-					_, err := m.connect(m.ip, old)
+					_, err := m.connect(old)
 					return lacks(fmt.Sprint(err), "unknown authority")
 				})
 			}
 		})
-		g.follow("Connect applications", 0, nil)
 		g.awaitWhole()
 
+		g[0].app = nil
+		for _, m := range g {
+			m.run("sed -i /proxy.port/d etc/holdfast.toml; holdfast reload $PID")
+		}
 		g.follow("Turn it off", 0, nil)
 		g.follow("Turn it off", 1, nil)
 		for _, m := range g {
@@ -108,9 +121,10 @@ func TestNewGroup(t *testing.T) {
 		c.startsSaying("redis-cli -h 127.0.0.3 -p 6381 --tls --cacert ca.crt --askpass")
 		g.awaitStrict()
 
-		roots := []byte(a.run("cat ca.crt"))
+		a.app = a.application()
+		a.app.ServerName = "db.example"
 		for range 2 {
-			cert, err := a.connect("db.example", roots)
+			cert, err := a.connect(a.app)
 			a.must(err)
 			if left := time.Until(cert.NotAfter); left > 4*time.Second {
 				t.Fatalf("the certificate is valid for %v", left)
@@ -121,7 +135,7 @@ func TestNewGroup(t *testing.T) {
 
 		shop, err := tls.LoadX509KeyPair(filepath.Join(a.dir, "shop.crt"), filepath.Join(a.dir, "shop.key"))
 		a.must(err)
-		for _, port := range linkPorts {
+		for _, port := range []int{6379, 16379, 26379, 27379} {
 			for _, certs := range [][]tls.Certificate{{shop}, nil} {
 				conn, err := tls.Dial("tcp", fmt.Sprint(a.ip, ":", port), &tls.Config{InsecureSkipVerify: true, Certificates: certs})
 				a.must(err)
