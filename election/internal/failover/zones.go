@@ -96,7 +96,7 @@ type lateReplicas struct {
 
 // recordZones commits the zones that the nodes have reported, or removes them while a sentinel would not store them.
 func (s *step) recordZones() {
-	var changed []group.Node
+	var all []group.Node
 	for _, addr := range s.g.Addrs() {
 		n, v := s.a.node(addr), s.g.Nodes[addr]
 		switch {
@@ -107,10 +107,13 @@ func (s *step) recordZones() {
 		case n.hello != nil && n.sealedEpoch > 0:
 			v.Zone, v.PredatesZones = n.sealed.Zone, !n.hello.Can(protocol.CapZones)
 		}
-		if v != s.g.Nodes[addr] {
-			changed = append(changed, v)
-		}
+		all = append(all, v)
 	}
+	used := slices.ContainsFunc(all, func(v group.Node) bool { return v.Zone != "" })
+	changed := slices.DeleteFunc(all, func(v group.Node) bool {
+		was := s.g.Nodes[v.Addr]
+		return v == was || !used && v.Zone == was.Zone // a group without zones gets no entries for them
+	})
 	if len(changed) > 0 {
 		s.commit(&group.See{Nodes: changed})
 	}
