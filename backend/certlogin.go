@@ -18,7 +18,7 @@ var setUserCommand = command.Named("acl|setuser")
 
 // logInByCertificate applies rule 1 to a new client.
 func logInByCertificate(s *session) {
-	if s.node.Config().TLS.AuthClientsUser == "CN" {
+	if s.node.Config().AuthClientsUser == "CN" {
 		name := s.conn.CertificateUser()
 		s.ownCert = name != "" && assumeUser(s, name)
 	}

@@ -44,6 +44,7 @@ type Serving struct {
 	OutputLimits         OutputLimits `conf:"client-output-buffer-limit"`
 	ProtoMaxBulkLen      int64        `conf:"proto-max-bulk-len"`        // bytes
 	ClientQueryBufferMax int64        `conf:"client-query-buffer-limit"` // bytes
+	AuthClientsUser      string       `conf:"tls-auth-clients-user"`     // off | CN
 }
 
 // TLS holds the tls-* directives. Port 0 means that no TLS listener is opened.
@@ -60,8 +61,7 @@ type TLS struct {
 	AuthClients       string   `conf:"tls-auth-clients"` // no | yes | optional
 	Protocols         []string `conf:"tls-protocols"`    // allowed TLS versions; empty: TLSv1.2 and TLSv1.3
 	SessionCaching    bool     `conf:"tls-session-caching"`
-	Outgoing          bool     `conf:"tls-replication"`       // use TLS towards nodes (and a node towards its master)
-	AuthClientsUser   string   `conf:"tls-auth-clients-user"` // off | CN
+	Outgoing          bool     `conf:"tls-replication"` // use TLS towards nodes (and a node towards its master)
 
 	GroupCA       string        `conf:"tls-group-ca"` // file with the CA from which the component issues its own certificate
 	GroupOptional bool          `conf:"tls-group-optional"`

@@ -61,7 +61,7 @@ var commonTable = []Directive{
 	{Name: "tls-auth-clients", Type: Enum, Default: "yes", Enum: []string{"no", "yes", "optional"}, In: All, Flags: Mutable, Doc: "whether clients must present a certificate: yes, no, or optional (checked if presented)"},
 	{Name: "tls-protocols", Type: Words, Enum: []string{"TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, In: All, Flags: Mutable, Doc: "versions of TLS to accept: TLSv1, TLSv1.1, TLSv1.2, TLSv1.3. Empty: TLSv1.2 and TLSv1.3"},
 	{Name: "tls-session-caching", Type: Bool, Default: "yes", In: All, Flags: Mutable, Doc: "let clients resume sessions"},
-	{Name: "tls-auth-clients-user", Type: Enum, Default: "off", Enum: []string{"off", "CN"}, In: Node | Proxy, Flags: Mutable, Doc: "CN: log a client in as the ACL user that its certificate's common name names"},
+	{Name: "tls-auth-clients-user", Type: Enum, Default: "off", Enum: []string{"off", "CN"}, In: Node | Proxy, Flags: Mutable, Doc: "CN: log a client in as the ACL user that its certificate's common name names; off: do not"},
 	{Name: "tls-group-ca", Type: String, In: All, Doc: "file made by holdfast ca create. The component issues its own certificate from it, and all links between components use mutual TLS"},
 	{Name: "tls-group-optional", Type: Bool, Default: "no", In: All, Flags: Steady, Doc: "with tls-group-ca, also use plain connections with components that lack it: the step between no TLS and TLS in a running group"},
 	{Name: "tls-group-names", Type: List, In: All, Flags: Steady, Doc: "further host names and IP addresses for the certificate issued from tls-group-ca, such as a load balancer's"},

@@ -12,7 +12,7 @@ import (
 
 // certificateLogin returns the function that logs a new client in, or nil if its certificate names no user.
 func certificateLogin(c *client) func() {
-	if c.loop.engine.cfg.TLS.AuthClientsUser != "CN" {
+	if c.loop.engine.cfg.AuthClientsUser != "CN" {
 		return nil
 	}
 	cred := nodeconn.Credentials{User: c.conn.CertificateUser(), Login: true, ByCertificate: true}
