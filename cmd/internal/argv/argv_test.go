@@ -13,7 +13,7 @@ func TestMasked(t *testing.T) {
 		"cli|AUTH|bob|XX", "cli|config|set|requirepass|XX", "cli|acl|setuser|bob|on|>XX", "cli|sentinel|set|m|auth-pass|XX",
 		"sentinel|--sentinel|auth-pass|m|XX", "sentinel|--sentinel|auth-pass m XX", "sentinel|--sentinel auth-pass m XX",
 		"node|--user|bob|on|-@all|>XX", "up|--node.user|bob on >XX", "up|--node.requirepass=XX",
-		"node|--primaryauth|XX", "cli|config|set|primaryauth|XX",
+		"health|rediss://bob:XX@h", "status|--proxy=h,redis://:XX@h", "node|--primaryauth|XX", "cli|config|set|primaryauth|XX",
 	}
 	for _, d := range conf.Directives(conf.All) {
 		if d.Has(conf.Secret) && d.Name != "masteruser" { // a name, not a password
