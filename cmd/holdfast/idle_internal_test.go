@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // walk has the modes of each subcommand that has flags. A mode lists the flags whose effect does not show at a
@@ -42,6 +44,8 @@ var walk = map[string]string{
 	"backup verify missing":                             "group max-age",
 	"backup restore empty.rdb -p PORT":                  "replace keep-existing functions",
 	"backup restore missing --output out.rdb":           "group to dry-run",
+	"ca issue missing shop":                             "out days",
+	"ca retire missing":                                 "dir force",
 	"check-aof missing":                                 "fix truncate-to-timestamp",
 	"confirm --dir missing":                             "",
 	"reload 0":                                          "timeout",
@@ -62,6 +66,7 @@ var samples = map[string]string{
 }
 
 func TestEveryFlagHasAnEffectOrAWarning(t *testing.T) {
+	testkit.Slow(t)
 	enterWithCA(t)
 	server := startFake(t, "127.0.0.1:0", nil)
 	varying := regexp.MustCompile(`[\d.]+ (ms|requests/s)|"\d+\.\d+"|[\d.]+[µm]?s\b|\.1:\d+|holdfast-\w+|run this:\n.*`)

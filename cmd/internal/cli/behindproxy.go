@@ -40,7 +40,8 @@ func (c *Client) sync(ctx context.Context, wants []string) (*master, error) {
 		} else if cfg != nil {
 			node.TLS, nodesUseTLS = cfg, "yes"
 		} else if v.Pairs()["tls-group-optional"].Text != "yes" {
-			return nil, errors.New("the nodes admit only components of their group: run the command on one of its machines, or give --tls-group-ca")
+			return nil, errors.New("the nodes admit only components of their group: run the command on one of its machines, " +
+				"or give --tls-group-ca, with --tls=false if the proxy's port is plain")
 		}
 	}
 	if err := c.adaptTLS(ctx, &node, nodesUseTLS); err != nil {
