@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestCACommands(t *testing.T) {
@@ -28,12 +29,15 @@ func TestCACommands(t *testing.T) {
 	ca("issue ca.pem shop", "created shop.crt and shop.key", 0o600)
 	ca("issue ca.pem shop", "file exists", 0o600)
 	ca("issue ca.pem ../shop", "--out", 0o600)
+	ca("issue ca.pem a/b --out long --days 9999", fmt.Sprint("long.key, valid until ", time.Now().UTC().Year()+10), 0o600)
 	ca("rotate shop.crt", "shop.crt: it has no private key", 0o600)
 	ca("retire ca.pem", "no previous CA", 0o600)
 	os.Chmod("ca.pem", 0o640)
 	ca("rotate ca.pem", "has a new CA", 0o640)
 	ca("retire ca.pem --dir .", "nothing was changed", 0o640)
 	ca("retire ca.pem", "not checked", 0o640)
+	ca("rotate ca.pem", "has a new CA", 0o640)
+	ca("retire ca.pem --dir . --force", "has only the new CA", 0o640)
 	os.Chmod("ca.pem", 0o644)
 	ca("cert ca.pem", "chmod o-r", 0o644)
 }

@@ -54,7 +54,7 @@ func TestAdmit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		e, err := plan{o, "a"}.admit(c.answers)
+		e, err := plan{options: o, self: "a"}.admit(c.answers)
 		got := fmt.Sprintf("enter {%v %s}", e.machines, e.through)
 		if err != nil {
 			got = err.Error()

@@ -21,7 +21,7 @@ func checked(t *testing.T, dir, text, flags string) (plan, *configs, error) {
 	if err != nil {
 		return plan{}, nil, err
 	}
-	p := plan{o, o.peers[0]}
+	p := plan{options: o, self: o.peers[0]}
 	cfg, err := p.check(p.membership(p.presumed()))
 	return p, cfg, err
 }
@@ -76,7 +76,7 @@ func TestSampleIsValid(t *testing.T) {
 	sample, err := conf.ReadText("../../../conf/holdfast.toml")
 	must(t, err)
 	for _, text := range []string{sample, regexp.MustCompile(`(?m)^#(\w)`).ReplaceAllString(sample, "$1")} {
-		_, _, err := checked(t, t.TempDir(), text, "--peers a,b,c --password-file= --protected-mode no")
+		_, _, err := checked(t, t.TempDir(), text, "--peers a,b,c --password-file= --tls-group-ca= --protected-mode no")
 		must(t, err)
 	}
 }

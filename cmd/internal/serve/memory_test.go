@@ -36,7 +36,7 @@ func TestAdmitFromMemory(t *testing.T) {
 	} {
 		o, err := parse(strings.Fields(c.flags))
 		must(t, err)
-		e, err := plan{o, "a"}.admitFromMemory(memory{"g", []string{"a", "b", "c"}}, c.answers)
+		e, err := plan{options: o, self: "a"}.admitFromMemory(memory{"g", []string{"a", "b", "c"}}, c.answers)
 		got := fmt.Sprint(e)
 		if err != nil {
 			got = err.Error()

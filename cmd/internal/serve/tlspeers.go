@@ -14,6 +14,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -151,6 +152,10 @@ func (m *machine) tightenTLS(ctx context.Context) error {
 	return err
 }
 
+// adoptWait lets every component read a CA file that was just copied. One that missed the rotated file would refuse
+// the retired one.
+const adoptWait = 2 * time.Second
+
 // ErrOtherCA means that no group on this machine uses a CA file.
 var ErrOtherCA = errors.New("holdfast serve does not use this CA here")
 
@@ -169,6 +174,7 @@ func CheckRetirement(ctx context.Context, dir string, current, retired *groupca.
 	if err != nil {
 		return err
 	}
+	poll.Sleep(ctx, adoptWait)
 	return errors.Join(view.All(Sentinels(dir), func(addr string) error {
 		ctx, cancel := context.WithTimeout(ctx, view.Patience)
 		defer cancel()
