@@ -72,7 +72,6 @@ func (n *Node) Start() error {
 	n.warnOfNothingDurable(cfg)
 	n.ports.control.Start()
 	n.Tasks.Go(n.cron)
-	n.Tasks.Go(func() { n.ports.group.Watch(n.Tasks.Context()) })
 	n.Tasks.Go(n.observer.watchVitals)
 	n.Tasks.Go(n.joiner.Run)
 	n.Tasks.Go(func() {

@@ -145,7 +145,6 @@ func (s *Sentinel) start() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { s.loop.run(ctx) })
-	running.Go(func() { s.tls.group.Watch(ctx) })
 	running.Go(func() { s.tls.inventory.Watch(ctx) })
 	s.closers = append(s.closers, func() { cancel(); running.Wait() })
 	return s.serve()

@@ -41,10 +41,10 @@ func canListen(addr string) bool {
 func (p *Proxy) loadTLS() (err error) {
 	named := p.cfg.TLSNaming()
 	settings := func() *conf.TLS { return named }
-	if p.groupTLS, err = netio.NewGroupTLS(settings, p.log); err != nil {
+	if p.certificates.Group, err = netio.NewGroupTLS(settings, p.log); err != nil {
 		return err
 	}
-	p.nodes.TLS, p.certificates.Group = p.groupTLS.Links(), p.groupTLS
+	p.nodes.TLS = p.certificates.Group.Links()
 	if p.cfg.TLS.Port != 0 {
 		if p.serverTLS, err = p.certificates.Server(settings, false); err != nil {
 			return err

@@ -43,8 +43,7 @@ type Proxy struct {
 	report   *report.Report
 
 	server       *netio.Server
-	serverTLS    *tls.Config     // for the TLS listener; nil without one
-	groupTLS     *netio.GroupTLS // nil without tls-group-ca
+	serverTLS    *tls.Config // for the TLS listener; nil without one
 	certificates netio.TLSInventory
 	memory       *memlimit.Limit
 	admin        net.Listener // the admin server's listener; may be nil
@@ -119,7 +118,6 @@ func (p *Proxy) open() error {
 		return err
 	}
 	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
-	p.tasks.Go(p.groupTLS.Watch)
 	p.tasks.Go(p.certificates.Watch)
 	p.tasks.Go(p.discover) // must follow p.inherit, which may supply the previous process's topology
 	p.tasks.Go(func(ctx context.Context) { p.settings.Run(ctx, &p.watch, &p.nodes) })

@@ -22,8 +22,8 @@ import (
 // listener is one address that the server listens on.
 type listener struct {
 	net.Listener
-	tls   func() *tls.Config // nil for a plain port
-	ended chan struct{}      // closed when its accept loop has returned
+	scheme string
+	ended  chan struct{} // closed when its accept loop has returned
 }
 
 // Listen makes the server listen on exactly these addresses. It opens new listeners before it closes obsolete
@@ -128,13 +128,12 @@ func (s *Server) open(addr string) (*listener, error) {
 		ln, err := s.inherited.listenUnix(at, s.opts.UnixPerm)
 		return &listener{Listener: ln}, err
 	}
-	secure := map[string]func() *tls.Config{"tls": s.opts.TLS, "group": s.opts.Group.Links}[scheme]
 	if len(s.inherited.unused) > 0 {
 		ln, err := s.inherited.Listen(networkOf(at), at)
-		return &listener{Listener: keptAlive{ln, keepAliveConfig(s.opts.KeepAlive)}, tls: secure}, Advised(err)
+		return &listener{Listener: keptAlive{ln, keepAliveConfig(s.opts.KeepAlive)}, scheme: scheme}, Advised(err)
 	}
 	ln, err := ListenTCP(at, s.opts.KeepAlive)
-	return &listener{Listener: ln, tls: secure}, err
+	return &listener{Listener: ln, scheme: scheme}, err
 }
 
 // ListenTCP listens on host:port. As with Redis's bind, an IPv4 or IPv6 address, including a wildcard,
@@ -202,8 +201,10 @@ func (s *Server) accept(p *listener) {
 			// closed. Waiting clients stay in the kernel's accept queue.
 			s.opts.Log.Warn("Error accepting a client connection: " + err.Error())
 			time.Sleep(10 * time.Millisecond)
-		case p.tls != nil:
-			s.acceptTLS(conn, p.tls())
+		case p.scheme == "tls":
+			s.acceptTLS(conn, s.opts.TLS())
+		case p.scheme == "group":
+			s.acceptTLS(conn, s.opts.Group.Links())
 		default:
 			s.assign(conn, &under)
 		}

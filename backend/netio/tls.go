@@ -28,8 +28,8 @@ func ClientTLSOf(settings func() *conf.TLS) (*tls.Config, error) { return tlscon
 // component without that directive.
 type GroupTLS = tlsconfig.Group
 
-// NewGroupTLS loads tls-group-ca, or returns nil if it is not set. A component then runs Watch. The values that
-// settings returns must not be modified.
+// NewGroupTLS loads tls-group-ca, or returns nil if it is not set. The Watch of a TLSInventory keeps it current.
+// The values that settings returns must not be modified.
 func NewGroupTLS(settings func() *conf.TLS, log *slog.Logger) (*GroupTLS, error) {
 	return tlsconfig.NewGroup(settings, log)
 }

@@ -26,7 +26,7 @@ const (
 	expectsGroupTLS = "-ERR this port expects TLS with a certificate of the group's components (tls-group-ca): applications connect to a proxy\r\n"
 )
 
-// admit is the way into every TLS port. It waits for the client's first byte, and calls handshake if that starts TLS.
+// admit is the way into a TLS port. It waits for the client's first byte, and calls handshake if that starts TLS.
 // It returns nil if that succeeds, or if the client is plain and the resolver.Policy of cfg allows it. Otherwise it
 // logs why, and the caller closes conn.
 func admit(ctx context.Context, conn net.Conn, cfg *tls.Config, log *slog.Logger, handshake func() error) error {
@@ -80,9 +80,8 @@ func refusePlain(conn net.Conn, first []byte, reply string) error {
 	return tlsconfig.ErrPlainClient
 }
 
-// Incoming is a connection accepted at a TLS port, for a goroutine to serve. Like a tls.Conn, it does the handshake
-// at its first use.
-type Incoming struct {
+// incoming is the result of AcceptTLS.
+type incoming struct {
 	net.Conn // the socket
 	cfg      *tls.Config
 	log      *slog.Logger
@@ -91,26 +90,22 @@ type Incoming struct {
 	secured  atomic.Pointer[tls.Conn] // nil for a plain client, which tls-group-optional allows
 }
 
-// AcceptTLS returns the server side of a TCP connection. It does not block. log receives the reasons for refusals.
-func AcceptTLS(conn net.Conn, cfg *tls.Config, log *slog.Logger) *Incoming {
-	return &Incoming{Conn: conn, cfg: cfg, log: log}
+// AcceptTLS returns the server side of a TCP connection at a TLS port. Like a tls.Conn, it does the handshake at its
+// first use, which it gives five seconds. log receives the reasons for refusals.
+func AcceptTLS(conn net.Conn, cfg *tls.Config, log *slog.Logger) net.Conn {
+	return &incoming{Conn: conn, cfg: cfg, log: log}
 }
 
-// Handshake admits or refuses the client, within five seconds. It returns the TLS connection, or the socket if the
-// client is plain.
-func (c *Incoming) Handshake() (net.Conn, error) {
-	c.once.Do(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		c.err = admit(ctx, c.Conn, c.cfg, c.log, func() error {
-			c.secured.Store(tls.Server(c.Conn, c.cfg))
-			return c.secured.Load().HandshakeContext(ctx)
-		})
+func (c *incoming) handshake() {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	c.err = admit(ctx, c.Conn, c.cfg, c.log, func() error {
+		c.secured.Store(tls.Server(c.Conn, c.cfg))
+		return c.secured.Load().HandshakeContext(ctx)
 	})
-	return c.stream(), c.err
 }
 
-func (c *Incoming) stream() net.Conn {
+func (c *incoming) stream() net.Conn {
 	if secured := c.secured.Load(); secured != nil {
 		return secured
 	}
@@ -118,18 +113,17 @@ func (c *Incoming) stream() net.Conn {
 }
 
 // Read implements net.Conn.
-func (c *Incoming) Read(p []byte) (int, error) { return c.use(net.Conn.Read, p) }
+func (c *incoming) Read(p []byte) (int, error) { return c.use(net.Conn.Read, p) }
 
 // Write implements net.Conn.
-func (c *Incoming) Write(p []byte) (int, error) { return c.use(net.Conn.Write, p) }
+func (c *incoming) Write(p []byte) (int, error) { return c.use(net.Conn.Write, p) }
 
 // Close implements net.Conn. It also ends a handshake in progress.
-func (c *Incoming) Close() error { return c.stream().Close() }
+func (c *incoming) Close() error { return c.stream().Close() }
 
-func (c *Incoming) use(op func(net.Conn, []byte) (int, error), p []byte) (int, error) {
-	stream, err := c.Handshake()
-	if err != nil {
-		return 0, err
+func (c *incoming) use(op func(net.Conn, []byte) (int, error), p []byte) (int, error) {
+	if c.once.Do(c.handshake); c.err != nil {
+		return 0, c.err
 	}
-	return op(stream, p)
+	return op(c.stream(), p)
 }

@@ -114,11 +114,9 @@ func (s *Server) serve(conn net.Conn, slot *admission.Slot) {
 		delete(s.conns, conn)
 		s.mu.Unlock()
 	}()
-	stream, err := conn, error(nil)
+	stream := conn
 	if cfg := s.cfg.TLS(); cfg != nil {
-		stream, err = netio.AcceptTLS(conn, cfg, s.cfg.Log).Handshake()
+		stream = netio.AcceptTLS(conn, cfg, s.cfg.Log)
 	}
-	if err == nil {
-		s.cfg.Serve(stream, slot)
-	}
+	s.cfg.Serve(stream, slot)
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"holdfast/backend/acl"
-	"holdfast/backend/netio"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/resp"
 )
@@ -53,11 +52,6 @@ type conn struct {
 
 func (c *conn) serve() {
 	defer c.end()
-	if in, ok := c.nc.(*netio.Incoming); ok {
-		if _, err := in.Handshake(); err != nil {
-			return
-		}
-	}
 	chunk := make([]byte, 4096)
 	for !c.closing {
 		c.in.Unauthenticated = !c.loggedIn() && !isIntroduction(c.buf)

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 )
 
@@ -109,12 +108,16 @@ func (c *raftConn) Close() error {
 // next byte. The result greets is true if the caller asks for a Greeting instead of sending a raft
 // request.
 func (p *port) identify(conn net.Conn) (ready net.Conn, greets bool, err error) {
-	secured, err := p.secure(conn)
+	in, first, err := peek(conn)
 	if err != nil {
 		return nil, false, err
 	}
-	in, first, err := peek(secured)
+	secured, err := p.tls.secure(conn, in, first)
 	if err != nil {
+		p.refused(conn, err)
+		return nil, false, err
+	}
+	if in, first, err = peek(secured); err != nil {
 		return nil, false, err
 	}
 	if ready, err = authenticate(&peeked{Conn: secured, in: in}, first, p.passwords); err != nil {
@@ -125,24 +128,6 @@ func (p *port) identify(conn net.Conn) (ready net.Conn, greets bool, err error) 
 		return nil, false, err
 	}
 	return &peeked{Conn: ready, in: in}, first == greetingRequest[0], nil
-}
-
-// secure performs the TLS handshake if the caller starts one, and logs why it refuses a caller.
-func (p *port) secure(conn net.Conn) (secured net.Conn, err error) {
-	if p.tls.policy() != nil {
-		if secured, err = netio.AcceptTLS(conn, p.tls.Inward, p.log).Handshake(); err == nil && secured != conn {
-			_, err = secured.Write([]byte{tlsAccepted})
-		}
-		return secured, err
-	}
-	in, first, err := peek(conn)
-	if err != nil {
-		return nil, err
-	}
-	if secured, err = p.tls.secure(conn, in, first); err != nil {
-		p.refused(conn, err)
-	}
-	return secured, err
 }
 
 func peek(conn net.Conn) (in *bufio.Reader, first byte, err error) {

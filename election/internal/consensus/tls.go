@@ -23,10 +23,8 @@ type TLS struct {
 }
 
 // policy returns nil unless the configurations come from tls-group-ca.
-func (t *TLS) policy() (p resolver.Policy) {
-	if t != nil {
-		p, _ = t.Outward.ClientSessionCache.(resolver.Policy)
-	}
+func (t *TLS) policy() resolver.Policy {
+	p, _ := t.Outward.ClientSessionCache.(resolver.Policy)
 	return p
 }
 
@@ -100,17 +98,17 @@ func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // secure performs the TLS handshake if the peer started one; in holds the bytes read so far. It returns an
-// error if raft.tls forbids this kind of connection.
+// error if the settings forbid this kind of connection.
 func (t *TLS) secure(conn net.Conn, in *bufio.Reader, first byte) (net.Conn, error) {
 	plain := &peeked{Conn: conn, in: in}
 	switch {
 	case t == nil && first == tlsRecord:
 		return nil, errors.New("the connecting sentinel is refused because it uses TLS and this one does not: give all sentinels the same tls-group-ca or raft.tls setting")
-	case t == nil, t.Optional && first != tlsRecord:
+	case t == nil, first != tlsRecord && (t.Optional || t.policy() != nil && t.policy().AdmitPlain(conn)):
 		return plain, nil
 	case first != tlsRecord:
 		_, _ = io.WriteString(conn, "-ERR this port expects TLS, and is only for sentinels\r\n")
-		return nil, errors.New("the connecting sentinel is refused because it does not use TLS, which raft.tls requires: give all sentinels the same raft.tls setting")
+		return nil, errors.New("the connecting sentinel is refused because it does not use TLS and this one requires it: give all sentinels the same tls-group-ca or raft.tls setting")
 	}
 	return t.accept(plain)
 }

@@ -81,7 +81,9 @@ func (a *arrival) placeClient(item *reload.ConvoyItem) {
 
 func (a *arrival) placeLink(item *reload.ConvoyItem) {
 	s := item.Link.Upstream
-	if s.Connection == nil {
+	if s.Connection == nil || a.engine.lacksTLS(item.Conns[0]) {
+		reload.CloseConns(item.Conns)
+		s.Connection = nil
 		return
 	}
 	placed := a.place(item, netio.Moved{Unread: s.Connection.Unread, Dialled: true}, func(l *loop, nc *netio.Conn) netio.Session {

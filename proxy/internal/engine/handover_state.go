@@ -192,8 +192,8 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 		u.reconnect(s)
 		return
 	}
-	if tcp, plain := own[0].(*net.TCPConn); plain && l.engine.cfg.TLS.GroupCA != "" && !l.engine.cfg.TLS.GroupOptional {
-		_ = tcp.CloseRead() // this process allows no plain link: it finds this one broken, and connects again
+	if l.engine.lacksTLS(own[0]) {
+		_ = own[0].(*net.TCPConn).CloseRead() // the upstream finds it broken, and sends a blocked request again
 	}
 	c.suspend()
 	u.arriving = true
@@ -213,6 +213,13 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 		own[0].Close()
 		u.reconnect(s)
 	}
+}
+
+// lacksTLS reports whether a link from the previous process is plain, although this process allows no such link.
+// One with TLS arrives as the Unix socket of a relay.
+func (eng *Engine) lacksTLS(link net.Conn) bool {
+	_, plain := link.(*net.TCPConn)
+	return plain && eng.cfg.TLS.GroupCA != "" && !eng.cfg.TLS.GroupOptional
 }
 
 // reconnect arranges for an upstream that was handed over without a connection to connect again and

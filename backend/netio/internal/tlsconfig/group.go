@@ -2,7 +2,6 @@ package tlsconfig
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -23,14 +22,13 @@ import (
 type Group struct {
 	settings func() *conf.TLS
 	log      *slog.Logger
+	tool     bool // no Inventory watches the file, and there are no links to lose
 	plain    plainSockets
-	watched  atomic.Bool // Watch runs, so handshakes need not look at the file
 	ca       atomic.Pointer[groupca.CA]
 	leaf     atomic.Pointer[x509.Certificate] // of cert
 
 	reading sync.Mutex // held while the file is read
 	state   string     // fingerprint of the file from which ca came
-	checked time.Time
 
 	issuing   sync.Mutex
 	cert      *tls.Certificate
@@ -38,12 +36,14 @@ type Group struct {
 	issuedFor string    // the CA, the names and the lifetime of cert
 }
 
-// NewGroup loads the CA file. It returns nil if none is configured. With a nil log, it logs nothing.
+// NewGroup loads the CA file. It returns nil if none is configured. A nil log stands for a tool, which looks at
+// the file at each handshake.
 func NewGroup(settings func() *conf.TLS, log *slog.Logger) (*Group, error) {
 	if settings().GroupCA == "" {
 		return nil, nil
 	}
-	g := &Group{settings: settings, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+	g := &Group{settings: settings, tool: log == nil, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+	g.plain.missed = map[uint64]int{}
 	if err := g.Refresh(); err != nil {
 		return nil, err
 	}
@@ -51,25 +51,13 @@ func NewGroup(settings func() *conf.TLS, log *slog.Logger) (*Group, error) {
 	return g, err
 }
 
-// Watch calls Refresh until ctx ends. To look at the file only for a new connection would not do: links last for
+// poll is a step of Inventory.Watch. To look at the file only for a new connection would not do: links last for
 // months, and a component that missed the middle step of a rotation would refuse the last.
-func (g *Group) Watch(ctx context.Context) {
-	if g == nil {
-		return
+func (g *Group) poll() {
+	if err := g.Refresh(); err != nil && news(fmt.Sprintf("%p", g), err) {
+		g.log.Warn("Keeping the previous CA of the group: " + err.Error())
 	}
-	g.watched.Store(true)
-	tick := time.NewTicker(CheckInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if err := g.Refresh(); err != nil && news(fmt.Sprintf("%p", g), err) {
-			g.log.Warn("Keeping the previous CA of the group: " + err.Error())
-		}
-	}
+	_, _ = g.certificate() // fails only if the CA is not valid, which Report and the handshakes tell
 }
 
 // Refresh ends plain links unless tls-group-optional is set, and loads the CA file if it has changed. After an
@@ -78,12 +66,13 @@ func (g *Group) Refresh() error {
 	if g == nil {
 		return nil
 	}
-	if n := g.plain.endUnless(g.optional); n > 0 {
+	if n, err := g.plain.endUnless(g.optional); err != nil && news("", err) {
+		g.log.Warn("Cannot close the connections without TLS yet, although tls-group-optional is off: " + err.Error())
+	} else if n > 0 {
 		g.log.Info("Closed the connections without TLS, because tls-group-optional is off", "connections", n)
 	}
 	g.reading.Lock()
 	defer g.reading.Unlock()
-	g.checked = time.Now()
 	file := g.settings().GroupCA
 	state := stateOf(&conf.TLS{CACertFile: file})
 	if state == g.state {
@@ -93,7 +82,7 @@ func (g *Group) Refresh() error {
 	if err != nil {
 		return fmt.Errorf("cannot load tls-group-ca: %w", err)
 	}
-	if ca := g.ca.Load(); g.watched.Load() && !ca.SharesWith(next) {
+	if ca := g.ca.Load(); ca != nil && !g.tool && !ca.SharesWith(next) {
 		return fmt.Errorf("tls-group-ca %s shares no CA with the file in use, and would cut this component off from its group: "+
 			"restore the file, and change the CA with holdfast ca rotate", file)
 	} else if ca != nil {
@@ -106,12 +95,8 @@ func (g *Group) Refresh() error {
 
 // current returns the CA for a new connection.
 func (g *Group) current() *groupca.CA {
-	if !g.watched.Load() && g.reading.TryLock() {
-		due := time.Since(g.checked) >= CheckInterval
-		g.reading.Unlock()
-		if due {
-			_ = g.Refresh() // the previous CA stays in use
-		}
+	if g.tool {
+		_ = g.Refresh() // the previous CA stays in use
 	}
 	return g.ca.Load()
 }
@@ -165,7 +150,7 @@ func (g *Group) Links() *tls.Config {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return g.certificate() },
 		ClientAuth:           tls.RequireAnyClientCert, InsecureSkipVerify: true, // VerifyConnection checks instead
 		VerifyConnection:       func(s tls.ConnectionState) error { return g.current().Verify(s.PeerCertificates, time.Now()) },
-		SessionTicketsDisabled: true, ClientSessionCache: policy{g},
+		SessionTicketsDisabled: true, ClientSessionCache: policy{g}, MinVersion: tls.VersionTLS13,
 	}
 }
 

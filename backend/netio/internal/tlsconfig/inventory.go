@@ -45,7 +45,7 @@ func (v *Inventory) Watch(ctx context.Context) {
 			r.current()
 		}
 		if v.Group != nil {
-			_, _ = v.Group.certificate() // fails only if the CA is not valid, which Report and the handshakes tell
+			v.Group.poll()
 		}
 		select {
 		case <-ctx.Done():

@@ -2,6 +2,7 @@ package tlsconfig
 
 import (
 	"crypto/tls"
+	"maps"
 	"net"
 	"os"
 	"strconv"
@@ -31,9 +32,9 @@ func (p policy) Failed(addr string, err error) error {
 // by inode, because a socket moves between owners and descriptors: from a net.Conn to an event loop, and from there
 // to a replica's feed. Each owner then sees an ordinary end of the connection.
 type plainSockets struct {
-	mu     sync.Mutex
-	inodes map[uint64]bool
-	open   int // how many were open when the closed ones were last forgotten
+	mu      sync.Mutex
+	missed  map[uint64]int // by inode: how many sweeps in a row have not found the socket
+	sweepAt int            // the size of missed at which the closed sockets are forgotten
 }
 
 // addIf remembers conn if allowed, which it calls under the lock so that endUnless misses no connection.
@@ -44,44 +45,56 @@ func (p *plainSockets) addIf(allowed func() bool, conn net.Conn) bool {
 	if !ok || !allowed() {
 		return false
 	}
-	if p.inodes == nil || len(p.inodes) > 2*p.open+1024 {
-		p.inodes = p.each(func(int) {})
-		p.open = len(p.inodes)
+	if len(p.missed) >= p.sweepAt {
+		open, _ := p.sweep(func(int, uint64) {})
+		p.sweepAt = len(p.missed) + open + 1024
 	}
 	raw, err := socket.SyscallConn()
-	return err == nil && raw.Control(func(fd uintptr) { p.inodes[inodeOf(int(fd))] = true }) == nil
+	return err == nil && raw.Control(func(fd uintptr) { p.missed[inodeOf(int(fd))] = 0 }) == nil
 }
 
-// endUnless shuts down all remembered connections unless they are allowed, and returns their number.
-func (p *plainSockets) endUnless(allowed func() bool) int {
+// endUnless shuts down the remembered connections unless they are allowed, and returns their number. The next call
+// finds those that it has missed.
+func (p *plainSockets) endUnless(allowed func() bool) (ended int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.inodes) == 0 || allowed() {
-		return 0
+	if len(p.missed) == 0 || allowed() {
+		return 0, nil
 	}
-	defer clear(p.inodes)
-	return len(p.each(func(fd int) { _ = unix.Shutdown(fd, unix.SHUT_RDWR) }))
-}
-
-// each calls f with a descriptor of each remembered socket that is still open, and returns their inodes.
-func (p *plainSockets) each(f func(fd int)) map[uint64]bool {
-	open := map[uint64]bool{}
-	entries, _ := os.ReadDir("/proc/self/fd")
-	for _, e := range entries {
-		fd, _ := strconv.Atoi(e.Name())
-		if !p.inodes[inodeOf(fd)] {
-			continue
-		}
+	_, err = p.sweep(func(fd int, inode uint64) {
 		// The owner may close fd at any time, and another connection may get the number. A duplicate stays what it is.
 		if own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0); err == nil {
-			if inode := inodeOf(own); p.inodes[inode] {
-				open[inode] = true
-				f(own)
+			if inodeOf(own) == inode {
+				_ = unix.Shutdown(own, unix.SHUT_RDWR) // fails if the connection has ended already
+				delete(p.missed, inode)
+				ended++
 			}
 			unix.Close(own)
 		}
+	})
+	return ended, err
+}
+
+// sweep calls f for each remembered socket that it finds open, and counts them. It forgets a socket that it misses
+// for the second time, because one that is just moving to another descriptor is missed once.
+func (p *plainSockets) sweep(f func(fd int, inode uint64)) (open int, _ error) {
+	entries, err := os.ReadDir("/proc/self/fd")
+	if err != nil {
+		return 0, err
 	}
-	return open
+	for inode := range p.missed {
+		p.missed[inode]++
+	}
+	for _, e := range entries {
+		fd, _ := strconv.Atoi(e.Name())
+		if inode := inodeOf(fd); inode != 0 && p.missed[inode] > 0 {
+			p.missed[inode] = 0
+			open++
+			f(fd, inode)
+		}
+	}
+	maps.DeleteFunc(p.missed, func(_ uint64, times int) bool { return times > 1 })
+	return open, nil
 }
 
 // inodeOf returns the inode of a socket, or 0 if fd is none.

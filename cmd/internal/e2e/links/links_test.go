@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +23,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/netio/unixmsg"
 	"holdfast/conf"
 	"holdfast/election"
 	"holdfast/proxy"
@@ -93,9 +96,14 @@ func (g *group) start() {
 	check(g.sentinel.Start())
 }
 
-func (g *group) startProxy() *proxy.Proxy {
+func (g *group) newProxy() *proxy.Proxy {
 	p := must(proxy.New(must(conf.Load[conf.ProxyConfig](g.file("proxy.toml"), nil)).Config(), quiet))
 	g.t.Cleanup(func() { p.Close() })
+	return p
+}
+
+func (g *group) startProxy() *proxy.Proxy {
+	p := g.newProxy()
 	check(p.Start())
 	testkit.AwaitReply(g.t, g.addr(proxyPort), "OK", "SET k v")
 	return p
@@ -277,6 +285,41 @@ func TestWhomComponentsDial(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAStrictProxyInheritsNoPlainLink(t *testing.T) {
+	g, _, strict := newGroup(t)
+	g.configure(strict + "tls-group-optional = true\n")
+	g.start()
+	g.configure("")
+	old, ended := g.newProxy(), make(chan error, 1)
+	go func() { ended <- old.Run(t.Context()) }()
+	testkit.AwaitReply(t, g.addr(proxyPort), "OK", "SET k v")
+	subscriber, blocked := testkit.DialRaw(t, g.addr(proxyPort)), testkit.DialRaw(t, g.addr(proxyPort))
+	subscriber.Do("SUBSCRIBE", "news")
+	blocked.Request("BLPOP", "list", "0")
+	node := testkit.NewRaw(t, must(net.Dial("unix", g.file("s"))))
+	testkit.Eventually(t, "BLPOP waits", func() bool { return strings.Contains(node.Do("INFO", "clients"), "blocked_clients:1") })
+	plain := regexp.MustCompile(`(?m)^id=\d+ .* (?:sub=1|cmd=blpop) `).FindAllString(node.Do("CLIENT", "LIST"), -1)
+	if len(plain) != 2 {
+		t.Fatalf("the links of the two clients: %q", plain)
+	}
+
+	g.configure(strict)
+	ours, theirs, err := unixmsg.PairOfConns()
+	check(err)
+	next, started := g.newProxy(), make(chan error, 1)
+	next.TakeOver(theirs)
+	go func() { started <- next.Start() }()
+	check(errors.Join(old.HandOver(ours), <-started, <-ended))
+	for _, link := range plain {
+		id, _, _ := strings.Cut(link, "addr")
+		testkit.Eventually(t, "the end of "+link, func() bool { return !strings.Contains(node.Do("CLIENT", "LIST"), "\n"+id) })
+	}
+	testkit.AwaitReply(t, g.addr(proxyPort), "1", "RPUSH list item")
+	blocked.Through("item")
+	testkit.DialRaw(t, g.addr(proxyPort)).Do("PUBLISH", "news", "message for all")
+	subscriber.Through("message for all")
 }
 
 func TestACertificateIsRenewedBeforeItExpires(t *testing.T) {
