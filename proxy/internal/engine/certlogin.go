@@ -26,7 +26,7 @@ func certificateLogin(c *client) func() {
 		asked := eng.clock.now()
 		c.ask(master, false, func(frame []byte) {
 			if frame == nil && master.loginRefusedAt-asked <= eng.clock.now()-asked { // the handshake was refused since
-				frame = master.loginError
+				frame, c.access.queryUnanswered = master.loginError, false
 			}
 			switch {
 			case c.closed:

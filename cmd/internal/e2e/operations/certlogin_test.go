@@ -151,7 +151,7 @@ func TestCertificateNamesTheUser(t *testing.T) {
 	t.Run("an earlier release", func(t *testing.T) {
 		p, port := behind(t, harness.ReleasedPrograms(t)[2], "auth-pass secret")
 		do := certifiedClient(t, port, certify(t, ca, time.Hour, "admin"))
-		do("NOAUTH", "GET", "k")
+		do("NOAUTH", "PING") // which the proxy answers itself
 		do("OK", "AUTH", "secret")
 		p.AwaitLog(t, "tls-auth-clients-user has no effect", "earlier release")
 	})
