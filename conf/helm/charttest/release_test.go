@@ -118,11 +118,7 @@ func (r *release) objects() manifest {
 	slices.Reverse(m)
 	m = slices.DeleteFunc(m, func(o runtime.Object) bool { return o.GetObjectKind().GroupVersionKind().Empty() })
 	for _, p := range r.pods {
-		object := &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: p.ObjectMeta}
-		if p.stopped == nil && p.ready() == nil {
-			object.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-		}
-		m = append(m, object)
+		m = append(m, podObject(p.ObjectMeta, p.stopped == nil && p.ready() == nil))
 	}
 	return m
 }

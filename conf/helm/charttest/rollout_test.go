@@ -67,6 +67,7 @@ func TestPodsUpgradeFromTheReleasedChart(t *testing.T) {
 	r.chart = chart
 	for _, name := range []string{"node-0", "sentinel-1"} {
 		r.docker("kill", name)
+		eventually(t, r.pod(name[:len(name)-1]+"2").ready) // The others may have an election first.
 		wantError(t, r.try("image.tag=next"), name+" is not ready")
 		r.docker("start", name)
 		eventually(t, r.reconcile)
@@ -107,6 +108,7 @@ func TestPodsWaitForOneThatIsDown(t *testing.T) {
 	l := startLoad(r)
 	r.runJob("test")
 	r.docker("kill", "node-0", "sentinel-0")
+	l.awaitProgress()
 	wantError(t, r.try("image.tag=next"), "must not stop now")
 
 	// Without the check, as in a rollback, the pods hold back the controller.

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -125,4 +126,40 @@ func TestUpgradesThatCannotWorkAreRefused(t *testing.T) {
 		_, err := helm("template", append([]string{"a", chart, "--set", value}, flags...)...)
 		wantError(t, err, want)
 	}
+}
+
+func TestUpgradeStopsNoSecondPod(t *testing.T) {
+	first := render(t, "a")
+	for _, c := range []struct{ down, values, refusal string }{
+		{"node-0", "image.tag=next", "node-0 is not ready"},
+		{"sentinel-1", "image.tag=next", "sentinel-1 is not ready"},
+		{"node-1", "node.config.hz=20,node.replicas=5", "node-1 is not ready"},
+		{"node-0 node-2", "image.tag=next", "node-0 is not ready"},
+		{"", "image.tag=next,node.replicas=5", ""},
+		{"node-2 sentinel-2", "image.tag=next", ""},    // The controller begins with these.
+		{"node-0 node-1 node-2", "image.tag=next", ""}, // There is nothing to protect.
+		{"node-0", "proxy.config.timeout=60,node.replicas=4", ""},
+		{"node-0", "image.tag=next,node.updateStrategy=OnDelete", ""},
+	} {
+		m := slices.Clone(first)
+		for _, name := range strings.Fields("node-0 node-1 node-2 sentinel-0 sentinel-1 sentinel-2") {
+			meta := first.templates()["a-holdfast-"+name[:len(name)-2]].ObjectMeta
+			meta.Name = "a-holdfast-" + name
+			m = append(m, podObject(meta, !strings.Contains(c.down, name)))
+		}
+		_, err := renderChart(chart, "a", append(installed(t, m), "--set="+c.values)...)
+		if c.refusal != "" {
+			wantError(t, err, c.refusal)
+		} else if err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func podObject(meta metav1.ObjectMeta, ready bool) *corev1.Pod {
+	object := &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: meta}
+	if ready {
+		object.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	}
+	return object
 }

@@ -32,11 +32,14 @@ re-create deleted pods at the untried revision. So:
 {{- $resumes := eq (dig "spec" "updateStrategy" "type" "" $set) "OnDelete" | and (ne (dig "status" "updatedReplicas" 0 $set | int) (int $own.replicas)) }}
 {{- if and $set (ne (toString $own.updateStrategy) "OnDelete") (or $resumes (ne (dig "metadata" "annotations" "checksum/pods" "" $set) .checksum)) }}
 {{- $pods := include "holdfast.installedPods" . | fromJson }}
-{{- $last := sub (min $own.replicas $set.spec.replicas) 1 | int }}
-{{- range until $last }}
-{{- if and (dig (print $name "-" $last) "ready" false $pods) (not (dig (print $name "-" .) "ready" false $pods)) }}
-{{- fail (printf "%s-%d is not ready, and this upgrade would stop %s-%d too. Wait until it is ready. If the upgrade repairs it, add --set %s.updateStrategy=OnDelete, delete that pod, and when it is ready upgrade with RollingUpdate" $name . $name $last $.component) }}
+{{- $count := min $own.replicas $set.spec.replicas | int }}
+{{- $down := list }}
+{{- range until $count }}
+{{- if not (dig (print $name "-" .) "ready" false $pods) }}{{ $down = append $down . }}{{ end }}
 {{- end }}
+{{- /* The last pod is replaced first anyway, and if all are down there is nothing to protect. */}}
+{{- if and $down (lt (first $down) (sub $count 1)) (lt (len $down) $count) }}
+{{- fail (printf "%s-%d is not ready, and this upgrade would stop another pod. Wait until it is ready. If the upgrade repairs it, add --set %s.updateStrategy=OnDelete, delete that pod, and when it is ready upgrade with RollingUpdate" $name (first $down) $.component) }}
 {{- end }}
 {{- end }}
 {{- end }}
