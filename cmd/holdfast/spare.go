@@ -34,10 +34,7 @@ func awaitSpare(ctx context.Context, addr, peers string, count int) error {
 }
 
 func peersReady(ctx context.Context, addr, peers string, count int) error {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return err
-	}
+	host, port, _ := net.SplitHostPort(addr) // the caller has joined them
 	if host == "127.0.0.1" {
 		host, _ = os.Hostname() // an empty name fails the lookup
 	}
@@ -51,11 +48,9 @@ func peersReady(ctx context.Context, addr, peers string, count int) error {
 		return fmt.Errorf("%s has only %d of %d other addresses", peers, len(others), count)
 	}
 	for _, ip := range others {
-		if err := readyInTime(ctx, net.JoinHostPort(ip, port)); err != nil {
-			return err
-		}
+		err = errors.Join(err, readyInTime(ctx, net.JoinHostPort(ip, port)))
 	}
-	return nil
+	return err
 }
 
 func readyInTime(ctx context.Context, addr string) error {

@@ -248,9 +248,8 @@ func typeDocumentedCommands(r *release) {
 	}
 	%s`, flags["holdfast/cli-proxy"], flags["holdfast/cli-sentinel"], r.pod("proxy").container,
 		strings.ReplaceAll(strings.Join(commands, "\n"), "default_holdfast", "shop_a-holdfast"))
-	r.runJob("test") // "status" fails until the group is whole.
-	out, err := run("sh", "-ec", script)
-	must(t, err)
+	var out string
+	eventually(t, func() (err error) { out, err = run("sh", "-ec", script); return err }) // "status" fails until the group is whole.
 	if strings.Count(out, "PONG") != 2 || !strings.Contains(out, "\nOK") {
 		t.Errorf("%s\nprinted:\n%s", script, out)
 	}

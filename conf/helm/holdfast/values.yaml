@@ -99,6 +99,7 @@ node:
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
+  # The sentinels and the proxies take these five too.
   extraContainers: []
   extraInitContainers: []
   # Periods and thresholds of the probes, such as "periodSeconds: 5". There is no startup probe unless you set one.
@@ -136,11 +137,6 @@ sentinel:
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
-  extraContainers: []
-  extraInitContainers: []
-  readinessProbe: {}
-  livenessProbe: {}
-  startupProbe: {}
 
 proxy:
   replicas: 2
@@ -163,11 +159,6 @@ proxy:
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
-  extraContainers: []
-  extraInitContainers: []
-  readinessProbe: {}
-  livenessProbe: {}
-  startupProbe: {}
 
 # Each component's pods are spread evenly over these topology keys: strictly (DoNotSchedule), or where possible
 # (ScheduleAnyway).

@@ -13,5 +13,9 @@ spec:
   containers:
     - name: test
       {{- include "holdfast.container" $test | nindent 6 }}
-      args: [status, --wait=2m, "--proxy={{ include "holdfast.endpoint" . }}:{{ eq (include "holdfast.tls" .) "group" | ternary (.Values.service.tlsPort | default 6381) .Values.service.port }}"]
+      {{- if eq (include "holdfast.tls" .) "group" }}
+      args: [status, --wait=2m, "--proxy={{ include "holdfast.endpoint" . }}:{{ .Values.service.tlsPort | default 6381 }}", --tls, --tls-group-ca=/etc/holdfast/tls/ca.pem]
+      {{- else }}
+      args: [status, --wait=2m, "--proxy={{ include "holdfast.endpoint" . }}:{{ .Values.service.port }}"]
+      {{- end }}
       resources: {{- toYaml .Values.jobs.resources | nindent 8 }}
