@@ -43,6 +43,9 @@ func (eng *Engine) Install(m discovery.Map) {
 		}
 		if was := known.serving[i]; was != nil && !discovery.SameMaster(t, was) {
 			changed, known.changed[i] = append(changed, i), true
+			if eng.source.LastError(t.Master.Addr) != "" { // from an earlier outage; an idle proxy would report it forever
+				eng.source.SetError(t.Master.Addr, "")
+			}
 		}
 		known.serving[i] = t
 	}

@@ -64,7 +64,10 @@ var alertStories = []alertStory{
 		}},
 	}},
 	{"zones", func(s *scene) { s.zones = "aab"; s.serve(3) }, []alertStep{
-		{"the only node of the other zone is dead", "ZoneDegraded NodeDown NotWhole PartDown", "", func(s *scene) { s.crash("node", s.machines[2]) }},
+		{"the only node of the other zone is dead", "ZoneDegraded NodeDown NotWhole PartDown", "", func(s *scene) {
+			s.detectFailures()
+			s.crash("node", s.machines[2])
+		}},
 	}},
 	{"machines", func(s *scene) { s.serve(3, "--write-acks", "0") }, []alertStep{
 		{"the leading sentinel is killed again and again", "SentinelsElect", "", func(s *scene) {

@@ -33,6 +33,7 @@ func TestLossOfAZone(t *testing.T) {
 			words := strings.Fields(run)
 			s := &scene{t: t, zones: words[0]}
 			s.serve(len(s.zones), words[1:]...)
+			s.detectFailures()
 			s.loseZone(s.master().zone)
 			if *allZones {
 				for _, zone := range []string{"a", "b", "c"} {
@@ -211,6 +212,7 @@ func TestZonesInStatus(t *testing.T) {
 	s.do(spare, "node", "CONFIG", "SET", "availability-zone", "")
 	s.await("no holder without a zone", func() bool { return !holds(spare) })
 	s.do(master, "sentinel", "SENTINEL", "SET", "mymaster", "write-acks-policy", "degrade")
+	s.detectFailures()
 	outside.lose()
 	master.awaitStatus(`problem \(zone-degraded\)`, "write-acks 1\n", "set availability-zone on "+spare.addr("node"), outside.addr("node")+`.*down.* b\n`)
 	if !strings.Contains(master.out.String(), "+zone-degraded master mymaster") {
