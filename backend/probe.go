@@ -55,7 +55,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	if r.KnowsZones {
 		p.Zone = cfg.Zone
 	}
-	n.observer.ready.noteSpare(r.Epoch, r.Spare == n.RunID)
+	n.observer.ready.spare.Store(r.Spare == n.RunID && r.Epoch == st.Epoch)
 	script, found := n.watchdog.Runaway()
 	p.Script, p.ScriptWrote = script.Name, found && n.scripts.Wrote()
 	if found {

@@ -12,15 +12,7 @@ import (
 type readyState struct {
 	catchUp  health.CatchUp
 	holderIn atomic.Uint64 // the epoch in which this replica's acknowledgements count; 0 if they do not
-	spareIn  atomic.Uint64 // the epoch in which only its zone keeps this replica from being a holder; 0 if that is not so
-}
-
-// noteSpare records what the sentinel leader has said in a PROBE of the given epoch.
-func (r *readyState) noteSpare(epoch uint64, spare bool) {
-	if !spare {
-		epoch = 0
-	}
-	r.spareIn.Store(epoch)
+	spare    atomic.Bool   // the last PROBE said that only its zone keeps this replica from being a holder
 }
 
 // noteHolder records whether the replication stream names this node as a holder. The engine lock is held.
@@ -54,6 +46,6 @@ func (o *observer) checkReady() error {
 		Role: *st, Monitored: n.joiner.InContact(), WaitsFor: n.joiner.WaitsFor(),
 		Linked: link.State == repl.LinkConnected, LinkError: link.LastError,
 		Behind:     o.ready.catchUp.Behind(st.Master, int64(n.Stream.Published())),
-		Promotable: n.Config().ReplicaPriority > 0, Holder: o.ready.holderIn.Load() == st.Epoch, Spare: o.ready.spareIn.Load() == st.Epoch,
+		Promotable: n.Config().ReplicaPriority > 0, Holder: o.ready.holderIn.Load() == st.Epoch, Spare: o.ready.spare.Load(),
 	}.Check()
 }

@@ -134,7 +134,6 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.number("offset", s.Offset)
 	w.fitness(s)
 	w.dataSet(s.Data)
-	w.zone(s.Zone)
 	if s.Restarted {
 		w.flag("restarted", true)
 	}
@@ -142,12 +141,6 @@ func (s SealReply) AppendTo(b []byte) []byte {
 		w.text("predecessors", s.Predecessors)
 	}
 	return w.finish()
-}
-
-func (w *fieldWriter) zone(name string) {
-	if name != "" {
-		w.text("zone", name)
-	}
 }
 
 func (w *fieldWriter) fitness(s SealReply) {
@@ -159,6 +152,9 @@ func (w *fieldWriter) fitness(s SealReply) {
 	}
 	if s.Stopping {
 		w.flag("stopping", true)
+	}
+	if s.Zone != "" {
+		w.text("zone", s.Zone)
 	}
 }
 
@@ -208,7 +204,6 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	}
 	w.fitness(p.SealReply)
 	w.dataSet(p.Data)
-	w.zone(p.Zone)
 	w.number("write-acks", int64(p.WriteAcks))
 	w.number("holders-version", int64(p.HoldersVersion))
 	w.number("holders-pending", int64(p.HoldersPending))

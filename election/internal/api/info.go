@@ -141,7 +141,7 @@ func infoSentinel(c *conn) string {
 			i, name, g.Phase, g.Epoch, g.Holders.Version, len(g.Holders.Members), g.Holders.N, bit(g.Degraded), lostAcked(snap.Groups[name]),
 			g.Settings.Quorum, g.Settings.WriteAcks, bit(g.Settings.Strict), strings.Join(holderAddrs(g), " "),
 			keysWhere(snap.Groups[name].Nodes, func(n Node) bool { return n.Down }),
-			bit(g.Zoned()), bit(g.ZoneDegraded), keysWhere(g.Nodes, func(n group.Node) bool { return g.Spare(n.Addr) }), zonesOf(g))
+			bit(g.Zoned()), bit(g.ZoneDegraded), keysWhere(g.Nodes, func(n group.Node) bool { return g.Spare(n.Addr) }), strings.Join(zonesOf(g), " "))
 		if g.Reason != "" {
 			fmt.Fprintf(&b, "holdfast_group%d_waiting:%s\r\n", i, g.Reason)
 		}
@@ -162,15 +162,14 @@ func holderAddrs(g *group.Group) []string {
 	return slices.DeleteFunc(g.Others(), func(addr string) bool { return !g.Holders.Has(g.Nodes[addr].Incarnation) })
 }
 
-// zonesOf returns address@zone for each node that has a zone, separated by spaces.
-func zonesOf(g *group.Group) string {
-	var all []string
+// zonesOf returns address@zone for each node that has a zone.
+func zonesOf(g *group.Group) (all []string) {
 	for _, addr := range g.Addrs() {
 		if zone := g.Nodes[addr].Zone; zone != "" {
 			all = append(all, addr+"@"+zone)
 		}
 	}
-	return strings.Join(all, " ")
+	return all
 }
 
 // keysWhere returns the keys of the values for which is returns true, sorted and separated by spaces.

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"slices"
 
 	"holdfast/backend/protocol"
@@ -30,14 +31,10 @@ func zoneRuleFor(g *group.Group, a *Answers, master string, n int) zoneRule {
 	if n == 0 || !g.Zoned() {
 		return zoneRule{}
 	}
-	r := zoneRule{applies: true, room: n - 1}
+	r, s := zoneRule{applies: true, room: n - 1}, step{g: g, a: a}
 	for _, addr := range g.Addrs() {
-		switch v := a.node(addr); {
-		case !g.Beside(master, addr):
-		case g.Phase == group.Sealing && v.sealedEpoch == g.Epoch:
-			r.beside = append(r.beside, v.sealed.Incarnation)
-		default:
-			r.beside = append(r.beside, a.incarnation(g, addr))
+		if g.Beside(master, addr) {
+			r.beside = append(r.beside, cmp.Or(s.incarnation(addr), g.Nodes[addr].Incarnation))
 		}
 	}
 	if m := a.node(master).probe; m != nil { // a replica that only the master reaches may have restarted
