@@ -52,8 +52,7 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 	if err = cmp.Or(err, r.checkWriteAcks(settings.Pairs(), t)); err != nil {
 		return err
 	}
-	sentinel := view.AskSentinel(ctx, r.sentinel)
-	oneZone := r.leavesOneZone(sentinel.NodeZones(group))
+	oneZone := r.leavesOneZone(view.AskSentinel(ctx, r.sentinel).NodeZones(group))
 	if oneZone && settings.Pairs()["write-acks-policy"].Text == "strict" {
 		return fmt.Errorf("without %s, all nodes would be in one zone, and writes would wait with the policy strict: add a machine in another zone, or run SENTINEL SET %s write-acks-policy degrade first", host, group)
 	}

@@ -176,7 +176,7 @@ func groupNames(info resp.Info) (names []string) {
 }
 
 // NodeZones returns the zones that the sentinel has on record for the nodes of a group, by address.
-func (s *Sentinel) NodeZones(group string) map[string]string {
+func (s Sentinel) NodeZones(group string) map[string]string {
 	zones := map[string]string{}
 	for entry := range strings.FieldsSeq(s.info.Sub("holdfast_group" + strconv.Itoa(slices.Index(s.Groups, group)))["zones"]) {
 		addr, zone, _ := strings.Cut(entry, "@")

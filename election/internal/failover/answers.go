@@ -29,7 +29,6 @@ type Answers struct {
 	progress       progress
 	backoff        backoff
 	repeats        repeats
-	late           lateReplicas
 	newcomers      map[string]time.Time // when each unknown replica was first seen
 	lastDiskSwitch time.Time            // when this leader last started a switchover because of a disk failure
 }
@@ -60,6 +59,7 @@ type node struct {
 	onlineAt     time.Time          // when the node was last seen replicating from the master
 	behindSince  time.Time          // when the replica began to catch up with the master; zero if it is not catching up
 	absentSince  time.Time          // since when the node has been unreachable and not needed; zero otherwise
+	lateFor      uint64             // the epoch whose first holders leave this replica out; a new leader needs one more attempt
 	told         sentRetain
 	calls        map[protocol.Command]*call
 	sighting     sighting

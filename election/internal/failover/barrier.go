@@ -51,10 +51,10 @@ func (s *step) fewer(epoch uint64) int {
 	case !s.g.Zoned():
 		return s.g.Settings.WriteAcks - s.awaited()
 	}
-	s.a.late = lateReplicas{epoch, s.loading()}
-	if s.barrierOverdue() {
-		prompt := union(s.caughtUp(), s.readers())
-		s.a.late.addrs = slices.DeleteFunc(s.g.Others(), func(addr string) bool { return slices.Contains(prompt, addr) })
+	for _, addr := range s.g.Others() {
+		if slices.Contains(s.loading(), addr) || s.barrierOverdue() && !slices.Contains(union(s.caughtUp(), s.readers()), addr) {
+			s.a.node(addr).lateFor = epoch
+		}
 	}
 	return 0
 }

@@ -17,7 +17,7 @@ import (
 //     leader thus knows the zones of nodes that are down.
 //  3. If no replica is up in another zone, write-acks-policy strict waits. With degrade, the leader waits as long as
 //     it would before lowering N, and then admits all replicas of the master's zone. N falls only if those are too few.
-//  4. The barrier keeps that order: the next attempt leaves out the replicas that were late (lateReplicas).
+//  4. The barrier keeps that order: the next attempt leaves out the replicas that were late (step.fewer).
 
 // zoneRule limits the holders of one master. It names replicas by their incarnations. The zero value admits all.
 type zoneRule struct {
@@ -37,11 +37,9 @@ func zoneRuleFor(g *group.Group, a *Answers, master string, n int) zoneRule {
 			r.beside = append(r.beside, cmp.Or(s.incarnation(addr), g.Nodes[addr].Incarnation))
 		}
 	}
-	if m := a.node(master).probe; m != nil { // a replica that only the master reaches may have restarted
-		for _, feed := range m.Replicas {
-			if _, known := g.Nodes[feed.Addr]; known && g.Beside(master, feed.Addr) {
-				r.beside = append(r.beside, feed.Incarnation)
-			}
+	for _, feed := range s.heard() { // a replica that only the master reaches may have restarted
+		if _, known := g.Nodes[feed.Addr]; known && g.Beside(master, feed.Addr) {
+			r.beside = append(r.beside, feed.Incarnation)
 		}
 	}
 	return r
@@ -83,13 +81,6 @@ func (s *step) lacksOtherZone(addr string, helps func(addr string) bool) bool {
 }
 
 const noOtherZone = "the next master would have no replica in another zone, which write-acks-policy strict needs"
-
-// lateReplicas lists the replicas that did not reach the last chosen master in time. Only this leader knows them,
-// so a new leader needs one more attempt.
-type lateReplicas struct {
-	epoch uint64 // of the attempt that leaves them out
-	addrs []string
-}
 
 // recordZones commits the zones that the nodes have reported, or removes them while a sentinel would not store them.
 func (s *step) recordZones() {

@@ -28,7 +28,7 @@ func (s *stats) countRequest(u *upstream, k route.Class) {
 
 // countZone counts a read if it leaves the proxy's zone. n is nil while no master is known.
 func (s *stats) countZone(n *node) {
-	if n != nil && n.distance.LeavesZone() {
+	if n != nil && n.distance.OutOfZone {
 		s.CrossZoneReads++
 	}
 }

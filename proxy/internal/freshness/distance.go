@@ -12,8 +12,7 @@ type Distance struct {
 	shortest   time.Duration    // 0 until the first poll
 	measuredAt uint64
 
-	// Both are false if the node or the proxy has no zone.
-	inZone, outOfZone bool
+	InZone, OutOfZone bool // relative to the proxy; both are false if it or the node has no zone
 }
 
 const (
@@ -40,16 +39,13 @@ func (d *Distance) Observe(took time.Duration, now uint64) {
 // Locate records the zones of the node and of the proxy.
 func (d *Distance) Locate(zone, own string) {
 	known := zone != "" && own != ""
-	d.inZone, d.outOfZone = known && zone == own, known && zone != own
+	d.InZone, d.OutOfZone = known && zone == own, known && zone != own
 }
-
-// LeavesZone reports whether the node is known to be in another zone than the proxy.
-func (d *Distance) LeavesZone() bool { return d.outOfZone }
 
 // IsNearer reports whether only this node is in the proxy's zone, or else answers clearly faster than the other.
 func (d *Distance) IsNearer(other *Distance, now uint64) bool {
-	if d.inZone != other.inZone && d.isKnown(now) && other.isKnown(now) {
-		return d.inZone
+	if d.InZone != other.InZone && d.isKnown(now) && other.isKnown(now) {
+		return d.InZone
 	}
 	return d.isKnown(now) && (!other.isKnown(now) || d.shortest+d.shortest/8+distanceMargin < other.shortest)
 }
