@@ -188,6 +188,7 @@ func fill[C Config](s *allSources) *C {
 			s.check(v, assign(cfg, v.directive, combine(v.directive, v.texts)))
 		}
 	}
+	any(cfg).(interface{ relaxAuthClients(*allSources) }).relaxAuthClients(s)
 	if sentinel, ok := any(cfg).(*SentinelConfig); ok {
 		sentinel.DefaultAuthPass = os.Getenv(Variable("auth-pass"))
 		for _, declared := range s.monitors {

@@ -26,6 +26,14 @@ func TLSAwaitsRestart(name string, changed []string) bool {
 	return strings.HasPrefix(name, "tls-") && slices.Contains(changed, "tls-group-ca")
 }
 
+// relaxAuthClients gives tls-auth-clients its default for a tls-port with the issued certificate, at which applications
+// need only the CA's certificate.
+func (c *Common) relaxAuthClients(s *allSources) {
+	if c.TLS.GroupCA != "" && c.TLS.CertFile == "" && s.find(Lookup(s.part, "tls-auth-clients"), "") == nil {
+		c.TLS.AuthClients = "optional"
+	}
+}
+
 // groupTLS validates the tls-group-* directives.
 func (v validator) groupTLS(c *Common) {
 	t := &c.TLS
@@ -45,7 +53,5 @@ func (v validator) groupTLS(c *Common) {
 		v.fault("tls-replication", "cannot be combined with tls-group-ca, which already secures all links between components: remove one of them")
 	case v.part != Proxy && c.Port == 0 && t.Port != 0:
 		v.fault("port", "cannot be 0 with tls-group-ca: the other components connect there, with TLS")
-	case t.CertFile == "" && v.find(Lookup(v.part, "tls-auth-clients"), "") == nil:
-		t.AuthClients = "optional" // applications need only the CA's certificate
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // Change is one value to write into a file.
@@ -167,6 +168,9 @@ func (s *Settings[C]) rewritten(original string, which []*Directive, all bool) (
 		if d := Lookup(s.part, c.Key); d.Type != Lines && d.Type != Renames && then.text(d) != now.text(d) {
 			again = append(again, overriding(c)...)
 		}
+	}
+	if d := Lookup(s.part, "tls-auth-clients"); slices.Contains(which, d) && then.text(d) != now.text(d) {
+		again = append(again, Change{Key: d.Name, Text: now.text(d)}) // the changes have changed its default
 	}
 	if text, err = edit(s.file, text, s.part, again); err != nil {
 		return "", err
