@@ -111,7 +111,7 @@ var directions = []struct {
 	{"election/...", slices.Concat(wire, []string{"backend/acl/userconf", "backend/protocol", "election/...", "conf"})},
 	{"proxy/...", slices.Concat(wire, []string{"backend/protocol", "proxy/...", "conf", "election/topology", "election/verdict"})},
 	// The load generator must work with plain Redis.
-	{"cmd/internal/load", []string{"backend/resp", "backend/client"}},
+	{"cmd/internal/load", []string{"backend/resp", "backend/client", "backend/netio/resolver"}},
 	{"cmd/...", []string{"cmd/...", "conf/...", "backend", "backend/...", "election", "election/topology", "election/verdict", "proxy"}},
 }
 

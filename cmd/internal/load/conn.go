@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/resp"
 )
 
@@ -34,11 +35,11 @@ type Login struct {
 
 // Dial connects to host:port within ctx's deadline, and logs in.
 func Dial(ctx context.Context, addr string, as Login) (*Conn, error) {
-	dial := new(net.Dialer).DialContext
-	if as.TLS != nil {
-		dial = (&tls.Dialer{Config: as.TLS}).DialContext
+	var d net.Dialer
+	raw, err := d.DialContext(ctx, "tcp", addr)
+	if err == nil {
+		raw, err = resolver.Default.Secure(ctx, &d, raw, addr, as.TLS)
 	}
-	raw, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}

@@ -178,7 +178,10 @@ func CheckRetirement(ctx context.Context, dir string, current, retired *groupca.
 	return errors.Join(view.All(Sentinels(dir), func(addr string) error {
 		ctx, cancel := context.WithTimeout(ctx, view.Patience)
 		defer cancel()
-		conn, err := (&tls.Dialer{Config: secure}).DialContext(ctx, "tcp", addr)
+		conn, err := resolver.Default.Dial(ctx, new(net.Dialer), addr)
+		if err == nil {
+			conn, err = resolver.Default.Secure(ctx, new(net.Dialer), conn, addr, secure)
+		}
 		if err != nil {
 			return fmt.Errorf("cannot see which CA %s uses (%w): start or remove that machine", hostOf(addr), err)
 		}
