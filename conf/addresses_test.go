@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -140,6 +141,24 @@ func TestUnappliedChangesAreReportedUntilTheyAreUndone(t *testing.T) {
 		}
 		if names, _ := s.Unapplied(); !slices.Equal(names, strings.Fields(step.want)) {
 			t.Errorf("after %q: %v", step.text, names)
+		}
+	}
+}
+
+func TestAnEditThatAFlagOverridesIsReported(t *testing.T) {
+	file := write(t, "node.toml", "hz = 30")
+	s, err := Load[NodeConfig](file, []string{"--hz", "20", "--maxmemory", "1kb"})
+	for _, step := range []struct{ text, want string }{
+		{"hz = 30", ""}, {"hz = 40", "hz is ignored"}, {"hz = 40", "hz is ignored"}, {"maxmemory = 1024", ""}, {"maxmemory = 5", "maxmemory is ignored"},
+	} {
+		if err = errors.Join(err, os.WriteFile(file, []byte(step.text), 0o600)); err == nil {
+			err = s.Reread(func(*NodeConfig, []Pair, []string) error { return nil })
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, notes := s.Unapplied(); !strings.Contains(fmt.Sprint(notes), step.want) || (notes == nil) != (step.want == "") {
+			t.Errorf("after %q: %q", step.text, notes)
 		}
 	}
 }

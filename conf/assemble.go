@@ -43,6 +43,8 @@ type allSources struct {
 	warnings []Warning
 	problems problems
 
+	overridden []Pair // values in a file that a flag replaces
+
 	discovered Discovery // what redis-sentinel has saved about the sentinels
 
 	workDir     string   // the directory against which relative file names are resolved
@@ -139,6 +141,9 @@ func (s *allSources) put(d *Directive, from *setting, text string) {
 		s.warnings = append(s.warnings, Warning{Place: from.at, Why: from.key + " is given more than once, and only its last value counts"})
 	}
 	if (v.syntax == inTOML) != (from.syntax == inTOML) || !adds {
+		if from.syntax == onCommandLine && v.at.Line > 0 && from.monitor == "" {
+			s.overridden = append(s.overridden, Pair{d.Name, combine(d, v.texts)})
+		}
 		v.texts = nil
 	}
 	v.syntax, v.at, v.key = from.syntax, from.at, from.key

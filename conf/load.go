@@ -59,7 +59,7 @@ func loadBy[C Config](r reader, file string, flags []string) (*Settings[C], erro
 		return nil, err
 	}
 	s := Of(*cfg)
-	s.file, s.flags, s.warnings, s.secretFiles = file, flags, said.warnings, said.secretFiles
+	s.file, s.flags, s.warnings, s.secretFiles, s.overridden = file, flags, said.warnings, said.secretFiles, said.overridden
 	if r.inLines {
 		s.inLines, s.byRedis, s.leftToDefault = true, r.byRedis, said.leftToDefault()
 	}

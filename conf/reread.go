@@ -9,7 +9,7 @@ import (
 // differences. A directive counts as different if it has changed in the file since it was last applied and
 // also differs from the running value. The callback receives the new configuration, the differences
 // that CONFIG SET can apply (changes), and the names of the other differing directives (fixed). After
-// an error, the next Reread finds the same differences again. So it does with those of fixed that take has left alone.
+// an error, the next Reread finds the same differences again. So it does with those that take has left alone.
 func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) error) error {
 	read, err := loadBy[C](reader{part: s.part, workDir: s.workDir, stdin: os.Stdin}, s.File(), s.flags)
 	if err != nil {
@@ -20,11 +20,13 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 	s.mu.Unlock()
 	var changes []Pair
 	var fixed []string
+	var differing []*Directive
 	for _, d := range Directives(s.part) {
 		text := is.text(d)
 		if isMonitorKey(d) || d.Inert != "" || text == was.text(d) || text == now.text(d) {
 			continue
 		}
+		differing = append(differing, d)
 		if isParameter(d) && d.Settable() {
 			changes = append(changes, Pair{d.Name, text})
 		} else {
@@ -38,17 +40,23 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 		}
 		return waits
 	})
-	if err := take(read.Config(), changes, slices.Clone(fixed)); err != nil {
+	if err := take(read.Config(), changes, fixed); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	taken := *is.cfg
 	s.asRead, s.unapplied, s.rereadWarnings = &snapshot[C]{cfg: &taken}, nil, read.warnings
-	for _, name := range fixed {
-		if d := Lookup(s.part, name); is.text(d) != s.now.Load().text(d) {
+	for _, d := range differing {
+		if now.text(d) == s.now.Load().text(d) {
 			field(&taken, d).Set(field(was.cfg, d))
-			s.unapplied = append(s.unapplied, name)
+			s.unapplied = append(s.unapplied, d.Name)
+		}
+	}
+	for _, p := range read.overridden {
+		d := Lookup(s.part, p.Name) // a component may have written its running value to the file
+		if v, err := d.Parse(p.Value, nil); err == nil && d.Format(v) != s.now.Load().text(d) && !slices.Contains(s.overridden, p) {
+			s.rereadWarnings = append(s.rereadWarnings, Warning{Place{File: s.File()}, p.Name, "a flag overrides it"})
 		}
 	}
 	return nil

@@ -21,6 +21,7 @@ type Settings[C Config] struct {
 	warnings []Warning
 
 	secretFiles []string // files that contain a password; see ExposedSecrets
+	overridden  []Pair   // values in the file that a flag has replaced at startup
 
 	inLines       bool     // a file is in redis.conf syntax; see InRedisSyntax
 	leftToDefault []Change // unset directives whose default differs in Redis; see OtherDefaults

@@ -293,7 +293,6 @@ func (l *loop) lead(term uint64) {
 func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failover.Answers {
 	if m.answers == nil {
 		m.answers = failover.NewAnswers(l.term, now)
-		m.answers.ForgetAfter = l.s.settings.Config().ForgetNodesAfter
 		for addr, w := range m.nodes {
 			switch {
 			case w.connected:
@@ -304,6 +303,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 			}
 		}
 	}
+	m.answers.ForgetAfter = l.s.settings.Config().ForgetNodesAfter
 	m.answers.Level = l.writableLevel(l.machine.State())
 	m.answers.Heard(l.id, l.tilt, now)
 	for id, r := range l.reports {

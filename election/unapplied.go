@@ -55,6 +55,12 @@ func (s *Sentinel) unappliedGroups(read []conf.Monitor) (notes []string) {
 		g, was, is := state.Groups[name], first.(conf.Monitor), read[i]
 		agreed, before, asked := options(g.Settings), options(createOf(was).Settings), options(createOf(is).Settings)
 		maps.DeleteFunc(asked, func(option string, v any) bool { return v == agreed[option] || v == before[option] })
+		if is.AuthUser != was.AuthUser && is.AuthUser != valueOr(g.Settings.AuthUser, is.AuthUser) {
+			asked["auth-user"] = nil
+		}
+		if is.AuthPass != was.AuthPass && is.AuthPass != valueOr(g.Settings.AuthPass, is.AuthPass) {
+			asked["auth-pass"] = nil
+		}
 		if len(asked) > 0 {
 			notes = append(notes, fmt.Sprintf("The changed settings of %s in the configuration file have no effect (%s): use SENTINEL SET to change them on all sentinels",
 				name, strings.Join(slices.Sorted(maps.Keys(asked)), ", ")))

@@ -10,10 +10,10 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,10 +26,13 @@ import (
 const (
 	componentWait = 4 * time.Second  // time limit for the components; below the 5 seconds of the sample prometheus.yml
 	clientTimeout = 10 * time.Second // time limit for a slow scraper
+	maxScrapes    = 16               // at a time; the port is open to the network, and each costs every component a connection
 )
 
 // Exporter is the HTTP server. The zero value listens nowhere, and knows no component.
 type Exporter struct {
+	scrapes atomic.Int32 // in progress
+
 	mu      sync.Mutex
 	addr    string
 	stop    func()            // ends the server at addr
@@ -59,9 +62,9 @@ func (e *Exporter) Listen(addr string) error {
 	if e.addr = ""; addr == "" {
 		return nil
 	}
-	ln, err := net.Listen("tcp", addr)
+	ln, err := netio.ListenTCP(addr, time.Minute)
 	if err != nil {
-		return fmt.Errorf("cannot serve this machine's metrics: %w", netio.Advised(err))
+		return fmt.Errorf("cannot serve this machine's metrics: %w", err)
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/metrics", e.scrape)
@@ -73,6 +76,11 @@ func (e *Exporter) Listen(addr string) error {
 }
 
 func (e *Exporter) scrape(w http.ResponseWriter, r *http.Request) {
+	defer e.scrapes.Add(-1)
+	if e.scrapes.Add(1) > maxScrapes {
+		http.Error(w, "too many scrapes at a time", http.StatusServiceUnavailable)
+		return
+	}
 	e.mu.Lock()
 	sources := maps.Clone(e.sources)
 	e.mu.Unlock()

@@ -55,6 +55,8 @@ func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag boo
 			separator = "\n"
 		}
 		text = earlier + separator + text
+	} else if isFlag && earlier != "" && earlier != text {
+		o.overridden.Add(kind, d.Name, earlier)
 	}
 	o.settings = slices.DeleteFunc(o.settings, func(s supervise.Setting) bool { return s.Kind == kind && s.Key == d.Name })
 	o.settings.Add(kind, d.Name, text)

@@ -19,22 +19,29 @@ func (p plan) metricsAddr(c *configs) (string, error) {
 			return "", fmt.Errorf("metrics needs a fixed admin port of each component: remove %s.admin, or give it a port", kind)
 		}
 	}
-	if slices.ContainsFunc(c.node.BindAddrs(), func(b conf.BindAddr) bool { return b.Host == "0.0.0.0" }) {
-		return p.addr("", metricsPort), nil
+	binds := func(host string) bool {
+		return slices.ContainsFunc(c.node.BindAddrs(), func(b conf.BindAddr) bool { return b.Host == host })
 	}
-	return p.addr(p.self, metricsPort), nil
+	switch {
+	case !binds("0.0.0.0"):
+		return p.addr(p.self, metricsPort), nil
+	case !binds("::"):
+		return p.addr("0.0.0.0", metricsPort), nil
+	}
+	return p.addr("", metricsPort), nil
 }
 
 func (c *configs) admin(kind conf.Part) string {
 	return map[conf.Part]string{conf.Node: c.node.Admin, conf.Sentinel: c.sentinel.Admin, conf.Proxy: c.proxy.Admin}[kind]
 }
 
-// exportMetrics applies cfg to the exporter. A running node or sentinel keeps its admin address, so only the
-// components in renewed are looked for at their new one. The others follow in start.
-func (m *machine) exportMetrics(cfg *configs, renewed ...conf.Part) error {
-	m.written.Store(cfg)
-	for _, kind := range renewed {
-		m.exporter.SetSource(kind.String(), cfg.admin(kind))
+// locateAdmin points the exporter to a component's new process. It reads the same file as that process, because during
+// a reload, or on a full disk, the file differs from the applied plan.
+func (m *machine) locateAdmin(kind conf.Part) {
+	entries, _ := conf.ReadEntries(File(m.plan.dir, kind)) // the component reports the error
+	for _, e := range entries {
+		if addr, ok := e.Value.(string); ok && e.Key == "admin" {
+			m.exporter.SetSource(kind.String(), addr)
+		}
 	}
-	return m.exporter.Listen(cfg.metrics)
 }

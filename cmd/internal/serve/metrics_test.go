@@ -12,6 +12,7 @@ func TestMetricsAddress(t *testing.T) {
 		{"metrics = true", open + "--metrics no", "", ""},
 		{"metrics = true", open + "--port-offset 5", ":9125", ""},
 		{"metrics = true", open + "--bind a", "a:9120", ""},
+		{"metrics = true", open + "--bind 0.0.0.0", "0.0.0.0:9120", ""},
 		{"metrics = true", open + "--address a", "a:9120", ""},
 		{"", "--peers ::1 --metrics yes", "[::1]:9120", ""},
 		{"", open + "--metrics 9120", "", "metrics"},

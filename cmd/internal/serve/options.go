@@ -23,6 +23,7 @@ type options struct {
 	portOffset int
 	metrics    bool // serve the metrics of all components at one port
 	settings   supervise.Settings
+	overridden supervise.Settings // values that a flag has replaced
 	users      supervise.SentinelUsers
 	warnings   []string
 }

@@ -75,6 +75,11 @@ func (p plan) unapplied(now plan) (notes []string) {
 	if list(p.peers) != list(now.peers) && list(now.peers) != list(listedMembers(p.dir)) || list(p.join) != list(now.join) && len(now.join) > 0 {
 		notes = append(notes, "The changed peers or join counts only at the first start: add a machine with its --join, and remove one with holdfast remove")
 	}
+	for _, s := range now.overridden {
+		if !slices.Contains(p.overridden, s) {
+			notes = append(notes, fmt.Sprintf("%s: %s in the file is ignored: a flag overrides it", s.Kind, s.Key))
+		}
+	}
 	return append(notes, slices.DeleteFunc(slices.Clone(now.warnings), func(w string) bool { return slices.Contains(p.warnings, w) })...)
 }
 
@@ -116,7 +121,10 @@ func (m *machine) reload(ctx context.Context) error {
 		}
 	}
 	m.applied, m.ports = p, cfg.ports(m.ports...)
-	return m.exportMetrics(cfg, conf.Proxy)
+	if err := m.exporter.Listen(cfg.metrics); err != nil { // all else is applied, so the reload has not failed
+		m.notes = append(m.notes, err.Error())
+	}
+	return nil
 }
 
 // reread returns the configuration that the files and flags now describe, if a reload can apply it.
@@ -161,6 +169,9 @@ func (m *machine) reloadComponent(ctx context.Context, kind conf.Part) error {
 		}
 	} else if err != nil && m.services[kind].PID() == pid {
 		return fmt.Errorf("%s: %w", kind, err)
+	}
+	if kind == conf.Proxy { // a node or sentinel keeps its admin address
+		m.locateAdmin(kind)
 	}
 	return nil
 }

@@ -42,7 +42,6 @@ type machine struct {
 	outdated atomic.Bool            // the disk has refused the components' files, so they still have earlier settings
 	held     atomic.Bool            // the directory is an unconfirmed copy, so only the sentinel runs
 	origin   atomic.Pointer[origin]
-	written  atomic.Pointer[configs] // what a component will load at its next start
 	exporter exporter.Exporter
 
 	// Once started is set, only reloads use these fields.
@@ -215,7 +214,10 @@ func (m *machine) preflight(ctx context.Context, membership supervise.Settings) 
 	if err := cfg.listeners().AwaitFree(ctx, portWait, m.out); err != nil {
 		return nil, err
 	}
-	return cfg, m.exportMetrics(cfg, kinds...)
+	for _, kind := range kinds {
+		m.exporter.SetSource(kind.String(), cfg.admin(kind))
+	}
+	return cfg, m.exporter.Listen(cfg.metrics)
 }
 
 func (m *machine) loggedIn(ctx context.Context) context.Context {
@@ -225,7 +227,7 @@ func (m *machine) loggedIn(ctx context.Context) context.Context {
 func (m *machine) start(kind conf.Part) error {
 	cmd := exec.Command(m.program, kind.String(), File(m.plan.dir, kind))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.out, m.out
-	m.exporter.SetSource(kind.String(), m.written.Load().admin(kind))
+	m.locateAdmin(kind)
 	if kind == conf.Sentinel {
 		cmd.Env = append(os.Environ(), m.plan.users.Env...)
 	}

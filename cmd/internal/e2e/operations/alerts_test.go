@@ -80,7 +80,7 @@ var alertStories = []alertStory{
 			s.master().lose()
 		}},
 		{"two machines are lost", "SentinelsWithoutMajority NoFailover NotWhole PartDown", "NodeDown NotServing", func(s *scene) { s.replicas()[0].lose() }},
-		{"all machines are lost", "NoProxy SentinelsWithoutMajority PartDown", "", func(s *scene) { s.master().lose() }},
+		{"all machines are lost", "NoProxy SentinelsWithoutMajority PartDown", "", func(s *scene) { s.machines[0].lose() }},
 	}},
 	{"one machine", func(s *scene) {
 		s.store = filepath.Join(s.t.TempDir(), "store")
@@ -112,8 +112,8 @@ var alertStories = []alertStory{
 		}},
 		{"the disk refuses writes", "DiskFails NotServing NoFailover NotWhole", "BackupFails BackupTooOld RequestsHeld", func(s *scene) {
 			s.do(s.master(), "proxy", "CONFIG", "SET", "maxmemory", "0")
-			s.must(unix.Prlimit(s.master().pid("node"), unix.RLIMIT_FSIZE, &unix.Rlimit{}, nil))
-			harness.Pipelined(s.t, s.master().addr("node"), []string{"SET", "key", "value"})
+			s.must(unix.Prlimit(s.machines[0].pid("node"), unix.RLIMIT_FSIZE, &unix.Rlimit{}, nil))
+			harness.Pipelined(s.t, s.machines[0].addr("node"), []string{"SET", "key", "value"})
 		}},
 	}},
 	{"cluster", func(s *scene) {

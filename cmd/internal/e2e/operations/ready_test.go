@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/conf"
 )
 
 // probed is a component that is started, probed and replaced as an orchestrator would do it.
@@ -110,7 +111,13 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 func TestAbsentNodesAreForgotten(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
-	g := startProbedGroup(t, "sentinel forget-nodes-after 1s")
+	g := startProbedGroup(t, "sentinel forget-nodes-after 1h")
+	for _, s := range g.sentinels { // a reload applies it without a new election
+		if err := conf.Rewrite(s.File, conf.Sentinel, conf.Change{Key: "forget-nodes-after", Text: "1s"}); err != nil {
+			t.Fatal(err)
+		}
+		wantReload(t, s.Process.PID, "")
+	}
 	awaitReplicas := func(want int) {
 		t.Helper()
 		harness.Await(t, time.Minute, fmt.Sprint(want, " replicas are listed"), func() error {
