@@ -116,7 +116,9 @@ func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 				}
 				switch note, isNote := errors.AsType[reload.Note](outcome); {
 				case outcome != nil && !isNote:
-					t.Logf("%s %s is refused: %v", d.Name, change.Text, outcome)
+					if !slices.Contains([]string{"monitor.quorum", "sentinels", "cluster", "auth-user"}, d.Name) { // these contradict the other lines
+						t.Errorf("%s %s is refused: %v", d.Name, change.Text, outcome)
+					}
 				case !applied && !regexp.MustCompile(named).MatchString(string(note)):
 					t.Errorf("%s %s is neither applied nor reported: %q", d.Name, change.Text, note)
 				}
