@@ -1,9 +1,13 @@
 package backend
 
 import (
+	"slices"
+	"strings"
+
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/conf"
 )
 
 // With tls-auth-clients-user, a certificate takes the place of a password:
@@ -12,7 +16,8 @@ import (
 //     begins like any other client. RESET and a successful AUTH end the login.
 //  2. So does HOLDFAST HELLO, or the anonymous clients of a proxy would get the rights of the proxy's certificate.
 //  3. A proxy checks the certificates of its own clients, and names their users with HOLDFAST LOGIN. That takes the
-//     right to run ACL SETUSER, with which one could become any user anyway.
+//     right to run ACL SETUSER, with which one could become any user anyway. If rename-command hides ACL, one
+//     could not, so the node itself must have tls-auth-clients-user.
 
 var setUserCommand = command.Named("acl|setuser")
 
@@ -26,9 +31,13 @@ func logInByCertificate(s *session) {
 
 // nativeLogin implements HOLDFAST LOGIN user. Naming the current user only checks that it is still enabled.
 func nativeLogin(s *session, x *commands.Ctx) {
-	switch name := string(x.Args[2]); {
+	name, cfg := string(x.Args[2]), s.node.Config()
+	hidesACL := func(r conf.Rename) bool { return strings.EqualFold(r.From, "acl") }
+	switch {
 	case name != s.user.Name() && !s.user.Check(setUserCommand, nil).OK():
 		x.Err("NOPERM User " + s.user.Name() + " needs +acl|setuser to act as another user")
+	case cfg.AuthClientsUser != "CN" && slices.ContainsFunc(cfg.RenameCommands, hidesACL):
+		x.Err("NOPERM The ACL command is renamed, so the node needs tls-auth-clients-user too")
 	case assumeUser(s, name):
 		x.OK()
 	default:
@@ -43,6 +52,6 @@ func assumeUser(s *session, name string) bool {
 		s.node.denials.add(acl.Entry{Reason: acl.DeniedCertificate, User: name, Client: s.describe(), Created: s.lastActive})
 		return false
 	}
-	s.user, s.authed, s.parser.Unauthenticated, s.login = user, true, false, acl.Login{User: name}
+	s.become(user, acl.Login{User: name})
 	return true
 }

@@ -26,9 +26,13 @@ func (s *session) logIn(x *commands.Ctx, name, password []byte) bool {
 		x.Err(wrongPass)
 		return false
 	}
-	s.user, s.authed, s.parser.Unauthenticated = user, true, false
-	s.login, s.ownCert = acl.LoginOf(string(name), string(password)), false
+	s.become(user, acl.LoginOf(string(name), string(password)))
 	return true
+}
+
+// become completes a login of any kind.
+func (s *session) become(user *acl.User, login acl.Login) {
+	s.user, s.authed, s.login, s.ownCert, s.parser.Unauthenticated = user, true, login, false, false
 }
 
 // logOut resets the session's authentication to that of a new connection.

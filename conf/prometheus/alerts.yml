@@ -140,17 +140,23 @@ groups:
           summary: The sentinels hold frequent leader elections, during which no failover is possible.
 
       # ---- Certificates, if TLS is on. Those that are issued from the group's CA renew themselves. ----
+      # Tools such as cert-manager renew yours when a third of the lifetime is left, so a short one alerts only later.
       - alert: HoldfastCertificateExpiresSoon
-        expr: holdfast_tls_certificate_expiry_timestamp_seconds{use!~"issued|previous-ca"} - time() < 28 * 86400 >= 7 * 86400
+        expr: >
+          holdfast_tls_certificate_expiry_timestamp_seconds{use!="issued"} - time()
+          < clamp_max(holdfast_tls_certificate_lifetime_seconds / 4, 28 * 86400)
+          >= clamp_max(holdfast_tls_certificate_lifetime_seconds / 8, 7 * 86400)
         labels: {severity: warning}
         annotations:
           summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
 
       - alert: HoldfastCertificateExpires
-        expr: holdfast_tls_certificate_expiry_timestamp_seconds{use!~"issued|previous-ca"} - time() < 7 * 86400
+        expr: >
+          holdfast_tls_certificate_expiry_timestamp_seconds{use!="issued"} - time()
+          < clamp_max(holdfast_tls_certificate_lifetime_seconds / 8, 7 * 86400)
         labels: {severity: critical}
         annotations:
-          summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} has expired, or will within a week.
+          summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} has expired, or is about to.
 
       # ---- The backup, if backup-url is set ----
       - alert: HoldfastBackupTooOld

@@ -202,8 +202,12 @@ tests:
     interval: 1m
     input_series:
       - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="server",file="f",subject="CN=p"}', values: "2592000 1728060 1"}
+      - {series: 'holdfast_tls_certificate_lifetime_seconds{instance="p",use="server",file="f",subject="CN=p"}', values: "31536000x2"}
       - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="issued"}', values: "2592000 1728060 1"}
-      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="previous-ca"}', values: "2592000 1728060 1"}
+      - {series: 'holdfast_tls_certificate_lifetime_seconds{instance="p",use="issued"}', values: "31536000x2"}
+      # One for a day, which is renewed when 8 hours are left.
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="client"}', values: "28800 28800 86400"}
+      - {series: 'holdfast_tls_certificate_lifetime_seconds{instance="p",use="client"}', values: "86400x2"}
     alert_rule_test:
       - {eval_time: 0m, alertname: HoldfastCertificateExpiresSoon}
       - {eval_time: 1m, alertname: HoldfastCertificateExpires}
@@ -217,4 +221,4 @@ tests:
         alertname: HoldfastCertificateExpires
         exp_alerts:
           - exp_labels: {severity: critical, instance: p, use: server, file: f, subject: CN=p}
-            exp_annotations: {summary: "The certificate CN=p in f at p has expired, or will within a week."}
+            exp_annotations: {summary: "The certificate CN=p in f at p has expired, or is about to."}

@@ -47,13 +47,18 @@ func (m Metrics) Flag(d *prometheus.Desc, v bool, labels ...string) {
 	}
 }
 
-var expiryDesc = Desc("holdfast_tls_certificate_expiry_timestamp_seconds",
-	"When a loaded certificate expires. The use is server, client, ca, group-ca, previous-ca, or issued for one that renews itself.", "use", "file", "subject")
+var (
+	expiryDesc = Desc("holdfast_tls_certificate_expiry_timestamp_seconds",
+		"When a loaded certificate expires. The use is server, client, ca, group-ca, previous-ca, or issued for one that renews itself.", "use", "file", "subject")
+	lifetimeDesc = Desc("holdfast_tls_certificate_lifetime_seconds", "The whole time for which a loaded certificate is valid.", "use", "file", "subject")
+)
 
 // Certificates writes when the certificates of a component expire.
 func (m Metrics) Certificates(v *netio.TLSInventory) {
 	for _, c := range v.List() {
-		m.Gauge(expiryDesc, float64(c.NotAfter.Unix()), c.Use, strings.ToValidUTF8(c.File, "?"), strings.ToValidUTF8(c.Subject.String(), "?"))
+		labels := []string{c.Use, strings.ToValidUTF8(c.File, "?"), strings.ToValidUTF8(c.Subject.String(), "?")}
+		m.Gauge(expiryDesc, float64(c.NotAfter.Unix()), labels...)
+		m.Gauge(lifetimeDesc, float64(c.NotAfter.Unix()-c.NotBefore.Unix()), labels...)
 	}
 }
 

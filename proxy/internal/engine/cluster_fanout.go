@@ -235,7 +235,7 @@ const (
 // has not logged in. Its own check would wait on a shared connection, behind the script that an operator
 // wants to kill. This is safe for an urgent request, whose new connections then carry no credentials.
 func nodesCheckLogin(c *client, cmd *command.Command, args [][]byte) bool {
-	return !c.loop.engine.requiresLogin() && !c.upstreams.key.cred.Login && cluster.PlanOf(cmd, args).Urgent
+	return !c.loop.engine.requiresLogin() && !c.upstreams.key.cred.Login && c.access.certificateLogin == nil && cluster.PlanOf(cmd, args).Urgent
 }
 
 func masterAddrs(shards []*shard) []string {

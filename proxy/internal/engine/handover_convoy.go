@@ -204,7 +204,7 @@ func (v *convoy) linksOf(pool *upstreamPool) map[*upstream]reload.LinkRole {
 		}
 		maps.DeleteFunc(links, func(u *upstream, _ reload.LinkRole) bool { return u == nil || u.conn == nil })
 	}
-	if pool.broadcast.any() {
+	if pool.broadcast.any() && !pool.set.key.cred.ByCertificate { // its clients have TLS and cannot move, nor can reload.Key tell their login from an empty password
 		links[pool.broadcast.u] = reload.BroadcastLink
 	}
 	return links

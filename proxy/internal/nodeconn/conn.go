@@ -71,6 +71,8 @@ func (c *Conn) Connect(ctx context.Context) error {
 	}
 	if c.as.Login && c.as.Pass == "" { // Dial skips AUTH for an empty password
 		_, err = conn.Do(ctx, c.as.AuthArgs()...)
+	} else if !c.as.Login && c.as != c.dialer.Own && c.dialer.TLS != nil {
+		_, _ = conn.Do(ctx, "RESET") // an anonymous client must not get the user that the proxy's certificate may name
 	}
 	if err == nil {
 		err = c.checkGroup(ctx, conn)

@@ -26,7 +26,7 @@ import (
 // certify makes a certificate with the given common names. Without an issuer, it is a CA's.
 func certify(t *testing.T, issuer *tls.Certificate, life time.Duration, names ...string) *tls.Certificate {
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	c := &x509.Certificate{NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(life), IsCA: issuer == nil, BasicConstraintsValid: true}
+	c := &x509.Certificate{NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().Add(life), IsCA: issuer == nil, BasicConstraintsValid: true}
 	for _, name := range names {
 		if u, _ := url.Parse(name); u != nil && u.Scheme != "" {
 			c.URIs = append(c.URIs, u)
@@ -85,7 +85,7 @@ func TestCertificateNamesTheUser(t *testing.T) {
 	own := savePEM(t, filepath.Join(dir, "own.pem"), certify(t, ca, time.Hour, "admin"))
 	files := []string{"tls-cert-file " + own, "tls-key-file " + own, "tls-ca-cert-file " + savePEM(t, filepath.Join(dir, "ca.pem"), ca), "tls-auth-clients-user CN"}
 	proxy, node := freeport.Port(t), freeport.Port(t)
-	c := harness.StartCluster(t, fmt.Sprint("--", strings.Join(files, " --"), " --proxy.tls-port ", proxy))
+	c := harness.StartCluster(t, fmt.Sprint(harness.Fast, "--", strings.Join(files, " --"), " --proxy.tls-port ", proxy))
 	as := func(port int, names ...string) func(string, ...string) {
 		return certifiedClient(t, port, certify(t, ca, time.Hour, names...))
 	}
@@ -103,7 +103,11 @@ func TestCertificateNamesTheUser(t *testing.T) {
 		do("OK", "SET", "app:big", strings.Repeat("x", 3<<20)) // beyond the limits before a login
 		do("NOPERM", "GET", "other")
 		do("WRONGPASS", "AUTH", "admin", "")
+		as(port, "nobody")("WRONGPASS", "AUTH", "app", "") // while connections of app are open
 		do(map[int]string{node: "NOPERM", proxy: "ERR"}[port], "HOLDFAST", "LOGIN", "admin")
+		do("OK", "MULTI")
+		do("ERR", "HOLDFAST", "LOGIN", "admin")
+		do("EXECABORT", "EXEC")
 		do("proto", "HELLO", "3")
 		do("OK", "SELECT", "1")
 		do("user=app", "CLIENT", "INFO")
@@ -114,7 +118,7 @@ func TestCertificateNamesTheUser(t *testing.T) {
 		do("default", "ACL", "WHOAMI")
 	}
 	do := as(node, "admin")
-	do("acl_access_denied_tls_cert:14\r", "INFO", "stats")
+	do("acl_access_denied_tls_cert:15\r", "INFO", "stats")
 	do("reason tls-cert context toplevel object  username disabled", "ACL", "LOG")
 	certifiedClient(t, proxy, certify(t, nil, time.Hour, "admin"))("closed=true", "PING")
 	harness.MustDo(t, master, "CONFIG", "SET", "tls-auth-clients", "no")
@@ -145,8 +149,19 @@ func TestCertificateNamesTheUser(t *testing.T) {
 		return proxy, tlsPort
 	}
 	t.Run("clients do not get the user of the proxy's certificate", func(t *testing.T) {
-		p, _ := behind(t, "")
-		certifiedClient(t, p.Port, nil)("NOAUTH", "GET", "k")
+		for _, login := range []string{"", "auth-pass wrong"} {
+			p, _ := behind(t, "", login)
+			do := certifiedClient(t, p.Port, nil)
+			do("NOAUTH", "SCRIPT", "KILL") // which gets a connection of its own
+			do("NOAUTH", "GET", "k")
+		}
+	})
+	t.Run("HOLDFAST LOGIN does not replace a disabled ACL command", func(t *testing.T) {
+		n := harness.NewService(t, "node", dir, freeport.Port(t), `rename-command ACL ""`, "user app on >secret ~app:* +@all")
+		n.Start(t)
+		do := certifiedClient(t, n.Port, nil)
+		do("OK", "AUTH", "app", "secret")
+		do("NOPERM", "HOLDFAST", "LOGIN", "default")
 	})
 	t.Run("an earlier release", func(t *testing.T) {
 		p, port := behind(t, harness.ReleasedPrograms(t)[2], "auth-pass secret")
