@@ -49,7 +49,7 @@ func (m Metrics) Flag(d *prometheus.Desc, v bool, labels ...string) {
 
 var (
 	expiryDesc = Desc("holdfast_tls_certificate_expiry_timestamp_seconds",
-		"When a loaded certificate expires. The use is server, client, ca, group-ca, previous-ca, or issued for one that renews itself.", "use", "file", "subject")
+		"When a loaded certificate expires. The use is server, client, ca, group-ca, previous-ca, application, or issued for one that renews itself.", "use", "file", "subject")
 	lifetimeDesc = Desc("holdfast_tls_certificate_lifetime_seconds", "The whole time for which a loaded certificate is valid.", "use", "file", "subject")
 )
 

@@ -23,12 +23,13 @@ type Certificate struct {
 
 // The values of Certificate.Use. The alert rules depend on them.
 const (
-	useServer     = "server" // with its intermediates, like useClient
-	useClient     = "client"
-	useCA         = "ca"
-	useGroupCA    = "group-ca"
-	usePreviousCA = "previous-ca" // still trusted after a rotation
-	useIssued     = "issued"      // from the group's CA; it renews itself
+	useServer      = "server" // with its intermediates, like useClient
+	useClient      = "client"
+	useCA          = "ca"
+	useGroupCA     = "group-ca"
+	usePreviousCA  = "previous-ca" // still trusted after a rotation
+	useIssued      = "issued"      // from the group's CA; it renews itself
+	useApplication = "application" // from the group's CA, and presented by a client
 )
 
 const (
@@ -126,7 +127,11 @@ func (all Certificates) Report(notice func(kind, format string, args ...any)) {
 		} else if left < 24*time.Hour {
 			when = "expires within a day, at"
 		}
-		text := fmt.Sprintf("the certificate %q in %s %s %s: %s", c.Subject, c.File, when, c.NotAfter.UTC().Format(time.RFC3339), c.remedy(left < 0))
+		where := "in " + c.File
+		if c.Use == useApplication {
+			where = "of an application"
+		}
+		text := fmt.Sprintf("the certificate %q %s %s %s: %s", c.Subject, where, when, c.NotAfter.UTC().Format(time.RFC3339), c.remedy(left < 0))
 		if !told[kind+text] {
 			notice(kind, "%s", text)
 		}
@@ -142,6 +147,8 @@ func (c Certificate) remedy(expired bool) string {
 		return "run holdfast ca rotate, and copy the file to every machine"
 	case c.Use == usePreviousCA:
 		return "it is the previous CA, so move the applications to the new one, and run holdfast ca retire"
+	case c.Use == useApplication:
+		return "give it a new one from holdfast ca issue; a restart of this component forgets one that is no longer used"
 	case c.stale != nil:
 		return "it stays in use until you repair the changed files: " + c.stale.Error()
 	case c.spare:

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -96,6 +97,34 @@ func TestExpiryOfTheGroupsCA(t *testing.T) {
 		(&Inventory{Group: g}).List().Report(func(_, format string, args ...any) { got = append(got, fmt.Sprintf(format, args...)) })
 		if len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestExpiryOfApplications(t *testing.T) {
+	ca, _ := groupca.New(time.Now())
+	text, _ := ca.PEM()
+	settings := &conf.TLS{GroupCA: saved(t, text), AuthClients: "optional"}
+	g, _ := NewGroup(func() *conf.TLS { return settings }, nil)
+	v := &Inventory{Group: g}
+	server, err := v.Server(func() *conf.TLS { return settings }, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		name string
+		days time.Duration
+		want string
+	}{{"a", 365, ""}, {"b", 20, "b"}, {"c", 10, "c"}, {"c", 365, "b"}, {"b", 365, ""}} {
+		cert, _ := ca.Application(step.name, step.days*24*time.Hour, time.Now())
+		here, there := net.Pipe()
+		go func() {
+			_, _ = tls.Client(there, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{cert}}).Read(make([]byte, 1))
+		}()
+		err := tls.Server(here, server).Handshake()
+		here.Close()
+		if got := strings.TrimPrefix(noticesOf(v), "certificate-expiring CN="); err != nil || got != step.want {
+			t.Errorf("after %v: got %q, %v", step, got, err)
 		}
 	}
 }

@@ -34,6 +34,9 @@ type Group struct {
 	cert      *tls.Certificate
 	issuedAt  time.Time // by the wall clock, as peers judge the certificate
 	issuedFor string    // the CA, the names and the lifetime of cert
+
+	noting       sync.Mutex
+	applications map[string]*x509.Certificate // those that clients of tls-port have presented, by name
 }
 
 // NewGroup loads the CA file. It returns nil if none is configured. A nil log stands for a tool, which looks at
@@ -44,6 +47,7 @@ func NewGroup(settings func() *conf.TLS, log *slog.Logger) (*Group, error) {
 	}
 	g := &Group{settings: settings, tool: log == nil, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	g.plain.missed = map[uint64]int{}
+	g.applications = map[string]*x509.Certificate{}
 	if err := g.Refresh(); err != nil {
 		return nil, err
 	}
@@ -164,6 +168,7 @@ func (g *Group) complete(cfg *tls.Config) (*tls.Config, error) {
 		return nil, err
 	}
 	cfg = cfg.Clone()
+	cfg.VerifyConnection = g.noteApplication
 	cfg.Certificates, cfg.ClientCAs = []tls.Certificate{*cert}, cmp.Or(cfg.ClientCAs, x509.NewCertPool()).Clone()
 	for _, c := range g.current().Trusted() {
 		cfg.ClientCAs.AddCert(c)

@@ -72,6 +72,9 @@ func (v *Inventory) List() (all Certificates) {
 				all = all.with(Certificate{Certificate: c, Use: usePreviousCA, File: file})
 			}
 		}
+		if c := g.nextApplication(now); c != nil {
+			all = append(all, Certificate{Certificate: c, Use: useApplication, File: g.settings().GroupCA})
+		}
 	}
 	slices.SortStableFunc(all, byExpiry)
 	return all
