@@ -27,7 +27,7 @@ type backupRestore struct {
 }
 
 func backupRestoreCommand() *cobra.Command {
-	r := backupRestore{server: reach.Flags{Risk: reach.Overwrites}}
+	var r backupRestore
 	cmd := &cobra.Command{
 		Use:   "restore SOURCE",
 		Short: "Restore a moment into a file or a running group",
@@ -68,6 +68,7 @@ func (r *backupRestore) run(cmd *cobra.Command) error {
 	case cmd.Flags().Changed("output"):
 		return orInterrupted(r.toFile(cmd, target, now))
 	}
+	r.server.Risk = r.scope.risk()
 	server, err := r.server.Server(cmd.Context())
 	if err != nil {
 		return err

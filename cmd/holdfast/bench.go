@@ -67,7 +67,7 @@ func bench(ctx context.Context, o *benchOptions, flags *pflag.FlagSet) error {
 	}
 	for name, placeholder := range map[string]string{"keyspace": "__rand_int__", "size": "__data__"} {
 		if given(flags, name) && !strings.Contains(fmt.Sprint(tests), placeholder) { // it prints the arguments
-			fmt.Fprintf(os.Stderr, "Warning: %s has no effect without %s in a command\n", flagName(flags, name), placeholder)
+			warn(flagName(flags, name) + " has no effect without " + placeholder + " in a command")
 		}
 	}
 	s, err := o.server.Server(ctx)

@@ -30,7 +30,7 @@ type checkServerFlags struct {
 }
 
 func checkServerCommand() *cobra.Command {
-	f := checkServerFlags{server: reach.Flags{Port: 6379}}
+	f := checkServerFlags{server: reach.Flags{Port: 6379, Risk: reach.MayWrite}} // it only reads, but is meant for a Redis beside the group
 	cmd := &cobra.Command{
 		Use:   "check-server [ADDR]",
 		Short: "Check whether a Redis or Valkey server can move to Holdfast",

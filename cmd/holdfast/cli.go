@@ -43,6 +43,7 @@ changes anything. It covers all keys and the functions, or only the keys of --db
   holdfast cli --restore backup.rdb
   holdfast cli --restore backup.rdb.gz --pattern 'order:*' --keep-existing --dry-run
   cat requests.txt | holdfast cli --pipe`,
+		Args: func(cmd *cobra.Command, args []string) error { return f.checkRestore(cmd.Flags(), args) },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.version {
 				fmt.Fprintf(cmd.OutOrStdout(), "redis-cli %s (holdfast %s)\n", conf.NewestRedisVersion, backend.Version)
@@ -75,12 +76,9 @@ func (f *cliFlags) reportError(err error) error {
 // run connects, and executes the mode that the flags select.
 func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string) error {
 	mode := cliMode(flags)
-	if err := f.checkRestore(flags, args); err != nil {
-		return err
-	}
 	f.server.Risk, f.server.Snapshot = reach.MayWrite, mode == "rdb" || mode == "functions-rdb" || mode == "replica"
 	if mode == "restore" {
-		f.server.Risk = reach.Overwrites
+		f.server.Risk = f.scope.risk()
 	} else if f.server.Snapshot {
 		defer f.server.WarnOfTLS()
 	}

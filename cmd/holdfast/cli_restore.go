@@ -16,27 +16,22 @@ import (
 // checkRestore returns an error if --replace would delete keys although something that the user may have meant as
 // a limit or a precaution is ignored, or if a flag of --restore is given without it.
 func (f *cliFlags) checkRestore(flags *pflag.FlagSet, args []string) error {
+	mode := cliMode(flags)
 	if flags.Changed("restore") && f.restore == "" {
-		return errors.New("--restore needs the name of a snapshot file, or - for standard input")
-	}
-	if f.restore != "" && f.scope.replace {
-		for _, name := range []string{"type", "stdin", "stdin-tag", "rdb", "functions-rdb", "eval", "replica"} {
-			if given(flags, name) {
-				return refuseWithRestore(flagName(flags, name))
-			}
+		if mode == "" && len(args) == 0 { // a snapshot on standard input would be run as commands
+			return errors.New("--restore needs the name of a snapshot file, or - for standard input")
 		}
-		if len(args) > 0 {
-			return refuseWithRestore(fmt.Sprintf("the argument %q", args[0]))
-		}
+		warn("--restore has no effect without the name of a file")
 	}
-	if cliMode(flags) != "restore" {
+	if mode != "restore" {
 		return refuseWithoutRestore(flags)
 	}
+	for _, name := range []string{"type", "stdin", "stdin-tag", "functions-rdb", "eval", "replica", "COMMAND"} {
+		if f.scope.replace && given(flags, name) {
+			return fmt.Errorf("--restore cannot be combined with %s. To restore only some keys, use --pattern or --db. Nothing was changed", flagName(flags, name))
+		}
+	}
 	return nil
-}
-
-func refuseWithRestore(what string) error {
-	return fmt.Errorf("--restore cannot be combined with %s. To restore only some keys, use --pattern or --db. Nothing was changed", what)
 }
 
 // refuseWithoutRestore keeps, for example, "--dry-run flushall" from running the command. Scripts for earlier

@@ -20,7 +20,7 @@ func parseCLI(t *testing.T, args ...string) (*cliFlags, *pflag.FlagSet) {
 func TestRestoreRefusesWhatItWouldIgnore(t *testing.T) {
 	server := startFake(t, "127.0.0.1:0", nil)
 	for args, want := range map[string]string{
-		"--type hash": "--type", "--rdb before.rdb": "--rdb", "-x": "-x", "order:1": `"order:1"`, "--restore=": "needs the name",
+		"--type hash": "--type", "--functions-rdb before.rdb": "--functions-rdb", "-x": "-x", "order:1": `"order:1"`, "--restore=": "needs the name",
 		"--pattern=": "is empty", "--keep-existing": "only one", "-p 1": "port is given twice", "-u redis:///1 -n 2": "database is given twice",
 		"-u redis://?db=2": "not understood", "--pipe --dry-run": "applies only to --restore",
 	} {

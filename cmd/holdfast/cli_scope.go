@@ -37,6 +37,13 @@ func (f *restoreFlags) register(s *pflag.FlagSet, prefix string) {
 	s.BoolVar(&f.dryRun, "dry-run", false, prefix+"verify, say what would be deleted and restored, and change nothing")
 }
 
+func (f *restoreFlags) risk() reach.Risk {
+	if f.replace {
+		return reach.Overwrites
+	}
+	return reach.Fills
+}
+
 // options converts the flags to the options of a restore into server. The caller sets Resume.
 func (f *restoreFlags) options(flags *pflag.FlagSet, server reach.Server) (restore.Options, error) {
 	o := restore.Options{

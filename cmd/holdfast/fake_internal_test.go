@@ -75,7 +75,7 @@ func (f *fake) serve(conn net.Conn) {
 		} else if known := fakeReplies[words[0]]; known != "" {
 			reply = known
 		}
-		if f.requests = append(f.requests, last); f.interrupt != nil && (last == "PING" || last == "INFO") {
+		if f.requests = append(f.requests, last); f.interrupt != nil && (last == "PING" || last == "INFO" || words[0] == "HOLDFAST") {
 			f.interrupt()
 		}
 		f.mu.Unlock()
@@ -102,7 +102,7 @@ type outcome struct {
 func (f *fake) observe(t *testing.T, line string) (o outcome) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	if f.take(nil); strings.Contains(line, "--stat") || strings.Contains(line, "--latency") {
+	if f.take(nil); strings.Contains(line, "--stat") || strings.Contains(line, "--latency") || strings.HasPrefix(line, "drill") {
 		f.take(cancel)
 	}
 	in, out, errs := os.Stdin, os.Stdout, os.Stderr

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -10,7 +12,8 @@ import (
 )
 
 // idleRule says when flags have no effect. Its fields are lists of flag names, in which COMMAND stands for the
-// arguments. Rules apply in order, and a flag without effect no longer counts as given.
+// arguments. Rules apply in order, and a flag without effect no longer counts as given. A rule without a condition
+// always applies.
 type idleRule struct {
 	flags   string
 	with    string // they have none with one of these
@@ -28,7 +31,8 @@ const (
 
 // serverRules apply to every command that names a server. Package reach reports what depends on the flags' values.
 var serverRules = []idleRule{
-	{flags: "askpass password pass password-file", first: true},
+	{flags: "password pass", with: "askpass"},
+	{flags: "password-file", with: "askpass password pass"},
 	{flags: "uri socket", first: true},
 	{flags: "host port dir", with: "socket"},
 	{flags: "cacert cacertdir", with: "insecure"},
@@ -40,7 +44,7 @@ var idleRules = map[string][]idleRule{
 	"cli": {
 		{flags: cliModes, first: true},
 		{flags: "COMMAND stdin stdin-tag repeat", with: strings.TrimSuffix(cliModes, " eval")},
-		{flags: "cluster", without: "NEVER"},
+		{flags: "cluster"},
 		{flags: "repeat", without: "COMMAND stdin eval"},
 		{flags: "interval", without: "repeat stat latency-history"},
 		{flags: "pipe-timeout", without: "pipe restore"},
@@ -66,10 +70,8 @@ var idleRules = map[string][]idleRule{
 		{flags: loginFlags, with: "alive ready spare-among"},
 		{flags: tlsFlags, with: "ready spare-among"},
 	},
-	"status": {
-		{flags: "file", with: "sentinel"},
-		{flags: "dir", with: "file"},
-	},
+	"status": {{flags: "dir", with: "file"}},
+	"remove": {{flags: "auth-user auth-pass"}}, // it talks only to the sentinels
 	"retire": {{flags: "dir", with: "force"}},
 }
 
@@ -80,25 +82,29 @@ func warnOfIdleFlags(cmd *cobra.Command, args []string) {
 	}
 	_, args, _ = cmd.Root().Find(args)
 	for _, text := range append(repeatedFlags(cmd.Flags(), args), idleFlags(cmd)...) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", text)
+		warn(text)
 	}
 }
+
+func warn(text string) { fmt.Fprintln(os.Stderr, "Warning:", text) }
 
 // repeatedFlags describes the flags that take one value and were given several.
 func repeatedFlags(flags *pflag.FlagSet, args []string) (texts []string) {
 	seen := map[string]string{}
 	_ = flags.ParseAll(args, func(f *pflag.Flag, value string) error { // it sets nothing, and has succeeded before
 		_, isList := f.Value.(pflag.SliceValue)
-		if earlier, again := seen[f.Name]; again && earlier != value && !isList {
-			texts = append(texts, "--"+f.Name+" is given more than once, and only its last value counts")
+		name := cmp.Or(map[string]string{"pass": "password"}[f.Name], f.Name)
+		if earlier, again := seen[name]; again && earlier != value && !isList {
+			texts = append(texts, "--"+name+" is given more than once, and only its last value counts")
 		}
-		seen[f.Name] = value
+		seen[name] = value
 		return nil
 	})
 	return slices.Compact(texts)
 }
 
-// idleFlags describes the flags that have no effect.
+// idleFlags describes the flags that have no effect. It unsets those that name a server, so that a bad value cannot
+// fail the command.
 func idleFlags(cmd *cobra.Command) (texts []string) {
 	flags, idle := cmd.Flags(), map[string]bool{}
 	active := func(names string) []string {
@@ -114,12 +120,16 @@ func idleFlags(cmd *cobra.Command) (texts []string) {
 				text += " with " + flagName(flags, active(r.flags)[0])
 			case len(with) > 0:
 				text += " with " + flagName(flags, with[0])
-			case r.without == "" || len(active(r.without)) > 0:
+			case r.first || r.with != "" || len(active(r.without)) > 0:
 				continue
-			case r.without != "NEVER":
+			case r.without != "":
 				text += " without " + strings.ReplaceAll("--"+strings.ReplaceAll(r.without, " ", " or --"), "--COMMAND", "an argument")
 			}
 			texts, idle[name] = append(texts, text), true
+			if f := flags.Lookup(name); slices.Contains(strings.Fields("host port socket dir auth-user "+loginFlags+" "+tlsFlags), name) {
+				_ = f.Value.Set(f.DefValue) // a default is always valid
+				f.Changed = false
+			}
 		}
 	}
 	return texts

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -38,7 +39,7 @@ var walk = map[string]string{
 	"check-server -p PORT":                              "timeout max-keys",
 	"status --sentinel ADDR":                            "auth-user auth-pass wait",
 	"status -p PORT":                                    "sentinel-user sentinel-pass",
-	"remove h --sentinel ADDR":                          "auth-user auth-pass",
+	"remove h --sentinel ADDR":                          "",
 	"drill kill-master --dir missing":                   serverFlags + " writers pipeline reads runs duration deadline json",
 	"backup list missing":                               "group json",
 	"backup verify missing":                             "group max-age",
@@ -119,13 +120,21 @@ func TestSurplusIsReported(t *testing.T) {
 	enterWithCA(t)
 	server := startFake(t, "127.0.0.1:0", nil)
 	for line, said := range map[string]string{
-		"cli %s --scan k":                         `the argument "k" has no effect with --scan`,
-		"cli %s --scan --pattern a --pattern b":   "--pattern is given more than once",
-		"cli %s -n 1 -n 1 GET --db 2":             "",
-		"cli %s -3 -2 GET k":                      "-2 (--resp2) has no effect with -3",
-		"cli %s --json --raw GET k":               "--raw has no effect with --json",
-		"bench %s -n 9 --rate 99 --duration 10ms": "-n (--requests) has no effect with --duration",
+		"cli %s --scan k":                                   `the argument "k" has no effect with --scan`,
+		"cli %s --scan --pattern a --pattern b":             "--pattern is given more than once",
+		"cli %s -n 1 -n 1 GET --db 2":                       "",
+		"cli %s -3 -2 GET k":                                "-2 (--resp2) has no effect with -3",
+		"cli %s -a x --pass y GET k":                        "--password is given more than once",
+		"cli %s --restore= GET k":                           "--restore has no effect",
+		"cli %s --restore empty.rdb --replace --rdb -":      "--restore has no effect with --rdb",
+		"cli -u redis://ADDR/1 -n 2 %s --restore empty.rdb": "database is given twice",
+		"health %s --alive --password-file missing":         "--password-file has no effect",
+		"cli %s --json --raw GET k":                         "--raw has no effect with --json",
+		"bench %s -c 1 -n 9 --rate 999 --duration 10ms":     "-n (--requests) has no effect with --duration",
 	} {
-		way{server, "-p PORT", "", said}.check(t, strings.ReplaceAll(line, "ADDR", server.addr))
+		o := server.observe(t, fmt.Sprintf(strings.ReplaceAll(line, "ADDR", server.addr), "-p "+server.port))
+		if o.requests == "" || !strings.Contains(o.errs, said) || said == "" && o.errs != "" {
+			t.Errorf("%s: %+v\nwant a request and the message %q", line, o, said)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ import (
 // tools has a command line for each tool that connects, with a place for the server.
 var tools = []string{
 	"cli %s GET k", "cli %s --pipe", "cli %s --restore empty.rdb --dry-run", "bench %s -c 1 -n 1 GET k", "health %s", "check-server %s",
-	"status %s", "remove h %s", "backup restore empty.rdb %s --dry-run",
+	"status %s", "remove h %s", "backup restore empty.rdb %s --dry-run", "drill switchover --dir . %s",
 }
 
 // enterWithCA is like enterEmptyDir, with a group's CA and its files for an application. It returns the
@@ -91,14 +92,25 @@ func TestEveryToolTakesEveryName(t *testing.T) {
 		{endpoint, "-p PORT --tls --cacert ca.crt", "", "requires a client certificate"},
 		{component, "-p PORT --tls --cacert ca.crt --cert app.pem", "", "or --tls-group-ca"},
 	} {
-		w.check(t, tools...)
+		ca := map[*fake]string{endpoint: "group.pem", component: "group.pem"}[w.server]
+		must(t, os.WriteFile("up.json", fmt.Appendf(nil, `{"sentinels": [{"addr": %q}], "tls_group_ca": %q}`, w.server.addr, ca), 0o600)) // for drill
+		w.check(t, slices.DeleteFunc(slices.Clone(tools), func(tool string) bool {
+			return strings.Contains(tool, "restore") && w.server != plain && w.sent == "" // it would retry for a second
+		})...)
 	}
+	way{endpoint, "-p PORT" + login, "", "expects TLS: use --tls"}.check(t, tools[2], tools[8])
 	for _, address := range []string{"ADDR" + login, "::1 -p PORT" + login, "redis://ops:p%40ss%2F1@ADDR"} {
 		way{v6, address, sent, ""}.check(t, "health %s", "check-server %s", "status %s")
 	}
 	way{endpoint, "rediss://ops:p%40ss%2F1@ADDR --cacert ca.crt --cert app.pem", sent, ""}.check(t, "status --sentinel %s", "remove h --sentinel %s", "status --proxy %s")
 	plain.silent.Store(true)
-	way{plain, "-p PORT --tls", "", "does not use TLS"}.check(t, "health --timeout 50ms %s")
+	way{plain, "-p PORT --tls", "", "does not use TLS"}.check(t, "cli %s GET k")
+	pipe, writer, err := os.Pipe()
+	must(t, err)
+	defer pipe.Close()
+	writer.WriteString("p@ss/1\n")
+	writer.Close()
+	way{v6, fmt.Sprint("--sentinel ADDR --password-file /dev/fd/", pipe.Fd()), "AUTH p@ss/1", ""}.check(t, "remove h %s")
 	for _, tool := range []string{"health", "status", "check-server", "drill", "remove", "cli"} {
 		if o := plain.observe(t, tool+" -h"); o.status != 0 || !strings.Contains(o.out, "Usage:") {
 			t.Errorf("%s -h: %+v", tool, o)
@@ -141,17 +153,18 @@ func TestToolsFindTheirMachine(t *testing.T) {
 		{member, "-h ADDR", sent, ""},
 		{proxy, "-h ADDR -a typed", "typed", ""},
 		{proxy, "-h ADDR --user ops", "", "without a password"},
-		{node, "-u redis://ADDR", "", "expects TLS"},
 		{neighbor, "-h ADDR", "", ""},
+		{stranger, "--host= -p PORT", "", "--host is empty"},
 		{stranger, "-h ADDR", "", ""},
 		{proxy, "-h ADDR --dir missing", "", "does not run in missing"},
 	} {
 		w.check(t, single...)
 	}
+	way{node, "-u redis://ADDR", "", "expects TLS"}.check(t, single[:4]...)
 	way{sentinel, "-p PORT", sent, ""}.check(t, "status %s", "remove h %s")
 	way{sentinel, "--sentinel ADDR", sent, ""}.check(t, "status %s", "remove h %s")
 	way{neighbor, "-h ADDR", "", ""}.check(t, "status %s", "remove h %s")
-	way{stranger, "-p PORT", "", "using the server at " + stranger.addr}.check(t, writers...)
+	way{stranger, "-p PORT", "", "using the server at " + stranger.addr}.check(t, append(writers, tools[5])...)
 	way{node, "-p PORT", sent, "Using " + node.addr}.check(t, writers[1:]...)
 	configure("0")
 	way{endpoint, "--dir data", sent, ""}.check(t, single...)

@@ -31,10 +31,10 @@ Run it on any machine of the group, or elsewhere with --sentinel and the passwor
 			}
 			selectGroup(&o, named, cmd.Flags())
 			group, sentinels, access, err := o.FindGroup()
-			if err != nil {
-				return err
+			if err == nil {
+				err = serve.Remove(view.WithAccess(cmd.Context(), access), args[0], group, sentinels, cmd.OutOrStdout())
 			}
-			return named.Explain(cmd.Context(), serve.Remove(view.WithAccess(cmd.Context(), access), args[0], group, sentinels, cmd.OutOrStdout()))
+			return named.Explain(cmd.Context(), err)
 		},
 	}
 	f := cmd.Flags()

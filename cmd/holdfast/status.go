@@ -2,8 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -73,9 +71,15 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 func selectGroup(o *status.Options, g *reach.GroupFlags, flags *pflag.FlagSet) {
 	o.Dir, o.DirGiven, o.FileGiven = g.Dir, flags.Changed("dir"), flags.Changed("file")
 	o.Sentinels, o.Proxies, o.OnlyProxies = g.Sentinels, g.Proxies, g.Elsewhere && !o.DirGiven && !o.FileGiven
+	switch named := len(o.Sentinels) > 0; {
+	case named && o.FileGiven:
+		warn("--file has no effect with the address of a sentinel")
+	case named && o.DirGiven && g.Group == "":
+		warn("--dir has no effect: these are not the sentinels of a holdfast serve that runs there")
+	case !named && flags.Changed("group"):
+		warn("--group has no effect without --sentinel")
+	}
 	if g.Group != "" && !flags.Changed("group") {
 		o.Group = g.Group
-	} else if len(o.Sentinels) == 0 && flags.Changed("group") {
-		fmt.Fprintln(os.Stderr, "Warning: --group has no effect without --sentinel")
 	}
 }

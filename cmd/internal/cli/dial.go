@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/reach"
 	"holdfast/conf"
 )
 
@@ -48,8 +50,16 @@ func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Val
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
-	if raw, err = resolver.Default.Secure(ctx, new(net.Dialer), raw, o.Addr, o.TLS); err != nil {
-		return nil, nil, o.unreachable(err)
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	silent := time.AfterFunc(time.Second, func() { // the plain port of Redis never answers a handshake
+		if err := (reach.Server{Addr: o.Addr, TLS: o.TLS}).Diagnose(ctx); err != nil {
+			giveUp(err)
+		}
+	})
+	raw, err = resolver.Default.Secure(ctx, new(net.Dialer), raw, o.Addr, o.TLS)
+	if silent.Stop(); err != nil {
+		return nil, nil, o.unreachable(cmp.Or(context.Cause(ctx), err))
 	}
 	conn = client.New(raw, client.Options{Timeout: replyTimeout, MaxReply: maxReply, OnPush: onPush})
 	if err := o.introduce(ctx, conn, errs); err != nil {

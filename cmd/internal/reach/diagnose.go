@@ -35,7 +35,11 @@ var advice = []struct{ symptom, text string }{
 
 // Explain adds the advice of Diagnose to an error that a mistake about TLS may have caused.
 func (s Server) Explain(ctx context.Context, err error) error {
-	if err == nil || !symptom.MatchString(err.Error()) && (s.TLS == nil || !silence.MatchString(err.Error())) {
+	if err == nil {
+		return nil
+	}
+	warnOfDenial(s.denied)
+	if strings.Contains(err.Error(), notTLS) || !symptom.MatchString(err.Error()) && (s.TLS == nil || !silence.MatchString(err.Error())) {
 		return err
 	}
 	if cause := s.Diagnose(context.WithoutCancel(ctx)); cause != nil {
@@ -74,7 +78,7 @@ func tryQuit(ctx context.Context, addr string, cfg *tls.Config) error {
 		return err
 	}
 	defer conn.Close()
-	if _, err = conn.Do(ctx, "QUIT"); err != nil && cfg != nil && conn.Broken() != nil && ctx.Err() == nil {
+	if _, err = conn.Do(ctx, "QUIT"); err != nil && cfg != nil && conn.Broken() != nil && !silence.MatchString(err.Error()) {
 		return fmt.Errorf("remote error: %w", err) // in TLS 1.3 a certificate is refused after the handshake, and a reset may overtake the alert
 	}
 	return err

@@ -32,7 +32,8 @@ type Risk int
 const (
 	Reads      Risk = iota
 	MayWrite        // another server at the default address takes precedence over this machine's
-	Overwrites      // also, a contradiction is an error, and an address that the user has not typed is printed
+	Fills           // also, an address that the user has not typed is printed
+	Overwrites      // also, two different targets are an error
 )
 
 // Flags are the flags of redis-cli that name a server and log in to it, with --dir and --tls-group-ca.
@@ -49,6 +50,9 @@ type Flags struct {
 	redisCLI, ask, quiet, secured      bool
 	tls, insecure                      bool
 	sni, ca, caDir, cert, key, groupCA string
+
+	passwords []string // those of passwordFile, which may be a pipe
+	denied    error    // why the files of holdfast serve could not be looked for
 }
 
 // Register adds the flags that all tools have to s.
@@ -90,7 +94,7 @@ func (f *Flags) Named() bool { return f.host+f.uri+f.socket != "" || f.set.Chang
 func (f *Flags) typedPassword() bool { return f.set.Changed("password") || f.set.Changed("pass") }
 
 // readPassword returns the password from the terminal, the flags or the environment.
-func (f *Flags) readPassword() (string, error) {
+func (f *Flags) readPassword() (_ string, err error) {
 	switch {
 	case f.ask:
 		fmt.Fprint(os.Stderr, "Please input password: ")
@@ -101,13 +105,20 @@ func (f *Flags) readPassword() (string, error) {
 		return f.password, nil
 	case f.passwordFile == "":
 		return cmp.Or(os.Getenv("REDISCLI_AUTH"), conf.PasswordInEnvironment()), nil
-	}
-	passwords, err := conf.ReadPasswords(f.passwordFile)
-	if err != nil {
-		return "", fmt.Errorf("--password-file: %w", err)
+	case f.passwords == nil:
+		if f.passwords, err = conf.ReadPasswords(f.passwordFile); err != nil {
+			return "", fmt.Errorf("--password-file: %w", err)
+		}
 	}
 	// A server that takes a comment for a password accepts the real one too.
-	return passwords[max(0, slices.IndexFunc(passwords, func(line string) bool { return line[0] != '#' }))], nil
+	return f.passwords[max(0, slices.IndexFunc(f.passwords, func(line string) bool { return line[0] != '#' }))], nil
+}
+
+// warnOfDenial says, after a failure, that the files of holdfast serve might have supplied what was missing.
+func warnOfDenial(denied error) {
+	if denied != nil {
+		warn("if holdfast serve runs on this machine, its address and password were not found: %v", denied)
+	}
 }
 
 // hasFiles reports whether the flags say whom to trust or what to present, apart from --tls-group-ca.

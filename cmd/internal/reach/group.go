@@ -41,11 +41,8 @@ func (g *GroupFlags) Register(s *pflag.FlagSet) {
 // Resolve reads the lists, and adds the server that the flags or the argument name as one of the given kind. With
 // kind 0 it finds out whether that is a sentinel or a proxy.
 func (g *GroupFlags) Resolve(ctx context.Context, kind conf.Part, args ...string) error {
-	m, err := g.machine()
+	m, _ := g.machine() // the directory may be that of holdfast up
 	sentinels, proxies := conf.SplitAddresses(g.Sentinels...), conf.SplitAddresses(g.Proxies...)
-	if err != nil && len(sentinels) > 0 {
-		warn("--dir has no effect: %v", err)
-	}
 	g.Sentinels, g.Proxies, g.named = nil, nil, map[string]Server{}
 	if g.Named() || len(args) > 0 {
 		if err := g.addNamed(ctx, m, kind, args); err != nil {
@@ -195,10 +192,13 @@ func (g *GroupFlags) Diagnose(ctx context.Context, more ...string) error {
 
 // Explain adds the advice of Diagnose to an error. It does not wrap it, because tools do not print errors that they know.
 func (g *GroupFlags) Explain(ctx context.Context, err error) error {
-	if err != nil && g.first != nil {
-		if cause := g.Diagnose(ctx); cause != nil {
-			return fmt.Errorf("%v; %w", err, cause)
-		}
+	if err == nil {
+		return nil
+	}
+	if g.first == nil { // no group was found
+		warnOfDenial(g.denied)
+	} else if cause := g.Diagnose(ctx); cause != nil {
+		return fmt.Errorf("%v; %w", err, cause)
 	}
 	return err
 }

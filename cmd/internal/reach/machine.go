@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -40,17 +43,33 @@ type port struct {
 
 // machine returns the machine that runs here, or nil. It is an error only if --dir has none.
 func (f *Flags) machine() (*machine, error) {
-	m, err := readMachine(f.Dir)
-	if err != nil && !f.set.Changed("dir") {
-		m, _ = readMachine(UnitDir)
-		return m, nil
+	if f.set.Changed("dir") {
+		return readMachine(f.Dir)
 	}
-	return m, err
+	for name, value := range map[string]string{"host": f.host, "uri": f.uri, "socket": f.socket} {
+		if f.set.Changed(name) && value == "" { // an unset shell variable must not lead to this machine's data
+			warn("--%s is empty", name)
+			return nil, nil
+		}
+	}
+	for _, dir := range []string{f.Dir, UnitDir} {
+		m, err := readMachine(dir)
+		if errors.Is(err, fs.ErrPermission) {
+			f.denied = err
+		}
+		if supervise.Runs(dir) { // like status, do not look beyond a group in this directory, even one of holdfast up
+			return m, nil
+		}
+	}
+	return nil, nil
 }
 
 func readMachine(dir string) (*machine, error) {
+	if _, err := os.ReadFile(serve.File(dir, conf.Proxy)); errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("%w: run the command as root or as the user of holdfast serve", err)
+	}
 	if !supervise.Runs(dir) { // whatever listens on the ports of a stopped machine must not get its password
-		return nil, fmt.Errorf("holdfast serve does not run in %s, or this user may not read that directory", dir)
+		return nil, fmt.Errorf("holdfast serve does not run in %s", dir)
 	}
 	proxy, errProxy := conf.Load[conf.ProxyConfig](serve.File(dir, conf.Proxy), nil)
 	node, errNode := conf.Load[conf.NodeConfig](serve.File(dir, conf.Node), nil)

@@ -27,8 +27,9 @@ type Server struct {
 	// component's certificate (groupCA) if there is no CA to issue one.
 	NodeTLS func(groupCA bool) (*tls.Config, error)
 
-	typed name
-	port  *port // nil unless the server is a component of this machine's group
+	typed  name
+	port   *port // nil unless the server is a component of this machine's group
+	denied error // why this machine's files could not supply what the user has left out
 }
 
 // Server returns the server that the flags and the tool's address argument, if any, name.
@@ -53,7 +54,10 @@ func (f *Flags) Server(ctx context.Context, args ...string) (Server, error) {
 	if s.User != "" && s.Password == "" {
 		warn("the user %s has no effect without a password", s.User)
 	}
-	if s.port == nil && f.socket == "" && f.set.Changed("dir") {
+	if n.host+f.socket+s.Password == "" {
+		s.denied = f.denied
+	}
+	if s.port == nil && f.set.Changed("dir") {
 		warn("--dir has no effect: %s is no component of that group", s.Addr)
 	}
 	if f.redisCLI && n.password != "" && !f.ask && !f.quiet && term.IsTerminal(int(os.Stderr.Fd())) {
@@ -82,7 +86,7 @@ func (f *Flags) resolve(ctx context.Context, m *machine, n name, kind conf.Part,
 	s.Addr, s.port = f.locate(ctx, m, n, kind, number)
 	s.typed = n
 	s.DB, _ = strconv.Atoi(n.db)
-	if s.DB != 0 && f.Risk == Reads && !f.redisCLI {
+	if s.DB != 0 && f.Risk < Fills && !f.redisCLI {
 		warn("the URI's database has no effect")
 	}
 	s.User, s.Password, s.NamesDB = n.user, n.password, n.db != ""
@@ -124,7 +128,7 @@ func (f *Flags) resolve(ctx context.Context, m *machine, n name, kind conf.Part,
 
 // locate returns the address that a name means, and its port if that belongs to m's group. m may be nil.
 func (f *Flags) locate(ctx context.Context, m *machine, n name, kind conf.Part, number int) (string, *port) {
-	if f.socket != "" && f.uri == "" {
+	if f.socket != "" {
 		if !filepath.IsAbs(f.socket) && f.socket[0] != '.' { // the client recognizes a path by its first character
 			return "./" + f.socket, nil
 		}
@@ -147,7 +151,7 @@ func (f *Flags) locate(ctx context.Context, m *machine, n name, kind conf.Part, 
 		warn("using the server at %s; for the one that holdfast serve runs at %s, add --dir %s", literal, addr, m.dir)
 		return literal, nil
 	}
-	if f.Risk == Overwrites {
+	if f.Risk >= Fills {
 		fmt.Fprintf(os.Stderr, "Using %s, the %s of holdfast serve in %s\n", addr, p.kind, m.dir)
 		_ = f.set.Set("dir", m.dir) // so that the command that resumes a restore has the same target everywhere
 	}
