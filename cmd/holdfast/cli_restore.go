@@ -23,23 +23,15 @@ func (f *cliFlags) checkRestore(flags *pflag.FlagSet, args []string) error {
 		}
 		warn("--restore has no effect without the name of a file")
 	}
-	if mode != "restore" {
-		return refuseWithoutRestore(flags)
-	}
-	for _, name := range []string{"type", "stdin", "stdin-tag", "functions-rdb", "eval", "replica", "COMMAND"} {
-		if f.scope.replace && given(flags, name) {
-			return fmt.Errorf("--restore cannot be combined with %s. To restore only some keys, use --pattern or --db. Nothing was changed", flagName(flags, name))
+	// "--dry-run flushall" must not run the command. Scripts for earlier releases may pass --replace and --pattern to any mode.
+	for _, name := range []string{"keep-existing", "users", "functions", "settings", "dry-run"} {
+		if mode != "restore" && flags.Changed(name) {
+			return fmt.Errorf("--%s applies only to --restore", name)
 		}
 	}
-	return nil
-}
-
-// refuseWithoutRestore keeps, for example, "--dry-run flushall" from running the command. Scripts for earlier
-// releases may pass --replace and --pattern to any mode.
-func refuseWithoutRestore(flags *pflag.FlagSet) error {
-	for _, name := range []string{"keep-existing", "users", "functions", "settings", "dry-run"} {
-		if flags.Changed(name) {
-			return fmt.Errorf("--%s applies only to --restore", name)
+	for _, name := range []string{"type", "stdin", "stdin-tag", "functions-rdb", "eval", "replica", "COMMAND"} {
+		if mode == "restore" && f.scope.replace && given(flags, name) {
+			return fmt.Errorf("--restore cannot be combined with %s. To restore only some keys, use --pattern or --db. Nothing was changed", flagName(flags, name))
 		}
 	}
 	return nil

@@ -78,14 +78,14 @@ func (g *GroupFlags) addNamed(ctx context.Context, m *machine, kind conf.Part, a
 		return err
 	}
 	s, err := g.resolve(ctx, m, n, cmp.Or(kind, conf.Proxy), g.Port)
-	switch {
+	switch asSentinel := (view.Access{Sentinels: over(g.sentinels, s.Login), TLS: s.TLS}); {
 	case err != nil:
 		return err
 	case kind == 0 && s.port != nil && s.port.kind == conf.Node:
 		n.port, kind = "", conf.Sentinel // the sentinel of the node's machine
 	case kind == 0 && s.port != nil:
 		kind = s.port.kind
-	case kind == 0 && (n.port == "26379" || view.AskSentinel(view.WithAccess(ctx, g.asSentinel(s)), s.Addr).ID != ""):
+	case kind == 0 && (n.port == "26379" || view.AskSentinel(view.WithAccess(ctx, asSentinel), s.Addr).ID != ""):
 		kind = conf.Sentinel
 	}
 	if kind == conf.Sentinel {
@@ -94,10 +94,6 @@ func (g *GroupFlags) addNamed(ctx context.Context, m *machine, kind conf.Part, a
 	g.common.user, g.common.password, g.tls = n.user, n.password, false // TLS at the endpoint says nothing about the nodes
 	g.Proxies, g.named[s.Addr], g.Elsewhere = []string{s.Addr}, s, s.port == nil
 	return nil
-}
-
-func (g *GroupFlags) asSentinel(s Server) view.Access {
-	return view.Access{Sentinels: over(g.sentinels, s.Login), TLS: s.TLS}
 }
 
 func (g *GroupFlags) add(ctx context.Context, m *machine, n name, kind conf.Part) error {
