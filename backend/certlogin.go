@@ -1,13 +1,9 @@
 package backend
 
 import (
-	"slices"
-	"strings"
-
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/conf"
 )
 
 // With tls-auth-clients-user, a certificate takes the place of a password:
@@ -31,12 +27,11 @@ func logInByCertificate(s *session) {
 
 // nativeLogin implements HOLDFAST LOGIN user. Naming the current user only checks that it is still enabled.
 func nativeLogin(s *session, x *commands.Ctx) {
-	name, cfg := string(x.Args[2]), s.node.Config()
-	hidesACL := func(r conf.Rename) bool { return strings.EqualFold(r.From, "acl") }
-	switch {
+	_, hidesACL := s.node.commands.renames["acl"]
+	switch name := string(x.Args[2]); {
 	case name != s.user.Name() && !s.user.Check(setUserCommand, nil).OK():
 		x.Err("NOPERM User " + s.user.Name() + " needs +acl|setuser to act as another user")
-	case cfg.AuthClientsUser != "CN" && slices.ContainsFunc(cfg.RenameCommands, hidesACL):
+	case hidesACL && s.node.Config().AuthClientsUser != "CN":
 		x.Err("NOPERM The ACL command is renamed, so the node needs tls-auth-clients-user too")
 	case assumeUser(s, name):
 		x.OK()

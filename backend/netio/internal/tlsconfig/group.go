@@ -36,7 +36,7 @@ type Group struct {
 	issuedFor string    // the CA, the names and the lifetime of cert
 
 	noting       sync.Mutex
-	applications map[string]*x509.Certificate // those that clients of tls-port have presented, by name
+	applications map[string]Certificate // those that clients of tls-port have presented, by name
 }
 
 // NewGroup loads the CA file. It returns nil if none is configured. A nil log stands for a tool, which looks at
@@ -47,7 +47,7 @@ func NewGroup(settings func() *conf.TLS, log *slog.Logger) (*Group, error) {
 	}
 	g := &Group{settings: settings, tool: log == nil, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	g.plain.missed = map[uint64]int{}
-	g.applications = map[string]*x509.Certificate{}
+	g.applications = map[string]Certificate{}
 	if err := g.Refresh(); err != nil {
 		return nil, err
 	}

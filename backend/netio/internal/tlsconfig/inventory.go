@@ -3,9 +3,11 @@ package tlsconfig
 import (
 	"context"
 	"crypto/tls"
+	"maps"
 	"slices"
 	"time"
 
+	"holdfast/backend/groupca"
 	"holdfast/conf"
 )
 
@@ -72,10 +74,32 @@ func (v *Inventory) List() (all Certificates) {
 				all = all.with(Certificate{Certificate: c, Use: usePreviousCA, File: file})
 			}
 		}
-		if c := g.nextApplication(now); c != nil {
-			all = append(all, Certificate{Certificate: c, Use: useApplication, File: g.settings().GroupCA})
-		}
+		all = append(all, g.nextApplication(now)...)
 	}
 	slices.SortStableFunc(all, byExpiry)
 	return all
+}
+
+// noteApplication remembers a client's certificate from `holdfast ca issue`, which nothing renews. One with the same
+// name that lasts longer is its successor.
+func (g *Group) noteApplication(s tls.ConnectionState) error {
+	const maxNames = 1000
+	g.noting.Lock()
+	defer g.noting.Unlock()
+	for _, chain := range s.VerifiedChains {
+		c, name := Certificate{Certificate: chain[0], Use: useApplication, File: g.settings().GroupCA}, chain[0].Subject.CommonName
+		issued := !groupca.IsComponent(chain[0]) && slices.ContainsFunc(g.ca.Load().Trusted(), chain[len(chain)-1].Equal)
+		if old, known := g.applications[name]; issued && (known && byExpiry(old, c) < 0 || !known && len(g.applications) < maxNames) {
+			g.applications[name] = c
+		}
+	}
+	return nil
+}
+
+// nextApplication returns the noted certificate that is the next to expire, if there is one.
+func (g *Group) nextApplication(now time.Time) Certificates {
+	g.noting.Lock()
+	defer g.noting.Unlock()
+	maps.DeleteFunc(g.applications, func(_ string, c Certificate) bool { return now.After(c.NotAfter) })
+	return slices.SortedFunc(maps.Values(g.applications), byExpiry)[:min(1, len(g.applications))]
 }
