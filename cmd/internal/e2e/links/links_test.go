@@ -82,7 +82,7 @@ func (g *group) configure(lines string) {
 	}
 	file("node", nodePort, nodeTLSPort, fmt.Sprintf("control-port = %d\nunixsocket = %q\n", g.base+controlPort, g.file("s")))
 	file("sentinel", sentinelPort, sentinelTLSPort, fmt.Sprintf("[raft]\nsingle = true\nlisten = %q\n[[monitor]]\nname = \"g\"\nmaster = %q\n", g.addr(raftPort), g.addr(nodePort)))
-	file("proxy", proxyPort, proxyTLSPort, fmt.Sprintf("group = \"g\"\nsentinels = [%q]\n", g.addr(sentinelPort)))
+	file("proxy", proxyPort, proxyTLSPort, fmt.Sprintf("event-loops = 1\ngroup = \"g\"\nsentinels = [%q]\n", g.addr(sentinelPort)))
 }
 
 func (g *group) start() {
@@ -288,6 +288,7 @@ func TestWhomComponentsDial(t *testing.T) {
 }
 
 func TestAStrictProxyInheritsNoPlainLink(t *testing.T) {
+	testkit.Slow(t)
 	g, _, strict := newGroup(t)
 	g.configure(strict + "tls-group-optional = true\n")
 	g.start()
@@ -295,11 +296,20 @@ func TestAStrictProxyInheritsNoPlainLink(t *testing.T) {
 	old, ended := g.newProxy(), make(chan error, 1)
 	go func() { ended <- old.Run(t.Context()) }()
 	testkit.AwaitReply(t, g.addr(proxyPort), "OK", "SET k v")
+	others := make([]*testkit.Raw, 1000) // they use up the dedicated links for subscribers, so the next one gets a shared link
+	for i := range others {
+		others[i] = testkit.DialRaw(t, g.addr(proxyPort))
+		others[i].Do("SUBSCRIBE", "other")
+	}
 	subscriber, blocked := testkit.DialRaw(t, g.addr(proxyPort)), testkit.DialRaw(t, g.addr(proxyPort))
 	subscriber.Do("SUBSCRIBE", "news")
+	for _, other := range others {
+		other.Close()
+	}
 	blocked.Request("BLPOP", "list", "0")
 	node := testkit.NewRaw(t, must(net.Dial("unix", g.file("s"))))
 	testkit.Eventually(t, "BLPOP waits", func() bool { return strings.Contains(node.Do("INFO", "clients"), "blocked_clients:1") })
+	testkit.Eventually(t, "one subscriber", func() bool { return strings.Count(node.Do("CLIENT", "LIST"), " sub=1 ") == 1 })
 	plain := regexp.MustCompile(`(?m)^id=\d+ .* (?:sub=1|cmd=blpop) `).FindAllString(node.Do("CLIENT", "LIST"), -1)
 	if len(plain) != 2 {
 		t.Fatalf("the links of the two clients: %q", plain)
