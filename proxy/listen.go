@@ -39,8 +39,8 @@ func canListen(addr string) bool {
 
 // loadTLS reads the certificates for the listener, and for connections to nodes and sentinels.
 func (p *Proxy) loadTLS() (err error) {
-	named := p.cfg.TLSNaming()
-	settings := func() *conf.TLS { return named }
+	p.tls.Store(p.cfg.TLSNaming())
+	settings := p.tls.Load
 	if p.certificates.Group, err = netio.NewGroupTLS(settings, p.log); err != nil {
 		return err
 	}
@@ -54,6 +54,14 @@ func (p *Proxy) loadTLS() (err error) {
 		p.nodes.TLS, err = p.certificates.Client(settings)
 	}
 	return err
+}
+
+// RequireTLS turns tls-group-optional off. Unlike a reload, it keeps the clients that use TLS connected.
+func (p *Proxy) RequireTLS() {
+	strict := *p.tls.Load()
+	strict.GroupOptional = false
+	p.tls.Store(&strict)
+	p.log.Info("The proxy no longer connects to nodes and sentinels without TLS")
 }
 
 // listenerTLS is the configuration for clients of tls-port.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/netio"
@@ -43,7 +44,8 @@ type Proxy struct {
 	report   *report.Report
 
 	server       *netio.Server
-	serverTLS    *tls.Config // for the TLS listener; nil without one
+	serverTLS    *tls.Config              // for the TLS listener; nil without one
+	tls          atomic.Pointer[conf.TLS] // that of cfg, until RequireTLS
 	certificates netio.TLSInventory
 	memory       *memlimit.Limit
 	admin        net.Listener // the admin server's listener; may be nil

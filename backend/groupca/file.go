@@ -58,8 +58,12 @@ func Parse(text []byte, now time.Time) (*CA, error) {
 		return nil, errors.New("its private key belongs to none of its certificates: copy the whole file from another machine")
 	}
 	ca.trusted = slices.Insert(ca.trusted, 0, own[0])
-	if err := ca.validAt(now); err != nil {
+	trial, err := ca.Component([]string{"localhost", "127.0.0.1"}, time.Hour, now)
+	if err != nil {
 		return nil, err
+	}
+	if err := ca.Verify([]*x509.Certificate{trial.Leaf}, now); err != nil { // as with name constraints
+		return nil, fmt.Errorf("its CA may not issue the components' certificates (%w): make a file with holdfast ca create", err)
 	}
 	return ca, nil
 }

@@ -78,7 +78,11 @@ func TestParseFilesAsPeopleSaveThem(t *testing.T) {
 		}
 	}
 	appCert, appKey, _ := Encode(must(ca.Application("app", time.Hour, now)))
+	limited := *ca.Certificate()
+	limited.PermittedDNSDomains = []string{"example.com"}
+	constrained := &CA{key: ca.key, trusted: []*x509.Certificate{must(sign(&limited, &limited, ca.key.Public(), ca.key))}}
 	for want, saved := range map[string]string{
+		"may not issue":      string(must(constrained.PEM())),
 		"no PEM certificate": "secret\n",
 		"no private key":     string(ca.PublicPEM()),
 		"belongs to none":    string(ca.PublicPEM()) + string(appKey),

@@ -89,7 +89,7 @@ func (ca *CA) issue(template *x509.Certificate, lifetime time.Duration, now time
 func (ca *CA) validAt(now time.Time) error {
 	switch c := ca.Certificate(); {
 	case now.After(c.NotAfter):
-		return fmt.Errorf("the CA expired on %s: make a new file with holdfast ca create, copy it to every machine and restart them", c.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("the CA expired on %s: make a new file with holdfast ca create, copy it to every machine, and restart them all", c.NotAfter.Format(time.DateOnly))
 	case now.Before(c.NotBefore):
 		return fmt.Errorf("the CA is not valid before %s: check this machine's clock", c.NotBefore.Format(time.RFC3339))
 	}

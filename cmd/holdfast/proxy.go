@@ -5,10 +5,12 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
 	"holdfast/backend/netio"
+	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/successor"
 	"holdfast/conf"
 	"holdfast/proxy"
@@ -24,6 +26,15 @@ type proxyComponent struct {
 func (proxyComponent) Letter() byte { return 'P' }
 
 func (p proxyComponent) Run(ctx context.Context) error {
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	watch.Go(func() {
+		if t := p.settings.Config().TLS; t.GroupCA != "" && t.GroupOptional && serve.AwaitStrict(watching, p.settings.File()) {
+			p.RequireTLS()
+		}
+	})
 	return successor.Run(ctx, proxyServer(p), p.log)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"holdfast/backend/netio"
 	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
@@ -18,8 +19,8 @@ type configs struct {
 	node     *conf.NodeConfig
 	sentinel *conf.SentinelConfig
 	proxy    *conf.ProxyConfig
-	access   access
-	metrics  string // the address of the machine's metrics, or ""
+	access   view.Access // the proxy's credentials, with which the supervisor queries the group
+	metrics  string      // the address of the machine's metrics, or ""
 }
 
 var errNoPassword = errors.New("without a password, holdfast serve listens only on loopback addresses: " +

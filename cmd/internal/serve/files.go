@@ -14,6 +14,7 @@ import (
 
 	"holdfast/backend/check"
 	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
@@ -29,8 +30,6 @@ type record struct {
 	Entrance string `json:"entrance,omitempty"`
 	// FreshDefault is false if the record was written by a build whose proxies do not default to fresh reads.
 	FreshDefault bool `json:"fresh_default,omitempty"`
-	// TLS is the mode that the components' files have.
-	TLS tlsMode `json:"tls,omitempty"`
 	// Keys lists, by component, the directives that the supervisor has written. It deletes those that the
 	// user no longer sets, and leaves alone what a component wrote, for example at CONFIG REWRITE.
 	Keys map[string][]string `json:"keys"`
@@ -73,7 +72,7 @@ func (r record) identity() string {
 }
 
 func (p plan) record() record {
-	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, FreshDefault: true, TLS: p.tls, Keys: map[string][]string{}, MaskedKeys: map[string][]string{}}
+	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, FreshDefault: true, Keys: map[string][]string{}, MaskedKeys: map[string][]string{}}
 	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
 	for _, s := range p.directives() {
 		keys := r.Keys
@@ -156,7 +155,7 @@ func (p plan) check(membership supervise.Settings) (*configs, error) {
 	if c.metrics, err = p.metricsAddr(c); err != nil {
 		return nil, err
 	}
-	c.access, err = newAccess(c.proxy)
+	c.access, err = view.ProxyAccess(c.proxy)
 	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), check.BackupSettings(c.node))
 }
 

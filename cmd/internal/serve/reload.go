@@ -142,7 +142,7 @@ func (m *machine) reread(ctx context.Context) (p plan, _ *configs, err error) {
 	if err != nil {
 		return p, nil, err
 	}
-	if err := m.checkReload(ctx, p, cfg); err != nil {
+	if err := p.checkReload(ctx, m.applied); err != nil {
 		return p, nil, err
 	}
 	if p.caFile() != m.applied.caFile() {

@@ -37,10 +37,10 @@ type machine struct {
 
 	lock     *os.File // inherited by every component
 	services map[conf.Part]*supervise.Service
-	access   atomic.Pointer[access] // replaced by a reload
-	started  atomic.Bool            // all services have been started
-	outdated atomic.Bool            // the disk has refused the components' files, so they still have earlier settings
-	held     atomic.Bool            // the directory is an unconfirmed copy, so only the sentinel runs
+	access   atomic.Pointer[view.Access] // replaced by a reload
+	started  atomic.Bool                 // all services have been started
+	outdated atomic.Bool                 // the disk has refused the components' files, so they still have earlier settings
+	held     atomic.Bool                 // the directory is an unconfirmed copy, so only the sentinel runs
 	origin   atomic.Pointer[origin]
 	exporter exporter.Exporter
 
@@ -113,7 +113,7 @@ func readPlan(ctx context.Context, args []string) (p plan, err error) {
 	if err != nil {
 		return p, err
 	}
-	p.tls = p.chooseTLS(before.TLS, false)
+	p.tls = p.chooseTLS(formerTLS(p.dir))
 	if !slices.Contains(storedMembers(p.dir), before.Address) {
 		if p.self = before.Address; p.address != "" || len(p.memory().machines) < 2 { // otherwise the machines that the options name may be gone
 			p.self, err = p.findSelf(ctx)
@@ -149,14 +149,14 @@ func (m *machine) configure(ctx context.Context) (*configs, start, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	if err := m.settleTLS(ctx, members, false); err != nil {
+	if err := p.checkStart(ctx, members, false); err != nil {
 		return nil, 0, err
 	}
 	if err := m.checkOrigin(); err != nil {
 		return nil, 0, err
 	}
 	if len(lost) > 0 {
-		return cfg, s, m.plan.write(lost)
+		return cfg, s, p.write(lost)
 	}
 	return cfg, s, m.writeOrPostpone()
 }
@@ -182,15 +182,13 @@ func (m *machine) enter(ctx context.Context) (*configs, error) {
 	if err != nil {
 		return nil, err
 	}
-	members := e.machines
-	if e.through == "" { // a new group is strict from the start
-		members = nil
-	}
-	if err := m.settleTLS(ctx, members, true); err != nil {
-		return nil, err
+	if e.through != "" { // at a bootstrap, all have just answered
+		if err := p.checkStart(ctx, e.machines, true); err != nil {
+			return nil, err
+		}
 	}
 	m.log.Info("This machine enters its group", "address", p.self, "machines", list(e.machines), "bootstrap", e.through == "")
-	if err := m.plan.write(p.membership(e)); err != nil {
+	if err := p.write(p.membership(e)); err != nil {
 		return nil, err
 	}
 	var o origin
@@ -221,7 +219,7 @@ func (m *machine) preflight(ctx context.Context, membership supervise.Settings) 
 }
 
 func (m *machine) loggedIn(ctx context.Context) context.Context {
-	return m.access.Load().in(ctx)
+	return view.WithAccess(ctx, *m.access.Load())
 }
 
 func (m *machine) start(kind conf.Part) error {

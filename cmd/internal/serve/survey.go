@@ -98,15 +98,11 @@ func (p plan) survey(ctx context.Context, m memory, hosts []string) []answer {
 
 func (p plan) ask(ctx context.Context, host string) answer {
 	addr := p.addr(host, sentinelPort)
-	s, found := p.meet(ctx, host)
-	if found.mode == tlsOff && p.tls == tlsOptional {
-		s = view.AskSentinel(ctx, addr)
-	}
-	a := answerOf(host, s)
-	waits := a.err == nil && !a.running // it would be part of a new group, which is strict from the start
-	if err := found.mismatch(p.chooseTLS(p.tls, waits)); err != nil {
+	s := view.AskSentinel(ctx, addr)
+	if err := (peer{host, s.Err}).mismatch(p.tls); err != nil {
 		return answer{host: host, err: err}
 	}
+	a := answerOf(host, s)
 	if a.running && slices.Contains(a.groups, p.group) {
 		t, err := view.AskTopology(ctx, []string{addr}, p.group)
 		if err != nil {
@@ -155,11 +151,10 @@ const announcers = 16
 // The bootstrap thus needs no further port, and any Redis client shows what the machine waits for.
 func (p plan) announcePeers(cfg *conf.SentinelConfig) (stop func(), err error) {
 	var secure *tls.Config
-	if t := cfg.TLS; t.GroupCA != "" {
-		t.GroupOptional = p.chooseTLS(p.tls, true) == tlsOptional // or a machine without TLS would bootstrap with this one
-		secure, err = netio.ClientTLS(&t)                         // the group's configuration serves both ends
+	if cfg.TLS.GroupCA != "" {
+		secure, err = netio.ClientTLS(&cfg.TLS) // the group's configuration serves both ends
 	} else if cfg.Port == 0 {
-		secure, err = netio.ServerTLS(&t)
+		secure, err = netio.ServerTLS(&cfg.TLS)
 	}
 	if err != nil {
 		return nil, err

@@ -1,57 +1,56 @@
 package serve
 
 import (
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"holdfast/backend/netio/resolver"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
 // tlsMode says what a machine's ports between components take.
-type tlsMode string
+type tlsMode int
 
 const (
-	tlsOff      tlsMode = ""         // the machine has no tls-group-ca
-	tlsOptional tlsMode = "optional" // the group's TLS, and plain connections
-	tlsStrict   tlsMode = "strict"   // only the group's TLS
-
-	// Only other machines have these.
-	tlsForeign tlsMode = "foreign" // TLS with a CA that this machine does not share
-	tlsUnknown tlsMode = "unknown" // no answer
+	tlsOff      tlsMode = iota // the machine has no tls-group-ca
+	tlsOptional                // the group's TLS, and plain connections
+	tlsStrict                  // only the group's TLS
 )
 
-// peer is a machine's mode, as its sentinel's port shows it.
-type peer struct {
-	host string
-	mode tlsMode
-}
+func (o *options) caFile() string   { return o.settings.Value(conf.Sentinel, "tls-group-ca") }
+func (o *options) optional() string { return o.settings.Value(conf.Sentinel, "tls-group-optional") }
 
-func (o *options) caFile() string { return o.settings.Value(conf.Sentinel, "tls-group-ca") }
-
-// chooseTLS returns the mode of a machine that had the mode before:
+// chooseTLS returns the mode of a machine that had the mode before. What the other machines answer does not count,
+// because anybody can pretend to be one without TLS, and would be sent the password.
 //
 //  1. The operator's tls-group-optional counts.
-//  2. A strict machine stays strict, whatever it hears: anybody can pretend to be a machine without TLS.
-//  3. Any other is optional until the group is secured.
-func (o *options) chooseTLS(before tlsMode, secured bool) tlsMode {
-	switch optional := o.settings.Value(conf.Sentinel, "tls-group-optional"); {
+//  2. A strict machine stays strict. So does one that enters a group (formerTLS).
+//  3. A member that has run without TLS is optional, until tightenTLS has seen that all have it.
+func (o *options) chooseTLS(before tlsMode) tlsMode {
+	switch {
 	case o.caFile() == "":
 		return tlsOff
-	case optional != "yes" && (optional == "no" || before == tlsStrict || secured):
+	case o.optional() == "no", o.optional() == "" && before == tlsStrict:
 		return tlsStrict
 	}
 	return tlsOptional
 }
 
-// isSecured reports whether every member has the group's TLS. A strict member has seen that already, which spares a
-// replaced machine the wait for one that is down.
-func isSecured(members []peer) bool {
-	has := func(mode tlsMode) bool {
-		return slices.ContainsFunc(members, func(p peer) bool { return p.mode == mode })
-	}
-	return !has(tlsOff) && (has(tlsStrict) || !has(tlsUnknown) && !has(tlsForeign))
+// peer is how a machine's sentinel has answered a query.
+type peer struct {
+	host string
+	err  error
+}
+
+// answered reports whether the machine has replied, if only with an error.
+func (p peer) answered() bool {
+	return p.err == nil || errors.As(p.err, new(resp.Error)) || errors.As(p.err, new(*view.Refused))
 }
 
 // mismatchError says how another machine's TLS differs, and what to do.
@@ -59,15 +58,17 @@ type mismatchError string
 
 func (e mismatchError) Error() string { return string(e) }
 
-// mismatch returns why a machine with the mode own cannot work with p, or nil.
+// mismatch returns why a machine with the mode own cannot work with p, or nil. A machine whose CA has expired is no
+// mismatch, so that the group can restart with a new one.
 func (p peer) mismatch(own tlsMode) error {
+	reply, _ := errors.AsType[resp.Error](p.err)
 	switch {
-	case p.mode == tlsForeign:
-		return mismatchError("it has another CA: copy the same tls-group-ca file to every machine, and change it only with holdfast ca rotate and retire; if it is the same, compare the clocks")
-	case p.mode == tlsOff && own == tlsStrict:
-		return mismatchError("it has no TLS: give every machine the same tls-group-ca, or set tls-group-optional here until they have it")
-	case p.mode == tlsStrict && own == tlsOff:
+	case own == tlsOff && strings.Contains(string(reply), "tls-group-ca"):
 		return mismatchError("it takes only TLS: give this machine its tls-group-ca; to turn TLS off, first set tls-group-optional on every machine and reload")
+	case own == tlsStrict && errors.Is(p.err, resolver.ErrPlain):
+		return mismatchError("it has no TLS: give every machine the same tls-group-ca, or set tls-group-optional here until they have it")
+	case own != tlsOff && (errors.As(p.err, new(x509.UnknownAuthorityError)) || strings.Contains(fmt.Sprint(p.err), "tls: bad certificate")):
+		return mismatchError("it has another CA: copy the same tls-group-ca file to every machine, and change it only with holdfast ca rotate and retire, or while all machines are stopped; if it is the same, compare the clocks")
 	}
 	return nil
 }
@@ -86,6 +87,16 @@ func checkReach(own tlsMode, isNew bool, members []peer, size int) error {
 		return nil
 	}
 	return fmt.Errorf("this machine would be cut off from %s (%w)", strings.Join(lost, " and "), reason)
+}
+
+// checkRestart is checkReach for a member that had the mode before. It also catches a forgotten tls-group-ca while
+// the other machines are down.
+func (p plan) checkRestart(before tlsMode, others []peer) error {
+	err := checkReach(p.tls, p.tls != before, others, len(others)+1)
+	if err == nil && before == tlsStrict && p.tls == tlsOff && p.optional() != "yes" && !slices.ContainsFunc(others, peer.answered) {
+		return errors.New("this machine has taken only TLS, and now lacks tls-group-ca: set it again, or confirm with --tls-group-optional yes that TLS is to be off")
+	}
+	return err
 }
 
 // tlsDefaults returns the directives that tls-group-ca implies, unless the user sets them.
@@ -115,11 +126,10 @@ func (p plan) withCAOf(running plan) plan {
 	o := *p.options
 	o.settings = slices.DeleteFunc(slices.Clone(o.settings), func(s supervise.Setting) bool { return s.Key == "tls-group-ca" })
 	for _, s := range running.settings {
-		if s.Key == "tls-group-ca" || s.Key == "tls-group-optional" && p.settings.Value(s.Kind, s.Key) == "" {
+		if s.Key == "tls-group-ca" || s.Key == "tls-group-optional" && p.optional() == "" {
 			o.settings = append(o.settings, s)
 		}
 	}
-	p.options = &o
-	p.tls = o.chooseTLS(running.tls, false)
+	p.options, p.tls = &o, o.chooseTLS(running.tls)
 	return p
 }

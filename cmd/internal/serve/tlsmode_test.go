@@ -1,46 +1,50 @@
 package serve
 
 import (
+	"context"
+	"crypto/x509"
+	"errors"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/resolver"
+	"holdfast/backend/resp"
 )
 
-func TestModeAtAStart(t *testing.T) {
-	for _, c := range []struct {
+func TestModeAtARestart(t *testing.T) {
+	const ca, refused = "--tls-group-ca f ", tlsMode(-1)
+	var same error
+	down, plain, foreign := context.DeadlineExceeded, resolver.ErrPlain, x509.UnknownAuthorityError{}
+	strict, expired := resp.Error("ERR this port expects TLS (tls-group-ca)"), errors.New("remote error: tls: internal error")
+	for i, c := range []struct {
 		flags  string
 		before tlsMode
-		others []tlsMode
-		want   tlsMode // or "refused"
+		b, c   error
+		want   tlsMode
 	}{
-		{"--tls-group-ca f", tlsOff, nil, tlsStrict},
-		{"--tls-group-ca f", tlsOff, []tlsMode{tlsOptional, tlsOff}, tlsOptional},
-		{"--tls-group-ca f", tlsOff, []tlsMode{tlsOptional, tlsUnknown}, tlsOptional},
-		{"--tls-group-ca f", tlsOff, []tlsMode{tlsOptional, tlsOptional}, tlsStrict},
-		{"--tls-group-ca f", tlsOff, []tlsMode{tlsStrict, tlsUnknown}, tlsStrict},
-		{"--tls-group-ca f", tlsOff, []tlsMode{tlsForeign, tlsOff}, "refused"},
-		{"--tls-group-ca f", tlsStrict, []tlsMode{tlsUnknown, tlsUnknown}, tlsStrict},
-		{"--tls-group-ca f", tlsStrict, []tlsMode{tlsOff, tlsUnknown}, tlsStrict},
-		{"--tls-group-ca f", tlsStrict, []tlsMode{tlsOff, tlsOff}, "refused"},
-		{"--tls-group-ca f", tlsStrict, []tlsMode{tlsForeign, tlsForeign}, "refused"},
-		{"--tls-group-ca f --tls-group-optional yes", tlsStrict, []tlsMode{tlsStrict, tlsStrict}, tlsOptional},
-		{"--tls-group-ca f --tls-group-optional no", tlsOff, []tlsMode{tlsOptional, tlsOff}, "refused"},
-		{"", tlsOptional, []tlsMode{tlsOff, tlsOff}, tlsOff},
-		{"", tlsOptional, []tlsMode{tlsOff, tlsStrict}, "refused"},
+		{ca, tlsOff, same, plain, tlsOptional},
+		{ca, tlsOff, foreign, plain, refused},
+		{ca, tlsStrict, down, down, tlsStrict},
+		{ca, tlsStrict, plain, down, tlsStrict},
+		{ca, tlsStrict, plain, plain, refused},
+		{ca, tlsStrict, foreign, foreign, refused},
+		{ca, tlsStrict, expired, expired, tlsStrict},
+		{ca + "--tls-group-optional yes", tlsStrict, plain, plain, tlsOptional},
+		{ca + "--tls-group-optional no", tlsOff, same, plain, refused},
+		{"", tlsOptional, down, down, tlsOff},
+		{"", tlsOptional, same, strict, refused},
+		{"", tlsStrict, down, down, refused},
+		{"", tlsStrict, same, down, tlsOff},
+		{"--tls-group-optional yes", tlsStrict, down, down, tlsOff},
 	} {
 		o, err := parse(strings.Fields("--peers a " + c.flags))
-		if err != nil {
-			t.Fatal(err)
+		must(t, err)
+		p := plan{options: o, tls: o.chooseTLS(c.before)}
+		if p.checkRestart(c.before, []peer{{"b", c.b}, {"c", c.c}}) != nil {
+			p.tls = refused
 		}
-		var others []peer
-		for _, mode := range c.others {
-			others = append(others, peer{"b", mode})
-		}
-		got := o.chooseTLS(c.before, isSecured(others))
-		if checkReach(got, got != c.before, others, len(others)+1) != nil {
-			got = "refused"
-		}
-		if got != c.want {
-			t.Errorf("%+v: got %q", c, got)
+		if p.tls != c.want {
+			t.Errorf("case %d: got %d, want %d", i, p.tls, c.want)
 		}
 	}
 }

@@ -3,153 +3,115 @@ package serve
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"holdfast/backend/groupca"
 	"holdfast/backend/netio"
-	"holdfast/backend/netio/resolver"
-	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
-// modeWait is how long a start or a reload waits for the other machines to show their modes.
-const modeWait = time.Second
-
-// access has the proxy's credentials, with which the supervisor queries the group.
-type access struct {
-	usual   view.Access
-	tlsOnly view.Access // never falls back to a plain connection; without a CA, it only shows that a port has TLS
-}
-
-func newAccess(proxy *conf.ProxyConfig) (a access, err error) {
-	if a.usual, err = view.ProxyAccess(proxy); err != nil || proxy.TLS.Outgoing {
-		return a, err
-	}
-	strict := *proxy
-	if strict.TLS.GroupOptional = false; strict.TLS.GroupCA == "" {
-		strict = conf.ProxyConfig{Common: conf.Common{TLS: conf.TLS{Outgoing: true}}}
-	}
-	a.tlsOnly, err = view.ProxyAccess(&strict)
-	return a, err
-}
-
-func (a *access) strict() *access { return &access{a.tlsOnly, a.tlsOnly} }
-
-type tlsOnlyKey struct{}
-
-// in returns a context whose queries use a.
-func (a *access) in(ctx context.Context) context.Context {
-	return context.WithValue(view.WithAccess(ctx, a.usual), tlsOnlyKey{}, a.tlsOnly)
-}
-
-// meet asks a machine's sentinel, in a way that also shows the machine's mode.
-func (p plan) meet(ctx context.Context, host string) (view.Sentinel, peer) {
-	addr := p.addr(host, sentinelPort)
-	tlsOnly, _ := ctx.Value(tlsOnlyKey{}).(view.Access)
-	if p.caFile() == "" {
-		s := view.AskSentinel(ctx, addr)
-		if !hasAnswered(s) && tlsOnly.TLS != nil && !isUnreachable(s.Err) && isDistrust(view.AskSentinel(view.WithAccess(ctx, tlsOnly), addr).Err) {
-			return s, peer{host, tlsStrict}
-		}
-		return s, peer{host, tlsOff}
-	}
-	s, mode := view.AskSentinel(view.WithAccess(ctx, tlsOnly), addr), tlsUnknown
+// storedTLS returns the mode in a component's file.
+func storedTLS(file string) tlsMode {
+	entries, _ := conf.ReadEntries(file) // plan.check reports a damaged file
 	switch {
-	case s.Term > 0 && !slices.ContainsFunc(s.Conditions, func(c protocol.Condition) bool { return c.Kind == protocol.KindTLSOptional }):
-		mode = tlsStrict
-	case hasAnswered(s):
-		mode = tlsOptional
-	case isDistrust(s.Err):
-		mode = tlsForeign
-	case errors.Is(s.Err, resolver.ErrPlain):
-		mode = tlsOff
+	case !slices.ContainsFunc(entries, func(e conf.Entry) bool { return e.Key == "tls-group-ca" && e.Value != "" }):
+		return tlsOff
+	case slices.ContainsFunc(entries, func(e conf.Entry) bool { return e.Key == "tls-group-optional" && e.Value == true }):
+		return tlsOptional
 	}
-	return s, peer{host, mode}
+	return tlsStrict
 }
 
-func hasAnswered(s view.Sentinel) bool {
-	_, refused := errors.AsType[*view.Refused](s.Err)
-	return s.Err == nil || refused || answerOf("", s).err == nil
+// formerTLS returns the mode that the machine in dir has had. It is in the same file as the members, so a machine
+// that has lost it enters its group again.
+func formerTLS(dir string) tlsMode {
+	if len(storedMembers(dir)) == 0 {
+		return tlsStrict
+	}
+	return storedTLS(File(dir, conf.Sentinel))
 }
 
-func isUnreachable(err error) bool {
-	op, _ := errors.AsType[*net.OpError](err)
-	return op != nil && op.Op == "dial" || errors.Is(err, context.DeadlineExceeded)
-}
-
-// isDistrust reports whether one end of a TLS connection has refused the other's certificate.
-func isDistrust(err error) bool {
-	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
-	op, _ := errors.AsType[*net.OpError](err)
-	return unknown || errors.Is(err, groupca.ErrNotComponent) || op != nil && op.Op == "remote error"
-}
-
-// modes returns the modes of machines.
-func (p plan) modes(ctx context.Context, hosts []string) []peer {
-	ctx, cancel := context.WithTimeout(ctx, modeWait)
-	defer cancel()
+// probe queries machines without a password: only with TLS if the plan has a CA, and otherwise only without.
+func (p plan) probe(ctx context.Context, hosts []string) []peer {
+	var a view.Access
+	var err error
+	if p.tls != tlsOff {
+		a.TLS, err = netio.ClientTLS(&conf.TLS{GroupCA: p.caFile()})
+	}
 	return view.All(hosts, func(host string) peer {
-		_, found := p.meet(ctx, host)
-		return found
+		if err != nil { // the components report it
+			return peer{host, err}
+		}
+		return peer{host, view.AskSentinel(view.WithAccess(ctx, a), p.addr(host, sentinelPort)).Err}
 	})
 }
 
-// settleTLS chooses the mode with which the machine starts among members, and refuses one that would cut it off.
-func (m *machine) settleTLS(ctx context.Context, members []string, entering bool) error {
-	p := &m.plan
-	before, err := readRecord(p.dir)
-	if err != nil || p.tls == tlsOff && before.TLS == tlsOff && !entering {
-		return err
+// checkStart refuses a start among members that would cut the machine off, or turn TLS off by mistake.
+func (p plan) checkStart(ctx context.Context, members []string, entering bool) error {
+	before := formerTLS(p.dir)
+	if p.tls == tlsOff && (before == tlsOff || p.settings.Value(conf.Sentinel, "tls-replication") == "yes") {
+		return nil
 	}
-	others := p.modes(m.loggedIn(ctx), without(members, p.self))
-	p.tls = p.chooseTLS(before.TLS, isSecured(others))
-	if p.tls == tlsStrict {
-		m.access.Store(m.access.Load().strict())
+	others := p.probe(ctx, without(members, p.self))
+	if entering {
+		return checkReach(p.tls, true, others, len(members))
 	}
-	return checkReach(p.tls, entering || p.tls != before.TLS, others, len(others)+1)
+	return p.checkRestart(before, others)
 }
 
 // checkReload refuses a plan whose mode or CA would cut the machine off, now or at its next start. Its own sentinel
 // counts too, because that still has the CA in use.
-func (m *machine) checkReload(ctx context.Context, p plan, cfg *configs) error {
-	if p.tls == tlsOff && m.applied.tls == tlsOff {
+func (p plan) checkReload(ctx context.Context, running plan) error {
+	members, otherFile := storedMembers(p.dir), p.caFile() != running.caFile()
+	if p.tls == tlsOff && !otherFile || otherFile && len(members) == 1 { // the restart that applies it replaces all components
 		return nil
 	}
-	members := storedMembers(p.dir)
-	if len(members) == 1 && p.caFile() != m.applied.caFile() { // the restart that applies it replaces all components
-		return nil
-	}
-	return checkReach(p.tls, p.tls != m.applied.tls || p.caFile() != m.applied.caFile(), p.modes(cfg.access.in(ctx), members), len(members))
+	return checkReach(p.tls, otherFile || p.tls > running.tls, p.probe(ctx, members), len(members))
 }
 
 // tightenTLS makes a machine strict that is optional only for the sake of members without TLS, once none is left.
 // It applies no edit of the user's that waits for a reload.
 func (m *machine) tightenTLS(ctx context.Context) error {
 	p := m.applied
-	if p.tls = p.chooseTLS(p.tls, true); p.tls == m.applied.tls {
+	if p.tls = p.chooseTLS(tlsStrict); p.tls == m.applied.tls {
 		return nil
 	}
-	if asked := m.loggedIn(ctx); !isSecured(p.modes(asked, storedMembers(p.dir))) || !m.isReady(asked) {
+	if slices.ContainsFunc(p.probe(ctx, storedMembers(p.dir)), func(member peer) bool { return !member.answered() }) {
 		return nil
 	}
-	err := p.write(nil)
-	if err == nil {
-		err = m.reloadComponents(ctx, kinds)
-		m.notes = nil // the user has seen them at the last reload
+	cfg, err := p.check(nil)
+	if err != nil {
+		return err
 	}
+	if err := p.write(nil); err != nil {
+		return err
+	}
+	err = m.reloadComponents(ctx, []conf.Part{conf.Sentinel, conf.Node}) // the proxy follows by AwaitStrict
+	m.notes = nil                                                        // the user has seen them at the last reload
 	if err == nil {
 		m.applied = p
-		m.access.Store(m.access.Load().strict())
+		m.access.Store(&cfg.access)
 		m.log.Info("Every machine has the group's TLS, so the ports between components no longer take plain connections")
 	}
 	return err
+}
+
+// AwaitStrict returns true once the supervisor has made a proxy's file strict. It returns false when ctx ends, or at once
+// if the file is not a machine's. A reload would disconnect the proxy's TLS clients.
+func AwaitStrict(ctx context.Context, file string) bool {
+	dir := filepath.Dir(filepath.Dir(file))
+	for isOwn := file == File(dir, conf.Proxy) && exists(filepath.Join(dir, recordFile)); isOwn && poll.Sleep(ctx, rewriteEvery/4); {
+		if storedTLS(file) == tlsStrict {
+			return true
+		}
+	}
+	return false
 }
 
 // adoptWait lets every component read a CA file that was just copied. One that missed the rotated file would refuse

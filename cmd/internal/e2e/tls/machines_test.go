@@ -6,12 +6,15 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,10 +51,10 @@ type machine struct {
 
 type group []*machine
 
-// story runs a test with three machines that have not started.
+// story runs a test with three machines that have not started. The stories do not run in parallel: a starved group
+// abandons its handshakes and begins them again, which starves it further.
 func story(t *testing.T, play func(*testing.T, group)) {
 	harness.Long(t)
-	t.Parallel()
 	harness.Sandboxed(t, func(t *testing.T) {
 		var g group
 		root := t.TempDir()
@@ -146,7 +149,7 @@ func (m *machine) startsSaying(text string, flags ...string) {
 	m.t.Helper()
 	before := len(m.out.String())
 	m.start(flags...)
-	harness.Await(m.t, 10*time.Second, m.ip+" says "+text, func() error { return lacks(m.out.String()[before:], text) })
+	harness.Await(m.t, 20*time.Second, m.ip+" says "+text, func() error { return lacks(m.out.String()[before:], text) })
 }
 
 func (m *machine) refusesToStart(saying string) {
@@ -155,6 +158,32 @@ func (m *machine) refusesToStart(saying string) {
 	if <-m.process.Done(); m.process.Err() == nil {
 		m.t.Fatal("the exit status is 0")
 	}
+}
+
+// poseAsPlain answers at the ports of the stopped machine as one without TLS would. No caller may fall back.
+func (m *machine) poseAsPlain() {
+	var calls atomic.Int64
+	for _, port := range []string{":6379", ":26379"} {
+		ln, err := net.Listen("tcp", m.ip+port)
+		m.must(err)
+		defer ln.Close()
+		go func() {
+			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+				request := make([]byte, 4096)
+				conn.SetDeadline(time.Now().Add(time.Second))
+				if n, _ := conn.Read(request); n > 0 && request[0] != 22 {
+					m.t.Errorf("%s got %q", m.ip+port, request[:n])
+				}
+				io.WriteString(conn, "-ERR unknown command\r\n")
+				conn.Close()
+				calls.Add(1)
+			}
+		}()
+	}
+	since := time.Now() // every component calls again within two seconds
+	harness.Await(m.t, 20*time.Second, "the others call", func() error {
+		return lacks(fmt.Sprint(calls.Load() > 10 && time.Since(since) > 2*time.Second), "true")
+	})
 }
 
 func lacks(text, want string) error {
@@ -234,11 +263,11 @@ func (g group) awaitWhole() {
 	}
 }
 
-// awaitStrict waits until every machine has reloaded, and refuses a plain client.
+// awaitStrict waits until every machine refuses a plain client.
 func (g group) awaitStrict() {
 	for _, m := range g {
 		for _, port := range []string{":6379", ":16379", ":26379"} {
-			harness.Await(m.t, 10*time.Second, m.ip+port+" refuses a plain client", func() error {
+			harness.Await(m.t, 20*time.Second, m.ip+port+" refuses a plain client", func() error {
 				_, err := harness.Do(m.t, time.Second, m.ip+port, "PING")
 				return lacks(fmt.Sprint(err), "expects TLS")
 			})

@@ -43,16 +43,25 @@ func TestManual(t *testing.T) {
 			t.Fatalf("without TLS the capture shows only %q, and the ports %v", texts, plain)
 		}
 		g.follow("Turn it on", 1, func(m *machine) {
-			if m != g[2] {
-				m.must(lacks(m.run("holdfast status"), "tls-optional"))
-			} else {
+			if m == g[2] {
 				g.awaitStrict()
+				for _, m := range g[:2] {
+					harness.Await(t, 20*time.Second, "the proxy follows", func() error { return lacks(m.out.String(), "The proxy no longer connects") })
+				}
+				return
+			}
+			m.must(lacks(m.run("holdfast status"), "tls-optional"))
+			if m == g[1] { // the load is at the TLS endpoints while their machines become strict
+				g.follow("Connect applications", 0, nil)
+				g[0].app = g[0].application()
 			}
 		})
+		g[2].stop()
+		g[2].poseAsPlain()
+		g[2].start()
+		g.awaitWhole()
 
-		g.follow("Connect applications", 0, nil)
-		old := g[0].application()
-		g[0].app = old
+		old := g[0].app
 		for _, m := range g {
 			m.run("echo proxy.port = 0 >> etc/holdfast.toml; holdfast reload $PID")
 		}
@@ -68,7 +77,7 @@ func TestManual(t *testing.T) {
 		g[0].must(err)
 		g.follow("Change the CA", 0, func(*machine) {
 			for _, m := range g {
-				harness.Await(t, 10*time.Second, "the new CA signs", func() error {
+				harness.Await(t, 20*time.Second, "the new CA signs", func() error {
 					cert, err := m.connect(old)
 					m.must(err)
 					return lacks(fmt.Sprint(cert.Issuer.CommonName != first.Issuer.CommonName), "true")
@@ -78,7 +87,7 @@ func TestManual(t *testing.T) {
 		g[0].app = g[0].application()
 		g.follow("Change the CA", 1, func(*machine) {
 			for _, m := range g {
-				harness.Await(t, 10*time.Second, "the previous CA is gone", func() error {
+				harness.Await(t, 20*time.Second, "the previous CA is gone", func() error {
 					_, err := m.connect(old)
 					return lacks(fmt.Sprint(err), "unknown authority")
 				})
@@ -111,7 +120,7 @@ func TestNewGroup(t *testing.T) {
 		a.start()
 		c.configure("")
 		c.startsSaying("127.0.0.1 (it takes only TLS")
-		harness.Await(t, 10*time.Second, "the status names the cause", func() error {
+		harness.Await(t, 20*time.Second, "the status names the cause", func() error {
 			status, _ := a.try("holdfast status")
 			return lacks(status, "127.0.0.3 (it has no TLS")
 		})
@@ -165,7 +174,7 @@ func TestNewGroup(t *testing.T) {
 		c.replaceDisk()
 		c.startsSaying("it has another CA", "--join", a.ip)
 		c.stop()
-		c.configure(settings + "tls-group-optional = false")
+		c.configure(settings)
 		c.startsSaying("ready: ", "--join", a.ip)
 		g.awaitStrict()
 	})
@@ -186,7 +195,12 @@ func TestReplacementsDuringTheTransition(t *testing.T) {
 				m.run("holdfast status --wait 1m")
 			})
 		}
-		replace(a, withCA) // no other machine has TLS
+		a.replaceDisk()
+		a.configure(withCA)
+		a.startsSaying("or set tls-group-optional here") // no other machine has TLS
+		replace(a, withCA+"tls-group-optional = true")
+		a.configure(withCA)
+		a.run("holdfast reload $PID")
 		replace(b, "")
 
 		b.configure(withCA)
@@ -202,5 +216,16 @@ func TestReplacementsDuringTheTransition(t *testing.T) {
 		b.run("holdfast status --wait 1m")
 		replace(c, withCA)
 		g.awaitStrict()
+
+		// Neither a lost record nor a forgotten setting ends TLS while the others are down.
+		for _, m := range g {
+			m.kill()
+		}
+		a.run("rm data/serve.json")
+		a.configure("")
+		a.refusesToStart("now lacks tls-group-ca")
+		a.configure(withCA)
+		a.start()
+		b.poseAsPlain()
 	})
 }
