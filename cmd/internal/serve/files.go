@@ -184,8 +184,11 @@ func (p plan) changes(kind conf.Part, before record, membership supervise.Settin
 			all = append(all, c)
 		}
 	}
-	current := p.directives()
-	for _, key := range before.written(kind) {
+	current, written := p.directives(), before.written(kind)
+	if kind == conf.Proxy && storedTLS(File(p.dir, kind)) != tlsOff { // also if the record is lost: the file would be invalid without the CA
+		written = append(written, "tls-port")
+	}
+	for _, key := range written {
 		if !slices.ContainsFunc(current, func(s supervise.Setting) bool { return s.Kind == kind && s.Key == key }) {
 			add(supervise.Setting{Kind: kind, Key: key}, true)
 		}
