@@ -14,6 +14,7 @@ import (
 	"holdfast/cmd/internal/drill"
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/up"
+	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
@@ -27,6 +28,9 @@ func drillCommand() *cobra.Command {
 failure, waits for the group to recover, and reads all data back. It reports the pause,
 errors by kind, and lost and duplicated writes. It exits 1 if a write was lost,
 duplicated, or is present although it must not be.
+
+On a machine of "holdfast serve" it drills that group, through the machine's endpoint.
+It can kill or pause only that machine's node and sentinel.
 
 With -h, -p or -u the load goes to that endpoint of the group only.`,
 		Example: `  holdfast up --down-after-milliseconds 1000 &
@@ -67,6 +71,9 @@ With -h, -p or -u the load goes to that endpoint of the group only.`,
 
 // connectDrill sets the group, the endpoint and the logins of a drill.
 func connectDrill(ctx context.Context, o *drill.Options, named *reach.GroupFlags) error {
+	if o.Dir = named.NameMachine(ctx); o.Dir != "" {
+		return connectDrillToMachine(ctx, o, named)
+	}
 	state, err := up.ReadState(named.Dir)
 	if err != nil {
 		return err
@@ -82,6 +89,21 @@ func connectDrill(ctx context.Context, o *drill.Options, named *reach.GroupFlags
 		return err
 	}
 	return named.Diagnose(ctx, up.Addrs(state.Sentinels)...) // the drill would wait for them until its deadline
+}
+
+// connectDrillToMachine is connectDrill for holdfast serve. The machine's own endpoint is the last of named.Proxies.
+func connectDrillToMachine(ctx context.Context, o *drill.Options, named *reach.GroupFlags) (err error) {
+	if err := named.Resolve(ctx, conf.Proxy); err != nil {
+		return err
+	}
+	if named.Group == "" {
+		return fmt.Errorf("%s is no endpoint of the machines of the group in %s", named.Proxies[0], o.Dir)
+	}
+	o.Endpoint, o.Machine = named.Proxies[0], &drill.Machine{Group: named.Group, Endpoint: named.Proxies[len(named.Proxies)-1]}
+	if o.Access, err = named.Access(view.Access{}, named.Proxies...); err != nil {
+		return err
+	}
+	return named.Diagnose(ctx)
 }
 
 func runDrill(cmd *cobra.Command, o *drill.Options, asJSON bool) error {

@@ -17,6 +17,7 @@ import (
 // load.
 type Options struct {
 	Dir      string      // directory of the running group
+	Machine  *Machine    // nil if that is a group of `holdfast up`
 	Access   view.Access // credentials and TLS settings for connecting to the group's nodes, sentinels and proxies
 	Endpoint string      // where to send the load; "": to all proxies
 	Fault    string      // name of the fault to inject; see Faults
@@ -77,13 +78,14 @@ func Run(ctx context.Context, o Options, report func(*Outcome)) ([]*Outcome, err
 	if o.Deadline == 0 {
 		o.Deadline = time.Minute
 	}
-	if _, err := (&group{dir: o.Dir}).state(); err != nil {
+	g := &group{dir: o.Dir, machine: o.Machine}
+	if _, err := g.state(); err != nil {
 		return nil, err
 	}
 	ctx = view.WithAccess(ctx, o.Access)
 	var all []*Outcome
 	for i := range o.Runs {
-		d := &run{Options: o, group: &group{dir: o.Dir}, fault: fault}
+		d := &run{Options: o, group: g, fault: fault}
 		outcome, err := d.run(ctx, i+1)
 		if err != nil {
 			return all, fmt.Errorf("run %d of %d: %w", i+1, o.Runs, err)
@@ -185,11 +187,15 @@ func (d *run) strikeAndHeal(ctx context.Context, out *Outcome) error {
 	var struck time.Time
 	// A failed injection has no effect and is retried: there may be no leader to kill yet, or a switchover
 	// may be refused.
-	if err := d.await(ctx, func(ctx context.Context) (err error) {
+	var failed error
+	err := d.await(ctx, func(ctx context.Context) error {
 		struck = time.Now()
-		s, err = d.fault.strike(ctx, d.group)
-		return err
-	}); err != nil {
+		if s, failed = d.fault.strike(ctx, d.group); errors.Is(failed, errElsewhere) {
+			return nil // waiting would not help
+		}
+		return failed
+	})
+	if err := cmp.Or(err, failed); err != nil {
 		return fmt.Errorf("%s: %w", d.fault.Name, err)
 	}
 	defer s.undo()

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/poll"
-	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
 )
@@ -67,7 +66,7 @@ func signalMaster(ctx context.Context, g *group, sig syscall.Signal, undo func(p
 	if err != nil {
 		return nil, err
 	}
-	master, err := find(state.Nodes, topo.Master.Addr)
+	master, err := g.find(state.Nodes, topo.Master.Addr)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +109,7 @@ func switchover(ctx context.Context, g *group) (*strike, error) {
 	for {
 		var refused error
 		for _, s := range state.Sentinels {
-			if refused = failover(ctx, s.Addr); refused == nil {
+			if refused = failover(ctx, s.Addr, g.name()); refused == nil {
 				return &strike{target: topo.Master.Addr, serving: g.servesPast(topo.Epoch), undo: func() {}}, nil
 			}
 		}
@@ -125,7 +124,7 @@ func switchover(ctx context.Context, g *group) (*strike, error) {
 // the group.
 const switchoverWait = 10 * time.Second
 
-func failover(ctx context.Context, sentinel string) error {
+func failover(ctx context.Context, sentinel, group string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	c, err := view.DialSentinel(ctx, sentinel)
@@ -133,7 +132,7 @@ func failover(ctx context.Context, sentinel string) error {
 		return err
 	}
 	defer c.Close()
-	_, err = c.Do(ctx, "SENTINEL", "FAILOVER", up.Group)
+	_, err = c.Do(ctx, "SENTINEL", "FAILOVER", group)
 	return err
 }
 
@@ -146,7 +145,7 @@ func killSentinel(ctx context.Context, g *group) (*strike, error) {
 	if err != nil {
 		return nil, err
 	}
-	process, err := find(state.Sentinels, leader.Addr)
+	process, err := g.find(state.Sentinels, leader.Addr)
 	if err != nil {
 		return nil, err
 	}

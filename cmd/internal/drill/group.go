@@ -10,11 +10,26 @@ import (
 	"holdfast/election/topology"
 )
 
-// group gives access to the group that `holdfast up` runs in dir, by reading its state file up.json
+// group gives access to the group that `holdfast up` or `holdfast serve` runs in dir, by reading its files
 // and querying its components. It caches nothing, because restarted components have new IDs.
-type group struct{ dir string }
+type group struct {
+	dir     string
+	machine *Machine // nil with `holdfast up`
+}
 
-func (g *group) state() (*up.State, error) { return up.ReadState(g.dir) }
+func (g *group) state() (*up.State, error) {
+	if g.machine != nil {
+		return g.machine.state(g.dir)
+	}
+	return up.ReadState(g.dir)
+}
+
+func (g *group) name() string {
+	if g.machine != nil {
+		return g.machine.Group
+	}
+	return up.Group
+}
 
 func (g *group) proxies() ([]string, error) {
 	s, err := g.state()
@@ -29,7 +44,7 @@ func (g *group) topology(ctx context.Context) (*topology.Topology, error) {
 	if err != nil {
 		return nil, err
 	}
-	return view.AskTopology(ctx, up.Addrs(s.Sentinels), up.Group)
+	return view.AskTopology(ctx, up.Addrs(s.Sentinels), g.name())
 }
 
 // leader returns the status of the sentinel that is currently the raft leader.
@@ -47,11 +62,14 @@ func (g *group) leader(ctx context.Context) (*view.Sentinel, error) {
 }
 
 // find returns the process that serves clients at addr.
-func find(parts []up.Process, addr string) (up.Process, error) {
+func (g *group) find(parts []up.Process, addr string) (up.Process, error) {
 	for _, p := range parts {
 		if p.Addr == addr && p.PID != 0 {
 			return p, nil
 		}
+	}
+	if g.machine != nil {
+		return up.Process{}, fmt.Errorf("the target is %s, and %w", addr, errElsewhere)
 	}
 	return up.Process{}, fmt.Errorf("no process of the group runs at %s", addr)
 }
@@ -62,7 +80,7 @@ func (g *group) whole(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return view.Whole(ctx, up.Group, up.Addrs(s.Nodes), up.Addrs(s.Sentinels), up.Addrs(s.Proxies))
+	return view.Whole(ctx, g.name(), up.Addrs(s.Nodes), up.Addrs(s.Sentinels), up.Addrs(s.Proxies))
 }
 
 // Whole returns nil if the group that `holdfast up` runs in dir is healthy, and otherwise an error

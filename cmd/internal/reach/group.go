@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -70,6 +71,18 @@ func (g *GroupFlags) Resolve(ctx context.Context, kind conf.Part, args ...string
 		g.Group, g.found = m.group, m.access
 	}
 	return nil
+}
+
+// NameMachine adds the sentinels and the endpoint of the holdfast serve that runs here to the lists, and returns
+// its directory. It returns "" if none runs.
+func (g *GroupFlags) NameMachine(ctx context.Context) string {
+	m, _ := g.machine()
+	if m == nil {
+		return ""
+	}
+	endpoint, _ := m.find(ctx, "", m.defaultPort(conf.Proxy, false))
+	g.Sentinels, g.Proxies = append(g.Sentinels, serve.Sentinels(m.dir)...), append(g.Proxies, endpoint)
+	return m.dir
 }
 
 func (g *GroupFlags) addNamed(ctx context.Context, m *machine, kind conf.Part, args []string) error {
