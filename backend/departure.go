@@ -13,11 +13,12 @@ import (
 	"holdfast/backend/internal/rolechange"
 )
 
-// Limits on how long a master that shuts down waits for the sentinels.
+// Limits on how long a node that shuts down waits for the sentinels.
 const (
 	leaderSilence   = 1500 * time.Millisecond // without a probe for this long, no sentinel leads; the leader probes at least twice a second
 	switchoverStart = time.Second             // time for the leader to begin a switchover once it knows of the shutdown
 	departureLimit  = 3 * time.Second         // total time
+	holdersChange   = 100 * time.Millisecond  // time for the leader to replace a holder once it knows of the shutdown
 )
 
 // departure delays a master's shutdown until the sentinels have replaced it. The master reports the
@@ -62,6 +63,19 @@ func (d *departure) await(ctx context.Context, m *rolechange.Manager, limit time
 		_ = engine.Sleep(ctx, 2*time.Millisecond)
 	}
 	m.Log.Info("Another node has taken over as master", "master", m.SharedRole.Load().Master)
+}
+
+// announce delays a holder's shutdown until the leader has learned of it, for at most limit. If this is the last
+// replica outside the master's zone, the leader would otherwise hold the writes in case it returns.
+func (d *departure) announce(ctx context.Context, limit time.Duration) {
+	d.reported.Store(nil)
+	ctx, cancel := context.WithTimeout(ctx, min(limit, leaderSilence))
+	defer cancel()
+	for d.hasLeader() && engine.Sleep(ctx, 2*time.Millisecond) == nil {
+		if at := d.reported.Load(); at != nil && time.Since(*at) > holdersChange {
+			return
+		}
+	}
 }
 
 // obstacle returns the reason to stop waiting for a switchover, or "" if one may still complete.

@@ -93,6 +93,10 @@ func (s *allSources) take(from *setting) {
 	if err == nil {
 		value, err = d.Parse(text, nil)
 	}
+	if err != nil && d.Name == "availability-zone" && from.syntax != inTOML && s.part != Proxy {
+		s.warn(from, err.Error()) // earlier releases started with any value here
+		return
+	}
 	if err != nil {
 		s.problems.add(from.at, from.name(d), withValue(d, err, text))
 		return

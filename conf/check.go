@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // This file holds the Directive.Check functions: the validation and normalization that Redis applies to
@@ -113,13 +114,14 @@ func hostName(v any) (any, error) {
 	return v, nil
 }
 
-// zoneName refuses what would break the lines of INFO or the columns of holdfast status.
+// zoneName refuses what would break the lines of INFO. It also refuses invalid UTF-8, which the sentinels' log would
+// alter, so that their leader would record the zone again and again.
 func zoneName(v any) (any, error) {
-	breaks := func(c rune) bool { return !unicode.IsPrint(c) || c == ' ' || c == ',' }
-	if name := v.(string); len(name) > 128 || strings.ContainsFunc(name, breaks) {
-		return nil, errors.New("a zone's name, such as eu-1a, must have at most 128 bytes, and no spaces, commas or control characters")
+	name := strings.TrimSpace(v.(string))
+	if len(name) > 128 || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return nil, errors.New("a zone's name, such as eu-1a, must be UTF-8 of at most 128 bytes, without control characters")
 	}
-	return v, nil
+	return name, nil
 }
 
 func nodeName(v any) (any, error) {

@@ -89,3 +89,16 @@ func TestValuesOfLaterVersions(t *testing.T) {
 		}
 	}
 }
+
+// Earlier releases ignored availability-zone, so no value in a redis.conf may stop the upgraded node.
+func TestZoneOfAnEarlierRelease(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for value, want := range map[string]string{`"eu west, 1"`: "eu west, 1", "eu west": "", `"a\nb"`: "", "z\xfcrich": "", strings.Repeat("a", 129): ""} {
+		s, err := Load[NodeConfig](write(t, "redis.conf", "availability-zone "+value+"\n"), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		equal(t, value, s.Config().Zone, want)
+		equal(t, "a warning about "+value, len(s.Warnings()) == 1, want == "")
+	}
+}

@@ -96,9 +96,6 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_holders_version", r.HoldersVersion)
 	b.field("holdfast_holders_pending", r.HoldersPending)
 	b.flag("holdfast_holder", r.Holder)
-	if zone := r.Config.Zone; zone != "" {
-		b.field("holdfast_zone", zone) // proxies poll only this section
-	}
 	b.field("holdfast_write_acks", r.WriteAcks)
 	b.field("holdfast_lease_left_ms", r.LeaseLeft)
 	b.field("lost_writes_total", r.Discarded.Writes)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -180,7 +181,7 @@ func (s Sentinel) NodeZones(group string) map[string]string {
 	zones := map[string]string{}
 	for entry := range strings.FieldsSeq(s.info.Sub("holdfast_group" + strconv.Itoa(slices.Index(s.Groups, group)))["zones"]) {
 		addr, zone, _ := strings.Cut(entry, "@")
-		zones[addr] = zone
+		zones[addr], _ = url.QueryUnescape(zone)
 	}
 	return zones
 }

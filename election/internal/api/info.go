@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"runtime"
 	"slices"
@@ -162,11 +163,11 @@ func holderAddrs(g *group.Group) []string {
 	return slices.DeleteFunc(g.Others(), func(addr string) bool { return !g.Holders.Has(g.Nodes[addr].Incarnation) })
 }
 
-// zonesOf returns address@zone for each node that has a zone.
+// zonesOf returns address@zone for each node that has a zone. Spaces and commas in a zone are escaped.
 func zonesOf(g *group.Group) (all []string) {
 	for _, addr := range g.Addrs() {
 		if zone := g.Nodes[addr].Zone; zone != "" {
-			all = append(all, addr+"@"+zone)
+			all = append(all, addr+"@"+url.QueryEscape(zone))
 		}
 	}
 	return all

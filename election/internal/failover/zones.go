@@ -16,7 +16,8 @@ import (
 //  2. The zones are those of the raft log, and a change is committed before anything else (recordZones). A new
 //     leader thus knows the zones of nodes that are down.
 //  3. If no replica is up in another zone, write-acks-policy strict waits. With degrade, the leader waits as long as
-//     it would before lowering N, and then admits all replicas of the master's zone. N falls only if those are too few.
+//     it would before lowering N, but not for a replica that shuts down, and then admits all replicas of the master's
+//     zone. N falls only if those are too few.
 //  4. The barrier keeps that order: the next attempt leaves out the replicas that were late (step.fewer).
 
 // zoneRule limits the holders of one master. It names replicas by their incarnations. The zero value admits all.
@@ -67,7 +68,7 @@ func (r zoneRule) unmet(candidates []string) bool {
 // awaitsOtherZone reports whether the master's zone must not acknowledge writes alone yet (rule 3).
 func (s *step) awaitsOtherZone() bool {
 	mayReturn := func(addr string) bool {
-		return !s.g.Beside(s.g.Master.Addr, addr) && (s.mayReturn(addr) || slices.Contains(s.readers(), addr))
+		return !s.g.Beside(s.g.Master.Addr, addr) && !s.a.node(addr).stopping() && (s.mayReturn(addr) || slices.Contains(s.readers(), addr))
 	}
 	return s.g.Settings.Strict || !s.g.ZoneDegraded && (s.a.progress.deserted || slices.ContainsFunc(s.g.Others(), mayReturn))
 }

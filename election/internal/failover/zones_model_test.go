@@ -56,7 +56,8 @@ func (w *world) survivesZone(zone string) {
 func (w *world) checkZones(n *modelNode, at int) {
 	g, zones := w.group(), slices.Compact(slices.Sorted(maps.Values(w.zones)))
 	zones = slices.DeleteFunc(zones, func(zone string) bool { return zone == "" })
-	if len(zones) < 2 || w.level < group.LevelZones || g.Settings.WriteAcks == 0 || g.ZoneDegraded || w.now.Sub(w.rezoned) < time.Second {
+	announced := g.ZoneDegraded && !(g.Settings.Strict && g.Holders.N > 0 && w.rezoned.IsZero()) // strict never chooses such holders
+	if len(zones) < 2 || w.level < group.LevelZones || g.Settings.WriteAcks == 0 || announced || w.now.Sub(w.rezoned) < time.Second {
 		return
 	}
 	for _, a := range n.acks {
@@ -116,6 +117,44 @@ func TestModelAnythingWithZones(t *testing.T) {
 		w.run(1100)
 		w.settle()
 	}
+}
+
+// Whatever ails a node, writes stay in one zone only as announced, and the holders come to rest while it lasts.
+func TestModelAilmentsWithZones(t *testing.T) {
+	t.Parallel()
+	harms := []func(*world, *modelNode){
+		func(w *world, n *modelNode) { w.fill(n.addr, true) },
+		func(w *world, n *modelNode) { n.start(); n.resyncUntil = w.now.Add(4 * time.Second) },
+		(*world).shutDown,
+	}
+	for _, a := range append(ailments, slowRead) {
+		harms = append(harms, func(w *world, n *modelNode) { w.afflict(n, a) })
+	}
+	for seed := range max(len(harms), few()/8) {
+		w := newZonedWorld(t, uint64(seed), group.Settings{WriteAcks: 1, Strict: seed%3 == 0}, []string{"xxy", "xyy", "xxyy"}[seed/len(harms)%3])
+		w.apply(&group.Set{Options: []group.Option{{Name: "down-after-milliseconds", Value: "300"}}})
+		w.settle()
+		n := w.nodes[w.addrs[w.r.IntN(len(w.addrs))]]
+		harms[seed%len(harms)](w, n)
+		w.run(2500)
+		version := w.group().LastVersion
+		if w.run(1000); w.group().LastVersion > version+2 {
+			w.fail("the holders have changed %d times in a second", w.group().LastVersion-version)
+		}
+		w.fill(n.addr, false)
+		if w.cure(); w.losses > 0 {
+			w.fail("a loss was announced")
+		}
+	}
+}
+
+// The last replica outside the master's zone announces its shutdown, so writes do not wait for down-after.
+func TestModelOtherZoneShutsDown(t *testing.T) {
+	w := newZonedWorld(t, 0, group.Settings{WriteAcks: 1}, "xxy")
+	w.raiseDownAfter()
+	_, _, outside := w.cast()
+	outside.stopping = true
+	w.until(200, "+zone-degraded", func() bool { return w.group().ZoneDegraded })
 }
 
 // A replica of the master's zone is admitted before N falls, under a serving master and at the barrier.

@@ -97,6 +97,6 @@ func ParseReplication(text string) Replication {
 	info := resp.ParseInfo(text)
 	return Replication{
 		Role: info["role"], LinkUp: info["master_link_status"] == "up", ReplID: info["master_replid"], Offset: info.Int("master_repl_offset"),
-		Zone: info["holdfast_zone"], Hidden: info["replica_announced"] == "0", Holder: info.Int("slave_priority") > 0 && info["holdfast_holder"] != "0",
+		Hidden: info["replica_announced"] == "0", Holder: info.Int("slave_priority") > 0 && info["holdfast_holder"] != "0",
 	}
 }

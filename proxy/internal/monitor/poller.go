@@ -47,6 +47,8 @@ type poller struct {
 
 type polledNode struct {
 	link       *nodeconn.Conn // connection to the node; while asking is true, only the goroutine that runs the poll may use it
+	zone       string         // owned like link
+	zoneAt     time.Time      // when the node was last asked for its zone; owned like link
 	asking     bool
 	slowness   freshness.Slowness
 	completeAt time.Time        // the replica has all the data that the master had at this time
@@ -174,7 +176,7 @@ func (o *poller) ask(ctx context.Context, nodes ...topology.Node) {
 		n.asking = true
 		o.m.tasks.Go(func(context.Context) {
 			select {
-			case o.answers <- o.m.askReplication(ctx, n.link):
+			case o.answers <- o.m.askReplication(ctx, n):
 			case <-ctx.Done():
 				n.link.Close()
 			}
@@ -182,7 +184,11 @@ func (o *poller) ask(ctx context.Context, nodes ...topology.Node) {
 	}
 }
 
-func (m *Monitor) askReplication(ctx context.Context, node *nodeconn.Conn) (a pollAnswer) {
+// zonePoll is how often a proxy with a zone asks each node for its own.
+const zonePoll = 2 * time.Second
+
+func (m *Monitor) askReplication(ctx context.Context, n *polledNode) (a pollAnswer) {
+	node := n.link
 	a.Addr = node.Addr
 	connecting, cancel := context.WithTimeout(ctx, max(m.cfg.ConnectTimeout, pollTimeout))
 	defer cancel()
@@ -197,6 +203,12 @@ func (m *Monitor) askReplication(ctx context.Context, node *nodeconn.Conn) (a po
 	m.nodes.Version.NotePoll(v.Text)
 	a = pollAnswer{freshness.ParseReplication(v.Text), err}
 	a.Addr, a.At, a.RTT = node.Addr, began, time.Since(began)
+	if err == nil && m.cfg.Zone != "" && time.Since(n.zoneAt) > zonePoll {
+		if v, err := node.Do(asking, "INFO", "server"); err == nil { // Redis 6 takes only one section at a time
+			n.zone, n.zoneAt = resp.ParseInfo(v.Text)["availability_zone"], began
+		}
+	}
+	a.Zone = n.zone
 	return a
 }
 

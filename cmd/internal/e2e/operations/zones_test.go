@@ -16,6 +16,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/view"
 )
 
 var allZones = flag.Bool("zones.all", false, "kill every zone of 2+2+1 and 2+2+2, with the default write-acks and with 1")
@@ -202,18 +203,21 @@ func TestZonesInStatus(t *testing.T) {
 	s.checkNearest("a", master, spare, 0)
 	s.checkNearest("a", spare, master, 0)
 	s.checkNearest("c", master, nil, 20)
-	for _, bad := range []string{"a b", "a\r\nrole:master", "a,b", strings.Repeat("a", 129)} {
+	for _, bad := range []string{"z\xfcrich", "a\r\nrole:master", strings.Repeat("a", 129)} {
 		if _, err := harness.Do(t, 5*time.Second, spare.addr("node"), "CONFIG", "SET", "availability-zone", bad); err == nil {
 			t.Errorf("the zone %q is accepted", bad)
 		}
 	}
-	s.do(spare, "node", "CONFIG", "SET", "availability-zone", "c")
+	s.do(spare, "node", "CONFIG", "SET", "availability-zone", "c, d")
 	s.await("a holder in its new zone", func() bool { return holds(spare) })
+	if zones := view.AskSentinel(t.Context(), master.addr("sentinel")).NodeZones("mymaster"); len(zones) != 3 {
+		t.Errorf("the sentinel lists the zones %q", zones)
+	}
 	s.do(spare, "node", "CONFIG", "SET", "availability-zone", "")
 	s.await("no holder without a zone", func() bool { return !holds(spare) })
 	s.do(master, "sentinel", "SENTINEL", "SET", "mymaster", "write-acks-policy", "degrade")
-	s.detectFailures()
-	outside.lose()
+	s.do(master, "sentinel", "SENTINEL", "SET", "mymaster", "down-after-milliseconds", "600000") // longer than the clients wait
+	s.underLoad("restart of the other zone", []*servedMachine{outside}, func() { outside.process.Stop(t.Context(), time.Minute) })
 	master.awaitStatus(`problem \(zone-degraded\)`, "write-acks 1\n", "set availability-zone on "+spare.addr("node"), outside.addr("node")+`.*down.* b\n`)
 	if !strings.Contains(master.out.String(), "+zone-degraded master mymaster") {
 		t.Error("+zone-degraded is not in the log")
