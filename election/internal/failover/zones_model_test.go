@@ -157,6 +157,17 @@ func TestModelOtherZoneShutsDown(t *testing.T) {
 	w.until(200, "+zone-degraded", func() bool { return w.group().ZoneDegraded })
 }
 
+// A holder whose incarnation only the master has seen may be in the master's zone.
+func TestModelUnknownHolderIsNoOtherZone(t *testing.T) {
+	w := newZonedWorld(t, 0, group.Settings{WriteAcks: 1}, "xxy")
+	w.settle()
+	g := w.group()
+	w.apply(&group.Change{Epoch: g.Epoch, RunID: g.Master.RunID, Version: g.LastVersion, N: 1, Members: []string{"unknown"}})
+	if w.apply(&group.Adopt{Epoch: g.Epoch, RunID: g.Master.RunID, Version: g.LastVersion + 1}); !w.group().ZoneDegraded {
+		w.fail("+zone-degraded was not announced")
+	}
+}
+
 // A replica of the master's zone is admitted before N falls, under a serving master and at the barrier.
 func TestModelDegradesToTheZoneFirst(t *testing.T) {
 	for seed := range uint64(4) {

@@ -93,7 +93,7 @@ func (s *State) Apply(entry []byte) (*State, []Event, error) {
 		return s, nil, err
 	}
 	if t.g != nil {
-		t.updateZoneDegraded()
+		t.updateZoneDegraded(before)
 		t.g.number(before)
 		t.state.Groups[t.g.Name] = t.g
 	}

@@ -51,14 +51,15 @@ func (g *Group) Spare(addr string) bool {
 }
 
 // updateZoneDegraded emits an event when the master's zone alone can acknowledge a write, and when that ends. It
-// follows every entry, because the holders, the zones and write-acks all matter.
-func (t *turn) updateZoneDegraded() {
+// follows every entry, because the holders, the zones and write-acks all matter. New holders must have a member that
+// is known to be outside: the log may lack the incarnation of a replica that only the master reaches.
+func (t *turn) updateZoneDegraded(before *Group) {
 	g := t.g
 	if !g.Serving() {
 		return
 	}
 	beside, outside := g.holdersByZone()
-	degraded := g.Zoned() && (beside >= g.Holders.N || g.ZoneDegraded && outside == 0)
+	degraded := g.Zoned() && (beside >= g.Holders.N || outside == 0 && (g.ZoneDegraded || before.Holders.Version != g.Holders.Version))
 	if degraded != g.ZoneDegraded {
 		g.ZoneDegraded = degraded
 		t.say(g, map[bool]string{true: "+zone-degraded", false: "-zone-degraded"}[degraded], g.master())
