@@ -202,7 +202,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="server",file="f",subject="CN=p"}', values: "2592000 1728060 1"}
-      - {series: 'holdfast_tls_certificate_lifetime_seconds{instance="p",use="server",file="f",subject="CN=p"}', values: "31536000x2"}
+      - {series: 'holdfast_tls_certificate_lifetime_seconds{instance="p",use="server",file="f",subject="CN=p"}', values: "2592000x2"}
       - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="p",use="issued"}', values: "2592000 1728060 1"}
       - {series: 'holdfast_tls_certificate_lifetime_seconds{instance="p",use="issued"}', values: "31536000x2"}
       # One for a day, which is renewed when 8 hours are left.

@@ -140,12 +140,12 @@ groups:
           summary: The sentinels hold frequent leader elections, during which no failover is possible.
 
       # ---- Certificates, if TLS is on. Those that are issued from the group's CA renew themselves. ----
-      # Tools such as cert-manager renew yours when a third of the lifetime is left, so a short one alerts only later.
+      # One of yours that lives under 8 days is presumed to be renewed by a tool, and alerts only in its last quarter.
       - alert: HoldfastCertificateExpiresSoon
         expr: >
           holdfast_tls_certificate_expiry_timestamp_seconds{use!="issued"} - time()
-          < clamp_max(holdfast_tls_certificate_lifetime_seconds / 4, 28 * 86400)
-          >= clamp_max(holdfast_tls_certificate_lifetime_seconds / 8, 7 * 86400)
+          < (holdfast_tls_certificate_lifetime_seconds / 4 < 2 * 86400 or holdfast_tls_certificate_lifetime_seconds * 0 + 28 * 86400)
+          >= (holdfast_tls_certificate_lifetime_seconds / 8 < 86400 or holdfast_tls_certificate_lifetime_seconds * 0 + 7 * 86400)
         labels: {severity: warning}
         annotations:
           summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
@@ -153,7 +153,7 @@ groups:
       - alert: HoldfastCertificateExpires
         expr: >
           holdfast_tls_certificate_expiry_timestamp_seconds{use!="issued"} - time()
-          < clamp_max(holdfast_tls_certificate_lifetime_seconds / 8, 7 * 86400)
+          < (holdfast_tls_certificate_lifetime_seconds / 8 < 86400 or holdfast_tls_certificate_lifetime_seconds * 0 + 7 * 86400)
         labels: {severity: critical}
         annotations:
           summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} has expired, or is about to.
