@@ -146,6 +146,7 @@ func TestUnappliedChangesAreReportedUntilTheyAreUndone(t *testing.T) {
 }
 
 func TestAnEditThatAFlagOverridesIsReported(t *testing.T) {
+	t.Chdir(t.TempDir())
 	file := write(t, "node.toml", "hz = 30")
 	s, err := Load[NodeConfig](file, []string{"--hz", "20", "--maxmemory", "1kb"})
 	for _, step := range []struct{ text, want string }{
