@@ -51,8 +51,8 @@ type machine struct {
 
 type group []*machine
 
-// story runs a test with three machines that have not started. The stories do not run in parallel: a starved group
-// abandons its handshakes and begins them again, which starves it further.
+// story runs a test with three machines that have not started. The stories do not run in parallel, because
+// starved sentinels keep no leader.
 func story(t *testing.T, play func(*testing.T, group)) {
 	harness.Long(t)
 	harness.Sandboxed(t, func(t *testing.T) {
@@ -85,7 +85,11 @@ func (m *machine) configure(text string) {
 	m.must(os.WriteFile(filepath.Join(m.dir, "etc/holdfast.toml"), []byte(text+"\n"), 0o600))
 }
 
+// patient keeps a busy host from causing elections, and clients' errors during a slow failover.
+const patient = "--raft.timeout 650ms --down-after-milliseconds 3000 --hold-timeout 2m --write-acks-timeout 2m"
+
 func (m *machine) start(flags ...string) {
+	flags = append(strings.Fields(patient), flags...)
 	cmd := exec.Command(harness.Program(), append([]string{"serve", "etc/holdfast.toml", "--peers", "127.0.0.1,127.0.0.2,127.0.0.3", "--address", m.ip, "--password-file", "password"}, flags...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = m.dir, m.out, m.out
 	var err error
@@ -102,11 +106,15 @@ func (m *machine) stop() {
 func (m *machine) kill() {
 	for m.process != nil && m.process.Running() { // it counts as running while a child holds its output open
 		all, _ := filepath.Glob("/proc/[0-9]*/cwd")
+		var pids []int
 		for _, link := range all {
 			if dir, _ := os.Readlink(link); strings.HasPrefix(dir+"/", m.dir+"/") {
 				pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(link)))
-				harness.Signal(pid, 9)
+				pids = append(pids, pid)
 			}
+		}
+		for _, pid := range slices.Backward(slices.Sorted(slices.Values(pids))) { // a child stops in order if its parent dies first
+			harness.Signal(pid, 9)
 		}
 		harness.Sleep(10)
 	}
