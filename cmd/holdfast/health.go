@@ -26,8 +26,7 @@ func healthCommand() *cobra.Command {
 	var timeout time.Duration
 	var server reach.Flags
 	var onlyAlive, askReady bool
-	var peers string
-	var minPeers int
+	var peers []string
 	cmd := &cobra.Command{
 		Use:   "health [ADDR]",
 		Short: "Check the health of a node, sentinel or proxy",
@@ -50,13 +49,13 @@ whether a rolling update may continue with the next process.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			if askReady || peers != "" {
+			if askReady || len(peers) > 0 {
 				addr, err := server.AdminAddr(args...)
 				if err != nil {
 					return err
 				}
-				if peers != "" {
-					return awaitSpare(ctx, addr, peers, minPeers)
+				if len(peers) > 0 {
+					return awaitSpare(ctx, addr, peers, unreadyLimit)
 				}
 				return ready(ctx, addr)
 			}
@@ -74,10 +73,8 @@ whether a rolling update may continue with the next process.`,
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "time limit for the check")
 	cmd.Flags().BoolVar(&onlyAlive, "alive", false, "check only that the process responds, even if the group has no master")
 	cmd.Flags().BoolVar(&askReady, "ready", false, "check readiness instead, at the admin address")
-	cmd.Flags().StringVar(&peers, "spare-among", "", "wait until the component at the admin address may stop: the others with this DNS `name` are ready, or it is not")
-	cmd.Flags().IntVar(&minPeers, "min-others", 0, "with --spare-among: how many others there must be")
+	cmd.Flags().StringSliceVar(&peers, "spare-among", nil, "wait until the component at the admin address may stop: the others with these DNS `names`, the whole group's first, are ready, or it is not")
 	cmd.MarkFlagsMutuallyExclusive("alive", "ready", "spare-among")
-	cmd.MarkFlagsRequiredTogether("spare-among", "min-others")
 	return cmd
 }
 

@@ -16,41 +16,46 @@ import (
 // that a network policy takes to admit a new pod.
 const unreadyLimit = 10 * time.Second
 
-// awaitSpare waits until stopping the component at the admin address addr harms nothing: its peers are ready, it
-// is broken itself, or the group has been removed. The DNS name peers lists the group's addresses. A pod that cannot be
-// scheduled has none, so there must be count others.
-func awaitSpare(ctx context.Context, addr, peers string, count int) error {
+// awaitSpare waits until stopping the component at the admin address addr harms nothing: the others that have one of
+// the DNS names are ready, or for the given time it is unready itself or the group is gone. The first name is the whole
+// group's. A pod that cannot be scheduled is missing from it, so further names say which members must exist.
+func awaitSpare(ctx context.Context, addr string, names []string, limit time.Duration) error {
 	lastNeeded := time.Now()
 	return poll.Until(ctx, 500*time.Millisecond, func() error {
-		missing := peersReady(ctx, addr, peers, count)
-		if dns, ok := errors.AsType[*net.DNSError](missing); !(ok && dns.IsNotFound) && readyInTime(ctx, addr) == nil {
+		missing := othersReady(ctx, addr, names)
+		dns, _ := errors.AsType[*net.DNSError](missing)
+		if gone := dns != nil && dns.IsNotFound && dns.Name == names[0]; !gone && readyInTime(ctx, addr) == nil {
 			lastNeeded = time.Now()
 		}
-		if missing == nil || time.Since(lastNeeded) > unreadyLimit {
+		if missing == nil || ctx.Err() == nil && time.Since(lastNeeded) > limit {
 			return nil
 		}
 		return fmt.Errorf("%s must not stop now: %w", addr, missing)
 	})
 }
 
-func peersReady(ctx context.Context, addr, peers string, count int) error {
+func othersReady(ctx context.Context, addr string, names []string) error {
 	host, port, _ := net.SplitHostPort(addr) // the caller has joined them
 	if host == "127.0.0.1" {
 		host, _ = os.Hostname() // an empty name fails the lookup
 	}
-	own, ownErr := net.DefaultResolver.LookupHost(ctx, host)
-	others, err := net.DefaultResolver.LookupHost(ctx, peers)
-	if err := errors.Join(ownErr, err); err != nil {
+	seen, err := net.DefaultResolver.LookupHost(ctx, host)
+	if err != nil {
 		return err
 	}
-	others = slices.DeleteFunc(others, func(ip string) bool { return slices.Contains(own, ip) })
-	if len(others) < count {
-		return fmt.Errorf("%s has only %d of %d other addresses", peers, len(others), count)
+	for _, name := range names {
+		ips, err := net.DefaultResolver.LookupHost(ctx, name)
+		if err != nil {
+			return err
+		}
+		for _, ip := range slices.DeleteFunc(ips, func(ip string) bool { return slices.Contains(seen, ip) }) {
+			if err := readyInTime(ctx, net.JoinHostPort(ip, port)); err != nil {
+				return err
+			}
+			seen = append(seen, ip)
+		}
 	}
-	for _, ip := range others {
-		err = errors.Join(err, readyInTime(ctx, net.JoinHostPort(ip, port)))
-	}
-	return err
+	return nil
 }
 
 func readyInTime(ctx context.Context, addr string) error {

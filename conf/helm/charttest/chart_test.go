@@ -148,6 +148,7 @@ func TestChangesRestartOnlyTheirPods(t *testing.T) {
 	before := render(t, "a").templates()
 	for value, want := range map[string]string{
 		"node.replicas=5,proxy.replicas=3":                      "",
+		"node.replicas=2":                                       "sentinel",
 		"node.config.hz=20":                                     "node",
 		"backup.existingSecret=keys,backup.retention=1h":        "",
 		s3 + ",backup.caSecret=ca,backup.verify.schedule=":      "node",
@@ -186,6 +187,23 @@ func TestValuesReachTheirFields(t *testing.T) {
 		named[*corev1.ServiceAccount](t, m, "a-holdfast").Annotations, named[*corev1.ConfigMap](t, m, "a-extra").Data)
 	if want := "agent tune 7 2 /livez map[snapshot:daily] [ReadWriteOncePod] Delete public 30001 [192.0.2.0/24] map[role:shop] map[a:b]\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
+	}
+}
+
+func TestRegistryIsNotRepeated(t *testing.T) {
+	m := render(t, "a", "--set=global.imageRegistry=mirror.test/shop/,image.repository=mirror.test/shop/holdfast")
+	if got := m.templates()["a-holdfast-node"].Spec.Containers[0].Image; got != "mirror.test/shop/holdfast:0.1.0" {
+		t.Errorf("the image is %s", got)
+	}
+}
+
+func TestUserDirectivesJoinDeclaredUsersOutsideAnnotations(t *testing.T) {
+	m := render(t, "a", everything, "--set=node.config.user={old on >pa$$word},sentinel.config.user=old on >pa$$word")
+	for name, template := range m.templates() {
+		hasUser := slices.Contains(template.Spec.Containers[0].Args, "old on >pa$$$$word")
+		if hasUser != (name == "a-holdfast-node" || name == "a-holdfast-sentinel" || name == "a-holdfast-check") || strings.Contains(fmt.Sprint(template.Annotations), "old on") {
+			t.Errorf("%s has the arguments %q and the annotations %q", name, template.Spec.Containers[0].Args, template.Annotations)
+		}
 	}
 }
 

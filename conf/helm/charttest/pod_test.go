@@ -104,7 +104,7 @@ func (c *cluster) start(m manifest, p *pod) {
 	for _, mount := range container.VolumeMounts {
 		args = append(args, fmt.Sprintf("--mount=type=bind,src=%s,dst=%s,readonly=%t", c.volume(m, p, mount.Name), mount.MountPath, mount.ReadOnly))
 	}
-	var variables []string
+	variables := []string{"$$", "$"}
 	for _, env := range container.Env {
 		if from := env.ValueFrom; from != nil && from.SecretKeyRef != nil {
 			env.Value = string(named[*corev1.Secret](c.t, m, from.SecretKeyRef.Name).Data[from.SecretKeyRef.Key])

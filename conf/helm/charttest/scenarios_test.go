@@ -89,6 +89,12 @@ func TestPodsScale(t *testing.T) {
 			t.Errorf("the status does not list %d nodes: %s", nodes, status)
 		}
 	}
+	kept := r.pod("node-1")
+	r.upgrade("node.replicas=3")
+	r.upgrade("node.replicas=2")
+	if r.pod("node-1") != kept {
+		t.Error("scaling replaced a node")
+	}
 	l.verify()
 	if l.disconnects > 0 {
 		t.Error("scaling the nodes disconnected the client")
@@ -261,7 +267,7 @@ func TestPodsHaveUsersAndZones(t *testing.T) {
 	c.zones = true
 	users := secret("users", map[string][]byte{"app": []byte("first 'one"), "next": []byte("second"), "gone": []byte("x")})
 	r := c.install("a", "proxy.replicas=1,auth.users.app.existingSecret=users,auth.users.app.rules=~app:* +get,"+
-		"auth.users.gone.existingSecret=users,auth.users.gone.rules=~* +@all", users)
+		"auth.users.gone.existingSecret=users,auth.users.gone.rules=~* +@all,node.config.user={old on >pa$$word +ping}", users)
 	l := startLoad(r)
 	check := func(pod, port, login, command, want string) {
 		t.Helper()
@@ -277,6 +283,7 @@ func TestPodsHaveUsersAndZones(t *testing.T) {
 	check("proxy", "redis", `app "first 'one"`, "GET app:1", "$-1")
 	check("proxy", "redis", `app "first 'one"`, "DEL app:1", "NOPERM")
 	check("proxy", "redis", "gone x", "PING", "PONG")
+	check("proxy", "redis", "old pa$$word", "PING", "PONG")
 	check("sentinel-0", "sentinel", "gone x", "PING", "WRONGPASS")
 	wantError(t, r.try("auth.users.app.rules=+@reed"), "+@reed")
 	r.upgrade("auth.users.app.existingSecretKey=next,auth.users.app.rules=~app:* +del,auth.users.gone=null")

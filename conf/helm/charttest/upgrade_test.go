@@ -11,9 +11,11 @@ import (
 	"sync"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 )
 
 // installed serves a manifest from a mock of the Kubernetes API, and returns the flags with which the chart's
@@ -25,8 +27,6 @@ func installed(t *testing.T, m manifest) []string {
 		"/api":     metav1.APIVersions{Versions: []string{"v1"}},
 		"/apis":    groups,
 	}
-	pods := map[string]any{"apiVersion": "v1", "kind": "PodList", "items": all[*corev1.Pod](m)}
-	replies["/api/v1/namespaces/"+namespace+"/pods"] = pods
 	for i, object := range slices.Concat(m, allKinds(t)) {
 		kind := object.GetObjectKind().GroupVersionKind()
 		version := metav1.GroupVersionForDiscovery{GroupVersion: kind.GroupVersion().String(), Version: kind.Version}
@@ -45,12 +45,15 @@ func installed(t *testing.T, m manifest) []string {
 		}
 		replies[base] = list
 		if i < len(m) {
-			replies[path.Join(base, "namespaces", namespace, plural.Resource, object.(metav1.Object).GetName())] = object
+			replies[path.Join(base, "namespaces", namespace, plural.Resource, object.(metav1.Object).GetName())] = withStatus(object, all[*corev1.Pod](m))
 		}
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		reply, found := replies[r.URL.Path]
-		if !found {
+		if !found && strings.HasSuffix(r.URL.Path, "/pods") {
+			http.Error(w, "the chart must not need the right to list pods", http.StatusForbidden)
+			return
+		} else if !found {
 			http.NotFound(w, r)
 			return
 		}
@@ -59,6 +62,29 @@ func installed(t *testing.T, m manifest) []string {
 	}))
 	t.Cleanup(server.Close)
 	return []string{"--kube-apiserver", server.URL, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation"}
+}
+
+// withStatus returns the object with the counts of its pods, if it has any.
+func withStatus(object runtime.Object, pods []*corev1.Pod) runtime.Object {
+	count := func(template corev1.PodTemplateSpec) (total, ready, updated int32) {
+		for _, p := range pods {
+			if strings.HasPrefix(p.Name, object.(metav1.Object).GetName()) {
+				total, ready = total+1, ready+int32(len(p.Status.Conditions))
+				if maps.Equal(p.Annotations, template.Annotations) {
+					updated++
+				}
+			}
+		}
+		return total, ready, updated
+	}
+	object = object.DeepCopyObject()
+	switch o := object.(type) {
+	case *appsv1.StatefulSet:
+		o.Status.Replicas, o.Status.ReadyReplicas, o.Status.UpdatedReplicas = count(o.Spec.Template)
+	case *appsv1.Deployment:
+		o.Status.Replicas, o.Status.ReadyReplicas, o.Status.UpdatedReplicas = count(o.Spec.Template)
+	}
+	return object
 }
 
 var everyKind = sync.OnceValues(func() (manifest, error) { return renderChart(chart, "a", everything, "--set=auth.existingSecret=") })
@@ -152,6 +178,25 @@ func TestUpgradeStopsNoSecondPod(t *testing.T) {
 			wantError(t, err, c.refusal)
 		} else if err != nil {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+// With --reuse-values, the new templates get the defaults of the released chart.
+func TestReleasedPodsKeepTheirConfigMap(t *testing.T) {
+	old := checkOutReleased(t) + "/conf/helm/holdfast"
+	first, err := renderChart(old, "a")
+	must(t, err)
+	_, err = run("sh", "-ec", `rm -r "$1/templates"; cp -r "$0/templates" "$0/values.schema.json" "$1"`, chart, old)
+	must(t, err)
+	oldPod := podObject(first.templates()["a-holdfast-node"].ObjectMeta, false)
+	oldPod.Name = "a-holdfast-node-0"
+	m := first
+	for _, pods := range []manifest{{oldPod}, {oldPod}, nil} {
+		m, err = renderChart(old, "a", append(installed(t, append(m, pods...)), "--set=node.config.hz=20")...)
+		must(t, err)
+		if kept := maps.Equal(all[*corev1.ConfigMap](m)[0].Data, all[*corev1.ConfigMap](first)[0].Data); kept != (pods != nil) {
+			t.Errorf("with %d pods of the released chart, its files are kept: %t", len(pods), kept)
 		}
 	}
 }

@@ -44,6 +44,7 @@ auth:
   existingSecret: ""
   existingSecretKey: password
   # ACL users of the endpoint; the sentinels do not know them. The key of the password defaults to the user's name.
+  # All of its value is the password, including a final newline.
   #   app: {rules: "~app:* +@read +@write +@connection", existingSecret: users, existingSecretKey: app}
   users: {}
 

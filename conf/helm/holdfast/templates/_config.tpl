@@ -45,7 +45,10 @@ Every pod has a proxy.toml, from which the tools learn the group.
 {{- toJson $files }}
 {{- end }}
 
-{{/* A component's arguments. A user's password arrives in a variable, and the program hides it from ps. */}}
+{{/*
+A component's arguments. A user's password arrives in a variable, and the program hides it from ps. The "user" directive
+is here too: a flag would replace it, and log collectors copy a pod's annotations. Kubernetes turns $$ into $.
+*/}}
 {{- define "holdfast.args" -}}
 {{- $args := list .component (printf "/etc/holdfast/%s.toml" .component) }}
 {{- $host := printf "$(POD_NAME).%s.%s" (include "holdfast.name" .) (include "holdfast.domain" .) }}
@@ -56,6 +59,11 @@ Every pod has a proxy.toml, from which the tools learn the group.
 {{- range $i, $name := include "holdfast.users" . | fromYamlArray }}
 {{- $rules := regexFindAll `\S+` (get $.Values.auth.users $name).rules -1 }}
 {{- $args = concat $args (list "--user" $name "on" (printf ">$(USER_PASSWORD_%d)" $i)) $rules }}
+{{- end }}
+{{- end }}
+{{- with and (ne .component "proxy") ((get .Values .component).config).user }}
+{{- range kindIs "string" . | ternary (list .) . }}
+{{- $args = concat $args (list "--user" (replace "$" "$$" .)) }}
 {{- end }}
 {{- end }}
 {{- toYaml $args }}
@@ -102,14 +110,14 @@ tls-group-optional: {{ eq (include "holdfast.tls" (first .)) "optional" }}
 {{- with (($node.resources).limits).memory }}
 {{- $_ := set $config "maxmemory" (div (mul (include "holdfast.bytes" .) $node.maxmemoryPercent) 100) }}
 {{- end }}
-{{- include "holdfast.directives" (list $fixed (mergeOverwrite $config $node.config) "node.config") }}
+{{- include "holdfast.directives" (list $fixed (omit (mergeOverwrite $config $node.config) (and .component "user" | default "")) "node.config") }}
 {{- end }}
 
 {{/* The file names at most three nodes, so that adding more does not restart the sentinels. */}}
 {{- define "holdfast.config.sentinel" -}}
 {{- $sentinel := .Values.sentinel }}
 {{- $fixed := set (include "holdfast.listeners" (list . 26379) | fromYaml) "dir" "/data" }}
-{{- include "holdfast.directives" (list $fixed $sentinel.config "sentinel.config") }}
+{{- include "holdfast.directives" (list $fixed (omit ($sentinel.config | default dict) (and .component "user" | default "")) "sentinel.config") }}
 
 [raft]
 {{- $members := list }}

@@ -79,8 +79,9 @@ volumes:
 {{/* The fields that all containers have. The mounts come last, so that the caller can add more. */}}
 {{- define "holdfast.container" -}}
 {{- $repository := required "set image.repository: build Holdfast's Dockerfile and push the image to your registry" .Values.image.repository -}}
-{{- with (.Values.global).imageRegistry }}
-{{- $repository = print (trimSuffix "/" .) "/" (regexReplaceAll `^([^/]*[.:][^/]*|localhost)/` $repository "") }}
+{{- $registry := (.Values.global).imageRegistry | default "" | trimSuffix "/" }}
+{{- if and $registry (not (hasPrefix (print $registry "/") $repository)) }}
+{{- $repository = print $registry "/" (regexReplaceAll `^([^/]*[.:][^/]*|localhost)/` $repository "") }}
 {{- end -}}
 image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}

@@ -7,35 +7,21 @@ re-create deleted pods at the untried revision. So:
  2. A pod that is deleted keeps running until the others are ready, for at most half of its grace period.
 */}}
 
-{{/* The release's nodes, sentinels and proxies by name, as JSON. It is empty for tools that run "helm template". */}}
-{{- define "holdfast.installedPods" -}}
-{{- $pods := dict }}
-{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
-{{- $labels := .metadata.labels | default dict }}
-{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (has (get $labels "app.kubernetes.io/component") (list "node" "sentinel" "proxy")) }}
-{{- $pod := dict "mountsConfigMap" (not (hasKey (.metadata.annotations | default dict) "holdfast/proxy.toml")) }}
-{{- $deleted := .metadata.deletionTimestamp }}
-{{- range (.status).conditions }}
-{{- if and (eq .type "Ready") (eq .status "True") (not $deleted) }}{{ $_ := set $pod "ready" true }}{{ end }}
-{{- end }}
-{{- $_ := set $pods .metadata.name $pod }}
-{{- end }}
-{{- end }}
-{{- toJson $pods }}
-{{- end }}
-
-{{/* Rule 1. The context also has "checksum", that of the new pod template. */}}
+{{/* Rule 1. The context also has "checksum", that of the new pod template. It needs the right to read pods only while one is down. */}}
 {{- define "holdfast.refuseSecondLoss" -}}
 {{- $name := include "holdfast.name" . }}
 {{- $own := get .Values .component }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $resumes := eq (dig "spec" "updateStrategy" "type" "" $set) "OnDelete" | and (ne (dig "status" "updatedReplicas" 0 $set | int) (int $own.replicas)) }}
-{{- if and $set (ne (toString $own.updateStrategy) "OnDelete") (or $resumes (ne (dig "metadata" "annotations" "checksum/pods" "" $set) .checksum)) }}
-{{- $pods := include "holdfast.installedPods" . | fromJson }}
+{{- $degraded := lt (dig "status" "readyReplicas" 0 $set | int) (dig "spec" "replicas" 0 $set | int) }}
+{{- if and $degraded (ne (toString $own.updateStrategy) "OnDelete") (or $resumes (ne (dig "metadata" "annotations" "checksum/pods" "" $set) .checksum)) }}
 {{- $count := min $own.replicas $set.spec.replicas | int }}
 {{- $down := list }}
 {{- range until $count }}
-{{- if not (dig (print $name "-" .) "ready" false $pods) }}{{ $down = append $down . }}{{ end }}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace (print $name "-" .) }}
+{{- $ready := false }}
+{{- range ($pod.status).conditions }}{{ $ready = or $ready (and (eq .type "Ready") (eq .status "True")) }}{{ end }}
+{{- if or (not $ready) ($pod.metadata).deletionTimestamp }}{{ $down = append $down . }}{{ end }}
 {{- end }}
 {{- /* The last pod is replaced first anyway, and if all are down there is nothing to protect. */}}
 {{- if and $down (lt (first $down) (sub $count 1)) (lt (len $down) $count) }}
@@ -46,15 +32,18 @@ re-create deleted pods at the untried revision. So:
 
 {{/*
 The arguments that wait until a pod may stop. It takes a list of the context, the pod's name (empty: this pod) and the seconds to wait.
-At most two other nodes are required, so that scaling does not change the pod template.
+Only the two nodes that always exist are named. If scaling changed the pod template, the controller would replace a pod
+while it removes another.
 */}}
 {{- define "holdfast.awaitSpare" -}}
 {{- $c := first . }}
 {{- $service := printf "%s.%s" (include "holdfast.name" $c) (include "holdfast.domain" $c) }}
-{{- $others := sub (get $c.Values $c.component).replicas 1 -}}
+{{- $names := list $service }}
+{{- range until (eq $c.component "node" | ternary 2 $c.Values.sentinel.replicas | int) }}
+{{- $names = append $names (include "holdfast.host" (list $c $c.component .)) }}
+{{- end -}}
 - health
-- --spare-among={{ $service }}
-- --min-others={{ eq $c.component "node" | ternary (min 2 $others) $others }}
+- --spare-among={{ join "," $names }}
 - --timeout={{ last . }}s
 - {{ with index . 1 }}{{ . }}.{{ $service }}{{ else }}127.0.0.1{{ end }}:9121
 {{- end }}

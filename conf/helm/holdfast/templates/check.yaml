@@ -27,8 +27,12 @@ metadata:
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: 280
+  # "helm uninstall" does not delete a hook that has failed.
+  ttlSecondsAfterFinished: 3600
   template:
-    metadata: {{- include "holdfast.podMetadata" $check | nindent 6 }}
+    {{- /* A service mesh's sidecar would keep the Job from ending. */}}
+    {{- $noMesh := dict "labels" (dict "sidecar.istio.io/inject" "false") "annotations" (dict "linkerd.io/inject" "disabled") }}
+    metadata: {{- merge $noMesh (include "holdfast.podMetadata" $check | fromYaml) | toYaml | nindent 6 }}
     spec:
       restartPolicy: Never
       {{- include "holdfast.podSpec" $check | nindent 6 }}

@@ -4,10 +4,12 @@
 {{- $_ = set $permanent "sentinel.monitor" (toJson .Values.sentinel.monitor) }}
 {{- $remedies := dict "sentinel.monitor" "keep the value, and use SENTINEL SET" }}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "holdfast.fullname" .) }}
-{{- /* Only pods of the first chart mount these files. They must not change while one of those exists. */}}
+{{- /* Only pods of the first chart mount these files. They must not change while one of those may exist. */}}
 {{- $files := include "holdfast.files" . | fromJson }}
-{{- range include "holdfast.installedPods" . | fromJson }}
-{{- if .mountsConfigMap }}
+{{- range $component, $kind := dict "node" "StatefulSet" "sentinel" "StatefulSet" "proxy" "Deployment" }}
+{{- $owner := lookup "apps/v1" $kind $.Release.Namespace (print (include "holdfast.fullname" $) "-" $component) }}
+{{- $rolling := ne (dig "status" "updatedReplicas" 0 $owner | int) (dig "status" "replicas" 0 $owner | int) }}
+{{- if or $rolling (not (dig "spec" "template" "metadata" "annotations" "holdfast/proxy.toml" "" $owner)) }}
 {{- $files = $installed.data | default $files }}
 {{- end }}
 {{- end -}}
