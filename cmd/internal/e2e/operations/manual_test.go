@@ -286,7 +286,7 @@ func (s *site) systemctl(args []string) error {
 		return nil
 	case "reload": // as ExecReload does
 		for _, unit := range units {
-			if _, err := reload.Ask(s.t.Context(), s.service(args[0], unit).PID); err != nil {
+			if _, err := reload.Ask(s.t.Context(), s.service(args[0], unit).PID); err != nil && !errors.As(err, new(reload.Note)) {
 				return err
 			}
 		}

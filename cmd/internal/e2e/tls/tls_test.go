@@ -142,6 +142,9 @@ func TestNewGroup(t *testing.T) {
 			g.failOver()
 		}
 
+		a.run("holdfast drill switchover --writers 1 --duration 100ms")
+		a.refuses("holdfast drill switchover -h 127.0.0.9 -p 6381", "is no endpoint")
+
 		shop, err := tls.LoadX509KeyPair(filepath.Join(a.dir, "shop.crt"), filepath.Join(a.dir, "shop.key"))
 		a.must(err)
 		for _, port := range []int{6379, 16379, 26379, 27379} {
