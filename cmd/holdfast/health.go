@@ -20,6 +20,7 @@ import (
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/status"
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
 )
 
 func healthCommand() *cobra.Command {
@@ -49,7 +50,7 @@ whether a rolling update may continue with the next process.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			if askReady || len(peers) > 0 {
+			if peers = conf.SplitAddresses(peers...); askReady || len(peers) > 0 {
 				addr, err := server.AdminAddr(args...)
 				if err != nil {
 					return err
@@ -73,7 +74,7 @@ whether a rolling update may continue with the next process.`,
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "time limit for the check")
 	cmd.Flags().BoolVar(&onlyAlive, "alive", false, "check only that the process responds, even if the group has no master")
 	cmd.Flags().BoolVar(&askReady, "ready", false, "check readiness instead, at the admin address")
-	cmd.Flags().StringSliceVar(&peers, "spare-among", nil, "wait until the component at the admin address may stop: the others with these DNS `names`, the whole group's first, are ready, or it is not")
+	cmd.Flags().StringArrayVar(&peers, "spare-among", nil, "wait until the component at the admin address may stop: the others with these DNS `names`, the whole group's first, are ready, or it is not")
 	cmd.MarkFlagsMutuallyExclusive("alive", "ready", "spare-among")
 	return cmd
 }

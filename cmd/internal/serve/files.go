@@ -38,11 +38,12 @@ type record struct {
 }
 
 // written returns the directives that the supervisor may have written to a component's file. An earlier release
-// drops MaskedKeys from the record, so the masked directives that no component writes always count.
+// drops MaskedKeys from the record. All masked directives then count, or those that the operator has removed in order
+// to go back would return with the next upgrade. Settings of the group stay: a shorter backup-retention deletes data.
 func (r record) written(kind conf.Part) []string {
 	all := slices.Concat(r.Keys[kind.String()], r.MaskedKeys[kind.String()])
 	for _, d := range conf.Directives(kind) {
-		if conf.IsMasked(d.Name) && !d.Settable() {
+		if conf.IsMasked(d.Name) && (!d.Settable() || r.MaskedKeys == nil && !d.OfGroup) {
 			all = append(all, d.Name)
 		}
 	}

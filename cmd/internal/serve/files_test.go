@@ -120,6 +120,21 @@ func TestBackupIsMaskedForEarlierReleases(t *testing.T) {
 	}
 }
 
+func TestKeysRemovedForAnEarlierReleaseStayRemoved(t *testing.T) {
+	dir := t.TempDir()
+	p, _, err := checked(t, dir, "", "--peers ::1 --availability-zone a --tls-auth-clients-user CN")
+	must(t, err)
+	must(t, p.write(p.membership(p.presumed())))
+	text, err := os.ReadFile(filepath.Join(dir, recordFile))
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, recordFile), []byte(strings.Replace(string(text), "masked_keys", "dropped", 1)), 0o600))
+	_, cfg, err := checked(t, dir, "", "--peers ::1")
+	must(t, err)
+	if cfg.node.Zone != "" || cfg.proxy.AuthClientsUser != "off" {
+		t.Errorf("availability-zone is %q, and tls-auth-clients-user %q", cfg.node.Zone, cfg.proxy.AuthClientsUser)
+	}
+}
+
 func TestUndoKeepsWhatComponentsWrote(t *testing.T) {
 	dir := t.TempDir()
 	previous, _, err := checked(t, dir, "", "--peers ::1")

@@ -57,7 +57,7 @@ is here too: a flag would replace it, and log collectors copy a pod's annotation
 {{- else if eq .component "node" }}
 {{- $args = concat $args (list "--replica-announce-ip" $host) }}
 {{- range $i, $name := include "holdfast.users" . | fromYamlArray }}
-{{- $rules := regexFindAll `\S+` (get $.Values.auth.users $name).rules -1 }}
+{{- $rules := regexFindAll `\S+` (replace "$" "$$" (get $.Values.auth.users $name).rules) -1 }}
 {{- $args = concat $args (list "--user" $name "on" (printf ">$(USER_PASSWORD_%d)" $i)) $rules }}
 {{- end }}
 {{- end }}
