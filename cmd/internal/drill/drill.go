@@ -121,7 +121,12 @@ func (d *run) run(ctx context.Context, number int) (*Outcome, error) {
 		return nil, ctx.Err()
 	}
 	out := &Outcome{Run: number}
-	if err := d.strikeAndHeal(ctx, out); err != nil {
+	if err := d.strikeAndHeal(ctx, out); errors.Is(err, errElsewhere) { // nothing was struck, so the keys show nothing
+		d.load.Stop()
+		ctx, cancel := context.WithTimeout(ctx, d.Deadline)
+		defer cancel()
+		return nil, errors.Join(err, d.load.Clean(ctx))
+	} else if err != nil {
 		return nil, err
 	}
 	if !poll.Sleep(ctx, d.Duration) {

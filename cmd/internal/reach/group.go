@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -74,10 +75,11 @@ func (g *GroupFlags) Resolve(ctx context.Context, kind conf.Part, args ...string
 }
 
 // NameMachine adds the sentinels and the endpoint of the holdfast serve that runs here to the lists, and returns
-// its directory. It returns "" if none runs.
+// its directory. It returns "" if none runs. It does not look beyond a default directory that exists: after a
+// holdfast up that has failed or ended, a drill must not strike the systemd unit's group instead.
 func (g *GroupFlags) NameMachine(ctx context.Context) string {
 	m, _ := g.machine()
-	if m == nil {
+	if _, err := os.Stat(g.Dir); m == nil || err == nil && !supervise.Runs(g.Dir) {
 		return ""
 	}
 	endpoint, _ := m.find(ctx, "", m.defaultPort(conf.Proxy, false))
