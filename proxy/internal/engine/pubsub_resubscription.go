@@ -9,9 +9,9 @@ import (
 	"holdfast/backend/resp"
 )
 
-// resubscription tracks the move of subscribers to a new master. A PUBLISH that runs there before they have
-// resubscribed does not count them, and outside a group its message is lost without any error. So the proxy
-// restores the subscriptions first. The rules:
+// resubscription tracks the move of subscribers to a new or restarted master. A PUBLISH that runs there before
+// they have resubscribed does not count them, and outside a group its message is lost without any error. So the
+// proxy restores the subscriptions first. The rules:
 //
 //  1. A request that may publish waits until the subscriptions of all loops are restored, and so
 //     does what follows it in its queue.
@@ -126,6 +126,10 @@ func (r *resubscription) add(u *upstream, hearsEvents bool) {
 	}
 	r.missing.Add(1)
 	u.awaitedBy, u.dialCounted = r, false
+	if u.retryTimer != nil { // publishers would wait for the end of its backoff
+		u.forgetAttempts()
+		u.settleSoon()
+	}
 }
 
 func (r *resubscription) endIfDone() {

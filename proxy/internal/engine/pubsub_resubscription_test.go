@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
 )
@@ -54,6 +55,61 @@ func TestSubscribersMoveBeforeMessages(t *testing.T) {
 		}
 		return inTime
 	})
+}
+
+// A plain master that restarts has lost the subscriptions, although the topology has not changed.
+func TestSubscribersReturnToARestartedMasterBeforeMessages(t *testing.T) {
+	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
+		for name, test := range map[string]struct {
+			flags         []string
+			usedBefore    bool // the publisher's event loop has been connected to the previous process
+			channel, sent string
+			heard         string
+		}{
+			"PUBLISH":           {nil, true, "c", "PUBLISH c m", "m"},
+			"without INFO":      {[]string{"--rename-command", "INFO", ""}, true, "c", "PUBLISH c m", "m"},
+			"from an idle loop": {nil, false, "c", "PUBLISH c m", "m"},
+			"keyspace event":    {[]string{"--notify-keyspace-events", "E$"}, true, "__keyevent@0__:set", "SET k v", "k"},
+		} {
+			t.Run(name, func(t *testing.T) {
+				r := redistest.Start(t, test.flags...)
+				p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "2")
+				subscriber, publisher := connect(t, addr), connect(t, addr) // one at each loop
+				subscriber.want("PONG", "PING")
+				prepare(p)
+				subscriber.want("[subscribe "+test.channel+" 1]", "SUBSCRIBE", test.channel)
+				if test.usedBefore {
+					publisher.want("0", "PUBLISH", "other", "m")
+				}
+				r.Kill()
+				testkit.Eventually(t, "the subscriber waits for its next attempt", func() bool {
+					return p.source.LastError(r.Addr) != "" && p.sumLoops(prolongBackoff) == 1
+				})
+				r.Restart(t)
+				publisher.pipeline(test.sent)
+				subscriber.hears("[message " + test.channel + " " + test.heard + "]")
+			})
+		}
+	})
+}
+
+// prolongBackoff keeps the loop's subscribers that wait for their next connection attempt waiting, and counts them.
+func prolongBackoff(l *loop) (n int) {
+	prolong := func(u *upstream) {
+		if u.retryTimer != nil && u.hasSubscribers() {
+			u.retryTimer.Stop()
+			n++
+		}
+	}
+	for s := range l.pools {
+		if s.broadcast != nil {
+			prolong(s.broadcast.u)
+		}
+		for _, u := range s.dedicated {
+			prolong(u)
+		}
+	}
+	return n
 }
 
 // A subscriber that is slow to come back holds up nobody for long. It stays connected, because it can resume.

@@ -56,6 +56,10 @@ func (sh *shard) noteMasterProcess(uc *upstreamConn) {
 	if restarted {
 		sh.nextTerm()
 	}
+	// A loop that has had no connection to the previous process learns of the outage from the others.
+	if restarted || sh.loop.engine.source.LastError(uc.addr) != "" {
+		sh.awaitSubscribers()
+	}
 }
 
 // nextTerm raises the term, unless the shard has none.

@@ -19,7 +19,7 @@ type masters struct {
 	// event loops. All loops therefore see the announcements in the same order.
 	mu      sync.Mutex
 	serving map[int]*topology.Topology // by shard index: the latest topology with a serving master
-	changed map[int]bool               // by shard index: this process has seen a change of master
+	changed map[int]bool               // by shard index: this process has seen the master change or restart
 
 	group *topology.Topology // the latest topology of a back end with one shard; only Install uses it
 }
@@ -52,11 +52,10 @@ func (eng *Engine) Install(m discovery.Map) {
 	eng.announce(m, changed)
 }
 
-// announce makes every loop install m, and wait for the subscribers of the shards with the given indexes. The
-// caller must hold masters.mu.
-func (eng *Engine) announce(m discovery.Map, shards []int) {
+// announce makes every loop install m, and wait for the subscribers of the shards with the given indexes. It returns
+// the waits. The caller must hold masters.mu.
+func (eng *Engine) announce(m discovery.Map, shards []int) (waits []*resubscription) {
 	loops := eng.allLoops()
-	var waits []*resubscription
 	for _, i := range shards {
 		waits = append(waits, newResubscription(eng, i, len(loops)))
 	}
@@ -68,6 +67,17 @@ func (eng *Engine) announce(m discovery.Map, shards []int) {
 			}
 		})
 	}
+	return waits
+}
+
+// awaitSubscribers runs when a plain master may have restarted, which no topology reports. The subscribers are
+// between two connection attempts then, and would miss a message that is sent on the first new connection.
+func (sh *shard) awaitSubscribers() {
+	eng := sh.loop.engine
+	eng.masters.mu.Lock()
+	defer eng.masters.mu.Unlock()
+	eng.masters.changed[sh.index] = true
+	sh.resubscription = eng.announce(discovery.Map{}, []int{sh.index})[0] // this loop sends before the announcement reaches it
 }
 
 // awaitAdoptedSubscribers runs at the end of a reload. If a master changed during the reload, subscribers taken
