@@ -12,7 +12,7 @@ test-short:
 test:
 	go test ./...
 
-# Also runs the long end-to-end tests.
+# Also runs the long tests.
 test-long:
 	HOLDFAST_REQUIRE=long go test -timeout 20m ./...
 

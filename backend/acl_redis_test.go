@@ -142,7 +142,7 @@ var aclRequests = []string{"GET a1", "GET b", "SET a1 x", "SET b x GET", "MGET a
 
 // Both servers describe random users in the same way and allow them the same.
 func TestUsersAreRedis(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	p := newACLPair(t)
 	rounds := 400

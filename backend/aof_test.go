@@ -352,7 +352,7 @@ func (a *acked) check(t *testing.T, p *process, round int) {
 
 // With appendfsync everysec, a power cut loses at most the last second.
 func TestPowerCutsLoseASecond(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	luck := rand.New(rand.NewPCG(3, 4))
 	acks, lost, oldest := 0, 0, time.Duration(0)

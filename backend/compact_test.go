@@ -17,7 +17,7 @@ func fragment(t *testing.T, p *process) {
 }
 
 func TestActiveDefragAndPurge(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	m, r := begin(t, t.TempDir(), "--activedefrag", "no"), begin(t, t.TempDir())
 	r.follows(m)
 	compacted := func(p *process) func() bool {

@@ -35,7 +35,7 @@ func squeeze(t *testing.T, p *process, policy, command string) (limit int64, ref
 }
 
 func TestMaxmemoryIsKept(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	p := begin(t, t.TempDir())
 	policies := []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}

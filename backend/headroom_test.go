@@ -160,7 +160,7 @@ func TestRequestThatIsTooLargeIsPassedOver(t *testing.T) {
 // A client that leaves replies unread until there is no memory left is closed, and no other client
 // is.
 func TestUnreadRepliesEndTheirClient(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	p := beginWithin(t, 32*mb, t.TempDir())
 	p.must(fmt.Sprintf("SETRANGE key %d x", 100<<10))
 	w := p.wire()
@@ -181,7 +181,7 @@ func TestUnreadRepliesEndTheirClient(t *testing.T) {
 // A replica does not build the long replies to its master's commands. Like the master, it remembers
 // only that they were too long.
 func TestReplicaBuildsNoLongReplies(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	m := begin(t, t.TempDir())
 	r := beginWithin(t, 96*mb, t.TempDir())
 	r.follows(m)

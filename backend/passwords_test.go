@@ -26,7 +26,7 @@ var filesOfUsers = map[string][2]string{
 // Passwords that were changed stay changed. After CONFIG REWRITE and a restart, the same passwords
 // are valid as before, as with redis-server.
 func TestPasswordsStayChanged(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	for name, syntaxes := range filesOfUsers {
 		for _, change := range []string{"ACL SETUSER default >new", "ACL SETUSER default resetpass >new", "ACL SETUSER default nopass",

@@ -13,7 +13,7 @@ import (
 // A replica with a full disk keeps acknowledging beyond what its append-only file may lag, and has complete
 // files again once there is room.
 func TestReplicaWithAFullDiskKeepsAcknowledging(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	flags := []string{"--appendonly", "yes", "--save", ""}
 	master, disk, dir := found(t, 1, 0)[0], disktest.New(), t.TempDir()
 	replica := beginOn(t, disk, dir, append(flags, "--managed", "yes")...)

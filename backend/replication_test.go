@@ -28,7 +28,7 @@ func work(p *process, round int) {
 // All servers in a chain of masters and replicas of both kinds get the same data, whether a link
 // makes a full or a partial resync.
 func TestReplicationChains(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	kinds := map[string]func(t *testing.T) *process{
 		"node":  func(t *testing.T) *process { return begin(t, t.TempDir()) },

@@ -164,7 +164,7 @@ func withAndWithoutLog(t *testing.T, test func(t *testing.T, appendOnly string))
 
 // A replica whose data takes most of its memory gets through a full resync.
 func TestHalfFullReplicaRejoins(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	fill := func(p *process, mark string) {
 		for i := range 192 {
 			p.must(fmt.Sprintf("SETRANGE key%d %d %s", i, mb/2-100, mark))
@@ -391,7 +391,7 @@ func TestSealWhileLoadingFiles(t *testing.T) {
 
 // A restarted old master that is more than half full cuts its append-only file, and needs no full resync.
 func TestHalfFullOldMasterRewinds(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	flags := []string{"--managed", "yes", "--appendonly", "yes"}
 	old, m := managedOn(t, aof.OS, t.TempDir(), flags...), managedOn(t, aof.OS, t.TempDir())
 	old.leadAlone(1)

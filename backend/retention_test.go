@@ -11,7 +11,7 @@ import (
 
 // The stream that is kept for an absent member gives way to data: no write is refused and no key evicted.
 func TestRetainedStreamYieldsToData(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	for _, policy := range []string{"noeviction", "allkeys-lru"} {
 		t.Run(policy, func(t *testing.T) {
 			p := beginWithin(t, 96*mb, t.TempDir(), "--managed", "yes", "--maxmemory-policy", policy)

@@ -61,7 +61,7 @@ func TestNewerReportsNeedTheCapability(t *testing.T) {
 // A write waits for a replica that executes a slow read, also beyond write-acks-timeout, and both nodes
 // tell the sentinels why.
 func TestWritesWaitForASlowRead(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	for name, requests := range slowReads {
 		t.Run(name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // A leader that does not reach the master, which the others reach, hands over;
 // replicas that come back meanwhile count all the same.
 func TestLeaderThatDoesNotReachTheMaster(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, slow)
 	top := c.whole(2)
@@ -44,7 +44,7 @@ func slow(c *cluster) {
 // A leader that does not reach the one replica which can be the next master, and
 // which the others reach, hands over.
 func TestLeaderThatDoesNotReachTheNextMaster(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, slow)
 	top := c.whole(2)

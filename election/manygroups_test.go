@@ -31,7 +31,7 @@ const nodesOf = "HOLDFAST_SIMULATED_GROUPS"
 // Three sentinels watch many groups, and replace the master of each as soon as that of a single one. The
 // nodes are simulated by a process of their own, so that the time which this one takes is the sentinels'.
 func TestManyGroups(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	if os.Getenv(nodesOf) != "" {
 		simulateNodes(t)
 		return

@@ -445,7 +445,7 @@ func TestOnFlushRunsBeforeOutputLeaves(t *testing.T) {
 
 // gnet's pool of goroutines is closed once no connection comes any more, and opened for the next one.
 func TestWorkersRest(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	addr := serve(t, func(*Conn) Session { return &lines{} })
 	isOpen := func() bool {
 		workers.mu.Lock()

@@ -67,7 +67,7 @@ var samples = map[string]string{
 }
 
 func TestEveryFlagHasAnEffectOrAWarning(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	enterWithCA(t)
 	server := startFake(t, "127.0.0.1:0", nil)
 	varying := regexp.MustCompile(`[\d.]+ (ms|requests/s)|"\d+\.\d+"|[\d.]+[µm]?s\b|\.1:\d+|holdfast-\w+|run this:\n.*`)

@@ -11,7 +11,7 @@ import (
 
 // A small filling of both servers: every kind has its line and its ratio.
 func TestMemoryOfBothServers(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	redistest.Path(t)
 	var out bytes.Buffer
 	o := &memoryOptions{options: options{keys: 2000, size: 16, holdfast: holdfastProgram(t)}, collections: 50, elements: 10}

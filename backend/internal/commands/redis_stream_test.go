@@ -302,6 +302,7 @@ func sameStreams(t *testing.T, a, b *rig) {
 // redis-server and compares every reply, and what the requests are propagated as; and
 // lets a replica follow by that.
 func TestStreamsSameAsRedis(t *testing.T) {
+	testkit.Long(t)
 	redis := startRedis(t)
 	log := startJournal(t, redis)
 	knowsActive := strings.Contains(parse(t, redis.do("INFO", "server")).Text, "redis_version:7.2")

@@ -270,7 +270,7 @@ func (c *churn) save(t *testing.T, asCommands bool, writes int) {
 // Whatever happens to large keys during a snapshot, it has the data of its start, commands behave as
 // without it, and no memory stays behind.
 func TestSnapshotHasTheDataOfItsStart(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	seed := newSeed(t)
 	for round := range few(snapshotRounds) {

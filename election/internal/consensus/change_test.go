@@ -38,7 +38,7 @@ func (c *trio) has(id, entry string) {
 // All members are replaced one by one, under old and new IDs. What was committed before is
 // at the last ones, which start again with a file that names none of them.
 func TestMembersAreReplaced(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := newTrio(t)
 	c.must("commit", func(leader *Node) error { return propose(leader, "entry") })

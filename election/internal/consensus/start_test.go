@@ -39,7 +39,7 @@ func (d slowDisk) write(values map[string][]byte, changes []logChange) error {
 // meanwhile and however long its disk takes: as the first of a group, and beside a
 // leader.
 func TestFirstStart(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	t.Logf("-seed %d", *seed)
 	random := rand.New(rand.NewPCG(*seed, 0))

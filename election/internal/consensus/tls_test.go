@@ -37,7 +37,7 @@ func mutualTLS(t *testing.T, file string, optional bool) *TLS {
 // A group goes from plain connections to TLS, one member after the other, and commits at every
 // step. In the end nobody talks to it without the right certificate.
 func TestTurnTLSOn(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := emptyTrio(t)
 	base := freeport.Range(t, 3)

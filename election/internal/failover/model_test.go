@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
@@ -648,6 +649,7 @@ var catchingSeeds = map[fault]uint64{saysWithoutTaking: 58, countsCopies: 358, f
 
 // The model is worth something: each rule that is broken on purpose is caught.
 func TestModelCatchesBrokenRules(t *testing.T) {
+	testkit.Long(t)
 	if testing.Short() {
 		t.Skip("skipped by -short: it takes hundreds of histories to break a rule")
 	}
@@ -684,6 +686,7 @@ func breaking(t *testing.T, f fault, seed uint64) (came violation) {
 
 // One failure at a time loses nothing, and nothing is announced.
 func TestModelOneFailureAtATime(t *testing.T) {
+	testkit.Long(t)
 	writes := 0
 	for seed := range uint64(few()) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: 1, Strict: seed%2 == 0})

@@ -3,6 +3,7 @@ package failover
 import (
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/internal/group"
 )
 
@@ -19,6 +20,7 @@ func (w *world) keepsWriteAcks(ms int) {
 // Whenever slow reads begin, and whatever happens to the master and the leader meanwhile, write-acks stays
 // and nothing is lost.
 func TestModelSlowReads(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	const long = 2000 // ms; more than any time that the leader grants a replica
 	inPhase := func(w *world, p group.Phase) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
@@ -108,6 +109,7 @@ func TestModelStalledMaster(t *testing.T) {
 // Partial failures that follow the master, among other failures and changes of the leader, lose nothing
 // unannounced and cause no series of failovers.
 func TestModelStallsAndAnything(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for seed := range uint64(few() / 4) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: int(seed % 3), Strict: seed%5 == 0})

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
@@ -81,6 +82,7 @@ func TestModelWitness(t *testing.T) {
 
 // Replicas become witnesses while anything else happens.
 func TestModelAnythingWithWitnesses(t *testing.T) {
+	testkit.Long(t)
 	for seed := range uint64(few() / 2) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: 1 + int(seed%3)/2, Strict: seed%5 == 0})
 		w.durable = seed%2 == 1

@@ -178,7 +178,7 @@ func TestReplacedWithBytesUnderWay(t *testing.T) {
 // A client with more under way than can be passed on moves once it has read or sent that. Others do not
 // wait for it.
 func TestReplacedWithMuchUnderWay(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	r := redistest.Start(t)
 	flags := []string{"--master", r.Addr, "--drain-timeout", "60s"}
 	p, addr := startProxy(t, flags...)
@@ -235,7 +235,7 @@ func TestReplacedWithMuchUnderWay(t *testing.T) {
 
 // Buffers that do not drain move with their client.
 func TestReplacedWithMuchThatWaits(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	r := redistest.Start(t)
 	flags := []string{"--master", r.Addr, "--drain-timeout", "6s", "--hold-timeout", "6s"}
 	p, addr := startProxy(t, flags...)

@@ -58,7 +58,7 @@ func TestSuppressedReplyIsNoOutput(t *testing.T) {
 
 // A client may write any number of requests before it reads the first reply.
 func TestPipelineThatIsWrittenBeforeItIsRead(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
 	other := connect(t, addr)

@@ -18,7 +18,7 @@ import (
 // Many requests wait for a query to the master. If that gets no answer, the request must not repeat it
 // forever: every request is answered, even by a proxy that has never reached a master.
 func TestEveryRequestEndsWithoutAMaster(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	requests := []string{"CLIENT TRACKING ON REDIRECT 1", "CLIENT NO-TOUCH OFF", "CLIENT KILL ID 0", "XREAD BLOCK 1 STREAMS s $", "UNHEARD-OF"}
 	for _, parent := range command.All {

@@ -148,7 +148,7 @@ func TestPolicyReplicaServesWhoWaits(t *testing.T) {
 }
 
 func TestPlainReplicas(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	master := redistest.Start(t)
 	replica := redistest.Start(t, "--replicaof", master.Host, master.Port)
 	p, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--max-replica-lag", "1000")

@@ -459,7 +459,7 @@ func TestMaxClients(t *testing.T) {
 }
 
 func TestBenchmarkRunsItsWholeList(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
 	host, port, _ := net.SplitHostPort(addr)

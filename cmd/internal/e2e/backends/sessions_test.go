@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/sessions"
 )
@@ -56,6 +57,7 @@ var variants = []variant{
 // redis-server, except for the differences that docs/guarantees.md lists. A group has three proxies, over which each
 // session spreads its connections.
 func TestSessions(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	report := sessions.NewReport()
 	var running sync.WaitGroup

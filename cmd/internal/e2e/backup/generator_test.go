@@ -25,7 +25,7 @@ const restoresPerGroup = 125
 // Every second that `list` names restores exactly what the group had at that time, whatever has happened to the
 // group, its clocks and its store.
 func TestGenerator(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for i := 0; i*restoresPerGroup < *restoreCount; i++ {
 		t.Run(fmt.Sprint("group_", i+1), func(t *testing.T) {

@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // Each release ignores the record hf:backup, in the stream and in its append-only file. While it is the master,
 // nothing is backed up: `status` says so, and that time is a gap.
 func TestReleasesInAGroupThatBacksUp(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, released := range harness.ReleasedPrograms(t) {
 		t.Run(filepath.Base(released), func(t *testing.T) {

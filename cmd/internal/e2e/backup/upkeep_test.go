@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -37,7 +38,7 @@ func TestIdleGroupMakesNoRequest(t *testing.T) {
 
 // Objects that are older than backup-retention are deleted, and every second since then can be restored.
 func TestRetentionKeepsItsWindow(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	const retention = 3 * time.Second
 	g := startGroup(t, groupOptions{backup: []string{"backup-snapshot-interval 1s", fmt.Sprint("backup-retention ", retention)}})
@@ -70,7 +71,7 @@ func TestRetentionKeepsItsWindow(t *testing.T) {
 
 // By the master's clock all objects are too old, but not by the store's.
 func TestWrongClockPrunesNothing(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	if runtime.GOARCH != "amd64" {
 		t.Skip("clocks can be set only on amd64")
 	}

@@ -23,7 +23,7 @@ const sharedAddress = "192.0.2.100"
 // while the group changes its master or has none. When that machine or its proxy dies, another
 // machine takes the address and the client continues there.
 func TestProxiesShareAnAddress(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	testkit.RequireProgram(t, "keepalived")
 	inNetwork(t, func(t *testing.T, hub string) {

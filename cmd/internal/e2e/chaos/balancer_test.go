@@ -15,7 +15,7 @@ import (
 
 // The lines for HAProxy in placement.md bring clients to another proxy when theirs dies or hangs, or its machine dies.
 func TestProxiesBehindABalancer(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	testkit.RequireProgram(t, "haproxy")
 	inNetwork(t, func(t *testing.T, hub string) {

@@ -26,7 +26,7 @@ const debianPython = "/usr/bin/python3"
 // A Celery caller at one machine gets every result from a worker at another, while the master changes. It waits
 // for the message that announces the result, so one lost message is a timeout.
 func TestCelery(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		const printVersions = "import celery, kombu, redis; print('Celery', celery.__version__, 'kombu', kombu.__version__, 'redis-py', redis.__version__)"

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/up"
@@ -96,7 +97,7 @@ var stories = []story{
 }
 
 func TestChaos(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	for _, story := range stories {

@@ -3,6 +3,7 @@ package chaos
 import (
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 )
@@ -10,7 +11,7 @@ import (
 // Packets are dropped while the sentinels still reach every control port. Writes continue during
 // each partition, no client gets an error, and the group is healthy afterwards.
 func TestWritesContinueDuringSilentCuts(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	harness.Sandboxed(t, func(t *testing.T) {
 		f := newFirewall(t)

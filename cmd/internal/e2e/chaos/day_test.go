@@ -17,6 +17,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/up"
@@ -34,7 +35,7 @@ var (
 // data, and the partialFaults. One node fails at a time. After each day the group must be healthy
 // and have every acknowledged write.
 func TestBadDays(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	harness.Sandboxed(t, playBadDays)
 }

@@ -129,7 +129,7 @@ func TestDiscoveryAfterSentinelMonitor(t *testing.T) {
 // TestRandomBootstraps plays -chaos.runs pairs of bootstraps. In each pair, the quorum of 2 is a
 // majority of one fleet's three sentinels, but not of the other's four.
 func TestRandomBootstraps(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		const pairsAtOnce = 2

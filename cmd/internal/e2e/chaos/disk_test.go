@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/up"
@@ -75,7 +76,7 @@ func TestAReplicasDiskIsFull(t *testing.T) {
 // A master with a full disk hands over to a node with a working disk, and replicates from it once
 // space is available. If all disks are full, no failover happens and reads continue.
 func TestAMastersDiskIsFull(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c, disks := harness.DiskCluster(t, harness.Fast+"--appendonly yes", "n1", "n2", "n3")
 	s := harness.NewScenario(c, load.VerifiedOptions{})
@@ -117,7 +118,7 @@ func TestAMastersDiskIsFull(t *testing.T) {
 // A master's disk fails while its replicas are down. They reconnect and catch up, and one of them
 // is promoted.
 func TestReplicasReturnToAMasterWhoseDiskIsFull(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c, disks := harness.DiskCluster(t, harness.Fast+"--restart-after 3s --appendonly yes", "n1", "n2", "n3")
 	s := harness.NewScenario(c, load.VerifiedOptions{})

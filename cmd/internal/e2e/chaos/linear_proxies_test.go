@@ -14,6 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/view"
@@ -25,6 +26,7 @@ import (
 // No master that is replaced stays alive unless it has been drained: a late proxy could still read from it, which is
 // the one case that "fresh" does not cover.
 func TestReadsThroughThreeProxiesAreLinearizable(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := startLaggingGroup(t)
 	random := rand.New(rand.NewPCG(*chaosSeed, 0))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -83,7 +84,7 @@ func readsAreLinearizable(t *testing.T, flags string) {
 // TestStrongReadsAreLinearizable checks strong reads through two proxies while masters are killed
 // and frozen. A replaced master that resumes must not return stale data.
 func TestStrongReadsAreLinearizable(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--consistency strong --proxies 2")
 	for run := range *harness.ChaosRuns {
@@ -113,7 +114,7 @@ func TestStrongReadsAreLinearizable(t *testing.T) {
 // silently and also in one direction only. Requests on that side wait or fail, and all replies
 // are linearizable.
 func TestStrongReadsAcrossPartitions(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		n := startNetwork(t, hub, "--consistency", "strong")

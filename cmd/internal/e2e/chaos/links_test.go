@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 )
@@ -196,7 +197,7 @@ var linkStories = []struct {
 // TestBadLinks runs a group over links of varying quality. The group keeps its master until that
 // host is isolated, and loses no acknowledged write.
 func TestBadLinks(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		l := startLinks(t, hub)

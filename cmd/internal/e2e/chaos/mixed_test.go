@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
@@ -417,7 +418,7 @@ func (m *mixed) messages() {
 // because otherwise writes acknowledged while all replicas are frozen would be lost with the
 // master.
 func TestChaosOfClients(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2 --write-acks-policy strict")
 	for n := range *chaosScene {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/up"
@@ -219,7 +220,7 @@ var operations = []episode{
 var allOperations = flag.Bool("chaos.all", false, "play all operations, not every fourth")
 
 func TestOperations(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2")
 	c.Fill(20_000)

@@ -31,7 +31,7 @@ const inHub = "HOLDFAST_TEST_HUB"
 // of every cut. The hosts are network namespaces; nothing of the machine's own
 // network is touched.
 func TestPartitions(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, playPartitions)
 }
@@ -48,7 +48,7 @@ func inNetwork(t *testing.T, play func(t *testing.T, hub string)) {
 	hub := fmt.Sprintf("hf%d-%d", os.Getpid(), hubs.Add(1))
 	t.Cleanup(func() { removeNetwork(hub) })
 	testkit.Require(t, "netns", makeNetwork(hub))
-	args := []string{"netns", "exec", hub, os.Args[0], "-test.run", "^" + t.Name() + "$", "-test.v", "-long=" + strconv.FormatBool(*harness.RunLong),
+	args := []string{"netns", "exec", hub, os.Args[0], "-test.run", "^" + t.Name() + "$", "-test.v",
 		"-chaos.runs", strconv.Itoa(*harness.ChaosRuns), "-chaos.scenes", strconv.Itoa(*chaosScene), "-chaos.seed", strconv.FormatUint(*chaosSeed, 10)}
 	flag.Visit(func(f *flag.Flag) {
 		if strings.HasPrefix(f.Name, "celery.") {
@@ -305,6 +305,7 @@ var partitions = []struct {
 // TestTheLeadingSentinelLosesTheMaster separates only the leader and the master. Leadership
 // moves, and the master stays because two of three sentinels reach it, even if it stalls briefly.
 func TestTheLeadingSentinelLosesTheMaster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		n := startNetworkWith(t, hub, 1, 5*time.Second)

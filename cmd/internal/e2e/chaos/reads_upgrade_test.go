@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/view"
 )
@@ -46,7 +47,7 @@ const freshReads = "consistency=fresh read-policy=prefer-replica"
 // A machine's reads are fresh with this build, and go to the master with a release that refuses that value, whichever
 // of the two runs the supervisor.
 func TestServeReloadsAReleaseWithoutFresh(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	released := withoutFresh(t)
 	inNetwork(t, func(t *testing.T, hub string) {

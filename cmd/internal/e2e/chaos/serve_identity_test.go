@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -13,7 +14,7 @@ import (
 // while the other machine is down, it waits, and even after a confirmation the group's data wins. The operator
 // days also empty it, and let its group reach it before a confirmation.
 func TestServeFounderReturnsToItsGroup(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		three := newServers(t, hub)

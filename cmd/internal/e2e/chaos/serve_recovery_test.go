@@ -11,12 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // The three tasks at the beginning of recovery.md are typed on machines of holdfast serve.
 func TestManualBringsDataBack(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		all, store := newServers(t, hub), t.TempDir()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -17,7 +18,7 @@ import (
 // A machine starts and serves on a disk that accepts no writes, even with changed settings. Once the disk
 // works again, the machine applies them and the group becomes whole.
 func TestServeStartsOnAnUnwritableDisk(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		all := newServers(t, hub)
@@ -59,7 +60,7 @@ func TestServeStartsOnAnUnwritableDisk(t *testing.T) {
 // The node and the sentinel of a machine get a new group id while its proxy runs. The supervisor replaces the
 // proxy, which would refuse the new group for ever.
 func TestServeRestartsAStrandedProxy(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		s := newServers(t, hub)[0]

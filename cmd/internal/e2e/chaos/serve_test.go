@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
@@ -46,7 +47,7 @@ func TestServeStartsInAnyOrder(t *testing.T) {
 
 // Whatever happens to one machine, the clients of the others see no error and lose no write.
 func TestServeSurvivesEachMachine(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		all := newServers(t, hub)
@@ -78,7 +79,7 @@ func TestServeSurvivesEachMachine(t *testing.T) {
 
 // A machine that was removed while it was down leaves again, even if it starts before the others.
 func TestServeKeepsARemovedMachineOut(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		all := newServers(t, hub)

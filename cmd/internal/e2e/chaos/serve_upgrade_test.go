@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/view"
@@ -15,7 +16,7 @@ import (
 // every mixture. While all run this build they back up, and a fourth joins and is removed. Neither may prevent
 // the way back.
 func TestServeUpgradeAndDowngrade(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	releases := harness.ReleasesWith(t, harness.Serve)
 	released := releases[len(releases)-1]

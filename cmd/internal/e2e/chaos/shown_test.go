@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -16,6 +17,7 @@ import (
 // from the nodes. Then these two nodes fail and the isolated one is promoted. No client may have
 // read a write that it lacks.
 func TestNothingShownIsTakenBack(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		n := startNetworkWith(t, hub, 2, 5*time.Second) // before which a replica that is cut off still counts

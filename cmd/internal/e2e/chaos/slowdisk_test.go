@@ -39,7 +39,7 @@ func delayFsyncs(t *testing.T, pid int, by time.Duration) {
 // The master and the leading sentinel are lost together while the other sentinels have slow disks. These
 // replace both, a write in flight succeeds, and status names the disks.
 func TestSentinelsOnSlowDisks(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "")
 	c.AwaitHealthy()

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/view"
 )
@@ -20,7 +21,7 @@ import (
 // Every node returns at a new IP address, and the name server keeps answering with the old ones. Sentinels,
 // replicas, the proxy and status find the nodes all the same, and there is no series of failovers.
 func TestNodesMoveWhileNamesAreStale(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	if os.Getenv(harness.SandboxEnv) == "" {
 		t.Parallel()
 	}

@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/election/topology"
 )
@@ -12,7 +13,7 @@ import (
 // A master that is stuck in one command is replaced, and only that command fails. A retry does
 // not cause another failover, even under another leader.
 func TestStuckMasterIsReplacedOnce(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--enable-debug-command yes --busy-command-limit 1s --busy-script-limit 1s --shared-connections 1 --down-after-milliseconds 5000")
 	c.AwaitHealthy()
@@ -42,7 +43,7 @@ func TestStuckMasterIsReplacedOnce(t *testing.T) {
 }
 
 func TestThrottledMasterIsReplaced(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--down-after-milliseconds 3000")
 	c.AwaitHealthy()

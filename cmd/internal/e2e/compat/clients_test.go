@@ -49,7 +49,7 @@ func TestRedisCli(t *testing.T) {
 }
 
 func TestRedisBenchmark(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	testkit.RequireProgram(t, "redis-benchmark")
 	c := harness.StartCluster(t, noFailover)

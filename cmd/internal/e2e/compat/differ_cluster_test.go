@@ -9,12 +9,14 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/clustertest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // TestAnswersAsRedisThroughACluster compares a proxy in front of three masters and three replicas with one
 // redis-server. In half of the rounds all keys share a hash tag. In the others the keys are spread over the shards.
 func TestAnswersAsRedisThroughACluster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := clustertest.Start(t, 3, 1, "--hz", "100")
 	d := newDiffer(t, harness.StartServer(t, exec.Command(harness.Program(), "proxy", "--cluster", c.Seeds(), "--admin", "", "--hold-timeout", "60s")))

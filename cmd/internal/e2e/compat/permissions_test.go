@@ -14,6 +14,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/command"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -35,7 +36,7 @@ var peopleWithRules = map[string]string{
 // Each user tries every command. A proxy rejects exactly the commands that the node rejects, with
 // the same error and the same ACL LOG entry.
 func TestRefusalsThroughAProxy(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for name, start := range map[string]func(t *testing.T) (addr string){
 		"node": func(t *testing.T) string {

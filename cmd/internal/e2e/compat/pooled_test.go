@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // An application with a pool writes on one connection and reads on the next. The read sees every
 // kind of write. Writes are not confirmed here, so the replicas often lag.
 func TestPooledConnectionsSeeEachOther(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--write-acks 0 --down-after-milliseconds 5000 --proxy.event-loops 2")
 	c.AwaitHealthy()

@@ -12,6 +12,7 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -21,7 +22,7 @@ var replicaRounds = flag.Int("replicas.rounds", 24, "rounds of random writes aft
 // restarts from its files, which changes the order and the encodings of its values. The other never uses the
 // compact encodings.
 func TestReplicasEqualTheirMaster(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	w := newRandomWriter(t, func(string) bool { return true })
 	w.seed = append(w.seed, expiringFieldLines...)
@@ -59,7 +60,7 @@ func TestReplicasEqualTheirMaster(t *testing.T) {
 // TestRedisReplicaEqualsItsMaster does the same with a redis-server as the replica, which computes with its
 // own code.
 func TestRedisReplicaEqualsItsMaster(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	addr := startReference(t, redistest.Path(t))
 	redis := dialRaw(t, addr)

@@ -12,7 +12,7 @@ import (
 // An operator removes a group, picks another master with REPLICAOF, and sends the same SENTINEL MONITOR
 // to each sentinel, as with Redis.
 func TestRearrangeARemovedGroup(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--enable-debug-command yes --down-after-milliseconds 5000")
 	c.AwaitHolders(2)
@@ -43,7 +43,7 @@ func TestRearrangeARemovedGroup(t *testing.T) {
 
 // With the default of parallel-syncs, a second full resync waits until the first has been loaded.
 func TestParallelSyncs(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--enable-debug-command yes --down-after-milliseconds 5000")
 	c.AwaitHolders(2)

@@ -56,7 +56,7 @@ func askFigures(t *testing.T, addr string) (m monitored) {
 
 // A dashboard at the endpoint shows what one server would, though replicas answer most reads.
 func TestFiguresAreThoseOfOneServer(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	testkit.RequireProgram(t, "redis-server")
 	const settings = "--slowlog-max-len 10000 --latency-tracking yes "

@@ -18,7 +18,7 @@ import (
 // 5,000 workers wait for jobs and nearly as many clients for messages, through one proxy with the
 // default maxclients. -v reports what each costs.
 func TestThousandsWaitThroughOneProxy(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	const workers, subscribers, files = 5000, 4900, 18_000
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Max < files {

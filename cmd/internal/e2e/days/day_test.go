@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -27,7 +28,7 @@ var (
 
 // TestOperatorDays plays random days. A day that fails ends there, and the next one begins.
 func TestOperatorDays(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		seed := *daysSeed
 		if seed == 0 {

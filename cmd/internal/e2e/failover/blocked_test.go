@@ -11,13 +11,14 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // Masters are killed while clients push to and pop from queues. Every acknowledged element is
 // delivered once, to one client, and a client that blocks on an empty queue notices nothing.
 func TestPopsTakeEffectOnceAcrossKills(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 60s --write-acks-timeout 60000 ")
 	c.AwaitHealthy()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
@@ -61,7 +62,7 @@ func obeysOthers(t *topology.Topology) bool {
 // A second group of sentinels cannot take over nodes that already have sentinels, and reports
 // why. An operator can transfer the nodes; the first group then reports that.
 func TestSecondGroupOfSentinels(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	epoch := c.Epoch()
@@ -81,7 +82,7 @@ func TestSecondGroupOfSentinels(t *testing.T) {
 // Sentinels that are bootstrapped again after the raft log was lost take over automatically once
 // the old ones are silent, and keep every acknowledged write.
 func TestSentinelsFoundedAnew(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--restart-after 0s")
 	harness.MustDo(t, c.Proxy(), "SET", "k", "v")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/election/topology"
 )
@@ -31,7 +32,7 @@ func killReplicas(c *harness.Cluster) (addrs []string) {
 // Without replicas, writes continue after a short pause. Once a replica returns they are
 // confirmed again, so killing the master then loses nothing.
 func TestWritesGoOnWithoutReplicas(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	// Both groups mostly wait for up to start something again. With t.Parallel they would queue behind all
 	// other tests, and the package would end with only these two running.
@@ -72,7 +73,7 @@ func writesGoOnWithoutReplicas(t *testing.T, nodes int) {
 
 // With write-acks-policy strict, no write is acknowledged before a replica has it.
 func TestWritesWaitForReplicasWhenStrict(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--nodes 3 --down-after-milliseconds 1000 --restart-after 6s --write-acks-policy strict "+
 		"--write-acks-timeout 2m --hold-timeout 2m")

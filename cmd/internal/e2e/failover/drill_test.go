@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/drill"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -45,6 +46,7 @@ func TestKillMaster(t *testing.T) {
 }
 
 func TestFreezeMaster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	judgment{pause: 2500}.check(t, c.Drill("freeze-master", runs()))
@@ -56,6 +58,7 @@ func TestSwitchover(t *testing.T) {
 }
 
 func TestKillLeadingSentinel(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	judgment{pause: 300}.check(t, c.Drill("kill-sentinel", runs()))
@@ -63,7 +66,7 @@ func TestKillLeadingSentinel(t *testing.T) {
 
 // Two proxies share the load, and half of it are reads.
 func TestKillMasterBehindTwoProxies(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2")
 	judgment{pause: 1500}.check(t,

@@ -6,13 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // An infinite script blocks a group for at most busy-script-limit. Then it is killed or, if it
 // has written, another node is promoted.
 func TestEndlessScripts(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--busy-script-limit 500ms --busy-reply-threshold 100")
 	c.AwaitHealthy()

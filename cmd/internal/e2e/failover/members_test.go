@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
@@ -69,7 +70,7 @@ func (s *newSentinel) start(c *harness.Cluster, flags ...string) (stop func()) {
 // clients and their proxy notice nothing, though no sentinel is left that the proxy was started
 // with.
 func TestSentinelsAreReplaced(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--restart-after 200ms")
 	c.AwaitHealthy()

@@ -10,13 +10,14 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // Clients pipeline requests while the connections between proxy and master are closed repeatedly
 // and the master is killed. Every request executes once and in order, and gets its own reply.
 func TestRequestsTakeEffectOnceAcrossCuts(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 60s --write-acks-timeout 60000 ")
 	c.AwaitHealthy()

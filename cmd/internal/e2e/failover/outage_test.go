@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 )
 
 // Without sentinels the group cannot fail over, but its master keeps serving.
 func TestWritesGoOnWithoutSentinels(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	c := harness.StartCluster(t, "--down-after-milliseconds 1000 --restart-after 0")
 	c.AwaitHealthy()
 	v := startLoad(t, c, 8)
@@ -40,7 +41,7 @@ func TestWritesGoOnWithoutSentinels(t *testing.T) {
 // hold-timeout and then say why; when the sentinels return the group recovers
 // by itself.
 func TestAnOutageIsNamedAndHeals(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--down-after-milliseconds 1000 --restart-after 0 --hold-timeout 2s")
 	c.AwaitHealthy()
@@ -98,7 +99,7 @@ func TestWithoutReplicasNothingIsAcknowledged(t *testing.T) {
 // A group recovers automatically after all its components restart, whether they were stopped
 // cleanly or killed.
 func TestAWholeGroupComesBack(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	ports := harness.ClusterPorts(t)
 	dir := t.TempDir()
@@ -208,7 +209,7 @@ func checkAudit(t *testing.T, v *load.Verified) {
 // An operator restores a snapshot into the empty directory of one node of a new group. The group
 // adopts that data, and the other nodes replicate it.
 func TestSnapshotRestoredIntoANewGroup(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -122,7 +123,7 @@ func newPipeliners(t *testing.T, proxy string) (all []*pipeliner) {
 // Requests that changed nothing are in flight with a later write of their client, which takes effect. Each
 // gets the reply that it gets without a failure.
 func TestOvertakenRequestsGetTheirReplies(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--write-acks-policy strict --read-policy master --databases 512")
 	c.AwaitHealthy()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -19,7 +20,7 @@ import (
 // on the connection that comes next, while masters die and hand over. Each INCR must answer one
 // more than the last, and no read may show less than was answered before it began.
 func TestPoolsSeeOneServerThroughFailovers(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxy.event-loops 2")
 	for range *harness.ChaosRuns {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -19,7 +20,7 @@ import (
 // failover and a switchover they work as on one server: a lock has one holder, which can read its
 // own lock, and each job runs once.
 func TestPooledLocksAndJobsAcrossFailovers(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()

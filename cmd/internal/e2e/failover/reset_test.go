@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
@@ -21,7 +22,7 @@ func groupID(c *harness.Cluster) string {
 
 // One command gives a stopped group a new id. Its data and its users stay.
 func TestResetGroupID(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := harness.StartClusterIn(t, dir, harness.ClusterPorts(t), harness.Fast)

@@ -3,13 +3,14 @@ package failover
 import (
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // An infinite script can be killed through the proxy and blocks only its own client. Other
 // clients get BUSY, as in Redis.
 func TestRunawayScriptIsKilledThroughTheProxy(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--busy-reply-threshold 300 --shared-connections 1 --read-policy master ")
 	c.AwaitHealthy()

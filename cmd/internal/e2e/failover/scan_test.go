@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -14,7 +15,7 @@ import (
 // A scan returns every member that exists throughout, even if the master dies during the scan.
 // All nodes iterate in the same order, so the cursor stays valid.
 func TestScanGoesOnAfterAFailover(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--down-after-milliseconds 1000 --hold-timeout 60s")
 	c.AwaitHealthy()

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // State that a client set through the proxy survives a failover: loaded scripts, keyspace
 // notifications and the memory limit.
 func TestSetupOutlivesTheMaster(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()

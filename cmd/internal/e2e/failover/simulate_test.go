@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 )
@@ -14,7 +15,7 @@ import (
 // A sentinel simulates a crash at a given step of a failover, and the others complete the
 // failover.
 func TestSimulatedFailures(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	for _, step := range []string{"crash-after-election", "crash-after-promotion"} {

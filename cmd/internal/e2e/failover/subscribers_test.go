@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -145,7 +146,7 @@ func (s *broadcastScene) awaitPublished() {
 
 // Every publication succeeds, also one that is in flight at a crash, and every subscriber gets it once and in order.
 func TestSubscribersMissNothing(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--proxies 2 --write-acks-policy strict --down-after-milliseconds 5000 --hold-timeout 60s")
 	c.AwaitHealthy()
@@ -215,7 +216,7 @@ func (c messageConn) wantClosed(why string) {
 
 // Without acknowledgements, only a switchover proves that nothing is missing.
 func TestSubscribersAreClosedOnlyWithoutProof(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--write-acks 0 --down-after-milliseconds 5000 --hold-timeout 60s")
 	c.AwaitHealthy()

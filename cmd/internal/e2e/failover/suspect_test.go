@@ -3,13 +3,14 @@ package failover
 import (
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // A request can bring down at most one master. Its client gets an error, and the next master
 // serves all other clients.
 func TestLongRequestEndsOneMaster(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--read-policy master ")
 	for _, story := range []struct {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -16,7 +17,7 @@ import (
 // This includes a user who may not query a node's role. A user without a password is not mistaken
 // for the default user, and a user without @dangerous cannot list or kill other connections.
 func TestLimitedUsersAcrossFailovers(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()

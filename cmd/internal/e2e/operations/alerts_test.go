@@ -15,6 +15,7 @@ import (
 	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -151,7 +152,7 @@ var alertStories = []alertStory{
 
 // The alerts of conf/prometheus/alerts.yml fire on the metrics of real processes in real conditions.
 func TestAlertsFire(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, story := range alertStories {
 		t.Run(story.name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -17,7 +18,7 @@ const day = 24 * time.Hour
 
 // Only the raft ports of this group use TLS between components, so nothing but the dates shows that it cannot fail over.
 func TestCertificateExpiryIsReported(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	dir, ca, port := t.TempDir(), certify(t, nil, 900*day, "ca"), freeport.Port(t)
 	file, caFile := filepath.Join(dir, "own.pem"), savePEM(t, filepath.Join(dir, "ca.pem"), ca)

@@ -20,6 +20,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/groupca"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -79,7 +80,7 @@ func certifiedClient(t *testing.T, port int, cert *tls.Certificate) func(want st
 }
 
 func TestCertificateNamesTheUser(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	dir, ca := t.TempDir(), certify(t, nil, time.Hour, "ca")
 	own := savePEM(t, filepath.Join(dir, "own.pem"), certify(t, ca, time.Hour, "admin"))

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"holdfast/backend/netio/selfsigned"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // A group of the released program is upgraded, gets another password and a fourth node, and talks by TLS at the
 // end, by the commands of maintenance.md.
 func TestManualForChanges(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.files = withRequirepass
@@ -79,7 +80,7 @@ func TestManualForChanges(t *testing.T) {
 
 // A group moves to three other machines by the commands of maintenance.md, and nothing of it is left on the old ones.
 func TestManualForMoving(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.begin(harness.Program())

@@ -71,7 +71,7 @@ func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
 // A group of a release without feature levels refuses expiring fields until it is upgraded, then refuses an
 // older node, and can go back once the level is lowered.
 func TestFeatureLevelWithReleases(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	if !*upgradeAll {
 		t.Skip("needs -upgrade.all: it restarts every component twice")

@@ -24,7 +24,7 @@ var allFileForms = flag.Bool("files.all", false, "TestEveryFileInEveryForm combi
 
 // Components and tools read all their files in every ordinary form, and a rewrite preserves the form.
 func TestEveryFileInEveryForm(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for e, encoding := range fileEncodings {
 		for p, form := range filePlacements {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/conf"
 )
@@ -38,7 +39,7 @@ func okIf(valid bool) string {
 
 // A node refuses an address, or writes it so that the next start reads the same.
 func TestNodeAddressesSurviveARewrite(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, name := range []string{"redis.conf", "node.toml"} {
 		file := fileForm{}.write(t, t.TempDir(), name, "")
@@ -59,7 +60,7 @@ func TestNodeAddressesSurviveARewrite(t *testing.T) {
 
 // A sentinel refuses a value, or has the same one after a restart.
 func TestSentinelValuesSurviveARestart(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, name := range []string{"sentinel.conf", "sentinel.toml"} {
 		file := fileForm{}.write(t, t.TempDir(), name, "")

@@ -18,7 +18,7 @@ import (
 // that finds the master through the sentinels. It loses no write that was acknowledged. Clients of the proxies
 // see no error on the way in.
 func TestManualFromRedisAndBack(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	testkit.RequireProgram(t, "redis-server")
 	testkit.RequireProgram(t, "redis-cli")

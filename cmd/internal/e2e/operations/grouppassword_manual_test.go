@@ -31,7 +31,7 @@ func withRequirepass(name, text string) string {
 
 // An open group is closed and its password is changed, by the manual and under load. One machine misses the change.
 func TestGroupPasswordByTheManual(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.files, s.password = withoutPassword, ""

@@ -49,7 +49,7 @@ func raftGreets(t *testing.T, addr string) bool {
 
 // A password of `holdfast up` closes all ports, and appears neither in ps nor in a world-readable file.
 func TestGroupPasswordOfUp(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	const password = "hush-hush"
 	file := filepath.Join(t.TempDir(), "password")
@@ -129,7 +129,7 @@ func wantToolsToLogIn(t *testing.T, c *harness.Cluster, password, file string) {
 // A sentinel with auth-pass warns that it is open, recovers from an outdated password in its log, and keeps its
 // passwords from an address that is monitored under the group's name later. So does a proxy.
 func TestStoredPasswordsOfASentinel(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	dir, port := t.TempDir(), freeport.Port(t)
 	node := harness.NewService(t, "node", dir, port, "requirepass first", fmt.Sprintf("control-port %d", freeport.Port(t)))

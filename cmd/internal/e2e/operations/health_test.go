@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 )
@@ -44,7 +45,7 @@ func limitFiles(t *testing.T, p up.Process, offset uint64) {
 // A sentinel that cannot write its log, a node that one command holds and a proxy that refuses requests
 // all fail their health checks.
 func TestHealthOfPartialFailures(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	const fails = "503 Service Unavailable: "
 	c := harness.StartCluster(t, "--enable-debug-command yes --busy-command-limit 1s --hold-timeout 500ms")

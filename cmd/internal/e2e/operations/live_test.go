@@ -14,7 +14,7 @@ import (
 
 // After a failover the admin page and `status` show who is master now, who was, and why.
 func TestWhatAnOperatorSees(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--restart-after 100ms")
 	c.AwaitHealthy()

@@ -37,7 +37,7 @@ func promtool(t *testing.T, in io.Reader, args ...string) {
 }
 
 func TestAlertRules(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	promtool(t, nil, "check", "config", "prometheus.yml")
 	promtool(t, nil, "test", "rules", "alerts_test.yml")
@@ -49,6 +49,7 @@ var metricName = regexp.MustCompile(`\b(holdfast|process|go)_[a-z0-9_]+`)
 // The alerts and the dashboard use only metrics that a running group has, and those are named and described as
 // Prometheus recommends. docs/metrics.md lists all of them.
 func TestMetricsThatAreUsedExist(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--backup-url file://"+t.TempDir()+
 		fmt.Sprintf(" --proxy.tls-port %d --tls-cert-file %s --tls-key-file %[2]s --tls-auth-clients no", freeport.Port(t), selfsigned.File(t, "proxy")))

@@ -71,7 +71,7 @@ func awaitBothHolders(t *testing.T, sentinel, password string) {
 }
 
 func TestTooManyNodesLost(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 2s --restart-after 0")
 	c.AwaitHealthy()
@@ -114,6 +114,7 @@ func TestTooManyNodesLost(t *testing.T) {
 }
 
 func TestNodeLostInAPowerCut(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
@@ -141,7 +142,7 @@ func TestNodeLostInAPowerCut(t *testing.T) {
 }
 
 func TestTooManySentinelsLost(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 2s --restart-after 0")
 	c.AwaitHealthy()

@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // What the packages install, laid out by conf/packages/tree.sh, has all that the units and the
 // packages' own files name.
 func TestPackagesHoldWhatTheirUnitsNeed(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	root, tree := harness.Repository(t), t.TempDir()
 	if out, stderr, status := harness.ExecuteProgram(t, time.Minute, filepath.Join(root, "conf/packages/tree.sh"), harness.Program(), tree); status != 0 {

@@ -90,7 +90,7 @@ func (p probed) await(t *testing.T, path, want string) {
 // Every process is killed and loses its directory as soon as the previous one is ready. No write is lost,
 // and the group needs no operator.
 func TestRollingUpdateWithoutVolumes(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	g := startProbedGroup(t, "sentinel write-acks-policy g strict") // so that a busy machine cannot lower write-acks just before a kill
 	for i, p := range g.all() {
@@ -109,7 +109,7 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 
 // With forget-nodes-after, a node that is gone leaves the group, and joins it again when it returns.
 func TestAbsentNodesAreForgotten(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	g := startProbedGroup(t, "sentinel forget-nodes-after 1h")
 	for _, s := range g.sentinels { // a reload applies it without a new election

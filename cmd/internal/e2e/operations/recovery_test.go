@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -74,7 +75,7 @@ func wants(t *testing.T, said string, words ...string) {
 // A night with a group of three machines, by the manual: every command of recovery.md is typed in the situation
 // that it is for.
 func TestManualForTheNight(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.begin(harness.Program())
@@ -146,6 +147,7 @@ const servesWithOneCopy = `(holdfast status || echo failed) | tr '\n' ' ' | grep
 
 // Most of what can be lost is lost: two nodes, two sentinels with their disks, then two machines.
 func TestManualForDisasters(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	s.begin(harness.Program())

@@ -16,7 +16,7 @@ import (
 
 // A group moves to a cluster by the commands of cluster.md, while one client connection stays open.
 func TestManualToCluster(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	testkit.RequireProgram(t, "redis-cli")
 	nodes, s := clustertest.Start(t, 3, 0, "--requirepass", "SECRET"), newSite(t)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/reload"
 	"holdfast/conf"
@@ -47,7 +48,7 @@ func changedValue(t *testing.T, d *conf.Directive) string {
 
 // A reload never passes over a changed directive: it applies it, or prints its name until the change is undone.
 func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, part := range []conf.Part{conf.Node, conf.Sentinel, conf.Proxy} {
 		t.Run(part.String(), func(t *testing.T) {
@@ -136,7 +137,7 @@ func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 
 // What an operator's edits and mistakes lead to on one machine of `holdfast serve`.
 func TestEditsOfAMachine(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	s := &scene{t: t}
 	m := &servedMachine{scene: s, host: nextNetwork() + "1", dir: t.TempDir()}

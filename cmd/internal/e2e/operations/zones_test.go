@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
@@ -23,7 +24,7 @@ var allZones = flag.Bool("zones.all", false, "kill every zone of 2+2+1 and 2+2+2
 
 // Under load, the loss of a zone and a rolling update lose nothing and need no operator.
 func TestLossOfAZone(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	runs := []string{"aabbc --write-acks 1"}
 	if *allZones {
@@ -176,7 +177,7 @@ func (s *scene) checkNearest(zone string, delayed, want *servedMachine, crossing
 
 // The components report their zones, and the sentinels follow a zone that changes.
 func TestZonesInStatus(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	s := &scene{t: t, zones: "aab"}
 	s.serve(3)
@@ -226,7 +227,7 @@ func TestZonesInStatus(t *testing.T) {
 
 // The machines can go back to an earlier release after zones were stored. The group then counts only copies.
 func TestZonesWithAnEarlierRelease(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	released := harness.ReleasesWith(t, harness.Serve)[0]
 	s := &scene{t: t, zones: "aab"}

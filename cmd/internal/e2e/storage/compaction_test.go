@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -65,7 +66,7 @@ func nodeNumber(t *testing.T, addr, field string) int64 {
 // After shifting value sizes and deleting 90 % of the keys, resident memory is within 1.5 times the
 // data plus 50 MB in a minute.
 func TestMemoryComesBack(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	shapes, perSize := shapes, *memoryMB<<20/4
 	if !*memoryFull {
@@ -122,7 +123,7 @@ func awaitCompact(t *testing.T, nodes []string) {
 // A cache takes every write while its values grow, whether maxmemory or the control group is the
 // lower limit, and while the append-only file fills the group's page cache.
 func TestCacheEvictsBeforeItRefuses(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, maxmemory := range []string{"0", "48mb"} {
 		t.Run("maxmemory "+maxmemory, func(t *testing.T) {
@@ -148,7 +149,7 @@ func TestCacheEvictsBeforeItRefuses(t *testing.T) {
 
 // Under an address-space limit a node serves or rejects requests, but does not crash.
 func TestAddressSpaceLimit(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, limit := range []string{"-v 4194304", "-v 6200000", "-d 1000000"} {
 		t.Run(limit, func(t *testing.T) {

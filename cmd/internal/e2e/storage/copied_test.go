@@ -12,6 +12,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -19,7 +20,7 @@ import (
 // holders: a write that only the copy confirmed survives the master, and no node is promoted
 // before the copy was asked.
 func TestCopiedDiskIsAnotherHolder(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	// The master must not be considered down during the burst of writes.
 	patience := []string{"sentinel down-after-milliseconds mymaster 10000"}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -54,7 +55,7 @@ var closedChannel = func() <-chan struct{} { c := make(chan struct{}); close(c);
 // What is acknowledged while no sync runs is in the file: with appendfsync no, and
 // with everysec in the first second after a start, nothing is lost by a kill.
 func TestKilledNodesHaveWrittenWhatTheyAcknowledged(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, args := range []string{"--appendfsync no", "--appendfsync no --event-loops 3", "--appendfsync everysec"} {
 		t.Run(args, func(t *testing.T) {
@@ -85,6 +86,7 @@ func TestKilledNodesHaveWrittenWhatTheyAcknowledged(t *testing.T) {
 // may lose the last second of writes. If the disk stalls for longer, INFO reports how much is
 // unwritten. Every other round rewrites the file continuously.
 func TestKilledNodesLoseAtMostASecond(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	rnd := crashRandom(t)
 	k := newKillable(t, "--appendonly yes --appendfsync everysec "+slowSnapshots)
@@ -135,7 +137,7 @@ func TestKilledNodesLoseAtMostASecond(t *testing.T) {
 // A node that uses only snapshots restarts with a consistent state, from the last completed
 // snapshot or a newer one.
 func TestKilledNodesLoadTheirSnapshot(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	rnd := crashRandom(t)
 	k := newKillable(t, slowSnapshots)

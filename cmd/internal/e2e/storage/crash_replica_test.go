@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -57,6 +58,7 @@ func TestReplicasGoOnBehindARestartedMaster(t *testing.T) {
 // With write-acks 1 the replica of a killed master has all that was
 // acknowledged, whether or not anything is on disk.
 func TestFailoverByHandLosesNothing(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, args := range map[string]string{"in memory": "", "with files": "--appendonly yes"} {
 		t.Run(name, func(t *testing.T) {

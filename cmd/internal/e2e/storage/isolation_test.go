@@ -17,6 +17,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/selfsigned"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -128,7 +129,7 @@ func startConfinedProxy(t *testing.T, bytes int64, master string) (plain, secure
 
 // Each load asks for more memory than the proxy has.
 func TestProxyClosesTheClientsThatTakeItsMemory(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	plain, secure := startConfinedProxy(t, 48<<20, startAfter(t, "true", "--save", "").addr)
 	served := startBystander(t, plain)

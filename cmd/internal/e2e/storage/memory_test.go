@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -59,7 +60,7 @@ func startAfter(t *testing.T, command string, flags ...string) *confined {
 // The kernel kills a process that exceeds its cgroup's limit. No request may push a node or its
 // replica that far, or change their data.
 func TestNoRequestTakesMoreMemoryThanThereIs(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	const limit = 160 << 20
 	m := startConfined(t, limit)
@@ -100,7 +101,7 @@ func TestNoRequestTakesMoreMemoryThanThereIs(t *testing.T) {
 
 // The memory of unread replies is released within seconds after their clients disconnect.
 func TestMemoryOfUnreadRepliesIsGivenBack(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	n := startConfined(t, 500<<20, "--save", "")
 	resident := func() int64 { return nodeNumber(t, n.addr, "used_memory_rss") }

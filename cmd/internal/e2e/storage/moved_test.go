@@ -14,6 +14,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/selfsigned"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/conf"
 )
@@ -163,7 +164,7 @@ func (g *nomads) reads(key, want string) {
 // All nodes restart in their old directories at new addresses. The group keeps its identity and
 // data.
 func TestGroupAtNewAddresses(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	file := selfsigned.File(t, "group")
 	cfg, err := netio.ClientTLS(&conf.TLS{CertFile: file, KeyFile: file, CACertFile: file})
@@ -219,7 +220,7 @@ func TestGroupAtNewAddresses(t *testing.T) {
 // The master dies and returns at another address, a replica is removed while it is down, and a
 // node is added the way the systemd unit starts it.
 func TestNodesFindTheirGroup(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	g := newNomads(t, client.Options{Password: "secret"}, []string{"requirepass secret", "masterauth secret"},
 		[]string{"requirepass secret", "sentinel auth-pass mymaster secret"})

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/view"
 )
@@ -45,7 +46,7 @@ func TestDefaultGroupSurvivesAKillOfEverything(t *testing.T) {
 
 // The nodes have only snapshots, which they save slowly, and the next up starts at once.
 func TestComponentsStopCleanlyWhenUpEnds(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	if signal.Ignored(syscall.SIGHUP) { // under nohup; up would inherit that, but inherits no handler
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -65,7 +66,7 @@ func (g *nomads) fullResyncs() (count int) {
 
 // A replica restarts, and then the master. Each misses more than repl-backlog-size and maxmemory.
 func TestCleanRestartsNeedNoFullResync(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, files := range []string{"appendonly yes", "save 3600 1"} {
 		t.Run(files, func(t *testing.T) {
@@ -95,7 +96,7 @@ func TestCleanRestartsNeedNoFullResync(t *testing.T) {
 // The master dies while one replica is far behind, and a full resync would take minutes. The new master
 // has kept what that replica lacks; if it may not, it serves without the replica and says so.
 func TestFailoverDoesNotWaitForAResync(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	for _, bound := range []string{"1gb", "0"} {
 		t.Run("repl-backlog-max-size "+bound, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -50,6 +51,7 @@ func (k *killable) onlyFile(pattern string) string {
 }
 
 func TestTurningAppendOnlyOnLoadsTheLatestData(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for _, preamble := range []string{"yes", "no"} {
 		k := newKillable(t, "--appendfsync always --aof-use-rdb-preamble "+preamble)

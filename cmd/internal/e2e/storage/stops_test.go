@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/view"
 )
@@ -56,7 +57,7 @@ func TestStoppingMasterHandsOver(t *testing.T) {
 // Each master is stopped after a write, so the last one has a write that no other node has. The orders
 // list the nodes by when they stopped.
 func TestStaggeredStops(t *testing.T) {
-	harness.Long(t)
+	testkit.Long(t)
 	t.Parallel()
 	if !*allStops {
 		staggeredStops(t, []int{1, 0, 2}, true)

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
@@ -54,7 +55,7 @@ type group []*machine
 // story runs a test with three machines that have not started. The stories do not run in parallel, because
 // starved sentinels keep no leader.
 func story(t *testing.T, play func(*testing.T, group)) {
-	harness.Long(t)
+	testkit.Long(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		var g group
 		root := t.TempDir()
