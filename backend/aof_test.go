@@ -66,6 +66,7 @@ func (d noIncrDisk) Create(name string) (aof.File, error) {
 
 // The first rewrite waits for a log that cannot be written, and a shutdown waits for the first rewrite.
 func TestNodeExitsWhileItsFirstLogFails(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	p := beginOn(t, noIncrDisk{aof.OS}, t.TempDir())
 	p.must("SET k v")
@@ -322,7 +323,7 @@ func (p *process) elements() map[string]bool {
 
 // With appendfsync always, a power cut never loses an acknowledged write.
 func TestPowerCutsLoseNothingAcknowledged(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	luck := rand.New(rand.NewPCG(1, 2))
 	disk, a := disktest.New(), &acked{words: make(map[string]int64)}

@@ -29,7 +29,7 @@ func TestWritableReplicaExpiresItsOwnKeys(t *testing.T) {
 // Very many expired keys are deleted soon although nobody asks for them. Each gets a DEL of its
 // own.
 func TestActiveExpiryKeepsUp(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--enable-debug-command", "yes")
 	p.must("DEBUG SET-ACTIVE-EXPIRE 0")

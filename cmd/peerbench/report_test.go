@@ -43,7 +43,7 @@ func TestReportPrintsRatiosOfMedians(t *testing.T) {
 
 // A short round of what is installed, with both clients.
 func TestARoundOfWhatIsInstalled(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	for _, program := range []string{"redis-server", "redis-benchmark"} {
 		testkit.RequireProgram(t, program)
 	}

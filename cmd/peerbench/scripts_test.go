@@ -11,7 +11,7 @@ import (
 
 // Few requests to both servers: every script has its line and its ratios.
 func TestScriptsOfBothServers(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	redistest.Path(t)
 	var out bytes.Buffer
 	o := &scriptsOptions{options: options{rounds: 1, requests: 2000, conns: 2, holdfast: holdfastProgram(t)}, depth: 16}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -137,6 +138,7 @@ func sameButTies(a, b []resp.Value) bool {
 
 // TestGeoSameAsRedis compares replies to the last digit they show.
 func TestGeoSameAsRedis(t *testing.T) {
+	testkit.Long(t)
 	redis := startRedis(t)
 	r := newRig(t)
 	seed := newSeed(t)

@@ -22,7 +22,7 @@ func ration(bytes int64) (m Memory, left *int64) {
 // Whatever a script fills, it is ended before much more than it may have was taken, also if
 // it catches errors, and the next one is served.
 func TestScriptsAreEndedForTheirMemory(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	const mb = 1 << 20
 	for name, source := range map[string]string{
 		"rep":          `return string.rep('x', 1e8)`,

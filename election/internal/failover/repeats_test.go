@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
@@ -46,6 +47,7 @@ func attemptsIn(long time.Duration, trouble func(g *group.Group, a *Answers, mas
 }
 
 func TestFailoversWithoutProgressBackOff(t *testing.T) {
+	testkit.Long(t)
 	reportDown := func(g *group.Group, a *Answers, _ *protocol.ProbeReply, now time.Time) {
 		g.Verdicts = map[string]group.Verdict{"s": {RunID: "a", Down: true}}
 		a.Heard("s", false, now)

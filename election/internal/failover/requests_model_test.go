@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/internal/group"
 )
 
@@ -158,6 +159,7 @@ func proxiedHistory(t *testing.T, f fault, seed uint64) (moved int, came violati
 
 // No write takes effect twice, however late the network delivers it.
 func TestModelRequestsRunAtMostOnce(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	total := 0
 	for seed := range uint64(max(few()/2, 4)) {

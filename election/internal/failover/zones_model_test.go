@@ -123,6 +123,7 @@ func TestModelAnythingWithZones(t *testing.T) {
 
 // Whatever ails a node, writes stay in one zone only as announced, and the holders come to rest while it lasts.
 func TestModelAilmentsWithZones(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harms := []func(*world, *modelNode){
 		func(w *world, n *modelNode) { w.fill(n.addr, true) },

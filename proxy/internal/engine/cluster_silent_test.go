@@ -9,6 +9,7 @@ import (
 )
 
 func TestClusterWithSilentMaster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	nodes := clustertest.Start(t, 2, 0)
 	nodes.Each("ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all")

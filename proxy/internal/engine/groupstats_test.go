@@ -11,7 +11,7 @@ import (
 // INFO counts what all nodes have counted. A replica that hangs counts as it last did, and holds up the
 // client for a moment only.
 func TestInfoCountsAllNodes(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	g := startGroup(t)
 	g.a.set(func() { g.a.info = "run_id:a\r\nkeyspace_hits:1\r\n" })
 	g.b.set(func() { g.b.info = "run_id:b\r\nkeyspace_hits:2\r\n" })

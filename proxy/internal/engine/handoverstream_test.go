@@ -20,7 +20,7 @@ import (
 // Clients get exactly the replies to what they send, although they send requests without waiting, cut
 // anywhere, and take their time to read, while one proxy after the other takes over.
 func TestReplacedInTheMiddleOfStreams(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	r := redistest.Start(t)
 	flags := []string{"--master", r.Addr, "--drain-timeout", "60s"}
 	p, addr := startProxy(t, flags...)

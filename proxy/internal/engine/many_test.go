@@ -32,7 +32,7 @@ func connectMany(t *testing.T, addr string, n int, request string) []*raw {
 
 // As many clients may block as may connect.
 func TestThousandsOfBlockedClients(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	const n = 1500
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
@@ -66,7 +66,7 @@ func TestDedicatedMax(t *testing.T) {
 
 // Past a thousand, subscribers share a connection. None of them notices.
 func TestThousandsOfSubscribers(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	const n = maxOwnSubscribers + 200
 	r := redistest.Start(t)
 	p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")

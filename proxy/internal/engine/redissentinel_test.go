@@ -86,6 +86,7 @@ func (g *sentinelGroup) detectFailures() {
 }
 
 func TestRequestsWaitForRedisSentinelsFailover(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, fault := range map[string]func(*sentinelGroup){
 		"kill":   func(g *sentinelGroup) { g.master.Kill() },

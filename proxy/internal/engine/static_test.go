@@ -308,7 +308,7 @@ func TestMalformedRequests(t *testing.T) {
 }
 
 func TestLargeValuesAndSlowReader(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr)
 	c := connect(t, addr)

@@ -16,6 +16,7 @@ import (
 // Three machines run with typical Redis and Redis Sentinel configuration files, all of them
 // unchanged. The machines are network namespaces.
 func TestThreeMachinesWithTheFilesOfRedis(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		lab := startLab(t, hub)

@@ -22,6 +22,7 @@ var (
 )
 
 func TestPlannedChangesUnderLoad(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	e := startEndpoint(t)
 	load := startLoad(e, "planned")

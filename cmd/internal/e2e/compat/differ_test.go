@@ -30,6 +30,7 @@ const mostUnequal = 0.0005
 // own COMMAND DOCS, to a redis-server and to a node, and compares every reply
 // and, after each round, the whole data set by its digest.
 func TestAnswersAsRedis(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	redistest.Path(t)
 	target := *differTarget

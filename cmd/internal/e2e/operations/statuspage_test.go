@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // The status page follows a group through a reload of the proxy, a failover and the loss of two sentinels.
 func TestStatusPage(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--restart-after 0")
 	shows := func(document, pattern string) (match string) {

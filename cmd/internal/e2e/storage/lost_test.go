@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -208,6 +209,7 @@ func replay(t *testing.T, file string) func(command string) string {
 // Killing masters under load loses no acknowledged write, and their unacknowledged writes are
 // saved in readable files.
 func TestGroupLosesNoAnsweredWrite(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--nodes 3 --node.appendonly yes --node.appendfsync always")
 	for _, o := range c.Drill("kill-master", fmt.Sprintf("--runs %d", *harness.DrillRuns)) {
