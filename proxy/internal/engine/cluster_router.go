@@ -175,7 +175,7 @@ func (r *router) enqueue(u *upstream, p *replyPlace, e *entry, frame []byte) {
 		t.sendCaching(u, p)
 	}
 	if !u.ready() {
-		e.heldSince = u.countHeld(len(frame))
+		u.beginHold(e, len(frame))
 	}
 	u.queue.push(*e, frame)
 	u.settleSoon()

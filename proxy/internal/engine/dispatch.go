@@ -243,10 +243,10 @@ func (c *client) send(u *upstream, spec *commandSpec, k route.Class, keys freshn
 	c.loop.stats.countRequest(u, k)
 	// The rest of this function does the work of c.enqueue. Calling c.enqueue would check u.ready
 	// again and copy e twice.
-	if !ready {
-		e.heldSince = u.countHeld(len(frame))
-	}
 	c.addPending(u)
+	if !ready {
+		u.beginHold(&e, len(frame))
+	}
 	u.queue.push(e, frame)
 	u.settleSoon()
 	return true

@@ -31,6 +31,7 @@ type entry struct {
 	routed        bool             // the reply goes to the client's router
 	keys          freshness.Bucket // hash bucket of the request's keys, used to keep later reads of them away from lagging replicas
 	noReply       bool             // the reply is not forwarded
+	barrier       bool             // the request is sent only when all before it are answered (pubsub_publish.go)
 	mayHaveKilled bool             // the request was in flight on a lost connection and may have crashed the master
 	deadMasters   uint8            // how many masters have died with this request in flight (suspect.go)
 }
@@ -105,6 +106,7 @@ type extra struct {
 	changesConnection bool                                              // the request changes connection state, as SELECT does; if it ran on a lost connection, the proxy reconnects to apply the new state
 	watched           bool                                              // the request is an EXEC that follows a WATCH
 	runsOnce          bool                                              // the request is a transaction that publishes, or writes outside scripts, so it is not resent for a refused script
+	onlyPublishes     bool                                              // the request is a transaction that publishes without writing, so a replica executes it
 	showsNoData       bool                                              // the reply contains no stored data, so it does not affect which replicas are recent enough for the client's later reads
 	isCheck           bool                                              // the request is a sessionCheck, which any master of a cluster can answer
 	lastOnly          bool                                              // only the last reply is forwarded, as for a transaction

@@ -168,6 +168,7 @@ func (h *handshake) introduce(uc *upstreamConn) {
 	}
 	if uc.upstream.leadsToMaster() && uc.shard.hasPlainMaster() && !redisSentinel {
 		ask(takeScanOrder, "INFO", "server")
+		ask(takeLoading, "INFO", "persistence")
 	}
 	if uc.upstream.owner != nil {
 		ask(dedicatedID, "CLIENT", "ID") // must follow HOLDFAST HELLO, because a busy node answers CLIENT ID only to a known proxy
@@ -337,6 +338,15 @@ func takeRole(uc *upstreamConn, v resp.Value) string {
 	if len(v.Elems) > 0 && v.Elems[0].Text != "master" {
 		uc.shard.nextTerm()
 		return "the node is now a replica"
+	}
+	return ""
+}
+
+// takeLoading fails the handshake with a plain master that is loading its data. It answers ROLE and executes PUBLISH
+// meanwhile, but refuses the PING that ends the restoring of subscriptions.
+func takeLoading(_ *upstreamConn, v resp.Value) string {
+	if resp.ParseInfo(v.Text)["loading"] == "1" {
+		return "the master is loading its data"
 	}
 	return ""
 }

@@ -64,11 +64,11 @@ func (h *heldUsage) release(u *upstream) {
 	u.holdTimer = nil
 }
 
-// countHeld counts a request of size bytes as waiting for a master, and returns the current time, from
-// which the request's hold-timeout runs.
-func (u *upstream) countHeld(size int) uint32 {
+// beginHold counts e, a request of size bytes, as waiting for a master, and starts its hold-timeout. The request
+// must count as pending at its client, and not be queued yet.
+func (u *upstream) beginHold(e *entry, size int) {
 	u.held.set(u.shard, u.held.commands+1, u.held.bytes+int64(size))
-	return u.loop.engine.clock.now()
+	e.heldSince, e.barrier = u.loop.engine.clock.now(), e.barrier || u.needsBarrier(e)
 }
 
 // hold runs while requests cannot be sent to the node. It keeps them queued, fails those that have

@@ -220,6 +220,7 @@ func (t *transaction) send(u *upstream) {
 		c.router.send(q)
 	} else {
 		x := &extra{lastOnly: true, replies: replies, watched: t.watching, runsOnce: t.publishes || t.stores, changesConnection: t.changesConnection}
+		x.onlyPublishes = t.publishes && !t.stores
 		e := entry{client: c, cmd: execCommand, repliesLeft: replies, kind: kindWrite, keys: t.keys, extra: x, noReply: muted}
 		if read {
 			e.kind = kindRead

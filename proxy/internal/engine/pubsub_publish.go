@@ -14,6 +14,8 @@ import (
 //  2. In a long pipeline that would cost a round trip for each message. There the command is sent at once,
 //     inside a script that a replica refuses (the guard), and is resent with the write.
 //  3. Rule 1 still applies if the master or the user cannot run the guard, or if a client would notice it.
+//  4. While there is no master, requests are held together, so that their hold-timeouts do not add up. The
+//     request then waits in the queue instead, as a barrier: it is sent when all before it are answered.
 //
 // A Holdfast node executes nothing after a refusal, and a cluster promises no order between slots.
 
@@ -28,13 +30,26 @@ const (
 
 var guardProbe = resp.AppendCommand(nil, "EVAL", guardHeader+"return redis.acl_check_cmd and 1", "0")
 
-// mayRefuseWriteOf reports whether u has a write of c that a plain master may yet refuse. u may be nil. While
-// there is no master, requests are held together, so that their hold-timeouts do not add up.
+// mayRefuseWriteOf reports whether the next request of c has to wait by rule 1. u may be nil.
 func (u *upstream) mayRefuseWriteOf(c *client) bool {
-	if u == nil || u.loop.cluster != nil || !u.shard.hasPlainMaster() || u.isDown() {
+	return u != nil && !u.isDown() && u.hasRefusableWrite(c, c.pending)
+}
+
+// needsBarrier reports whether rule 4 applies to e, which is about to be held in u.
+func (u *upstream) needsBarrier(e *entry) bool {
+	overtakes := sendsMessage(e.cmd) || e.extra != nil && e.extra.onlyPublishes || e.cmd == xreadCommand && e.kind == kindBlocking
+	return overtakes && e.client != nil && u.hasRefusableWrite(e.client, e.client.pending-1)
+}
+
+// hasRefusableWrite reports whether a plain master may yet refuse one of the requests of c in u. Their number
+// ends the search before the older requests of other clients.
+func (u *upstream) hasRefusableWrite(c *client, requests int) bool {
+	if requests <= 0 || u.loop.cluster != nil || !u.shard.hasPlainMaster() {
 		return false
 	}
-	left := c.pending // ends the search before the older requests of other clients
+	if uc := u.conn; uc != nil && uc.toResend != nil && uc.toResend.hasClient(c) { // the next master may refuse it too
+		return true
+	}
 	for e := range u.queue.newestFirst {
 		if e.client != c {
 			continue
@@ -42,7 +57,7 @@ func (u *upstream) mayRefuseWriteOf(c *client) bool {
 		if e.mayHaveChanged() {
 			return !sendsMessage(e.cmd) || e.extra != nil // a message without a guard has no such write before it
 		}
-		if left--; left == 0 {
+		if requests--; requests == 0 {
 			break
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // A demoted master publishes no message that is pipelined behind a write which it refuses.
@@ -51,4 +53,51 @@ func TestMessageFollowsItsRefusedCause(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The same holds for requests that have waited for a connection together, if it leads to a master in FAILOVER.
+func TestHeldMessageFollowsItsRefusedCause(t *testing.T) {
+	t.Parallel()
+	const own, shared = "CLIENT TRACKING ON", "PING" // the setup decides which connection the requests use
+	for _, x := range []struct{ setup, requests, replies string }{
+		{shared, "INCR n|PUBLISH c m|PUBLISH c m|INCR n|PUBLISH c m", "1|0|0|2|0"},
+		{shared, "INCR n|GET n|SPUBLISH c m", "1|1|0"},
+		{own, "INCR n|PUBLISH c m", "1|0"},
+		{own, "INCR n|MULTI|PUBLISH c m|EXEC", "1|OK|QUEUED|[0]"},
+		{own, "XADD s 2-0 f v|XREAD BLOCK 0 STREAMS s 1-0", "2-0|[[s [[2-0 [f v]]]]]"},
+	} {
+		t.Run(x.requests, func(t *testing.T) {
+			d := startDemotion(t)
+			c := d.client("XADD s 1-0 f v", x.setup)
+			reports := func(section, text string) bool { return strings.Contains(d.direct.do("INFO", section), text) }
+			d.direct.want("OK", "CLIENT", "PAUSE", "60000", "WRITE")
+			d.direct.want("OK", "CONFIG", "SET", "maxclients", "1")
+			d.direct.do("CLIENT", "KILL", "TYPE", "normal")
+			testkit.Eventually(t, "the proxy has lost its connections", func() bool { return d.p.sumLoops(openToMaster) == 0 })
+			c.post(strings.Split(x.requests, "|")...)
+			testkit.Eventually(t, "held", func() bool { return d.p.hold.commands.Load() > 0 })
+			d.direct.want("OK", "CONFIG", "SET", "maxclients", "100")
+			testkit.Eventually(t, "the write is paused", func() bool { return reports("clients", "blocked_clients:1") })
+			d.direct.want("OK", "REPLICAOF", "127.0.0.1", "1")
+			d.direct.want("OK", "CLIENT", "UNPAUSE")
+			testkit.Eventually(t, "refused", func() bool { return d.p.Counts().Refusals > 0 })
+			if reports("commandstats", "publish:calls=") {
+				t.Error("the replica has published the message")
+			}
+			d.direct.want("OK", "REPLICAOF", "NO", "ONE")
+			d.expect(c, strings.Split(x.replies, "|")...)
+		})
+	}
+}
+
+// openToMaster counts the loop's usable connections to the master.
+func openToMaster(l *loop) (n int) {
+	for s := range l.pools {
+		for _, u := range append([]*upstream{s.master}, s.dedicated...) {
+			if u.ready() {
+				n++
+			}
+		}
+	}
+	return n
 }

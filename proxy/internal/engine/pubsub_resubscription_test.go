@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,18 +63,24 @@ func TestSubscribersReturnToARestartedMasterBeforeMessages(t *testing.T) {
 	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
 		for name, test := range map[string]struct {
 			flags         []string
+			relayed       bool // a relay accepts the proxy's connections while the master is down
 			usedBefore    bool // the publisher's event loop has been connected to the previous process
 			channel, sent string
 			heard         string
 		}{
-			"PUBLISH":           {nil, true, "c", "PUBLISH c m", "m"},
-			"without INFO":      {[]string{"--rename-command", "INFO", ""}, true, "c", "PUBLISH c m", "m"},
-			"from an idle loop": {nil, false, "c", "PUBLISH c m", "m"},
-			"keyspace event":    {[]string{"--notify-keyspace-events", "E$"}, true, "__keyevent@0__:set", "SET k v", "k"},
+			"PUBLISH":           {nil, false, true, "c", "PUBLISH c m", "m"},
+			"without INFO":      {[]string{"--rename-command", "INFO", ""}, false, true, "c", "PUBLISH c m", "m"},
+			"from an idle loop": {nil, false, false, "c", "PUBLISH c m", "m"},
+			"behind a relay":    {nil, true, false, "c", "PUBLISH c m", "m"},
+			"keyspace event":    {[]string{"--notify-keyspace-events", "E$"}, false, true, "__keyevent@0__:set", "SET k v", "k"},
 		} {
 			t.Run(name, func(t *testing.T) {
 				r := redistest.Start(t, test.flags...)
-				p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "2")
+				master := r.Addr
+				if test.relayed {
+					master = delayLastByte(t, r.Addr, "no such reply", 0)
+				}
+				p, addr := startProxy(t, "--master", master, "--event-loops", "2")
 				subscriber, publisher := connect(t, addr), connect(t, addr) // one at each loop
 				subscriber.want("PONG", "PING")
 				prepare(p)
@@ -83,13 +90,29 @@ func TestSubscribersReturnToARestartedMasterBeforeMessages(t *testing.T) {
 				}
 				r.Kill()
 				testkit.Eventually(t, "the subscriber waits for its next attempt", func() bool {
-					return p.source.LastError(r.Addr) != "" && p.sumLoops(prolongBackoff) == 1
+					return p.source.LastError(master) != "" && p.sumLoops(prolongBackoff) == 1
 				})
 				r.Restart(t)
 				publisher.pipeline(test.sent)
 				subscriber.hears("[message " + test.channel + " " + test.heard + "]")
 			})
 		}
+	})
+}
+
+// A master that is loading its data refuses the PING that ends the restoring of subscriptions.
+func TestSubscribersOutlastTheLoadingOfAMaster(t *testing.T) {
+	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
+		r := redistest.Start(t, strings.Fields("--enable-debug-command yes --key-load-delay 1000 --loading-process-events-interval-bytes 1024")...)
+		connect(t, r.Addr).wantPipeline("", "DEBUG POPULATE 700 => OK", "SAVE => OK")
+		p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
+		subscriber := connect(t, addr)
+		subscriber.want("PONG", "PING")
+		prepare(p)
+		subscriber.want("[subscribe c 1]", "SUBSCRIBE", "c")
+		r.Restart(t)
+		connect(t, addr).want("1", "PUBLISH", "c", "m")
+		subscriber.hears("[message c m]")
 	})
 }
 

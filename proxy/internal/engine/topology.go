@@ -76,6 +76,9 @@ func (sh *shard) awaitSubscribers() {
 	eng := sh.loop.engine
 	eng.masters.mu.Lock()
 	defer eng.masters.mu.Unlock()
+	if eng.masters.serving[sh.index] == nil { // a new loop may know a shard before Install has told the others
+		return
+	}
 	eng.masters.changed[sh.index] = true
 	sh.resubscription = eng.announce(discovery.Map{}, []int{sh.index})[0] // this loop sends before the announcement reaches it
 }

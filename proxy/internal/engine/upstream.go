@@ -101,7 +101,7 @@ func (u *upstream) target() route.Target {
 func (u *upstream) push(e entry, frame []byte) {
 	u.prepareScripts(e.cmd, frame)
 	if !u.ready() {
-		e.heldSince = u.countHeld(len(frame))
+		u.beginHold(&e, len(frame))
 	}
 	u.queue.push(e, frame)
 	u.settleSoon()
@@ -154,7 +154,7 @@ func (u *upstream) send() {
 	}
 	uc := u.conn
 	uc.term = u.shard.term
-	most := min(uc.room(), u.sendable(), u.shard.lookups.admits(u))
+	most := min(uc.room(), u.sendable(), u.queue.beforeBarrier(), u.shard.lookups.admits(u))
 	if most > 0 && u.queue.inFlight() == 0 { // all earlier requests are answered, so the replication position uc.position includes their writes
 		uc.unchangedAt = uc.position
 	}

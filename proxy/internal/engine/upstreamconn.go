@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"errors"
 	"math"
 
 	"holdfast/backend/netio"
@@ -110,6 +111,8 @@ func (uc *upstreamConn) Closed(_ *netio.Conn, err error) {
 	}
 	if uc.open {
 		uc.upstream.deletionsAtCut = uc.handshake.deletions
+	} else { // a relay accepts connections while the node behind it is down
+		uc.upstream.loop.engine.logUnreachable(uc.addr, errors.New(why))
 	}
 	uc.peerMayHaveDied = mayHaveDied(err)
 	uc.node.hasClosed = uc.node.hasClosed || uc.open
