@@ -155,8 +155,8 @@ func (c *client) ownUpstream() *upstream {
 // outstanding.
 func (u *upstream) freeze(blocked int) bool {
 	uc := u.conn
-	if uc == nil {
-		return u.queue.len() == 0 && u.isDown()
+	if uc == nil { // only subscriptions make an idle upstream connect, so without them there is nothing to wait for
+		return u.queue.len() == 0 && (u.isDown() || u.subscriptions == nil && !u.broadcast.any())
 	}
 	idle := uc.takesRequests() && u.graceTimer == nil && u.lost == nil && !u.subscriptionsLost &&
 		u.queue.len() <= blocked && !uc.large.discarding && uc.nc.Unsent() == 0

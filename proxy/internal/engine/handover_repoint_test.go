@@ -44,3 +44,19 @@ func TestHeldRequestsFollowAReload(t *testing.T) {
 		})
 	}
 }
+
+// A client whose own connection was lost arrives without one, and opens the next only when it needs it.
+func TestClientWithoutItsConnectionMovesAgain(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t)
+	p, addr := startProxy(t, "--master", r.Addr)
+	s := &reloadScene{t, p, addr, connect(t, r.Addr)}
+	watching, queuing := s.client("WATCH w"), s.client("WATCH w", "MULTI", "INCR n")
+	s.direct.do("CLIENT", "KILL", "TYPE", "normal")
+	testkit.Eventually(t, "the proxy has lost its connections", func() bool { return p.sumLoops(openToMaster) == 0 })
+	for range 2 {
+		p = replace(t, p, addr, "--master", r.Addr)
+	}
+	watching.want("1", "INCR", "n")
+	queuing.want("nil", "EXEC")
+}
