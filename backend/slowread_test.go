@@ -101,7 +101,7 @@ func TestWritesWaitForASlowRead(t *testing.T) {
 // A SEAL behind a slow read is answered with an error, so that the probes behind it are answered too, and
 // succeeds after the read.
 func TestSealBehindASlowRead(t *testing.T) {
-	testkit.Long(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for name, requests := range slowReads {
 		t.Run(name, func(t *testing.T) {

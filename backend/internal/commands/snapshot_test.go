@@ -293,7 +293,7 @@ func TestSnapshotHasTheDataOfItsStart(t *testing.T) {
 // A large key is encoded in slices. While the receiver does not read, commands can change all of the
 // key, and the snapshot keeps only a fraction of it in memory.
 func TestSnapshotOfLargeKeyIsBounded(t *testing.T) {
-	testkit.Long(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const elements, size, room = 4000, 4000 * 1000, 64 << 10
 	for name, c := range map[string]struct{ fill, change string }{

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 type handshake struct {
 	steps        []handshakeStep
 	next         func(uc *upstreamConn) // starts the next phase; nil if there is none
+	answered     bool                   // the node has sent a reply, if only that it has too many clients
 	askAgain     bool                   // the node denied the proxy's user a handshake command; repeat the commands as the client's user
 	dbSelected   bool                   // SELECT has already succeeded on this connection
 	loginRefused bool                   // the node rejected the session's credentials
@@ -192,7 +194,7 @@ func (h *handshake) reply(uc *upstreamConn, frame []byte) {
 		return
 	}
 	step := h.steps[0]
-	h.steps = h.steps[1:]
+	h.steps, h.answered = h.steps[1:], true
 	trouble := step.reply(uc, v)
 	switch {
 	case trouble == "" && len(h.steps) == 0 && h.next != nil:
@@ -344,9 +346,11 @@ func takeRole(uc *upstreamConn, v resp.Value) string {
 
 // takeLoading fails the handshake with a plain master that is loading its data. It answers ROLE and executes PUBLISH
 // meanwhile, but refuses the PING that ends the restoring of subscriptions.
-func takeLoading(_ *upstreamConn, v resp.Value) string {
+func takeLoading(uc *upstreamConn, v resp.Value) string {
 	if resp.ParseInfo(v.Text)["loading"] == "1" {
-		return "the master is loading its data"
+		const why = "the master is loading its data"
+		uc.upstream.loop.engine.logUnreachable(uc.addr, errors.New(why))
+		return why
 	}
 	return ""
 }

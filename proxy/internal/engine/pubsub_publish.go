@@ -15,7 +15,8 @@ import (
 //     inside a script that a replica refuses (the guard), and is resent with the write.
 //  3. Rule 1 still applies if the master or the user cannot run the guard, or if a client would notice it.
 //  4. While there is no master, requests are held together, so that their hold-timeouts do not add up. The
-//     request then waits in the queue instead, as a barrier: it is sent when all before it are answered.
+//     request then waits in the queue instead, as a barrier: it is sent when all before it are answered. A
+//     connection waits for no more than maxBarriers of them.
 //
 // A Holdfast node executes nothing after a refusal, and a cluster promises no order between slots.
 
@@ -44,7 +45,8 @@ func (u *upstream) needsBarrier(e *entry) bool {
 // hasRefusableWrite reports whether a plain master may yet refuse one of the requests of c in u. Their number
 // ends the search before the older requests of other clients.
 func (u *upstream) hasRefusableWrite(c *client, requests int) bool {
-	if requests <= 0 || u.loop.cluster != nil || !u.shard.hasPlainMaster() {
+	mayBePlain := u.shard.hasPlainMaster() || u.shard.topology == nil
+	if requests <= 0 || u.loop.cluster != nil || !mayBePlain {
 		return false
 	}
 	if uc := u.conn; uc != nil && uc.toResend != nil && uc.toResend.hasClient(c) { // the next master may refuse it too

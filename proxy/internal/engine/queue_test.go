@@ -104,3 +104,23 @@ func TestQueueDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations per 50 requests", n)
 	}
 }
+
+// Each barrier costs a round trip, up to a limit.
+func TestBarriersAreLimited(t *testing.T) {
+	for _, pairs := range []int{1, maxBarriers, 10 * maxBarriers} {
+		var q queue
+		for range pairs {
+			q.push(entry{}, pingRequest)
+			q.push(entry{barrier: true}, pingRequest)
+		}
+		trips := 0
+		for ; q.hasUnsent(); trips++ {
+			for range q.markSent(q.beforeBarrier()).entries {
+				q.pop()
+			}
+		}
+		if want := min(pairs, maxBarriers) + 1; trips != want {
+			t.Errorf("%d barriers take %d round trips, want %d", pairs, trips, want)
+		}
+	}
+}

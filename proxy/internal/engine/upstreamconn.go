@@ -111,7 +111,7 @@ func (uc *upstreamConn) Closed(_ *netio.Conn, err error) {
 	}
 	if uc.open {
 		uc.upstream.deletionsAtCut = uc.handshake.deletions
-	} else { // a relay accepts connections while the node behind it is down
+	} else if !uc.handshake.answered { // a relay accepts connections while the node behind it is down
 		uc.upstream.loop.engine.logUnreachable(uc.addr, errors.New(why))
 	}
 	uc.peerMayHaveDied = mayHaveDied(err)
