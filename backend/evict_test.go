@@ -150,7 +150,7 @@ func TestClientsMemoryCounts(t *testing.T) {
 }
 
 func TestMemoryCommands(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	p := begin(t, t.TempDir())
 	p.must("SET key " + strings.Repeat("x", 1000))

@@ -85,7 +85,7 @@ func (p *passer) next(t *testing.T) []string {
 // A node that no leader contacts tells its address to the sentinels that it knows from before. It
 // proves which group it belongs to without sending a password or the id of the group.
 func TestForgottenNodeIntroducesItself(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	s := newPasser(t, "+OK")
 	p := life(t, t.TempDir(), "--managed", "yes")

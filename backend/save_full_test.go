@@ -11,6 +11,7 @@ import (
 
 // A save that a full disk has refused is repeated without a save point, which clears the node's disk fault.
 func TestSaveIsRepeatedAfterAFullDisk(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	p := begin(t, dir, "--save", "")

@@ -98,7 +98,7 @@ func TestSetWriteAcks(t *testing.T) {
 
 // A setting is not committed where no majority is, and says so.
 func TestSetWithoutMajority(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, quiet)
 	c.whole(2)

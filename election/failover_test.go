@@ -428,7 +428,7 @@ func TestLeases(t *testing.T) {
 
 // Without fencing a master with N = 0 serves as Redis does, whoever watches it.
 func TestWithoutFencing(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(c *cluster) {
 		c.writeAcks = 0

@@ -62,7 +62,7 @@ func (w way) check(t *testing.T, tools ...string) {
 }
 
 func TestEveryToolTakesEveryName(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	endpointTLS, componentTLS := enterWithCA(t)
 	plain, v6 := startFake(t, "127.0.0.1:0", nil), startFake(t, "[::1]:0", nil)
 	endpoint, component := startFake(t, "127.0.0.1:0", endpointTLS), startFake(t, "127.0.0.1:0", componentTLS)

@@ -12,8 +12,8 @@ import (
 
 // The peer is a second Holdfast proxy, which reads the configuration template.
 func TestClusterComparesTwoProxies(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
-	testkit.Slow(t)
 	testkit.RequireProgram(t, "redis-server")
 	testkit.RequireProgram(t, "redis-benchmark")
 	program, config := holdfastProgram(t), filepath.Join(t.TempDir(), "template")

@@ -446,7 +446,7 @@ func TestLongValuesAreFollowed(t *testing.T) {
 }
 
 func TestAFollowerMayRefuseAFullResync(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	master, replica := newNode(t), newNode(t)
 	master.mu.Lock()

@@ -179,7 +179,7 @@ func TestACopyThatKeepsItsNamesDoesNotCount(t *testing.T) {
 // A connection whose process is gone does not keep the next process from its names: not
 // at all when that is the same one, and for a moment when it is another.
 func TestDeadConnectionsGiveWay(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	for why, before := range map[string]func(*testNode) string{
 		"the replica has reconnected": func(n *testNode) string { return n.runID },

@@ -8,8 +8,7 @@ import (
 var runLong = flag.Bool("long", false, "also run the tests that take long")
 
 // Long skips the test unless -run has selected it, -long is given, or HOLDFAST_REQUIRE lists "long", as it does in
-// CI. It is the first call of a test that keeps a core busy for seconds or waits for about ten, unless that test is
-// the only one of its kind.
+// CI. It is the first call of a test that takes seconds and that the default run, which has 5 minutes, can do without.
 func Long(t testing.TB) {
 	t.Helper()
 	if flag.Lookup("test.run").Value.String() == "" && !*runLong && !Required("long") {

@@ -20,6 +20,7 @@ func library(name, body string) string {
 }
 
 func TestNewShardGetsTheFunctions(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	r := newRouting(t, clustertest.Start(t, 2, 0))
 	c, tag := connect(t, r.addr), r.tag(t, r.a)

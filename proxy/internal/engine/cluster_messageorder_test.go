@@ -111,6 +111,7 @@ func (r *routing) countsAsPublishing(request ...string) bool {
 }
 
 func TestUnknownCodeWaitsOnlyWhileThereAreSubscribers(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	nodes := clustertest.Start(t, 2, 0)
 	home := nodes.Owner(16383)

@@ -145,6 +145,7 @@ func (c *conn) skipTo(part string) {
 }
 
 func TestClusterSubscriptionsFollowTheLayout(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	servers := clustertest.Start(t, 2, 1, "--notify-keyspace-events", "E$")
 	_, addr := startProxy(t, "--cluster", servers.Seeds())

@@ -32,7 +32,7 @@ func TestNodeThatLeftTheGroupIsLetGo(t *testing.T) {
 
 // A proxy that was cut off from its master says so, although no client has sent anything since.
 func TestIdleProxyNoticesASilentMaster(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	g := startGroup(t)
 	works := func() bool { return g.p.monitor.Health() == nil }

@@ -6,6 +6,7 @@ import (
 
 	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 )
 
 // subscriberOf returns a client that has sent one command of the SUBSCRIBE family.
@@ -57,6 +58,7 @@ func TestSubscriberGapsCloseInACluster(t *testing.T) {
 }
 
 func TestSubscriberGapsCloseAtANewShard(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	servers := clustertest.Start(t, 2, 0)
 	_, addr := startProxy(t, "--cluster", servers.Seeds(), "--subscriber-gaps", "close")

@@ -137,7 +137,7 @@ func prolongBackoff(l *loop) (n int) {
 
 // A subscriber that is slow to come back holds up nobody for long. It stays connected, because it can resume.
 func TestMissingSubscriberIsLeftBehind(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Long(t)
 	t.Parallel()
 	g := startGroup(t, "--hold-timeout", "2s")
 	subscriber := connect(t, g.addr)

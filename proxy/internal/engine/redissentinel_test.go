@@ -290,6 +290,7 @@ func TestUnusableSentinelsAreExplained(t *testing.T) {
 }
 
 func TestOnlySentinelMovesTheProxyOnceTheMasterIsGone(t *testing.T) {
+	testkit.Long(t)
 	g := startSentinelGroup(t, 1)
 	p, c := g.client("--read-policy", "master")
 	c.want("1", "INCR", "n")

@@ -225,6 +225,7 @@ func TestRemainingTimeoutOfEveryBlockingCommand(t *testing.T) {
 
 // In a cluster, only the writes to the XREAD's shard wait for it.
 func TestHeldXReadPrecedesLaterWritesInACluster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	r := newRouting(t, clustertest.Start(t, 2, 0), "--hold-timeout", "1m")
 	tag, elsewhere, gate := r.tag(t, r.a), r.tag(t, r.b), r.proxy.lookupGateOf(r.proxy.source.Layout().ShardAt(r.a.Addr))
@@ -263,6 +264,7 @@ func TestLookupLeavesItsGateForAnother(t *testing.T) {
 
 // The place that an XREAD has reserved behind a login must not pass to the next XREAD, which waits for the first.
 func TestPipelinedXReadsKeepNoGateClosedInACluster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	nodes := clustertest.Start(t, 1, 0)
 	p, addr := startProxy(t, "--cluster", nodes.Seeds(), "--hold-timeout", "1m", "--event-loops", "1")

@@ -65,6 +65,7 @@ func (f *fleet) awaitCluster(t *testing.T, n int) {
 }
 
 func TestDiscoveryNeedsThePasswordOfTheMaster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		f := newFleet(t, hub, 6000, 1, "requirepass secret\nuser app on >other &* +@pubsub")

@@ -56,6 +56,7 @@ var register = porcupine.Model{
 // it. A write whose outcome is unknown may take effect at any later time, or
 // never.
 func TestReadsOfTheMasterAreLinearizable(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	readsAreLinearizable(t, "--read-policy master")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 )
@@ -17,6 +18,7 @@ import (
 // Client libraries that ask a sentinel for the master only when they reconnect find the new
 // master, however the old one was demoted. Clients of the proxy notice nothing.
 func TestClientsLeaveADemotedMaster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	for _, way := range []struct {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -74,6 +75,7 @@ func (p *linkedProxy) pointAtScript(script string) {
 }
 
 func TestReloadRunsTheProgramAtThePath(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	var p *linkedProxy

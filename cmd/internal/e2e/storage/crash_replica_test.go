@@ -17,6 +17,7 @@ func (k *killable) follow(master *killable) {
 // that has exactly the file's contents needs no full resync. Under load the master may have sent
 // data that it had not yet written, and then the replica needs one.
 func TestReplicasGoOnBehindARestartedMaster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	rnd := crashRandom(t)
 	// With replication PINGs off, the whole stream is in the file once the writers have their
