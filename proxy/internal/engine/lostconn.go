@@ -3,12 +3,14 @@ package engine
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/election/topology"
 )
 
 // A Holdfast master and the proxy both number the requests on a connection, and the master replicates
@@ -239,6 +241,16 @@ func (lost *lostConn) judge(next *upstreamConn, known *protocol.LinkOutcomes, e 
 // for an unknown command, which a Holdfast node rejects.
 func (lost *lostConn) leavesTrace(cmd *command.Command) bool {
 	return cmd == nil || changesDataAlone(cmd) || cmd.Full == "script|load" || lost.confirmsMessages && sendsMessage(cmd)
+}
+
+// aloneKnowsAnOutcome reports whether uc leads to a working replica, and has a request in flight about which the next
+// master knows nothing, such as ACL SETUSER. A proxy that has missed the start of a switchover cannot tell it from a
+// failover, and would give up on the old master too soon.
+func (uc *upstreamConn) aloneKnowsAnOutcome() bool {
+	q, lost := &uc.upstream.queue, lostConn{confirmsMessages: uc.hello.Can(protocol.CapPipelines)}
+	at := q.find(func(e *entry) bool { return e.mayHaveChanged() && !lost.leavesTrace(e.cmd) })
+	return uc.numbersRequests && at >= 0 && at < q.inFlight() &&
+		slices.ContainsFunc(uc.shard.topology.Replicas, func(n topology.Node) bool { return n.Addr == uc.addr && n.Up })
 }
 
 // stillBlocked handles the node's report that the oldest request in flight is still blocked. It

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/redistest"
@@ -390,5 +391,34 @@ func TestLostPopIsNotRepeatedAtAPlainSuccessor(t *testing.T) {
 	c.want("OK", "SET", "k", "1")
 	if got := g.b.lines("BLPOP"); len(got) > 0 {
 		t.Errorf("the plain one got %q", got)
+	}
+}
+
+// A proxy that has missed the start of a switchover waits for a slow old master, if only that one knows an outcome.
+func TestLateRefusalAfterAMissedSwitchover(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t)
+	c := connect(t, g.addr)
+	c.want("OK", "SET", "k", "v")
+	g.b.set(func() { g.b.role, g.b.epoch, g.b.refuse, g.b.knowsAll = "master", 2, "", true })
+	g.a.set(func() { // it answers nothing meanwhile
+		g.a.role, g.a.refuse = "replica", "replica"
+		c.post("MIGRATE elsewhere 6379 k 0 1000")
+		testkit.Eventually(t, "sent", func() bool {
+			return g.p.sumLoops(func(l *loop) (n int) {
+				for _, c := range l.clients {
+					if c.current != nil && !c.current.queue.hasUnsent() {
+						n++
+					}
+				}
+				return n
+			}) > 0
+		})
+		g.s.say(2, topology.Stable, g.b, g.a)
+		g.awaitView(t, "b is master", epochTwo)
+		time.Sleep(3 * switchGrace) // the delay under test
+	})
+	if got := c.receive(); !slices.ContainsFunc(g.b.executed(), func(r string) bool { return strings.HasPrefix(r, "MIGRATE") }) {
+		t.Errorf("the new master did not get the request, and the client got %q", got)
 	}
 }

@@ -276,10 +276,10 @@ func (u *upstream) followMaster() {
 
 // endGrace drops the connection to a replaced master. A cluster node that has not failed gets more time:
 // after CLUSTER FAILOVER it redirects the requests that it has paused, once it has learned of its new role.
-// So does a working node from which a blocked command is being recalled.
+// So does a working node from which a blocked command is being recalled, or whose reply nobody else can give.
 func (u *upstream) endGrace() {
 	drop := func() { u.disconnect(masterChanged, false) }
-	if v := u.loop.cluster; u.conn != nil && (v != nil && v.isWorking(u.conn.addr) || u.conn.awaitsRecall()) {
+	if v := u.loop.cluster; u.conn != nil && (v != nil && v.isWorking(u.conn.addr) || u.conn.awaitsRecall() || u.conn.aloneKnowsAnOutcome()) {
 		u.graceTimer = u.loop.io.After(plannedGrace, drop)
 	} else {
 		drop()
