@@ -3,14 +3,12 @@ package engine
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"slices"
 	"strings"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
-	"holdfast/election/topology"
 )
 
 // A Holdfast master and the proxy both number the requests on a connection, and the master replicates
@@ -249,8 +247,7 @@ func (lost *lostConn) leavesTrace(cmd *command.Command) bool {
 func (uc *upstreamConn) aloneKnowsAnOutcome() bool {
 	q, lost := &uc.upstream.queue, lostConn{confirmsMessages: uc.hello.Can(protocol.CapPipelines)}
 	at := q.find(func(e *entry) bool { return e.mayHaveChanged() && !lost.leavesTrace(e.cmd) })
-	return uc.numbersRequests && at >= 0 && at < q.inFlight() &&
-		slices.ContainsFunc(uc.shard.topology.Replicas, func(n topology.Node) bool { return n.Addr == uc.addr && n.Up })
+	return uc.numbersRequests && at >= 0 && at < q.inFlight() && hasWorkingReplica(uc.shard.topology, uc.addr)
 }
 
 // stillBlocked handles the node's report that the oldest request in flight is still blocked. It

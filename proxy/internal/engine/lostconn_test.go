@@ -400,6 +400,8 @@ func TestLateRefusalAfterAMissedSwitchover(t *testing.T) {
 	g := startGroup(t)
 	c := connect(t, g.addr)
 	c.want("OK", "SET", "k", "v")
+	c.want("OK", "SET", "k", "v") // the first may have left open whether a login is needed, and MIGRATE would wait for that query
+	isMigrate := func(e *entry) bool { return e.cmd == command.Named("migrate") }
 	g.b.set(func() { g.b.role, g.b.epoch, g.b.refuse, g.b.knowsAll = "master", 2, "", true })
 	g.a.set(func() { // it answers nothing meanwhile
 		g.a.role, g.a.refuse = "replica", "replica"
@@ -407,8 +409,10 @@ func TestLateRefusalAfterAMissedSwitchover(t *testing.T) {
 		testkit.Eventually(t, "sent", func() bool {
 			return g.p.sumLoops(func(l *loop) (n int) {
 				for _, c := range l.clients {
-					if c.current != nil && !c.current.queue.hasUnsent() {
-						n++
+					if u := c.current; u != nil {
+						if at := u.queue.find(isMigrate); at >= 0 && at < u.queue.inFlight() {
+							n++
+						}
 					}
 				}
 				return n

@@ -3,9 +3,6 @@ package engine
 import (
 	"bytes"
 	"context"
-	"slices"
-
-	"holdfast/election/topology"
 )
 
 // recallBlocked asks a replaced master to end the command that is blocked on the connection, so that it can
@@ -44,7 +41,7 @@ func (sh *shard) sendRecalls() {
 
 // awaitsRecall reports whether a recalled command is likely to return, because the topology shows its node as up.
 func (uc *upstreamConn) awaitsRecall() bool {
-	return uc.recalled && slices.ContainsFunc(uc.shard.topology.Replicas, func(n topology.Node) bool { return n.Addr == uc.addr && n.Up })
+	return uc.recalled && hasWorkingReplica(uc.shard.topology, uc.addr)
 }
 
 // isRecall reports whether a reply is the error that recallBlocked has caused.

@@ -72,7 +72,7 @@ func (sh *shard) setTopology(t *topology.Topology) {
 	} else if old := sh.topology; old != nil && old.Phase == topology.Stable && (t.Phase != old.Phase || !discovery.SameMaster(t, old)) {
 		sh.planned = false
 		sh.swapped = sh.hasPlainMaster() && sh.loop.cluster == nil && t.Phase == topology.Stable && old.Master.Up &&
-			slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return n.Addr == old.Master.Addr && n.Up })
+			hasWorkingReplica(t, old.Master.Addr)
 	}
 	sh.followTerm(t)
 	sh.topology, sh.master, sh.serves = t, sh.loop.nodeAt(t.Master.Addr), t.Serves()
@@ -80,6 +80,11 @@ func (sh *shard) setTopology(t *topology.Topology) {
 	for p := range sh.pools {
 		p.follow(t)
 	}
+}
+
+// hasWorkingReplica reports whether t lists the node at addr as a replica that is up.
+func hasWorkingReplica(t *topology.Topology, addr string) bool {
+	return slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return n.Addr == addr && n.Up })
 }
 
 // isReachable reports whether the master of a cluster's shard is not known to be down.
