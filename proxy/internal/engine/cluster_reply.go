@@ -27,9 +27,6 @@ func (uc *upstreamConn) deliverInCluster(in []byte) (off int, err error) {
 		}
 		off += n
 	}
-	if u := uc.upstream; u != nil && err == nil && u.graceTimer != nil && u == u.pool.master && u.queue.inFlight() == 0 {
-		u.disconnect(masterChanged, false) // the replaced master has answered everything
-	}
 	return off, err
 }
 

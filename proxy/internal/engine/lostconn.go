@@ -242,12 +242,12 @@ func (lost *lostConn) leavesTrace(cmd *command.Command) bool {
 }
 
 // aloneKnowsAnOutcome reports whether uc leads to a working replica, and has a request in flight about which the next
-// master knows nothing, such as ACL SETUSER. A proxy that has missed the start of a switchover cannot tell it from a
-// failover, and would give up on the old master too soon.
+// master knows nothing, such as ACL SETUSER. It applies only if the proxy has seen no switchover begin: it cannot tell
+// one that it has missed from a failover, and would give up on the old master too soon.
 func (uc *upstreamConn) aloneKnowsAnOutcome() bool {
 	q, lost := &uc.upstream.queue, lostConn{confirmsMessages: uc.hello.Can(protocol.CapPipelines)}
 	at := q.find(func(e *entry) bool { return e.mayHaveChanged() && !lost.leavesTrace(e.cmd) })
-	return uc.numbersRequests && at >= 0 && at < q.inFlight() && hasWorkingReplica(uc.shard.topology, uc.addr)
+	return !uc.shard.planned && uc.numbersRequests && at >= 0 && at < q.inFlight() && hasWorkingReplica(uc.shard.topology, uc.addr)
 }
 
 // stillBlocked handles the node's report that the oldest request in flight is still blocked. It

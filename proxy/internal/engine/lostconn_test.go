@@ -394,35 +394,50 @@ func TestLostPopIsNotRepeatedAtAPlainSuccessor(t *testing.T) {
 	}
 }
 
-// A proxy that has missed the start of a switchover waits for a slow old master, if only that one knows an outcome.
-func TestLateRefusalAfterAMissedSwitchover(t *testing.T) {
+// A proxy that has missed the start of a switchover waits for a slow old master if only that one knows an outcome, and
+// no longer than until it has answered.
+func TestLateAnswerAfterAMissedSwitchover(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t)
-	c := connect(t, g.addr)
-	c.want("OK", "SET", "k", "v")
-	c.want("OK", "SET", "k", "v") // the first may have left open whether a login is needed, and MIGRATE would wait for that query
-	isMigrate := func(e *entry) bool { return e.cmd == command.Named("migrate") }
-	g.b.set(func() { g.b.role, g.b.epoch, g.b.refuse, g.b.knowsAll = "master", 2, "", true })
-	g.a.set(func() { // it answers nothing meanwhile
-		g.a.role, g.a.refuse = "replica", "replica"
-		c.post("MIGRATE elsewhere 6379 k 0 1000")
-		testkit.Eventually(t, "sent", func() bool {
-			return g.p.sumLoops(func(l *loop) (n int) {
-				for _, c := range l.clients {
-					if u := c.current; u != nil {
-						if at := u.queue.find(isMigrate); at >= 0 && at < u.queue.inFlight() {
+	for name, refuses := range map[string]bool{"refusal": true, "reply": false} {
+		t.Run(name, func(t *testing.T) {
+			g := startGroup(t)
+			countUpstreams := func(matches func(*upstream) bool) int {
+				return g.p.sumLoops(func(l *loop) (n int) {
+					for _, c := range l.clients {
+						if matches(c.upstreams.anyMaster()) {
 							n++
 						}
 					}
+					return n
+				})
+			}
+			c := connect(t, g.addr)
+			c.want("OK", "SET", "k", "v")
+			c.want("OK", "SET", "k", "v") // the first may have left open whether a login is needed, and MIGRATE would wait for that query
+			g.b.set(func() { g.b.role, g.b.epoch, g.b.refuse, g.b.knowsAll = "master", 2, "", true })
+			executor := g.a
+			g.a.set(func() { // it answers nothing meanwhile
+				if refuses {
+					g.a.role, g.a.refuse, executor = "replica", "replica", g.b
 				}
-				return n
-			}) > 0
+				c.post("MIGRATE elsewhere 6379 k 0 1000")
+				testkit.Eventually(t, "sent", func() bool {
+					return countUpstreams(func(u *upstream) bool {
+						at := u.queue.find(func(e *entry) bool { return e.cmd == command.Named("migrate") })
+						return at >= 0 && at < u.queue.inFlight()
+					}) > 0
+				})
+				g.s.say(2, topology.Stable, g.b, g.a)
+				g.awaitView(t, "b is master", epochTwo)
+				time.Sleep(3 * switchGrace) // the delay under test
+			})
+			got := c.receive()
+			if strings.HasPrefix(got, "-UNKNOWN") || len(executor.lines("MIGRATE")) != 1 {
+				t.Errorf("the client got %q, the old master %q and the new one %q", got, g.a.lines("MIGRATE"), g.b.lines("MIGRATE"))
+			}
+			if countUpstreams(func(u *upstream) bool { return u.graceTimer != nil }) > 0 {
+				t.Error("the proxy still waits for the old master, which has answered")
+			}
 		})
-		g.s.say(2, topology.Stable, g.b, g.a)
-		g.awaitView(t, "b is master", epochTwo)
-		time.Sleep(3 * switchGrace) // the delay under test
-	})
-	if got := c.receive(); !slices.ContainsFunc(g.b.executed(), func(r string) bool { return strings.HasPrefix(r, "MIGRATE") }) {
-		t.Errorf("the new master did not get the request, and the client got %q", got)
 	}
 }

@@ -57,7 +57,7 @@ func (u *upstream) hasRefusableWrite(c *client, requests int) bool {
 			continue
 		}
 		if e.mayHaveChanged() {
-			return !sendsMessage(e.cmd) || e.extra != nil // a message without a guard has no such write before it
+			return !sendsMessage(e.cmd) || e.extra != nil // a message without a guard has waited for such writes, up to maxBarriers
 		}
 		if requests--; requests == 0 {
 			break

@@ -105,13 +105,21 @@ func TestQueueDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// Each barrier costs a round trip, up to a limit.
+// Each barrier costs a round trip, up to a limit for each hold that does not apply to blocking commands.
 func TestBarriersAreLimited(t *testing.T) {
-	for _, pairs := range []int{1, maxBarriers, 10 * maxBarriers} {
-		var q queue
-		for range pairs {
+	var q queue
+	for _, hold := range []struct {
+		barrier     entry
+		pairs, want int
+	}{
+		{entry{barrier: true}, 10 * maxBarriers, maxBarriers + 1},
+		{entry{barrier: true}, maxBarriers, maxBarriers + 1},
+		{entry{barrier: true}, 1, 2},
+		{entry{barrier: true, kind: kindBlocking}, 2 * maxBarriers, 2*maxBarriers + 1},
+	} {
+		for range hold.pairs {
 			q.push(entry{}, pingRequest)
-			q.push(entry{barrier: true}, pingRequest)
+			q.push(hold.barrier, pingRequest)
 		}
 		trips := 0
 		for ; q.hasUnsent(); trips++ {
@@ -119,8 +127,8 @@ func TestBarriersAreLimited(t *testing.T) {
 				q.pop()
 			}
 		}
-		if want := min(pairs, maxBarriers) + 1; trips != want {
-			t.Errorf("%d barriers take %d round trips, want %d", pairs, trips, want)
+		if trips != hold.want {
+			t.Errorf("%d barriers take %d round trips, want %d", hold.pairs, trips, hold.want)
 		}
 	}
 }

@@ -204,6 +204,9 @@ func (uc *upstreamConn) deliver(in []byte) int {
 	if uc.toResend != nil && uc.upstream != nil {
 		uc.finishResend()
 	}
+	if u.graceTimer != nil && uc.upstream == u.pool.master && u.queue.inFlight() == 0 {
+		u.disconnect(masterChanged, false) // the replaced master has answered everything
+	}
 	return off
 }
 
