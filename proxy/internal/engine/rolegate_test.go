@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 )
@@ -40,7 +41,8 @@ func TestDemotedWritableMasterAcknowledgesNothing(t *testing.T) {
 			sendTagged(client, "", "INCR before", "GETSET large small", "LPUSH large x", "BLPOP jobs 0", "GET before")
 			wantInOrder(client, "1", large, "-WRONGTYPE", "[jobs a]", "1")
 
-			direct.want("OK", "REPLICAOF", replica.Host, replica.Port)
+			// Nothing listens there. A full resync with a replica that is behind would empty the list, and BLPOP would block.
+			direct.want("OK", "REPLICAOF", "127.0.0.1", itoa(freeport.Port(t)))
 			if got := client.do(strings.Fields(c.write)...); !strings.HasPrefix(got, "-UNKNOWN") {
 				t.Errorf("the write at the demoted master got %s", got)
 			}
