@@ -18,7 +18,7 @@ const (
 	leaderSilence   = 1500 * time.Millisecond // without a probe for this long, no sentinel leads; the leader probes at least twice a second
 	switchoverStart = time.Second             // time for the leader to begin a switchover once it knows of the shutdown
 	departureLimit  = 3 * time.Second         // total time
-	holdersChange   = 100 * time.Millisecond  // time for the leader to replace a holder once it knows of the shutdown
+	holdersChange   = 2 * time.Second         // time for the leader to learn of a holder's shutdown and to replace it
 )
 
 // departure delays a master's shutdown until the sentinels have replaced it. The master reports the
@@ -65,16 +65,18 @@ func (d *departure) await(ctx context.Context, m *rolechange.Manager, limit time
 	m.Log.Info("Another node has taken over as master", "master", m.SharedRole.Load().Master)
 }
 
-// announce delays a holder's shutdown until the leader has learned of it, for at most limit. If this is the last
-// replica outside the master's zone, the leader would otherwise hold the writes in case it returns.
-func (d *departure) announce(ctx context.Context, limit time.Duration) {
-	d.reported.Store(nil)
-	ctx, cancel := context.WithTimeout(ctx, min(limit, leaderSilence))
+// awaitRelease delays a holder's shutdown until writes no longer depend on it, for at most limit. If this is the last
+// replica outside the master's zone, a leader that has not seen it shut down holds the writes in case it returns. That
+// may be the next leader, because the sentinel on this machine stops right after the node.
+func (d *departure) awaitRelease(ctx context.Context, node *engine.State, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, min(limit, holdersChange))
 	defer cancel()
-	for d.hasLeader() && engine.Sleep(ctx, 2*time.Millisecond) == nil {
-		if at := d.reported.Load(); at != nil && time.Since(*at) > holdersChange {
-			return
-		}
+	needed := func() bool {
+		node.Mu.Lock()
+		defer node.Mu.Unlock()
+		return node.Role.Kind == role.Replica && node.Stream.CommitInfo().InAnyQuorum()
+	}
+	for d.hasLeader() && needed() && engine.Sleep(ctx, 2*time.Millisecond) == nil {
 	}
 }
 

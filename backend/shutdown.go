@@ -300,10 +300,9 @@ func (n *Node) awaitGroup() error {
 	defer cancel(nil)
 	n.Mu.Lock()
 	n.shutdown.abort = func() { cancel(errAborted) }
-	holdsForZone := n.Config().Zone != "" && n.Role.Kind == role.Replica && n.Stream.CommitInfo().IsHolder()
 	n.Mu.Unlock()
-	if holdsForZone {
-		n.shutdown.departure.announce(ctx, n.Config().ShutdownTimeout)
+	if n.Config().Zone != "" {
+		n.shutdown.departure.awaitRelease(ctx, &n.State, n.Config().ShutdownTimeout)
 	}
 	n.shutdown.departure.await(ctx, &n.roles, n.Config().ShutdownTimeout)
 	paused := ctx.Err() == nil && n.awaitReplicas(ctx)

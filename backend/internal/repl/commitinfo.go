@@ -91,6 +91,12 @@ func (t *CommitInfo) IsHolder() bool {
 	return t.follows && !t.barrier && len(t.pairs) > 0 && !slices.ContainsFunc(t.pairs, excludes)
 }
 
+// InAnyQuorum reports whether this replica is a member of the committed quorum, or of the one that is about to
+// replace it.
+func (t *CommitInfo) InAnyQuorum() bool {
+	return t.follows && !t.barrier && slices.ContainsFunc(t.pairs, func(h Holders) bool { return h.has(t.incarnation) })
+}
+
 // Needed reports whether writes in the stream currently require confirmation by replicas.
 func (t *CommitInfo) Needed() bool { return t.barrier || len(t.pairs) > 0 }
 

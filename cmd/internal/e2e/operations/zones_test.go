@@ -218,6 +218,11 @@ func TestZonesInStatus(t *testing.T) {
 	s.await("no holder without a zone", func() bool { return !holds(spare) })
 	s.do(master, "sentinel", "SENTINEL", "SET", "mymaster", "write-acks-policy", "degrade")
 	s.do(master, "sentinel", "SENTINEL", "SET", "mymaster", "down-after-milliseconds", "600000") // longer than the clients wait
+	// The leader stops with that machine, and the next one does not know that the node has shut down cleanly.
+	s.await("the other zone's sentinel leads", func() bool {
+		harness.Do(t, 5*time.Second, s.find("holdfast_sentinel_leader").addr("sentinel"), "HOLDFAST", "LEAD", "TRANSFER", outside.host)
+		return outside.metric("holdfast_sentinel_leader") == 1
+	})
 	s.underLoad("restart of the other zone", []*servedMachine{outside}, func() { outside.process.Stop(t.Context(), time.Minute) })
 	master.awaitStatus(`problem \(zone-degraded\)`, "write-acks 1\n", "set availability-zone on "+spare.addr("node"), outside.addr("node")+`.*down.* b\n`)
 	if !strings.Contains(master.out.String(), "+zone-degraded master mymaster") {
