@@ -16,7 +16,7 @@ import (
 //  3. Rule 1 still applies if the master or the user cannot run the guard, or if a client would notice it.
 //  4. While there is no master, requests are held together, so that their hold-timeouts do not add up. The
 //     request then waits in the queue instead, as a barrier: it is sent when all before it are answered. A
-//     connection waits for no more than maxBarriers of them.
+//     connection waits for no more than maxBarriers of them after one hold.
 //
 // A Holdfast node executes nothing after a refusal, and a cluster promises no order between slots.
 
