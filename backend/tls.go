@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/internal/sock"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/resolver"
 	"holdfast/conf"
@@ -109,7 +110,11 @@ func (n *Node) dialMaster(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return resolver.Default.Secure(ctx, &d, conn, addr, n.ports.tls.Load().client)
+	cfg := n.ports.tls.Load().client
+	if cfg != nil {
+		conn = &sock.Carrier{Conn: conn}
+	}
+	return resolver.Default.Secure(ctx, &d, conn, addr, cfg)
 }
 
 // controlTLS returns the TLS configuration for the control port. It is nil, for plain TCP, unless

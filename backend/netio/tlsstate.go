@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/internal/sock"
 	"holdfast/backend/netio/bufpool"
 )
 
@@ -28,12 +29,8 @@ type tlsWire struct {
 	largestInput int // most bytes that were decrypted at once
 }
 
-// errNoBytesYet is the temporary error for an empty input buffer.
-type errNoBytesYet struct{}
-
-func (errNoBytesYet) Error() string   { return "no bytes yet" }
-func (errNoBytesYet) Timeout() bool   { return true }
-func (errNoBytesYet) Temporary() bool { return true }
+// NetConn returns the socket, for sock.Take.
+func (w *tlsWire) NetConn() net.Conn { return w.Conn }
 
 func (w *tlsWire) Read(p []byte) (int, error) {
 	if len(w.in) > 0 {
@@ -44,7 +41,7 @@ func (w *tlsWire) Read(p []byte) (int, error) {
 	if w.Conn != nil {
 		return w.Conn.Read(p)
 	}
-	return 0, errNoBytesYet{}
+	return 0, sock.ErrNoBytesYet
 }
 
 func (w *tlsWire) Write(p []byte) (int, error) {
@@ -95,7 +92,7 @@ func (s *tlsState) decrypt(out, in []byte) ([]byte, error) {
 		}
 		n, err := s.Conn.Read(out[len(out):cap(out)])
 		out = out[:len(out)+n]
-		if errors.As(err, new(errNoBytesYet)) {
+		if errors.Is(err, sock.ErrNoBytesYet) {
 			s.wire.in = nil
 			return out, nil
 		}
@@ -121,6 +118,6 @@ func (w *tlsWire) reserveOutput(n int) { w.out = bufpool.Grow(w.out, n+n/32) }
 // detach switches the TLS session to blocking I/O on conn and returns it, for use by a goroutine.
 // Ciphertext that has already been received is read first.
 func (s *tlsState) detach(conn net.Conn) net.Conn {
-	s.wire.Conn = conn
+	s.wire.Conn = &sock.Carrier{Conn: conn}
 	return s.Conn
 }

@@ -29,7 +29,7 @@ var (
 type feed struct {
 	m      *Feeds
 	conn   net.Conn
-	direct *sock.Conn // the same connection, for non-blocking I/O from an event loop; nil with TLS
+	direct sock.Direct // the same connection, for non-blocking I/O from an event loop; nil on a Unix socket
 	hello  Hello
 	member bool // the replica may be managed by this node's sentinels: it is a Holdfast node, and this node belongs to a group
 	holder *Holder

@@ -37,6 +37,7 @@ type listener struct {
 	reading sync.Mutex // guards the fields below; the goroutine holds it except while the event loop reads in its place
 	parser  resp.Requests
 	buf     []byte // received bytes that do not form a complete request yet
+	filled  bool   // the last read filled buf, so TLS may have kept input that epoll does not report
 	quick   int    // number of consecutive reads that each came less than delegationCheck after the previous read
 }
 
@@ -47,7 +48,7 @@ func (f *feed) listen(unread []byte) error {
 	l.reading.Lock()
 	err := l.parse()
 	for err == nil && f.ctx.Err() == nil {
-		if l.quick >= delegateAfter && f.direct != nil && f.hello.Loop != nil {
+		if l.quick >= delegateAfter && !l.filled && f.direct != nil && f.hello.Loop != nil {
 			l.delegate()
 			l.quick = 0
 		} else {
@@ -93,14 +94,18 @@ func (l *listener) poll() {
 		return
 	}
 	defer l.reading.Unlock()
-	if err := l.receive(l.feed.direct.TryRead); err != nil {
-		l.feed.end(err)
+	for more := true; more; more = l.filled {
+		if err := l.receive(l.feed.direct.TryRead); err != nil {
+			l.feed.end(err)
+			return
+		}
 	}
 }
 
 // receive reads once and handles the complete requests.
 func (l *listener) receive(read func([]byte) (int, error)) error {
 	n, err := read(l.buf[len(l.buf):cap(l.buf)])
+	l.filled = len(l.buf)+n == cap(l.buf)
 	switch {
 	case n == 0 && err != nil:
 		return fmt.Errorf("%w: %w", errReplicaClosed, err)

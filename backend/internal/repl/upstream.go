@@ -102,7 +102,7 @@ func (u *upstream) write(p []byte) error {
 
 // follow applies the stream until the connection ends.
 func (u *upstream) follow() error {
-	if direct, ok := u.conn.(*sock.Conn); ok {
+	if direct, ok := u.conn.(sock.Direct); ok {
 		u.in = direct.BurstReader()
 	}
 	heard := time.Now()

@@ -1,6 +1,7 @@
 package sock
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -24,10 +25,32 @@ type Conn struct {
 	fd     int
 }
 
-// Take converts a *net.TCPConn to a Conn, which Go's poller does not watch, and closes the original.
-// If conn has another type or the process is out of file descriptors, Take returns nil and conn
-// remains usable.
-func Take(conn net.Conn) *Conn {
+// Direct is a connection that goroutines and an event loop can use in turn. Conn describes its methods.
+type Direct interface {
+	net.Conn
+	Control(f func(fd int) error) error
+	// TryRead may keep received bytes if it fills p, so epoll need not report them.
+	TryRead(p []byte) (int, error)
+	// TryWrite may keep bytes that it does not count as written. The next write must begin with those of p.
+	TryWrite(p []byte) (int, error)
+	Writev(pieces [][]byte) (int, error)
+	BurstReader() io.Reader
+}
+
+// Take converts a *net.TCPConn, or a *tls.Conn over a Carrier, to a connection that Go's poller does not watch. The
+// original must not be used any more. If conn has another type or the process is out of file descriptors, Take
+// returns nil and conn remains usable.
+func Take(conn net.Conn) Direct {
+	if secured, ok := conn.(*tls.Conn); ok {
+		return takeTLS(secured)
+	}
+	if c := takeTCP(conn); c != nil {
+		return c
+	}
+	return nil
+}
+
+func takeTCP(conn net.Conn) *Conn {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
 		return nil

@@ -21,20 +21,26 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// pair returns both ends of a connection with a small send buffer.
-func pair(t *testing.T) (*Conn, *net.TCPConn) {
+// tcpPair returns both ends of a connection with a small send buffer.
+func tcpPair(t *testing.T) (dialled, peer net.Conn) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer ln.Close()
-	dialled, err := net.Dial("tcp", ln.Addr().String())
+	dialled, err = net.Dial("tcp", ln.Addr().String())
 	must(t, err)
 	must(t, dialled.(*net.TCPConn).SetWriteBuffer(128<<10))
-	peer, err := ln.Accept()
+	peer, err = ln.Accept()
 	must(t, err)
-	c := Take(dialled)
-	t.Cleanup(func() { c.Close(); peer.Close() })
-	must(t, c.SetDeadline(time.Now().Add(time.Minute)))
+	t.Cleanup(func() { dialled.Close(); peer.Close() })
 	must(t, peer.SetDeadline(time.Now().Add(time.Minute)))
+	return dialled, peer
+}
+
+func pair(t *testing.T) (*Conn, *net.TCPConn) {
+	dialled, peer := tcpPair(t)
+	c := takeTCP(dialled)
+	t.Cleanup(func() { c.Close() })
+	must(t, c.SetDeadline(time.Now().Add(time.Minute)))
 	return c, peer.(*net.TCPConn)
 }
 
