@@ -192,5 +192,8 @@ func (n *Node) propagate(x *commands.Ctx) {
 		e.Each(func(args [][]byte) { n.Unit.AddEffect(x.DBNum, args, borrow) })
 	case x.Dirty() > 0:
 		n.Unit.AddRequest(x.DBNum, x.Args, borrow)
+		if x == &n.ctx.script {
+			n.Unit.NoteReply(x.Out)
+		}
 	}
 }

@@ -42,17 +42,28 @@ SELECT 4 | SET other db | SELECT 0 | SET back home | FLUSHDB | SET after flush |
 `
 
 // The next master has the reply to each request of a link that has changed something. It equals
-// what the client got, byte for byte, in both protocols.
+// what the client got, byte for byte, in both protocols, and also if a script has called the command.
 func TestSuccessorHasEveryReply(t *testing.T) {
 	t.Parallel()
-	for _, proto := range []int{2, 3} {
-		t.Run(fmt.Sprint("RESP", proto), func(t *testing.T) {
+	for _, v := range []struct {
+		proto  int
+		script string
+	}{
+		{2, ""}, {3, ""},
+		{2, "return redis.call(unpack(ARGV))"},
+		{3, "redis.setresp(3) local r = redis.call(unpack(ARGV)) redis.call('PING') return r"},
+		{2, "local r = redis.call(unpack(ARGV)) return type(r) == 'number' and r + 1 or redis.call('PING')"},
+	} {
+		proto := v.proto
+		t.Run(fmt.Sprint("RESP", proto, " ", v.script), func(t *testing.T) {
 			t.Parallel()
 			all := found(t, 2, 1, "--repl-ping-replica-period", "3600") // so that only writes move the position
 			m, b := all[0], all[1]
 			c := m.counted("aa", proto)
-			if _, err := ask(t, m.data, "EVAL", "return 1", "0"); err != nil { // a known script changes nothing
-				t.Fatal(err)
+			for _, script := range []string{"return 1", v.script} { // a known script changes nothing
+				if _, err := ask(t, m.data, "SCRIPT", "LOAD", script); err != nil {
+					t.Fatal(err)
+				}
 			}
 			begin, answered, changed := c.at, map[uint64]string{}, map[uint64]bool{}
 			asked := map[string]bool{}
@@ -73,7 +84,11 @@ func TestSuccessorHasEveryReply(t *testing.T) {
 				for i, w := range words {
 					args[i] = []byte(w)
 				}
-				asked[command.Find(args).Full] = true
+				cmd := command.Find(args)
+				asked[cmd.Full] = true
+				if v.script != "" && cmd.Has(command.Write) && !cmd.Has(command.NoScript) {
+					words = append([]string{"EVAL", v.script, "0"}, words...)
+				}
 				before := c.at
 				seq, reply := c.ask(words...)
 				answered[seq] = reply
@@ -110,6 +125,25 @@ func TestSuccessorHasEveryReply(t *testing.T) {
 				t.Errorf("only %d replies", len(replies))
 			}
 		})
+	}
+}
+
+// A script that returns the reply of its only change adds no more to the stream than that command.
+func TestScriptOmitsTheReplyOfItsCommand(t *testing.T) {
+	t.Parallel()
+	c := found(t, 2, 1, "--repl-ping-replica-period", "3600")[0].counted("aa", 2)
+	size := func(words ...string) uint64 {
+		c.ask(words...) // only the first request needs a mark, or makes a script known
+		before := c.at[1]
+		c.ask(words...)
+		return c.at[1] - before
+	}
+	plain := size("INCR", "n")
+	if same := size("EVAL", "return redis.call('INCR', 'n')", "0"); same != plain || plain == 0 {
+		t.Errorf("INCR adds %d bytes, and a script that returns its reply %d", plain, same)
+	}
+	if other := size("EVAL", "return -redis.call('INCR', 'n')", "0"); other <= plain {
+		t.Errorf("INCR adds %d bytes, and a script with another reply %d", plain, other)
 	}
 }
 

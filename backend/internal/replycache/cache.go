@@ -96,8 +96,8 @@ const (
 
 // Mark returns the payload of the mark for r: the record in the replication stream that tells replicas
 // which proxy request caused a write. It returns nil if replicas can infer this from the previous
-// write. asReceived is true if the request is replicated exactly as the client sent it. The payload is
-// valid until the next call.
+// write. asReceived is true if the unit is one command that the master ran unchanged, and whose reply is that
+// of r. The payload is valid until the next call.
 func (c *Cache) Mark(r *Request, asReceived bool) []byte {
 	switch {
 	case r.Link == "" && c.last.link == "" && !c.last.unknown:

@@ -4,6 +4,8 @@
 package unit
 
 import (
+	"bytes"
+
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/replycache"
@@ -25,6 +27,7 @@ type Writer struct {
 	// The remaining fields describe the unit (atomic group of commands) that is being collected.
 	count  int                // number of commands
 	asCame bool               // the last command is a client's request as the client sent it
+	echo   []byte             // the reply of that command, if a script has called it; see NoteReply
 	author replycache.Request // the client request that caused the collected commands
 	keeper *replycache.Keeper // has the replies that the request may overtake; may be nil
 }
@@ -46,6 +49,7 @@ func (u *Writer) Begin() {
 
 func (u *Writer) open() {
 	u.count, u.asCame, u.author, u.keeper = 0, false, replycache.Request{}, nil
+	u.echo = u.echo[:0]
 	u.stream.Begin()
 }
 
@@ -75,6 +79,17 @@ func (u *Writer) AddRequest(db int, args [][]byte, borrow bool) {
 	u.asCame = true
 }
 
+// maxEcho is the size of the largest reply that NoteReply copies.
+const maxEcho = 128
+
+// NoteReply records the reply that a script got for the command of the last AddRequest. Many scripts make one
+// change and return its reply. A replica computes that reply itself, so the unit need not carry it.
+func (u *Writer) NoteReply(reply []byte) {
+	if u.count == 1 && len(reply) <= maxEcho {
+		u.echo = append(u.echo[:0], reply...)
+	}
+}
+
 // Empty reports whether no command has been added to the open unit (the atomic group of commands being
 // collected).
 func (u *Writer) Empty() bool { return u.count == 0 }
@@ -84,7 +99,7 @@ func (u *Writer) Empty() bool { return u.count == 0 }
 // the request that the client sent. keeper belongs to the request's link, and may be nil.
 func (u *Writer) Sign(a replycache.Request, keeper *replycache.Keeper, simple bool) {
 	u.author, u.keeper = a, keeper
-	u.asCame = u.asCame && simple
+	u.asCame = u.asCame && (simple || bytes.Equal(a.Reply, u.echo))
 }
 
 // AddAlone replicates a single command. Between Begin and End, the command joins the atomic group
