@@ -176,8 +176,7 @@ func (p *perLoop) addWaiting(s *session) {
 }
 
 // startTimer checks the delayed replies of loop l every 100 ms, until none are left. Each check sends
-// the replies whose writes are confirmed, and fails those older than write-acks-timeout. The sending
-// is a fallback: a loop is not notified of confirmations until it is registered with the server.
+// the replies whose writes are confirmed, and fails those older than write-acks-timeout.
 func (p *perLoop) startTimer(g *ackGate, l *netio.Loop) {
 	p.timer = l.After(100*time.Millisecond, func() {
 		p.timer = nil

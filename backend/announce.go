@@ -38,7 +38,7 @@ func (g *ackGate) AnnounceHolders() {
 }
 
 // announceSoon schedules announceNow, which tells the replicas the confirmed offset. It runs on an
-// event loop, or on a goroutine if no loop exists yet. Calls are coalesced while an announcement is
+// event loop, or on a goroutine if the loops have not started. Calls are coalesced while an announcement is
 // pending.
 func (g *ackGate) announceSoon() {
 	if g.announcing.Swap(true) {

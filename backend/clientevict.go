@@ -128,7 +128,7 @@ func (t *clientTable) recount(p *perLoop) {
 }
 
 // sessionBase is the memory of an idle client.
-const sessionBase = int64(unsafe.Sizeof(session{})) + 1<<10 // plus an estimate for the gnet connection
+const sessionBase = int64(unsafe.Sizeof(session{})) + 1<<10 // plus an estimate for its connection
 
 // countMemory recomputes this client's memory use and updates the total of all clients. It counts
 // requests not yet executed, unsent replies, and state such as subscriptions. It runs on the client's

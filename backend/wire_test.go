@@ -18,9 +18,7 @@ import (
 func TestMain(m *testing.M) {
 	testkit.SetParallelism(8)
 	const pool = "github.com/panjf2000/ants/v2.(*poolCommon)."
-	const idle = "github.com/panjf2000/ants/v2.(*goWorker).run.func1" // a worker that works has another function on top
-	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction(pool+"purgeStaleWorkers"), goleak.IgnoreTopFunction(pool+"ticktock"),
-		goleak.IgnoreTopFunction(idle))
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction(pool+"purgeStaleWorkers"), goleak.IgnoreTopFunction(pool+"ticktock"))
 }
 
 // wire is a testkit.Raw with the helpers of this package.

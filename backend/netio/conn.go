@@ -3,7 +3,7 @@ package netio
 import (
 	"net"
 
-	"github.com/panjf2000/gnet/v2"
+	"golang.org/x/sys/unix"
 
 	"holdfast/backend/internal/splice"
 	"holdfast/backend/netio/bufpool"
@@ -11,8 +11,8 @@ import (
 
 // Conn is one connection on one Loop.
 type Conn struct {
+	socket
 	loop          *Loop
-	gnet          gnet.Conn
 	session       Session
 	tls           *tlsState       // TLS state; nil for a plaintext connection
 	sending       sendQueue       // flushed bytes that the kernel has not accepted yet; sent before c.out
@@ -25,7 +25,7 @@ type Conn struct {
 	activity      activity
 	events        uint32 // the events registered with epoll
 
-	closed             bool  // gnet may have reused the descriptor: nothing may be written any more
+	closed             bool  // another connection may have the descriptor: nothing may be written any more
 	closing            bool  // close as soon as the output is written
 	dropsOutput        bool  // close immediately and discard the output
 	willFlush          bool  // the connection is listed in loop.toFlush
@@ -41,14 +41,8 @@ type Conn struct {
 	endedWhilePaused   bool  // TLS reported the end of the input while the connection was paused
 	isLingering        bool  // closing, and waiting for the kernel to accept the last bytes
 	sentCloseNotify    bool  // the TLS close_notify alert was sent
-	readError          error // the read error that ended the connection; kept here because gnet did not perform that read
+	failure            error // why the connection is being closed, if reading or writing has failed
 	reading            bool  // a call of the session's Data method is in progress
-}
-
-func newConn(l *Loop, g gnet.Conn) *Conn {
-	c := &Conn{loop: l, gnet: g, events: readEvents}
-	g.SetContext(c)
-	return c
 }
 
 // Loop returns the loop that owns the connection.
@@ -58,13 +52,13 @@ func (c *Conn) Loop() *Loop { return c.loop }
 func (c *Conn) Closed() bool { return c.closed }
 
 // RemoteAddr returns the peer's address.
-func (c *Conn) RemoteAddr() net.Addr { return c.gnet.RemoteAddr() }
+func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
 // LocalAddr returns the local address.
-func (c *Conn) LocalAddr() net.Addr { return c.gnet.LocalAddr() }
+func (c *Conn) LocalAddr() net.Addr { return c.local }
 
 // Fd returns the descriptor, for CLIENT LIST.
-func (c *Conn) Fd() int { return c.gnet.Fd() }
+func (c *Conn) Fd() int { return c.fd }
 
 // Buf returns the output buffer. The caller appends to it and stores the result with SetBuf. Between
 // the two calls nothing else may write to or flush the connection, because bufpool.Grow may have
@@ -164,15 +158,19 @@ func (c *Conn) markDirty() {
 	}
 }
 
-// ended is called when the connection has ended. gnet closes the descriptor when it returns.
-func (c *Conn) ended(err error) {
+// end closes the socket and tells the session. err is the reason, unless a failure was recorded earlier.
+func (c *Conn) end(err error) {
 	if c.closed {
 		return
 	}
-	if c.readError != nil {
-		err = c.readError
+	if c.failure != nil {
+		err = c.failure
 	}
 	c.closed = true
+	c.loop.poller.remove(c)
+	defer unix.Close(c.fd) // last, so that a peer that sees the end finds its session gone
+	c.loop.enter()
+	defer c.loop.leave()
 	if !c.reading {
 		c.loop.returnBuffer(c.out)
 		bufpool.Put(c.in)

@@ -3,7 +3,6 @@ package netio
 import (
 	"fmt"
 	"net"
-	"os"
 	"time"
 )
 
@@ -19,14 +18,7 @@ func (c *Conn) Detach() (conn net.Conn, unread []byte, err error) {
 	if n := c.Untaken() + c.splicedBytes(); n > 0 {
 		return nil, nil, fmt.Errorf("cannot take over the client connection for this command: %d bytes of earlier replies have not been sent", n)
 	}
-	fd, err := c.gnet.Dup()
-	if err != nil {
-		return nil, nil, err
-	}
-	file := os.NewFile(uintptr(fd), "detached")
-	conn, err = net.FileConn(file)
-	file.Close()
-	if err != nil {
+	if conn, err = c.netConn(); err != nil {
 		return nil, nil, err
 	}
 	pending := append([]byte(nil), c.out...)

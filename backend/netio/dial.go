@@ -7,8 +7,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/panjf2000/gnet/v2"
-
 	"holdfast/backend/netio/resolver"
 )
 
@@ -20,30 +18,6 @@ type DialOptions struct {
 	Unacknowledged time.Duration
 	// TLS is the TLS configuration, or nil for plain TCP. Timeout also applies to the handshake.
 	TLS *tls.Config
-}
-
-// dialled is the gnet context of an outgoing connection. It carries the callback and the settings of
-// Dial to Server.OnOpen.
-type dialled struct {
-	done  func(*Conn, error) Session
-	tls   *tlsState     // nil without TLS
-	limit time.Duration // how long sent data may wait for a TCP acknowledgement; 0 uses the system default
-}
-
-func (d *dialled) accepted(l *Loop, g gnet.Conn) {
-	c := newConn(l, g)
-	c.dialled = true
-	c.tls = d.tls
-	if d.limit > 0 {
-		c.endWhenSilent(d.limit)
-	}
-	if c.session = d.done(c, nil); c.session == nil {
-		c.session = refusedSession{}
-		c.Close()
-	}
-	if d.tls != nil {
-		c.arrived(nil) // deliver data that arrived with the handshake
-	}
 }
 
 // Dial connects to addr (host:port) and registers the connection with this loop. It does not block. It calls
@@ -75,10 +49,25 @@ func (l *Loop) Dial(addr string, opts DialOptions, done func(*Conn, error) Sessi
 				return
 			}
 		}
-		ctx := gnet.NewContext(context.Background(), &dialled{done, hidden, opts.Unacknowledged})
-		if _, err := enroll(ctx, l.gnet, conn); err != nil {
-			conn.Close()
+		if err := l.enroll(conn, func(c *Conn) {
+			c.dialled, c.tls = true, hidden
+			c.startDialled(opts.Unacknowledged, done)
+		}); err != nil {
 			fail(err)
 		}
 	}()
+}
+
+// startDialled gives an outgoing connection its session. limit is DialOptions.Unacknowledged.
+func (c *Conn) startDialled(limit time.Duration, done func(*Conn, error) Session) {
+	if limit > 0 {
+		c.endWhenSilent(limit)
+	}
+	if c.session = done(c, nil); c.session == nil {
+		c.session = refusedSession{}
+		c.Close()
+	}
+	if c.tls != nil {
+		c.arrived(nil) // deliver data that arrived with the handshake
+	}
 }

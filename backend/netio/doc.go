@@ -4,10 +4,10 @@
 //
 // # Data flow
 //
-// The package runs each iteration (turn) of a loop itself: it asks epoll what is ready, and reads and writes
-// the sockets on the loop that owns them. gnet registers and closes connections. This needs private fields of
-// gnet, which only gnetprivate.go accesses. The Conn passes the bytes to its Session, which consumes complete
-// frames and reports how much it took. The Conn keeps the rest.
+// The package runs each iteration (turn) of a loop itself: it asks epoll what is ready, and accepts, reads,
+// writes and closes the sockets on the loop that owns them. This needs private fields of gnet, which only
+// gnetprivate.go accesses. The Conn passes the bytes to its Session, which consumes complete frames and reports
+// how much it took. The Conn keeps the rest.
 //
 // A session may write to any connection of its event loop. The output is buffered, and when the
 // session returns, each buffer is sent with one write(2). With SetBufLater, a connection is flushed

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // frameEcho is a session that returns frames which begin with their size. It waits for Drained when
@@ -52,7 +54,7 @@ func TestFramesOfAllSizesSurviveEveryWayOfWriting(t *testing.T) {
 		"Lend":    func(c *Conn, p []byte) bool { return c.Lend(bytes.Clone(p)) },
 	} {
 		accept := func(c *Conn) Session {
-			_ = c.gnet.SetWriteBuffer(100 << 10)
+			_ = unix.SetsockoptInt(c.fd, unix.SOL_SOCKET, unix.SO_SNDBUF, 100<<10)
 			return frameEcho{write}
 		}
 		t.Run(name, func(t *testing.T) {

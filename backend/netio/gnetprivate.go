@@ -1,14 +1,15 @@
 package netio
 
-// This is the only file that accesses private fields of gnet. It uses eight of them:
+// This is the only file that accesses private fields of gnet. It uses nine of them:
 //
-//	conn            loop, pollAttachment
-//	eventloop       poller
-//	netpoll.Poller  fd, efd, wakeupCall, urgentAsyncTaskQueue, asyncTaskQueue
+//	Client            eng
+//	engine            eventLoops
+//	baseLoadBalancer  eventLoops
+//	eventloop         poller
+//	netpoll.Poller    fd, efd, wakeupCall, urgentAsyncTaskQueue, asyncTaskQueue
 //
 // The comment on the poller type explains why private fields are needed. They are looked up by name
-// and type when a connection opens, never per request. If a gnet upgrade changes a field, the first
-// connection panics, so every network test fails.
+// and type when a server starts. If a gnet upgrade changes a field, Start panics, so every network test fails.
 
 import (
 	"reflect"
@@ -28,10 +29,18 @@ type gnetPoller struct {
 	relaxed queue.AsyncTaskQueue // low-priority tasks
 }
 
-// gnetPollerOf returns the poller of the loop that owns g.
-func gnetPollerOf(g gnet.Conn) gnetPoller {
-	loop := reflect.ValueOf(g).Elem().FieldByName("loop")
-	p := *privateField[*netpoll.Poller](loop, "poller")
+// gnetLoopsOf returns the event loops of a client that has started.
+func gnetLoopsOf(client *gnet.Client) (loops []gnet.EventLoop) {
+	balancer := reflect.ValueOf(client).Elem().FieldByName("eng").Elem().FieldByName("eventLoops").Elem()
+	for _, l := range balancer.Elem().FieldByName("eventLoops").Seq2() {
+		loops = append(loops, reflect.NewAt(l.Type().Elem(), l.UnsafePointer()).Interface().(gnet.EventLoop))
+	}
+	return loops
+}
+
+// gnetPollerOf returns the poller of a loop.
+func gnetPollerOf(loop gnet.EventLoop) gnetPoller {
+	p := *privateField[*netpoll.Poller](reflect.ValueOf(loop), "poller")
 	v := reflect.ValueOf(p)
 	return gnetPoller{
 		Poller:  p,
@@ -41,11 +50,6 @@ func gnetPollerOf(g gnet.Conn) gnetPoller {
 		urgent:  *privateField[queue.AsyncTaskQueue](v, "urgentAsyncTaskQueue"),
 		relaxed: *privateField[queue.AsyncTaskQueue](v, "asyncTaskQueue"),
 	}
-}
-
-// pollAttachmentOf returns the descriptor of g and gnet's handler for its events.
-func pollAttachmentOf(g gnet.Conn) *netpoll.PollAttachment {
-	return privateField[netpoll.PollAttachment](reflect.ValueOf(g), "pollAttachment")
 }
 
 // privateField returns the address of a field of the struct that ptr points to. It panics unless the field has type T.

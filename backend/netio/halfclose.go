@@ -1,6 +1,8 @@
 package netio
 
 import (
+	"io"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,21 +21,28 @@ type Ending interface {
 // remaining output.
 const lingerCheck = 10 * time.Second
 
-// read reads once from the socket of c. It replaces gnet's read, which closes the connection at EOF
-// even if replies are pending. It returns false if gnet should handle the event and close the
-// connection: after an error, or at EOF with no replies pending.
-func (p *poller) read(c *Conn) (done bool) {
-	if c.halfClosed || c.frozen { // if the connection is moving to another process (frozen), that process reads the input
-		return true
+// handle writes to and reads from the socket after epoll has reported events. It closes the connection after an
+// error, and at the end of the input unless replies are pending. shared is the loop's read buffer.
+func (c *Conn) handle(events uint32, shared []byte) {
+	failed := events&(unix.EPOLLERR|unix.EPOLLHUP) != 0
+	if failed && events&(readEvents|unix.EPOLLOUT) == 0 {
+		c.end(io.EOF)
+		return
 	}
-	switch n, err := c.read(p.input); {
+	if !failed && events&unix.EPOLLOUT != 0 {
+		c.writeQueued()
+	}
+	// While the connection moves to another process (frozen), that process reads the input.
+	if c.closed || !failed && (events&readEvents == 0 || c.halfClosed || c.frozen) {
+		return
+	}
+	switch n, err := c.read(shared); {
 	case n > 0, err == unix.EAGAIN, err == unix.EINTR, c.closed:
-		return true
 	case err != nil:
-		c.readError = err // gnet's own read will not see this error
-		return false
+		c.end(os.NewSyscallError("read", err))
+	case failed || !c.staysHalfOpen():
+		c.end(io.EOF)
 	}
-	return c.staysHalfOpen()
 }
 
 // halfCloseTLS is called when TLS reports that the peer sends no more. The peer can still

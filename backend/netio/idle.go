@@ -29,4 +29,6 @@ func (c *Conn) SampleIdle(now time.Time) time.Duration {
 
 // SetKeepAlive replaces Options.KeepAlive for the clients that connect from now on. It may be called from any
 // goroutine.
-func (s *Server) SetKeepAlive(idle time.Duration) { s.keepAlive.Store(&idle) }
+func (s *Server) SetKeepAlive(idle time.Duration) { s.keepAlive.Store(int64(idle)) }
+
+func (s *Server) keepAliveIdle() time.Duration { return time.Duration(s.keepAlive.Load()) }

@@ -17,7 +17,7 @@ func (s *Server) ShareListeners() (addrs []string, fds []int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for addr, p := range s.ports {
-		fd, err := ShareListener(p.Listener)
+		fd, err := p.share()
 		if err != nil {
 			for _, fd := range fds {
 				unix.Close(fd)
@@ -32,20 +32,10 @@ func (s *Server) ShareListeners() (addrs []string, fds []int, err error) {
 // ShareListener returns a duplicate of the listener's file descriptor, for another process. For a Unix
 // socket, it also keeps ln.Close from removing the socket file.
 func ShareListener(ln net.Listener) (fd int, err error) {
-	if kept, ok := ln.(keptAlive); ok {
-		ln = kept.Listener
-	}
 	if u, ok := ln.(*net.UnixListener); ok {
 		u.SetUnlinkOnClose(false)
 	}
-	raw, err := ln.(syscall.Conn).SyscallConn()
-	if err != nil {
-		return -1, err
-	}
-	if e := raw.Control(func(f uintptr) { fd, err = unix.FcntlInt(f, unix.F_DUPFD_CLOEXEC, 0) }); e != nil {
-		return -1, e
-	}
-	return fd, err
+	return duplicate(ln.(syscall.Conn))
 }
 
 // Inherit supplies listeners received from another process. The next Start or Listen reuses the
@@ -64,25 +54,11 @@ func (s *Server) StopListening() {
 	s.mu.Lock()
 	ports := s.ports
 	s.ports = nil
+	s.closePorts(ports, nil)
 	s.mu.Unlock()
-	closePorts(ports, nil)
 	for _, p := range ports {
-		<-p.ended
+		p.wait()
 	}
-}
-
-// keptAlive wraps an inherited listener to enable TCP keepalive on accepted connections.
-type keptAlive struct {
-	net.Listener
-	cfg net.KeepAliveConfig
-}
-
-func (l keptAlive) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if tcp, ok := c.(*net.TCPConn); ok {
-		_ = tcp.SetKeepAliveConfig(l.cfg)
-	}
-	return c, err
 }
 
 // KeepAlive enables TCP keepalive probes after the given idle time, as ListenTCP does. 0 disables them.

@@ -57,7 +57,7 @@ func (c *Conn) TakeInput(frame []byte) (buffer []byte) {
 func (c *Conn) read(shared []byte) (n int, err error) {
 	c.loop.enter()
 	defer c.loop.leave()
-	fd, have := c.gnet.Fd(), len(c.in)
+	fd, have := c.fd, len(c.in)
 	switch {
 	case have == 0 && c.anticipated > inputSize && c.anticipated <= largeRead && c.tls == nil && !c.paused && !c.closing:
 		return c.readAnticipated()
@@ -86,7 +86,7 @@ func (c *Conn) read(shared []byte) (n int, err error) {
 func (c *Conn) readAnticipated() (n int, err error) {
 	size := c.anticipated + readAhead
 	b := bufpool.Get(size)
-	if n, err = sock.Read(c.gnet.Fd(), b[:size]); n <= 0 {
+	if n, err = sock.Read(c.fd, b[:size]); n <= 0 {
 		bufpool.Put(b)
 		return n, err
 	}

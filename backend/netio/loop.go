@@ -47,8 +47,8 @@ const (
 	freeList   = 256
 )
 
-func newLoop(g gnet.Conn) *Loop {
-	l := &Loop{gnet: g.EventLoop()}
+func newLoop(g gnet.EventLoop) *Loop {
+	l := &Loop{gnet: g}
 	l.poller = replacePoller(g, l.beginTurn, l.endTurn)
 	return l
 }

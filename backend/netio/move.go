@@ -1,11 +1,9 @@
 package netio
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"net"
-
-	"github.com/panjf2000/gnet/v2"
 )
 
 // A connection can move to another process on the same machine without its peer noticing. Both
@@ -46,7 +44,7 @@ func (c *Conn) Share() (s Shared, ok bool) {
 	if !c.frozen || !c.CanMove() || c.Untaken() > 0 {
 		return s, false
 	}
-	fd, err := c.gnet.Dup()
+	fd, err := dup(c.fd)
 	if err != nil {
 		return s, false
 	}
@@ -70,7 +68,7 @@ type Moved struct {
 }
 
 // errReset is the error for a connection that its peer has reset while it moved. Such a socket has no remote
-// address, and gnet would panic.
+// address.
 var errReset = errors.New("the peer has reset the connection")
 
 // Adopt takes over a connection from another process, and blocks until the connection's session has
@@ -79,20 +77,7 @@ func (s *Server) Adopt(m *Moved) error {
 	if m.Conn.RemoteAddr() == nil {
 		return errReset
 	}
-	if m.Loop == nil {
-		_, err := s.client.EnrollContext(m.Conn, m)
-		return err
-	}
-	done, err := enroll(gnet.NewContext(context.Background(), m), m.Loop.gnet, m.Conn)
-	if err != nil {
-		return err
-	}
-	select {
-	case result := <-done:
-		return result.Err
-	case <-s.done:
-		return net.ErrClosed
-	}
+	return cmp.Or(m.Loop, s.nextLoop()).enroll(m.Conn, m.start)
 }
 
 // Adopt takes over a connection from another process. It must be called on the loop.
@@ -100,12 +85,14 @@ func (l *Loop) Adopt(m *Moved) error {
 	if m.Conn.RemoteAddr() == nil {
 		return errReset
 	}
-	_, err := enroll(gnet.NewContext(context.Background(), m), l.gnet, m.Conn)
+	s, err := takeSocket(m.Conn)
+	if err == nil {
+		l.Post(func() { _ = l.open(s, m.start) }) // if epoll refuses the socket, its peer sees it closed
+	}
 	return err
 }
 
-func (m *Moved) arrived(l *Loop, g gnet.Conn) {
-	c := newConn(l, g)
+func (m *Moved) start(c *Conn) {
 	c.dialled = m.Dialled
 	if c.session = m.Session(c); c.session == nil {
 		c.session = refusedSession{}

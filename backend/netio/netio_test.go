@@ -442,20 +442,3 @@ func TestOnFlushRunsBeforeOutputLeaves(t *testing.T) {
 		t.Error("the last answer to a peer that closed its side left before OnFlush ran")
 	}
 }
-
-// gnet's pool of goroutines is closed once no connection comes any more, and opened for the next one.
-func TestWorkersRest(t *testing.T) {
-	testkit.Long(t)
-	addr := serve(t, func(*Conn) Session { return &lines{} })
-	isOpen := func() bool {
-		workers.mu.Lock()
-		defer workers.mu.Unlock()
-		return workers.isOpen
-	}
-	for range 2 {
-		c, r := dial(t, addr)
-		c.Write([]byte("hello\n"))
-		expect(t, r, "hello")
-		testkit.Eventually(t, "the pool is closed", func() bool { return !isOpen() })
-	}
-}

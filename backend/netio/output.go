@@ -132,7 +132,7 @@ func (c *Conn) writeIfIdle(p []byte) (rest []byte) {
 // the epoll registration, so that queued output is sent when the socket has room.
 func (c *Conn) checkSocket() {
 	if c.broken {
-		_ = c.loop.gnet.Close(c.gnet)
+		c.end(nil)
 		return
 	}
 	c.updateEvents()
@@ -167,5 +167,5 @@ func (c *Conn) finishClosing() {
 		c.linger()
 		return
 	}
-	_ = c.loop.gnet.Close(c.gnet)
+	c.end(nil)
 }

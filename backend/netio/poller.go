@@ -1,14 +1,13 @@
 package netio
 
 import (
-	"errors"
 	"fmt"
+	"os"
 	"sync/atomic"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
 	errorx "github.com/panjf2000/gnet/v2/pkg/errors"
-	"github.com/panjf2000/gnet/v2/pkg/netpoll"
 	"github.com/panjf2000/gnet/v2/pkg/queue"
 	"golang.org/x/sys/unix"
 
@@ -24,7 +23,7 @@ import (
 // runs the queued tasks and then calls the end hook.
 type poller struct {
 	gnetPoller
-	conns   []polledConn        // indexed by descriptor
+	conns   []*Conn             // indexed by descriptor
 	input   []byte              // shared read buffer, valid during a handler
 	begin   func(now time.Time) // called at the start of each event loop iteration
 	end     func()
@@ -32,12 +31,7 @@ type poller struct {
 	quiet   quiet
 	watches watches
 	blocker sock.Blocker
-}
-
-// polledConn is a connection and gnet's handler of its events.
-type polledConn struct {
-	gnet   gnet.Conn
-	handle netpoll.PollEventHandler // gnet's event handler; nil if no connection uses this descriptor
+	stopped chan struct{} // closed when the loop has ended
 }
 
 // inputSize is the size of an ordinary socket read in bytes.
@@ -49,35 +43,59 @@ const (
 	turnTasks  = 256 // applies to low-priority tasks only; all urgent tasks run
 )
 
-// replacePoller replaces gnet's polling in the event loop that owns g. The begin and end callbacks run
+// replacePoller replaces gnet's polling in the event loop g. The begin and end callbacks run
 // at the start and at the end of each loop iteration.
-func replacePoller(g gnet.Conn, begin func(now time.Time), end func()) *poller {
+func replacePoller(g gnet.EventLoop, begin func(now time.Time), end func()) *poller {
 	own := &poller{
 		gnetPoller: gnetPollerOf(g),
 		busy:       newBusyPoll(),
 		begin:      begin,
 		end:        end,
 		input:      make([]byte, mediumRead),
+		stopped:    make(chan struct{}),
 	}
 	_ = own.Trigger(queue.HighPriority, func(any) error { return own.run() }, nil)
 	return own
 }
 
 // add registers a new connection for event handling.
-func (p *poller) add(g gnet.Conn) {
-	at := pollAttachmentOf(g)
-	if missing := at.FD + 1 - len(p.conns); missing > 0 {
-		p.conns = append(p.conns, make([]polledConn, missing)...)
+func (p *poller) add(c *Conn) error {
+	if err := p.register(unix.EPOLL_CTL_ADD, c); err != nil {
+		return os.NewSyscallError("epoll_ctl", err)
 	}
-	p.conns[at.FD] = polledConn{g, at.Callback}
+	if missing := c.fd + 1 - len(p.conns); missing > 0 {
+		p.conns = append(p.conns, make([]*Conn, missing)...)
+	}
+	p.conns[c.fd] = c
+	return nil
 }
 
-// remove is called for a connection whose descriptor is about to be closed.
-func (p *poller) remove(fd int) { p.conns[fd] = polledConn{} }
+// remove is called for a connection whose descriptor is about to be closed. Closing does not remove a socket
+// from epoll while a duplicate of its descriptor exists.
+func (p *poller) remove(c *Conn) {
+	p.conns[c.fd] = nil
+	_ = p.register(unix.EPOLL_CTL_DEL, c)
+}
+
+// register passes the events that c waits for to epoll_ctl.
+func (p *poller) register(op int, c *Conn) error {
+	return unix.EpollCtl(p.fd, op, c.fd, &unix.EpollEvent{Events: c.events, Fd: int32(c.fd)})
+}
+
+// stop closes all connections.
+func (p *poller) stop() {
+	for _, c := range p.conns {
+		if c != nil {
+			c.end(nil)
+		}
+	}
+	close(p.stopped)
+}
 
 // run runs the event loop until gnet's engine shuts down, and returns the shutdown error.
 func (p *poller) run() error {
 	events := make([]unix.EpollEvent, turnEvents)
+	defer p.stop()
 	defer p.quiet.close()
 	defer p.blocker.SetActive(false)
 	for {
@@ -90,9 +108,7 @@ func (p *poller) run() error {
 		p.blocker.SetActive(!p.quiet.holds())
 		p.begin(now)
 		for i := range n {
-			if err := p.handle(&events[i]); err != nil {
-				return err
-			}
+			p.handle(&events[i])
 		}
 		if err := p.runTasks(); err != nil {
 			return err
@@ -130,32 +146,15 @@ func (p *poller) wait(events []unix.EpollEvent) (n int, err error) {
 	return n, err
 }
 
-// handle writes to and reads from a connection. It passes errors and the end of the
-// input to gnet's handler, which closes the connection.
-func (p *poller) handle(ev *unix.EpollEvent) error {
-	fd := int(ev.Fd)
-	switch {
+// handle dispatches one event.
+func (p *poller) handle(ev *unix.EpollEvent) {
+	switch fd := int(ev.Fd); {
 	case fd == p.wakeFd: // the eventfd that wakes the loop; it is edge-triggered, so it need not be read
-		return nil
 	case fd < 0:
 		p.watches.notify(ev.Fd)
-		return nil
-	case fd >= len(p.conns) || p.conns[fd].handle == nil: // the connection was closed earlier in this loop iteration
-		_ = p.Delete(fd) // stop further epoll events for fd; usually it has been removed from epoll already
-		return nil
+	case p.conns[fd] != nil: // nil if the connection was closed earlier in this loop iteration
+		p.conns[fd].handle(ev.Events, p.input)
 	}
-	w, events := p.conns[fd], ev.Events
-	c, ours := w.gnet.Context().(*Conn)
-	if !ours || events&netpoll.ErrEvents != 0 {
-		return onlyShutdown(w.handle(fd, events, 0))
-	}
-	if events&netpoll.WriteEvents != 0 {
-		c.writeQueued()
-	}
-	if c.closed || events&netpoll.ReadEvents == 0 || p.read(c) {
-		return nil
-	}
-	return onlyShutdown(w.handle(fd, netpoll.ReadEvents, 0))
 }
 
 // runTasks runs what other goroutines, and gnet, have queued.
@@ -177,17 +176,8 @@ func (p *poller) runTasks() error {
 	return nil
 }
 
+// runTask returns the task's error. Only gnet's request to shut down has one.
 func runTask(t *queue.Task) error {
-	err := onlyShutdown(t.Exec(t.Param))
-	queue.PutTask(t)
-	return err
-}
-
-// onlyShutdown returns err if it is gnet's shutdown error, and nil otherwise. Other errors concern a
-// single connection, which gnet has already closed, and must not stop the loop.
-func onlyShutdown(err error) error {
-	if err != nil && errors.Is(err, errorx.ErrEngineShutdown) {
-		return err
-	}
-	return nil
+	defer queue.PutTask(t)
+	return t.Exec(t.Param)
 }

@@ -3,7 +3,6 @@ package netio
 import (
 	"io"
 	"net"
-	"os"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,11 +22,7 @@ func (s *Server) Relay(c *Conn) bool {
 	if c.tls == nil || c.closed || c.closing || c.halfClosed || c.Unsent() > 0 {
 		return c.CanMove()
 	}
-	fd, err := c.gnet.Dup()
-	if err != nil {
-		return false
-	}
-	remote, err := connOf(fd)
+	remote, err := c.netConn()
 	if err != nil {
 		return false
 	}
@@ -57,11 +52,9 @@ func (c *Conn) becomeLocal() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	fd, epoll := c.gnet.Fd(), c.loop.poller.fd
-	event := unix.EpollEvent{Events: c.events, Fd: int32(fd)}
-	_ = unix.EpollCtl(epoll, unix.EPOLL_CTL_DEL, fd, nil) // epoll registers the socket, not its descriptor number, so remove the old socket first
-	if err = unix.Dup3(pair[0], fd, unix.O_CLOEXEC); err == nil {
-		err = unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &event)
+	_ = c.loop.poller.register(unix.EPOLL_CTL_DEL, c) // epoll registers the socket, not its descriptor number, so remove the old socket first
+	if err = unix.Dup3(pair[0], c.fd, unix.O_CLOEXEC); err == nil {
+		err = c.loop.poller.register(unix.EPOLL_CTL_ADD, c)
 	}
 	if err != nil {
 		other.Close()
@@ -69,13 +62,6 @@ func (c *Conn) becomeLocal() (net.Conn, error) {
 		return nil, err
 	}
 	return other, nil
-}
-
-// connOf returns a net.Conn for a duplicate of fd, and closes fd.
-func connOf(fd int) (net.Conn, error) {
-	file := os.NewFile(uintptr(fd), "socket")
-	defer file.Close()
-	return net.FileConn(file)
 }
 
 // relay copies data in one direction between two connections, and then closes the destination. Closing

@@ -10,8 +10,8 @@ import (
 // reserve is the number of descriptors set aside for files, listeners, raft and the event loops.
 const reserve = 128
 
-// FitFileLimit raises the open-file limit to cover the clients, the other connections and a reserve, because
-// gnet stops when accept runs out of descriptors. If the hard limit is too low, it logs Redis's warnings
+// FitFileLimit raises the open-file limit to cover the clients, the other connections and a reserve, so that
+// clients cannot use up the descriptors. If the hard limit is too low, it logs Redis's warnings
 // (adjustOpenFilesLimit) and returns the reduced maxclients. It fails if no client fits.
 func FitFileLimit(clients, others int, log *slog.Logger) (fit int, err error) {
 	var lim unix.Rlimit

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
 	"github.com/panjf2000/gnet/v2/pkg/logging"
+	"github.com/panjf2000/gnet/v2/pkg/pool/goroutine"
 )
 
 // Session is a component's handler for one connection. Its methods are called only on the connection's loop.
@@ -54,13 +54,15 @@ type Server struct {
 	*acceptors
 
 	mu    sync.Mutex
-	loops map[gnet.EventLoop]*Loop
-	order []*Loop // the loops in order of creation
-	next  int     // index of the loop for the next client
+	loops atomic.Pointer[[]*Loop] // set by Start
+	next  atomic.Uint64           // counts the clients, which go to the loops in turn
 
 	stopping atomic.Bool
 	gnet.BuiltinEventEngine
 }
+
+// gnet's pool of goroutines has no work here, and would wake the process twice a second.
+func init() { goroutine.DefaultWorkerPool.Release() }
 
 // NewServer returns a server that does not listen yet.
 func NewServer(opts Options) *Server {
@@ -68,12 +70,9 @@ func NewServer(opts Options) *Server {
 	if opts.Log == nil {
 		opts.Log = slog.Default()
 	}
-	return &Server{
-		opts:      opts,
-		done:      make(chan struct{}),
-		acceptors: newAcceptors(),
-		loops:     make(map[gnet.EventLoop]*Loop),
-	}
+	s := &Server{opts: opts, done: make(chan struct{}), acceptors: newAcceptors()}
+	s.SetKeepAlive(opts.KeepAlive)
+	return s
 }
 
 // Start opens the listeners and returns once clients can connect. It fails if an address is in use or does not exist.
@@ -90,6 +89,11 @@ func (s *Server) Start() error {
 		return err
 	}
 	s.client = client
+	var loops []*Loop
+	for _, g := range gnetLoopsOf(client) {
+		loops = append(loops, newLoop(g))
+	}
+	s.loops.Store(&loops)
 	if err := s.Listen(s.opts.Addrs); err != nil {
 		_ = s.Stop(context.Background())
 		return err
@@ -113,7 +117,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		return nil
 	}
 	s.mu.Lock()
-	closePorts(s.ports, nil)
+	s.closePorts(s.ports, nil)
 	s.ports = nil
 	s.mu.Unlock()
 	s.end()
@@ -134,94 +138,19 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 }
 
-// OnOpen implements gnet.EventHandler for accepted and dialled connections.
-func (s *Server) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
-	l := s.loop(g)
-	l.poller.add(g)
-	l.enter()
-	defer l.leave()
-	came := g.Context()
-	switch x := came.(type) {
-	case *dialled:
-		x.accepted(l, g)
-		return nil, gnet.None
-	case *Moved:
-		x.arrived(l, g)
-		return nil, gnet.None
-	}
-	c := newConn(l, g)
-	a, _ := came.(*arrival)
-	if a != nil {
-		c.tls = a.tls
-	}
-	if c.session = s.opts.Accept(c); c.session == nil {
-		c.session = refusedSession{}
-		c.CloseAfterWrite()
-	}
-	if a != nil && a.tls != nil {
-		c.arrived(nil) // deliver data that arrived together with the end of the TLS handshake
-	}
-	return nil, gnet.None
-}
-
-// OnTraffic implements gnet.EventHandler. It delivers new input.
-func (s *Server) OnTraffic(g gnet.Conn) gnet.Action {
-	c, ok := g.Context().(*Conn)
-	if !ok { // a dialled connection that was abandoned
-		return gnet.Close
-	}
-	c.loop.enter()
-	defer c.loop.leave()
-	in, _ := g.Peek(-1)
-	c.arrived(in)
-	if !c.closed {
-		_, _ = g.Discard(-1)
-	}
-	return gnet.None
-}
-
-// OnClose implements gnet.EventHandler: the connection is being closed.
-func (s *Server) OnClose(g gnet.Conn, err error) gnet.Action {
-	s.loop(g).poller.remove(g.Fd())
-	if c, ok := g.Context().(*Conn); ok {
-		c.loop.enter()
-		defer c.loop.leave()
-		c.ended(err)
-	}
-	return gnet.None
-}
-
-// loop returns the Loop of a connection. gnet has no list of its loops, so a Loop is made for
-// the first connection on each.
-func (s *Server) loop(g gnet.Conn) *Loop {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.loops[g.EventLoop()]
-	if l == nil {
-		l = newLoop(g)
-		s.loops[g.EventLoop()] = l
-		s.order = append(s.order, l)
-	}
-	return l
-}
-
-// Loops returns the loops that have had a connection so far. It may be called from any goroutine.
+// Loops returns the event loops; none before Start. It may be called from any goroutine. The caller must not
+// change the slice.
 func (s *Server) Loops() []*Loop {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.order)
+	if loops := s.loops.Load(); loops != nil {
+		return *loops
+	}
+	return nil
 }
 
-// nextLoop returns the loop that gets the next client; nil until each loop has had a
-// connection.
+// nextLoop returns the loop that gets the next client.
 func (s *Server) nextLoop() *Loop {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.order) < s.opts.Loops {
-		return nil
-	}
-	s.next++
-	return s.order[s.next%len(s.order)]
+	loops := s.Loops()
+	return loops[s.next.Add(1)%uint64(len(loops))]
 }
 
 // refusedSession is the session of a client that Accept rejected.

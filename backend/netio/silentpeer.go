@@ -53,9 +53,9 @@ func (c *Conn) endWhenSilent(limit time.Duration) {
 		if c.closed {
 			return
 		}
-		info, err := unix.GetsockoptTCPInfo(c.gnet.Fd(), unix.IPPROTO_TCP, unix.TCP_INFO)
+		info, err := unix.GetsockoptTCPInfo(c.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 		if err == nil && s.update(time.Now(), info) >= limit {
-			c.readError = os.NewSyscallError("read", syscall.ETIMEDOUT)
+			c.failure = os.NewSyscallError("read", syscall.ETIMEDOUT)
 			c.Close()
 			return
 		}

@@ -40,13 +40,13 @@ func (c *Conn) writeSocket(p []byte) int {
 	if len(p) == 0 || c.broken {
 		return 0
 	}
-	return c.wrote(sock.Write(c.gnet.Fd(), p))
+	return c.wrote(sock.Write(c.fd, p))
 }
 
 // writeVector writes the pieces in order, and returns the number of bytes that the kernel accepted.
 func (c *Conn) writeVector(pieces [][]byte) (written int) {
 	if c.tls == nil && len(pieces) > 1 && !c.broken {
-		return c.wrote(sock.WriteVector(c.gnet.Fd(), pieces))
+		return c.wrote(sock.WriteVector(c.fd, pieces))
 	}
 	for _, p := range pieces {
 		n := c.write(p)
@@ -69,13 +69,11 @@ func (c *Conn) wrote(n int, err error) int {
 
 // writeFailed records a write error but does not close the connection yet, because the code that is
 // writing may not expect Session.Closed to run during the write.
-func (c *Conn) writeFailed(err error) { c.broken, c.readError = true, err }
+func (c *Conn) writeFailed(err error) { c.broken, c.failure = true, err }
 
 const readEvents = unix.EPOLLIN | unix.EPOLLPRI
 
-// updateEvents tells epoll whether the connection is waiting to read, to write, or both. It calls
-// epoll_ctl directly, because gnet cannot pause reading and does not know about netio's queued output.
-// The event data must remain the descriptor, as in gnet's own registration.
+// updateEvents tells epoll whether the connection is waiting to read, to write, or both.
 func (c *Conn) updateEvents() {
 	var events uint32
 	if !c.paused && !c.frozen && !c.halfClosed && !c.isLingering {
@@ -86,7 +84,6 @@ func (c *Conn) updateEvents() {
 	}
 	if events != c.events && !c.closed {
 		c.events = events
-		fd := c.gnet.Fd()
-		_ = unix.EpollCtl(c.loop.poller.fd, unix.EPOLL_CTL_MOD, fd, &unix.EpollEvent{Events: events, Fd: int32(fd)})
+		_ = c.loop.poller.register(unix.EPOLL_CTL_MOD, c)
 	}
 }
