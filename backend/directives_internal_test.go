@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio"
 )
 
 // These directives tune background work. The tests use a node without a timer and do that work themselves.
@@ -102,9 +104,24 @@ func TestExpireEffortEnlargesTheSample(t *testing.T) {
 	}
 }
 
-// LoopCount returns how many event loops have had a client.
+// LoopCount returns how many event loops have a client.
 func (n *Node) LoopCount() int {
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
-	return len(n.ports.server.Loops())
+	loops := map[*netio.Loop]bool{}
+	for _, s := range n.clients.all {
+		loops[s.conn.Loop()] = true
+	}
+	return len(loops)
+}
+
+func TestLoopsFollowTheCores(t *testing.T) {
+	for cores, want := range map[int]int{1: 1, 2: 1, 7: 1, 8: 2, 12: 3, 16: 4, 128: 4} {
+		if got := loopCount(0, cores); got != want {
+			t.Errorf("%d loops for %d cores, want %d", got, cores, want)
+		}
+	}
+	if got := loopCount(8, 2); got != 8 {
+		t.Errorf("%d loops with event-loops 8", got)
+	}
 }

@@ -1,11 +1,13 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,8 +48,9 @@ func (n *Node) listen(cfg *conf.NodeConfig) error {
 		return fmt.Errorf("Failed to configure TLS. Check logs for more info: %w", err)
 	}
 	n.ports.server = netio.NewServer(netio.Options{
-		Addrs: addrs, UnixPerm: os.FileMode(cfg.UnixPerm), Loops: max(cfg.EventLoops, 1), TLS: n.ports.serverTLS,
+		Addrs: addrs, UnixPerm: os.FileMode(cfg.UnixPerm), TLS: n.ports.serverTLS,
 		Group: n.ports.group, Accept: n.accept, KeepAlive: cfg.TCPKeepalive, Log: n.Log,
+		Loops: loopCount(cfg.EventLoops, runtime.GOMAXPROCS(0)),
 	})
 	err := n.startAdmin()
 	if err != nil {
@@ -64,6 +67,10 @@ func (n *Node) listen(cfg *conf.NodeConfig) error {
 	}
 	return err
 }
+
+// loopCount returns the number of event loops. The default takes a quarter of the cores: a proxy on the same machine
+// takes half, and replication and the files need the rest. More than four loops would wait for the engine lock.
+func loopCount(configured, cores int) int { return cmp.Or(configured, min(max(cores/4, 1), 4)) }
 
 // fitClients makes sure that there are file descriptors for maxclients clients. If there are not,
 // it lowers the setting.

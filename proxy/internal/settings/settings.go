@@ -82,8 +82,8 @@ func policyOf(cfg *conf.ProxyConfig) (route.Policy, error) {
 	return 0, fmt.Errorf("unknown read-policy %q", cfg.ReadPolicy)
 }
 
-// loopCount returns the number of event loops. The default leaves half of the CPUs to the kernel and
-// other processes.
+// loopCount returns the number of event loops. The default leaves half of the cores to the kernel and
+// other processes, such as the node of holdfast serve.
 func loopCount(cfg *conf.ProxyConfig) int {
 	if cfg.EventLoops > 0 {
 		return cfg.EventLoops
