@@ -40,10 +40,15 @@ func redisBenchmark(ctx context.Context, port, requests int, flags ...string) (*
 	return res, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
 }
 
-// ownClient runs package load, and fails if any request does. Unlike redis-benchmark, that package can mix
+// ownClient runs package load against a port. Unlike redis-benchmark, that package can mix
 // commands and favor some keys, and it reads a large collection faster than a server can send it.
 func ownClient(ctx context.Context, port int, o load.Options) (*load.Result, error) {
 	o.Addrs = []string{loopback(port)}
+	return flawlessRun(ctx, o)
+}
+
+// flawlessRun is load.Run, but fails if any request does.
+func flawlessRun(ctx context.Context, o load.Options) (*load.Result, error) {
 	res, err := load.Run(ctx, o)
 	if err == nil && res.Failed() > 0 {
 		err = fmt.Errorf("%d requests failed: %v", res.Failed(), res.Errors)

@@ -18,6 +18,10 @@ type trial struct {
 	cpu usage // CPU seconds per request
 
 	atReplicas float64 // the share of the keyspace hits that replicas had; set by deployment.measure
+
+	// Set by deployment.sustain.
+	written float64 // bytes written to disk per request
+	memory  int64   // the highest sample of the proportional set size of all processes, in bytes
 }
 
 // runTrial calls send, and divides the CPU time that the deployments use meanwhile among its requests.
@@ -43,7 +47,7 @@ func cpuMicros(t trial) float64 { return t.cpu.total() * 1e6 }
 const (
 	peerSide = iota
 	holdfastSide
-	releasedSide // the other Holdfast program; present only with --released
+	otherSides // the first of any further systems, such as the program of --released
 )
 
 // outcome holds the measurements of one workload, indexed by compared system and then by round.

@@ -3,8 +3,6 @@ package main
 import (
 	"bytes"
 	"debug/elf"
-	"encoding/xml"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -25,7 +23,7 @@ func needPrograms(t *testing.T, programs ...string) {
 // tinyWorkloads returns the named workloads with few keys and requests.
 func tinyWorkloads(t *testing.T, names ...string) []workload {
 	t.Helper()
-	loads, err := selectWorkloads(names)
+	loads, err := selectLoads(workloads(), names)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +54,7 @@ func TestGroupBesideItsPeer(t *testing.T) {
 	if err := o.runGroup(t.Context(), &out); err != nil {
 		t.Fatal(err)
 	}
-	wantTexts(t, out.String(), "| SET 1 KB |", "| cache mix, 1 KB |", "| no | p99 |", "| load | proxy | master | both replicas |")
+	wantTexts(t, out.String(), "| SET 1 KB |", "| cache mix, 1 KB |", "| no | p99 |", "| load | server asked directly | CPU |", "| load | proxy | master | both replicas |")
 }
 
 // A function that was renamed would silently lower the share that peerbench lock reports.
@@ -97,7 +95,7 @@ func TestMissesAndErrorsFailATrial(t *testing.T) {
 	}
 }
 
-func TestTablesAndPlot(t *testing.T) {
+func TestTablesOfGroup(t *testing.T) {
 	trials := func(cpu float64, rates ...int64) (all []trial) {
 		for _, rate := range rates {
 			all = append(all, trial{Result: &load.Result{Succeeded: rate, Elapsed: time.Second}, cpu: usage{masterRole: cpu}})
@@ -105,28 +103,15 @@ func TestTablesAndPlot(t *testing.T) {
 		return all
 	}
 	o := outcome{trials(0.002, 1000, 2000, 4000), trials(0.001, 1500, 1000, 8000), trials(0.004, 500, 500, 2000)}
-	r := results{tinyWorkloads(t, "set-1MB"), []pass{{"no", map[string]outcome{"set-1MB": o}}}}
-	var out, svg bytes.Buffer
+	r := results{tinyWorkloads(t, "set-1MB"), []pass{{"no", map[string]outcome{"set-1MB": o}}}, []contender{{title: "released build"}}}
+	var out bytes.Buffer
 	r.print(&out)
 	wantTexts(t, out.String(), "| SET 1 MB | 1,500 | 1.50 (0.50–2.00) | 0.50 |", "| SET 1 MB | 3.00 (2.00–4.00) | 0.25 |", "| SET 1 MB | 1.00 (2.00) |")
-
-	p, err := parsePlot(out.String())
-	if want := (&plot{[]string{"appendonly no"}, []string{"SET 1 MB"}, [][]float64{{1.5}}}); !reflect.DeepEqual(p, want) {
-		t.Fatalf("plot %v, error %v; want %v", p, err, want)
-	}
-	p.draw(&svg)
-	wantTexts(t, svg.String(), ">SET 1 MB<", ">1.50<")
-	if err := xml.Unmarshal(svg.Bytes(), new(struct{})); err != nil {
-		t.Error(err)
-	}
 
 	out.Reset()
 	r.passes = append(r.passes, pass{appendonly: "yes"})
 	r.print(&out)
 	wantTexts(t, out.String(), "| 0.50 | failed |")
-	if _, err := parsePlot(out.String()); err == nil {
-		t.Error("a failed load was plotted")
-	}
 }
 
 func TestLockedShareAndCeiling(t *testing.T) {

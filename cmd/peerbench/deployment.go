@@ -49,9 +49,12 @@ type deployment struct {
 	dir   string // temporary directory for the processes' files
 	port  int    // port of the process started last, which clients connect to
 	procs []*child.Process
+	login load.Login       // has a TLS configuration if every link uses TLS
 	pids  [roleCount][]int // the processes whose CPU time counts
 	nodes []*load.Conn     // a direct connection to each node; the master comes first
 	data  dataset          // the keys that the nodes currently store
+
+	endpoints []string // the addresses for clients, if there are several
 }
 
 // deploy starts c and returns when its replicas are in sync.
@@ -83,7 +86,11 @@ func (d *deployment) stop() {
 	*d = deployment{contender: d.contender, dir: d.dir}
 }
 
+// close kills the processes, since an orderly shutdown would take seconds to save what is then deleted.
 func (d *deployment) close() {
+	for _, p := range slices.Backward(d.procs) {
+		killFamily(p)
+	}
 	d.stop()
 	os.RemoveAll(d.dir)
 }
@@ -98,8 +105,26 @@ func (d *deployment) lastPID() int { return d.procs[len(d.procs)-1].PID }
 // spawn starts a program, and waits until it answers a request on port.
 func (d *deployment) spawn(port int, program string, argv ...string) error {
 	d.port = port
-	logFile := filepath.Join(d.dir, fmt.Sprintf("%d-%s.log", len(d.procs), filepath.Base(program)))
-	log, err := os.Create(logFile)
+	if err := d.launch(program, argv...); err != nil {
+		return err
+	}
+	if err := d.awaitAnswer(d.procs[len(d.procs)-1]); err != nil {
+		return fmt.Errorf("%s %v: %w; output:\n%s", program, argv, err, d.output(len(d.procs)-1))
+	}
+	return nil
+}
+
+func (d *deployment) logFile(proc int) string { return filepath.Join(d.dir, itoa(proc)+".log") }
+
+// output returns what the process with the given index in d.procs has printed.
+func (d *deployment) output(proc int) string {
+	said, _ := os.ReadFile(d.logFile(proc))
+	return string(said)
+}
+
+// launch starts a program, and does not wait for it.
+func (d *deployment) launch(program string, argv ...string) error {
+	log, err := os.Create(d.logFile(len(d.procs)))
 	if err != nil {
 		return err
 	}
@@ -111,10 +136,6 @@ func (d *deployment) spawn(port int, program string, argv ...string) error {
 		return err
 	}
 	d.procs = append(d.procs, p)
-	if err := d.awaitAnswer(p); err != nil {
-		said, _ := os.ReadFile(logFile)
-		return fmt.Errorf("%s %v: %w; output:\n%s", program, argv, err, said)
-	}
 	return nil
 }
 
@@ -126,17 +147,17 @@ func (d *deployment) awaitAnswer(p *child.Process) error {
 			return fmt.Errorf("the process exited: %v", p.Err())
 		}
 		// A new cluster node has no slots yet.
-		if err := asks(d.addr()); err == nil || strings.Contains(err.Error(), "Hash slot not served") {
+		if err := d.asks(d.addr()); err == nil || strings.Contains(err.Error(), "Hash slot not served") {
 			return nil
 		}
 	}
 	return errors.New("the process started, but gave no answer in time to a test GET")
 }
 
-func asks(addr string) error {
+func (d *deployment) asks(addr string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	c, err := load.Dial(ctx, addr, load.Login{})
+	c, err := load.Dial(ctx, addr, d.login)
 	if err != nil {
 		return err
 	}
@@ -160,7 +181,7 @@ func itoa(n int) string { return strconv.Itoa(n) }
 
 // addNode registers a running node. The first one is the master.
 func (d *deployment) addNode(ctx context.Context, addr string, pid int) error {
-	c, err := load.Dial(ctx, addr, load.Login{})
+	c, err := load.Dial(ctx, addr, d.login)
 	if err != nil {
 		return err
 	}
@@ -178,7 +199,7 @@ func (d *deployment) fill(ctx context.Context, data dataset) error {
 	if d.data == data {
 		return nil
 	}
-	c, err := load.Dial(ctx, d.addr(), load.Login{})
+	c, err := load.Dial(ctx, d.addr(), d.login)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ type compareOptions struct {
 
 func groupCommand() *cobra.Command {
 	o := &compareOptions{options: options{server: "redis-server", rounds: 5}, duration: 250 * time.Millisecond, patterns: []string{"*"}, appendonly: []string{"no", "yes"}}
-	cmd := o.command("group", "Compare the default group with HAProxy in front of a master with two replicas", o.runGroup, "redis-benchmark", "haproxy")
+	cmd := o.command("group", "Compare the default group with a master and two replicas, behind HAProxy and asked directly", o.runGroup, "redis-benchmark", "haproxy")
 	o.loadFlags(cmd.Flags())
 	o.peerFlags(cmd.Flags())
 	return cmd
@@ -57,7 +57,7 @@ func (o *compareOptions) command(use, short string, run func(context.Context, io
 }
 
 func (o *compareOptions) loadFlags(f *pflag.FlagSet) {
-	f.StringSliceVar(&o.patterns, "loads", o.patterns, "names or glob patterns of: "+workloadNames())
+	f.StringSliceVar(&o.patterns, "loads", o.patterns, "names or glob patterns of: "+loadNames(workloads()))
 	f.StringSliceVar(&o.appendonly, "appendonly", o.appendonly, "no, yes or both; applies to every system")
 }
 
@@ -72,7 +72,7 @@ func (o *compareOptions) check() (err error) {
 	if !slices.Contains([]string{"no", "yes", "no,yes", "yes,no"}, strings.Join(o.appendonly, ",")) {
 		return fmt.Errorf("--appendonly is %q; use no, yes or no,yes", strings.Join(o.appendonly, ","))
 	}
-	o.loads, err = selectWorkloads(o.patterns)
+	o.loads, err = selectLoads(workloads(), o.patterns)
 	return err
 }
 
@@ -82,28 +82,32 @@ func newContender(program, appendonly string, l layout) contender {
 }
 
 func (o *compareOptions) runGroup(ctx context.Context, w io.Writer) error {
-	return o.compare(ctx, w, (*deployment).serverGroup, (*deployment).holdfastGroup)
+	return o.compare(ctx, w, serverGroup().behind(haproxy), (*deployment).holdfastGroup,
+		contender{"server asked directly", o.server, o.appendonly[0], serverGroup()})
 }
 
 func (o *compareOptions) runNode(ctx context.Context, w io.Writer) error {
 	return o.compare(ctx, w, (*deployment).serverAlone, (*deployment).nodeAlone)
 }
 
-// compare runs one pass for each setting of appendonly. It prints what was measured even if some
-// workloads failed.
-func (o *compareOptions) compare(ctx context.Context, w io.Writer, peer, holdfast layout) error {
+// compare runs one pass for each setting of appendonly; the others take part only in the first. It prints
+// what was measured even if some workloads failed.
+func (o *compareOptions) compare(ctx context.Context, w io.Writer, peer, holdfast layout, others ...contender) error {
 	version, err := exec.CommandContext(ctx, o.server, "--version").Output()
 	if err != nil {
 		return fmt.Errorf("%s --version: %w", o.server, err)
 	}
 	fmt.Fprintf(w, "peer: %s", version)
-	r := results{loads: o.loads}
+	if o.released != "" {
+		others = append(others, contender{"released build", o.released, o.appendonly[0], holdfast})
+	}
+	r := results{loads: o.loads, others: others}
 	var failures error
 	for i, appendonly := range o.appendonly {
 		c := comparison{rounds: o.rounds, duration: o.duration,
 			contenders: []contender{peerSide: newContender(o.server, appendonly, peer), holdfastSide: newContender(o.holdfast, appendonly, holdfast)}}
-		if o.released != "" && i == 0 {
-			c.contenders = append(c.contenders, newContender(o.released, appendonly, holdfast))
+		if i == 0 {
+			c.contenders = append(c.contenders, others...)
 		}
 		outcomes, err := c.run(ctx, o.loads)
 		r.passes, failures = append(r.passes, pass{appendonly, outcomes}), errors.Join(failures, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"holdfast/backend/resp"
@@ -85,21 +86,24 @@ func (d *deployment) startProxy(p proxy, server string) error {
 	return nil
 }
 
-// serverGroup starts a Redis or Valkey master with two replicas behind HAProxy. It disables the output
-// buffer limit for replicas: the master does not wait for them, so a burst of large values would
-// exceed the limit and disconnect them.
-func (d *deployment) serverGroup(ctx context.Context) error {
-	err := d.startNode(ctx, "--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0")
-	if err != nil {
-		return err
-	}
-	master := d.port
-	for range 2 {
-		if err := d.startNode(ctx, "--replicaof", "127.0.0.1", itoa(master)); err != nil {
+// serverGroup returns the layout of a Redis or Valkey master with two replicas, all with the given flags.
+// It disables the output buffer limit for replicas: the master does not wait for them, so a burst of large
+// values would exceed the limit and disconnect them.
+func serverGroup(flags ...string) layout {
+	return func(d *deployment, ctx context.Context) error {
+		err := d.startNode(ctx, slices.Concat(flags, []string{"--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0"})...)
+		if err != nil {
 			return err
 		}
+		master := d.port
+		for range 2 {
+			if err := d.startNode(ctx, slices.Concat(flags, []string{"--replicaof", "127.0.0.1", itoa(master)})...); err != nil {
+				return err
+			}
+		}
+		d.port = master
+		return nil
 	}
-	return d.startProxy(haproxy, loopback(master))
 }
 
 // holdfastGroup starts the default group of holdfast up.
@@ -175,7 +179,11 @@ func (d *deployment) startNode(ctx context.Context, args ...string) error {
 	if err := cmp.Or(err, os.MkdirAll(dir, 0o700)); err != nil {
 		return err
 	}
-	args = append(args, "--bind", "127.0.0.1", "--port", itoa(port), "--dir", dir, "--save", "", "--appendonly", d.appendonly)
+	listen := []string{"--port", itoa(port)}
+	if d.login.TLS != nil {
+		listen = append(d.tlsFlags(), "--port", "0", "--tls-port", itoa(port), "--tls-auth-clients", "no")
+	}
+	args = slices.Concat(args, listen, []string{"--bind", "127.0.0.1", "--dir", dir, "--save", "", "--appendonly", d.appendonly})
 	if err := d.spawn(port, d.program, args...); err != nil {
 		return err
 	}

@@ -10,10 +10,14 @@
 // Without a subcommand, peerbench compares single servers and the proxies in front of them (systems.go). It
 // starts them again for every round, and skips a peer whose program is not on PATH, with a notice.
 //
-// The subcommands group and node compare whole deployments on a list of workloads (workload.go). The
+// The subcommand serve measures what people run: three machines of holdfast serve (machines.go) under loads
+// that last for seconds (sustained.go). Only one system runs at a time, and it is started again for every turn.
+// The subcommand scale uses the same machines.
+//
+// The subcommands group and node compare whole deployments on a list of short workloads (workload.go). The
 // deployments keep running (compare.go); each finishes its background work before the next one's turn
 // (settle.go). These subcommands, lock and idle print the Markdown tables of docs/performance.md, and plot
-// draws the first of them.
+// draws the first table of serve.
 package main
 
 import (
@@ -27,7 +31,7 @@ import (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	if err := command().ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "peerbench:", err)
@@ -40,12 +44,15 @@ func command() *cobra.Command {
 	cmd.Example = `  peerbench                         # throughput and processor time, 5 rounds
   peerbench --rate 10000            # latency at a fixed load
   peerbench --systems redis,node --rounds 3
+  peerbench serve                   # three machines of holdfast serve beside your redis-server
+  peerbench scale                   # the same machines with ten times the keys, clients and subscribers
   peerbench group --server valkey-server   # beside HAProxy and a master with two replicas
   peerbench node --loads 'set-*'    # a node alone beside the server alone
   peerbench cluster --shards 3,30   # the proxy in front of a Redis Cluster
   peerbench fresh                   # fresh reads, beside reads at the master
   peerbench memory                  # resident size of the same keys, beside redis-server's
   peerbench scripts                 # Lua scripts, beside redis-server`
+	cmd.AddCommand(serveCommand(), scaleCommand())
 	cmd.AddCommand(groupCommand(), nodeCommand(), clusterCommand(), freshCommand(), lockCommand(), idleCommand(), plotCommand())
 	cmd.AddCommand(memoryCommand(), fieldsCommand(), commandsCommand(), snapshotCommand(), replicationCommand(), scriptsCommand())
 	return cmd

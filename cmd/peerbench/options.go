@@ -104,7 +104,9 @@ func (o *options) build(ctx context.Context) (err error) {
 		return err
 	}
 	path := filepath.Join(o.built, "holdfast")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", path, "holdfast/cmd/holdfast").CombinedOutput(); err != nil {
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", path, "holdfast/cmd/holdfast")
+	cmd.Env = append(cmd.Environ(), "GOTMPDIR="+o.built) // an interrupted build leaves its files behind
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build holdfast/cmd/holdfast: %v\n%s", err, out)
 	}
 	o.holdfast = path
@@ -125,5 +127,9 @@ func (o *options) pair(ctx context.Context) ([]contender, error) {
 
 // machine describes the machine on which the measurements run.
 func machine() string {
-	return fmt.Sprintf("%d cores, %s/%s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version())
+	cores := fmt.Sprintf("%d cores", runtime.NumCPU())
+	if model, err := procField("/proc/cpuinfo", "model name"); err == nil { // most ARM machines have none
+		cores += " (" + model + ")"
+	}
+	return fmt.Sprintf("%s, %s/%s, %s", cores, runtime.GOOS, runtime.GOARCH, runtime.Version())
 }

@@ -16,7 +16,7 @@ import (
 func plotCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "plot FILE",
-		Short: "Print an SVG plot of the first table of peerbench group or node in a Markdown file",
+		Short: "Print an SVG plot of the ratios of peerbench serve in a Markdown file",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := os.ReadFile(args[0])
@@ -33,6 +33,9 @@ func plotCommand() *cobra.Command {
 	}
 }
 
+// ratioColumn is the prefix of the table headers by which `peerbench plot` finds the columns to draw.
+const ratioColumn = "to the server "
+
 // plot is a bar chart of ratios.
 type plot struct {
 	series, loads []string
@@ -43,7 +46,7 @@ type plot struct {
 func parsePlot(markdown string) (*plot, error) {
 	header, rows := findTable(markdown, ratioColumn)
 	if len(rows) == 0 {
-		return nil, errors.New("found no table printed by peerbench group or peerbench node")
+		return nil, errors.New("found no table printed by peerbench serve")
 	}
 	p := &plot{ratios: make([][]float64, len(rows))}
 	for _, row := range rows {
@@ -103,9 +106,9 @@ func (p *plot) draw(w io.Writer) {
 
 	fmt.Fprintf(w, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="sans-serif">`+"\n", width, bottom+26)
 	rect(0, 0, width, bottom+26, "white")
-	text(left, 22, 15, "start", "Holdfast's requests/s as a ratio to the peer's (longer is faster)")
+	text(left, 22, 15, "start", "Holdfast's requests/s as a ratio to the server's (longer is faster)")
 	rect(x(1), top-gap, 1, bottom-top+gap, "#888")
-	text(x(1), bottom+15, 12, "middle", "peer = 1")
+	text(x(1), bottom+15, 12, "middle", "server = 1")
 	for s, name := range p.series {
 		rect(left+s*140, 34, bar, bar, colors[s%len(colors)])
 		text(left+s*140+bar+5, 44, 12, "start", name)

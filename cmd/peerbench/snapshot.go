@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -146,31 +143,4 @@ func (o *snapshotOptions) snapshot(ctx context.Context, d *deployment, one *snap
 func (o *snapshotOptions) load(ctx context.Context, d *deployment, length time.Duration) (*load.Result, error) {
 	return load.Run(ctx, load.Options{Addrs: []string{d.addr()}, Conns: o.conns, Pipeline: o.depth, Duration: length, Settle: settle,
 		Ops: []load.Op{opSet}, DataSize: o.size, Keyspace: int64(o.keys)})
-}
-
-// familySize returns the memory of a process and its children in bytes, counting shared pages once. It
-// returns 0 if the process has exited.
-func familySize(pid int) int64 {
-	sum := proportionalSize(pid)
-	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
-	for _, word := range strings.Fields(string(children)) {
-		child, err := strconv.Atoi(word)
-		if err == nil {
-			sum += proportionalSize(child)
-		}
-	}
-	return sum
-}
-
-// proportionalSize returns the proportional set size (Pss) of a process in bytes, in which a page
-// shared by n processes counts 1/n.
-func proportionalSize(pid int) int64 {
-	rollup, _ := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
-	for line := range strings.Lines(string(rollup)) {
-		if words := strings.Fields(line); len(words) == 3 && words[0] == "Pss:" {
-			kB, _ := strconv.ParseInt(words[1], 10, 64)
-			return kB << 10
-		}
-	}
-	return 0
 }

@@ -71,24 +71,22 @@ type pass struct {
 type results struct {
 	loads  []workload
 	passes []pass
+	others []contender // the systems of the first pass from the index otherSides on
 }
 
 func (r results) print(w io.Writer) {
 	r.throughput().print(w)
-	r.besideReleased().print(w)
+	r.besideOthers().print(w)
 	r.latency().print(w)
 	for _, p := range r.passes {
 		r.cpuPerByte(p).print(w)
 	}
 }
 
-// ratioColumn is the prefix of the table headers by which `peerbench plot` finds the columns to draw.
-const ratioColumn = "ratio, "
-
 func (r results) throughput() *table {
 	t := &table{caption: "Holdfast's requests/s, their ratio to the peer's (lowest–highest round), and the ratio of CPU per request:", header: []string{"load"}}
 	for _, p := range r.passes {
-		t.header = append(t.header, "requests/s", ratioColumn+"appendonly "+p.appendonly, "CPU")
+		t.header = append(t.header, "requests/s", "ratio, appendonly "+p.appendonly, "CPU")
 	}
 	for _, w := range r.loads {
 		if w.name == fairness {
@@ -109,18 +107,27 @@ func (o outcome) cells(side int) []string {
 	if o == nil {
 		return []string{"failed", "–", "–"}
 	}
-	rates := o.ratios(side, trial.Rate)
-	return []string{thousands(medianOf(o[holdfastSide], trial.Rate)),
-		fmt.Sprintf("%.2f (%.2f–%.2f)", median(rates), slices.Min(rates), slices.Max(rates)),
-		decimal(o.ratio(side, cpuMicros))}
+	return []string{thousands(medianOf(o[holdfastSide], trial.Rate)), spread(o.ratios(side, trial.Rate)), decimal(o.ratio(side, cpuMicros))}
 }
 
-func (r results) besideReleased() *table {
+// spread formats the median, the lowest and the highest of the rounds' ratios.
+func spread(ratios []float64) string {
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", median(ratios), slices.Min(ratios), slices.Max(ratios))
+}
+
+func (r results) besideOthers() *table {
 	p := r.passes[0]
-	t := &table{caption: "Ratios to the released program, appendonly " + p.appendonly + ":", header: []string{"load", "requests/s", "CPU"}}
+	t := &table{caption: "The same ratios to other systems, appendonly " + p.appendonly + ":", header: []string{"load"}}
+	for _, c := range r.others {
+		t.header = append(t.header, c.title, "CPU")
+	}
 	for _, w := range r.loads {
-		if o := p.outcomes[w.name]; len(o) > releasedSide && w.name != fairness {
-			t.add(append([]string{w.title}, o.cells(releasedSide)[1:]...)...)
+		row := []string{w.title}
+		for i := range r.others {
+			row = append(row, p.outcomes[w.name].cells(otherSides + i)[1:]...)
+		}
+		if len(row) > 1 && w.name != fairness {
+			t.add(row...)
 		}
 	}
 	return t

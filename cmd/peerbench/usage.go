@@ -2,12 +2,8 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
-
-	"holdfast/cmd/internal/child"
 )
 
 // usage is CPU time in seconds, indexed by the role of the processes: proxy, master, replica or
@@ -53,7 +49,7 @@ func usageOf(ds []*deployment) ([]usage, error) {
 	for i, d := range ds {
 		for r, pids := range d.pids {
 			for _, pid := range pids {
-				t, err := familyCPU(pid)
+				t, err := familySum(pid, cpuTime)
 				if err != nil {
 					return nil, fmt.Errorf("CPU time of process %d: %w", pid, err)
 				}
@@ -62,21 +58,4 @@ func usageOf(ds []*deployment) ([]usage, error) {
 		}
 	}
 	return used, nil
-}
-
-// familyCPU returns the CPU time of a process and of its children that have exited, such as the one
-// that Redis forks for a rewrite. The kernel reports the children's time only in ticks.
-func familyCPU(pid int) (time.Duration, error) {
-	const tick, cutime = 10 * time.Millisecond, 13 // cutime is an index into the fields of /proc/PID/stat that follow the process name
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
-	}
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	var user, system int64
-	if _, err := fmt.Sscan(strings.Join(fields[cutime:], " "), &user, &system); err != nil {
-		return 0, err
-	}
-	own, err := child.CPU(pid)
-	return own + time.Duration(user+system)*tick, err
 }

@@ -106,29 +106,34 @@ func setAndGet(w workload, flags ...string) (pair []workload) {
 	return pair
 }
 
-func workloadNames() string {
+// named is a load that --loads can select.
+type named interface{ loadName() string }
+
+func (w workload) loadName() string { return w.name }
+
+func loadNames[L named](all []L) string {
 	var names []string
-	for _, w := range workloads() {
-		names = append(names, w.name)
+	for _, l := range all {
+		names = append(names, l.loadName())
 	}
 	return strings.Join(names, ", ")
 }
 
-// selectWorkloads returns the workloads whose names match one of the glob patterns.
-func selectWorkloads(patterns []string) ([]workload, error) {
-	all, selected := workloads(), map[string]bool{}
+// selectLoads returns the loads whose names match one of the glob patterns.
+func selectLoads[L named](all []L, patterns []string) ([]L, error) {
+	selected := map[string]bool{}
 	for _, pattern := range patterns {
 		found := false
-		for _, w := range all {
-			if ok, _ := path.Match(pattern, w.name); ok { // a malformed pattern matches nothing
-				selected[w.name], found = true, true
+		for _, l := range all {
+			if ok, _ := path.Match(pattern, l.loadName()); ok { // a malformed pattern matches nothing
+				selected[l.loadName()], found = true, true
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("--loads: %q matches none of %s", pattern, workloadNames())
+			return nil, fmt.Errorf("--loads: %q matches none of %s", pattern, loadNames(all))
 		}
 	}
-	return slices.DeleteFunc(all, func(w workload) bool { return !selected[w.name] }), nil
+	return slices.DeleteFunc(all, func(l L) bool { return !selected[l.loadName()] }), nil
 }
 
 // byRedisBenchmark returns a sender that runs one test of redis-benchmark.
