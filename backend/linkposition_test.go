@@ -10,6 +10,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 )
 
 // everyWrite has requests with all commands that change data. Most of them occur with several
@@ -128,22 +129,30 @@ func TestSuccessorHasEveryReply(t *testing.T) {
 	}
 }
 
-// A script that returns the reply of its only change adds no more to the stream than that command.
-func TestScriptOmitsTheReplyOfItsCommand(t *testing.T) {
+// The stream carries a reply only if a replica cannot compute it.
+func TestStreamOmitsComputableReplies(t *testing.T) {
 	t.Parallel()
 	c := found(t, 2, 1, "--repl-ping-replica-period", "3600")[0].counted("aa", 2)
-	size := func(words ...string) uint64 {
-		c.ask(words...) // only the first request needs a mark, or makes a script known
+	for _, tc := range []struct {
+		request, effect string
+		carried         bool
+	}{
+		{"EVAL return(redis.call('INCR','n')) 0", "INCR n", false},
+		{"EVAL return(-redis.call('INCR','n')) 0", "INCR n", true},
+		{"SET k v EX 100", "SET k v PXAT 1234567890123", false},
+		{"SET k v EX 100 GET", "SET k v PXAT 1234567890123", true},
+		{"EXPIRE k 100", "PEXPIREAT k 1234567890123", false},
+	} {
+		c.ask(strings.Fields(tc.request)...) // the first request of a link needs a mark, and a new script is announced
 		before := c.at[1]
-		c.ask(words...)
-		return c.at[1] - before
-	}
-	plain := size("INCR", "n")
-	if same := size("EVAL", "return redis.call('INCR', 'n')", "0"); same != plain || plain == 0 {
-		t.Errorf("INCR adds %d bytes, and a script that returns its reply %d", plain, same)
-	}
-	if other := size("EVAL", "return -redis.call('INCR', 'n')", "0"); other <= plain {
-		t.Errorf("INCR adds %d bytes, and a script with another reply %d", plain, other)
+		c.ask(strings.Fields(tc.request)...)
+		effect := resp.AppendArray(nil, len(strings.Fields(tc.effect)))
+		for _, word := range strings.Fields(tc.effect) {
+			effect = resp.AppendBulkString(effect, word)
+		}
+		if extra := int(c.at[1]-before) - len(effect); extra < 0 || extra > 0 != tc.carried {
+			t.Errorf("%s adds %d bytes beside %s", tc.request, extra, tc.effect)
+		}
 	}
 }
 

@@ -96,9 +96,9 @@ const (
 
 // Mark returns the payload of the mark for r: the record in the replication stream that tells replicas
 // which proxy request caused a write. It returns nil if replicas can infer this from the previous
-// write. asReceived is true if the unit is one command that the master ran unchanged, and whose reply is that
-// of r. The payload is valid until the next call.
-func (c *Cache) Mark(r *Request, asReceived bool) []byte {
+// write. computable is true if the unit is one command, to which a replica will give the reply of r. The
+// payload is valid until the next call.
+func (c *Cache) Mark(r *Request, computable bool) []byte {
 	switch {
 	case r.Link == "" && c.last.link == "" && !c.last.unknown:
 		return nil
@@ -106,7 +106,7 @@ func (c *Cache) Mark(r *Request, asReceived bool) []byte {
 		c.payload = repl.AppendMarkPayload(c.payload[:0])
 		return c.payload
 	}
-	repeatable := asReceived && sameEverywhere(r.Reply)
+	repeatable := computable && sameEverywhere(r.Reply)
 	if repeatable && c.last.link == r.Link && c.last.seq+1 == r.Seq {
 		return nil
 	}

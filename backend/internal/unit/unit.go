@@ -27,7 +27,7 @@ type Writer struct {
 	// The remaining fields describe the unit (atomic group of commands) that is being collected.
 	count  int                // number of commands
 	asCame bool               // the last command is a client's request as the client sent it
-	echo   []byte             // the reply of that command, if a script has called it; see NoteReply
+	echo   []byte             // the reply that a replica will compute for that command; empty if unknown
 	author replycache.Request // the client request that caused the collected commands
 	keeper *replycache.Keeper // has the replies that the request may overtake; may be nil
 }
@@ -49,7 +49,6 @@ func (u *Writer) Begin() {
 
 func (u *Writer) open() {
 	u.count, u.asCame, u.author, u.keeper = 0, false, replycache.Request{}, nil
-	u.echo = u.echo[:0]
 	u.stream.Begin()
 }
 
@@ -63,8 +62,12 @@ func (u *Writer) AddEffect(db int, args [][]byte, borrow bool) {
 	if !u.Leads {
 		return
 	}
+	u.asCame, u.echo = false, append(u.echo[:0], certainReply(args)...)
+	u.add(db, args, borrow)
+}
+
+func (u *Writer) add(db int, args [][]byte, borrow bool) {
 	u.count++
-	u.asCame = false
 	if borrow {
 		u.stream.AddBorrowed(db, args)
 	} else {
@@ -75,8 +78,22 @@ func (u *Writer) AddEffect(db int, args [][]byte, borrow bool) {
 // AddRequest adds a client's unmodified request to the atomic group of commands being collected for
 // replication. If borrow is true, args is not copied, and must stay unchanged until that group ends.
 func (u *Writer) AddRequest(db int, args [][]byte, borrow bool) {
-	u.AddEffect(db, args, borrow)
-	u.asCame = true
+	if u.Leads {
+		u.asCame, u.echo = true, u.echo[:0]
+		u.add(db, args, borrow)
+	}
+}
+
+// certainReply returns the reply that every node gives to the effects of the most common requests, which set an
+// expiry. It returns "" for any other command.
+func certainReply(args [][]byte) string {
+	switch {
+	case len(args) == 5 && string(args[0]) == "SET" && string(args[3]) == "PXAT":
+		return "+OK\r\n"
+	case len(args) == 3 && string(args[0]) == "PEXPIREAT":
+		return ":1\r\n"
+	}
+	return ""
 }
 
 // maxEcho is the size of the largest reply that NoteReply copies.
@@ -99,7 +116,7 @@ func (u *Writer) Empty() bool { return u.count == 0 }
 // the request that the client sent. keeper belongs to the request's link, and may be nil.
 func (u *Writer) Sign(a replycache.Request, keeper *replycache.Keeper, simple bool) {
 	u.author, u.keeper = a, keeper
-	u.asCame = u.asCame && (simple || bytes.Equal(a.Reply, u.echo))
+	u.asCame = u.asCame && simple
 }
 
 // AddAlone replicates a single command. Between Begin and End, the command joins the atomic group
@@ -165,7 +182,8 @@ func (u *Writer) close() {
 	if len(overtaken) > 0 {
 		u.stream.AddReplies(overtaken)
 	}
-	if mark := u.replies.Mark(&u.author, u.count == 1 && u.asCame); mark != nil {
+	computable := u.count == 1 && (u.asCame || bytes.Equal(u.author.Reply, u.echo))
+	if mark := u.replies.Mark(&u.author, computable); mark != nil {
 		u.stream.Mark(mark)
 	}
 	u.stream.End()
