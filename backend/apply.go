@@ -23,6 +23,7 @@ func (f *follower) applyUnits(b *repl.Batch) error {
 	n := (*Node)(f)
 	n.hub.cursors.beginLog()
 	defer func() { n.hub.cursors.applying = protocol.Position{} }()
+	n.Scheduler.Count(len(b.Commands))
 	from := 0
 	for _, r := range b.Setups {
 		if err := f.applyCommands(b, from, r.Before); err != nil {

@@ -50,6 +50,7 @@ func (n *Node) cron() {
 			}
 			n.cronTick(due, period/4, e)
 			n.memory.Compactor.Turn(period)
+			n.Scheduler.Adjust(now)
 		} else {
 			n.expireFast(e)
 		}

@@ -183,11 +183,12 @@ func (n *Node) restartIfDue() {
 }
 
 // Anew creates a replacement for n after Run has returned ErrStartAnew. The new node has n's settings,
-// users and OnReady callback, and loads its data from disk.
+// users, Scheduler and OnReady callback, and loads its data from disk.
 func (n *Node) Anew() (*Node, error) {
 	next, err := assemble(n.Settings, n.Log, n.users)
 	if err == nil {
 		next.OnReady(n.life.ready)
+		next.Scheduler = n.Scheduler
 	}
 	return next, err
 }

@@ -48,6 +48,10 @@ type Node struct {
 	engine.State
 	users *acl.Users
 
+	// Scheduler adapts the scheduling policy of the process to the node's load. Only a program that runs nothing but
+	// this node sets it, before Run.
+	Scheduler *netio.Scheduler
+
 	// These fields are safe for concurrent use, or their types document their locking.
 	life          lifecycle
 	shutdown      shutdownState

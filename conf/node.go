@@ -9,6 +9,8 @@ type NodeConfig struct {
 	Serving
 	Admin string `conf:"admin"` // host:port of /metrics and /healthz; empty: none
 
+	CPUScheduling string `conf:"cpu-scheduling"` // the Linux scheduling policy under load: batch | normal
+
 	ACLFile      string   `conf:"aclfile"`
 	ACLLogMaxLen int      `conf:"acllog-max-len"`
 	ACLPubSub    string   `conf:"acl-pubsub-default"` // allchannels | resetchannels

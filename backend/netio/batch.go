@@ -16,20 +16,24 @@ import (
 //
 // Threads with a non-default policy keep it. New threads inherit the policy of their creator.
 func Batch() error {
+	if err := switchPolicy(unix.SCHED_NORMAL, unix.SCHED_BATCH); err != nil {
+		return fmt.Errorf("cannot set the scheduling policy SCHED_BATCH: %w", err)
+	}
+	return nil
+}
+
+// switchPolicy changes the policy of all threads that have the policy from.
+func switchPolicy(from, to uint32) error {
 	for {
-		changed, err := batchThreads()
-		if err != nil {
-			return fmt.Errorf("cannot set the scheduling policy SCHED_BATCH: %w", err)
-		}
-		if !changed { // no thread was left to switch, and new threads inherit the policy
-			return nil
+		if changed, err := switchThreads(from, to); err != nil || !changed {
+			return err
 		}
 	}
 }
 
-// batchThreads switches the existing threads and reports whether it changed any. Those threads may have
+// switchThreads switches the existing threads and reports whether it changed any. Those threads may have
 // created others in the meantime.
-func batchThreads() (changed bool, err error) {
+func switchThreads(from, to uint32) (changed bool, err error) {
 	tasks, err := os.ReadDir("/proc/self/task")
 	if err != nil {
 		return false, err
@@ -40,9 +44,9 @@ func batchThreads() (changed bool, err error) {
 			continue
 		}
 		attr, err := unix.SchedGetAttr(tid, 0)
-		if err == nil && attr.Policy == unix.SCHED_NORMAL {
+		if err == nil && attr.Policy == from {
 			changed = true
-			attr.Policy, attr.Runtime = unix.SCHED_BATCH, 0 // 0 keeps the default time slice
+			attr.Policy, attr.Runtime = to, 0 // 0 keeps the default time slice
 			err = unix.SchedSetAttr(tid, attr, 0)
 		}
 		if err != nil && !errors.Is(err, unix.ESRCH) { // ESRCH only means that the thread has exited

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/backend"
+	"holdfast/backend/netio"
 	"holdfast/conf"
 )
 
@@ -23,6 +24,9 @@ standalone server or in a group, where the sentinels assign its role.`,
 			n, err := backend.New(settings, log)
 			if err != nil {
 				return nil, err
+			}
+			if settings.Config().CPUScheduling == "batch" {
+				n.Scheduler = netio.NewScheduler(log)
 			}
 			p := new(nodeComponent)
 			p.current.Store(n)

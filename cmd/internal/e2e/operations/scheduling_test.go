@@ -6,12 +6,14 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -42,6 +44,34 @@ func TestProxyIsScheduledAsConfigured(t *testing.T) {
 				return err
 			})
 			harness.Await(t, 10*time.Second, "all threads have the policy", func() error { return scheduledAs(cmd.Process.Pid, tc.want) })
+		})
+	}
+}
+
+// A node has the proxy's policy only while many commands arrive at a time.
+func TestNodeIsScheduledByItsLoad(t *testing.T) {
+	t.Parallel()
+	for setting, loaded := range map[string]uint32{"batch": unix.SCHED_BATCH, "normal": unix.SCHED_NORMAL} {
+		t.Run(setting, func(t *testing.T) {
+			port := freeport.Port(t)
+			cmd := exec.Command(harness.Program(), "node", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--cpu-scheduling", setting)
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			defer cmd.Wait()
+			defer cmd.Process.Kill()
+			harness.Await(t, 20*time.Second, "the node answers", func() error {
+				_, err := harness.Do(t, time.Second, harness.Local(port), "DBSIZE")
+				return err
+			})
+			c, began := testkit.DialRaw(t, harness.Local(port)), time.Now()
+			testkit.Eventually(t, "the node has had its load for three cron ticks, and has the policy", func() bool {
+				const depth = 10_000
+				c.Send(strings.Repeat("PING\r\n", depth))
+				c.Expect(strings.Repeat("+PONG\r\n", depth))
+				return time.Since(began) > 300*time.Millisecond && scheduledAs(cmd.Process.Pid, loaded) == nil
+			})
+			harness.Await(t, 10*time.Second, "the idle node has the normal policy", func() error { return scheduledAs(cmd.Process.Pid, unix.SCHED_NORMAL) })
 		})
 	}
 }

@@ -1,0 +1,57 @@
+package netio
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Scheduler applies the policy of Batch only while the process receives many commands at a time. Under a light
+// load the policy saves nothing, and beside a process that never sleeps each request could wait milliseconds for a
+// core. The methods of a nil Scheduler do nothing.
+type Scheduler struct {
+	log    *slog.Logger
+	shared atomic.Int64 // commands that have arrived behind another one since the last Adjust
+
+	adjusted time.Time
+	policy   uint32
+	failed   bool
+}
+
+// batchRate is how many commands a second must arrive behind another one for a Scheduler to select SCHED_BATCH.
+const batchRate = 10_000
+
+// NewScheduler returns nil if the process does not have the default policy, because its operator has chosen another.
+func NewScheduler(log *slog.Logger) *Scheduler {
+	if attr, err := unix.SchedGetAttr(0, 0); err != nil || attr.Policy != unix.SCHED_NORMAL {
+		return nil
+	}
+	return &Scheduler{log: log, adjusted: time.Now(), policy: unix.SCHED_NORMAL}
+}
+
+// Count records commands that have arrived together. It is safe for concurrent use.
+func (s *Scheduler) Count(commands int) {
+	if s != nil && commands > 1 {
+		s.shared.Add(int64(commands - 1))
+	}
+}
+
+// Adjust selects the policy for the load since its last call. One goroutine calls it periodically.
+func (s *Scheduler) Adjust(now time.Time) {
+	if s == nil || s.failed {
+		return
+	}
+	policy := uint32(unix.SCHED_NORMAL)
+	if float64(s.shared.Swap(0)) > batchRate*now.Sub(s.adjusted).Seconds() {
+		policy = unix.SCHED_BATCH
+	}
+	if policy != s.policy {
+		if err := switchPolicy(s.policy, policy); err != nil { // not fatal: a container may forbid it
+			s.log.Warn("Cannot change the scheduling policy: " + err.Error() + "; cpu-scheduling normal silences this")
+			s.failed = true
+		}
+	}
+	s.adjusted, s.policy = now, policy
+}
