@@ -50,9 +50,10 @@ type Arena struct {
 	meta     []byte // the mapped memory in which the spans slice is stored
 	onDemand bool   // mem is not reserved in advance: only the first a.ready pages are mapped
 
-	top   uint32 // number of pages, from the start, that have ever been allocated
-	ready uint32 // number of pages, from the start, that are readable and writable
-	limit uint32 // total number of pages in mem
+	top    uint32 // number of pages, from the start, that have ever been allocated
+	ready  uint32 // number of pages, from the start, that are readable and writable
+	backed uint32 // number of pages, from the start, beyond which grow has not called populate
+	limit  uint32 // total number of pages in mem
 
 	partial [numClasses]uint32 // per size class, the head of the list of slabs that have a free block
 	holes   [numClasses]int    // per size class, the number of free blocks in all slabs

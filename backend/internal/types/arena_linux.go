@@ -147,6 +147,9 @@ func mapAt(b []byte) error {
 	return nil
 }
 
+// populate backs n pages, starting at page p, with memory. If that fails, as before Linux 5.14, their first use does it.
+func (a *Arena) populate(p, n uint32) { _ = unix.Madvise(a.pageBytes(p, n), unix.MADV_POPULATE_WRITE) }
+
 // release returns the memory of n pages, starting at page p, to the system. The pages read as zeroes
 // afterwards.
 func (a *Arena) release(p, n uint32) {

@@ -15,6 +15,9 @@ const (
 	// trimAhead is how many extra bytes are released whenever free memory exceeds its limit, so that
 	// the next frees do not each cost a system call.
 	trimAhead = 512 << 10
+	// backAhead is how many bytes a growing arena asks the system to back with memory at a time. That costs much
+	// less than a page fault for each page.
+	backAhead = 64 << 10
 )
 
 // runBins holds lists (bins) of free page ranges by length: one list for each length below 16 pages,
@@ -122,6 +125,10 @@ func (a *Arena) grow(p, n uint32) (page, dirty uint32) {
 		a.unlinkRun(p)
 	}
 	a.top = p + n
+	if a.top > a.backed && n <= pagesFor(backAhead) { // much of a large block may never be written
+		a.backed = min(p+pagesFor(backAhead), a.ready)
+		a.populate(p, a.backed-p)
+	}
 	a.count()
 	return p, dirty
 }
