@@ -17,8 +17,12 @@ import (
 	"holdfast/cmd/internal/child"
 )
 
-// hosts are the addresses of the three machines of holdfast serve.
-var hosts = []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}
+// hosts are the addresses of the three machines of holdfast serve. A machine's ports are too far apart for the range
+// of peerbench, so the machines have a loopback network that nothing else uses.
+var hosts = func() []string {
+	network := fmt.Sprintf("127.251.%d.", os.Getpid()%256)
+	return []string{network + "1", network + "2", network + "3"}
+}()
 
 // Ports of a machine, before --port-offset is added.
 const nodePort, proxyPort, proxyTLSPort = 6379, 6380, 6381
@@ -30,7 +34,7 @@ var machinePorts = []int{nodePort, proxyPort, proxyTLSPort, 9121, 9131, 9141, 16
 func freeOffset() (int, error) {
 	for _, i := range rand.Perm(portCount) {
 		offset := firstPort + i
-		if !slices.ContainsFunc(machinePorts, func(port int) bool { return !isFree(port + offset) }) {
+		if !slices.ContainsFunc(machinePorts, func(port int) bool { return !isFree(hosts[0], port+offset) }) {
 			return offset, nil
 		}
 	}
@@ -120,7 +124,7 @@ func (l layout) withTLS() layout {
 		if err != nil {
 			return err
 		}
-		issued, err := ca.Component(hosts, 24*time.Hour, time.Now())
+		issued, err := ca.Component(append([]string{"127.0.0.1"}, hosts...), 24*time.Hour, time.Now())
 		if err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func freePorts(n int) (int, error) {
 		}
 		port := firstPort + ports.next
 		ports.next++
-		if !isFree(port) || !isFree(port+10000) {
+		if !isFree("127.0.0.1", port) || !isFree("127.0.0.1", port+10000) {
 			free = 0
 		} else if free++; free == n {
 			return port - n + 1, nil
@@ -41,7 +41,7 @@ func freePorts(n int) (int, error) {
 	return 0, fmt.Errorf("found no %d consecutive free ports between %d and %d", n, firstPort, firstPort+portCount)
 }
 
-func isFree(port int) bool {
-	ln, err := net.Listen("tcp", loopback(port))
+func isFree(host string, port int) bool {
+	ln, err := net.Listen("tcp", net.JoinHostPort(host, itoa(port)))
 	return err == nil && ln.Close() == nil
 }

@@ -23,6 +23,7 @@ type serveOptions struct {
 	patterns  []string
 	duration  time.Duration
 	endpoints int
+	ioThreads int
 
 	loads         []sustainedLoad // the loads whose names match the patterns of --loads
 	haproxy       bool            // it is installed
@@ -40,6 +41,7 @@ $TMPDIR, runs alone, and is started again for each load and round. The defaults 
   peerbench serve --server valkey-server`
 	cmd.Flags().StringSliceVar(&o.patterns, "loads", []string{"*"}, "names or glob patterns of: "+loadNames(sustainedLoads()))
 	cmd.Flags().StringVar(&o.released, "released", "", "another holdfast program to compare with")
+	cmd.Flags().IntVar(&o.ioThreads, "io-threads", 1, "the server's io-threads; Holdfast chooses its event loops from the number of cores")
 	return cmd
 }
 
@@ -102,6 +104,7 @@ func (o *serveOptions) describe(ctx context.Context, w io.Writer) error {
 
 // adapt fits the comparison to what the programs can do, and says how.
 func (o *serveOptions) adapt(ctx context.Context, w io.Writer) error {
+	fmt.Fprintf(w, "- the server has io-threads %d (--io-threads), and Holdfast its default event loops\n", o.ioThreads)
 	if !o.haproxy {
 		fmt.Fprintln(w, "- left out: the server behind HAProxy, because haproxy is not on PATH")
 	}
@@ -132,7 +135,7 @@ func knowsFresh(ctx context.Context, program string) bool {
 
 // contenders returns the systems with the settings of l.
 func (o *serveOptions) contenders(l sustainedLoad) []contender {
-	server, nodes := serverGroup(l.flags("--")...), l.flags("--node.")
+	server, nodes := serverGroup(append(l.flags("--"), "--io-threads", itoa(max(o.ioThreads, 1)))...), l.flags("--node.")
 	cs := []contender{
 		peerSide:     {"server asked directly", o.server, "yes", server},
 		holdfastSide: {"Holdfast", o.holdfast, "yes", serveGroup(nodes...)},

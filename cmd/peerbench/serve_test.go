@@ -120,7 +120,7 @@ func TestServeBesideItsPeers(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	wantTexts(t, out, "| to the server asked directly |", "| LRU cache, depth 4 |", "TLS")
+	wantTexts(t, out, "| to the server asked directly |", "| LRU cache, depth 4 |", "| TLS: SET |")
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
