@@ -23,7 +23,7 @@ func (l *netListener) wait()               { l.accepting.Wait() }
 
 // accept passes clients to the loops until the listener is closed.
 func (l *netListener) accept() {
-	s := l.server
+	s, arriving := l.server, make(chan struct{}, turnAccepts)
 	for {
 		conn, err := l.Accept()
 		switch {
@@ -36,8 +36,12 @@ func (l *netListener) accept() {
 			s.acceptTLS(conn, s.opts.TLS())
 		case l.scheme == "group":
 			s.acceptTLS(conn, s.opts.Group.Links())
-		default:
-			s.assign(conn, s.greet)
+		default: // waiting for the loop here would admit only one client in each of its iterations
+			arriving <- struct{}{}
+			l.accepting.Go(func() {
+				s.assign(conn, s.greet)
+				<-arriving
+			})
 		}
 	}
 }

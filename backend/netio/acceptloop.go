@@ -160,7 +160,7 @@ func tcpAddr(a unix.Sockaddr) *net.TCPAddr {
 	a6 := a.(*unix.SockaddrInet6)
 	addr := &net.TCPAddr{IP: a6.Addr[:], Port: a6.Port}
 	if a6.ZoneId != 0 {
-		addr.Zone = strconv.Itoa(int(a6.ZoneId))
+		addr.Zone = strconv.Itoa(int(a6.ZoneId)) // the interface's name would cost a query to the kernel
 	}
 	return addr
 }

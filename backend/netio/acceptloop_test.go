@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,11 +28,13 @@ func TestAcceptedClientsHaveAddressesAndOptions(t *testing.T) {
 			return &lines{}
 		}})
 		for _, idle := range []int{60, 7, 0} {
+			if idle != 60 {
+				s.SetKeepAlive(time.Duration(idle) * time.Second)
+			}
 			c, _ := dial(t, "127.0.0.1:"+port)
 			if got, want := <-seen, fmt.Sprint(c.RemoteAddr(), c.LocalAddr(), 1, min(idle, 1), idle); got != want {
 				t.Errorf("on %s: %s, want %s", host, got, want)
 			}
-			s.SetKeepAlive(time.Duration(idle/8) * time.Second)
 		}
 	}
 }
@@ -69,4 +75,26 @@ func TestClientWaitsForAFreeDescriptor(t *testing.T) {
 	}
 	_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &limit)
 	expect(t, r, "hello")
+}
+
+// lockedSession panics while it holds the lock that it needs to close.
+type lockedSession struct{ sync.Mutex }
+
+func (s *lockedSession) Data(*Conn, []byte) int { s.Lock(); panic("in a handler") }
+func (s *lockedSession) Closed(*Conn, error)    { s.Lock() }
+
+func TestPanicInAHandlerEndsTheProcess(t *testing.T) {
+	const inChild = "NETIO_TEST_PANIC"
+	if addr := os.Getenv(inChild); addr != "" {
+		start(t, Options{Addrs: []string{"tcp://" + addr}, Accept: func(*Conn) Session { return &lockedSession{} }})
+		c, r := dial(t, addr)
+		fmt.Fprint(c, "hello\n")
+		_, _ = r.ReadByte()
+		os.Exit(0)
+	}
+	child := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
+	child.Env = append(os.Environ(), inChild+"="+freeport.Addr(t))
+	if out, _ := child.CombinedOutput(); !strings.Contains(string(out), "panic: in a handler") {
+		t.Errorf("the process printed %q", out)
+	}
 }

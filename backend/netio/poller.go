@@ -54,7 +54,11 @@ func replacePoller(g gnet.EventLoop, begin func(now time.Time), end func()) *pol
 		input:      make([]byte, mediumRead),
 		stopped:    make(chan struct{}),
 	}
-	_ = own.Trigger(queue.HighPriority, func(any) error { return own.run() }, nil)
+	_ = own.Trigger(queue.HighPriority, func(any) error {
+		err := own.run()
+		own.stop() // not deferred: during a panic, a session could wait forever for a lock that its handler holds
+		return err
+	}, nil)
 	return own
 }
 
@@ -95,7 +99,6 @@ func (p *poller) stop() {
 // run runs the event loop until gnet's engine shuts down, and returns the shutdown error.
 func (p *poller) run() error {
 	events := make([]unix.EpollEvent, turnEvents)
-	defer p.stop()
 	defer p.quiet.close()
 	defer p.blocker.SetActive(false)
 	for {

@@ -18,6 +18,8 @@ const (
 	// delegationCheck is the longest pause between two reads that still counts as quick succession. It
 	// is also how often the listener's goroutine checks that the event loop is still reading.
 	delegationCheck = 50 * time.Millisecond
+	// maxPollReads is how often the event loop reads from one replica before it serves its clients again.
+	maxPollReads = 64
 )
 
 // EventLoop can read acknowledgements in place of a goroutine. netio.Loop implements it.
@@ -94,7 +96,7 @@ func (l *listener) poll() {
 		return
 	}
 	defer l.reading.Unlock()
-	for more := true; more; more = l.filled {
+	for reads := 0; reads == 0 || l.filled && reads < maxPollReads; reads++ {
 		if err := l.receive(l.feed.direct.TryRead); err != nil {
 			l.feed.end(err)
 			return
