@@ -14,7 +14,7 @@ const (
 )
 
 // maskable matches the lines of the directives that are newer than the first release with `holdfast serve`.
-var maskable = regexp.MustCompile(`(?m)^(backup-[a-z-]+|tls-group-[a-z-]+|tls-auth-clients-user|availability-zone) = `)
+var maskable = regexp.MustCompile(`(?m)^(backup-[a-z-]+|tls-group-[a-z-]+|tls-auth-clients-user|availability-zone|adaptive-scheduling) = `)
 
 // IsMasked reports whether the files that `holdfast serve` generates hide a directive from earlier releases.
 func IsMasked(name string) bool { return maskable.MatchString(name + " = ") }

@@ -9,7 +9,7 @@ type NodeConfig struct {
 	Serving
 	Admin string `conf:"admin"` // host:port of /metrics and /healthz; empty: none
 
-	CPUScheduling string `conf:"cpu-scheduling"` // the Linux scheduling policy under load: batch | normal
+	AdaptiveScheduling bool `conf:"adaptive-scheduling"` // use SCHED_BATCH under load
 
 	ACLFile      string   `conf:"aclfile"`
 	ACLLogMaxLen int      `conf:"acllog-max-len"`

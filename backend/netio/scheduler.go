@@ -49,7 +49,7 @@ func (s *Scheduler) Adjust(now time.Time) {
 	}
 	if policy != s.policy {
 		if err := switchPolicy(s.policy, policy); err != nil { // not fatal: a container may forbid it
-			s.log.Warn("Cannot change the scheduling policy: " + err.Error() + "; cpu-scheduling normal silences this")
+			s.log.Warn("Cannot change the scheduling policy: " + err.Error() + "; adaptive-scheduling no silences this")
 			s.failed = true
 		}
 	}

@@ -25,7 +25,7 @@ standalone server or in a group, where the sentinels assign its role.`,
 			if err != nil {
 				return nil, err
 			}
-			if settings.Config().CPUScheduling == "batch" {
+			if settings.Config().AdaptiveScheduling {
 				n.Scheduler = netio.NewScheduler(log)
 			}
 			p := new(nodeComponent)

@@ -51,10 +51,10 @@ func TestProxyIsScheduledAsConfigured(t *testing.T) {
 // A node has the proxy's policy only while many commands arrive at a time.
 func TestNodeIsScheduledByItsLoad(t *testing.T) {
 	t.Parallel()
-	for setting, loaded := range map[string]uint32{"batch": unix.SCHED_BATCH, "normal": unix.SCHED_NORMAL} {
+	for setting, loaded := range map[string]uint32{"yes": unix.SCHED_BATCH, "no": unix.SCHED_NORMAL} {
 		t.Run(setting, func(t *testing.T) {
 			port := freeport.Port(t)
-			cmd := exec.Command(harness.Program(), "node", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--cpu-scheduling", setting)
+			cmd := exec.Command(harness.Program(), "node", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--adaptive-scheduling", setting)
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
