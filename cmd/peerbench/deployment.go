@@ -95,7 +95,12 @@ func (d *deployment) close() {
 	os.RemoveAll(d.dir)
 }
 
-func (d *deployment) addr() string { return loopback(d.port) }
+func (d *deployment) addr() string {
+	if d.endpoints != nil {
+		return d.endpoints[0]
+	}
+	return loopback(d.port)
+}
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", itoa(port)) }
 

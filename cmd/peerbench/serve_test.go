@@ -116,11 +116,11 @@ func TestServeBesideItsPeers(t *testing.T) {
 	testkit.Long(t)
 	server, program, dir := redistest.Path(t), holdfastProgram(t), t.TempDir()
 	t.Setenv("TMPDIR", dir)
-	out, err := peerbench(t, "serve", "--holdfast", program, "--server", server, "--rounds", "1", "--duration", "100ms", "--loads", "lru-cache,tls-set")
+	out, err := peerbench(t, "serve", "--holdfast", program, "--server", server, "--rounds", "1", "--duration", "100ms", "--loads", "lru-cache,tls-get")
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	wantTexts(t, out, "| to the server asked directly |", "| LRU cache, depth 4 |", "| TLS: SET |")
+	wantTexts(t, out, "| to the server asked directly |", "| LRU cache, depth 4 |", "| TLS: GET |")
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
