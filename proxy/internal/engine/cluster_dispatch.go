@@ -107,7 +107,7 @@ func (r *router) forward(cmd *command.Command, args [][]byte, frame []byte) bool
 	if k == route.Read {
 		c.reads.waitingSince = 0
 	} else if k == route.Scan {
-		q.onReply = tagCursorOfSlot(r.view, slot, args)
+		q.onReply = tagCursorOfSlot(r, slot, args)
 	}
 	q.muted = c.muted()
 	r.sendThrough(u, &q, k)

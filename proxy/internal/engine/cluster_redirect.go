@@ -72,7 +72,7 @@ func (d *redirector) examine(uc *upstreamConn, e *entry, request, reply []byte) 
 		return d.endProbing(uc, q)
 	}
 	if q != nil {
-		request = q.frame
+		request, q.answeredBy = q.frame, uc.node
 	}
 	if uc.hasLostScript(e.cmd, request, reply) && (q == nil || q.noScript == nil) {
 		q = d.setAside(e, request)

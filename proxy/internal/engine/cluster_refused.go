@@ -27,6 +27,7 @@ type refusedRequest struct {
 	pause     time.Duration // how long after refusedAt the next attempt is due
 	backoff   time.Duration // 0 until an attempt to send the request again has failed; doubles with each
 
+	answeredBy  *node  // the node that has executed the request; nil until one has
 	loginError  []byte // the error of a node that has rejected the client's login while the request waited for it
 	overtaken   bool   // a later write of the client to the same keys may have run
 	noScript    []byte // the NOSCRIPT error for which the request is sent again; that happens only once

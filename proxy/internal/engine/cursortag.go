@@ -27,30 +27,26 @@ type cursorCheck struct {
 	master *node // the master at the time of the request
 }
 
-func newCursorCheck(sh *shard, args [][]byte) cursorCheck {
-	k, at := cursorCheck{}, 2
+func newCursorCheck(master *node, args [][]byte) cursorCheck {
+	k, at := cursorCheck{master: master}, 2
 	if is(args[0], "scan") {
 		at = 1
 	}
 	if at < len(args) {
 		k.cursor, _ = strconv.ParseUint(string(args[at]), 10, 64) // the node rejects a bad number
 	}
-	if sh != nil {
-		k.master = sh.master
-	}
 	return k
 }
 
-// tag returns the reply with the cursor that the client should continue from. sh is the shard that serves
+// tag returns the reply with the cursor that the client should continue from. n is the master that serves
 // the request now, or nil if there is none.
-func (k cursorCheck) tag(sh *shard, reply []byte) []byte {
+func (k cursorCheck) tag(n *node, reply []byte) []byte {
 	rest, isPage := bytes.CutPrefix(reply, []byte("*2\r\n"))
-	if !isPage || sh == nil || sh.master == nil || sh.master.native {
+	if !isPage || n == nil || n.native {
 		return reply
 	}
 	number, elements := cutBulk(rest)
 	next, err := strconv.ParseUint(string(number), 10, 64)
-	n := sh.master
 	if next>>cursorTagShift != 0 {
 		n.wideCursors = n.scanOrder
 	}
@@ -75,12 +71,24 @@ func (k cursorCheck) tag(sh *shard, reply []byte) []byte {
 
 // tagCursorOfShard returns the hook for the reply to a scan outside a cluster.
 func tagCursorOfShard(sh *shard, request []byte) *extra {
-	k := newCursorCheck(sh, argumentsOf(request))
-	return &extra{onReply: func(reply []byte) ([]byte, bool) { return k.tag(sh, reply), true }}
+	k := newCursorCheck(sh.master, argumentsOf(request))
+	return &extra{onReply: func(reply []byte) ([]byte, bool) { return k.tag(sh.master, reply), true }}
 }
 
-// tagCursorOfSlot returns the callback for the reply to a scan of one key in a cluster.
-func tagCursorOfSlot(v *clusterView, slot int, args [][]byte) func([]byte) []byte {
-	k := newCursorCheck(v.owner(slot), args)
-	return func(reply []byte) []byte { return k.tag(v.owner(slot), reply) }
+// tagCursorOfSlot returns the callback for the reply to a scan of one key in a cluster. After a redirect, the
+// cursor belongs to the node that has answered, which may not be the slot's owner in the proxy's layout.
+func tagCursorOfSlot(r *router, slot int, args [][]byte) func([]byte) []byte {
+	master := func() *node {
+		if sh := r.view.owner(slot); sh != nil {
+			return sh.master
+		}
+		return nil
+	}
+	k := newCursorCheck(master(), args)
+	return func(reply []byte) []byte {
+		if q := r.ring.at(r.ring.head).refused; q != nil {
+			return cursorCheck{k.cursor, q.answeredBy}.tag(q.answeredBy, reply)
+		}
+		return k.tag(master(), reply)
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/clustertest"
-	"holdfast/backend/netio/testkit"
 )
 
 // scanAcross checks that a scan returns all of its 300 elements although change runs after the first page.
@@ -48,23 +47,28 @@ func TestScanStartsOverBehindRedisSentinel(t *testing.T) {
 func TestScanOfAKeyStartsOverInACluster(t *testing.T) {
 	t.Parallel()
 	r := newRouting(t, clustertest.Start(t, 2, 0))
-	c, key := connect(t, r.addr), r.Key(r.a, "set")
-	request := []string{"SADD", key}
-	for i := range 300 {
-		request = append(request, "m"+strconv.Itoa(i))
+	c := connect(t, r.addr)
+	for _, tc := range []struct {
+		name string
+		move func(key string, slot int)
+	}{
+		{"the proxy knows the new owner", func(_ string, slot int) {
+			r.MoveSlots(slot, slot, r.b)
+			r.awaitOwner(t, slot, r.b)
+		}},
+		{"the old owner answers ASK", func(key string, slot int) { r.BeginMove(slot, r.b).Keys(key) }},
+		{"the old owner answers MOVED", func(_ string, slot int) {
+			r.freezeLayout()
+			r.MoveSlots(slot, slot, r.b)
+		}},
+	} {
+		t.Log(tc.name)
+		key := r.Key(r.a, tc.name)
+		request := []string{"SADD", key}
+		for i := range 300 {
+			request = append(request, "m"+strconv.Itoa(i))
+		}
+		c.want("300", request...)
+		scanAcross(c, func() { tc.move(key, r.Slot(key)) }, "SSCAN", key)
 	}
-	c.want("300", request...)
-	scanAcross(c, func() {
-		slot := r.Slot(key)
-		r.MoveSlots(slot, slot, r.b)
-		testkit.Eventually(t, "the proxy has the new layout", func() bool {
-			r.proxy.source.Refresh()
-			return r.proxy.sumLoops(func(l *loop) int {
-				if sh := l.cluster.owner(slot); sh != nil && sh.master.addr == r.b.Addr {
-					return 1
-				}
-				return 0
-			}) == 1
-		})
-	}, "SSCAN", key)
 }
