@@ -1,4 +1,4 @@
-# Shortcuts for common tasks. See docs/development.md.
+# Shortcuts for common tasks. See docs/internals/development.md.
 
 .PHONY: build test-short test test-long lint drills chart ci clean
 

@@ -179,7 +179,7 @@ func texts(args [][]byte) []string {
 
 func (s *controlSession) fail(text string) { s.out = resp.AppendError(s.out, text) }
 
-// holdfast executes a HOLDFAST subcommand. docs/protocol.md describes them.
+// holdfast executes a HOLDFAST subcommand. docs/internals/protocol.md describes them.
 func (s *controlSession) holdfast(args []string) {
 	switch name := strings.ToLower(args[0]); {
 	case name == "hello" && len(args) > 1:

@@ -25,8 +25,8 @@
 // while the engine lock is held. If no sentinel leader contacts the node, it introduces itself.
 //
 // Before a node changes its role, it writes the new epoch (the number of the master's term) to disk.
-// docs/safety.md explains why the order of the steps preserves acknowledged writes, and
-// docs/protocol.md specifies the commands, frames, records and files.
+// docs/internals/safety.md explains why the order of the steps preserves acknowledged writes, and
+// docs/internals/protocol.md specifies the commands, frames, records and files.
 //
 // # Subsystems
 //

@@ -13,7 +13,7 @@
 // If the leader fails, its successor resumes from the committed state and the nodes' replies. A leader that
 // cannot reach a required node transfers leadership to a sentinel that can.
 //
-// docs/safety.md explains the failover rules. docs/protocol.md describes the commands between sentinels,
+// docs/internals/safety.md explains the failover rules. docs/internals/protocol.md describes the commands between sentinels,
 // nodes and proxies.
 //
 // # Membership

@@ -43,6 +43,6 @@
 // The node, not this package, decides whether it may serve and when its role may change. This package
 // guarantees only that after Link.Stop has returned nil, the replica applies and acknowledges nothing
 // more. Confirm counts acknowledgements and uses no clock: if no acknowledgements are required, the
-// master must hold a time-limited lease from the sentinels instead. docs/safety.md describes the
+// master must hold a time-limited lease from the sentinels instead. docs/internals/safety.md describes the
 // protocol that relies on this.
 package repl

@@ -1,5 +1,5 @@
 // Package api serves the sentinel's client port: the Redis Sentinel commands, Pub/Sub for events, and
-// the HOLDFAST commands that proxies, nodes and other sentinels send (docs/protocol.md).
+// the HOLDFAST commands that proxies, nodes and other sentinels send (docs/internals/protocol.md).
 //
 // Each connection has a goroutine, which runs handlers from the table in commands.go. Handlers have no
 // access to the sentinel's loop. They read the committed state and a Snapshot, and call the operations

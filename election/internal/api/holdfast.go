@@ -17,7 +17,7 @@ import (
 // watchInterval is how often HOLDFAST WATCH resends an unchanged topology.
 const watchInterval = time.Second
 
-// holdfast dispatches the HOLDFAST subcommands, which docs/protocol.md describes.
+// holdfast dispatches the HOLDFAST subcommands, which docs/internals/protocol.md describes.
 func holdfast(c *conn, args [][]byte) {
 	c.native = true
 	switch sub := strings.ToUpper(string(args[0])); {

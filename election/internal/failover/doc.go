@@ -18,5 +18,5 @@
 // An epoch is the tenure of one master. A node seals an epoch by promising to reject all earlier ones. The
 // holders (H, N) are the replicas H, of which N must acknowledge each write. An incarnation identifies one
 // node's copy of the data. The barrier is a new master's first record, which its holders must acknowledge
-// before it serves. docs/safety.md explains the protocol.
+// before it serves. docs/internals/safety.md explains the protocol.
 package failover

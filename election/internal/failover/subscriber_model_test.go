@@ -11,7 +11,7 @@ import (
 )
 
 // This file adds a subscriber and fresh reads to the model. Every write counts as a message. See "Subscriptions" and
-// "Reads" in docs/safety.md.
+// "Reads" in docs/internals/safety.md.
 
 const (
 	sendsUnconfirmed fault = "a master sends a message to a proxy before it is confirmed"
