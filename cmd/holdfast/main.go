@@ -77,7 +77,7 @@ of a group in production.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(subcommands()...)
+	addSubcommands(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if missing, is := errors.AsType[*pflag.ValueRequiredError](err); is && missing.GetSpecifiedName() == "h" {
 			return pflag.ErrHelp // -h without a host
@@ -120,29 +120,25 @@ func noArguments(cmd *cobra.Command, args []string) error {
 	return seeHelp(cmd, fmt.Errorf("%s takes flags only, not the argument %q", cmd.Name(), args[0]))
 }
 
-// subcommands returns all subcommands of holdfast.
-func subcommands() []*cobra.Command {
-	return []*cobra.Command{
-		nodeCommand(),
-		sentinelCommand(),
-		proxyCommand(),
-		upCommand(),
-		serveCommand(),
-		removeCommand(),
-		confirmCommand(),
-		caCommand(),
-		statusCommand(),
-		reloadCommand(),
-		drillCommand(),
-		cliCommand(),
-		backupCommand(),
-		benchCommand(),
-		checkRDBCommand(),
-		checkAOFCommand(),
-		checkServerCommand(),
-		resetGroupIDCommand(),
-		healthCommand(),
-		versionCommand(),
-		manCommand(),
+// The help lists subcommands in the order in which they are added, not by name.
+func init() { cobra.EnableCommandSorting = false }
+
+// addSubcommands adds all subcommands to root, grouped by task and in the order in which a new user needs them.
+func addSubcommands(root *cobra.Command) {
+	add := func(task string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: task, Title: task + ":"})
+		for _, c := range commands {
+			c.GroupID = task
+		}
+		root.AddCommand(commands...)
 	}
+	add("Run a group", upCommand(), serveCommand(), caCommand())
+	add("Inspect a group", statusCommand(), cliCommand(), healthCommand())
+	add("Change a group", reloadCommand(), removeCommand())
+	add("Back up and repair", backupCommand(), confirmCommand(), checkRDBCommand(), checkAOFCommand(), resetGroupIDCommand())
+	add("Test and measure", drillCommand(), benchCommand(), checkServerCommand())
+	add("Run a single component", nodeCommand(), sentinelCommand(), proxyCommand())
+	const about = "About this program"
+	add(about, versionCommand(), manCommand())
+	root.SetHelpCommandGroupID(about)
 }

@@ -70,7 +70,10 @@ func manPage(cmd *cobra.Command) []byte {
 	p.text(cmd.Long)
 	if subcommands := listedCommands(cmd); len(subcommands) > 0 {
 		p.section("COMMANDS")
-		for _, c := range subcommands {
+		for i, c := range subcommands {
+			if c.GroupID != "" && (i == 0 || c.GroupID != subcommands[i-1].GroupID) {
+				fmt.Fprintf(p, ".SS %s\n", roff(c.GroupID))
+			}
 			p.item(c.Name(), c.Short)
 		}
 	}

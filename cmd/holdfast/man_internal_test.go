@@ -33,7 +33,7 @@ func TestEachCommandHasAManualPage(t *testing.T) {
 			continue
 		}
 		for line := range strings.Lines(string(b)) {
-			if line[0] == '\'' || line[0] == '.' && !slices.Contains([]string{".TH", ".SH", ".PP", ".TP", ".nf", ".fi"}, strings.Fields(line)[0]) {
+			if line[0] == '\'' || line[0] == '.' && !slices.Contains([]string{".TH", ".SH", ".SS", ".PP", ".TP", ".nf", ".fi"}, strings.Fields(line)[0]) {
 				t.Errorf("holdfast%s.1: man would read this text as a command: %s", name, line)
 			}
 		}
@@ -41,6 +41,22 @@ func TestEachCommandHasAManualPage(t *testing.T) {
 	node, err := os.ReadFile(filepath.Join(dir, "holdfast-node.1"))
 	if err != nil || !strings.Contains(string(node), roff(`--maxmemory-samples "5"`)) {
 		t.Errorf("the page of the node does not list its directives, %v", err)
+	}
+}
+
+func TestEachCommandIsListedUnderATask(t *testing.T) {
+	root := newRoot()
+	root.InitDefaultHelpCmd()
+	for _, c := range root.Commands() {
+		if !root.ContainsGroup(c.GroupID) {
+			t.Errorf("holdfast %s has no group: add it to a task in addSubcommands", c.Name())
+		}
+	}
+	if help := runRoot(t, "--help"); !strings.Contains(help, "\nRun a group:\n  up ") || strings.Contains(help, "Additional Commands") {
+		t.Errorf("the help does not list the commands by task:\n%s", help)
+	}
+	if page := manPage(root); !bytes.Contains(page, []byte(".SS Run a group\n.TP\n\\fBup\\fR")) {
+		t.Errorf("the manual page does not list the commands by task:\n%s", page)
 	}
 }
 

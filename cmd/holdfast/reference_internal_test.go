@@ -14,9 +14,14 @@ import (
 func TestCommandLineReference(t *testing.T) {
 	var page strings.Builder
 	root := newRoot()
-	page.WriteString("| command | purpose |\n|---|---|\n")
+	page.WriteString("| task | command | purpose |\n|---|---|---|\n")
+	previous := ""
 	for _, cmd := range listedCommands(root) {
-		page.WriteString(docpage.Row(fmt.Sprintf("[%s](#%s)", cmd.Name(), pageName(cmd)), cmd.Short))
+		task := ""
+		if cmd.GroupID != previous {
+			task, previous = cmd.GroupID, cmd.GroupID
+		}
+		page.WriteString(docpage.Row(task, fmt.Sprintf("[%s](#%s)", cmd.Name(), pageName(cmd)), cmd.Short))
 	}
 	for _, cmd := range withSubcommands(root)[1:] {
 		describeCommand(&page, cmd)
@@ -46,7 +51,7 @@ func describeCommand(page *strings.Builder, cmd *cobra.Command) {
 		})
 	}
 	if cmd.Example != "" {
-		fmt.Fprintf(page, "\n```%s\n```\n", strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
+		fmt.Fprintf(page, "\n```sh\n# example%s\n```\n", strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
 	}
 }
 

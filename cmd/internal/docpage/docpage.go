@@ -13,7 +13,7 @@ import (
 var update = flag.Bool("docs.update", false, "rewrite the generated pages in docs/ instead of comparing them")
 
 // marker separates a page's introduction, which is edited directly, from its generated text.
-const marker = "<!-- The rest of this page is generated: see development.md. -->\n\n"
+const marker = "<!-- The rest of this page is generated: see internals/development.md. -->\n\n"
 
 // Check fails the test unless the generated text of docs/name equals want. With -docs.update it rewrites
 // the page instead.
