@@ -30,7 +30,7 @@ type access struct {
 
 // asker sends a query to a node and suspends the client's current request until the answer arrives.
 type asker interface {
-	ask(u *upstream, urgent bool, answer func(frame []byte), args ...string)
+	ask(nq *nodeQueue, urgent bool, answer func(frame []byte), args ...string)
 }
 
 func (a *access) admit() {
@@ -41,7 +41,7 @@ func (a *access) admit() {
 // mayEnter reports whether a client may proceed without AUTH, which requires a certificate that names
 // a user, or a default user without a password. known is false while the master is being queried.
 func (a *access) mayEnter(urgent bool) (in, known bool) {
-	set := a.session.upstreams
+	set := a.session.queues
 	switch rights := &set.rights; {
 	case a.authenticated:
 		return true, true
@@ -75,7 +75,7 @@ func (a *access) mayEnter(urgent bool) (in, known bool) {
 // cannotAskAboutLogin reports whether the master is out of reach for clients that have not logged in. A
 // master that has turned their connection away for lack of a password is not. Nothing else may use that
 // connection, so a failure is also tested again, or it would outlast the outage.
-func cannotAskAboutLogin(master *upstream) bool {
+func cannotAskAboutLogin(master *nodeQueue) bool {
 	switch {
 	case !master.shard.serves:
 		return !master.ready()
@@ -101,7 +101,7 @@ func (a *access) applyLoginRule(open bool) {
 // master is being queried. If earlier requests of the client are still pending, the cached permissions
 // are used, however old they are, so that the pipeline does not have to wait.
 func (a *access) mayDoEverything(urgent bool) (yes, known bool) {
-	set := a.session.upstreams
+	set := a.session.queues
 	rights := &set.rights
 	switch {
 	case rights.fresh(set.loop.engine):
@@ -115,7 +115,7 @@ func (a *access) mayDoEverything(urgent bool) (yes, known bool) {
 
 // askRights sends ACL GETUSER to the master and caches the permissions of the session's user.
 func (a *access) askRights(urgent bool) {
-	set := a.session.upstreams
+	set := a.session.queues
 	eng := set.loop.engine
 	changes := eng.userChanges.Load()
 	by := set.rightsAsker()
@@ -194,7 +194,7 @@ func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal [
 		return nil, true
 	case a.permissionKnown:
 		return a.takePermission(), true
-	case !others && (a.queryUnanswered || a.session.upstreams.anyMaster().isDown()):
+	case !others && (a.queryUnanswered || a.session.queues.anyMaster().isDown()):
 		return nil, true
 	case !others:
 		if free, known := a.mayDoEverything(true); free || !known {
@@ -221,13 +221,13 @@ func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal [
 // command to the master. The form argument holds that command's words. If the master does not answer,
 // the request is permitted only if urgent is true.
 func (a *access) askPermission(urgent bool, form ...string) {
-	a.asker.ask(a.session.upstreams.anyMaster(), urgent, func(frame []byte) {
+	a.asker.ask(a.session.queues.anyMaster(), urgent, func(frame []byte) {
 		a.permissionKnown = true
 		switch {
 		case refusesUser(frame), bytes.HasPrefix(frame, []byte("-ERR No such user ")):
 			a.refusal = bytes.Clone(frame)
 		case frame == nil && !urgent:
-			a.refusal = a.session.upstreams.anyMaster().unavailableReply()
+			a.refusal = a.session.queues.anyMaster().unavailableReply()
 		}
 	}, form...)
 }

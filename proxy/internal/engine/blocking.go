@@ -101,17 +101,17 @@ func streamOptions(args [][]byte) (timeout, firstKey int) {
 var errStreamEndLost = appendError("UNBLOCKED force unblock from blocking operation, the connection to the master was lost " +
 	"and the proxy does not know the ID that $ stood for: read from an ID, or allow this user XREVRANGE")
 
-// reissue prepares the blocking command e, which was sent on the lost connection uc, to be sent again,
-// and returns the request with its remaining timeout. An XREAD from $ could skip entries if it were
-// resent, so reissue turns it into an error reply and returns nil.
-func (uc *upstreamConn) reissue(l *loop, e *entry, frame []byte) []byte {
+// reissue prepares the blocking command e, which was sent on the lost connection qc, to be sent again, and returns the
+// request with its remaining timeout. An XREAD from $ could skip entries if it were resent, so reissue turns it into an
+// error reply and returns nil.
+func (qc *queueConn) reissue(l *loop, e *entry, frame []byte) []byte {
 	var r resp.Requests
 	if args, _, _ := r.Next(frame); len(streamEndsIn(e.cmd, args)) > 0 {
 		*e = newLocalReply(e, errStreamEndLost)
 		return nil
 	}
 	now := l.engine.clock.now()
-	if l.engine.clock.since(uc.openedAt) >= blockedAfter { // time spent blocked on a master does not count toward hold-timeout, the limit on waiting for a master
+	if l.engine.clock.since(qc.openedAt) >= blockedAfter { // time spent blocked on a master does not count toward hold-timeout, the limit on waiting for a master
 		e.heldSince = now
 	}
 	return withRemainingTimeout(e, frame, now)
@@ -124,11 +124,11 @@ const negligibleHold = 50 * time.Millisecond
 // updateHeld rewrites the requests that have waited for a connection, before they are sent. It
 // subtracts the waiting time from the timeouts of blocking commands, and rebuilds the queries that
 // resolve XREAD's $ to suit the new node.
-func (u *upstream) updateHeld() {
-	u.queue.rewriteUnsent(func(e *entry, frame []byte) []byte {
-		switch eng := u.loop.engine; {
+func (nq *nodeQueue) updateHeld() {
+	nq.fifo.rewriteUnsent(func(e *entry, frame []byte) []byte {
+		switch eng := nq.loop.engine; {
 		case e.lookup() != nil:
-			return e.extra.streamEnd.question(u.conn)
+			return e.extra.streamEnd.question(nq.conn)
 		case e.kind == kindBlocking && eng.clock.since(e.extra.issuedAt) > negligibleHold:
 			return withRemainingTimeout(e, frame, eng.clock.now())
 		}

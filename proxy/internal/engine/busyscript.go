@@ -20,36 +20,36 @@ import (
 //
 // Holdfast nodes report a slow script themselves; see leaveToSlowScript.
 type scriptWatch struct {
-	u        *upstream
-	conn     *upstreamConn // the connection that had a script in flight at the last check, or nil
-	answered uint64        // u.queue.answered at the last check
-	silent   bool          // no reply arrived between the last two checks
+	nq       *nodeQueue
+	conn     *queueConn // the connection that had a script in flight at the last check, or nil
+	answered uint64     // nq.fifo.answered at the last check
+	silent   bool       // no reply arrived between the last two checks
 	probing  bool
 	busyAddr string // the node that all event loops have been told is busy, or ""
 }
 
 const scriptCheck = 20 * time.Millisecond
 
-// watchScripts is called when a script is queued in u. The watch ends when the queue holds no script.
-func (u *upstream) watchScripts() {
-	if u.scriptWatch == nil && u.shard.hasPlainMaster() && u == u.pool.master {
-		u.scriptWatch = &scriptWatch{u: u}
-		u.loop.io.After(scriptCheck, u.scriptWatch.check)
+// watchScripts is called when a script is queued in nq. The watch ends when the queue holds no script.
+func (nq *nodeQueue) watchScripts() {
+	if nq.scriptWatch == nil && nq.shard.hasPlainMaster() && nq == nq.pool.master {
+		nq.scriptWatch = &scriptWatch{nq: nq}
+		nq.loop.io.After(scriptCheck, nq.scriptWatch.check)
 	}
 }
 
 // stalled reports whether requests must stay unsent. w may be nil.
 func (w *scriptWatch) stalled() bool { return w != nil && w.silent && w.stillSilent() }
 
-// bypass returns the upstream for AUTH, HELLO or SELECT: u, or another one if a script has stalled u. A busy
-// Redis accepts these commands, and an operator has to log in before SCRIPT KILL. w may be nil.
-func (w *scriptWatch) bypass(u *upstream) *upstream {
+// bypass returns the node queue for AUTH, HELLO or SELECT: nq, or another one if a script has stalled nq. A busy Redis
+// accepts these commands, and an operator has to log in before SCRIPT KILL. w may be nil.
+func (w *scriptWatch) bypass(nq *nodeQueue) *nodeQueue {
 	if !w.stalled() {
-		return u
+		return nq
 	}
-	key := u.set.key
+	key := nq.set.key
 	key.stripe = lookupStripe
-	return u.shard.poolFor(key).master
+	return nq.shard.poolFor(key).master
 }
 
 // stillSilent withdraws the announcement as soon as a reply has arrived. Otherwise a PING could be forwarded
@@ -62,31 +62,31 @@ func (w *scriptWatch) stillSilent() bool {
 }
 
 func (w *scriptWatch) unchanged() bool {
-	return w.conn != nil && w.conn == w.u.conn && w.answered == w.u.queue.answered
+	return w.conn != nil && w.conn == w.nq.conn && w.answered == w.nq.fifo.answered
 }
 
 func (w *scriptWatch) check() {
-	u := w.u
-	if w.silent = w.unchanged() && !u.closed; w.silent {
+	nq := w.nq
+	if w.silent = w.unchanged() && !nq.closed; w.silent {
 		w.probe()
 	} else if !w.restart() {
-		u.scriptWatch = nil
+		nq.scriptWatch = nil
 		return
 	}
-	u.loop.io.After(scriptCheck, w.check)
+	nq.loop.io.After(scriptCheck, w.check)
 }
 
 // restart ends a stall and begins the next period. It reports whether the queue still holds a script.
 func (w *scriptWatch) restart() (anyScript bool) {
-	u := w.u
+	nq := w.nq
 	w.announceBusy("")
-	w.conn, w.answered = nil, u.queue.answered
-	first := u.queue.find(func(e *entry) bool { return scriptUseOf(e.cmd) != noScripts })
-	if first >= 0 && first < u.queue.inFlight() {
-		w.conn = u.conn
+	w.conn, w.answered = nil, nq.fifo.answered
+	first := nq.fifo.find(func(e *entry) bool { return scriptUseOf(e.cmd) != noScripts })
+	if first >= 0 && first < nq.fifo.inFlight() {
+		w.conn = nq.conn
 	}
-	u.settleSoon()
-	return first >= 0 && !u.closed
+	nq.settleSoon()
+	return first >= 0 && !nq.closed
 }
 
 func (w *scriptWatch) probe() {
@@ -94,7 +94,7 @@ func (w *scriptWatch) probe() {
 		return
 	}
 	w.probing = true
-	w.u.pool.dryRunUpstream().pushOwn(pingRequest, 1, func(reply []byte) {
+	w.nq.pool.dryRunQueue().pushOwn(pingRequest, 1, func(reply []byte) {
 		w.probing = false
 		if w.stalled() && bytes.HasPrefix(reply, []byte("-BUSY ")) {
 			w.announceBusy(w.conn.addr)
@@ -107,7 +107,7 @@ func (w *scriptWatch) probe() {
 func (w *scriptWatch) announceBusy(addr string) {
 	if was := w.busyAddr; was != addr {
 		w.busyAddr = addr
-		w.u.loop.engine.eachLoop(func(l *loop) { l.nodeAt(cmp.Or(addr, was)).executesLong = addr != "" })
+		w.nq.loop.engine.eachLoop(func(l *loop) { l.nodeAt(cmp.Or(addr, was)).executesLong = addr != "" })
 	}
 }
 
@@ -124,13 +124,13 @@ func (l *loop) busyOrAnyShard() *shard {
 // refuseUnsent gives the node's error to the unsent requests of clients that have none in flight here.
 func (w *scriptWatch) refuseUnsent(busy []byte) {
 	waiting := map[*client]bool{nil: true} // the proxy's own requests wait too
-	w.u.queue.each(func(e *entry, _ []byte, sent bool) {
+	w.nq.fifo.each(func(e *entry, _ []byte, sent bool) {
 		if sent || e.maybeExecuted() {
 			waiting[e.client] = true
 		}
 	})
 	var refused []entry
-	w.u.queue.removeUnsent(func(e *entry, _ []byte) bool {
+	w.nq.fifo.removeUnsent(func(e *entry, _ []byte) bool {
 		if !waiting[e.client] {
 			refused = append(refused, *e)
 		}

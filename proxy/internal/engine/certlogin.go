@@ -20,9 +20,9 @@ func certificateLogin(c *client) func() {
 		return nil
 	}
 	return func() {
-		key := c.upstreams.key
+		key := c.queues.key
 		key.cred = cred
-		eng, master := c.loop.engine, c.loop.upstreamsFor(key).anyMaster()
+		eng, master := c.loop.engine, c.loop.queueSetFor(key).anyMaster()
 		asked := eng.clock.now()
 		c.ask(master, false, func(frame []byte) {
 			if frame == nil && master.loginRefusedAt-asked <= eng.clock.now()-asked { // the handshake was refused since
@@ -34,9 +34,9 @@ func certificateLogin(c *client) func() {
 				c.write(master.unavailableReply())
 				c.closeWhenAnswered()
 			case frame[0] != '-':
-				c.moveTo(c.loop.upstreamsFor(key))
+				c.moveTo(c.loop.queueSetFor(key))
 				c.access.admit()
-				c.generation = c.upstreams.loginGeneration()
+				c.generation = c.queues.loginGeneration()
 				eng.source.SetError("certificate login", "")
 			case bytes.HasPrefix(frame, []byte("-WRONGPASS ")): // the master's ACL LOG has it
 			case eng.source.SetError("certificate login", string(frame)):

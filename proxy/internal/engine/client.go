@@ -8,9 +8,9 @@ import (
 
 // client is one application connection.
 //
-// The Data method parses the requests, and dispatch chooses an upstream (a request queue for a node)
-// for each. The upstream keeps the request until the node replies, and the receive method forwards the
-// reply. Most of the state belongs to the types of the fields below, which client coordinates.
+// The Data method parses the requests, and dispatch chooses a node queue for each. That queue keeps the request until
+// the node replies, and the receive method forwards the reply. Most of the state belongs to the types of the fields
+// below, which client coordinates.
 type client struct {
 	loop     *loop
 	conn     *netio.Conn
@@ -68,7 +68,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 	c.lastActive = c.loop.engine.clock.coarse()
 	c.loop.engine.lastActivity.note(c.lastActive)
 	c.loop.memory.spend(min(len(in), readSize))
-	if u := c.current; u != nil && u.queue.bytes() > maxBacklog && u.ready() {
+	if nq := c.current; nq != nil && nq.fifo.bytes() > maxBacklog && nq.ready() {
 		c.stall(len(in))
 		return 0
 	}
@@ -128,10 +128,10 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 	return off
 }
 
-// receive forwards b, which contains n replies from uc, to the client.
-func (c *client) receive(uc *upstreamConn, b []byte, n int) {
+// receive forwards b, which contains n replies from qc, to the client.
+func (c *client) receive(qc *queueConn, b []byte, n int) {
 	if len(b) >= directReply && takesDirectReplies(c) {
-		c.conn.Forward(uc.nc, b)
+		c.conn.Forward(qc.nc, b)
 		c.loop.memory.spend(len(b))
 	} else if len(b) > 0 {
 		c.write(b)
@@ -139,8 +139,8 @@ func (c *client) receive(uc *upstreamConn, b []byte, n int) {
 			c.checkOutputLimit()
 		}
 	}
-	if uc.native {
-		c.reads.observe(uc.shard, uc.position)
+	if qc.native {
+		c.reads.observe(qc.shard, qc.position)
 	}
 	c.countAnswered(n)
 }
@@ -152,10 +152,10 @@ func (c *client) countAnswered(n int) {
 		if c.reads.waitsForMove {
 			c.reads.noteWaitingMove(c.pinnedPool().shard, false)
 		}
-		u := c.current
+		nq := c.current
 		c.current = nil
-		if u != nil && u.owner == c {
-			u.ownerAnswered()
+		if nq != nil && nq.owner == c {
+			nq.ownerAnswered()
 		}
 	}
 	c.closeIfDone()
@@ -252,7 +252,7 @@ func (c *client) stall(waiting int) {
 	if waiting <= int(c.loop.engine.cfg.ClientHighWater) && (waiting < readSize || !c.loop.memory.tight) {
 		return
 	}
-	if c.current != nil && c.current.dedicated && c.current.queue.hasBlocking() {
+	if c.current != nil && c.current.dedicated && c.current.fifo.hasBlocking() {
 		c.checkRequestSize(waiting)
 	} else {
 		c.conn.Pause()
@@ -266,44 +266,43 @@ func (c *client) Closed(*netio.Conn, error) {
 	delete(c.loop.halfClosed, c)
 	c.reads.noteWaitingMove(c.pinnedPool().shard, false)
 	c.loop.engine.clients.Add(-1)
-	c.upstreams.key.tracker.close()
-	c.upstreams.sessions--
+	c.queues.key.tracker.close()
+	c.queues.sessions--
 	if c.router.isBusy() {
 		c.router.close()
-	} else if u := c.current; u != nil && !u.dedicated {
-		u.queue.forgetClient(c)
-		u.settleSoon()
+	} else if nq := c.current; nq != nil && !nq.dedicated {
+		nq.fifo.forgetClient(c)
+		nq.settleSoon()
 	}
 	c.shared.leaveAll()
 	c.shared = nil
 	c.discardDedicated()
 }
 
-// replyOrder keeps a client's replies in the order of its requests. All of the client's pending
-// requests are in a single upstream (a request queue for one node), which replies in order. A request
-// for another upstream waits until the pending requests have been answered. In a cluster, the
-// router lifts that restriction for most requests.
+// replyOrder keeps a client's replies in the order of its requests. All of the client's pending requests are in a
+// single node queue, which replies in order. A request for another node queue waits until the pending requests have
+// been answered. In a cluster, the router lifts that restriction for most requests.
 type replyOrder struct {
-	current *upstream // the request queue that holds all of the client's unanswered requests; nil if there are none
-	pending int       // number of unanswered requests
+	current *nodeQueue // the node queue that holds all of the client's unanswered requests; nil if there are none
+	pending int        // number of unanswered requests
 }
 
-// pendingOutside reports whether the client has unanswered requests in an upstream (request queue for
-// a node) other than u. A request for u must then wait, so that replies stay in order.
-func (o *replyOrder) pendingOutside(u *upstream) bool { return o.current != nil && o.current != u }
+// pendingOutside reports whether the client has unanswered requests in a node queue other than nq. A request for nq
+// must then wait, so that replies stay in order.
+func (o *replyOrder) pendingOutside(nq *nodeQueue) bool { return o.current != nil && o.current != nq }
 
-// enqueue queues a request of this client in u and counts it as pending.
-func (o *replyOrder) enqueue(u *upstream, e entry, frame []byte) {
-	o.addPending(u)
-	u.push(e, frame)
+// enqueue queues a request of this client in nq and counts it as pending.
+func (o *replyOrder) enqueue(nq *nodeQueue, e entry, frame []byte) {
+	o.addPending(nq)
+	nq.push(e, frame)
 }
 
-// addPending counts a request that is being queued in u.
-func (o *replyOrder) addPending(u *upstream) { o.current, o.pending = u, o.pending+1 }
+// addPending counts a request that is being queued in nq.
+func (o *replyOrder) addPending(nq *nodeQueue) { o.current, o.pending = nq, o.pending+1 }
 
 // blocked reports whether the client's oldest unanswered request is a blocking command.
 func (o *replyOrder) blocked() bool {
-	return o.current != nil && o.current.dedicated && o.current.queue.len() > 0 && o.current.queue.peek().kind == kindBlocking
+	return o.current != nil && o.current.dedicated && o.current.fifo.len() > 0 && o.current.fifo.peek().kind == kindBlocking
 }
 
 // hasOnlyBlocked reports whether nothing is pending, except possibly one blocking command on a dedicated
@@ -312,13 +311,13 @@ func (o *replyOrder) hasOnlyBlocked() bool {
 	if o.pending == 0 {
 		return true
 	}
-	u := o.current
-	return o.pending == 1 && u.dedicated && u.queue.len() == 1 && u.queue.inFlight() == 1 && u.queue.peek().canMove()
+	nq := o.current
+	return o.pending == 1 && nq.dedicated && nq.fifo.len() == 1 && nq.fifo.inFlight() == 1 && nq.fifo.peek().canMove()
 }
 
-// isBlocked reports whether the last request queued in u is a blocking command. u may be nil. As in
-// Redis, a blocked client's further requests stay in its input buffer, so they can be passed to the
-// new process with the client during a reload.
-func (u *upstream) isBlocked() bool {
-	return u != nil && u.dedicated && u.queue.len() > 0 && u.queue.last().kind == kindBlocking
+// isBlocked reports whether the last request queued in nq is a blocking command. nq may be nil. As in Redis, a blocked
+// client's further requests stay in its input buffer, so they can be passed to the new process with the client during a
+// reload.
+func (nq *nodeQueue) isBlocked() bool {
+	return nq != nil && nq.dedicated && nq.fifo.len() > 0 && nq.fifo.last().kind == kindBlocking
 }

@@ -113,13 +113,13 @@ func (s *session) echo(args [][]byte) []byte { return resp.AppendBulk(nil, args[
 
 // helloReply is the answer to HELLO.
 func (s *session) helloReply() []byte {
-	zone := s.upstreams.loop.engine.cfg.Zone
+	zone := s.queues.loop.engine.cfg.Zone
 	b := resp.AppendMap(nil, s.proto(), 7+min(1, len(zone)))
 	text := func(name, value string) {
 		b = resp.AppendBulkString(b, name)
 		b = resp.AppendBulkString(b, value)
 	}
-	server := s.upstreams.loop.identity()
+	server := s.queues.loop.identity()
 	text("server", server.name)
 	text("version", server.version)
 	b = resp.AppendInt(resp.AppendBulkString(b, "proto"), int64(s.proto()))
@@ -175,8 +175,8 @@ func (c *client) describe(asking int) string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
 		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.conn.Fd(), c.name, (now-c.connectedAt)/1000, (now-c.lastActive)/1000, c.flagLetters(),
-		c.upstreams.key.db, sub[channels], sub[patterns], sub[shardChannels], multi, c.tx.watchedKeys,
-		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.upstreams.key.cred.UserName(), redirection, c.proto(), c.libName, c.libVersion)
+		c.queues.key.db, sub[channels], sub[patterns], sub[shardChannels], multi, c.tx.watchedKeys,
+		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.libName, c.libVersion)
 }
 
 // flagLetters returns the flags field of CLIENT LIST.

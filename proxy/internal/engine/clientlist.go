@@ -85,7 +85,7 @@ func (f *filter) matches(c *client) bool {
 		f.ids != nil && !slices.Contains(f.ids, c.id),
 		f.addr != "" && !sameAddr(c.conn.RemoteAddr(), f.addr),
 		f.laddr != "" && !sameAddr(c.conn.LocalAddr(), f.laddr),
-		f.user != "" && f.user != c.upstreams.key.cred.UserName(),
+		f.user != "" && f.user != c.queues.key.cred.UserName(),
 		int64(c.loop.engine.clock.now()-c.connectedAt)/1000 < f.age,
 		f.kind != "" && f.kind != c.kindName():
 		return false
@@ -253,10 +253,10 @@ func (c *client) clientUnblock(args [][]byte) bool {
 		}
 		request := append([]string{"CLIENT", "UNBLOCK", found[0]}, rest...)
 		shard, _ := integer([]byte(found[1]))
-		if int(shard) >= len(c.upstreams.pools) { // this loop has not seen the shard yet
+		if int(shard) >= len(c.queues.pools) { // this loop has not seen the shard yet
 			c.reply(resp.AppendInt(nil, 0))
 			return
 		}
-		c.enqueue(c.upstreams.pools[shard].master, entry{client: c, repliesLeft: 1, kind: kindRead, extra: round.noticeUnblock()}, resp.AppendCommand(nil, request...))
+		c.enqueue(c.queues.pools[shard].master, entry{client: c, repliesLeft: 1, kind: kindRead, extra: round.noticeUnblock()}, resp.AppendCommand(nil, request...))
 	})
 }

@@ -25,7 +25,7 @@ func blockInCluster(c *client, slot int, cmd *command.Command, args [][]byte, fr
 	} else if c.lookup.askAsOwnUser(sh) {
 		return false
 	}
-	return blockingRequest{c, c.upstreams.to(sh), cmd, args, frame}.send()
+	return blockingRequest{c, c.queues.to(sh), cmd, args, frame}.send()
 }
 
 var xrevrangeCommand = command.Named("xrevrange")
@@ -39,8 +39,8 @@ func lookUpStreamsInSlot(c *client, slot int, ends []streamEnd) {
 	beginLookup(c, ends)
 	c.lookup.waiting = len(ends)
 	c.suspend()
-	if u := c.upstreams.to(c.loop.cluster.ownerOrAny(slot)).master; u.isDown() || u.shard.unreachable {
-		u.shard.lookups.add(c.lookup)
+	if nq := c.queues.to(c.loop.cluster.ownerOrAny(slot)).master; nq.isDown() || nq.shard.unreachable {
+		nq.shard.lookups.add(c.lookup)
 	}
 	for i := range ends {
 		end := &ends[i]
@@ -109,10 +109,10 @@ func (d *detour) redirectIn(reply []byte) (cluster.Redirect, bool) {
 
 // takeDetour handles an error reply on a dedicated connection in a cluster. It returns false, without
 // any effect, unless the error is a redirect that the oldest request can follow.
-func (uc *upstreamConn) takeDetour(reply []byte) bool {
-	u, l := uc.upstream, uc.shard.loop
-	e := u.queue.peek()
-	slot := detourSlot(e, u.queue.firstFrame())
+func (qc *queueConn) takeDetour(reply []byte) bool {
+	nq, l := qc.nodeQueue, qc.shard.loop
+	e := nq.fifo.peek()
+	slot := detourSlot(e, nq.fifo.firstFrame())
 	if slot < 0 {
 		return false
 	}
@@ -121,28 +121,28 @@ func (uc *upstreamConn) takeDetour(reply []byte) bool {
 	if !ok {
 		return false
 	}
-	u.singleUse = u.singleUse || bytes.HasPrefix(reply, []byte("-UNBLOCKED ")) // a demoted master closes the connection next
+	nq.singleUse = nq.singleUse || bytes.HasPrefix(reply, []byte("-UNBLOCKED ")) // a demoted master closes the connection next
 	l.cluster.noteRedirect(slot)
 	l.stats.Refusals++
 	d.countHop(l.engine.clock)
-	if bytes.HasPrefix(reply, []byte("-TRYAGAIN ")) && hasTimedOut(e, argumentsOf(u.queue.firstFrame()), l.engine.clock.now()) {
-		uc.deliverReply(timeoutReply(e.client.proto()))
+	if bytes.HasPrefix(reply, []byte("-TRYAGAIN ")) && hasTimedOut(e, argumentsOf(nq.fifo.firstFrame()), l.engine.clock.now()) {
+		qc.deliverReply(timeoutReply(e.client.proto()))
 		return true
 	}
-	why := refusalText(uc, reply)
-	if failure := d.giveUp(l, e, u.queue.firstFrame(), why); failure != nil {
-		uc.deliverReply(failure)
+	why := refusalText(qc, reply)
+	if failure := d.giveUp(l, e, nq.fifo.firstFrame(), why); failure != nil {
+		qc.deliverReply(failure)
 		return true
 	}
 	var sh *shard
 	if to.Kind != cluster.Retry {
-		sh = l.cluster.shardNamedBy(uc.addr, to.Addr)
+		sh = l.cluster.shardNamedBy(qc.addr, to.Addr)
 	}
 	d.asking, d.recheck, d.woken = sh != nil && to.Kind == cluster.Ask, d.woken, false
 	if sh == nil {
 		sh = l.cluster.ownerOrAny(slot)
 	}
-	d.move(u, sh, why)
+	d.move(nq, sh, why)
 	return true
 }
 
@@ -176,19 +176,19 @@ func (d *detour) giveUp(l *loop, e *entry, request []byte, why string) []byte {
 }
 
 // move passes the oldest request of from, which has had no effect, to a dedicated connection of sh.
-func (d *detour) move(from *upstream, sh *shard, why string) {
-	e, request := *from.queue.peek(), bytes.Clone(from.queue.firstFrame())
-	from.queue.pop()
+func (d *detour) move(from *nodeQueue, sh *shard, why string) {
+	e, request := *from.fifo.peek(), bytes.Clone(from.fifo.firstFrame())
+	from.fifo.pop()
 	c, pause := e.client, d.hops > freeHops && !d.asking
 	if e.kind == kindBlocking {
 		request = withRemainingTimeout(&e, request, c.loop.engine.clock.now())
 	}
-	var to *upstream
+	var to *nodeQueue
 	if !pause {
-		to, _ = c.upstreams.to(sh).takeDedicated(c)
+		to, _ = c.queues.to(sh).takeDedicated(c)
 	}
 	if to == nil { // replace the connection, so that their number does not grow
-		to, from.singleUse = c.upstreams.to(sh).newDedicated(c), true
+		to, from.singleUse = c.queues.to(sh).newDedicated(c), true
 	}
 	if pause {
 		to.downReason = why
@@ -214,46 +214,46 @@ func (d *detour) move(from *upstream, sh *shard, why string) {
 // otherwise wait in vain.
 func (v *clusterView) reviewDedicated() {
 	for pool := range v.loop.pools {
-		for _, u := range slices.Clone(pool.dedicated) {
-			if c := u.owner; c != nil && c.current == u && c.moving == staying && u.queue.len() > 0 {
-				v.reviewRequest(u)
+		for _, nq := range slices.Clone(pool.dedicated) {
+			if c := nq.owner; c != nil && c.current == nq && c.moving == staying && nq.fifo.len() > 0 {
+				v.reviewRequest(nq)
 			}
 		}
 	}
 }
 
-func (v *clusterView) reviewRequest(u *upstream) {
-	for u.conn == nil && u.shard.retired && u.queue.len() > 1 && u.queue.peek().kind == kindOwn {
-		u.queue.peek().giveUpOwn()
-		u.queue.pop()
+func (v *clusterView) reviewRequest(nq *nodeQueue) {
+	for nq.conn == nil && nq.shard.retired && nq.fifo.len() > 1 && nq.fifo.peek().kind == kindOwn {
+		nq.fifo.peek().giveUpOwn()
+		nq.fifo.pop()
 	}
-	if u.queue.len() != 1 {
+	if nq.fifo.len() != 1 {
 		return
 	}
-	e, request := u.queue.peek(), u.queue.firstFrame()
+	e, request := nq.fifo.peek(), nq.fifo.firstFrame()
 	slot := detourSlot(e, request)
 	if slot < 0 {
 		return
 	}
 	switch d, owner := e.extra.ensureDetour(), v.owner(slot); {
 	case owner == nil:
-	case owner != u.shard && u.isDown() && u.queue.inFlight() == 0: // a master that is down sends no redirect
+	case owner != nq.shard && nq.isDown() && nq.fifo.inFlight() == 0: // a master that is down sends no redirect
 		d.asking = false
-		d.move(u, owner, u.whyNotReady())
+		d.move(nq, owner, nq.whyNotReady())
 	case !v.layout.Moving(slot):
 		d.recheck = false
-	case owner == u.shard && !d.woken && !d.recheck && len(keysIn(e.cmd, request)) == 1:
-		d.wake(u)
+	case owner == nq.shard && !d.woken && !d.recheck && len(keysIn(e.cmd, request)) == 1:
+		d.wake(nq)
 	}
 }
 
 // wake unblocks a command at the owner of a slot that has begun to move, so that it is sent again and
 // gets ASK. A new element would go to the importing shard, unnoticed until the move ends. This cannot
 // help a command with several keys, which the importing shard refuses while one of them is missing.
-func (d *detour) wake(u *upstream) {
-	if !u.ready() || u.conn.clientID == 0 || u.queue.inFlight() == 0 || u.queue.peek().kind != kindBlocking || u.owner.dedicated == u {
+func (d *detour) wake(nq *nodeQueue) {
+	if !nq.ready() || nq.conn.clientID == 0 || nq.fifo.inFlight() == 0 || nq.fifo.peek().kind != kindBlocking || nq.owner.dedicated == nq {
 		return
 	}
-	d.woken, u.singleUse = true, true // a late CLIENT UNBLOCK must not hit the connection's next command
-	u.askToUnblock()
+	d.woken, nq.singleUse = true, true // a late CLIENT UNBLOCK must not hit the connection's next command
+	nq.askToUnblock()
 }

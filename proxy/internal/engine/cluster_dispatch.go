@@ -37,7 +37,7 @@ func (r *router) dispatch(cmd *command.Command, args [][]byte, frame []byte) boo
 		return false
 	}
 	r.exclusive = false
-	t := r.client.upstreams.key.tracker
+	t := r.client.queues.key.tracker
 	if t != nil && (!t.queue.release() || !t.followSession()) || !r.serve(cmd, args, frame) {
 		return false
 	}
@@ -100,7 +100,7 @@ func (r *router) forward(cmd *command.Command, args [][]byte, frame []byte) bool
 		return false
 	}
 	q := routedRequest{cmd: cmd, frame: frame, slot: slot, read: k != route.Write}
-	u, noReplica := r.upstreamFor(&q, k, args)
+	nq, noReplica := r.queueFor(&q, k, args)
 	if noReplica != nil {
 		return c.loop.waitingReads.add(noReplica, c)
 	}
@@ -110,13 +110,13 @@ func (r *router) forward(cmd *command.Command, args [][]byte, frame []byte) bool
 		q.onReply = tagCursorOfSlot(r, slot, args)
 	}
 	q.muted = c.muted()
-	r.sendThrough(u, &q, k)
+	r.sendThrough(nq, &q, k)
 	return true
 }
 
-// upstreamFor returns the upstream for a request of class k, or nil if no shard owns its slot, and sets
-// q.keys. If the request has to wait for a replica, it returns the shard's pool as noReplica.
-func (r *router) upstreamFor(q *routedRequest, k route.Class, args [][]byte) (u *upstream, noReplica *upstreamPool) {
+// queueFor returns the node queue for a request of class k, or nil if no shard owns its slot, and sets q.keys. If the
+// request has to wait for a replica, it returns the shard's pool as noReplica.
+func (r *router) queueFor(q *routedRequest, k route.Class, args [][]byte) (nq *nodeQueue, noReplica *queuePool) {
 	eng, master := r.client.loop.engine, r.masterFor(q)
 	if eng.policy == route.MasterOnly || master == nil {
 		return master, nil
@@ -125,16 +125,16 @@ func (r *router) upstreamFor(q *routedRequest, k route.Class, args [][]byte) (u 
 	if k != route.Read || r.client.tx.watching || master.set.key.tracker != nil || eng.masterOnly.active(eng) {
 		return master, nil
 	}
-	if u = r.readerFor(master.pool, q, args); u == nil {
+	if nq = r.readerFor(master.pool, q, args); nq == nil {
 		return nil, master.pool
 	}
-	return u, nil
+	return nq, nil
 }
 
-// readerFor returns the upstream for a read that a replica may serve, or nil if the read has to wait for
-// a replica. The master serves a moving slot, because a Redis replica knows of no migration and answers
-// nil for a key that has left.
-func (r *router) readerFor(pool *upstreamPool, q *routedRequest, args [][]byte) *upstream {
+// readerFor returns the node queue for a read that a replica may serve, or nil if the read has to wait for a replica.
+// The master serves a moving slot, because a Redis replica knows of no migration and answers nil for a key that has
+// left.
+func (r *router) readerFor(pool *queuePool, q *routedRequest, args [][]byte) *nodeQueue {
 	if !readsOneKey(q.cmd, args) || r.view.isMoving(q.slot) || r.ring.unansweredIn(q.slot) != nil {
 		return pool.master
 	}

@@ -235,7 +235,7 @@ const (
 // has not logged in. Its own check would wait on a shared connection, behind the script that an operator
 // wants to kill. This is safe for an urgent request, whose new connections then carry no credentials.
 func nodesCheckLogin(c *client, cmd *command.Command, args [][]byte) bool {
-	return !c.loop.engine.requiresLogin() && !c.upstreams.key.cred.Login && c.access.certificateLogin == nil && cluster.PlanOf(cmd, args).Urgent
+	return !c.loop.engine.requiresLogin() && !c.queues.key.cred.Login && c.access.certificateLogin == nil && cluster.PlanOf(cmd, args).Urgent
 }
 
 func masterAddrs(shards []*shard) []string {
@@ -268,7 +268,7 @@ func (f *fanout) remainingNodes(masters []cluster.Reply) (addrs []string) {
 // askDirectly sends the request to the nodes at addrs, and answers the client by merging the earlier
 // replies with theirs.
 func (f *fanout) askDirectly(addrs []string, earlier []cluster.Reply) {
-	eng, user, timeout := f.client.loop.engine, f.client.upstreams.key.cred, directTimeout
+	eng, user, timeout := f.client.loop.engine, f.client.queues.key.cred, directTimeout
 	if f.plan.Urgent {
 		timeout = urgentTimeout
 	}

@@ -12,34 +12,34 @@ import (
 // takeNodeID checks the reply to CLUSTER MYID. A node's address may have been given to another server,
 // which would accept requests that belong to this cluster. If the node is busy or denies the command, the
 // result of its last poll decides.
-func takeNodeID(uc *upstreamConn, v resp.Value) (trouble string) {
-	t, source := uc.shard.topology, uc.shard.loop.engine.source
+func takeNodeID(qc *queueConn, v resp.Value) (trouble string) {
+	t, source := qc.shard.topology, qc.shard.loop.engine.source
 	isNode := func(n topology.Node) bool { return n.RunID == v.Text }
 	switch {
 	case isNode(t.Master) || slices.ContainsFunc(t.Replicas, isNode):
 		return ""
-	case v.Err() != nil && !strings.Contains(v.Text, "cluster support disabled") && !source.IsOtherCluster(uc.addr):
+	case v.Err() != nil && !strings.Contains(v.Text, "cluster support disabled") && !source.IsOtherCluster(qc.addr):
 		return ""
 	}
-	uc.handshake.otherGroup = true
+	qc.handshake.otherGroup = true
 	return "another server has taken the address of the cluster's node: if the cluster was rebuilt, restart the proxy"
 }
 
 // takeReadOnly checks the reply to READONLY, without which a replica redirects every read to its master.
-func takeReadOnly(uc *upstreamConn, v resp.Value) (trouble string) {
-	eng, trouble := uc.shard.loop.engine, errorText(v)
-	if eng.source.SetError("READONLY at "+uc.addr, trouble) && isAuthError(v) {
-		eng.log.Warn("replica serves no reads: add +readonly to the ACL rules of auth-user", "node", uc.addr, "err", trouble)
+func takeReadOnly(qc *queueConn, v resp.Value) (trouble string) {
+	eng, trouble := qc.shard.loop.engine, errorText(v)
+	if eng.source.SetError("READONLY at "+qc.addr, trouble) && isAuthError(v) {
+		eng.log.Warn("replica serves no reads: add +readonly to the ACL rules of auth-user", "node", qc.addr, "err", trouble)
 	}
 	return trouble
 }
 
 // withNodeAdvice names the node in an error about a login that another node of the cluster has accepted.
-func (uc *upstreamConn) withNodeAdvice(text string) string {
-	if uc.shard.loop.cluster == nil || !uc.handshake.loginRefused || uc.upstream.set.sessions == 0 {
+func (qc *queueConn) withNodeAdvice(text string) string {
+	if qc.shard.loop.cluster == nil || !qc.handshake.loginRefused || qc.nodeQueue.set.sessions == 0 {
 		return text
 	}
-	return text + " (at " + uc.addr + ": every node of the cluster needs the same users and passwords)"
+	return text + " (at " + qc.addr + ": every node of the cluster needs the same users and passwords)"
 }
 
 func isMoved(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-MOVED ")) }

@@ -30,7 +30,7 @@ func startInfoRound(f *fanout) {
 	for i, sh := range f.shards {
 		if sh.serves {
 			r.awaited = append(r.awaited, sh)
-			c.upstreams.to(sh).master.pushOwn(f.frame, 1, func(reply []byte) { r.receive(i, reply) }, func() { r.stopAwaiting(sh) })
+			c.queues.to(sh).master.pushOwn(f.frame, 1, func(reply []byte) { r.receive(i, reply) }, func() { r.stopAwaiting(sh) })
 		}
 	}
 }

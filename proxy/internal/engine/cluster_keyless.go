@@ -13,50 +13,50 @@ import (
 // If a connection with such a request stays silent, later ones go to the next master, and so do the pending
 // reads and checks. A write that has been sent stays, because it may still run.
 type keylessWatch struct {
-	u        *upstream
+	nq       *nodeQueue
 	patience time.Duration // doubles with each move, so that a read also ends when all masters are slow
 }
 
 // checkPatience is how long the first master may stay silent.
 const checkPatience = 400 * time.Millisecond
 
-// start begins to watch, unless the upstream is already being watched.
+// start begins to watch, unless the node queue is already being watched.
 func (w keylessWatch) start() {
-	u, v := w.u, w.u.loop.cluster
-	if v.watched[u] {
+	nq, v := w.nq, w.nq.loop.cluster
+	if v.watched[nq] {
 		return
 	}
-	v.watched[u] = true
-	answered, wasIdle := u.queue.answered, u.queue.len() == 0
-	u.loop.io.After(w.patience, func() {
-		delete(v.watched, u)
-		switch next := v.reachableAfter(u.shard); {
-		case u.closed || u.queue.len() == 0:
-		case next == nil, wasIdle, u.queue.answered != answered:
+	v.watched[nq] = true
+	answered, wasIdle := nq.fifo.answered, nq.fifo.len() == 0
+	nq.loop.io.After(w.patience, func() {
+		delete(v.watched, nq)
+		switch next := v.reachableAfter(nq.shard); {
+		case nq.closed || nq.fifo.len() == 0:
+		case next == nil, wasIdle, nq.fifo.answered != answered:
 			w.start()
-		case u.scriptWatch != nil && u.scriptWatch.busyAddr != "": // the other requests get the node's -BUSY
-			w.moveReads(u.set.to(next).master, true)
+		case nq.scriptWatch != nil && nq.scriptWatch.busyAddr != "": // the other requests get the node's -BUSY
+			w.moveReads(nq.set.to(next).master, true)
 			w.start()
 		default:
-			if v.reachableShard() == u.shard {
+			if v.reachableShard() == nq.shard {
 				v.standIn = next
 			}
-			w.moveReads(u.set.to(v.reachableShard()).master, false)
+			w.moveReads(nq.set.to(v.reachableShard()).master, false)
 		}
 	})
 }
 
 // moveReads passes on the requests of the clients that wait for nothing but a sessionCheck or, unless
 // checksOnly is set, reads without keys.
-func (w keylessWatch) moveReads(to *upstream, checksOnly bool) {
+func (w keylessWatch) moveReads(to *nodeQueue, checksOnly bool) {
 	type request struct {
 		entry entry
 		frame []byte
 	}
 	movable := map[*client][]request{}
-	w.u.queue.each(func(e *entry, frame []byte, _ bool) {
+	w.nq.fifo.each(func(e *entry, frame []byte, _ bool) {
 		switch c := e.client; {
-		case c == nil || c.current != w.u:
+		case c == nil || c.current != w.nq:
 		case e.extra != nil && e.extra.isCheck && c.pending == 1:
 			check := entry{client: c, repliesLeft: 1, kind: kindRead, noReply: e.noReply, extra: e.extra}
 			check.extra.lostNumber, e.extra = 0, nil // a late reply must not run the callbacks
@@ -69,14 +69,14 @@ func (w keylessWatch) moveReads(to *upstream, checksOnly bool) {
 		if len(requests) != c.pending {
 			continue
 		}
-		w.u.queue.forgetClient(c)
+		w.nq.fifo.forgetClient(c)
 		c.current = to
 		for _, q := range requests {
 			to.push(q.entry, q.frame)
 		}
 		keylessWatch{to, 2 * w.patience}.start()
 	}
-	w.u.settleSoon()
+	w.nq.settleSoon()
 }
 
 // sessionCheck is a request about a client's session, such as AUTH, that any master can answer. It is the
@@ -86,12 +86,12 @@ type sessionCheck struct {
 	frame []byte
 }
 
-// send queues the check in u. In a cluster, a keylessWatch moves it if u is shared and stays silent.
-func (s sessionCheck) send(u *upstream) {
-	s.entry.client.enqueue(u, s.entry, s.frame)
-	if u.loop.cluster != nil && u == u.pool.master {
+// send queues the check in nq. In a cluster, a keylessWatch moves it if nq is shared and stays silent.
+func (s sessionCheck) send(nq *nodeQueue) {
+	s.entry.client.enqueue(nq, s.entry, s.frame)
+	if nq.loop.cluster != nil && nq == nq.pool.master {
 		s.entry.extra.isCheck = true
-		keylessWatch{u, checkPatience}.start()
+		keylessWatch{nq, checkPatience}.start()
 	}
 }
 
@@ -109,18 +109,18 @@ func (v *clusterView) reachableAfter(sh *shard) *shard {
 // keylessShard returns the shard for a request without keys, and watches that its master answers.
 func (r *router) keylessShard() *shard {
 	sh := r.view.reachableShard()
-	keylessWatch{r.client.upstreams.to(sh).master, checkPatience}.start()
+	keylessWatch{r.client.queues.to(sh).master, checkPatience}.start()
 	return sh
 }
 
 // rehomeHeld passes the requests without keys, such as PUBLISH, that are held for a shard which has left
 // the cluster to the home shard. It drops the proxy's own requests for that shard.
-func (v *clusterView) rehomeHeld(u *upstream) {
-	if !u.shard.retired || v.home == nil || u != u.pool.master || u.queue.inFlight() > 0 {
+func (v *clusterView) rehomeHeld(nq *nodeQueue) {
+	if !nq.shard.retired || v.home == nil || nq != nq.pool.master || nq.fifo.inFlight() > 0 {
 		return
 	}
-	home := u.set.to(v.home).master
-	u.queue.removeUnsent(func(e *entry, frame []byte) bool {
+	home := nq.set.to(v.home).master
+	nq.fifo.removeUnsent(func(e *entry, frame []byte) bool {
 		switch {
 		case e.routed:
 			return false
@@ -128,7 +128,7 @@ func (v *clusterView) rehomeHeld(u *upstream) {
 			e.giveUpOwn()
 		default:
 			e.noteMove(home)
-			home.queue.push(*e, frame)
+			home.fifo.push(*e, frame)
 			home.settleSoon()
 		}
 		return true

@@ -92,7 +92,7 @@ func (o *messageOrder) hold(c *client, slot int, muted bool, finish func(reply [
 			return reply
 		}
 		c.suspend()
-		if muted || c.upstreams.key.tracker != nil { // an invalidation must not overtake the reply, so only the next request waits
+		if muted || c.queues.key.tracker != nil { // an invalidation must not overtake the reply, so only the next request waits
 			return reply
 		}
 		held = bytes.Clone(reply)

@@ -76,7 +76,7 @@ func (t *transaction) admit(cmd *command.Command, args [][]byte) []byte {
 	}
 	switch slot := slotOf(cmd, args); {
 	case route.ClassOf(cmd) == route.Subscribe: // the proxy executes it after EXEC
-	case cmd == selectCommand && string(args[1]) != itoa(t.client.upstreams.key.db):
+	case cmd == selectCommand && string(args[1]) != itoa(t.client.queues.key.db):
 		return appendError(cluster.NotInMulti(cmd))
 	case !t.pin.accepts(slot):
 		return errCrossSlotTransaction
@@ -96,15 +96,15 @@ func objectsToSlot(reply []byte) bool {
 	return redirected || bytes.HasPrefix(reply, []byte("-CROSSSLOT "))
 }
 
-// pool returns the upstreams to the shard that would run the transaction.
-func (t *transaction) pool() *upstreamPool {
+// pool returns the node queues for the shard that would run the transaction.
+func (t *transaction) pool() *queuePool {
 	switch c, v := t.client, t.client.loop.cluster; {
 	case v == nil:
 		return c.pinnedPool()
 	case t.pin.pinned:
-		return c.upstreams.to(v.ownerOrAny(t.pin.slot))
+		return c.queues.to(v.ownerOrAny(t.pin.slot))
 	default:
-		return c.upstreams.to(v.reachableShard())
+		return c.queues.to(v.reachableShard())
 	}
 }
 

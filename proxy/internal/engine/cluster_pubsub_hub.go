@@ -11,12 +11,12 @@ import (
 // subscriberSet returns the connections for the hub of a new subscriber. It gets its own, so that PUBLISH
 // counts it, until the loop's hubs could need maxOwnSubscribers connections. Its own connections speak its
 // protocol, because only a subscriber with RESP3 can change its user (followUser).
-func (v *clusterView) subscriberSet(s *session) *upstreamSet {
-	l, key := v.loop, sessionKey{proto: 2, cred: s.upstreams.key.cred}
+func (v *clusterView) subscriberSet(s *session) *queueSet {
+	l, key := v.loop, sessionKey{proto: 2, cred: s.queues.key.cred}
 	if len(l.hubs)*max(1, len(v.masters())) < maxOwnSubscribers && l.whyNoMoreDedicated() == "" {
 		key.proto, key.stripe = s.proto(), l.engine.cfg.SharedConnections+int(s.id) // above the stripes that clients share
 	}
-	return l.upstreamsFor(key)
+	return l.queueSetFor(key)
 }
 
 // mainShard returns the shard at which messages for the topic are published.
@@ -45,7 +45,7 @@ func (t topic) shards(h *hub) []*shard {
 // lose records that the master of feed b does not serve a topic, and arranges to look for the one that does.
 func (h *hub) lose(b *broadcast, t topic) {
 	if b.has(t) {
-		h.closeAtGap(t, b.u.addr()+" no longer serves the subscription")
+		h.closeAtGap(t, b.nq.addr()+" no longer serves the subscription")
 		b.remove(t)
 		h.noteMoving(b, t)
 		h.view.noteRedirect(noSlot)
@@ -56,7 +56,7 @@ func (h *hub) lose(b *broadcast, t topic) {
 // withholds reports whether a frame from feed b is neither a reply nor a message for the clients: a notice that
 // a slot has moved, which it handles, or a message that another feed delivers.
 func (h *hub) withholds(b *broadcast, frame []byte) bool {
-	q := &b.u.queue
+	q := &b.nq.fifo
 	awaitsMark := q.inFlight() > 0 && q.peek().requests() == 2 && q.peek().repliesLeft == 1 // see broadcast.unsubscribe
 	if frame[0] == '-' {
 		return awaitsMark && isRedirect(frame)
@@ -76,7 +76,7 @@ func (h *hub) withholds(b *broadcast, frame []byte) bool {
 		return h.isCopy(b, name, rest)
 	case "pmessage":
 		channel, rest := cutBulk(rest)
-		return cluster.IsMark(channel) || h.isCopy(b, channel, rest) || b.u.shard != h.patternSource() && !cluster.IsEventChannel(channel) && cluster.MayMatchEvents(string(name))
+		return cluster.IsMark(channel) || h.isCopy(b, channel, rest) || b.nq.shard != h.patternSource() && !cluster.IsEventChannel(channel) && cluster.MayMatchEvents(string(name))
 	}
 	return false
 }
@@ -115,8 +115,8 @@ func (h *hub) moveHome(publishers *newSubscriber) {
 	h.setHome(h.set.loop.anyShard())
 	h.followLayout()
 	for b := range h.feeds {
-		if b.u.shard == h.previous && b.u.ready() {
-			b.u.pushOwn(pingRequest, 1, func([]byte) { publishers.end() }, publishers.end)
+		if b.nq.shard == h.previous && b.nq.ready() {
+			b.nq.pushOwn(pingRequest, 1, func([]byte) { publishers.end() }, publishers.end)
 			return
 		}
 	}
@@ -142,7 +142,7 @@ func (h *hub) isCopy(b *broadcast, channel, rest []byte) bool {
 	message, _ := cutBulk(rest)
 	slot := cluster.Slot(cluster.EventKey(channel, message))
 	owner := h.view.owner(slot)
-	if owner == nil || owner == b.u.shard || h.view.isMoving(slot) {
+	if owner == nil || owner == b.nq.shard || h.view.isMoving(slot) {
 		return false
 	}
 	if h.set.loop.engine.publishedEvents.Has(channel, message) {

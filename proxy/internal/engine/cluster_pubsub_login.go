@@ -11,10 +11,10 @@ import (
 // messages. s may be nil.
 func (s *sharedSubscriptions) followUser() {
 	for _, h := range s.all {
-		key, cred := h.set.key, s.client.upstreams.key.cred
+		key, cred := h.set.key, s.client.queues.key.cred
 		if h.view != nil && key.proto == 3 && key.cred.UserName() != cred.UserName() && h.servesOnly(s.client) {
 			key.cred = cred
-			h.logIn(h.set.loop.upstreamsFor(key))
+			h.logIn(h.set.loop.queueSetFor(key))
 		}
 		return
 	}
@@ -30,7 +30,7 @@ func (h *hub) servesOnly(c *client) bool {
 }
 
 // logIn moves the hub and its feeds to a set that differs in its credentials, unless subscribers use that set.
-func (h *hub) logIn(set *upstreamSet) {
+func (h *hub) logIn(set *queueSet) {
 	old, hubs := h.set, set.loop.hubs
 	if other := hubs[set]; other != nil {
 		if other.topics.any() {
@@ -54,21 +54,21 @@ func (h *hub) logIn(set *upstreamSet) {
 
 // logIn moves the feed to another set. A connection that cannot log in as that set's user is dropped, because
 // the master would go on checking the previous user's permissions.
-func (b *broadcast) logIn(set *upstreamSet) {
-	u, uc, cred := b.u, b.u.conn, set.key.cred
-	u.pool.broadcast = nil
-	u.set, u.pool = set, set.to(u.shard)
-	if u.pool.broadcast = b; uc == nil {
+func (b *broadcast) logIn(set *queueSet) {
+	nq, qc, cred := b.nq, b.nq.conn, set.key.cred
+	nq.pool.broadcast = nil
+	nq.set, nq.pool = set, set.to(nq.shard)
+	if nq.pool.broadcast = b; qc == nil {
 		return
 	}
-	u.pushOwn(resp.AppendCommand(nil, "AUTH", cred.UserName(), cred.Pass), 1, func(reply []byte) {
+	nq.pushOwn(resp.AppendCommand(nil, "AUTH", cred.UserName(), cred.Pass), 1, func(reply []byte) {
 		if reply[0] == '-' {
-			u.conn.loginFailed(string(bytes.TrimSpace(reply[1:])))
+			nq.conn.loginFailed(string(bytes.TrimSpace(reply[1:])))
 		}
 	}, func() {
-		u.loop.io.Post(func() {
-			if u.conn == uc {
-				u.disconnect("AUTH could not be sent in time", false)
+		nq.loop.io.Post(func() {
+			if nq.conn == qc {
+				nq.disconnect("AUTH could not be sent in time", false)
 			}
 		})
 	})

@@ -13,7 +13,7 @@ func init() { handleInCluster(monitorCluster, "monitor") }
 // monitorTaps forwards the MONITOR output of all masters to one client.
 type monitorTaps struct {
 	client *client
-	taps   map[*shard]*upstream // a dedicated connection to each master, which carries no request of the client
+	taps   map[*shard]*nodeQueue // a dedicated connection to each master, which carries no request of the client
 }
 
 var monitorRequest = resp.AppendCommand(nil, "MONITOR")
@@ -45,24 +45,24 @@ func monitorCluster(c *client, _ *command.Command, _ [][]byte, _ []byte) bool {
 }
 
 func newMonitorTaps(c *client) *monitorTaps {
-	return &monitorTaps{client: c, taps: map[*shard]*upstream{}}
+	return &monitorTaps{client: c, taps: map[*shard]*nodeQueue{}}
 }
 
 // open adds a connection to a shard's master. Its output is dropped until it has an owner.
-func (m *monitorTaps) open(sh *shard) *upstream {
-	u := m.client.upstreams.to(sh).newDedicated(nil)
-	u.takesMessages()
-	u.subscriptions.monitoring, m.taps[sh] = true, u
-	return u
+func (m *monitorTaps) open(sh *shard) *nodeQueue {
+	nq := m.client.queues.to(sh).newDedicated(nil)
+	nq.takesMessages()
+	nq.subscriptions.monitoring, m.taps[sh] = true, nq
+	return nq
 }
 
 // start begins to forward the output. A connection whose master has not answered yet is replaced by one
 // that keeps trying.
 func (m *monitorTaps) start() {
 	c := m.client
-	for sh, u := range m.taps {
-		if u.owner = c; !u.ready() || u.queue.len() > 0 {
-			u.discard()
+	for sh, nq := range m.taps {
+		if nq.owner = c; !nq.ready() || nq.fifo.len() > 0 {
+			nq.discard()
 			delete(m.taps, sh)
 		}
 	}
@@ -74,24 +74,24 @@ func (m *monitorTaps) start() {
 // followLayout connects to added shards and disconnects from removed ones.
 func (m *monitorTaps) followLayout() {
 	shards := m.client.loop.cluster.eventSources()
-	for sh, u := range m.taps {
-		if u.closed || !slices.Contains(shards, sh) {
-			u.discard()
+	for sh, nq := range m.taps {
+		if nq.closed || !slices.Contains(shards, sh) {
+			nq.discard()
 			delete(m.taps, sh)
 		}
 	}
 	for _, sh := range shards {
 		if m.taps[sh] == nil {
-			u := m.open(sh)
-			u.owner, u.subscriptionsLost = m.client, true // subscriptions.restore sends MONITOR
-			u.settleSoon()
+			nq := m.open(sh)
+			nq.owner, nq.subscriptionsLost = m.client, true // subscriptions.restore sends MONITOR
+			nq.settleSoon()
 		}
 	}
 }
 
 func (m *monitorTaps) close() {
-	for _, u := range m.taps {
-		u.discard()
+	for _, nq := range m.taps {
+		nq.discard()
 	}
 	delete(m.client.loop.cluster.listeners.monitors, m.client)
 }

@@ -73,7 +73,7 @@ func TestClusterPatternMessageWaitsForThePreviousHome(t *testing.T) {
 	runOnLoops(p, func(l *loop) {
 		for _, h := range l.hubs {
 			previous, next := h.feed(h.home), h.feed(l.cluster.masters()[0])
-			l.cluster.home = next.u.shard
+			l.cluster.home = next.nq.shard
 			h.moveHome(l.delayPublishers(patience))
 			next.takeMessage(resp.AppendCommand(nil, "pmessage", "*", "c", "during"))
 			previous.takeMessage(resp.AppendCommand(nil, "message", "c", "during"))

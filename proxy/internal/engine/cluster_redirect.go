@@ -26,7 +26,7 @@ type redirector struct {
 	router    *router
 	bySlot    map[int][]*refusedRequest
 	bytes     int          // total size of the refused requests
-	refusedBy *upstream    // the upstream of the latest refusal, which has no unsent requests of the client
+	refusedBy *nodeQueue   // the node queue of the latest refusal, which has no unsent requests of the client
 	timer     *netio.Timer // ends the pause before the next attempt
 }
 
@@ -48,35 +48,35 @@ func (d *redirector) any() bool { return d.bytes > 0 }
 
 // examine looks at a node's reply to the request e. It returns the reply for the client, or nil if the
 // request will be sent again.
-func (d *redirector) examine(uc *upstreamConn, e *entry, request, reply []byte) []byte {
+func (d *redirector) examine(qc *queueConn, e *entry, request, reply []byte) []byte {
 	p := d.router.ring.at(e.ticket)
 	q, slot := p.refused, int(p.slot)
 	if to, ok := cluster.ParseRedirect(reply); ok && (to.Kind == cluster.Retry || to.Slot == slot) {
 		if e.extra != nil && e.extra.askingDenied {
 			return errAskingDenied
 		}
-		uc.shard.loop.stats.Redirects[to.Kind]++
+		qc.shard.loop.stats.Redirects[to.Kind]++
 		d.router.view.noteRedirect(slot)
 		if lookup := d.router.client.lookup; lookup != nil && to.Kind == cluster.Retry {
-			uc.shard.lookups.add(lookup)
+			qc.shard.lookups.add(lookup)
 		}
 		q = d.setAside(e, request)
-		q.noteRefusal(uc, to, reply)
-		if d.refusedBy != uc.upstream {
-			d.refusedBy = uc.upstream
-			d.withdraw(uc.upstream, q.why)
+		q.noteRefusal(qc, to, reply)
+		if d.refusedBy != qc.nodeQueue {
+			d.refusedBy = qc.nodeQueue
+			d.withdraw(qc.nodeQueue, q.why)
 		}
 		return nil
 	}
 	if q != nil && q.probing {
-		return d.endProbing(uc, q)
+		return d.endProbing(qc, q)
 	}
 	if q != nil {
-		request, q.answeredBy = q.frame, uc.node
+		request, q.answeredBy = q.frame, qc.node
 	}
-	if uc.hasLostScript(e.cmd, request, reply) && (q == nil || q.noScript == nil) {
+	if qc.hasLostScript(e.cmd, request, reply) && (q == nil || q.noScript == nil) {
 		q = d.setAside(e, request)
-		q.noScript, q.pause, q.why = bytes.Clone(reply), 0, refusalText(uc, reply)
+		q.noScript, q.pause, q.why = bytes.Clone(reply), 0, refusalText(qc, reply)
 		return nil
 	}
 	if q != nil || slot == noSlot || len(d.bySlot[slot]) == 0 {
@@ -98,7 +98,7 @@ func (d *redirector) examine(uc *upstreamConn, e *entry, request, reply []byte) 
 
 // endProbing runs when a node has accepted a probe. It returns nil if the script can now be sent there,
 // and the reply for the client if the script has already run.
-func (d *redirector) endProbing(uc *upstreamConn, q *refusedRequest) []byte {
+func (d *redirector) endProbing(qc *queueConn, q *refusedRequest) []byte {
 	v := d.router.view
 	q.probing, q.pause, q.refusedAt = false, 0, v.loop.engine.clock.now()
 	if !q.isUnconfirmed(v) {
@@ -107,7 +107,7 @@ func (d *redirector) endProbing(uc *upstreamConn, q *refusedRequest) []byte {
 	if q.entry.kind == kindWrite {
 		d.noteWrite(q.entry.ticket, keysIn(q.entry.cmd, q.frame))
 	}
-	if uc.addr != q.refuser {
+	if qc.addr != q.refuser {
 		return q.unconfirmedReply()
 	}
 	return q.unconfirmed
@@ -125,11 +125,11 @@ func (d *redirector) noteWrite(ticket uint32, keys keySet) {
 	}
 }
 
-// withdraw sets aside the client's unsent requests in u. They could otherwise reach the next master
-// before the refused ones.
-func (d *redirector) withdraw(u *upstream, why string) {
+// withdraw sets aside the client's unsent requests in nq. They could otherwise reach the next master before the refused
+// ones.
+func (d *redirector) withdraw(nq *nodeQueue, why string) {
 	r := d.router
-	u.queue.removeUnsent(func(e *entry, frame []byte) bool {
+	nq.fifo.removeUnsent(func(e *entry, frame []byte) bool {
 		if e.client != r.client || !e.routed || e.kind == kindLocalReply {
 			return false
 		}
@@ -140,8 +140,8 @@ func (d *redirector) withdraw(u *upstream, why string) {
 		r.dequeued(e.ticket)
 		return true
 	})
-	if u.set.key.tracker != nil && u.ready() { // use up a CLIENT CACHING whose request was withdrawn
-		u.pushOwn(pingRequest, 1, func([]byte) {}, nil)
+	if nq.set.key.tracker != nil && nq.ready() { // use up a CLIENT CACHING whose request was withdrawn
+		nq.pushOwn(pingRequest, 1, func([]byte) {}, nil)
 	}
 }
 
@@ -150,14 +150,14 @@ func (d *redirector) withdraw(u *upstream, why string) {
 func (d *redirector) confirm(p *replyPlace) {
 	if q := p.refused; q.unconfirmed != nil {
 		e, frame := q.attempt()
-		d.router.enqueue(d.router.client.upstreams.to(q.target).master, p, &e, frame)
+		d.router.enqueue(d.router.client.queues.to(q.target).master, p, &e, frame)
 	}
 }
 
 // setAside keeps the request e, which has had no effect, in order to send it again.
 func (d *redirector) setAside(e *entry, frame []byte) *refusedRequest {
 	p, l := d.router.ring.at(e.ticket), d.router.view.loop
-	d.router.client.upstreams.key.tracker.flush()
+	d.router.client.queues.key.tracker.flush()
 	now := l.engine.clock.now()
 	q := p.refused
 	if q == nil {
@@ -195,8 +195,8 @@ func (d *redirector) resend(p *replyPlace) (failure []byte) {
 		return nil
 	}
 	clock := r.view.loop.engine.clock
-	u, whyNot := d.nextUpstream(q)
-	if u == nil {
+	nq, whyNot := d.nextQueue(q)
+	if nq == nil {
 		r.view.noteRedirect(q.slot)
 		q.backOff()
 		q.refusedAt, q.target, q.why = clock.now(), nil, whyNot
@@ -204,38 +204,38 @@ func (d *redirector) resend(p *replyPlace) (failure []byte) {
 	if failure := d.giveUp(p); failure != nil {
 		return failure
 	}
-	if wait := q.pause - clock.since(q.refusedAt); wait > 0 || u == nil {
+	if wait := q.pause - clock.since(q.refusedAt); wait > 0 || nq == nil {
 		d.timer = r.view.loop.io.After(max(wait, firstPause), func() {
 			d.timer = nil
 			r.advance()
 		})
 		return nil
 	}
-	q.target = u.shard
+	q.target = nq.shard
 	e, frame := q.attempt()
-	r.enqueue(u, p, &e, frame)
+	r.enqueue(nq, p, &e, frame)
 	return nil
 }
 
-// nextUpstream returns the upstream for the next attempt, or the reason why there is none. The request
-// does not wait in an upstream that is down, because its hold-timeout would begin again there.
-func (d *redirector) nextUpstream(q *refusedRequest) (u *upstream, whyNot string) {
+// nextQueue returns the node queue for the next attempt, or the reason why there is none. The request does not wait in
+// a node queue that is down, because its hold-timeout would begin again there.
+func (d *redirector) nextQueue(q *refusedRequest) (nq *nodeQueue, whyNot string) {
 	sh := d.nextShard(q)
 	if sh == nil {
 		return nil, d.router.view.whyUnowned(q.slot)
 	}
-	set := d.router.client.upstreams
+	set := d.router.client.queues
 	if d.router.ring.at(q.entry.ticket).untracked {
 		set = set.untracked()
 	}
-	if u = bypassGate(d.router.client, set.to(sh).master); u.isDown() {
-		if u.loginError != nil && int32(u.loginRefusedAt-q.since) > 0 {
-			q.loginError = u.loginError
+	if nq = bypassGate(d.router.client, set.to(sh).master); nq.isDown() {
+		if nq.loginError != nil && int32(nq.loginRefusedAt-q.since) > 0 {
+			q.loginError = nq.loginError
 		}
-		u.dial()
-		return nil, u.whyNotReady()
+		nq.dial()
+		return nil, nq.whyNotReady()
 	}
-	return u, ""
+	return nq, ""
 }
 
 // nextShard returns the shard for the next attempt, or nil if the slot has no owner.

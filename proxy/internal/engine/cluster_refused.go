@@ -42,7 +42,7 @@ func newRefusedRequest(e *entry, p *replyPlace, frame []byte, now uint32) *refus
 		frame: bytes.Clone(frame), slot: int(p.slot), since: cmp.Or(e.heldSince, now),
 	}
 	if q.slot == noSlot {
-		q.fixed = p.upstream.shard
+		q.fixed = p.nodeQueue.shard
 	}
 	return q
 }
@@ -53,18 +53,18 @@ func (q *refusedRequest) backOff() {
 	q.pause = q.backoff
 }
 
-// noteRefusal plans the next attempt after the node of uc has answered with the redirect to.
-func (q *refusedRequest) noteRefusal(uc *upstreamConn, to cluster.Redirect, reply []byte) {
-	q.why = refusalText(uc, reply)
+// noteRefusal plans the next attempt after the node of qc has answered with the redirect to.
+func (q *refusedRequest) noteRefusal(qc *queueConn, to cluster.Redirect, reply []byte) {
+	q.why = refusalText(qc, reply)
 	if runsUserCode(q.entry.cmd) && !q.probing {
-		q.probing, q.unconfirmed, q.refuser = true, bytes.Clone(reply), uc.addr
-		if q.isUnconfirmed(uc.shard.loop.cluster) {
-			q.target, q.pause = uc.shard, 0
+		q.probing, q.unconfirmed, q.refuser = true, bytes.Clone(reply), qc.addr
+		if q.isUnconfirmed(qc.shard.loop.cluster) {
+			q.target, q.pause = qc.shard, 0
 			return
 		}
 	}
 	if to.Kind != cluster.Retry {
-		q.target = uc.shard.loop.cluster.shardNamedBy(uc.addr, to.Addr)
+		q.target = qc.shard.loop.cluster.shardNamedBy(qc.addr, to.Addr)
 	}
 	// An ordinary chain of redirects is followed at once. Every cycle includes a pause.
 	if q.target != nil && !q.asking && (to.Kind == cluster.Ask || q.backoff <= firstPause) {
@@ -88,9 +88,9 @@ func (q *refusedRequest) isUnconfirmed(v *clusterView) bool {
 	return q.unconfirmed != nil
 }
 
-func refusalText(uc *upstreamConn, reply []byte) string {
+func refusalText(qc *queueConn, reply []byte) string {
 	line, _ := cutLine(reply)
-	return uc.addr + " answers " + string(line[1:])
+	return qc.addr + " answers " + string(line[1:])
 }
 
 // attempt returns the entry and the bytes to send next.

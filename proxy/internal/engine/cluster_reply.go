@@ -8,22 +8,22 @@ import (
 )
 
 // deliverInCluster is the counterpart of deliverReplies for a node of a cluster.
-func (uc *upstreamConn) deliverInCluster(in []byte) (off int, err error) {
-	for off < len(in) && uc.upstream != nil {
+func (qc *queueConn) deliverInCluster(in []byte) (off int, err error) {
+	for off < len(in) && qc.nodeQueue != nil {
 		var n int
-		if n, err = uc.parser.Next(in[off:]); n == 0 || err != nil {
+		if n, err = qc.parser.Next(in[off:]); n == 0 || err != nil {
 			break
 		}
-		u, frame := uc.upstream, in[off:off+n]
-		if u.queue.localReplies > 0 {
-			u.deliverLocalReplies()
+		nq, frame := qc.nodeQueue, in[off:off+n]
+		if nq.fifo.localReplies > 0 {
+			nq.deliverLocalReplies()
 		}
 		switch {
-		case uc.upstream == nil:
-		case frame[0] != '>' && frame[0] != '-' && u.queue.inFlight() > 0 && u.queue.peek().routed:
-			uc.deliverRouted(frame)
+		case qc.nodeQueue == nil:
+		case frame[0] != '>' && frame[0] != '-' && nq.fifo.inFlight() > 0 && nq.fifo.peek().routed:
+			qc.deliverRouted(frame)
 		default:
-			uc.deliverSpecial(frame)
+			qc.deliverSpecial(frame)
 		}
 		off += n
 	}
@@ -31,8 +31,8 @@ func (uc *upstreamConn) deliverInCluster(in []byte) (off int, err error) {
 }
 
 // deliverRouted gives one reply to the routed request at the head of the queue.
-func (uc *upstreamConn) deliverRouted(frame []byte) {
-	q := &uc.upstream.queue
+func (qc *queueConn) deliverRouted(frame []byte) {
+	q := &qc.nodeQueue.fifo
 	e, stuck := q.peek(), false
 	if e.extra != nil && e.extra.lastOnly {
 		if frame, stuck = e.takeStep(frame); e.repliesLeft > 0 {
@@ -40,29 +40,29 @@ func (uc *upstreamConn) deliverRouted(frame []byte) {
 		}
 	}
 	if e.keys != freshness.NoKeys {
-		uc.noteAnswered(e, q.firstFrame())
+		qc.noteAnswered(e, q.firstFrame())
 	}
 	c, ticket := e.client, e.ticket
-	wanted, received := c != nil && !c.closed, uc
-	if wanted && isDoubtfulMiss(uc.upstream, frame) {
+	wanted, received := c != nil && !c.closed, qc
+	if wanted && isDoubtfulMiss(qc.nodeQueue, frame) {
 		c.router.redirects.setAside(e, q.firstFrame()).why = "the master has not confirmed that the key is missing"
 		frame = nil
 	} else if wanted && (frame[0] == '-' || c.router.redirects.any()) {
-		frame, received = c.router.redirects.examine(uc, e, q.firstFrame(), frame), nil
+		frame, received = c.router.redirects.examine(qc, e, q.firstFrame(), frame), nil
 	}
 	if wanted && e.kind == kindWrite && frame != nil {
-		uc.noteWrite(e)
+		qc.noteWrite(e)
 	}
 	if e.large != nil {
-		uc.recycle(e.large)
+		qc.recycle(e.large)
 	}
 	q.pop()
 	if wanted {
 		c.router.dequeued(ticket)
 		c.router.complete(ticket, frame, received)
 	}
-	if stuck && uc.upstream != nil {
-		uc.fail("a transaction is open on the connection to " + uc.addr)
+	if stuck && qc.nodeQueue != nil {
+		qc.fail("a transaction is open on the connection to " + qc.addr)
 	}
 }
 
@@ -88,7 +88,7 @@ func (x *extra) commands() int32 {
 	return x.replies
 }
 
-// fail answers a routed request, which has left its upstream, with an error of the proxy.
+// fail answers a routed request, which has left its node queue, with an error of the proxy.
 func (r *router) fail(ticket uint32, reply []byte) {
 	if r.client.closed {
 		return
@@ -106,14 +106,14 @@ func (r *router) fail(ticket uint32, reply []byte) {
 	r.complete(ticket, reply, nil)
 }
 
-// complete takes the reply to the request with a ticket; nil if the request is to be sent again. If uc
-// is not nil, a large reply may be sent from its receive buffer.
-func (r *router) complete(ticket uint32, reply []byte, uc *upstreamConn) {
+// complete takes the reply to the request with a ticket; nil if the request is to be sent again. If qc is not nil, a
+// large reply may be sent from its receive buffer.
+func (r *router) complete(ticket uint32, reply []byte, qc *queueConn) {
 	switch {
 	case reply == nil:
 		r.redirects.confirm(r.ring.at(ticket))
 	case ticket == r.ring.head:
-		r.deliver(reply, uc)
+		r.deliver(reply, qc)
 	default:
 		r.ring.store(r.ring.at(ticket), reply)
 		r.checkLimits(len(reply))
@@ -139,20 +139,20 @@ func (r *router) advance() {
 	}
 }
 
-// deliver passes the reply to the oldest request to the client. uc is as for complete.
-func (r *router) deliver(reply []byte, uc *upstreamConn) {
+// deliver passes the reply to the oldest request to the client. qc is as for complete.
+func (r *router) deliver(reply []byte, qc *queueConn) {
 	c, p := r.client, r.ring.at(r.ring.head)
 	muted := p.muted
 	if p.refused != nil {
 		r.redirects.forget(p.refused)
 	}
 	if p.onReply != nil {
-		reply, uc = p.onReply(reply), nil
+		reply, qc = p.onReply(reply), nil
 	}
 	switch {
 	case muted || len(reply) == 0:
-	case len(reply) >= directReply && uc != nil && takesDirectReplies(c):
-		c.conn.Forward(uc.nc, reply)
+	case len(reply) >= directReply && qc != nil && takesDirectReplies(c):
+		c.conn.Forward(qc.nc, reply)
 		c.loop.memory.spend(len(reply))
 	case r.queued > 0 && takesDirectReplies(c):
 		// Other nodes may answer the rest of the pipeline in this loop iteration. One write then carries
@@ -171,24 +171,24 @@ func (r *router) deliver(reply []byte, uc *upstreamConn) {
 
 // rerouteHeld takes back the routed requests that are held for a master which is down and no longer owns
 // their slots. Such a master sends no redirect.
-func (v *clusterView) rerouteHeld(u *upstream) {
-	for u.isDown() && u.queue.len() > 0 && u.queue.inFlight() == 0 {
-		e := *u.queue.peek()
+func (v *clusterView) rerouteHeld(nq *nodeQueue) {
+	for nq.isDown() && nq.fifo.len() > 0 && nq.fifo.inFlight() == 0 {
+		e := *nq.fifo.peek()
 		if !e.routed || e.kind == kindLocalReply || e.client == nil || e.client.closed || e.maybeExecuted() {
 			return
 		}
 		r := e.client.router
 		p := r.ring.at(e.ticket)
-		if !u.shard.retired && (p.slot == noSlot || v.owner(int(p.slot)) == u.shard) {
+		if !nq.shard.retired && (p.slot == noSlot || v.owner(int(p.slot)) == nq.shard) {
 			return
 		}
 		if p.refused.isUnconfirmed(r.view) { // only this master could have answered the probe
-			u.queue.pop()
+			nq.fifo.pop()
 			e.answer(errShardRemoved)
 		} else {
-			r.redirects.withdraw(u, u.whyNotReady())
+			r.redirects.withdraw(nq, nq.whyNotReady())
 			v.loop.wake(e.client)
 		}
-		u.deliverLocalReplies()
+		nq.deliverLocalReplies()
 	}
 }

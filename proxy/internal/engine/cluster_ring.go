@@ -16,15 +16,15 @@ type replyRing struct {
 
 // replyPlace is the state of one pending request. A queue entry refers to it by its ticket.
 type replyPlace struct {
-	reply    []byte                    // the reply, if answered; otherwise an empty buffer for reuse
-	onReply  func(reply []byte) []byte // see routedRequest
-	upstream *upstream                 // where the request was queued; nil if it is in no queue
-	refused  *refusedRequest           // nil unless the request had to be sent again
-	slot     int16                     // noSlot for a request to a fixed shard, or a reply of the proxy
-	answered bool
-	muted    bool
-	writes   bool
-	overdue  bool // see router.overdue
+	reply     []byte                    // the reply, if answered; otherwise an empty buffer for reuse
+	onReply   func(reply []byte) []byte // see routedRequest
+	nodeQueue *nodeQueue                // where the request was queued; nil if it is in no queue
+	refused   *refusedRequest           // nil unless the request had to be sent again
+	slot      int16                     // noSlot for a request to a fixed shard, or a reply of the proxy
+	answered  bool
+	muted     bool
+	writes    bool
+	overdue   bool // see router.overdue
 
 	untracked bool // see tracker.sendCaching
 }
@@ -83,11 +83,11 @@ func (g *replyRing) all(yield func(*replyPlace) bool) {
 	}
 }
 
-// unansweredIn returns the upstream of the latest unanswered request for a slot, or nil if there is none.
-func (g *replyRing) unansweredIn(slot int) *upstream {
+// unansweredIn returns the node queue of the latest unanswered request for a slot, or nil if there is none.
+func (g *replyRing) unansweredIn(slot int) *nodeQueue {
 	for t := g.tail; t != g.head; t-- {
-		if p := g.at(t - 1); int(p.slot) == slot && p.upstream != nil {
-			return p.upstream
+		if p := g.at(t - 1); int(p.slot) == slot && p.nodeQueue != nil {
+			return p.nodeQueue
 		}
 	}
 	return nil

@@ -15,8 +15,8 @@ import (
 //
 // These rules keep the requests for one key in order:
 //
-//  1. All unanswered requests of a client for one slot are in the same upstream. If the slot has a new
-//     owner, the next request waits for them.
+//  1. All unanswered requests of a client for one slot are in the same node queue. If the slot has a new owner, the
+//     next request waits for them.
 //  2. In a slot that is known to be moving, a client has only one request in flight.
 //  3. A command for all shards waits for the earlier requests, and keeps back the later ones (barrier).
 //  4. Requests that a node refuses are sent again by the rules of redirector.
@@ -26,7 +26,7 @@ type router struct {
 	ring      replyRing
 	redirects redirector
 	layout    *cluster.Layout // the layout at the time when the ring was last empty
-	queued    int             // number of requests that are in an upstream
+	queued    int             // number of requests that are in a node queue
 	retained  int             // bytes that handlers keep for the client
 	exclusive bool            // no request is dispatched until the ring is empty
 	published uint32          // the tail of the ring after the latest SPUBLISH
@@ -70,14 +70,14 @@ func (r *router) admits(slot int) bool {
 	if sh == nil {
 		return c.pending == 0
 	}
-	u := c.upstreams.to(sh).master
-	if c.pending > 0 && (r.mayOvertake(slot, sh) || u.queue.bytes() > maxBacklog && u.ready()) {
+	nq := c.queues.to(sh).master
+	if c.pending > 0 && (r.mayOvertake(slot, sh) || nq.fifo.bytes() > maxBacklog && nq.ready()) {
 		return false
 	}
-	if u.ready() || r.overdue > 0 || !sh.holdIsFull() {
+	if nq.ready() || r.overdue > 0 || !sh.holdIsFull() {
 		return true
 	}
-	_, expired := c.fitsHold(u)
+	_, expired := c.fitsHold(nq)
 	if expired {
 		r.overdue = r.waiting
 	}
@@ -92,8 +92,8 @@ func (r *router) mayOvertake(slot int, sh *shard) bool {
 	case r.view.isMoving(slot):
 		return r.ring.unansweredIn(slot) != nil
 	case sh.loop.engine.policy != route.MasterOnly:
-		u := r.ring.unansweredIn(slot)
-		return u != nil && !u.leadsToMaster()
+		nq := r.ring.unansweredIn(slot)
+		return nq != nil && !nq.leadsToMaster()
 	}
 	return false
 }
@@ -110,27 +110,27 @@ func (r *router) send(q routedRequest) {
 	if q.shard != nil {
 		q.slot = noSlot
 	}
-	u := r.masterFor(&q)
+	nq := r.masterFor(&q)
 	if q.keys == freshness.NoKeys && !q.read && r.view.loop.anyShard().fresh != nil {
 		q.keys = freshness.SeveralKeys
 	}
-	r.sendThrough(u, &q, route.Write)
+	r.sendThrough(nq, &q, route.Write)
 }
 
-// masterFor returns the upstream to the master that serves a request, or nil if no shard owns its slot.
-func (r *router) masterFor(q *routedRequest) *upstream {
+// masterFor returns the node queue for the master that serves a request, or nil if no shard owns its slot.
+func (r *router) masterFor(q *routedRequest) *nodeQueue {
 	sh := q.shard
 	if sh == nil {
 		if sh = r.view.owner(q.slot); sh == nil {
 			return nil
 		}
 	}
-	return bypassGate(r.client, r.client.upstreams.to(sh).master)
+	return bypassGate(r.client, r.client.queues.to(sh).master)
 }
 
-// sendThrough gives a request of class k a place in the ring and queues it in u. If u is nil, the request
-// waits for its slot to get an owner.
-func (r *router) sendThrough(u *upstream, q *routedRequest, k route.Class) {
+// sendThrough gives a request of class k a place in the ring and queues it in nq. If nq is nil, the request waits for
+// its slot to get an owner.
+func (r *router) sendThrough(nq *nodeQueue, q *routedRequest, k route.Class) {
 	c := r.client
 	ticket, p := r.addPlace()
 	p.onReply = q.onReply
@@ -143,16 +143,16 @@ func (r *router) sendThrough(u *upstream, q *routedRequest, k route.Class) {
 		e.repliesLeft, e.extra = q.replies, &extra{lastOnly: true, replies: q.replies}
 	}
 	switch {
-	case u == nil:
+	case nq == nil:
 		r.redirects.setAside(&e, q.frame)
 		c.loop.wake(c)
-	case p.overdue && !u.ready() && (u.shard.holdIsFull() || u.isDown() && q.slot != noSlot && r.view.isMoving(q.slot)):
+	case p.overdue && !nq.ready() && (nq.shard.holdIsFull() || nq.isDown() && q.slot != noSlot && r.view.isMoving(q.slot)):
 		c.loop.stats.Unavailable++
-		r.ring.store(p, u.unavailableReply())
+		r.ring.store(p, nq.unavailableReply())
 		c.loop.wake(c)
 	default:
-		c.loop.stats.countRequest(u, k)
-		r.enqueue(u, p, &e, q.frame)
+		c.loop.stats.countRequest(nq, k)
+		r.enqueue(nq, p, &e, q.frame)
 	}
 }
 
@@ -164,27 +164,27 @@ func (r *router) addPlace() (ticket uint32, p *replyPlace) {
 	return r.ring.add()
 }
 
-// enqueue queues the request of the place p in u.
-func (r *router) enqueue(u *upstream, p *replyPlace, e *entry, frame []byte) {
-	p.upstream = u
+// enqueue queues the request of the place p in nq.
+func (r *router) enqueue(nq *nodeQueue, p *replyPlace, e *entry, frame []byte) {
+	p.nodeQueue = nq
 	r.queued++
 	if scriptUseOf(e.cmd) != noScripts {
-		u.prepareScripts(e.cmd, frame)
+		nq.prepareScripts(e.cmd, frame)
 	}
-	if t := u.set.key.tracker; t != nil && t.state.caching {
-		t.sendCaching(u, p)
+	if t := nq.set.key.tracker; t != nil && t.state.caching {
+		t.sendCaching(nq, p)
 	}
-	if !u.ready() {
-		u.beginHold(e, len(frame))
+	if !nq.ready() {
+		nq.beginHold(e, len(frame))
 	}
-	u.queue.push(*e, frame)
-	u.settleSoon()
+	nq.fifo.push(*e, frame)
+	nq.settleSoon()
 }
 
-// dequeued records that the request with a ticket has left its upstream, and returns its place.
+// dequeued records that the request with a ticket has left its node queue, and returns its place.
 func (r *router) dequeued(ticket uint32) *replyPlace {
 	p := r.ring.at(ticket)
-	p.upstream = nil
+	p.nodeQueue = nil
 	r.queued--
 	return p
 }
@@ -240,14 +240,14 @@ func (r *router) footprint() int {
 	return r.ring.trim() + r.retained + r.redirects.bytes
 }
 
-// upstreams iterates over the upstreams that may hold requests of the client, with repeats. r may be nil.
-func (r *router) upstreams(yield func(*upstream) bool) {
+// queues iterates over the node queues that may hold requests of the client, with repeats. r may be nil.
+func (r *router) queues(yield func(*nodeQueue) bool) {
 	if r == nil {
 		return
 	}
 	for p := range r.ring.all {
 		// The reads for a replica that fails are moved to its master.
-		if u := p.upstream; u != nil && (!yield(u) || !u.leadsToMaster() && !yield(u.pool.master)) {
+		if nq := p.nodeQueue; nq != nil && (!yield(nq) || !nq.leadsToMaster() && !yield(nq.pool.master)) {
 			return
 		}
 	}
@@ -255,8 +255,8 @@ func (r *router) upstreams(yield func(*upstream) bool) {
 
 // awaitsMaster reports whether one of the client's requests is held for a master. r may be nil.
 func (r *router) awaitsMaster() bool {
-	for u := range r.upstreams {
-		if u.leadsToMaster() && u.isDown() {
+	for nq := range r.queues {
+		if nq.leadsToMaster() && nq.isDown() {
 			return true
 		}
 	}
@@ -266,12 +266,12 @@ func (r *router) awaitsMaster() bool {
 // close drops the unsent requests of a client that has disconnected.
 func (r *router) close() {
 	r.redirects.timer.Stop()
-	seen := map[*upstream]bool{}
-	for u := range r.upstreams {
-		if !seen[u] {
-			seen[u] = true
-			u.queue.forgetClient(r.client)
-			u.settleSoon()
+	seen := map[*nodeQueue]bool{}
+	for nq := range r.queues {
+		if !seen[nq] {
+			seen[nq] = true
+			nq.fifo.forgetClient(r.client)
+			nq.settleSoon()
 		}
 	}
 }

@@ -91,7 +91,7 @@ func wantInOrder(c *conn, replies ...string) {
 	}
 }
 
-func TestQueueEntryStaysSmall(t *testing.T) {
+func TestFIFOEntryStaysSmall(t *testing.T) {
 	if size := unsafe.Sizeof(entry{}); size > 56 {
 		t.Errorf("an entry takes %d bytes, and every request copies one", size)
 	}

@@ -110,9 +110,9 @@ func (c *scanOrderCache) of(layout *cluster.Layout) *cluster.ScanOrder {
 
 // takeScanOrder handles the reply to INFO in the handshake with a master. Each Redis process scans in an
 // order of its own, and a node of a cluster keeps its node ID when it restarts.
-func takeScanOrder(uc *upstreamConn, v resp.Value) string {
-	if id := resp.ParseInfo(v.Text)["run_id"]; id != "" && !uc.native {
-		uc.process, uc.node.scanOrder = id, id
+func takeScanOrder(qc *queueConn, v resp.Value) string {
+	if id := resp.ParseInfo(v.Text)["run_id"]; id != "" && !qc.native {
+		qc.process, qc.node.scanOrder = id, id
 	}
 	return ""
 }

@@ -61,7 +61,7 @@ func TestClusterWithSilentMaster(t *testing.T) {
 			if r.ring.len() == 0 {
 				return 0
 			}
-			return r.client.upstreams.to(r.view.owner(slot)).master.queue.inFlight()
+			return r.client.queues.to(r.view.owner(slot)).master.fifo.inFlight()
 		})
 		r.proxy.sumLoops(func(l *loop) int {
 			sh := l.cluster.owner(slot)

@@ -48,13 +48,13 @@ func (s probedRight) isFresh(eng *Engine) bool {
 
 // awaitsProbe reports whether a request has to wait until a node has shown which rewrite it needs.
 func (t *transaction) awaitsProbe(cmd *command.Command, args [][]byte) bool {
-	c, set, eng := t.client, t.client.upstreams, t.client.loop.engine
+	c, set, eng := t.client, t.client.queues, t.client.loop.engine
 	switch {
 	case c.access.queryUnanswered:
 		return false
 	case sendsMessage(cmd) && !set.scripting.isFresh(eng) && !t.pool().master.isDown():
 		if changes := eng.userChanges.Load(); c.pending == 0 {
-			c.ask(t.pool().dryRunUpstream(), true, func(reply []byte) {
+			c.ask(t.pool().dryRunQueue(), true, func(reply []byte) {
 				if reply != nil {
 					set.scripting = probedRight{refusesUser(reply) || bytes.HasPrefix(reply, []byte("-ERR ")), max(1, eng.clock.now()), changes}
 				}
@@ -67,30 +67,30 @@ func (t *transaction) awaitsProbe(cmd *command.Command, args [][]byte) bool {
 	return false
 }
 
-// probeMsetex sends u's master an invalid MSETEX for two slots, unless its reply is known. A server that checks
-// the slots objects to them first. probeMsetex reports whether the client has to wait.
-func (t *transaction) probeMsetex(u *upstream, key string) bool {
+// probeMsetex sends nq's master an invalid MSETEX for two slots, unless its reply is known. A server that checks the
+// slots objects to them first. probeMsetex reports whether the client has to wait.
+func (t *transaction) probeMsetex(nq *nodeQueue, key string) bool {
 	c := t.client
-	if u.isDown() || u.ready() && u.conn.checksMsetex.known {
+	if nq.isDown() || nq.ready() && nq.conn.checksMsetex.known {
 		return false
 	}
 	if c.pending == 0 {
 		otherKey := strings.Replace(key, "{", "{0", 1) + "0" // similar, so that the user's key patterns are likely to allow it
-		c.ask(u, false, func(reply []byte) {
-			if reply == nil || c.current != u || !u.ready() { // another master may have answered
+		c.ask(nq, false, func(reply []byte) {
+			if reply == nil || c.current != nq || !nq.ready() { // another master may have answered
 				c.access.queryUnanswered = true
 				return
 			}
 			lacksIt := bytes.HasPrefix(reply, []byte("-ERR unknown command ")) // a guard would only hide this error
-			u.conn.checksMsetex = finding{known: true, yes: lacksIt || bytes.HasPrefix(reply, []byte("-CROSSSLOT "))}
+			nq.conn.checksMsetex = finding{known: true, yes: lacksIt || bytes.HasPrefix(reply, []byte("-CROSSSLOT "))}
 		}, "MSETEX", "2", key, "", otherKey, "", "?")
 	}
 	return true
 }
 
-// masterOf returns the client's shared upstream to the owner of a slot.
-func (t *transaction) masterOf(slot int) *upstream {
-	return t.client.upstreams.to(t.client.loop.cluster.ownerOrAny(slot)).master
+// masterOf returns the client's shared node queue for the owner of a slot.
+func (t *transaction) masterOf(slot int) *nodeQueue {
+	return t.client.queues.to(t.client.loop.cluster.ownerOrAny(slot)).master
 }
 
 // slotGuardFor returns the EXISTS that has to precede a request in its transaction, or nil if it needs none.
@@ -98,7 +98,7 @@ func (t *transaction) slotGuardFor(cmd *command.Command, args [][]byte) []byte {
 	if cmd != msetexCommand || t.client.router == nil || slotOf(cmd, args) < 0 {
 		return nil
 	}
-	if u := t.masterOf(slotOf(cmd, args)); !u.set.rights.all && u.ready() && u.conn.checksMsetex.yes {
+	if nq := t.masterOf(slotOf(cmd, args)); !nq.set.rights.all && nq.ready() && nq.conn.checksMsetex.yes {
 		return nil
 	}
 	var keys [][]byte
@@ -115,7 +115,7 @@ func forwardGuarded(c *client, cmd *command.Command, args [][]byte, frame []byte
 	if guard == nil {
 		return r.forward(cmd, args, frame)
 	}
-	mayTransact := c.upstreams.rights.all || c.upstreams.transactions.isFresh(c.loop.engine)
+	mayTransact := c.queues.rights.all || c.queues.transactions.isFresh(c.loop.engine)
 	if !r.admits(slot) || !mayTransact && !r.barrier() {
 		return false
 	}
@@ -139,7 +139,7 @@ var errGuardDenied = appendError("NOPERM the proxy has to send MSETEX to this se
 // afterEmptyTransaction returns a request that sends the guarded one if the user may run transactions. The caller
 // must have passed r.barrier.
 func afterEmptyTransaction(r *router, guarded routedRequest) routedRequest {
-	set, eng := r.client.upstreams, r.view.loop.engine
+	set, eng := r.client.queues, r.view.loop.engine
 	changes, probe := eng.userChanges.Load(), guarded
 	guarded.frame = bytes.Clone(guarded.frame)
 	probe.frame, probe.replies, probe.read = emptyTransaction, 2, true
@@ -184,7 +184,7 @@ func (t *transaction) runsAfterExec(cmd *command.Command) bool {
 	if t.client.router == nil || cmd == nil || !cmd.Has(command.PubSub) {
 		return false
 	}
-	right := t.client.upstreams.scripting
+	right := t.client.queues.scripting
 	return !sendsMessage(cmd) || right.denied || right.askedAt == 0 && t.checkedByMaster
 }
 

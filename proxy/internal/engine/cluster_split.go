@@ -28,14 +28,14 @@ func splitBySlot(c *client, cmd *command.Command, args [][]byte, frame []byte) b
 	if parts == nil {
 		return c.reply(wrongArity(cmd))
 	}
-	requests, targets := make([]routedRequest, len(parts)), make([]*upstream, len(parts))
+	requests, targets := make([]routedRequest, len(parts)), make([]*nodeQueue, len(parts))
 	for i, part := range parts {
 		if !r.admits(part.Slot) {
 			return false
 		}
 		requests[i] = routedRequest{cmd: cmd, slot: part.Slot, read: k != route.Write}
-		var noReplica *upstreamPool
-		if targets[i], noReplica = r.upstreamFor(&requests[i], k, part.Args); noReplica != nil {
+		var noReplica *queuePool
+		if targets[i], noReplica = r.queueFor(&requests[i], k, part.Args); noReplica != nil {
 			return c.loop.waitingReads.add(noReplica, c)
 		}
 	}

@@ -23,11 +23,11 @@ type tracker struct {
 	state   subscriptions // only the fields for tracking are used
 	queue   invalidationQueue
 	filter  migrationFilter
-	home    *upstreamSet                    // the only connections that use BCAST; see followSession
-	feeds   *upstreamSet                    // its masters are the feeds
-	conns   map[*upstreamConn]*upstreamConn // the open connections for requests, each with its feed or nil
-	counted int                             // the number of connections that count toward dedicated-max
-	timer   *netio.Timer                    // the next review
+	home    *queueSet                 // the only connections that use BCAST; see followSession
+	feeds   *queueSet                 // its masters are the feeds
+	conns   map[*queueConn]*queueConn // the open connections for requests, each with its feed or nil
+	counted int                       // the number of connections that count toward dedicated-max
+	timer   *netio.Timer              // the next review
 	closed  bool
 
 	configuring bool // the client waits for the reply to CLIENT TRACKING, so there is no review
@@ -43,17 +43,17 @@ var (
 
 func newTracker(c *client) *tracker {
 	l := c.loop
-	t := &tracker{client: c, conns: map[*upstreamConn]*upstreamConn{}, counted: 2 * len(l.cluster.eventSources())}
+	t := &tracker{client: c, conns: map[*queueConn]*queueConn{}, counted: 2 * len(l.cluster.eventSources())}
 	t.queue = invalidationQueue{client: c, state: &t.state}
-	t.filter = migrationFilter{view: l.cluster, queue: &t.queue, behind: map[*upstream]int{}}
+	t.filter = migrationFilter{view: l.cluster, queue: &t.queue, behind: map[*nodeQueue]int{}}
 	t.moveClient()
-	key := c.upstreams.key
+	key := c.queues.key
 	key.proto, key.stripe = 3, l.engine.cfg.SharedConnections+1
-	t.home, t.feeds = c.upstreams, l.upstreamsFor(key)
+	t.home, t.feeds = c.queues, l.queueSetFor(key)
 	t.home.sessions++
 	t.feeds.sessions++
-	if u := c.dedicated; u != nil && u.ready() {
-		t.conns[u.conn] = nil
+	if nq := c.dedicated; nq != nil && nq.ready() {
+		t.conns[nq.conn] = nil
 	}
 	l.countDedicated(t.counted)
 	l.cluster.listeners.trackers[t] = struct{}{}
@@ -62,14 +62,14 @@ func newTracker(c *client) *tracker {
 
 // moveClient moves the client to the tracker's connections, or back to the shared ones once the tracker is closed.
 func (t *tracker) moveClient() {
-	c, key := t.client, t.client.upstreams.key
+	c, key := t.client, t.client.queues.key
 	if key.tracker = t; t.closed {
 		key.tracker = nil
 	}
-	c.moveTo(c.loop.upstreamsFor(key))
-	if u := c.dedicated; u != nil {
-		u.singleUse = true
-		u.join(c.upstreams)
+	c.moveTo(c.loop.queueSetFor(key))
+	if nq := c.dedicated; nq != nil {
+		nq.singleUse = true
+		nq.join(c.queues)
 	}
 }
 
@@ -98,23 +98,23 @@ func (t *tracker) configure(options []string, done func(reply []byte)) {
 
 // sendOptions calls done with the first reply that a master gives to the options, once all have answered.
 func (t *tracker) sendOptions(options []string, done func(reply []byte)) {
-	var asked []*upstream
+	var asked []*nodeQueue
 	var result []byte
 	mode, isFirst := trackingMode{options: options}, t.state.tracking == nil
-	for uc, was := range t.conns {
-		u, feed := uc.upstream, t.feedOf(uc)
-		if feed == nil || !isFirst && was != feed || !t.needsTracking(u, parseTrackingMode(mode.request())) {
+	for qc, was := range t.conns {
+		nq, feed := qc.nodeQueue, t.feedOf(qc)
+		if feed == nil || !isFirst && was != feed || !t.needsTracking(nq, parseTrackingMode(mode.request())) {
 			continue
 		}
-		asked = append(asked, u)
-		u.pushOwn(mode.requestOn(u, feed), 1, func(reply []byte) {
-			if result == nil && !u.dedicated {
+		asked = append(asked, nq)
+		nq.pushOwn(mode.requestOn(nq, feed), 1, func(reply []byte) {
+			if result == nil && !nq.dedicated {
 				result = bytes.Clone(reply)
 			}
 			if reply[0] != '-' {
-				t.setFeed(uc, feed)
+				t.setFeed(qc, feed)
 			} else if !bytes.HasPrefix(reply, []byte("-ERR ")) {
-				t.setFeed(uc, nil)
+				t.setFeed(qc, nil)
 			}
 		}, nil)
 	}
@@ -122,9 +122,9 @@ func (t *tracker) sendOptions(options []string, done func(reply []byte)) {
 		if result == nil {
 			result = appendError("UNAVAILABLE no master has answered CLIENT TRACKING: send it again")
 		}
-		for uc := range t.conns {
-			if result[0] != '-' && !slices.Contains(asked, uc.upstream) {
-				t.conns[uc] = nil
+		for qc := range t.conns {
+			if result[0] != '-' && !slices.Contains(asked, qc.nodeQueue) {
+				t.conns[qc] = nil
 			}
 		}
 		done(result)
@@ -133,86 +133,86 @@ func (t *tracker) sendOptions(options []string, done func(reply []byte)) {
 
 // requestOn returns the CLIENT TRACKING for a connection. A dedicated one gets no CLIENT CACHING, so it
 // tracks every read.
-func (m trackingMode) requestOn(u *upstream, feed *upstreamConn) []byte {
+func (m trackingMode) requestOn(nq *nodeQueue, feed *queueConn) []byte {
 	m.options = append([]string{"REDIRECT", itoa(int(feed.clientID))}, m.options...)
-	if u.dedicated {
+	if nq.dedicated {
 		m.options = slices.DeleteFunc(m.options, func(option string) bool { return upper(option) == "OPTIN" })
 	}
 	return m.request()
 }
 
-// required returns the upstreams that stay connected even if the client sends nothing.
-func (t *tracker) required() (all []*upstream) {
+// required returns the node queues that stay connected even if the client sends nothing.
+func (t *tracker) required() (all []*nodeQueue) {
 	for _, sh := range t.client.loop.cluster.eventSources() {
 		all = append(all, t.feeds.to(sh).master, t.home.to(sh).master)
 	}
 	return all
 }
 
-func (t *tracker) needsTracking(u *upstream, mode trackingMode) bool {
-	return !mode.has("BCAST") || u == t.home.to(u.shard).master
+func (t *tracker) needsTracking(nq *nodeQueue, mode trackingMode) bool {
+	return !mode.has("BCAST") || nq == t.home.to(nq.shard).master
 }
 
-// feedOf returns the connection that receives the invalidations for keys read on uc, or nil if there is none.
-func (t *tracker) feedOf(uc *upstreamConn) *upstreamConn {
-	if feed := t.feeds.to(uc.shard).master.conn; feed != nil && feed.clientID != 0 && feed.addr == uc.addr {
+// feedOf returns the connection that receives the invalidations for keys read on qc, or nil if there is none.
+func (t *tracker) feedOf(qc *queueConn) *queueConn {
+	if feed := t.feeds.to(qc.shard).master.conn; feed != nil && feed.clientID != 0 && feed.addr == qc.addr {
 		return feed
 	}
 	return nil
 }
 
-func (t *tracker) setFeed(uc, feed *upstreamConn) {
-	if _, open := t.conns[uc]; open {
-		t.conns[uc] = feed
+func (t *tracker) setFeed(qc, feed *queueConn) {
+	if _, open := t.conns[qc]; open {
+		t.conns[qc] = feed
 	}
 }
 
 // connected prepares a new connection, ahead of the requests that wait for it. t may be nil.
-func (t *tracker) connected(uc *upstreamConn) {
-	u := uc.upstream
-	if t == nil || t.closed || u.dryRun || u.node != nil {
+func (t *tracker) connected(qc *queueConn) {
+	nq := qc.nodeQueue
+	if t == nil || t.closed || nq.dryRun || nq.node != nil {
 		return
 	}
-	held := u.queue
-	u.queue = queue{}
-	if u.set == t.feeds {
-		u.pushOwn(clientIDRequest, 1, func(reply []byte) {
+	held := nq.fifo
+	nq.fifo = fifo{}
+	if nq.set == t.feeds {
+		nq.pushOwn(clientIDRequest, 1, func(reply []byte) {
 			v, _ := resp.Parse(reply)
-			uc.clientID = v.Int
+			qc.clientID = v.Int
 			if !t.configuring {
 				t.review()
 			}
 		}, nil)
 	} else {
-		t.conns[uc] = nil
-		t.restore(uc, u == t.home.to(u.shard).master)
+		t.conns[qc] = nil
+		t.restore(qc, nq == t.home.to(nq.shard).master)
 	}
-	held.each(func(e *entry, frame []byte, _ bool) { u.queue.push(*e, frame) })
+	held.each(func(e *entry, frame []byte, _ bool) { nq.fifo.push(*e, frame) })
 }
 
 // restore turns tracking on for a connection that lacks it. afterGap is true if invalidations may be missing.
-func (t *tracker) restore(uc *upstreamConn, afterGap bool) {
-	u, feed := uc.upstream, t.feedOf(uc)
+func (t *tracker) restore(qc *queueConn, afterGap bool) {
+	nq, feed := qc.nodeQueue, t.feedOf(qc)
 	switch {
-	case feed != nil && t.conns[uc] == feed, t.state.tracking == nil, !t.needsTracking(u, parseTrackingMode(t.state.tracking)):
+	case feed != nil && t.conns[qc] == feed, t.state.tracking == nil, !t.needsTracking(nq, parseTrackingMode(t.state.tracking)):
 		return
 	case feed == nil:
 		t.flush()
 		return
-	case u.dedicated && u.queue.hasBlocking(): // requests behind a blocked command would keep the client from moving in a reload
+	case nq.dedicated && nq.fifo.hasBlocking(): // requests behind a blocked command would keep the client from moving in a reload
 		return
 	}
-	t.conns[uc] = feed
-	u.pushOwn(trackingOffRequest, 1, func([]byte) {}, nil)
+	t.conns[qc] = feed
+	nq.pushOwn(trackingOffRequest, 1, func([]byte) {}, nil)
 	for _, request := range t.state.trackingRequests() {
-		u.pushOwn(parseTrackingMode(request).requestOn(u, feed), 1, func(reply []byte) {
+		nq.pushOwn(parseTrackingMode(request).requestOn(nq, feed), 1, func(reply []byte) {
 			if reply[0] == '-' {
-				t.setFeed(uc, nil)
+				t.setFeed(qc, nil)
 			}
 			if reply[0] == '-' || afterGap && !t.overlapping {
 				t.flush()
 			}
-		}, func() { t.setFeed(uc, nil) })
+		}, func() { t.setFeed(qc, nil) })
 	}
 }
 
@@ -221,8 +221,8 @@ func (t *tracker) review() {
 	if t.closed {
 		return
 	}
-	for _, u := range t.required() {
-		u.dial()
+	for _, nq := range t.required() {
+		nq.dial()
 	}
 	t.restoreAll()
 	t.timer.Stop()
@@ -230,8 +230,8 @@ func (t *tracker) review() {
 }
 
 func (t *tracker) restoreAll() {
-	for uc := range t.conns {
-		t.restore(uc, true)
+	for qc := range t.conns {
+		t.restore(qc, true)
 	}
 }
 
@@ -240,7 +240,7 @@ func (t *tracker) restoreAll() {
 // if the client's next request has to wait.
 func (t *tracker) followSession() bool {
 	c, old := t.client, t.home
-	if c.upstreams == old {
+	if c.queues == old {
 		return true
 	}
 	if mode := parseTrackingMode(t.state.tracking); !mode.has("BCAST") || !mode.has("NOLOOP") {
@@ -250,14 +250,14 @@ func (t *tracker) followSession() bool {
 		return false
 	}
 	c.suspend()
-	t.home, t.overlapping = c.upstreams, true
+	t.home, t.overlapping = c.queues, true
 	t.home.sessions++
 	t.review()
 	c.loop.askEach(t.required(), pingRequest, func([]byte) {
-		for uc := range t.conns {
-			if uc.upstream.set == old {
-				uc.upstream.pushOwn(trackingOffRequest, 1, func([]byte) {}, nil)
-				t.conns[uc] = nil
+		for qc := range t.conns {
+			if qc.nodeQueue.set == old {
+				qc.nodeQueue.pushOwn(trackingOffRequest, 1, func([]byte) {}, nil)
+				t.conns[qc] = nil
 			}
 		}
 		old.sessions--
@@ -268,12 +268,12 @@ func (t *tracker) followSession() bool {
 }
 
 // lost records that a connection has ended, with all that the node has tracked for it. t may be nil.
-func (t *tracker) lost(u *upstream, uc *upstreamConn) {
+func (t *tracker) lost(nq *nodeQueue, qc *queueConn) {
 	if t == nil {
 		return
 	}
-	if _, known := t.conns[uc]; known || uc.open && (u.set == t.feeds || u.dedicated) {
-		delete(t.conns, uc)
+	if _, known := t.conns[qc]; known || qc.open && (nq.set == t.feeds || nq.dedicated) {
+		delete(t.conns, qc)
 		t.flush()
 	}
 }
@@ -286,9 +286,9 @@ func (t *tracker) flush() {
 }
 
 // takePush handles a push frame from one of the tracker's connections.
-func (t *tracker) takePush(u *upstream, frame []byte) {
+func (t *tracker) takePush(nq *nodeQueue, frame []byte) {
 	if bytes.HasPrefix(frame, invalidation) {
-		t.filter.take(u, frame)
+		t.filter.take(nq, frame)
 	}
 }
 
@@ -305,7 +305,7 @@ func (t *tracker) followLayout() {
 // That works only for the first attempt, because ASKING or a lost connection cancels CLIENT CACHING. After YES,
 // the invalidation of all keys makes up for that. After NO, the redirector sends the request again on a
 // connection that is not tracked, unless NOLOOP has to hide its writes.
-func (t *tracker) sendCaching(u *upstream, p *replyPlace) {
+func (t *tracker) sendCaching(nq *nodeQueue, p *replyPlace) {
 	request, mode, c := t.state.cachingRequest(), parseTrackingMode(t.state.tracking), t.client
 	if request == nil || p.refused != nil {
 		return
@@ -315,18 +315,18 @@ func (t *tracker) sendCaching(u *upstream, p *replyPlace) {
 	if p.untracked {
 		cancelled = func() {
 			c.loop.io.Post(func() {
-				if !c.closed && !u.ready() {
-					c.router.redirects.withdraw(u, u.whyNotReady())
+				if !c.closed && !nq.ready() {
+					c.router.redirects.withdraw(nq, nq.whyNotReady())
 					c.loop.wake(c)
 				}
 			})
 		}
 	}
-	if u.isDown() {
+	if nq.isDown() {
 		cancelled()
 		return
 	}
-	u.pushOwn(request, 1, func(reply []byte) {
+	nq.pushOwn(request, 1, func(reply []byte) {
 		if reply[0] == '-' {
 			t.flush()
 		}
@@ -334,10 +334,10 @@ func (t *tracker) sendCaching(u *upstream, p *replyPlace) {
 }
 
 // untracked returns the connections that the clients without tracking share, for the same session.
-func (s *upstreamSet) untracked() *upstreamSet {
+func (s *queueSet) untracked() *queueSet {
 	key := s.key
 	key.tracker = nil
-	return s.loop.upstreamsFor(key)
+	return s.loop.queueSetFor(key)
 }
 
 // noteServed runs after each request of the client has been dispatched.
@@ -365,11 +365,11 @@ func (t *tracker) close() {
 	l.countDedicated(-t.counted)
 	delete(l.cluster.listeners.trackers, t)
 	l.io.Post(func() {
-		for key, set := range l.upstreamSets {
+		for key, set := range l.queueSets {
 			if key.tracker == t {
 				for _, pool := range set.pools {
-					for _, u := range pool.idle {
-						u.discard()
+					for _, nq := range pool.idle {
+						nq.discard()
 					}
 					pool.idle = nil
 				}

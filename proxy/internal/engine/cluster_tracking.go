@@ -23,7 +23,7 @@ func trackInCluster(c *client, cmd *command.Command, args [][]byte, frame []byte
 		if len(args) > 3 || !is(args[2], "off") {
 			return c.reply(errSyntax)
 		}
-		c.upstreams.key.tracker.close()
+		c.queues.key.tracker.close()
 		return c.router.forward(cmd, args, frame)
 	}
 	x := &trackingChange{client: c}
@@ -37,7 +37,7 @@ func trackInCluster(c *client, cmd *command.Command, args [][]byte, frame []byte
 // configureTracker turns tracking on in a cluster, or changes its options.
 func (x *trackingChange) configureTracker() {
 	c, options := x.client, x.words[3:]
-	t := c.upstreams.key.tracker
+	t := c.queues.key.tracker
 	if t == nil {
 		if why := c.loop.whyNoMoreDedicated(); why != "" {
 			c.reply(appendError("ERR too many dedicated connections: see " + why))
@@ -58,7 +58,7 @@ func (x *trackingChange) configureTracker() {
 
 // askAboutTracking handles CLIENT CACHING, GETREDIR and TRACKINGINFO.
 func askAboutTracking(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
-	t := c.upstreams.key.tracker
+	t := c.queues.key.tracker
 	if t == nil {
 		return c.router.forward(cmd, args, frame)
 	}
@@ -113,7 +113,7 @@ func (m trackingMode) flags(caching bool) []string {
 
 // trackingState returns the record that holds the client's tracking mode, with any back end. It may be nil.
 func trackingState(c *client) *subscriptions {
-	if t := c.upstreams.key.tracker; t != nil {
+	if t := c.queues.key.tracker; t != nil {
 		return &t.state
 	}
 	return c.subscriptions()

@@ -19,12 +19,12 @@ import (
 type migrationFilter struct {
 	view   *clusterView
 	queue  *invalidationQueue
-	behind map[*upstream]int // for each feed, the number of layouts that are newer than what it delivers
-	denied bool              // the user may not run EXISTS, so rule 3 is skipped to spare the node's ACL LOG
+	behind map[*nodeQueue]int // for each feed, the number of layouts that are newer than what it delivers
+	denied bool               // the user may not run EXISTS, so rule 3 is skipped to spare the node's ACL LOG
 }
 
 // noteLayout marks the point in a feed's stream at which the event loop got a new layout.
-func (f *migrationFilter) noteLayout(feed *upstream) {
+func (f *migrationFilter) noteLayout(feed *nodeQueue) {
 	if feed.ready() {
 		f.behind[feed]++
 		reached := func() { f.behind[feed]-- }
@@ -33,10 +33,10 @@ func (f *migrationFilter) noteLayout(feed *upstream) {
 }
 
 // take passes an invalidation from a feed to the queue, or one of all keys in its place.
-func (f *migrationFilter) take(feed *upstream, frame []byte) {
+func (f *migrationFilter) take(feed *nodeQueue, frame []byte) {
 	list, _ := resp.Parse(frame[len(invalidation):])
 	keys := list.Strings()
-	suspect := f.behind[feed] > 0 || feed.queue.bytes() > maxQueuedInvalidations
+	suspect := f.behind[feed] > 0 || feed.fifo.bytes() > maxQueuedInvalidations
 	for _, key := range keys {
 		suspect = suspect || f.view.owner(cluster.Slot([]byte(key))) != feed.shard
 	}
@@ -52,7 +52,7 @@ func (f *migrationFilter) take(feed *upstream, frame []byte) {
 }
 
 // verify applies rule 3. If the node does not answer within queryTimeout, all keys are invalidated.
-func (f *migrationFilter) verify(feed *upstream, keys []string, frame []byte) {
+func (f *migrationFilter) verify(feed *nodeQueue, keys []string, frame []byte) {
 	left, fill := len(keys), f.queue.reserve()
 	end := func(result []byte) {
 		if fill != nil {

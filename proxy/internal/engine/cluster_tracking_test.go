@@ -93,8 +93,8 @@ func TestClusterTrackingChangesBeforeItIsRestored(t *testing.T) {
 	runOnLoops(p, func(l *loop) {
 		for tracker := range l.cluster.listeners.trackers {
 			tracker.timer.Stop()
-			for uc := range tracker.conns {
-				tracker.conns[uc] = nil
+			for qc := range tracker.conns {
+				tracker.conns[qc] = nil
 			}
 		}
 	})

@@ -9,17 +9,17 @@ import (
 // clusterView is one event loop's view of a Redis Cluster.
 type clusterView struct {
 	loop      *loop
-	layout    *cluster.Layout    // nil until the first layout is known
-	active    []*shard           // the shards that own slots, in the order of their lowest slots
-	home      *shard             // the shard for work without keys; nil while no shard owns a slot
-	standIn   *shard             // takes the work without keys since another master left it unanswered; usually nil
-	watched   map[*upstream]bool // the upstreams that have a keylessWatch
+	layout    *cluster.Layout     // nil until the first layout is known
+	active    []*shard            // the shards that own slots, in the order of their lowest slots
+	home      *shard              // the shard for work without keys; nil while no shard owns a slot
+	standIn   *shard              // takes the work without keys since another master left it unanswered; usually nil
+	watched   map[*nodeQueue]bool // the node queues that have a keylessWatch
 	listeners clusterListeners
 	order     messageOrder
 
-	// placeholder is the value of client.current while the client's router has requests pending. It never
-	// holds a request. Code that needs a real upstream sees that the client is busy elsewhere, and waits.
-	placeholder *upstream
+	// placeholder is the value of client.current while the client's router has requests pending. It never holds a
+	// request. Code that needs a real node queue sees that the client is busy elsewhere, and waits.
+	placeholder *nodeQueue
 
 	redirectedAt   [cluster.Slots]uint32 // when a node last refused a request for each slot, on the proxy's clock
 	lastRedirectAt uint32                // the latest time in redirectedAt
@@ -30,7 +30,7 @@ type clusterView struct {
 const unsettledFor = 500 * time.Millisecond
 
 func newClusterView(l *loop) *clusterView {
-	v := &clusterView{loop: l, watched: map[*upstream]bool{}, listeners: newClusterListeners(), placeholder: &upstream{loop: l, shard: &shard{loop: l, serves: true}}}
+	v := &clusterView{loop: l, watched: map[*nodeQueue]bool{}, listeners: newClusterListeners(), placeholder: &nodeQueue{loop: l, shard: &shard{loop: l, serves: true}}}
 	v.order.view = v
 	return v
 }
@@ -76,7 +76,7 @@ func (v *clusterView) ownerOfHighestSlot() *shard {
 func (l *loop) addShard() {
 	sh := &shard{loop: l, index: len(l.shards), fresh: l.shards[0].fresh, lookups: l.engine.lookupGateOf(len(l.shards))}
 	l.shards = append(l.shards, sh)
-	for _, s := range l.upstreamSets {
+	for _, s := range l.queueSets {
 		s.addPool(sh)
 	}
 }

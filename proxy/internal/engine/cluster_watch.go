@@ -21,12 +21,12 @@ func (t *transaction) watchInCluster(args [][]byte) bool {
 		return c.reply(ok)
 	case c.dedicated == nil:
 		var refusal []byte
-		if c.dedicated, refusal = c.upstreams.to(c.loop.cluster.ownerOrAny(slot)).takeDedicated(c); refusal != nil {
+		if c.dedicated, refusal = c.queues.to(c.loop.cluster.ownerOrAny(slot)).takeDedicated(c); refusal != nil {
 			return c.reply(refusal)
 		}
 	}
 	c.suspend()
-	x, exists, mayCheck := new(extra), existsRequest(args[1:]), c.upstreams.rights.all
+	x, exists, mayCheck := new(extra), existsRequest(args[1:]), c.queues.rights.all
 	if !mayCheck {
 		c.dedicated.pushOwn(exists, 1, func(reply []byte) { mayCheck = reply[0] == ':' || isRedirect(reply) }, nil)
 	}
@@ -97,14 +97,14 @@ func (t *transaction) renewWatch() {
 
 // watchHolds reports whether a transaction with the given keys may be sent to the node that watches.
 func (t *transaction) watchHolds(keys keySet) bool {
-	u, v, pin := t.client.dedicated, t.client.loop.cluster, &t.pin
+	nq, v, pin := t.client.dedicated, t.client.loop.cluster, &t.pin
 	switch {
-	case !u.ready():
+	case !nq.ready():
 		return false
 	case pin.asking: // ASKING would let the node create a key that still exists at the slot's owner
 		return len(keys) > 0 && pin.watched.includes(keys)
 	case pin.unguarded:
-		return v.owner(pin.slot) == u.shard && !v.isMoving(pin.slot)
+		return v.owner(pin.slot) == nq.shard && !v.isMoving(pin.slot)
 	}
 	return true
 }

@@ -13,7 +13,7 @@ import (
 // long as they are active. Unused dedicated connections are pooled.
 
 // sendDedicated queues a request on a dedicated connection.
-func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) bool {
+func (c *client) sendDedicated(pool *queuePool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) bool {
 	if cmd != nil && !cmd.ArityOK(len(args)) {
 		return c.reply(wrongArity(cmd))
 	}
@@ -33,9 +33,9 @@ func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route
 		}
 		return blockingRequest{c, pool, cmd, args, frame}.send()
 	}
-	u := c.dedicated
-	if u == nil { // use the connection of the client's pending blocking command
-		u = c.current
+	nq := c.dedicated
+	if nq == nil { // use the connection of the client's pending blocking command
+		nq = c.current
 	}
 	e := entry{repliesLeft: 1, cmd: cmd, kind: kindWrite, keys: pool.keysOf(cmd, args)}
 	if k.Repeatable() {
@@ -43,20 +43,20 @@ func (c *client) sendDedicated(pool *upstreamPool, cmd *command.Command, k route
 	}
 	e.extra = c.loop.engine.noticeFor(cmd, k, frame)
 	if k == route.Caching {
-		e.extra = u.subscriptions.observe(cmd)
-	} else if k == route.Scan && u.shard.term != 0 {
-		e.extra = tagCursorOfShard(u.shard, frame)
+		e.extra = nq.subscriptions.observe(cmd)
+	} else if k == route.Scan && nq.shard.term != 0 {
+		e.extra = tagCursorOfShard(nq.shard, frame)
 	}
-	return u.pushForOwner(e, frame)
+	return nq.pushForOwner(e, frame)
 }
 
-// pushForOwner queues e, a request of the client that owns the dedicated upstream u. It returns false if
-// the request has to wait because too many requests are already waiting for a master.
-func (u *upstream) pushForOwner(e entry, frame []byte) bool {
-	c := u.owner
-	if ok, expired := c.fitsHold(u); expired {
+// pushForOwner queues e, a request of the client that owns the dedicated node queue nq. It returns false if the request
+// has to wait because too many requests are already waiting for a master.
+func (nq *nodeQueue) pushForOwner(e entry, frame []byte) bool {
+	c := nq.owner
+	if ok, expired := c.fitsHold(nq); expired {
 		c.loop.stats.Unavailable++
-		return c.reply(u.unavailableReply())
+		return c.reply(nq.unavailableReply())
 	} else if !ok {
 		return false
 	}
@@ -64,14 +64,13 @@ func (u *upstream) pushForOwner(e entry, frame []byte) bool {
 	if e.kind != kindRead {
 		c.reads.lastWrite = c.loop.engine.clock.coarse()
 	}
-	c.loop.stats.countRequest(u, route.MasterRead)
-	c.enqueue(u, e, frame)
+	c.loop.stats.countRequest(nq, route.MasterRead)
+	c.enqueue(nq, e, frame)
 	return true
 }
 
-// claim ensures that the client has a dedicated upstream, which is a connection to the master that no
-// other client uses. If the limit on dedicated connections is reached, claim sends the client an error
-// and returns false.
+// claim ensures that the client has a dedicated node queue. If the limit on dedicated connections is reached, claim
+// sends the client an error and returns false.
 func (c *client) claim() bool {
 	if c.dedicated == nil {
 		var refusal []byte
@@ -82,31 +81,30 @@ func (c *client) claim() bool {
 	return c.dedicated != nil
 }
 
-// giveBackDedicated returns the client's dedicated upstream to the pool, unless WATCH, subscriptions
-// or similar connection state still need it. If requests are pending, the upstream is returned after
-// their last reply.
+// giveBackDedicated returns the client's dedicated node queue to the pool, unless WATCH, subscriptions or similar
+// connection state still need it. If requests are pending, the node queue is returned after their last reply.
 func (r *remoteState) giveBackDedicated() {
-	u := r.dedicated
-	if u == nil || u.owner.tx.watching || u.subscriptions.any() {
+	nq := r.dedicated
+	if nq == nil || nq.owner.tx.watching || nq.subscriptions.any() {
 		return
 	}
 	r.dedicated = nil
-	if u.owner.current != u {
-		u.release()
+	if nq.owner.current != nq {
+		nq.release()
 	}
 }
 
 // takeDedicated reserves an idle or new node connection for the exclusive use of the client owner. It
 // returns an error reply if the limit on dedicated connections has been reached.
-func (s *upstreamPool) takeDedicated(owner *client) (_ *upstream, refusal []byte) {
+func (s *queuePool) takeDedicated(owner *client) (_ *nodeQueue, refusal []byte) {
 	for len(s.idle) > 0 {
-		u := s.idle[len(s.idle)-1]
+		nq := s.idle[len(s.idle)-1]
 		s.idle = s.idle[:len(s.idle)-1]
-		if !u.closed && u.ready() {
-			u.owner = owner
-			return u, nil
+		if !nq.closed && nq.ready() {
+			nq.owner = owner
+			return nq, nil
 		}
-		u.discard()
+		nq.discard()
 	}
 	if why := s.loop.whyNoMoreDedicated(); why != "" {
 		return nil, appendError("ERR too many dedicated connections: see " + why)
@@ -131,45 +129,45 @@ func (l *loop) countDedicated(more int) {
 	l.engine.dedicated.Add(int64(more))
 }
 
-// release puts a dedicated upstream into the idle pool for another client. It closes the upstream
-// instead if it cannot be reused or the pool is full.
-func (u *upstream) release() {
-	u.owner = nil
-	if u.closed || !u.ready() || u.singleUse || len(u.pool.idle) >= u.loop.engine.cfg.DedicatedIdle {
-		u.discard()
+// release puts a dedicated node queue into the idle pool for another client. It closes the queue instead if it cannot
+// be reused or the pool is full.
+func (nq *nodeQueue) release() {
+	nq.owner = nil
+	if nq.closed || !nq.ready() || nq.singleUse || len(nq.pool.idle) >= nq.loop.engine.cfg.DedicatedIdle {
+		nq.discard()
 		return
 	}
-	u.endMessages()
-	u.idleSince = u.loop.engine.clock.coarse()
-	u.pool.idle = append(u.pool.idle, u)
+	nq.endMessages()
+	nq.idleSince = nq.loop.engine.clock.coarse()
+	nq.pool.idle = append(nq.pool.idle, nq)
 }
 
-// discard closes u, a node connection that serves one client at a time, and removes it from its pool.
-func (u *upstream) discard() {
-	if u.closed {
+// discard closes nq, a node connection that serves one client at a time, and removes it from its pool.
+func (nq *nodeQueue) discard() {
+	if nq.closed {
 		return
 	}
-	u.close()
-	u.endMessages()
-	u.loop.countDedicated(-1)
-	u.pool.dedicated = without(u.pool.dedicated, u)
+	nq.close()
+	nq.endMessages()
+	nq.loop.countDedicated(-1)
+	nq.pool.dedicated = without(nq.pool.dedicated, nq)
 }
 
-// join moves u to the set s after u's connection has changed its protocol, user or database. A set
-// holds the node connections that share those three settings. The move ensures that u keeps the new
-// settings when it reconnects or is reused by another client.
-func (u *upstream) join(s *upstreamSet) {
-	u.pool.dedicated = without(u.pool.dedicated, u)
-	u.set, u.pool = s, s.to(u.shard)
-	u.pool.dedicated = append(u.pool.dedicated, u)
+// join moves nq to the set s after nq's connection has changed its protocol, user or database. A set holds the node
+// connections that share those three settings. The move ensures that nq keeps the new settings when it reconnects or is
+// reused by another client.
+func (nq *nodeQueue) join(s *queueSet) {
+	nq.pool.dedicated = without(nq.pool.dedicated, nq)
+	nq.set, nq.pool = s, s.to(nq.shard)
+	nq.pool.dedicated = append(nq.pool.dedicated, nq)
 }
 
-func without(all []*upstream, u *upstream) []*upstream {
-	return slices.DeleteFunc(all, func(x *upstream) bool { return x == u })
+func without(all []*nodeQueue, nq *nodeQueue) []*nodeQueue {
+	return slices.DeleteFunc(all, func(x *nodeQueue) bool { return x == nq })
 }
 
-// discardDedicated closes the dedicated upstream of a client that is leaving. This also cancels any
-// blocking command that the client has pending.
+// discardDedicated closes the dedicated node queue of a client that is leaving. This also cancels any blocking command
+// that the client has pending.
 func (c *client) discardDedicated() {
 	c.noteMonitor(false)
 	c.lookup.release()
@@ -178,8 +176,8 @@ func (c *client) discardDedicated() {
 		c.dedicated.discard()
 		c.dedicated = nil
 	}
-	if u := c.current; u != nil && u.dedicated && !u.closed {
-		u.discard()
+	if nq := c.current; nq != nil && nq.dedicated && !nq.closed {
+		nq.discard()
 	}
 	c.current = nil
 }
@@ -196,7 +194,7 @@ func (t *transaction) loseWatch() {
 // (lostconn.go).
 type blockingRequest struct {
 	client *client
-	pool   *upstreamPool
+	pool   *queuePool
 	cmd    *command.Command
 	args   [][]byte
 	frame  []byte
@@ -210,28 +208,28 @@ func (b blockingRequest) send() bool {
 	case c.halfClosed:
 		c.closeWhenAnswered()
 		return true
-	case c.current != nil && c.current.queue.hasBlocking():
+	case c.current != nil && c.current.fifo.hasBlocking():
 		return false
 	}
-	u, refusal := b.upstream()
-	if u == nil {
+	nq, refusal := b.nodeQueue()
+	if nq == nil {
 		return c.reply(refusal)
 	}
 	e := entry{repliesLeft: 1, cmd: b.cmd, kind: kindBlocking, keys: b.pool.keysOf(b.cmd, b.args), extra: &extra{issuedAt: c.loop.engine.clock.now()}}
 	if q := c.lookup; q != nil {
 		b.frame, e.extra.issuedAt = q.request(b.args), q.began
 	}
-	done := u.pushForOwner(e, b.frame)
-	if c.current == u {
-		c.reads.noteWaitingMove(u.shard, mayMoveElements(b.cmd))
-	} else if c.dedicated != u { // the request was not queued, because too many requests are already waiting for a master
-		u.discard()
+	done := nq.pushForOwner(e, b.frame)
+	if c.current == nq {
+		c.reads.noteWaitingMove(nq.shard, mayMoveElements(b.cmd))
+	} else if c.dedicated != nq { // the request was not queued, because too many requests are already waiting for a master
+		nq.discard()
 	}
 	return done
 }
 
-// upstream returns the dedicated upstream for the request, or the error that the client gets instead.
-func (b blockingRequest) upstream() (_ *upstream, refusal []byte) {
+// nodeQueue returns the dedicated node queue for the request, or the error that the client gets instead.
+func (b blockingRequest) nodeQueue() (_ *nodeQueue, refusal []byte) {
 	switch c := b.client; {
 	case c.lookup.expired():
 		c.loop.stats.Unavailable++
@@ -249,7 +247,7 @@ func (b blockingRequest) upstream() (_ *upstream, refusal []byte) {
 // remoteState refers to the client's state that lives on connections to nodes: subscriptions, tracking,
 // MONITOR and WATCH.
 type remoteState struct {
-	dedicated *upstream            // the node connection reserved for this client between requests; nil if none
+	dedicated *nodeQueue           // the node connection reserved for this client between requests; nil if none
 	shared    *sharedSubscriptions // subscriptions on shared connections; nil if none
 }
 

@@ -10,7 +10,7 @@ import (
 // clients as follows:
 //
 //  1. While a user has clients, the proxy stays connected to the master as that user, so it notices the deletion.
-//  2. If the master then refuses the login, the clients are closed (upstreamConn.loginFailed).
+//  2. If the master then refuses the login, the clients are closed (queueConn.loginFailed).
 //  3. The user may have been created again. So each new connection asks a group's node for the user's generation,
 //     before it carries a request. Clients that have logged in to an earlier generation are closed.
 //  4. Other servers have no generations: see deletedusers_plain.go.
@@ -19,26 +19,26 @@ import (
 type generation uint64
 
 // hasDeletableUser reports whether the set logs in as a client's user that ACL DELUSER can remove.
-func (s *upstreamSet) hasDeletableUser() bool {
+func (s *queueSet) hasDeletableUser() bool {
 	return s.key.cred.UserName() != acl.DefaultName && s.key.cred != s.loop.engine.own
 }
 
-// watchesUser reports whether rule 1 needs a connection for u.
-func (u *upstream) watchesUser() bool {
-	set, eng := u.set, u.loop.engine
+// watchesUser reports whether rule 1 needs a connection for nq.
+func (nq *nodeQueue) watchesUser() bool {
+	set, eng := nq.set, nq.loop.engine
 	switch {
-	case u != u.pool.master || set.sessions == 0 || !set.hasDeletableUser() || u.shard != u.loop.anyShard() || !u.shard.serves:
+	case nq != nq.pool.master || set.sessions == 0 || !set.hasDeletableUser() || nq.shard != nq.loop.anyShard() || !nq.shard.serves:
 		return false
 	case set.key.tracker != nil || set.key.stripe >= max(1, eng.cfg.SharedConnections): // a tracker or a hub has its own
 		return false
 	case set.key.stripe < 0 && eng.reload.adopting.Load(): // the connection may be on its way from the previous process
 		return false
 	}
-	return u.loginRefusedAt == 0 || eng.clock.now()-u.loginRefusedAt > loginRefusedPause
+	return nq.loginRefusedAt == 0 || eng.clock.now()-nq.loginRefusedAt > loginRefusedPause
 }
 
 // watchUser applies rule 1 to a set that a session has joined.
-func (s *upstreamSet) watchUser() {
+func (s *queueSet) watchUser() {
 	if !s.hasDeletableUser() {
 		return
 	}
@@ -47,16 +47,16 @@ func (s *upstreamSet) watchUser() {
 			p.master.deletionsAtCut = deletionCount{}
 		}
 	}
-	if u := s.to(s.loop.anyShard()).master; u.conn == nil && u.watchesUser() {
-		u.settleSoon()
+	if nq := s.to(s.loop.anyShard()).master; nq.conn == nil && nq.watchesUser() {
+		nq.settleSoon()
 	}
 }
 
 // askGeneration adds the handshake step for rule 3.
-func (h *handshake) askGeneration(uc *upstreamConn) {
-	if uc.upstream.set.hasDeletableUser() && uc.hello.Can(protocol.CapUser) {
-		h.add(func(uc *upstreamConn, v resp.Value) string {
-			uc.handshake.generation = generation(v.Int)
+func (h *handshake) askGeneration(qc *queueConn) {
+	if qc.nodeQueue.set.hasDeletableUser() && qc.hello.Can(protocol.CapUser) {
+		h.add(func(qc *queueConn, v resp.Value) string {
+			qc.handshake.generation = generation(v.Int)
 			return ""
 		}, protocol.UserArgs()...)
 	}
@@ -64,21 +64,21 @@ func (h *handshake) askGeneration(uc *upstreamConn) {
 
 // compareGenerations applies rule 3 when a connection has opened. A replica may lag, so only the master's
 // generation is recorded.
-func (uc *upstreamConn) compareGenerations() {
-	u, now := uc.upstream, uc.handshake.generation
-	set := u.set
-	if !set.hasDeletableUser() || u != u.pool.master && now <= set.generation {
+func (qc *queueConn) compareGenerations() {
+	nq, now := qc.nodeQueue, qc.handshake.generation
+	set := nq.set
+	if !set.hasDeletableUser() || nq != nq.pool.master && now <= set.generation {
 		return
 	}
-	if u.leadsToMaster() {
+	if nq.leadsToMaster() {
 		set.generation = now
 	}
-	for _, c := range u.loop.clients {
+	for _, c := range nq.loop.clients {
 		switch {
-		case c.upstreams.key.cred.User != set.key.cred.User:
+		case c.queues.key.cred.User != set.key.cred.User:
 		case c.generation != 0 && c.generation < now:
-			u.loop.closeDeleted(c)
-		case u.leadsToMaster():
+			nq.loop.closeDeleted(c)
+		case nq.leadsToMaster():
 			c.generation = now
 		}
 	}
@@ -86,7 +86,7 @@ func (uc *upstreamConn) compareGenerations() {
 
 // loginGeneration returns the generation for a client that has just logged in and joined the set. Without a
 // connection to the master it is unknown until watchUser has opened one.
-func (s *upstreamSet) loginGeneration() generation {
+func (s *queueSet) loginGeneration() generation {
 	if s.to(s.loop.anyShard()).master.ready() {
 		return s.generation
 	}
@@ -94,7 +94,7 @@ func (s *upstreamSet) loginGeneration() generation {
 }
 
 // adoptGeneration applies rule 3 to a client that has arrived from the previous process with generation had.
-func (s *upstreamSet) adoptGeneration(c *client, had generation) {
+func (s *queueSet) adoptGeneration(c *client, had generation) {
 	switch c.generation = had; {
 	case had == 0:
 		c.generation = s.loginGeneration()
@@ -110,8 +110,8 @@ func (s *upstreamSet) adoptGeneration(c *client, had generation) {
 func (l *loop) closeDeleted(c *client) {
 	if c.router.isBusy() {
 		c.router.close()
-	} else if u := c.current; u != nil {
-		u.queue.forgetClient(c)
+	} else if nq := c.current; nq != nil {
+		nq.fifo.forgetClient(c)
 	}
 	c.closeUnanswered()
 }

@@ -23,7 +23,7 @@ func (eng *Engine) noticeDeletion(x *extra, request []byte) *extra {
 	words, next := v.Strings(), x.onReply
 	closeClients := func(l *loop) {
 		for _, c := range l.clients {
-			if c.generation == 0 && c.upstreams.hasDeletableUser() && slices.Contains(words[2:], c.upstreams.key.cred.User) {
+			if c.generation == 0 && c.queues.hasDeletableUser() && slices.Contains(words[2:], c.queues.key.cred.User) {
 				l.closeDeleted(c)
 			}
 		}
@@ -44,30 +44,30 @@ type deletionCount struct {
 }
 
 // askDeletionCount adds the handshake step for rule 2. The connection must still be logged in as the proxy's own user.
-func (h *handshake) askDeletionCount(uc *upstreamConn) {
-	if u := uc.upstream; u != u.pool.master || !u.set.hasDeletableUser() || !u.shard.hasPlainMaster() {
+func (h *handshake) askDeletionCount(qc *queueConn) {
+	if nq := qc.nodeQueue; nq != nq.pool.master || !nq.set.hasDeletableUser() || !nq.shard.hasPlainMaster() {
 		return
 	}
-	h.add(func(uc *upstreamConn, v resp.Value) string {
+	h.add(func(qc *queueConn, v resp.Value) string {
 		if v.Err() == nil {
 			stats := resp.ParseInfo(v.Text)
-			uc.handshake.deletions = deletionCount{uc.process, stats.Sub("cmdstat_acl|deluser").Int("calls") + stats.Sub("cmdstat_acl|load").Int("calls")}
+			qc.handshake.deletions = deletionCount{qc.process, stats.Sub("cmdstat_acl|deluser").Int("calls") + stats.Sub("cmdstat_acl|load").Int("calls")}
 		}
 		return ""
 	}, "INFO", "commandstats")
 }
 
 // compareDeletionCounts applies rule 2 when a connection has opened.
-func (uc *upstreamConn) compareDeletionCounts() {
-	u, now := uc.upstream, uc.handshake.deletions
-	before := u.deletionsAtCut
-	u.deletionsAtCut = deletionCount{}
+func (qc *queueConn) compareDeletionCounts() {
+	nq, now := qc.nodeQueue, qc.handshake.deletions
+	before := nq.deletionsAtCut
+	nq.deletionsAtCut = deletionCount{}
 	if before.process == "" || before.process != now.process || now.calls == 0 || now.calls == before.calls { // CONFIG RESETSTAT lowers the count
 		return
 	}
-	for _, c := range u.loop.clients {
-		if c.upstreams == u.set {
-			u.loop.closeDeleted(c)
+	for _, c := range nq.loop.clients {
+		if c.queues == nq.set {
+			nq.loop.closeDeleted(c)
 		}
 	}
 }

@@ -44,8 +44,8 @@ func TestDialSlotIsKeptDuringTheHandshake(t *testing.T) {
 	testkit.Eventually(t, "a connection in its handshake has a slot", func() bool {
 		return g.p.sumLoops(func(l *loop) int {
 			for _, c := range l.clients {
-				if u := c.current; u != nil && u.conn != nil && !u.conn.open {
-					return u.conn.node.dials.running
+				if nq := c.current; nq != nil && nq.conn != nil && !nq.conn.open {
+					return nq.conn.node.dials.running
 				}
 			}
 			return 0

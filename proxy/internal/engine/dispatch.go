@@ -15,7 +15,7 @@ type commandSpec struct {
 	class    route.Class
 	scope    freshness.Scope
 	screened bool // the command needs the special-case checks in client.screen before it is routed
-	observed bool // the proxy inspects its reply or its script; see Engine.noticeFor and upstream.prepareScripts
+	observed bool // the proxy inspects its reply or its script; see Engine.noticeFor and nodeQueue.prepareScripts
 	late     bool // FLUSHALL or MIGRATE: the node may send the reply without the replication position of the write
 	slow     bool // a read whose duration can grow with the data (slowreads.go)
 
@@ -97,7 +97,7 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 
 // dispatchTo chooses the target of a request within a shard. It returns false if the request has to wait.
 func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, frame []byte) bool {
-	eng, spec, pool := c.loop.engine, specOf(cmd), c.upstreams.to(sh)
+	eng, spec, pool := c.loop.engine, specOf(cmd), c.queues.to(sh)
 	k := spec.class
 	if spec.screened || !c.access.authenticated || c.shared != nil {
 		if k = route.ClassOfRequest(cmd, args); cmd == infoCommand && !c.tx.inMulti && asksForConditions(args) {
@@ -115,7 +115,7 @@ func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, fram
 	}
 	switch route.Choose(k, state) {
 	case route.ToMaster:
-		return c.send(pool.master, spec, k, pool.shard.fresh.KeysOf(spec.scope, c.upstreams.key.db, cmd, args), frame)
+		return c.send(pool.master, spec, k, pool.shard.fresh.KeysOf(spec.scope, c.queues.key.db, cmd, args), frame)
 	case route.ToReplica:
 		return c.read(pool, spec, args, frame)
 	case route.ToDedicated:
@@ -134,7 +134,7 @@ func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, fram
 // commands about all nodes (such as INFO), and XREAD from $. It returns pass == true if routing should
 // continue. Otherwise, done reports whether the request has been handled (true) or has to wait
 // (false).
-func (c *client) screen(pool *upstreamPool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) (pass, done bool) {
+func (c *client) screen(pool *queuePool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) (pass, done bool) {
 	local := k == route.Session || k == route.SessionControl
 	if kill := (scriptKill{c, pool.shard, cmd, args}); kill.needsConnection() {
 		return false, kill.send()
@@ -174,25 +174,25 @@ func screenLogin(c *client, cmd *command.Command, args [][]byte, local bool) (pa
 // read queues a read that a replica may serve. If the client already has reads pending on a replica,
 // the new read goes to the same replica. If that replica cannot serve it, read returns false, and the
 // request waits for the pending replies.
-func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, frame []byte) bool {
+func (c *client) read(pool *queuePool, spec *commandSpec, args [][]byte, frame []byte) bool {
 	if pool.rounds != nil {
 		if pass, done := pool.rounds.screen(c, spec, frame); !pass {
 			return done
 		}
 	}
-	fresh, db := pool.shard.fresh, c.upstreams.key.db
+	fresh, db := pool.shard.fresh, c.queues.key.db
 	keys := fresh.KeysOf(spec.scope, db, spec.cmd, args)
 	needs := freshness.Requirement{Position: *c.reads.token(pool.shard), HasCursor: spec.class == route.Scan, MayBeSlow: spec.slow}
 	needs.IsNewer = spec.isNewerRead != nil && spec.isNewerRead(args)
 	fresh.Require(&needs, keys, db, spec.cmd, args)
-	u := c.current
-	if u == nil {
+	nq := c.current
+	if nq == nil {
 		c.reads.replicaChecked = false
 		pool.rounds.spread(c)
-		if u = pool.chooseReader(&c.reads, &needs); spec.slow && u == pool.master {
-			u = pool.slowReader(&c.reads, &needs, spec.cmd, args)
+		if nq = pool.chooseReader(&c.reads, &needs); spec.slow && nq == pool.master {
+			nq = pool.slowReader(&c.reads, &needs, spec.cmd, args)
 		}
-		if u == nil {
+		if nq == nil {
 			if spec.slow && pool.shard.awaitsLongRead(spec.cmd, args) {
 				c.reads.waitingSince = 0
 			}
@@ -200,30 +200,30 @@ func (c *client) read(pool *upstreamPool, spec *commandSpec, args [][]byte, fram
 		}
 	} else {
 		if !c.reads.replicaChecked {
-			c.reads.replicaChecked = u.takesReads(c.loop.engine.policy == route.ReplicaOnly)
+			c.reads.replicaChecked = nq.takesReads(c.loop.engine.policy == route.ReplicaOnly)
 		}
-		if !c.reads.replicaChecked || !u.isFresh(&c.reads, &needs) {
+		if !c.reads.replicaChecked || !nq.isFresh(&c.reads, &needs) {
 			return false
 		}
 	}
-	if pool.rounds != nil && u.node != nil && !pool.rounds.admit(c, u) {
+	if pool.rounds != nil && nq.node != nil && !pool.rounds.admit(c, nq) {
 		return false
 	}
 	c.reads.waitingSince = 0
-	return c.send(u, spec, route.Read, keys, frame)
+	return c.send(nq, spec, route.Read, keys, frame)
 }
 
-// send queues the client's request for sending to a node through u, or through the upstream that the
-// client is already using. It returns false if the request has to wait.
-func (c *client) send(u *upstream, spec *commandSpec, k route.Class, keys freshness.Bucket, frame []byte) bool {
+// send queues the client's request for sending to a node through nq, or through the node queue that the client is
+// already using. It returns false if the request has to wait.
+func (c *client) send(nq *nodeQueue, spec *commandSpec, k route.Class, keys freshness.Bucket, frame []byte) bool {
 	if c.current != nil {
-		u = c.current
+		nq = c.current
 	}
-	ready := u.ready()
+	ready := nq.ready()
 	if !ready {
-		if ok, expired := c.fitsHold(u); expired {
+		if ok, expired := c.fitsHold(nq); expired {
 			c.loop.stats.Unavailable++
-			return c.reply(u.unavailableReply())
+			return c.reply(nq.unavailableReply())
 		} else if !ok {
 			return false
 		}
@@ -235,19 +235,19 @@ func (c *client) send(u *upstream, spec *commandSpec, k route.Class, keys freshn
 		c.reads.lastWrite = c.loop.engine.clock.coarse()
 	}
 	if spec.observed {
-		u.prepareScripts(spec.cmd, frame)
+		nq.prepareScripts(spec.cmd, frame)
 		e.extra = c.loop.engine.noticeFor(spec.cmd, k, frame)
-	} else if spec.class == route.Scan && u.shard.term != 0 {
-		e.extra = tagCursorOfShard(u.shard, frame)
+	} else if spec.class == route.Scan && nq.shard.term != 0 {
+		e.extra = tagCursorOfShard(nq.shard, frame)
 	}
-	c.loop.stats.countRequest(u, k)
-	// The rest of this function does the work of c.enqueue. Calling c.enqueue would check u.ready
-	// again and copy e twice.
-	c.addPending(u)
+	c.loop.stats.countRequest(nq, k)
+	// The rest of this function does the work of c.enqueue. Calling c.enqueue would check nq.ready again and copy e
+	// twice.
+	c.addPending(nq)
 	if !ready {
-		u.beginHold(&e, len(frame))
+		nq.beginHold(&e, len(frame))
 	}
-	u.queue.push(e, frame)
-	u.settleSoon()
+	nq.fifo.push(e, frame)
+	nq.settleSoon()
 	return true
 }

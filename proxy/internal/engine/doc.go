@@ -6,20 +6,18 @@
 //
 // # Request path
 //
-// An event loop reads from a client (client.go). For each request, dispatch (dispatch.go) chooses a
-// shard, and then a target: the proxy itself, the master, a sufficiently fresh replica, or a dedicated
-// connection. The request is copied once, into the queue of an upstream. A large request is not copied: the
-// queue takes over its buffer (large.go).
+// An event loop reads from a client (client.go). For each request, dispatch (dispatch.go) chooses a shard, and then a
+// target: the proxy itself, the master, a sufficiently fresh replica, or a dedicated connection. The request is copied
+// once, into a node queue. A large request is not copied: the queue takes over its buffer (large.go).
 //
-// An upstream is a FIFO queue of requests for the current master or for one replica. All clients of an
-// event loop with the same protocol, user and database share it. It sends its requests at the end of
-// the loop iteration, or later if the node is busy. Replies arrive in order and are forwarded without
-// being decoded. Consecutive replies for one client are copied together, and large replies are sent
-// directly from the receive buffer.
+// A node queue holds, in order, the requests for the current master or for one replica. All clients of an event loop
+// with the same protocol, user and database share it. It sends its requests at the end of the loop iteration, or later
+// if the node is busy. Replies arrive in order and are forwarded without being decoded. Consecutive replies for one
+// client are copied together, and large replies are sent directly from the receive buffer.
 //
-// While an upstream has no connection, it keeps its requests in order (hold.go). After a failover it
-// connects to the new master, asks which of the unanswered requests were executed, and continues
-// (lostconn.go). A plain Redis cannot tell, so its unanswered writes fail with -UNKNOWN.
+// While a node queue has no connection, it keeps its requests in order (hold.go). After a failover it connects to the
+// new master, asks which of the unanswered requests were executed, and continues (lostconn.go). A plain Redis cannot
+// tell, so its unanswered writes fail with -UNKNOWN.
 //
 // A long-running request delays all clients on its connection. If it is a script, the node reports
 // that, and the other clients continue on a new connection (pushframes.go).
@@ -30,18 +28,18 @@
 //
 // # Cluster
 //
-// In front of a Redis Cluster, each client has a router (cluster_router.go). It chooses the shard by the
-// slot of a request's keys (cluster_dispatch.go), and may have requests in the upstreams of many shards
-// at once. A reply that arrives before its turn waits in a ring (cluster_ring.go). A request that a node
-// refuses with MOVED or a similar error is sent again (cluster_redirect.go). Commands that need more,
-// such as MGET, SCAN, EXEC and SUBSCRIBE, have handlers in the other cluster_*.go files.
+// In front of a Redis Cluster, each client has a router (cluster_router.go). It chooses the shard by the slot of a
+// request's keys (cluster_dispatch.go), and may have requests in the node queues of many shards at once. A reply that
+// arrives before its turn waits in a ring (cluster_ring.go). A request that a node refuses with MOVED or a similar
+// error is sent again (cluster_redirect.go). Commands that need more, such as MGET, SCAN, EXEC and SUBSCRIBE, have
+// handlers in the other cluster_*.go files.
 //
 // # Ownership
 //
-// Each event loop owns its clients, request queues, node connections and its view of the nodes. No
-// other goroutine touches them, so handling a request takes no lock. The loops share the replication
-// positions of writes and replicas through atomics (freshness.Table and freshness.Progress). A read
-// therefore sees writes that were answered on any loop. Other goroutines pass work to the loops with Post.
+// Each event loop owns its clients, node queues, node connections and its view of the nodes. No other goroutine touches
+// them, so handling a request takes no lock. The loops share the replication positions of writes and replicas through
+// atomics (freshness.Table and freshness.Progress). A read therefore sees writes that were answered on any loop. Other
+// goroutines pass work to the loops with Post.
 //
 // # Authentication
 //

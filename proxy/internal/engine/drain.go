@@ -52,16 +52,16 @@ type unblocker struct {
 // unblockAgain is how long a node has to answer before it is asked again to unblock a client.
 const unblockAgain = 100 * time.Millisecond
 
-// unblock sends CLIENT UNBLOCK for the blocking command in u, if there is one. Closing the connection
-// instead could lose an element that the node is popping at that moment. The request is repeated until
-// the command returns, because the node may not have received the command yet.
-func (b *unblocker) unblock(u *upstream) {
-	if u == nil || !u.dedicated || !u.ready() || u.conn.clientID == 0 || u.queue.inFlight() == 0 || u.queue.peek().kind != kindBlocking {
+// unblock sends CLIENT UNBLOCK for the blocking command in nq, if there is one. Closing the connection instead could
+// lose an element that the node is popping at that moment. The request is repeated until the command returns, because
+// the node may not have received the command yet.
+func (b *unblocker) unblock(nq *nodeQueue) {
+	if nq == nil || !nq.dedicated || !nq.ready() || nq.conn.clientID == 0 || nq.fifo.inFlight() == 0 || nq.fifo.peek().kind != kindBlocking {
 		return
 	}
-	if clock := u.loop.engine.clock; b.askedAt == 0 || clock.since(b.askedAt) >= unblockAgain {
+	if clock := nq.loop.engine.clock; b.askedAt == 0 || clock.since(b.askedAt) >= unblockAgain {
 		b.askedAt = clock.now()
-		u.askToUnblock()
+		nq.askToUnblock()
 	}
 }
 
@@ -99,14 +99,14 @@ func (c *client) hasAllReplies() bool {
 // awaitsMoreThanReplies reports whether the client's requests are waiting for a master to become
 // available, or include a blocking command.
 func (c *client) awaitsMoreThanReplies() bool {
-	u := c.current
-	return c.overflowSince != 0 || c.router.awaitsMaster() || u != nil && (u.isDown() || u.dedicated && u.queue.hasBlocking())
+	nq := c.current
+	return c.overflowSince != 0 || c.router.awaitsMaster() || nq != nil && (nq.isDown() || nq.dedicated && nq.fifo.hasBlocking())
 }
 
-// isDown reports whether the upstream has lost its connection or its master, or cannot get one. A
-// new upstream, which has not tried yet, is not down.
-func (u *upstream) isDown() bool {
-	return !u.ready() && (u.downReason != "" || !u.shard.serves)
+// isDown reports whether the node queue has lost its connection or its master, or cannot get one. A new node queue,
+// which has not tried yet, is not down.
+func (nq *nodeQueue) isDown() bool {
+	return !nq.ready() && (nq.downReason != "" || !nq.shard.serves)
 }
 
 // closeIfDone closes the connection if the client has all its replies and is either marked for closing
@@ -118,14 +118,14 @@ func (c *client) closeIfDone() {
 	}
 }
 
-// closeHalfClosed closes the clients that have shut down their sending side and have requests in u, if
-// u is down and the requests would have to wait for a new connection.
-func (u *upstream) closeHalfClosed() {
-	if len(u.loop.halfClosed) == 0 || !u.isDown() {
+// closeHalfClosed closes the clients that have shut down their sending side and have requests in nq, if nq is down and
+// the requests would have to wait for a new connection.
+func (nq *nodeQueue) closeHalfClosed() {
+	if len(nq.loop.halfClosed) == 0 || !nq.isDown() {
 		return
 	}
-	for c := range u.loop.halfClosed {
-		if c.current == u || c.router.awaitsMaster() {
+	for c := range nq.loop.halfClosed {
+		if c.current == nq || c.router.awaitsMaster() {
 			c.conn.Close()
 		}
 	}

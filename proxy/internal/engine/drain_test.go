@@ -105,7 +105,7 @@ func inFlight(p *Proxy) (count int) {
 		l.io.Post(func() {
 			sum := 0
 			for s := range l.pools {
-				sum += s.master.queue.inFlight()
+				sum += s.master.fifo.inFlight()
 			}
 			n <- sum
 		})

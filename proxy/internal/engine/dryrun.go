@@ -17,8 +17,8 @@ import (
 // openDryRun adds the handshake steps that send MULTI and then an invalid command. On this connection,
 // the node then validates all further commands but can never execute them.
 func (h *handshake) openDryRun() {
-	h.add(func(_ *upstreamConn, v resp.Value) string { return errorText(v) }, "MULTI")
-	h.add(func(*upstreamConn, resp.Value) string { return "" }, "GET") // the missing argument aborts the transaction
+	h.add(func(_ *queueConn, v resp.Value) string { return errorText(v) }, "MULTI")
+	h.add(func(*queueConn, resp.Value) string { return "" }, "GET") // the missing argument aborts the transaction
 }
 
 // doubtFor is how long, after an OOM error or a configuration change, the proxy has the master
@@ -48,25 +48,25 @@ const maxDryRunBytes = 1 << 20
 // connection, on which nothing is executed. The callback answer receives the master's reply, or nil on
 // failure, and returns the reply for the client.
 func (c *client) checkQueueing(cmd *command.Command, frame []byte, answer func(frame []byte) []byte) bool {
-	u := c.tx.pool().dryRunUpstream()
-	if c.pendingOutside(u) {
+	nq := c.tx.pool().dryRunQueue()
+	if c.pendingOutside(nq) {
 		return false
 	}
-	if ok, expired := c.fitsHold(u); expired {
-		return c.reply(answer(u.unavailableReply()))
+	if ok, expired := c.fitsHold(nq); expired {
+		return c.reply(answer(nq.unavailableReply()))
 	} else if !ok {
 		return false
 	}
-	if u.dryRunBytes += len(frame); u.dryRunBytes > maxDryRunBytes && u.queue.len() == 0 {
-		u.disconnect("the dry-run connection reached its size limit", false)
-		u.dryRunBytes = len(frame)
+	if nq.dryRunBytes += len(frame); nq.dryRunBytes > maxDryRunBytes && nq.fifo.len() == 0 {
+		nq.disconnect("the dry-run connection reached its size limit", false)
+		nq.dryRunBytes = len(frame)
 	}
 	x := &extra{
 		showsNoData: true,
 		onFail:      func() { answer(nil) },
 		onReply:     func(frame []byte) ([]byte, bool) { return answer(frame), true },
 	}
-	c.enqueue(u, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, frame)
+	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, frame)
 	return true
 }
 

@@ -109,15 +109,15 @@ func TestNewMasterIsDialledAtOnce(t *testing.T) {
 		l.io.Post(func() {
 			defer close(done)
 			for s := range l.pools {
-				u := s.master
-				u.disconnect("the test says so", true)
-				u.triedAddr = g.a.addr
-				u.connectLater("connection refused")
-				u.dialling = true
+				nq := s.master
+				nq.disconnect("the test says so", true)
+				nq.triedAddr = g.a.addr
+				nq.connectLater("connection refused")
+				nq.dialling = true
 				next := *l.anyShard().topology
 				next.Master.Addr = g.b.addr
-				if l.anyShard().setTopology(&next); u.dialling || u.retryTimer != nil || u.failures != 0 {
-					t.Errorf("it waits after %d failures, dialling: %v", u.failures, u.dialling)
+				if l.anyShard().setTopology(&next); nq.dialling || nq.retryTimer != nil || nq.failures != 0 {
+					t.Errorf("it waits after %d failures, dialling: %v", nq.failures, nq.dialling)
 				}
 				tried++
 			}

@@ -24,10 +24,10 @@ import (
 // A round begins after everything that its clients can have seen, so neither freshness.Table nor the message fence
 // is needed.
 
-// readRounds runs the rounds of one upstreamPool, one at a time. The query takes the connection that the reads
-// would take to the master, so it waits for nothing that they would not wait for.
+// readRounds runs the rounds of one queuePool, one at a time. The query takes the connection that the reads would take
+// to the master, so it waits for nothing that they would not wait for.
 type readRounds struct {
-	pool    *upstreamPool
+	pool    *queuePool
 	query   entry
 	asking  bool          // the query is queued or in flight
 	sent    bool          // the query may have been sent, so the round is closed
@@ -62,7 +62,7 @@ func (s *roundState) covers(in *inputOffsets) bool { return in.from == s.from &&
 
 var headRequest = resp.AppendCommand(nil, protocol.HeadArgs()...)
 
-func newReadRounds(pool *upstreamPool) *readRounds {
+func newReadRounds(pool *queuePool) *readRounds {
 	r := &readRounds{pool: pool}
 	r.query = ownEntry(1, func(reply []byte) {
 		v, _ := resp.Parse(reply)
@@ -79,7 +79,7 @@ func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, d
 		if !round.failed && c.reads.token(pool.shard).Epoch == pool.shard.topology.Epoch {
 			return true, false
 		}
-	case policy == route.PreferReplica && c.current == nil && !c.loop.readCost.FavorsReplica(spec.cmd, pool.master.queue.len()):
+	case policy == route.PreferReplica && c.current == nil && !c.loop.readCost.FavorsReplica(spec.cmd, pool.master.fifo.len()):
 	default:
 		possible, known := r.arePossible()
 		if possible {
@@ -106,10 +106,10 @@ func (r *readRounds) arePossible() (possible, known bool) {
 	case !master.conn.knowsRounds:
 		return false, true
 	}
-	for _, u := range r.pool.replicas {
-		if n := u.node; !n.knowsRounds && n.failures == 0 && n.health <= freshness.Slow && u.loginRefusedAt == 0 {
+	for _, nq := range r.pool.replicas {
+		if n := nq.node; !n.knowsRounds && n.failures == 0 && n.health <= freshness.Slow && nq.loginRefusedAt == 0 {
 			r.pool.learnAboutReplicas(&freshness.Requirement{})
-			return false, n.runID != "" || u.ready() // a Redis reports no run ID
+			return false, n.runID != "" || nq.ready() // a Redis reports no run ID
 		}
 	}
 	return true, true
@@ -122,21 +122,21 @@ func (r *readRounds) spread(c *client) {
 		return
 	}
 	own := c.id % int64(len(r.pool.replicas))
-	u := r.pool.replicas[own]
-	if u.conn == nil {
-		u.learnAboutReplica(&freshness.Requirement{})
-	} else if until := u.node.lagsUntil; until == 0 || c.loop.engine.clock.elapsed() >= until+returnPause {
+	nq := r.pool.replicas[own]
+	if nq.conn == nil {
+		nq.learnAboutReplica(&freshness.Requirement{})
+	} else if until := nq.node.lagsUntil; until == 0 || c.loop.engine.clock.elapsed() >= until+returnPause {
 		c.reads.lastReplica = int32(own)
 	}
 }
 
-// admit reports whether the client's read may be queued for the replica u now. If not, the client is woken when
-// a round has ended.
-func (r *readRounds) admit(c *client, u *upstream) bool {
+// admit reports whether the client's read may be queued for the replica nq now. If not, the client is woken when a
+// round has ended.
+func (r *readRounds) admit(c *client, nq *nodeQueue) bool {
 	round := &c.reads.round
 	if round.covers(&c.input) {
 		round.from = c.input.to
-		u.reach(*c.reads.token(u.shard))
+		nq.reach(*c.reads.token(nq.shard))
 		return true
 	}
 	if round.waitsFor != c.input.to {
@@ -167,9 +167,9 @@ func (r *readRounds) ask() {
 	}
 }
 
-// beforeSend must be called before u writes requests. If they may include the query, it closes the round.
-func (r *readRounds) beforeSend(u *upstream) {
-	if u != r.pool.master || !r.asking || r.sent {
+// beforeSend must be called before nq writes requests. If they may include the query, it closes the round.
+func (r *readRounds) beforeSend(nq *nodeQueue) {
+	if nq != r.pool.master || !r.asking || r.sent {
 		return
 	}
 	r.sent, r.covered, r.waiting = true, r.waiting, r.covered
@@ -207,22 +207,22 @@ const laggingPause = 1000
 const returnPause = 10_000
 
 // canReach reports whether the replica has the position, or is expected to have it soon.
-func (u *upstream) canReach(at protocol.Position) bool {
-	return u.conn.knowsRounds &&
-		(u.loop.engine.clock.elapsed() >= u.node.lagsUntil || u.conn.progress.Covers(at, u.shard.topology.Epoch))
+func (nq *nodeQueue) canReach(at protocol.Position) bool {
+	return nq.conn.knowsRounds &&
+		(nq.loop.engine.clock.elapsed() >= nq.node.lagsUntil || nq.conn.progress.Covers(at, nq.shard.topology.Epoch))
 }
 
 // reach makes sure that the replica executes the requests that are queued from now on at the position or later.
-func (u *upstream) reach(at protocol.Position) {
-	uc := u.conn
-	if uc.progress.Covers(at, at.Epoch) || uc.reached.Epoch == at.Epoch && !uc.reached.Before(at) {
+func (nq *nodeQueue) reach(at protocol.Position) {
+	qc := nq.conn
+	if qc.progress.Covers(at, at.Epoch) || qc.reached.Epoch == at.Epoch && !qc.reached.Before(at) {
 		return
 	}
-	uc.reached = at
-	u.loop.stats.Reaches++
-	u.pushOwn(protocol.AppendReach(nil, at), 1, func(reply []byte) {
-		if reply[0] != '+' && uc.upstream != nil { // the replies that follow may be stale
-			uc.fail(uc.addr + " has rejected HOLDFAST REACH")
+	qc.reached = at
+	nq.loop.stats.Reaches++
+	nq.pushOwn(protocol.AppendReach(nil, at), 1, func(reply []byte) {
+		if reply[0] != '+' && qc.nodeQueue != nil { // the replies that follow may be stale
+			qc.fail(qc.addr + " has rejected HOLDFAST REACH")
 		}
 	}, nil)
 }

@@ -56,22 +56,22 @@ func (eng *Engine) readsAtReplicas(t *topology.Topology) bool {
 
 // askGroup sends a statistics request to the master. The command's function in groupAnswers then
 // builds the client's reply from the master's reply and those of the replicas.
-func (c *client) askGroup(pool *upstreamPool, cmd *command.Command, args [][]byte, frame []byte) bool {
+func (c *client) askGroup(pool *queuePool, cmd *command.Command, args [][]byte, frame []byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	u := c.dedicated
-	if u == nil {
-		u = pool.master
+	nq := c.dedicated
+	if nq == nil {
+		nq = pool.master
 	}
-	if ok, expired := c.fitsHold(u); expired {
+	if ok, expired := c.fitsHold(nq); expired {
 		c.loop.stats.Unavailable++
-		return c.reply(u.unavailableReply())
+		return c.reply(nq.unavailableReply())
 	} else if !ok {
 		return false
 	}
 	eng, muted := c.loop.engine, c.muted()
-	q := &groupQuery{engine: eng, as: c.upstreams.key.cred, proto: c.proto()}
+	q := &groupQuery{engine: eng, as: c.queues.key.cred, proto: c.proto()}
 	for _, a := range args {
 		q.args = append(q.args, string(a))
 	}
@@ -94,8 +94,8 @@ func (c *client) askGroup(pool *upstreamPool, cmd *command.Command, args [][]byt
 		})
 		return nil, true
 	}}
-	c.loop.stats.countRequest(u, route.MasterRead)
-	c.enqueue(u, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: muted}, frame)
+	c.loop.stats.countRequest(nq, route.MasterRead)
+	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: muted}, frame)
 	return true
 }
 

@@ -136,10 +136,10 @@ func (eng *Engine) Repoint(t *topology.Topology) {
 
 // HoldsRequests reports whether requests wait because a master has refused them or cannot be reached.
 func (eng *Engine) HoldsRequests() bool {
-	holds := func(u *upstream) bool { return u.queue.len() > 0 && u.isDown() }
+	holds := func(nq *nodeQueue) bool { return nq.fifo.len() > 0 && nq.isDown() }
 	return eng.hold.commands.Load() > 0 && eng.sumLoops(func(l *loop) (n int) {
 		for p := range l.pools {
-			if holds(p.master) || p.dryRun != nil && holds(p.dryRun) || p.broadcast != nil && holds(p.broadcast.u) || slices.ContainsFunc(p.dedicated, holds) {
+			if holds(p.master) || p.dryRun != nil && holds(p.dryRun) || p.broadcast != nil && holds(p.broadcast.nq) || slices.ContainsFunc(p.dedicated, holds) {
 				n++
 			}
 		}

@@ -20,12 +20,12 @@ type arrival struct {
 	stripes map[reload.Place]int // gives each transferred set of node connections a new sessionKey.stripe; the numbers are negative, to avoid clashes with existing sets
 	loops   map[int]*loop        // the local event loop for each loop index of the previous process
 	clients map[int64]*client
-	links   map[*reload.ConvoyItem]*upstream
+	links   map[*reload.ConvoyItem]*nodeQueue
 }
 
 // takeConvoy adopts the clients that move together with their shared connections, and returns their number.
 func (eng *Engine) takeConvoy(items []*reload.ConvoyItem) int {
-	a := &arrival{engine: eng, items: items, stripes: map[reload.Place]int{}, loops: map[int]*loop{}, clients: map[int64]*client{}, links: map[*reload.ConvoyItem]*upstream{}}
+	a := &arrival{engine: eng, items: items, stripes: map[reload.Place]int{}, loops: map[int]*loop{}, clients: map[int64]*client{}, links: map[*reload.ConvoyItem]*nodeQueue{}}
 	for i, item := range a.items {
 		if a.stripes[item.Set.Place] == 0 {
 			a.stripes[item.Set.Place] = -1 - i
@@ -42,13 +42,13 @@ func (eng *Engine) takeConvoy(items []*reload.ConvoyItem) int {
 	return eng.sumLoops(a.resume)
 }
 
-func (a *arrival) poolOf(l *loop, s reload.Set) *upstreamPool {
+func (a *arrival) poolOf(l *loop, s reload.Set) *queuePool {
 	return l.anyShard().poolFor(a.engine.keyOf(s.Key, a.stripes[s.Place]))
 }
 
-// upstreamOf returns the upstream that takes over the shared connection in item.
-func (a *arrival) upstreamOf(l *loop, item *reload.ConvoyItem) *upstream {
-	return a.poolOf(l, item.Set).set.to(l.shardOf(item.Link.Upstream)).withRole(item.Link.Role)
+// queueOf returns the node queue that takes over the shared connection in item.
+func (a *arrival) queueOf(l *loop, item *reload.ConvoyItem) *nodeQueue {
+	return a.poolOf(l, item.Set).set.to(l.shardOf(item.Link.NodeQueue)).withRole(item.Link.Role)
 }
 
 // place registers the item's first connection with an event loop, with its I/O suspended. It waits
@@ -80,37 +80,37 @@ func (a *arrival) placeClient(item *reload.ConvoyItem) {
 }
 
 func (a *arrival) placeLink(item *reload.ConvoyItem) {
-	s := item.Link.Upstream
+	s := item.Link.NodeQueue
 	if s.Connection == nil || a.engine.lacksTLS(item.Conns[0]) {
 		reload.CloseConns(item.Conns)
 		s.Connection = nil
 		return
 	}
 	placed := a.place(item, netio.Moved{Unread: s.Connection.Unread, Dialled: true}, func(l *loop, nc *netio.Conn) netio.Session {
-		u := a.upstreamOf(l, item)
-		if u.conn != nil { // two connections that had different logins in the previous process have the same login here; keep only the first
+		nq := a.queueOf(l, item)
+		if nq.conn != nil { // two connections that had different logins in the previous process have the same login here; keep only the first
 			return nil
 		}
-		a.links[item] = u
-		return u.adoptConn(nc, s)
+		a.links[item] = nq
+		return nq.adoptConn(nc, s)
 	})
-	if !placed { // the upstream connects again, so that its subscribers can resume
+	if !placed { // the node queue connects again, so that its subscribers can resume
 		s.Connection = nil
 	}
 }
 
-// withRole returns the pool's upstream that has the role r, creating the upstream if necessary.
-func (pool *upstreamPool) withRole(r reload.LinkRole) *upstream {
+// withRole returns the pool's node queue that has the role r, creating it if necessary.
+func (pool *queuePool) withRole(r reload.LinkRole) *nodeQueue {
 	switch r {
 	case reload.BroadcastLink:
-		return pool.sharedBroadcast().u
+		return pool.sharedBroadcast().nq
 	case reload.IdleLink:
-		u := pool.newDedicated(nil)
-		u.idleSince = pool.loop.engine.clock.coarse()
-		pool.idle = append(pool.idle, u)
-		return u
+		nq := pool.newDedicated(nil)
+		nq.idleSince = pool.loop.engine.clock.coarse()
+		pool.idle = append(pool.idle, nq)
+		return nq
 	case reload.DryRunLink:
-		return pool.dryRunUpstream()
+		return pool.dryRunQueue()
 	}
 	return pool.master
 }
@@ -137,8 +137,8 @@ func (a *arrival) resume(l *loop) int {
 			clients = append(clients, c)
 		}
 	}
-	for u, link := range links {
-		u.resumeLink(link)
+	for nq, link := range links {
+		nq.resumeLink(link)
 	}
 	l.hubs.followLayout()
 	if l.cluster != nil {
@@ -150,31 +150,30 @@ func (a *arrival) resume(l *loop) int {
 	return len(clients)
 }
 
-// linksOn returns the shared upstreams (request queues to a node) that event loop l has taken over in
-// a reload, each with its state from the old process. It includes upstreams that were not connected.
-func (a *arrival) linksOn(l *loop) map[*upstream]*reload.Link {
-	links := map[*upstream]*reload.Link{}
+// linksOn returns the shared node queues that event loop l has taken over in a reload, each with its state from the old
+// process. It includes node queues that were not connected.
+func (a *arrival) linksOn(l *loop) map[*nodeQueue]*reload.Link {
+	links := map[*nodeQueue]*reload.Link{}
 	for _, item := range a.items {
 		switch link := item.Link; {
 		case link == nil || a.loops[item.Set.Loop] != l:
 		case a.links[item] != nil:
 			links[a.links[item]] = link
-		case link.Upstream.Connection == nil:
-			if u := a.upstreamOf(l, item); u.conn == nil { // links of several shards may map to one upstream here
-				links[u] = link
+		case link.NodeQueue.Connection == nil:
+			if nq := a.queueOf(l, item); nq.conn == nil { // links of several shards may map to one node queue here
+				links[nq] = link
 			}
 		}
 	}
 	return links
 }
 
-// complete restores the parts of a client's state that have to wait until all clients and connections
-// have arrived: its dedicated upstream, tracking redirection, shared subscriptions and open
-// transaction.
-func (a *arrival) complete(c *client, item *reload.ConvoyItem, links map[*upstream]*reload.Link) {
+// complete restores the parts of a client's state that have to wait until all clients and connections have arrived: its
+// dedicated node queue, tracking redirection, shared subscriptions and open transaction.
+func (a *arrival) complete(c *client, item *reload.ConvoyItem, links map[*nodeQueue]*reload.Link) {
 	m := item.Member
-	if s := m.Client.Upstream; s != nil {
-		c.adoptUpstream(s, item.Conns[1:])
+	if s := m.Client.NodeQueue; s != nil {
+		c.adoptQueue(s, item.Conns[1:])
 	}
 	if m.Redirect != 0 && trackingState(c) != nil { // a cluster does not take over tracking from another back end
 		to := a.clients[m.Redirect]
@@ -185,7 +184,7 @@ func (a *arrival) complete(c *client, item *reload.ConvoyItem, links map[*upstre
 	}
 	for _, s := range m.Shared {
 		pool := a.poolOf(c.loop, s.Set)
-		if c.loop.cluster == nil && (pool.broadcast == nil || links[pool.broadcast.u] == nil) { // the subscriber connection did not arrive, so the client would miss messages
+		if c.loop.cluster == nil && (pool.broadcast == nil || links[pool.broadcast.nq] == nil) { // the subscriber connection did not arrive, so the client would miss messages
 			c.conn.CloseAfterWrite()
 			return
 		}
@@ -197,22 +196,22 @@ func (a *arrival) complete(c *client, item *reload.ConvoyItem, links map[*upstre
 	}
 }
 
-// resumeLink restarts I/O on u, a node connection taken over in a reload, or reconnects it. It also
-// unsubscribes from the channels whose subscribers have not moved to this process.
-func (u *upstream) resumeLink(s *reload.Link) {
-	if u.broadcast != nil {
-		u.broadcast.adoptTopics(s.Names)
+// resumeLink restarts I/O on nq, a node connection taken over in a reload, or reconnects it. It also unsubscribes from
+// the channels whose subscribers have not moved to this process.
+func (nq *nodeQueue) resumeLink(s *reload.Link) {
+	if nq.broadcast != nil {
+		nq.broadcast.adoptTopics(s.Names)
 	}
-	if s.Upstream.Bookmark == nil {
-		u.bookmark.addTopics(s.Names)
-		u.askForCursors(s.Upstream)
+	if s.NodeQueue.Bookmark == nil {
+		nq.bookmark.addTopics(s.Names)
+		nq.askForCursors(s.NodeQueue)
 	}
-	if s.Upstream.Connection == nil {
-		u.reconnect(s.Upstream)
-	} else if u.conn != nil {
-		u.conn.nc.Thaw()
+	if s.NodeQueue.Connection == nil {
+		nq.reconnect(s.NodeQueue)
+	} else if nq.conn != nil {
+		nq.conn.nc.Thaw()
 	}
-	u.followMaster()
+	nq.followMaster()
 }
 
 // keepForReplay saves a request that was just queued after MULTI, so that a new process can rebuild

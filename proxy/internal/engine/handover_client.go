@@ -115,8 +115,8 @@ func (c *client) pack() (s *reload.Client, fds []int) {
 		c.dedicated.discard()
 		c.dedicated = nil
 	}
-	u := c.ownUpstream()
-	if u != nil && !u.freeze(c.pending) {
+	nq := c.ownQueue()
+	if nq != nil && !nq.freeze(c.pending) {
 		return nil, nil
 	}
 	c.loop.fence.release(c)
@@ -125,8 +125,8 @@ func (c *client) pack() (s *reload.Client, fds []int) {
 	if !ok {
 		return nil, nil // some replies have not been written to the socket yet
 	}
-	if s = c.state(own); u != nil {
-		if s.Upstream, fds = u.share(c.pending); s.Upstream == nil {
+	if s = c.state(own); nq != nil {
+		if s.NodeQueue, fds = nq.share(c.pending); s.NodeQueue == nil {
 			syscall.Close(own.Fd)
 			return nil, nil
 		}
@@ -134,55 +134,54 @@ func (c *client) pack() (s *reload.Client, fds []int) {
 	if c.monitors && c.router != nil {
 		addClusterMonitor(s)
 	}
-	if t := c.upstreams.key.tracker; t != nil {
+	if t := c.queues.key.tracker; t != nil {
 		t.addTo(s)
 	}
 	return s, append([]int{own.Fd}, fds...)
 }
 
-// ownUpstream returns the upstream that only this client uses: either the one that it keeps between
-// requests, or the one that runs its blocking command. It returns nil if there is neither.
-func (c *client) ownUpstream() *upstream {
+// ownQueue returns the node queue that only this client uses: either the one that it keeps between requests, or the one
+// that runs its blocking command. It returns nil if there is neither.
+func (c *client) ownQueue() *nodeQueue {
 	if c.dedicated != nil {
 		return c.dedicated
 	}
-	return c.current // the upstream that runs the client's blocking command, or nil if there is none
+	return c.current // the node queue that runs the client's blocking command, or nil if there is none
 }
 
-// freeze suspends I/O on the upstream's connection so that it can move to the new process. The
-// parameter blocked is the number of blocking commands that may remain unanswered. freeze returns
-// false if the upstream cannot move yet, because its connection is being replaced or other replies are
-// outstanding.
-func (u *upstream) freeze(blocked int) bool {
-	uc := u.conn
-	if uc == nil { // only subscriptions make an idle upstream connect, so without them there is nothing to wait for
-		return u.queue.len() == 0 && (u.isDown() || u.subscriptions == nil && !u.broadcast.any())
+// freeze suspends I/O on the node queue's connection so that it can move to the new process. The parameter blocked is
+// the number of blocking commands that may remain unanswered. freeze returns false if the node queue cannot move yet,
+// because its connection is being replaced or other replies are outstanding.
+func (nq *nodeQueue) freeze(blocked int) bool {
+	qc := nq.conn
+	if qc == nil { // only subscriptions make an idle node queue connect, so without them there is nothing to wait for
+		return nq.fifo.len() == 0 && (nq.isDown() || nq.subscriptions == nil && !nq.broadcast.any())
 	}
-	idle := uc.takesRequests() && u.graceTimer == nil && u.lost == nil && !u.subscriptionsLost &&
-		u.queue.len() <= blocked && !uc.large.discarding && uc.nc.Unsent() == 0
-	if !idle || !u.loop.engine.server.Relay(uc.nc) {
-		uc.nc.Thaw()
+	idle := qc.takesRequests() && nq.graceTimer == nil && nq.lost == nil && !nq.subscriptionsLost &&
+		nq.fifo.len() <= blocked && !qc.large.discarding && qc.nc.Unsent() == 0
+	if !idle || !nq.loop.engine.server.Relay(qc.nc) {
+		qc.nc.Thaw()
 		return false
 	}
-	uc.nc.Freeze()
+	qc.nc.Freeze()
 	return true
 }
 
-// share suspends I/O on the upstream's connection to a node, so that the new proxy process can take it
-// over in a reload. It returns the upstream's state and, if it is connected, a duplicate of its file
-// descriptor. The state is nil if the upstream cannot move yet.
-func (u *upstream) share(blocked int) (s *reload.Upstream, fds []int) {
-	if !u.freeze(blocked) {
+// share suspends I/O on the node queue's connection, so that the new proxy process can take it over in a reload. It
+// returns the node queue's state and, if it is connected, a duplicate of its file descriptor. The state is nil if the
+// node queue cannot move yet.
+func (nq *nodeQueue) share(blocked int) (s *reload.NodeQueue, fds []int) {
+	if !nq.freeze(blocked) {
 		return nil, nil
 	}
-	if s = u.state(); u.conn == nil {
+	if s = nq.state(); nq.conn == nil {
 		return s, nil
 	}
-	shared, ok := u.conn.nc.Share()
+	shared, ok := nq.conn.nc.Share()
 	if !ok {
 		return nil, nil
 	}
-	s.Connection = u.conn.state(shared)
+	s.Connection = nq.conn.state(shared)
 	return s, []int{shared.Fd}
 }
 
@@ -217,11 +216,11 @@ func (c *client) keep() {
 	if c.moving == stopped || c.moving == offered {
 		c.proceed()
 		c.conn.Thaw()
-		if u := c.ownUpstream(); u != nil {
-			if u.dedicated && u.conn != nil {
-				u.conn.nc.Thaw()
+		if nq := c.ownQueue(); nq != nil {
+			if nq.dedicated && nq.conn != nil {
+				nq.conn.nc.Thaw()
 			}
-			u.settleSoon() // the upstream may have to reconnect
+			nq.settleSoon() // the node queue may have to reconnect
 		}
 	}
 	c.moving = staying

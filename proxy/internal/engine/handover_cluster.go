@@ -10,10 +10,10 @@ import (
 	"holdfast/proxy/internal/reload"
 )
 
-// shardOf returns the shard for an upstream of the previous process, whose shard indexes mean nothing here.
-// That is the shard of the node that it leads to. If that node is not in the cluster, a blocked command
-// goes to the owner of its keys.
-func (l *loop) shardOf(s *reload.Upstream) *shard {
+// shardOf returns the shard for a node queue of the previous process, whose shard indexes mean nothing here. That is
+// the shard of the node that it leads to. If that node is not in the cluster, a blocked command goes to the owner of
+// its keys.
+func (l *loop) shardOf(s *reload.NodeQueue) *shard {
 	if l.cluster == nil {
 		return l.anyShard()
 	}
@@ -49,13 +49,13 @@ func parseBlocked(b *reload.Blocked) (*command.Command, [][]byte) {
 // that command back in front of the client's input. It reports whether it did. This is for a move to or
 // from a cluster, where nothing that the old node may still do affects the new data.
 func restartBlocked(s *reload.Client) bool {
-	u := s.Upstream
-	if u == nil || u.Kept || slotOf(parseBlocked(u.Blocked)) == noSlot || u.Blocked.NoReply {
+	nq := s.NodeQueue
+	if nq == nil || nq.Kept || slotOf(parseBlocked(nq.Blocked)) == noSlot || nq.Blocked.NoReply {
 		return false
 	}
-	cmd, _ := parseBlocked(u.Blocked)
-	request := withRemainingTimeout(&entry{cmd: cmd, extra: new(extra)}, u.Blocked.Request, u.Blocked.WaitedMS)
-	s.Unread, s.Upstream = slices.Concat(request, s.Unread), nil
+	cmd, _ := parseBlocked(nq.Blocked)
+	request := withRemainingTimeout(&entry{cmd: cmd, extra: new(extra)}, nq.Blocked.Request, nq.Blocked.WaitedMS)
+	s.Unread, s.NodeQueue = slices.Concat(request, s.Unread), nil
 	return true
 }
 

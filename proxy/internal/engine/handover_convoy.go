@@ -39,9 +39,9 @@ type convoyLoop struct {
 	convoy   *convoy
 	loop     *loop
 	index    int
-	deadline time.Time                   // when the current step stops waiting for slow clients
-	links    map[*upstream]*upstreamConn // the shared request queues already serialized for the new process, each with its connection to the master or nil
-	frozen   map[*client]bool            // per client: true if I/O on its dedicated connection is suspended, or if it has no such connection
+	deadline time.Time                 // when the current step stops waiting for slow clients
+	links    map[*nodeQueue]*queueConn // the shared node queues already serialized for the new process, each with its connection to the master or nil
+	frozen   map[*client]bool          // per client: true if I/O on its dedicated connection is suspended, or if it has no such connection
 	parcels  []reload.Parcel
 }
 
@@ -53,15 +53,15 @@ const convoyStepTimeout = 3 * time.Second
 // batch of clients that move together.
 func (v *convoy) needs(c *client) bool {
 	return c.shared != nil || c.redirection() != nil || c.isRedirectTarget || unknownToReleases(c) ||
-		c.access.authenticated && v.stale[c.upstreams.key.cred]
+		c.access.authenticated && v.stale[c.queues.key.cred]
 }
 
 // unknownToReleases reports whether an earlier Holdfast release would be unable to take over c in a
 // reload. That is the case if c has an open MULTI with commands that the proxy must handle itself, or
 // has a WAIT that an earlier release has sent to a plain Redis.
 func unknownToReleases(c *client) bool {
-	u := c.current
-	return c.tx.replay != nil || c.wait.round == nil && u.isBlocked() && u.queue.last().requests() > 1
+	nq := c.current
+	return c.tx.replay != nil || c.wait.round == nil && nq.isBlocked() && nq.fifo.last().requests() > 1
 }
 
 // staleLogins returns the credentials of logged-in clients that the master now refuses.
@@ -72,7 +72,7 @@ func (eng *Engine) staleLogins() map[nodeconn.Credentials]bool {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, c := range l.clients {
-			if cred := c.upstreams.key.cred; c.access.authenticated && !cred.ByCertificate && !(cred.Login && cred == eng.own) {
+			if cred := c.queues.key.cred; c.access.authenticated && !cred.ByCertificate && !(cred.Login && cred == eng.own) {
 				inUse[cred] = true
 			}
 		}
@@ -89,7 +89,7 @@ func (h *handover) moveConvoy() error {
 	v := h.convoy
 	v.loops = map[*loop]*convoyLoop{}
 	for i, l := range h.engine.allLoops() {
-		v.loops[l] = &convoyLoop{handover: h, convoy: v, loop: l, index: i, links: map[*upstream]*upstreamConn{}, frozen: map[*client]bool{}}
+		v.loops[l] = &convoyLoop{handover: h, convoy: v, loop: l, index: i, links: map[*nodeQueue]*queueConn{}, frozen: map[*client]bool{}}
 	}
 	err := v.assemble(h)
 	if h.engine.tasks.Context().Err() != nil { // skip the cleanup: the event loops may still be serializing clients
@@ -177,14 +177,14 @@ func (s *convoyLoop) freeze() (left int) {
 		if c.moving != stopped || !c.hasOnlyBlocked() {
 			continue
 		}
-		u := c.ownUpstream()
-		if s.frozen[c] = u == nil || u.freeze(c.pending); !s.frozen[c] {
+		nq := c.ownQueue()
+		if s.frozen[c] = nq == nil || nq.freeze(c.pending); !s.frozen[c] {
 			left++
 		}
 	}
 	for pool := range s.loop.pools {
-		for u, role := range s.convoy.linksOf(pool) {
-			if _, packed := s.links[u]; !packed && !s.packLink(u, role) {
+		for nq, role := range s.convoy.linksOf(pool) {
+			if _, packed := s.links[nq]; !packed && !s.packLink(nq, role) {
 				left++
 			}
 		}
@@ -192,39 +192,38 @@ func (s *convoyLoop) freeze() (left int) {
 	return left
 }
 
-// linksOf returns the upstreams of a pool that have to move to the new process: the shared subscriber
-// connection, and connections that cannot be reopened because the master no longer accepts their
-// password.
-func (v *convoy) linksOf(pool *upstreamPool) map[*upstream]reload.LinkRole {
-	links := map[*upstream]reload.LinkRole{}
+// linksOf returns the node queues of a pool that have to move to the new process: the shared subscriber connection, and
+// connections that cannot be reopened because the master no longer accepts their password.
+func (v *convoy) linksOf(pool *queuePool) map[*nodeQueue]reload.LinkRole {
+	links := map[*nodeQueue]reload.LinkRole{}
 	if v.stale[pool.set.key.cred] && pool.set.sessions > 0 && pool.set.key.tracker == nil {
 		links[pool.master], links[pool.dryRun] = reload.MasterLink, reload.DryRunLink
-		for _, u := range pool.idle {
-			links[u] = reload.IdleLink
+		for _, nq := range pool.idle {
+			links[nq] = reload.IdleLink
 		}
-		maps.DeleteFunc(links, func(u *upstream, _ reload.LinkRole) bool { return u == nil || u.conn == nil })
+		maps.DeleteFunc(links, func(nq *nodeQueue, _ reload.LinkRole) bool { return nq == nil || nq.conn == nil })
 	}
 	if pool.broadcast.any() && !pool.set.key.cred.ByCertificate { // its clients have TLS and cannot move, nor can reload.Key tell their login from an empty password
-		links[pool.broadcast.u] = reload.BroadcastLink
+		links[pool.broadcast.nq] = reload.BroadcastLink
 	}
 	return links
 }
 
-func (s *convoyLoop) packLink(u *upstream, role reload.LinkRole) bool {
-	state, fds := u.share(0)
+func (s *convoyLoop) packLink(nq *nodeQueue, role reload.LinkRole) bool {
+	state, fds := nq.share(0)
 	if state == nil {
 		return false
 	}
-	link := &reload.Link{Role: role, Upstream: state}
-	if u.broadcast != nil {
-		for kind, audiences := range u.broadcast.audiences {
+	link := &reload.Link{Role: role, NodeQueue: state}
+	if nq.broadcast != nil {
+		for kind, audiences := range nq.broadcast.audiences {
 			link.Names[kind] = sortedNames(audiences)
 		}
 	}
-	if s.links[u] = u.conn; u.conn != nil {
-		u.conn.open = false // the connection is moving to the new process, so send nothing more on it
+	if s.links[nq] = nq.conn; nq.conn != nil {
+		nq.conn.open = false // the connection is moving to the new process, so send nothing more on it
 	}
-	s.parcels = append(s.parcels, reload.Parcel{Message: reload.ConvoyItem{Set: s.describe(u.set), Link: link}, FDs: fds})
+	s.parcels = append(s.parcels, reload.Parcel{Message: reload.ConvoyItem{Set: s.describe(nq.set), Link: link}, FDs: fds})
 	return true
 }
 
@@ -254,10 +253,10 @@ func (s *convoyLoop) itemOf(c *client, state *reload.Client) reload.ConvoyItem {
 	for t, h := range c.shared.all {
 		m.Shared = append(m.Shared, reload.Shared{Set: s.describe(h.set), Kind: int(t.kind), Name: []byte(t.name)})
 	}
-	return reload.ConvoyItem{Set: s.describe(c.upstreams), Member: m}
+	return reload.ConvoyItem{Set: s.describe(c.queues), Member: m}
 }
 
-func (s *convoyLoop) describe(set *upstreamSet) reload.Set {
+func (s *convoyLoop) describe(set *queueSet) reload.Set {
 	return reload.Set{Key: set.key.state(s.loop.engine), Place: reload.Place{Loop: s.index, Stripe: set.key.stripe}}
 }
 
@@ -282,19 +281,19 @@ func (s *convoyLoop) leave() {
 			c.closeWhenAnswered()
 		}
 	}
-	for u := range s.links {
-		u.disconnect("the connection has moved to the next process", false)
+	for nq := range s.links {
+		nq.disconnect("the connection has moved to the next process", false)
 	}
 }
 
 func (s *convoyLoop) resume() {
 	s.deadline = time.Time{} // stop no more clients; see tryToStop
 	s.loop.keepClients()
-	for u, uc := range s.links {
-		if uc != nil && u.conn == uc {
-			uc.open = true
-			uc.nc.Thaw()
-			u.sendHeld()
+	for nq, qc := range s.links {
+		if qc != nil && nq.conn == qc {
+			qc.open = true
+			qc.nc.Thaw()
+			nq.sendHeld()
 		}
 	}
 }

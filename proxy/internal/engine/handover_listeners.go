@@ -8,7 +8,7 @@ import "holdfast/proxy/internal/reload"
 // adoptTopics makes b, a subscriber connection of the previous process with the given topics, part of its
 // hub, and ends the topics without a subscriber in this process. The hub's clients must have been adopted.
 func (b *broadcast) adoptTopics(names [3][][]byte) {
-	b.hub = b.u.set.hub()
+	b.hub = b.nq.set.hub()
 	for kind := range names {
 		for _, name := range names[kind] {
 			if t := (topic{subKind(kind), string(name)}); b.hub.topics.has(t) {
@@ -36,7 +36,7 @@ func (s *sharedSubscriptions) restore(names [3][][]byte) *sharedSubscriptions {
 // adoptListener takes over a monitor, or a client that had a dedicated connection for its subscriptions
 // because the previous process did not serve a cluster. It closes the client if that connection had other
 // state, which cannot be kept. A tracking client thereby learns that its cache is no longer valid.
-func (s *clusterListeners) adoptListener(c *client, from *reload.Upstream) {
+func (s *clusterListeners) adoptListener(c *client, from *reload.NodeQueue) {
 	subs := from.Subscriptions
 	if subs.Tracking != nil || subs.NoTouch || from.Blocked != nil || c.tx.watching {
 		c.leaving = true
@@ -51,28 +51,28 @@ func (s *clusterListeners) adoptListener(c *client, from *reload.Upstream) {
 
 // addClusterMonitor marks the client as a monitor, in the form that a process with any back end accepts.
 func addClusterMonitor(s *reload.Client) {
-	if s.Upstream == nil {
-		s.Upstream = &reload.Upstream{Kept: true, SingleUse: true}
+	if s.NodeQueue == nil {
+		s.NodeQueue = &reload.NodeQueue{Kept: true, SingleUse: true}
 	}
-	s.Upstream.Subscriptions = &reload.Subscriptions{Monitoring: true}
+	s.NodeQueue.Subscriptions = &reload.Subscriptions{Monitoring: true}
 }
 
 // In a reload, only a tracker's mode moves. The new process opens its own connections and invalidates all keys.
 
 // addTo records the client's tracking mode, in the form that a process with any back end accepts.
 func (t *tracker) addTo(s *reload.Client) {
-	if s.Upstream == nil {
-		s.Upstream = &reload.Upstream{}
+	if s.NodeQueue == nil {
+		s.NodeQueue = &reload.NodeQueue{}
 	}
-	s.Upstream.Kept, s.Upstream.SingleUse = true, true
-	s.Upstream.Subscriptions = &reload.Subscriptions{
+	s.NodeQueue.Kept, s.NodeQueue.SingleUse = true, true
+	s.NodeQueue.Subscriptions = &reload.Subscriptions{
 		Monitoring: t.client.monitors, Tracking: t.state.tracking, TracksAll: t.state.tracksAll, Caching: t.state.caching, HasTracker: true,
 	}
 }
 
 // adopt restores what addTo has recorded, and removes it from s. A connection that has arrived for
 // WATCH or a blocking command is not tracked. It is closed after use, which invalidates all keys again.
-func (t *tracker) adopt(s *reload.Upstream) {
+func (t *tracker) adopt(s *reload.NodeQueue) {
 	from := s.Subscriptions
 	t.state = subscriptions{tracking: from.Tracking, tracksAll: from.TracksAll, caching: from.Caching}
 	t.flush()

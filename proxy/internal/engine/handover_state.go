@@ -27,7 +27,7 @@ func (eng *Engine) keyOf(s reload.Key, stripe int) sessionKey {
 }
 
 func (c *client) state(own netio.Shared) *reload.Client {
-	now, key := c.loop.engine.clock.now(), c.upstreams.key
+	now, key := c.loop.engine.clock.now(), c.queues.key
 	s := &reload.Client{
 		ID: c.id, Key: key.state(c.loop.engine),
 		Authenticated: c.access.authenticated, Name: c.name, LibName: c.libName, LibVersion: c.libVersion,
@@ -53,19 +53,19 @@ func (c *client) state(own netio.Shared) *reload.Client {
 	return s
 }
 
-func (u *upstream) state() *reload.Upstream {
-	s := &reload.Upstream{Kept: u.owner != nil && u.owner.dedicated == u, SingleUse: u.singleUse, Bookmark: u.bookmarkState()}
-	s.AsProxy = u.owner != nil && u.set != u.owner.upstreams
-	s.BrokeAddr, s.BrokeRunID, s.BrokeEpoch = u.brokeDuring.addr, u.brokeDuring.runID, u.brokeDuring.epoch
-	if subs := u.subscriptions; subs != nil {
+func (nq *nodeQueue) state() *reload.NodeQueue {
+	s := &reload.NodeQueue{Kept: nq.owner != nil && nq.owner.dedicated == nq, SingleUse: nq.singleUse, Bookmark: nq.bookmarkState()}
+	s.AsProxy = nq.owner != nil && nq.set != nq.owner.queues
+	s.BrokeAddr, s.BrokeRunID, s.BrokeEpoch = nq.brokeDuring.addr, nq.brokeDuring.runID, nq.brokeDuring.epoch
+	if subs := nq.subscriptions; subs != nil {
 		s.Subscriptions = &reload.Subscriptions{Monitoring: subs.monitoring, NoTouch: subs.noTouch, Tracking: subs.tracking, TracksAll: subs.tracksAll, Caching: subs.caching, FlushOwed: subs.flushOwed}
 		for kind, names := range subs.sets {
 			s.Subscriptions.Names[kind] = sortedNames(names)
 		}
 	}
-	if u.queue.inFlight() > 0 {
-		e := u.queue.peek()
-		s.Blocked = &reload.Blocked{Request: slices.Clone(u.queue.firstFrame()), WaitedMS: u.loop.engine.clock.now() - e.extra.issuedAt, NoReply: e.noReply}
+	if nq.fifo.inFlight() > 0 {
+		e := nq.fifo.peek()
+		s.Blocked = &reload.Blocked{Request: slices.Clone(nq.fifo.firstFrame()), WaitedMS: nq.loop.engine.clock.now() - e.extra.issuedAt, NoReply: e.noReply}
 		if e.cmd != nil {
 			e.cmd.Keys(argumentsOf(s.Blocked.Request), func(i int, _ command.KeyFlags) { s.Blocked.KeyAt = i })
 		}
@@ -80,13 +80,13 @@ func sortedNames[V any](set map[string]V) (names [][]byte) {
 	return names
 }
 
-func (uc *upstreamConn) state(shared netio.Shared) *reload.Connection {
+func (qc *queueConn) state(shared netio.Shared) *reload.Connection {
 	s := &reload.Connection{
-		Addr: uc.addr, Native: uc.native, Hello: uc.hello, ClientID: uc.clientID, Position: uc.position,
-		Answered: uc.upstream.queue.answered, Window: uc.window, UnchangedAt: uc.unchangedAt, Unread: shared.Unread,
+		Addr: qc.addr, Native: qc.native, Hello: qc.hello, ClientID: qc.clientID, Position: qc.position,
+		Answered: qc.nodeQueue.fifo.answered, Window: qc.window, UnchangedAt: qc.unchangedAt, Unread: shared.Unread,
 	}
-	if uc.numbersRequests {
-		s.Link = uc.id
+	if qc.numbersRequests {
+		s.Link = qc.id
 	}
 	return s
 }
@@ -101,14 +101,14 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 		c.leaving = true
 		l.wake(c)
 	}
-	if s.Upstream != nil {
-		c.adoptUpstream(s.Upstream, own)
+	if s.NodeQueue != nil {
+		c.adoptQueue(s.NodeQueue, own)
 	}
 	return c
 }
 
-// adoptSession creates a client from the state sent by the previous process. The caller restores the
-// client's subscriptions and dedicated upstream.
+// adoptSession creates a client from the state sent by the previous process. The caller restores the client's
+// subscriptions and dedicated node queue.
 func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *client {
 	eng, now := l.engine, l.engine.clock.now()
 	c := newClient(l, nc, now-s.ConnectedMS)
@@ -123,9 +123,9 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	}
 	c.lastCommand = command.Named(s.LastCommand)
 	c.access.authenticated, c.requests.Unauthenticated = s.Authenticated, !s.Authenticated
-	c.moveTo(c.loop.upstreamsFor(eng.keyOf(s.Key, stripe)))
+	c.moveTo(c.loop.queueSetFor(eng.keyOf(s.Key, stripe)))
 	if !eng.reload.otherData {
-		c.upstreams.adoptGeneration(c, generation(s.UserGeneration))
+		c.queues.adoptGeneration(c, generation(s.UserGeneration))
 	}
 	c.tx.restore(s, c)
 	c.router.restore(s.Slots)
@@ -145,9 +145,9 @@ func (t *transaction) restore(s *reload.Client, c *client) {
 	t.client, t.watching, t.watchLost, t.watchedKeys = c, s.Watching, s.WatchLost, s.WatchedKeys
 }
 
-// adoptUpstream restores the client's private connection to the master, which the previous proxy
-// process has handed over. The last argument holds the socket, or is empty if none was transferred.
-func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
+// adoptQueue restores the client's private connection to the master, which the previous proxy process has handed over.
+// The last argument holds the socket, or is empty if none was transferred.
+func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 	l := c.loop
 	if subs := s.Subscriptions; l.cluster != nil && subs != nil {
 		if subs.HasTracker {
@@ -160,58 +160,58 @@ func (c *client) adoptUpstream(s *reload.Upstream, own []net.Conn) {
 		}
 		s.Subscriptions = nil // the connection is kept for its WATCH or blocking command
 	}
-	pool := c.upstreams.to(l.shardOf(s))
+	pool := c.queues.to(l.shardOf(s))
 	if s.AsProxy {
 		pool = pool.shard.ownPool()
 	}
-	u := pool.newDedicated(c)
-	u.singleUse = s.SingleUse
+	nq := pool.newDedicated(c)
+	nq.singleUse = s.SingleUse
 	// The previous proxy process relays TLS connections over Unix sockets, and cannot exit while one
 	// is open. So do not keep such a connection for reuse. The exception is a client from the last
 	// batch of the handover (marked by a negative key.stripe), whose password may no longer be valid
 	// for a new connection.
-	if len(own) > 0 && own[0].LocalAddr().Network() == "unix" && u.set.key.stripe >= 0 {
-		u.singleUse = true
+	if len(own) > 0 && own[0].LocalAddr().Network() == "unix" && nq.set.key.stripe >= 0 {
+		nq.singleUse = true
 	}
 	if s.Kept {
-		c.dedicated = u
+		c.dedicated = nq
 	}
 	if subs := s.Subscriptions; subs != nil {
-		u.takesMessages()
-		u.subscriptions.monitoring, u.subscriptions.noTouch, u.subscriptions.tracking = subs.Monitoring, subs.NoTouch, subs.Tracking
-		u.subscriptions.tracksAll, u.subscriptions.caching, u.subscriptions.cachingSent = subs.TracksAll, subs.Caching, subs.Caching
-		u.subscriptions.flushOwed = subs.FlushOwed
+		nq.takesMessages()
+		nq.subscriptions.monitoring, nq.subscriptions.noTouch, nq.subscriptions.tracking = subs.Monitoring, subs.NoTouch, subs.Tracking
+		nq.subscriptions.tracksAll, nq.subscriptions.caching, nq.subscriptions.cachingSent = subs.TracksAll, subs.Caching, subs.Caching
+		nq.subscriptions.flushOwed = subs.FlushOwed
 		for kind, names := range subs.Names {
 			for _, name := range names {
-				u.subscriptions.change(subKind(kind), true, string(name))
+				nq.subscriptions.change(subKind(kind), true, string(name))
 			}
 		}
 		c.noteMonitor(subs.Monitoring)
 	}
 	if s.Connection == nil || len(own) == 0 {
-		u.reconnect(s)
+		nq.reconnect(s)
 		return
 	}
 	if l.engine.lacksTLS(own[0]) {
-		_ = own[0].(*net.TCPConn).CloseRead() // the upstream finds it broken, and sends a blocked request again
+		_ = own[0].(*net.TCPConn).CloseRead() // the node queue finds it broken, and sends a blocked request again
 	}
 	c.suspend()
-	u.arriving = true
+	nq.arriving = true
 	m := &netio.Moved{Conn: own[0], Unread: s.Connection.Unread, Dialled: true, Session: func(nc *netio.Conn) netio.Session {
 		c.proceed()
-		u.arriving = false
-		if u.closed { // the client has disconnected
+		nq.arriving = false
+		if nq.closed { // the client has disconnected
 			return nil
 		}
-		defer u.followMaster() // the master may have changed during the handover between processes
-		defer u.askForCursors(s)
-		return u.adoptConn(nc, s)
+		defer nq.followMaster() // the master may have changed during the handover between processes
+		defer nq.askForCursors(s)
+		return nq.adoptConn(nc, s)
 	}}
 	if err := l.io.Adopt(m); err != nil {
 		c.proceed()
-		u.arriving = false
+		nq.arriving = false
 		own[0].Close()
-		u.reconnect(s)
+		nq.reconnect(s)
 	}
 }
 
@@ -222,58 +222,58 @@ func (eng *Engine) lacksTLS(link net.Conn) bool {
 	return plain && eng.cfg.TLS.GroupCA != "" && !eng.cfg.TLS.GroupOptional
 }
 
-// reconnect arranges for an upstream that was handed over without a connection to connect again and
-// restore its subscriptions.
-func (u *upstream) reconnect(s *reload.Upstream) {
-	if u.owner != nil {
-		u.owner.tx.loseWatch()
+// reconnect arranges for a node queue that was handed over without a connection to connect again and restore its
+// subscriptions.
+func (nq *nodeQueue) reconnect(s *reload.NodeQueue) {
+	if nq.owner != nil {
+		nq.owner.tx.loseWatch()
 	}
-	u.adoptBookmark(s.Bookmark, nil)
-	u.subscriptionsLost = u.subscriptions != nil || u.broadcast != nil
-	u.brokeDuring = masterTerm{addr: s.BrokeAddr, runID: s.BrokeRunID, epoch: s.BrokeEpoch}
-	if u.subscriptions != nil {
-		u.flushTimer = u.loop.io.After(u.loop.engine.cfg.HoldTimeout, u.flushCache)
+	nq.adoptBookmark(s.Bookmark, nil)
+	nq.subscriptionsLost = nq.subscriptions != nil || nq.broadcast != nil
+	nq.brokeDuring = masterTerm{addr: s.BrokeAddr, runID: s.BrokeRunID, epoch: s.BrokeEpoch}
+	if nq.subscriptions != nil {
+		nq.flushTimer = nq.loop.io.After(nq.loop.engine.cfg.HoldTimeout, nq.flushCache)
 	}
-	u.settleSoon()
+	nq.settleSoon()
 }
 
-func (u *upstream) adoptConn(nc *netio.Conn, s *reload.Upstream) netio.Session {
+func (nq *nodeQueue) adoptConn(nc *netio.Conn, s *reload.NodeQueue) netio.Session {
 	from := s.Connection
-	uc := &upstreamConn{
-		upstream: u, shard: u.shard, nc: nc, addr: from.Addr, node: u.loop.nodeAt(from.Addr), open: true, openedAt: u.loop.engine.clock.now(),
+	qc := &queueConn{
+		nodeQueue: nq, shard: nq.shard, nc: nc, addr: from.Addr, node: nq.loop.nodeAt(from.Addr), open: true, openedAt: nq.loop.engine.clock.now(),
 		native: from.Native, clientID: from.ClientID, position: from.Position,
 		numbersRequests: from.Link != "", id: from.Link, window: from.Window, unchangedAt: from.UnchangedAt,
 	}
-	if uc.native {
-		uc.learnNode(from.Hello)
+	if qc.native {
+		qc.learnNode(from.Hello)
 	}
-	uc.startRoleCheck()
-	u.adoptBookmark(s.Bookmark, uc)
-	u.conn, u.queue.answered = uc, from.Answered
-	uc.startKeepAlive()
+	qc.startRoleCheck()
+	nq.adoptBookmark(s.Bookmark, qc)
+	nq.conn, nq.fifo.answered = qc, from.Answered
+	qc.startKeepAlive()
 	if s.Blocked != nil {
-		u.adoptBlocked(s.Blocked)
+		nq.adoptBlocked(s.Blocked)
 	}
-	return uc
+	return qc
 }
 
-// adoptBlocked makes the upstream wait for the reply to a request that another process has sent.
-func (u *upstream) adoptBlocked(b *reload.Blocked) {
-	c, l := u.owner, u.loop
+// adoptBlocked makes the node queue wait for the reply to a request that another process has sent.
+func (nq *nodeQueue) adoptBlocked(b *reload.Blocked) {
+	c, l := nq.owner, nq.loop
 	request, marked := bytes.CutPrefix(b.Request, markRequest)
 	args, _, err := l.parser.Next(request)
 	if err != nil || len(args) == 0 {
 		return
 	}
 	cmd := catalog.Blocked(args, b.KeyAt)
-	e := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, keys: u.pool.keysOf(cmd, args), noReply: b.NoReply}
+	e := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, keys: nq.pool.keysOf(cmd, args), noReply: b.NoReply}
 	e.extra = &extra{issuedAt: l.engine.clock.now() - b.WaitedMS}
 	if marked { // the request is a WAIT preceded by an earlier release's PUBLISH, which the node has already answered
 		e.extra.replies, e.extra.lastOnly = 2, true
 	}
 	l.parser.Release(request)
-	c.current, c.pending = u, c.pending+1
-	u.queue.push(e, b.Request)
-	u.queue.markSent(1)
-	c.reads.noteWaitingMove(u.shard, mayMoveElements(cmd))
+	c.current, c.pending = nq, c.pending+1
+	nq.fifo.push(e, b.Request)
+	nq.fifo.markSent(1)
+	c.reads.noteWaitingMove(nq.shard, mayMoveElements(cmd))
 }

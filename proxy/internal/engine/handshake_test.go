@@ -25,9 +25,9 @@ func TestLinkKnowsAbilities(t *testing.T) {
 		}
 		l := &loop{engine: &Engine{nodes: new(nodeconn.Dialer), progress: make(map[string]*freshness.Progress)}}
 		l.engine.source = discovery.New(&conf.ProxyConfig{}, nil, slog.Default(), new(topology.Watch))
-		uc := &upstreamConn{upstream: &upstream{loop: l, node: &node{}}, node: &node{}}
-		if trouble := takeHello(uc, v); trouble != "" || uc.hello.Can("one") != want {
-			t.Errorf("capa %q: %q, can %v", capa, trouble, uc.hello.Can("one"))
+		qc := &queueConn{nodeQueue: &nodeQueue{loop: l, node: &node{}}, node: &node{}}
+		if trouble := takeHello(qc, v); trouble != "" || qc.hello.Can("one") != want {
+			t.Errorf("capa %q: %q, can %v", capa, trouble, qc.hello.Can("one"))
 		}
 	}
 }

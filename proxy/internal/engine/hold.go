@@ -10,8 +10,7 @@ import (
 
 // While no master accepts requests, the proxy keeps ("holds") them in its queues, by these rules:
 //
-//  1. An upstream (a request queue for a node) that cannot send keeps its requests, in order, until it
-//     can.
+//  1. A node queue that cannot send keeps its requests, in order, until it can.
 //  2. A request that has waited for hold-timeout is answered -UNAVAILABLE, which means that it
 //     was certainly not applied. A request that may have been sent to a master is never
 //     answered so.
@@ -56,54 +55,54 @@ func (h *heldUsage) set(sh *shard, commands, bytes int64) {
 	h.commands, h.bytes = commands, bytes
 }
 
-func (h *heldUsage) release(u *upstream) {
+func (h *heldUsage) release(nq *nodeQueue) {
 	if h.commands != 0 || h.bytes != 0 {
-		h.set(u.shard, 0, 0)
+		h.set(nq.shard, 0, 0)
 	}
-	u.holdTimer.Stop()
-	u.holdTimer = nil
+	nq.holdTimer.Stop()
+	nq.holdTimer = nil
 }
 
 // beginHold counts e, a request of size bytes, as waiting for a master, and starts its hold-timeout. The request
 // must count as pending at its client, and not be queued yet.
-func (u *upstream) beginHold(e *entry, size int) {
-	u.held.set(u.shard, u.held.commands+1, u.held.bytes+int64(size))
-	e.heldSince, e.barrier = u.loop.engine.clock.now(), e.barrier || u.needsBarrier(e)
+func (nq *nodeQueue) beginHold(e *entry, size int) {
+	nq.held.set(nq.shard, nq.held.commands+1, nq.held.bytes+int64(size))
+	e.heldSince, e.barrier = nq.loop.engine.clock.now(), e.barrier || nq.needsBarrier(e)
 }
 
 // hold runs while requests cannot be sent to the node. It keeps them queued, fails those that have
 // waited for hold-timeout, and starts to reconnect.
-func (u *upstream) hold() {
-	u.closeHalfClosed()
-	u.startHoldTimes()
-	if v := u.loop.cluster; v != nil {
-		v.rehomeHeld(u)
-		v.rerouteHeld(u)
+func (nq *nodeQueue) hold() {
+	nq.closeHalfClosed()
+	nq.startHoldTimes()
+	if v := nq.loop.cluster; v != nil {
+		v.rehomeHeld(nq)
+		v.rerouteHeld(nq)
 	}
-	limitSilence(u)
-	u.expire()
-	u.held.set(u.shard, int64(u.queue.len()), int64(u.queue.bytes()))
-	if u.queue.len() > 0 || u.subscriptions != nil || u.broadcast.any() || u.userMayBeGone && u.set.sessions > 0 || u.watchesUser() {
-		u.dial()
+	limitSilence(nq)
+	nq.expire()
+	nq.held.set(nq.shard, int64(nq.fifo.len()), int64(nq.fifo.bytes()))
+	if nq.fifo.len() > 0 || nq.subscriptions != nil || nq.broadcast.any() || nq.userMayBeGone && nq.set.sessions > 0 || nq.watchesUser() {
+		nq.dial()
 	}
-	if first := u.queue.firstUnsent(); first != nil && u.holdTimer == nil {
-		left := u.loop.engine.cfg.HoldTimeout - u.loop.engine.clock.since(first.heldSince)
-		u.holdTimer = u.loop.io.After(max(left, 0)+time.Millisecond, func() {
-			u.holdTimer = nil
-			u.settleSoon()
+	if first := nq.fifo.firstUnsent(); first != nil && nq.holdTimer == nil {
+		left := nq.loop.engine.cfg.HoldTimeout - nq.loop.engine.clock.since(first.heldSince)
+		nq.holdTimer = nq.loop.io.After(max(left, 0)+time.Millisecond, func() {
+			nq.holdTimer = nil
+			nq.settleSoon()
 		})
 	}
 }
 
 // startHoldTimes starts the hold-timeout for each unsent request that has no start time yet. These
 // requests were queued while the node was still available.
-func (u *upstream) startHoldTimes() {
-	first := u.queue.firstUnsent()
+func (nq *nodeQueue) startHoldTimes() {
+	first := nq.fifo.firstUnsent()
 	if first == nil || first.heldSince != 0 {
 		return
 	}
-	now := u.loop.engine.clock.now()
-	for _, e := range u.queue.unsentEntries {
+	now := nq.loop.engine.clock.now()
+	for _, e := range nq.fifo.unsentEntries {
 		if e.heldSince == 0 {
 			e.heldSince = now
 		}
@@ -111,41 +110,41 @@ func (u *upstream) startHoldTimes() {
 }
 
 // expire fails the requests that have waited for hold-timeout. They are at the front of the queue.
-func (u *upstream) expire() {
+func (nq *nodeQueue) expire() {
 	for {
-		first := u.queue.firstUnsent()
-		if first == nil || u.loop.engine.clock.since(first.heldSince) < u.loop.engine.cfg.HoldTimeout {
+		first := nq.fifo.firstUnsent()
+		if first == nil || nq.loop.engine.clock.since(first.heldSince) < nq.loop.engine.cfg.HoldTimeout {
 			return
 		}
-		if u.queue.inFlight() > 0 { // the master is unresponsive and has not been replaced
-			u.disconnect(fmt.Sprintf("%s did not answer within %s", u.conn.addr, u.loop.engine.cfg.HoldTimeout), false)
-			u.deliverLocalReplies()
+		if nq.fifo.inFlight() > 0 { // the master is unresponsive and has not been replaced
+			nq.disconnect(fmt.Sprintf("%s did not answer within %s", nq.conn.addr, nq.loop.engine.cfg.HoldTimeout), false)
+			nq.deliverLocalReplies()
 			continue
 		}
-		if u.conn != nil && first.endsWatch() {
-			u.disconnect("UNWATCH could not be sent in time", false)
-			u.deliverLocalReplies()
+		if nq.conn != nil && first.endsWatch() {
+			nq.disconnect("UNWATCH could not be sent in time", false)
+			nq.deliverLocalReplies()
 			continue
 		}
 		if first.kind == kindLocalReply {
-			u.deliverLocalReplies()
+			nq.deliverLocalReplies()
 			continue
 		}
-		u.answerExpired(*first)
+		nq.answerExpired(*first)
 	}
 }
 
 // answerExpired removes e, the oldest request in the queue, and answers it with an error because it
 // has waited for hold-timeout.
-func (u *upstream) answerExpired(e entry) {
-	u.queue.pop()
-	reply := u.unavailableReply()
+func (nq *nodeQueue) answerExpired(e entry) {
+	nq.fifo.pop()
+	reply := nq.unavailableReply()
 	if e.maybeExecuted() {
-		u.loop.stats.countOutcome(unknown)
+		nq.loop.stats.countOutcome(unknown)
 		reply = outcomeReply(unknown, &e, fmt.Sprintf("its connection was lost before it replied, and no master could be asked within %s: %s",
-			u.loop.engine.cfg.HoldTimeout, u.whyNotReady()))
+			nq.loop.engine.cfg.HoldTimeout, nq.whyNotReady()))
 	} else {
-		u.loop.stats.Unavailable++
+		nq.loop.stats.Unavailable++
 	}
 	if e.client == nil {
 		e.giveUpOwn()
@@ -155,34 +154,34 @@ func (u *upstream) answerExpired(e entry) {
 }
 
 // unavailableReply is the reply to a request that was certainly not applied.
-func (u *upstream) unavailableReply() []byte {
+func (nq *nodeQueue) unavailableReply() []byte {
 	return resp.AppendError(nil, fmt.Sprintf("UNAVAILABLE no master took this request within %s: %s",
-		u.loop.engine.cfg.HoldTimeout, u.whyNotReady()))
+		nq.loop.engine.cfg.HoldTimeout, nq.whyNotReady()))
 }
 
 // whyNotReady returns the reason why requests cannot be sent to the node, for error messages.
-func (u *upstream) whyNotReady() string {
-	t := u.shard.topology
+func (nq *nodeQueue) whyNotReady() string {
+	t := nq.shard.topology
 	switch {
-	case t == nil && u.loop.cluster != nil:
-		return u.loop.cluster.whyNoLayout()
+	case t == nil && nq.loop.cluster != nil:
+		return nq.loop.cluster.whyNoLayout()
 	case t == nil:
-		return "no sentinel has reported a master yet" + u.loop.engine.source.ErrorSummary()
+		return "no sentinel has reported a master yet" + nq.loop.engine.source.ErrorSummary()
 	case t.Reason != "":
 		return t.Reason
-	case !u.shard.serves:
+	case !nq.shard.serves:
 		return fmt.Sprintf("group %s is in phase %s", t.Group, t.Phase)
-	case u.downReason != "":
-		return u.downReason + u.loop.engine.source.NoFailoverReason()
+	case nq.downReason != "":
+		return nq.downReason + nq.loop.engine.source.NoFailoverReason()
 	}
-	return "the connection to " + u.addr() + " is not ready"
+	return "the connection to " + nq.addr() + " is not ready"
 }
 
-// fitsHold reports whether a request can be queued in u: either u can send, or hold-max-bytes and
-// hold-max-commands leave room for the request to wait. If not, the client is woken later to retry,
-// and expired is true once the client has waited for hold-timeout.
-func (c *client) fitsHold(u *upstream) (ok, expired bool) {
-	if u.ready() || !u.shard.holdIsFull() {
+// fitsHold reports whether a request can be queued in nq: either nq can send, or hold-max-bytes and hold-max-commands
+// leave room for the request to wait. If not, the client is woken later to retry, and expired is true once the client
+// has waited for hold-timeout.
+func (c *client) fitsHold(nq *nodeQueue) (ok, expired bool) {
+	if nq.ready() || !nq.shard.holdIsFull() {
 		c.overflowSince = 0
 		return true, false
 	}

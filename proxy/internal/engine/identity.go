@@ -24,22 +24,22 @@ func (l *loop) identity() serverIdentity {
 }
 
 // wantsIdentity reports whether the handshake should send HELLO even if it does not change the protocol.
-func (uc *upstreamConn) wantsIdentity() bool {
-	u := uc.upstream
-	return u.leadsToMaster() && !uc.node.native && u.loop.engine.source.GroupID() == ""
+func (qc *queueConn) wantsIdentity() bool {
+	nq := qc.nodeQueue
+	return nq.leadsToMaster() && !qc.node.native && nq.loop.engine.source.GroupID() == ""
 }
 
 // takeIdentity handles the reply to HELLO in a handshake. It tolerates an error.
-func takeIdentity(uc *upstreamConn, v resp.Value) (trouble string) {
-	l, fields := uc.upstream.loop, v.Pairs()
+func takeIdentity(qc *queueConn, v resp.Value) (trouble string) {
+	l, fields := qc.nodeQueue.loop, v.Pairs()
 	id := serverIdentity{name: fields["server"].Text, version: fields["version"].Text}
 	for _, m := range fields["modules"].Elems {
 		id.modules = append(id.modules, resp.Value{Kind: '%', Elems: m.Elems}) // RESP2 sends a map as an array
 	}
 	slices.SortFunc(id.modules, func(a, b resp.Value) int { return cmp.Compare(a.Pairs()["name"].Text, b.Pairs()["name"].Text) })
-	u := uc.upstream
-	reconnects := u == u.pool.master && u.downReason != "" // an upgraded Valkey may report the same version as before
-	if id.version != "" && u.leadsToMaster() && (reconnects || !reflect.DeepEqual(id, l.server)) {
+	nq := qc.nodeQueue
+	reconnects := nq == nq.pool.master && nq.downReason != "" // an upgraded Valkey may report the same version as before
+	if id.version != "" && nq.leadsToMaster() && (reconnects || !reflect.DeepEqual(id, l.server)) {
 		l.server = id
 		clear(l.learner.commands)
 	}
@@ -53,7 +53,7 @@ func awaitsIdentity(c *client) bool {
 	if l.server.version != "" || l.engine.source.GroupID() != "" || c.access.queryUnanswered || c.completion != nil {
 		return false
 	}
-	master := c.upstreams.anyMaster()
+	master := c.queues.anyMaster()
 	if !c.access.authenticated {
 		if !l.engine.requiresLogin() {
 			return false

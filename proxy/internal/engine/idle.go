@@ -21,14 +21,14 @@ func (l *loop) closeIdle() {
 			s.idle = s.idle[1:]
 		}
 	}
-	for key, s := range l.upstreamSets {
+	for key, s := range l.queueSets {
 		switch {
 		case s.sessions > 0:
 			s.idleSince = 0
 		case s.idleSince == 0:
 			s.idleSince = max(1, now)
 		case idle(s.idleSince) > cfg.DedicatedIdleTimeout && s.close():
-			delete(l.upstreamSets, key)
+			delete(l.queueSets, key)
 		}
 	}
 	l.idleTimer.Stop() // the timer is still pending if a change of the settings caused this call
@@ -61,16 +61,16 @@ func canTimeOut(c *client) bool {
 // forgetUnused closes and removes this set of node connections immediately if no client session uses
 // it. Each combination of credentials and database has its own set, so a client could otherwise
 // accumulate sets by trying many combinations.
-func (s *upstreamSet) forgetUnused() {
-	if s.sessions == 0 && s.loop.upstreamSets[s.key] == s && s.close() {
-		delete(s.loop.upstreamSets, s.key)
+func (s *queueSet) forgetUnused() {
+	if s.sessions == 0 && s.loop.queueSets[s.key] == s && s.close() {
+		delete(s.loop.queueSets, s.key)
 	}
 }
 
 // close closes all node connections of a set that no client session uses. It does nothing and returns
 // false if the set still has pending requests, single-client connections or subscriptions.
-func (s *upstreamSet) close() bool {
-	if slices.ContainsFunc(s.pools, (*upstreamPool).inUse) {
+func (s *queueSet) close() bool {
+	if slices.ContainsFunc(s.pools, (*queuePool).inUse) {
 		return false
 	}
 	for _, p := range s.pools {
@@ -79,20 +79,20 @@ func (s *upstreamSet) close() bool {
 	return true
 }
 
-func (s *upstreamPool) inUse() bool {
-	return len(s.dedicated) > 0 || s.master.queue.len() > 0 || s.dryRun != nil && s.dryRun.queue.len() > 0 || s.broadcast.any()
+func (s *queuePool) inUse() bool {
+	return len(s.dedicated) > 0 || s.master.fifo.len() > 0 || s.dryRun != nil && s.dryRun.fifo.len() > 0 || s.broadcast.any()
 }
 
-func (s *upstreamPool) close() {
+func (s *queuePool) close() {
 	s.master.close()
 	if s.dryRun != nil {
 		s.dryRun.close()
 	}
 	if s.broadcast != nil {
-		s.broadcast.u.close()
+		s.broadcast.nq.close()
 	}
-	for _, u := range s.replicas {
-		u.close()
+	for _, nq := range s.replicas {
+		nq.close()
 	}
 }
 
@@ -114,10 +114,10 @@ var emptyLine = []byte("\r\n")
 // keepLinksAlive periodically sends an empty line on the idle connections to plain Redis servers.
 func (l *loop) keepLinksAlive() {
 	var spacing time.Duration
-	touch := func(upstreams ...*upstream) {
-		for _, u := range upstreams {
-			if u != nil && u.needsKeepAlive() {
-				u.conn.nc.Write(emptyLine)
+	touch := func(queues ...*nodeQueue) {
+		for _, nq := range queues {
+			if nq != nil && nq.needsKeepAlive() {
+				nq.conn.nc.Write(emptyLine)
 				spacing += keepAliveSpacing
 			}
 		}
@@ -133,17 +133,16 @@ func (l *loop) keepLinksAlive() {
 }
 
 // needsKeepAlive reports whether the connection is an idle one to a plain Redis.
-func (u *upstream) needsKeepAlive() bool {
-	if !u.ready() || u.conn.native || u.queue.len() > 0 || u.conn.nc.Unsent() > 0 {
+func (nq *nodeQueue) needsKeepAlive() bool {
+	if !nq.ready() || nq.conn.native || nq.fifo.len() > 0 || nq.conn.nc.Unsent() > 0 {
 		return false
 	}
-	return u.subscriptions == nil || !u.subscriptions.caching // Redis would apply a pending CLIENT CACHING to the empty line instead of the next command
+	return nq.subscriptions == nil || !nq.subscriptions.caching // Redis would apply a pending CLIENT CACHING to the empty line instead of the next command
 }
 
-// startKeepAlive starts the event loop's keep-alive timer if uc is the loop's first connection to a
-// plain Redis.
-func (uc *upstreamConn) startKeepAlive() {
-	if l := uc.upstream.loop; !uc.native && l.keepAlive == nil {
+// startKeepAlive starts the event loop's keep-alive timer if qc is the loop's first connection to a plain Redis.
+func (qc *queueConn) startKeepAlive() {
+	if l := qc.nodeQueue.loop; !qc.native && l.keepAlive == nil {
 		l.keepAlive = l.io.After(keepAlivePeriod, l.keepLinksAlive)
 	}
 }

@@ -87,8 +87,8 @@ func TestOneClientCannotFillTheNodeWithSharedConnections(t *testing.T) {
 	for i := range 2 * maxUnusedSets {
 		c.want("OK", "AUTH", "default", itoa(i))
 	}
-	if sets := p.sumLoops(func(l *loop) int { return len(l.upstreamSets) }); sets > maxUnusedSets*3/2 {
-		t.Errorf("%d upstream sets are open", sets)
+	if sets := p.sumLoops(func(l *loop) int { return len(l.queueSets) }); sets > maxUnusedSets*3/2 {
+		t.Errorf("%d queue sets are open", sets)
 	}
 }
 

@@ -11,19 +11,19 @@ import (
 // prepareFreshness runs when a connection to a node has opened. It updates the table that decides
 // whether a replica is recent enough to serve a read. An update is needed only if the node is a plain
 // Redis, or if no Holdfast sentinels manage it.
-func (uc *upstreamConn) prepareFreshness() {
-	u, a := uc.upstream, uc.shard.fresh
+func (qc *queueConn) prepareFreshness() {
+	nq, a := qc.nodeQueue, qc.shard.fresh
 	switch {
 	case a == nil:
-	case !u.leadsToMaster():
-		if !uc.native || u.shard.sharedTerm != 0 {
-			a.ExpectPlain(u.loop.engine.clock.elapsed())
+	case !nq.leadsToMaster():
+		if !qc.native || nq.shard.sharedTerm != 0 {
+			a.ExpectPlain(nq.loop.engine.clock.elapsed())
 		}
-	case u.shard.term == 0:
-	case uc.native:
-		a.NoteMaster(uc.hello.RunID)
-	case !uc.node.native && len(u.pool.replicas) > 0:
-		a.NotePlainMaster(u.loop.engine.clock.elapsed())
+	case nq.shard.term == 0:
+	case qc.native:
+		a.NoteMaster(qc.hello.RunID)
+	case !qc.node.native && len(nq.pool.replicas) > 0:
+		a.NotePlainMaster(nq.loop.engine.clock.elapsed())
 	}
 }
 
@@ -37,8 +37,8 @@ func (sh *shard) hasComparablePositions() bool {
 // noteAnswered records the node's replication position for the keys of the request e, so that later
 // reads of these keys avoid replicas that are further behind. It must be called before the reply is
 // forwarded.
-func (uc *upstreamConn) noteAnswered(e *entry, request []byte) {
-	a := uc.shard.fresh
+func (qc *queueConn) noteAnswered(e *entry, request []byte) {
+	a := qc.shard.fresh
 	if a == nil || e.keys == freshness.NoKeys {
 		return
 	}
@@ -46,43 +46,43 @@ func (uc *upstreamConn) noteAnswered(e *entry, request []byte) {
 	if writes && a.WaitingMoves.Load() > 0 {
 		k = freshness.AnyKey
 	}
-	late := uc.native && !uc.positionIsNew && e.cmd != nil && (e.kind == kindBlocking || specs[e.cmd.ID].late)
+	late := qc.native && !qc.positionIsNew && e.cmd != nil && (e.kind == kindBlocking || specs[e.cmd.ID].late)
 	if k != freshness.SeveralKeys && !late {
-		uc.raise(a, k, writes)
+		qc.raise(a, k, writes)
 		return
 	}
-	l := uc.upstream.loop
+	l := qc.nodeQueue.loop
 	buckets := append(l.buckets[:0], k)
 	if k == freshness.SeveralKeys {
-		buckets = uc.bucketsIn(e.cmd, request)
+		buckets = qc.bucketsIn(e.cmd, request)
 	}
 	l.buckets = buckets
 	for _, k := range buckets {
-		uc.raise(a, k, writes)
+		qc.raise(a, k, writes)
 	}
 	if late {
-		uc.askPositionOf(e.client, buckets)
+		qc.askPositionOf(e.client, buckets)
 	}
 }
 
 // bucketsIn returns the buckets to which the keys of a request hash in freshness.Table, which records
 // per bucket how far a replica must have replicated to serve a read.
-func (uc *upstreamConn) bucketsIn(cmd *command.Command, request []byte) []freshness.Bucket {
-	l, db := uc.upstream.loop, uc.upstream.set.key.db
+func (qc *queueConn) bucketsIn(cmd *command.Command, request []byte) []freshness.Bucket {
+	l, db := qc.nodeQueue.loop, qc.nodeQueue.set.key.db
 	l.buckets = l.buckets[:0]
-	if !eachKey(&l.parser, cmd, request, func(key []byte) { l.buckets = append(l.buckets, uc.shard.fresh.BucketOf(db, key)) }) {
+	if !eachKey(&l.parser, cmd, request, func(key []byte) { l.buckets = append(l.buckets, qc.shard.fresh.BucketOf(db, key)) }) {
 		l.buckets = append(l.buckets, freshness.AnyKey)
 	}
 	l.parser.Release(request)
 	return l.buckets
 }
 
-func (uc *upstreamConn) raise(a *freshness.Table, k freshness.Bucket, writes bool) {
-	if uc.native {
-		a.Raise(k, uc.position)
+func (qc *queueConn) raise(a *freshness.Table, k freshness.Bucket, writes bool) {
+	if qc.native {
+		a.Raise(k, qc.position)
 	}
 	if writes {
-		a.NoteWrite(k, uc.upstream.loop.engine.clock.elapsed())
+		a.NoteWrite(k, qc.nodeQueue.loop.engine.clock.elapsed())
 	}
 }
 
@@ -97,15 +97,15 @@ type positionQuery struct {
 // positionRetry is the delay before a failed query for the master's replication position is repeated.
 const positionRetry = 100 * time.Millisecond
 
-func (uc *upstreamConn) askPositionOf(c *client, buckets []freshness.Bucket) {
-	u := uc.upstream
-	if pin := u.shard.fresh.Pin(uc.position.Epoch, buckets); pin != nil {
-		q := &positionQuery{u.shard, pin, c}
-		q.ask(u.pool.master)
+func (qc *queueConn) askPositionOf(c *client, buckets []freshness.Bucket) {
+	nq := qc.nodeQueue
+	if pin := nq.shard.fresh.Pin(qc.position.Epoch, buckets); pin != nil {
+		q := &positionQuery{nq.shard, pin, c}
+		q.ask(nq.pool.master)
 	}
 }
 
-func (q *positionQuery) ask(master *upstream) {
+func (q *positionQuery) ask(master *nodeQueue) {
 	master.askPosition(func(at protocol.Position, known bool) {
 		if known {
 			q.answered(at)
@@ -149,6 +149,6 @@ func (r *readState) noteWaitingMove(sh *shard, waits bool) {
 
 // keysOf returns the hash bucket of a request's keys in freshness.Table. For each bucket, that table
 // records the replication position that a replica must reach before it may serve reads of those keys.
-func (s *upstreamPool) keysOf(cmd *command.Command, args [][]byte) freshness.Bucket {
+func (s *queuePool) keysOf(cmd *command.Command, args [][]byte) freshness.Bucket {
 	return s.shard.fresh.KeysOf(specOf(cmd).scope, s.set.key.db, cmd, args)
 }

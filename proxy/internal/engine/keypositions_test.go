@@ -14,7 +14,7 @@ import (
 
 func TestKeysOf(t *testing.T) {
 	table := freshness.NewTable()
-	pool := &upstreamPool{set: &upstreamSet{}, shard: &shard{fresh: table}}
+	pool := &queuePool{set: &queueSet{}, shard: &shard{fresh: table}}
 	k := table.BucketOf(0, []byte("k"))
 	for request, want := range map[string]freshness.Bucket{
 		"SET k v": k, "GET k": k, "DEL k": k, "MGET k": k, "LPUSH k a b": k, "OBJECT ENCODING k": k, "BLPOP k 0": k,
@@ -43,8 +43,8 @@ func TestKeysOf(t *testing.T) {
 
 func TestChoosingAReplicaDoesNotAllocate(t *testing.T) {
 	sh := &shard{fresh: freshness.NewTable()}
-	pool := &upstreamPool{loop: &loop{engine: &Engine{clock: newClock()}}, set: &upstreamSet{}, shard: sh}
-	uc := &upstreamConn{native: true, shard: sh, upstream: pool.newUpstream()}
+	pool := &queuePool{loop: &loop{engine: &Engine{clock: newClock()}}, set: &queueSet{}, shard: sh}
+	qc := &queueConn{native: true, shard: sh, nodeQueue: pool.newNodeQueue()}
 	var parser resp.Requests
 	for _, request := range []string{"GET k", "SET k v", "MGET k l m"} {
 		frame := resp.AppendCommand(nil, strings.Fields(request)...)
@@ -54,10 +54,10 @@ func TestChoosingAReplicaDoesNotAllocate(t *testing.T) {
 		}
 		cmd := command.Lookup(args[0])
 		if n := testing.AllocsPerRun(100, func() {
-			uc.position.Offset++
+			qc.position.Offset++
 			e := entry{cmd: cmd, keys: pool.keysOf(cmd, args)}
 			sh.fresh.Require(new(freshness.Requirement), e.keys, 0, cmd, args)
-			uc.noteAnswered(&e, frame)
+			qc.noteAnswered(&e, frame)
 		}); n > 0 {
 			t.Errorf("%s: %v allocations", request, n)
 		}
@@ -66,17 +66,17 @@ func TestChoosingAReplicaDoesNotAllocate(t *testing.T) {
 
 func BenchmarkAnswered(b *testing.B) {
 	sh := &shard{fresh: freshness.NewTable()}
-	pool := &upstreamPool{loop: &loop{engine: &Engine{clock: newClock()}}, set: &upstreamSet{}, shard: sh}
-	uc := &upstreamConn{native: true, shard: sh, upstream: pool.newUpstream()}
+	pool := &queuePool{loop: &loop{engine: &Engine{clock: newClock()}}, set: &queueSet{}, shard: sh}
+	qc := &queueConn{native: true, shard: sh, nodeQueue: pool.newNodeQueue()}
 	var parser resp.Requests
 	frame := resp.AppendCommand(nil, "GET", "session:0123456789")
 	args, _, _ := parser.Next(frame)
 	cmd := command.Lookup(args[0])
 	for b.Loop() {
-		uc.position.Offset++
+		qc.position.Offset++
 		e := entry{cmd: cmd, keys: pool.keysOf(cmd, args)}
 		sh.fresh.Require(new(freshness.Requirement), e.keys, 0, cmd, args)
-		uc.noteAnswered(&e, frame)
+		qc.noteAnswered(&e, frame)
 	}
 }
 

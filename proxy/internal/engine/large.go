@@ -7,9 +7,8 @@ import (
 	"holdfast/backend/netio/bufpool"
 )
 
-// largeRequest is a request of more than readSize bytes. It is not copied into the queue's shared
-// buffer (queue.log): it stays in the buffer into which it was read, and is written to the node from
-// there. Its bytes never change.
+// largeRequest is a request of more than readSize bytes. It is not copied into the queue's shared buffer (fifo.log): it
+// stays in the buffer into which it was read, and is written to the node from there. Its bytes never change.
 type largeRequest struct {
 	frame  []byte
 	buffer []byte // the pooled buffer that contains frame, recycled after the reply; nil if it must not be recycled
@@ -32,23 +31,23 @@ func retainLarge(e *entry, frame []byte) *largeRequest {
 }
 
 // write sends the frames of a batch, and reports whether the connection has accepted them.
-func (uc *upstreamConn) write(b batch) bool {
+func (qc *queueConn) write(b batch) bool {
 	if b.large == nil {
-		return len(b.frames) == 0 || uc.nc.Send(b.frames)
+		return len(b.frames) == 0 || qc.nc.Send(b.frames)
 	}
-	if !uc.nc.Lend(b.large.frame) {
+	if !qc.nc.Lend(b.large.frame) {
 		return false
 	}
-	uc.lent = b.large
+	qc.lent = b.large
 	return true
 }
 
 // recycle returns the buffer of an answered request to the pool. A server may reply with an error
 // before it has read the whole request, so a buffer that the connection may still be writing from is
 // left to the garbage collector.
-func (uc *upstreamConn) recycle(r *largeRequest) {
-	if r == uc.lent {
-		if uc.lent = nil; uc.nc.Untaken() > 0 {
+func (qc *queueConn) recycle(r *largeRequest) {
+	if r == qc.lent {
+		if qc.lent = nil; qc.nc.Untaken() > 0 {
 			return
 		}
 	}
@@ -102,8 +101,8 @@ var errDiscarded = appendError("ERR the reply was discarded because its client i
 // limitLargeReply checks a partly received large reply against its recipients' output and memory
 // limits. If no recipient remains open, it starts to discard the reply. It returns the number of bytes
 // discarded.
-func (uc *upstreamConn) limitLargeReply(partial []byte) int {
-	recipients, isMessage, known := uc.upstream.recipientsOf(partial)
+func (qc *queueConn) limitLargeReply(partial []byte) int {
+	recipients, isMessage, known := qc.nodeQueue.recipientsOf(partial)
 	if !known {
 		return 0
 	}
@@ -112,43 +111,43 @@ func (uc *upstreamConn) limitLargeReply(partial []byte) int {
 			dropForOutput(c, int64(len(partial)))
 		}
 	}
-	audit := &uc.upstream.loop.memory
-	uc.large.recipients, audit.receiving[uc] = recipients, struct{}{}
+	audit := &qc.nodeQueue.loop.memory
+	qc.large.recipients, audit.receiving[qc] = recipients, struct{}{}
 	audit.spend(readSize)
 	if slices.ContainsFunc(recipients, func(c *client) bool { return !c.closed }) {
 		return 0
 	}
-	if u := uc.upstream; u.broadcast != nil && isMessage {
-		u.bookmark.count(partial) // a replay must not begin with it, nor repeat a later message in its place
+	if nq := qc.nodeQueue; nq.broadcast != nil && isMessage {
+		nq.bookmark.count(partial) // a replay must not begin with it, nor repeat a later message in its place
 	}
-	uc.large = largeReply{discarding: true, isMessage: isMessage}
-	return uc.discardReply(partial)
+	qc.large = largeReply{discarding: true, isMessage: isMessage}
+	return qc.discardReply(partial)
 }
 
 // recipientsOf returns the clients that will receive a reply or message, given its first bytes in
 // partial. known is false if the proxy itself needs to read the whole frame.
-func (u *upstream) recipientsOf(partial []byte) (recipients []*client, isMessage, known bool) {
+func (nq *nodeQueue) recipientsOf(partial []byte) (recipients []*client, isMessage, known bool) {
 	switch {
-	case partial[0] != '>' && u.subscriptions == nil && u.queue.inFlight() > 0 && u.queue.peek().isMuted():
+	case partial[0] != '>' && nq.subscriptions == nil && nq.fifo.inFlight() > 0 && nq.fifo.peek().isMuted():
 		return nil, false, true
-	case u.owner != nil:
-		return []*client{u.owner}, partial[0] == '>' || u.subscriptions != nil, true
-	case u.broadcast != nil:
+	case nq.owner != nil:
+		return []*client{nq.owner}, partial[0] == '>' || nq.subscriptions != nil, true
+	case nq.broadcast != nil:
 		word, name := firstBulks(partial)
 		kind := slices.Index([]string{channels: "message", patterns: "pmessage", shardChannels: "smessage"}, string(word))
 		if kind < 0 || name == nil {
 			return nil, false, false
 		}
-		if a := u.broadcast.hub.topics[kind][string(name)]; a != nil {
+		if a := nq.broadcast.hub.topics[kind][string(name)]; a != nil {
 			recipients = slices.Collect(maps.Keys(a.clients))
 		}
 		return recipients, true, true
-	case partial[0] == '>' || u.queue.inFlight() == 0 || u.queue.peek().kind == kindOwn:
+	case partial[0] == '>' || nq.fifo.inFlight() == 0 || nq.fifo.peek().kind == kindOwn:
 		return nil, false, false
-	case u.queue.peek().client == nil:
+	case nq.fifo.peek().client == nil:
 		return nil, false, true
 	}
-	return []*client{u.queue.peek().client}, false, true
+	return []*client{nq.fifo.peek().client}, false, true
 }
 
 // isMuted reports whether CLIENT REPLY has turned the reply off, and the proxy does not need it either.
@@ -156,15 +155,15 @@ func (e *entry) isMuted() bool { return e.noReply && e.client != nil && e.extra 
 
 // discardReply skips the leading bytes of the input that belong to the reply being discarded, and
 // returns how many it skipped.
-func (uc *upstreamConn) discardReply(in []byte) int {
-	n, done, err := uc.parser.Skip(in)
+func (qc *queueConn) discardReply(in []byte) int {
+	n, done, err := qc.parser.Skip(in)
 	if err != nil {
-		uc.fail(uc.addr + " sent an invalid reply: " + err.Error())
+		qc.fail(qc.addr + " sent an invalid reply: " + err.Error())
 	} else if done {
-		if !uc.large.isMessage {
-			uc.deliverSpecial(errDiscarded)
+		if !qc.large.isMessage {
+			qc.deliverSpecial(errDiscarded)
 		}
-		uc.large, uc.positionIsNew = largeReply{}, false
+		qc.large, qc.positionIsNew = largeReply{}, false
 	}
 	return n
 }

@@ -61,7 +61,7 @@ func (n *learner) describe(c *client, args [][]byte) (cmd *command.Command, pass
 	if in, known := c.access.mayEnter(false); !in {
 		return nil, false, known && demandLogin(c)
 	}
-	switch by := n.askerFor(c.upstreams); {
+	switch by := n.askerFor(c.queues); {
 	case is(args[0], "himport"):
 		return nil, false, c.tx.reject(nil, errHimport)
 	case by == nil && eng.sharded:
@@ -80,9 +80,9 @@ var errNotDescribed = appendError("ERR unknown command, and the proxy may not as
 
 // askerFor returns the connections on which to run COMMAND INFO for a session: its own or those of the
 // proxy's user. It returns nil if both users were recently denied the command.
-func (n *learner) askerFor(session *upstreamSet) *upstreamSet {
+func (n *learner) askerFor(session *queueSet) *queueSet {
 	eng := n.loop.engine
-	askers := []*upstreamSet{session, n.loop.upstreamsFor(sessionKey{proto: 2, cred: eng.own})}
+	askers := []*queueSet{session, n.loop.queueSetFor(sessionKey{proto: 2, cred: eng.own})}
 	if eng.own.Login && !session.rights.all { // spare a restricted user an entry in ACL LOG
 		slices.Reverse(askers)
 	}
@@ -95,7 +95,7 @@ func (n *learner) askerFor(session *upstreamSet) *upstreamSet {
 }
 
 // ask suspends the client's request until a master has answered COMMAND INFO name.
-func (n *learner) ask(c *client, by *upstreamSet, name string) {
+func (n *learner) ask(c *client, by *queueSet, name string) {
 	eng, master, began := n.loop.engine, by.anyMaster(), time.Now()
 	c.ask(master, false, func(frame []byte) {
 		reply, _ := resp.Parse(frame)

@@ -11,9 +11,9 @@ import (
 // client-query-buffer-limit, and all clients together by the budgets in memory.go. It stops reading from
 // a client only while it waits for nodes (client.stall), which cannot deadlock with the client.
 
-// maxBacklog limits the bytes of unanswered requests in one upstream. Above it, the proxy stops
-// processing input from the clients that have requests there. A client that loads data in bulk is thus
-// slowed to the node's pace instead of being closed for its memory use.
+// maxBacklog limits the bytes of unanswered requests in one node queue. Above it, the proxy stops processing input from
+// the clients that have requests there. A client that loads data in bulk is thus slowed to the node's pace instead of
+// being closed for its memory use.
 const maxBacklog = 4 << 20
 
 // protocolError reports malformed input and closes the connection, because the start of the next request
@@ -90,14 +90,14 @@ func dropClient(c *client, why string, attrs ...any) {
 	c.conn.Close()
 }
 
-// maxUnusedSets is how many unused upstreamSets (the node connections for one login, protocol and
-// database) an event loop keeps for later clients. A nopass user accepts any password, and each
-// distinct password gets its own set, so without a limit one client could use up all file descriptors.
+// maxUnusedSets is how many unused queueSets (the node connections for one login, protocol and database) an event loop
+// keeps for later clients. A nopass user accepts any password, and each distinct password gets its own set, so without
+// a limit one client could use up all file descriptors.
 const maxUnusedSets = 64
 
 func (l *loop) limitUnusedSets() {
 	unused := 0
-	for key, s := range l.upstreamSets {
+	for key, s := range l.queueSets {
 		if s.sessions == 0 && key.cred != l.engine.own {
 			if unused++; unused > maxUnusedSets {
 				s.forgetUnused()

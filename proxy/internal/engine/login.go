@@ -84,7 +84,7 @@ func awaitAdmission(c *client) {
 	if c.pending > 0 {
 		return
 	}
-	master := c.upstreams.anyMaster()
+	master := c.queues.anyMaster()
 	c.ask(master, false, func(frame []byte) {
 		switch {
 		case frame != nil && frame[0] != '-':

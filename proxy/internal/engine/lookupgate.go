@@ -24,14 +24,14 @@ type lookupGate struct {
 	closed atomic.Bool // true while the held slice is not empty, so that writes may have to wait
 
 	mu      sync.Mutex
-	held    []*streamLookup        // pending queries that resolve an XREAD's $ to a stream ID, oldest first; later writes wait for them
-	waiting map[*upstream]struct{} // upstreams whose next write must wait until an XREAD's $ is resolved
-	limit   *time.Timer            // lets all writes through when they have waited too long; started when the first write is blocked
-	timed   *upstream              // the upstream of the write that started limit
+	held    []*streamLookup         // pending queries that resolve an XREAD's $ to a stream ID, oldest first; later writes wait for them
+	waiting map[*nodeQueue]struct{} // node queues whose next write must wait until an XREAD's $ is resolved
+	limit   *time.Timer             // lets all writes through when they have waited too long; started when the first write is blocked
+	timed   *nodeQueue              // the node queue of the write that started limit
 }
 
-// lookupWait is the longest time that writes wait for the queries that resolve XREAD's $. It is long
-// enough for an upstream to reconnect among thousands of others on a busy machine.
+// lookupWait is the longest time that writes wait for the queries that resolve XREAD's $. It is long enough for a node
+// queue to reconnect among thousands of others on a busy machine.
 const lookupWait = 5 * time.Second
 
 var errLookupOvertaken = appendError("UNBLOCKED force unblock from blocking operation, later writes reached the new master " +
@@ -62,28 +62,28 @@ func (g *lookupGate) add(q *streamLookup) {
 	g.closed.Store(true)
 }
 
-// addQueued makes writes wait for the queries queued in u that resolve an XREAD's $ to a stream ID. It
-// is called when u has lost its connection or its master, or cannot connect.
-func (g *lookupGate) addQueued(u *upstream) {
-	g.stopTiming(u)
-	u.queue.each(func(e *entry, _ []byte, _ bool) {
+// addQueued makes writes wait for the queries queued in nq that resolve an XREAD's $ to a stream ID. It is called when
+// nq has lost its connection or its master, or cannot connect.
+func (g *lookupGate) addQueued(nq *nodeQueue) {
+	g.stopTiming(nq)
+	nq.fifo.each(func(e *entry, _ []byte, _ bool) {
 		if c := e.client; c != nil && c.lookup != nil && (e.routed || e.lookup() != nil) { // a client with a lookup has no other routed request
 			g.add(c.lookup)
 		} else if c != nil && c.stalled && c.awaitsAnswer {
-			u.loop.wake(c) // so that client.Data checks its input for a waiting XREAD (reserveLookup)
+			nq.loop.wake(c) // so that client.Data checks its input for a waiting XREAD (reserveLookup)
 		}
 	})
 }
 
-// stopTiming ends the time limit if a write of u has started it. That write now waits for a master, and the
-// lookups would fail if the outage counted. Another blocked write starts the limit again.
-func (g *lookupGate) stopTiming(u *upstream) {
+// stopTiming ends the time limit if a write of nq has started it. That write now waits for a master, and the lookups
+// would fail if the outage counted. Another blocked write starts the limit again.
+func (g *lookupGate) stopTiming(nq *nodeQueue) {
 	if !g.closed.Load() {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.timed == u {
+	if g.timed == nq {
 		g.limit.Stop()
 		g.limit, g.timed = nil, nil
 		g.advance(0)
@@ -111,8 +111,8 @@ func (g *lookupGate) giveUp() {
 	g.advance(len(g.held))
 }
 
-// advance stops writes from waiting for the first n queries in g.held, and makes the upstreams with
-// blocked writes try to send again. The caller must hold g.mu.
+// advance stops writes from waiting for the first n queries in g.held, and makes the node queues with blocked writes
+// try to send again. The caller must hold g.mu.
 func (g *lookupGate) advance(n int) {
 	if g.held = g.held[n:]; len(g.held) == 0 {
 		if g.limit != nil {
@@ -121,15 +121,15 @@ func (g *lookupGate) advance(n int) {
 		g.held, g.limit, g.timed = nil, nil, nil
 		g.closed.Store(false)
 	}
-	for u := range g.waiting {
-		u.loop.io.Post(u.settleSoon)
+	for nq := range g.waiting {
+		nq.loop.io.Post(nq.settleSoon)
 	}
 	clear(g.waiting)
 }
 
-// admits returns how many of u's unsent requests may be sent now without a write overtaking a query
-// that resolves XREAD's $. It returns math.MaxInt if all may be sent.
-func (g *lookupGate) admits(u *upstream) int {
+// admits returns how many of nq's unsent requests may be sent now without a write overtaking a query that resolves
+// XREAD's $. It returns math.MaxInt if all may be sent.
+func (g *lookupGate) admits(nq *nodeQueue) int {
 	if !g.closed.Load() {
 		return math.MaxInt
 	}
@@ -138,21 +138,21 @@ func (g *lookupGate) admits(u *upstream) int {
 	if len(g.held) == 0 {
 		return math.MaxInt
 	}
-	n := beforeLaterWrite(&u.queue, g.held[0])
-	for i, e := range u.queue.unsentEntries {
+	n := beforeLaterWrite(&nq.fifo, g.held[0])
+	for i, e := range nq.fifo.unsentEntries {
 		if q := e.lookup(); q != nil && i < n {
 			q.sent.Store(true)
 		}
 	}
 	if n < math.MaxInt {
-		if g.limit == nil && u.shard.resubscription == nil { // start the timeout only after subscriptions are restored, since restoring them can delay the query for XREAD's $
-			wait := min(lookupWait, u.loop.engine.cfg.HoldTimeout/2) // the blocked writes must not reach hold-timeout
-			g.limit, g.timed = time.AfterFunc(wait, g.giveUp), u
+		if g.limit == nil && nq.shard.resubscription == nil { // start the timeout only after subscriptions are restored, since restoring them can delay the query for XREAD's $
+			wait := min(lookupWait, nq.loop.engine.cfg.HoldTimeout/2) // the blocked writes must not reach hold-timeout
+			g.limit, g.timed = time.AfterFunc(wait, g.giveUp), nq
 		}
 		if g.waiting == nil {
-			g.waiting = map[*upstream]struct{}{}
+			g.waiting = map[*nodeQueue]struct{}{}
 		}
-		g.waiting[u] = struct{}{}
+		g.waiting[nq] = struct{}{}
 	}
 	return n
 }
@@ -160,7 +160,7 @@ func (g *lookupGate) admits(u *upstream) int {
 // beforeLaterWrite returns the number of unsent requests in q before the first write that could
 // overtake the given lookup, the oldest waiting query for an XREAD's $. A write can overtake the
 // lookup unless it is queued ahead of it in q. The result is math.MaxInt if there is no such write.
-func beforeLaterWrite(q *queue, oldest *streamLookup) int {
+func beforeLaterWrite(q *fifo, oldest *streamLookup) int {
 	n := math.MaxInt
 	for i, e := range q.unsentEntries {
 		if e.client == oldest.client { // e is the query for XREAD's $, or an earlier request of the same client
@@ -220,15 +220,15 @@ func leadsToLookup(input []byte) bool {
 	return false
 }
 
-// bypassGate returns the upstream on which to send a query for the client c, normally u. If writes are
-// held back until the $ in this client's XREAD has been resolved, it returns a separate upstream,
-// because the query would be stuck behind those writes in u.
-func bypassGate(c *client, u *upstream) *upstream {
+// bypassGate returns the node queue on which to send a query for the client c, normally nq. If writes are held back
+// until the $ in this client's XREAD has been resolved, it returns a separate node queue, because the query would be
+// stuck behind those writes in nq.
+func bypassGate(c *client, nq *nodeQueue) *nodeQueue {
 	closesGate := c.reserved != nil || c.lookup != nil && c.lookup.gate != nil
-	if !closesGate || c.current != nil && !c.router.isBusy() || u != u.pool.master || u.set.key.tracker != nil {
-		return u
+	if !closesGate || c.current != nil && !c.router.isBusy() || nq != nq.pool.master || nq.set.key.tracker != nil {
+		return nq
 	}
-	key := u.set.key
+	key := nq.set.key
 	key.stripe = lookupStripe
-	return u.shard.poolFor(key).master
+	return nq.shard.poolFor(key).master
 }

@@ -11,8 +11,8 @@ import (
 	"holdfast/proxy/internal/route"
 )
 
-// loop holds the state of one event loop: its clients, its request queues for the nodes (upstreams),
-// and what it knows about the master and replicas. Only the event loop's goroutine accesses it.
+// loop holds the state of one event loop: its clients, its node queues, and what it knows about the master and
+// replicas. Only the event loop's goroutine accesses it.
 type loop struct {
 	engine  *Engine
 	io      *netio.Loop
@@ -21,13 +21,13 @@ type loop struct {
 
 	clients        map[int64]*client
 	halfClosed     map[*client]struct{} // the clients that have closed their sending side (drain.go)
-	upstreamSets   map[sessionKey]*upstreamSet
+	queueSets      map[sessionKey]*queueSet
 	hubs           hubs
 	nodes          []*node
-	toSettle       []*upstream // upstreams with deferred work (upstream.settle), which runs when the current event handler returns
-	toSend         []*upstream // upstreams on which to call send at the end of the loop iteration
-	toResume       []*client   // stalled clients to resume when the handler ends
-	overflow       []*client   // clients blocked by hold-max-bytes or hold-max-commands
+	toSettle       []*nodeQueue // node queues with deferred work (nodeQueue.settle), which runs when the current event handler returns
+	toSend         []*nodeQueue // node queues on which to call send at the end of the loop iteration
+	toResume       []*client    // stalled clients to resume when the handler ends
+	overflow       []*client    // clients blocked by hold-max-bytes or hold-max-commands
 	waitingReads   waitingReads
 	readCost       route.ReadCost
 	urgentQueries  []*query // the proxy's own queries to nodes that are abandoned after queryTimeout, oldest first
@@ -35,11 +35,11 @@ type loop struct {
 	replicaWatch   replicaWatch
 	pauseWatch     pauseWatch
 	pausedClients  pausedClients
-	waitingHeads   map[*upstream]uint // queue position of each waiting upstream at the last call of stalledUpstreams; an unchanged position means no progress
-	keepAlive      *netio.Timer       // timer that keeps idle connections to plain Redis servers open; nil until the first such connection
+	waitingHeads   map[*nodeQueue]uint // queue position of each waiting node queue at the last call of stalledQueues; an unchanged position means no progress
+	keepAlive      *netio.Timer        // timer that keeps idle connections to plain Redis servers open; nil until the first such connection
 	idleTimer      *netio.Timer
 	overflowTimer  *netio.Timer
-	dedicated      int // number of upstreams (request queues for a node) that serve only one client at a time, including idle ones
+	dedicated      int // number of node queues that serve only one client at a time, including idle ones
 	ownSubscribers int // number of single-client connections that carry pub/sub, MONITOR or tracking messages
 
 	learner learner
@@ -56,12 +56,12 @@ type loop struct {
 }
 
 func newLoop(eng *Engine, io *netio.Loop) *loop {
-	l := &loop{engine: eng, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), upstreamSets: make(map[sessionKey]*upstreamSet)}
+	l := &loop{engine: eng, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), queueSets: make(map[sessionKey]*queueSet)}
 	io.Local, l.replicaWatch.loop, l.pauseWatch.loop = l, l, l
 	l.hubs = hubs{}
 	l.pausedClients.loop = l
 	l.learner = learner{l, catalog.Catalog{}}
-	l.memory.loop, l.memory.receiving = l, make(map[*upstreamConn]struct{})
+	l.memory.loop, l.memory.receiving = l, make(map[*queueConn]struct{})
 	l.shards = []*shard{{loop: l, fresh: eng.fresh, lookups: eng.lookupGateOf(0)}}
 	l.fence.loop, l.fence.shard = l, l.anyShard()
 	eng.clock.beginTurn(time.Now())
@@ -105,9 +105,9 @@ func (l *loop) settle() {
 // sendQueued sends the requests that were queued during this event loop iteration to the nodes.
 func (l *loop) sendQueued() {
 	for i := 0; i < len(l.toSend); i++ {
-		u := l.toSend[i]
-		u.willSend = false
-		u.send()
+		nq := l.toSend[i]
+		nq.willSend = false
+		nq.send()
 	}
 	clear(l.toSend)
 	l.toSend = l.toSend[:0]
@@ -121,9 +121,9 @@ func (l *loop) wake(c *client) {
 	}
 }
 
-// pools iterates over all upstream pools of the loop.
-func (l *loop) pools(yield func(*upstreamPool) bool) {
-	for _, s := range l.upstreamSets {
+// pools iterates over all queue pools of the loop.
+func (l *loop) pools(yield func(*queuePool) bool) {
+	for _, s := range l.queueSets {
 		for _, p := range s.pools {
 			if !yield(p) {
 				return

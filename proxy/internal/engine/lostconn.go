@@ -45,47 +45,47 @@ type lostConn struct {
 
 // requestsNumbered handles the reply to HOLDFAST LINK, which is the number of replies that the node
 // stores for the connection.
-func (uc *upstreamConn) requestsNumbered(v resp.Value) {
+func (qc *queueConn) requestsNumbered(v resp.Value) {
 	if v.Err() == nil && v.Kind == ':' && v.Int > 0 {
-		uc.numbersRequests, uc.window, uc.unchangedAt = true, int(v.Int), uc.position
+		qc.numbersRequests, qc.window, qc.unchangedAt = true, int(v.Int), qc.position
 	}
 }
 
 // canNumberRequests reports whether the node should assign sequence numbers to the requests on this
 // connection. A master uses them to report outcomes after a lost connection; a replica only to
 // identify long-running requests.
-func (uc *upstreamConn) canNumberRequests() bool {
-	return uc.native && !uc.upstream.dryRun && (uc.upstream.leadsToMaster() || uc.hello.Can(protocol.CapShared))
+func (qc *queueConn) canNumberRequests() bool {
+	return qc.native && !qc.nodeQueue.dryRun && (qc.nodeQueue.leadsToMaster() || qc.hello.Can(protocol.CapShared))
 }
 
 // numberRequests adds two handshake steps: one asks for the outcomes of the requests that were in
 // flight on the previous connection, if necessary, and one makes the node number the requests on the
 // new connection.
-func (h *handshake) numberRequests(uc *upstreamConn) {
-	uc.id = newLinkID()
-	if lost := uc.upstream.lost; lost != nil && lost.askNext {
+func (h *handshake) numberRequests(qc *queueConn) {
+	qc.id = newLinkID()
+	if lost := qc.nodeQueue.lost; lost != nil && lost.askNext {
 		question := protocol.LinkPos{ID: lost.id, After: lost.after, At: lost.unchangedAt, RunID: lost.runID}
-		question.Overtaken = uc.hello.Can(protocol.CapPipelines)
-		h.add(func(uc *upstreamConn, v resp.Value) string {
-			uc.outcomes = protocol.ParseLinkOutcomes(v)
+		question.Overtaken = qc.hello.Can(protocol.CapPipelines)
+		h.add(func(qc *queueConn, v resp.Value) string {
+			qc.outcomes = protocol.ParseLinkOutcomes(v)
 			if strings.HasPrefix(v.Text, "BUSY ") { // retry later: the script that keeps the node busy may be a request of the lost connection
 				return v.Text
 			}
 			return ""
 		}, question.Args()...)
 	}
-	if uc.offersCursors() {
-		h.add(func(*upstreamConn, resp.Value) string { return "" }, protocol.CursorsArgs()...)
+	if qc.offersCursors() {
+		h.add(func(*queueConn, resp.Value) string { return "" }, protocol.CursorsArgs()...)
 	}
-	shared := uc.hello.Can(protocol.CapShared) && !uc.upstream.dedicated
-	h.add(func(uc *upstreamConn, v resp.Value) string {
+	shared := qc.hello.Can(protocol.CapShared) && !qc.nodeQueue.dedicated
+	h.add(func(qc *queueConn, v resp.Value) string {
 		if v.Text == admission.Full {
-			uc.handshake.nodeFull = true
+			qc.handshake.nodeFull = true
 			return v.Text
 		}
-		uc.requestsNumbered(v)
+		qc.requestsNumbered(v)
 		return ""
-	}, protocol.LinkArgs(uc.id, shared)...)
+	}, protocol.LinkArgs(qc.id, shared)...)
 }
 
 // setNumber records the sequence number that the request had on the lost connection. If e holds
@@ -129,14 +129,14 @@ func outcomeIn(known *protocol.LinkOutcomes, number uint64) (outcome, []byte) {
 // resolveLost handles the requests that were in flight when the previous connection was lost. The
 // newly connected node has reported which of them took effect. Based on that report, each request is
 // answered or queued again.
-func (u *upstream) resolveLost() {
-	lost, known := u.lost, u.conn.outcomes
+func (nq *nodeQueue) resolveLost() {
+	lost, known := nq.lost, nq.conn.outcomes
 	if lost == nil {
 		return
 	}
-	u.lost, u.conn.outcomes = nil, nil
-	old := u.queue
-	u.queue = queue{}
+	nq.lost, nq.conn.outcomes = nil, nil
+	old := nq.fifo
+	nq.fifo = fifo{}
 	later := laterWritesIn(&old, func(e *entry, _ bool) bool {
 		if e.number() == 0 {
 			return false
@@ -148,37 +148,37 @@ func (u *upstream) resolveLost() {
 	old.each(func(e *entry, frame []byte, _ bool) {
 		place++
 		if e.number() == 0 {
-			u.queue.push(*e, frame)
+			nq.fifo.push(*e, frame)
 			return
 		}
-		if e.mayHaveKilled && lost.masterDied(u.conn) {
+		if e.mayHaveKilled && lost.masterDied(nq.conn) {
 			e.deadMasters++
 		}
 		e.mayHaveKilled = false
 		report := overtakenReport(known, e)
-		o, reply := lost.judge(u.conn, known, e, report, later.mayBeSeen(e, frame, place, report))
+		o, reply := lost.judge(nq.conn, known, e, report, later.mayBeSeen(e, frame, place, report))
 		if o == sentAgain {
 			e.extra.lostNumber = 0
-			u.queue.push(*e, frame)
+			nq.fifo.push(*e, frame)
 			return
 		}
-		u.loop.stats.countOutcome(o)
+		nq.loop.stats.countOutcome(o)
 		if c := e.client; c != nil { // later reads must see this request's effect
-			c.reads.observe(u.conn.shard, u.conn.position)
+			c.reads.observe(nq.conn.shard, nq.conn.position)
 		}
-		u.conn.noteAnswered(e, frame)
+		nq.conn.noteAnswered(e, frame)
 		local := newLocalReply(e, reply)
 		if o == overtaken || o == executed && e.kind == kindRead {
-			local.extra.onFail = func() { u.dropReadState(&local) }
+			local.extra.onFail = func() { nq.dropReadState(&local) }
 		}
-		u.queue.push(local, nil)
+		nq.fifo.push(local, nil)
 	})
 }
 
 // dropReadState runs after the client has got the stored reply to e. The next master has not executed the
 // request, so it neither tracks nor watches its keys.
-func (u *upstream) dropReadState(e *entry) {
-	if u.flushCache(); e.cmd == watchCommand {
+func (nq *nodeQueue) dropReadState(e *entry) {
+	if nq.flushCache(); e.cmd == watchCommand {
 		e.client.tx.loseWatch()
 	}
 }
@@ -210,7 +210,7 @@ func (w laterWrites) mayBeSeen(e *entry, frame []byte, place int, report string)
 // the client's reply unless e is to be resent. The parameter next is the new connection. isOverwritten
 // is true if a later request of the same client may have written to the keys of e. report is the result
 // of overtakenReport.
-func (lost *lostConn) judge(next *upstreamConn, known *protocol.LinkOutcomes, e *entry, report string, isOverwritten bool) (o outcome, reply []byte) {
+func (lost *lostConn) judge(next *queueConn, known *protocol.LinkOutcomes, e *entry, report string, isOverwritten bool) (o outcome, reply []byte) {
 	o, reply = outcomeIn(known, e.number())
 	repeatable := !e.mayHaveChanged() || o == sentAgain && lost.leavesTrace(e.cmd)
 	why := lostBeforeReply(lost.addr)
@@ -241,20 +241,20 @@ func (lost *lostConn) leavesTrace(cmd *command.Command) bool {
 	return cmd == nil || changesDataAlone(cmd) || cmd.Full == "script|load" || lost.confirmsMessages && sendsMessage(cmd)
 }
 
-// aloneKnowsAnOutcome reports whether uc leads to a working replica, and has a request in flight about which the next
+// aloneKnowsAnOutcome reports whether qc leads to a working replica, and has a request in flight about which the next
 // master knows nothing, such as ACL SETUSER. It applies only if the proxy has seen no switchover begin: it cannot tell
 // one that it has missed from a failover, and would give up on the old master too soon.
-func (uc *upstreamConn) aloneKnowsAnOutcome() bool {
-	q, lost := &uc.upstream.queue, lostConn{confirmsMessages: uc.hello.Can(protocol.CapPipelines)}
+func (qc *queueConn) aloneKnowsAnOutcome() bool {
+	q, lost := &qc.nodeQueue.fifo, lostConn{confirmsMessages: qc.hello.Can(protocol.CapPipelines)}
 	at := q.find(func(e *entry) bool { return e.mayHaveChanged() && !lost.leavesTrace(e.cmd) })
-	return !uc.shard.planned && uc.numbersRequests && at >= 0 && at < q.inFlight() && hasWorkingReplica(uc.shard.topology, uc.addr)
+	return !qc.shard.planned && qc.numbersRequests && at >= 0 && at < q.inFlight() && hasWorkingReplica(qc.shard.topology, qc.addr)
 }
 
 // stillBlocked handles the node's report that the oldest request in flight is still blocked. It
 // records that none of the requests in flight had taken effect at the given replication position.
-func (uc *upstreamConn) stillBlocked(at protocol.Position) {
-	if q := &uc.upstream.queue; q.inFlight() > 0 && q.peek().kind == kindBlocking {
-		uc.unchangedAt = at
+func (qc *queueConn) stillBlocked(at protocol.Position) {
+	if q := &qc.nodeQueue.fifo; q.inFlight() > 0 && q.peek().kind == kindBlocking {
+		qc.unchangedAt = at
 	}
 }
 

@@ -401,10 +401,10 @@ func TestLateAnswerAfterAMissedSwitchover(t *testing.T) {
 	for name, refuses := range map[string]bool{"refusal": true, "reply": false} {
 		t.Run(name, func(t *testing.T) {
 			g := startGroup(t)
-			countUpstreams := func(matches func(*upstream) bool) int {
+			countQueues := func(matches func(*nodeQueue) bool) int {
 				return g.p.sumLoops(func(l *loop) (n int) {
 					for _, c := range l.clients {
-						if matches(c.upstreams.anyMaster()) {
+						if matches(c.queues.anyMaster()) {
 							n++
 						}
 					}
@@ -422,9 +422,9 @@ func TestLateAnswerAfterAMissedSwitchover(t *testing.T) {
 				}
 				c.post("MIGRATE elsewhere 6379 k 0 1000")
 				testkit.Eventually(t, "sent", func() bool {
-					return countUpstreams(func(u *upstream) bool {
-						at := u.queue.find(func(e *entry) bool { return e.cmd == command.Named("migrate") })
-						return at >= 0 && at < u.queue.inFlight()
+					return countQueues(func(nq *nodeQueue) bool {
+						at := nq.fifo.find(func(e *entry) bool { return e.cmd == command.Named("migrate") })
+						return at >= 0 && at < nq.fifo.inFlight()
 					}) > 0
 				})
 				g.s.say(2, topology.Stable, g.b, g.a)
@@ -435,7 +435,7 @@ func TestLateAnswerAfterAMissedSwitchover(t *testing.T) {
 			if strings.HasPrefix(got, "-UNKNOWN") || len(executor.lines("MIGRATE")) != 1 {
 				t.Errorf("the client got %q, the old master %q and the new one %q", got, g.a.lines("MIGRATE"), g.b.lines("MIGRATE"))
 			}
-			if countUpstreams(func(u *upstream) bool { return u.graceTimer != nil }) > 0 {
+			if countQueues(func(nq *nodeQueue) bool { return nq.graceTimer != nil }) > 0 {
 				t.Error("the proxy still waits for the old master, which has answered")
 			}
 		})

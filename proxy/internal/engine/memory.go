@@ -56,10 +56,10 @@ func (eng *Engine) clientBudgets() (limits [budgetKinds]int64) {
 // fields.
 type memoryAudit struct {
 	loop      *loop
-	credit    int                        // bytes of traffic left until the clients' memory is measured again
-	step      int                        // bytes of traffic allowed between two measurements, derived from the memory limits
-	tight     bool                       // memory is scarce, so less input is buffered for clients whose requests have to wait
-	receiving map[*upstreamConn]struct{} // connections that may hold the beginning of a large reply
+	credit    int                     // bytes of traffic left until the clients' memory is measured again
+	step      int                     // bytes of traffic allowed between two measurements, derived from the memory limits
+	tight     bool                    // memory is scarce, so less input is buffered for clients whose requests have to wait
+	receiving map[*queueConn]struct{} // connections that may hold the beginning of a large reply
 	timer     *netio.Timer
 
 	requested atomic.Bool // another event loop has already scheduled a call of run on this loop
@@ -229,16 +229,16 @@ func (m *memoryAudit) measure() []clientUsage {
 	return usages
 }
 
-// trimBuffers frees unused buffer capacity in the event loop's request queues to the nodes. That
-// memory counts toward no client's limit, and there may be thousands of queues.
+// trimBuffers frees unused buffer capacity in the event loop's node queues. That memory counts toward no client's
+// limit, and there may be thousands of queues.
 func (m *memoryAudit) trimBuffers() {
 	if cap(m.loop.scratch) > keepLog {
 		m.loop.scratch = nil
 	}
 	for s := range m.loop.pools {
-		for _, u := range slices.Concat([]*upstream{s.master}, s.replicas, s.dedicated) {
-			if u.queue.trim(); u.conn != nil {
-				u.conn.nc.Trim()
+		for _, nq := range slices.Concat([]*nodeQueue{s.master}, s.replicas, s.dedicated) {
+			if nq.fifo.trim(); nq.conn != nil {
+				nq.conn.nc.Trim()
 			}
 		}
 	}
@@ -247,17 +247,17 @@ func (m *memoryAudit) trimBuffers() {
 // queuedBytes returns the size of each client's unanswered requests, and of the proxy's own replies
 // that wait behind them.
 func queuedBytes(clients map[int64]*client) map[*client]int {
-	sizes, inUse := map[*client]int{}, map[*upstream]bool{}
+	sizes, inUse := map[*client]int{}, map[*nodeQueue]bool{}
 	for _, c := range clients {
 		if c.current != nil {
 			inUse[c.current] = true
 		}
-		for u := range c.router.upstreams {
-			inUse[u] = true
+		for nq := range c.router.queues {
+			inUse[nq] = true
 		}
 	}
-	for u := range inUse {
-		for _, e := range u.queue.entries {
+	for nq := range inUse {
+		for _, e := range nq.fifo.entries {
 			if sizes[e.client] += entryOverhead + int(e.size); e.extra != nil {
 				sizes[e.client] += len(e.extra.reply)
 			}
@@ -272,13 +272,13 @@ func queuedBytes(clients map[int64]*client) map[*client]int {
 // arrivingBytes returns the size of the incomplete large replies that are meant for each client.
 func (m *memoryAudit) arrivingBytes() map[*client]int {
 	sizes := map[*client]int{}
-	for uc := range m.receiving {
-		if uc.upstream == nil || uc.large.recipients == nil {
-			delete(m.receiving, uc)
+	for qc := range m.receiving {
+		if qc.nodeQueue == nil || qc.large.recipients == nil {
+			delete(m.receiving, qc)
 			continue
 		}
-		for _, c := range uc.large.recipients {
-			sizes[c] += uc.nc.Unread()
+		for _, c := range qc.large.recipients {
+			sizes[c] += qc.nc.Unread()
 		}
 	}
 	return sizes

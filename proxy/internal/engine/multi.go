@@ -179,26 +179,26 @@ func (t *transaction) exec([][]byte) bool {
 		}
 		c.dedicated.takesMessages()
 	}
-	u := c.pinnedPool().master
+	nq := c.pinnedPool().master
 	if c.dedicated != nil {
-		u = c.dedicated
+		nq = c.dedicated
 	}
-	if c.pendingOutside(u) {
+	if c.pendingOutside(nq) {
 		return false
 	}
-	if ok, expired := c.fitsHold(u); expired {
+	if ok, expired := c.fitsHold(nq); expired {
 		t.end()
-		return c.reply(u.unavailableReply())
+		return c.reply(nq.unavailableReply())
 	} else if !ok {
 		return false
 	}
-	t.send(u)
+	t.send(nq)
 	return true
 }
 
-// send queues the block from MULTI to EXEC in u, and ends the transaction. In a cluster u may be nil: the
-// block is then routed like one request.
-func (t *transaction) send(u *upstream) {
+// send queues the block from MULTI to EXEC in nq, and ends the transaction. In a cluster nq may be nil: the block is
+// then routed like one request.
+func (t *transaction) send(nq *nodeQueue) {
 	c := t.client
 	muted, read, replies := c.muted(), !t.writes && !t.watching, int32(t.frameCount)+2
 	if t.pin.hasMessages {
@@ -212,7 +212,7 @@ func (t *transaction) send(u *upstream) {
 		onReply = c.loop.cluster.order.hold(c, t.pin.slotOrNone(), muted, onReply)
 	}
 	block := t.block(c.loop.scratch)
-	if u == nil {
+	if nq == nil {
 		q := routedRequest{cmd: execCommand, frame: block, slot: t.pin.slot, replies: replies, keys: t.keys, read: read, muted: muted, onReply: onReply}
 		if !t.pin.pinned {
 			q.shard = c.loop.cluster.reachableShard()
@@ -232,12 +232,12 @@ func (t *transaction) send(u *upstream) {
 		}
 		x.rewriteWith(onReply)
 		if t.pin.asking {
-			u.prepareScripts(execCommand, block) // nothing may come between ASKING and MULTI
-			u.pushOwn(askingRequest, 1, nil, nil)
+			nq.prepareScripts(execCommand, block) // nothing may come between ASKING and MULTI
+			nq.pushOwn(askingRequest, 1, nil, nil)
 		}
-		c.loop.stats.countRequest(u, route.Write)
+		c.loop.stats.countRequest(nq, route.Write)
 		c.reads.lastWrite = c.loop.engine.clock.coarse()
-		c.enqueue(u, e, block)
+		c.enqueue(nq, e, block)
 	}
 	c.loop.scratch = emptied(block)
 	bufpool.Put(t.frames)
@@ -268,8 +268,8 @@ func (t *transaction) end() {
 // BUSY error and monitors see the attempt.
 func (t *transaction) execAborted() bool {
 	c := t.client
-	u, asks := c.pinnedPool().master, c.pinnedPool().shard.busyMaster() != nil || c.loop.engine.masterOnly.active(c.loop.engine)
-	if asks && c.pendingOutside(u) {
+	nq, asks := c.pinnedPool().master, c.pinnedPool().shard.busyMaster() != nil || c.loop.engine.masterOnly.active(c.loop.engine)
+	if asks && c.pendingOutside(nq) {
 		return false
 	}
 	t.end()
@@ -277,7 +277,7 @@ func (t *transaction) execAborted() bool {
 		return c.reply(errAborted)
 	}
 	x := &extra{replies: 2, lastOnly: true, onReply: func(frame []byte) ([]byte, bool) { return errAborted, frame[0] != '-' }}
-	c.enqueue(u, entry{client: c, cmd: multiCommand, repliesLeft: 2, kind: kindRead, extra: x, noReply: c.muted()}, emptyTransaction)
+	c.enqueue(nq, entry{client: c, cmd: multiCommand, repliesLeft: 2, kind: kindRead, extra: x, noReply: c.muted()}, emptyTransaction)
 	return true
 }
 
@@ -349,9 +349,9 @@ func (t *transaction) watch(args [][]byte) bool {
 	return true
 }
 
-// sendWatch queues WATCH with x in u, the client's dedicated upstream. The client gets what onReply makes of
-// the reply.
-func (t *transaction) sendWatch(u *upstream, args [][]byte, x *extra, onReply func(reply []byte) []byte) {
+// sendWatch queues WATCH with x in nq, the client's dedicated node queue. The client gets what onReply makes of the
+// reply.
+func (t *transaction) sendWatch(nq *nodeQueue, args [][]byte, x *extra, onReply func(reply []byte) []byte) {
 	c, first := t.client, !t.watching
 	t.watchedKeys += int32(len(args) - 1)
 	t.watching, t.watchPending = true, t.watchPending || first
@@ -365,7 +365,7 @@ func (t *transaction) sendWatch(u *upstream, args [][]byte, x *extra, onReply fu
 		}
 		return reply
 	})
-	c.enqueue(u, entry{client: c, cmd: watchCommand, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
+	c.enqueue(nq, entry{client: c, cmd: watchCommand, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
 }
 
 var errWatchInMulti = appendError("ERR WATCH inside MULTI is not allowed")

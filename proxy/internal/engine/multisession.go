@@ -57,7 +57,7 @@ func (t *transaction) add(cmd *command.Command, k route.Class, args [][]byte, fr
 		p.onReply, t.keys = t.databaseSelected(args), freshness.AnyKey
 	case k == route.Tracking:
 		p.onReply = c.trackingChanged(cmd, args)
-	case k == route.Caching && cmd != cachingCommand && c.redirection() == nil && c.upstreams.key.tracker != nil:
+	case k == route.Caching && cmd != cachingCommand && c.redirection() == nil && c.queues.key.tracker != nil:
 		p.onReply = new(redirection).describe // hides the redirection to the tracker's feed
 	case k == route.Caching && cmd != cachingCommand && c.redirection() != nil:
 		p.onReply = trackingState(c).observe(cmd).onReply
@@ -99,10 +99,10 @@ func (t *transaction) databaseSelected(args [][]byte) func([]byte) ([]byte, bool
 	db, _ := integer(args[1])
 	return func(reply []byte) ([]byte, bool) {
 		if reply[0] == '+' {
-			key := c.upstreams.key
+			key := c.queues.key
 			key.db = int(db)
-			c.dedicated.join(c.loop.upstreamsFor(key))
-			c.moveTo(c.loop.upstreamsFor(key))
+			c.dedicated.join(c.loop.queueSetFor(key))
+			c.moveTo(c.loop.queueSetFor(key))
 		}
 		return nil, false
 	}

@@ -23,21 +23,21 @@ func ownEntry(replies int, onReply func(reply []byte), onFail func()) entry {
 }
 
 // pushOwn queues a request of the proxy itself; see ownEntry.
-func (u *upstream) pushOwn(request []byte, replies int, onReply func(reply []byte), onFail func()) {
-	u.push(ownEntry(replies, onReply, onFail), request)
+func (nq *nodeQueue) pushOwn(request []byte, replies int, onReply func(reply []byte), onFail func()) {
+	nq.push(ownEntry(replies, onReply, onFail), request)
 }
 
 var epochRequest = resp.AppendCommand(nil, protocol.EpochArgs()...)
 
 // askPosition asks a Holdfast node for its replication position. known is false if the reply has none.
-func (u *upstream) askPosition(answer func(at protocol.Position, known bool), onFail func()) {
-	u.pushOwn(epochRequest, 1, func(reply []byte) {
+func (nq *nodeQueue) askPosition(answer func(at protocol.Position, known bool), onFail func()) {
+	nq.pushOwn(epochRequest, 1, func(reply []byte) {
 		v, _ := resp.Parse(reply)
 		answer(protocol.ParseEpochReply(v))
 	}, onFail)
 }
 
-// askToUnblock has the node end the command that is blocked on u's connection, with an error.
-func (u *upstream) askToUnblock() {
-	u.shard.ownPool().master.pushOwn(resp.AppendCommand(nil, "CLIENT", "UNBLOCK", itoa(int(u.conn.clientID)), "ERROR"), 1, nil, nil)
+// askToUnblock has the node end the command that is blocked on nq's connection, with an error.
+func (nq *nodeQueue) askToUnblock() {
+	nq.shard.ownPool().master.pushOwn(resp.AppendCommand(nil, "CLIENT", "UNBLOCK", itoa(int(nq.conn.clientID)), "ERROR"), 1, nil, nil)
 }

@@ -28,13 +28,13 @@ type writePause struct {
 
 // affects reports whether a request of the session s has to pass admits.
 func (p *writePause) affects(s *session) bool {
-	return p.until.Load() != 0 || s.upstreams.key.stripe <= pausedWrites
+	return p.until.Load() != 0 || s.queues.key.stripe <= pausedWrites
 }
 
 // admits moves c to the connections for its next command, or back to its usual ones after the pause. It
 // returns false if the command has to wait for the replies on the present connections.
 func (p *writePause) admits(cmd *command.Command, args [][]byte, c *client) bool {
-	l, key, until := c.loop, c.upstreams.key, p.until.Load()
+	l, key, until := c.loop, c.queues.key, p.until.Load()
 	over := l.engine.clock.elapsed() >= until
 	if over {
 		p.until.CompareAndSwap(until, 0)
@@ -60,7 +60,7 @@ func (p *writePause) admits(cmd *command.Command, args [][]byte, c *client) bool
 // moveToStripe moves c to the connections with another stripe. It returns false if c has to wait for the replies on
 // the present ones.
 func moveToStripe(stripe int, c *client) bool {
-	key := c.upstreams.key
+	key := c.queues.key
 	if key.stripe == stripe {
 		return true
 	}
@@ -68,7 +68,7 @@ func moveToStripe(stripe int, c *client) bool {
 		return false
 	}
 	key.stripe = stripe
-	set := c.loop.upstreamsFor(key)
+	set := c.loop.queueSetFor(key)
 	if c.dedicated != nil {
 		c.dedicated.join(set)
 	}

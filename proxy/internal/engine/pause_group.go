@@ -53,23 +53,23 @@ func (p *groupPause) admits(cmd *command.Command, args [][]byte, c *client) bool
 	return false
 }
 
-// excuse applies rule 3 to the requests of an upstream that is losing its connection.
-func (p *groupPause) excuse(u *upstream) {
-	if u.conn.open && u.loop.engine.clock.elapsed() < p.until.Load() {
-		u.restartHoldTimes()
+// excuse applies rule 3 to the requests of a node queue that is losing its connection.
+func (p *groupPause) excuse(nq *nodeQueue) {
+	if nq.conn.open && nq.loop.engine.clock.elapsed() < p.until.Load() {
+		nq.restartHoldTimes()
 	}
 }
 
-// covers reports whether the pause has kept a master from executing e, a request in u. A read on a dedicated
+// covers reports whether the pause has kept a master from executing e, a request in nq. A read on a dedicated
 // connection is taken to wait behind its client's write.
-func (p *groupPause) covers(u *upstream, e *entry) bool {
-	now := u.loop.engine.clock
-	return u.leadsToMaster() && (p.holdsAll(now) || now.elapsed() < p.until.Load() && (e.mayHaveChanged() || u.dedicated))
+func (p *groupPause) covers(nq *nodeQueue, e *entry) bool {
+	now := nq.loop.engine.clock
+	return nq.leadsToMaster() && (p.holdsAll(now) || now.elapsed() < p.until.Load() && (e.mayHaveChanged() || nq.dedicated))
 }
 
 // restartHoldTimes gives every queued request the whole hold-timeout again.
-func (u *upstream) restartHoldTimes() {
-	u.queue.each(func(e *entry, _ []byte, _ bool) { e.heldSince = 0 })
+func (nq *nodeQueue) restartHoldTimes() {
+	nq.fifo.each(func(e *entry, _ []byte, _ bool) { e.heldSince = 0 })
 }
 
 // pausedClients wakes an event loop's clients at the end of a groupPause.

@@ -15,7 +15,7 @@ import (
 type pauseWatch struct {
 	loop  *loop
 	armed bool
-	heads map[*upstreamConn]*waitingWrite // the connections whose oldest request was a write at the last check
+	heads map[*queueConn]*waitingWrite // the connections whose oldest request was a write at the last check
 }
 
 // waitingWrite is a write at the head of a shared connection.
@@ -40,40 +40,40 @@ func (w *pauseWatch) arm() {
 
 func (w *pauseWatch) check() {
 	before := w.heads
-	w.armed, w.heads = false, map[*upstreamConn]*waitingWrite{}
-	var waiting []*upstream // collected first, because inspect adds pools
+	w.armed, w.heads = false, map[*queueConn]*waitingWrite{}
+	var waiting []*nodeQueue // collected first, because inspect adds pools
 	for s := range w.loop.pools {
-		for _, u := range []*upstream{s.master, s.dryRun} {
-			if u != nil && u.conn != nil && u.queue.inFlight() > 0 && s.shard.hasPlainMaster() && s.set.key.tracker == nil && s.set.key.stripe != pausedReads {
-				waiting = append(waiting, u)
+		for _, nq := range []*nodeQueue{s.master, s.dryRun} {
+			if nq != nil && nq.conn != nil && nq.fifo.inFlight() > 0 && s.shard.hasPlainMaster() && s.set.key.tracker == nil && s.set.key.stripe != pausedReads {
+				waiting = append(waiting, nq)
 			}
 		}
 	}
-	for _, u := range waiting {
+	for _, nq := range waiting {
 		w.arm()
-		switch head, cmd := before[u.conn], u.queue.peek().cmd; {
-		case !u.ready() || cmd == nil && u.queue.peek().kind != kindWrite || !isPaused(cmd) && cmd != execCommand:
-		case !anyPaused(u.queue.firstFrame()): // a transaction that only reads; it cannot move, since its replies may have begun
-		case head == nil || head.answered != u.queue.answered:
-			w.heads[u.conn] = &waitingWrite{answered: u.queue.answered}
+		switch head, cmd := before[nq.conn], nq.fifo.peek().cmd; {
+		case !nq.ready() || cmd == nil && nq.fifo.peek().kind != kindWrite || !isPaused(cmd) && cmd != execCommand:
+		case !anyPaused(nq.fifo.firstFrame()): // a transaction that only reads; it cannot move, since its replies may have begun
+		case head == nil || head.answered != nq.fifo.answered:
+			w.heads[nq.conn] = &waitingWrite{answered: nq.fifo.answered}
 		default:
-			w.heads[u.conn] = head
-			head.inspect(u)
+			w.heads[nq.conn] = head
+			head.inspect(nq)
 		}
 	}
 }
 
-// inspect takes the next step for a write that is still unanswered in u.
-func (h *waitingWrite) inspect(u *upstream) {
-	eng, key := u.loop.engine, u.set.key
+// inspect takes the next step for a write that is still unanswered in nq.
+func (h *waitingWrite) inspect(nq *nodeQueue) {
+	eng, key := nq.loop.engine, nq.set.key
 	key.stripe = pausedReads
-	switch reads := u.shard.poolFor(key); {
+	switch reads := nq.shard.poolFor(key); {
 	case h.overtaken:
 		raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+pauseLinger)
-		if u.dryRun {
-			u.moveUnpaused(reads.dryRunUpstream())
+		if nq.dryRun {
+			nq.moveUnpaused(reads.dryRunQueue())
 		} else {
-			u.moveUnpaused(reads.master)
+			nq.moveUnpaused(reads.master)
 		}
 	case !h.probing:
 		h.probing = true
@@ -83,15 +83,15 @@ func (h *waitingWrite) inspect(u *upstream) {
 	}
 }
 
-// moveUnpaused passes on the requests of the clients that wait for nothing in u but reads and CLIENT UNPAUSE.
-// Those that were sent will run a second time, and nobody gets these replies.
-func (u *upstream) moveUnpaused(to *upstream) {
+// moveUnpaused passes on the requests of the clients that wait for nothing in nq but reads and CLIENT UNPAUSE. Those
+// that were sent will run a second time, and nobody gets these replies.
+func (nq *nodeQueue) moveUnpaused(to *nodeQueue) {
 	stays := map[*client]bool{nil: true}
-	u.queue.each(func(e *entry, frame []byte, _ bool) {
+	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
 		repeatable := e.kind == kindRead || e.kind == kindLocalReply || e.cmd == unpauseCommand
 		stays[e.client] = stays[e.client] || !repeatable || e.large != nil || anyPaused(frame)
 	})
-	u.queue.each(func(e *entry, frame []byte, _ bool) {
+	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
 		if stays[e.client] {
 			return
 		}
@@ -104,7 +104,7 @@ func (u *upstream) moveUnpaused(to *upstream) {
 	})
 	for c, stay := range stays {
 		if !stay {
-			u.queue.forgetClient(c)
+			nq.fifo.forgetClient(c)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const (
 type pipelineNotices struct {
 	checked  bool   // wanted has been determined
 	wanted   bool   // the node is a master that knows the notice
-	answered uint64 // queue.answered at the last notice
+	answered uint64 // fifo.answered at the last notice
 	sent     bool   // the node has had a notice, and so keeps replies
 }
 
@@ -29,44 +29,44 @@ type noticeBuffers struct {
 	text []byte
 }
 
-// next returns the notice for the next n unsent entries of uc's queue, or nil if none is needed.
-func (p *pipelineNotices) next(uc *upstreamConn, n int) []byte {
-	u := uc.upstream
+// next returns the notice for the next n unsent entries of qc's queue, or nil if none is needed.
+func (p *pipelineNotices) next(qc *queueConn, n int) []byte {
+	nq := qc.nodeQueue
 	if !p.checked {
-		p.checked, p.wanted = true, uc.numbersRequests && u.leadsToMaster() && uc.hello.Can(protocol.CapPipelines)
+		p.checked, p.wanted = true, qc.numbersRequests && nq.leadsToMaster() && qc.hello.Can(protocol.CapPipelines)
 	}
 	if !p.wanted || n == 0 {
 		return nil
 	}
-	b := &u.loop.notices
-	b.list = appendPipelines(b.list[:0], &u.queue, n)
-	if len(b.list) == 0 && p.sent && u.queue.answered-p.answered < noticeInterval {
+	b := &nq.loop.notices
+	b.list = appendPipelines(b.list[:0], &nq.fifo, n)
+	if len(b.list) == 0 && p.sent && nq.fifo.answered-p.answered < noticeInterval {
 		return nil
 	}
-	b.text = protocol.Pipelines{Answered: u.queue.answered, List: b.list}.AppendTo(b.text[:0])
+	b.text = protocol.Pipelines{Answered: nq.fifo.answered, List: b.list}.AppendTo(b.text[:0])
 	return b.text
 }
 
-// write sends a batch behind a notice, which may be nil. Its result is that of upstreamConn.write.
-func (p *pipelineNotices) write(uc *upstreamConn, notice []byte, b batch) bool {
+// write sends a batch behind a notice, which may be nil. Its result is that of queueConn.write.
+func (p *pipelineNotices) write(qc *queueConn, notice []byte, b batch) bool {
 	if notice == nil {
-		return uc.write(b)
+		return qc.write(b)
 	}
-	u, joined := uc.upstream, b.large == nil && len(b.frames) <= maxJoined
-	answered := u.queue.answered
+	nq, joined := qc.nodeQueue, b.large == nil && len(b.frames) <= maxJoined
+	answered := nq.fifo.answered
 	if joined {
 		notice = append(notice, b.frames...)
-		u.loop.notices.text = notice
+		nq.loop.notices.text = notice
 	}
-	if !uc.nc.Send(notice) {
+	if !qc.nc.Send(notice) {
 		return false
 	}
 	p.sent, p.answered = true, answered
-	return joined || uc.upstream == nil || uc.write(b) // a failed write has requeued the batch already
+	return joined || qc.nodeQueue == nil || qc.write(b) // a failed write has requeued the batch already
 }
 
 // appendPipelines appends the pipelines among the next n unsent entries of q.
-func appendPipelines(list []protocol.Pipeline, q *queue, n int) []protocol.Pipeline {
+func appendPipelines(list []protocol.Pipeline, q *fifo, n int) []protocol.Pipeline {
 	var run clientRun
 	place := uint64(0)
 	for i, e := range q.unsentEntries {

@@ -21,7 +21,7 @@ func TestOnlyPipelinesWithWritesAreAnnounced(t *testing.T) {
 		"| ar bw aw":          " +3-3",
 		"| aw aw bw bw":       " 1-2 3-4",
 	} {
-		var q queue
+		var q fifo
 		clients := map[byte]*client{'a': {}, 'b': {}, 'c': {}, 'd': {}}
 		for word := range strings.FieldsSeq(entries) {
 			if word == "|" {

@@ -46,19 +46,18 @@ var subscribeKinds = map[string]struct {
 
 // takesMessages prepares a client's dedicated node connection to receive data other than replies, such
 // as pub/sub messages.
-func (u *upstream) takesMessages() {
-	if u.subscriptions == nil {
-		u.subscriptions = &subscriptions{}
-		u.loop.ownSubscribers++
+func (nq *nodeQueue) takesMessages() {
+	if nq.subscriptions == nil {
+		nq.subscriptions = &subscriptions{}
+		nq.loop.ownSubscribers++
 	}
 }
 
-// endMessages discards the upstream's subscription state and stops counting it as a subscriber
-// connection.
-func (u *upstream) endMessages() {
-	if u.subscriptions != nil {
-		u.subscriptions = nil
-		u.loop.ownSubscribers--
+// endMessages discards the node queue's subscription state and stops counting it as a subscriber connection.
+func (nq *nodeQueue) endMessages() {
+	if nq.subscriptions != nil {
+		nq.subscriptions = nil
+		nq.loop.ownSubscribers--
 	}
 }
 
@@ -120,40 +119,38 @@ func (c *client) subscribe(cmd *command.Command, args [][]byte) bool {
 	return true
 }
 
-// endsWithSubscribe reports whether the last request in u is of the SUBSCRIBE family. Such a request waits for
-// the replies to all other requests of its client. A node may refuse one of those and still subscribe, and
-// the confirmation and the messages would then overtake the reply to the resent request.
-func (u *upstream) endsWithSubscribe() bool {
-	return u.queue.len() > 0 && specOf(u.queue.last().cmd).class == route.Subscribe
+// endsWithSubscribe reports whether the last request in nq is of the SUBSCRIBE family. Such a request waits for the
+// replies to all other requests of its client. A node may refuse one of those and still subscribe, and the confirmation
+// and the messages would then overtake the reply to the resent request.
+func (nq *nodeQueue) endsWithSubscribe() bool {
+	return nq.fifo.len() > 0 && specOf(nq.fifo.last().cmd).class == route.Subscribe
 }
 
-// beginChange marks the subscriptions as changing and returns them. Call it before queuing a request
-// that may change them. The client then keeps its dedicated node connection u at least until all its
-// requests are answered.
-func (u *upstream) beginChange() *subscriptions {
-	u.takesMessages()
-	u.subscriptions.changing = true
-	return u.subscriptions
+// beginChange marks the subscriptions as changing and returns them. Call it before queuing a request that may change
+// them. The client then keeps its dedicated node connection nq at least until all its requests are answered.
+func (nq *nodeQueue) beginChange() *subscriptions {
+	nq.takesMessages()
+	nq.subscriptions.changing = true
+	return nq.subscriptions
 }
 
-// changesSubscriptions reports whether unanswered requests in u may change a client's subscriptions. u
-// may be nil. Replies that the proxy generates itself can depend on the subscriptions, so they have to
-// wait in that case.
-func (u *upstream) changesSubscriptions() bool {
-	return u != nil && u.subscriptions != nil && u.subscriptions.changing
+// changesSubscriptions reports whether unanswered requests in nq may change a client's subscriptions. nq may be nil.
+// Replies that the proxy generates itself can depend on the subscriptions, so they have to wait in that case.
+func (nq *nodeQueue) changesSubscriptions() bool {
+	return nq != nil && nq.subscriptions != nil && nq.subscriptions.changing
 }
 
-// ownerAnswered is called when the client that owns this dedicated upstream has received all its
-// replies. It releases the upstream if the client no longer needs it.
-func (u *upstream) ownerAnswered() {
-	if s := u.subscriptions; s != nil && s.flushOwed {
-		u.flushCache()
+// ownerAnswered is called when the client that owns this dedicated node queue has received all its replies. It releases
+// the node queue if the client no longer needs it.
+func (nq *nodeQueue) ownerAnswered() {
+	if s := nq.subscriptions; s != nil && s.flushOwed {
+		nq.flushCache()
 	}
-	switch c := u.owner; {
-	case c.dedicated != u:
-		u.release()
-	case u.changesSubscriptions():
-		u.subscriptions.changing = false
+	switch c := nq.owner; {
+	case c.dedicated != nq:
+		nq.release()
+	case nq.changesSubscriptions():
+		nq.subscriptions.changing = false
 		c.giveBackDedicated()
 	}
 }
@@ -167,11 +164,11 @@ func (c *client) monitor(frame []byte) bool {
 	if c.monitors || !c.claim() {
 		return true
 	}
-	u := c.dedicated
-	s := u.beginChange()
-	u.sendSetting(c.lastCommand, frame, func(reply []byte) {
+	nq := c.dedicated
+	s := nq.beginChange()
+	nq.sendSetting(c.lastCommand, frame, func(reply []byte) {
 		if reply[0] != '-' {
-			u.singleUse, s.monitoring = true, true
+			nq.singleUse, s.monitoring = true, true
 			c.noteMonitor(true)
 		}
 	})
@@ -179,9 +176,9 @@ func (c *client) monitor(frame []byte) bool {
 }
 
 // takeMessage forwards a message or a subscription confirmation. It returns false for any other frame.
-func (s *subscriptions) takeMessage(uc *upstreamConn, frame []byte) bool {
-	u := uc.upstream
-	if frame[0] == '*' && u.awaitsArray() {
+func (s *subscriptions) takeMessage(qc *queueConn, frame []byte) bool {
+	nq := qc.nodeQueue
+	if frame[0] == '*' && nq.awaitsArray() {
 		return false
 	}
 	switch frame[0] {
@@ -189,23 +186,23 @@ func (s *subscriptions) takeMessage(uc *upstreamConn, frame []byte) bool {
 		name := firstBulk(frame)
 		switch string(name) {
 		case "message", "pmessage", "smessage":
-			u.bookmark.count(frame)
-			u.deliverMessage(frame)
+			nq.bookmark.count(frame)
+			nq.deliverMessage(frame)
 			return true
 		case "invalidate":
-			u.deliverInvalidation(frame)
+			nq.deliverInvalidation(frame)
 			return true
 		case "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe":
-			if u.queue.inFlight() > 0 {
-				uc.deliverReply(frame)
+			if nq.fifo.inFlight() > 0 {
+				qc.deliverReply(frame)
 			} else {
-				u.deliverMessage(frame)
+				nq.deliverMessage(frame)
 			}
 			return true
 		}
 	case '+':
 		if s.monitoring && len(frame) > 1 && frame[1] >= '0' && frame[1] <= '9' {
-			u.deliverMessage(frame)
+			nq.deliverMessage(frame)
 			return true
 		}
 	}
@@ -216,19 +213,19 @@ func (s *subscriptions) takeMessage(uc *upstreamConn, frame []byte) bool {
 // like a pub/sub message. This is always so in RESP3, where messages are push frames. In RESP2 it is
 // never so while the connection is subscribed, because a subscriber may run only the SUBSCRIBE family
 // and PING.
-func (u *upstream) awaitsArray() bool {
-	if u.set.key.proto == 3 {
+func (nq *nodeQueue) awaitsArray() bool {
+	if nq.set.key.proto == 3 {
 		return true
 	}
-	if u.subscriptions.count() > 0 {
+	if nq.subscriptions.count() > 0 {
 		return false
 	}
-	cmd := u.queue.peekCommand()
+	cmd := nq.fifo.peekCommand()
 	return cmd != nil && cmd != pingCommand && route.ClassOf(cmd) != route.Subscribe
 }
 
-func (u *upstream) deliverMessage(frame []byte) {
-	if c := u.owner; c != nil {
+func (nq *nodeQueue) deliverMessage(frame []byte) {
+	if c := nq.owner; c != nil {
 		c.writeMessage(frame)
 		c.checkOutputLimit()
 	}

@@ -90,7 +90,7 @@ func (s *audiences) deliver(frame []byte) bool {
 // broadcast is a hub's connection to one master, also called a feed. It follows a failover of its shard by
 // itself (pubsub_restore.go).
 type broadcast struct {
-	u         *upstream
+	nq        *nodeQueue
 	hub       *hub // nil only while the connection arrives from the previous process
 	audiences      // those of the hub's topics that the master has been asked for
 
@@ -98,11 +98,11 @@ type broadcast struct {
 }
 
 // sharedBroadcast returns the pool's subscriber connection, creating it if necessary.
-func (s *upstreamPool) sharedBroadcast() *broadcast {
+func (s *queuePool) sharedBroadcast() *broadcast {
 	if s.broadcast == nil {
-		u := s.newUpstream()
-		s.broadcast = &broadcast{u: u}
-		u.broadcast = s.broadcast
+		nq := s.newNodeQueue()
+		s.broadcast = &broadcast{nq: nq}
+		nq.broadcast = s.broadcast
 	}
 	return s.broadcast
 }
@@ -121,7 +121,7 @@ func (b *broadcast) unsubscribe(t topic) {
 	if t.kind == shardChannels && b.hub.view != nil {
 		e.repliesLeft, e.extra, request = 2, &extra{replies: 2, lastOnly: true}, append(request, pingRequest...)
 	}
-	b.u.push(e, request)
+	b.nq.push(e, request)
 }
 
 // takeMessage handles a frame from the connection. It returns false if the frame is the reply to a request.
@@ -130,18 +130,18 @@ func (b *broadcast) takeMessage(frame []byte) bool {
 		return b.hub.withholds(b, frame) || b.hub.topics.deliver(frame)
 	}
 	if b.hub.topics.deliver(frame) {
-		b.u.bookmark.count(frame)
+		b.nq.bookmark.count(frame)
 		return true
 	}
-	b.u.bookmark.noteConfirmation(frame)
+	b.nq.bookmark.noteConfirmation(frame)
 	return false
 }
 
 // close closes the connection, and abandons the requests in its queue.
 func (b *broadcast) close() {
-	abandoned := b.u.queue
-	b.u.close()
-	b.u.pool.broadcast, b.audiences = nil, audiences{}
+	abandoned := b.nq.fifo
+	b.nq.close()
+	b.nq.pool.broadcast, b.audiences = nil, audiences{}
 	abandoned.each(func(e *entry, _ []byte, _ bool) { e.giveUpOwn() })
 }
 
@@ -205,14 +205,14 @@ func (s *sharedSubscriptions) all(yield func(topic, *hub) bool) {
 func (s *sharedSubscriptions) nextHub() *hub {
 	c := s.client
 	for _, h := range s.all {
-		if h.set.key.cred.UserName() == c.upstreams.key.cred.UserName() {
+		if h.set.key.cred.UserName() == c.queues.key.cred.UserName() {
 			return h
 		}
 	}
 	if v := c.loop.cluster; v != nil {
 		return v.subscriberSet(&c.session).hub()
 	}
-	return c.upstreams.hub()
+	return c.queues.hub()
 }
 
 // join makes h deliver a topic to the client, unless a hub does so already.

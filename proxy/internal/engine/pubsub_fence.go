@@ -89,7 +89,7 @@ func (f *messageFence) intercept(c *client, frame []byte) bool {
 // noteArrival records that a message has arrived for c, and schedules a query of the master's position
 // (a fenceRound) unless one is in progress.
 func (f *messageFence) noteArrival(c *client) {
-	f.arrived, f.subscriber = true, c.upstreams.key
+	f.arrived, f.subscriber = true, c.queues.key
 	if !f.running {
 		f.running = true
 		f.loop.io.Post(f.beginRound) // run later, so that one query of the master covers all messages of this loop iteration
@@ -243,14 +243,14 @@ type fenceRound struct {
 
 var roleRequest = resp.AppendCommand(nil, "ROLE")
 
-// ask queries the replication position of the node that u connects to, and passes it to the answer
-// callback. The callback's second argument is false if the reply contains no position.
-func (r *fenceRound) ask(u *upstream, answer func(at protocol.Position, known bool), onFail func()) {
+// ask queries the replication position of the node that nq connects to, and passes it to the answer callback. The
+// callback's second argument is false if the reply contains no position.
+func (r *fenceRound) ask(nq *nodeQueue, answer func(at protocol.Position, known bool), onFail func()) {
 	if r.native {
-		u.askPosition(answer, onFail)
+		nq.askPosition(answer, onFail)
 		return
 	}
-	u.pushOwn(roleRequest, 1, func(reply []byte) {
+	nq.pushOwn(roleRequest, 1, func(reply []byte) {
 		v, _ := resp.Parse(reply)
 		answer(parseRoleOffset(v))
 	}, onFail)
@@ -305,28 +305,28 @@ func (r *fenceRound) poll() {
 		return
 	}
 	l := r.fence.loop
-	for _, u := range r.fence.shard.poolFor(r.key).replicas {
-		if u.conn == nil {
-			u.dialReplica()
-		} else if u.ready() && !slices.Contains(r.asking, u.node) {
-			r.askReplica(u)
+	for _, nq := range r.fence.shard.poolFor(r.key).replicas {
+		if nq.conn == nil {
+			nq.dialReplica()
+		} else if nq.ready() && !slices.Contains(r.asking, nq.node) {
+			r.askReplica(nq)
 		}
 	}
 	l.io.After(max(time.Millisecond, l.engine.clock.since(r.askedAt)/4), r.poll)
 }
 
-func (r *fenceRound) askReplica(u *upstream) {
-	r.asking = append(r.asking, u.node)
-	done := func() { r.asking = slices.DeleteFunc(r.asking, func(n *node) bool { return n == u.node }) }
-	progress := u.conn.progress
-	r.ask(u, func(at protocol.Position, known bool) {
+func (r *fenceRound) askReplica(nq *nodeQueue) {
+	r.asking = append(r.asking, nq.node)
+	done := func() { r.asking = slices.DeleteFunc(r.asking, func(n *node) bool { return n == nq.node }) }
+	progress := nq.conn.progress
+	r.ask(nq, func(at protocol.Position, known bool) {
 		done()
 		switch {
 		case !known:
 		case r.native && progress != nil:
 			progress.Advance(at)
 		case !r.native && !at.Before(r.target):
-			r.caughtUp = append(r.caughtUp, u.node.addr)
+			r.caughtUp = append(r.caughtUp, nq.node.addr)
 		}
 		r.endIfDone()
 	}, done)
@@ -349,9 +349,9 @@ func (r *fenceRound) awaitsOneReplica() (awaits bool) {
 	if len(r.fence.delayed) == 0 {
 		return false
 	}
-	for _, u := range r.fence.shard.poolFor(r.key).replicas {
-		if u.node.native && u.node.health == freshness.Healthy {
-			if u.node.progress.Covers(r.target, r.fence.shard.topology.Epoch) {
+	for _, nq := range r.fence.shard.poolFor(r.key).replicas {
+		if nq.node.native && nq.node.health == freshness.Healthy {
+			if nq.node.progress.Covers(r.target, r.fence.shard.topology.Epoch) {
 				return false
 			}
 			awaits = true

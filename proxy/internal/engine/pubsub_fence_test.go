@@ -14,7 +14,7 @@ func subscriberAddr(p *Proxy) (addr string) {
 	runOnLoops(p, func(l *loop) {
 		for _, c := range l.clients {
 			if c.shared != nil {
-				addr = c.pinnedPool().broadcast.u.conn.nc.LocalAddr().String()
+				addr = c.pinnedPool().broadcast.nq.conn.nc.LocalAddr().String()
 			} else if c.dedicated != nil {
 				addr = c.dedicated.conn.nc.LocalAddr().String()
 			}

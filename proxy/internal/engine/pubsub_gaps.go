@@ -21,9 +21,9 @@ func (sh *shard) closesAtGaps() bool {
 
 // closeAtLinkGap applies rules 1 and 2 to a connection that has just ended or opened. One that has moved to the
 // next process in a reload is not open, and leaves no gap.
-func (u *upstream) closeAtLinkGap(uc *upstreamConn, reason string) {
-	if uc.open && u.shard.closesAtGaps() {
-		u.closeSubscribers(reason)
+func (nq *nodeQueue) closeAtLinkGap(qc *queueConn, reason string) {
+	if qc.open && nq.shard.closesAtGaps() {
+		nq.closeSubscribers(reason)
 	}
 }
 
@@ -53,7 +53,7 @@ func (h *hub) closeIfMisplaced(t topic, shards []*shard) {
 	}
 	misplaced := slices.ContainsFunc(shards, func(sh *shard) bool { return !h.feed(sh).has(t) })
 	for b := range h.feeds {
-		misplaced = misplaced || t.kind != shardChannels && b.has(t) && !slices.Contains(shards, b.u.shard)
+		misplaced = misplaced || t.kind != shardChannels && b.has(t) && !slices.Contains(shards, b.nq.shard)
 	}
 	if misplaced {
 		h.closeAtGap(t, "the subscription has to move to another master")

@@ -24,7 +24,7 @@ const maxOwnSubscribers = 1000
 //     (pubsub_restore.go).
 type hub struct {
 	view   *clusterView // nil without a cluster
-	set    *upstreamSet // its pools hold the feeds
+	set    *queueSet    // its pools hold the feeds
 	topics audiences    // what the clients want
 
 	home     *shard         // where channels and patterns are subscribed; it follows loop.anyShard after busDelay
@@ -45,7 +45,7 @@ const (
 )
 
 // hubs holds an event loop's hubs, by the set of connections that each uses.
-type hubs map[*upstreamSet]*hub
+type hubs map[*queueSet]*hub
 
 func (all hubs) followLayout() {
 	for _, h := range all {
@@ -54,7 +54,7 @@ func (all hubs) followLayout() {
 }
 
 // hub returns the hub that uses the set's connections, creating it if necessary.
-func (s *upstreamSet) hub() *hub {
+func (s *queueSet) hub() *hub {
 	l := s.loop
 	if l.hubs[s] == nil {
 		l.hubs[s] = &hub{view: l.cluster, set: s, home: l.anyShard(), moving: map[topic]struct{}{}}
@@ -98,7 +98,7 @@ func (h *hub) feed(sh *shard) *broadcast {
 	b := h.set.to(sh).sharedBroadcast()
 	b.hub = h
 	if !b.any() { // nobody has missed a message if the connection broke while it was unused
-		b.u.brokeDuring, b.u.cutByMaster = masterTerm{}, false
+		b.nq.brokeDuring, b.nq.cutByMaster = masterTerm{}, false
 	}
 	return b
 }
@@ -131,10 +131,10 @@ func (h *hub) followLayout() {
 	inUse := h.topics.any()
 	for b := range h.feeds {
 		switch {
-		case b.u.shard.retired:
+		case b.nq.shard.retired:
 			b.close()
 		case h.topics.any():
-		case b.u.queue.len() > 0:
+		case b.nq.fifo.len() > 0:
 			inUse = true
 			h.reviewSoon()
 		case h.view != nil, b.hasLeftovers:
@@ -155,7 +155,7 @@ func (h *hub) place(t topic) {
 	shards := t.shards(h)
 	h.closeIfMisplaced(t, shards)
 	for b := range h.feeds {
-		if t.kind != shardChannels && b.has(t) && !slices.Contains(shards, b.u.shard) {
+		if t.kind != shardChannels && b.has(t) && !slices.Contains(shards, b.nq.shard) {
 			b.unsubscribe(t)
 		}
 	}
@@ -170,7 +170,7 @@ func (h *hub) place(t topic) {
 // subscribe asks the master of feed b for one of the hub's topics, until the master answers.
 func (h *hub) subscribe(b *broadcast, t topic) {
 	h.record(b, t)
-	b.u.pushOwn(t.subscribeRequest(), 1, func(reply []byte) { h.answered(b, t, reply) }, func() {
+	b.nq.pushOwn(t.subscribeRequest(), 1, func(reply []byte) { h.answered(b, t, reply) }, func() {
 		h.set.loop.io.After(subscribeRetry, func() {
 			if b.has(t) {
 				h.subscribe(b, t)
@@ -182,9 +182,9 @@ func (h *hub) subscribe(b *broadcast, t topic) {
 // restore queues the subscriptions of feed b for a new connection.
 func (h *hub) restore(b *broadcast) {
 	for t := range b.all {
-		b.u.pushOwn(t.subscribeRequest(), 1, func(reply []byte) { h.answered(b, t, reply) }, nil)
+		b.nq.pushOwn(t.subscribeRequest(), 1, func(reply []byte) { h.answered(b, t, reply) }, nil)
 	}
-	b.u.endRestore(pingRequest)
+	b.nq.endRestore(pingRequest)
 }
 
 // record notes that the master of feed b has been asked for one of the hub's topics.
@@ -195,7 +195,7 @@ func (h *hub) answered(b *broadcast, t topic, reply []byte) {
 	switch {
 	case !b.has(t):
 	case reply[0] != '-':
-		if b.u.shard == t.mainShard(h) {
+		if b.nq.shard == t.mainShard(h) {
 			h.noteSettled(t)
 		}
 	case h.view != nil && (isRedirect(reply) || bytes.HasPrefix(reply, []byte("-BUSY "))):
@@ -205,7 +205,7 @@ func (h *hub) answered(b *broadcast, t topic, reply []byte) {
 		b.remove(t)
 		for c := range clients {
 			c.loop.engine.log.Warn("closing a subscriber because a master refuses its subscription: give its user the same permissions on all nodes",
-				"node", b.u.addr(), "err", string(bytes.TrimSpace(reply[1:])))
+				"node", b.nq.addr(), "err", string(bytes.TrimSpace(reply[1:])))
 			c.closeWhenAnswered()
 		}
 	}
@@ -214,7 +214,7 @@ func (h *hub) answered(b *broadcast, t topic, reply []byte) {
 // noteMoving makes publishers wait if feed b, which lacks the topic, leads to the topic's main shard.
 // They do not wait for a topic that no client has been promised yet, whose shard may be down.
 func (h *hub) noteMoving(b *broadcast, t topic) {
-	if _, known := h.moving[t]; known || b.u.shard != t.mainShard(h) || len(h.topics.of(t).clients) == 0 {
+	if _, known := h.moving[t]; known || b.nq.shard != t.mainShard(h) || len(h.topics.of(t).clients) == 0 {
 		return
 	}
 	h.moving[t] = struct{}{}

@@ -31,28 +31,28 @@ const (
 
 var guardProbe = resp.AppendCommand(nil, "EVAL", guardHeader+"return redis.acl_check_cmd and 1", "0")
 
-// mayRefuseWriteOf reports whether the next request of c has to wait by rule 1. u may be nil.
-func (u *upstream) mayRefuseWriteOf(c *client) bool {
-	return u != nil && !u.isDown() && u.hasRefusableWrite(c, c.pending)
+// mayRefuseWriteOf reports whether the next request of c has to wait by rule 1. nq may be nil.
+func (nq *nodeQueue) mayRefuseWriteOf(c *client) bool {
+	return nq != nil && !nq.isDown() && nq.hasRefusableWrite(c, c.pending)
 }
 
-// needsBarrier reports whether rule 4 applies to e, which is about to be held in u.
-func (u *upstream) needsBarrier(e *entry) bool {
+// needsBarrier reports whether rule 4 applies to e, which is about to be held in nq.
+func (nq *nodeQueue) needsBarrier(e *entry) bool {
 	overtakes := sendsMessage(e.cmd) || e.extra != nil && e.extra.onlyPublishes || e.cmd == xreadCommand && e.kind == kindBlocking
-	return overtakes && e.client != nil && u.hasRefusableWrite(e.client, e.client.pending-1)
+	return overtakes && e.client != nil && nq.hasRefusableWrite(e.client, e.client.pending-1)
 }
 
-// hasRefusableWrite reports whether a plain master may yet refuse one of the requests of c in u. Their number
-// ends the search before the older requests of other clients.
-func (u *upstream) hasRefusableWrite(c *client, requests int) bool {
-	mayBePlain := u.shard.hasPlainMaster() || u.shard.topology == nil
-	if requests <= 0 || u.loop.cluster != nil || !mayBePlain {
+// hasRefusableWrite reports whether a plain master may yet refuse one of the requests of c in nq. Their number ends the
+// search before the older requests of other clients.
+func (nq *nodeQueue) hasRefusableWrite(c *client, requests int) bool {
+	mayBePlain := nq.shard.hasPlainMaster() || nq.shard.topology == nil
+	if requests <= 0 || nq.loop.cluster != nil || !mayBePlain {
 		return false
 	}
-	if uc := u.conn; uc != nil && uc.toResend != nil && uc.toResend.hasClient(c) { // the next master may refuse it too
+	if qc := nq.conn; qc != nil && qc.toResend != nil && qc.toResend.hasClient(c) { // the next master may refuse it too
 		return true
 	}
-	for e := range u.queue.newestFirst {
+	for e := range nq.fifo.newestFirst {
 		if e.client != c {
 			continue
 		}
@@ -69,16 +69,16 @@ func (u *upstream) hasRefusableWrite(c *client, requests int) bool {
 // publication is a PUBLISH or SPUBLISH that follows an unanswered write of its client.
 type publication struct {
 	client *client
-	pool   *upstreamPool
+	pool   *queuePool
 	cmd    *command.Command
 	args   [][]byte
 }
 
 // sendGuarded queues the request, which has the given size, by rule 2. It returns false if the request has to wait.
 func (p publication) sendGuarded(size int) bool {
-	c, u, right := p.client, p.client.current, &p.pool.set.scripting
-	noticed := c.loop.engine.masterOnly.monitors.Load() > 0 || u.hasSubscribers() || u.changesSubscriptions()
-	if noticed || !u.ready() || c.conn.UnreadBytes() < longPipeline*size || !p.cmd.ArityOK(len(p.args)) || !p.mayRunGuard() {
+	c, nq, right := p.client, p.client.current, &p.pool.set.scripting
+	noticed := c.loop.engine.masterOnly.monitors.Load() > 0 || nq.hasSubscribers() || nq.changesSubscriptions()
+	if noticed || !nq.ready() || c.conn.UnreadBytes() < longPipeline*size || !p.cmd.ArityOK(len(p.args)) || !p.mayRunGuard() {
 		return false
 	}
 	x := &extra{onReply: func(reply []byte) ([]byte, bool) {
@@ -87,9 +87,9 @@ func (p publication) sendGuarded(size int) bool {
 		}
 		return nil, false
 	}}
-	c.loop.stats.countRequest(u, route.Write)
+	c.loop.stats.countRequest(nq, route.Write)
 	e := entry{client: c, cmd: p.cmd, repliesLeft: 1, kind: kindWrite, keys: p.pool.keysOf(p.cmd, p.args), extra: x, noReply: c.muted()}
-	c.enqueue(u, e, resp.AppendRequest(nil, append([][]byte{[]byte("EVAL"), []byte(guardScript), []byte("0")}, p.args...)))
+	c.enqueue(nq, e, resp.AppendRequest(nil, append([][]byte{[]byte("EVAL"), []byte(guardScript), []byte("0")}, p.args...)))
 	return true
 }
 

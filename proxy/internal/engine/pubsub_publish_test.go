@@ -93,8 +93,8 @@ func TestHeldMessageFollowsItsRefusedCause(t *testing.T) {
 // openToMaster counts the loop's usable connections to the master.
 func openToMaster(l *loop) (n int) {
 	for s := range l.pools {
-		for _, u := range append([]*upstream{s.master}, s.dedicated...) {
-			if u.ready() {
+		for _, nq := range append([]*nodeQueue{s.master}, s.dedicated...) {
+			if nq.ready() {
 				n++
 			}
 		}

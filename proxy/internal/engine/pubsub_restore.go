@@ -40,9 +40,9 @@ type masterTerm struct {
 	refusing    bool // the master refused a request, so it may be about to be replaced
 }
 
-func (u *upstream) termOf(uc *upstreamConn) masterTerm {
-	term := masterTerm{addr: uc.addr, runID: cmp.Or(uc.hello.RunID, uc.process)}
-	if t := u.shard.topology; t != nil {
+func (nq *nodeQueue) termOf(qc *queueConn) masterTerm {
+	term := masterTerm{addr: qc.addr, runID: cmp.Or(qc.hello.RunID, qc.process)}
+	if t := nq.shard.topology; t != nil {
 		term.epoch = t.Epoch
 	}
 	return term
@@ -59,96 +59,96 @@ func (t *masterTerm) noteDialError(err error) {
 
 const masterChanged = "the master has changed"
 
-// hasSubscribers reports whether the upstream delivers published messages.
-func (u *upstream) hasSubscribers() bool { return u.subscriptions.count() > 0 || u.broadcast.any() }
+// hasSubscribers reports whether the node queue delivers published messages.
+func (nq *nodeQueue) hasSubscribers() bool { return nq.subscriptions.count() > 0 || nq.broadcast.any() }
 
 // drainMessages keeps a subscriber's connection to a replaced master open until all messages from that
 // master have been read. It sends a PING, whose reply marks the end. No request may be in flight. It
 // reports whether the connection has to stay open for now.
-func (uc *upstreamConn) drainMessages() bool {
-	u, m := uc.upstream, &uc.messages
-	if u.graceTimer == nil && u.hasSubscribers() && !u.subscriptionsLost {
+func (qc *queueConn) drainMessages() bool {
+	nq, m := qc.nodeQueue, &qc.messages
+	if nq.graceTimer == nil && nq.hasSubscribers() && !nq.subscriptionsLost {
 		m.draining = true
-		uc.nc.Write(pingRequest)
-		uc.leaveWhenQuiet()
+		qc.nc.Write(pingRequest)
+		qc.leaveWhenQuiet()
 	}
 	return m.draining
 }
 
 // leaveWhenQuiet closes a subscriber's connection to a replaced master once nothing has arrived on it
 // for a whole grace period.
-func (uc *upstreamConn) leaveWhenQuiet() {
-	u := uc.upstream
-	if uc.messages.quiet {
-		u.disconnect(masterChanged, false)
+func (qc *queueConn) leaveWhenQuiet() {
+	nq := qc.nodeQueue
+	if qc.messages.quiet {
+		nq.disconnect(masterChanged, false)
 		return
 	}
-	uc.messages.quiet = true
-	u.graceTimer = u.loop.io.After(u.shard.grace(), uc.leaveWhenQuiet)
+	qc.messages.quiet = true
+	nq.graceTimer = nq.loop.io.After(nq.shard.grace(), qc.leaveWhenQuiet)
 }
 
-// loseSubscriptions records that the subscriptions on the lost connection uc have to be restored.
-// refused is true if the connection is dropped because the node refused to serve a request.
-func (u *upstream) loseSubscriptions(uc *upstreamConn, refused bool) {
-	if u.subscriptionsLost && !uc.messages.restored || u.subscriptions == nil && u.broadcast == nil {
+// loseSubscriptions records that the subscriptions on the lost connection qc have to be restored. refused is true if
+// the connection is dropped because the node refused to serve a request.
+func (nq *nodeQueue) loseSubscriptions(qc *queueConn, refused bool) {
+	if nq.subscriptionsLost && !qc.messages.restored || nq.subscriptions == nil && nq.broadcast == nil {
 		return
 	}
 	switch {
-	case u.subscriptionsLost && (refused || u.brokeDuring.refusing): // leave u.brokeDuring as it is: it identifies the master on which the subscriptions were first lost
-	case uc.open:
-		u.brokeDuring = u.termOf(uc)
-		u.brokeDuring.refusing = refused && uc.native
+	case nq.subscriptionsLost && (refused || nq.brokeDuring.refusing): // leave nq.brokeDuring as it is: it identifies the master on which the subscriptions were first lost
+	case qc.open:
+		nq.brokeDuring = nq.termOf(qc)
+		nq.brokeDuring.refusing = refused && qc.native
 	default:
-		u.brokeDuring = masterTerm{}
+		nq.brokeDuring = masterTerm{}
 	}
-	u.subscriptionsLost = true
-	if s := u.subscriptions; s != nil && s.tracking != nil {
-		u.flushTimer.Stop()
-		u.flushTimer = u.loop.io.After(u.loop.engine.cfg.HoldTimeout, u.flushCache)
+	nq.subscriptionsLost = true
+	if s := nq.subscriptions; s != nil && s.tracking != nil {
+		nq.flushTimer.Stop()
+		nq.flushTimer = nq.loop.io.After(nq.loop.engine.cfg.HoldTimeout, nq.flushCache)
 	}
 }
 
 // flushCache tells a tracking client to forget all keys, because invalidations may be missing.
-func (u *upstream) flushCache() {
-	s := u.subscriptions
+func (nq *nodeQueue) flushCache() {
+	s := nq.subscriptions
 	if s == nil {
 		return
 	}
-	s.flushOwed = s.tracking != nil && s.redirect == nil && u.set.key.proto == 2
+	s.flushOwed = s.tracking != nil && s.redirect == nil && nq.set.key.proto == 2
 	if s.tracking != nil && !s.flushOwed {
-		u.deliverInvalidation(invalidateAll)
+		nq.deliverInvalidation(invalidateAll)
 	}
 }
 
 // flushOnce calls flushCache once for a connection on which tracking has been restored.
-func (u *upstream) flushOnce() {
-	u.flushTimer.Stop()
-	if uc := u.conn; uc != nil && !uc.messages.flushed {
-		uc.messages.flushed = true
-		u.flushCache()
+func (nq *nodeQueue) flushOnce() {
+	nq.flushTimer.Stop()
+	if qc := nq.conn; qc != nil && !qc.messages.flushed {
+		qc.messages.flushed = true
+		nq.flushCache()
 	}
 }
 
 // closeAfterGap is called when a new connection has opened. If the master kept serving after the
 // previous connection broke, the subscribers may have missed messages, so it closes them.
-func (u *upstream) closeAfterGap(reason string) {
-	handedOver := u.cutByMaster && u.shard.planned // a planned switchover: the master was still alive when the connection broke
-	u.cutByMaster = false
-	if u.subscriptionsLost && !u.promisesNoGap() && (handedOver || u.brokeDuring == u.termOf(u.conn)) {
-		u.brokeDuring = masterTerm{}
-		u.closeSubscribers(reason)
+func (nq *nodeQueue) closeAfterGap(reason string) {
+	handedOver := nq.cutByMaster && nq.shard.planned // a planned switchover: the master was still alive when the connection broke
+	nq.cutByMaster = false
+	if nq.subscriptionsLost && !nq.promisesNoGap() && (handedOver || nq.brokeDuring == nq.termOf(nq.conn)) {
+		nq.brokeDuring = masterTerm{}
+		nq.closeSubscribers(reason)
 	}
 }
 
 // subscribers returns the clients with confirmed subscriptions.
-func (u *upstream) subscribers() map[*client]struct{} {
+func (nq *nodeQueue) subscribers() map[*client]struct{} {
 	clients := make(map[*client]struct{})
-	if u.owner != nil && u.subscriptions.count() > 0 {
-		clients[u.owner] = struct{}{}
+	if nq.owner != nil && nq.subscriptions.count() > 0 {
+		clients[nq.owner] = struct{}{}
 	}
-	if u.broadcast != nil {
-		for t := range u.broadcast.all {
-			maps.Copy(clients, u.broadcast.of(t).clients)
+	if nq.broadcast != nil {
+		for t := range nq.broadcast.all {
+			maps.Copy(clients, nq.broadcast.of(t).clients)
 		}
 	}
 	return clients
@@ -157,40 +157,40 @@ func (u *upstream) subscribers() map[*client]struct{} {
 // closeSubscribers closes the clients with confirmed subscriptions, because they may have missed
 // messages. It does not wait for their pending replies, so that they receive no further message after
 // the missing ones.
-func (u *upstream) closeSubscribers(reason string) { u.closeClients(u.subscribers(), reason) }
+func (nq *nodeQueue) closeSubscribers(reason string) { nq.closeClients(nq.subscribers(), reason) }
 
-func (u *upstream) closeClients(clients map[*client]struct{}, reason string) {
+func (nq *nodeQueue) closeClients(clients map[*client]struct{}, reason string) {
 	for c := range clients {
-		u.loop.fence.release(c)
+		nq.loop.fence.release(c)
 		c.leaving = true
 		c.conn.CloseAfterWrite()
 	}
 	if len(clients) > 0 {
-		u.loop.engine.log.Warn("closing subscribers that may have missed messages while the proxy was disconnected from the master; they must reconnect and subscribe again", "clients", len(clients), "reason", reason)
+		nq.loop.engine.log.Warn("closing subscribers that may have missed messages while the proxy was disconnected from the master; they must reconnect and subscribe again", "clients", len(clients), "reason", reason)
 	}
 }
 
 // restoreSubscriptions queues the requests that restore the lost subscriptions, ahead of all waiting
 // requests. It does so once per new connection.
-func (u *upstream) restoreSubscriptions() {
-	if !u.subscriptionsLost || u.conn.messages.restored {
+func (nq *nodeQueue) restoreSubscriptions() {
+	if !nq.subscriptionsLost || nq.conn.messages.restored {
 		return
 	}
-	u.conn.messages.restored = true
-	resumes, held := u.mayResume(), u.queue
-	u.queue = queue{}
-	if !resumes && u.hasSubscribers() && u.conn.native && (u.brokeDuring.refusing || u.owner != nil && u.owner.reads.lastWrite != 0) {
-		u.queueServingProbe()
+	nq.conn.messages.restored = true
+	resumes, held := nq.mayResume(), nq.fifo
+	nq.fifo = fifo{}
+	if !resumes && nq.hasSubscribers() && nq.conn.native && (nq.brokeDuring.refusing || nq.owner != nil && nq.owner.reads.lastWrite != 0) {
+		nq.queueServingProbe()
 	}
-	if u.subscriptions != nil {
-		u.subscriptions.restore(u, resumes)
-	} else if u.broadcast != nil {
+	if nq.subscriptions != nil {
+		nq.subscriptions.restore(nq, resumes)
+	} else if nq.broadcast != nil {
 		if resumes {
-			u.broadcast.resume()
+			nq.broadcast.resume()
 		}
-		u.broadcast.hub.restore(u.broadcast)
+		nq.broadcast.hub.restore(nq.broadcast)
 	}
-	held.each(func(e *entry, frame []byte, _ bool) { u.queue.push(*e, frame) })
+	held.each(func(e *entry, frame []byte, _ bool) { nq.fifo.push(*e, frame) })
 }
 
 // queueServingProbe queues a request (HOLDFAST LINKPOS) that tests whether the master is serving yet.
@@ -198,21 +198,21 @@ func (u *upstream) restoreSubscriptions() {
 // subscriber's connection again, when the proxy is no longer delaying publishers for that subscriber.
 // If the same master that refused a request earlier now answers, messages may have been missed, so the
 // subscribers are closed.
-func (u *upstream) queueServingProbe() {
-	uc := u.conn
-	probe := protocol.LinkPos{ID: newLinkID(), RunID: uc.hello.RunID}
-	u.queue.push(ownEntry(1, func([]byte) {
-		if u.conn == uc {
-			u.brokeDuring.refusing = false
-			u.closeAfterGap("the master refused a request and then served again")
+func (nq *nodeQueue) queueServingProbe() {
+	qc := nq.conn
+	probe := protocol.LinkPos{ID: newLinkID(), RunID: qc.hello.RunID}
+	nq.fifo.push(ownEntry(1, func([]byte) {
+		if nq.conn == qc {
+			nq.brokeDuring.refusing = false
+			nq.closeAfterGap("the master refused a request and then served again")
 		}
 	}, nil), resp.AppendCommand(nil, probe.Args()...))
 }
 
 // queueRestore queues one request that restores subscriptions or other state on a new connection.
 // onRefusal runs if the node answers with an error.
-func (u *upstream) queueRestore(request []byte, replies int, onRefusal func()) {
-	u.queue.push(ownEntry(replies, func(frame []byte) {
+func (nq *nodeQueue) queueRestore(request []byte, replies int, onRefusal func()) {
+	nq.fifo.push(ownEntry(replies, func(frame []byte) {
 		if frame[0] == '-' {
 			onRefusal()
 		}
@@ -221,45 +221,45 @@ func (u *upstream) queueRestore(request []byte, replies int, onRefusal func()) {
 
 // endRestore queues the last of the requests that restore a connection's subscriptions. Its reply
 // shows that the node has executed the earlier ones.
-func (u *upstream) endRestore(request []byte) {
-	u.queue.push(ownEntry(1, func([]byte) {
-		u.subscriptionsLost = false
-		u.flushOnce()
-		if r := u.shard.resubscription; r != nil {
+func (nq *nodeQueue) endRestore(request []byte) {
+	nq.fifo.push(ownEntry(1, func([]byte) {
+		nq.subscriptionsLost = false
+		nq.flushOnce()
+		if r := nq.shard.resubscription; r != nil {
 			r.progress.Add(1)
 		}
-		u.endAwaited()
+		nq.endAwaited()
 	}, nil).as(pingCommand), request)
 }
 
 // restore queues the requests that recreate the state of a client's dedicated connection. The
 // subscriptions come after the other commands, which RESP2 does not allow once the connection is
 // subscribed.
-func (s *subscriptions) restore(u *upstream, resumes bool) {
+func (s *subscriptions) restore(nq *nodeQueue, resumes bool) {
 	closeOwner := func() {
-		if u.owner != nil {
-			u.owner.closeWhenAnswered()
+		if nq.owner != nil {
+			nq.owner.closeWhenAnswered()
 		}
 	}
 	for _, request := range s.trackingRequests() {
-		u.queueRestore(request, 1, closeOwner)
+		nq.queueRestore(request, 1, closeOwner)
 	}
 	if s.noTouch {
-		u.queueRestore(noTouchRequest, 1, closeOwner)
+		nq.queueRestore(noTouchRequest, 1, closeOwner)
 	}
 	if s.monitoring {
-		u.queueRestore(resp.AppendCommand(nil, "MONITOR"), 1, closeOwner)
+		nq.queueRestore(resp.AppendCommand(nil, "MONITOR"), 1, closeOwner)
 	}
 	if resumes {
-		u.queueResume(s)
+		nq.queueResume(s)
 	} else {
 		for request, replies := range s.subscribeRequests {
-			u.queueRestore(request, replies, closeOwner)
+			nq.queueRestore(request, replies, closeOwner)
 		}
 	}
 	if request := s.cachingRequest(); request != nil { // end with the pending CLIENT CACHING instead of PING, so that it applies to the client's next command
-		u.endRestore(request)
+		nq.endRestore(request)
 	} else {
-		u.endRestore(pingRequest)
+		nq.endRestore(pingRequest)
 	}
 }

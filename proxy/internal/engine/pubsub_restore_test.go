@@ -278,8 +278,8 @@ func TestSubscriberIsClosedWhenARefusingMasterWithoutCursorsServesAgain(t *testi
 	c.want("[subscribe c 1]", "SUBSCRIBE", "c")
 	runOnLoops(g.p, func(l *loop) {
 		for _, subscriber := range l.clients {
-			if u := subscriber.dedicated; u != nil {
-				u.conn.refused("MASTERDOWN", "the lease has lapsed")
+			if nq := subscriber.dedicated; nq != nil {
+				nq.conn.refused("MASTERDOWN", "the lease has lapsed")
 			}
 		}
 	})

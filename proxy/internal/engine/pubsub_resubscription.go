@@ -26,7 +26,7 @@ type resubscription struct {
 	engine    *Engine
 	shard     int          // index of the shard whose master changed
 	uncounted atomic.Int32 // number of event loops that have not yet added their disconnected subscribers to the missing field
-	missing   atomic.Int32 // upstreams whose subscriptions are not restored yet
+	missing   atomic.Int32 // node queues whose subscriptions are not restored yet
 	progress  atomic.Int32 // incremented when any subscriber first reconnects or has resubscribed; a change extends the wait
 	events    atomic.Bool  // some of the missing subscribers may receive keyspace events
 }
@@ -53,11 +53,11 @@ func (r *resubscription) count(l *loop) {
 	sh.resubscription = r
 	for s := range sh.pools {
 		if s.broadcast.any() {
-			r.add(s.broadcast.u, s.broadcast.hearsEvents())
+			r.add(s.broadcast.nq, s.broadcast.hearsEvents())
 		}
-		for _, u := range s.dedicated {
-			if u.subscriptions.count() > 0 || u.changesSubscriptions() { // the old master may still confirm a pending SUBSCRIBE
-				r.add(u, u.changesSubscriptions() || u.subscriptions.hearsEvents())
+		for _, nq := range s.dedicated {
+			if nq.subscriptions.count() > 0 || nq.changesSubscriptions() { // the old master may still confirm a pending SUBSCRIBE
+				r.add(nq, nq.changesSubscriptions() || nq.subscriptions.hearsEvents())
 			}
 		}
 	}
@@ -83,12 +83,12 @@ func (r *resubscription) watchProgress(l *loop) {
 	})
 }
 
-// noteDialled records that u, a subscriber's upstream, has connected to the new master. This counts as
-// progress, so the proxy waits longer for the remaining subscribers. Only u's first connection counts,
-// so that retries cannot extend the wait forever. r may be nil.
-func (r *resubscription) noteDialled(u *upstream) {
-	if r != nil && !u.dialCounted {
-		u.dialCounted = true
+// noteDialled records that nq, a subscriber's node queue, has connected to the new master. This counts as progress, so
+// the proxy waits longer for the remaining subscribers. Only nq's first connection counts, so that retries cannot
+// extend the wait forever. r may be nil.
+func (r *resubscription) noteDialled(nq *nodeQueue) {
+	if r != nil && !nq.dialCounted {
+		nq.dialCounted = true
 		r.progress.Add(1)
 	}
 }
@@ -99,36 +99,36 @@ func (r *resubscription) giveUp(l *loop) {
 	if sh := l.shards[r.shard]; sh.serves {
 		for s := range sh.pools {
 			if s.broadcast != nil {
-				r.closeIfMissing(s.broadcast.u)
+				r.closeIfMissing(s.broadcast.nq)
 			}
-			for _, u := range s.dedicated {
-				r.closeIfMissing(u)
+			for _, nq := range s.dedicated {
+				r.closeIfMissing(nq)
 			}
 		}
 	}
 	r.end(l)
 }
 
-func (r *resubscription) closeIfMissing(u *upstream) {
-	if u.awaitedBy == r && !u.promisesNoGap() {
-		u.closeSubscribers("the subscriptions were not restored at the new master in time")
+func (r *resubscription) closeIfMissing(nq *nodeQueue) {
+	if nq.awaitedBy == r && !nq.promisesNoGap() {
+		nq.closeSubscribers("the subscriptions were not restored at the new master in time")
 	}
 }
 
-// add counts u among the upstreams that still have to resubscribe on the new master, unless its
-// subscriptions are already restored.
-func (r *resubscription) add(u *upstream, hearsEvents bool) {
-	if !u.subscriptionsLost && u.graceTimer == nil {
+// add counts nq among the node queues that still have to resubscribe on the new master, unless its subscriptions are
+// already restored.
+func (r *resubscription) add(nq *nodeQueue, hearsEvents bool) {
+	if !nq.subscriptionsLost && nq.graceTimer == nil {
 		return
 	}
 	if hearsEvents {
 		r.events.Store(true)
 	}
 	r.missing.Add(1)
-	u.awaitedBy, u.dialCounted = r, false
-	if u.retryTimer != nil { // publishers would wait for the end of its backoff
-		u.forgetAttempts()
-		u.settleSoon()
+	nq.awaitedBy, nq.dialCounted = r, false
+	if nq.retryTimer != nil { // publishers would wait for the end of its backoff
+		nq.forgetAttempts()
+		nq.settleSoon()
 	}
 }
 
@@ -170,12 +170,12 @@ func (e *entry) mayPublish() bool {
 
 // sendable returns how many of the unsent requests may be sent now without overtaking a subscriber
 // that is still connecting. It returns math.MaxInt if all may be sent.
-func (u *upstream) sendable() int {
-	r, newOnes := u.shard.resubscription, &u.loop.engine.newSubscribers
-	if u.dryRun || r == nil && newOnes.Load() == 0 { // a dry-run connection only validates commands, so it cannot publish
+func (nq *nodeQueue) sendable() int {
+	r, newOnes := nq.shard.resubscription, &nq.loop.engine.newSubscribers
+	if nq.dryRun || r == nil && newOnes.Load() == 0 { // a dry-run connection only validates commands, so it cannot publish
 		return math.MaxInt
 	}
-	for i, e := range u.queue.unsentEntries {
+	for i, e := range nq.fifo.unsentEntries {
 		if r != nil && r.holdsBack(e) || e.waitsForSubscribers(newOnes) {
 			return i
 		}
@@ -185,11 +185,11 @@ func (u *upstream) sendable() int {
 
 var pingRequest = resp.AppendCommand(nil, "PING")
 
-// endAwaited stops publishers from waiting for this upstream after a change of master. It is called
-// when the upstream's subscriptions are restored or the upstream is closed.
-func (u *upstream) endAwaited() {
-	if r := u.awaitedBy; r != nil {
-		u.awaitedBy = nil
+// endAwaited stops publishers from waiting for this node queue after a change of master. It is called when the queue's
+// subscriptions are restored or the queue is closed.
+func (nq *nodeQueue) endAwaited() {
+	if r := nq.awaitedBy; r != nil {
+		nq.awaitedBy = nil
 		r.missing.Add(-1)
 		r.endIfDone()
 	}
@@ -246,13 +246,13 @@ type newSubscriber struct {
 	over bool
 }
 
-// awaitNewSubscriber makes publishers wait for a subscription that is about to be queued in u, while u
-// connects. It returns nil, and nothing waits, if u is already connected or no master is serving.
-func (u *upstream) awaitNewSubscriber() *newSubscriber {
-	if u.conn != nil || !u.shard.serves {
+// awaitNewSubscriber makes publishers wait for a subscription that is about to be queued in nq, while nq connects. It
+// returns nil, and nothing waits, if nq is already connected or no master is serving.
+func (nq *nodeQueue) awaitNewSubscriber() *newSubscriber {
+	if nq.conn != nil || !nq.shard.serves {
 		return nil
 	}
-	return u.loop.delayPublishers(newSubscriberLimit)
+	return nq.loop.delayPublishers(newSubscriberLimit)
 }
 
 // delayPublishers makes the publishers of all loops wait until the result is ended or limit has passed.
@@ -287,12 +287,12 @@ func (e *entry) waitsForSubscribers(newOnes *atomic.Int32) bool {
 	return name == "publish" || name == "spublish" || name == "pubsub"
 }
 
-// settleAll makes all upstreams to masters retry their unsent requests.
+// settleAll makes all node queues for masters retry their unsent requests.
 func (l *loop) settleAll() {
 	for s := range l.pools {
 		s.master.settleSoon()
-		for _, u := range s.dedicated {
-			u.settleSoon()
+		for _, nq := range s.dedicated {
+			nq.settleSoon()
 		}
 	}
 }

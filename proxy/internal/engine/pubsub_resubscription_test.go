@@ -118,18 +118,18 @@ func TestSubscribersOutlastTheLoadingOfAMaster(t *testing.T) {
 
 // prolongBackoff keeps the loop's subscribers that wait for their next connection attempt waiting, and counts them.
 func prolongBackoff(l *loop) (n int) {
-	prolong := func(u *upstream) {
-		if u.retryTimer != nil && u.hasSubscribers() {
-			u.retryTimer.Stop()
+	prolong := func(nq *nodeQueue) {
+		if nq.retryTimer != nil && nq.hasSubscribers() {
+			nq.retryTimer.Stop()
 			n++
 		}
 	}
 	for s := range l.pools {
 		if s.broadcast != nil {
-			prolong(s.broadcast.u)
+			prolong(s.broadcast.nq)
 		}
-		for _, u := range s.dedicated {
-			prolong(u)
+		for _, nq := range s.dedicated {
+			prolong(nq)
 		}
 	}
 	return n

@@ -20,7 +20,7 @@ import (
 //     messages, or if the master cannot replay them.
 //  4. If keyspace events may be missing, only the subscribers that may have missed one are closed.
 
-// bookmark is an upstream's place in the messages of a group.
+// bookmark is a node queue's place in the messages of a group.
 type bookmark struct {
 	group  string          // ID of the group whose node the subscriptions were last at; empty if there is none
 	cursor protocol.Cursor // zero if unknown
@@ -42,17 +42,17 @@ func (b *bookmark) count(message []byte) {
 const unknownGroup = "?"
 
 // newBookmark returns the bookmark for a connection that has received no message.
-func newBookmark(uc *upstreamConn) bookmark { return bookmark{group: uc.hello.Group} }
+func newBookmark(qc *queueConn) bookmark { return bookmark{group: qc.hello.Group} }
 
 // isGroup reports whether Holdfast sentinels manage the shard.
 func (sh *shard) isGroup() bool { return sh.term == 0 && sh.loop.cluster == nil }
 
-// promisesNoGap reports whether the rules above apply to the upstream's subscribers.
-func (u *upstream) promisesNoGap() bool { return u.bookmark.group != "" && u.shard.isGroup() }
+// promisesNoGap reports whether the rules above apply to the node queue's subscribers.
+func (nq *nodeQueue) promisesNoGap() bool { return nq.bookmark.group != "" && nq.shard.isGroup() }
 
 // offersCursors reports whether the connection can have cursors.
-func (uc *upstreamConn) offersCursors() bool {
-	return uc.shard.isGroup() && uc.upstream.leadsToMaster() && uc.hello.Managed && uc.hello.Can(protocol.CapCursors)
+func (qc *queueConn) offersCursors() bool {
+	return qc.shard.isGroup() && qc.nodeQueue.leadsToMaster() && qc.hello.Managed && qc.hello.Can(protocol.CapCursors)
 }
 
 // noteConfirmation records a frame of a hub's connection if it confirms a change of subscriptions.
@@ -87,47 +87,47 @@ func (b *bookmark) obstacle(t *topology.Topology, hello protocol.HelloReply) str
 
 // mayResume applies rule 3 before the subscriptions are restored on a new connection. It reports whether there are
 // subscribers left to resume.
-func (u *upstream) mayResume() bool {
-	if u.promisesNoGap() && len(u.subscribers()) > 0 {
-		why := u.bookmark.obstacle(u.shard.topology, u.conn.hello)
+func (nq *nodeQueue) mayResume() bool {
+	if nq.promisesNoGap() && len(nq.subscribers()) > 0 {
+		why := nq.bookmark.obstacle(nq.shard.topology, nq.conn.hello)
 		if why == "" {
 			return true
 		}
-		u.closeSubscribers(why)
+		nq.closeSubscribers(why)
 	}
-	u.bookmark = newBookmark(u.conn)
+	nq.bookmark = newBookmark(nq.conn)
 	return false
 }
 
 // queueResume applies rule 2 to the confirmed subscriptions s. Any error closes all subscribers: without one of the
 // subscriptions, the node would count the messages differently.
-func (u *upstream) queueResume(s *subscriptions) {
+func (nq *nodeQueue) queueResume(s *subscriptions) {
 	failed := false
 	check := func(reply []byte) {
 		if reply[0] == '-' && !failed {
-			failed, u.bookmark.cursor = true, protocol.Cursor{}
-			u.closeSubscribers(string(bytes.TrimSpace(reply[1:])))
+			failed, nq.bookmark.cursor = true, protocol.Cursor{}
+			nq.closeSubscribers(string(bytes.TrimSpace(reply[1:])))
 		}
 	}
-	u.queue.push(ownEntry(1, func(reply []byte) {
+	nq.fifo.push(ownEntry(1, func(reply []byte) {
 		if check(reply); string(reply) == "+"+protocol.EventsMissing+"\r\n" {
-			u.closeClients(u.eventSubscribers(), "an earlier master may have raised keyspace events that they have not received")
+			nq.closeClients(nq.eventSubscribers(), "an earlier master may have raised keyspace events that they have not received")
 		}
-		u.flushOnce() // a replayed message must not precede the invalidation of its cause
-	}, nil), resp.AppendCommand(nil, protocol.ResumeArgs(u.shard.topology.Epoch, u.bookmark.cursor)...))
+		nq.flushOnce() // a replayed message must not precede the invalidation of its cause
+	}, nil), resp.AppendCommand(nil, protocol.ResumeArgs(nq.shard.topology.Epoch, nq.bookmark.cursor)...))
 	for request, replies := range s.subscribeRequests {
-		u.queue.push(ownEntry(replies, check, nil), request)
+		nq.fifo.push(ownEntry(replies, check, nil), request)
 	}
-	u.queue.push(ownEntry(1, check, nil), replayRequest)
+	nq.fifo.push(ownEntry(1, check, nil), replayRequest)
 }
 
 // eventSubscribers returns the clients that rule 4 closes.
-func (u *upstream) eventSubscribers() map[*client]struct{} {
-	if u.subscriptions != nil && u.subscriptions.hearsEvents() {
-		return u.subscribers()
+func (nq *nodeQueue) eventSubscribers() map[*client]struct{} {
+	if nq.subscriptions != nil && nq.subscriptions.hearsEvents() {
+		return nq.subscribers()
 	}
 	clients := map[*client]struct{}{}
-	if b := u.broadcast; b != nil {
+	if b := nq.broadcast; b != nil {
 		for t := range b.all {
 			if t.kind.mayMatchEvents(t.name) {
 				maps.Copy(clients, b.of(t).clients)
@@ -154,8 +154,8 @@ func (s *subscriptions) subscribeRequests(yield func([]byte, int) bool) {
 // resume queues the requests that resume a hub's connection, and ends the topics that have lost their subscribers
 // meanwhile.
 func (b *broadcast) resume() {
-	confirmed := &b.u.bookmark.topics
-	b.u.queueResume(confirmed)
+	confirmed := &b.nq.bookmark.topics
+	b.nq.queueResume(confirmed)
 	for kind, names := range confirmed.sets {
 		for name := range names {
 			if t := (topic{subKind(kind), name}); !b.has(t) {
@@ -172,27 +172,27 @@ func (s *sharedSubscriptions) needsItsConnection() bool {
 }
 
 // bookmarkState returns the bookmark for the next process, or nil outside a group.
-func (u *upstream) bookmarkState() *reload.Bookmark {
-	if !u.promisesNoGap() {
+func (nq *nodeQueue) bookmarkState() *reload.Bookmark {
+	if !nq.promisesNoGap() {
 		return nil
 	}
-	s := &reload.Bookmark{Group: u.bookmark.group, Cursor: u.bookmark.cursor}
-	for kind, names := range u.bookmark.topics.sets {
+	s := &reload.Bookmark{Group: nq.bookmark.group, Cursor: nq.bookmark.cursor}
+	for kind, names := range nq.bookmark.topics.sets {
 		s.Topics[kind] = sortedNames(names)
 	}
 	return s
 }
 
-// adoptBookmark takes over the place of an upstream of the previous process. uc is nil if no connection has arrived.
-func (u *upstream) adoptBookmark(s *reload.Bookmark, uc *upstreamConn) {
+// adoptBookmark takes over the place of a node queue of the previous process. qc is nil if no connection has arrived.
+func (nq *nodeQueue) adoptBookmark(s *reload.Bookmark, qc *queueConn) {
 	switch {
 	case s != nil:
-		u.bookmark = bookmark{group: s.Group, cursor: s.Cursor}
-		u.bookmark.addTopics(s.Topics)
-	case uc != nil:
-		u.bookmark = newBookmark(uc)
-	case !u.loop.engine.reload.otherData:
-		u.bookmark = bookmark{group: unknownGroup}
+		nq.bookmark = bookmark{group: s.Group, cursor: s.Cursor}
+		nq.bookmark.addTopics(s.Topics)
+	case qc != nil:
+		nq.bookmark = newBookmark(qc)
+	case !nq.loop.engine.reload.otherData:
+		nq.bookmark = bookmark{group: unknownGroup}
 	}
 }
 
@@ -206,9 +206,9 @@ func (b *bookmark) addTopics(topics reload.Names) {
 
 // askForCursors completes a connection that comes from an earlier release or another back end. A connection that is
 // blocked, or has a pending CLIENT CACHING, can take no request now, and stays without cursors.
-func (u *upstream) askForCursors(s *reload.Upstream) {
+func (nq *nodeQueue) askForCursors(s *reload.NodeQueue) {
 	caching := s.Subscriptions != nil && s.Subscriptions.Caching
-	if s.Bookmark == nil && s.Blocked == nil && !caching && u.conn != nil && u.conn.offersCursors() {
-		u.pushOwn(cursorsRequest, 1, nil, nil)
+	if s.Bookmark == nil && s.Blocked == nil && !caching && nq.conn != nil && nq.conn.offersCursors() {
+		nq.pushOwn(cursorsRequest, 1, nil, nil)
 	}
 }

@@ -23,9 +23,9 @@ func (s *sharedSubscriptions) change(cmd *command.Command, args [][]byte) bool {
 	}
 	begin := x.unsubscribe
 	if what.add {
-		u := x.nextFeed().u
-		if fits, expired := c.fitsHold(u); !fits {
-			return expired && c.reply(u.unavailableReply())
+		nq := x.nextFeed().nq
+		if fits, expired := c.fitsHold(nq); !fits {
+			return expired && c.reply(nq.unavailableReply())
 		}
 		begin = x.subscribe
 	}
@@ -53,20 +53,20 @@ type subscriptionChange struct {
 // the confirmation. Each name in s.names counts as one subscriber of its topic.
 func (s *subscriptionChange) subscribe() {
 	h, l := s.hub, s.client.loop
-	var others []*upstream
+	var others []*nodeQueue
 	for _, name := range s.names {
 		t := topic{s.kind, name}
 		h.want(t)
 		for _, sh := range t.shards(h) {
 			if b := h.feed(sh); sh != t.mainShard(h) {
 				h.subscribe(b, t)
-				if !slices.Contains(others, b.u) {
-					others = append(others, b.u)
+				if !slices.Contains(others, b.nq) {
+					others = append(others, b.nq)
 				}
 			}
 		}
 	}
-	s.publishers = s.nextFeed().u.awaitNewSubscriber()
+	s.publishers = s.nextFeed().nq.awaitNewSubscriber()
 	l.askEach(others, pingRequest, func([]byte) {
 		s.deadline = l.io.After(l.engine.cfg.HoldTimeout, s.expire)
 		s.send()
@@ -103,8 +103,8 @@ func (s *subscriptionChange) send() {
 		}
 	}
 	request := resp.AppendCommand(nil, append([]string{s.cmd.Name}, batch...)...)
-	lastRefusal := b.u.loginRefusedAt
-	b.u.pushOwn(request, len(batch), func(reply []byte) {
+	lastRefusal := b.nq.loginRefusedAt
+	b.nq.pushOwn(request, len(batch), func(reply []byte) {
 		if reply[0] == '-' {
 			s.refused(reply)
 			return
@@ -114,7 +114,7 @@ func (s *subscriptionChange) send() {
 			s.send()
 		}
 	}, func() {
-		s.client.loop.io.Post(func() { s.retry(b.u, lastRefusal) })
+		s.client.loop.io.Post(func() { s.retry(b.nq, lastRefusal) })
 	})
 }
 
@@ -128,15 +128,15 @@ func (s *subscriptionChange) refused(reply []byte) {
 	s.client.loop.io.After(subscribeRetry, s.send)
 }
 
-// retry continues after u has dropped the request. It queues the request again at once, so that the next master
-// gets it before publishers continue. lastRefusal is the value that u.loginRefusedAt had when the request was queued.
-func (s *subscriptionChange) retry(u *upstream, lastRefusal uint32) {
-	if u.loginRefusedAt == lastRefusal || s.deadline == nil {
+// retry continues after nq has dropped the request. It queues the request again at once, so that the next master gets
+// it before publishers continue. lastRefusal is the value that nq.loginRefusedAt had when the request was queued.
+func (s *subscriptionChange) retry(nq *nodeQueue, lastRefusal uint32) {
+	if nq.loginRefusedAt == lastRefusal || s.deadline == nil {
 		s.send()
 		return
 	}
-	s.endSubscribe(u.loginError)
-	if bytes.HasPrefix(u.loginError, []byte("-WRONGPASS ")) || bytes.HasPrefix(u.loginError, []byte("-NOAUTH ")) {
+	s.endSubscribe(nq.loginError)
+	if bytes.HasPrefix(nq.loginError, []byte("-WRONGPASS ")) || bytes.HasPrefix(nq.loginError, []byte("-NOAUTH ")) {
 		s.client.logOut()
 	}
 }
@@ -163,12 +163,12 @@ func (s *subscriptionChange) confirmed(b *broadcast, t topic) {
 // expire runs after hold-timeout. Outside a cluster, a master that is merely slow gets as long as for any request.
 func (s *subscriptionChange) expire() {
 	why, l := s.refusal, s.client.loop
-	if s.hub.view == nil && s.nextFeed().u.ready() {
+	if s.hub.view == nil && s.nextFeed().nq.ready() {
 		s.deadline = l.io.After(max(l.engine.cfg.HoldTimeout, subscribeRetry), s.expire)
 		return
 	}
 	if why == "" {
-		why = s.nextFeed().u.whyNotReady()
+		why = s.nextFeed().nq.whyNotReady()
 	}
 	l.stats.Unavailable++
 	s.endSubscribe(appendError(fmt.Sprintf("UNAVAILABLE no master took this request within %s: %s", l.engine.cfg.HoldTimeout, why)))
@@ -193,7 +193,7 @@ func (s *subscriptionChange) endSubscribe(failure []byte) {
 func (s *subscriptionChange) unsubscribe() {
 	asked := s.connectedFeeds()
 	if sh := s.hub.set.anyMaster().shard; len(asked) == 0 && sh.serves {
-		asked = append(asked, s.hub.feed(sh).u)
+		asked = append(asked, s.hub.feed(sh).nq)
 	}
 	s.client.loop.askEach(asked[:min(1, len(asked))], s.probe(), func(failure []byte) {
 		if s.client.closed || failure != nil && refusesUser(failure) {
@@ -214,17 +214,17 @@ func (s *subscriptionChange) probe() []byte {
 func (s *subscriptionChange) leave() {
 	c := s.client
 	confirmations := c.shared.leaveNamed(s.cmd, s.kind, s.names)
-	busy := slices.DeleteFunc(s.connectedFeeds(), func(u *upstream) bool { return u.queue.len() == 0 })
+	busy := slices.DeleteFunc(s.connectedFeeds(), func(nq *nodeQueue) bool { return nq.fifo.len() == 0 })
 	c.loop.askEach(busy, s.probe(), func([]byte) {
 		c.write(confirmations)
 		s.finish(nil)
 	})
 }
 
-func (s *subscriptionChange) connectedFeeds() (connected []*upstream) {
+func (s *subscriptionChange) connectedFeeds() (connected []*nodeQueue) {
 	for b := range s.hub.feeds {
-		if b.u.ready() {
-			connected = append(connected, b.u)
+		if b.nq.ready() {
+			connected = append(connected, b.nq)
 		}
 	}
 	return connected
@@ -245,10 +245,10 @@ func (s *subscriptionChange) finish(failure []byte) {
 	c.checkOutputLimit()
 }
 
-// askEach sends a request through each upstream, and calls then exactly once, with one of the error replies
-// or nil. It waits at most connect-timeout for the replies, so that a dead shard does not block the caller.
-func (l *loop) askEach(upstreams []*upstream, request []byte, then func(failure []byte)) {
-	left := len(upstreams)
+// askEach sends a request through each node queue, and calls then exactly once, with one of the error replies or nil.
+// It waits at most connect-timeout for the replies, so that a dead shard does not block the caller.
+func (l *loop) askEach(queues []*nodeQueue, request []byte, then func(failure []byte)) {
+	left := len(queues)
 	if left == 0 {
 		then(nil)
 		return
@@ -267,15 +267,15 @@ func (l *loop) askEach(upstreams []*upstream, request []byte, then func(failure 
 			then(failure)
 		}
 	}
-	var ask func(u *upstream)
-	ask = func(u *upstream) {
-		if u.closed {
+	var ask func(nq *nodeQueue)
+	ask = func(nq *nodeQueue) {
+		if nq.closed {
 			answered(ok)
 		} else if left > 0 { // a lost connection drops the request, so it is repeated
-			u.pushOwn(request, 1, answered, func() { l.io.After(subscribeRetry, func() { ask(u) }) })
+			nq.pushOwn(request, 1, answered, func() { l.io.After(subscribeRetry, func() { ask(nq) }) })
 		}
 	}
-	for _, u := range upstreams {
-		ask(u)
+	for _, nq := range queues {
+		ask(nq)
 	}
 }

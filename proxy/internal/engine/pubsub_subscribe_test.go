@@ -55,8 +55,8 @@ func TestUnconfirmedSubscriptionMovesBeforeMessages(t *testing.T) {
 		testkit.Eventually(t, "SUBSCRIBE is in flight", func() (sent bool) {
 			runOnLoops(g.p, func(l *loop) {
 				for pool := range l.pools {
-					sent = sent || pool.broadcast != nil && pool.broadcast.u.queue.inFlight() > 0 ||
-						len(pool.dedicated) > 0 && pool.dedicated[0].queue.inFlight() > 0
+					sent = sent || pool.broadcast != nil && pool.broadcast.nq.fifo.inFlight() > 0 ||
+						len(pool.dedicated) > 0 && pool.dedicated[0].fifo.inFlight() > 0
 				}
 			})
 			return sent
@@ -136,8 +136,8 @@ func TestSharedSubscriberReturnsAfterAChangeOfItsPassword(t *testing.T) {
 func TestLargeMessageHasTheRecipientsOfASmallOne(t *testing.T) {
 	h, c := &hub{}, &client{}
 	h.want(topic{channels, "a"}).clients[c] = struct{}{}
-	u := &upstream{broadcast: &broadcast{hub: h}}
-	if got, _, _ := u.recipientsOf([]byte("*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$999999\r\n")); len(got) != 1 {
+	nq := &nodeQueue{broadcast: &broadcast{hub: h}}
+	if got, _, _ := nq.recipientsOf([]byte("*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$999999\r\n")); len(got) != 1 {
 		t.Errorf("got %d recipients", len(got))
 	}
 }

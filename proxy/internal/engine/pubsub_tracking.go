@@ -69,8 +69,8 @@ func (x *trackingChange) serveDedicated(args [][]byte) bool {
 	case x.to == nil:
 	case c.pinnedPool().shard.masterIsNative(), c.loop.engine.source.GroupID() != "": // the master, even one not reached yet, is a Holdfast node: given REDIRECT 0, it sends invalidations on this connection even in RESP2
 		x.words[x.targetAt] = "0"
-	case c.pending == 0 && !c.access.queryUnanswered && !c.upstreams.anyMaster().ready(): // connect first, to learn whether the master is a Holdfast node
-		c.ask(c.upstreams.anyMaster(), true, func([]byte) {}, "PING")
+	case c.pending == 0 && !c.access.queryUnanswered && !c.queues.anyMaster().ready(): // connect first, to learn whether the master is a Holdfast node
+		c.ask(c.queues.anyMaster(), true, func([]byte) {}, "PING")
 		return false
 	case c.proto() == 3:
 		x.dropRedirect()
@@ -123,22 +123,22 @@ func (x *trackingChange) send() {
 	if !x.client.claim() {
 		return
 	}
-	u, request := x.client.dedicated, resp.AppendCommand(nil, x.words...)
-	u.singleUse = u.singleUse || x.on
-	s := u.beginChange()
-	u.sendSetting(trackingCommand, request, func(reply []byte) { s.noteTracking(x.on, request, x.to, reply) })
+	nq, request := x.client.dedicated, resp.AppendCommand(nil, x.words...)
+	nq.singleUse = nq.singleUse || x.on
+	s := nq.beginChange()
+	nq.sendSetting(trackingCommand, request, func(reply []byte) { s.noteTracking(x.on, request, x.to, reply) })
 }
 
 // sendSetting queues a request that changes a setting of this dedicated connection, on behalf of the
 // client that owns it. The callback note is called with the reply before the reply is forwarded.
-func (u *upstream) sendSetting(cmd *command.Command, request []byte, note func(reply []byte)) {
-	c := u.owner
+func (nq *nodeQueue) sendSetting(cmd *command.Command, request []byte, note func(reply []byte)) {
+	c := nq.owner
 	x := &extra{onReply: func(reply []byte) ([]byte, bool) {
 		note(reply)
 		return nil, false
 	}}
-	c.loop.stats.countRequest(u, route.MasterRead)
-	c.enqueue(u, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
+	c.loop.stats.countRequest(nq, route.MasterRead)
+	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
 }
 
 // invalidation is the prefix of a RESP3 invalidation message. The list of invalidated keys follows it.
@@ -147,8 +147,8 @@ var invalidation = []byte(">2\r\n$10\r\ninvalidate\r\n")
 // invalidateAll is the frame that invalidates every key.
 var invalidateAll = append(bytes.Clone(invalidation), "_\r\n"...)
 
-func (u *upstream) deliverInvalidation(frame []byte) {
-	sendInvalidation(u.owner, u.subscriptions.redirect, frame)
+func (nq *nodeQueue) deliverInvalidation(frame []byte) {
+	sendInvalidation(nq.owner, nq.subscriptions.redirect, frame)
 }
 
 // sendInvalidation forwards an invalidation message to the tracking client, or to that client's
@@ -333,14 +333,14 @@ func (s *subscriptions) noteCaching(cmd *command.Command, reply []byte) {
 // endCaching cancels a CLIENT CACHING that is pending on the node. CLIENT CACHING applies only to the
 // next command. If the proxy answers that command (cmd) itself, the node would wrongly apply the
 // setting to a later read. So endCaching sends the node a PING in place of cmd.
-func (u *upstream) endCaching(cmd *command.Command) {
-	s, q := u.subscriptions, &u.queue
+func (nq *nodeQueue) endCaching(cmd *command.Command) {
+	s, q := nq.subscriptions, &nq.fifo
 	if s == nil || !s.cachingSent || keepsCaching(cmd) {
 		return
 	}
 	s.cachingSent = false
 	if forwarded := q.len() > 0 && q.last().cmd == cmd; !forwarded {
-		u.push(ownEntry(1, nil, func() { s.caching = false }).as(pingCommand), pingRequest)
+		nq.push(ownEntry(1, nil, func() { s.caching = false }).as(pingCommand), pingRequest)
 	}
 }
 

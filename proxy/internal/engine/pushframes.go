@@ -7,28 +7,28 @@ import (
 
 // takePush handles a push frame of the HOLDFAST protocol. It returns false for any other push frame,
 // such as a pub/sub message.
-func (uc *upstreamConn) takePush(frame []byte) bool {
+func (qc *queueConn) takePush(frame []byte) bool {
 	f := protocol.ParseFrame(frame)
 	switch f.Kind {
 	case protocol.NotNative:
 		return false
 	case protocol.NodePosition:
-		uc.position, uc.positionIsNew = f.Position, true
-		if uc.native { // otherwise the frame has come before the reply to HELLO, or from another kind of server
-			uc.progress.Advance(f.Position)
+		qc.position, qc.positionIsNew = f.Position, true
+		if qc.native { // otherwise the frame has come before the reply to HELLO, or from another kind of server
+			qc.progress.Advance(f.Position)
 		}
 	case protocol.ReplicaConfirmed:
-		uc.upstream.loop.replicaConfirmed(f.RunID, f.Position)
+		qc.nodeQueue.loop.replicaConfirmed(f.RunID, f.Position)
 	case protocol.MessageCursor:
-		uc.upstream.bookmark.cursor = f.Cursor()
+		qc.nodeQueue.bookmark.cursor = f.Cursor()
 	case protocol.StillBlocked:
-		uc.stillBlocked(f.Position)
+		qc.stillBlocked(f.Position)
 	case protocol.Refused:
-		uc.refused(string(f.Code), string(f.Text))
+		qc.refused(string(f.Code), string(f.Text))
 	case protocol.SlowScript:
-		uc.leaveToSlowScript()
+		qc.leaveToSlowScript()
 	case protocol.Unconfirmed:
-		uc.unconfirmed(string(f.Text))
+		qc.unconfirmed(string(f.Text))
 	}
 	return true
 }
@@ -36,18 +36,18 @@ func (uc *upstreamConn) takePush(frame []byte) bool {
 // refused handles a Holdfast node's notice that it is not serving. The node has executed neither the
 // refused request nor any later one on this connection, and never will, so they can all be resent on a
 // new connection.
-func (uc *upstreamConn) refused(reason, text string) {
-	u := uc.upstream
-	why := uc.addr + " refuses: " + reason + " " + text
-	u.loop.stats.Refusals++
+func (qc *queueConn) refused(reason, text string) {
+	nq := qc.nodeQueue
+	why := qc.addr + " refuses: " + reason + " " + text
+	nq.loop.stats.Refusals++
 	if reason == protocol.Lagging {
-		uc.node.lagsUntil = u.loop.engine.clock.elapsed() + laggingPause
+		qc.node.lagsUntil = nq.loop.engine.clock.elapsed() + laggingPause
 	}
 	if reason == protocol.Paused {
-		u.restartHoldTimes()
+		nq.restartHoldTimes()
 	}
-	u.disconnect(why, true)
-	u.connectLater(why)
+	nq.disconnect(why, true)
+	nq.connectLater(why)
 }
 
 // replicaConfirmed records a replica's position as reported by the master.
@@ -62,15 +62,15 @@ func (l *loop) replicaConfirmed(runID []byte, p protocol.Position) {
 
 // askPosition queries a Holdfast replica's replication position, unless such a query is already
 // outstanding.
-func (uc *upstreamConn) askPosition() {
-	if uc.positionAsked || !uc.native {
+func (qc *queueConn) askPosition() {
+	if qc.positionAsked || !qc.native {
 		return
 	}
-	uc.positionAsked = true
-	uc.upstream.askPosition(func(at protocol.Position, known bool) {
-		if uc.positionAsked = false; known && uc.upstream != nil {
-			uc.progress.Advance(at)
-			uc.upstream.loop.waitingReads.retry()
+	qc.positionAsked = true
+	qc.nodeQueue.askPosition(func(at protocol.Position, known bool) {
+		if qc.positionAsked = false; known && qc.nodeQueue != nil {
+			qc.progress.Advance(at)
+			qc.nodeQueue.loop.waitingReads.retry()
 		}
 	}, nil)
 }
@@ -86,46 +86,46 @@ func (uc *upstreamConn) askPosition() {
 
 // leaveToSlowScript turns a shared connection into a dedicated one for the client whose slow script is
 // running on it. The other clients' requests move to a new connection.
-func (uc *upstreamConn) leaveToSlowScript() {
-	u := uc.upstream
-	if u.dedicated || u.queue.inFlight() == 0 {
+func (qc *queueConn) leaveToSlowScript() {
+	nq := qc.nodeQueue
+	if nq.dedicated || nq.fifo.inFlight() == 0 {
 		return
 	}
-	c := u.queue.peek().client
-	mine := u.pool.newUpstream()
-	mine.owner, mine.dedicated, mine.conn = c, true, uc
-	mine.queue.answered = u.queue.answered
-	others := queue{}
-	if uc.toResend != nil {
-		uc.toResend, uc.laterWrites = uc.toResend.takeClient(c, &others), nil
+	c := nq.fifo.peek().client
+	mine := nq.pool.newNodeQueue()
+	mine.owner, mine.dedicated, mine.conn = c, true, qc
+	mine.fifo.answered = nq.fifo.answered
+	others := fifo{}
+	if qc.toResend != nil {
+		qc.toResend, qc.laterWrites = qc.toResend.takeClient(c, &others), nil
 	}
 	first := true
-	u.queue.each(func(e *entry, frame []byte, sent bool) {
+	nq.fifo.each(func(e *entry, frame []byte, sent bool) {
 		switch {
 		case first:
-			mine.queue.push(*e, frame)
-			mine.queue.markSent(1)
-			mine.queue.push(ownEntry(1, nil, nil), aloneRequest)
+			mine.fifo.push(*e, frame)
+			mine.fifo.markSent(1)
+			mine.fifo.push(ownEntry(1, nil, nil), aloneRequest)
 			first = false
 		case e.client == nil && (sent || e.kind == kindOwn): // nobody waits for the reply
 			e.giveUpOwn()
 		case e.client == c:
-			mine.queue.push(*e, frame)
+			mine.fifo.push(*e, frame)
 		default:
 			others.push(*e, frame)
 		}
 	})
-	u.queue, u.conn = others, nil
-	u.graceTimer.Stop()
-	u.graceTimer = nil
-	u.settleSoon()
+	nq.fifo, nq.conn = others, nil
+	nq.graceTimer.Stop()
+	nq.graceTimer = nil
+	nq.settleSoon()
 	if c == nil { // the script's client has disconnected; the script keeps running on the node
-		uc.abandon()
+		qc.abandon()
 		return
 	}
-	u.loop.countDedicated(1)
-	u.pool.dedicated = append(u.pool.dedicated, mine)
-	uc.upstream, c.current = mine, mine
+	nq.loop.countDedicated(1)
+	nq.pool.dedicated = append(nq.pool.dedicated, mine)
+	qc.nodeQueue, c.current = mine, mine
 	mine.followMaster()
 	mine.settleSoon()
 }

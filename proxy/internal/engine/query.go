@@ -21,7 +21,7 @@ const queryTimeout = 500 * time.Millisecond
 // ask sends the command args to a node on behalf of the client, which must have no pending requests.
 // The client's current request is suspended, and is processed again when the node's reply arrives. If
 // urgent is true, it is processed after queryTimeout even without a reply.
-func (c *client) ask(u *upstream, urgent bool, answer func(frame []byte), args ...string) {
+func (c *client) ask(nq *nodeQueue, urgent bool, answer func(frame []byte), args ...string) {
 	q := &query{c, c.loop.engine.clock.now(), answer}
 	c.query = q
 	c.suspend()
@@ -34,7 +34,7 @@ func (c *client) ask(u *upstream, urgent bool, answer func(frame []byte), args .
 		},
 	}
 	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: true}
-	sessionCheck{e, resp.AppendCommand(nil, args...)}.send(bypassGate(c, u))
+	sessionCheck{e, resp.AppendCommand(nil, args...)}.send(bypassGate(c, nq))
 	if !urgent {
 		return
 	}
@@ -66,7 +66,7 @@ func (l *loop) expireQueries() {
 		case l.engine.clock.since(q.askedAt) < queryTimeout:
 			l.urgentQueries = append(l.urgentQueries, q)
 		default:
-			c.current.queue.forgetClient(c) // this drops only the query, as the client has no other pending request
+			c.current.fifo.forgetClient(c) // this drops only the query, as the client has no other pending request
 			c.current.settleSoon()
 			q.answered(nil)
 			c.countAnswered(1)

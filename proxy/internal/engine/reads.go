@@ -37,7 +37,7 @@ import (
 type readState struct {
 	first        protocol.Position          // the newest replication position of shard 0 that the client has seen
 	others       map[int]*protocol.Position // the newest positions seen of the other shards, by shard index
-	lastReplica  int32                      // index in upstreamPool.replicas of the replica used last
+	lastReplica  int32                      // index in queuePool.replicas of the replica used last
 	lastWrite    uint32                     // time of the client's last write, in ms since the proxy started; 0 if none
 	waitingSince uint32                     // when the next read began to wait for a replica; 0 if it is not waiting
 	waiting      bool                       // the client is in loop.waitingReads
@@ -74,9 +74,9 @@ func (r *readState) observe(sh *shard, at protocol.Position) {
 	}
 }
 
-// chooseReader returns the upstream for a read of a session that has no pending requests. It returns
-// nil if the read has to wait for a replica.
-func (s *upstreamPool) chooseReader(r *readState, needs *freshness.Requirement) *upstream {
+// chooseReader returns the node queue for a read of a session that has no pending requests. It returns nil if the read
+// has to wait for a replica.
+func (s *queuePool) chooseReader(r *readState, needs *freshness.Requirement) *nodeQueue {
 	n := len(s.replicas)
 	if n == 0 {
 		return s.master
@@ -101,21 +101,21 @@ func (s *upstreamPool) chooseReader(r *readState, needs *freshness.Requirement) 
 
 // needsReplica reports whether reads cannot fall back to the master, because read-policy forbids it or
 // the master is down.
-func (s *upstreamPool) needsReplica() bool {
+func (s *queuePool) needsReplica() bool {
 	return s.loop.engine.policy == route.ReplicaOnly || s.master.isDown()
 }
 
 // freshReplica returns a replica that can serve the read, or nil. It prefers the one used last, which has
 // everything that the session read there.
-func (s *upstreamPool) freshReplica(r *readState, n int, needs *freshness.Requirement, lastResort bool) *upstream {
+func (s *queuePool) freshReplica(r *readState, n int, needs *freshness.Requirement, lastResort bool) *nodeQueue {
 	for i := range n {
 		at := int(r.lastReplica) + i
 		for at >= n {
 			at -= n
 		}
-		if u := s.replicas[at]; u.takesReads(lastResort) && u.isFresh(r, needs) {
+		if nq := s.replicas[at]; nq.takesReads(lastResort) && nq.isFresh(r, needs) {
 			r.lastReplica = int32(at)
-			return u
+			return nq
 		}
 	}
 	return nil
@@ -123,49 +123,49 @@ func (s *upstreamPool) freshReplica(r *readState, n int, needs *freshness.Requir
 
 // takesReads reports whether a replica is connected and healthy, and gives the user the same permissions as
 // the master.
-func (u *upstream) takesReads(lastResort bool) bool {
-	return u.conn != nil && u.conn.takesRequests() && u.loop.replicaWatch.admits(u, lastResort) && u.hasMastersRights()
+func (nq *nodeQueue) takesReads(lastResort bool) bool {
+	return nq.conn != nil && nq.conn.takesRequests() && nq.loop.replicaWatch.admits(nq, lastResort) && nq.hasMastersRights()
 }
 
 // isFresh reports whether a connected replica has the data that a read requires.
-func (u *upstream) isFresh(r *readState, needs *freshness.Requirement) bool {
-	if needs.HasCursor && !u.shard.hasMastersOrder(u.node) || needs.IsNewer && u.conn.lacksNewerReads || needs.MayBeSlow && u.node.reserved {
+func (nq *nodeQueue) isFresh(r *readState, needs *freshness.Requirement) bool {
+	if needs.HasCursor && !nq.shard.hasMastersOrder(nq.node) || needs.IsNewer && nq.conn.lacksNewerReads || needs.MayBeSlow && nq.node.reserved {
 		return false
 	}
-	switch eng := u.loop.engine; {
+	switch eng := nq.loop.engine; {
 	case eng.rounds:
-		return u.canReach(needs.Position)
+		return nq.canReach(needs.Position)
 	case eng.eventual:
-		return u.node.isWithinMaxLag(eng)
-	case u.conn.native && u.shard.hasComparablePositions():
-		return u.conn.progress.Covers(needs.Position, u.shard.topology.Epoch)
-	case u.conn.native && u.shard.masterIsNative() && !u.conn.progress.Covers(needs.Position, 0):
+		return nq.node.isWithinMaxLag(eng)
+	case nq.conn.native && nq.shard.hasComparablePositions():
+		return nq.conn.progress.Covers(needs.Position, nq.shard.topology.Epoch)
+	case nq.conn.native && nq.shard.masterIsNative() && !nq.conn.progress.Covers(needs.Position, 0):
 		return false
 	default:
 		lag := eng.cfg.MaxReplicaLag + maxTurn
 		wroteLately := r.lastWrite != 0 && time.Duration(eng.clock.coarse()-r.lastWrite)*time.Millisecond <= lag
 		writtenLately := needs.LastWrite != 0 && time.Duration(eng.clock.elapsed()-needs.LastWrite)*time.Millisecond <= lag
-		return !wroteLately && !writtenLately && needs.Position != freshness.OnlyMaster && u.node.isWithinMaxLag(eng)
+		return !wroteLately && !writtenLately && needs.Position != freshness.OnlyMaster && nq.node.isWithinMaxLag(eng)
 	}
 }
 
 // learnAboutReplicas connects to the replicas. It asks each replica that seems too far behind for the
 // read (needs) for its current replication position.
-func (s *upstreamPool) learnAboutReplicas(needs *freshness.Requirement) {
-	for _, u := range s.replicas {
-		u.learnAboutReplica(needs)
+func (s *queuePool) learnAboutReplicas(needs *freshness.Requirement) {
+	for _, nq := range s.replicas {
+		nq.learnAboutReplica(needs)
 	}
 }
 
-func (u *upstream) learnAboutReplica(needs *freshness.Requirement) {
-	switch uc := u.conn; {
-	case u.loop.replicaWatch.healthOf(u.node) > freshness.Slow: // skip a silent or stale replica; the poller detects its recovery
-	case uc == nil:
-		if u.hasMastersRights() {
-			u.dialReplica()
+func (nq *nodeQueue) learnAboutReplica(needs *freshness.Requirement) {
+	switch qc := nq.conn; {
+	case nq.loop.replicaWatch.healthOf(nq.node) > freshness.Slow: // skip a silent or stale replica; the poller detects its recovery
+	case qc == nil:
+		if nq.hasMastersRights() {
+			nq.dialReplica()
 		}
-	case uc.takesRequests() && uc.native && !uc.progress.Covers(needs.Position, u.shard.topology.Epoch):
-		uc.askPosition()
+	case qc.takesRequests() && qc.native && !qc.progress.Covers(needs.Position, nq.shard.topology.Epoch):
+		qc.askPosition()
 	}
 }
 
@@ -176,7 +176,7 @@ type waitingReads struct {
 
 // add makes the next read of c wait for a replica of the pool, and returns false. After hold-timeout it
 // answers the read with an UNAVAILABLE error instead.
-func (w *waitingReads) add(pool *upstreamPool, c *client) bool {
+func (w *waitingReads) add(pool *queuePool, c *client) bool {
 	eng, r := c.loop.engine, &c.reads
 	if r.waitingSince == 0 {
 		r.waitingSince = eng.clock.now()
@@ -185,7 +185,7 @@ func (w *waitingReads) add(pool *upstreamPool, c *client) bool {
 		r.waitingSince = 0
 		c.loop.stats.Unavailable++
 		why := "was fresh enough for this read"
-		if slices.ContainsFunc(pool.replicas, func(u *upstream) bool { return u.comparedRights == otherRights }) {
+		if slices.ContainsFunc(pool.replicas, func(nq *nodeQueue) bool { return nq.comparedRights == otherRights }) {
 			why = "gives this user the rights that it has at the master (compare ACL GETUSER on the nodes), so none served this read"
 		}
 		return c.reply(appendError("UNAVAILABLE no replica " + why + " within " + eng.cfg.HoldTimeout.String()))
@@ -227,8 +227,7 @@ func readsOneKey(cmd *command.Command, args [][]byte) bool {
 	return cmd.First == 1 && len(cmd.Specs) == 1 && (cmd.Last == 1 || len(args) == 2)
 }
 
-// isDoubtfulMiss reports whether the master has to confirm a reply from u. A master that is down moves
-// no keys.
-func isDoubtfulMiss(u *upstream, reply []byte) bool {
-	return !u.leadsToMaster() && cluster.MayBeMiss(reply) && !u.pool.master.isDown()
+// isDoubtfulMiss reports whether the master has to confirm a reply from nq. A master that is down moves no keys.
+func isDoubtfulMiss(nq *nodeQueue, reply []byte) bool {
+	return !nq.leadsToMaster() && cluster.MayBeMiss(reply) && !nq.pool.master.isDown()
 }

@@ -8,16 +8,16 @@ import (
 // recallBlocked asks a replaced master to end the command that is blocked on the connection, so that it can
 // be sent to the new master. The old master may be demoted only many seconds later. If the proxy
 // just closed the connection, it could not tell whether the command had taken an element.
-func (uc *upstreamConn) recallBlocked() {
-	sh := uc.shard
-	if sh.term == 0 || sh.retired || uc.native || uc.clientID == 0 || !uc.upstream.queue.hasBlocking() {
+func (qc *queueConn) recallBlocked() {
+	sh := qc.shard
+	if sh.term == 0 || sh.retired || qc.native || qc.clientID == 0 || !qc.nodeQueue.fifo.hasBlocking() {
 		return
 	}
 	if sh.toRecall == nil {
 		sh.toRecall = map[string][]int64{}
 		sh.loop.io.Post(sh.sendRecalls)
 	}
-	uc.recalled, sh.toRecall[uc.addr] = true, append(sh.toRecall[uc.addr], uc.clientID)
+	qc.recalled, sh.toRecall[qc.addr] = true, append(sh.toRecall[qc.addr], qc.clientID)
 }
 
 // sendRecalls sends CLIENT UNBLOCK for the collected connections. If that fails, their grace period ends them.
@@ -40,11 +40,11 @@ func (sh *shard) sendRecalls() {
 }
 
 // awaitsRecall reports whether a recalled command is likely to return, because the topology shows its node as up.
-func (uc *upstreamConn) awaitsRecall() bool {
-	return uc.recalled && hasWorkingReplica(uc.shard.topology, uc.addr)
+func (qc *queueConn) awaitsRecall() bool {
+	return qc.recalled && hasWorkingReplica(qc.shard.topology, qc.addr)
 }
 
 // isRecall reports whether a reply is the error that recallBlocked has caused.
-func (uc *upstreamConn) isRecall(reply []byte) bool {
-	return uc.recalled && bytes.HasPrefix(reply, []byte("-UNBLOCKED client unblocked "))
+func (qc *queueConn) isRecall(reply []byte) bool {
+	return qc.recalled && bytes.HasPrefix(reply, []byte("-UNBLOCKED client unblocked "))
 }

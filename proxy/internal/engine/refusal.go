@@ -27,106 +27,105 @@ func isScript(c *command.Command) bool {
 // takeRefusal handles an error such as READONLY by setting the oldest request aside to be resent. It
 // does nothing and returns false if the request is a script that may have modified data before the
 // error.
-func (uc *upstreamConn) takeRefusal(frame []byte) bool {
-	u := uc.upstream
-	e := u.queue.peek()
-	if isScript(e.cmd) && !uc.noteRefusedScript(e, frame) {
+func (qc *queueConn) takeRefusal(frame []byte) bool {
+	nq := qc.nodeQueue
+	e := nq.fifo.peek()
+	if isScript(e.cmd) && !qc.noteRefusedScript(e, frame) {
 		return false
 	}
-	if uc.toResend == nil {
+	if qc.toResend == nil {
 		line, _ := cutLine(frame)
-		uc.toResend = &queue{}
+		qc.toResend = &fifo{}
 		if frame[0] == '*' {
 			line = []byte("-READONLY in a transaction")
 		}
-		uc.refusal = uc.addr + " refuses: " + string(line[1:])
-		u.loop.stats.Refusals++
+		qc.refusal = qc.addr + " refuses: " + string(line[1:])
+		nq.loop.stats.Refusals++
 	}
 	if e.extra != nil && e.extra.lastOnly {
 		e.extra.refused = true
-		uc.takeRefusedBlock()
+		qc.takeRefusedBlock()
 		return true
 	}
-	uc.resendHead(*e)
+	qc.resendHead(*e)
 	return true
 }
 
 // takeRefusedBlock consumes one reply to a transaction in which the node has refused a command. The
 // last reply, the one to EXEC, means that nothing was executed, so the whole transaction can then be
 // resent.
-func (uc *upstreamConn) takeRefusedBlock() {
-	e := uc.upstream.queue.peek()
+func (qc *queueConn) takeRefusedBlock() {
+	e := qc.nodeQueue.fifo.peek()
 	if e.repliesLeft--; e.repliesLeft > 0 {
 		return
 	}
 	e.repliesLeft, e.extra.refused = e.extra.replies, false
 	if e.extra.watched { // the next connection would run the transaction without its WATCH
-		uc.toResend.push(newLocalReply(e, e.extra.reply), nil)
-		uc.upstream.queue.pop()
-	} else if !uc.answerIfOverwritten() {
-		uc.resendHead(*e)
+		qc.toResend.push(newLocalReply(e, e.extra.reply), nil)
+		qc.nodeQueue.fifo.pop()
+	} else if !qc.answerIfOverwritten() {
+		qc.resendHead(*e)
 	}
 }
 
-// resendHead moves e, the oldest request in the queue, to uc.toResend, to be sent again on the next
-// connection.
-func (uc *upstreamConn) resendHead(e entry) {
-	u := uc.upstream
-	frame := u.queue.firstFrame()
-	now := u.loop.engine.clock.now()
+// resendHead moves e, the oldest request in the queue, to qc.toResend, to be sent again on the next connection.
+func (qc *queueConn) resendHead(e entry) {
+	nq := qc.nodeQueue
+	frame := nq.fifo.firstFrame()
+	now := nq.loop.engine.clock.now()
 	if e.heldSince == 0 {
 		e.heldSince = now
 	}
 	if e.kind == kindBlocking {
-		frame = uc.reissue(u.loop, &e, frame)
+		frame = qc.reissue(nq.loop, &e, frame)
 	}
-	uc.toResend.push(e, frame)
-	u.queue.pop()
+	qc.toResend.push(e, frame)
+	nq.fifo.pop()
 }
 
 // holdBackReply keeps a client's replies in order when one of its earlier requests has to be resent.
 // If the given reply answers a read, it is dropped and the read is resent too. If it answers a write,
 // it is queued behind the earlier request. Of a request with several replies, only the last reply is
 // treated this way. The result is false if the client has no request to resend.
-func (uc *upstreamConn) holdBackReply(frame []byte) bool {
-	u := uc.upstream
-	e := *u.queue.peek()
-	if e.client == nil || !uc.toResend.hasClient(e.client) {
+func (qc *queueConn) holdBackReply(frame []byte) bool {
+	nq := qc.nodeQueue
+	e := *nq.fifo.peek()
+	if e.client == nil || !qc.toResend.hasClient(e.client) {
 		return false
 	}
 	if e.repliesLeft > 1 {
-		u.queue.peek().repliesLeft--
+		nq.fifo.peek().repliesLeft--
 		return true
 	}
 	if e.kind == kindRead {
-		if uc.answerIfOverwritten() {
+		if qc.answerIfOverwritten() {
 			return true
 		}
 		if e.extra != nil {
 			e.repliesLeft = max(1, e.extra.replies)
 		}
-		uc.resendHead(e)
+		qc.resendHead(e)
 	} else {
-		if uc.native { // a Holdfast node reports its replication position; record it so that the client's later reads see this write
-			e.client.reads.observe(uc.shard, uc.position)
+		if qc.native { // a Holdfast node reports its replication position; record it so that the client's later reads see this write
+			e.client.reads.observe(qc.shard, qc.position)
 		}
-		if uc.term != 0 {
-			uc.noteWrite(&e)
+		if qc.term != 0 {
+			qc.noteWrite(&e)
 		}
-		uc.noteAnswered(&e, u.queue.firstFrame())
-		uc.toResend.push(newLocalReply(&e, append([]byte(nil), frame...)), nil)
-		u.queue.pop()
+		qc.noteAnswered(&e, nq.fifo.firstFrame())
+		qc.toResend.push(newLocalReply(&e, append([]byte(nil), frame...)), nil)
+		nq.fifo.pop()
 	}
 	return true
 }
 
 // finishResend closes a connection on which a request was refused, once all outstanding replies have
 // arrived. The refused requests are resent after reconnecting.
-func (uc *upstreamConn) finishResend() {
-	u := uc.upstream
-	if u.queue.inFlight() == 0 {
-		u.disconnect(uc.refusal, false)
-		u.connectLater(uc.refusal)
+func (qc *queueConn) finishResend() {
+	nq := qc.nodeQueue
+	if nq.fifo.inFlight() == 0 {
+		nq.disconnect(qc.refusal, false)
+		nq.connectLater(qc.refusal)
 	}
 }
 
@@ -137,57 +136,57 @@ func (uc *upstreamConn) finishResend() {
 
 // unconfirmed handles the master's notice that it withholds the reply to the oldest request, because
 // replicas have not acknowledged the data in time. text is the error message for the client.
-func (uc *upstreamConn) unconfirmed(text string) {
-	u := uc.upstream
-	if u.queue.inFlight() == 0 {
-		uc.fail(uc.addr + " sent a reply without a request")
+func (qc *queueConn) unconfirmed(text string) {
+	nq := qc.nodeQueue
+	if nq.fifo.inFlight() == 0 {
+		qc.fail(qc.addr + " sent a reply without a request")
 		return
 	}
-	e := u.queue.peek()
+	e := nq.fifo.peek()
 	if e.client == nil || e.kind != kindRead {
 		if e.repliesLeft <= 1 { // count a transaction only once
-			u.loop.stats.NoAcks++
-			u.flushCache() // make a CLIENT TRACKING client flush its cache, because the node dropped invalidation messages along with the reply
+			nq.loop.stats.NoAcks++
+			nq.flushCache() // make a CLIENT TRACKING client flush its cache, because the node dropped invalidation messages along with the reply
 		}
-		if reply := resp.AppendError(nil, text); uc.toResend == nil || !uc.holdBackReply(reply) {
-			uc.deliverReply(reply)
+		if reply := resp.AppendError(nil, text); qc.toResend == nil || !qc.holdBackReply(reply) {
+			qc.deliverReply(reply)
 		}
 		return
 	}
-	u.loop.stats.Unconfirmed++
-	if uc.toResend == nil {
-		uc.toResend = &queue{}
-		uc.refusal = uc.addr + " did not get acknowledgements from its replicas in time"
-		uc.laterWrites, uc.laterWritesFrom = laterWritesIn(&u.queue, ifSent), u.queue.popped()
-		u.loop.stats.Refusals++
+	nq.loop.stats.Unconfirmed++
+	if qc.toResend == nil {
+		qc.toResend = &fifo{}
+		qc.refusal = qc.addr + " did not get acknowledgements from its replicas in time"
+		qc.laterWrites, qc.laterWritesFrom = laterWritesIn(&nq.fifo, ifSent), nq.fifo.popped()
+		nq.loop.stats.Refusals++
 	}
 	switch {
 	case e.extra != nil && e.extra.lastOnly: // a transaction, of which more replies may come
 		e.extra.refused = true
-		uc.takeRefusedBlock()
-	case !uc.answerIfOverwritten():
-		uc.resendHead(*e)
+		qc.takeRefusedBlock()
+	case !qc.answerIfOverwritten():
+		qc.resendHead(*e)
 	}
 }
 
 // answerIfOverwritten fails the read at the head of the queue if its client has sent a later write to
 // the same keys, because a resent read would see that write. It reports whether it did so. All of the
 // node's replies to the read must have arrived.
-func (uc *upstreamConn) answerIfOverwritten() bool {
-	u := uc.upstream
-	e := u.queue.peek()
-	place := int(u.queue.popped()-uc.laterWritesFrom) + 1
-	if !uc.laterWrites.cover(e, u.queue.firstFrame(), place) {
+func (qc *queueConn) answerIfOverwritten() bool {
+	nq := qc.nodeQueue
+	e := nq.fifo.peek()
+	place := int(nq.fifo.popped()-qc.laterWritesFrom) + 1
+	if !qc.laterWrites.cover(e, nq.fifo.firstFrame(), place) {
 		return false
 	}
-	u.loop.stats.countOutcome(overwritten)
-	reply := outcomeReply(overwritten, e, uc.refusal)
-	if uc.toResend.hasClient(e.client) {
-		uc.toResend.push(newLocalReply(e, reply), nil)
-		u.queue.pop()
+	nq.loop.stats.countOutcome(overwritten)
+	reply := outcomeReply(overwritten, e, qc.refusal)
+	if qc.toResend.hasClient(e.client) {
+		qc.toResend.push(newLocalReply(e, reply), nil)
+		nq.fifo.pop()
 	} else {
 		e.repliesLeft = 1
-		uc.deliverReply(reply)
+		qc.deliverReply(reply)
 	}
 	return true
 }

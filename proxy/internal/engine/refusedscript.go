@@ -19,15 +19,15 @@ type refusedScript struct {
 
 // noteRefusedScript reports whether the script e may have been refused by a demoted master, given its
 // reply. If so, it keeps the reply in e.
-func (uc *upstreamConn) noteRefusedScript(e *entry, reply []byte) bool {
-	if uc.term == 0 || !hasReplicaError(reply) {
+func (qc *queueConn) noteRefusedScript(e *entry, reply []byte) bool {
+	if qc.term == 0 || !hasReplicaError(reply) {
 		return false
 	}
 	x := new(extra)
 	if e.extra != nil {
 		*x = *e.extra
 	}
-	x.refusedScript = &refusedScript{uc.term, bytes.Clone(reply)}
+	x.refusedScript = &refusedScript{qc.term, bytes.Clone(reply)}
 	e.extra = x
 	return true
 }
@@ -48,25 +48,25 @@ func hasReplicaError(reply []byte) bool {
 // refusesScriptInExec reports whether the reply is that of a transaction whose script a demoted master may have
 // stopped. A replica runs a transaction that writes only in scripts. After WATCH it cannot be resent, nor if
 // another of its commands has had an effect.
-func (uc *upstreamConn) refusesScriptInExec(reply []byte) bool {
-	e := uc.upstream.queue.peek()
-	return e.cmd == execCommand && e.kind == kindWrite && e.extra != nil && !e.extra.watched && !e.extra.runsOnce && uc.shard.loop.cluster == nil && uc.noteRefusedScript(e, reply)
+func (qc *queueConn) refusesScriptInExec(reply []byte) bool {
+	e := qc.nodeQueue.fifo.peek()
+	return e.cmd == execCommand && e.kind == kindWrite && e.extra != nil && !e.extra.watched && !e.extra.runsOnce && qc.shard.loop.cluster == nil && qc.noteRefusedScript(e, reply)
 }
 
 // resolveRefusedScripts runs when a new connection has opened. If the master is still the same, the
 // scripts that it answered with -READONLY get that reply instead of being resent.
-func (u *upstream) resolveRefusedScripts() {
-	term := u.shard.term
+func (nq *nodeQueue) resolveRefusedScripts() {
+	term := nq.shard.term
 	if term == 0 {
 		return
 	}
-	old := u.queue
-	u.queue = queue{}
+	old := nq.fifo
+	nq.fifo = fifo{}
 	old.each(func(e *entry, frame []byte, _ bool) {
 		if x := e.extra; x != nil && x.refusedScript != nil && x.refusedScript.term == term {
-			u.queue.push(newLocalReply(e, x.refusedScript.reply), nil)
+			nq.fifo.push(newLocalReply(e, x.refusedScript.reply), nil)
 		} else {
-			u.queue.push(*e, frame)
+			nq.fifo.push(*e, frame)
 		}
 	})
 }

@@ -31,14 +31,14 @@ const (
 
 // admits reports whether a replica is healthy enough for a new read. If lastResort is set, because the
 // master cannot take the read, a slow replica is accepted too.
-func (w *replicaWatch) admits(u *upstream, lastResort bool) bool {
-	switch w.healthOf(u.node) {
+func (w *replicaWatch) admits(nq *nodeQueue, lastResort bool) bool {
+	switch w.healthOf(nq.node) {
 	case freshness.Healthy:
-		return u.conn.stall.idleChecks < stallChecks
+		return nq.conn.stall.idleChecks < stallChecks
 	case freshness.Slow:
 		return lastResort
 	case freshness.Unchecked:
-		return lastResort && u.node.polled && u.pool.master.isDown()
+		return lastResort && nq.node.polled && nq.pool.master.isDown()
 	}
 	return false
 }
@@ -79,16 +79,16 @@ func (w *replicaWatch) check() {
 		if s.keepsDownReplica {
 			s.follow(s.shard.topology)
 		}
-		for _, u := range s.replicas {
-			if uc := u.conn; uc != nil && (!uc.open || u.queue.len() > 0) {
-				w.checkConn(u, &uc.stall)
+		for _, nq := range s.replicas {
+			if qc := nq.conn; qc != nil && (!qc.open || nq.fifo.len() > 0) {
+				w.checkConn(nq, &qc.stall)
 				w.arm()
 			}
 		}
 	}
 }
 
-func (w *replicaWatch) checkConn(u *upstream, p *stallState) {
+func (w *replicaWatch) checkConn(nq *nodeQueue, p *stallState) {
 	if p.idle {
 		p.idleChecks++
 	}
@@ -96,13 +96,13 @@ func (w *replicaWatch) checkConn(u *upstream, p *stallState) {
 	if p.idleChecks < stallChecks {
 		return
 	}
-	if long, frame := u.longRead(); long != nil {
-		u.moveOthersToMaster(u.slowClients(long, frame))
+	if long, frame := nq.longRead(); long != nil {
+		nq.moveOthersToMaster(nq.slowClients(long, frame))
 		return
 	}
-	u.node.health = freshness.Silent
-	w.loop.engine.monitor.NoteStall(u.node.addr)
-	u.conn.fail(u.node.addr + " does not answer")
+	nq.node.health = freshness.Silent
+	w.loop.engine.monitor.NoteStall(nq.node.addr)
+	nq.conn.fail(nq.node.addr + " does not answer")
 }
 
 // returnTo reconnects to the replica n after it has recovered. Clients keep reading from the replica
@@ -110,9 +110,9 @@ func (w *replicaWatch) checkConn(u *upstream, p *stallState) {
 // the new connections have had time to open.
 func (w *replicaWatch) returnTo(n *node) {
 	for s := range w.loop.pools {
-		for _, u := range s.replicas {
-			if u.node == n && u.triedAddr != "" && s.set.sessions > 0 {
-				u.dial()
+		for _, nq := range s.replicas {
+			if nq.node == n && nq.triedAddr != "" && s.set.sessions > 0 {
+				nq.dial()
 			}
 		}
 	}
@@ -126,17 +126,17 @@ func (w *replicaWatch) returnTo(n *node) {
 // longRead returns the client's read that the replica has been executing for a long time, or nil. A
 // plain Redis does not report long-running requests, so there the first command in flight of the @slow
 // category is assumed to be the cause.
-func (u *upstream) longRead() (long *entry, request []byte) {
-	uc, number := u.conn, u.queue.answered
-	if uc == nil || uc.native && !u.node.executesLong {
+func (nq *nodeQueue) longRead() (long *entry, request []byte) {
+	qc, number := nq.conn, nq.fifo.answered
+	if qc == nil || qc.native && !nq.node.executesLong {
 		return nil, nil
 	}
-	u.queue.each(func(e *entry, frame []byte, sent bool) {
+	nq.fifo.each(func(e *entry, frame []byte, sent bool) {
 		if !sent || e.kind == kindLocalReply || long != nil {
 			return
 		}
 		number += e.requests()
-		if e.client != nil && (number == uc.longRequest || !uc.native && e.cmd != nil && e.cmd.Cats&command.CatSlow != 0) {
+		if e.client != nil && (number == qc.longRequest || !qc.native && e.cmd != nil && e.cmd.Cats&command.CatSlow != 0) {
 			long, request = e, frame
 		}
 	})
@@ -147,9 +147,9 @@ func (u *upstream) longRead() (long *entry, request []byte) {
 // clients. The replica's replies to the moved reads will be dropped. If the replica has refused one of
 // a client's reads, that client's reads are not moved either, because they would overtake the refused
 // read.
-func (u *upstream) moveOthersToMaster(stay []*client) {
-	to, refused := u.pool.master, u.conn.toResend
-	u.queue.each(func(e *entry, frame []byte, _ bool) {
+func (nq *nodeQueue) moveOthersToMaster(stay []*client) {
+	to, refused := nq.pool.master, nq.conn.toResend
+	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
 		if e.client == nil || slices.Contains(stay, e.client) || refused != nil && refused.hasClient(e.client) {
 			return
 		}

@@ -114,10 +114,10 @@ func TestLongReadStaysAtItsReplica(t *testing.T) {
 	g.b.mu.Lock()
 	l := g.p.allLoops()[0]
 	l.io.Post(func() { // in one step, so that no check comes before the replica's report
-		u := l.clients[1].pinnedPool().replicas[0]
-		u.node.executesLong, u.conn.longRequest = true, u.queue.answered+uint64(u.queue.len())+1
+		nq := l.clients[1].pinnedPool().replicas[0]
+		nq.node.executesLong, nq.conn.longRequest = true, nq.fifo.answered+uint64(nq.fifo.len())+1
 		for id := range int64(2) {
-			l.clients[id+1].send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
+			l.clients[id+1].send(nq, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
 		}
 	})
 	if got := other.receive(); got != "master" {
@@ -161,17 +161,17 @@ func TestMovedReadsKeepTheirOrder(t *testing.T) {
 	c := connect(t, g.addr)
 	stall := func(l *loop) int {
 		busy, other := l.clients[1], l.clients[2]
-		u := busy.pinnedPool().replicas[0]
-		if !u.ready() || u.queue.len() > 0 {
+		nq := busy.pinnedPool().replicas[0]
+		if !nq.ready() || nq.fifo.len() > 0 {
 			return 0
 		}
-		other.send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET a\r\n"))
-		busy.send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
-		other.send(u, specOf(nil), route.Read, freshness.NoKeys, []byte("GET b\r\n"))
-		u.queue.markSent(u.queue.len())
-		u.conn.takeRefusal([]byte("-MASTERDOWN no link\r\n"))
-		u.moveOthersToMaster([]*client{busy})
-		u.conn.fail("it has ended")
+		other.send(nq, specOf(nil), route.Read, freshness.NoKeys, []byte("GET a\r\n"))
+		busy.send(nq, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
+		other.send(nq, specOf(nil), route.Read, freshness.NoKeys, []byte("GET b\r\n"))
+		nq.fifo.markSent(nq.fifo.len())
+		nq.conn.takeRefusal([]byte("-MASTERDOWN no link\r\n"))
+		nq.moveOthersToMaster([]*client{busy})
+		nq.conn.fail("it has ended")
 		return 1
 	}
 	testkit.Eventually(t, "the replica's connection is idle", func() bool {

@@ -9,9 +9,9 @@ import (
 	"holdfast/proxy/internal/route"
 )
 
-// outcome is what happens to a request whose connection to a node was lost before the reply arrived.
-// upstream.requeue decides it when the connection is lost, and upstream.resolveLost decides again once
-// the next master has reported on the requests.
+// outcome is what happens to a request whose connection to a node was lost before the reply arrived. nodeQueue.requeue
+// decides it when the connection is lost, and nodeQueue.resolveLost decides again once the next master has reported on
+// the requests.
 type outcome uint8
 
 const (
@@ -111,32 +111,32 @@ func (x *loss) outcomeOf(e *entry, frame []byte, sent bool, place int) outcome {
 	return sentAgain
 }
 
-// requeue decides the outcome of each queued request after the upstream has lost the connection uc.
-// refused is true if the node is known to have executed none of them.
-func (u *upstream) requeue(uc *upstreamConn, refused bool) {
-	old := u.queue
-	u.queue = queue{}
-	if uc.toResend != nil { // requests that the node refused earlier are the oldest, so they are resent first
-		u.queue = *uc.toResend
+// requeue decides the outcome of each queued request after the node queue has lost the connection qc. refused is true
+// if the node is known to have executed none of them.
+func (nq *nodeQueue) requeue(qc *queueConn, refused bool) {
+	old := nq.fifo
+	nq.fifo = fifo{}
+	if qc.toResend != nil { // requests that the node refused earlier are the oldest, so they are resent first
+		nq.fifo = *qc.toResend
 	}
-	x := loss{refused: refused, canAsk: uc.numbersRequests && u.leadsToMaster()}
+	x := loss{refused: refused, canAsk: qc.numbersRequests && nq.leadsToMaster()}
 	if !refused {
 		x.laterWrites = laterWritesIn(&old, ifSent)
 	}
 	place, number := 0, old.answered
-	lost := &lostConn{id: uc.id, after: old.answered, unchangedAt: uc.unchangedAt, runID: uc.hello.RunID, addr: uc.addr, longRequest: uc.longRequest}
-	lost.confirmsMessages = uc.hello.Can(protocol.CapPipelines)
+	lost := &lostConn{id: qc.id, after: old.answered, unchangedAt: qc.unchangedAt, runID: qc.hello.RunID, addr: qc.addr, longRequest: qc.longRequest}
+	lost.confirmsMessages = qc.hello.Can(protocol.CapPipelines)
 	old.each(func(e *entry, frame []byte, sent bool) {
 		place++
 		if sent && e.kind != kindLocalReply {
 			number += e.requests()
 		}
-		o, why := x.outcomeOf(e, frame, sent, place), lostBeforeReply(uc.addr)
+		o, why := x.outcomeOf(e, frame, sent, place), lostBeforeReply(qc.addr)
 		if sent && !refused && (o == askedAbout || o == sentAgain && e.kind != kindLocalReply) {
-			if u.leadsToMaster() {
+			if nq.leadsToMaster() {
 				lost.askNext = lost.askNext || o == askedAbout
-				u.noteInFlight(uc, e, number, lost)
-			} else if u.killedReplica(uc, e, number, lost) {
+				nq.noteInFlight(qc, e, number, lost)
+			} else if nq.killedReplica(qc, e, number, lost) {
 				o, why = suspected, lost.longRequestText()
 			}
 		}
@@ -144,23 +144,23 @@ func (u *upstream) requeue(uc *upstreamConn, refused bool) {
 		case dropped:
 			e.giveUpOwn()
 		case askedAbout, sentAgain:
-			u.requeueRequest(uc, e, frame, sent)
+			nq.requeueRequest(qc, e, frame, sent)
 		default:
-			u.loop.stats.countOutcome(o)
-			u.queue.push(newLocalReply(e, outcomeReply(o, e, why)), nil)
+			nq.loop.stats.countOutcome(o)
+			nq.fifo.push(newLocalReply(e, outcomeReply(o, e, why)), nil)
 		}
 	})
-	if u.node != nil {
-		u.moveToMaster()
+	if nq.node != nil {
+		nq.moveToMaster()
 	}
 }
 
-// requeueRequest queues a request for the next connection. sent is true if the request was sent on the
-// lost connection uc, in which case some of its replies may have arrived.
-func (u *upstream) requeueRequest(uc *upstreamConn, e *entry, frame []byte, sent bool) {
-	now := u.loop.engine.clock.now()
+// requeueRequest queues a request for the next connection. sent is true if the request was sent on the lost connection
+// qc, in which case some of its replies may have arrived.
+func (nq *nodeQueue) requeueRequest(qc *queueConn, e *entry, frame []byte, sent bool) {
+	now := nq.loop.engine.clock.now()
 	if sent && e.kind == kindBlocking {
-		frame = uc.reissue(u.loop, e, frame)
+		frame = qc.reissue(nq.loop, e, frame)
 	}
 	if sent && e.extra != nil && e.extra.replies > 1 {
 		e.prepareResend()
@@ -168,18 +168,18 @@ func (u *upstream) requeueRequest(uc *upstreamConn, e *entry, frame []byte, sent
 	if e.heldSince == 0 {
 		e.heldSince = now
 	}
-	u.queue.push(*e, frame)
+	nq.fifo.push(*e, frame)
 }
 
 // moveToMaster passes the reads of a replica that failed on to the master, whose data is always
 // fresh enough.
-func (u *upstream) moveToMaster() {
-	to := u.pool.master
-	u.queue.each(func(e *entry, frame []byte, _ bool) {
+func (nq *nodeQueue) moveToMaster() {
+	to := nq.pool.master
+	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
 		e.noteMove(to)
-		to.queue.push(*e, frame)
+		to.fifo.push(*e, frame)
 	})
-	u.queue = queue{}
+	nq.fifo = fifo{}
 	to.settleSoon()
 }
 
@@ -209,7 +209,7 @@ type writtenKeys struct {
 
 // laterWritesIn collects, per client, the keys written by the requests in q. It includes only the
 // writes for which the predicate reports that they may have taken effect. Queue positions start at 1.
-func laterWritesIn(q *queue, may func(e *entry, sent bool) bool) laterWrites {
+func laterWritesIn(q *fifo, may func(e *entry, sent bool) bool) laterWrites {
 	w := laterWrites{}
 	var parser resp.Requests
 	place := 0

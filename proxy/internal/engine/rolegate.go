@@ -19,9 +19,9 @@ type roleGate struct {
 
 // startRoleCheck gives the node a RoleCheck if it needs one. Holdfast nodes and cluster nodes refuse the
 // proxy's writes as replicas, whatever their settings.
-func (uc *upstreamConn) startRoleCheck() {
-	if u := uc.upstream; u.leadsToMaster() && !uc.node.native && u.loop.cluster == nil {
-		uc.node.role = u.loop.engine.source.RoleCheck(uc.addr)
+func (qc *queueConn) startRoleCheck() {
+	if nq := qc.nodeQueue; nq.leadsToMaster() && !qc.node.native && nq.loop.cluster == nil {
+		qc.node.role = nq.loop.engine.source.RoleCheck(qc.addr)
 	}
 }
 
@@ -32,42 +32,42 @@ func (g *roleGate) applies(check *discovery.RoleCheck) bool {
 
 // pass delivers the confirmed part of in, and starts a check for the rest. It returns the number of bytes
 // consumed.
-func (g *roleGate) pass(uc *upstreamConn, in []byte) int {
-	switch u := uc.upstream; {
-	case u == nil || !uc.open || !u.leadsToMaster() || !uc.node.role.Needed() || !hasWriteInFlight(&u.queue):
+func (g *roleGate) pass(qc *queueConn, in []byte) int {
+	switch nq := qc.nodeQueue; {
+	case nq == nil || !qc.open || !nq.leadsToMaster() || !qc.node.role.Needed() || !hasWriteInFlight(&nq.fifo):
 		g.confirmed = len(in)
-	case g.confirmed == 0 && !uc.large.discarding && bytes.HasPrefix(in, []byte("-")):
+	case g.confirmed == 0 && !qc.large.discarding && bytes.HasPrefix(in, []byte("-")):
 		// An error acknowledges nothing. A demoted master sends one to a blocked pop, and then closes the connection.
 		g.confirmed = bytes.IndexByte(in, '\n') + 1
 	}
 	n := 0
 	if g.confirmed > 0 {
-		n = uc.consume(in[:g.confirmed])
+		n = qc.consume(in[:g.confirmed])
 	}
-	if uc.upstream == nil {
+	if qc.nodeQueue == nil {
 		return len(in)
 	}
 	if g.confirmed < len(in) && !g.asking {
 		g.asked, g.asking = len(in), true
-		io := uc.shard.loop.io
-		uc.node.role.Confirm(func(err error) { io.Post(func() { g.answered(uc, err) }) })
+		io := qc.shard.loop.io
+		qc.node.role.Confirm(func(err error) { io.Post(func() { g.answered(qc, err) }) })
 	}
 	g.confirmed, g.asked = g.confirmed-n, max(g.asked-n, 0)
 	return n
 }
 
-func (g *roleGate) answered(uc *upstreamConn, err error) {
+func (g *roleGate) answered(qc *queueConn, err error) {
 	switch {
-	case uc.upstream == nil:
+	case qc.nodeQueue == nil:
 	case err != nil:
-		uc.fail(err.Error())
+		qc.fail(err.Error())
 	default:
 		*g = roleGate{confirmed: max(g.confirmed, g.asked)}
-		uc.nc.Redeliver()
+		qc.nc.Redeliver()
 	}
 }
 
-func hasWriteInFlight(q *queue) bool {
+func hasWriteInFlight(q *fifo) bool {
 	first := q.find((*entry).mayHaveChanged)
 	return first >= 0 && first < q.inFlight()
 }

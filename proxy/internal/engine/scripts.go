@@ -46,14 +46,14 @@ func scriptUseOf(cmd *command.Command) scriptUse {
 	return scriptUses[cmd.ID]
 }
 
-// prepareScripts runs before a request is queued in u. It records the scripts that the request brings,
-// and queues SCRIPT LOAD for those that it needs. The frame may hold several commands.
-func (u *upstream) prepareScripts(cmd *command.Command, frame []byte) {
-	if scriptUseOf(cmd) == noScripts || u.dryRun || u.conn != nil && u.hasAllScripts() {
+// prepareScripts runs before a request is queued in nq. It records the scripts that the request brings, and queues
+// SCRIPT LOAD for those that it needs. The frame may hold several commands.
+func (nq *nodeQueue) prepareScripts(cmd *command.Command, frame []byte) {
+	if scriptUseOf(cmd) == noScripts || nq.dryRun || nq.conn != nil && nq.hasAllScripts() {
 		return
 	}
-	u.watchScripts()
-	parser := &u.loop.scriptParser
+	nq.watchScripts()
+	parser := &nq.loop.scriptParser
 	defer parser.Release(frame)
 	for {
 		args, n, err := parser.Next(frame)
@@ -61,7 +61,7 @@ func (u *upstream) prepareScripts(cmd *command.Command, frame []byte) {
 			return
 		}
 		if cmd := command.Find(args); cmd != nil && cmd.ArityOK(len(args)) {
-			scriptLoader{u, &u.loop.engine.scripts}.prepare(scriptUseOf(cmd), args)
+			scriptLoader{nq, &nq.loop.engine.scripts}.prepare(scriptUseOf(cmd), args)
 		}
 		frame = frame[n:]
 	}
@@ -69,26 +69,26 @@ func (u *upstream) prepareScripts(cmd *command.Command, frame []byte) {
 
 // hasAllScripts reports whether the connected node has received every script by replication. A Holdfast
 // master lacks the scripts of the Redis master that it has replaced.
-func (u *upstream) hasAllScripts() bool {
-	return u.conn.native && !(u.leadsToMaster() && u.shard.hadPlainMaster)
+func (nq *nodeQueue) hasAllScripts() bool {
+	return nq.conn.native && !(nq.leadsToMaster() && nq.shard.hadPlainMaster)
 }
 
-// prepareHeldScripts inserts SCRIPT LOAD among the requests that have waited for u's new connection.
-func (u *upstream) prepareHeldScripts() {
-	if u.conn == nil || u.hasAllScripts() || u.queue.len() == 0 {
+// prepareHeldScripts inserts SCRIPT LOAD among the requests that have waited for nq's new connection.
+func (nq *nodeQueue) prepareHeldScripts() {
+	if nq.conn == nil || nq.hasAllScripts() || nq.fifo.len() == 0 {
 		return
 	}
-	held := u.queue
-	u.queue = queue{answered: held.answered}
+	held := nq.fifo
+	nq.fifo = fifo{answered: held.answered}
 	held.each(func(e *entry, frame []byte, _ bool) {
-		u.prepareScripts(e.cmd, frame)
-		u.queue.push(*e, frame)
+		nq.prepareScripts(e.cmd, frame)
+		nq.fifo.push(*e, frame)
 	})
 }
 
-// scriptLoader keeps the node of one upstream supplied with scripts.
+// scriptLoader keeps the node behind one queue supplied with scripts.
 type scriptLoader struct {
-	u     *upstream
+	nq    *nodeQueue
 	table *scripts.Table
 }
 
@@ -129,7 +129,7 @@ func (s scriptLoader) flush() {
 	if len(before[scripts.Loaded])+len(before[scripts.Evaluated]) == 0 {
 		return
 	}
-	s.u.queue.push(ownEntry(1, func(reply []byte) {
+	s.nq.fifo.push(ownEntry(1, func(reply []byte) {
 		if !bytes.HasPrefix(reply, []byte("-ERR ")) {
 			s.table.Restore(before)
 		}
@@ -143,7 +143,7 @@ func (s scriptLoader) load(name []byte) {
 	if !valid || sent == nil || sent[d] {
 		return
 	}
-	if subs := s.u.subscriptions; subs != nil && subs.cachingSent { // CLIENT CACHING would apply to SCRIPT LOAD
+	if subs := s.nq.subscriptions; subs != nil && subs.cachingSent { // CLIENT CACHING would apply to SCRIPT LOAD
 		return
 	}
 	text, known := s.table.Text(d)
@@ -151,7 +151,7 @@ func (s scriptLoader) load(name []byte) {
 		return
 	}
 	sent[d] = true
-	s.u.queue.push(ownEntry(1, func(frame []byte) {
+	s.nq.fifo.push(ownEntry(1, func(frame []byte) {
 		if frame[0] == '-' && !bytes.HasPrefix(frame, []byte("-NOPERM ")) {
 			delete(sent, d)
 		}
@@ -166,14 +166,14 @@ func (s scriptLoader) noteSent(d scripts.Digest, loaded bool) {
 
 // sent returns the set of scripts that have been sent on the connection; nil without an open one.
 func (s scriptLoader) sent() map[scripts.Digest]bool {
-	uc := s.u.conn
-	if uc == nil || !uc.open {
+	qc := s.nq.conn
+	if qc == nil || !qc.open {
 		return nil
 	}
-	if now := s.table.Generation(); uc.scripts.digests == nil || uc.scripts.generation != now || len(uc.scripts.digests) > scripts.MaxScripts {
-		uc.scripts = sentScripts{map[scripts.Digest]bool{}, now}
+	if now := s.table.Generation(); qc.scripts.digests == nil || qc.scripts.generation != now || len(qc.scripts.digests) > scripts.MaxScripts {
+		qc.scripts = sentScripts{map[scripts.Digest]bool{}, now}
 	}
-	return uc.scripts.digests
+	return qc.scripts.digests
 }
 
 // sentScripts is the set of scripts whose text has been sent on one connection.
@@ -187,12 +187,12 @@ var noScriptError = []byte("NOSCRIPT")
 // hasLostScript reports whether a reply shows that the node no longer has a script that the proxy can
 // load. If so, the next request that names the script loads it again. A script that mentions NOSCRIPT may
 // have returned the error itself, after a write, so it does not count.
-func (uc *upstreamConn) hasLostScript(cmd *command.Command, request, reply []byte) bool {
+func (qc *queueConn) hasLostScript(cmd *command.Command, request, reply []byte) bool {
 	if scriptUseOf(cmd) != callsScript || !bytes.HasPrefix(reply, []byte("-NOSCRIPT No matching script.")) {
 		return false
 	}
 	d, _ := scripts.ParseDigest(argumentsOf(request)[1])
-	text, known := uc.shard.loop.engine.scripts.Text(d)
-	delete(uc.scripts.digests, d)
+	text, known := qc.shard.loop.engine.scripts.Text(d)
+	delete(qc.scripts.digests, d)
 	return known && !bytes.Contains(text, noScriptError) && !bytes.Contains(request, noScriptError)
 }

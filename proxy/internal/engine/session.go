@@ -12,8 +12,8 @@ import (
 // session holds the connection settings that a client has chosen. RESET restores their defaults.
 type session struct {
 	id          int64
-	upstreams   *upstreamSet // the request queues to the nodes for the session's protocol, user and database
-	generation  generation   // of the user that the client has logged in as
+	queues      *queueSet  // the node queues for the session's protocol, user and database
+	generation  generation // of the user that the client has logged in as
 	name        string
 	libName     string
 	libVersion  string
@@ -25,7 +25,7 @@ type session struct {
 }
 
 // proto is the protocol version of the session.
-func (s *session) proto() int { return s.upstreams.key.proto }
+func (s *session) proto() int { return s.queues.key.proto }
 
 // handlers holds the functions for the commands that the proxy answers itself, indexed by command ID.
 // A handler returns false, without any effect, if the request has to wait for the replies to earlier
@@ -128,13 +128,13 @@ func onlySubscribersCommands(args [][]byte) []byte {
 func (c *client) ping(args [][]byte) bool {
 	sh := c.loop.busyOrAnyShard()
 	if n := sh.busyMaster(); n == nil && c.current == nil && c.loop.engine.masterOnly.active(c.loop.engine) {
-		return c.send(c.upstreams.anyMaster(), specOf(pingCommand), route.MasterRead, freshness.NoKeys, resp.AppendRequest(nil, args))
+		return c.send(c.queues.anyMaster(), specOf(pingCommand), route.MasterRead, freshness.NoKeys, resp.AppendRequest(nil, args))
 	} else if n != nil && c.current == nil {
 		x := &extra{onReply: func(frame []byte) ([]byte, bool) {
 			n.answersBusy = bytes.HasPrefix(frame, []byte("-BUSY "))
 			return nil, false
 		}}
-		c.enqueue(c.upstreams.to(sh).master, entry{client: c, repliesLeft: 1, cmd: pingCommand, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
+		c.enqueue(c.queues.to(sh).master, entry{client: c, repliesLeft: 1, cmd: pingCommand, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
 		return true
 	}
 	switch {
@@ -167,8 +167,8 @@ func (c *client) reset([][]byte) bool {
 	c.shared.leaveAll()
 	c.shared = nil
 	c.discardDedicated()
-	c.upstreams.key.tracker.close()
-	c.upstreams.sessions--
+	c.queues.key.tracker.close()
+	c.queues.sessions--
 	c.session = session{id: c.id, libName: c.libName, libVersion: c.libVersion}
 	c.beginSession()
 	return c.reply([]byte("+RESET\r\n"))
@@ -178,7 +178,7 @@ func (c *client) reset([][]byte) bool {
 func (c *client) beginSession() {
 	c.tx.client = c
 	c.access.authenticated, c.access.certificateLogin, c.requests.Unauthenticated = false, nil, true
-	c.moveTo(c.loop.upstreamsFor(sessionKey{proto: 2, stripe: c.loop.stripeOf(c.id)}))
+	c.moveTo(c.loop.queueSetFor(sessionKey{proto: 2, stripe: c.loop.stripeOf(c.id)}))
 }
 
 // stripeOf returns which of the parallel connections to a node (see the shared-connections directive)
@@ -187,14 +187,13 @@ func (l *loop) stripeOf(client int64) int {
 	return int(client) % max(1, l.engine.cfg.SharedConnections)
 }
 
-// moveTo switches the session to another set of request queues (upstreams), after a change of its
-// protocol, user or database.
-func (s *session) moveTo(set *upstreamSet) {
-	if s.upstreams != nil {
-		s.upstreams.sessions--
+// moveTo switches the session to another set of node queues, after a change of its protocol, user or database.
+func (s *session) moveTo(set *queueSet) {
+	if s.queues != nil {
+		s.queues.sessions--
 	}
-	s.upstreams = set
-	s.upstreams.sessions++
+	s.queues = set
+	s.queues.sessions++
 	set.watchUser()
 }
 
@@ -209,7 +208,7 @@ func (c *client) selectDB(args [][]byte) bool {
 	case db < 0:
 		return c.reply(appendError("ERR DB index is out of range"))
 	}
-	key := c.upstreams.key
+	key := c.queues.key
 	key.db = int(db)
 	return c.changeSession(key, []string{"SELECT", itoa(int(db))}, func() { confirm(c, ok) })
 }
@@ -231,11 +230,11 @@ func (c *client) auth(args [][]byte) bool {
 // login authenticates the client, and runs the callback on success. The proxy checks the passwords in
 // its own configuration itself; the master checks all others.
 func (c *client) login(user, pass string, proto int, then func()) bool {
-	key := c.upstreams.key
+	key := c.queues.key
 	key.proto = proto
 	loggedIn := func() {
 		c.access.admit()
-		c.generation = c.upstreams.loginGeneration()
+		c.generation = c.queues.loginGeneration()
 		c.shared.followUser()
 		then()
 	}
@@ -244,7 +243,7 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 	case loginRejected:
 		return c.reply(appendError("WRONGPASS invalid username-password pair or user is disabled."))
 	case loginAccepted:
-		if c.dedicated != nil && key.cred != c.upstreams.key.cred {
+		if c.dedicated != nil && key.cred != c.queues.key.cred {
 			if key.cred.Login {
 				break // continue below: the client's dedicated connection must log in too
 			}
@@ -263,10 +262,10 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 // not have to verify. If the client has a dedicated connection, HELLO is sent on it; otherwise no node
 // is contacted.
 func (c *client) changeProtocol(key sessionKey, then func()) bool {
-	if c.dedicated != nil && key != c.upstreams.key {
+	if c.dedicated != nil && key != c.queues.key {
 		return c.changeSession(key, []string{"HELLO", itoa(key.proto)}, then)
 	}
-	c.moveTo(c.loop.upstreamsFor(key))
+	c.moveTo(c.loop.queueSetFor(key))
 	then()
 	return true
 }
@@ -276,10 +275,10 @@ func (c *client) changeProtocol(key sessionKey, then func()) bool {
 // normally goes over a shared connection that has the new settings. A client with its own connection
 // to the master uses that connection instead, so that WATCH and subscriptions are kept.
 func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
-	u := c.dedicated
-	if u == nil {
-		u = bypassGate(c, c.loop.upstreamsFor(key).anyMaster())
-		u = u.scriptWatch.bypass(u)
+	nq := c.dedicated
+	if nq == nil {
+		nq = bypassGate(c, c.loop.queueSetFor(key).anyMaster())
+		nq = nq.scriptWatch.bypass(nq)
 	}
 	c.suspend()
 	x := &extra{
@@ -294,15 +293,15 @@ func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 				return nil, c.muted()
 			}
 			if c.dedicated != nil {
-				c.dedicated.join(c.loop.upstreamsFor(key))
+				c.dedicated.join(c.loop.queueSetFor(key))
 			}
-			c.moveTo(c.loop.upstreamsFor(key))
+			c.moveTo(c.loop.queueSetFor(key))
 			then()
 			return nil, true
 		},
 	}
 	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.repliesOff || c.skipReplies > 0}
-	sessionCheck{e, resp.AppendCommand(nil, ask...)}.send(u)
+	sessionCheck{e, resp.AppendCommand(nil, ask...)}.send(nq)
 	return true
 }
 
@@ -360,12 +359,11 @@ func (c *client) hello(args [][]byte) bool {
 	} else if !in {
 		return c.reply(appendError("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"))
 	}
-	key := c.upstreams.key
+	key := c.queues.key
 	key.proto = proto
 	return c.changeProtocol(key, then)
 }
 
-// pinnedPool returns the request queues that the session uses for transactions, WATCH, subscriptions
-// and client tracking. These features keep state across requests, so their requests must all go to the
-// same master.
-func (s *session) pinnedPool() *upstreamPool { return s.upstreams.to(s.upstreams.loop.anyShard()) }
+// pinnedPool returns the node queues that the session uses for transactions, WATCH, subscriptions and client tracking.
+// These features keep state across requests, so their requests must all go to the same master.
+func (s *session) pinnedPool() *queuePool { return s.queues.to(s.queues.loop.anyShard()) }

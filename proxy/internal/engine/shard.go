@@ -13,7 +13,7 @@ import (
 // shard is one loop's view of a master and its replicas. A sentinel group is a single shard.
 type shard struct {
 	loop    *loop
-	index   int              // this shard's index in loop.shards and upstreamSet.pools
+	index   int              // this shard's index in loop.shards and queueSet.pools
 	fresh   *freshness.Table // how far a replica must have replicated to serve each key; shared by all event loops
 	lookups *lookupGate      // shared by all event loops
 
@@ -44,25 +44,24 @@ func (l *loop) anyShard() *shard {
 	return l.shards[0]
 }
 
-// poolFor returns the request queues for this shard's master and replicas that use the protocol, user
-// and database in key.
-func (sh *shard) poolFor(key sessionKey) *upstreamPool { return sh.loop.upstreamsFor(key).to(sh) }
+// poolFor returns the node queues for this shard's master and replicas that use the protocol, user and database in key.
+func (sh *shard) poolFor(key sessionKey) *queuePool { return sh.loop.queueSetFor(key).to(sh) }
 
-// ownPool returns the upstreams to this shard that authenticate as the proxy's own user.
-func (sh *shard) ownPool() *upstreamPool {
+// ownPool returns the node queues for this shard that authenticate as the proxy's own user.
+func (sh *shard) ownPool() *queuePool {
 	return sh.poolFor(sessionKey{proto: 2, cred: sh.loop.engine.own})
 }
 
-// pools iterates over the loop's upstream pools to this shard.
-func (sh *shard) pools(yield func(*upstreamPool) bool) {
-	for _, s := range sh.loop.upstreamSets {
+// pools iterates over the loop's queue pools to this shard.
+func (sh *shard) pools(yield func(*queuePool) bool) {
+	for _, s := range sh.loop.queueSets {
 		if !yield(s.to(sh)) {
 			return
 		}
 	}
 }
 
-// setTopology installs a new topology and updates all of the shard's upstreams.
+// setTopology installs a new topology and updates all of the shard's node queues.
 func (sh *shard) setTopology(t *topology.Topology) {
 	if t == nil {
 		return
@@ -109,11 +108,11 @@ func (sh *shard) busyMaster() *node {
 
 // isMaster reports whether a connection leads to the topology's master. A different run ID at the same
 // address is a restarted node, which is no longer the master.
-func (sh *shard) isMaster(uc *upstreamConn) bool {
-	if sh.topology == nil || uc.addr != sh.topology.Master.Addr {
+func (sh *shard) isMaster(qc *queueConn) bool {
+	if sh.topology == nil || qc.addr != sh.topology.Master.Addr {
 		return false
 	}
-	runID := cmp.Or(uc.hello.RunID, uc.node.runID)
+	runID := cmp.Or(qc.hello.RunID, qc.node.runID)
 	return sh.topology.Master.RunID == "" || runID == "" || runID == sh.topology.Master.RunID
 }
 

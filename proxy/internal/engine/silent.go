@@ -8,19 +8,19 @@ import "holdfast/election/topology"
 //
 // Only an unsent request has a hold-timeout, so limitSilence queues one on a shared connection. A dedicated
 // connection gets a timer, because nothing may be queued behind a blocking command.
-func limitSilence(u *upstream) {
+func limitSilence(nq *nodeQueue) {
 	switch {
-	case u.shard.term == 0 || u.shard.topology.Phase != topology.Failover || u.queue.inFlight() == 0 || u.queue.firstUnsent() != nil:
-	case u == u.pool.master:
-		u.pushOwn(pingRequest, 1, nil, nil)
-	case u.dedicated && u.holdTimer == nil:
-		uc, limit := u.conn, u.loop.engine.cfg.HoldTimeout
-		u.holdTimer = u.loop.io.After(limit, func() {
-			u.holdTimer = nil
-			if u.conn == uc && !u.shard.serves && u.queue.inFlight() > 0 {
-				u.disconnect(uc.addr+" did not answer within "+limit.String(), false)
+	case nq.shard.term == 0 || nq.shard.topology.Phase != topology.Failover || nq.fifo.inFlight() == 0 || nq.fifo.firstUnsent() != nil:
+	case nq == nq.pool.master:
+		nq.pushOwn(pingRequest, 1, nil, nil)
+	case nq.dedicated && nq.holdTimer == nil:
+		qc, limit := nq.conn, nq.loop.engine.cfg.HoldTimeout
+		nq.holdTimer = nq.loop.io.After(limit, func() {
+			nq.holdTimer = nil
+			if nq.conn == qc && !nq.shard.serves && nq.fifo.inFlight() > 0 {
+				nq.disconnect(qc.addr+" did not answer within "+limit.String(), false)
 			}
-			u.settleSoon()
+			nq.settleSoon()
 		})
 	}
 }

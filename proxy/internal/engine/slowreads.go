@@ -62,11 +62,11 @@ func (l *loop) noteExecutesLong(addr string, long bool) {
 	n.executesLong = long
 	l.reserveHolders()
 	for s := range l.pools {
-		for _, u := range s.replicas {
-			if u.node != n {
+		for _, nq := range s.replicas {
+			if nq.node != n {
 				continue
 			}
-			if e, frame := u.longRead(); e != nil {
+			if e, frame := nq.longRead(); e != nil {
 				read := longRead{cmd: e.cmd, args: hashFrame(frame), seenAt: l.engine.clock.now()}
 				l.engine.eachLoop(func(l *loop) { l.nodeAt(addr).longRead = read })
 			}
@@ -122,24 +122,24 @@ func (sh *shard) awaitsLongRead(cmd *command.Command, args [][]byte) bool {
 		(sh.ranLong(cmd, args) || sh.anyReplica(func(n *node) bool { return n.reserved }))
 }
 
-// slowReader returns the upstream for a read that may be slow and that chooseReader would give to the
-// master. It returns nil if the read has to wait for a replica.
-func (s *upstreamPool) slowReader(r *readState, needs *freshness.Requirement, cmd *command.Command, args [][]byte) *upstream {
+// slowReader returns the node queue for a read that may be slow and that chooseReader would give to the master. It
+// returns nil if the read has to wait for a replica.
+func (s *queuePool) slowReader(r *readState, needs *freshness.Requirement, cmd *command.Command, args [][]byte) *nodeQueue {
 	if !s.shard.ranLong(cmd, args) {
 		return s.master
 	}
-	u := s.freshReplica(r, len(s.replicas), needs, true)
-	if u == nil {
+	nq := s.freshReplica(r, len(s.replicas), needs, true)
+	if nq == nil {
 		s.learnAboutReplicas(needs)
 	}
-	return u
+	return nq
 }
 
 // slowClients returns the client of the long read e, and the clients whose pending reads at this replica
 // repeat it.
-func (u *upstream) slowClients(long *entry, frame []byte) []*client {
+func (nq *nodeQueue) slowClients(long *entry, frame []byte) []*client {
 	clients, args := []*client{long.client}, hashFrame(frame)
-	u.queue.each(func(e *entry, frame []byte, _ bool) {
+	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
 		if e.cmd != nil && e.cmd == long.cmd && mayBeSlow(e.cmd) && !slices.Contains(clients, e.client) && hashFrame(frame) == args {
 			clients = append(clients, e.client)
 		}

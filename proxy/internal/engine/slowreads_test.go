@@ -75,10 +75,10 @@ func TestSlowReadsAvoidTheLastFreeHolder(t *testing.T) {
 	resume := sync.OnceFunc(g.b.mu.Unlock)
 	defer resume()
 	awaitLoop(t, g, "the long read is sent", func(l *loop) bool {
-		u := l.clients[1].pinnedPool().replicas[0]
-		u.conn.longRequest = u.queue.answered + uint64(u.queue.len()) + 1
-		l.clients[1].send(u, specOf(command.Lookup([]byte("lrange"))), route.Read, freshness.NoKeys, []byte("LRANGE huge 0 -1\r\n"))
-		u.node.executesLong = true
+		nq := l.clients[1].pinnedPool().replicas[0]
+		nq.conn.longRequest = nq.fifo.answered + uint64(nq.fifo.len()) + 1
+		l.clients[1].send(nq, specOf(command.Lookup([]byte("lrange"))), route.Read, freshness.NoKeys, []byte("LRANGE huge 0 -1\r\n"))
+		nq.node.executesLong = true
 		return true
 	})
 	awaitLoop(t, g, "the long read is known", func(l *loop) bool {

@@ -3,26 +3,26 @@ package engine
 import "slices"
 
 // IsStalled implements monitor.Loops.
-func (eng *Engine) IsStalled() bool { return eng.sumLoops((*loop).stalledUpstreams) > 0 }
+func (eng *Engine) IsStalled() bool { return eng.sumLoops((*loop).stalledQueues) > 0 }
 
-// stalledUpstreams counts this loop's connections to the master on which a request was waiting at the
-// previous call and no reply has arrived since. It skips a master that is known to be busy with a long
-// request, which explains the missing replies.
-func (l *loop) stalledUpstreams() (stalled int) {
+// stalledQueues counts this loop's connections to the master on which a request was waiting at the previous call and no
+// reply has arrived since. It skips a master that is known to be busy with a long request, which explains the missing
+// replies.
+func (l *loop) stalledQueues() (stalled int) {
 	before := l.waitingHeads
-	l.waitingHeads = map[*upstream]uint{}
+	l.waitingHeads = map[*nodeQueue]uint{}
 	for s := range l.pools {
 		if s.shard.busyMaster() != nil {
 			continue
 		}
-		for _, u := range slices.Concat([]*upstream{s.master}, s.dedicated) {
-			if !u.leadsToMaster() || u.queue.len() == 0 || u.queue.peek().kind == kindBlocking && u.ready() {
+		for _, nq := range slices.Concat([]*nodeQueue{s.master}, s.dedicated) {
+			if !nq.leadsToMaster() || nq.fifo.len() == 0 || nq.fifo.peek().kind == kindBlocking && nq.ready() {
 				continue
 			}
-			if head, waited := before[u]; waited && head == u.queue.popped() {
+			if head, waited := before[nq]; waited && head == nq.fifo.popped() {
 				stalled++
 			}
-			l.waitingHeads[u] = u.queue.popped()
+			l.waitingHeads[nq] = nq.fifo.popped()
 		}
 	}
 	return stalled

@@ -494,7 +494,7 @@ func TestFailedLoginsLeaveNothing(t *testing.T) {
 	}
 	c.want("OK", "SET", "k", "v")
 	sets := make(chan int)
-	p.eachLoop(func(l *loop) { sets <- len(l.upstreamSets) })
+	p.eachLoop(func(l *loop) { sets <- len(l.queueSets) })
 	most := 0
 	for range p.allLoops() {
 		most += <-sets

@@ -11,16 +11,16 @@ import (
 type stats struct{ traffic.Counts }
 
 // countRequest counts a request by where it goes.
-func (s *stats) countRequest(u *upstream, k route.Class) {
-	u.shard.requests++
+func (s *stats) countRequest(nq *nodeQueue, k route.Class) {
+	nq.shard.requests++
 	switch {
-	case u.node != nil:
+	case nq.node != nil:
 		s.ToReplica++
-		s.countZone(u.node)
+		s.countZone(nq.node)
 	case k == route.Read, k == route.Scan:
 		s.ToMaster++
 		s.ReadsOfMaster++
-		s.countZone(u.shard.master)
+		s.countZone(nq.shard.master)
 	default:
 		s.ToMaster++
 	}
@@ -41,14 +41,14 @@ func (l *loop) copyStats() traffic.Counts {
 		s.Shards[sh.index] = traffic.Shard{Requests: sh.requests, Held: sh.held.commands}
 	}
 	for pool := range l.pools {
-		for _, lanes := range [][]*upstream{{pool.master}, pool.replicas, pool.dedicated} {
-			for _, u := range lanes {
-				if u.conn != nil && u.conn.open {
+		for _, lanes := range [][]*nodeQueue{{pool.master}, pool.replicas, pool.dedicated} {
+			for _, nq := range lanes {
+				if nq.conn != nil && nq.conn.open {
 					s.Links++
 				}
 			}
 		}
-		if b := pool.broadcast; b != nil && b.u.conn != nil && b.u.conn.open {
+		if b := pool.broadcast; b != nil && b.nq.conn != nil && b.nq.conn.open {
 			s.Links++
 		}
 	}

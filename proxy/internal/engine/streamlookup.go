@@ -67,27 +67,27 @@ func streamEndsIn(cmd *command.Command, args [][]byte) (ends []streamEnd) {
 // lookUpStreams starts or continues resolving the $ arguments of a blocking XREAD, and reports whether
 // the command can proceed. If not, the command is dispatched again later. Other blocking commands can
 // always proceed.
-func lookUpStreams(c *client, pool *upstreamPool, cmd *command.Command, args [][]byte) bool {
+func lookUpStreams(c *client, pool *queuePool, cmd *command.Command, args [][]byte) bool {
 	if c.lookup != nil {
 		return !c.lookup.askAsOwnUser(pool.shard)
 	}
-	ends, u := streamEndsIn(cmd, args), bypassGate(c, pool.master)
+	ends, nq := streamEndsIn(cmd, args), bypassGate(c, pool.master)
 	if len(ends) == 0 {
 		return true
 	}
 	if own := c.current; own != nil && own.dedicated && (own.subscriptions == nil || !own.subscriptions.cachingSent) {
-		u = own // use the client's own connection, to stay behind its requests; not after CLIENT CACHING, which would apply to this query
+		nq = own // use the client's own connection, to stay behind its requests; not after CLIENT CACHING, which would apply to this query
 	}
-	if c.pendingOutside(u) {
+	if c.pendingOutside(nq) {
 		return false
 	}
-	if ok, expired := c.fitsHold(u); !ok && c.reserved == nil {
+	if ok, expired := c.fitsHold(nq); !ok && c.reserved == nil {
 		return expired
 	}
 	beginLookup(c, ends)
-	c.lookup.ask(u)
-	if u.isDown() {
-		u.shard.lookups.add(c.lookup)
+	c.lookup.ask(nq)
+	if nq.isDown() {
+		nq.shard.lookups.add(c.lookup)
 	}
 	return false
 }
@@ -100,9 +100,8 @@ func beginLookup(c *client, ends []streamEnd) {
 	c.lookup.ends = ends
 }
 
-// ask queues in u a query for the last ID of each stream whose ID is still unknown. The client waits
-// for the answers.
-func (q *streamLookup) ask(u *upstream) {
+// ask queues in nq a query for the last ID of each stream whose ID is still unknown. The client waits for the answers.
+func (q *streamLookup) ask(nq *nodeQueue) {
 	q.client.suspend()
 	q.sent.Store(false)
 	for i := range q.ends {
@@ -110,7 +109,7 @@ func (q *streamLookup) ask(u *upstream) {
 			end.lookup = q
 			q.waiting++
 			x := &extra{streamEnd: end, showsNoData: true, onReply: end.takeReply, onFail: q.countAnswered}
-			q.client.enqueue(u, entry{client: q.client, repliesLeft: 1, kind: kindRead, extra: x, noReply: true}, end.question(u.conn))
+			q.client.enqueue(nq, entry{client: q.client, repliesLeft: 1, kind: kindRead, extra: x, noReply: true}, end.question(nq.conn))
 		}
 	}
 }
@@ -118,7 +117,7 @@ func (q *streamLookup) ask(u *upstream) {
 // askAsOwnUser retries the failed ID queries as the proxy's own user, at most once per lookup. It
 // reports whether it sent them.
 func (q *streamLookup) askAsOwnUser(sh *shard) bool {
-	l, key := q.client.loop, q.client.upstreams.key
+	l, key := q.client.loop, q.client.queues.key
 	if q.complete() || q.expired() || q.asOwnUser || key.cred == l.engine.own {
 		return false
 	}
@@ -161,10 +160,10 @@ func (q *streamLookup) release() {
 	}
 }
 
-// question returns the request for the stream's last ID: HOLDFAST LASTID if the node behind uc
-// supports it, and XREVRANGE otherwise or if uc is nil.
-func (end *streamEnd) question(uc *upstreamConn) []byte {
-	if uc != nil && uc.hello.Can(protocol.CapLastID) {
+// question returns the request for the stream's last ID: HOLDFAST LASTID if the node behind qc supports it, and
+// XREVRANGE otherwise or if qc is nil.
+func (end *streamEnd) question(qc *queueConn) []byte {
+	if qc != nil && qc.hello.Can(protocol.CapLastID) {
 		return resp.AppendCommand(nil, protocol.LastIDArgs(end.key)...)
 	}
 	return resp.AppendCommand(nil, "XREVRANGE", end.key, "+", "-", "COUNT", "1")

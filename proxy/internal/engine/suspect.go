@@ -37,33 +37,31 @@ const blockedAfter = 200 * time.Millisecond
 // indicates a partition instead.
 func mayHaveDied(err error) bool { return !errors.Is(err, syscall.ETIMEDOUT) }
 
-// mayKill reports whether a request that was in flight on uc could have crashed its node. This
-// excludes commands that were merely blocked or paused, and the proxy's own requests, which are recognized by
-// their onReply hook.
-func (u *upstream) mayKill(uc *upstreamConn, e *entry) bool {
+// mayKill reports whether a request that was in flight on qc could have crashed its node. This excludes commands that
+// were merely blocked or paused, and the proxy's own requests, which are recognized by their onReply hook.
+func (nq *nodeQueue) mayKill(qc *queueConn, e *entry) bool {
 	x := e.extra
-	if x != nil && x.onReply != nil && e.cmd != execCommand || u.loop.engine.masterOnly.groupPause.covers(u, e) {
+	if x != nil && x.onReply != nil && e.cmd != execCommand || nq.loop.engine.masterOnly.groupPause.covers(nq, e) {
 		return false
 	}
 	if e.kind != kindBlocking || x == nil {
 		return true
 	}
-	now := u.loop.engine.clock.now()
-	return time.Duration(min(now-x.issuedAt, now-uc.openedAt))*time.Millisecond < blockedAfter
+	now := nq.loop.engine.clock.now()
+	return time.Duration(min(now-x.issuedAt, now-qc.openedAt))*time.Millisecond < blockedAfter
 }
 
-// noteInFlight records that the request e was in flight when the upstream lost its connection to the
-// master. Whether that master has died is decided later, from the run ID seen on the next connection
-// (masterDied).
-func (u *upstream) noteInFlight(uc *upstreamConn, e *entry, number uint64, lost *lostConn) {
-	u.lost, e.mayHaveKilled = lost, uc.peerMayHaveDied && u.mayKill(uc, e)
+// noteInFlight records that the request e was in flight when the node queue lost its connection to the master. Whether
+// that master has died is decided later, from the run ID seen on the next connection (masterDied).
+func (nq *nodeQueue) noteInFlight(qc *queueConn, e *entry, number uint64, lost *lostConn) {
+	nq.lost, e.mayHaveKilled = lost, qc.peerMayHaveDied && nq.mayKill(qc, e)
 	e.setNumber(number)
 }
 
 // killedReplica reports whether a read that was in flight at a replica must not be sent to the master,
 // since the replica may have crashed because of it. A replica whose connection is lost is assumed to have died.
-func (u *upstream) killedReplica(uc *upstreamConn, e *entry, number uint64, lost *lostConn) bool {
-	if !uc.peerMayHaveDied || !u.mayKill(uc, e) {
+func (nq *nodeQueue) killedReplica(qc *queueConn, e *entry, number uint64, lost *lostConn) bool {
+	if !qc.peerMayHaveDied || !nq.mayKill(qc, e) {
 		return false
 	}
 	e.deadMasters++
@@ -72,13 +70,13 @@ func (u *upstream) killedReplica(uc *upstreamConn, e *entry, number uint64, lost
 
 // masterDied reports whether the master of the lost connection is assumed to have died: its run ID is
 // unknown, or differs from the run ID seen on the next connection.
-func (lost *lostConn) masterDied(next *upstreamConn) bool {
+func (lost *lostConn) masterDied(next *queueConn) bool {
 	return lost.runID == "" || lost.runID != next.hello.RunID
 }
 
 // whySuspect returns the reason why the request e is suspected of crashing masters and must not be
 // resent, or "" if it may be resent.
-func (lost *lostConn) whySuspect(e *entry, next *upstreamConn) string {
+func (lost *lostConn) whySuspect(e *entry, next *queueConn) string {
 	switch {
 	case lost.wasLongRequest(e, e.number()) && lost.masterDied(next):
 		return lost.longRequestText()
@@ -108,11 +106,11 @@ func (l *loop) noteLongRequest(r protocol.LongRequest) {
 		return
 	}
 	for s := range l.pools {
-		for _, u := range slices.Concat([]*upstream{s.master}, s.replicas, s.dedicated) {
-			stands := func(runID string) bool { return r.Number == 0 && u.leadsToMaster() && u.shard.isReplaced(runID) }
-			if uc := u.conn; uc != nil && uc.id == r.Link && !stands(uc.hello.RunID) {
-				uc.longRequest = r.Number
-			} else if lost := u.lost; lost != nil && lost.id == r.Link && !stands(lost.runID) {
+		for _, nq := range slices.Concat([]*nodeQueue{s.master}, s.replicas, s.dedicated) {
+			stands := func(runID string) bool { return r.Number == 0 && nq.leadsToMaster() && nq.shard.isReplaced(runID) }
+			if qc := nq.conn; qc != nil && qc.id == r.Link && !stands(qc.hello.RunID) {
+				qc.longRequest = r.Number
+			} else if lost := nq.lost; lost != nil && lost.id == r.Link && !stands(lost.runID) {
 				lost.longRequest = r.Number
 			}
 		}

@@ -36,19 +36,19 @@ func (sh *shard) followTerm(t *topology.Topology) {
 }
 
 // noteMasterProcess applies rules 2 and 3 to a connection to the master that has just opened.
-func (sh *shard) noteMasterProcess(uc *upstreamConn) {
+func (sh *shard) noteMasterProcess(qc *queueConn) {
 	if sh.term == 0 {
 		return
 	}
-	n, restarted := uc.node, uc.node.hasClosed
-	if uc.native {
-		uc.process = uc.hello.RunID
+	n, restarted := qc.node, qc.node.hasClosed
+	if qc.native {
+		qc.process = qc.hello.RunID
 	}
-	if uc.process != "" {
+	if qc.process != "" {
 		if n.process != "" {
-			restarted = uc.process != n.process
+			restarted = qc.process != n.process
 		}
-		n.process = uc.process
+		n.process = qc.process
 	} else if restarted {
 		n.process = "" // or the next connection that identifies the process would count the restart again
 	}
@@ -57,7 +57,7 @@ func (sh *shard) noteMasterProcess(uc *upstreamConn) {
 		sh.nextTerm()
 	}
 	// A loop that has had no connection to the previous process learns of the outage from the others.
-	if restarted || sh.loop.engine.source.LastError(uc.addr) != "" {
+	if restarted || sh.loop.engine.source.LastError(qc.addr) != "" {
 		sh.awaitSubscribers()
 	}
 }

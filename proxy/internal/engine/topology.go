@@ -115,8 +115,8 @@ func (eng *Engine) changeGroup(t *topology.Topology) {
 // checkGroup returns an error unless the reply to HOLDFAST HELLO comes from a node of the proxy's
 // group. A server that belongs to no group is rejected too, since it does not have the group's data.
 // An authentication error is tolerated, because it says nothing about the server's group.
-func (uc *upstreamConn) checkGroup(v resp.Value, hello protocol.HelloReply) error {
-	eng := uc.upstream.loop.engine
+func (qc *queueConn) checkGroup(v resp.Value, hello protocol.HelloReply) error {
+	eng := qc.nodeQueue.loop.engine
 	switch {
 	case eng.source.GroupID() == "" || isAuthError(v):
 		return nil
@@ -125,7 +125,7 @@ func (uc *upstreamConn) checkGroup(v resp.Value, hello protocol.HelloReply) erro
 	case hello.Group == "":
 		return errors.New("the server does not belong to any group that sentinels manage")
 	}
-	return eng.source.CheckNode(uc.addr, hello)
+	return eng.source.CheckNode(qc.addr, hello)
 }
 
 // logUnreachable logs, once, that a node cannot be reached.

@@ -86,19 +86,19 @@ func parseRights(frame []byte) (a userRights, answered bool) {
 
 // rightsAsker returns the connections on which to run ACL GETUSER to look up the user of s. It prefers
 // connections logged in as the proxy's own user, and returns s if that user was denied the command.
-func (s *upstreamSet) rightsAsker() *upstreamSet {
-	if own := s.loop.upstreamsFor(sessionKey{proto: 2, cred: s.loop.engine.own, stripe: s.key.queryStripe()}); !own.mayNotAsk() {
+func (s *queueSet) rightsAsker() *queueSet {
+	if own := s.loop.queueSetFor(sessionKey{proto: 2, cred: s.loop.engine.own, stripe: s.key.queryStripe()}); !own.mayNotAsk() {
 		return own
 	}
 	return s
 }
 
 // mayNotAsk reports whether the user that these connections log in as was recently denied ACL GETUSER.
-func (s *upstreamSet) mayNotAsk() bool { return !s.rights.known && s.rights.fresh(s.loop.engine) }
+func (s *queueSet) mayNotAsk() bool { return !s.rights.known && s.rights.fresh(s.loop.engine) }
 
 // noteRefusedAsker records that this set's user may not run ACL GETUSER, if the parsed reply shows a
 // denial. The proxy then tries the command as another user.
-func (s *upstreamSet) noteRefusedAsker(a userRights) {
+func (s *queueSet) noteRefusedAsker(a userRights) {
 	if !a.known {
 		a.askedAt, a.userChanges = s.loop.engine.clock.now(), s.loop.engine.userChanges.Load()
 		s.rights = a
@@ -130,53 +130,53 @@ const (
 	compareTimeout = 500
 )
 
-// hasMastersRights reports whether the replica gives the upstream's user the same ACL permissions as
-// the master does. It starts a new comparison if the last one is outdated.
-func (u *upstream) hasMastersRights() bool {
-	eng := u.loop.engine
+// hasMastersRights reports whether the replica gives the node queue's user the same ACL permissions as the master does.
+// It starts a new comparison if the last one is outdated.
+func (nq *nodeQueue) hasMastersRights() bool {
+	eng := nq.loop.engine
 	now := eng.clock.coarse()
-	if changes := eng.userChanges.Load(); u.userChanges != changes || u.rightsWantedAt == 0 {
-		u.comparedRights, u.userChanges, u.rightsWantedAt, u.rightsComparedAt = unknownRights, changes, max(1, now), 0
+	if changes := eng.userChanges.Load(); nq.userChanges != changes || nq.rightsWantedAt == 0 {
+		nq.comparedRights, nq.userChanges, nq.rightsWantedAt, nq.rightsComparedAt = unknownRights, changes, max(1, now), 0
 	}
-	switch age := now - u.rightsComparedAt; {
-	case u.rightsComparedAt == 0, age >= compareEvery, age >= compareRetry && u.comparedRights == unknownRights:
-		u.compareRights(max(1, now))
+	switch age := now - nq.rightsComparedAt; {
+	case nq.rightsComparedAt == 0, age >= compareEvery, age >= compareRetry && nq.comparedRights == unknownRights:
+		nq.compareRights(max(1, now))
 	}
-	if u.comparedRights == unknownRights {
-		return now-u.rightsWantedAt >= compareTimeout || u.pool.master.isDown()
+	if nq.comparedRights == unknownRights {
+		return now-nq.rightsWantedAt >= compareTimeout || nq.pool.master.isDown()
 	}
-	return u.comparedRights == sameRights
+	return nq.comparedRights == sameRights
 }
 
-// compareRights sends ACL GETUSER to the master and to the replica, and records in u.comparedRights
-// whether the user's rules match.
-func (u *upstream) compareRights(now uint32) {
-	by := u.set.rightsAsker()
-	pool := by.to(u.shard)
-	here, there := pool.master, pool.replica(pool.replicas, u.node.addr)
+// compareRights sends ACL GETUSER to the master and to the replica, and records in nq.comparedRights whether the user's
+// rules match.
+func (nq *nodeQueue) compareRights(now uint32) {
+	by := nq.set.rightsAsker()
+	pool := by.to(nq.shard)
+	here, there := pool.master, pool.replica(pool.replicas, nq.node.addr)
 	switch {
 	case !there.ready():
 		there.dialReplica()
 		return
-	case !here.ready() && (here.isDown() || here.queue.len() > 0):
+	case !here.ready() && (here.isDown() || here.fifo.len() > 0):
 		return
-	case by == u.set && by.mayNotAsk():
-		u.rightsComparedAt, u.comparedRights = now, sameRights
+	case by == nq.set && by.mayNotAsk():
+		nq.rightsComparedAt, nq.comparedRights = now, sameRights
 		return
 	}
-	u.rightsComparedAt = now
+	nq.rightsComparedAt = now
 	var told []userRights
-	ask := func(at *upstream) {
-		at.pushOwn(resp.AppendCommand(nil, "ACL", "GETUSER", u.set.key.cred.UserName()), 1, func(frame []byte) {
+	ask := func(at *nodeQueue) {
+		at.pushOwn(resp.AppendCommand(nil, "ACL", "GETUSER", nq.set.key.cred.UserName()), 1, func(frame []byte) {
 			a, answered := parseRights(frame)
 			if answered {
 				told = append(told, a)
 				by.noteRefusedAsker(a)
 			}
-			if len(told) == 2 && u.rightsComparedAt == now {
-				u.comparedRights = otherRights
+			if len(told) == 2 && nq.rightsComparedAt == now {
+				nq.comparedRights = otherRights
 				if told[0].rules == told[1].rules || !told[0].known || !told[1].known {
-					u.comparedRights = sameRights
+					nq.comparedRights = sameRights
 				}
 			}
 		}, nil)
@@ -186,9 +186,9 @@ func (u *upstream) compareRights(now uint32) {
 }
 
 // dialReplica connects to the replica, unless a recent attempt to connect or log in has failed.
-func (u *upstream) dialReplica() {
-	now := u.loop.engine.clock.coarse()
-	if (u.node.retryAt == 0 || int32(now-u.node.retryAt) > 0) && (u.loginRefusedAt == 0 || now-u.loginRefusedAt > loginRefusedPause) {
-		u.dial()
+func (nq *nodeQueue) dialReplica() {
+	now := nq.loop.engine.clock.coarse()
+	if (nq.node.retryAt == 0 || int32(now-nq.node.retryAt) > 0) && (nq.loginRefusedAt == 0 || now-nq.loginRefusedAt > loginRefusedPause) {
+		nq.dial()
 	}
 }

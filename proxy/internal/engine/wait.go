@@ -92,11 +92,11 @@ func (r *replicaWait) serve(cmd *command.Command, args [][]byte) bool {
 		}
 		r.round = &waitRound{
 			client: c, began: c.loop.engine.clock.now() - r.waited, shards: written,
-			least: slices.Repeat([]int64{math.MaxInt64}, len(args)-2), asOwnUser: !c.upstreams.rights.all,
+			least: slices.Repeat([]int64{math.MaxInt64}, len(args)-2), asOwnUser: !c.queues.rights.all,
 			search: newMarkSearch(c.loop),
 		}
 		if len(written) == 0 {
-			r.round.shards = []*shard{c.upstreams.anyMaster().shard}
+			r.round.shards = []*shard{c.queues.anyMaster().shard}
 		}
 	}
 	w := r.round
@@ -145,8 +145,8 @@ func (r *replicaWait) cancel() {
 // endLostWaits ends the pending requests whose answer will be 0 anyway.
 func (l *loop) endLostWaits() {
 	for pool := range l.pools {
-		for _, u := range slices.Clone(pool.dedicated) {
-			if c := u.owner; c != nil && c.wait.round != nil && c.moving == staying {
+		for _, nq := range slices.Clone(pool.dedicated) {
+			if c := nq.owner; c != nil && c.wait.round != nil && c.moving == staying {
 				if _, lost := c.wait.writes.shards(l); lost {
 					c.wait.cancel()
 				}
@@ -163,12 +163,12 @@ const leastWait = 100
 // The mark and the request are one entry, so that both are sent again after a lost connection.
 func (w *waitRound) askNext(cmd *command.Command, args [][]byte) bool {
 	c := w.client
-	pool := c.upstreams.to(w.shards[0])
+	pool := c.queues.to(w.shards[0])
 	if w.asOwnUser && !pool.shard.masterIsNative() {
 		pool = pool.shard.ownPool()
 	}
-	var u *upstream
-	if u, w.failure = pool.takeDedicated(c); u == nil {
+	var nq *nodeQueue
+	if nq, w.failure = pool.takeDedicated(c); nq == nil {
 		return false
 	}
 	var marked []byte
@@ -176,7 +176,7 @@ func (w *waitRound) askNext(cmd *command.Command, args [][]byte) bool {
 	timeout, _ := integer(args[2])
 	x := &extra{
 		issuedAt:    c.loop.engine.clock.now(),
-		onFail:      func() { w.failure = u.unavailableReply() },
+		onFail:      func() { w.failure = nq.unavailableReply() },
 		onMarkReply: func(reply []byte) { marked = append(marked[:0], reply...) },
 		onReply: func(reply []byte) ([]byte, bool) {
 			w.take(marked, reply, wanted, timeout)
@@ -188,20 +188,20 @@ func (w *waitRound) askNext(cmd *command.Command, args [][]byte) bool {
 		e.repliesLeft, x.replies, x.lastOnly = 2, 2, true
 	}
 	if mark != nil && cmd.Name == "wait" && w.search.mark != byOffsets && !w.search.paused {
-		w.watchMark(u, x)
+		w.watchMark(nq, x)
 	}
-	c.loop.stats.countRequest(u, route.MasterRead)
-	c.enqueue(u, e, slices.Concat(mark, w.request(args)))
+	c.loop.stats.countRequest(nq, route.MasterRead)
+	c.enqueue(nq, e, slices.Concat(mark, w.request(args)))
 	return true
 }
 
-// watchMark changes to byOffsets if the master holds the mark of the entry with x, which is being queued in u.
-func (w *waitRound) watchMark(u *upstream, x *extra) {
-	u.loop.io.After(markPatience, func() {
+// watchMark changes to byOffsets if the master holds the mark of the entry with x, which is being queued in nq.
+func (w *waitRound) watchMark(nq *nodeQueue, x *extra) {
+	nq.loop.io.After(markPatience, func() {
 		switch {
-		case u.queue.len() == 0 || u.queue.peek().extra != x || u.queue.peek().repliesLeft < 2:
-		case !u.ready():
-			w.watchMark(u, x)
+		case nq.fifo.len() == 0 || nq.fifo.peek().extra != x || nq.fifo.peek().repliesLeft < 2:
+		case !nq.ready():
+			w.watchMark(nq, x)
 		default:
 			w.search.mark, w.search.paused = byOffsets, true
 			w.client.wait.cancel()

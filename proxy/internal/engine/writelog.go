@@ -14,12 +14,12 @@ type writeLog struct {
 	lost    bool     // a write was answered by a master that had already been replaced
 	settled bool     // a WAIT has confirmed the writes or reported their loss, so the next write starts afresh
 
-	via       *upstreamConn // the connection of the latest write
-	scattered bool          // the writes were made on several connections
+	via       *queueConn // the connection of the latest write
+	scattered bool       // the writes were made on several connections
 }
 
-// noteWrite records the request e for its client, if it may have changed data. The node of uc has answered it.
-func (uc *upstreamConn) noteWrite(e *entry) {
+// noteWrite records the request e for its client, if it may have changed data. The node of qc has answered it.
+func (qc *queueConn) noteWrite(e *entry) {
 	if e.client == nil || !e.mayHaveChanged() || e.cmd != nil && !e.cmd.Has(command.Write) && !changesDataAlone(e.cmd) {
 		return
 	}
@@ -27,12 +27,12 @@ func (uc *upstreamConn) noteWrite(e *entry) {
 	if w.settled {
 		w.clear()
 	}
-	w.lost = w.lost || uc.node != uc.shard.master || uc.process != uc.node.process && uc.process != "" && uc.node.process != ""
-	if w.via != uc {
-		w.via, w.scattered = uc, len(w.terms) > 0
+	w.lost = w.lost || qc.node != qc.shard.master || qc.process != qc.node.process && qc.process != "" && qc.node.process != ""
+	if w.via != qc {
+		w.via, w.scattered = qc, len(w.terms) > 0
 	}
-	w.add(uc.shard)
-	if uc.process == "" && uc.upstream.dedicated {
+	w.add(qc.shard)
+	if qc.process == "" && qc.nodeQueue.dedicated {
 		e.client.wait.watchMasters()
 	}
 }
@@ -43,7 +43,7 @@ func (r *replicaWait) watchMasters() {
 	written, _ := r.writes.shards(r.client.loop)
 	for _, sh := range written {
 		if sh.master.process == "" && !r.writes.settled {
-			r.client.upstreams.to(sh).master.dial()
+			r.client.queues.to(sh).master.dial()
 		}
 	}
 }

@@ -23,11 +23,11 @@ type Client struct {
 	Unread, Unsent            []byte
 	Transaction               *Transaction // the open MULTI; nil if there is none
 	Watching, WatchLost       bool
-	WatchedKeys               int32  `json:",omitempty"`
-	Slots                     *Slots `json:",omitempty"`
-	SharedSubscriptions       Names  // channels and patterns on shared connections
-	Upstream                  *Upstream
-	UserGeneration            uint64 `json:",omitempty"` // see protocol.UserArgs; 0 if unknown, and from earlier releases
+	WatchedKeys               int32      `json:",omitempty"`
+	Slots                     *Slots     `json:",omitempty"`
+	SharedSubscriptions       Names      // channels and patterns on shared connections
+	NodeQueue                 *NodeQueue `json:"Upstream"`   // the name in JSON is that of earlier releases
+	UserGeneration            uint64     `json:",omitempty"` // see protocol.UserArgs; 0 if unknown, and from earlier releases
 }
 
 // Names lists channels, patterns and shard channels, in this order.
@@ -61,9 +61,9 @@ type Transaction struct {
 	Frames                           []byte
 }
 
-// Upstream is the serialized state of a connection to the master that moves to the new process,
-// including its subscriptions and any blocked command.
-type Upstream struct {
+// NodeQueue is the serialized state of a connection to the master that moves to the new process, including its
+// subscriptions and any blocked command.
+type NodeQueue struct {
 	Kept          bool // the client keeps the connection between requests, not just for one blocking command
 	AsProxy       bool // the connection is logged in as the proxy's own user, not as the client's
 	SingleUse     bool
@@ -128,7 +128,7 @@ type Slots struct {
 }
 
 // connections returns how many file descriptors are sent along with s. s may be nil.
-func (s *Upstream) connections() int {
+func (s *NodeQueue) connections() int {
 	if s == nil || s.Connection == nil {
 		return 0
 	}
@@ -141,4 +141,4 @@ func (s *Subscriptions) IsEmpty() bool {
 	return !hasNames && !s.Monitoring && !s.NoTouch && s.Tracking == nil
 }
 
-func (s *Client) connections() int { return 1 + s.Upstream.connections() }
+func (s *Client) connections() int { return 1 + s.NodeQueue.connections() }

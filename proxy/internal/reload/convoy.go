@@ -19,7 +19,7 @@ type ConvoyItem struct {
 
 func (i *ConvoyItem) connections() int {
 	if i.Link != nil {
-		return i.Link.Upstream.connections()
+		return i.Link.NodeQueue.connections()
 	}
 	return i.Member.Client.connections()
 }
@@ -30,9 +30,8 @@ type Set struct {
 	Place
 }
 
-// Place distinguishes the old process's upstream sets (groups of connections to the nodes) that have
-// the same user, protocol and database. Loop is the index of the event loop, and Stripe is the index
-// among that loop's parallel sets.
+// Place distinguishes the old process's queue sets that have the same user, protocol and database. Loop is the index of
+// the event loop, and Stripe is the index among that loop's parallel sets.
 type Place struct{ Loop, Stripe int }
 
 // Member is a client of a convoy.
@@ -54,9 +53,9 @@ type Shared struct {
 
 // Link is a connection to a master that clients share.
 type Link struct {
-	Role     LinkRole
-	Upstream *Upstream
-	Names    Names // the channels and patterns of a shared subscriber connection
+	Role      LinkRole
+	NodeQueue *NodeQueue `json:"Upstream"` // the name in JSON is that of earlier releases
+	Names     Names      // the channels and patterns of a shared subscriber connection
 }
 
 // LinkRole is the purpose of a node connection that is passed to the new process in a reload.

@@ -157,9 +157,9 @@ type State struct {
 	Policy       Policy
 }
 
-// Choose returns the target of a request. Replies must keep the order of the requests, so a request
-// either follows the session's pending ones to the same upstream or waits. ToReplica means only that a
-// replica is allowed: the caller must still find one that is fresh enough.
+// Choose returns the target of a request. Replies must keep the order of the requests, so a request either follows the
+// session's pending ones to the same node queue or waits. ToReplica means only that a replica is allowed: the caller
+// must still find one that is fresh enough.
 func Choose(k Class, s State) Target {
 	switch {
 	case k == Sync && !s.InMulti:

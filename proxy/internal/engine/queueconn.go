@@ -11,10 +11,10 @@ import (
 	"holdfast/proxy/internal/freshness"
 )
 
-// upstreamConn is one connection to a node. It belongs to an upstream, the request queue for that
-// node. Once the upstream has abandoned the connection, any data that still arrives is ignored.
-type upstreamConn struct {
-	upstream        *upstream // the request queue that uses this connection; nil once the connection is abandoned
+// queueConn is one connection of a node queue. Once the queue has abandoned the connection, any data that still arrives
+// is ignored.
+type queueConn struct {
+	nodeQueue       *nodeQueue // the node queue that uses this connection; nil once the connection is abandoned
 	shard           *shard
 	nc              *netio.Conn
 	addr            string
@@ -44,7 +44,7 @@ type upstreamConn struct {
 	// nil. It is created when a plain Redis refuses a request, or when a Holdfast node withholds a
 	// read's reply because replica acknowledgements are missing. From then on nothing more is sent on
 	// this connection. Each reply that still arrives determines whether its request is resent.
-	toResend *queue
+	toResend *fifo
 	// laterWrites holds the writes that were in flight when the proxy began to collect requests in
 	// toResend for a Holdfast node. laterWritesFrom is the index of the oldest queued request at that
 	// time. The proxy uses both to avoid resending a read whose client has since written to the same
@@ -70,184 +70,183 @@ type upstreamConn struct {
 	clientID int64  // the CLIENT ID that the node gave this connection, if the connection is dedicated to one client
 }
 
-func newUpstreamConn(u *upstream, conn *netio.Conn, addr string) *upstreamConn {
-	uc := &upstreamConn{upstream: u, shard: u.shard, nc: conn, addr: addr, node: u.loop.nodeAt(addr)}
-	u.conn = uc
-	if u.node != nil {
-		u.loop.replicaWatch.arm()
+func newQueueConn(nq *nodeQueue, conn *netio.Conn, addr string) *queueConn {
+	qc := &queueConn{nodeQueue: nq, shard: nq.shard, nc: conn, addr: addr, node: nq.loop.nodeAt(addr)}
+	nq.conn = qc
+	if nq.node != nil {
+		nq.loop.replicaWatch.arm()
 	}
-	uc.handshake.begin(uc)
-	return uc
+	qc.handshake.begin(qc)
+	return qc
 }
 
 // takesRequests reports whether requests may be sent on the connection.
-func (uc *upstreamConn) takesRequests() bool { return uc.open && uc.toResend == nil }
+func (qc *queueConn) takesRequests() bool { return qc.open && qc.toResend == nil }
 
-// room returns how many more requests may be sent before further replies arrive. A node that numbers
-// the requests stores only uc.window replies for recovery after a lost connection.
-func (uc *upstreamConn) room() int {
-	if !uc.numbersRequests {
+// room returns how many more requests may be sent before further replies arrive. A node that numbers the requests
+// stores only qc.window replies for recovery after a lost connection.
+func (qc *queueConn) room() int {
+	if !qc.numbersRequests {
 		return math.MaxInt
 	}
-	return max(uc.window-uc.upstream.queue.inFlight(), 0)
+	return max(qc.window-qc.nodeQueue.fifo.inFlight(), 0)
 }
 
-// abandon closes the connection and detaches it from its request queue (the upstream). The queue
-// remains usable.
-func (uc *upstreamConn) abandon() {
-	uc.upstream = nil
-	uc.nc.Close()
-	uc.dialSlot.release()
+// abandon closes the connection and detaches it from its node queue. The queue remains usable.
+func (qc *queueConn) abandon() {
+	qc.nodeQueue = nil
+	qc.nc.Close()
+	qc.dialSlot.release()
 }
 
 // Closed implements netio.Session: the node, or an error, has ended the connection.
-func (uc *upstreamConn) Closed(_ *netio.Conn, err error) {
-	if uc.upstream == nil {
+func (qc *queueConn) Closed(_ *netio.Conn, err error) {
+	if qc.nodeQueue == nil {
 		return
 	}
-	why := uc.addr + " closed the connection"
+	why := qc.addr + " closed the connection"
 	if err != nil {
-		why = "the connection to " + uc.addr + " was lost: " + err.Error()
+		why = "the connection to " + qc.addr + " was lost: " + err.Error()
 	}
-	if uc.open {
-		uc.upstream.deletionsAtCut = uc.handshake.deletions
-	} else if !uc.handshake.answered { // a relay accepts connections while the node behind it is down
-		uc.upstream.loop.engine.logUnreachable(uc.addr, errors.New(why))
+	if qc.open {
+		qc.nodeQueue.deletionsAtCut = qc.handshake.deletions
+	} else if !qc.handshake.answered { // a relay accepts connections while the node behind it is down
+		qc.nodeQueue.loop.engine.logUnreachable(qc.addr, errors.New(why))
 	}
-	uc.peerMayHaveDied = mayHaveDied(err)
-	uc.node.hasClosed = uc.node.hasClosed || uc.open
-	if u := uc.upstream; uc.open && !u.subscriptionsLost {
-		u.cutByMaster = u.shard.isMaster(uc)
+	qc.peerMayHaveDied = mayHaveDied(err)
+	qc.node.hasClosed = qc.node.hasClosed || qc.open
+	if nq := qc.nodeQueue; qc.open && !nq.subscriptionsLost {
+		nq.cutByMaster = nq.shard.isMaster(qc)
 	}
-	uc.fail(why)
+	qc.fail(why)
 }
 
 // Drained implements netio.Draining. It is called when the connection can accept output again, and
 // resumes sending.
-func (uc *upstreamConn) Drained(*netio.Conn) {
-	if uc.upstream != nil {
-		uc.upstream.settleSoon()
+func (qc *queueConn) Drained(*netio.Conn) {
+	if qc.nodeQueue != nil {
+		qc.nodeQueue.settleSoon()
 	}
 }
 
 // fail drops the connection and schedules a reconnect.
-func (uc *upstreamConn) fail(why string) {
-	u := uc.upstream
-	u.disconnect(why, false)
-	u.connectLater(why)
+func (qc *queueConn) fail(why string) {
+	nq := qc.nodeQueue
+	nq.disconnect(why, false)
+	nq.connectLater(why)
 }
 
 // Data implements netio.Session. It processes the node's replies and returns the number of bytes
 // consumed.
-func (uc *upstreamConn) Data(_ *netio.Conn, in []byte) int {
-	uc.stall, uc.messages.quiet = stallState{}, false
-	uc.large.recipients = nil
-	if uc.gate.applies(uc.node.role) {
-		return uc.gate.pass(uc, in)
+func (qc *queueConn) Data(_ *netio.Conn, in []byte) int {
+	qc.stall, qc.messages.quiet = stallState{}, false
+	qc.large.recipients = nil
+	if qc.gate.applies(qc.node.role) {
+		return qc.gate.pass(qc, in)
 	}
-	return uc.consume(in)
+	return qc.consume(in)
 }
 
 // consume processes the complete replies in the input, and returns their size.
-func (uc *upstreamConn) consume(in []byte) int {
+func (qc *queueConn) consume(in []byte) int {
 	off := 0
-	if uc.large.discarding && uc.upstream != nil {
-		if off = uc.discardReply(in); uc.large.discarding {
+	if qc.large.discarding && qc.nodeQueue != nil {
+		if off = qc.discardReply(in); qc.large.discarding {
 			return off
 		}
 	}
-	for uc.upstream != nil && !uc.open && off < len(in) {
-		n, err := uc.parser.Next(in[off:])
+	for qc.nodeQueue != nil && !qc.open && off < len(in) {
+		n, err := qc.parser.Next(in[off:])
 		if err != nil {
-			uc.fail(uc.addr + " sent an invalid reply during the handshake: " + err.Error())
+			qc.fail(qc.addr + " sent an invalid reply during the handshake: " + err.Error())
 		}
 		if n == 0 || err != nil {
 			break
 		}
-		if frame := in[off : off+n]; frame[0] != '>' || !uc.native || !uc.takePush(frame) {
-			uc.handshake.reply(uc, frame)
-			uc.positionIsNew = false
+		if frame := in[off : off+n]; frame[0] != '>' || !qc.native || !qc.takePush(frame) {
+			qc.handshake.reply(qc, frame)
+			qc.positionIsNew = false
 		}
 		off += n
 	}
-	if uc.upstream != nil && uc.open {
-		off += uc.deliver(in[off:])
+	if qc.nodeQueue != nil && qc.open {
+		off += qc.deliver(in[off:])
 	}
-	if len(in)-off > readSize && uc.upstream != nil && uc.open {
-		off += uc.limitLargeReply(in[off:])
+	if len(in)-off > readSize && qc.nodeQueue != nil && qc.open {
+		off += qc.limitLargeReply(in[off:])
 	}
-	if uc.upstream == nil {
+	if qc.nodeQueue == nil {
 		return len(in)
 	}
-	if have := len(in) - off; have > 0 && !uc.large.discarding {
-		uc.upstream.loop.memory.expect(uc.nc, max(have, uc.parser.Expected()))
+	if have := len(in) - off; have > 0 && !qc.large.discarding {
+		qc.nodeQueue.loop.memory.expect(qc.nc, max(have, qc.parser.Expected()))
 	}
 	return off
 }
 
 // deliver forwards replies to clients, then resumes the work that was waiting for them.
-func (uc *upstreamConn) deliver(in []byte) int {
-	off, err := uc.deliverReplies(in)
+func (qc *queueConn) deliver(in []byte) int {
+	off, err := qc.deliverReplies(in)
 	if err != nil {
-		uc.fail(uc.addr + " sent an invalid reply: " + err.Error())
+		qc.fail(qc.addr + " sent an invalid reply: " + err.Error())
 	}
-	u := uc.upstream
-	if u == nil {
+	nq := qc.nodeQueue
+	if nq == nil {
 		return len(in)
 	}
-	if u.queue.localReplies > 0 {
-		u.deliverLocalReplies()
+	if nq.fifo.localReplies > 0 {
+		nq.deliverLocalReplies()
 	}
-	if u.queue.hasUnsent() { // requests that were kept back for a larger batch may be sent now
-		u.settleSoon()
+	if nq.fifo.hasUnsent() { // requests that were kept back for a larger batch may be sent now
+		nq.settleSoon()
 	}
-	if uc.toResend != nil && uc.upstream != nil {
-		uc.finishResend()
+	if qc.toResend != nil && qc.nodeQueue != nil {
+		qc.finishResend()
 	}
-	if u.graceTimer != nil && uc.upstream == u.pool.master && u.queue.inFlight() == 0 {
-		u.disconnect(masterChanged, false) // the replaced master has answered everything
+	if nq.graceTimer != nil && qc.nodeQueue == nq.pool.master && nq.fifo.inFlight() == 0 {
+		nq.disconnect(masterChanged, false) // the replaced master has answered everything
 	}
 	return off
 }
 
 // deliverReplies forwards the complete replies in the input to their clients, and returns the number
 // of bytes consumed. It stops if the connection is abandoned.
-func (uc *upstreamConn) deliverReplies(in []byte) (off int, err error) {
-	if uc.shard.loop.cluster != nil {
-		return uc.deliverInCluster(in)
+func (qc *queueConn) deliverReplies(in []byte) (off int, err error) {
+	if qc.shard.loop.cluster != nil {
+		return qc.deliverInCluster(in)
 	}
-	r := replyRun{link: uc, in: in}
-	for off < len(in) && uc.upstream != nil {
+	r := replyRun{link: qc, in: in}
+	for off < len(in) && qc.nodeQueue != nil {
 		var n int
-		u := uc.upstream // read in each iteration: if the node reports a slow script, the connection moves to another request queue
-		if n, err = uc.parser.Next(in[off:]); n == 0 || err != nil {
+		nq := qc.nodeQueue // read in each iteration: if the node reports a slow script, the connection moves to another node queue
+		if n, err = qc.parser.Next(in[off:]); n == 0 || err != nil {
 			break
 		}
 		frame := in[off : off+n]
-		if u.queue.localReplies > 0 {
+		if nq.fifo.localReplies > 0 {
 			r.end(off)
-			u.deliverLocalReplies()
+			nq.deliverLocalReplies()
 		}
-		if uc.upstream != nil && !uc.mayBeSpecial(frame) && u.queue.headIsPlain() {
-			e := u.queue.peek()
+		if qc.nodeQueue != nil && !qc.mayBeSpecial(frame) && nq.fifo.headIsPlain() {
+			e := nq.fifo.peek()
 			if e.keys != freshness.NoKeys {
-				uc.noteAnswered(e, u.queue.firstFrame())
+				qc.noteAnswered(e, nq.fifo.firstFrame())
 			}
-			if uc.term != 0 && e.kind == kindWrite {
-				uc.noteWrite(e)
+			if qc.term != 0 && e.kind == kindWrite {
+				qc.noteWrite(e)
 			}
 			if e.large != nil {
-				uc.recycle(e.large)
+				qc.recycle(e.large)
 			}
-			if u.pool.rounds != nil {
-				u.loop.readCost.Note(e.cmd, n)
+			if nq.pool.rounds != nil {
+				nq.loop.readCost.Note(e.cmd, n)
 			}
 			r.add(e.client, off)
-			u.queue.pop()
-		} else if r.end(off); uc.upstream != nil { // check again: forwarding the earlier replies (r.end) may have made their client release this connection
-			uc.deliverSpecial(frame)
+			nq.fifo.pop()
+		} else if r.end(off); qc.nodeQueue != nil { // check again: forwarding the earlier replies (r.end) may have made their client release this connection
+			qc.deliverSpecial(frame)
 		}
-		uc.positionIsNew = frame[0] == '>' && uc.positionIsNew
+		qc.positionIsNew = frame[0] == '>' && qc.positionIsNew
 		off += n
 	}
 	r.end(off)
@@ -256,7 +255,7 @@ func (uc *upstreamConn) deliverReplies(in []byte) (off int, err error) {
 
 // replyRun is a run of consecutive replies to one client, which are copied in one piece.
 type replyRun struct {
-	link *upstreamConn
+	link *queueConn
 	in   []byte
 	c    *client
 	from int // start offset in the input
@@ -283,71 +282,71 @@ func (r *replyRun) end(off int) {
 
 // mayBeSpecial reports whether a frame may be anything but a plain reply to the request at the
 // head of the queue.
-func (uc *upstreamConn) mayBeSpecial(frame []byte) bool {
+func (qc *queueConn) mayBeSpecial(frame []byte) bool {
 	switch frame[0] {
 	case '>':
 		return true
 	case '-':
-		if !uc.native && (isRefusal(frame) || isMoved(frame)) || isOutOfMemory(frame) {
+		if !qc.native && (isRefusal(frame) || isMoved(frame)) || isOutOfMemory(frame) {
 			return true
 		}
 	}
-	return uc.toResend != nil || uc.upstream.subscriptions != nil || uc.upstream.broadcast != nil
+	return qc.toResend != nil || qc.nodeQueue.subscriptions != nil || qc.nodeQueue.broadcast != nil
 }
 
 // deliverSpecial handles the frames that cannot simply be forwarded: push frames, pub/sub messages,
 // errors that mean the node is not serving, and replies that the proxy has to inspect.
-func (uc *upstreamConn) deliverSpecial(frame []byte) {
-	u := uc.upstream
+func (qc *queueConn) deliverSpecial(frame []byte) {
+	nq := qc.nodeQueue
 	if isOutOfMemory(frame) {
-		u.loop.engine.doubtMaster()
+		nq.loop.engine.doubtMaster()
 	}
-	if isMoved(frame) && u.loop.cluster == nil {
-		u.loop.engine.logStrayRedirect(uc.addr)
+	if isMoved(frame) && nq.loop.cluster == nil {
+		nq.loop.engine.logStrayRedirect(qc.addr)
 	}
 	switch {
-	case frame[0] == '>' && uc.native && uc.takePush(frame):
+	case frame[0] == '>' && qc.native && qc.takePush(frame):
 		return
-	case u.subscriptions != nil && u.subscriptions.takeMessage(uc, frame):
+	case nq.subscriptions != nil && nq.subscriptions.takeMessage(qc, frame):
 		return
-	case u.broadcast != nil && u.broadcast.takeMessage(frame):
+	case nq.broadcast != nil && nq.broadcast.takeMessage(frame):
 		return
-	case frame[0] == '>' && u.set.key.tracker != nil:
-		u.set.key.tracker.takePush(u, frame)
+	case frame[0] == '>' && nq.set.key.tracker != nil:
+		nq.set.key.tracker.takePush(nq, frame)
 		return
-	case frame[0] == '>' && u.broadcast == nil:
-		if u.owner != nil {
-			u.owner.writeMessage(frame)
+	case frame[0] == '>' && nq.broadcast == nil:
+		if nq.owner != nil {
+			nq.owner.writeMessage(frame)
 		}
 		return
-	case u.queue.inFlight() == 0 && uc.messages.draining:
-		u.disconnect(masterChanged, false)
+	case nq.fifo.inFlight() == 0 && qc.messages.draining:
+		nq.disconnect(masterChanged, false)
 		return
-	case u.queue.inFlight() == 0:
-		uc.fail(uc.addr + " sent a reply without a request")
+	case nq.fifo.inFlight() == 0:
+		qc.fail(qc.addr + " sent a reply without a request")
 		return
-	case u.queue.peek().routed:
-		uc.deliverRouted(frame)
+	case nq.fifo.peek().routed:
+		qc.deliverRouted(frame)
 		return
-	case frame[0] == '-' && u.dedicated && u.loop.cluster != nil && uc.takeDetour(frame):
+	case frame[0] == '-' && nq.dedicated && nq.loop.cluster != nil && qc.takeDetour(frame):
 		return
-	case uc.toResend != nil && u.queue.peek().refused():
-		uc.takeRefusedBlock()
+	case qc.toResend != nil && nq.fifo.peek().refused():
+		qc.takeRefusedBlock()
 		return
-	case frame[0] == '-' && !uc.native && (isRefusal(frame) || uc.isRecall(frame)) && uc.takeRefusal(frame):
+	case frame[0] == '-' && !qc.native && (isRefusal(frame) || qc.isRecall(frame)) && qc.takeRefusal(frame):
 		return
-	case frame[0] == '*' && !uc.native && uc.refusesScriptInExec(frame) && uc.takeRefusal(frame):
+	case frame[0] == '*' && !qc.native && qc.refusesScriptInExec(frame) && qc.takeRefusal(frame):
 		return
-	case uc.toResend != nil && uc.holdBackReply(frame):
+	case qc.toResend != nil && qc.holdBackReply(frame):
 		return
 	}
-	uc.deliverReply(frame)
+	qc.deliverReply(frame)
 }
 
 // deliverReply gives one reply to the request at the head of the queue.
-func (uc *upstreamConn) deliverReply(frame []byte) {
-	u := uc.upstream
-	e := u.queue.peek()
+func (qc *queueConn) deliverReply(frame []byte) {
+	nq := qc.nodeQueue
+	e := nq.fifo.peek()
 	e.repliesLeft--
 	done := e.repliesLeft <= 0 || frame[0] == '-' && !(e.extra != nil && e.extra.lastOnly)
 	c, x := e.client, e.extra
@@ -361,23 +360,23 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 			pass = false
 		}
 	}
-	woken := e.kind == kindBlocking && e.keys != freshness.NoKeys && !uc.positionIsNew
+	woken := e.kind == kindBlocking && e.keys != freshness.NoKeys && !qc.positionIsNew
 	stuck := false
 	if e.cmd == execCommand && x != nil && x.lastOnly && (frame[0] == '-' || x.multiRefused) {
 		frame, stuck = x.refusedBySteps(frame, e.repliesLeft)
 	}
 	if done {
-		if uc.shard.term != 0 {
-			uc.noteWrite(e)
+		if qc.shard.term != 0 {
+			qc.noteWrite(e)
 		}
-		if u.subscriptions != nil && !u.subscriptionsLost {
-			u.subscriptions.noteCaching(e.cmd, frame)
+		if nq.subscriptions != nil && !nq.subscriptionsLost {
+			nq.subscriptions.noteCaching(e.cmd, frame)
 		}
-		uc.noteAnswered(e, u.queue.firstFrame())
+		qc.noteAnswered(e, nq.fifo.firstFrame())
 		if e.large != nil {
-			uc.recycle(e.large)
+			qc.recycle(e.large)
 		}
-		u.queue.pop()
+		nq.fifo.pop()
 	} else if x != nil && x.onMarkReply != nil {
 		x.onMarkReply(frame)
 	}
@@ -386,19 +385,19 @@ func (uc *upstreamConn) deliverReply(frame []byte) {
 			frame = replacement
 		}
 	}
-	if pass && len(frame) > 0 && !(woken && u.loop.fence.interceptWoken(c, frame)) {
+	if pass && len(frame) > 0 && !(woken && nq.loop.fence.interceptWoken(c, frame)) {
 		c.write(frame)
 	}
 	if done && c != nil && x != nil && x.showsNoData {
 		c.countAnswered(1)
 	} else if done && c != nil {
-		c.receive(uc, nil, 1)
+		c.receive(qc, nil, 1)
 	}
 	if pass && c.loop.engine.settings.Current().LimitsOutput {
 		c.checkOutputLimit()
 	}
-	if stuck && uc.upstream != nil {
-		uc.fail("a transaction is open on the connection to " + uc.addr)
+	if stuck && qc.nodeQueue != nil {
+		qc.fail("a transaction is open on the connection to " + qc.addr)
 	}
 }
 

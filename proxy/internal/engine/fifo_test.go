@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// TestQueueAgainstASlice makes the same random changes to a queue and to a plain slice.
-func TestQueueAgainstASlice(t *testing.T) {
+// TestFIFOAgainstASlice makes the same random changes to a fifo and to a plain slice.
+func TestFIFOAgainstASlice(t *testing.T) {
 	type item struct {
 		c     *client
 		frame string
 		sent  bool
 	}
 	clients := []*client{{}, {}, {}}
-	var q queue
+	var q fifo
 	var model []item
 	steps := 20_000
 	if testing.Short() {
@@ -87,8 +87,8 @@ func TestQueueAgainstASlice(t *testing.T) {
 }
 
 // A request passes through the queue without allocations, once the queue has grown.
-func TestQueueDoesNotAllocate(t *testing.T) {
-	var q queue
+func TestFIFODoesNotAllocate(t *testing.T) {
+	var q fifo
 	c, frame := &client{}, []byte("*2\r\n$3\r\nGET\r\n$1\r\nk\r\n")
 	round := func() {
 		for range 50 {
@@ -107,7 +107,7 @@ func TestQueueDoesNotAllocate(t *testing.T) {
 
 // Each barrier costs a round trip, up to a limit for each hold that does not apply to blocking commands.
 func TestBarriersAreLimited(t *testing.T) {
-	var q queue
+	var q fifo
 	for _, hold := range []struct {
 		barrier     entry
 		pairs, want int

@@ -7,11 +7,10 @@ import (
 	"holdfast/backend/netio/bufpool"
 )
 
-// queue is the FIFO of an upstream: first the requests that have been sent, then the unsent ones.
-// Their bytes are stored consecutively in one buffer, the log, so that the unsent requests can go out
-// in one write and unanswered ones can be resent. Only large requests have their own buffers
-// (large.go). Only this file uses the indexes.
-type queue struct {
+// fifo stores the requests of a node queue: first the requests that have been sent, then the unsent ones. Their bytes
+// are stored consecutively in one buffer, the log, so that the unsent requests can go out in one write and unanswered
+// ones can be resent. Only large requests have their own buffers (large.go). Only this file uses the indexes.
+type fifo struct {
 	ring             []entry // ring buffer of the entries; its length is a power of two
 	head, sent, tail uint    // indexes into ring: [head, sent) were sent, [sent, tail) were not
 	before           uint    // what grow has subtracted from the indexes
@@ -30,13 +29,13 @@ const (
 	keepLog = 1 << 20 // largest capacity, in bytes, at which an empty buffer is kept instead of returned to the pool
 )
 
-func (q *queue) len() int      { return int(q.tail - q.head) }
-func (q *queue) inFlight() int { return int(q.sent - q.head) }
-func (q *queue) bytes() int    { return len(q.log) - q.headAt + q.largeBytes }
-func (q *queue) peek() *entry  { return q.at(q.head) }
+func (q *fifo) len() int      { return int(q.tail - q.head) }
+func (q *fifo) inFlight() int { return int(q.sent - q.head) }
+func (q *fifo) bytes() int    { return len(q.log) - q.headAt + q.largeBytes }
+func (q *fifo) peek() *entry  { return q.at(q.head) }
 
 // peekCommand returns the command whose reply is next; nil if it is not known, or none is in flight.
-func (q *queue) peekCommand() *command.Command {
+func (q *fifo) peekCommand() *command.Command {
 	if q.inFlight() == 0 {
 		return nil
 	}
@@ -44,10 +43,10 @@ func (q *queue) peekCommand() *command.Command {
 }
 
 // firstFrame returns the request at the head.
-func (q *queue) firstFrame() []byte { return q.frame(q.peek(), q.headAt) }
+func (q *fifo) firstFrame() []byte { return q.frame(q.peek(), q.headAt) }
 
 // frame returns the encoded request of e. The parameter at is the request's offset in q.log.
-func (q *queue) frame(e *entry, at int) []byte {
+func (q *fifo) frame(e *entry, at int) []byte {
 	if e.large != nil {
 		return e.large.frame
 	}
@@ -56,13 +55,13 @@ func (q *queue) frame(e *entry, at int) []byte {
 
 // headIsPlain reports whether the oldest request has been sent and needs only its single reply
 // forwarded.
-func (q *queue) headIsPlain() bool { return q.sent != q.head && q.peek().isPlain() }
+func (q *fifo) headIsPlain() bool { return q.sent != q.head && q.peek().isPlain() }
 
-func (q *queue) at(i uint) *entry { return &q.ring[i&uint(len(q.ring)-1)] }
+func (q *fifo) at(i uint) *entry { return &q.ring[i&uint(len(q.ring)-1)] }
 
 // push appends an entry with its encoded request. The queue copies the bytes or takes over their
 // buffer, so the caller need not preserve frame.
-func (q *queue) push(e entry, frame []byte) {
+func (q *fifo) push(e entry, frame []byte) {
 	if int(q.tail-q.head) == len(q.ring) {
 		q.grow()
 	}
@@ -90,7 +89,7 @@ func (q *queue) push(e entry, frame []byte) {
 
 // makeRoom drops the bytes of answered requests from the buffer q.log, so that n more bytes fit. It
 // moves the remaining bytes to a new buffer if less than half of the old one would be free.
-func (q *queue) makeRoom(n int) {
+func (q *fifo) makeRoom(n int) {
 	live := q.log[q.headAt:]
 	if len(live)+n <= cap(q.log)/2 {
 		q.log = append(q.log[:0], live...)
@@ -104,14 +103,14 @@ func (q *queue) makeRoom(n int) {
 
 // dropLarge detaches the large request from e and updates the queue's counters. sent tells whether the
 // request has been sent.
-func (q *queue) dropLarge(e *entry, sent bool) {
+func (q *fifo) dropLarge(e *entry, sent bool) {
 	q.largeBytes -= len(e.large.frame)
 	if e.large = nil; !sent {
 		q.largeUnsent--
 	}
 }
 
-func (q *queue) grow() {
+func (q *fifo) grow() {
 	ring := make([]entry, max(minRing, 2*len(q.ring)))
 	n := uint(0)
 	for i := q.head; i != q.tail; i++ {
@@ -122,7 +121,7 @@ func (q *queue) grow() {
 }
 
 // pop removes the oldest entry from the queue.
-func (q *queue) pop() {
+func (q *fifo) pop() {
 	e := q.peek()
 	q.headAt += int(e.size)
 	if e.large != nil {
@@ -144,7 +143,7 @@ func (q *queue) pop() {
 	}
 }
 
-func (q *queue) empty() { q.log, q.headAt, q.unsentAt = emptied(q.log), 0, 0 }
+func (q *fifo) empty() { q.log, q.headAt, q.unsentAt = emptied(q.log), 0, 0 }
 
 // emptied returns b truncated to length 0. If b is too large to keep, it goes back to the buffer pool
 // and the result is nil.
@@ -157,30 +156,30 @@ func emptied(b []byte) []byte {
 }
 
 // last returns the newest entry. The queue must not be empty.
-func (q *queue) last() *entry { return q.at(q.tail - 1) }
+func (q *fifo) last() *entry { return q.at(q.tail - 1) }
 
 // popped counts the entries that have left the head. Only the difference of two values has a meaning.
-func (q *queue) popped() uint { return q.before + q.head }
+func (q *fifo) popped() uint { return q.before + q.head }
 
 // entries iterates over all entries with their places, the oldest first. The first inFlight() have been sent.
-func (q *queue) entries(yield func(int, *entry) bool) { q.walk(q.head, yield) }
+func (q *fifo) entries(yield func(int, *entry) bool) { q.walk(q.head, yield) }
 
 // unsentEntries iterates over the entries that have not been sent, counting from 0.
-func (q *queue) unsentEntries(yield func(int, *entry) bool) { q.walk(q.sent, yield) }
+func (q *fifo) unsentEntries(yield func(int, *entry) bool) { q.walk(q.sent, yield) }
 
 // newestFirst iterates over all entries in reverse order.
-func (q *queue) newestFirst(yield func(*entry) bool) {
+func (q *fifo) newestFirst(yield func(*entry) bool) {
 	for i := q.tail; i != q.head && yield(q.at(i-1)); i-- {
 	}
 }
 
-func (q *queue) walk(from uint, yield func(int, *entry) bool) {
+func (q *fifo) walk(from uint, yield func(int, *entry) bool) {
 	for i := from; i != q.tail && yield(int(i-from), q.at(i)); i++ {
 	}
 }
 
 // find returns the place of the oldest entry that matches, or -1.
-func (q *queue) find(matches func(*entry) bool) int {
+func (q *fifo) find(matches func(*entry) bool) int {
 	for i, e := range q.entries {
 		if matches(e) {
 			return i
@@ -190,7 +189,7 @@ func (q *queue) find(matches func(*entry) bool) int {
 }
 
 // firstUnsent returns the first entry that was not sent; nil without one.
-func (q *queue) firstUnsent() *entry {
+func (q *fifo) firstUnsent() *entry {
 	if q.sent == q.tail {
 		return nil
 	}
@@ -204,7 +203,7 @@ const maxBarriers = 16
 
 // beforeBarrier returns how many unsent requests precede the first barrier that has to wait, or math.MaxInt.
 // It lifts a barrier that has reached the head.
-func (q *queue) beforeBarrier() int {
+func (q *fifo) beforeBarrier() int {
 	if q.hasBarriers {
 		for i, e := range q.unsentEntries {
 			switch {
@@ -234,18 +233,17 @@ const (
 // one of its socket reads. One large write is cheaper for both sides, and the node would not execute
 // the requests any sooner. Also, if the connection fails meanwhile, the delayed requests certainly
 // have not run.
-func (q *queue) shouldGather() bool {
+func (q *fifo) shouldGather() bool {
 	return q.inFlight() >= plentyInFlight && len(q.unsent()) < oneRead && q.largeUnsent == 0
 }
 
 // unsent returns the bytes of the requests in q.log that have not been sent yet.
-func (q *queue) unsent() []byte { return q.log[q.unsentAt:] }
+func (q *fifo) unsent() []byte { return q.log[q.unsentAt:] }
 
 // hasUnsent reports whether there is anything to write.
-func (q *queue) hasUnsent() bool { return q.unsentAt < len(q.log) || q.largeUnsent > 0 }
+func (q *fifo) hasUnsent() bool { return q.unsentAt < len(q.log) || q.largeUnsent > 0 }
 
-// batch is the data for one write to a node: consecutive requests from queue.log, or one large
-// request.
+// batch is the data for one write to a node: consecutive requests from fifo.log, or one large request.
 type batch struct {
 	frames  []byte
 	large   *largeRequest
@@ -254,7 +252,7 @@ type batch struct {
 
 // markSent marks the next batch of requests as sent and returns it. The parameter most is the maximum
 // number of entries in the batch.
-func (q *queue) markSent(most int) batch {
+func (q *fifo) markSent(most int) batch {
 	unsent := int(q.tail - q.sent)
 	most = min(most, unsent)
 	var b batch
@@ -277,7 +275,7 @@ func (q *queue) markSent(most int) batch {
 }
 
 // unmarkSent undoes markSent for a batch that the connection has refused.
-func (q *queue) unmarkSent(b batch) {
+func (q *fifo) unmarkSent(b batch) {
 	q.sent, q.unsentAt = q.sent-uint(b.entries), q.unsentAt-len(b.frames)
 	if b.large != nil {
 		q.largeUnsent++
@@ -285,7 +283,7 @@ func (q *queue) unmarkSent(b batch) {
 }
 
 // each visits all entries in order, with their frames.
-func (q *queue) each(visit func(e *entry, frame []byte, sent bool)) {
+func (q *fifo) each(visit func(e *entry, frame []byte, sent bool)) {
 	from := q.headAt
 	for i := q.head; i != q.tail; i++ {
 		e := q.at(i)
@@ -295,7 +293,7 @@ func (q *queue) each(visit func(e *entry, frame []byte, sent bool)) {
 }
 
 // forgetClient drops a client's unsent requests, and discards the replies to those already sent.
-func (q *queue) forgetClient(c *client) {
+func (q *fifo) forgetClient(c *client) {
 	for i := q.head; i != q.sent; i++ {
 		if e := q.at(i); e.client == c {
 			e.client = nil
@@ -305,7 +303,7 @@ func (q *queue) forgetClient(c *client) {
 }
 
 // removeUnsent visits the unsent entries in order, and removes those for which remove returns true.
-func (q *queue) removeUnsent(remove func(e *entry, frame []byte) bool) {
+func (q *fifo) removeUnsent(remove func(e *entry, frame []byte) bool) {
 	write, from, to := q.sent, q.unsentAt, q.unsentAt
 	for i := q.sent; i != q.tail; i++ {
 		e := q.at(i)
@@ -335,18 +333,18 @@ func (q *queue) removeUnsent(remove func(e *entry, frame []byte) bool) {
 }
 
 // hasBlocking reports whether a request in the queue may block.
-func (q *queue) hasBlocking() bool {
+func (q *fifo) hasBlocking() bool {
 	return q.find(func(e *entry) bool { return e.kind == kindBlocking }) >= 0
 }
 
 // hasClient reports whether a client has an entry in the queue.
-func (q *queue) hasClient(c *client) bool {
+func (q *fifo) hasClient(c *client) bool {
 	return q.find(func(e *entry) bool { return e.client == c }) >= 0
 }
 
 // rewriteUnsent calls change for each unsent request. A non-nil result replaces the request's bytes in
 // the queue.
-func (q *queue) rewriteUnsent(change func(e *entry, frame []byte) []byte) {
+func (q *fifo) rewriteUnsent(change func(e *entry, frame []byte) []byte) {
 	var log []byte
 	copied, at := 0, q.unsentAt
 	for i := q.sent; i != q.tail; i++ {
@@ -368,7 +366,7 @@ func (q *queue) rewriteUnsent(change func(e *entry, frame []byte) []byte) {
 
 // trim frees the queue's spare capacity. It leaves all indexes valid, because a memory check may call
 // it in the middle of any queue operation.
-func (q *queue) trim() {
+func (q *fifo) trim() {
 	const slack = 4 << 10
 	if cap(q.log) > 4*len(q.log)+slack {
 		q.log = append([]byte(nil), q.log...)
@@ -380,8 +378,8 @@ func (q *queue) trim() {
 
 // takeClient splits q, whose entries must all be unsent. It returns a new queue with the entries of
 // the client c, and appends the remaining entries to the queue others.
-func (q *queue) takeClient(c *client, others *queue) (mine *queue) {
-	mine = &queue{}
+func (q *fifo) takeClient(c *client, others *fifo) (mine *fifo) {
+	mine = &fifo{}
 	q.each(func(e *entry, frame []byte, _ bool) {
 		if e.client == c {
 			mine.push(*e, frame)
