@@ -64,7 +64,7 @@ func (p *Proxy) handOver(next *unixmsg.Conn) error {
 	if ready.Version != reload.Version {
 		return nil
 	}
-	if err := p.engine.Offer(reload.NewOutbox(next, p.successorWait(), p.log), ready.Convoys, func() { p.followSuccessor(ready.Master) }); err != nil {
+	if err := p.engine.Offer(reload.NewOutbox(next, p.successorWait(), p.log), ready.TakesBatch, func() { p.followSuccessor(ready.Master) }); err != nil {
 		p.server.Inherit(spare)
 		return errors.Join(err, p.server.Listen(addrs))
 	}

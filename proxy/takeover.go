@@ -89,7 +89,7 @@ func (p *Proxy) takeClients() {
 	})
 	p.tasks.Go(func(context.Context) {
 		defer close(p.established)
-		ready := reload.Ready{Version: p.predecessor.version, Convoys: true}
+		ready := reload.Ready{Version: p.predecessor.version, TakesBatch: true}
 		if t := p.watch.Current(); t != nil && t.Serves() {
 			ready.Master = t.Master.Addr
 		}

@@ -64,19 +64,19 @@ func (eng *Engine) Bequeath(w *reload.Welcome) {
 type handover struct {
 	engine *Engine
 	out    *reload.Outbox
-	convoy *convoy   // the clients that must move together; nil if the new process does not support that
-	lateAt time.Time // when maxMovedLate begins to apply
+	batch  *clientBatch // the clients that must move together; nil if the new process does not support that
+	lateAt time.Time    // when maxMovedLate begins to apply
 	onPoll func()
 }
 
 // Offer transfers to the new process all clients that become ready to move before the timeout, and closes out.
 // After an error, this process resumes serving the clients that the new process has not confirmed. Offer calls
 // onPoll each time before it looks for clients that are ready.
-func (eng *Engine) Offer(out *reload.Outbox, convoys bool, onPoll func()) error {
+func (eng *Engine) Offer(out *reload.Outbox, takesBatch bool, onPoll func()) error {
 	h := &handover{engine: eng, out: out, onPoll: onPoll}
 	h.lateAt = time.Now().Add(h.timeout() / 2)
-	if convoys {
-		h.convoy = &convoy{stale: eng.staleLogins()}
+	if takesBatch {
+		h.batch = &clientBatch{stale: eng.staleLogins()}
 	}
 	eng.reload.clientsMove.Store(true)
 	defer eng.reload.clientsMove.Store(false)
@@ -92,13 +92,13 @@ func (h *handover) moveAll() error {
 	if err := h.repeat(deadline, func(l *loop) int { return l.offerClients(h) }); err != nil {
 		return err
 	}
-	if time.Now().After(deadline) { // timed out; otherwise the remaining clients move together in moveConvoy
+	if time.Now().After(deadline) { // timed out; otherwise the remaining clients move together in moveBatch
 		h.engine.sumLoops(func(l *loop) int { return l.offerNoMore(h) })
 	}
-	if err := h.out.Await(h.engine.tasks.Context()); err != nil || h.convoy == nil {
+	if err := h.out.Await(h.engine.tasks.Context()); err != nil || h.batch == nil {
 		return err
 	}
-	if err := h.moveConvoy(); err != nil {
+	if err := h.moveBatch(); err != nil {
 		return err
 	}
 	return h.out.Await(h.engine.tasks.Context())

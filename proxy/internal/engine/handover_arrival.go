@@ -11,21 +11,20 @@ import (
 	"holdfast/proxy/internal/route"
 )
 
-// arrival is the new process's state while it adopts a convoy, the batch of clients that move together
-// during a reload. Clients that shared an event loop in the previous process also share one here. I/O
-// on all connections stays suspended until the last one has been adopted.
+// arrival is the new process's state while it adopts a clientBatch. Clients that shared an event loop in the previous
+// process also share one here. I/O on all connections stays suspended until the last one has been adopted.
 type arrival struct {
 	engine  *Engine
-	items   []*reload.ConvoyItem
+	items   []*reload.BatchItem
 	stripes map[reload.Place]int // gives each transferred set of node connections a new sessionKey.stripe; the numbers are negative, to avoid clashes with existing sets
 	loops   map[int]*loop        // the local event loop for each loop index of the previous process
 	clients map[int64]*client
-	links   map[*reload.ConvoyItem]*nodeQueue
+	links   map[*reload.BatchItem]*nodeQueue
 }
 
-// takeConvoy adopts the clients that move together with their shared connections, and returns their number.
-func (eng *Engine) takeConvoy(items []*reload.ConvoyItem) int {
-	a := &arrival{engine: eng, items: items, stripes: map[reload.Place]int{}, loops: map[int]*loop{}, clients: map[int64]*client{}, links: map[*reload.ConvoyItem]*nodeQueue{}}
+// takeBatch adopts a batch of clients with their shared connections, and returns their number.
+func (eng *Engine) takeBatch(items []*reload.BatchItem) int {
+	a := &arrival{engine: eng, items: items, stripes: map[reload.Place]int{}, loops: map[int]*loop{}, clients: map[int64]*client{}, links: map[*reload.BatchItem]*nodeQueue{}}
 	for i, item := range a.items {
 		if a.stripes[item.Set.Place] == 0 {
 			a.stripes[item.Set.Place] = -1 - i
@@ -47,14 +46,14 @@ func (a *arrival) poolOf(l *loop, s reload.Set) *queuePool {
 }
 
 // queueOf returns the node queue that takes over the shared connection in item.
-func (a *arrival) queueOf(l *loop, item *reload.ConvoyItem) *nodeQueue {
+func (a *arrival) queueOf(l *loop, item *reload.BatchItem) *nodeQueue {
 	return a.poolOf(l, item.Set).set.to(l.shardOf(item.Link.NodeQueue)).withRole(item.Link.Role)
 }
 
 // place registers the item's first connection with an event loop, with its I/O suspended. It waits
 // until the given callback has created the connection's handler on that loop. It returns false if
 // the connection is lost.
-func (a *arrival) place(item *reload.ConvoyItem, m netio.Moved, session func(*loop, *netio.Conn) netio.Session) bool {
+func (a *arrival) place(item *reload.BatchItem, m netio.Moved, session func(*loop, *netio.Conn) netio.Session) bool {
 	if l := a.loops[item.Set.Loop]; l != nil {
 		m.Loop = l.io
 	}
@@ -71,7 +70,7 @@ func (a *arrival) place(item *reload.ConvoyItem, m netio.Moved, session func(*lo
 	return true
 }
 
-func (a *arrival) placeClient(item *reload.ConvoyItem) {
+func (a *arrival) placeClient(item *reload.BatchItem) {
 	s := item.Member.Client
 	a.place(item, netio.Moved{Unread: s.Unread, Unsent: s.Unsent}, func(l *loop, nc *netio.Conn) netio.Session {
 		a.clients[s.ID] = l.adoptSession(nc, s, a.stripes[item.Set.Place])
@@ -79,7 +78,7 @@ func (a *arrival) placeClient(item *reload.ConvoyItem) {
 	})
 }
 
-func (a *arrival) placeLink(item *reload.ConvoyItem) {
+func (a *arrival) placeLink(item *reload.BatchItem) {
 	s := item.Link.NodeQueue
 	if s.Connection == nil || a.engine.lacksTLS(item.Conns[0]) {
 		reload.CloseConns(item.Conns)
@@ -170,7 +169,7 @@ func (a *arrival) linksOn(l *loop) map[*nodeQueue]*reload.Link {
 
 // complete restores the parts of a client's state that have to wait until all clients and connections have arrived: its
 // dedicated node queue, tracking redirection, shared subscriptions and open transaction.
-func (a *arrival) complete(c *client, item *reload.ConvoyItem, links map[*nodeQueue]*reload.Link) {
+func (a *arrival) complete(c *client, item *reload.BatchItem, links map[*nodeQueue]*reload.Link) {
 	m := item.Member
 	if s := m.Client.NodeQueue; s != nil {
 		c.adoptQueue(s, item.Conns[1:])

@@ -28,14 +28,14 @@ func (l *loop) offerClients(h *handover) (left int) {
 		}
 	}
 	for _, c := range l.clients {
-		if c.moving < offered && (!c.canEverMove() || h.convoy == nil && (c.redirection() != nil || c.shared.needsItsConnection())) { // a suspended client may have begun to close in the meantime
+		if c.moving < offered && (!c.canEverMove() || h.batch == nil && (c.redirection() != nil || c.shared.needsItsConnection())) { // a suspended client may have begun to close in the meantime
 			c.markImmovable()
 		}
 		if c.moving == immovable {
 			continue
 		}
-		if c.moving < offered && h.leavesToConvoy(c) {
-			if c.keep(); !h.canCarry(c) || c.conn.Untaken() > 0 { // this client moves later, together with others (moveConvoy); wait for its buffers to drain now, because that step waits only briefly
+		if c.moving < offered && h.leavesToBatch(c) {
+			if c.keep(); !h.canCarry(c) || c.conn.Untaken() > 0 { // this client moves later, in moveBatch; wait for its buffers to drain now, because that step waits only briefly
 				left++
 			}
 			continue
@@ -63,7 +63,7 @@ func (l *loop) mayBeInOtherProcess(id int64) bool {
 	return r.clientsMove.Load() || r.handingOver.Load() && id > l.engine.nextID.Load()
 }
 
-func (h *handover) leavesToConvoy(c *client) bool { return h.convoy != nil && h.convoy.needs(c) }
+func (h *handover) leavesToBatch(c *client) bool { return h.batch != nil && h.batch.needs(c) }
 
 func (c *client) canEverMove() bool {
 	return c.conn.CanMove() && !c.leaving && !c.halfClosed
@@ -190,7 +190,7 @@ func (nq *nodeQueue) share(blocked int) (s *reload.NodeQueue, fds []int) {
 // in time.
 func (l *loop) offerNoMore(h *handover) int {
 	for _, c := range l.clients {
-		if c.moving != offered && !h.leavesToConvoy(c) {
+		if c.moving != offered && !h.leavesToBatch(c) {
 			c.markImmovable()
 		}
 	}

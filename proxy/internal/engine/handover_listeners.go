@@ -2,8 +2,8 @@ package engine
 
 import "holdfast/proxy/internal/reload"
 
-// In a reload, a hub's connections move to the new process together with its clients
-// (handover_convoy.go), so no message is lost. A monitor's connections are opened again.
+// In a reload, a hub's connections move to the new process together with its clients (handover_batch.go), so no message
+// is lost. A monitor's connections are opened again.
 
 // adoptTopics makes b, a subscriber connection of the previous process with the given topics, part of its
 // hub, and ends the topics without a subscriber in this process. The hub's clients must have been adopted.

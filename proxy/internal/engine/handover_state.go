@@ -166,10 +166,9 @@ func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 	}
 	nq := pool.newDedicated(c)
 	nq.singleUse = s.SingleUse
-	// The previous proxy process relays TLS connections over Unix sockets, and cannot exit while one
-	// is open. So do not keep such a connection for reuse. The exception is a client from the last
-	// batch of the handover (marked by a negative key.stripe), whose password may no longer be valid
-	// for a new connection.
+	// The previous proxy process relays TLS connections over Unix sockets, and cannot exit while one is open. So do not
+	// keep such a connection for reuse. The exception is a client that came in a clientBatch (marked by a negative
+	// key.stripe), whose password may no longer be valid for a new connection.
 	if len(own) > 0 && own[0].LocalAddr().Network() == "unix" && nq.set.key.stripe >= 0 {
 		nq.singleUse = true
 	}

@@ -28,8 +28,8 @@ func (eng *Engine) Inherit(w *reload.Welcome, otherData bool) {
 func (eng *Engine) Adopt(from reload.Inbox) {
 	n := 0
 	for a := range from.Arrivals {
-		if a.Client.ID == reload.ConvoyID {
-			n += eng.takeConvoy(a.Convoy)
+		if a.Client.ID == reload.BatchID {
+			n += eng.takeBatch(a.Batch)
 		} else if eng.takeClient(a.Client, a.Conns) {
 			n++
 		}

@@ -9,8 +9,8 @@ import (
 // Client is the serialized state of a client in a handover. Arbitrary client data is stored as
 // []byte, because JSON would alter a string that is not valid UTF-8.
 type Client struct {
-	ID         int64
-	ConvoySize int `json:",omitempty"` // set in the header of a batch of clients (ID == ConvoyID): the number of ConvoyItem messages that follow
+	ID        int64
+	BatchSize int `json:"ConvoySize,omitempty"` // if ID is BatchID, the number of BatchItem messages that follow
 	Key
 	Authenticated             bool
 	Name, LibName, LibVersion string

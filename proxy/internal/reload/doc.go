@@ -6,10 +6,10 @@
 //
 //  1. The next process receives the listeners first, but accepts no client until it can serve
 //     (Ready). If it fails before that, nothing has changed.
-//  2. Only one process uses a connection at a time. A client moves to the new process when it has no
-//     unanswered requests, except possibly one blocking command on its own connection to the master.
-//     That connection moves too, with its WATCH, subscriptions and tracking; if it uses TLS, the old
-//     process relays its traffic. Clients that depend on each other move together (ConvoyItem).
+//  2. Only one process uses a connection at a time. A client moves to the new process when it has no unanswered
+//     requests, except possibly one blocking command on its own connection to the master. That connection moves too,
+//     with its WATCH, subscriptions and tracking; if it uses TLS, the old process relays its traffic. Clients that
+//     depend on each other move together (BatchItem).
 //  3. The old process keeps a client until the new one confirms that it has taken the client. Without
 //     that confirmation, the old process resumes serving it.
 //  4. While both have clients, neither knows which writes the other has acknowledged, so the master

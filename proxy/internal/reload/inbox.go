@@ -11,11 +11,11 @@ import (
 // Inbox is the new process's end of a reload: it receives offers and answers them.
 type Inbox struct{ *unixmsg.Conn }
 
-// Arrival is an offer that this process has accepted: a client with its connections, or a convoy.
+// Arrival is an offer that this process has accepted: a client with its connections, or a batch of clients.
 type Arrival struct {
 	Client *Client
 	Conns  []net.Conn // the client's own connection, then the one that it has to the master, if any
-	Convoy []*ConvoyItem
+	Batch  []*BatchItem
 }
 
 // Arrivals accepts offers until the previous process exits. It rejects those whose connections cannot be used.
@@ -26,14 +26,14 @@ func (in Inbox) Arrivals(yield func(Arrival) bool) {
 		if err != nil {
 			return
 		}
-		if a.Client.ID == ConvoyID {
-			a.Convoy, err = in.receiveConvoy(a.Client.ConvoySize)
+		if a.Client.ID == BatchID {
+			a.Batch, err = in.receiveBatch(a.Client.BatchSize)
 		} else {
 			a.Conns, err = connsOf(files, a.Client.connections())
 		}
 		if !in.confirm(a.Client.ID, err) {
 			CloseConns(a.Conns)
-			for _, item := range a.Convoy {
+			for _, item := range a.Batch {
 				CloseConns(item.Conns)
 			}
 		} else if !yield(a) {
@@ -42,11 +42,11 @@ func (in Inbox) Arrivals(yield func(Arrival) bool) {
 	}
 }
 
-// receiveConvoy reads size items. If the connections of one cannot be used, it still reads the others before
-// it returns the error.
-func (in Inbox) receiveConvoy(size int) (items []*ConvoyItem, unusable error) {
+// receiveBatch reads size items. If the connections of one cannot be used, it still reads the others before it returns
+// the error.
+func (in Inbox) receiveBatch(size int) (items []*BatchItem, unusable error) {
 	for range size {
-		item := new(ConvoyItem)
+		item := new(BatchItem)
 		files, err := in.Receive(item)
 		if err != nil {
 			return items, err

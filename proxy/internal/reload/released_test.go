@@ -10,7 +10,7 @@ import (
 // The files in testdata hold each message as release b02a6a6 writes it, with every field set. This process must
 // read all of it, and write it under the same names. It may add fields.
 func TestMessagesKeepTheirReleasedForm(t *testing.T) {
-	for name, message := range map[string]any{"welcome": new(Welcome), "ready": new(Ready), "taken": new(Taken), "client": new(Client), "convoyitem": new(ConvoyItem)} {
+	for name, message := range map[string]any{"welcome": new(Welcome), "ready": new(Ready), "taken": new(Taken), "client": new(Client), "batchitem": new(BatchItem)} {
 		released, err := os.ReadFile("testdata/" + name + ".json")
 		if err != nil {
 			t.Fatal(err)

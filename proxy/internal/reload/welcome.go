@@ -44,8 +44,8 @@ type Reach struct {
 
 // Ready is the next process's reply to Welcome, sent once it can serve.
 type Ready struct {
-	Version int  // the Version that both processes support; 0 if there is none
-	Convoys bool // the new process can adopt interdependent clients as a batch (see ConvoyItem); earlier releases cannot
+	Version    int  // the Version that both processes support; 0 if there is none
+	TakesBatch bool `json:"Convoys"` // the new process can adopt interdependent clients as a batch (see BatchItem); earlier releases cannot
 
 	Master string `json:",omitempty"` // the address at which the new process dials its master; empty for a cluster, and from earlier releases
 }

@@ -9,8 +9,8 @@ import (
 	"holdfast/proxy/internal/reload"
 )
 
-// convoy is the batch of clients that move to the new process together during a reload, because they
-// cannot move individually:
+// clientBatch is the batch of clients that move to the new process together during a reload, because they cannot move
+// individually:
 //
 //   - Subscribers that share a connection would miss or repeat messages on another connection.
 //   - A client whose password has changed is logged in only on the connections that it shares.
@@ -27,16 +27,15 @@ import (
 //
 // The new process accepts or rejects the whole batch of clients at once. A client that is not ready
 // for the transfer in time is disconnected.
-type convoy struct {
+type clientBatch struct {
 	stale map[nodeconn.Credentials]bool // logins that the master now refuses
-	loops map[*loop]*convoyLoop
+	loops map[*loop]*batchLoop
 }
 
-// convoyLoop is one event loop's part of the convoy, the batch of clients that move to the new process
-// together.
-type convoyLoop struct {
+// batchLoop is one event loop's part of a clientBatch.
+type batchLoop struct {
 	handover *handover
-	convoy   *convoy
+	batch    *clientBatch
 	loop     *loop
 	index    int
 	deadline time.Time                 // when the current step stops waiting for slow clients
@@ -45,15 +44,13 @@ type convoyLoop struct {
 	parcels  []reload.Parcel
 }
 
-// convoyStepTimeout is how long each step of preparing a batch of clients for a reload (convoy.assemble)
-// waits for a client that does not read its replies.
-const convoyStepTimeout = 3 * time.Second
+// batchStepTimeout is how long each step of preparing a clientBatch waits for a client that does not read its replies.
+const batchStepTimeout = 3 * time.Second
 
-// needs reports whether c cannot move to the new process individually, and so has to be part of this
-// batch of clients that move together.
-func (v *convoy) needs(c *client) bool {
+// needs reports whether c cannot move to the new process individually, and so has to be part of the batch.
+func (b *clientBatch) needs(c *client) bool {
 	return c.shared != nil || c.redirection() != nil || c.isRedirectTarget || unknownToReleases(c) ||
-		c.access.authenticated && v.stale[c.queues.key.cred]
+		c.access.authenticated && b.stale[c.queues.key.cred]
 }
 
 // unknownToReleases reports whether an earlier Holdfast release would be unable to take over c in a
@@ -83,45 +80,44 @@ func (eng *Engine) staleLogins() map[nodeconn.Credentials]bool {
 	return eng.monitor.RefusedLogins(maps.Keys(inUse))
 }
 
-// moveConvoy offers the remaining clients and their shared connections to the new process as one
-// batch.
-func (h *handover) moveConvoy() error {
-	v := h.convoy
-	v.loops = map[*loop]*convoyLoop{}
+// moveBatch offers the remaining clients and their shared connections to the new process as one batch.
+func (h *handover) moveBatch() error {
+	b := h.batch
+	b.loops = map[*loop]*batchLoop{}
 	for i, l := range h.engine.allLoops() {
-		v.loops[l] = &convoyLoop{handover: h, convoy: v, loop: l, index: i, links: map[*nodeQueue]*queueConn{}, frozen: map[*client]bool{}}
+		b.loops[l] = &batchLoop{handover: h, batch: b, loop: l, index: i, links: map[*nodeQueue]*queueConn{}, frozen: map[*client]bool{}}
 	}
-	err := v.assemble(h)
+	err := b.assemble(h)
 	if h.engine.tasks.Context().Err() != nil { // skip the cleanup: the event loops may still be serializing clients
 		return err
 	}
-	header := &reload.Client{ID: reload.ConvoyID}
-	o := &reload.Offer{ID: reload.ConvoyID, Parcels: []reload.Parcel{{Message: header}}, Settle: v.settle}
-	for _, share := range v.loops {
+	header := &reload.Client{ID: reload.BatchID}
+	o := &reload.Offer{ID: reload.BatchID, Parcels: []reload.Parcel{{Message: header}}, Settle: b.settle}
+	for _, share := range b.loops {
 		o.Parcels = append(o.Parcels, share.parcels...)
 	}
-	if header.ConvoySize = len(o.Parcels) - 1; err == nil && header.ConvoySize > 0 {
+	if header.BatchSize = len(o.Parcels) - 1; err == nil && header.BatchSize > 0 {
 		h.out.Offer(o)
 		return nil
 	}
 	o.Close()
-	v.settle(false)
+	b.settle(false)
 	return err
 }
 
 // assemble prepares the batch of clients for its transfer to the new process in three steps, each run
 // on all event loops: suspend the clients, suspend their connections to the master, and serialize the
 // clients.
-func (v *convoy) assemble(h *handover) error {
+func (b *clientBatch) assemble(h *handover) error {
 	limit := time.Now().Add(h.timeout())
-	for _, step := range []func(*convoyLoop) int{(*convoyLoop).stop, (*convoyLoop).freeze, (*convoyLoop).pack} {
-		deadline := time.Now().Add(convoyStepTimeout)
+	for _, step := range []func(*batchLoop) int{(*batchLoop).stop, (*batchLoop).freeze, (*batchLoop).pack} {
+		deadline := time.Now().Add(batchStepTimeout)
 		if limit.Before(deadline) {
 			limit = deadline
 		}
 		err := h.repeat(limit, func(l *loop) int {
-			share := v.loops[l]
-			if share == nil { // the loop was started by a TLS client after v.loops was filled
+			share := b.loops[l]
+			if share == nil { // the loop was started by a TLS client after b.loops was filled
 				return 0
 			}
 			share.deadline = deadline
@@ -137,7 +133,7 @@ func (v *convoy) assemble(h *handover) error {
 // stop suspends the processing of this loop's client requests. It is the first step in moving a batch
 // of clients to the new process during a reload. It returns the number of clients that are not ready
 // for the next step yet.
-func (s *convoyLoop) stop() (left int) {
+func (s *batchLoop) stop() (left int) {
 	for _, c := range s.loop.clients {
 		if c.moving == immovable || !c.canEverMove() {
 			c.markImmovable()
@@ -154,7 +150,7 @@ func (s *convoyLoop) stop() (left int) {
 
 // tryToStop suspends a client's requests if it can. A shared subscriber that pipelines SUBSCRIBE is never found
 // between two requests, and would keep the connection of all others from moving. So it stops after its current one.
-func (s *convoyLoop) tryToStop(c *client) {
+func (s *batchLoop) tryToStop(c *client) {
 	switch {
 	case c.moving != staying:
 	case s.handover.canStop(c):
@@ -172,7 +168,7 @@ func (s *convoyLoop) tryToStop(c *client) {
 // freeze suspends I/O on this loop's connections to the master, so that they can move to the new
 // process with their clients during a reload. It returns the number of connections that could not be
 // suspended yet.
-func (s *convoyLoop) freeze() (left int) {
+func (s *batchLoop) freeze() (left int) {
 	for _, c := range s.loop.clients {
 		if c.moving != stopped || !c.hasOnlyBlocked() {
 			continue
@@ -183,7 +179,7 @@ func (s *convoyLoop) freeze() (left int) {
 		}
 	}
 	for pool := range s.loop.pools {
-		for nq, role := range s.convoy.linksOf(pool) {
+		for nq, role := range s.batch.linksOf(pool) {
 			if _, packed := s.links[nq]; !packed && !s.packLink(nq, role) {
 				left++
 			}
@@ -194,9 +190,9 @@ func (s *convoyLoop) freeze() (left int) {
 
 // linksOf returns the node queues of a pool that have to move to the new process: the shared subscriber connection, and
 // connections that cannot be reopened because the master no longer accepts their password.
-func (v *convoy) linksOf(pool *queuePool) map[*nodeQueue]reload.LinkRole {
+func (b *clientBatch) linksOf(pool *queuePool) map[*nodeQueue]reload.LinkRole {
 	links := map[*nodeQueue]reload.LinkRole{}
-	if v.stale[pool.set.key.cred] && pool.set.sessions > 0 && pool.set.key.tracker == nil {
+	if b.stale[pool.set.key.cred] && pool.set.sessions > 0 && pool.set.key.tracker == nil {
 		links[pool.master], links[pool.dryRun] = reload.MasterLink, reload.DryRunLink
 		for _, nq := range pool.idle {
 			links[nq] = reload.IdleLink
@@ -209,7 +205,7 @@ func (v *convoy) linksOf(pool *queuePool) map[*nodeQueue]reload.LinkRole {
 	return links
 }
 
-func (s *convoyLoop) packLink(nq *nodeQueue, role reload.LinkRole) bool {
+func (s *batchLoop) packLink(nq *nodeQueue, role reload.LinkRole) bool {
 	state, fds := nq.share(0)
 	if state == nil {
 		return false
@@ -223,13 +219,13 @@ func (s *convoyLoop) packLink(nq *nodeQueue, role reload.LinkRole) bool {
 	if s.links[nq] = nq.conn; nq.conn != nil {
 		nq.conn.open = false // the connection is moving to the new process, so send nothing more on it
 	}
-	s.parcels = append(s.parcels, reload.Parcel{Message: reload.ConvoyItem{Set: s.describe(nq.set), Link: link}, FDs: fds})
+	s.parcels = append(s.parcels, reload.Parcel{Message: reload.BatchItem{Set: s.describe(nq.set), Link: link}, FDs: fds})
 	return true
 }
 
 // pack serializes this loop's suspended clients for their transfer to the new process during a reload.
 // It returns the number of clients that could not be serialized yet and should be tried again.
-func (s *convoyLoop) pack() (left int) {
+func (s *batchLoop) pack() (left int) {
 	for c, frozen := range s.frozen {
 		if !frozen || c.moving != stopped || !c.canEverMove() {
 			continue
@@ -244,7 +240,7 @@ func (s *convoyLoop) pack() (left int) {
 	return left
 }
 
-func (s *convoyLoop) itemOf(c *client, state *reload.Client) reload.ConvoyItem {
+func (s *batchLoop) itemOf(c *client, state *reload.Client) reload.BatchItem {
 	m := &reload.Member{Client: state, Replay: c.tx.replay}
 	state.SharedSubscriptions = [3][][]byte{} // the shared subscriptions are sent in m.Shared instead
 	if r := c.redirection(); r != nil {
@@ -253,17 +249,17 @@ func (s *convoyLoop) itemOf(c *client, state *reload.Client) reload.ConvoyItem {
 	for t, h := range c.shared.all {
 		m.Shared = append(m.Shared, reload.Shared{Set: s.describe(h.set), Kind: int(t.kind), Name: []byte(t.name)})
 	}
-	return reload.ConvoyItem{Set: s.describe(c.queues), Member: m}
+	return reload.BatchItem{Set: s.describe(c.queues), Member: m}
 }
 
-func (s *convoyLoop) describe(set *queueSet) reload.Set {
+func (s *batchLoop) describe(set *queueSet) reload.Set {
 	return reload.Set{Key: set.key.state(s.loop.engine), Place: reload.Place{Loop: s.index, Stripe: set.key.stripe}}
 }
 
 // settle tells each event loop whether the new process has accepted this batch of clients. If moved is
 // true, the loops close their copies of the connections. Otherwise they resume serving the clients.
-func (v *convoy) settle(moved bool) {
-	for l, share := range v.loops {
+func (b *clientBatch) settle(moved bool) {
+	for l, share := range b.loops {
 		if moved {
 			l.io.Post(share.leave)
 		} else {
@@ -272,7 +268,7 @@ func (v *convoy) settle(moved bool) {
 	}
 }
 
-func (s *convoyLoop) leave() {
+func (s *batchLoop) leave() {
 	for _, c := range s.loop.clients {
 		if c.moving == offered {
 			c.movedAway()
@@ -286,7 +282,7 @@ func (s *convoyLoop) leave() {
 	}
 }
 
-func (s *convoyLoop) resume() {
+func (s *batchLoop) resume() {
 	s.deadline = time.Time{} // stop no more clients; see tryToStop
 	s.loop.keepClients()
 	for nq, qc := range s.links {

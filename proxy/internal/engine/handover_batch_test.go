@@ -206,8 +206,8 @@ func TestReloadKeepsEveryStateOnEveryLink(t *testing.T) {
 	}
 }
 
-// The clients stay with the old process if its successor exits or hangs with an unconfirmed convoy.
-func TestSuccessorFailsWithTheConvoy(t *testing.T) {
+// The clients stay with the old process if its successor exits or hangs with an unconfirmed batch of clients.
+func TestSuccessorFailsWithTheClientBatch(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	r := redistest.Start(t)
@@ -226,10 +226,10 @@ func TestSuccessorFailsWithTheConvoy(t *testing.T) {
 		go func() { failed <- s.p.HandOver(ours) }()
 		listeners, _ := next.Receive(new(reload.Welcome))
 		defer unixmsg.CloseAll(listeners) // a process that hangs keeps them
-		_ = next.Send(reload.Ready{Version: reload.Version, Convoys: true})
+		_ = next.Send(reload.Ready{Version: reload.Version, TakesBatch: true})
 		var header reload.Client
-		if _, err := next.Receive(&header); err != nil || header.ConvoySize != 2 {
-			t.Fatalf("a convoy of %d items, %v", header.ConvoySize, err)
+		if _, err := next.Receive(&header); err != nil || header.BatchSize != 2 {
+			t.Fatalf("a batch of %d items, %v", header.BatchSize, err)
 		}
 		s.direct.want("1", "PUBLISH", "c", failure)
 		if failure == "ended" {

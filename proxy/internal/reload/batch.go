@@ -2,14 +2,12 @@ package reload
 
 import "net"
 
-// ConvoyID is the ID of the Client message that announces a convoy, and of the answer to it. No client has it.
-const ConvoyID = -1
+// BatchID is the ID of the Client message that announces a batch of clients, and of the answer to it. No client has it.
+const BatchID = -1
 
-// ConvoyItem is one message from the old proxy process to the new one during a reload. It describes
-// either a client (Member) or a connection to the master that clients share (Link), and has the file
-// descriptors attached. A convoy is a batch of clients that move together with their shared
-// connections.
-type ConvoyItem struct {
+// BatchItem is one message in a batch of clients that must move together. It describes either a client (Member) or a
+// connection to the master that clients share (Link), and has the file descriptors attached.
+type BatchItem struct {
 	Set    Set
 	Member *Member
 	Link   *Link
@@ -17,7 +15,7 @@ type ConvoyItem struct {
 	Conns []net.Conn `json:"-"` // the attached connections; set only in the receiving process
 }
 
-func (i *ConvoyItem) connections() int {
+func (i *BatchItem) connections() int {
 	if i.Link != nil {
 		return i.Link.NodeQueue.connections()
 	}
@@ -34,7 +32,7 @@ type Set struct {
 // the event loop, and Stripe is the index among that loop's parallel sets.
 type Place struct{ Loop, Stripe int }
 
-// Member is a client of a convoy.
+// Member is a client in a batch.
 type Member struct {
 	Client         *Client
 	Shared         []Shared
